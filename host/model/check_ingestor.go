@@ -58,8 +58,10 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 	if file.MaxParallel.Value == 0 {
 		n.r.check(fault.ModelRange, file.MaxParallel.Span, "PARALLEL MAX is at least 1")
 	}
-	n.metadata = fileMetadata
-	plan.Source = Source{Kind: strings.ToLower(string(file.SourceKind())), Options: map[string]string{"path": file.Path.Value}, Metadata: fileMetadata}
+	n.metadata, n.metadataRead = fileMetadata, make([]bool, fileMetadata.Len())
+	plan.Source = Source{
+		Kind: strings.ToLower(string(file.SourceKind())), Options: map[string]string{"path": file.Path.Value}, Metadata: n.metadata, MetadataRead: n.metadataRead,
+	}
 	if file.Follow {
 		plan.Source.Options["follow"], plan.Source.Endless = "true", true
 	}

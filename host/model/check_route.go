@@ -20,6 +20,8 @@ type node struct {
 	input *types.Schema
 	// metadata has the source facts of an ingestor.
 	metadata *types.Schema
+	// metadataRead says, by field of metadata, whether an expression checked so far reads it.
+	metadataRead []bool
 	// branch is what the node's expressions can read as `branch`; nil in unbranched execution.
 	branch *Branch
 }

@@ -15,7 +15,7 @@ import (
 
 // records is what the expressions of the node can read (nspl 6.3). It is called after the input schema was found.
 func (n *node) records() construct.Records {
-	rec := construct.Records{Place: n.place(), Input: n.input, Metadata: n.metadata}
+	rec := construct.Records{Place: n.place(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead}
 	if n.branch != nil {
 		rec.Branch = n.branch.Schema
 	}

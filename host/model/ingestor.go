@@ -39,8 +39,10 @@ type Source struct {
 	Options map[string]string
 	// Endless says that the source does not end by itself (FOLLOW): what the connector calls finished is one of its parts.
 	Endless bool
-	// Metadata has the fields of `metadata`, in the order of the connector's metadata columns.
+	// Metadata has the fields of `metadata`. A connector supplies them by name and type.
 	Metadata *types.Schema
+	// MetadataRead says, by field of Metadata, whether an expression of the ingestor reads it.
+	MetadataRead []bool
 }
 
 // SourceMode says how deliveries are admitted and acknowledged (nspl 19.2).

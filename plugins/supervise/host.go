@@ -184,7 +184,11 @@ func (h *Host) OpenSource(ctx context.Context, plan connector.SourcePlan, events
 	if plan.Client, plan.Options, err = checked(plan.Ingestor, d.Client, d.Source.Options, plan.Client, plan.Options); err != nil {
 		return nil, err
 	}
-	s := newSourceSession(p, plan, events)
+	metadata, err := wantedMetadata(plan, d.Source.Metadata)
+	if err != nil {
+		return nil, err
+	}
+	s := newSourceSession(p, plan, metadata, events)
 	go s.run()
 	p.attach(s)
 	select {

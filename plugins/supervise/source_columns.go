@@ -5,6 +5,7 @@ package supervise
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -16,45 +17,67 @@ import (
 	"github.com/nervix-go/nervix/plugins/wire"
 )
 
-// sourceColumns turns the frames of one epoch into batches of the port: the error column and the constant metadata columns, which do not
-// travel, are added as slices of arrays that are made once. It belongs to the goroutine of its session.
+// A constant travels once and is written out for each row, so credit does not bound what it takes.
+const (
+	// maxConstantBytes bounds the constants of a source together.
+	maxConstantBytes = 16 << 10
+	// maxRepeatedBytes bounds them over the rows of a batch.
+	maxRepeatedBytes = wire.DefaultMaxBody
+)
+
+// sourceColumns turns the frames of one epoch into batches of the port. Columns that do not travel (the error column, metadata that is
+// constant or that the connector lacks) are added as slices of arrays that are made once. It belongs to the goroutine of its session.
 type sourceColumns struct {
 	full    *arrow.Schema
 	readers [2]*arrowipc.Reader
 	seen    [2]bool
-	// from says for each metadata column which column of the wire it is, or -1 for a constant, whose text is in constants.
-	from      []int
-	constants []string
-	cached    []arrow.Array // per column of full, nil unless it does not travel
-	cachedLen int
+	// from says for each metadata column of full which metadata column of the wire it is, or fromConstant, or fromNowhere.
+	from          []int
+	constants     map[string]string
+	constantBytes int
+	cached        []arrow.Array // per column of full, nil unless it does not travel
+	cachedLen     int
 }
+
+const (
+	fromNowhere  = -1
+	fromConstant = -2
+)
 
 // SourceSchema is the schema of the batches that a source with these metadata columns hands over.
 func SourceSchema(metadata []descriptor.Column) *arrow.Schema {
 	return wire.SourceSchema(metadata, func(string) bool { return false }, true)
 }
 
-func newSourceColumns(metadata []descriptor.Column, constants map[string]string) (*sourceColumns, error) {
-	c := &sourceColumns{full: SourceSchema(metadata)}
+// newSourceColumns finds the wanted metadata columns among the offered ones, by name and type.
+func newSourceColumns(offered, wanted []descriptor.Column, constants map[string]string) (*sourceColumns, error) {
+	c := &sourceColumns{full: SourceSchema(wanted), constants: constants}
 	constant := func(name string) bool { _, ok := constants[name]; return ok }
 	for i, errorsToo := range []bool{wire.SchemaGood: false, wire.SchemaErrors: true} {
-		r, err := arrowipc.NewReader(wire.SourceSchema(metadata, constant, errorsToo), arrowipc.Limits{})
+		r, err := arrowipc.NewReader(wire.SourceSchema(offered, constant, errorsToo), arrowipc.Limits{})
 		if err != nil {
 			return nil, err
 		}
 		c.readers[i] = r
 	}
-	next := 0
-	for _, m := range metadata {
+	var travelling []descriptor.Column
+	for _, m := range offered {
 		if !constant(m.Name) {
-			c.from, c.constants = append(c.from, next), append(c.constants, "")
-			next++
-			continue
-		}
-		if m.Type != descriptor.ColumnString {
+			travelling = append(travelling, m)
+		} else if m.Type != descriptor.ColumnString {
 			return nil, fmt.Errorf("metadata column %s is constant but no text", m.Name)
 		}
-		c.from, c.constants = append(c.from, -1), append(c.constants, constants[m.Name])
+	}
+	for _, m := range wanted {
+		from := slices.Index(travelling, m)
+		if from == fromNowhere && slices.Contains(offered, m) {
+			from = fromConstant
+			c.constantBytes += len(constants[m.Name])
+		}
+		c.from = append(c.from, from)
+	}
+	if c.constantBytes > maxConstantBytes {
+		return nil, fmt.Errorf("the connector's constant metadata has %d bytes, the limit is %d", c.constantBytes, maxConstantBytes)
 	}
 	c.cached = make([]arrow.Array, c.full.NumFields())
 	return c, nil
@@ -93,6 +116,9 @@ func (c *sourceColumns) decode(index int, body *memory.Buffer) (arrow.RecordBatc
 			return nil, fmt.Errorf("a position of %d bytes, the limit is %d", offsets[i+1]-offsets[i], connector.MaxPositionBytes)
 		}
 	}
+	if rows*c.constantBytes > maxRepeatedBytes {
+		return nil, fmt.Errorf("a batch of %d rows with %d bytes of constant metadata each, the limit is %d in all", rows, c.constantBytes, maxRepeatedBytes)
+	}
 	c.extend(rows)
 	columns := make([]arrow.Array, c.full.NumFields())
 	columns[connector.SourcePayload], columns[connector.SourcePosition] = got.Column(connector.SourcePayload), positions
@@ -123,15 +149,22 @@ func (c *sourceColumns) extend(rows int) {
 	}
 	c.cachedLen = max(rows, 2*c.cachedLen, 256)
 	c.dropCached()
-	none := array.NewStringBuilder(memory.DefaultAllocator)
-	defer none.Release()
-	none.AppendNulls(c.cachedLen)
-	c.cached[connector.SourceError] = none.NewArray()
+	c.cached[connector.SourceError] = nulls(arrow.BinaryTypes.String, c.cachedLen)
 	for i, from := range c.from {
-		if from < 0 {
-			c.cached[connector.SourceMetadata+i] = repeated(c.constants[i], c.cachedLen)
+		switch field := c.full.Field(connector.SourceMetadata + i); from {
+		case fromConstant:
+			c.cached[connector.SourceMetadata+i] = repeated(c.constants[field.Name], c.cachedLen)
+		case fromNowhere:
+			c.cached[connector.SourceMetadata+i] = nulls(field.Type, c.cachedLen)
 		}
 	}
+}
+
+func nulls(t arrow.DataType, n int) arrow.Array {
+	b := array.NewBuilder(memory.DefaultAllocator, t)
+	defer b.Release()
+	b.AppendNulls(n)
+	return b.NewArray()
 }
 
 func repeated(text string, n int) arrow.Array {

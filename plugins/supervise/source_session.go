@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -18,9 +19,10 @@ import (
 // sourceSession is one open source of the graph over all incarnations of its connector.
 type sourceSession struct {
 	session
-	plan   connector.SourcePlan
-	events connector.SourceEvents
-	first  chan error // how opening came out: nil, or why there is no session
+	plan     connector.SourcePlan
+	metadata []descriptor.Column // of the batches that events gets
+	events   connector.SourceEvents
+	first    chan error // how opening came out: nil, or why there is no session
 
 	// owned by run
 	answered  bool // first
@@ -34,12 +36,12 @@ type sourceSession struct {
 	skipped uint64
 }
 
-func newSourceSession(p *process, plan connector.SourcePlan, events connector.SourceEvents) *sourceSession {
+func newSourceSession(p *process, plan connector.SourcePlan, metadata []descriptor.Column, events connector.SourceEvents) *sourceSession {
 	plan.CreditBatches, plan.CreditBytes = max(plan.CreditBatches, 1), max(plan.CreditBytes, 1)
 	if plan.CreditRows <= 0 {
 		plan.CreditRows = math.MaxInt64 / 8
 	}
-	s := &sourceSession{plan: plan, events: events, first: make(chan error, 1), identity: plan.Identity, committed: plan.Position}
+	s := &sourceSession{plan: plan, metadata: metadata, events: events, first: make(chan error, 1), identity: plan.Identity, committed: plan.Position}
 	s.init(p, s)
 	return s
 }
@@ -219,7 +221,7 @@ func (s *sourceSession) fail(reason string) (ended bool) {
 }
 
 func (s *sourceSession) opened(channel uint32, reply *pluginv1.OpenSourceReply) (ended bool) {
-	columns, err := newSourceColumns(s.p.kind.Descriptor.Source.Metadata, reply.GetConstants())
+	columns, err := newSourceColumns(s.p.kind.Descriptor.Source.Metadata, s.metadata, reply.GetConstants())
 	if err != nil {
 		_ = s.link.closeChannel(s.life, channel)
 		return s.fail(err.Error())

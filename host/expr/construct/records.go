@@ -19,6 +19,8 @@ type Records struct {
 	Branch *types.Schema
 	// Metadata is what the source of an ingestor tells about a record (nspl 6.3).
 	Metadata *types.Schema
+	// MetadataRead, unless nil, has a place for each field of Metadata; checking an expression sets those that it reads.
+	MetadataRead []bool
 }
 
 // TransformScope is the scope of a transforming route while it is built: a Plan keeps one and marks output fields as they are set.

@@ -42,10 +42,12 @@ type scope struct {
 	bare, message reading
 	// generated says that the record was made by the node, as in set-only routes.
 	generated bool
+	// metadataRead is Records.MetadataRead.
+	metadataRead []bool
 }
 
 func (r Records) scope() *scope {
-	s := &scope{place: r.Place}
+	s := &scope{place: r.Place, metadataRead: r.MetadataRead}
 	s.records[expr.RecordInput] = r.Input
 	s.records[expr.RecordBranch] = r.Branch
 	s.records[expr.RecordMetadata] = r.Metadata
@@ -75,6 +77,9 @@ func (s *scope) Resolve(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 	}
 	if s.target != nil && record == s.targetRecord && !s.set[i] {
 		return s.unreadable(p, "`output."+string(p.Field.Name)+"` is not set yet at this point", "assignments run in order: set it before, or read input."+string(p.Field.Name))
+	}
+	if record == expr.RecordMetadata && s.metadataRead != nil {
+		s.metadataRead[i] = true
 	}
 	return refer(record, s.records[record], i), nil
 }

@@ -22,6 +22,9 @@ type SourcePlan struct {
 	// Client and Options are the CONFIG of the client and the options of the source, checked against the descriptor.
 	Client  map[string]string
 	Options map[string]string
+	// Metadata is the metadata columns that batches shall have, in this order; the connector's own are found by name and type. Nil: those
+	// of the descriptor, in its order.
+	Metadata []MetadataColumn
 	// Identity and Position are the durable position to resume after; both empty to start anew.
 	Identity []byte
 	Position []byte
@@ -30,6 +33,15 @@ type SourcePlan struct {
 	CreditBytes   int64
 	// CreditRows bounds the deliveries beyond the durable position (PARALLEL MAX n); rows sent again after Reject use none of it.
 	CreditRows int64
+}
+
+// MetadataColumn is one fact about a delivery that the receiver of a source asks for.
+type MetadataColumn struct {
+	Name string
+	// Type is the name of the type in NSPL, STRING or I64.
+	Type string
+	// Required refuses a connector that lacks the column. Without it the column of such a connector is null in every row.
+	Required bool
 }
 
 // Sources opens sources.
@@ -42,7 +54,7 @@ type Sources interface {
 	OpenSource(ctx context.Context, plan SourcePlan, events SourceEvents) (SourceSession, error)
 }
 
-// Column indexes of a source batch. Columns from SourceMetadata on are the metadata columns of the descriptor, in its order.
+// Column indexes of a source batch. Columns from SourceMetadata on are those of SourcePlan.Metadata.
 const (
 	SourcePayload  = 0 // Binary, one payload a row
 	SourcePosition = 1 // Binary, at most MaxPositionBytes

@@ -164,7 +164,7 @@ func (g *group) place(row int) string {
 	var text string
 	for _, name := range []string{"line", "offset"} {
 		c, ok := schema.Index(identName(name))
-		if !ok || connector.SourceMetadata+c >= int(g.batch.NumCols()) {
+		if !ok || g.batch.Column(connector.SourceMetadata+c).IsNull(row) { // null: the connector does not tell it
 			continue
 		}
 		if text != "" {

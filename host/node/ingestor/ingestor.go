@@ -168,7 +168,7 @@ func (i *Ingestor) Start(ctx context.Context) error {
 func (i *Ingestor) sourcePlan(identity, position []byte) connector.SourcePlan {
 	return connector.SourcePlan{
 		Ingestor: i.plan.Ref, Kind: i.plan.Source.Kind, Client: i.plan.Client.Config, Options: i.plan.Source.Options,
-		Identity: identity, Position: position,
+		Identity: identity, Position: position, Metadata: metadataColumns(i.plan.Source),
 		CreditBatches: creditBatches, CreditBytes: creditBytes, CreditRows: i.rowCredit(),
 	}
 }
