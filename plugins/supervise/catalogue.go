@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"sort"
 	"strings"
+	"syscall"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -57,7 +58,7 @@ func Discover(dir string) (map[string]Installed, []error) {
 }
 
 func load(file, binary, kind string) (Installed, error) {
-	f, err := os.Open(file)
+	f, err := openRegular(file)
 	if err != nil {
 		return Installed{}, err
 	}
@@ -77,15 +78,31 @@ func load(file, binary, kind string) (Installed, error) {
 	if err != nil {
 		return Installed{}, fmt.Errorf("binary: %w", err)
 	}
-	if info.IsDir() || info.Mode()&0o111 == 0 {
+	if !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
 		return Installed{}, fmt.Errorf("binary: %s is not executable", binary)
 	}
 	return Installed{Descriptor: d, Path: binary}, nil
 }
 
+// openRegular opens a file and refuses anything else: a pipe would make the node wait, a device might never end.
+func openRegular(path string) (*os.File, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = fmt.Errorf("%s is not a regular file", path)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
 // verify compares the binary with the hash of its descriptor. It runs before each start.
 func (c Installed) verify() error {
-	f, err := os.Open(c.Path)
+	f, err := openRegular(c.Path)
 	if err != nil {
 		return fault.New(fault.PluginStart, "supervise.verify", ident.Ref{}, "connector "+c.Descriptor.Kind, err)
 	}

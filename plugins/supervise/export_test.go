@@ -15,3 +15,9 @@ func LongGrace(o Options) Options {
 	o.stopGrace = time.Minute
 	return o
 }
+
+// EndlessStart makes a host wait for a handshake longer than any test lasts, so that only Close can end a start.
+func EndlessStart(o Options) Options {
+	o.startTimeout = time.Hour
+	return o
+}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/plugins/conformance"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
@@ -240,19 +242,59 @@ func TestStoppedConnectorIsNoticed(t *testing.T) {
 
 func TestStopDuringStart(t *testing.T) {
 	// req: P-008
-	h, _ := newHost(t)
+	h, _ := hostWith(t, supervise.EndlessStart)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := h.OpenSource(ctx, plan("silent", "", ""), nothing{}); !fault.Has(err, fault.PluginHung) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("%v", err)
 	}
-	awaitState(t, h, "silent", "starting")
-	ctx, cancel = context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	if err := h.Close(ctx); err != nil {
-		t.Error(err)
+	closeWhileStarting(t, h)
+}
+
+// A helper in a session of its own outlives its connector and keeps its output, data socket and guard open, in silence or writing.
+func TestHelperThatKeepsDescriptorsHoldsNobodyUp(t *testing.T) {
+	// req: P-008
+	for _, mode := range []string{"daemon_open", "babbler_open"} {
+		t.Run(mode, func(t *testing.T) {
+			h, book := newHost(t)
+			endHelpers := func() {
+				for _, m := range regexp.MustCompile(`line="sleeper (\d+)"`).FindAllStringSubmatch(book.String(), -1) {
+					if pid, err := strconv.Atoi(m[1]); err == nil {
+						_ = unix.Kill(pid, unix.SIGKILL)
+					}
+				}
+			}
+			defer endHelpers() // one that writes ends with its pipe
+			src := open(t, h, plan("faulty", mode, ""))
+			src.State(connector.Open)
+			if err := unix.Kill(statusOf(h, "faulty").PID, unix.SIGKILL); err != nil {
+				t.Fatal(err)
+			}
+			src.State(connector.Lost)
+			until(src, 2, "1000")
+			src.Close()
+			closesWithout(t, h, endHelpers)
+		})
 	}
-	if st := statusOf(h, "silent"); st.State != "stopped" {
-		t.Errorf("%+v", st)
+}
+
+func TestConnectorWithoutItsDataSocketIsReplaced(t *testing.T) {
+	// req: P-007
+	h, book := newHostPinging(t)
+	sink := conformance.OpenSink(t, h, sinkPlan("shutdown_publish", filepath.Join(t.TempDir(), "once")))
+	defer sink.Close()
+	sink.State(connector.Open)
+	sink.Offer("a")
+	book.await(t, "closed its data socket")
+	sink.State(connector.Open)
+}
+
+func TestDescriptorThatIsNoFileIsPassedOver(t *testing.T) {
+	dir := t.TempDir()
+	if err := unix.Mkfifo(filepath.Join(dir, "file.json"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if found, problems := supervise.Discover(dir); len(found) != 0 || !strings.Contains(fmt.Sprint(problems), "file.json is not a regular file") {
+		t.Errorf("%v, %v", found, problems)
 	}
 }

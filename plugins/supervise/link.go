@@ -46,6 +46,9 @@ type inbound struct {
 // maxQueued bounds what waits for a session beside batches, which credit bounds.
 const maxQueued = 4096
 
+// maxQueuedOfSink is the same for a sink, whose frames may be long: it has one answer at a time, and its end.
+const maxQueuedOfSink = 4
+
 // frame is what a channel received. The receiver owns body.
 type frame struct {
 	link *link
@@ -174,8 +177,8 @@ func (l *link) accept(h wire.Header) error {
 		}
 		return nil // closed by us while the frame was on its way
 	}
-	if in.queued.Load() > maxQueued {
-		return fmt.Errorf("%w: more than %d frames wait on channel %d", wire.ErrViolation, maxQueued, h.Channel)
+	if queued := in.queued.Load(); queued > maxQueued || !in.source && queued > maxQueuedOfSink {
+		return fmt.Errorf("%w: %d frames wait on channel %d", wire.ErrViolation, queued, h.Channel)
 	}
 	switch {
 	case h.Kind == wire.KindBatch && in.source:

@@ -24,14 +24,15 @@ const (
 
 // process drives the machine of one connector kind. Its run goroutine is the only one that steps the machine.
 type process struct {
-	kind      Installed
-	launcher  Launcher
-	configure *pluginv1.ConfigureRequest
-	maxBody   int
-	pingEvery time.Duration
-	pingLimit time.Duration
-	stopGrace time.Duration
-	log       *slog.Logger
+	kind       Installed
+	launcher   Launcher
+	configure  *pluginv1.ConfigureRequest
+	maxBody    int
+	pingEvery  time.Duration
+	pingLimit  time.Duration
+	stopGrace  time.Duration
+	startLimit time.Duration
+	log        *slog.Logger
 
 	events *mailbox[occurrence]
 	done   chan struct{}
@@ -83,7 +84,7 @@ type Status struct {
 
 func newProcess(c Installed, o Options) *process {
 	p := &process{
-		kind: c, launcher: o.Launcher, maxBody: o.MaxBodyBytes, pingEvery: o.pingEvery, pingLimit: o.pingTimeout,
+		kind: c, launcher: o.Launcher, maxBody: o.MaxBodyBytes, pingEvery: o.pingEvery, pingLimit: o.pingTimeout, startLimit: o.startTimeout,
 		stopGrace: o.stopGrace, m: machine{grace: o.stopGrace}, log: o.Log.With("connector", c.Descriptor.Kind),
 		configure: &pluginv1.ConfigureRequest{
 			FileRoot: o.FileRoot, MaxBodyBytes: uint64(o.MaxBodyBytes), BatchBytes: uint64(o.BatchBytes), BatchRows: uint32(o.BatchRows),
@@ -246,9 +247,9 @@ func (p *process) perform(fx effect, o occurrence) {
 	}
 }
 
-// launch runs on its own goroutine, bounded by startTimeout, and reports.
+// launch runs on its own goroutine, bounded by startLimit, and reports.
 func (p *process) launch() {
-	ctx, cancel := osclock.WithTimeout(context.Background(), startTimeout)
+	ctx, cancel := osclock.WithTimeout(context.Background(), p.startLimit)
 	p.aborting = cancel
 	p.link = nil
 	p.workers.Go(func() {
@@ -307,7 +308,7 @@ func (p *process) configureFault(r Running, err error) error {
 	return fault.New(fault.PluginStart, "supervise.configure", ident.Ref{}, "connector "+p.kind.Descriptor.Kind+": "+p.kind.Path, err)
 }
 
-// ping notices a process that hangs (P-007).
+// ping notices a process that hangs (P-007), or that lives on without its data socket.
 func (p *process) ping(l *link) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -320,7 +321,14 @@ func (p *process) ping(l *link) {
 		case <-stop:
 		}
 	})
+	deaf := false // seen at the ping before: a process that is just ending has a moment to do so
 	osclock.Every(ctx, p.pingEvery, func() {
+		if deaf {
+			l.cut("it closed its data socket and did not end")
+			cancel()
+			return
+		}
+		deaf = l.over()
 		call, done := osclock.WithTimeout(ctx, p.pingLimit)
 		defer done()
 		if _, err := l.control.Ping(call, &pluginv1.PingRequest{}); err != nil && ctx.Err() == nil {

@@ -28,9 +28,10 @@ type runner struct {
 	path   string
 	scribe *scribe
 
-	guard      *os.File // our end; closing it ends the process
-	handshake  *io.PipeReader
-	stderrStub io.ReadCloser
+	guard          *os.File // our end; closing it ends the process
+	stdout, stderr outputPipe
+	handshake      *io.PipeReader
+	stderrStub     io.ReadCloser
 
 	pid    int
 	exited chan struct{}
@@ -86,11 +87,12 @@ func (r *runner) Start(context.Context) error {
 	var lines *io.PipeWriter
 	r.handshake, lines = io.Pipe()
 	r.output.Add(2)
-	go r.readStdout(outR, lines)
+	r.stdout.file, r.stderr.file = outR, errR
+	go r.readStdout(lines)
 	go func() {
 		defer r.output.Done()
 		defer errR.Close()
-		readLines(errR, r.scribe.line)
+		readLines(&r.stderr, r.scribe.line)
 	}()
 	go r.reap()
 	return nil
@@ -119,12 +121,12 @@ func (r *runner) abort() {
 }
 
 // readStdout passes the handshake line on and treats everything else as output of the connector (P-009).
-func (r *runner) readStdout(out *os.File, handshake *io.PipeWriter) {
+func (r *runner) readStdout(handshake *io.PipeWriter) {
 	defer r.output.Done()
-	defer out.Close()
+	defer r.stdout.file.Close()
 	defer handshake.Close()
 	passed := false
-	readLines(out, func(line []byte) {
+	readLines(&r.stdout, func(line []byte) {
 		if !passed && isHandshake(line) {
 			passed = true
 			_, _ = handshake.Write(append(line, '\n'))
@@ -141,10 +143,13 @@ func (r *runner) readStdout(out *os.File, handshake *io.PipeWriter) {
 	})
 }
 
+// maxHandshake is the longest handshake line. go-plugin stops reading within a line of 64 KiB, and its writer would wait for ever.
+const maxHandshake = 32 << 10
+
 // isHandshake recognizes `core|version|unix|path|grpc|cert`.
 func isHandshake(line []byte) bool {
 	parts := strings.SplitN(string(line[:min(len(line), 64)]), "|", 4)
-	if len(parts) < 4 || parts[2] != "unix" && parts[2] != "tcp" {
+	if len(line) > maxHandshake || len(parts) < 4 || parts[2] != "unix" && parts[2] != "tcp" {
 		return false
 	}
 	_, err := strconv.Atoi(parts[0])
@@ -163,6 +168,8 @@ func (r *runner) reap() {
 	_ = unix.Kill(-r.pid, unix.SIGKILL)
 	_ = r.cmd.Wait()
 	_ = r.guard.Close()
+	r.stdout.end()
+	r.stderr.end()
 	r.output.Wait()
 	head := r.scribe.headline()
 	r.scribe.finish()

@@ -10,7 +10,9 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -79,6 +81,7 @@ func TestConnectorThatCannotStartRefusesSources(t *testing.T) {
 		{"pretends", fault.PluginDescriptor, []string{"other capabilities"}},
 		{"dies", fault.PluginStart, []string{"panic: cannot even start", "exit status 2"}},
 		{"quits", fault.PluginStart, []string{"exit status 3", "first words", "no licence was found"}},
+		{"rambles", fault.PluginStart, []string{"no handshake came"}},
 		{"vanishes", fault.PluginStart, []string{"exit status 9", "that was all"}},
 	} {
 		t.Run(c.kind, func(t *testing.T) {
@@ -212,17 +215,47 @@ func TestFailedRestartIsALoss(t *testing.T) {
 
 func TestCloseWhileASourceWaits(t *testing.T) {
 	// req: P-008
-	h, _ := newHost(t)
+	h, _ := hostWith(t, supervise.EndlessStart)
 	opened := make(chan error, 1)
 	go func() {
 		_, err := h.OpenSource(context.Background(), plan("silent", "", ""), nothing{})
 		opened <- err
 	}()
-	awaitState(t, h, "silent", "starting")
-	if err := h.Close(t.Context()); err != nil {
-		t.Error(err)
-	}
+	closeWhileStarting(t, h)
 	if err := <-opened; !fault.Has(err, fault.PluginStopped) {
 		t.Errorf("%v", err)
+	}
+}
+
+// closeWhileStarting closes a host once the process of the connector `silent` exists. Nothing but Close ends that process.
+func closeWhileStarting(t *testing.T, h *supervise.Host) {
+	t.Helper()
+	for tries := 0; len(processesOf("silent")) == 0; tries++ {
+		if tries == 2400 {
+			t.Fatal("the connector is not started")
+		}
+		time.Sleep(25 * time.Millisecond)
+	}
+	closesWithout(t, h, func() {
+		for _, exe := range processesOf("silent") {
+			if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(exe))); err == nil {
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+			}
+		}
+	})
+	if st := statusOf(h, "silent"); st.State != "stopped" || len(processesOf("silent")) != 0 {
+		t.Errorf("%+v, processes %v", st, processesOf("silent"))
+	}
+}
+
+// closesWithout fails unless the host closes by itself; help ends what it waits for then.
+func closesWithout(t *testing.T, h *supervise.Host, help func()) {
+	t.Helper()
+	patience := time.AfterFunc(time.Minute, help)
+	if err := h.Close(context.Background()); err != nil {
+		t.Error(err)
+	}
+	if !patience.Stop() {
+		t.Error("Close waited for a process that does not end by itself")
 	}
 }

@@ -39,6 +39,7 @@ func main() {
 	kind := filepath.Base(os.Args[0])
 	if len(os.Args) == 1 {
 		atStart(kind)
+		_, _ = unix.Dup(1) // helpers inherit the standard output that the SDK puts aside
 		rawFD, _ = unix.Dup(pluginv1.DataFD)
 		if fd, err := unix.Dup(pluginv1.DataFD); err == nil {
 			if c, err := wire.FromFile(os.NewFile(uintptr(fd), "raw")); err == nil {
@@ -75,6 +76,9 @@ func atStart(kind string) {
 		_, _ = os.Stderr.WriteString(strings.Repeat("y", 1<<20) + "\n")
 	case "silent":
 		time.Sleep(time.Hour)
+	case "rambles":
+		fmt.Println("1|1|unix|" + strings.Repeat("x", 100<<10))
+		os.Exit(4)
 	case "dies":
 		panic("cannot even start")
 	case "quits":
@@ -138,6 +142,13 @@ func fault(o map[string]string, call string) error {
 		send(wire.Header{Kind: wire.KindAnswer, Channel: 1, Arg: 1}, wire.Answers{List: []wire.Answer{{First: 0, Last: 1}, {First: 1, Last: 2}}}.Append(nil))
 	case "foreign":
 		send(wire.Header{Kind: wire.KindAnswer, Channel: 1, Arg: 1}, wire.Answers{List: []wire.Answer{{First: 0, Last: 1000}}}.Append(nil))
+	case "shutdown":
+		_ = unix.Shutdown(rawFD, unix.SHUT_WR)
+		time.Sleep(time.Hour)
+	case "daemon":
+		fmt.Fprintln(os.Stderr, "sleeper", detach("sleep", "300"))
+	case "babbler":
+		detach("yes")
 	case "child":
 		c := exec.Command("sleep", "1000")
 		if err := c.Start(); err != nil {
@@ -146,6 +157,17 @@ func fault(o map[string]string, call string) error {
 		fmt.Fprintln(os.Stderr, "child", c.Process.Pid)
 	}
 	return nil
+}
+
+// detach starts a helper outside the process group, with the connector's output, data socket (rawFD) and guard.
+func detach(name string, arguments ...string) (pid int) {
+	_, _ = unix.Dup(pluginv1.GuardFD) // a duplicate stays open on exec
+	c := exec.Command(name, arguments...)
+	c.Stdout, c.Stderr, c.SysProcAttr = os.Stderr, os.Stderr, &syscall.SysProcAttr{Setsid: true}
+	if err := c.Start(); err != nil {
+		panic(err)
+	}
+	return c.Process.Pid
 }
 
 func send(h wire.Header, body []byte) { _ = raw.Write(h, body) }
