@@ -93,7 +93,7 @@ type host struct {
 	judge   *users.Judge
 	server  *transport.Server
 	address string
-	context datadir.Context
+	context client.Context
 }
 
 func newHost(t *testing.T) *host {
@@ -140,7 +140,7 @@ func (h *host) start() {
 	h.address = bound.String()
 	path, err := h.dir.WriteContext(client.Scheme+"://"+h.address, certificates.CAPEM, admin)
 	check(err)
-	h.context, err = datadir.ReadContext(path)
+	h.context, err = client.ReadContext(path)
 	check(err)
 }
 

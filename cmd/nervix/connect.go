@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/client"
-	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -19,9 +18,9 @@ func connect(ctx context.Context, t terminal, o options) (*client.Client, error)
 	if err != nil {
 		return nil, badContext(err)
 	}
-	session, err := client.Dial(ctx, client.Config{
-		Server: c.Server, CAPEM: []byte(c.CAPEM), User: c.Username, Password: c.Password, Program: "nervix",
-	})
+	config := c.Config()
+	config.Program = "nervix"
+	session, err := client.Dial(ctx, config)
 	switch {
 	case err == nil:
 		return session, nil
@@ -37,9 +36,9 @@ func connect(ctx context.Context, t terminal, o options) (*client.Client, error)
 }
 
 // readContext finds and reads the context file.
-func readContext(t terminal, o options) (path string, c datadir.Context, err error) {
-	if path, err = datadir.FindContext(o.context, t.getenv); err == nil {
-		c, err = datadir.ReadContext(path)
+func readContext(t terminal, o options) (path string, c client.Context, err error) {
+	if path, err = client.FindContext(o.context, t.getenv); err == nil {
+		c, err = client.ReadContext(path)
 	}
 	return path, c, err
 }

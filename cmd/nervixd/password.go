@@ -5,6 +5,7 @@ package main
 import (
 	"path/filepath"
 
+	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/users"
 )
@@ -17,7 +18,7 @@ func (n *node) followPassword() {
 		return
 	}
 	path := filepath.Join(n.dir.Path(), "context.json")
-	if c, err := datadir.ReadContext(path); err == nil && c.Username == datadir.AdminUser {
+	if c, err := client.ReadContext(path); err == nil && c.Username == datadir.AdminUser {
 		if ok, err := users.Verify(hash, c.Password); ok && err == nil {
 			if err := n.dir.SetAdminPassword(c.Password); err != nil {
 				n.options.log.Warn("the password in the context file is kept for this start only", "file", path, "error", err)

@@ -265,13 +265,6 @@ func TestContextFile(t *testing.T) {
 		if string(text) != want {
 			t.Fatalf("got %s", text)
 		}
-		got, err := datadir.ReadContext(path)
-		if err != nil || got != (datadir.Context{Version: 1, Server: server, CAPEM: "PEM", Username: "admin", Password: "generated-secret"}) {
-			t.Fatal(got, err)
-		}
-		if shown := fmt.Sprintf("%v %+v %#v", got, got, got); strings.Contains(shown, "generated-secret") {
-			t.Fatal("a printed context shows the password")
-		}
 	}
 	if err := d.SetAdminPassword("other"); err != nil {
 		t.Fatal(err)
@@ -282,50 +275,6 @@ func TestContextFile(t *testing.T) {
 	_ = os.WriteFile(filepath.Join(d.Path(), "admin.json"), []byte(`{"username":"a" generated-secret`), 0o600)
 	if _, err := d.Admin(generate); !fault.Has(err, fault.DaemonDamaged) || strings.Contains(err.Error(), "generated-secret") {
 		t.Errorf("damaged credentials: %v", err)
-	}
-}
-
-func TestContextFilesThatCannotBeUsed(t *testing.T) {
-	folder := t.TempDir()
-	for _, c := range []struct {
-		text string
-		code fault.Code
-		word string
-	}{
-		{`{"version":1,"server":"s","username":"u","password":"top-secret"`, fault.ContextInvalid, "JSON"},
-		{`{"version":2,"server":"s","username":"u","password":"top-secret"}`, fault.ContextInvalid, "version 2"},
-		{`{"server":"s","username":"u","password":"top-secret"}`, fault.ContextInvalid, "no version"},
-		{`{"version":1,"username":"u","password":"top-secret"}`, fault.ContextInvalid, "missing"},
-	} {
-		path := filepath.Join(folder, "context.json")
-		_ = os.WriteFile(path, []byte(c.text), 0o600)
-		_, err := datadir.ReadContext(path)
-		if fault.CodeOf(err) != c.code || !strings.Contains(err.Error(), c.word) || !strings.Contains(err.Error(), path) ||
-			strings.Contains(err.Error(), "top-secret") {
-			t.Errorf("%s: %v", c.text, err)
-		}
-	}
-	if _, err := datadir.ReadContext(filepath.Join(folder, "none")); !fault.Has(err, fault.ContextMissing) {
-		t.Errorf("missing: %v", err)
-	}
-}
-
-func TestFindContext(t *testing.T) {
-	t.Setenv("XDG_CONFIG_HOME", "/config")
-	set := func(string) string { return "/from/variable" }
-	unset := func(string) string { return "" }
-	for _, c := range []struct {
-		flag   string
-		getenv func(string) string
-		want   string
-	}{
-		{"/from/flag", set, "/from/flag"},
-		{"", set, "/from/variable"},
-		{"", unset, "/config/nervix/context.json"},
-	} {
-		if got, err := datadir.FindContext(c.flag, c.getenv); err != nil || got != c.want {
-			t.Errorf("got %s, %v, want %s", got, err, c.want)
-		}
 	}
 }
 

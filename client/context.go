@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// ContextVariable is the environment variable that names the context file.
+const ContextVariable = "NERVIX_CONTEXT"
+
+const (
+	contextVersion = 1
+	// contextLimit is the greatest context file in bytes; a bundle of all public authorities fits several times.
+	contextLimit = 1 << 20
+)
+
+// Context is the content of a context file, which nervixd writes into its data folder: address, authority, user and password. It is a secret.
+type Context struct {
+	Version  int    `json:"version"`
+	Server   string `json:"server"`
+	CAPEM    string `json:"ca_pem"`
+	Username string `json:"username"`
+	Password string `json:"password"`
+}
+
+// String leaves the password out, so that a context can be logged.
+func (c Context) String() string { return "context for " + c.Username + " at " + c.Server }
+
+// GoString leaves the password out.
+func (c Context) GoString() string { return c.String() }
+
+// Config is the configuration that logs in with this context.
+func (c Context) Config() Config {
+	return Config{Server: c.Server, CAPEM: []byte(c.CAPEM), User: c.Username, Password: c.Password}
+}
+
+// LoadConfig is the configuration of a context file. An empty path means the file that `nervix` would use. Errors as in ReadContext.
+func LoadConfig(path string) (Config, error) {
+	path, err := FindContext(path, os.Getenv)
+	if err != nil {
+		return Config{}, err
+	}
+	c, err := ReadContext(path)
+	return c.Config(), err
+}
+
+// FindContext gives the path of the context file: named, else the variable NERVIX_CONTEXT, else context.json in the folder nervix of
+// the user's configuration folder. getenv is os.Getenv. The error has the code context.missing.
+func FindContext(named string, getenv func(string) string) (string, error) {
+	if named != "" {
+		return named, nil
+	}
+	if path := getenv(ContextVariable); path != "" {
+		return path, nil
+	}
+	folder, err := os.UserConfigDir()
+	if err != nil {
+		return "", fault.New(fault.ContextMissing, "client.FindContext", ident.Ref{},
+			"no context file was named, "+ContextVariable+" is not set, and this system names no configuration folder", err)
+	}
+	return filepath.Join(folder, "nervix", "context.json"), nil
+}
+
+// ReadContext reads a context file of at most 1 MiB. The error has the code context.missing or context.invalid; it names the file and never
+// its content.
+func ReadContext(path string) (Context, error) {
+	invalid := func(detail string) (Context, error) {
+		return Context{}, fault.New(fault.ContextInvalid, "client.ReadContext", ident.Ref{}, "context file "+path+": "+detail, nil)
+	}
+	content, err := readHead(path, contextLimit+1)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return Context{}, fault.New(fault.ContextMissing, "client.ReadContext", ident.Ref{}, "there is no context file "+path, nil)
+	case err != nil:
+		return invalid(err.Error())
+	case len(content) > contextLimit:
+		return invalid("it is larger than 1 MiB")
+	}
+	var c Context
+	// People edit the password in it, and some editors write a byte order mark.
+	if json.Unmarshal(bytes.TrimPrefix(content, []byte("\uFEFF")), &c) != nil {
+		return invalid("it is not the JSON of a context")
+	}
+	switch {
+	case c.Version > contextVersion:
+		return invalid(fmt.Sprintf("version %d, this program knows %d", c.Version, contextVersion))
+	case c.Version != contextVersion:
+		return invalid("it has no version")
+	case c.Server == "" || c.Username == "" || c.Password == "":
+		return invalid("server, username or password is missing")
+	}
+	return c, nil
+}
+
+func readHead(path string, size int64) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	return io.ReadAll(io.LimitReader(file, size))
+}
