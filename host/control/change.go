@@ -106,6 +106,11 @@ func (c *Control) check(h head, d *registry.Domain) (planned, answer, bool) {
 	if d.Status == registry.Running && !live(checked) {
 		return planned{}, refuse(fault.StagePlan, fault.DomainRunning, h.span, "domain "+string(h.domain)+" runs, and this change needs it stopped"), false
 	}
+	if !checked.Existed[0] {
+		if bad := c.circle(d.Name, after(base, checked), h.stmt); len(bad) > 0 {
+			return planned{}, answer{diagnostics: bad}, false
+		}
+	}
 	return planned{checked, binder.binds, binder.resolved}, answer{}, true
 }
 

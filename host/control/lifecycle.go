@@ -40,6 +40,9 @@ func (c *Control) commitStart(h head, s *ast.Start) (registry.Result, ident.Gene
 			seen = &one
 		}
 		opening, bad := c.decide(d, s, *seen)
+		if len(bad) == 0 {
+			bad = c.circle(d.Name, c.readable(d), s)
+		}
 		if len(bad) > 0 {
 			return registry.Result{}, 0, answer{diagnostics: bad}, false
 		}

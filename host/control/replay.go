@@ -126,6 +126,9 @@ func (c *Control) replay(d *registry.Domain, stmts []ast.Statement) replayed {
 			if bad, refused := lifecycle(d, s, &running); refused {
 				return replayed{refused: toldList{bad}}
 			}
+			if bad := c.circle(d.Name, base, s.stmts[0]); len(bad) > 0 {
+				return replayed{refused: tellAll(s.first, bad)}
+			}
 			continue
 		}
 		last := i == len(list)-1
@@ -156,6 +159,9 @@ func (c *Control) replay(d *registry.Domain, stmts []ast.Statement) replayed {
 			binder.created[one.DefName()] = true
 		}
 		base = after(base, checked)
+		if bad := c.circleOfRun(d.Name, base, s, checked); len(bad) > 0 {
+			return replayed{refused: bad}
+		}
 	}
 	return out
 }

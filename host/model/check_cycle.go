@@ -48,21 +48,7 @@ func (b *builder) checkCycles() {
 func (b *builder) flows() map[ident.Ref][]ident.Ref {
 	next := make(map[ident.Ref][]ident.Ref)
 	for _, e := range b.c.sorted() {
-		var in, out []ident.Name
-		switch def := e.def.(type) {
-		case *ast.CreateJunction:
-			in = inputNames(def.Inputs)
-			for _, r := range def.Routes {
-				out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
-			}
-		case *ast.CreateWASM:
-			in = inputNames(def.Inputs)
-			for _, r := range def.Routes {
-				out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
-			}
-		case *ast.CreateEmitter:
-			in, out = inputNames(def.Inputs), errorRelay(def.OnError)
-		}
+		in, out := RelaysOf(e.def)
 		for _, name := range in {
 			from := b.c.ref(ident.KindRelay, name)
 			next[from] = append(next[from], e.ref)
@@ -72,6 +58,29 @@ func (b *builder) flows() map[ident.Ref][]ident.Ref {
 		}
 	}
 	return next
+}
+
+// RelaysOf names the relays that a definition reads and those that it writes, error relays included. Both are empty for what is no node of the graph.
+func RelaysOf(def ast.Definition) (in, out []ident.Name) {
+	switch def := def.(type) {
+	case *ast.CreateIngestor:
+		for _, r := range def.Routes {
+			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
+		}
+	case *ast.CreateJunction:
+		in = inputNames(def.Inputs)
+		for _, r := range def.Routes {
+			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
+		}
+	case *ast.CreateWASM:
+		in = inputNames(def.Inputs)
+		for _, r := range def.Routes {
+			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
+		}
+	case *ast.CreateEmitter:
+		in, out = inputNames(def.Inputs), errorRelay(def.OnError)
+	}
+	return in, out
 }
 
 func inputNames(in ast.Inputs) []ident.Name {

@@ -49,6 +49,7 @@ var edges = []edge{
 	{"host/registry", "host/registry", "its parts"},
 	{"host/timekeeper/authority", "host/clock", "producers and progress are arithmetic of the clock"},
 	// Ring 3.
+	{"host/control", "host/control/circles", "CREATE and START are refused where files would feed themselves"},
 	{"host", "host/osclock", "the only reader of the clock serves every driver"},
 	{"host/node", "host/node/runtime", "all kinds stand on the runtime"},
 	{"host/node", "host/node/connector", "the ports to sources and sinks"},

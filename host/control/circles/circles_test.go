@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package circles
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+)
+
+// copier is a domain that copies one file to another; only its error records take that way, over a junction.
+func copier(t *testing.T, root, from, to string) (definitions []ast.Definition) {
+	t.Helper()
+	statements, bad := parse.Text(fmt.Sprintf(`CREATE CLIENT f TYPE FILE CONFIG { 'root' = '%s' };
+CREATE INGESTOR i FROM FILE f PATH '%s' MODE ACK PARALLEL MAX 1 ACK TIMEOUT 1s RETRY POLICY BACKOFF 1s MAX 1s ON QUIESCE SUSPEND DECODE USING c
+  TO good INHERIT ALL UNBRANCHED FLUSH IMMEDIATE ON MESSAGE ERROR SEND TO a SET n = 1 ON GENERAL ERROR LOG;
+CREATE JUNCTION j FROM a UNBRANCHED TO b INHERIT ALL FLUSH IMMEDIATE ON MESSAGE ERROR LOG;
+CREATE EMITTER e FROM b TO FILE f PATH '%s' MODE ACK RETRY POLICY BACKOFF 1s MAX 1s ENCODE USING c
+  INHERIT ALL FLUSH IMMEDIATE ON MESSAGE ERROR LOG ON GENERAL ERROR LOG;`, root, from, to))
+	if len(bad) > 0 {
+		t.Fatal(bad)
+	}
+	for _, s := range statements {
+		definitions = append(definitions, s.Stmt.(ast.Definition))
+	}
+	return definitions
+}
+
+func TestCircles(t *testing.T) {
+	for _, c := range []struct {
+		name, setup, copies string
+		circle              bool
+	}{
+		{"the same name", "", "a>a", true},
+		{"another spelling", "", "x/a>./x//a", true},
+		{"a chain", "touch a b c", "a>b b>c", false},
+		{"three domains", "", "a>b b>c c>a", true},
+		{"a circle further down", "", "a>b b>c c>b", false},
+		{"a hard link", "touch a; ln a b", "a>b", true},
+		{"a link to a file to come", "ln -s b a", "a>b", true},
+		{"an absolute link to a folder", `mkdir x; ln -s "$PWD/x" y`, "x/a>y/a", true},
+		{"a link that goes up from a linked folder", "mkdir -p x/z; ln -s x/z y; ln -s ../a y/b", "x/a>y/b", true},
+		{"links in a loop", "ln -s a b; ln -s b a", "a>c", false},
+		{"a pattern", "", "x/*.log>x/out.log", true},
+		{"a pattern of another ending", "", "x/*.log>x/out.json", false},
+		{"a pattern stays in its folder", "", "*.log>x/out.log", false},
+		{"a pattern in a linked folder", "mkdir x; ln -s x y", "y/*.log>x/out.log", true},
+		{"a link that matches", "ln -s out a.log", "*.log>out", true},
+		{"a file with a star in its name", "touch '*.log'", "*.log>out.log", false},
+		{"only the star is a pattern", "", "?*.log>out.log", false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			root := filepath.Join(t.TempDir(), "[root]")
+			if err := os.Mkdir(root, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			setup := exec.Command("sh", "-ec", c.setup)
+			setup.Dir = root
+			if out, err := setup.CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			flows := New()
+			for i, pair := range strings.Fields(c.copies) {
+				from, to, _ := strings.Cut(pair, ">")
+				flows.Add(ident.Domain(fmt.Sprint("d", i)), copier(t, root, from, to))
+			}
+			if got := flows.Through(ident.Ref{Domain: "d0", Kind: ident.KindJunction, Name: "j"}, fault.Span{}); (len(got) > 0) != c.circle {
+				t.Errorf("circle wanted: %v, got %v", c.circle, got)
+			}
+		})
+	}
+}
