@@ -48,6 +48,8 @@ type Source struct {
 // Sink is the sink side of a connector.
 type Sink struct {
 	Options []Option `json:"options"`
+	// Lines asks for the payloads of an attempt as one block of lines (sdk.Payloads.Lines).
+	Lines bool `json:"lines,omitempty"`
 }
 
 // Option is one key of CONFIG or OPTIONS.

@@ -3,6 +3,7 @@
 package sdk
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -15,12 +16,16 @@ import (
 type Payloads struct {
 	ids     *array.Uint64
 	payload *array.Binary
+	end     int // bytes of each value that follow its payload: 1 in a block of lines, else 0
 }
 
-func payloadsOf(b arrow.RecordBatch) Payloads {
+func payloadsOf(b arrow.RecordBatch, lines bool) Payloads {
 	ids, _ := b.Column(0).(*array.Uint64)
 	payload, _ := b.Column(1).(*array.Binary)
-	return Payloads{ids, payload}
+	if lines {
+		return Payloads{ids, payload, 1}
+	}
+	return Payloads{ids, payload, 0}
 }
 
 // Len is the number of payloads.
@@ -30,7 +35,22 @@ func (p Payloads) Len() int { return p.ids.Len() }
 func (p Payloads) ID(i int) uint64 { return p.ids.Value(i) }
 
 // Payload is payload i, to be read only.
-func (p Payloads) Payload(i int) []byte { return p.payload.Value(i) }
+func (p Payloads) Payload(i int) []byte {
+	value := p.payload.Value(i)
+	return value[:len(value)-p.end]
+}
+
+// Lines is all payloads as one text, each followed by a line feed, to be read only. It costs no copy. ok is false, and the sink goes by
+// Payload, if the descriptor does not ask for Lines, if the host does not know them, or if a payload holds a line feed itself.
+func (p Payloads) Lines() (text []byte, ok bool) {
+	if p.end == 0 {
+		return nil, false
+	}
+	if text = p.payload.ValueBytes(); bytes.Count(text, []byte{'\n'}) != p.Len() {
+		return nil, false
+	}
+	return text, true
+}
 
 // Bytes is the sum of all payloads.
 func (p Payloads) Bytes() int {
@@ -38,7 +58,7 @@ func (p Payloads) Bytes() int {
 		return 0
 	}
 	offsets := p.payload.ValueOffsets()
-	return int(offsets[p.Len()] - offsets[0])
+	return int(offsets[p.Len()]-offsets[0]) - p.end*p.Len()
 }
 
 // Answers collects the outcome of an attempt. Each payload is answered at most once, in order.

@@ -88,7 +88,7 @@ func (c *sinkChannel) publish(reader *arrowipc.Reader, o offer) error {
 	batch, err := reader.Decode(o.body)
 	o.body.Release()
 	if err == nil {
-		err = c.sink.Publish(c.ctx, payloadsOf(batch), &a)
+		err = c.sink.Publish(c.ctx, payloadsOf(batch, o.h.Flags&wire.FlagLines != 0), &a)
 		batch.Release()
 	}
 	if err != nil {

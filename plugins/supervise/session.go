@@ -48,7 +48,7 @@ type note struct {
 	epoch    uint64
 	position []byte
 	attempt  uint64
-	batch    arrow.RecordBatch
+	batches  []arrow.RecordBatch
 }
 
 type noteKind uint8
@@ -135,9 +135,7 @@ func (s *session) loop(handle func(note) (ended bool), open func() (ended bool),
 func (s *session) discard(rest []note) {
 	for _, n := range rest {
 		n.frame.release()
-		if n.batch != nil {
-			n.batch.Release()
-		}
+		releaseAll(n.batches)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -29,7 +28,7 @@ type sinkSession struct {
 
 	// owned by run
 	told    connector.SinkStatus
-	enc     arrowipc.Encoder
+	body    sinkBody
 	pending bool // an attempt is under way
 	attempt uint64
 	first   uint64
@@ -38,16 +37,18 @@ type sinkSession struct {
 }
 
 func newSinkSession(p *process, plan connector.SinkPlan, events connector.SinkEvents) *sinkSession {
-	s := &sinkSession{plan: plan, events: events}
+	s := &sinkSession{plan: plan, events: events, body: sinkBody{lines: p.kind.Descriptor.Sink.Lines}}
 	s.init(p, s)
 	return s
 }
 
 // Publish implements connector.SinkSession.
-func (s *sinkSession) Publish(attempt uint64, batch arrow.RecordBatch) {
-	batch.Retain()
-	if !s.box.put(note{kind: notePublish, attempt: attempt, batch: batch}) {
-		batch.Release()
+func (s *sinkSession) Publish(attempt uint64, batches ...arrow.RecordBatch) {
+	for _, b := range batches {
+		b.Retain()
+	}
+	if !s.box.put(note{kind: notePublish, attempt: attempt, batches: batches}) {
+		releaseAll(batches)
 	}
 }
 
@@ -89,8 +90,8 @@ func (s *sinkSession) handle(n note) (ended bool) {
 	case noteFrame:
 		return s.receive(n.frame)
 	case notePublish:
-		s.publish(n.attempt, n.batch)
-		n.batch.Release()
+		s.publish(n.attempt, n.batches)
+		releaseAll(n.batches)
 	case noteClose:
 		s.closing = true
 		return !s.pending && s.letGo()
@@ -150,34 +151,32 @@ func (s *sinkSession) refuse(attempt uint64, err error) {
 	s.emit(func() { s.events.SinkAnswered(attempt, nil, err) })
 }
 
-func (s *sinkSession) publish(attempt uint64, batch arrow.RecordBatch) {
+func (s *sinkSession) publish(attempt uint64, batches []arrow.RecordBatch) {
 	if s.channel == 0 || s.pending {
 		s.refuse(attempt, fault.New(fault.PluginExited, "supervise.Publish", s.plan.Emitter, "the sink is not open", nil))
 		return
 	}
-	if err := arrowipc.Same(wire.SinkSchema, batch.Schema()); err != nil || batch.NumRows() == 0 {
+	bytes, err := s.body.measure(batches)
+	if err != nil {
 		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "the batch is empty or no sink batch", err))
 		return
 	}
-	ids, ok := batch.Column(connector.SinkID).(*array.Uint64)
-	parts, size, err := s.enc.Encode(batch)
-	if err == nil && ok && size > s.p.maxBody && batch.NumRows() == 1 { // no attempt will ever take it, and the payloads behind it want to go on
-		id := ids.Value(0)
+	ids, size := s.body.ids, s.body.front()+bytes
+	if size > s.p.maxBody && len(ids) == 1 { // no attempt will ever take it, and the payloads behind it want to go on
+		id := ids[0]
 		answer := connector.SinkAnswer{FirstID: id, LastID: id, Rejected: fmt.Sprintf("the payload is too long for a connector: %d bytes in all, the limit is %d", size, s.p.maxBody)}
 		s.emit(func() { s.events.SinkAnswered(attempt, []connector.SinkAnswer{answer}, nil) })
 		return
 	}
-	if err == nil && (!ok || size > s.p.maxBody) {
+	if size > s.p.maxBody {
 		err = fmt.Errorf("the batch has %d bytes, the limit is %d", size, s.p.maxBody)
-	}
-	if err != nil {
 		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "", err))
 		return
 	}
-	s.pending, s.attempt, s.first, s.last = true, attempt, ids.Value(0), ids.Value(ids.Len()-1)
+	s.pending, s.attempt, s.first, s.last = true, attempt, ids[0], ids[len(ids)-1]
 	s.alarm.Reset(publishTimeout)
 	s.armed = true
-	if err := s.link.conn.Write(wire.Header{Kind: wire.KindBatch, Channel: s.channel, Arg: attempt}, parts...); err != nil {
+	if err := s.body.write(s.link.conn, wire.Header{Kind: wire.KindBatch, Channel: s.channel, Arg: attempt}, batches, bytes); err != nil {
 		s.lose("connector " + s.plan.Kind + ": " + err.Error())
 	}
 }

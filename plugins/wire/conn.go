@@ -26,8 +26,8 @@ const DefaultMaxBody = 64 << 20
 type Conn struct {
 	c       net.Conn
 	maxBody int
-	pool    *pool
 	in      *reader
+	local   *pipeEnd // nil unless c is of Pipe
 
 	out struct {
 		sync.Mutex
@@ -38,8 +38,8 @@ type Conn struct {
 
 // New wraps c and takes it over. maxBody bounds what Read accepts.
 func New(c net.Conn, maxBody int) *Conn {
-	conn := &Conn{c: c, maxBody: maxBody, pool: newPool()}
-	conn.in = newReader(c)
+	conn := &Conn{c: c, maxBody: maxBody, in: newReader(c)}
+	conn.local, _ = c.(*pipeEnd)
 	return conn
 }
 
@@ -48,11 +48,10 @@ func (c *Conn) Close() error { return c.c.Close() }
 
 // Write sends one frame; h.Length is filled in. Frames of concurrent writers do not mix.
 func (c *Conn) Write(h Header, parts ...[]byte) error {
-	size := 0
-	for _, p := range parts {
-		size += len(p)
+	if c.local != nil {
+		return c.local.send(h, joined(parts))
 	}
-	h.Length = uint32(size)
+	h.Length = uint32(sizeOf(parts))
 	c.out.Lock()
 	defer c.out.Unlock()
 	h.put(c.out.head[:])
@@ -67,6 +66,9 @@ func (c *Conn) Write(h Header, parts ...[]byte) error {
 // Read takes the next frame. accept sees the header before the body is allocated or read and may refuse it; its error is returned.
 // The body is nil when it is empty; otherwise the caller owns one reference.
 func (c *Conn) Read(accept func(Header) error) (Header, *memory.Buffer, error) {
+	if c.local != nil {
+		return c.readLocal(accept)
+	}
 	head, err := c.in.header()
 	if err != nil {
 		return Header{}, nil, err
@@ -75,10 +77,7 @@ func (c *Conn) Read(accept func(Header) error) (Header, *memory.Buffer, error) {
 	if !ok {
 		return Header{}, nil, violation("a frame of kind %d with reserved bytes %d %d", head[4], head[6], head[7])
 	}
-	if int64(h.Length) > int64(c.maxBody) {
-		return h, nil, violation("a frame of %d bytes, the limit is %d", h.Length, c.maxBody)
-	}
-	if err := accept(h); err != nil {
+	if err := c.judge(h, accept); err != nil {
 		return h, nil, err
 	}
 	if h.Length == 0 {
@@ -88,30 +87,40 @@ func (c *Conn) Read(accept func(Header) error) (Header, *memory.Buffer, error) {
 	if err != nil {
 		return h, nil, err
 	}
-	return h, memory.NewBufferWithAllocator(body, c.pool), nil
+	return h, memory.NewBufferWithAllocator(body, &bodies), nil
 }
 
-// body reads n bytes. A long body grows as its bytes arrive, so that a header alone cannot claim memory.
-func (c *Conn) body(n int) ([]byte, error) {
-	if n <= 1<<largestClass {
-		b := c.pool.take(n)
-		if err := c.in.full(b, true); err != nil {
-			c.pool.Free(b)
-			return nil, err
-		}
-		return b, nil
+func (c *Conn) judge(h Header, accept func(Header) error) error {
+	if int64(h.Length) > int64(c.maxBody) {
+		return violation("a frame of %d bytes, the limit is %d", h.Length, c.maxBody)
 	}
-	b := make([]byte, 1<<largestClass)
+	return accept(h)
+}
+
+const (
+	// trustedBytes is how much fresh memory a header alone can claim.
+	trustedBytes = 1 << 20
+	// growth is how many times the bytes that have arrived a body may take.
+	growth = 8
+)
+
+// body reads n bytes. Unless the pool has a block for it, a long body grows as its bytes arrive.
+func (c *Conn) body(n int) ([]byte, error) {
+	b := bodies.recycled(n)
+	if b == nil {
+		b = bodies.take(min(n, trustedBytes))
+	}
 	for at := 0; ; {
 		if err := c.in.full(b[at:], len(b) == n); err != nil {
+			bodies.Free(b)
 			return nil, err
 		}
 		if len(b) == n {
 			return b, nil
 		}
-		at = len(b)
-		grown := make([]byte, min(n, 2*len(b)))
-		copy(grown, b)
+		grown := bodies.take(min(n, growth*len(b)))
+		at = copy(grown, b)
+		bodies.Free(b)
 		b = grown
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// pairs gives both kinds of connection: sockets and net.Pipe.
+// pairs gives all kinds of connection: sockets, net.Pipe and Pipe.
 func pairs(t *testing.T) map[string][2]net.Conn {
 	t.Helper()
 	host, child, err := Pair()
@@ -27,7 +27,8 @@ func pairs(t *testing.T) map[string][2]net.Conn {
 		t.Fatal(err)
 	}
 	a, b := net.Pipe()
-	return map[string][2]net.Conn{"socket": {host, other}, "pipe": {a, b}}
+	c, d := Pipe()
+	return map[string][2]net.Conn{"socket": {host, other}, "pipe": {a, b}, "in process": {c, d}}
 }
 
 func open(Header) error { return nil }
@@ -69,6 +70,32 @@ func TestFrames(t *testing.T) {
 			}
 			_ = to.Close()
 		})
+	}
+}
+
+// A body arrives whole however little room its block has, and within a process it is the block itself if the room suffices.
+func TestBlocks(t *testing.T) {
+	for name, c := range pairs(t) {
+		from, to := New(c[0], DefaultMaxBody), New(c[1], DefaultMaxBody)
+		for _, size := range []struct {
+			before, own, after int
+			inPlace            bool
+		}{{64, 4000, 32, true}, {0, 1, 7, true}, {65, 100, 4, false}, {8, 4000, 33, false}, {8, 9000, 8, false}, {8, 0, 8, false}} {
+			block := NewBlock(64, 4096-64)
+			own := append(block.Bytes(), bytes.Repeat([]byte{2}, size.own)...)
+			parts := [][]byte{bytes.Repeat([]byte{1}, size.before), own, bytes.Repeat([]byte{3}, size.after)}
+			want, sent := bytes.Join(parts, nil), make(chan error)
+			go func() { sent <- from.WriteBlock(Header{Kind: KindBatch}, block, parts...) }()
+			h, body, err := to.Read(open)
+			if err = errors.Join(err, <-sent); err != nil || int(h.Length) != len(want) || !bytes.Equal(body.Bytes(), want) {
+				t.Fatalf("%s %v: damaged, %v", name, size, err)
+			}
+			if name == "in process" && size.inPlace && &body.Bytes()[size.before] != &own[0] {
+				t.Errorf("%v was copied", size)
+			}
+			body.Release()
+		}
+		_, _ = from.Close(), to.Close()
 	}
 }
 

@@ -62,10 +62,10 @@ type SinkStatus struct {
 
 // SinkSession is an open sink.
 type SinkSession interface {
-	// Publish offers a batch under an attempt number; the session retains the batch as long as it needs it. One attempt at a time.
-	// It must be called in State Open only; otherwise the attempt is answered with a failure. The batch holds MaxAttemptBytes of payloads
-	// at most, or one payload.
-	Publish(attempt uint64, batch arrow.RecordBatch)
+	// Publish offers the rows of the batches, in order, under an attempt number. The session keeps the slice, to read it, and retains the batches as
+	// long as it needs them. One attempt at a time. It must be called in State Open only; otherwise the attempt is answered with a failure.
+	// The batches hold MaxAttemptBytes of payloads at most, or one payload.
+	Publish(attempt uint64, batches ...arrow.RecordBatch)
 	// Close flushes and ends the session, bounded by ctx.
 	Close(ctx context.Context) error
 }

@@ -110,17 +110,19 @@ func (e *Emitter) publish(l *lanes.Lane) {
 	if e.sink.under || e.sink.waiting || !e.sink.open || e.session == nil {
 		return
 	}
-	record := e.portion()
+	records := e.portion()
 	e.sink.attempt++
 	e.sink.under = true
 	e.stats.publishing()
-	e.session.Publish(e.sink.attempt, record)
-	record.Release()
+	e.session.Publish(e.sink.attempt, records...)
+	for _, r := range records {
+		r.Release()
+	}
 }
 
-// portion gathers the oldest unanswered payloads: those of the whole flush, unless they are more than an attempt may hold.
-func (e *Emitter) portion() arrow.RecordBatch {
-	pieces := make([]batch.Piece, 0, len(e.held))
+// portion lists the oldest unanswered payloads: those of the whole flush, unless they are more than an attempt may hold.
+func (e *Emitter) portion() []arrow.RecordBatch {
+	pieces := make([]arrow.RecordBatch, 0, len(e.held))
 	room := connector.MaxAttemptBytes
 	for _, p := range e.held {
 		if p.open == 0 {
@@ -130,16 +132,30 @@ func (e *Emitter) portion() arrow.RecordBatch {
 		if !whole && len(rows) == 0 {
 			break
 		}
-		p.record.Retain()
-		pieces = append(pieces, batch.Piece{Record: p.record, Rows: rows, Low: noMarks(p.rows), High: noMarks(p.rows)})
+		pieces = p.appendRuns(pieces, rows)
 		e.sink.last = p.firstID + uint64(p.rows) - 1
 		if room -= size; !whole {
 			e.sink.last = p.firstID + uint64(rows[len(rows)-1])
 			break
 		}
 	}
-	record, _, _ := batch.Gather(sinkSchema, pieces, e.config.Alloc)
-	return record
+	return pieces
+}
+
+// appendRuns adds a reference to each run of consecutive rows; nil stands for all rows.
+func (p *payloads) appendRuns(pieces []arrow.RecordBatch, rows []uint32) []arrow.RecordBatch {
+	if rows == nil {
+		p.record.Retain()
+		return append(pieces, p.record)
+	}
+	first := 0
+	for n, r := range rows {
+		if n+1 == len(rows) || rows[n+1] != r+1 {
+			pieces = append(pieces, p.record.NewSlice(int64(rows[first]), int64(r)+1))
+			first = n + 1
+		}
+	}
+	return pieces
 }
 
 // oldest lists the unanswered rows that fit into room, nil for all rows there are; whole says that no unanswered row is left out. With first
@@ -178,16 +194,6 @@ func (e *Emitter) oldest() uint64 {
 	}
 	return e.nextID
 }
-
-// noMarks is a shared column of zero watermarks: sinks have none.
-func noMarks(n int) []int64 {
-	if n <= len(zeroMarks) {
-		return zeroMarks[:n]
-	}
-	return make([]int64, n)
-}
-
-var zeroMarks [4096]int64
 
 // answered takes up the outcome of an attempt.
 func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connector.SinkAnswer, failure error) {

@@ -114,12 +114,14 @@ type sinkSession struct {
 	at int
 }
 
-func (x sinkSession) Publish(number uint64, batch arrow.RecordBatch) {
+func (x sinkSession) Publish(number uint64, batches ...arrow.RecordBatch) {
 	a := Attempt{Number: number}
-	ids, payloads := batch.Column(connector.SinkID).(*array.Uint64), batch.Column(connector.SinkPayload).(*array.Binary)
-	for i := range ids.Len() {
-		a.IDs = append(a.IDs, ids.Value(i))
-		a.Payloads = append(a.Payloads, string(payloads.Value(i)))
+	for _, batch := range batches {
+		ids, payloads := batch.Column(connector.SinkID).(*array.Uint64), batch.Column(connector.SinkPayload).(*array.Binary)
+		for i := range ids.Len() {
+			a.IDs = append(a.IDs, ids.Value(i))
+			a.Payloads = append(a.Payloads, string(payloads.Value(i)))
+		}
 	}
 	x.s.mu.Lock()
 	x.s.attempts = append(x.s.attempts, a)
