@@ -40,11 +40,22 @@ func Hash(password string) (string, error) {
 	if len(password) == 0 || len(password) > MaxPasswordBytes {
 		return "", fault.New(fault.UserPassword, "users.Hash", ident.Ref{}, fmt.Sprintf("a password of %d bytes", len(password)), nil)
 	}
+	return hashWith(password, memoryKiB, passes), nil
+}
+
+// Generate makes a password as GeneratePassword does, and its stored form at the least cost that argon2id has. A slow hash protects a
+// password that can be guessed; 144 random bits cannot.
+func Generate() (password, phc string) {
+	password = GeneratePassword()
+	return password, hashWith(password, 8*lanes, 1)
+}
+
+func hashWith(password string, memoryKiB, passes uint32) string {
 	salt := make([]byte, saltBytes)
 	_, _ = rand.Read(salt) // never fails; it ends the process instead
 	key := argon2.IDKey([]byte(password), salt, passes, memoryKiB, lanes, keyBytes)
 	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$%s$%s", argon2.Version, memoryKiB, passes, lanes,
-		base64.RawStdEncoding.EncodeToString(salt), base64.RawStdEncoding.EncodeToString(key)), nil
+		base64.RawStdEncoding.EncodeToString(salt), base64.RawStdEncoding.EncodeToString(key))
 }
 
 var errHash = errors.New("stored password hash is not a valid argon2id PHC string")
