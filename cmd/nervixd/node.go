@@ -43,6 +43,7 @@ const closeTimeout = 5 * time.Second
 type nodeOptions struct {
 	data       string
 	connectors string
+	builtIn    bool // FILE is served in this process, unless the folder of connectors has another program for it
 	fileRoot   string
 	session    string // the address clients are told
 	guests     guestOptions
@@ -91,10 +92,7 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	if err != nil {
 		return n, err
 	}
-	if n.admin, err = n.dir.Admin(users.GeneratePassword); err != nil {
-		return n, err
-	}
-	phc, err := users.Hash(n.admin.Password)
+	first, err := n.firstUsers(reached)
 	if err != nil {
 		return n, err
 	}
@@ -139,7 +137,7 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	n.control, err = control.Open(ctx, control.Config{
 		Log: n.raft, Checker: checker{plugins: n.plugins, fileRoot: o.fileRoot, state: n.raft.State}, Installer: n.engine, Inspector: inspector{n}, Hasher: hasher{},
 		Modules: moduleJudge{n.modules}, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
-		Cluster: identity.Cluster.String(), Users: []registry.User{{Name: datadir.AdminUser, PHC: phc}},
+		Cluster: identity.Cluster.String(), Users: first,
 		Node:   registry.Node{ID: identity.Node, Incarnation: n.dir.Incarnation(), Logical: identity.Node.String() + ".node", Session: o.session},
 		Logger: o.log,
 	})
@@ -150,6 +148,23 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	n.opened.Store(true)
 	n.keeper, err = n.keepRevision()
 	return n, err
+}
+
+// firstUsers reads or makes the credentials of the first user, and gives the users that an empty state begins with. A folder that has reached a
+// revision has its users, and spends no time on a hash.
+func (n *node) firstUsers(reached ident.Revision) (_ []registry.User, err error) {
+	var phc string
+	n.admin, err = n.dir.Admin(func() (password string) {
+		password, phc = users.Generate()
+		return password
+	})
+	if err != nil || reached > 0 {
+		return nil, err
+	}
+	if phc == "" { // the file was there, so somebody may have chosen the password
+		phc, err = users.Hash(n.admin.Password)
+	}
+	return []registry.User{{Name: datadir.AdminUser, PHC: phc}}, err
 }
 
 // raftFailed ends the process: the log of the control plane can no longer be stored or applied. While the node opens it is the folder that is
@@ -182,6 +197,9 @@ func (n *node) openPlugins() error {
 	run, err := n.runFolder()
 	if err != nil {
 		return err
+	}
+	if n.options.builtIn {
+		installed = withBuiltInFile(installed, folder, n.options.log)
 	}
 	n.plugins = supervise.New(supervise.Options{
 		Connectors: installed, FileRoot: n.options.fileRoot, Log: n.options.log, Launcher: supervise.GoPlugin{RunDir: run, Log: n.options.log},

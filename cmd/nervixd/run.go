@@ -62,7 +62,7 @@ Without --data nothing is kept: each run reads its sources from the beginning. E
 	}
 	f := c.Flags()
 	f.StringVar(&o.data, "data", "", "data folder (default: a temporary one, removed afterwards)")
-	f.StringVar(&o.connectors, "connectors", "", "folder of connectors (default: connectors beside this binary)")
+	f.StringVar(&o.connectors, "connectors", "", "folder of connectors, each run as a process (default: FILE is built in, others are in connectors beside this binary)")
 	f.StringVar(&o.fileRoot, "file-root", "", "folder below which files may be read and written (default: the working directory)")
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
@@ -104,7 +104,7 @@ func runFile(path string, o runOptions) error {
 	}
 	ctx, stop := stopSignals()
 	defer stop()
-	n, err := openNode(ctx, nodeOptions{data: o.data, connectors: o.connectors, fileRoot: o.fileRoot, log: log, guests: o.guests})
+	n, err := openNode(ctx, nodeOptions{data: o.data, connectors: o.connectors, builtIn: o.connectors == "", fileRoot: o.fileRoot, log: log, guests: o.guests})
 	if err != nil {
 		return err
 	}

@@ -1,23 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package inproc runs connectors of the SDK inside the host's own process (P-013): for connectors that are built in and for tests of graphs.
-// Control calls are plain calls and the data connection is net.Pipe; everything else, frames, credit, epochs, sessions, is the code that
+// Control calls are plain calls and the data connection is wire.Pipe; everything else, frames, credit, epochs, sessions, is the code that
 // real processes use, so the semantics are the same. Under testing/synctest it follows the fake clock.
+//
+// A panic in a call of a source or sink ends the incarnation, as it would end a process, and not the host.
+// A call that never returns cannot be ended as a process can: the host stops
+// waiting and leaves its goroutine behind.
 package inproc
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
+	"runtime/debug"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/plugins/wire"
 )
 
 // Launcher launches SDK connectors without a process.
@@ -49,12 +59,14 @@ func (l *Launcher) Launch(_ context.Context, c supervise.Installed) (supervise.R
 	if !ok {
 		return nil, fault.New(fault.PluginUnknown, "inproc.Launch", ident.Ref{}, c.Descriptor.Kind, nil)
 	}
-	host, plugin := net.Pipe()
-	i := &incarnation{server: sdk.NewServer(connector, plugin, l.log), data: host, exited: make(chan struct{})}
-	go func() {
-		defer close(i.exited)
-		_ = i.server.Run()
-	}()
+	host, plugin := wire.Pipe()
+	i := &incarnation{data: host, exited: make(chan struct{}), killed: make(chan struct{})}
+	connector = contain(connector, func(p any) {
+		l.log.Error("connector panicked", "connector", c.Descriptor.Kind, "trace", fmt.Sprintf("panic: %v\n%s", p, debug.Stack()))
+		i.end(fmt.Sprintf("panic: %v", p))
+	})
+	i.server = sdk.NewServer(connector, plugin, l.log)
+	go i.run()
 	l.mu.Lock()
 	l.running[c.Descriptor.Kind] = i
 	l.mu.Unlock()
@@ -75,6 +87,32 @@ type incarnation struct {
 	server *sdk.Server
 	data   net.Conn
 	exited chan struct{}
+	killed chan struct{}
+	reason atomic.Pointer[string] // why it was killed
+}
+
+// killGrace is how long the calls of a killed connector may take to return. With the graces of a stop it stays within 5 s.
+const killGrace = 2 * time.Second
+
+// run serves until the server has let go of everything, or until it was killed and does not.
+func (i *incarnation) run() {
+	defer close(i.exited)
+	served := make(chan struct{})
+	go func() {
+		defer close(served)
+		_ = i.server.Run()
+	}()
+	select {
+	case <-served:
+		return
+	case <-i.killed:
+	}
+	grace := osclock.NewAlarm(killGrace)
+	defer grace.Stop()
+	select {
+	case <-served:
+	case <-grace.C():
+	}
 }
 
 // Control and the other methods implement supervise.Running.
@@ -89,8 +127,13 @@ func (i *incarnation) PID() int { return 0 }
 // Exited is closed when the server ended.
 func (i *incarnation) Exited() <-chan struct{} { return i.exited }
 
-// Reason is always the same.
-func (i *incarnation) Reason() string { return "ended" }
+// Reason names the panic, if there was one.
+func (i *incarnation) Reason() string {
+	if reason := i.reason.Load(); reason != nil {
+		return *reason
+	}
+	return "ended"
+}
 
 // LastLines is empty: logs go to the logger directly.
 func (i *incarnation) LastLines() []string { return nil }
@@ -99,7 +142,14 @@ func (i *incarnation) LastLines() []string { return nil }
 func (i *incarnation) Terminate() { i.server.Abort() }
 
 // Kill ends the server.
-func (i *incarnation) Kill() { i.server.Abort() }
+func (i *incarnation) Kill() { i.end("ended") }
+
+func (i *incarnation) end(reason string) {
+	if i.reason.CompareAndSwap(nil, &reason) {
+		close(i.killed)
+	}
+	i.server.Abort()
+}
 
 // Release has nothing to free.
 func (i *incarnation) Release() {}
@@ -107,16 +157,33 @@ func (i *incarnation) Release() {}
 // control calls the server directly.
 type control struct{ s *sdk.Server }
 
+// bounded makes a call that runs the connector's code. As over gRPC, the caller waits no longer than ctx lasts.
+func bounded[Request, Reply any](ctx context.Context, call func(context.Context, Request) (*Reply, error), in Request) (*Reply, error) {
+	var reply *Reply
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		reply, err = call(ctx, in)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return reply, err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
 func (c control) Configure(ctx context.Context, in *pluginv1.ConfigureRequest, _ ...grpc.CallOption) (*pluginv1.ConfigureReply, error) {
 	return c.s.Configure(ctx, in)
 }
 
 func (c control) OpenSource(ctx context.Context, in *pluginv1.OpenSourceRequest, _ ...grpc.CallOption) (*pluginv1.OpenSourceReply, error) {
-	return c.s.OpenSource(ctx, in)
+	return bounded(ctx, c.s.OpenSource, in)
 }
 
 func (c control) OpenSink(ctx context.Context, in *pluginv1.OpenSinkRequest, _ ...grpc.CallOption) (*pluginv1.OpenSinkReply, error) {
-	return c.s.OpenSink(ctx, in)
+	return bounded(ctx, c.s.OpenSink, in)
 }
 
 func (c control) Reject(ctx context.Context, in *pluginv1.RejectRequest, _ ...grpc.CallOption) (*pluginv1.RejectReply, error) {

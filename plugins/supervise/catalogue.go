@@ -24,6 +24,8 @@ type Installed struct {
 	Descriptor descriptor.Descriptor
 	// Path is the absolute path of the binary; empty for connectors without a process.
 	Path string
+	// Launcher, unless nil, starts this connector in place of Options.Launcher.
+	Launcher Launcher
 }
 
 // Discover reads a connectors directory: <kind> and <kind>.json. A damaged descriptor, a missing binary or a kind that does not match

@@ -91,6 +91,9 @@ func newProcess(c Installed, o Options) *process {
 		},
 		events: newMailbox[occurrence](), done: make(chan struct{}), alarm: osclock.NewAlarm(time.Hour),
 	}
+	if c.Launcher != nil {
+		p.launcher = c.Launcher
+	}
 	p.alarm.Stop()
 	p.mu.sessions = make(map[attached]struct{})
 	p.mu.status = Status{Kind: c.Descriptor.Kind, State: idle.String()}
