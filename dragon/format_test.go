@@ -46,7 +46,7 @@ func TestAFolderOfAnotherFormatIsRefused(t *testing.T) {
 			reasons++
 		}
 	}
-	if reasons != 1 || !strings.Contains(stderr.String(), "code=control.format") || !strings.Contains(stderr.String(), "format 1; this version reads 2; open the data folder with the version that wrote it") {
+	if reasons != 1 || !strings.Contains(stderr.String(), "code=control.format") || !strings.Contains(stderr.String(), "format 1; this version reads 2 to 3; open the data folder with the version that wrote it") {
 		t.Errorf("%d reasons, want one that names the formats:\n%s", reasons, stderr.String())
 	}
 }

@@ -207,6 +207,7 @@ func (c *Control) statement(h head) answer {
 
 // recall answers from the kept outcomes. A pending one is joined: its conclusion is committed by whoever runs it.
 func (c *Control) recall(h head) (answer, bool) {
+	c.followClock()
 	res, known := c.State().Recall(h.reference, h.user, h.domain, h.digest)
 	if !known {
 		return answer{}, false

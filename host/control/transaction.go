@@ -174,6 +174,7 @@ func (c *Control) EndSession(ctx context.Context, user ident.Name, id ident.Refe
 // expireIdle is the goroutine that lets unbound idle transactions expire.
 func (c *Control) expireIdle() {
 	osclock.Every(c.ctx, housekeeping, func() {
+		c.followClock()
 		now := osclock.UTC()
 		for _, t := range c.State().Transactions() {
 			c.mu.Lock()

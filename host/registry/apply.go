@@ -153,7 +153,7 @@ func (s *State) applyBody(c *Command) (*State, Result, error) {
 	case *ReconcileAuthority:
 		next, res := s.reconcileAuthority(b)
 		return next, res, nil
-	case *Conclude:
+	case *Conclude, *ObserveClock:
 		return s, applied(), nil
 	}
 	if next, res, known := s.applyVersion(c); known {

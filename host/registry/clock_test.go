@@ -85,12 +85,12 @@ func checkClock(t *rapid.T, before, after clock.Lifecycle, c *registry.Command, 
 // TestOtherFormatsAreRefusedByName reads what an earlier version wrote.
 func TestOtherFormatsAreRefusedByName(t *testing.T) {
 	entry := registry.EncodeCommand(&registry.Command{UTC: vtime.UTCFromNS(1), Body: &registry.Stop{Domain: "d", Generation: 0x0101}})
-	old := bytes.Replace(entry, []byte{2, 0, 0, 0}, []byte{1, 0, 0, 0}, 1)
+	old := bytes.Replace(entry, []byte{byte(registry.CommandFormat), 0, 0, 0}, []byte{1, 0, 0, 0}, 1)
 	if _, err := registry.DecodeCommand(old); fault.CodeOf(err) != fault.ControlFormat {
 		t.Errorf("a command of format 1: %v", err)
 	}
 	snapshot := registry.EncodeSnapshot(registry.NewState())
-	for at, what := range map[int]string{4: "format", 8: "hard constants"} {
+	for at, what := range map[int]string{4: "format", 8: "mark"} {
 		old := bytes.Clone(snapshot)
 		old[at] ^= 3
 		if _, err := registry.DecodeSnapshot(old); fault.CodeOf(err) != fault.ControlFormat {

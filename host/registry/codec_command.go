@@ -3,6 +3,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -15,7 +16,8 @@ import (
 // EncodeCommand gives the log entry of a command (docs/formats/control.md).
 func EncodeCommand(c *Command) []byte {
 	w := &wire.ControlCommand{
-		Format: CommandFormat, UtcNs: c.UTC.NS(), Reference: packReference(c.Reference), User: string(c.User), Domain: string(c.Domain),
+		Format: cmp.Or(c.olderFormat, CommandFormat),
+		UtcNs:  c.UTC.NS(), Reference: packReference(c.Reference), User: string(c.User), Domain: string(c.Domain),
 		Text: c.Text, Pending: c.Pending, Body: packBody(c.Body),
 	}
 	if c.Digest != (Digest{}) {
@@ -36,13 +38,16 @@ func DecodeCommand(entry []byte) (*Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	if w.Format != CommandFormat {
-		return nil, otherFormat(fmt.Sprintf("a command of format %d; this version reads %d", w.Format, CommandFormat))
+	if w.Format < format2 || w.Format > CommandFormat {
+		return nil, otherFormat(fmt.Sprintf("a command of format %d; this version reads %d to %d", w.Format, format2, CommandFormat))
 	}
 	var r reader
 	c := &Command{
 		UTC: vtime.UTCFromNS(w.UtcNs), Reference: r.reference(w.Reference), User: ident.Name(w.User), Domain: ident.Name(w.Domain),
 		Digest: r.digest(w.Digest), Text: w.Text, Pending: w.Pending, Body: r.body(w.Body),
+	}
+	if w.Format != CommandFormat {
+		c.olderFormat = w.Format
 	}
 	if w.Step != nil {
 		c.Step = &Step{r.given(w.Step.Transaction), w.Step.Through}
@@ -112,6 +117,8 @@ func (r *reader) body(b *wire.ControlBody) Body {
 		}
 	case *wire.ControlConclude:
 		return &Conclude{}
+	case *wire.ControlObserveClock:
+		return &ObserveClock{}
 	}
 	if body := r.resourceBody(b); body != nil {
 		return body
@@ -164,6 +171,8 @@ func packBody(b Body) *wire.ControlBody {
 		}}
 	case *Stop:
 		return &wire.ControlBody{Type: wire.ControlBodyStop, Value: &wire.ControlStop{Domain: string(v.Domain), Generation: uint64(v.Generation)}}
+	case *ObserveClock:
+		return &wire.ControlBody{Type: wire.ControlBodyObserveClock, Value: &wire.ControlObserveClock{}}
 	default:
 		return packClientBody(b)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/wire"
 )
 
-// The frame around a snapshot body: magic, format, a reserved half-word, hash of the hard constants, length of the body, body, checksum.
+// The frame around a snapshot body: magic, format, a reserved half-word, the mark of the format, length of the body, body, checksum.
 const (
 	snapshotMagic  = "NVXS"
 	snapshotHeader = 4 + 2 + 2 + 8 + 8
@@ -30,7 +30,7 @@ func EncodeSnapshot(s *State) []byte {
 	b = append(b, snapshotMagic...)
 	b = binary.LittleEndian.AppendUint16(b, SnapshotFormat)
 	b = binary.LittleEndian.AppendUint16(b, 0)
-	b = binary.LittleEndian.AppendUint64(b, HardHash())
+	b = binary.LittleEndian.AppendUint64(b, snapshotMarks[SnapshotFormat])
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(body)))
 	b = append(b, body...)
 	return binary.LittleEndian.AppendUint64(b, xxh3.Hash(b))
@@ -41,11 +41,13 @@ func DecodeSnapshot(b []byte) (*State, error) {
 	if len(b) < snapshotHeader+snapshotTrail || string(b[:4]) != snapshotMagic {
 		return nil, corrupt("this is no snapshot of the control plane")
 	}
-	if format := binary.LittleEndian.Uint16(b[4:]); format != SnapshotFormat {
-		return nil, otherFormat(fmt.Sprintf("a snapshot of format %d; this version reads %d", format, SnapshotFormat))
+	format := binary.LittleEndian.Uint16(b[4:])
+	mark, read := snapshotMarks[format]
+	if !read {
+		return nil, otherFormat(fmt.Sprintf("a snapshot of format %d; this version reads %d to %d", format, format2, SnapshotFormat))
 	}
-	if binary.LittleEndian.Uint64(b[8:]) != HardHash() {
-		return nil, otherFormat("a snapshot that was written with other hard constants")
+	if binary.LittleEndian.Uint64(b[8:]) != mark {
+		return nil, otherFormat(fmt.Sprintf("a snapshot of format %d that no released version wrote", format))
 	}
 	end := len(b) - snapshotTrail
 	if binary.LittleEndian.Uint64(b[16:]) != uint64(end-snapshotHeader) || binary.LittleEndian.Uint16(b[6:]) != 0 {
@@ -68,7 +70,7 @@ func DecodeSnapshot(b []byte) (*State, error) {
 
 func packState(s *State) *wire.ControlSnapshot {
 	w := &wire.ControlSnapshot{
-		Cluster: s.Cluster, Revision: uint64(s.Revision), NowNs: s.Now.NS(), FenceMs: s.FenceMilli, SweptMinute: s.sweptMinute,
+		Cluster: s.Cluster, Revision: uint64(s.Revision), NowNs: s.Now.NS(), FenceMs: s.fenceMilli, SweptMinute: s.sweptMinute,
 		Limits: packLimits(s.Limits),
 	}
 	for _, id := range s.NodeIDs() {
@@ -86,6 +88,9 @@ func packState(s *State) *wire.ControlSnapshot {
 	executions := slices.SortedFunc(s.executions.all, func(a, b *Execution) int { return compareReferences(a.Reference, b.Reference) })
 	w.Executions = each(executions, packExecution)
 	w.Transactions = each(s.Transactions(), packTransaction)
+	for _, one := range s.forgotten {
+		w.ForgottenMs = append(w.ForgottenMs, one.first, one.last)
+	}
 	return w
 }
 
@@ -136,7 +141,8 @@ func packTransaction(t *Transaction) *wire.ControlStoredTransaction {
 func (r *reader) state(w *wire.ControlSnapshot) *State {
 	s := NewState()
 	s.Cluster, s.Revision, s.Now = w.Cluster, ident.Revision(w.Revision), vtime.UTCFromNS(w.NowNs)
-	s.FenceMilli, s.sweptMinute, s.Limits = w.FenceMs, w.SweptMinute, r.limits(w.Limits)
+	s.fenceMilli, s.sweptMinute, s.Limits = w.FenceMs, w.SweptMinute, r.limits(w.Limits)
+	s.forgotten = r.forgotten(w.ForgottenMs)
 	for _, n := range w.Nodes {
 		s.Nodes[ident.Node(n.Node)] = Node{ident.Node(n.Node), ident.Incarnation(n.Incarnation), n.Logical, n.Session}
 	}
@@ -158,6 +164,18 @@ func (r *reader) state(w *wire.ControlSnapshot) *State {
 		s.transactions.load(loaded.ID, loaded)
 	}
 	return s
+}
+
+func (r *reader) forgotten(ends []int64) (f forgotten) {
+	before := int64(-1)
+	for pair := range slices.Chunk(ends, 2) {
+		if len(pair) != 2 || pair[0] <= before || pair[1] < pair[0] {
+			r.fail("the times of dropped outcomes are no ascending spans")
+			return nil
+		}
+		f, before = append(f, span{pair[0], pair[1]}), pair[1]
+	}
+	return f
 }
 
 func (r *reader) domain(w *wire.ControlStoredDomain) *Domain {

@@ -21,6 +21,8 @@ type Command struct {
 	Step      *Step
 	Concludes *Conclusion // settled together with the effect
 	Body      Body
+	// olderFormat is the format of an entry that an earlier version stored, whose rules apply to it; zero is CommandFormat.
+	olderFormat uint32
 }
 
 // Step ties an effect to the progress of a committing transaction; both become durable in one write.
@@ -37,6 +39,9 @@ type Conclusion struct {
 
 // Body is what a command does. The bodies are the types of this file.
 type Body interface{ body() }
+
+// ObserveClock has no effect but that of every command: the state takes over its time. A node proposes it when its clock was set back.
+type ObserveClock struct{}
 
 // Bootstrap sets up an empty state once; repeated with the same cluster it changes nothing.
 type Bootstrap struct {
@@ -211,6 +216,7 @@ func (*DropUser) body()            {}
 func (*BeginTransaction) body()    {}
 func (*AppendStatement) body()     {}
 func (*SetTransactionState) body() {}
+func (*ObserveClock) body()        {}
 func (*Conclude) body()            {}
 func (*AdmitVersion) body()        {}
 func (*CompleteVersion) body()     {}

@@ -14,7 +14,7 @@
 //
 // # What one Apply does, in this order
 //
-//  1. moves State.Now and the reference fence forward, never back, and drops what is past its retention
+//  1. sets State.Now to the time of the command and drops what is past its retention
 //  2. settles the execution reference: expired, conflict, kept outcome, or new (X-064..X-074)
 //  3. settles the transaction step the command belongs to, if any
 //  4. applies the body: Applied, Stale (plan again) or Refused

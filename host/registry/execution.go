@@ -39,7 +39,7 @@ type Execution struct {
 // refusal builds the outcome of a refused command.
 func refusal(code fault.Code, text string) Outcome { return Outcome{Code: code, Text: text} }
 
-// Difference names what distinguishes a repetition from the recorded command, in the order of X-070; empty when nothing does.
+// Difference names what distinguishes a repetition from the recorded command, user before domain before content; empty when nothing does.
 func (e *Execution) Difference(owner ident.Name, domain ident.Domain, digest Digest) string {
 	switch {
 	case e.Owner != owner:
@@ -55,10 +55,10 @@ func (e *Execution) Difference(owner ident.Name, domain ident.Domain, digest Dig
 // Recall answers a reference from the kept outcomes before anything is planned: expired, conflict, kept, or nothing known (ok false).
 // Apply asks the same question again, because another command may have come in between.
 func (s *State) Recall(r ident.Reference, owner ident.Name, domain ident.Domain, digest Digest) (res Result, ok bool) {
-	if r.UnixMilli() <= s.FenceMilli {
+	e, known := s.executions.get(r)
+	if s.tooOld(r) || !known && s.forgotten.covers(r.UnixMilli()) {
 		return refused(fault.ControlExpired, "execution reference "+r.String()+" is older than the 15 minutes for which outcomes are kept"), true
 	}
-	e, known := s.executions.get(r)
 	if !known {
 		return Result{}, false
 	}
@@ -93,27 +93,5 @@ func (s *State) conclude(c *Conclusion) *State {
 	done.Pending, done.Outcome = false, c.Outcome
 	next := *s
 	next.executions = s.executions.with(e.Reference, &done)
-	return &next
-}
-
-// advance moves the time and the fence forward and, once a minute of carried time, drops what is past its retention.
-func (s *State) advance(c *Command) *State {
-	next := *s
-	if next.Now.NS() < c.UTC.NS() {
-		next.Now = c.UTC
-	}
-	now := next.Now.UnixMilli()
-	next.FenceMilli = max(next.FenceMilli, now-int64(ReferenceValidity/time.Millisecond))
-	minute := now / int64(time.Minute/time.Millisecond)
-	if minute == s.sweptMinute {
-		return &next
-	}
-	next.sweptMinute = minute
-	next.executions = s.executions.without(func(r ident.Reference, e *Execution) bool {
-		return r.UnixMilli() <= next.FenceMilli && !e.Pending
-	})
-	next.transactions = s.transactions.without(func(_ ident.Reference, t *Transaction) bool {
-		return t.State.Finished() && next.Now.NS()-t.Finished.NS() >= int64(next.Limits.Tombstone)
-	})
 	return &next
 }

@@ -80,7 +80,7 @@ func TestFormsRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(c, back, times); diff != "" {
+		if diff := cmp.Diff(c, back, times, cmp.AllowUnexported(registry.Command{})); diff != "" {
 			t.Fatal(diff)
 		}
 		res := registry.Result{Verdict: registry.Refused, Revision: 7, Outcome: g.outcome()}

@@ -28,20 +28,21 @@ type User struct {
 type State struct {
 	Cluster  string // empty until Bootstrap
 	Revision ident.Revision
-	// Now is the greatest time any command carried. Retention is judged by it.
-	Now vtime.UTC
-	// FenceMilli refuses every reference whose own time (Unix milliseconds) is not after it. It only moves forward.
-	FenceMilli int64
-	Limits     Limits
-	Nodes      map[ident.Node]Node
-	Domains    map[ident.Domain]*Domain
-	Users      map[ident.Name]User
+	// Now is the time that the last command carried. Retention is judged by it.
+	Now     vtime.UTC
+	Limits  Limits
+	Nodes   map[ident.Node]Node
+	Domains map[ident.Domain]*Domain
+	Users   map[ident.Name]User
 
 	executions   *byReference[*Execution]
 	transactions *byReference[*Transaction]
 	openCount    int    // transactions OPEN or COMMITTING; follows from transactions
 	openBytes    uint64 // their text; follows from transactions
 	sweptMinute  int64  // the minute of Now at which retention was last enforced
+	forgotten    forgotten
+	// fenceMilli refuses every reference whose own time (Unix milliseconds) is not after it: format 2 dropped their outcomes without a trace.
+	fenceMilli int64
 }
 
 // NewState is the empty state before the first entry.

@@ -3,6 +3,8 @@
 package wire
 
 import (
+	"errors"
+
 	flatbuffers "github.com/google/flatbuffers/go"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -67,8 +69,15 @@ func pack(object func(*flatbuffers.Builder) flatbuffers.UOffsetT, id string) []b
 
 func judge(root int, b []byte, limit int) error {
 	limits := verify.Limits{MaxBytes: limit, MaxDepth: maxControlDepth, MaxEntries: maxControlEntries}
-	if err := verify.Verify(&controlfb.Schema, root, b, limits); err != nil {
-		return fault.New(fault.WireInvalid, "wire.DecodeControl", ident.Ref{}, "stored control data is damaged", err)
+	err := verify.Verify(&controlfb.Schema, root, b, limits)
+	if err == nil {
+		return nil
 	}
-	return nil
+	// Log and snapshots have checksums, so what the schema does not declare was written on purpose: by a later version.
+	var v *verify.Violation
+	if errors.As(err, &v) && (v.Rule == verify.RuleUnknownMember || v.Rule == verify.RuleUnion || v.Rule == verify.RuleEnum) {
+		const detail = "stored control data holds what this version does not know; open the data folder with the version that wrote it, or a later one"
+		return fault.New(fault.ControlFormat, "wire.DecodeControl", ident.Ref{}, detail, err)
+	}
+	return fault.New(fault.WireInvalid, "wire.DecodeControl", ident.Ref{}, "stored control data is damaged", err)
 }

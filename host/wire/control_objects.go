@@ -28,6 +28,7 @@ type (
 	ControlAppendStatement     = controlfb.AppendStatementT
 	ControlSetTransactionState = controlfb.SetTransactionStateT
 	ControlConclude            = controlfb.ConcludeT
+	ControlObserveClock        = controlfb.ObserveClockT
 	ControlStep                = controlfb.StepT
 	ControlConclusion          = controlfb.ConclusionT
 	ControlCommand             = controlfb.CommandT
@@ -80,4 +81,5 @@ const (
 	ControlBodyCompleteVersion     = controlfb.BodyCompleteVersion
 	ControlBodyFailVersion         = controlfb.BodyFailVersion
 	ControlBodyReconcileAuthority  = controlfb.BodyReconcileAuthority
+	ControlBodyObserveClock        = controlfb.BodyObserveClock
 )

@@ -3,6 +3,11 @@
 package wire_test
 
 import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/wire"
@@ -38,6 +43,45 @@ func TestControlResultsShareNoLayoutWrongly(t *testing.T) {
 			b := wire.EncodeControlResult(&wire.ControlResult{Verdict: 1, Revision: revision, Outcome: o})
 			if _, err := wire.DecodeControlResult(b); err != nil {
 				t.Errorf("revision %d, outcome %+v: %v", revision, o, err)
+			}
+		}
+	}
+}
+
+// declarations gives the members of each table, enumeration and union of a schema file, by the head of its declaration.
+func declarations(t *testing.T, path string) map[string][]string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	bare := regexp.MustCompile(`//.*`).ReplaceAllString(string(text), "")
+	found := map[string][]string{}
+	for _, m := range regexp.MustCompile(`(?m)^((table|enum|union) [^{]*) \{([^}]*)\}`).FindAllStringSubmatch(bare, -1) {
+		separator := ','
+		if m[2] == "table" {
+			separator = ';'
+		}
+		found[m[1]] = strings.FieldsFunc(strings.Join(strings.Fields(m[3]), ""), func(r rune) bool { return r == separator })
+	}
+	return found
+}
+
+// TestControlSchemaOnlyGrows holds the schema against that of each release: what was stored then passes now and means the same.
+func TestControlSchemaOnlyGrows(t *testing.T) {
+	present := declarations(t, "fbs/control.fbs")
+	releases, _ := filepath.Glob("testdata/control-*.fbs")
+	if len(releases) == 0 || len(present["union Body"]) != len(controlfb.Schema.Unions[0].Tables) {
+		t.Fatalf("%d releases; bodies %v", len(releases), present["union Body"])
+	}
+	demanded := regexp.MustCompile(`\(.*(required|nonzero)`)
+	for _, release := range releases {
+		for head, old := range declarations(t, release) {
+			members, kept := present[head]
+			if !kept || len(members) < len(old) || !slices.Equal(members[:len(old)], old) {
+				t.Errorf("%s: %s had %v and has %v", release, head, old, members)
+			} else if slices.ContainsFunc(members[len(old):], demanded.MatchString) {
+				t.Errorf("%s: %s demands a member that its folders lack: %v", release, head, members[len(old):])
 			}
 		}
 	}

@@ -30,6 +30,7 @@ const (
 	BodyCompleteVersion     Body = 15
 	BodyFailVersion         Body = 16
 	BodyReconcileAuthority  Body = 17
+	BodyObserveClock        Body = 18
 )
 
 var EnumNamesBody = map[Body]string{
@@ -51,6 +52,7 @@ var EnumNamesBody = map[Body]string{
 	BodyCompleteVersion:     "CompleteVersion",
 	BodyFailVersion:         "FailVersion",
 	BodyReconcileAuthority:  "ReconcileAuthority",
+	BodyObserveClock:        "ObserveClock",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -72,6 +74,7 @@ var EnumValuesBody = map[string]Body{
 	"CompleteVersion":     BodyCompleteVersion,
 	"FailVersion":         BodyFailVersion,
 	"ReconcileAuthority":  BodyReconcileAuthority,
+	"ObserveClock":        BodyObserveClock,
 }
 
 func (v Body) String() string {
@@ -125,6 +128,8 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*FailVersionT).Pack(builder)
 	case BodyReconcileAuthority:
 		return t.Value.(*ReconcileAuthorityT).Pack(builder)
+	case BodyObserveClock:
+		return t.Value.(*ObserveClockT).Pack(builder)
 	}
 	return 0
 }
@@ -199,6 +204,10 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x ReconcileAuthority
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodyReconcileAuthority, Value: x.UnPack()}
+	case BodyObserveClock:
+		var x ObserveClock
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyObserveClock, Value: x.UnPack()}
 	}
 	return nil
 }

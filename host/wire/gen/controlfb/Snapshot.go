@@ -20,6 +20,7 @@ type SnapshotT struct {
 	Users        []*UserT              `json:"users"`
 	Executions   []*StoredExecutionT   `json:"executions"`
 	Transactions []*StoredTransactionT `json:"transactions"`
+	ForgottenMs  []int64               `json:"forgotten_ms"`
 }
 
 func (t *SnapshotT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -96,6 +97,15 @@ func (t *SnapshotT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		}
 		transactionsOffset = builder.EndVector(transactionsLength)
 	}
+	forgottenMsOffset := flatbuffers.UOffsetT(0)
+	if t.ForgottenMs != nil {
+		forgottenMsLength := len(t.ForgottenMs)
+		SnapshotStartForgottenMsVector(builder, forgottenMsLength)
+		for j := forgottenMsLength - 1; j >= 0; j-- {
+			builder.PrependInt64(t.ForgottenMs[j])
+		}
+		forgottenMsOffset = builder.EndVector(forgottenMsLength)
+	}
 	SnapshotStart(builder)
 	SnapshotAddLimits(builder, limitsOffset)
 	SnapshotAddCluster(builder, clusterOffset)
@@ -108,6 +118,7 @@ func (t *SnapshotT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	SnapshotAddUsers(builder, usersOffset)
 	SnapshotAddExecutions(builder, executionsOffset)
 	SnapshotAddTransactions(builder, transactionsOffset)
+	SnapshotAddForgottenMs(builder, forgottenMsOffset)
 	return SnapshotEnd(builder)
 }
 
@@ -152,6 +163,11 @@ func (rcv *Snapshot) UnPackTo(t *SnapshotT) {
 		x := StoredTransaction{}
 		rcv.Transactions(&x, j)
 		t.Transactions[j] = x.UnPack()
+	}
+	forgottenMsLength := rcv.ForgottenMsLength()
+	t.ForgottenMs = make([]int64, forgottenMsLength)
+	for j := 0; j < forgottenMsLength; j++ {
+		t.ForgottenMs[j] = rcv.ForgottenMs(j)
 	}
 }
 
@@ -383,8 +399,34 @@ func (rcv *Snapshot) TransactionsLength() int {
 	return 0
 }
 
+func (rcv *Snapshot) ForgottenMs(j int) int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(26))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.GetInt64(a + flatbuffers.UOffsetT(j*8))
+	}
+	return 0
+}
+
+func (rcv *Snapshot) ForgottenMsLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(26))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *Snapshot) MutateForgottenMs(j int, n int64) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(26))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.MutateInt64(a+flatbuffers.UOffsetT(j*8), n)
+	}
+	return false
+}
+
 func SnapshotStart(builder *flatbuffers.Builder) {
-	builder.StartObject(11)
+	builder.StartObject(12)
 }
 func SnapshotAddLimits(builder *flatbuffers.Builder, limits flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(limits), 0)
@@ -433,6 +475,12 @@ func SnapshotAddTransactions(builder *flatbuffers.Builder, transactions flatbuff
 }
 func SnapshotStartTransactionsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func SnapshotAddForgottenMs(builder *flatbuffers.Builder, forgottenMs flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(11, flatbuffers.UOffsetT(forgottenMs), 0)
+}
+func SnapshotStartForgottenMsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(8, numElems, 8)
 }
 func SnapshotEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -10,9 +10,9 @@ import "github.com/nervix-go/nervix/host/wire/verify"
 const (
 	RootCommand          = 6
 	IdentifierOfCommand  = "NXCC"
-	RootResult           = 25
+	RootResult           = 26
 	IdentifierOfResult   = "NXCR"
-	RootSnapshot         = 27
+	RootSnapshot         = 28
 	IdentifierOfSnapshot = "NXCS"
 )
 
@@ -45,7 +45,7 @@ var Schema = verify.Schema{
 		5: {Name: "Bootstrap", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "cluster", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 64},
 			{Name: "limits", Slot: 1, Kind: verify.KindTable, Ref: 17, Rules: verify.Required},
-			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 39},
+			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 40},
 		}},
 		6: {Name: "Command", Identifier: IdentifierOfCommand, Slots: 12, Cost: 224, Fields: []verify.Field{
 			{Name: "user", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 255},
@@ -56,7 +56,7 @@ var Schema = verify.Schema{
 			{Name: "digest", Slot: 5, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "text", Slot: 6, Kind: verify.KindString},
 			{Name: "pending", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 29},
+			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 30},
 			{Name: "concludes", Slot: 9, Kind: verify.KindTable, Ref: 9},
 			{Name: "body", Slot: 11, Kind: verify.KindUnion, Rules: verify.Required},
 		}},
@@ -73,7 +73,7 @@ var Schema = verify.Schema{
 		8: {Name: "Conclude", Slots: 0, Cost: 32, Fields: []verify.Field{}},
 		9: {Name: "Conclusion", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
-			{Name: "outcome", Slot: 1, Kind: verify.KindTable, Ref: 20, Rules: verify.Required},
+			{Name: "outcome", Slot: 1, Kind: verify.KindTable, Ref: 21, Rules: verify.Required},
 		}},
 		10: {Name: "CreateDomain", Slots: 8, Cost: 160, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
@@ -93,7 +93,7 @@ var Schema = verify.Schema{
 			{Name: "located", Slot: 4, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "offset", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "length", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "related", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 24},
+			{Name: "related", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 25},
 		}},
 		12: {Name: "DropDomain", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
@@ -139,7 +139,7 @@ var Schema = verify.Schema{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "drops", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 16},
-			{Name: "puts", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 21},
+			{Name: "puts", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 22},
 			{Name: "assign", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 2},
 			{Name: "binds", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 4},
 		}},
@@ -149,7 +149,8 @@ var Schema = verify.Schema{
 			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "session", Slot: 3, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		20: {Name: "Outcome", Slots: 6, Cost: 144, Fields: []verify.Field{
+		20: {Name: "ObserveClock", Slots: 0, Cost: 32, Fields: []verify.Field{}},
+		21: {Name: "Outcome", Slots: 6, Cost: 144, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString},
 			{Name: "already_existed", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -157,19 +158,19 @@ var Schema = verify.Schema{
 			{Name: "position", Slot: 4, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "diagnostics", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 11},
 		}},
-		21: {Name: "Put", Slots: 5, Cost: 120, Fields: []verify.Field{
+		22: {Name: "Put", Slots: 5, Cost: 120, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 16, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 16},
 			{Name: "capacity_only", Slot: 4, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		22: {Name: "PutUser", Slots: 3, Cost: 80, Fields: []verify.Field{
-			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 39, Rules: verify.Required},
+		23: {Name: "PutUser", Slots: 3, Cost: 80, Fields: []verify.Field{
+			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 40, Rules: verify.Required},
 			{Name: "alter", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "if_not_exists", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		23: {Name: "ReconcileAuthority", Slots: 7, Cost: 144, Fields: []verify.Field{
+		24: {Name: "ReconcileAuthority", Slots: 7, Cost: 144, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "expected_revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -178,38 +179,39 @@ var Schema = verify.Schema{
 			{Name: "authority_node", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		24: {Name: "Related", Slots: 3, Cost: 80, Fields: []verify.Field{
+		25: {Name: "Related", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 255},
 			{Name: "kind", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		25: {Name: "Result", Identifier: IdentifierOfResult, Slots: 4, Cost: 96, Fields: []verify.Field{
-			{Name: "outcome", Slot: 0, Kind: verify.KindTable, Ref: 20, Rules: verify.Required},
+		26: {Name: "Result", Identifier: IdentifierOfResult, Slots: 4, Cost: 96, Fields: []verify.Field{
+			{Name: "outcome", Slot: 0, Kind: verify.KindTable, Ref: 21, Rules: verify.Required},
 			{Name: "verdict", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 4},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "pending", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		26: {Name: "SetTransactionState", Slots: 5, Cost: 128, Fields: []verify.Field{
+		27: {Name: "SetTransactionState", Slots: 5, Cost: 128, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "to", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 3},
 			{Name: "failed_operation", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "failure", Slot: 3, Kind: verify.KindTable, Ref: 20},
+			{Name: "failure", Slot: 3, Kind: verify.KindTable, Ref: 21},
 			{Name: "frozen", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 15},
 		}},
-		27: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 11, Cost: 248, Fields: []verify.Field{
+		28: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 12, Cost: 272, Fields: []verify.Field{
 			{Name: "limits", Slot: 0, Kind: verify.KindTable, Ref: 17, Rules: verify.Required},
 			{Name: "cluster", Slot: 1, Kind: verify.KindString, MaxBytes: 64},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "now_ns", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "fence_ms", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "swept_minute", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 34},
-			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 32},
-			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 39},
-			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 33},
-			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 37},
+			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 35},
+			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 33},
+			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 40},
+			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 34},
+			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 38},
+			{Name: "forgotten_ms", Slot: 11, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 		}},
-		28: {Name: "Start", Slots: 9, Cost: 184, Fields: []verify.Field{
+		29: {Name: "Start", Slots: 9, Cost: 184, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "restart_positions", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -220,15 +222,15 @@ var Schema = verify.Schema{
 			{Name: "authority_node", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		29: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
+		30: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "through", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		30: {Name: "Stop", Slots: 2, Cost: 64, Fields: []verify.Field{
+		31: {Name: "Stop", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		31: {Name: "StoredDefinition", Slots: 6, Cost: 136, Fields: []verify.Field{
+		32: {Name: "StoredDefinition", Slots: 6, Cost: 136, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 16, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -236,7 +238,7 @@ var Schema = verify.Schema{
 			{Name: "created", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "changed", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		32: {Name: "StoredDomain", Slots: 22, Cost: 416, Fields: []verify.Field{
+		33: {Name: "StoredDomain", Slots: 22, Cost: 416, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -248,7 +250,7 @@ var Schema = verify.Schema{
 			{Name: "model", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "created", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "committing", Slot: 10, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
-			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 31},
+			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 32},
 			{Name: "schedule", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 2},
 			{Name: "period_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "skew_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -258,52 +260,52 @@ var Schema = verify.Schema{
 			{Name: "fence", Slot: 18, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_node", Slot: 19, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 20, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 35},
+			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 36},
 		}},
-		33: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
+		34: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "digest", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "revision", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "pending", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "outcome", Slot: 6, Kind: verify.KindTable, Ref: 20, Rules: verify.Required},
+			{Name: "outcome", Slot: 6, Kind: verify.KindTable, Ref: 21, Rules: verify.Required},
 		}},
-		34: {Name: "StoredNode", Slots: 4, Cost: 96, Fields: []verify.Field{
+		35: {Name: "StoredNode", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "session", Slot: 3, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		35: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
+		36: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "created", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "last", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 38},
+			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 39},
 		}},
-		36: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
+		37: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "text", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		37: {Name: "StoredTransaction", Slots: 16, Cost: 320, Fields: []verify.Field{
+		38: {Name: "StoredTransaction", Slots: 16, Cost: 320, Fields: []verify.Field{
 			{Name: "id", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain_created", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "state", Slot: 4, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 3},
-			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 36},
+			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 37},
 			{Name: "count", Slot: 6, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "source_bytes", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "progress", Slot: 8, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "commit", Slot: 9, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "failed_operation", Slot: 10, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "failure", Slot: 11, Kind: verify.KindTable, Ref: 20},
+			{Name: "failure", Slot: 11, Kind: verify.KindTable, Ref: 21},
 			{Name: "began_ns", Slot: 12, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "active_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "finished_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "frozen", Slot: 15, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 15},
 		}},
-		38: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
+		39: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "number", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
@@ -316,7 +318,7 @@ var Schema = verify.Schema{
 			{Name: "admitted_ns", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "completed_ns", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		39: {Name: "User", Slots: 2, Cost: 64, Fields: []verify.Field{
+		40: {Name: "User", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "phc", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 512},
 		}},
@@ -330,6 +332,6 @@ var Schema = verify.Schema{
 		5: {Name: "VersionState", Flags: false, Values: []uint64{0x1, 0x2, 0x3}},
 	},
 	Unions: []verify.Union{
-		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 5}, {Type: 2, Table: 19}, {Type: 3, Table: 10}, {Type: 4, Table: 12}, {Type: 5, Table: 18}, {Type: 6, Table: 28}, {Type: 7, Table: 30}, {Type: 8, Table: 22}, {Type: 9, Table: 13}, {Type: 10, Table: 3}, {Type: 11, Table: 1}, {Type: 12, Table: 26}, {Type: 13, Table: 8}, {Type: 14, Table: 0}, {Type: 15, Table: 7}, {Type: 16, Table: 14}, {Type: 17, Table: 23}}},
+		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 5}, {Type: 2, Table: 19}, {Type: 3, Table: 10}, {Type: 4, Table: 12}, {Type: 5, Table: 18}, {Type: 6, Table: 29}, {Type: 7, Table: 31}, {Type: 8, Table: 23}, {Type: 9, Table: 13}, {Type: 10, Table: 3}, {Type: 11, Table: 1}, {Type: 12, Table: 27}, {Type: 13, Table: 8}, {Type: 14, Table: 0}, {Type: 15, Table: 7}, {Type: 16, Table: 14}, {Type: 17, Table: 24}, {Type: 18, Table: 20}}},
 	},
 }

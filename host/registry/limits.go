@@ -2,42 +2,7 @@
 
 package registry
 
-import (
-	"encoding/binary"
-	"time"
-
-	"github.com/zeebo/xxh3"
-)
-
-// Changing a constant of this file breaks stored data. They are hashed into the header of every snapshot, and a snapshot with another
-// hash is refused.
-const (
-	// CommandFormat is the version of stored commands.
-	CommandFormat uint32 = 2
-	// SnapshotFormat is the version of stored snapshots.
-	SnapshotFormat uint16 = 2
-	// ReferenceValidity is how long an outcome is kept, counted from the time inside its UUIDv7 (nspl 2.4).
-	ReferenceValidity = 15 * time.Minute
-	// ReferenceAhead is how far the time inside a reference may lie ahead of the proposer's.
-	ReferenceAhead = 5 * time.Minute
-	// DigestBytes is the size of the digest of a command's meaning.
-	DigestBytes = 32
-	// transactionStates is the number of transaction states; bodies is the number of command bodies.
-	transactionStates = 6
-	bodies            = 17
-)
-
-// HardHash is the fingerprint of the constants above.
-func HardHash() uint64 {
-	var b []byte
-	for _, v := range []uint64{
-		uint64(CommandFormat), uint64(SnapshotFormat), uint64(ReferenceValidity), uint64(ReferenceAhead), DigestBytes,
-		transactionStates, bodies,
-	} {
-		b = binary.LittleEndian.AppendUint64(b, v)
-	}
-	return xxh3.Hash(b)
-}
+import "time"
 
 // Limits bound what clients can make the replicated state hold (G-061, X-073). They are replicated, so every replica judges alike.
 type Limits struct {

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import "time"
+
+// What is written. A log is replayed at each start, so an entry must have the same effect in every later version: a change of a rule or of a
+// constant below takes a new format, and the old rule moves to a file like format2.go. More bodies and more optional members take none
+// (docs/formats/control.md).
+const (
+	// CommandFormat is the version of the commands that are written.
+	CommandFormat uint32 = 3
+	// SnapshotFormat is the version of the snapshots that are written.
+	SnapshotFormat uint16 = 3
+	// ReferenceValidity is how long an outcome is kept, counted from the time inside its UUIDv7.
+	ReferenceValidity = 15 * time.Minute
+	// ReferenceAhead is how far the time inside a reference may lie ahead of the proposer's.
+	ReferenceAhead = 5 * time.Minute
+	// DigestBytes is the size of the digest of a command's meaning.
+	DigestBytes = 32
+	// maxForgotten bounds the spans in which the times of dropped outcomes are remembered.
+	maxForgotten = 4096
+)
+
+// snapshotMarks has, for each format that is read, what stands in bytes 8 to 16 of a snapshot.
+var snapshotMarks = map[uint16]uint64{format2: format2Mark, SnapshotFormat: 0}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import "github.com/nervix-go/nervix/host/kernel/ident"
+
+// Format 2 is what version 10f396b wrote. This file holds the rules in which it differs from later formats, and never changes.
+const (
+	format2 = 2
+	// format2Mark stands in the header of its snapshots: a hash of that version's constants, the number of its command bodies among them.
+	format2Mark          = 0xb082063f41a5bed4
+	format2ValidityMilli = 15 * 60_000
+)
+
+// advanceFormat2 is advance for an entry of format 2: time and fence only move forward, and dropped outcomes leave no trace but the fence.
+// What was refused then because a clock had run ahead is refused at each replay.
+func (s *State) advanceFormat2(c *Command) *State {
+	next := *s
+	if next.Now.NS() < c.UTC.NS() {
+		next.Now = c.UTC
+	}
+	now := next.Now.UnixMilli()
+	next.fenceMilli = max(next.fenceMilli, now-format2ValidityMilli)
+	next.sweptMinute = now / 60_000
+	if next.sweptMinute == s.sweptMinute {
+		return &next
+	}
+	next.executions = s.executions.without(func(r ident.Reference, e *Execution) bool {
+		return r.UnixMilli() <= next.fenceMilli && !e.Pending
+	})
+	next.transactions = s.transactions.without(func(_ ident.Reference, t *Transaction) bool {
+		return t.State.Finished() && next.Now.NS()-t.Finished.NS() >= int64(next.Limits.Tombstone)
+	})
+	return &next
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import (
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// advance sets the time to the command's, forward or back, and once a minute of carried time drops what is past its retention.
+func (s *State) advance(c *Command) *State {
+	if c.olderFormat == format2 {
+		return s.advanceFormat2(c)
+	}
+	next := *s
+	next.Now = c.UTC
+	now := c.UTC.UnixMilli()
+	// A fence in the future was put there by a wrong clock. It still covers every reference that a right one has made.
+	next.fenceMilli = min(s.fenceMilli, now-1)
+	next.sweptMinute = now / time.Minute.Milliseconds()
+	if next.sweptMinute != s.sweptMinute {
+		next.sweepExecutions()
+		next.sweepTransactions()
+	}
+	return &next
+}
+
+// sweepExecutions drops old outcomes from a state that nobody else sees yet. Those that a wrong clock dated far ahead go only when they
+// leave no room for others.
+func (s *State) sweepExecutions() {
+	now, full := s.Now.UnixMilli(), s.executions.size >= int(s.Limits.References)
+	var dropped []int64
+	s.executions = s.executions.without(func(r ident.Reference, e *Execution) bool {
+		ahead := r.UnixMilli() > now+(ReferenceAhead+ReferenceValidity).Milliseconds()
+		drop := !e.Pending && (s.tooOld(r) || full && ahead)
+		if drop {
+			dropped = append(dropped, r.UnixMilli())
+		}
+		return drop
+	})
+	s.forgotten = s.forgotten.with(dropped, now)
+}
+
+// sweepTransactions drops old tombstones from a state that nobody else sees yet. What a wrong clock dated ahead counts from now, or it would
+// stay until that time comes.
+func (s *State) sweepTransactions() {
+	s.transactions = s.transactions.without(func(_ ident.Reference, t *Transaction) bool {
+		return t.State.Finished() && s.Now.NS()-t.Finished.NS() >= int64(s.Limits.Tombstone)
+	})
+	for t := range s.transactions.all {
+		if max(t.Active.NS(), t.Finished.NS())-s.Now.NS() <= int64(ReferenceAhead) {
+			continue
+		}
+		redated := *t
+		redated.Active = s.Now
+		if t.State.Finished() {
+			redated.Finished = s.Now
+		}
+		s.transactions = s.transactions.with(t.ID, &redated)
+	}
+}
+
+// tooOld says that the time in which a reference may be used and repeated is over.
+func (s *State) tooOld(r ident.Reference) bool {
+	return r.UnixMilli() <= max(s.fenceMilli, s.Now.UnixMilli()-ReferenceValidity.Milliseconds())
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package released
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/test/nodes"
+)
+
+func TestMain(m *testing.M) { nodes.Main(m) }
+
+// wantAnswers compares with what 10f396b answered, but for the count of starts.
+func wantAnswers(t *testing.T, s *nodes.Session) {
+	t.Helper()
+	got := ""
+	for _, q := range [][2]string{
+		{"weather", "SHOW CREATE INGESTOR daily"}, {"weather", "SHOW CREATE WASM PROCESSOR trend"},
+		{"plant", "SHOW CREATE SCHEMA reading"}, {"weather", "DESCRIBE RESOURCE guests"},
+	} {
+		s.Use(q[0])
+		got += strings.TrimSuffix(s.Do(q[1]).Text, "\n")
+		if strings.HasPrefix(q[1], "SHOW CREATE") {
+			got += ";" // as the nervix command prints a definition
+		}
+		got += "\n"
+	}
+	got = regexp.MustCompile(`incarnation=\d+`).ReplaceAllString(got, "incarnation=1")
+	if want := string(nodes.ReadFile(t, "testdata/10f396b.expected.txt")); got != want {
+		t.Errorf("the answers are\n%s\nwant\n%s", got, want)
+	}
+}
+
+// TestTheFolderOf10f396b has a snapshot and a log of format 2. The second start replays entries of both formats.
+func TestTheFolderOf10f396b(t *testing.T) {
+	o := unpack(t, "testdata/10f396b.tar.zst")
+	n := nodes.Start(t, o)
+	s := n.Dial()
+	wantAnswers(t, s)
+	if revision := s.Revision(); revision <= 11_033 {
+		t.Errorf("the log ends at %d", revision)
+	}
+	s.Do("CREATE UNPACED DOMAIN later")
+	domains := s.Do("LIST DOMAINS").Text
+	if !regexp.MustCompile(`(?i)plant.*running`).MatchString(domains) {
+		t.Errorf("the paced domain does not run:\n%s", domains)
+	}
+	n.Stop()
+
+	n = nodes.Start(t, o)
+	s = n.Dial()
+	wantAnswers(t, s)
+	if again := s.Do("LIST DOMAINS").Text; again != domains {
+		t.Errorf("after a restart the domains are\n%s\nwant\n%s", again, domains)
+	}
+	n.Stop()
+}
