@@ -3,10 +3,8 @@
 package model
 
 import (
-	"math"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -16,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -93,8 +92,8 @@ func appendBinding(column array.Builder, field types.Field, b *ast.Binding) (pro
 	case scalar == types.Bool && b.Value.Kind == ast.LiteralBool:
 		column.(*array.BooleanBuilder).Append(b.Value.Bool)
 	case scalar == types.Datetime && b.Value.Kind == ast.LiteralString:
-		ns, ok := parseTime(b.Value.Text)
-		if !ok {
+		ns, flaw := vtime.Parse([]byte(b.Value.Text))
+		if flaw != vtime.Sound {
 			return "is DATETIME and needs an RFC 3339 time"
 		}
 		column.(*array.TimestampBuilder).Append(arrow.Timestamp(ns))
@@ -125,13 +124,4 @@ func appendInteger(column array.Builder, scalar types.Scalar, b *ast.Binding) (p
 		return "is " + scalar.String() + " and the number is out of its range"
 	}
 	return ""
-}
-
-// parseTime reads an RFC 3339 time that fits signed nanoseconds.
-func parseTime(text string) (ns int64, ok bool) {
-	t, err := time.Parse(time.RFC3339Nano, text)
-	if err != nil || t.Before(time.Unix(0, math.MinInt64)) || t.After(time.Unix(0, math.MaxInt64)) {
-		return 0, false
-	}
-	return t.UnixNano(), true
 }

@@ -14,9 +14,11 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"pgregory.net/rapid"
+
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"pgregory.net/rapid"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
 // reference decodes a payload with encoding/json and math/big under the rules of Q52 and renders it as renderRow does.
@@ -92,7 +94,7 @@ func convert(s types.Scalar, v any) (any, bool) {
 		if s != types.Datetime {
 			return v, s == types.String
 		}
-		t, err := time.Parse(time.RFC3339Nano, strings.ToUpper(v))
+		t, err := time.Parse(time.RFC3339Nano, strings.ToUpper(strings.Replace(v, " ", "T", 1)))
 		if err != nil || len(v) < 20 || strings.Contains(v, ",") || t.Before(time.Unix(0, -1<<63)) || t.After(time.Unix(0, 1<<63-1)) {
 			return nil, false
 		}
@@ -319,7 +321,7 @@ func TestTimesAgainstStandard(t *testing.T) {
 		ns := rapid.Int64().Draw(t, "ns")
 		zone := time.FixedZone("", 60*rapid.IntRange(-1439, 1439).Draw(t, "minutes"))
 		text := time.Unix(0, ns).In(zone).Format(time.RFC3339Nano)
-		if got, state := parseTime([]byte(text)); state != timeGood || got != ns {
+		if got, state := vtime.Parse([]byte(text)); state != vtime.Sound || got != ns {
 			t.Fatalf("%s: %d (%d), want %d", text, got, state, ns)
 		}
 		y, m, d := time.Unix(0, ns).UTC().Date()
