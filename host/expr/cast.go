@@ -9,21 +9,25 @@ type cast struct {
 	a        node
 	from, to types.Scalar
 	// try yields null for a value that does not convert and suppresses only its own failures.
-	try  bool
-	text string
+	try bool
+	// inList lets the cast name NaN and infinities: an element of IN is only compared with, and stored definitions hold such lists.
+	inList bool
+	text   string
 	// fill converts all values and says whether one of them may not convert; fine looks at one value. Both are unset where text is involved.
 	fill func(dst, src *column) bool
 	fine func(src *column, i int) bool
 	place
 }
 
-func newCast(a node, from, to types.Scalar, try bool) node {
+func newCast(a node, from, to types.Scalar, try, inList bool) node {
 	if from == to {
 		return a
 	}
-	x := &cast{a: a, from: from, to: to, try: try}
+	x := &cast{a: a, from: from, to: to, try: try, inList: inList}
 	name := "conversion to " + to.String() + ": "
 	switch {
+	case from == types.String && to.Float():
+		x.text = name + "the text does not read as a finite number in the range of that type"
 	case from == types.String:
 		x.text = name + "the text does not read as that type or is outside its range"
 	case from == types.Bool && to == types.Datetime, from == types.Datetime && to == types.Bool:
@@ -73,6 +77,9 @@ func (x *cast) room(r *run, a *column) column {
 }
 
 func (x *cast) refuse(r *run, sel []byte, out *column, i int) {
+	if x.inList && x.to.Float() && !finiteAt(out, i) {
+		return
+	}
 	if x.try {
 		r.blank(out, i)
 		return

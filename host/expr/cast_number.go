@@ -117,6 +117,8 @@ func boolTo[T loop.Number](dst, src *column) bool {
 
 func convertTo[F, T loop.Number](from, to types.Scalar) (fillFunc, fineFunc) {
 	switch {
+	case from == types.F64 && to == types.F32:
+		return narrowFloats, narrowFits
 	case to.Float():
 		return numbersToFloat[F, T], alwaysFine
 	case whole(from):
@@ -132,7 +134,24 @@ func convertTo[F, T loop.Number](from, to types.Scalar) (fillFunc, fineFunc) {
 	}
 }
 
-// numbersToFloat rounds to the nearest value; F64 beyond F32 becomes infinite.
+// narrowFloats rounds F64 to F32 and says whether a result is not finite.
+func narrowFloats(dst, src *column) bool {
+	out := loop.View[float32](dst.fixed)
+	bad := false
+	for i, v := range loop.View[float64](src.fixed) {
+		out[i] = float32(v)
+		bad = bad || math.IsInf(float64(out[i]), 0)
+	}
+	return bad
+}
+
+// narrowFits refuses an infinity that the cast would make; one that came from outside stays what it is.
+func narrowFits(src *column, i int) bool {
+	v := loop.View[float64](src.fixed)[i]
+	return math.IsInf(v, 0) || !math.IsInf(float64(float32(v)), 0)
+}
+
+// numbersToFloat rounds to the nearest value, where every value has a finite one.
 func numbersToFloat[F, T loop.Number](dst, src *column) bool {
 	out := loop.View[T](dst.fixed)
 	for i, v := range loop.View[F](src.fixed) {
@@ -188,4 +207,14 @@ func bounds(to types.Scalar) (low, high float64) {
 		return math.Nextafter(-high, math.Inf(-1)), high
 	}
 	return -high - 1, high
+}
+
+// finiteAt looks at one value of a column of floats.
+func finiteAt(c *column, i int) bool {
+	if c.kind == types.F32 {
+		v := loop.View[float32](c.fixed)[i]
+		return v-v == 0
+	}
+	v := loop.View[float64](c.fixed)[i]
+	return v-v == 0
 }

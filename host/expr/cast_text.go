@@ -69,11 +69,12 @@ func putWhole[T loop.Integer](below, above uint64) putFunc {
 	}
 }
 
+// putFloat stores what it read and refuses it unless it is finite.
 func putFloat[T loop.Float](bits int) putFunc {
 	return func(out *column, i int, s []byte) bool {
 		v, ok := scan.Float(s, bits)
 		loop.View[T](out.fixed)[i] = T(v)
-		return ok
+		return ok && v-v == 0
 	}
 }
 

@@ -96,6 +96,8 @@ type checker struct {
 	faults   fault.Diagnostics
 	reads    []Ref
 	volatile bool
+	// inList is set while an element of IN is checked.
+	inList bool
 }
 
 func (c *checker) report(span fault.Span, code fault.Code, message, hint string) operand {

@@ -108,7 +108,7 @@ func (c *checker) cast(e ast.Expr, to types.Scalar, toSpan fault.Span, try bool)
 	case (from == types.Bytes) != (to == types.Bytes):
 		return c.report(toSpan, fault.ExprType, from.String()+" does not convert to "+to.String(), "BYTES becomes text through functions only")
 	}
-	v := c.derived(types.Of(to), newCast(x.node, from, to, try), x)
+	v := c.derived(types.Of(to), newCast(x.node, from, to, try, c.inList), x)
 	v.optional = v.optional || try
 	return v
 }
@@ -170,7 +170,10 @@ func (c *checker) in(e *ast.In) operand {
 }
 
 func (c *checker) element(x operand, e ast.Expr, comparable bool) (column, bool) {
+	outer := c.inList
+	c.inList = true
 	v := c.expr(e)
+	c.inList = outer
 	if v.bad {
 		return column{}, false
 	}

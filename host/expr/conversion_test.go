@@ -37,7 +37,8 @@ func TestConversions(t *testing.T) {
 		{types.F32, float32(3e9), "I32", failed}, {types.F32, float32(2.5), "U64", uint64(2)},
 		// number -> float
 		{types.I64, int64(1<<53 + 1), "F64", float64(1 << 53)}, {types.U64, uint64(math.MaxUint64), "F64", math.Ldexp(1, 64)}, {types.U64, uint64(1<<63 + 1025), "F64", math.Ldexp(1, 63) + 2048},
-		{types.F64, 1e300, "F32", float32(math.Inf(1))}, {types.F64, 0.1, "F32", float32(0.1)}, {types.F32, float32(0.1), "F64", float64(float32(0.1))},
+		{types.F64, 1e300, "F32", failed}, {types.F64, -inf, "F32", float32(-inf)}, {types.F64, nan, "F32", float32(nan)}, {types.F32, float32(inf), "F64", inf},
+		{types.F64, float64(math.MaxFloat32), "F32", float32(math.MaxFloat32)}, {types.F64, 0.1, "F32", float32(0.1)}, {types.F32, float32(0.1), "F64", float64(float32(0.1))},
 		{types.I32, int32(16777217), "F32", float32(16777216)},
 		// number -> BOOL and back
 		{types.I64, int64(0), "BOOL", false}, {types.I64, int64(-3), "BOOL", true}, {types.F64, negZero, "BOOL", false}, {types.F64, nan, "BOOL", true},
@@ -58,9 +59,9 @@ func TestConversions(t *testing.T) {
 		{types.String, "-9223372036854775808", "I64", int64(math.MinInt64)}, {types.String, "9223372036854775808", "I64", failed}, {types.String, "0x10", "I64", failed},
 		{types.String, "000000000000000000000000000012", "I64", int64(12)}, {types.String, "9007199254740993", "I64", int64(9007199254740993)},
 		// STRING -> float
-		{types.String, "1.5e3", "F64", 1500.0}, {types.String, "-2", "F64", -2.0}, {types.String, "+.5", "F64", 0.5}, {types.String, "1e999", "F64", inf}, {types.String, "-1e999", "F64", -inf},
-		{types.String, "nan", "F64", nan}, {types.String, "-INF", "F64", -inf}, {types.String, "+Infinity", "F64", inf}, {types.String, "0x1p3", "F64", failed}, {types.String, "1_0", "F64", failed},
-		{types.String, ".", "F64", failed}, {types.String, "1e", "F64", failed}, {types.String, "", "F64", failed}, {types.String, "1e40", "F32", float32(inf)}, {types.String, " 1", "F64", failed},
+		{types.String, "1.5e3", "F64", 1500.0}, {types.String, "-2", "F64", -2.0}, {types.String, "+.5", "F64", 0.5}, {types.String, "1e999", "F64", failed}, {types.String, "-1e999", "F64", failed},
+		{types.String, "-nan", "F64", failed}, {types.String, "nan", "F64", failed}, {types.String, "-INF", "F64", failed}, {types.String, "+Infinity", "F64", failed}, {types.String, "0x1p3", "F64", failed}, {types.String, "1_0", "F64", failed},
+		{types.String, ".", "F64", failed}, {types.String, "1e", "F64", failed}, {types.String, "", "F64", failed}, {types.String, "1e40", "F32", failed}, {types.String, " 1", "F64", failed},
 		// STRING -> BOOL
 		{types.String, " TrUe\t", "BOOL", true}, {types.String, "tr", "BOOL", true}, {types.String, "y", "BOOL", true}, {types.String, "on", "BOOL", true}, {types.String, "1", "BOOL", true},
 		{types.String, "of", "BOOL", false}, {types.String, "OFF", "BOOL", false}, {types.String, "n", "BOOL", false}, {types.String, "fals", "BOOL", false}, {types.String, "0", "BOOL", false},
@@ -115,4 +116,19 @@ func TestRefusedConversions(t *testing.T) {
 	if len(faults) != 1 || !strings.Contains(faults[0].Hint, "functions") {
 		t.Errorf("got %v", faults)
 	}
+}
+
+// NaN and infinities that came from outside can be tested for, and no function computes with them.
+func TestValuesThatAreNotFinite(t *testing.T) {
+	w := newWorld(col{name: "x", kind: types.F64, values: []any{math.Inf(-1), math.NaN()}})
+	invalid := expr.InvalidArgument
+	for src, want := range map[string][2]any{
+		"abs(x)": {math.Inf(1), math.NaN()}, "floor(x)": {invalid, invalid}, "round(x)": {invalid, invalid}, "round(x, 2)": {invalid, invalid},
+		"x IN ('-inf' AS F64, 'NaN' AS F64)": {true, false}, "(x AS F32) IN ('-1e40' AS F32)": {true, false},
+	} {
+		if got := w.run(t, src); !same(got[0], want[0]) || !same(got[1], want[1]) {
+			t.Errorf("%s: got %v, want %v", src, got, want)
+		}
+	}
+	refused(t, w, "x IN ('many' AS F64)")
 }

@@ -417,7 +417,7 @@ func convert(v any, to types.Scalar) (any, bool) {
 		f := toFloat64(v)
 		if to.Float() {
 			if to == types.F32 {
-				return float32(f), true
+				return float32(f), math.IsInf(f, 0) || !math.IsInf(float64(float32(f)), 0)
 			}
 			return f, true
 		}
@@ -465,6 +465,9 @@ func convertText(s string, to types.Scalar) (any, bool) {
 			return nil, false
 		}
 		f, _ := strconv.ParseFloat(s, to.Bits())
+		if math.IsNaN(f) || math.IsInf(f, 0) {
+			return nil, false
+		}
 		if to == types.F32 {
 			return float32(f), true
 		}

@@ -30,6 +30,9 @@ func Float(s []byte, bits int) (float64, bool) {
 	if !isFloat(s) {
 		return 0, false
 	}
+	if s[len(s)-1]|0x20 == 'n' { // strconv reads no NaN with a sign
+		return math.NaN(), true
+	}
 	// The grammar was checked, so the only error left is the range, and its value is the infinity the rule asks for.
 	v, _ := strconv.ParseFloat(textOf(s), bits)
 	return v, true
