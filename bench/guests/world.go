@@ -117,7 +117,7 @@ func (w *World) NewJunction(name string) *Junction {
 		}
 		sink := &Sink{}
 		j := junction.New(junction.Config{
-			Plan: plan, Targets: []junction.Target{{Relay: sink}}, Clock: w.clock, Now: w.clock.Now, Lanes: w.exec, Benches: w.benches, Alloc: w.alloc, Log: w.log,
+			Plan: plan, Targets: []junction.Target{{Relay: sink}}, Clock: w.clock, Lanes: w.exec, Benches: w.benches, Alloc: w.alloc, Log: w.log,
 		})
 		return &Junction{j, newFeed(w, j.Node(), j.Node().Busy, sink, plan.InputSchema.Arrow())}
 	}

@@ -46,13 +46,13 @@ type pass struct {
 }
 
 func (p *pass) Open(l *lanes.Lane, b *runtime.Branch) {
-	b.State = runtime.NewOutlet(p.route, b.Key, l, b, &p.alive[l.Index()])
+	b.State = runtime.NewOutlet(p.route, l, b, &p.alive[l.Index()])
 }
 
 func (p *pass) Quiet(b *runtime.Branch) bool { return b.State.(*runtime.Outlet).Empty() }
 
 func (p *pass) Handle(l *lanes.Lane, b *runtime.Branch, _ int, in *batch.Batch) {
-	piece := batch.Piece{Record: in.Record, Low: in.Low, High: in.High}
+	piece := batch.Piece{Record: in.Record, Low: in.Low, High: in.High, Groups: in.Groups}
 	b.State.(*runtime.Outlet).Add(l, piece, in.Lineage, vtime.Logical{})
 }
 
@@ -98,7 +98,7 @@ func chain(b *testing.B, tracked bool, keys []*batch.Key) {
 				Target: relays[i+1], Schema: rec.Schema(), Flush: runtime.Flush{Each: time.Second, MaxBytes: 1}, Clock: clock{}, Alloc: memory.DefaultAllocator,
 			}}
 		}
-		n := runtime.NewNode(runtime.Config{Lanes: exec, Inputs: 1}, h)
+		n := runtime.NewNode(runtime.Config{Lanes: exec, Inputs: 1, Stateless: true}, h)
 		in := n.Input(0)
 		in.Connect(relays[i].Attach(in, true))
 	}
@@ -143,6 +143,7 @@ func keys(n int) []*batch.Key {
 	return out
 }
 
+func BenchmarkUnbranched(b *testing.B)     { chain(b, true, []*batch.Key{nil}) }
 func BenchmarkUntracked(b *testing.B)      { chain(b, false, keys(16)) }
 func BenchmarkTracked(b *testing.B)        { chain(b, true, keys(16)) }
 func BenchmarkTrackedOneKey(b *testing.B)  { chain(b, true, keys(1)) }

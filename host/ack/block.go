@@ -6,8 +6,9 @@
 //
 // A block belongs to one batch that an ingest route flushed. Its members are the rows of that batch; each stands for a source delivery.
 // Holders are counted for the whole block, with one atomic operation a batch and hop; only failures name members. A block settles
-// when its last hold goes: every member that was not failed has then succeeded. Failures are reported at once. ADR 0001 has the reasons
-// and the figures.
+// when its last hold goes: every member that was not failed has then succeeded. Failures are reported at once. A holder that keeps
+// some rows longer than the others divides the block: it holds a Part, and the other members succeed without it. ADR 0001 and 0009 have the
+// reasons.
 package ack
 
 import (
@@ -19,7 +20,7 @@ import (
 // Owner is told about a block by whichever lane releases or fails it. It must not block and must not call the block back from inside;
 // an ingestor posts a message to its own lane.
 type Owner interface {
-	// BlockSettled is called once, after the last release.
+	// BlockSettled is called once, after the last release of the block and of all its parts.
 	BlockSettled(b *Block)
 	// BlockFailed is called after each Fail; it may be called before and never after BlockSettled.
 	BlockFailed(b *Block)
@@ -27,15 +28,14 @@ type Owner interface {
 
 // Block is the acknowledgement state of one ingest batch. A new block has one hold.
 type Block struct {
-	holds   atomic.Int64
-	touched atomic.Int64
+	whole   Part
+	parts   atomic.Int64 // that are held, the whole among them
 	failure atomic.Pointer[Failure]
 	owner   Owner
 	// Deliveries gives the delivery of each member; the owner wrote it before the block was shared and only reads it afterwards.
 	Deliveries []uint64
 
 	// Owner's bookkeeping, see Window.
-	slot int
 	seen *Failure
 }
 
@@ -52,26 +52,20 @@ func (f *Failure) Next() *Failure { return f.next }
 // NewBlock makes a block with one hold for the batch whose row i belongs to deliveries[i].
 func NewBlock(owner Owner, deliveries []uint64, monoNS int64) *Block {
 	b := &Block{owner: owner, Deliveries: deliveries}
-	b.holds.Store(1)
-	b.touched.Store(monoNS)
+	b.whole.begin(b, lineage.Members{Rows: uint32(len(deliveries)), Step: 1}, monoNS)
 	return b
 }
 
-var _ lineage.Block = (*Block)(nil)
+var _ lineage.Divisible = (*Block)(nil)
 
 // Hold adds n holds.
-func (b *Block) Hold(n int) { b.holds.Add(int64(n)) }
+func (b *Block) Hold(n int) { b.whole.Hold(n) }
 
-// Release gives one hold back and settles the block with the last one. A release too many is a defect of ours and panics, because a
-// delivery would otherwise be acknowledged while its rows are still on their way.
-func (b *Block) Release() {
-	switch left := b.holds.Add(-1); {
-	case left == 0:
-		b.owner.BlockSettled(b)
-	case left < 0:
-		panic("ack: a block was released more often than held")
-	}
-}
+// Release gives one hold back; with the last one the members succeed that have not failed and that no part holds.
+func (b *Block) Release() { b.whole.Release() }
+
+// Divide implements lineage.Divisible.
+func (b *Block) Divide(members lineage.Members) lineage.Run { return b.whole.divide(b, members) }
 
 // Fail records failed members and tells the owner.
 func (b *Block) Fail(members lineage.Members, reason error) {
@@ -85,21 +79,14 @@ func (b *Block) Fail(members lineage.Members, reason error) {
 	b.owner.BlockFailed(b)
 }
 
-// Touch reports the rows as alive. A late reading does not undo a newer one.
-func (b *Block) Touch(monoNS int64) {
-	for {
-		last := b.touched.Load()
-		if last >= monoNS || b.touched.CompareAndSwap(last, monoNS) {
-			return
-		}
-	}
-}
+// Touch reports the rows as alive.
+func (b *Block) Touch(monoNS int64) { b.whole.Touch(monoNS) }
 
-// TouchedNS is the last sign of life, monotonic.
-func (b *Block) TouchedNS() int64 { return b.touched.Load() }
+// TouchedNS is the last sign of life, monotonic, of the block or of a part that no window has taken over; for tests and diagnostics.
+func (b *Block) TouchedNS() int64 { return b.whole.latest() }
 
 // Failures is the newest report, nil if no member failed.
 func (b *Block) Failures() *Failure { return b.failure.Load() }
 
 // Holds is the number of holders, for tests and diagnostics.
-func (b *Block) Holds() int64 { return b.holds.Load() }
+func (b *Block) Holds() int64 { return b.whole.holds.Load() }

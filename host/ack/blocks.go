@@ -9,9 +9,11 @@ import (
 )
 
 // Begin registers a block whose rows are on their way; its Deliveries are tokens of this window.
-func (w *Window) Begin(b *Block) {
-	b.slot = len(w.live)
-	w.live = append(w.live, b)
+func (w *Window) Begin(b *Block) { w.watch(&b.whole) }
+
+func (w *Window) watch(p *Part) {
+	p.slot = int32(len(w.live))
+	w.live = append(w.live, p)
 }
 
 // Failed takes up the failures a block reported since the last call.
@@ -26,50 +28,64 @@ func (w *Window) Failed(b *Block, now vtime.Mono) {
 }
 
 // Settled ends a block: each member that was not failed counts for its delivery.
-func (w *Window) Settled(b *Block, now vtime.Mono) {
-	w.Failed(b, now)
-	w.forget(b)
-	for _, token := range b.Deliveries {
-		d := w.find(token)
-		if d == nil {
+func (w *Window) Settled(b *Block, now vtime.Mono) { w.Released(&b.whole, now) }
+
+// Released ends a part: each member that was not failed, and that no other part holds, counts for its delivery.
+func (w *Window) Released(p *Part, now vtime.Mono) {
+	w.Failed(p.block, now)
+	p.released = true
+	if !w.forget(p) {
+		return // the part above it is still held; or it timed out, or its epoch ended
+	}
+	w.handOn(p)
+	w.resolve(p.tokens())
+}
+
+// handOn makes deliveries wait for the parts below a released one that are still held.
+func (w *Window) handOn(p *Part) {
+	for c := p.child.Swap(nil); c != nil; c = c.sibling {
+		if c.released {
+			w.handOn(c)
 			continue
 		}
-		d.pending--
-		w.settleIfDone(d, token>>attemptBits)
+		w.watch(c)
+		w.Expect(c.tokens()...)
 	}
 }
 
-func (w *Window) forget(b *Block) {
-	if b.slot >= len(w.live) || w.live[b.slot] != b {
-		return // of an epoch that ended
+// forget says whether deliveries waited for the part.
+func (w *Window) forget(p *Part) bool {
+	if int(p.slot) >= len(w.live) || w.live[p.slot] != p {
+		return false
 	}
 	last := len(w.live) - 1
-	w.live[b.slot] = w.live[last]
-	w.live[b.slot].slot = b.slot
+	w.live[p.slot] = w.live[last]
+	w.live[p.slot].slot = p.slot
 	w.live[last] = nil
 	w.live = w.live[:last]
+	return true
 }
 
-// Silent fails the deliveries of every block that gave no sign of life within ACK TIMEOUT; reason makes the error. The blocks are forgotten:
+// Silent fails the deliveries of every block or part that gave no sign of life within ACK TIMEOUT; reason makes the error. They are forgotten:
 // what still resolves them later resolves nothing.
 func (w *Window) Silent(now vtime.Mono, reason func(silence time.Duration) error) int {
 	expired := 0
 	for i := 0; i < len(w.live); {
-		b := w.live[i]
-		silence := now.Sub(vtime.MonoFromNS(b.TouchedNS()))
+		p := w.live[i]
+		silence := now.Sub(vtime.MonoFromNS(p.touched.Load()))
 		if silence < w.timeout {
 			i++
 			continue
 		}
 		expired++
 		err := reason(silence)
-		w.forget(b)
-		for _, token := range b.Deliveries {
+		w.forget(p)
+		for _, token := range p.tokens() {
 			w.Fail(token, err, false, now)
 		}
 	}
 	return expired
 }
 
-// InFlight is the number of blocks on their way.
+// InFlight is the number of blocks and parts on their way.
 func (w *Window) InFlight() int { return len(w.live) }

@@ -31,7 +31,7 @@ type ring struct {
 
 const firstItems = 256
 
-func (r *ring) holds(n uint64) bool { return n >= r.base && n-r.base < uint64(r.len) }
+func (r *ring) holds(n uint64) bool { return n-r.base < uint64(r.len) } // below base it wraps
 
 func (r *ring) at(n uint64) *delivery { return &r.items[n&uint64(len(r.items)-1)] }
 
@@ -43,7 +43,7 @@ func (r *ring) position(n uint64) []byte {
 // push appends a delivery and returns its arrival number.
 func (r *ring) push(position []byte) uint64 {
 	if r.len == len(r.items) || len(position) > r.stride {
-		r.grow(len(position))
+		r.grow(len(position), 1)
 	}
 	n := r.base + uint64(r.len)
 	r.len++
@@ -52,11 +52,30 @@ func (r *ring) push(position []byte) uint64 {
 	return n
 }
 
-// grow doubles the ring when it is full, and widens the positions when one is longer than all before.
-func (r *ring) grow(length int) {
+// pushRun appends count deliveries whose positions, of stride bytes each, lie one behind the other, and returns the first arrival number.
+func (r *ring) pushRun(positions []byte, count int) uint64 {
+	if r.len+count > len(r.items) {
+		r.grow(r.stride, count)
+	}
+	first := r.base + uint64(r.len)
+	r.len += count
+	fresh := delivery{length: uint8(r.stride)}
+	for at := int(first & uint64(len(r.items)-1)); count > 0; at = 0 { // twice where the run wraps
+		items := r.items[at:min(at+count, len(r.items))]
+		for i := range items {
+			items[i] = fresh
+		}
+		positions = positions[copy(r.positions[at*r.stride:], positions):]
+		count -= len(items)
+	}
+	return first
+}
+
+// grow doubles the ring until it has room for more, and widens the positions when one is longer than all before.
+func (r *ring) grow(length, more int) {
 	next := ring{base: r.base, len: r.len, stride: max(r.stride, length), items: r.items}
 	size := len(r.items)
-	if r.len == size {
+	for r.len+more > size {
 		size = max(firstItems, 2*size)
 	}
 	next.items = make([]delivery, size)

@@ -32,7 +32,7 @@ type Window struct {
 	trouble  map[uint64]*trouble // of deliveries that failed at least once, by arrival number
 	rejected map[string]uint64   // position -> arrival number of deliveries the source was asked for again
 	retries  []uint64            // arrival numbers that failed and wait for their backoff
-	live     []*Block
+	live     []*Part
 	last     [MaxPositionBytes]byte
 }
 
@@ -75,21 +75,6 @@ const attemptBits = 16
 func Attempt(token uint64) int { return int(token & (1<<attemptBits - 1)) }
 
 func tokenOf(n uint64, attempt uint16) uint64 { return n<<attemptBits | uint64(attempt) }
-
-// Expect counts one row of the attempt that is on its way.
-func (w *Window) Expect(token uint64) {
-	if d := w.find(token); d != nil {
-		d.pending++
-	}
-}
-
-// Seal says that all rows of the attempt were counted; a delivery without rows on their way has succeeded.
-func (w *Window) Seal(token uint64) {
-	if d := w.find(token); d != nil && d.state == filling {
-		d.state = sealed
-		w.settleIfDone(d, token>>attemptBits)
-	}
-}
 
 func (w *Window) settleIfDone(d *delivery, n uint64) {
 	if d.pending != 0 || d.state != sealed {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package branch holds the pure table of live concrete branches: presence, TTL and LRU (R-004, R-046..R-052). Time comes in as
+// Package branch holds the pure tables of live concrete branches: presence, TTL and LRU (R-004, R-046..R-052). Time comes in as
 // domain time; the owner of a table decides when to scan.
 package branch
 
@@ -32,7 +32,7 @@ type Entry[V any] struct {
 // LastUsed is the domain time of the last accepted input.
 func (e *Entry[V]) LastUsed() vtime.Logical { return e.lastUsed }
 
-// Table is the set of live branches of one owner. It is not safe for concurrent use; its owner is.
+// Table is the set of live branches of a node that keeps a value for each. It is not safe for concurrent use; its owner is.
 type Table[V any] struct {
 	ttl    time.Duration
 	max    uint64
@@ -53,9 +53,6 @@ func (t *Table[V]) Len() int { return len(t.byText) }
 
 // Find gives the entry of a key without touching it; nil if the branch does not exist.
 func (t *Table[V]) Find(key *batch.Key) *Entry[V] { return t.byText[text(key)] }
-
-// FindText is Find by canonical key text.
-func (t *Table[V]) FindText(text string) *Entry[V] { return t.byText[text] }
 
 // Accept records an accepted input of a branch. A new key makes a new entry; if that exceeds the limit, the least recently used other
 // branch is removed and returned.
@@ -82,12 +79,14 @@ func (t *Table[V]) Accept(key *batch.Key, now vtime.Logical) (entry *Entry[V], c
 func (t *Table[V]) TTL() time.Duration { return t.ttl }
 
 // Over says whether the idle time of an entry has reached TTL at now. An idle time beyond the range of a duration is over, unless it is negative.
-func (t *Table[V]) Over(e *Entry[V], now vtime.Logical) bool {
-	if t.ttl <= 0 || now.Before(e.lastUsed) {
+func (t *Table[V]) Over(e *Entry[V], now vtime.Logical) bool { return over(e.lastUsed, now, t.ttl) }
+
+func over(lastUsed, now vtime.Logical, ttl time.Duration) bool {
+	if ttl <= 0 || now.Before(lastUsed) {
 		return false
 	}
-	idle, err := now.Sub(e.lastUsed)
-	return err != nil || idle >= t.ttl
+	idle, err := now.Sub(lastUsed)
+	return err != nil || idle >= ttl
 }
 
 // Overdue lists every branch whose idle time has reached TTL at now, least recently used first, for owners that must ask before they let one

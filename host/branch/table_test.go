@@ -127,7 +127,7 @@ func agree(t *rapid.T, table *Table[int], m *model) {
 	for i := range 6 {
 		text := key(i).Text
 		_, want := m.used[text]
-		if (table.Find(key(i)) != nil) != want || (table.FindText(text) != nil) != want {
+		if (table.Find(key(i)) != nil) != want {
 			t.Fatalf("%s: found %v, want %v", text, !want, want)
 		}
 	}

@@ -125,7 +125,6 @@ func (x *execution) upkeep() {
 	}
 	for _, j := range x.junctions {
 		j.Node().Touch(now)
-		j.Node().Scan()
 	}
 	for _, p := range x.guests {
 		p.Touch(now)

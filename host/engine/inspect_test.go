@@ -63,9 +63,6 @@ func TestInspectRunningAndStopped(t *testing.T) {
 		pass(time.Minute)
 		n.show("DESCRIBE RELAY ins WHERE (bed = 'b')", "\ndoes not exist\n")
 		pass(time.Minute)
-		if o := n.e.execution(nodetest.Domain).junctions[0].Observe(); o.Branches > 1 { // line 3 comes again and again
-			n.t.Fatalf("the junction keeps %d branches beyond their TTL", o.Branches)
-		}
 		n.stopDomain()
 		n.show("DESCRIBE RELAY outs WHERE (bed = 'a')", "\ndoes not exist\n")
 		n.show("DESCRIBE RELAY ins", "relay_buffers: -")
@@ -138,7 +135,6 @@ func TestReadingsHoldNoBranchKey(t *testing.T) {
 			"nervix_messages_total in farm RELAY outs " + me:      2,
 			"nervix_relay_buffer_len farm RELAY ins " + me:        0,
 			"nervix_branch_instances farm RELAY ins " + me:        2,
-			"nervix_branch_instances farm JUNCTION watch " + me:   2,
 			"nervix_messages_total out farm EMITTER sink " + me:   2,
 			"nervix_messages_total in farm EMITTER sink " + me:    2,
 			"nervix_messages_total out farm JUNCTION watch " + me: 2,

@@ -94,7 +94,6 @@ func (x *execution) readings(out []observe.Reading) []observe.Reading {
 		traffic(ref, "in", rows, batches)
 		rows, batches = sum(o.Sent)
 		traffic(ref, "out", rows, batches)
-		add(observe.BranchInstances, ref, uint64(o.Branches))
 		rejected(ref, o.Rejected)
 	}
 	for n, p := range x.guests {

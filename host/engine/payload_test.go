@@ -67,8 +67,8 @@ func TestWhatTravelsOnARelay(t *testing.T) {
 		bad := errors.New("the second row is bad")
 		look := func(b *batch.Batch) {
 			// An Arrow record of the relay's schema.
-			if want := x.graph.Relay("outs").Schema.Arrow(); !b.Record.Schema().Equal(want) || b.Key.Text != `{"bed":"a"}` {
-				t.Errorf("schema %s, branch %s", b.Record.Schema(), b.Key.Text)
+			if want := x.graph.Relay("outs").Schema.Arrow(); !b.Record.Schema().Equal(want) || b.Sole().Text != `{"bed":"a"}` {
+				t.Errorf("schema %s, branch %s", b.Record.Schema(), b.Sole().Text)
 			}
 			if len(sent) == 0 { // the second row, once more
 				return
@@ -129,7 +129,7 @@ func TestNoObjectExistsForARow(t *testing.T) {
 	// req: R-025
 	kind := reflect.TypeFor[batch.Batch]()
 	want := map[string]reflect.Type{
-		"Record": reflect.TypeFor[arrow.RecordBatch](), "Key": reflect.TypeFor[*batch.Key](), "Lineage": reflect.TypeFor[lineage.Lineage](),
+		"Record": reflect.TypeFor[arrow.RecordBatch](), "Groups": reflect.TypeFor[[]batch.Group](), "Lineage": reflect.TypeFor[lineage.Lineage](),
 		"Low": reflect.TypeFor[[]int64](), "High": reflect.TypeFor[[]int64](),
 	}
 	for i := range kind.NumField() {

@@ -42,7 +42,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (*execution, error
 	for _, plan := range graph.Junctions {
 		j := junction.New(junction.Config{
 			Plan: plan, Targets: x.junctionTargets(plan),
-			Clock: x.clock, Now: x.clock.Now, Lanes: e.exec, Benches: e.benches, Alloc: e.alloc, Log: e.config.Log,
+			Clock: x.clock, Lanes: e.exec, Benches: e.benches, Alloc: e.alloc, Log: e.config.Log,
 		})
 		x.attach(j.Node(), plan.Inputs, plan.Attached)
 		x.junctions = append(x.junctions, j)

@@ -2,9 +2,7 @@
 
 package expr
 
-import (
-	"github.com/nervix-go/nervix/host/kernel/types"
-)
+import "github.com/nervix-go/nervix/host/kernel/types"
 
 // node is one operation of a program. eval computes its column; sel is the selection under which failures count (nil: all rows). A
 // node is immutable and holds no state of an evaluation.
@@ -24,6 +22,10 @@ type reference struct {
 }
 
 func (x *reference) eval(r *run, _ []byte) column {
+	if x.konst && r.env.Branch != nil {
+		values := r.env.Branch.Field(x.ref.Column)
+		return r.input(values, x.ref.Type, values.Len() == 1)
+	}
 	return r.input(r.env.Columns[x.ref.Record][x.ref.Column], x.ref.Type, x.konst)
 }
 

@@ -16,6 +16,8 @@ type Env struct {
 	Rows int
 	// Columns holds the columns of each record, borrowed for the evaluation. A program reads only those its Refs name.
 	Columns [RecordCount][]arrow.Array
+	// Branch, if set, stands for Columns[RecordBranch].
+	Branch BranchFields
 	// Now is the execution snapshot (nspl 11.5).
 	Now vtime.Logical
 	// Random fills a slice with random bytes; only uuid_v7 asks for it.
@@ -27,6 +29,12 @@ type Env struct {
 	Scratch *Scratch
 	// TextLimit lowers the bytes a text column may hold; 0 is the limit of nspl 7.5. It exists for tests of that limit.
 	TextLimit int
+}
+
+// BranchFields makes the key fields of the rows when a program reads them.
+type BranchFields interface {
+	// Field lends a column of RecordBranch: one value for all rows, or one for each where they belong to several branches.
+	Field(column int) arrow.Array
 }
 
 // Program is a compiled expression: immutable and shared by all lanes.

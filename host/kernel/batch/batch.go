@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package batch is what travels on a relay: an Arrow record of one relay schema and one concrete branch, the lineage of its rows and two
-// watermark columns beside it. No Go object exists per row.
+// Package batch is what travels on a relay: an Arrow record of one relay schema, with the branches of its rows, their lineage and two
+// watermark columns beside it. A batch of a branched relay is a bundle: it has the rows of many branches, in groups (ADR 0009). No Go
+// object exists per row.
 //
 // Ownership: a batch is immutable once built. Whoever holds a *Batch owns one reference to its record and one hold a run of its lineage,
 // and passes both on by moving the pointer. Share makes more owners. An owner ends by one of: moving the batch, Settle, Fail.
@@ -18,21 +19,34 @@ import (
 type Batch struct {
 	// Record holds the columns in the order of the relay's schema.
 	Record arrow.RecordBatch
-	// Key is the concrete branch; nil when the relay is unbranched.
-	Key *Key
+	// Groups are the concrete branches of the rows; nil when the relay is unbranched.
+	Groups []Group
 	// Lineage names the source deliveries of the rows.
 	Lineage lineage.Lineage
 	// Low and High are the watermarks of each row in nanoseconds. They may be one slice, and views of a longer one.
 	Low, High []int64
 }
 
-// New builds a batch that owns the reference to record it is given. Arrow counts the nulls of a slice when first asked and writes the count
+// NewBundle builds a batch that owns the reference to record it is given. Arrow counts the nulls of a slice when first asked and writes the count
 // into the array; here it is asked, because consumers on several lanes will read the record at once.
-func New(record arrow.RecordBatch, key *Key, lin lineage.Lineage, low, high []int64) *Batch {
+func NewBundle(record arrow.RecordBatch, groups []Group, lin lineage.Lineage, low, high []int64) *Batch {
 	for _, c := range record.Columns() {
 		c.NullN()
 	}
-	return &Batch{Record: record, Key: key, Lineage: lin, Low: low, High: high}
+	return &Batch{Record: record, Groups: groups, Lineage: lin, Low: low, High: high}
+}
+
+// New is NewBundle for rows of one branch, or of none if key is nil.
+func New(record arrow.RecordBatch, key *Key, lin lineage.Lineage, low, high []int64) *Batch {
+	return NewBundle(record, OneGroup(key, int(record.NumRows())), lin, low, high)
+}
+
+// Sole is the branch of a batch that has one group, as every batch inside a node with state has; otherwise nil.
+func (b *Batch) Sole() *Key {
+	if len(b.Groups) != 1 {
+		return nil
+	}
+	return b.Groups[0].Key
 }
 
 // Rows is the number of rows.
@@ -49,7 +63,7 @@ func (b *Batch) Share(owners int) {
 // Untracked is the same batch for an owner whose outcome nobody upstream waits for. It owns a reference of its own.
 func (b *Batch) Untracked() *Batch {
 	b.Record.Retain()
-	return &Batch{Record: b.Record, Key: b.Key, Low: b.Low, High: b.High}
+	return &Batch{Record: b.Record, Groups: b.Groups, Low: b.Low, High: b.High}
 }
 
 // Select keeps the given rows (ascending) and ends the rest with success. It returns nil when no row is left; the batch has ended then.
@@ -60,7 +74,7 @@ func (b *Batch) Select(rows []uint32, alloc memory.Allocator) *Batch {
 	}
 	lin := b.Lineage.Select(rows)
 	record, low, high := Gather(b.Record.Schema(), []Piece{{Record: b.Record, Rows: rows, Low: b.Low, High: b.High}}, alloc)
-	return &Batch{Record: record, Key: b.Key, Lineage: lin, Low: low, High: high}
+	return &Batch{Record: record, Groups: SelectGroups(b.Groups, rows), Lineage: lin, Low: low, High: high}
 }
 
 // Settle ends this owner's part with success.

@@ -26,6 +26,11 @@ func gatherColumn(t arrow.DataType, c int, pieces []Piece, rows int, alloc memor
 		}
 		buffers = []*memory.Buffer{validity, gatherFixed(c, pieces, rows, width.BitWidth()/8, alloc)}
 	}
+	return columnOf(t, rows, nulls, buffers)
+}
+
+// columnOf makes an array and passes the references to its buffers on to it.
+func columnOf(t arrow.DataType, rows, nulls int, buffers []*memory.Buffer) arrow.Array {
 	data := array.NewData(t, rows, buffers, nil, nulls, 0)
 	for _, b := range buffers {
 		if b != nil {

@@ -6,7 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 
-	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -17,11 +17,16 @@ type Key struct {
 	Branch ident.Name
 	// Text is the canonical JSON text of the key fields (nspl 12.1). It may hold sensitive values: show Fingerprint instead.
 	Text string
-	// Hash spreads keys over lanes.
+	// Hash is HashText of Text; it spreads keys over lanes and tables.
 	Hash uint64
-	// Values is a record of one row with the key fields, for `branch.f`. It is allocated on the Go heap and never released.
-	Values arrow.RecordBatch
+
+	// values are the key fields, packed, for `branch.f`. A key refers to no batch and no other key, so a branch that lives long pins nothing.
+	values string
+	form   *KeyForm
 }
+
+// HashText is the hash of the key with this canonical text.
+func HashText(text string) uint64 { return xxh3.HashString(text) }
 
 // Equal says whether both name one concrete branch.
 func (k *Key) Equal(o *Key) bool {
@@ -29,14 +34,6 @@ func (k *Key) Equal(o *Key) bool {
 		return true
 	}
 	return k != nil && o != nil && k.Hash == o.Hash && k.Branch == o.Branch && k.Text == o.Text
-}
-
-// HashOf is the hash of a possibly absent key.
-func HashOf(k *Key) uint64 {
-	if k == nil {
-		return 0
-	}
-	return k.Hash
 }
 
 // Fingerprint is what diagnostics show instead of the key: the first 16 bytes of SHA-256 of the branch name and the canonical text.

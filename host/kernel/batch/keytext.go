@@ -11,8 +11,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -24,6 +22,7 @@ type KeyForm struct {
 	branch ident.Name
 	schema *types.Schema
 	order  []int
+	widths []int // bytes of each packed field; 0 for text
 }
 
 // NewKeyForm makes the form of a branch over its key schema.
@@ -31,6 +30,7 @@ func NewKeyForm(branch ident.Name, schema *types.Schema) *KeyForm {
 	f := &KeyForm{branch: branch, schema: schema}
 	for i := range schema.Len() {
 		f.order = append(f.order, i)
+		f.widths = append(f.widths, (bitWidth(schema.Arrow().Field(i).Type)+7)/8)
 	}
 	slices.SortFunc(f.order, func(a, b int) int {
 		return compareNames(schema.Field(a).Name, schema.Field(b).Name)
@@ -63,53 +63,14 @@ func (f *KeyForm) AppendText(dst []byte, columns []arrow.Array, row int) []byte 
 	return append(dst, '}')
 }
 
-// Same says whether two rows have equal keys, without writing their text.
-func (f *KeyForm) Same(columns []arrow.Array, a, b int) bool {
-	for _, c := range columns {
-		if c.IsNull(a) != c.IsNull(b) {
-			return false
-		}
-		if c.IsNull(a) {
-			continue
-		}
-		if !sameValue(c, a, b) {
-			return false
-		}
-	}
-	return true
-}
-
-func sameValue(c arrow.Array, a, b int) bool {
-	switch c := c.(type) {
-	case *array.String:
-		return c.Value(a) == c.Value(b)
-	case *array.Int64:
-		return c.Value(a) == c.Value(b)
-	case *array.Boolean:
-		return c.Value(a) == c.Value(b)
-	default:
-		return c.GetOneForMarshal(a) == c.GetOneForMarshal(b)
-	}
-}
-
 // Key makes the key of one row; text is its canonical text.
 func (f *KeyForm) Key(text string, columns []arrow.Array, row int) *Key {
-	one := make([]arrow.Array, len(columns))
-	for i, c := range columns {
-		one[i] = array.NewSlice(c, int64(row), int64(row)+1)
-	}
-	record := array.NewRecordBatch(f.schema.Arrow(), one, 1)
-	// A copy on the Go heap: a slice would keep the whole ingest batch alive as long as the branch.
-	record.Retain()
-	own, _, _ := Gather(f.schema.Arrow(), []Piece{{Record: record, Rows: []uint32{0}, Low: zeroMark, High: zeroMark}}, memory.DefaultAllocator)
-	record.Release()
-	for _, c := range one {
-		c.Release()
-	}
-	return &Key{Branch: f.branch, Text: text, Hash: xxh3.HashString(text), Values: own}
+	return f.key(text, string(pack(nil, f.read(nil, columns), row)))
 }
 
-var zeroMark = []int64{0}
+func (f *KeyForm) key(text, values string) *Key {
+	return &Key{Branch: f.branch, Text: text, Hash: HashText(text), values: values, form: f}
+}
 
 func appendValue(dst []byte, column arrow.Array, row int) []byte {
 	if column.IsNull(row) {

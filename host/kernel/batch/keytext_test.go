@@ -55,10 +55,11 @@ func TestKeyTextIsCanonical(t *testing.T) {
 			texts[row] = string(form.AppendText(nil, columns, row))
 			checkKeyJSON(t, texts[row], schema)
 		}
+		numbers := NewKeys(form).Number(nil, columns, nil)
 		for a := range texts {
 			for c := range texts {
-				if same := form.Same(columns, a, c); same && texts[a] != texts[c] {
-					t.Fatalf("rows called the same have the keys %s and %s", texts[a], texts[c])
+				if (numbers[a] == numbers[c]) != (texts[a] == texts[c]) {
+					t.Fatalf("rows numbered %v have the keys %s and %s", numbers, texts[a], texts[c])
 				}
 				if (texts[a] == texts[c]) != sameRow(columns, a, c) {
 					t.Fatalf("rows %d and %d have the keys %s and %s", a, c, texts[a], texts[c])
@@ -68,10 +69,10 @@ func TestKeyTextIsCanonical(t *testing.T) {
 		k, twin := form.Key(texts[2], columns, 2), form.Key(texts[2], columns, 2)
 		record.Release()
 		leaks(t, alloc) // a live branch must not hold the ingest batch its key came from
-		if !k.Equal(twin) || k.Fingerprint() != twin.Fingerprint() || HashOf(k) != HashOf(twin) {
+		if !k.Equal(twin) || k.Fingerprint() != twin.Fingerprint() || k.Hash != twin.Hash {
 			t.Fatal("two keys of one row differ")
 		}
-		if got := string(form.AppendText(nil, k.Values.Columns(), 0)); got != texts[2] || k.Values.NumRows() != 1 {
+		if got := string(form.AppendText(nil, keyColumns(OneGroup(k, 1)), 0)); got != texts[2] {
 			t.Fatalf("the values of the key read %s, want %s", got, texts[2])
 		}
 	})
@@ -120,7 +121,7 @@ func TestKeyIdentityIncludesTheBranch(t *testing.T) {
 		t.Fatal("two branches over one schema share a key")
 	}
 	var none *Key
-	if none.Equal(a) || a.Equal(none) || !none.Equal(nil) || HashOf(none) != 0 {
+	if none.Equal(a) || a.Equal(none) || !none.Equal(nil) {
 		t.Fatal("an absent key")
 	}
 	if f := a.Fingerprint(); len(f) != 32 || f != strings.ToLower(f) || strings.Contains(f, "k") {

@@ -16,6 +16,8 @@ type Piece struct {
 	Rows []uint32
 	// Low and High are indexed by row of Record.
 	Low, High []int64
+	// Groups are the branches of the chosen rows, counted among these; nil when unbranched.
+	Groups []Group
 }
 
 // Len is the number of chosen rows.

@@ -3,6 +3,8 @@
 package batch
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
@@ -40,4 +42,38 @@ func (p Piece) binaryBytes(column arrow.Array) int64 {
 		total += int64(o[r+1] - o[r])
 	}
 	return total
+}
+
+// RowBytes gives the share of each chosen row in Bytes, bits rounded up to bytes. It uses the memory of dst.
+func (p Piece) RowBytes(dst []uint32) []uint32 {
+	dst = slices.Grow(dst[:0], p.Len())[:p.Len()]
+	clear(dst)
+	fixedBits := 0
+	for _, column := range p.Record.Columns() {
+		if column.NullN() > 0 {
+			fixedBits++
+		}
+		if w, ok := column.DataType().(arrow.FixedWidthDataType); ok {
+			fixedBits += w.BitWidth()
+			continue
+		}
+		fixedBits += 32
+		_, o := binaryParts(column)
+		for i := range dst {
+			r := rowAt(p.Rows, i)
+			dst[i] += uint32(o[r+1] - o[r])
+		}
+	}
+	for i := range dst {
+		dst[i] += uint32(fixedBits+7) / 8
+	}
+	return dst
+}
+
+// rowAt is the i-th of the chosen rows, where nil stands for all.
+func rowAt(rows []uint32, i int) int {
+	if rows == nil {
+		return i
+	}
+	return int(rows[i])
 }

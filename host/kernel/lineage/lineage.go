@@ -131,8 +131,12 @@ func (l Lineage) Append(o Lineage, rows, oRows int) Lineage {
 	}
 	left, right := l.padded(rows), o.padded(oRows)
 	out := make([]Run, 0, len(left)+len(right))
-	out = append(out, left...)
-	for _, r := range right {
+	return Lineage{runs: appendRuns(append(out, left...), right)}
+}
+
+// appendRuns may change the last run of out.
+func appendRuns(out, more []Run) []Run {
+	for _, r := range more {
 		if n := len(out); n > 0 && continues(out[n-1], r) {
 			out[n-1].Members.Rows += r.Members.Rows
 			if r.Block != nil {
@@ -142,7 +146,7 @@ func (l Lineage) Append(o Lineage, rows, oRows int) Lineage {
 		}
 		out = append(out, r)
 	}
-	return Lineage{runs: out}
+	return out
 }
 
 // padded gives the runs, or one untracked run for a lineage without any.

@@ -96,6 +96,9 @@ func (l Lineage) eachSelected(rows []uint32, visit func(Run, []uint32)) {
 			}
 			visit(run, list)
 		}
+		if next == len(rows) {
+			return
+		}
 		base += n
 	}
 }

@@ -74,7 +74,7 @@ func (e *Emitter) source(l *lanes.Lane, w *runtime.Workbench, input int, in *bat
 
 // origin is where rows of an input batch came from, for the error policy.
 func (e *Emitter) origin(w *runtime.Workbench, in *batch.Batch, now vtime.Logical, constructed bool) runtime.Source {
-	src := runtime.Source{Input: in.Record.Columns(), Key: in.Key, Now: now, Low: in.Low, High: in.High}
+	src := runtime.Source{Input: in.Record.Columns(), Groups: in.Groups, Now: now, Low: in.Low, High: in.High}
 	if constructed {
 		src.Partial = func() ([]arrow.Array, error) { return e.plan.Construct.Partial(&w.Env, &w.Out) }
 	}
@@ -137,7 +137,7 @@ func (e *Emitter) hold(l *lanes.Lane, in *batch.Batch, encoded codec.Encoded, no
 	}
 	idColumn := ids.NewArray()
 	ids.Release()
-	p := &payloads{firstID: e.nextID, rows: rows, open: rows, source: in.Record, now: now, low: in.Low, high: in.High, key: in.Key}
+	p := &payloads{firstID: e.nextID, rows: rows, open: rows, source: in.Record, now: now, low: in.Low, high: in.High, groups: in.Groups}
 	p.record = array.NewRecordBatch(sinkSchema, []arrow.Array{idColumn, encoded.Payloads}, int64(rows))
 	idColumn.Release()
 	e.nextID += uint64(rows)
@@ -158,6 +158,7 @@ func (e *Emitter) hold(l *lanes.Lane, in *batch.Batch, encoded codec.Encoded, no
 		in.Record.Release() // nothing reads the source rows again: wide rows with small payloads do not pile up
 	}
 	e.held = append(e.held, p)
+	e.bundled = e.bundled || len(in.Groups) > 1
 	e.bytes += batch.Piece{Record: p.record}.Bytes()
 	if f := e.plan.Flush; !f.Immediate && e.bytes >= f.MaxBytes {
 		e.due = true

@@ -48,10 +48,11 @@ type Emitter struct {
 	branch  *runtime.Branch
 	encoder codec.Encoder
 	faults  *runtime.Faults
-	errors  *runtime.Route             // of error records, nil unless the policy is SEND TO
-	outlets map[string]*runtime.Outlet // of error records, by key
-	held    []*payloads                // collected and not completely answered, in order
+	errors  *runtime.Route    // of error records, nil unless the policy is SEND TO
+	outlets []*runtime.Outlet // of error records, by partition of keys
+	held    []*payloads       // collected and not completely answered, in order
 	bytes   int64
+	bundled bool // something held had several branches
 	nextID  uint64
 	due     bool // the held payloads are to be published
 	dueAt   vtime.Logical

@@ -23,6 +23,7 @@ type payloads struct {
 	firstID uint64
 	rows    int
 	open    int    // rows without an answer
+	first   int    // no row before it is without an answer
 	answer  []bool // allocated with the first partial answer
 	lineage lineage.Lineage
 	source  arrow.RecordBatch // the input record
@@ -31,7 +32,7 @@ type payloads struct {
 
 	// Of the source rows, for error records.
 	low, high []int64
-	key       *batch.Key
+	groups    []batch.Group
 }
 
 var sinkSchema = arrow.NewSchema([]arrow.Field{
@@ -47,20 +48,6 @@ func (p *payloads) releaseSource() {
 }
 
 func (p *payloads) answered(row int) bool { return p.answer != nil && p.answer[row] }
-
-// unanswered lists the rows to offer; nil for all of them.
-func (p *payloads) unanswered() []uint32 {
-	if p.open == p.rows {
-		return nil
-	}
-	rows := make([]uint32, 0, p.open)
-	for r := range p.rows {
-		if !p.answered(r) {
-			rows = append(rows, uint32(r))
-		}
-	}
-	return rows
-}
 
 // arm sets the flush deadline of the first collected row.
 func (e *Emitter) arm(l *lanes.Lane, now vtime.Logical) {
@@ -124,6 +111,9 @@ func (e *Emitter) publish(l *lanes.Lane) {
 func (e *Emitter) portion() []arrow.RecordBatch {
 	pieces := make([]arrow.RecordBatch, 0, len(e.held))
 	room := connector.MaxAttemptBytes
+	if f := e.plan.Flush; e.bundled && !f.Immediate { // no MAX BATCH SIZE upstream bounds a bundle as a whole
+		room = int(min(int64(room), f.MaxBytes))
+	}
 	for _, p := range e.held {
 		if p.open == 0 {
 			continue
@@ -162,23 +152,19 @@ func (p *payloads) appendRuns(pieces []arrow.RecordBatch, rows []uint32) []arrow
 // set the oldest row is among them whatever its size.
 func (p *payloads) oldest(room int, first bool) (rows []uint32, size int, whole bool) {
 	offsets := p.record.Column(connector.SinkPayload).(*array.Binary).ValueOffsets()
-	rows = p.unanswered()
-	if rows == nil {
-		if size = int(offsets[p.rows] - offsets[0]); size <= room {
-			return nil, size, true
-		}
-		rows = make([]uint32, 0, p.rows)
-		for r := range p.rows {
-			rows = append(rows, uint32(r))
-		}
+	if size = int(offsets[p.rows] - offsets[0]); p.open == p.rows && size <= room {
+		return nil, size, true
 	}
 	size = 0
-	for n, r := range rows {
-		more := int(offsets[r+1] - offsets[r])
-		if size+more > room && (n > 0 || !first) {
-			return rows[:n], size, false
+	for r := p.first; r < p.rows; r++ {
+		if p.answered(r) {
+			continue
 		}
-		size += more
+		more := int(offsets[r+1] - offsets[r])
+		if size+more > room && (len(rows) > 0 || !first) {
+			return rows, size, false
+		}
+		rows, size = append(rows, uint32(r)), size+more
 	}
 	return rows, size, true
 }
@@ -186,16 +172,14 @@ func (p *payloads) oldest(room int, first bool) (rows []uint32, size int, whole 
 // oldest is the identity of the oldest payload without an answer; there is one.
 func (e *Emitter) oldest() uint64 {
 	for _, p := range e.held {
-		for row := 0; p.open > 0; row++ {
-			if !p.answered(row) {
-				return p.firstID + uint64(row)
-			}
+		if p.open > 0 {
+			return p.firstID + uint64(p.first)
 		}
 	}
 	return e.nextID
 }
 
-// answered takes up the outcome of an attempt.
+// attemptEnded takes up the outcome of an attempt.
 func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connector.SinkAnswer, failure error) {
 	if attempt != e.sink.attempt || !e.sink.under || e.closed {
 		return
@@ -259,6 +243,9 @@ func (e *Emitter) judge(l *lanes.Lane, a connector.SinkAnswer) {
 				e.rejected(l, p, row, a.Rejected)
 			}
 		}
+		for p.first < p.rows && p.answer[p.first] {
+			p.first++
+		}
 	}
 }
 
@@ -278,7 +265,7 @@ func (e *Emitter) complete(l *lanes.Lane) bool {
 		e.held[i] = nil
 	}
 	e.held = e.held[:0]
-	e.bytes, e.due, e.sink.failures = 0, false, 0
+	e.bytes, e.bundled, e.due, e.sink.failures = 0, false, false, 0
 	e.stats.completed(sent)
 	if e.sink.parked {
 		e.sink.parked = false

@@ -81,88 +81,58 @@ func (g *group) route(l *lanes.Lane, w *runtime.Workbench, r *route, m *message)
 	if !w.Out.All {
 		rows, _ = runtime.RowsOf(w.Out.Keep, n)
 	}
-	record := array.NewRecordBatch(r.shared.Schema, w.Out.Columns, int64(n))
-	defer record.Release()
-	if r.root != nil {
-		g.add(l, r.root, record, rows, m)
-		return
+	if r.plan.Branch != nil {
+		rows = g.keys(l, w, r, m, rows)
 	}
-	g.branches(l, w, r, m, record, rows)
+	piece := batch.Piece{Record: array.NewRecordBatch(r.shared.Schema, w.Out.Columns, int64(n)), Rows: rows, Low: m.marks, High: m.marks}
+	if tokens := g.expect(m, rows); r.plan.Branch != nil {
+		r.outlet.AddKeyed(l, piece, w.Key.Columns, tokens, g.now)
+	} else {
+		r.outlet.AddDeliveries(l, piece, tokens, g.now)
+	}
 }
 
-// branches splits the kept rows by key.
-func (g *group) branches(l *lanes.Lane, w *runtime.Workbench, r *route, m *message, record arrow.RecordBatch, rows []uint32) {
+// keys builds the key columns, reports the kept rows (nil: all) whose key could not be built, and returns the others.
+func (g *group) keys(l *lanes.Lane, w *runtime.Workbench, r *route, m *message, rows []uint32) []uint32 {
 	w.Env.Columns[expr.RecordOutput] = w.Out.Columns
 	r.plan.Key.Run(&w.Env, &w.Key)
 	w.Env.Columns[expr.RecordOutput] = nil
-	bad := g.keyFailures(l, w, r, m, rows)
-	columns := w.Key.Columns
-	last, lastRow := (*keyed)(nil), 0
-	visit := func(row int) {
-		if bad[row] {
-			return
-		}
-		if last == nil || !r.form.Same(columns, lastRow, row) {
-			g.text = r.form.AppendText(g.text[:0], columns, row)
-			last = g.i.branch(r, g.text, func(text string) *batch.Key { return r.form.Key(text, columns, row) })
-		}
-		if len(last.rows) == 0 {
-			g.touched = append(g.touched, last)
-		}
-		lastRow = row
-		last.rows = append(last.rows, uint32(row))
-	}
-	if rows == nil {
-		for row := range int(record.NumRows()) {
-			visit(row)
-		}
-	} else {
-		for _, row := range rows {
-			visit(int(row))
-		}
-	}
-	for n, k := range g.touched {
-		chosen := append([]uint32(nil), k.rows...)
-		k.rows = k.rows[:0]
-		g.touched[n] = nil
-		if len(chosen) == int(record.NumRows()) {
-			chosen = nil
-		}
-		g.add(l, k.outlet, record, chosen, m)
-	}
-	g.touched = g.touched[:0]
-}
-
-// keyFailures reports kept rows whose key could not be built and returns them as a set.
-func (g *group) keyFailures(l *lanes.Lane, w *runtime.Workbench, r *route, m *message, rows []uint32) map[int]bool {
 	if len(w.Key.Failures) == 0 {
-		return nil
+		return rows
 	}
-	kept := func(row int) bool { return rows == nil || w.Out.Keep[row>>3]>>(row&7)&1 != 0 }
-	bad := make(map[int]bool)
+	kept := make([]bool, m.record.NumRows())
+	for row := range kept {
+		kept[row] = rows == nil || w.Out.Keep[row>>3]>>(row&7)&1 != 0
+	}
 	var failures []construct.Failure
 	for _, f := range w.Key.Failures {
-		if kept(f.Row) {
-			bad[f.Row] = true
+		if kept[f.Row] {
+			kept[f.Row] = false
 			failures = append(failures, f)
 		}
 	}
 	g.report(l, runtime.FromConstruct(nil, failures), g.source(m, nil), r, m.rows)
-	return bad
+	rows = make([]uint32, 0, len(kept))
+	for row, good := range kept {
+		if good {
+			rows = append(rows, uint32(row))
+		}
+	}
+	return rows
 }
 
-// add buffers rows of a record on an outlet; each row is expected by its delivery.
-func (g *group) add(l *lanes.Lane, outlet *runtime.Outlet, record arrow.RecordBatch, rows []uint32, m *message) {
-	record.Retain()
-	piece := batch.Piece{Record: record, Rows: rows, Low: m.marks, High: m.marks}
-	tokens := make([]uint64, piece.Len())
-	for n := range tokens {
-		row := n
-		if rows != nil {
-			row = int(rows[n])
+// expect makes the deliveries of some rows of the message (nil: all) wait for them, and lends their tokens until the next call.
+func (g *group) expect(m *message, rows []uint32) []uint64 {
+	tokens := g.expected[:0]
+	if rows == nil {
+		for _, source := range m.rows {
+			tokens = append(tokens, g.tokens[int(source)-g.first])
 		}
-		tokens[n] = g.tokens[int(m.rows[row])-g.first]
-		g.i.window.Expect(tokens[n])
 	}
-	outlet.AddDeliveries(l, piece, tokens, g.now)
+	for _, row := range rows {
+		tokens = append(tokens, g.tokens[int(m.rows[row])-g.first])
+	}
+	g.expected = tokens
+	g.i.window.Expect(tokens...)
+	return tokens
 }

@@ -40,9 +40,8 @@ type group struct {
 	clockless bool
 	tokens    []uint64 // by row of batch, from first on
 	first     int
-	good      []int32 // rows of batch that are no source errors
-	text      []byte
-	touched   []*keyed
+	good      []int32  // rows of batch that are no source errors
+	expected  []uint64 // tokens of the rows of one route
 
 	again    int
 	rejected map[string]uint64
@@ -91,9 +90,7 @@ func (g *group) run(l *lanes.Lane, in arrow.RecordBatch, from, to int) {
 	} else {
 		decoded.Release()
 	}
-	for _, t := range g.tokens {
-		g.i.window.Seal(t)
-	}
+	g.i.window.Seal(g.tokens...)
 	g.i.stats.count(to-from, g.again, filtered, g.rejected)
 	clear(g.rejected)
 	g.batch = nil
@@ -113,14 +110,15 @@ func (g *group) unreadable(err, why error) {
 func (g *group) arrive(from, to int) {
 	positions := g.batch.Column(connector.SourcePosition).(*array.Binary)
 	faulty := g.batch.Column(connector.SourceError)
-	g.tokens, g.good = g.tokens[:0], g.good[:0]
+	var values []byte
+	if b := positions.Data().Buffers()[2]; b != nil {
+		values = b.Bytes()
+	}
+	g.tokens, g.again = g.i.window.ArriveRun(g.tokens[:0], values, positions.ValueOffsets()[from:to+1])
+	g.good = g.good[:0]
+	sound := faulty.NullN() == faulty.Len()
 	for row := from; row < to; row++ {
-		token, again := g.i.window.Arrive(positions.Value(row))
-		if again {
-			g.again++
-		}
-		g.tokens = append(g.tokens, token)
-		if faulty.IsNull(row) {
+		if sound || faulty.IsNull(row) {
 			g.good = append(g.good, int32(row))
 		}
 	}

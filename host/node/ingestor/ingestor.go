@@ -74,6 +74,7 @@ type Ingestor struct {
 		sync.Mutex
 		settled []*ack.Block
 		failed  []*ack.Block
+		parts   []*ack.Part
 		posted  bool
 	}
 
@@ -250,18 +251,18 @@ func (i *Ingestor) Unpark(l *lanes.Lane) {
 }
 
 // BlockSettled implements ack.Owner.
-func (i *Ingestor) BlockSettled(b *ack.Block) { i.tell(b, false) }
+func (i *Ingestor) BlockSettled(b *ack.Block) { tell(i, &i.told.settled, b) }
 
 // BlockFailed implements ack.Owner.
-func (i *Ingestor) BlockFailed(b *ack.Block) { i.tell(b, true) }
+func (i *Ingestor) BlockFailed(b *ack.Block) { tell(i, &i.told.failed, b) }
 
-func (i *Ingestor) tell(b *ack.Block, failed bool) {
+// PartReleased implements ack.PartOwner.
+func (i *Ingestor) PartReleased(p *ack.Part) { tell(i, &i.told.parts, p) }
+
+// tell adds to one of the lists of i.told and sees that the lane takes them up.
+func tell[T any](i *Ingestor, list *[]T, report T) {
 	i.told.Lock()
-	if failed {
-		i.told.failed = append(i.told.failed, b)
-	} else {
-		i.told.settled = append(i.told.settled, b)
-	}
+	*list = append(*list, report)
 	post := !i.told.posted
 	i.told.posted = true
 	i.told.Unlock()
@@ -273,8 +274,8 @@ func (i *Ingestor) tell(b *ack.Block, failed bool) {
 // takeTold moves what holders reported into the window, and the position on.
 func (i *Ingestor) takeTold(l *lanes.Lane) {
 	i.told.Lock()
-	settled, failed := i.told.settled, i.told.failed
-	i.told.settled, i.told.failed, i.told.posted = nil, nil, false
+	settled, failed, parts := i.told.settled, i.told.failed, i.told.parts
+	i.told.settled, i.told.failed, i.told.parts, i.told.posted = nil, nil, nil, false
 	i.told.Unlock()
 	if i.closed {
 		return
@@ -282,6 +283,9 @@ func (i *Ingestor) takeTold(l *lanes.Lane) {
 	now := osclock.Mono()
 	for _, b := range failed {
 		i.window.Failed(b, now)
+	}
+	for _, p := range parts {
+		i.window.Released(p, now)
 	}
 	for _, b := range settled {
 		i.window.Settled(b, now)

@@ -10,24 +10,12 @@ import (
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
-// maxIdleKeys bounds the branches a route remembers although they hold nothing; beyond it the idle ones are forgotten together.
-const maxIdleKeys = 4096
-
-// route is one way out of the ingestor with the outlets of its concrete branches.
+// route is one way out of the ingestor.
 type route struct {
-	plan    *model.IngestRoute
-	shared  *runtime.Route
-	faults  *runtime.Faults
-	form    *batch.KeyForm // nil when unbranched
-	outlets map[string]*keyed
-	root    *runtime.Outlet // unbranched
-}
-
-// keyed is a concrete branch of a route.
-type keyed struct {
-	key    *batch.Key
+	plan   *model.IngestRoute
+	shared *runtime.Route
+	faults *runtime.Faults
 	outlet *runtime.Outlet
-	rows   []uint32 // of the present group
 }
 
 func (i *Ingestor) openRoutes() {
@@ -40,13 +28,13 @@ func (i *Ingestor) openRoutes() {
 		}
 		if p.Policy.Relay != nil {
 			errors := i.sharedRoute(p.Policy.Relay, i.config.Targets[n].Error, p.Flush)
-			r.faults.Outlet = runtime.NewOutlet(errors, nil, i.lane, i, &i.alive)
+			r.faults.Outlet = runtime.NewOutlet(errors, i.lane, i, &i.alive)
 		}
 		if p.Branch == nil {
-			r.root = runtime.NewOutlet(r.shared, nil, i.lane, i, &i.alive)
+			r.outlet = runtime.NewOutlet(r.shared, i.lane, i, &i.alive)
 		} else {
-			r.form = batch.NewKeyForm(p.Branch.Ref.Name, p.Branch.Schema)
-			r.outlets = make(map[string]*keyed)
+			form := batch.NewKeyForm(p.Branch.Ref.Name, p.Branch.Schema)
+			r.outlet = runtime.NewKeyedOutlet(r.shared, form, i.config.Lanes, i.lane, i, &i.alive)
 		}
 		i.routes = append(i.routes, r)
 	}
@@ -55,29 +43,6 @@ func (i *Ingestor) openRoutes() {
 func (i *Ingestor) sharedRoute(relay *model.Relay, target runtime.Target, flush model.Flush) *runtime.Route {
 	return &runtime.Route{
 		Relay: relay.Ref, Target: target, Schema: relay.Schema.Arrow(), Flush: runtime.Flush(flush), Clock: i.config.Clock, Alloc: i.config.Alloc, Track: i.track,
-	}
-}
-
-// branch finds or makes the outlet of a key. text is only read.
-func (i *Ingestor) branch(r *route, text []byte, key func(text string) *batch.Key) *keyed {
-	if k := r.outlets[string(text)]; k != nil {
-		return k
-	}
-	if len(r.outlets) >= maxIdleKeys {
-		r.forgetIdle()
-	}
-	k := &keyed{key: key(string(text))}
-	k.outlet = runtime.NewOutlet(r.shared, k.key, i.lane, i, &i.alive)
-	r.outlets[k.key.Text] = k
-	return k
-}
-
-// forgetIdle drops the branches that hold nothing; a key that comes back gets a new outlet.
-func (r *route) forgetIdle() {
-	for text, k := range r.outlets {
-		if k.outlet.Empty() && len(k.rows) == 0 {
-			delete(r.outlets, text)
-		}
 	}
 }
 

@@ -53,7 +53,7 @@ func run(t *testing.T, lanes int, text string, use func(b *bench)) {
 			targets[i] = junction.Target{Relay: w.Target(r.Relay), Error: w.Target(r.Policy.Relay)}
 		}
 		j := junction.New(junction.Config{
-			Plan: plan, Targets: targets, Clock: w.Clock, Now: w.Clock.Now, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
+			Plan: plan, Targets: targets, Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
 		})
 		for i, in := range plan.Inputs {
 			input := j.Node().Input(i)

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package junction is the stateless transforming fan-out: every row of its inputs is offered to every route (nspl 15.1, 9.2). It works
-// on whole record batches and merges compatible ones of a branch in its route buffers.
+// on whole bundles, keeps nothing for a branch, and merges batches in its route buffers.
 package junction
 
 import (
 	"log/slog"
 	"maps"
 	"sync"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -33,7 +32,6 @@ type Config struct {
 	Plan    *model.Junction
 	Targets []Target // one a route
 	Clock   runtime.Clock
-	Now     func() (vtime.Logical, bool)
 	Lanes   *lanes.Executor
 	Benches runtime.Benches
 	Alloc   memory.Allocator
@@ -53,7 +51,7 @@ type Junction struct {
 	rejected map[string]uint64
 }
 
-// state is a branch's own: its outlets.
+// state is what a partition of keys has: its outlets.
 type state struct {
 	outlets []*runtime.Outlet
 	faults  []*runtime.Faults
@@ -62,11 +60,7 @@ type state struct {
 // New builds a junction without inputs attached.
 func New(c Config) *Junction {
 	j := &Junction{plan: c.Plan, config: c, rejected: make(map[string]uint64), received: make([]runtime.Traffic, len(c.Plan.Inputs))}
-	var ttl time.Duration
-	if c.Plan.Branch != nil {
-		ttl = c.Plan.Branch.TTL
-	}
-	j.node = runtime.NewNode(runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), TTL: ttl, Now: c.Now}, j)
+	j.node = runtime.NewNode(runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Stateless: true}, j)
 	for i := range c.Plan.Routes {
 		r := &c.Plan.Routes[i]
 		j.routes = append(j.routes, j.route(r.Relay, c.Targets[i].Relay, r.Flush))
@@ -93,31 +87,20 @@ func (j *Junction) Open(l *lanes.Lane, b *runtime.Branch) {
 	s := &state{}
 	alive := j.node.Alive(l)
 	for i := range j.routes {
-		s.outlets = append(s.outlets, runtime.NewOutlet(j.routes[i], b.Key, l, b, alive))
+		s.outlets = append(s.outlets, runtime.NewOutlet(j.routes[i], l, b, alive))
 		f := &runtime.Faults{
 			Node: j.plan.Ref, Policy: &j.plan.Routes[i].Policy, Log: j.config.Log, Input: j.plan.InputSchema, Output: j.plan.Routes[i].Relay.Schema, Count: j.reject,
 		}
 		if j.errors[i] != nil {
-			f.Outlet = runtime.NewOutlet(j.errors[i], b.Key, l, b, alive)
+			f.Outlet = runtime.NewOutlet(j.errors[i], l, b, alive)
 		}
 		s.faults = append(s.faults, f)
 	}
 	b.State = s
 }
 
-// Quiet implements runtime.Handler.
-func (j *Junction) Quiet(b *runtime.Branch) bool {
-	s, ok := b.State.(*state)
-	if !ok {
-		return true
-	}
-	for i, o := range s.outlets {
-		if !o.Empty() || s.faults[i].Outlet != nil && !s.faults[i].Outlet.Empty() {
-			return false
-		}
-	}
-	return true
-}
+// Quiet implements runtime.Handler; partitions stay as long as the junction.
+func (j *Junction) Quiet(*runtime.Branch) bool { return false }
 
 // Handle implements runtime.Handler.
 func (j *Junction) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch.Batch) {
@@ -135,7 +118,7 @@ func (j *Junction) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch
 	if in = j.choose(w, j.plan.Filter, runtime.OpFilterWhere, in, snapshot.Now); in == nil {
 		return
 	}
-	w.Begin(in.Record, b.Key, snapshot.Now)
+	w.Begin(in.Record, in.Groups, snapshot.Now)
 	s := b.State.(*state)
 	for i := range j.routes {
 		j.send(l, w, s, i, in, snapshot.Now)
@@ -148,7 +131,7 @@ func (j *Junction) choose(w *runtime.Workbench, where *expr.Program, operation s
 	if where == nil {
 		return in
 	}
-	w.Begin(in.Record, in.Key, now)
+	w.Begin(in.Record, in.Groups, now)
 	mask, failed := w.Mask(where)
 	if failures := runtime.FromPredicate(nil, operation, where.Reads(), failed); len(failures) > 0 {
 		policy := runtime.Faults{Node: j.plan.Ref, Policy: &model.Policy{Kind: model.PolicyLog}, Log: j.config.Log, Count: j.reject}
@@ -168,7 +151,7 @@ func (j *Junction) send(l *lanes.Lane, w *runtime.Workbench, s *state, route int
 	if len(w.Out.Failures) > 0 {
 		failures := runtime.FromConstruct(nil, w.Out.Failures)
 		src := runtime.Source{
-			Input: in.Record.Columns(), Key: in.Key, Now: now, Low: in.Low, High: in.High,
+			Input: in.Record.Columns(), Groups: in.Groups, Now: now, Low: in.Low, High: in.High,
 			Partial: func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) },
 		}
 		s.faults[route].Report(l, w, failures, src, runtime.LineageAnswers{Lineage: in.Lineage, Failures: failures})
@@ -184,7 +167,7 @@ func (j *Junction) send(l *lanes.Lane, w *runtime.Workbench, s *state, route int
 		lin = lin.Select(rows)
 	}
 	record := array.NewRecordBatch(j.routes[route].Schema, w.Out.Columns, int64(in.Rows()))
-	s.outlets[route].Add(l, batch.Piece{Record: record, Rows: rows, Low: in.Low, High: in.High}, lin, now)
+	s.outlets[route].Add(l, batch.Piece{Record: record, Rows: rows, Low: in.Low, High: in.High, Groups: batch.SelectGroups(in.Groups, rows)}, lin, now)
 }
 
 func (j *Junction) reject(class string, rows int) {
@@ -199,12 +182,11 @@ type Observation struct {
 	Received, Sent []runtime.Passed
 	// Rejected counts failed rows by class.
 	Rejected map[string]uint64
-	Branches int
 }
 
 // Observe copies the state.
 func (j *Junction) Observe() Observation {
-	o := Observation{Branches: j.node.Branches()}
+	var o Observation
 	for i := range j.received {
 		o.Received = append(o.Received, j.received[i].Passed())
 	}

@@ -43,7 +43,7 @@ func TestEveryRowIsOfferedToEveryRoute(t *testing.T) {
 		copies.Let(nil)
 		wantFate(b.T, f, true)
 		o := b.j.Observe()
-		if o.Received[0].Rows != 3 || o.Sent[0].Rows != 2 || o.Sent[1].Rows != 3 || o.Sent[2].Rows != 1 || o.Branches != 1 || len(o.Rejected) != 0 {
+		if o.Received[0].Rows != 3 || o.Sent[0].Rows != 2 || o.Sent[1].Rows != 3 || o.Sent[2].Rows != 1 || len(o.Rejected) != 0 {
 			b.T.Fatalf("%+v", o)
 		}
 	})
@@ -250,8 +250,8 @@ func TestRowsInAJunctionsBufferAreAlive(t *testing.T) {
 	})
 }
 
-func TestTTLReleasesRelayAndJunction(t *testing.T) {
-	// req: R-050
+func TestTTLReleasesRelaysAroundAJunction(t *testing.T) {
+	// req: R-050 half: relays; a junction has no state, a node with state has its test in host/node/runtime
 	text := `CREATE JUNCTION watch FROM readings BRANCHED BY by_bed TO copies INHERIT ALL FLUSH EACH 90s MAX BATCH SIZE 1MiB ON MESSAGE ERROR IGNORE;`
 	run(t, 2, text, func(b *bench) {
 		copies := b.Reader("copies")
@@ -260,23 +260,23 @@ func TestTTLReleasesRelayAndJunction(t *testing.T) {
 		b.Publish("readings", bedB, nil, "y|1|1")
 		exists := func(relay, bed string) bool { return b.Relays[nameOf(relay)].Exists(`{"bed":"` + bed + `"}`) }
 		b.pass(9900 * time.Millisecond)
-		if !exists("readings", "a") || !exists("readings", "b") || b.j.Observe().Branches != 2 {
+		if !exists("readings", "a") || !exists("readings", "b") {
 			b.T.Fatal("released before the TTL was over")
 		}
 		b.pass(200 * time.Millisecond)
 		if exists("readings", "a") || !exists("readings", "b") {
 			b.T.Fatal("the relay keeps a branch beyond its TTL")
 		}
-		if b.j.Observe().Branches != 2 {
-			b.T.Fatal("the junction forgot a branch that still holds rows")
+		if n := b.j.Node().Branches(); n != 0 {
+			b.T.Fatalf("the junction keeps %d branches", n)
 		}
 		b.pass(30 * time.Second) // 90 s: the row leaves its buffer
-		if len(copies.Rows()) != 1 || !exists("copies", "a") || b.j.Observe().Branches != 1 {
-			b.T.Fatalf("rows %q, %d branches", copies.Rows(), b.j.Observe().Branches)
+		if !slices.Contains(copies.Rows(), "x|1|1") || !exists("copies", "a") {
+			b.T.Fatalf("rows %q", copies.Rows())
 		}
 		b.pass(60 * time.Second)
-		if o := b.j.Observe(); len(copies.Rows()) != 2 || exists("copies", "a") || o.Branches != 0 {
-			b.T.Fatalf("rows %q, %d branches", copies.Rows(), o.Branches)
+		if len(copies.Rows()) != 2 || exists("copies", "a") {
+			b.T.Fatalf("rows %q", copies.Rows())
 		}
 		b.Publish("readings", bedA, nil, "x|2|2")
 		b.pass(90 * time.Second)

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/relay/owner"
 )
@@ -21,17 +22,19 @@ import (
 // Null is how a null is written and shown in rows.
 const Null = array.NullValueStr
 
-// Seen is one batch as a reader saw it. A row is its values joined by `|`.
+// Seen is the rows of one branch in one batch, as a reader saw it. A row is its values joined by `|`.
 type Seen struct {
 	Key       string // canonical text; empty when unbranched
 	Rows      []string
 	Low, High []int64
 	Tracked   bool
+
+	places []uint32 // of the rows in their batch
 }
 
 // Reader is a consumer of one relay.
 type Reader struct {
-	// Judge settles (nil) or fails a batch; without it every batch settles.
+	// Judge settles (nil) or fails the rows of a branch in a batch; without it every batch settles.
 	Judge func(Seen) error
 
 	w   *World
@@ -68,7 +71,7 @@ func (r *Reader) Offer(b *batch.Batch, seq uint64) bool {
 		return false
 	}
 	seen := Show(b)
-	r.seen = append(r.seen, seen)
+	r.seen = append(r.seen, seen...)
 	silent := r.silent
 	if silent {
 		r.kept = append(r.kept, b)
@@ -80,16 +83,16 @@ func (r *Reader) Offer(b *batch.Batch, seq uint64) bool {
 			return
 		}
 		r.mu.Lock()
-		var err error
-		if r.Judge != nil {
-			err = r.Judge(seen)
+		for _, s := range seen {
+			if r.Judge == nil {
+				break
+			}
+			if err := r.Judge(s); err != nil {
+				b.Lineage.FailRows(s.places, err)
+			}
 		}
 		r.mu.Unlock()
-		if err != nil {
-			b.Fail(err)
-		} else {
-			b.Settle()
-		}
+		b.Settle()
 	}))
 	return true
 }
@@ -161,20 +164,29 @@ func (r *Reader) Rows() []string {
 // Leave ends the subscription.
 func (r *Reader) Leave(reason error) { r.sub.Leave(reason) }
 
-// Show reads a batch.
-func Show(b *batch.Batch) Seen {
-	s := Seen{Low: append([]int64(nil), b.Low...), High: append([]int64(nil), b.High...), Tracked: b.Lineage.Tracked()}
-	if b.Key != nil {
-		s.Key = b.Key.Text
+// Show reads a batch branch by branch, in the order of their first rows.
+func Show(b *batch.Batch) []Seen {
+	groups := b.Groups
+	if groups == nil {
+		groups = batch.OneGroup(&batch.Key{}, b.Rows())
 	}
-	for row := range b.Rows() {
-		values := make([]string, b.Record.NumCols())
-		for c := range values {
-			values[c] = b.Record.Column(c).ValueStr(row)
+	var out []Seen
+	index, row := map[string]int{}, 0
+	for _, g := range groups {
+		if _, known := index[g.Key.Text]; !known {
+			index[g.Key.Text] = len(out)
+			out = append(out, Seen{Key: g.Key.Text, Tracked: b.Lineage.Tracked()})
 		}
-		s.Rows = append(s.Rows, strings.Join(values, "|"))
+		for s := &out[index[g.Key.Text]]; row < int(g.End); row++ {
+			values := make([]string, b.Record.NumCols())
+			for c := range values {
+				values[c] = b.Record.Column(c).ValueStr(row)
+			}
+			s.Rows, s.places = append(s.Rows, strings.Clone(strings.Join(values, "|"))), append(s.places, uint32(row))
+			s.Low, s.High = append(s.Low, b.Low[row]), append(s.High, b.High[row])
+		}
 	}
-	return s
+	return out
 }
 
 // Fate is what became of a batch that a test published.
@@ -232,21 +244,53 @@ func (f *Fate) Alive() int64 { return f.block.TouchedNS() }
 // values are text as arrow reads it. The watermarks of row i are marks[i], or i.
 func (w *World) Publish(relay ident.Name, key []string, marks []int64, rows ...string) *Fate {
 	w.T.Helper()
-	plan := w.Graph.Relay(relay)
-	record := w.Record(plan.Schema.Arrow(), rows)
 	var k *batch.Key
 	if key != nil {
-		keys := w.Record(plan.Branch.Schema.Arrow(), []string{strings.Join(key, "|")})
-		defer keys.Release()
-		form := batch.NewKeyForm(plan.Branch.Ref.Name, plan.Branch.Schema)
-		k = form.Key(string(form.AppendText(nil, keys.Columns(), 0)), keys.Columns(), 0)
+		k = w.Key(relay, key...)
 	}
+	return w.publish(relay, batch.OneGroup(k, len(rows)), marks, rows)
+}
+
+// PublishBundles puts rows of several branches into a relay as one bundle for each partition, unsorted. key gives the key fields of a row.
+func (w *World) PublishBundles(relay ident.Name, key func(row string) []string, rows ...string) (fates []*Fate) {
+	w.T.Helper()
+	groups, shares := make([][]batch.Group, w.Exec.Len()), make([][]string, w.Exec.Len())
+	for _, row := range rows {
+		g := batch.OneGroup(w.Key(relay, key(row)...), 0)
+		p := runtime.Partition(w.Exec, g)
+		shares[p] = append(shares[p], row)
+		if n := len(groups[p]); n == 0 || !groups[p][n-1].SameBranch(g[0]) {
+			groups[p] = append(groups[p], g[0])
+		}
+		groups[p][len(groups[p])-1].End = uint32(len(shares[p]))
+	}
+	for p := range groups {
+		if groups[p] != nil {
+			fates = append(fates, w.publish(relay, groups[p], nil, shares[p]))
+		}
+	}
+	return fates
+}
+
+// Key makes the key of a branched relay from its fields.
+func (w *World) Key(relay ident.Name, fields ...string) *batch.Key {
+	w.T.Helper()
+	plan := w.Graph.Relay(relay).Branch
+	keys := w.Record(plan.Schema.Arrow(), []string{strings.Join(fields, "|")})
+	defer keys.Release()
+	form := batch.NewKeyForm(plan.Ref.Name, plan.Schema)
+	return form.Key(string(form.AppendText(nil, keys.Columns(), 0)), keys.Columns(), 0)
+}
+
+func (w *World) publish(relay ident.Name, groups []batch.Group, marks []int64, rows []string) *Fate {
+	w.T.Helper()
+	record := w.Record(w.Graph.Relay(relay).Schema.Arrow(), rows)
 	for i := len(marks); i < len(rows); i++ {
 		marks = append(marks, int64(i))
 	}
 	f := &Fate{}
 	f.block = ack.NewBlock(f, make([]uint64, len(rows)), osclock.Mono().NS())
-	p := &batch.Publication{Batch: batch.New(record, k, lineage.Of(f.block, len(rows)), marks, marks)}
+	p := &batch.Publication{Batch: batch.NewBundle(record, groups, lineage.Of(f.block, len(rows)), marks, marks)}
 	done := func() {
 		f.mu.Lock()
 		f.admitted = true

@@ -3,6 +3,8 @@
 package runtime
 
 import (
+	"sync/atomic"
+
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/lanes"
 )
@@ -10,31 +12,28 @@ import (
 // turns bounds how many batches of one branch a lane works before other branches get their turn.
 const turns = 8
 
-// Branch is the isolated execution of one concrete key in one node. Its lane alone touches it, apart from the arrivals.
+// Branch is one unit of work of a node: the isolated execution of a concrete key, of a partition of keys, or of all rows. Its lane alone touches
+// it, apart from the arrivals.
 type Branch struct {
-	// Key is the concrete branch; nil in unbranched nodes.
+	// Key is the concrete branch; nil in unbranched, stateless and merged nodes.
 	Key *batch.Key
 	// State belongs to the node kind.
 	State any
 
-	node *Node
-	lane *lanes.Lane
+	node    *Node
+	lane    *lanes.Lane
+	leaving atomic.Bool // it gave way to newer branches
 
 	// Guarded by node.mu.
-	arrivals []arrival
-	waiting  []bool // per input: a batch waits
-	queued   bool   // a task is posted, running, or the branch is parked with work left
+	arrivals arrivals
+	dealer   *dealer // who brings its rows; nil without a key
+	backlog  backlogEntry
+	queued   bool // a task is posted, running, or the branch is parked with work left
 
 	// Lane only.
 	opened bool
 	parked int // publications that wait for a place
 	idle   bool
-}
-
-type arrival struct {
-	batch *batch.Batch
-	seq   uint64
-	input int
 }
 
 // Lane is where the branch is worked.
@@ -53,6 +52,7 @@ func (b *Branch) Run(l *lanes.Lane) {
 		}
 		a, more := b.next()
 		if !more {
+			b.tryLeaving(l)
 			return
 		}
 		b.node.handler.Handle(l, b, a.input, a.batch)
@@ -60,26 +60,36 @@ func (b *Branch) Run(l *lanes.Lane) {
 	l.Post(b)
 }
 
-// next takes the oldest arrival and tells its relay that work begins. more is false when nothing is left; the branch is unqueued then.
+// arriveLocked queues a batch and says whether the branch has to be posted to its lane.
+func (b *Branch) arriveLocked(a arrival) (post bool) {
+	b.arrivals.push(a)
+	if b.queued {
+		return false
+	}
+	b.queued = true
+	b.node.mu.working++
+	return true
+}
+
+// next takes the oldest arrival and tells its relay, or its dealer, that work begins. more is false when nothing is left; the branch is unqueued then.
 func (b *Branch) next() (a arrival, more bool) {
 	n := b.node
 	n.mu.Lock()
-	if len(b.arrivals) == 0 {
+	if b.arrivals.len() == 0 {
 		b.queued = false
 		n.mu.working--
 		n.mu.Unlock()
 		return arrival{}, false
 	}
-	a = b.arrivals[0]
-	copy(b.arrivals, b.arrivals[1:])
-	b.arrivals[len(b.arrivals)-1] = arrival{}
-	b.arrivals = b.arrivals[:len(b.arrivals)-1]
-	b.waiting[a.input] = false
-	in := n.inputs[a.input]
-	resume := in.refused == b
-	if resume {
-		in.refused = nil
+	a = b.arrivals.pop()
+	if b.dealer != nil {
+		b.dealer.begunLocked(b, a)
+		n.mu.Unlock()
+		return a, true
 	}
+	in := n.inputs[a.input]
+	resume := in.refused
+	in.waiting, in.refused = false, false
 	up := in.up
 	n.mu.Unlock()
 	up.Started(a.seq)
@@ -98,5 +108,14 @@ func (b *Branch) unpark(l *lanes.Lane) {
 	if b.parked == 0 && b.idle {
 		b.idle = false
 		l.Post(b)
+	} else if b.parked == 0 {
+		b.tryLeaving(l)
+	}
+}
+
+// tryLeaving ends a branch that gave way as soon as its work is done: a bundle may have many more keys than MAX INSTANCES.
+func (b *Branch) tryLeaving(l *lanes.Lane) {
+	if b.leaving.Load() {
+		l.Post(lanes.Func(func(l *lanes.Lane) { b.node.leave(l, b) }))
 	}
 }

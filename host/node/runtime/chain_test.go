@@ -45,15 +45,15 @@ func chain(t *testing.T, seed uint64) {
 	forward.work = func(l *lanes.Lane, b *Branch, _ int, in *batch.Batch) {
 		o, ok := outlets.Load(b)
 		if !ok {
-			o, _ = outlets.LoadOrStore(b, NewOutlet(route, b.Key, l, b, middle.Alive(l)))
+			o, _ = outlets.LoadOrStore(b, NewOutlet(route, l, b, middle.Alive(l)))
 		}
-		o.(*Outlet).Add(l, batch.Piece{Record: in.Record, Low: in.Low, High: in.High}, in.Lineage, vtime.Logical{})
+		o.(*Outlet).Add(l, batch.Piece{Record: in.Record, Low: in.Low, High: in.High, Groups: in.Groups}, in.Lineage, vtime.Logical{})
 	}
 	var mu sync.Mutex
 	arrived := map[string][]int64{}
 	last.work = func(_ *lanes.Lane, b *Branch, _ int, in *batch.Batch) {
-		if !in.Key.Equal(b.Key) {
-			t.Errorf("seed %d: a batch of %s in %s", seed, in.Key.Text, b.Key.Text)
+		if !in.Sole().Equal(b.Key) {
+			t.Errorf("seed %d: a batch of %s in %s", seed, in.Sole().Text, b.Key.Text)
 		}
 		goruntime.Gosched()
 		mu.Lock()

@@ -106,6 +106,7 @@ func TestBranchesGiveWay(t *testing.T) {
 		// A parked branch with work left stays, and what it has fails with the node.
 		put(4, 2, 1, 3, 1)
 		offer(t, n.Input(0), key(4), 9, true)
+		synctest.Wait()
 		put(2, 2, 1, 3, 1)
 		put(5, 2, 1, 3, 1)
 		n.Scan()

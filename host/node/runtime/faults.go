@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// Faults carries out the message-error policy of one route in one concrete branch (nspl 9.4, 9.5).
+// Faults carries out the message-error policy of one route in one unit of work (nspl 9.4, 9.5).
 type Faults struct {
 	Node   ident.Ref
 	Policy *model.Policy
@@ -37,8 +37,9 @@ type Source struct {
 	Metadata []arrow.Array
 	// Partial gives the columns of partial_output, one row a failure; nil means that nothing was initialised.
 	Partial func() ([]arrow.Array, error)
-	Key     *batch.Key
-	Now     vtime.Logical
+	// Groups are the branches of the rows, nil when unbranched. Error records stay in the branch of their row.
+	Groups []batch.Group
+	Now    vtime.Logical
 	// Low and High are the watermarks by row.
 	Low, High []int64
 }
@@ -94,6 +95,10 @@ func (f *Faults) send(l *lanes.Lane, w *Workbench, failures []Failure, src Sourc
 		return
 	}
 	defer release()
+	groups := failedGroups(src.Groups, failures)
+	fields := branchFields{alloc: w.alloc}
+	defer fields.release()
+	env.Branch = fields.over(groups)
 	plan := f.Policy.Record
 	plan.Run(&env, &w.Record)
 	defer w.Record.Release()
@@ -114,6 +119,7 @@ func (f *Faults) send(l *lanes.Lane, w *Workbench, failures []Failure, src Sourc
 	}
 	record := array.NewRecordBatch(plan.Target().Arrow(), w.Record.Columns, int64(env.Rows))
 	piece := batch.Piece{Record: record, Rows: rows, Low: pickMarks(src.Low, failures, src.Now), High: pickMarks(src.High, failures, src.Now)}
+	piece.Groups = batch.SelectGroups(groups, rows)
 	records := make([]int, 0, piece.Len())
 	for i := range piece.Len() {
 		if rows != nil {
@@ -122,6 +128,15 @@ func (f *Faults) send(l *lanes.Lane, w *Workbench, failures []Failure, src Sourc
 		records = append(records, i)
 	}
 	answers.Move(l, f.Outlet, piece, records, src.Now)
+}
+
+// failedGroups gives the branches of failures, which are in row order.
+func failedGroups(groups []batch.Group, failures []Failure) []batch.Group {
+	rows := make([]uint32, len(failures))
+	for i := range failures {
+		rows[i] = failures[i].Row
+	}
+	return batch.SelectGroups(groups, rows)
 }
 
 func pickMarks(marks []int64, failures []Failure, now vtime.Logical) []int64 {
@@ -147,9 +162,6 @@ func (f *Faults) environment(w *Workbench, failures []Failure, src Source) (expr
 	}
 	env.Columns[expr.RecordInput] = f.pick(w, src.Input, f.Input, failures, &owned)
 	env.Columns[expr.RecordMetadata] = f.pick(w, src.Metadata, f.Metadata, failures, &owned)
-	if src.Key != nil && src.Key.Values != nil {
-		env.Columns[expr.RecordBranch] = src.Key.Values.Columns()
-	}
 	env.Columns[expr.RecordError] = errorColumns(f.Node, failures, src.Now, w)
 	owned = append(owned, env.Columns[expr.RecordError]...)
 	if f.Output == nil {

@@ -3,9 +3,11 @@
 package runtime
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/host/branch"
@@ -39,16 +41,19 @@ type Node struct {
 	handler Handler
 	inputs  []*Input
 	merged  bool
+	shares  []*Branch // one a partition in a stateless node
+	dealers []*dealer // one a partition in a node with state
 	seed    uint64
 	now     func() (vtime.Logical, bool)
 	alive   []Alive // one a lane
 
 	mu struct {
 		sync.Mutex
-		branches *branch.Table[*Branch]
-		leaving  map[string]*Branch // gave way to newer branches and are not evicted yet, by key text
-		closed   bool
-		working  int // branches with a task posted or running, or parked with work
+		branches  *branch.Table[*Branch]
+		leaving   map[string]*Branch // gave way to newer branches and are not evicted yet, by key text
+		closed    bool
+		abandoned error
+		working   int // branches and dealers with a task posted or running, or parked with work
 	}
 }
 
@@ -66,6 +71,10 @@ type Config struct {
 	Now func() (vtime.Logical, bool)
 	// Merged makes all branches one unit of work: emitters consume a relay as a whole.
 	Merged bool
+	// Stateless makes each partition of keys one unit of work: the kind keeps nothing for a branch and takes bundles as they are.
+	Stateless bool
+	// Alloc gives the memory of rows that are copied out of bundles; nil is Go's.
+	Alloc memory.Allocator
 }
 
 // NewNode makes a node without work.
@@ -78,6 +87,17 @@ func NewNode(c Config, handler Handler) *Node {
 	}
 	if c.TTL == 0 {
 		n.now = nil
+	}
+	for i := range Partitions(c.Lanes) {
+		lane := c.Lanes.At(i)
+		if c.Lanes.Len() > maxPartitions { // nodes use different lanes
+			lane = c.Lanes.At((n.Home().Index() + i) % c.Lanes.Len())
+		}
+		if c.Stateless {
+			n.shares = append(n.shares, &Branch{node: n, lane: lane})
+		} else if !c.Merged {
+			n.dealers = append(n.dealers, &dealer{node: n, lane: lane, hand: hand{alloc: cmp.Or(c.Alloc, memory.DefaultAllocator)}})
+		}
 	}
 	return n
 }
@@ -102,58 +122,48 @@ type Input struct {
 	up    Upstream
 
 	// Guarded by node.mu.
-	refused *Branch // the branch whose place the relay waits for
+	waiting bool // a batch waits for the unit of all rows
+	refused bool // and the relay for its place
 }
 
-// Offer takes a batch if its branch has a free place. It implements the consumer port of relays.
+// Offer implements the consumer port of relays. Bundles queue by partition, so that none holds up another; they count in CAPACITY until their work
+// begins. The unit of all rows has one place.
 func (in *Input) Offer(b *batch.Batch, seq uint64) bool {
 	n := in.node
+	a := arrival{batch: b, seq: seq, input: in.index}
 	n.mu.Lock()
-	if n.mu.closed {
+	if n.mu.closed || in.waiting {
+		in.refused = in.waiting
 		n.mu.Unlock()
 		return false
 	}
-	key := b.Key
-	if n.merged {
-		key = nil
+	var unit *Branch
+	switch {
+	case b.Groups == nil || n.merged:
+		unit, in.waiting = n.branchLocked(nil, vtime.Logical{}), true
+	case n.shares != nil:
+		unit = n.shares[Partition(n.exec, b.Groups)]
+	default:
+		n.dealers[Partition(n.exec, b.Groups)].arriveLocked(a)
 	}
-	br := n.branchLocked(key)
-	if br.waiting[in.index] {
-		in.refused = br
-		n.mu.Unlock()
-		return false
-	}
-	br.waiting[in.index] = true
-	br.arrivals = append(br.arrivals, arrival{batch: b, seq: seq, input: in.index})
-	post := !br.queued
-	if post {
-		br.queued = true
-		n.mu.working++
-	}
+	post := unit != nil && unit.arriveLocked(a)
 	n.mu.Unlock()
 	if post {
-		br.lane.Post(br)
+		unit.lane.Post(unit)
 	}
 	return true
 }
 
 // branchLocked finds or makes the branch of a key and records the input.
-func (n *Node) branchLocked(key *batch.Key) *Branch {
-	e := n.mu.branches.Find(key)
-	if e != nil && n.now == nil {
-		return e.Value
-	}
-	var now vtime.Logical
-	if n.now != nil {
-		now, _ = n.now()
-	}
+func (n *Node) branchLocked(key *batch.Key, now vtime.Logical) *Branch {
 	e, created, evicted := n.mu.branches.Accept(key, now)
 	if created {
 		e.Value = n.comeLocked(key)
 	}
 	if evicted != nil {
 		n.mu.leaving[evicted.Key.Text] = evicted.Value
-		evicted.Value.lane.Post(lanes.Func(func(l *lanes.Lane) { n.leave(l, evicted.Value) }))
+		evicted.Value.leaving.Store(true)
+		evicted.Value.tryLeaving(evicted.Value.lane)
 	}
 	return e.Value
 }
@@ -163,10 +173,11 @@ func (n *Node) comeLocked(key *batch.Key) *Branch {
 	if key != nil {
 		if b := n.mu.leaving[key.Text]; b != nil {
 			delete(n.mu.leaving, key.Text)
+			b.leaving.Store(false)
 			return b
 		}
 	}
-	return &Branch{Key: key, node: n, lane: n.laneOf(key), waiting: make([]bool, len(n.inputs))}
+	return &Branch{Key: key, node: n, lane: n.laneOf(key)}
 }
 
 // Home is the lane of unbranched work; it differs between nodes so that unbranched graphs use more than one lane.
@@ -176,5 +187,5 @@ func (n *Node) laneOf(key *batch.Key) *lanes.Lane {
 	if key == nil {
 		return n.Home()
 	}
-	return n.exec.For(key.Hash)
+	return n.exec.At(laneIndex(uint32(key.Hash), n.exec.Len()))
 }

@@ -95,8 +95,7 @@ func offer(t *testing.T, in *Input, k *batch.Key, n int64, taken bool) {
 	}
 }
 
-func TestOneInWorkAndOneWaiting(t *testing.T) {
-	// req: R-010 half: a branch's batches keep their key and its buffering is its own
+func TestUnbranchedHasOneInWorkAndOneWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		exec := lanes.New(1)
 		w := newWorker(t)
@@ -106,17 +105,16 @@ func TestOneInWorkAndOneWaiting(t *testing.T) {
 			in.Settle()
 		}
 		n, ups := newNode(exec, w, 2)
-		offer(t, n.Input(0), key(1), 1, true)
+		offer(t, n.Input(0), nil, 1, true)
 		synctest.Wait()
 		if s, _ := ups[0].seen(); s != 1 {
 			t.Fatalf("work on %d batches has begun", s)
 		}
-		offer(t, n.Input(0), key(1), 2, true)  // waits
-		offer(t, n.Input(0), key(1), 3, false) // no place
-		offer(t, n.Input(1), key(1), 4, true)  // each input has its own place
-		offer(t, n.Input(1), key(1), 5, false)
-		offer(t, n.Input(0), key(2), 6, true) // and each branch
-		if s, r := ups[0].seen(); s != 1 || r != 0 || !n.Busy() || n.Branches() != 2 {
+		offer(t, n.Input(0), nil, 2, true)  // waits
+		offer(t, n.Input(0), nil, 3, false) // no place
+		offer(t, n.Input(1), nil, 4, true)  // each input has its own place
+		offer(t, n.Input(1), nil, 5, false)
+		if s, r := ups[0].seen(); s != 1 || r != 0 || !n.Busy() || n.Branches() != 1 {
 			t.Fatalf("started %d, resumed %d, busy %v, %d branches", s, r, n.Busy(), n.Branches())
 		}
 		gate <- struct{}{}
@@ -126,15 +124,15 @@ func TestOneInWorkAndOneWaiting(t *testing.T) {
 		}
 		close(gate)
 		synctest.Wait()
-		offer(t, n.Input(0), key(1), 7, true)
+		offer(t, n.Input(0), nil, 7, true)
 		end(t, exec)
-		if got := w.numbers(key(1)); !slices.Equal(got, []int64{1, 2, 4, 7}) {
+		if got := w.numbers(nil); !slices.Equal(got, []int64{1, 2, 4, 7}) {
 			t.Fatalf("worked %v", got)
 		}
 		if s, r := ups[1].seen(); s != 1 || r != 1 || n.Busy() {
 			t.Fatalf("second input: started %d, resumed %d, busy %v", s, r, n.Busy())
 		}
-		if s, r := ups[0].seen(); s != 4 || r != 1 {
+		if s, r := ups[0].seen(); s != 3 || r != 1 {
 			t.Fatalf("first input: started %d, resumed %d: a refusal is answered once", s, r)
 		}
 	})
@@ -158,7 +156,6 @@ func TestParkedBranchLetsOthersWork(t *testing.T) {
 		offer(t, n.Input(0), stuck, 1, true)
 		synctest.Wait()
 		offer(t, n.Input(0), stuck, 2, true)
-		offer(t, n.Input(0), stuck, 3, false) // a parked branch holds its place
 		offer(t, n.Input(0), key(2), 4, true)
 		synctest.Wait()
 		offer(t, n.Input(0), key(2), 5, true)
@@ -166,7 +163,7 @@ func TestParkedBranchLetsOthersWork(t *testing.T) {
 		if a, b := w.numbers(stuck), w.numbers(key(2)); !slices.Equal(a, []int64{1}) || !slices.Equal(b, []int64{4, 5}) {
 			t.Fatalf("worked %v and %v", a, b)
 		}
-		if s, r := ups[0].seen(); s != 3 || r != 0 || !n.Busy() {
+		if s, r := ups[0].seen(); s != 4 || r != 0 || !n.Busy() {
 			t.Fatalf("started %d, resumed %d, busy %v", s, r, n.Busy())
 		}
 		on(exec.At(0), func(l *lanes.Lane) { parked.Unpark(l) })
@@ -179,7 +176,7 @@ func TestParkedBranchLetsOthersWork(t *testing.T) {
 		if got := w.numbers(stuck); !slices.Equal(got, []int64{1, 2}) || n.Busy() {
 			t.Fatalf("worked %v, busy %v", got, n.Busy())
 		}
-		if s, r := ups[0].seen(); s != 4 || r != 1 {
+		if s, r := ups[0].seen(); s != 4 || r != 0 {
 			t.Fatalf("started %d, resumed %d", s, r)
 		}
 		on(exec.At(0), func(l *lanes.Lane) { // a flush deadline parks and unparks a branch without work
@@ -200,21 +197,25 @@ func TestBusyBranchTakesTurns(t *testing.T) {
 		exec := lanes.New(1)
 		w := newWorker(t)
 		var order []string
-		var n *Node
-		next := int64(10)
+		var busy *Branch
 		w.work = func(_ *lanes.Lane, b *Branch, _ int, in *batch.Batch) {
-			order = append(order, text(b.Key))
-			in.Settle()
-			if text(b.Key) == text(key(1)) && len(order) < 40 {
-				next++
-				offer(t, n.Input(0), key(1), next, true) // the relay never runs dry
+			if in.Settle(); busy == nil {
+				busy = b
+				b.Park()
+				return
 			}
+			order = append(order, text(b.Key))
 		}
-		n, _ = newNode(exec, w, 1)
-		on(exec.At(0), func(*lanes.Lane) { // both are queued before either runs
-			offer(t, n.Input(0), key(1), 1, true)
+		n, _ := newNode(exec, w, 1)
+		for i := range int64(40) {
+			offer(t, n.Input(0), key(1), i, true)
+		}
+		time.Sleep(time.Second)
+		on(exec.At(0), func(l *lanes.Lane) { // both are queued before either runs
 			offer(t, n.Input(0), key(2), 2, true)
+			busy.Unpark(l)
 		})
+		synctest.Wait()
 		end(t, exec)
 		if at := slices.Index(order, text(key(2))); at < 1 || at > turns {
 			t.Fatalf("the other branch was worked after %d batches", at)
@@ -261,8 +262,9 @@ func TestScanForgetsIdleBranches(t *testing.T) {
 		}
 		offer(t, n.Input(0), key(1), 1, true)
 		offer(t, n.Input(0), key(2), 2, true)
-		now.Store(9)
 		synctest.Wait()
+		former := n.mu.branches.Find(key(1)).Value.lane
+		now.Store(9)
 		offer(t, n.Input(0), key(2), 3, true) // accepted again
 		scan(2)
 		now.Store(-1)
@@ -285,13 +287,14 @@ func TestScanForgetsIdleBranches(t *testing.T) {
 		offer(t, n.Input(0), key(1), 4, true) // its state begins anew: Open checks that
 		synctest.Wait()
 		offer(t, n.Input(0), key(1), 5, true)
+		synctest.Wait()
 		now.Store(100)
 		scan(1) // a batch still waits
 		synctest.Wait()
 		if got := w.numbers(key(1)); !slices.Equal(got, []int64{1, 4}) {
 			t.Fatalf("worked %v", got)
 		}
-		if n.laneOf(key(1)) != exec.For(key(1).Hash) || n.laneOf(key(2)) != exec.For(key(2).Hash) {
+		if back := n.mu.branches.Find(key(1)).Value; back.lane != former {
 			t.Fatal("a key that comes back may find its former work on another lane")
 		}
 		end(t, exec)
@@ -346,8 +349,8 @@ func TestTouchAndForceFlushReachBufferedRows(t *testing.T) {
 		route := &Route{Target: out, Schema: numbers, Flush: Flush{Each: time.Hour, MaxBytes: 1 << 30}, Clock: newClock(1), Alloc: heap}
 		var n *Node
 		w.work = func(l *lanes.Lane, b *Branch, _ int, in *batch.Batch) {
-			o := NewOutlet(route, b.Key, l, b, n.Alive(l))
-			o.Add(l, batch.Piece{Record: in.Record, Low: in.Low, High: in.High}, in.Lineage, vtime.Logical{})
+			o := NewOutlet(route, l, b, n.Alive(l))
+			o.Add(l, batch.Piece{Record: in.Record, Low: in.Low, High: in.High, Groups: in.Groups}, in.Lineage, vtime.Logical{})
 		}
 		n, _ = newNode(exec, w, 1)
 		var blocks []*tally

@@ -3,6 +3,7 @@
 package runtime
 
 import (
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -26,52 +27,46 @@ func (b *Branch) Park() { b.park() }
 // Unpark lets the branch go on.
 func (b *Branch) Unpark(l *lanes.Lane) { b.unpark(l) }
 
-// maxColumnBytes is where a route buffer flushes whatever its MAX BATCH SIZE says: the offsets of a text column count 2 GiB at most.
-const maxColumnBytes = 1 << 30
-
-// Outlet is the buffer of one route in one concrete branch (nspl 10.5). It lives on one lane.
+// Outlet is the buffer of one route in one unit of work (nspl 10.5), for all its branches: they leave together, at the deadline of the first row.
+// It lives on one lane.
 type Outlet struct {
 	route  *Route
-	key    *batch.Key
+	sorter *sorter // nil unless it is a branched ingest route
 	lane   *lanes.Lane
 	holder Holder
 	alive  *Alive
 
 	pieces     []batch.Piece
-	lineage    lineage.Lineage
+	lineage    lineage.Chain
 	deliveries []uint64
 	rows       int
-	bytes      int64
+	scale      scale
 
-	due        vtime.Logical
-	timer      lanes.Timer
-	pub        batch.Publication
-	publishing bool // the publication waits for a place
-	again      bool // a flush came meanwhile
+	due     vtime.Logical
+	timer   lanes.Timer
+	pubs    []batch.Publication // one for each batch that a flush can make
+	waiting int                 // those that wait for a place
+	again   bool                // a flush came meanwhile
 
 	prev, next *Outlet // in alive
 }
 
 // NewOutlet makes the empty buffer of a route. alive lists it while it holds rows.
-func NewOutlet(route *Route, key *batch.Key, lane *lanes.Lane, holder Holder, alive *Alive) *Outlet {
-	o := &Outlet{route: route, key: key, lane: lane, holder: holder, alive: alive}
-	o.pub.Admitted = func() { lane.Post(lanes.Func(o.admitted)) }
+func NewOutlet(route *Route, lane *lanes.Lane, holder Holder, alive *Alive) *Outlet {
+	o := &Outlet{route: route, lane: lane, holder: holder, alive: alive}
+	o.pubs = []batch.Publication{{Admitted: func() { lane.Post(lanes.Func(o.admitted)) }}}
 	return o
 }
 
 // Add buffers rows with the lineage that names them; both pass to the outlet. now is the execution snapshot of the rows. A piece
-// without rows ends at once.
+// without rows ends at once. The keys of all pieces must be of one partition.
 func (o *Outlet) Add(l *lanes.Lane, p batch.Piece, lin lineage.Lineage, now vtime.Logical) {
 	if p.Len() == 0 { // nothing to wait for; buffered, it would never be flushed
 		p.Release()
 		lin.Settle()
 		return
 	}
-	if o.rows == 0 {
-		o.lineage = lin
-	} else {
-		o.lineage = o.lineage.Append(lin, o.rows, p.Len())
-	}
+	o.lineage.Extend(lin, p.Len())
 	o.add(l, p, now)
 }
 
@@ -86,16 +81,13 @@ func (o *Outlet) AddDeliveries(l *lanes.Lane, p batch.Piece, deliveries []uint64
 }
 
 func (o *Outlet) add(l *lanes.Lane, p batch.Piece, now vtime.Logical) {
-	if o.rows == 0 {
-		o.alive.link(o)
-		o.arm(l, now)
-	}
+	o.alive.link(o)
 	o.pieces = append(o.pieces, p)
 	o.rows += p.Len()
-	if f := o.route.Flush; !f.Immediate {
-		if o.bytes += p.Bytes(); o.bytes >= min(f.MaxBytes, maxColumnBytes) {
-			o.Flush(l)
-		}
+	if o.scale.full(o) {
+		o.Flush(l)
+	} else if len(o.pieces) == 1 {
+		o.arm(l, now)
 	}
 }
 
@@ -137,36 +129,65 @@ func (o *Outlet) Flush(l *lanes.Lane) {
 	if o.rows == 0 {
 		return
 	}
-	if o.publishing {
+	if o.waiting > 0 {
 		o.again = true
 		return
 	}
-	l.Disarm(&o.timer)
-	lin := o.lineage
-	if o.route.Track != nil {
-		lin = o.route.Track(o.deliveries)
-		o.deliveries = nil
+	if o.sorter != nil && o.scale.mixed {
+		o.publishSorted()
+	} else {
+		o.publish(o.joined())
 	}
-	record, low, high := batch.Gather(o.route.Schema, o.pieces, o.route.Alloc)
-	b := batch.New(record, o.key, lin, low, high)
-	clear(o.pieces)
-	o.pieces, o.lineage, o.bytes = o.pieces[:0], lineage.Lineage{}, 0
-	o.route.Sent.Count(o.rows)
-	o.rows = 0
-	o.pub.Batch = b
-	if o.route.Target.Publish(&o.pub) {
-		o.pub.Batch = nil
-		o.alive.unlink(o)
-		return
+	if o.reset(l); o.waiting > 0 {
+		o.holder.Park()
 	}
-	o.publishing = true
-	o.holder.Park()
 }
 
-// admitted goes on after a wait; it runs on the outlet's lane.
+// joined makes one batch of the pieces, in their order, and releases them.
+func (o *Outlet) joined() *batch.Batch {
+	lin, groups := o.lineage.Take(), batch.JoinGroups(o.pieces)
+	if o.route.Track != nil {
+		lin = o.route.Track(slices.Clone(o.deliveries))
+	}
+	if o.sorter != nil {
+		groups = slices.Clone(o.sorter.keys.Round())
+	}
+	record, low, high := batch.Gather(o.route.Schema, o.pieces, o.route.Alloc)
+	return batch.NewBundle(record, groups, lin, low, high)
+}
+
+func (o *Outlet) publish(b *batch.Batch) {
+	o.route.Sent.Count(b.Rows())
+	pub := &o.pubs[o.waiting]
+	if pub.Batch = b; o.route.Target.Publish(pub) {
+		pub.Batch = nil
+	} else {
+		o.waiting++
+	}
+}
+
+// reset empties the buffer; its pieces and lineage have ended or moved on.
+func (o *Outlet) reset(l *lanes.Lane) {
+	l.Disarm(&o.timer)
+	clear(o.pieces)
+	o.pieces, o.deliveries, o.rows = o.pieces[:0], o.deliveries[:0], 0
+	o.scale.reset()
+	if o.sorter != nil {
+		o.sorter.reset()
+	}
+	if o.waiting == 0 {
+		o.alive.unlink(o)
+	}
+}
+
+// admitted goes on after a wait, when the last publication of the flush has its place; it runs on the outlet's lane.
 func (o *Outlet) admitted(l *lanes.Lane) {
-	o.publishing = false
-	o.pub.Batch = nil
+	if o.waiting--; o.waiting > 0 {
+		return
+	}
+	for i := range o.pubs {
+		o.pubs[i].Batch = nil
+	}
 	if o.rows == 0 {
 		o.alive.unlink(o)
 	}
@@ -178,23 +199,19 @@ func (o *Outlet) admitted(l *lanes.Lane) {
 }
 
 // Empty says that the outlet holds nothing and nothing of it waits for a place.
-func (o *Outlet) Empty() bool { return o.rows == 0 && !o.publishing }
+func (o *Outlet) Empty() bool { return o.rows == 0 && o.waiting == 0 }
 
 // Drop fails what is buffered: the node ends and cannot deliver it. fail is told the deliveries of an ingest outlet.
 func (o *Outlet) Drop(l *lanes.Lane, reason error, fail func(deliveries []uint64)) {
 	if o.rows == 0 {
 		return
 	}
-	l.Disarm(&o.timer)
 	for _, p := range o.pieces {
 		p.Release()
 	}
 	if fail != nil {
 		fail(o.deliveries)
 	}
-	o.lineage.Fail(reason)
-	o.pieces, o.lineage, o.deliveries, o.rows, o.bytes = nil, lineage.Lineage{}, nil, 0, 0
-	if !o.publishing {
-		o.alive.unlink(o)
-	}
+	o.lineage.Take().Fail(reason)
+	o.reset(l)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
@@ -42,7 +43,7 @@ func inStand(t *testing.T, flush Flush, rate float64, f func(s *stand)) {
 		s.alloc = memory.NewCheckedAllocator(memory.NewGoAllocator())
 		s.lane = s.exec.At(0)
 		route := &Route{Target: s.target, Schema: numbers, Flush: flush, Clock: s.clock, Alloc: s.alloc}
-		s.outlet = NewOutlet(route, key(1), s.lane, s.holder, s.alive)
+		s.outlet = NewOutlet(route, s.lane, s.holder, s.alive)
 		f(s)
 		end(t, s.exec)
 		s.target.take()
@@ -306,19 +307,19 @@ func TestIngestOutletTracksAtTheFlush(t *testing.T) {
 }
 
 func TestFlushedBatchCarriesKeyLineageAndMarks(t *testing.T) {
-	// req: R-028 half: an outlet belongs to one branch
+	// req: R-028 half: rows keep their branch in an outlet
 	inStand(t, wide, 1, func(s *stand) {
 		lin, block := tracked(4)
 		p := piece(s.alloc, 5, 4)
 		p.Low, p.High = []int64{1, 2, 3, 4}, []int64{5, 6, 7, 8}
-		p.Rows = []uint32{1, 3}
+		p.Rows, p.Groups = []uint32{1, 3}, batch.OneGroup(key(1), 2)
 		on(s.lane, func(l *lanes.Lane) {
 			s.outlet.Add(l, p, lin.Select(p.Rows), s.clock.now())
 			s.outlet.Flush(l)
 		})
 		b := s.target.got[0]
-		if b.Key != s.outlet.key || !slices.Equal(b.Low, []int64{2, 4}) || !slices.Equal(b.High, []int64{6, 8}) {
-			s.t.Fatalf("key %v, marks %v %v", b.Key, b.Low, b.High)
+		if !b.Sole().Equal(key(1)) || !slices.Equal(b.Low, []int64{2, 4}) || !slices.Equal(b.High, []int64{6, 8}) {
+			s.t.Fatalf("key %v, marks %v %v", b.Sole(), b.Low, b.High)
 		}
 		b.Lineage.FailRows([]uint32{1}, errGone)
 		if block.failed != 1 || block.ended != 0 {

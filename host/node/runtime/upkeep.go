@@ -15,6 +15,11 @@ func (n *Node) Alive(l *lanes.Lane) *Alive { return &n.alive[l.Index()] }
 
 // Touch reports every buffered row as alive. The engine calls it on a physical interval.
 func (n *Node) Touch(monoNS int64) {
+	n.mu.Lock()
+	for _, d := range n.dealers {
+		d.touchLocked(monoNS)
+	}
+	n.mu.Unlock()
 	n.onBusyLanes(func(a *Alive, _ *lanes.Lane) { a.Touch(monoNS) })
 }
 
@@ -133,9 +138,13 @@ func (n *Node) Close(reason error) {
 func (n *Node) Abandon(reason error) {
 	n.mu.Lock()
 	var dropped []arrival
-	drop := func(b *Branch) {
-		dropped = append(dropped, b.arrivals...)
-		b.arrivals = nil
+	n.mu.abandoned = reason
+	drop := func(b *Branch) { dropped = append(dropped, b.arrivals.take()...) }
+	for _, b := range n.shares {
+		drop(b)
+	}
+	for _, d := range n.dealers {
+		dropped = append(dropped, d.abandonLocked()...)
 	}
 	n.mu.branches.All(func(e *branch.Entry[*Branch]) { drop(e.Value) })
 	for _, b := range n.mu.leaving {

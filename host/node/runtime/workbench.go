@@ -21,6 +21,7 @@ type Workbench struct {
 	Env expr.Env
 	// Out is the outcome of the present route, Key that of its branch key, Record that of an error record.
 	Out, Key, Record construct.Outcome
+	branch           branchFields
 	mask             []byte
 	scratch          *expr.Scratch
 	random           func([]byte)
@@ -34,7 +35,7 @@ type Benches []*Workbench
 func NewBenches(exec *lanes.Executor, alloc memory.Allocator, random func([]byte)) Benches {
 	b := make(Benches, exec.Len())
 	for i := range b {
-		b[i] = &Workbench{scratch: expr.NewScratch(), random: random, alloc: alloc}
+		b[i] = &Workbench{scratch: expr.NewScratch(), random: random, alloc: alloc, branch: branchFields{alloc: alloc}}
 	}
 	return b
 }
@@ -42,27 +43,24 @@ func NewBenches(exec *lanes.Executor, alloc memory.Allocator, random func([]byte
 // At gives the workbench of a lane.
 func (b Benches) At(l *lanes.Lane) *Workbench { return b[l.Index()] }
 
-// Begin sets up a unit of work over the columns of an input record. key may be nil.
-func (w *Workbench) Begin(input arrow.RecordBatch, key *batch.Key, now vtime.Logical) {
+// Begin sets up a unit of work over the columns of an input record; groups are the branches of its rows, or nil.
+func (w *Workbench) Begin(input arrow.RecordBatch, groups []batch.Group, now vtime.Logical) {
 	w.Env = expr.Env{Rows: int(input.NumRows()), Now: now, Random: w.random, Alloc: w.alloc, Scratch: w.scratch}
 	w.Env.Columns[expr.RecordInput] = input.Columns()
-	if key != nil && key.Values != nil {
-		w.Env.Columns[expr.RecordBranch] = key.Values.Columns()
-	}
+	w.Env.Branch = w.branch.over(groups)
 }
 
 // BeginRows sets up a unit of work over rows that the node made itself, so that there is no input record. key may be nil.
 func (w *Workbench) BeginRows(rows int, key *batch.Key, now vtime.Logical) {
 	w.Env = expr.Env{Rows: rows, Now: now, Random: w.random, Alloc: w.alloc, Scratch: w.scratch}
-	if key != nil && key.Values != nil {
-		w.Env.Columns[expr.RecordBranch] = key.Values.Columns()
-	}
+	w.Env.Branch = w.branch.of(key)
 }
 
 // End lets go of the columns.
 func (w *Workbench) End() {
 	w.Out.Release()
 	w.Key.Release()
+	w.branch.release()
 	w.Env = expr.Env{}
 }
 

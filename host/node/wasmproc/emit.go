@@ -41,7 +41,7 @@ func (p *Processor) where(l *lanes.Lane, where *expr.Program, operation string, 
 	}
 	w := p.config.Benches.At(l)
 	defer w.End()
-	w.Begin(in.Record, in.Key, now)
+	w.Begin(in.Record, in.Groups, now)
 	mask, failed := w.Mask(where)
 	if failures := runtime.FromPredicate(nil, operation, where.Reads(), failed); len(failures) > 0 {
 		policy := runtime.Faults{Node: p.plan.Ref, Policy: &model.Policy{Kind: model.PolicyLog}, Log: p.config.Log, Count: p.reject}
@@ -123,7 +123,7 @@ func (s *state) sender(route int) *sender {
 func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound, from *provenance) {
 	r := s.p.routes[out.Route]
 	failures := runtime.FromConstruct(nil, w.Out.Failures)
-	src := runtime.Source{Key: s.b.Key, Now: s.now}
+	src := runtime.Source{Groups: batch.OneGroup(s.b.Key, len(failures)), Now: s.now}
 	a := outputAnswers{lin: from.lin, rows: make([]uint32, len(failures))}
 	for i := range failures {
 		a.rows[i] = failures[i].Row
@@ -181,7 +181,7 @@ func (s *state) policy(l *lanes.Lane, route int) *runtime.Faults {
 		Node: p.plan.Ref, Policy: &r.plan.Policy, Log: p.config.Log, Input: p.plan.InputSchema, Output: r.plan.Relay.Schema, Count: p.reject,
 	}
 	if r.errors != nil {
-		f.Outlet = runtime.NewOutlet(r.errors, s.b.Key, l, s, p.node.Alive(l))
+		f.Outlet = runtime.NewOutlet(r.errors, l, s, p.node.Alive(l))
 	}
 	s.faults[route] = f
 	return f
@@ -248,7 +248,7 @@ func (s *state) messageErrors(l *lanes.Lane, w *runtime.Workbench, out *protocol
 	for _, in := range order {
 		failures := failed[in]
 		slices.SortFunc(failures, func(a, b runtime.Failure) int { return int(a.Row) - int(b.Row) })
-		src := runtime.Source{Input: in.record.Columns(), Key: s.b.Key, Now: s.now, Low: in.low, High: in.high}
+		src := runtime.Source{Input: in.record.Columns(), Groups: batch.OneGroup(s.b.Key, in.rows), Now: s.now, Low: in.low, High: in.high}
 		s.tell(l, w, out.Route, failures, src, runtime.LineageAnswers{Lineage: in.lin, Failures: failures})
 	}
 }

@@ -324,7 +324,7 @@ func halve(b *batch.Batch) (head, tail *batch.Batch) {
 	rows, at := b.Rows(), b.Rows()/2
 	var first, second lineage.Lineage
 	first, second = b.Lineage.Split(at)
-	head = batch.New(b.Record.NewSlice(0, int64(at)), b.Key, first, b.Low[:at:at], b.High[:at:at])
-	tail = batch.New(b.Record.NewSlice(int64(at), int64(rows)), b.Key, second, b.Low[at:], b.High[at:])
+	head = batch.New(b.Record.NewSlice(0, int64(at)), b.Sole(), first, b.Low[:at:at], b.High[:at:at])
+	tail = batch.New(b.Record.NewSlice(int64(at), int64(rows)), b.Sole(), second, b.Low[at:], b.High[at:])
 	return head, tail
 }

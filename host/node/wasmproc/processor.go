@@ -125,7 +125,7 @@ func New(c Config) (*Processor, error) {
 	p := &Processor{plan: c.Plan, config: c, received: make([]runtime.Traffic, len(c.Plan.Inputs)), longCalls: max(2, c.Lanes.Len())}
 	p.mu.rejected = make(map[string]uint64)
 	p.live.set = make(map[*state]struct{})
-	nc := runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Now: c.Now}
+	nc := runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Now: c.Now, Alloc: c.Alloc}
 	if c.Plan.Branch != nil {
 		nc.TTL, nc.MaxInstances = c.Plan.Branch.TTL, c.Plan.Branch.MaxInstances
 	}

@@ -62,8 +62,8 @@ func (s *slotted) Offer(b *batch.Batch, seq uint64) bool {
 	}
 	defer s.offered.Add(-1)
 	s.mu.Lock()
-	if s.waiting[b.Key.Text] {
-		s.refused = b.Key.Text
+	if s.waiting[b.Sole().Text] {
+		s.refused = b.Sole().Text
 		s.mu.Unlock()
 		if seq%2 == 0 {
 			runtime.Gosched() // a Resume may come before the refusal is known to the relay
@@ -73,7 +73,7 @@ func (s *slotted) Offer(b *batch.Batch, seq uint64) bool {
 	if b.Lineage.Tracked() != s.attached {
 		s.err = fmt.Errorf("tracked: %v", b.Lineage.Tracked())
 	}
-	s.waiting[b.Key.Text] = true
+	s.waiting[b.Sole().Text] = true
 	s.queue = append(s.queue, offer{b, seq})
 	s.seen = append(s.seen, number(b))
 	s.mu.Unlock()
@@ -113,7 +113,7 @@ func (s *slotted) drain() {
 		}
 		next := s.queue[0]
 		s.queue = s.queue[1:]
-		text := next.batch.Key.Text
+		text := next.batch.Sole().Text
 		s.waiting[text] = false
 		resume := s.refused == text
 		if resume {

@@ -160,7 +160,7 @@ func TestPresenceFollowsAcceptance(t *testing.T) {
 	exists(false)
 	p := b.publish(b.parcel(1, 0), true)
 	exists(true)
-	if r.held[0].batch.Key != p.Batch.Key {
+	if r.held[0].batch.Sole() != p.Batch.Sole() {
 		t.Fatal("the batch lost its key")
 	}
 	b.now.Store(int64(600 * time.Millisecond))

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package owner is the owner of one relay: it admits batches into CAPACITY, keeps the presence of branches, and fans out to the consumers
-// on this node (R-001, R-036..R-043). A relay has one buffer, in which batches of different branches alternate.
+// on this node (R-001, R-036..R-043). A relay has one buffer, whose batches each have the rows of one or more branches.
 //
 // A batch counts in CAPACITY from its admission until the last consumer has started it. Each consumer takes batches in the order of
-// admission; when the slot a batch's branch has in a consumer is occupied, that consumer takes nothing more from the relay until it
-// frees (head of line, by declaration). A consumer holds references to counted batches, never a second buffer.
+// admission; one that refuses a batch is offered nothing more until it
+// resumes. A consumer holds references to counted batches, never a second buffer.
 //
 // Locks: mu guards the buffer, the waiters and the presence table. Nothing is called under it: consumers and publishers are told after
 // it was released. Lock order: an owner's mu is never held while another lock is taken.
@@ -25,7 +25,7 @@ import (
 
 // Consumer is a runtime node on this host that reads the relay.
 type Consumer interface {
-	// Offer hands over a batch if its branch has a free place, or returns false. A consumer that took it owns its references, and calls
+	// Offer hands over a batch if the consumer has a place for it, or returns false. A consumer that took it owns its references, and calls
 	// Subscription.Started with the sequence number when work on it begins. After false it calls Subscription.Resume once a place is
 	// free. One goroutine at a time calls it for each subscription.
 	Offer(b *batch.Batch, seq uint64) bool
@@ -58,7 +58,7 @@ type Owner struct {
 		buffer    []entry
 		waiting   []*batch.Publication
 		subs      []*Subscription
-		branches  *branch.Table[struct{}]
+		branches  *branch.Presence
 		evictions map[branch.Reason]uint64
 		depths    Depths
 		closed    bool
@@ -74,7 +74,7 @@ type entry struct {
 func New(c Config) *Owner {
 	o := &Owner{ref: c.Ref, now: c.Now}
 	o.mu.capacity = c.Capacity
-	o.mu.branches = branch.NewTable[struct{}](c.TTL, c.MaxInstances)
+	o.mu.branches = branch.NewPresence(c.TTL, c.MaxInstances)
 	o.mu.evictions = map[branch.Reason]uint64{branch.Expired: 0, branch.Evicted: 0}
 	return o
 }

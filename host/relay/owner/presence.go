@@ -7,17 +7,17 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 )
 
-// acceptLocked records the input of a branch; the limit evicts the least recently used one.
-func (o *Owner) acceptLocked(key *batch.Key) {
-	if key == nil {
+// acceptLocked records the input of each branch of a bundle; the limit evicts the least recently used one.
+func (o *Owner) acceptLocked(groups []batch.Group) {
+	if groups == nil {
 		return
 	}
 	now, ok := o.now()
 	if !ok {
 		return
 	}
-	if _, _, evicted := o.mu.branches.Accept(key, now); evicted != nil {
-		o.mu.evictions[branch.Evicted]++
+	if evicted := o.mu.branches.Accept(groups, now); evicted > 0 {
+		o.mu.evictions[branch.Evicted] += uint64(evicted)
 	}
 }
 
@@ -29,14 +29,14 @@ func (o *Owner) Scan() {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.mu.evictions[branch.Expired] += uint64(len(o.mu.branches.Expire(now)))
+	o.mu.evictions[branch.Expired] += uint64(o.mu.branches.Expire(now))
 }
 
 // Exists says whether the concrete branch with this canonical key text is live.
 func (o *Owner) Exists(keyText string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.mu.branches.FindText(keyText) != nil
+	return o.mu.branches.Has(keyText)
 }
 
 // Touch reports every buffered row as alive, for ACK TIMEOUT (data-plane 6.7).

@@ -2,9 +2,7 @@
 
 package owner
 
-import (
-	"github.com/nervix-go/nervix/host/kernel/batch"
-)
+import "github.com/nervix-go/nervix/host/kernel/batch"
 
 // Publish moves the batch into the relay. It returns true if the batch was admitted (or ended, when nothing reads the relay); otherwise the
 // publication waits in order of arrival and Admitted is called later. There is no inbound queue besides: a waiting batch stays the
@@ -21,9 +19,7 @@ func (o *Owner) Publish(p *batch.Publication) bool {
 		o.mu.Unlock()
 		return false
 	}
-	after := o.admitLocked(p.Batch)
-	o.mu.Unlock()
-	o.finish(after)
+	o.finish(o.admitAndUnlock(p.Batch))
 	return true
 }
 
@@ -35,12 +31,13 @@ type admission struct {
 	settle bool // consumers are detached: upstream is answered now
 }
 
-// admitLocked appends the batch to the buffer, reserves the consumers' shares from the snapshot that will get it, and records presence:
+// admitAndUnlock appends the batch to the buffer, reserves the consumers' shares from the snapshot that will get it, and records presence:
 // a new branch is visible before its first batch fans out.
-func (o *Owner) admitLocked(b *batch.Batch) admission {
+func (o *Owner) admitAndUnlock(b *batch.Batch) admission {
+	defer o.mu.Unlock()
 	o.batches.Add(1)
 	o.rows.Add(uint64(b.Rows()))
-	o.acceptLocked(b.Key)
+	o.acceptLocked(b.Groups)
 	if len(o.mu.subs) == 0 {
 		return admission{batch: b, refuse: true}
 	}
@@ -94,9 +91,7 @@ func (o *Owner) admitWaiting() {
 			admitted()
 			continue
 		}
-		after := o.admitLocked(b)
-		o.mu.Unlock()
-		o.finish(after)
+		o.finish(o.admitAndUnlock(b))
 		admitted()
 	}
 }

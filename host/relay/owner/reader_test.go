@@ -58,7 +58,8 @@ func (f *fate) reason() error {
 }
 
 func key(i int) *batch.Key {
-	return &batch.Key{Branch: "b", Text: fmt.Sprintf(`{"k":%d}`, i), Hash: uint64(i)}
+	text := fmt.Sprintf(`{"k":%d}`, i)
+	return &batch.Key{Branch: "b", Text: text, Hash: batch.HashText(text)}
 }
 
 // parcel is a publication with its batch's fate. admitted counts the calls of Admitted.
@@ -130,7 +131,7 @@ func (r *reader) Offer(b *batch.Batch, seq uint64) bool {
 	defer r.mu.Unlock()
 	same := 0
 	for _, h := range r.held {
-		if h.batch.Key.Equal(b.Key) {
+		if h.batch.Sole().Equal(b.Sole()) {
 			same++
 		}
 	}

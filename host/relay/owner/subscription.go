@@ -2,9 +2,7 @@
 
 package owner
 
-import (
-	"github.com/nervix-go/nervix/host/kernel/batch"
-)
+import "github.com/nervix-go/nervix/host/kernel/batch"
 
 // Subscription is a consumer's place at a relay: a cursor into the buffer.
 type Subscription struct {
@@ -33,14 +31,17 @@ func (o *Owner) Attach(c Consumer, attached bool) *Subscription {
 // Started tells that work on the batch of this sequence number has begun. The batch leaves CAPACITY with the last consumer that
 // starts it.
 func (s *Subscription) Started(seq uint64) {
-	o := s.owner
-	o.mu.Lock()
-	o.startedLocked(seq)
-	wake := len(o.mu.waiting) > 0 && o.mu.depth < o.mu.capacity
-	o.mu.Unlock()
-	if wake {
-		o.admitWaiting()
+	if s.owner.started(seq) {
+		s.owner.admitWaiting()
 	}
+}
+
+// started says whether a waiting publication has a place now.
+func (o *Owner) started(seq uint64) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.startedLocked(seq)
+	return len(o.mu.waiting) > 0 && o.mu.depth < o.mu.capacity
 }
 
 func (o *Owner) startedLocked(seq uint64) {
@@ -85,8 +86,8 @@ func (s *Subscription) pump() {
 // it stops, so others need not leave it a note.
 func (s *Subscription) pumpAndUnlock() {
 	o := s.owner
-	defer o.mu.Unlock()
 	if s.pumping {
+		o.mu.Unlock()
 		return
 	}
 	s.pumping = true
@@ -97,7 +98,7 @@ func (s *Subscription) pumpAndUnlock() {
 		s.resumed = false
 		o.mu.Unlock()
 		if !s.attached {
-			b = &batch.Batch{Record: b.Record, Key: b.Key, Low: b.Low, High: b.High}
+			b = &batch.Batch{Record: b.Record, Groups: b.Groups, Low: b.Low, High: b.High}
 		}
 		taken := s.consumer.Offer(b, seq)
 		o.mu.Lock()
@@ -115,6 +116,7 @@ func (s *Subscription) pumpAndUnlock() {
 		}
 	}
 	s.pumping = false
+	o.mu.Unlock() // not deferred: a panic in Offer comes without the lock
 }
 
 // Leave ends the subscription: its share of every batch it has not taken fails, so that the source sends those rows again over the

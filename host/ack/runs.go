@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ack
+
+// ArriveRun is Arrive for consecutive deliveries: position i is values[offsets[i]:offsets[i+1]]. It appends their tokens and counts the
+// redeliveries. First deliveries with positions of one length cost one copy together.
+func (w *Window) ArriveRun(tokens []uint64, values []byte, offsets []int32) (_ []uint64, again int) {
+	count := len(offsets) - 1
+	if len(w.rejected) > 0 || !evenly(offsets, int32(w.ring.stride)) {
+		for i := range count {
+			token, repeated := w.Arrive(values[offsets[i]:offsets[i+1]])
+			if tokens = append(tokens, token); repeated {
+				again++
+			}
+		}
+		return tokens, again
+	}
+	w.volatile += count
+	w.open += count
+	first := w.ring.pushRun(values[offsets[0]:offsets[count]], count)
+	for n := range uint64(count) {
+		tokens = append(tokens, tokenOf(first+n, 0))
+	}
+	return tokens, 0
+}
+
+func evenly(offsets []int32, step int32) bool {
+	for i := 1; i < len(offsets); i++ {
+		if offsets[i]-offsets[i-1] != step {
+			return false
+		}
+	}
+	return true
+}
+
+// Expect counts, for each token, one row of its attempt that is on its way.
+func (w *Window) Expect(tokens ...uint64) {
+	for _, token := range tokens {
+		if d := w.find(token); d != nil {
+			d.pending++
+		}
+	}
+}
+
+// Seal says that all rows of the attempts were counted; a delivery without rows on their way has succeeded.
+func (w *Window) Seal(tokens ...uint64) {
+	for _, token := range tokens {
+		if d := w.find(token); d != nil && d.state == filling {
+			d.state = sealed
+			w.settleIfDone(d, token>>attemptBits)
+		}
+	}
+}
+
+// resolve undoes Expect: the rows have arrived.
+func (w *Window) resolve(tokens []uint64) {
+	for _, token := range tokens {
+		if d := w.find(token); d != nil {
+			d.pending--
+			w.settleIfDone(d, token>>attemptBits)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/lanes"
+)
+
+// sorter makes the bundles of a flush of an ingest route: one a partition, its rows grouped by branch, branches in the order of their first rows.
+// Rows are sorted only here, before they have a block; further on they are selected and joined, so lineage is never permuted.
+type sorter struct {
+	keys      *batch.Keys
+	laneCount int
+	numbers   []uint32 // of the branch of each buffered row
+
+	// Working memory of a flush.
+	next  []uint32 // by number: where the next row of the branch goes
+	picks []batch.Pick
+}
+
+// share is what one partition has of a flush.
+type share struct {
+	groups     []batch.Group
+	count      int // of groups
+	from, rows uint32
+}
+
+// NewKeyedOutlet makes the empty buffer of a branched ingest route, which takes rows by AddKeyed.
+func NewKeyedOutlet(route *Route, form *batch.KeyForm, exec *lanes.Executor, lane *lanes.Lane, holder Holder, alive *Alive) *Outlet {
+	o := NewOutlet(route, lane, holder, alive)
+	o.sorter = &sorter{keys: batch.NewKeys(form), laneCount: exec.Len()}
+	o.pubs = slices.Repeat(o.pubs, Partitions(exec))
+	return o
+}
+
+// AddKeyed is AddDeliveries for rows of any branches. keys are the key fields by row of the piece's record; they are only read.
+func (o *Outlet) AddKeyed(l *lanes.Lane, p batch.Piece, keys []arrow.Array, deliveries []uint64, now vtime.Logical) {
+	if p.Len() > 0 {
+		o.sorter.numbers = o.sorter.keys.Number(o.sorter.numbers, keys, p.Rows)
+	}
+	o.AddDeliveries(l, p, deliveries, now)
+}
+
+// publishSorted copies each buffered row once, to its place in its bundle, and releases the pieces.
+func (o *Outlet) publishSorted() {
+	s := o.sorter
+	shares := s.layOut()
+	deliveries := s.place(o.pieces, o.deliveries)
+	for _, x := range shares {
+		if x.rows == 0 {
+			continue
+		}
+		to := x.from + x.rows
+		record, low, high := batch.Interleave(o.route.Schema, o.pieces, s.picks[x.from:to], o.route.Alloc)
+		o.publish(batch.NewBundle(record, x.groups, o.route.Track(deliveries[x.from:to:to]), low, high))
+	}
+	for _, p := range o.pieces {
+		p.Release()
+	}
+}
+
+// layOut gives each branch its stretch of the sorted rows.
+func (s *sorter) layOut() (shares [maxPartitions]share) {
+	round := s.keys.Round()
+	for i := range round {
+		x := &shares[partitionOf(round[i].Hash, s.laneCount)]
+		x.count++
+		x.rows += round[i].End
+	}
+	from := uint32(0)
+	for i, x := range shares {
+		shares[i] = share{groups: make([]batch.Group, x.count), from: from}
+		from += x.rows
+	}
+	s.next = slices.Grow(s.next[:0], len(round))[:len(round)]
+	for i, g := range round {
+		x := &shares[partitionOf(g.Hash, s.laneCount)]
+		s.next[i] = x.from + x.rows
+		x.rows += g.End
+		x.groups[x.count] = batch.Group{Key: g.Key, End: x.rows, Hash: g.Hash}
+		x.count++
+	}
+	return shares
+}
+
+// place fills picks, and returns the deliveries in the same order.
+func (s *sorter) place(pieces []batch.Piece, deliveries []uint64) []uint64 {
+	s.picks = slices.Grow(s.picks[:0], len(deliveries))[:len(deliveries)]
+	sorted := make([]uint64, len(deliveries))
+	numbers, next, picks := s.numbers, s.next, s.picks
+	for n, p := range pieces {
+		for i, number := range numbers[:p.Len()] {
+			row := uint32(i)
+			if p.Rows != nil {
+				row = p.Rows[i]
+			}
+			at := next[number]
+			next[number]++
+			picks[at], sorted[at] = batch.Pick{Piece: uint32(n), Row: row}, deliveries[i]
+		}
+		numbers, deliveries = numbers[p.Len():], deliveries[p.Len():]
+	}
+	return sorted
+}
+
+func (s *sorter) reset() {
+	s.numbers = s.numbers[:0]
+	s.keys.NextRound()
+}
