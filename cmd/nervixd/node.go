@@ -201,7 +201,12 @@ func (n *node) openPlugins() error {
 	if n.options.builtIn {
 		installed = withBuiltInFile(installed, folder, n.options.log)
 	}
+	data, err := filepath.Abs(n.options.data)
+	if err != nil {
+		return err
+	}
 	n.plugins = supervise.New(supervise.Options{
+		Private:    []string{data},
 		Connectors: installed, FileRoot: n.options.fileRoot, Log: n.options.log, Launcher: supervise.GoPlugin{RunDir: run, Log: n.options.log},
 	})
 	return nil

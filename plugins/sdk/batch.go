@@ -5,6 +5,7 @@ package sdk
 import (
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 )
 
 // Batch collects rows of a source in columns. It is reused; nothing given to it is kept.
@@ -15,6 +16,7 @@ type Batch struct {
 	meta              []metaColumn
 	index             []int // of the metadata column in meta, -1 for constants
 	skipped           uint64
+	notices           []*pluginv1.Notice // go out before the rows
 	targetBytes       int
 	targetRows        int
 	rowLimit          int // of this batch: targetRows or what is left of the credit
@@ -118,7 +120,12 @@ func (b *Batch) SetText(column int, v string) {
 }
 
 // Skip counts payloads that the source leaves out by rule.
-func (b *Batch) Skip(n int) { b.skipped += uint64(n) }
+func (b *Batch) Skip(n int) {
+	if n > 0 {
+		b.skipped += uint64(n)
+		b.note()
+	}
+}
 
 // Rows is the number of rows so far.
 func (b *Batch) Rows() int { return len(b.payload.offsets) - 1 }

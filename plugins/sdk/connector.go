@@ -22,6 +22,8 @@ type Connector struct {
 type Environment struct {
 	// FileRoot is the absolute directory below which files may be touched; empty means none.
 	FileRoot string
+	// Private are absolute directories of the node that must not be touched, also below FileRoot. Package fileroot keeps to both.
+	Private []string
 	// MaxPayload is the longest payload that can travel, in bytes.
 	MaxPayload int
 	// Log goes to the host's log.
@@ -34,6 +36,8 @@ type SourceRequest struct {
 	// Identity and Position say where to resume; both empty to begin anew.
 	Identity, Position []byte
 	Environment        Environment
+	// Partitions say where a partitioned source resumes, in order of their numbers.
+	Partitions []Partition
 }
 
 // SourceOpened describes an open source.
@@ -46,6 +50,9 @@ type SourceOpened struct {
 	Detail    string
 	// Constants are text metadata columns with one value for the whole life of this source, by name. They are not set per row.
 	Constants map[string]string
+	// Partitioned says that the source keeps a position for each [Partition] instead of one. Partitions then replaces all that the host has stored.
+	Partitioned bool
+	Partitions  []Partition
 }
 
 // Source reads payloads.

@@ -41,6 +41,7 @@ type Server struct {
 	mu struct {
 		sync.Mutex
 		configured  bool
+		notices     bool
 		env         Environment
 		batchBytes  int
 		batchRows   int
@@ -124,6 +125,7 @@ func (s *Server) Configure(_ context.Context, r *pluginv1.ConfigureRequest) (*pl
 		limit = wire.DefaultMaxBody
 	}
 	s.mu.env.FileRoot, s.mu.env.MaxPayload = r.GetFileRoot(), max(limit-overhead, limit/2)
+	s.mu.env.Private, s.mu.notices = r.GetPrivateFolders(), r.GetNotices()
 	s.mu.batchBytes, s.mu.batchRows = int(r.GetBatchBytes()), int(r.GetBatchRows())
 	if s.mu.batchBytes <= 0 {
 		s.mu.batchBytes = defaultBatchBytes
@@ -175,7 +177,14 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 	src := s.connector.Source()
 	opened, err := src.Open(ctx, SourceRequest{
 		Client: r.GetClient(), Options: r.GetOptions(), Identity: r.GetIdentity(), Position: r.GetPosition(), Environment: env,
+		Partitions: partitionsFromHost(r.GetPartitions()),
 	})
+	s.mu.Lock()
+	notices := s.mu.notices
+	s.mu.Unlock()
+	if err == nil && opened.Partitioned && !notices {
+		err = Definitive(fmt.Errorf("this source of %s needs a position for each partition, which this version of the node cannot keep", s.connector.Descriptor.Kind))
+	}
 	if err == nil {
 		err = ctx.Err() // the host gave up meanwhile
 	}
@@ -187,12 +196,16 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 	batch := newBatch(s.connector.Descriptor.Source.Metadata, opened.Constants, s.mu.batchBytes, s.mu.batchRows)
 	s.mu.Unlock()
 	c := newSourceChannel(s.ctx, s.conn, r.GetChannel(), src, batch, s.connector.Descriptor.Source.Metadata, opened.Constants)
+	c.notices = notices
 	if !s.add(r.GetChannel(), c) {
 		_ = src.Close()
 		return nil, status.Error(codes.FailedPrecondition, "the channel is in use, or the process is stopping")
 	}
 	go c.run()
-	return &pluginv1.OpenSourceReply{Identity: opened.Identity, Restarted: opened.Restarted, Detail: opened.Detail, Constants: opened.Constants}, nil
+	return &pluginv1.OpenSourceReply{
+		Identity: opened.Identity, Restarted: opened.Restarted, Detail: opened.Detail, Constants: opened.Constants,
+		Partitioned: opened.Partitioned, Partitions: partitionsToHost(opened.Partitions),
+	}, nil
 }
 
 // OpenSink implements the control service.

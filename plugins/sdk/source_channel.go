@@ -25,6 +25,8 @@ type sourceChannel struct {
 	meta   []descriptor.Column
 	consts map[string]string
 	sent   [2]bool // schemas
+	// notices says that the host takes notice frames.
+	notices bool
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -231,8 +233,8 @@ func (c *sourceChannel) send(flags uint8) error {
 	c.mu.Lock()
 	c.mu.interrupt = nil
 	c.mu.Unlock()
-	if c.batch.Rows() == 0 {
-		return nil
+	if err := c.sendNotices(); err != nil || c.batch.Rows() == 0 {
+		return err
 	}
 	index := wire.SchemaGood
 	if c.batch.bad {

@@ -25,6 +25,8 @@ type Options struct {
 	Launcher Launcher
 	// FileRoot is the absolute directory below which file connectors stay; empty: no files.
 	FileRoot string
+	// Private are absolute directories that no connector may touch, also below FileRoot: the data folder. They must exist.
+	Private []string
 	// MaxBodyBytes bounds a data frame. Zero: wire.DefaultMaxBody.
 	MaxBodyBytes int
 	// BatchBytes and BatchRows are what a source aims at for a batch. Zero: 256 KiB and 4,096 rows.

@@ -88,6 +88,7 @@ func newProcess(c Installed, o Options) *process {
 		stopGrace: o.stopGrace, m: machine{grace: o.stopGrace}, log: o.Log.With("connector", c.Descriptor.Kind),
 		configure: &pluginv1.ConfigureRequest{
 			FileRoot: o.FileRoot, MaxBodyBytes: uint64(o.MaxBodyBytes), BatchBytes: uint64(o.BatchBytes), BatchRows: uint32(o.BatchRows),
+			PrivateFolders: o.Private, Notices: true,
 		},
 		events: newMailbox[occurrence](), done: make(chan struct{}), alarm: osclock.NewAlarm(time.Hour),
 	}

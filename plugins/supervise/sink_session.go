@@ -111,6 +111,11 @@ func (s *sinkSession) lose(reason string) {
 
 // open makes an attempt in the current incarnation. No refusal is final (nspl 18.2).
 func (s *sinkSession) open() (ended bool) {
+	if why := s.p.forbidden(s.plan.Client, s.plan.Options); why != "" {
+		s.tell(connector.Failed, why)
+		s.retry()
+		return false
+	}
 	ctx, cancel := osclock.WithTimeout(s.life, callTimeout)
 	defer cancel()
 	l := s.link

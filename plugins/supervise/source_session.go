@@ -157,9 +157,7 @@ func (s *sourceSession) open() (ended bool) {
 	defer cancel()
 	in := &inbound{source: true, deliver: s.deliver}
 	channel := l.open(in)
-	reply, err := l.control.OpenSource(ctx, &pluginv1.OpenSourceRequest{
-		Channel: channel, Client: s.plan.Client, Options: s.plan.Options, Identity: s.identity, Position: s.committed,
-	})
+	reply, err := s.callOpen(ctx, l, channel)
 	switch {
 	case s.life.Err() != nil: // Close is on its way; the connector may have opened nevertheless
 		s.channel = channel
@@ -222,6 +220,10 @@ func (s *sourceSession) fail(reason string) (ended bool) {
 
 func (s *sourceSession) opened(channel uint32, reply *pluginv1.OpenSourceReply) (ended bool) {
 	columns, err := newSourceColumns(s.p.kind.Descriptor.Source.Metadata, s.metadata, reply.GetConstants())
+	var partitions []connector.Partition
+	if err == nil {
+		partitions, err = checkPartitions(reply.GetPartitions())
+	}
 	if err != nil {
 		_ = s.link.closeChannel(s.life, channel)
 		return s.fail(err.Error())
@@ -236,6 +238,7 @@ func (s *sourceSession) opened(channel uint32, reply *pluginv1.OpenSourceReply) 
 	}
 	s.state(connector.SourceStatus{
 		State: connector.Open, Epoch: s.epoch, Identity: s.identity, Restarted: reply.GetRestarted(), Detail: reply.GetDetail(),
+		Partitioned: reply.GetPartitioned(), Partitions: partitions,
 	})
 	s.answer(nil)
 	// Credit comes last: whatever the connector sends follows the state Open.
@@ -296,6 +299,8 @@ func (s *sourceSession) receive(f frame) (ended bool) {
 		if !delivered {
 			batch.Release()
 		}
+	case wire.KindNotice:
+		s.notice(f)
 	case wire.KindFinished:
 		s.skipped = f.h.Arg
 		s.state(connector.SourceStatus{State: connector.Finished, Epoch: s.epoch, Identity: s.identity, Skipped: s.skipped})

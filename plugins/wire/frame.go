@@ -17,6 +17,7 @@ const (
 	KindFinished Kind = 6 // source to host: everything was delivered; Arg = payloads skipped in this epoch
 	KindFailed   Kind = 7 // connector to host: body = reason, Flags bit 0 = definitive
 	KindClosed   Kind = 8 // connector to host: the last frame of a channel
+	KindNotice   Kind = 9 // source to a host that asked for them: body = Notice of connector.proto
 )
 
 const (
@@ -29,7 +30,7 @@ const (
 	FlagLines = 2
 )
 
-func (k Kind) valid() bool { return k >= KindSchema && k <= KindClosed }
+func (k Kind) valid() bool { return k >= KindSchema && k <= KindNotice }
 
 // Header is the fixed part of a frame.
 type Header struct {

@@ -28,6 +28,9 @@ type SourcePlan struct {
 	// Identity and Position are the durable position to resume after; both empty to start anew.
 	Identity []byte
 	Position []byte
+	// Partitions gives where a partitioned source resumes, in order of number, with every event so far taken into account. The session calls it
+	// before each epoch; it may wait until ctx ends. Nil: there are none.
+	Partitions func(ctx context.Context) ([]Partition, error)
 	// CreditBatches and CreditBytes are the standing credit: what may be under way to the host at once.
 	CreditBatches int
 	CreditBytes   int64
@@ -82,6 +85,9 @@ type SourceStatus struct {
 	Detail string
 	// Skipped counts payloads the source itself left out in this epoch (for a file: empty lines).
 	Skipped uint64
+	// Partitioned says, with Open, that the source has a position for each partition; Partitions replaces all that were known.
+	Partitioned bool
+	Partitions  []Partition
 }
 
 // SourceSession is an open source.

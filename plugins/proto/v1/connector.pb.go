@@ -33,8 +33,12 @@ type ConfigureRequest struct {
 	// Largest body of a data frame the host accepts and sends.
 	MaxBodyBytes uint64 `protobuf:"varint,2,opt,name=max_body_bytes,json=maxBodyBytes,proto3" json:"max_body_bytes,omitempty"`
 	// What a source should aim at for one batch.
-	BatchBytes    uint64 `protobuf:"varint,3,opt,name=batch_bytes,json=batchBytes,proto3" json:"batch_bytes,omitempty"`
-	BatchRows     uint32 `protobuf:"varint,4,opt,name=batch_rows,json=batchRows,proto3" json:"batch_rows,omitempty"`
+	BatchBytes uint64 `protobuf:"varint,3,opt,name=batch_bytes,json=batchBytes,proto3" json:"batch_bytes,omitempty"`
+	BatchRows  uint32 `protobuf:"varint,4,opt,name=batch_rows,json=batchRows,proto3" json:"batch_rows,omitempty"`
+	// Absolute directories of the node, which no connector touches, also below file_root.
+	PrivateFolders []string `protobuf:"bytes,10,rep,name=private_folders,json=privateFolders,proto3" json:"private_folders,omitempty"`
+	// The host takes notice frames and keeps partitions.
+	Notices       bool `protobuf:"varint,11,opt,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -95,6 +99,20 @@ func (x *ConfigureRequest) GetBatchRows() uint32 {
 		return x.BatchRows
 	}
 	return 0
+}
+
+func (x *ConfigureRequest) GetPrivateFolders() []string {
+	if x != nil {
+		return x.PrivateFolders
+	}
+	return nil
+}
+
+func (x *ConfigureRequest) GetNotices() bool {
+	if x != nil {
+		return x.Notices
+	}
+	return false
 }
 
 type ConfigureReply struct {
@@ -218,6 +236,7 @@ type OpenSourceRequest struct {
 	Options       map[string]string      `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Identity      []byte                 `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
 	Position      []byte                 `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
+	Partitions    []*Partition           `protobuf:"bytes,10,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,6 +306,13 @@ func (x *OpenSourceRequest) GetPosition() []byte {
 	return nil
 }
 
+func (x *OpenSourceRequest) GetPartitions() []*Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
 type OpenSourceReply struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Refusal   *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
@@ -294,7 +320,10 @@ type OpenSourceReply struct {
 	Restarted bool                   `protobuf:"varint,3,opt,name=restarted,proto3" json:"restarted,omitempty"`
 	Detail    string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
 	// Text metadata columns that have one value for the whole channel, by name; their column is not sent.
-	Constants     map[string]string `protobuf:"bytes,5,rep,name=constants,proto3" json:"constants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Constants map[string]string `protobuf:"bytes,5,rep,name=constants,proto3" json:"constants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The source keeps a position for each partition; partitions replaces all that the host has stored.
+	Partitioned   bool         `protobuf:"varint,10,opt,name=partitioned,proto3" json:"partitioned,omitempty"`
+	Partitions    []*Partition `protobuf:"bytes,11,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -364,6 +393,173 @@ func (x *OpenSourceReply) GetConstants() map[string]string {
 	return nil
 }
 
+func (x *OpenSourceReply) GetPartitioned() bool {
+	if x != nil {
+		return x.Partitioned
+	}
+	return false
+}
+
+func (x *OpenSourceReply) GetPartitions() []*Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+// Partition is one of several things that a source reads side by side, such as a file of a pattern.
+type Partition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// From 1. The last four bytes of the position of each of its rows are this number.
+	Number uint32 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// For people; with the identity at most 1,000 bytes.
+	Name          []byte `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Identity      []byte `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
+	Position      []byte `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Partition) Reset() {
+	*x = Partition{}
+	mi := &file_connector_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Partition) ProtoMessage() {}
+
+func (x *Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Partition.ProtoReflect.Descriptor instead.
+func (*Partition) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Partition) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Partition) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Partition) GetIdentity() []byte {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *Partition) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+// Notice is the body of a notice frame on the data socket: what a source says beside its rows, before the batch that follows.
+type Notice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Payloads skipped in this epoch so far.
+	Skipped uint64 `protobuf:"varint,1,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// The last row of the next batch may be only the beginning of a payload.
+	Unfinished bool `protobuf:"varint,2,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	// Partitions that begin, or have another name or identity. Their positions stay as they are.
+	Partitions []*Partition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// Partitions to forget; all their rows are acknowledged.
+	Retired []uint32 `protobuf:"varint,4,rep,packed,name=retired,proto3" json:"retired,omitempty"`
+	// Why something is not read, by its name; an empty reason takes that back.
+	Unread        map[string]string `protobuf:"bytes,5,rep,name=unread,proto3" json:"unread,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notice) Reset() {
+	*x = Notice{}
+	mi := &file_connector_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notice) ProtoMessage() {}
+
+func (x *Notice) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notice.ProtoReflect.Descriptor instead.
+func (*Notice) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Notice) GetSkipped() uint64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+func (x *Notice) GetUnfinished() bool {
+	if x != nil {
+		return x.Unfinished
+	}
+	return false
+}
+
+func (x *Notice) GetPartitions() []*Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *Notice) GetRetired() []uint32 {
+	if x != nil {
+		return x.Retired
+	}
+	return nil
+}
+
+func (x *Notice) GetUnread() map[string]string {
+	if x != nil {
+		return x.Unread
+	}
+	return nil
+}
+
 type OpenSinkRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Channel       uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
@@ -375,7 +571,7 @@ type OpenSinkRequest struct {
 
 func (x *OpenSinkRequest) Reset() {
 	*x = OpenSinkRequest{}
-	mi := &file_connector_proto_msgTypes[5]
+	mi := &file_connector_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -387,7 +583,7 @@ func (x *OpenSinkRequest) String() string {
 func (*OpenSinkRequest) ProtoMessage() {}
 
 func (x *OpenSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[5]
+	mi := &file_connector_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -400,7 +596,7 @@ func (x *OpenSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSinkRequest.ProtoReflect.Descriptor instead.
 func (*OpenSinkRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{5}
+	return file_connector_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OpenSinkRequest) GetChannel() uint32 {
@@ -433,7 +629,7 @@ type OpenSinkReply struct {
 
 func (x *OpenSinkReply) Reset() {
 	*x = OpenSinkReply{}
-	mi := &file_connector_proto_msgTypes[6]
+	mi := &file_connector_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -445,7 +641,7 @@ func (x *OpenSinkReply) String() string {
 func (*OpenSinkReply) ProtoMessage() {}
 
 func (x *OpenSinkReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[6]
+	mi := &file_connector_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -458,7 +654,7 @@ func (x *OpenSinkReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSinkReply.ProtoReflect.Descriptor instead.
 func (*OpenSinkReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{6}
+	return file_connector_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *OpenSinkReply) GetRefusal() *Refusal {
@@ -478,7 +674,7 @@ type RejectRequest struct {
 
 func (x *RejectRequest) Reset() {
 	*x = RejectRequest{}
-	mi := &file_connector_proto_msgTypes[7]
+	mi := &file_connector_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +686,7 @@ func (x *RejectRequest) String() string {
 func (*RejectRequest) ProtoMessage() {}
 
 func (x *RejectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[7]
+	mi := &file_connector_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +699,7 @@ func (x *RejectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRequest.ProtoReflect.Descriptor instead.
 func (*RejectRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{7}
+	return file_connector_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RejectRequest) GetChannel() uint32 {
@@ -528,7 +724,7 @@ type RejectReply struct {
 
 func (x *RejectReply) Reset() {
 	*x = RejectReply{}
-	mi := &file_connector_proto_msgTypes[8]
+	mi := &file_connector_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -540,7 +736,7 @@ func (x *RejectReply) String() string {
 func (*RejectReply) ProtoMessage() {}
 
 func (x *RejectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[8]
+	mi := &file_connector_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -553,7 +749,7 @@ func (x *RejectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectReply.ProtoReflect.Descriptor instead.
 func (*RejectReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{8}
+	return file_connector_proto_rawDescGZIP(), []int{10}
 }
 
 type CloseRequest struct {
@@ -565,7 +761,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_connector_proto_msgTypes[9]
+	mi := &file_connector_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +773,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[9]
+	mi := &file_connector_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +786,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{9}
+	return file_connector_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CloseRequest) GetChannel() uint32 {
@@ -610,7 +806,7 @@ type CloseReply struct {
 
 func (x *CloseReply) Reset() {
 	*x = CloseReply{}
-	mi := &file_connector_proto_msgTypes[10]
+	mi := &file_connector_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +818,7 @@ func (x *CloseReply) String() string {
 func (*CloseReply) ProtoMessage() {}
 
 func (x *CloseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[10]
+	mi := &file_connector_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +831,7 @@ func (x *CloseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseReply.ProtoReflect.Descriptor instead.
 func (*CloseReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{10}
+	return file_connector_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CloseReply) GetFailure() string {
@@ -653,7 +849,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_connector_proto_msgTypes[11]
+	mi := &file_connector_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +861,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[11]
+	mi := &file_connector_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +874,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{11}
+	return file_connector_proto_rawDescGZIP(), []int{13}
 }
 
 type PingReply struct {
@@ -689,7 +885,7 @@ type PingReply struct {
 
 func (x *PingReply) Reset() {
 	*x = PingReply{}
-	mi := &file_connector_proto_msgTypes[12]
+	mi := &file_connector_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +897,7 @@ func (x *PingReply) String() string {
 func (*PingReply) ProtoMessage() {}
 
 func (x *PingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[12]
+	mi := &file_connector_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +910,7 @@ func (x *PingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingReply.ProtoReflect.Descriptor instead.
 func (*PingReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{12}
+	return file_connector_proto_rawDescGZIP(), []int{14}
 }
 
 type StopRequest struct {
@@ -725,7 +921,7 @@ type StopRequest struct {
 
 func (x *StopRequest) Reset() {
 	*x = StopRequest{}
-	mi := &file_connector_proto_msgTypes[13]
+	mi := &file_connector_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -737,7 +933,7 @@ func (x *StopRequest) String() string {
 func (*StopRequest) ProtoMessage() {}
 
 func (x *StopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[13]
+	mi := &file_connector_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -750,7 +946,7 @@ func (x *StopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopRequest.ProtoReflect.Descriptor instead.
 func (*StopRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{13}
+	return file_connector_proto_rawDescGZIP(), []int{15}
 }
 
 type StopReply struct {
@@ -761,7 +957,7 @@ type StopReply struct {
 
 func (x *StopReply) Reset() {
 	*x = StopReply{}
-	mi := &file_connector_proto_msgTypes[14]
+	mi := &file_connector_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -773,7 +969,7 @@ func (x *StopReply) String() string {
 func (*StopReply) ProtoMessage() {}
 
 func (x *StopReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[14]
+	mi := &file_connector_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -786,21 +982,24 @@ func (x *StopReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReply.ProtoReflect.Descriptor instead.
 func (*StopReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{14}
+	return file_connector_proto_rawDescGZIP(), []int{16}
 }
 
 var File_connector_proto protoreflect.FileDescriptor
 
 const file_connector_proto_rawDesc = "" +
 	"\n" +
-	"\x0fconnector.proto\x12\x10nervix.plugin.v1\"\x95\x01\n" +
+	"\x0fconnector.proto\x12\x10nervix.plugin.v1\"\xd8\x01\n" +
 	"\x10ConfigureRequest\x12\x1b\n" +
 	"\tfile_root\x18\x01 \x01(\tR\bfileRoot\x12$\n" +
 	"\x0emax_body_bytes\x18\x02 \x01(\x04R\fmaxBodyBytes\x12\x1f\n" +
 	"\vbatch_bytes\x18\x03 \x01(\x04R\n" +
 	"batchBytes\x12\x1d\n" +
 	"\n" +
-	"batch_rows\x18\x04 \x01(\rR\tbatchRows\"P\n" +
+	"batch_rows\x18\x04 \x01(\rR\tbatchRows\x12'\n" +
+	"\x0fprivate_folders\x18\n" +
+	" \x03(\tR\x0eprivateFolders\x12\x18\n" +
+	"\anotices\x18\v \x01(\bR\anotices\"P\n" +
 	"\x0eConfigureReply\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\bR\x06source\x12\x12\n" +
@@ -809,26 +1008,53 @@ const file_connector_proto_rawDesc = "" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x1e\n" +
 	"\n" +
 	"definitive\x18\x02 \x01(\bR\n" +
-	"definitive\"\xf1\x02\n" +
+	"definitive\"\xae\x03\n" +
 	"\x11OpenSourceRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12G\n" +
 	"\x06client\x18\x02 \x03(\v2/.nervix.plugin.v1.OpenSourceRequest.ClientEntryR\x06client\x12J\n" +
 	"\aoptions\x18\x03 \x03(\v20.nervix.plugin.v1.OpenSourceRequest.OptionsEntryR\aoptions\x12\x1a\n" +
 	"\bidentity\x18\x04 \x01(\fR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x05 \x01(\fR\bposition\x1a9\n" +
+	"\bposition\x18\x05 \x01(\fR\bposition\x12;\n" +
+	"\n" +
+	"partitions\x18\n" +
+	" \x03(\v2\x1b.nervix.plugin.v1.PartitionR\n" +
+	"partitions\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x85\x03\n" +
 	"\x0fOpenSourceReply\x123\n" +
 	"\arefusal\x18\x01 \x01(\v2\x19.nervix.plugin.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\fR\bidentity\x12\x1c\n" +
 	"\trestarted\x18\x03 \x01(\bR\trestarted\x12\x16\n" +
 	"\x06detail\x18\x04 \x01(\tR\x06detail\x12N\n" +
-	"\tconstants\x18\x05 \x03(\v20.nervix.plugin.v1.OpenSourceReply.ConstantsEntryR\tconstants\x1a<\n" +
+	"\tconstants\x18\x05 \x03(\v20.nervix.plugin.v1.OpenSourceReply.ConstantsEntryR\tconstants\x12 \n" +
+	"\vpartitioned\x18\n" +
+	" \x01(\bR\vpartitioned\x12;\n" +
+	"\n" +
+	"partitions\x18\v \x03(\v2\x1b.nervix.plugin.v1.PartitionR\n" +
+	"partitions\x1a<\n" +
 	"\x0eConstantsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"o\n" +
+	"\tPartition\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\fR\x04name\x12\x1a\n" +
+	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1a\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\x92\x02\n" +
+	"\x06Notice\x12\x18\n" +
+	"\askipped\x18\x01 \x01(\x04R\askipped\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\x02 \x01(\bR\n" +
+	"unfinished\x12;\n" +
+	"\n" +
+	"partitions\x18\x03 \x03(\v2\x1b.nervix.plugin.v1.PartitionR\n" +
+	"partitions\x12\x18\n" +
+	"\aretired\x18\x04 \x03(\rR\aretired\x12<\n" +
+	"\x06unread\x18\x05 \x03(\v2$.nervix.plugin.v1.Notice.UnreadEntryR\x06unread\x1a9\n" +
+	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x02\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
@@ -878,56 +1104,63 @@ func file_connector_proto_rawDescGZIP() []byte {
 	return file_connector_proto_rawDescData
 }
 
-var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_connector_proto_goTypes = []any{
 	(*ConfigureRequest)(nil),  // 0: nervix.plugin.v1.ConfigureRequest
 	(*ConfigureReply)(nil),    // 1: nervix.plugin.v1.ConfigureReply
 	(*Refusal)(nil),           // 2: nervix.plugin.v1.Refusal
 	(*OpenSourceRequest)(nil), // 3: nervix.plugin.v1.OpenSourceRequest
 	(*OpenSourceReply)(nil),   // 4: nervix.plugin.v1.OpenSourceReply
-	(*OpenSinkRequest)(nil),   // 5: nervix.plugin.v1.OpenSinkRequest
-	(*OpenSinkReply)(nil),     // 6: nervix.plugin.v1.OpenSinkReply
-	(*RejectRequest)(nil),     // 7: nervix.plugin.v1.RejectRequest
-	(*RejectReply)(nil),       // 8: nervix.plugin.v1.RejectReply
-	(*CloseRequest)(nil),      // 9: nervix.plugin.v1.CloseRequest
-	(*CloseReply)(nil),        // 10: nervix.plugin.v1.CloseReply
-	(*PingRequest)(nil),       // 11: nervix.plugin.v1.PingRequest
-	(*PingReply)(nil),         // 12: nervix.plugin.v1.PingReply
-	(*StopRequest)(nil),       // 13: nervix.plugin.v1.StopRequest
-	(*StopReply)(nil),         // 14: nervix.plugin.v1.StopReply
-	nil,                       // 15: nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	nil,                       // 16: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
-	nil,                       // 17: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	nil,                       // 18: nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	nil,                       // 19: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	(*Partition)(nil),         // 5: nervix.plugin.v1.Partition
+	(*Notice)(nil),            // 6: nervix.plugin.v1.Notice
+	(*OpenSinkRequest)(nil),   // 7: nervix.plugin.v1.OpenSinkRequest
+	(*OpenSinkReply)(nil),     // 8: nervix.plugin.v1.OpenSinkReply
+	(*RejectRequest)(nil),     // 9: nervix.plugin.v1.RejectRequest
+	(*RejectReply)(nil),       // 10: nervix.plugin.v1.RejectReply
+	(*CloseRequest)(nil),      // 11: nervix.plugin.v1.CloseRequest
+	(*CloseReply)(nil),        // 12: nervix.plugin.v1.CloseReply
+	(*PingRequest)(nil),       // 13: nervix.plugin.v1.PingRequest
+	(*PingReply)(nil),         // 14: nervix.plugin.v1.PingReply
+	(*StopRequest)(nil),       // 15: nervix.plugin.v1.StopRequest
+	(*StopReply)(nil),         // 16: nervix.plugin.v1.StopReply
+	nil,                       // 17: nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	nil,                       // 18: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	nil,                       // 19: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	nil,                       // 20: nervix.plugin.v1.Notice.UnreadEntry
+	nil,                       // 21: nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	nil,                       // 22: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
 }
 var file_connector_proto_depIdxs = []int32{
-	15, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	16, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
-	2,  // 2: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	17, // 3: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	18, // 4: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	19, // 5: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
-	2,  // 6: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	0,  // 7: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
-	3,  // 8: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
-	5,  // 9: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
-	7,  // 10: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
-	9,  // 11: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
-	11, // 12: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
-	13, // 13: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
-	1,  // 14: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
-	4,  // 15: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
-	6,  // 16: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
-	8,  // 17: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
-	10, // 18: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
-	12, // 19: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
-	14, // 20: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
-	14, // [14:21] is the sub-list for method output_type
-	7,  // [7:14] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	17, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	18, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	5,  // 2: nervix.plugin.v1.OpenSourceRequest.partitions:type_name -> nervix.plugin.v1.Partition
+	2,  // 3: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	19, // 4: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	5,  // 5: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
+	5,  // 6: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
+	20, // 7: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
+	21, // 8: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	22, // 9: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	2,  // 10: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	0,  // 11: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
+	3,  // 12: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
+	7,  // 13: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
+	9,  // 14: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
+	11, // 15: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
+	13, // 16: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
+	15, // 17: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
+	1,  // 18: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
+	4,  // 19: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
+	8,  // 20: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
+	10, // 21: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
+	12, // 22: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
+	14, // 23: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
+	16, // 24: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
+	18, // [18:25] is the sub-list for method output_type
+	11, // [11:18] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_connector_proto_init() }
@@ -941,7 +1174,7 @@ func file_connector_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_connector_proto_rawDesc), len(file_connector_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

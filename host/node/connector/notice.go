@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connector
+
+import "encoding/binary"
+
+// Limits of a partitioned source.
+const (
+	// MaxPartitions is how many partitions it may have at a time.
+	MaxPartitions = 100_000
+	// MaxPartitionBytes bounds name and identity of one partition together.
+	MaxPartitionBytes = 1000
+)
+
+// Partition is one of several things that a source reads side by side, each with a position of its own: for FILE a file of a pattern. Its
+// slices are never changed in place.
+type Partition struct {
+	// Number is 1 or more.
+	Number uint32
+	// Name is for people; it may hold any bytes.
+	Name string
+	// Identity and Position belong to the connector. Position is empty until a delivery has settled.
+	Identity, Position []byte
+}
+
+// PartitionOf gives the number that a position of a partitioned source ends with; 0 if it is too short for one.
+func PartitionOf(position []byte) uint32 {
+	if len(position) < 4 {
+		return 0
+	}
+	return binary.LittleEndian.Uint32(position[len(position)-4:])
+}
+
+// Notice is what a source says beside its rows.
+type Notice struct {
+	// Skipped counts the payloads that the source left out in this epoch so far.
+	Skipped uint64
+	// Unfinished says that the last row of the next batch may be only the beginning of a payload: it is a delivery only if it decodes.
+	Unfinished bool
+	// Partitions begin, or have another name or identity; their Position means nothing. Retired ones are forgotten afterwards.
+	Partitions []Partition
+	Retired    []uint32
+	// Unread says by name why something is left out; an empty reason takes that back.
+	Unread map[string]string
+}
+
+// NoticeEvents is implemented by SourceEvents that take notices.
+type NoticeEvents interface {
+	// SourceNotice comes in order with the batches of its epoch.
+	SourceNotice(epoch uint64, n Notice)
+}

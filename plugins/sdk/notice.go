@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sdk
+
+import (
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
+	"github.com/nervix-go/nervix/plugins/wire"
+)
+
+// Limits of a partitioned source.
+const (
+	// MaxPartitions is how many partitions it may have at a time.
+	MaxPartitions = 100_000
+	// MaxPartitionBytes bounds name and identity of one partition together.
+	MaxPartitionBytes = 1000
+)
+
+// Partition is one of several things that a source reads side by side, such as a file of a pattern. The host stores a position for each, and
+// DESCRIBE INGESTOR lists them.
+type Partition struct {
+	// Number is 1 or more, and given once while the source is open. The position of each row ends with it, as a little-endian uint32.
+	Number uint32
+	// Name is for people; it need not be unique.
+	Name string
+	// Identity is the connector's own. Position is that of the last settled row, empty before the first.
+	Identity, Position []byte
+}
+
+// AppendUnfinished is Append for a payload whose writer may not have finished it, such as a last line without its end. If it decodes it is a row
+// like any other. If not, the host neither reports an error nor moves the position, so no further row of the source, or of this partition, may
+// follow. The batch is full afterwards.
+func (b *Batch) AppendUnfinished(payload, position []byte) {
+	b.Append(payload, position)
+	b.note().Unfinished = true
+	b.rowLimit = b.Rows()
+}
+
+// Announce tells of a partition before its first row, and again when its name or identity changes. It keeps identity until the batch is sent.
+func (b *Batch) Announce(number uint32, name string, identity []byte) {
+	n := b.note()
+	n.Partitions = append(n.Partitions, &pluginv1.Partition{Number: number, Name: []byte(name), Identity: identity})
+}
+
+// Retire makes the host forget a partition. All its rows must have been acknowledged: see [Acknowledger].
+func (b *Batch) Retire(number uint32) {
+	n := b.note()
+	n.Retired = append(n.Retired, number)
+}
+
+// Unread tells users why something is left out while the source goes on with the rest. An empty reason takes that back.
+func (b *Batch) Unread(name, reason string) {
+	n := b.note()
+	if n.Unread == nil {
+		n.Unread = make(map[string]string)
+	}
+	n.Unread[strings.ToValidUTF8(name, "\uFFFD")] = strings.ToValidUTF8(reason, "\uFFFD")
+}
+
+// noticeEntries keeps one notice well below the limit of its frame.
+const noticeEntries = 1024
+
+// note gives the notice that takes the next entry.
+func (b *Batch) note() *pluginv1.Notice {
+	if len(b.notices) > 0 {
+		if n := b.notices[len(b.notices)-1]; len(n.Partitions)+len(n.Retired)+len(n.Unread) < noticeEntries {
+			return n
+		}
+	}
+	b.notices = append(b.notices, &pluginv1.Notice{})
+	return b.notices[len(b.notices)-1]
+}
+
+// sendNotices sends what the source said beside its rows, if the host takes it.
+func (c *sourceChannel) sendNotices() error {
+	notices := c.batch.notices
+	c.batch.notices = nil
+	if !c.notices {
+		return nil
+	}
+	for _, n := range notices {
+		n.Skipped = c.batch.skipped
+		body, err := proto.Marshal(n)
+		if err == nil {
+			err = c.conn.Write(wire.Header{Kind: wire.KindNotice, Channel: c.id}, body)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func partitionsFromHost(sent []*pluginv1.Partition) (all []Partition) {
+	for _, p := range sent {
+		all = append(all, Partition{p.GetNumber(), string(p.GetName()), p.GetIdentity(), p.GetPosition()})
+	}
+	return all
+}
+
+func partitionsToHost(all []Partition) (sent []*pluginv1.Partition) {
+	for _, p := range all {
+		sent = append(sent, &pluginv1.Partition{Number: p.Number, Name: []byte(p.Name), Identity: p.Identity, Position: p.Position})
+	}
+	return sent
+}

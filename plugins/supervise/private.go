@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package supervise
+
+import (
+	"path/filepath"
+
+	"github.com/nervix-go/nervix/plugins/fileroot"
+)
+
+// forbidden says why a source or sink is not offered to its connector: its file lies in a folder of the node. It is empty otherwise. Connectors
+// keep to that themselves, but not those that were built before they were told of such folders.
+func (p *process) forbidden(client, options map[string]string) string {
+	if !filepath.IsAbs(client["root"]) {
+		return ""
+	}
+	// A connector may take `link/..` as the system does, or clean it away first.
+	written := client["root"] + "/" + options["path"]
+	for _, path := range []string{written, filepath.Clean(written)} {
+		if fileroot.IsPrivate(p.configure.GetPrivateFolders(), path) {
+			return path + ": " + fileroot.ErrPrivate.Error()
+		}
+	}
+	return ""
+}
