@@ -2,5 +2,5 @@
 
 package fileconn
 
-// ConnectorAt is the connector with a clock of the test.
+// ConnectorAt is the connector with a clock of the test, and its bound on open files.
 var ConnectorAt = connectorAt

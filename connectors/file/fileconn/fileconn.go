@@ -3,14 +3,13 @@
 // Package fileconn is the source and the sink of the FILE connector (nspl 14.6). It is apart from the command so that the conformance
 // suite and graph tests run it without a process.
 //
-// Source: one payload a line; position = start, end and number of the line. Sink: one line a payload, one data sync a publish. Both stay
-// below their root, which stays below the node's file root. Neither keeps durable state of its own.
+// Source: one payload a line, of one file (single) or of all that match (pattern); both deliver through a reader. Sink: one line a payload, one
+// data sync a publish. Both stay below their root, which stays below the node's file root. docs/file-connector.md says what users can rely on.
 package fileconn
 
 import (
-	"errors"
 	"fmt"
-	"os"
+	"log/slog"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -28,12 +28,13 @@ const Kind = "file"
 const defaultMaxLine = 16 << 20
 
 // Connector describes and makes the FILE connector.
-func Connector() sdk.Connector { return connectorAt(osclock.Mono) }
+func Connector() sdk.Connector { return connectorAt(osclock.Mono, spareFiles()) }
 
-// connectorAt takes the clock that tells when a renamed file has been quiet for long.
-func connectorAt(now func() vtime.Mono) sdk.Connector {
+// connectorAt takes the clock that tells when a renamed file has been quiet for long, and how many files all patterns together may keep open.
+func connectorAt(now func() vtime.Mono, openFiles int64) sdk.Connector {
 	path := descriptor.Option{Name: "path", Type: descriptor.TypePath, Required: true, Help: "relative to the client's root"}
-	seen := &endings{}
+	common := &shared{now: now}
+	common.spare.Store(openFiles)
 	return sdk.Connector{
 		Descriptor: descriptor.Descriptor{
 			Kind:     Kind,
@@ -57,7 +58,7 @@ func connectorAt(now func() vtime.Mono) sdk.Connector {
 			},
 			Sink: &descriptor.Sink{Options: []descriptor.Option{path}},
 		},
-		Source: func() sdk.Source { return &source{seen: seen, now: now} },
+		Source: func() sdk.Source { return &source{shared: common} },
 		Sink:   func() sdk.Sink { return &sink{} },
 	}
 }
@@ -70,38 +71,22 @@ const (
 )
 
 // openRoot opens the client's root and confines everything to it. The error is definitive.
-func openRoot(client map[string]string, env sdk.Environment) (*os.Root, string, error) {
-	root := client["root"]
-	if !filepath.IsAbs(root) {
-		return nil, "", sdk.Definitive(fmt.Errorf("root %q is not an absolute path", root))
-	}
-	if env.FileRoot == "" {
-		return nil, "", sdk.Definitive(errors.New("this node has no file root; files are not allowed"))
-	}
-	limit, err := filepath.EvalSymlinks(env.FileRoot)
+func openRoot(client map[string]string, env sdk.Environment) (*fileroot.Root, error) {
+	root, err := fileroot.Open(client["root"], env.FileRoot, env.Private)
 	if err != nil {
-		return nil, "", sdk.Definitive(fmt.Errorf("the node's file root: %w", err))
+		return nil, sdk.Definitive(err)
 	}
-	real, err := filepath.EvalSymlinks(root)
-	if err != nil {
-		return nil, "", sdk.Definitive(fmt.Errorf("root: %w", err))
-	}
-	if !within(limit, real) {
-		return nil, "", sdk.Definitive(fmt.Errorf("root %s is not at or below the node's file root %s", root, env.FileRoot))
-	}
-	r, err := os.OpenRoot(real)
-	if err != nil {
-		return nil, "", sdk.Definitive(fmt.Errorf("root: %w", err))
-	}
-	return r, real, nil
+	return root, nil
 }
 
-func within(limit, path string) bool {
-	rel, err := filepath.Rel(limit, path)
-	return err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator))
+func logOf(env sdk.Environment) *slog.Logger {
+	if env.Log == nil {
+		return slog.New(slog.DiscardHandler)
+	}
+	return env.Log
 }
 
-// cleanPath refuses what can never stay below a root; links are os.Root's part.
+// cleanPath refuses what can never stay below a root; links are fileroot's part.
 func cleanPath(p string) (string, error) {
 	if p == "" || filepath.IsAbs(p) {
 		return "", sdk.Definitive(fmt.Errorf("path %q is not relative to root", p))

@@ -13,13 +13,26 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
+
+	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
 // folder is where a followed file has its name, and where rotation leaves the files that had it before.
 type folder struct {
-	root *os.Root
+	root *fileroot.Root
 	name string // of the followed file, below root
+}
+
+// home is where the file is rotated: beside its target if the name is a link into another folder, as the logs of containers are.
+func (d folder) home() folder {
+	target, err := d.root.Resolve(d.name)
+	if err != nil || target == d.name {
+		return d
+	}
+	if dir, err := d.root.Resolve(filepath.Dir(d.name)); err != nil || dir == filepath.Dir(target) {
+		return d
+	}
+	return folder{d.root, target}
 }
 
 // errChanging says that files changed their names while they were looked at.
@@ -27,7 +40,7 @@ var errChanging = errors.New("the files beside it keep changing their names")
 
 // open opens a file by name; it must be regular.
 func (d folder) open(name string) (*os.File, fs.FileInfo, error) {
-	f, err := d.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // without the flag a pipe waits for its writer
+	f, err := d.root.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -41,7 +54,7 @@ func (d folder) open(name string) (*os.File, fs.FileInfo, error) {
 	return f, info, nil
 }
 
-var errNotRegular = errors.New("is not a regular file")
+var errNotRegular = errors.New("it is not a regular file")
 
 // beside is one file of the folder at one moment.
 type beside struct {
@@ -69,22 +82,17 @@ func (d folder) snapshot() ([]beside, error) {
 }
 
 func (d folder) list() ([]beside, error) {
-	dir, err := d.root.Open(filepath.Dir(d.name))
+	names, err := d.root.Names(filepath.Dir(d.name))
 	if err != nil {
 		return nil, err
 	}
-	names, err := dir.Readdirnames(-1)
-	if err = errors.Join(err, dir.Close()); err != nil {
-		return nil, err
-	}
-	slices.Sort(names)
 	all := []beside{}
-	if info, err := d.root.Stat(d.name); err == nil && info.Mode().IsRegular() {
+	if info, err := os.Stat(d.root.Path(d.name)); err == nil && info.Mode().IsRegular() {
 		all = append(all, beside{d.name, info, true})
 	}
 	for _, n := range names {
 		n = filepath.Join(filepath.Dir(d.name), n)
-		if info, err := d.root.Lstat(n); err == nil && info.Mode().IsRegular() && n != d.name {
+		if info, err := os.Lstat(d.root.Path(n)); err == nil && info.Mode().IsRegular() && n != d.name {
 			all = append(all, beside{n, info, false})
 		}
 	}

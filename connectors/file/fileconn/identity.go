@@ -12,7 +12,7 @@ import (
 	"syscall"
 )
 
-// identity is what makes a file the same file: device, inode, birth and the hash of its first bytes. How many were hashed is part of it, so a
+// identity is how a file is found again: device, inode, birth and the hash of its first bytes. How many were hashed is part of it, so a
 // file that grows keeps its identity. The birth tells a file from a later one that got its inode; it is 0 where the file system keeps none, and
 // where the identity is from a version that did not look.
 //
@@ -90,41 +90,54 @@ func (id identity) inode(other identity) bool {
 	return id.dev == other.dev && id.ino == other.ino && (id.born == other.born || id.born == 0 || other.born == 0)
 }
 
-// of says whether the file, of size bytes, has this identity.
-func (id identity) of(f *os.File, size int64) (bool, error) {
-	if int64(id.hashed) > size {
-		return false, nil
+// fits says whether the file holds what was read of the one with this identity, up to a position. Device, inode and birth do not count: they change
+// with a mount or a restored backup, and stay when a file is written anew. Nor does what lies behind the position, such as a line that was mended.
+func (id identity) fits(f io.ReaderAt, at position) (bool, error) {
+	if !at.checked || int64(id.hashed) <= at.end {
+		head, err := headOf(f, int64(id.hashed))
+		if err != nil || hashOf(head) != id.sum {
+			return false, unlessShort(err)
+		}
 	}
-	now, err := identityOf(f, int64(id.hashed))
-	return now.inode(id) && now.sum == id.sum, err
+	return at.standsIn(f)
 }
 
-// recognize gives the identity of f and, if the given one and the position belong to it, where to resume. why is set when reading begins
-// anew although a position was given.
-func recognize(f *os.File, size int64, given, pos []byte) (id []byte, at place, why string, err error) {
-	if known, ok := parseIdentity(given); ok {
-		same, err := known.of(f, size)
-		if err != nil {
-			return nil, place{}, "", err
-		}
-		at, ok := parsePlace(pos)
-		switch {
-		case !same:
-			why = anotherFile
-		case len(pos) == 0:
-			return given, place{}, "", nil
-		case !ok:
-			why = foreignPosition
-		case at.end > size:
-			why = shorterThan(size, at)
-		default:
-			return given, at, "", nil
-		}
-	} else if len(given) != 0 {
-		why = foreignIdentity
+// telling says whether fits compares anything, so that it can pick the file out from others.
+func (id identity) telling(at position) bool { return at.checked || id.hashed > 0 }
+
+// age orders rotated files: the birth, in ns of UTC, or 0 where it is not known. A file from a backup is born when it is restored, but keeps the
+// time of its last change.
+func age(born int64, info os.FileInfo) int64 { return min(born, info.ModTime().UnixNano()) }
+
+// recognize gives the identity of f and, if the given one and the position fit it, where to resume. why is set when reading begins anew although a
+// position was given.
+func recognize(f *os.File, size int64, given, pos []byte) (id identity, at position, why string, err error) {
+	if id, err = identityOf(f, min(size, hashedBytes)); err != nil || len(given) == 0 {
+		return id, position{}, "", err
 	}
-	fresh, err := identityOf(f, min(size, hashedBytes))
-	return fresh.bytes(), place{}, why, err
+	known, ok := parseIdentity(given)
+	if !ok {
+		return id, position{}, foreignIdentity, nil
+	}
+	if at, ok = parsePosition(pos); !ok && len(pos) > 0 {
+		return id, position{}, foreignPosition, nil
+	}
+	fits, err := known.fits(f, at)
+	switch {
+	case err != nil:
+	case fits && known.inode(id): // a file that grows keeps its identity
+		id, err = identityOf(f, min(size, int64(known.hashed)))
+		return id, at, "", err
+	case fits && known.telling(at):
+		return id, at, "", nil
+	case !known.inode(id):
+		why = anotherFile
+	case at.end > size:
+		why = shorterThan(size, at.place)
+	default:
+		why = errRewritten.Error()
+	}
+	return id, position{}, why, err
 }
 
 // Why reading begins anew.
@@ -136,26 +149,4 @@ const (
 
 func shorterThan(size int64, at place) string {
 	return fmt.Sprintf("the file has %d bytes and is shorter than the position %d", size, at.end)
-}
-
-// place is the position of one delivery: the line number and its bytes start..end, its end of line included. The zero place is before the
-// first line.
-type place struct{ start, end, line int64 }
-
-const placeBytes = 24
-
-func (p place) put(b *[placeBytes]byte) {
-	binary.LittleEndian.PutUint64(b[0:], uint64(p.start))
-	binary.LittleEndian.PutUint64(b[8:], uint64(p.end))
-	binary.LittleEndian.PutUint64(b[16:], uint64(p.line))
-}
-
-func parsePlace(b []byte) (place, bool) {
-	if len(b) != placeBytes {
-		return place{}, false
-	}
-	p := place{
-		int64(binary.LittleEndian.Uint64(b[0:])), int64(binary.LittleEndian.Uint64(b[8:])), int64(binary.LittleEndian.Uint64(b[16:])),
-	}
-	return p, p.start >= 0 && p.end > p.start && p.line > 0
 }

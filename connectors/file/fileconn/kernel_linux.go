@@ -26,3 +26,9 @@ func birth(f *os.File) int64 {
 	}
 	return st.Btime.Sec*1e9 + int64(st.Btime.Nsec)
 }
+
+// pastHole is the first offset from this one on that the file has data for; the offset itself where that cannot be told.
+func pastHole(f *os.File, offset int64) int64 {
+	next, _ := unix.Seek(int(f.Fd()), offset, unix.SEEK_DATA)
+	return max(next, offset)
+}

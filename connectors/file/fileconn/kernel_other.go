@@ -11,3 +11,6 @@ func unwritten(*os.File) bool { return false }
 
 // birth would be when the file was made, in ns of UTC; 0 says that it is not known.
 func birth(*os.File) int64 { return 0 }
+
+// pastHole would be the first offset from this one on that the file has data for; here holes are read.
+func pastHole(_ *os.File, offset int64) int64 { return offset }

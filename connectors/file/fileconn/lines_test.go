@@ -13,6 +13,14 @@ import (
 	"pgregory.net/rapid"
 )
 
+func newLines(f io.ReaderAt, limit int, from place) *lines {
+	l := &lines{limit: limit}
+	if err := l.seek(f, position{place: from}); err != nil {
+		panic(err)
+	}
+	return l
+}
+
 func all(t testing.TB, text string, limit int, from place) []line {
 	t.Helper()
 	l := newLines(strings.NewReader(text), limit, from)

@@ -15,11 +15,11 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// beginning is the file that a followed source goes on with, and where.
+// beginning is the file that a source goes on with, and where.
 type beginning struct {
 	file *os.File
 	id   identity
-	at   place
+	at   position
 	// anew says that this is another content than that of the position given; why, if nobody could expect it.
 	anew bool
 	why  string
@@ -33,7 +33,7 @@ const attempts = 20
 func (d folder) resume(r sdk.SourceRequest, seen *endings, path string) (b beginning, err error) {
 	s := search{folder: d, path: path, request: r}
 	known, ok := parseIdentity(r.Identity)
-	at, placed := parsePlace(r.Position)
+	at, placed := parsePosition(r.Position)
 	switch {
 	case len(r.Identity) == 0:
 		return s.current("", false)
@@ -66,7 +66,7 @@ type search struct {
 	path     string
 	request  sdk.SourceRequest
 	id       identity
-	at       place
+	at       position
 	ended    ending
 	endKnown bool
 }
@@ -77,6 +77,10 @@ func (s *search) run() (beginning, error) {
 		return beginning{}, err
 	}
 	f, which, same, err := s.find(all)
+	if err == nil && f == nil {
+		f, which, err = s.renumbered(all)
+		same = true
+	}
 	if err != nil {
 		return beginning{}, err
 	}
@@ -107,7 +111,7 @@ func (s *search) run() (beginning, error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// find opens the file that was read; same says that it still begins as it did. f is nil when the folder holds it no more.
+// find opens the file that was read; same says that it still holds what was read. f is nil when the folder holds it no more.
 func (s *search) find(all []beside) (f *os.File, which beside, same bool, err error) {
 	for _, one := range all {
 		if dev, ino := numbers(one.info); dev != s.id.dev || ino != s.id.ino {
@@ -121,15 +125,38 @@ func (s *search) find(all []beside) (f *os.File, which beside, same bool, err er
 		if now, err := identityOf(f, 0); err != nil || !now.inode(s.id) {
 			return nil, one, false, errors.Join(err, f.Close()) // a younger file with the inode of the old one
 		}
-		same, err := s.id.of(f, info.Size())
+		same, err := s.id.fits(f, s.at)
 		return f, one, same, err
 	}
 	return nil, which, false, nil
 }
 
+// renumbered finds the file that was read by what it holds, when no file has its device and inode: at the path, or rotated while nobody looked. The
+// search goes on with the identity of that one.
+func (s *search) renumbered(all []beside) (*os.File, beside, error) {
+	for _, one := range all {
+		if !s.id.telling(s.at) || !one.current && (s.endKnown || !s.rotated(one.name)) {
+			continue
+		}
+		f, info, err := s.look(one)
+		if errors.Is(err, errChanging) {
+			return nil, one, err
+		} else if err != nil {
+			continue
+		}
+		id, err := identityOf(f, min(info.Size(), hashedBytes))
+		if fits, _ := s.id.fits(f, s.at); fits && err == nil {
+			s.id, s.endKnown, one.info = id, false, info
+			return f, one, nil
+		}
+		_ = f.Close()
+	}
+	return nil, beside{}, nil
+}
+
 // goOn reads on in the file that was read. Its identity may cover more bytes now.
 func (s *search) goOn(f *os.File, size int64) (beginning, error) {
-	id, err := identityOf(f, max(min(size, hashedBytes), int64(s.id.hashed)))
+	id, err := identityOf(f, min(size, hashedBytes))
 	return beginning{file: f, id: id, at: s.at}, err
 }
 
@@ -142,9 +169,9 @@ func (s *search) goOnOr(f *os.File, size int64, err error) (beginning, error) {
 
 // rewritten begins anew in a file that was cut or overwritten, unless rotation left a copy that holds the rest of what it held before.
 func (s *search) rewritten(all []beside, f *os.File, which beside) (beginning, error) {
-	why := "the file was cut or written anew"
+	why := errRewritten.Error()
 	if s.at.end > which.info.Size() {
-		why = shorterThan(which.info.Size(), s.at)
+		why = shorterThan(which.info.Size(), s.at.place)
 	}
 	copied, id, err := s.copied(all, which)
 	if err != nil {
@@ -162,8 +189,8 @@ func (s *search) rewritten(all []beside, f *os.File, which beside) (beginning, e
 	return b, errors.Join(err, copied.Close())
 }
 
-// copied finds the copy that was made of a file before it was cut (copytruncate): it begins as the file did and has a line end where reading
-// stopped. Of several the youngest.
+// copied finds the copy that was made of a file before it was cut (copytruncate): it begins as the file did and holds what was read
+// last. Of several the youngest.
 func (s *search) copied(all []beside, of beside) (best *os.File, id identity, err error) {
 	for _, one := range all {
 		if !s.rotated(one.name) || os.SameFile(one.info, of.info) || one.info.Size() < s.at.end {
@@ -197,20 +224,13 @@ func closed(f *os.File) error {
 const clockGrain = 20 * time.Millisecond
 
 func (s *search) looksCopied(f *os.File, born int64) bool {
-	if s.at.end > 0 {
-		var b [1]byte
-		if _, err := f.ReadAt(b[:], s.at.end-1); err != nil || b[0] != newline {
-			return false
-		}
+	if fits, _ := s.id.fits(f, s.at); !fits {
+		return false
 	}
 	if s.endKnown && len(s.ended.head) > 0 {
 		return startsLike(f, s.ended.head) && (born == 0 || born >= s.ended.since-int64(clockGrain))
 	}
-	if s.id.hashed == 0 {
-		return false
-	}
-	head, err := headOf(f, int64(s.id.hashed))
-	return err == nil && hashOf(head) == s.id.sum
+	return s.id.telling(s.at)
 }
 
 // after begins the successor of a file.
@@ -239,8 +259,8 @@ func (s *search) after(all []beside, id identity, why string) (beginning, error)
 // opened is an open file of a snapshot.
 type opened struct {
 	beside
-	f    *os.File
-	born int64
+	f   *os.File
+	age int64
 }
 
 func closeAll(files []opened) {
@@ -255,7 +275,7 @@ func (s *search) younger(all []beside, than identity) (out []opened, err error) 
 	if than.born == 0 {
 		return nil, nil
 	}
-	mine := ""
+	mine, since := "", than.born
 	for _, one := range all {
 		if !one.current && !s.rotated(one.name) {
 			continue
@@ -269,28 +289,29 @@ func (s *search) younger(all []beside, than identity) (out []opened, err error) 
 			continue
 		}
 		one.info = info
-		o := opened{one, f, birth(f)}
-		if dev, ino := numbers(info); (identity{dev: dev, ino: ino, born: o.born}).inode(than) {
-			mine = one.name
+		born := birth(f)
+		o := opened{one, f, age(born, info)}
+		if dev, ino := numbers(info); (identity{dev: dev, ino: ino, born: born}).inode(than) {
+			mine, since = one.name, o.age
 			_ = f.Close()
 			continue
 		}
 		out = append(out, o)
 	}
 	out = slices.DeleteFunc(out, func(o opened) bool {
-		if o.born > than.born || o.born == than.born && (mine == "" || s.inOrder(mine, o.name) < 0) {
+		if o.age > since || o.age == since && (mine == "" || s.inOrder(mine, o.name) < 0) {
 			return false
 		}
 		_ = o.f.Close()
 		return true
 	})
-	slices.SortFunc(out, func(a, b opened) int { return cmp.Or(cmp.Compare(a.born, b.born), s.inOrder(a.name, b.name)) })
+	slices.SortFunc(out, func(a, b opened) int { return cmp.Or(cmp.Compare(a.age, b.age), s.inOrder(a.name, b.name)) })
 	return out, nil
 }
 
 // worthReading says whether a renamed file may hold lines: it is not blank for good.
 func (o opened) worthReading() (bool, error) {
-	left, err := anythingLeft(o.f, place{})
+	left, err := anythingLeft(o.f, position{})
 	return left || !unwritten(o.f), err
 }
 
@@ -320,18 +341,14 @@ func (s *search) named(name string, err error) error {
 }
 
 // anythingLeft says whether lines follow a position; a last one without its end counts.
-func anythingLeft(f io.ReaderAt, at place) (bool, error) {
-	at, err := pastItsEnd(f, at)
-	if err != nil {
-		return false, err
-	}
-	for l := newLines(f, 0, at); ; {
-		one, err := l.next()
-		if errors.Is(err, io.EOF) {
-			return false, nil
-		}
-		if err != nil || one.tooLong {
-			return err == nil, err
+func anythingLeft(f io.ReaderAt, at position) (bool, error) {
+	l := lines{limit: chunk}
+	err := l.seek(f, at)
+	for err == nil {
+		var one line
+		if one, err = l.next(); err == nil && !one.blank() {
+			return true, nil
 		}
 	}
+	return false, unlessShort(err)
 }

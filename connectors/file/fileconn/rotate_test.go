@@ -125,7 +125,7 @@ func TestFollowRotation(t *testing.T) {
 func TestFollowLateLines(t *testing.T) {
 	w := newWorld(t)
 	var clock atomic.Int64 // stands still until the writer has let go: nobody counts the old file as complete before
-	w.host = hostOf(t, w.root, fileconn.ConnectorAt(func() vtime.Mono { return vtime.MonoFromNS(clock.Load()) }))
+	w.host = hostOf(t, w.root, fileconn.ConnectorAt(func() vtime.Mono { return vtime.MonoFromNS(clock.Load()) }, 0))
 	old := w.log("a")
 	f := w.follow("a")
 	w.say(old, "one\n")

@@ -9,12 +9,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -30,7 +30,9 @@ const (
 type sink struct {
 	request sdk.SinkRequest
 	log     *slog.Logger
+	root    *fileroot.Root
 	file    *os.File
+	intent  intent
 	path    string // absolute
 	size    int64
 	dirty   bool // bytes beyond size could not be cut off
@@ -43,82 +45,42 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 	if err != nil {
 		return err
 	}
-	root, abs, err := openRoot(r.Client, r.Environment)
-	if err != nil {
+	if s.root, err = openRoot(r.Client, r.Environment); err != nil {
 		return err
 	}
-	defer root.Close()
-	s.request, s.log = r, r.Environment.Log
-	if s.log == nil {
-		s.log = slog.New(slog.DiscardHandler)
-	}
-	s.path, s.dirty = filepath.Join(abs, name), false
-	if err := s.create(root, name); err != nil {
-		return err
+	s.request, s.log = r, logOf(r.Environment)
+	s.path, s.dirty = s.root.Path(name), false
+	if err := s.create(name); err != nil {
+		return failure(s.path, err)
 	}
 	if err := s.lock(ctx); err != nil {
 		return err
 	}
+	s.intent = intentOf(s.root, name, s.file)
 	return s.repair()
 }
 
-// create opens the file, making it and its folders; their entries are synced so that a confirmed line cannot vanish with them.
-func (s *sink) create(root *os.Root, name string) error {
-	dir := filepath.Dir(name)
-	f, err := root.OpenFile(name, os.O_RDWR, 0)
-	created := errors.Is(err, os.ErrNotExist)
-	if created {
-		if err := root.MkdirAll(dir, 0o755); err != nil {
-			return s.openError(err)
-		}
-		f, err = root.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+// create opens the file, making it and its folders; their entries are synced so that a confirmed line cannot vanish with them. It is appended
+// to, so that no line of somebody else is overwritten.
+func (s *sink) create(name string) (err error) {
+	const flag = os.O_RDWR | os.O_APPEND
+	if s.file, err = s.root.OpenFile(name, flag, 0); errors.Is(err, os.ErrNotExist) {
+		s.file, err = s.root.OpenFile(name, flag|os.O_CREATE, 0o644)
 	}
-	if err != nil {
-		return s.openError(err)
-	}
-	s.file = f
-	info, err := f.Stat()
-	if err != nil {
-		return s.wrap(err)
-	}
-	if !info.Mode().IsRegular() {
-		return sdk.Definitive(fmt.Errorf("%s is not a regular file", s.path))
-	}
-	for d := dir; created; d = filepath.Dir(d) {
-		if err := syncDir(root, d); err != nil {
-			return s.wrap(err)
-		}
-		if d == "." {
-			break
-		}
-	}
-	return nil
-}
-
-func syncDir(root *os.Root, dir string) error {
-	d, err := root.Open(dir)
 	if err != nil {
 		return err
 	}
-	defer d.Close()
-	return d.Sync()
+	info, err := s.file.Stat()
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return errNotRegular
+	}
+	return checkEncoding(s.file)
 }
 
-func (s *sink) wrap(err error) error {
-	var p *os.PathError
-	if errors.As(err, &p) {
-		err = p.Err
-	}
-	return fmt.Errorf("%s: %w", s.path, err)
-}
-
-func (s *sink) openError(err error) error {
-	err = s.wrap(err)
-	if isEscape(err) || errors.Is(err, os.ErrPermission) || errors.Is(err, unix.EISDIR) {
-		return sdk.Definitive(err)
-	}
-	return err
-}
+func (s *sink) wrap(err error) error { return fmt.Errorf("%s: %w", s.path, withoutPath(err)) }
 
 // lock takes the file for itself; an orphan of a killed host lets go within moments.
 func (s *sink) lock(ctx context.Context) error {
@@ -138,57 +100,10 @@ func (s *sink) lock(ctx context.Context) error {
 	}
 }
 
-// repair cuts an unterminated last line off: a line is whole or absent.
-func (s *sink) repair() error {
-	info, err := s.file.Stat()
-	if err != nil {
-		return s.wrap(err)
-	}
-	end := info.Size()
-	b := make([]byte, 64<<10)
-	for end > 0 {
-		from := max(0, end-int64(len(b)))
-		part := b[:end-from]
-		if _, err := s.file.ReadAt(part, from); err != nil {
-			return s.wrap(err)
-		}
-		if i := bytes.LastIndexByte(part, newline); i >= 0 {
-			end = from + int64(i) + 1
-			break
-		}
-		end = from
-	}
-	s.size = end
-	if end < info.Size() {
-		if err := s.cutBack(); err != nil {
-			return err
-		}
-		if err := unix.Fdatasync(int(s.file.Fd())); err != nil {
-			return s.wrap(err)
-		}
-	}
-	return nil
-}
-
-// cutBack removes everything behind the last good line.
-func (s *sink) cutBack() error {
-	s.dirty = true
-	if err := s.file.Truncate(s.size); err != nil {
-		return s.wrap(err)
-	}
-	s.dirty = false
-	return nil
-}
-
 // Publish implements sdk.Sink: everything is written and synced, or nothing of it stays.
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
 	if err := s.stay(ctx); err != nil {
 		return err
-	}
-	if s.dirty {
-		if err := s.cutBack(); err != nil {
-			return err
-		}
 	}
 	end, err := s.write(p)
 	if err == nil && end > s.size {
@@ -202,6 +117,7 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 		return errors.Join(err, s.cutBack())
 	}
 	s.size = end
+	s.intent.clear()
 	s.answer(p, a)
 	return nil
 }
@@ -212,7 +128,7 @@ func (s *sink) write(p sdk.Payloads) (end int64, err error) {
 	}
 	end = s.size
 	flush := func() error {
-		n, err := s.file.WriteAt(s.buf, end)
+		n, err := s.append(s.buf, end)
 		end += int64(n)
 		s.buf = s.buf[:0]
 		if err != nil {
@@ -258,8 +174,10 @@ func (s *sink) answer(p sdk.Payloads, a *sdk.Answers) {
 
 // Close implements sdk.Sink; the lock goes with the file.
 func (s *sink) Close() error {
-	if s.file == nil {
+	if s.root == nil {
 		return nil
 	}
-	return s.file.Close()
+	err := errors.Join(closed(s.file), s.root.Close())
+	s.file, s.root = nil, nil
+	return err
 }

@@ -10,7 +10,7 @@ import (
 
 // stay makes sure that the path still names the file that is written. People rotate, remove and empty files under a writer; lines that go on into a
 // file that nobody finds would be confirmed and lost. A file that is gone from its path is closed and the path opened anew; one that was emptied
-// is written from its present end.
+// or added to is written from its present end.
 func (s *sink) stay(ctx context.Context) error {
 	if s.file == nil {
 		return s.reopen(ctx)
@@ -21,13 +21,15 @@ func (s *sink) stay(ctx context.Context) error {
 	}
 	if there, err := os.Stat(s.path); err != nil || !os.SameFile(there, held) {
 		s.log.Warn("the output file was moved or removed; its path is opened anew", "path", s.path)
-		if err := s.file.Close(); err != nil {
-			return s.wrap(err)
-		}
 		return s.reopen(ctx)
+	}
+	if s.dirty {
+		return s.cutBack()
 	}
 	if held.Size() < s.size {
 		s.log.Warn("the output file was cut by somebody else; writing goes on at its present end", "path", s.path)
+	}
+	if held.Size() != s.size {
 		return s.repair()
 	}
 	return nil
@@ -35,11 +37,10 @@ func (s *sink) stay(ctx context.Context) error {
 
 // reopen opens the path again; a file that could not be locked or mended is not written.
 func (s *sink) reopen(ctx context.Context) error {
-	s.file = nil
+	_ = s.Close() // all that was confirmed is synced
 	err := s.Open(ctx, s.request)
-	if err != nil && s.file != nil {
-		_ = s.file.Close()
-		s.file = nil
+	if err != nil {
+		_ = s.Close()
 	}
 	return err
 }

@@ -42,16 +42,16 @@ func (w world) want(name, text string) {
 	}
 }
 
-// A line is whole or absent: what a killed writer left of its last line is cut off on open.
-func TestUnterminatedLineIsCutOff(t *testing.T) {
+// A last line that somebody else left without its end stays, and gets one.
+func TestUnterminatedLineIsKept(t *testing.T) {
 	w := newWorld(t)
 	for text, want := range map[string]string{
 		"":                "",
 		"whole\n":         "whole\n",
-		"whole\nhal":      "whole\n",
-		"half":            "",
-		"a\n" + long('x'): "a\n",
-		long('y'):         "",
+		"whole\nlast":     "whole\nlast\n",
+		"only":            "only\n",
+		"a\n" + long('x'): "a\n" + long('x') + "\n",
+		long('y')[:4096]:  long('y')[:4096] + "\n",
 	} {
 		w.write("out", text)
 		s := w.openSink("out")
@@ -155,4 +155,26 @@ func TestOutputFileThatLeavesItsPath(t *testing.T) {
 	}
 	s.Write("d")
 	w.want("out", "d\n")
+}
+
+func TestLinesOfAnotherWriterStay(t *testing.T) {
+	w := newWorld(t)
+	s := w.openSink("out")
+	defer s.Close()
+	s.Write("a")
+	w.say(w.log("out"), "by hand\nwithout an end")
+	s.Write("b")
+	w.want("out", "a\nby hand\nwithout an end\nb\n")
+}
+
+// An editor takes the line end off a line that was confirmed, at a size that a kill could leave too.
+func TestConfirmedLineWithoutItsEndStays(t *testing.T) {
+	w := newWorld(t)
+	text := long('x')[:4096]
+	s := w.openSink("out")
+	s.Write(text)
+	s.Close()
+	w.write("out", text)
+	w.openSink("out").Close()
+	w.want("out", text+"\n")
 }

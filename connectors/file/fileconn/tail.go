@@ -56,8 +56,11 @@ func (t *tail) keepHead(f *os.File) error {
 	if err != nil {
 		return err
 	}
-	t.head, err = headOf(f, min(info.Size(), hashedBytes))
-	return err
+	head, err := headOf(f, min(info.Size(), hashedBytes))
+	if err == nil {
+		t.head = head
+	}
+	return unlessShort(err) // that it was cut meanwhile shows at the next look
 }
 
 // fate is what one look at a file that was read to its end says.
@@ -80,7 +83,7 @@ func (t *tail) look(f *os.File, readTo int64) (fate, error) {
 	if mine.Size() < readTo || !startsLike(f, t.head) {
 		return shorter, nil
 	}
-	there, err := t.root.Stat(t.name)
+	there, err := os.Stat(t.root.Path(t.name))
 	switch {
 	case mine.Size() > readTo:
 		t.quiet = t.now()
@@ -105,26 +108,32 @@ func (t *tail) look(f *os.File, readTo int64) (fate, error) {
 }
 
 // follow is Read of a followed file. It waits at the end of it; io.EOF says that the source is to be opened again: at the next file, or at this one.
-func (s *source) follow(ctx context.Context, b *sdk.Batch) error {
+func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 	for {
 		what, err := s.tail.look(s.file, s.lines.readTo())
 		if err != nil {
-			return s.named(err)
+			return err
 		}
 		if what == shorter {
-			s.seen.tell(s.path, ending{id: s.tail.id, shorter: true, head: s.tail.head, since: s.tail.since})
+			if fits, _ := s.tail.id.fits(s.file, s.last); !fits || !s.last.checked { // else only what was not delivered is gone
+				s.seen.tell(s.path, ending{id: s.tail.id, shorter: true, head: s.tail.head, since: s.tail.since})
+			}
 			return io.EOF
 		}
 		s.lines.tail = what != complete // what is left of a complete file has no end and will get none
 		s.lines.again()
-		err = s.fill(b)
+		counted := s.counted
+		err = s.fill(&s.lines, b)
+		s.tail.last = s.last.end
 		switch {
+		case errors.Is(err, errRewritten): // the next opening tells by the position whether reading goes on
+			return io.EOF
 		case !errors.Is(err, io.EOF):
 			return err
 		case what == complete:
 			s.seen.tell(s.path, ending{id: s.tail.id, size: s.lines.readTo(), last: s.tail.last})
 			return io.EOF
-		case b.Rows() > 0:
+		case b.Rows() > 0 || s.counted > counted:
 			return nil
 		case what == known:
 			return io.EOF

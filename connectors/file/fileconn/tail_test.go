@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
 // TestLateWriterIsNotAwaitedForEver: a renamed file that somebody keeps open, or of which nobody can tell, is complete when it has not grown for a while.
 func TestLateWriterIsNotAwaitedForEver(t *testing.T) {
 	folderName := t.TempDir()
-	root, err := os.OpenRoot(folderName)
+	root, err := fileroot.Open(folderName, folderName, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +33,7 @@ func TestLateWriterIsNotAwaitedForEver(t *testing.T) {
 		}
 	}
 	write("a", "one\n")
-	f, err := root.Open("a")
+	f, err := root.OpenFile("a", os.O_RDONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

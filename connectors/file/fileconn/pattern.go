@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	// pollPerFile lengthens the pause between two scans, so that watching takes the same share of a processor however many files there are.
+	pollPerFile = 200 * time.Microsecond
+	// turnBytes is how much of a followed file is read before the others have their turn.
+	turnBytes = 1 << 20
+	// openedAtOnce is how many files are looked into within Open, for which the host waits only so long. More are left to the first Read.
+	openedAtOnce = 1000
+)
+
+// pattern reads all files that match a path, each with a position of its own. A scan (pattern_scan.go) finds out which file is which member and
+// queues those that have something to read. Without FOLLOW there is one scan.
+type pattern struct {
+	*shared
+	folder // its name is the pattern
+	follow bool
+	log    *slog.Logger
+
+	members  []*member // in order of their numbers
+	numbered uint32    // the greatest number that was given
+	listed   *scan     // a scan that Open began and left to Read
+	nextScan vtime.Mono
+
+	queue   []*member
+	reading *member // the first of the queue, once lines stands in its file
+	turnEnd int64   // the offset at which it gives way
+	lines   lines
+	// runs are the deliveries that are not acknowledged, in their order.
+	runs []run
+
+	// What the host has yet to hear.
+	changed []*member
+	retired []uint32
+	// unread says by name why a file is left out; told is what the host knows of that.
+	unread, told map[string]string
+}
+
+// run is deliveries in a row of one member, up to an offset.
+type run struct {
+	of  *member
+	end int64
+}
+
+func (p *pattern) begin(stored []sdk.Partition) (out sdk.SourceOpened, err error) {
+	for _, one := range stored {
+		p.restore(one)
+	}
+	if p.listed, err = p.newScan(); err != nil {
+		return out, err
+	}
+	files := len(p.listed.matching.all) + len(stored)
+	if files == 0 && !p.follow {
+		return out, sdk.Definitive(errors.New("no file matches; * stands for any part of one name, and FOLLOW waits for files"))
+	}
+	if files <= openedAtOnce {
+		p.listed.run()
+		p.listed, p.changed, p.retired = nil, nil, nil
+	}
+	out.Partitioned = true
+	for _, m := range p.members {
+		out.Partitions = append(out.Partitions, m.partition())
+	}
+	return out, nil
+}
+
+func (p *pattern) read(ctx context.Context, b *sdk.Batch) (err error) {
+	if p.follow && p.listed == nil {
+		if len(p.queue) == 0 {
+			if err := osclock.Wait(ctx, p.nextScan.Sub(osclock.Mono())); err != nil {
+				return err
+			}
+		}
+		if !osclock.Mono().Before(p.nextScan) {
+			if p.listed, err = p.newScan(); err != nil {
+				return failure(p.root.Path(p.name), err)
+			}
+		}
+	}
+	if p.listed != nil {
+		p.listed.run()
+		p.listed = nil
+	}
+	p.tell(b)
+	for len(p.queue) > 0 && !b.Full() {
+		if err := p.turn(p.queue[0], b); err != nil {
+			return err
+		}
+	}
+	if len(p.queue) == 0 && !p.follow {
+		return io.EOF
+	}
+	return nil
+}
+
+// tell passes on what the last scan found.
+func (p *pattern) tell(b *sdk.Batch) {
+	if p.unread == nil {
+		return
+	}
+	for _, m := range p.changed {
+		b.Announce(m.last.partition, m.name, m.partition().Identity)
+	}
+	for _, number := range p.retired {
+		b.Retire(number)
+	}
+	for name, why := range p.unread {
+		if p.told[name] != why {
+			b.Unread(name, why)
+		}
+	}
+	for name := range p.told {
+		if p.unread[name] == "" {
+			b.Unread(name, "")
+		}
+	}
+	p.changed, p.retired, p.told, p.unread = nil, nil, p.unread, nil
+}
+
+// turn reads the first member of the queue until the batch is full or the file ends.
+func (p *pattern) turn(m *member, b *sdk.Batch) error {
+	err := p.deliver(m, b)
+	switch {
+	case err == nil && (!p.follow || m.departure != nil && m.departure.complete || m.last.end < p.turnEnd):
+		return nil // a complete file does not give way, since its successor may be queued behind it
+	case err == nil:
+		p.queue = append(p.queue, m)
+	case err == io.EOF:
+		m.due, m.queued = false, false
+	case p.follow && (m.file == nil || errors.Is(err, errRewritten) || errors.Is(err, errEncoding)): // the next scan finds out what became of it
+		m.seen, m.queued = stamp{}, false
+	default:
+		return fmt.Errorf("%s: %w", m.path, withoutPath(err))
+	}
+	p.queue, p.reading = p.queue[1:], nil
+	p.rest(m)
+	return nil
+}
+
+func (p *pattern) deliver(m *member, b *sdk.Batch) error {
+	if p.reading != m {
+		if err := p.reach(m); err != nil {
+			return err
+		}
+		if err := p.lines.seek(m.file, m.last); err != nil {
+			return err
+		}
+		p.reading, p.turnEnd = m, m.last.end+turnBytes
+	}
+	if p.follow {
+		p.lines.tail = m.departure == nil || !m.departure.complete
+		p.lines.again()
+	}
+	before := m.last.end
+	err := m.fill(&p.lines, b)
+	if m.last.end > before {
+		p.runs = append(p.runs, run{m, m.last.end})
+		m.unsettled++
+	}
+	return err
+}
+
+func (p *pattern) repeat(at position, with *lines, b *sdk.Batch) error {
+	i, ok := slices.BinarySearchFunc(p.members, at.partition, func(m *member, number uint32) int { return cmp.Compare(m.last.partition, number) })
+	if !ok {
+		return errors.New("a rejected position of a file that is not read")
+	}
+	m := p.members[i]
+	if err := p.reach(m); err != nil {
+		return fmt.Errorf("%s: line %d cannot be read again: %w", m.path, at.line, withoutPath(err))
+	}
+	defer p.rest(m)
+	return m.repeat(m.file, at, with, b)
+}
+
+func (p *pattern) settled(at position) {
+	n := slices.IndexFunc(p.runs, func(r run) bool { return r.of.last.partition == at.partition && r.end >= at.end })
+	if n < 0 {
+		return
+	}
+	if p.runs[n].end == at.end {
+		n++
+	}
+	for _, r := range p.runs[:n] {
+		r.of.unsettled--
+		p.rest(r.of)
+	}
+	p.runs = p.runs[n:]
+}
+
+func (p *pattern) close() error {
+	for _, m := range p.members {
+		p.release(m)
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/nervix-go/nervix/plugins/fileroot"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// maxMatches leaves each file that matches room for a predecessor that is still read.
+const maxMatches = sdk.MaxPartitions / 2
+
+var errTooMany = fmt.Errorf("more than %d files match; move some away, or divide them among ingestors with narrower patterns", maxMatches)
+
+// inode names a file while it exists.
+type inode struct{ dev, ino uint64 }
+
+func (b beside) inode() inode {
+	dev, ino := numbers(b.info)
+	return inode{dev, ino}
+}
+
+// listing is regular files in order of name.
+type listing struct {
+	all []beside
+	// byInode has the first name of each file.
+	byInode map[inode]beside
+}
+
+// listingOf looks at sorted names. What is no regular file is left out; what cannot be looked at is told to failed.
+func listingOf(root *fileroot.Root, names []string, stat func(string) (fs.FileInfo, error), failed func(string, error)) listing {
+	l := listing{make([]beside, 0, len(names)), make(map[inode]beside, len(names))}
+	for _, name := range names {
+		info, err := stat(root.Path(name))
+		if err != nil && !missing(err) {
+			failed(name, err)
+		}
+		if err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		one := beside{name: name, info: info}
+		l.all = append(l.all, one)
+		if !l.has(one) {
+			l.byInode[one.inode()] = one
+		}
+	}
+	return l
+}
+
+func missing(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+func (l listing) has(file beside) bool {
+	_, ok := l.byInode[file.inode()]
+	return ok
+}
+
+// from gives the files from a name on.
+func (l listing) from(name string) []beside {
+	i, _ := slices.BinarySearchFunc(l.all, name, func(b beside, name string) int { return strings.Compare(b.name, name) })
+	return l.all[i:]
+}
+
+func (l listing) named(name string) (beside, bool) {
+	if rest := l.from(name); len(rest) > 0 && rest[0].name == name {
+		return rest[0], true
+	}
+	return beside{}, false
+}
+
+// rotations gives the files with a name that rotation makes of another, the oldest name first.
+func (l listing) rotations(of folder) (found []beside) {
+	stem := strings.TrimSuffix(of.name, filepath.Ext(of.name))
+	for _, one := range l.from(stem) {
+		if !strings.HasPrefix(one.name, stem) {
+			break
+		}
+		if of.rotated(one.name) {
+			found = append(found, one)
+		}
+	}
+	slices.SortFunc(found, func(a, b beside) int { return of.inOrder(a.name, b.name) })
+	return found
+}
+
+// matches lists the files that a pattern matches. A folder that it names outright must be readable or missing; of those behind a * failed is told.
+func matches(root *fileroot.Root, pattern string, failed func(string, error)) (listing, error) {
+	names, outright := []string{"."}, true
+	for element := range strings.SplitSeq(pattern, "/") {
+		var next []string
+		starred := strings.Contains(element, "*")
+		for _, dir := range names {
+			if !starred {
+				next = append(next, filepath.Join(dir, element))
+				continue
+			}
+			entries, err := root.Names(dir)
+			if err != nil && !missing(err) {
+				if outright {
+					return listing{}, err
+				}
+				failed(dir, err)
+			}
+			for _, entry := range entries {
+				if fileroot.Match(element, entry) {
+					next = append(next, filepath.Join(dir, entry))
+				}
+			}
+			if len(next) > maxMatches {
+				return listing{}, errTooMany
+			}
+		}
+		names, outright = next, outright && !starred
+	}
+	slices.Sort(names)
+	return listingOf(root, names, os.Stat, failed), nil
+}

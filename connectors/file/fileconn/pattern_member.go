@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// member is one file of a pattern, and one partition of the source. It stays the same member when the file is renamed or its content moves to a
+// copy; a file that is written anew is another. The name of its reader is the one that matched last.
+type member struct {
+	reader
+	id identity
+	// home is the name that rotation makes others of: the matching one, or the target of that link.
+	home string
+	// found is where the last scan saw it; the name is empty if nowhere. A file that is open can be read all the same.
+	found beside
+	file  *os.File
+	// seen is the state in which it was last found to hold what was read.
+	seen stamp
+	// age orders it among rotated files; written is its last change under a matching name. Both are ns of UTC.
+	age, written int64
+
+	due, queued bool
+	// unsettled counts its runs of deliveries that are not acknowledged.
+	unsettled int
+	// departure is nil while its name matches.
+	departure *departure
+}
+
+// departure is the state of a member that was rotated, removed or overwritten. It is read to its end, then forgotten.
+type departure struct {
+	quiet vtime.Mono // since when it has not changed
+	// complete says that nothing more will be written to it.
+	complete bool
+	// rotations are the files beside it at the last scan; calm counts the scans in a row that saw the same. A listing can miss a file that is just
+	// being renamed, so one scan proves no absence.
+	rotations []beside
+	calm      int
+}
+
+func (d *departure) sure() bool { return d.calm >= 2 }
+
+// stamp tells whether a file has changed. No file has the zero stamp.
+type stamp struct {
+	valid          bool
+	size, modified int64
+}
+
+func stampOf(info fs.FileInfo) stamp { return stamp{true, info.Size(), info.ModTime().UnixNano()} }
+
+func (m *member) inode() inode { return inode{m.id.dev, m.id.ino} }
+
+// overwritten says that its file holds another content, and no copy was found.
+func (m *member) overwritten() bool { return m.id.ino == 0 }
+
+// maxName is the longest name that the host can store with an identity.
+const maxName = sdk.MaxPartitionBytes - identityBytes
+
+// partition is what the host stores. The home stands behind the identity, since a link may be gone by the time its target is looked for.
+func (m *member) partition() sdk.Partition {
+	p := sdk.Partition{Number: m.last.partition, Name: m.name, Identity: m.id.bytes()}
+	if m.home != m.name && len(m.name)+len(m.home) <= maxName {
+		p.Identity = append(p.Identity, m.home...)
+	}
+	if m.last.checked {
+		p.Position = m.last.put(new([positionBytes]byte))
+	}
+	return p
+}
+
+// restore makes a member of what the host stored, unless that is of another connector.
+func (p *pattern) restore(stored sdk.Partition) {
+	p.numbered = max(p.numbered, stored.Number)
+	if len(stored.Identity) < identityBytes {
+		return
+	}
+	id, ok := parseIdentity(stored.Identity[:identityBytes])
+	if !ok {
+		return
+	}
+	m := &member{id: id, age: id.born, home: stored.Name}
+	if home := stored.Identity[identityBytes:]; len(home) > 0 {
+		m.home = string(home)
+	}
+	m.last, _ = parsePosition(stored.Position)
+	m.last.partition = stored.Number
+	p.call(m, stored.Name)
+	p.members = append(p.members, m)
+}
+
+// call gives a member its name.
+func (p *pattern) call(m *member, name string) {
+	m.name, m.path, m.finite = name, strings.ToValidUTF8(p.root.Path(name), "\uFFFD"), !p.follow
+}
+
+// spareFiles is how many files patterns may keep open: half of what the process may. An open file can be read to its end after it was removed.
+func spareFiles() int64 {
+	var limit syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // without an answer each file is opened when it is read
+	return int64(limit.Cur / 2)
+}
+
+// hold makes f the open file of a member.
+func (p *pattern) hold(m *member, f *os.File) {
+	p.release(m)
+	m.file = f
+	p.spare.Add(-1)
+}
+
+// reach opens the file of a member, unless it is open.
+func (p *pattern) reach(m *member) error {
+	if m.file != nil {
+		return nil
+	}
+	if m.found.name == "" {
+		return errors.New("the file was removed or written anew")
+	}
+	f, _, err := p.look(m.found)
+	if err == nil {
+		p.hold(m, f)
+	}
+	return err
+}
+
+// rest closes the file of a member that is not being read, if too many are open and it can be opened again, or if it is of no further use.
+func (p *pattern) rest(m *member) {
+	if m != p.reading && (p.spare.Load() < 0 && m.found.name != "" || !p.follow && !m.due && m.unsettled == 0) {
+		p.release(m)
+	}
+}
+
+func (p *pattern) release(m *member) {
+	if m == p.reading {
+		p.reading = nil
+	}
+	if m.file != nil {
+		_ = m.file.Close() // it was only read
+		m.file = nil
+		p.spare.Add(1)
+	}
+}

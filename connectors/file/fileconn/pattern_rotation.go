@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// neighbours lists the folder in which the file of a member is rotated, once in a scan.
+func (s *scan) neighbours(m *member) listing {
+	dir := filepath.Dir(m.home)
+	l, ok := s.folders[dir]
+	if !ok {
+		names, err := s.root.Names(dir)
+		if err != nil && !missing(err) {
+			s.leaveOut(dir, err)
+		}
+		for i, name := range names {
+			names[i] = filepath.Join(dir, name)
+		}
+		l = listingOf(s.root, names, os.Lstat, s.leaveOut)
+		s.folders[dir] = l
+	}
+	return l
+}
+
+// renamed says whether the file of a member exists under a name that does not match.
+func (s *scan) renamed(m *member) bool {
+	m.found = beside{}
+	if one, ok := s.neighbours(m).byInode[m.inode()]; ok && s.claimRotated(m, one, false) {
+		return true
+	}
+	return m.linked()
+}
+
+// linked says whether the file of a member is open and has a name anywhere.
+func (m *member) linked() bool {
+	if m.file == nil {
+		return false
+	}
+	n, err := links(m.file)
+	return err == nil && n > 0
+}
+
+// claimRotated is claim of a file that need not match.
+func (s *scan) claimRotated(m *member, one beside, byContent bool) bool {
+	if s.claimed[one.inode()] {
+		return false
+	}
+	ok, err := s.claim(m, one, byContent)
+	if err != nil {
+		s.missed(m, one, err)
+	}
+	return ok
+}
+
+// missed notes that a file beside a member could not be looked into.
+func (s *scan) missed(m *member, one beside, why error) {
+	s.leaveOut(one.name, why)
+	if errors.Is(why, errChanging) && m.departure != nil {
+		m.departure.calm = 0
+	}
+}
+
+// depart keeps track of a member whose file matches no more. If the file is not at hand, its content may be: in the copy that copytruncate made, or
+// in a rotated file that was restored.
+func (s *scan) depart(m *member) {
+	if m.departure == nil {
+		m.departure = &departure{quiet: s.now()}
+	}
+	d, rotations := m.departure, s.neighbours(m).rotations(folder{s.root, m.home})
+	if d.calm++; !slices.EqualFunc(d.rotations, rotations, func(a, b beside) bool { return a.name == b.name && a.inode() == b.inode() }) {
+		d.calm = 1
+	}
+	d.rotations = rotations
+	if m.found.name == "" && m.file != nil {
+		info, err := m.file.Stat()
+		if fits, _ := m.id.fits(m.file, m.last); err == nil && fits {
+			s.claimed[m.inode()] = true
+			s.note(m, stampOf(info))
+		} else {
+			s.overwrite(m)
+		}
+	}
+	for _, one := range slices.Backward(rotations) {
+		if m.lost() && s.claimRotated(m, one, true) && s.matching.has(one) {
+			s.matched(m, s.matching.byInode[one.inode()])
+			return
+		}
+	}
+	s.judge(m)
+}
+
+func (m *member) lost() bool { return m.file == nil && m.found.name == "" }
+
+// judge decides whether a departed member is complete: nobody has it open for writing, or it has been quiet for long. The second counts only once it
+// has a successor or is removed, since a writer that was not told of the rotation may just be idle.
+func (s *scan) judge(m *member) {
+	d := m.departure
+	if s.reach(m) != nil {
+		d.complete = m.lost() && d.sure()
+		return
+	}
+	defer s.rest(m)
+	_, succeeded := s.matching.named(m.name)
+	complete := unwritten(m.file) || s.now().Sub(d.quiet) >= lateFor && (succeeded || !m.linked())
+	if complete && !d.complete {
+		m.due = true // for a last line without its end, and for what came since it was looked at
+	}
+	d.complete = complete
+	if !m.last.checked && checkEncoding(m.file) != nil {
+		m.due = false // it was left out while it matched
+	}
+}
+
+// between admits the files that had the name of a member after it, and were rotated too before any scan saw them.
+func (s *scan) between(m *member) {
+	if m.departure == nil || m.age == 0 || m.overwritten() {
+		return
+	}
+	var younger []opened
+	for _, one := range m.departure.rotations {
+		if s.claimed[one.inode()] || s.matching.has(one) || one.info.ModTime().UnixNano() < max(m.age, m.written) {
+			continue
+		}
+		f, info, err := s.look(one)
+		if err != nil {
+			s.missed(m, one, err)
+			continue
+		}
+		o := opened{beside: one, age: age(birth(f), info)}
+		_ = f.Close()
+		if o.age > m.age || o.age == m.age && (m.found.name == "" || (folder{s.root, m.home}).inOrder(m.found.name, one.name) < 0) {
+			younger = append(younger, o)
+		}
+	}
+	slices.SortStableFunc(younger, func(a, b opened) int { return cmp.Compare(a.age, b.age) })
+	for _, o := range younger {
+		next := &member{home: m.home, departure: &departure{}}
+		s.call(next, m.name)
+		if s.admit(next, o.beside) {
+			s.judge(next)
+		} else if s.unread[o.name] == "" {
+			m.departure.calm = 0
+		}
+	}
+}
+
+// retire forgets the departed members of which everything is read and acknowledged. Those of one name go in their order: an older one would take
+// the file of a forgotten younger one for unread. Without FOLLOW only what matches is read, so all go at once.
+func (s *scan) retire() {
+	staying := make(map[string]bool)
+	s.members = slices.DeleteFunc(s.members, func(m *member) bool {
+		d := m.departure
+		if d == nil {
+			return false
+		}
+		if s.follow && (!d.complete || !d.sure() || m.due && !m.lost() || m.queued || m.unsettled > 0 || staying[m.name]) {
+			staying[m.name] = true
+			return false
+		}
+		if m.overwritten() {
+			s.log.Warn("a file was cut or written anew and is read from its beginning", "path", m.path)
+		} else if s.follow && m.lost() && (m.due || !m.seen.valid) {
+			s.log.Warn("a file is gone that may not have been read to its end", "path", m.path, "line", m.last.line)
+		}
+		s.release(m)
+		s.retired = append(s.retired, m.last.partition)
+		return true
+	})
+}

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/host/osclock"
+)
+
+// scan is one look at the files of a pattern. A file belongs to one member at most, whatever names it has.
+type scan struct {
+	*pattern
+	matching listing
+	claimed  map[inode]bool
+	// folders are those that were searched for rotated files.
+	folders map[string]listing
+}
+
+func (p *pattern) newScan() (s *scan, err error) {
+	p.unread = make(map[string]string)
+	s = &scan{pattern: p, claimed: make(map[inode]bool, len(p.members)), folders: make(map[string]listing)}
+	s.matching, err = matches(p.root, p.name, s.leaveOut)
+	return s, err
+}
+
+// leaveOut notes why a file is not read. The others go on, and the next scan tries again.
+func (s *scan) leaveOut(name string, why error) {
+	if !s.follow || !errors.Is(why, errChanging) {
+		s.unread[name] = withoutPath(why).Error()
+	}
+}
+
+// obscured says whether a name, or a folder above it, could not be looked at. That is no reason to forget a position.
+func (s *scan) obscured(name string) bool {
+	for ; name != filepath.Dir(name); name = filepath.Dir(name) {
+		if s.unread[name] != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// run lets the members claim their files, the surest claims first, and makes members of the files that are left.
+func (s *scan) run() {
+	astray := slices.DeleteFunc(slices.Clone(s.members), s.inPlace)
+	astray = slices.DeleteFunc(astray, func(m *member) bool { return !s.renamed(m) && s.renumbered(m) })
+	for _, m := range astray {
+		s.depart(m)
+	}
+	if s.follow {
+		for _, m := range astray {
+			s.between(m)
+		}
+	}
+	for _, one := range s.matching.all {
+		if s.claimed[one.inode()] {
+			continue
+		}
+		if m := (&member{}); s.admit(m, one) {
+			s.matched(m, one)
+		}
+	}
+	s.retire()
+	s.enqueue()
+	s.nextScan = osclock.Mono().Add(pollEvery + time.Duration(len(s.matching.all))*pollPerFile)
+}
+
+// inPlace says whether the file of a member still matches, under its name or another.
+func (s *scan) inPlace(m *member) bool {
+	one, ok := s.matching.named(m.name)
+	if !ok && s.obscured(m.name) {
+		return true
+	}
+	if !ok || one.inode() != m.inode() {
+		one, ok = s.matching.byInode[m.inode()]
+	}
+	if !ok || s.claimed[one.inode()] {
+		return false
+	}
+	if one.name == m.name && m.departure == nil && stampOf(one.info) == m.seen {
+		s.claimed[one.inode()] = true
+		return true
+	}
+	return s.claimMatching(m, one, one.name == m.name)
+}
+
+// renumbered says whether the name of a member leads to its content under another device or inode number.
+func (s *scan) renumbered(m *member) bool {
+	one, ok := s.matching.named(m.name)
+	return ok && !s.claimed[one.inode()] && !m.overwritten() && s.claimMatching(m, one, true)
+}
+
+// claimMatching is claim of a file that matches. One that cannot be looked into stays the member's until it can.
+func (s *scan) claimMatching(m *member, one beside, byContent bool) bool {
+	ok, err := s.claim(m, one, byContent)
+	if err != nil {
+		s.leaveOut(one.name, err)
+		s.claimed[one.inode()], m.seen, m.due = true, stamp{}, false
+	} else if ok {
+		s.matched(m, one)
+	}
+	return ok || err != nil
+}
+
+// claim makes a file that of a member if it holds what the member has read. Unless byContent, it must be the very file too.
+func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error) {
+	f, info, err := s.look(one)
+	if err != nil {
+		return false, err
+	}
+	id, err := identityOf(f, min(info.Size(), hashedBytes))
+	same := id.inode(m.id)
+	switch {
+	case err != nil:
+	case m.last.partition == 0: // it is being admitted
+		ok = true
+	case same || byContent && m.id.telling(m.last):
+		ok, err = m.id.fits(f, m.last)
+	}
+	if ok && !m.last.checked {
+		err = checkEncoding(f)
+	}
+	if !ok || err != nil {
+		if same && err == nil {
+			s.overwrite(m)
+		}
+		return false, errors.Join(err, f.Close())
+	}
+	if id != m.id {
+		s.changed = append(s.changed, m)
+	}
+	m.id, m.age, m.found, s.claimed[one.inode()] = id, age(id.born, info), one, true
+	s.note(m, stampOf(info))
+	if same && m.file != nil {
+		return true, f.Close() // a turn under way goes on with the one that is open
+	}
+	s.hold(m, f)
+	s.rest(m)
+	return true, nil
+}
+
+// note makes a member due if its file has changed.
+func (s *scan) note(m *member, now stamp) {
+	if now == m.seen {
+		return
+	}
+	m.seen, m.due = now, now.size > m.last.end
+	if m.departure != nil {
+		m.departure.quiet = s.now()
+	}
+}
+
+// overwrite parts a member from its file, which holds something else.
+func (s *scan) overwrite(m *member) {
+	s.release(m)
+	m.id.ino, m.found = 0, beside{}
+	s.changed = append(s.changed, m)
+}
+
+// matched notes under which name a member matches.
+func (s *scan) matched(m *member, one beside) {
+	m.departure, m.written = nil, m.seen.modified
+	if home := (folder{s.root, one.name}).home().name; (one.name != m.name || home != m.home) && len(one.name) <= maxName {
+		s.call(m, one.name)
+		m.home = home
+		s.changed = append(s.changed, m)
+	}
+}
+
+// admit makes m the member of a file that is read from its beginning.
+func (s *scan) admit(m *member, one beside) bool {
+	var err error
+	switch {
+	case len(one.name) > maxName:
+		err = fmt.Errorf("its path below the root is longer than %d bytes; choose a root that is closer to it", maxName)
+	case len(s.members) >= 2*maxMatches:
+		err = errTooMany
+	default:
+		_, err = s.claim(m, one, true)
+	}
+	if err != nil {
+		s.leaveOut(one.name, err)
+		return false
+	}
+	s.numbered++
+	m.last.partition = s.numbered
+	s.members = append(s.members, m)
+	return true
+}
+
+// enqueue queues the members that are due, in order of name. Of those that had one name after each other, each waits until the one before is complete.
+func (s *scan) enqueue() {
+	from := len(s.queue)
+	waiting := make(map[string]bool)
+	for _, departed := range []bool{true, false} {
+		for _, m := range s.members {
+			if departed != (m.departure != nil) {
+				continue
+			}
+			if m.due && !m.queued && !waiting[m.name] {
+				m.queued = true
+				s.queue = append(s.queue, m)
+			}
+			if departed && !m.departure.complete {
+				waiting[m.name] = true
+			}
+		}
+	}
+	slices.SortStableFunc(s.queue[from:], func(a, b *member) int { return strings.Compare(a.name, b.name) })
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// reader makes deliveries of the lines of one file. It can go on later with other lines: a pattern has one buffer for all its files.
+type reader struct {
+	name string // below the root
+	path string // metadata.path
+	// finite says that the file is read to its end while its last line may still be written.
+	finite bool
+	// last is the position of the last delivery.
+	last position
+	// counted is the offset before which everything blank has been counted.
+	counted int64
+	encoded [positionBytes]byte
+}
+
+// fill adds the lines that are there; io.EOF at the end of the file.
+func (r *reader) fill(from *lines, b *sdk.Batch) error {
+	for !b.Full() {
+		start := from.at
+		if text := from.quick(); text != nil {
+			b.Append(text, r.pass(from, start))
+			r.metadata(b)
+			continue
+		}
+		l, err := from.next()
+		if err != nil {
+			return err
+		}
+		r.add(from, l, b)
+	}
+	return nil
+}
+
+// add delivers, counts or leaves the line that was cut last.
+func (r *reader) add(from *lines, l line, b *sdk.Batch) {
+	unfinished := l.unended && r.finite
+	switch {
+	case l.blank():
+		if l.place.start >= r.counted {
+			b.Skip(1)
+			r.counted = l.place.end
+		}
+		return
+	case l.tooLong:
+		why := fmt.Sprintf("line %d at offset %d is longer than max_line_bytes (%d)", l.place.line, l.place.start, from.limit)
+		if unfinished {
+			b.Unread(r.name, why+" and has no line end; the position stays before it")
+			return
+		}
+		b.AppendError(r.pass(from, l.place.start), why)
+	case unfinished:
+		b.AppendUnfinished(l.text, r.pass(from, l.place.start))
+	default:
+		b.Append(l.text, r.pass(from, l.place.start))
+	}
+	r.metadata(b)
+}
+
+// pass moves behind the line that was cut last, which began at start, and gives its position.
+func (r *reader) pass(from *lines, start int64) []byte {
+	r.last.start, r.last.end, r.last.line = start, from.at, from.number
+	r.last.check, r.last.checked = from.check, true
+	return r.last.put(&r.encoded)
+}
+
+func (r *reader) metadata(b *sdk.Batch) {
+	b.SetText(metaPath, r.path)
+	b.SetInt64(metaLine, r.last.line)
+	b.SetInt64(metaOffset, r.last.start)
+}
+
+// repeat delivers the line at a position once more. The file counts only up to there: a last line may have grown since.
+func (r *reader) repeat(f io.ReaderAt, at position, from *lines, b *sdk.Batch) error {
+	var l line
+	err := from.seek(io.NewSectionReader(f, 0, at.end), position{place: place{end: at.start, line: at.line - 1}})
+	if err == nil {
+		l, err = from.next()
+	}
+	if err == io.EOF || err == nil && (l.place != at.place || from.check != at.check) {
+		err = errRewritten
+	}
+	if err != nil {
+		return fmt.Errorf("%s: line %d at offset %d is gone: %w", r.path, at.line, at.start, err)
+	}
+	again := reader{path: r.path, last: at}
+	again.add(from, l, b)
+	return nil
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"context"
+	"io"
+	"os"
+
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// single reads the one file that a path names, to its end or followed.
+type single struct {
+	*shared
+	reader
+	file  *os.File
+	lines lines
+	tail  *tail // nil unless the file is followed
+}
+
+func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err error) {
+	var b beginning
+	if s.finite {
+		b, err = d.once(r)
+	} else {
+		b, err = d.home().resume(r, &s.seen, s.path)
+	}
+	if s.file, s.last = b.file, b.at; err != nil {
+		return none, err
+	}
+	if err := checkEncoding(s.file); err != nil {
+		return none, err
+	}
+	if !s.finite {
+		s.tail = &tail{folder: d, now: s.now, wait: osclock.Wait, unwritten: unwritten}
+		if err := s.tail.begin(b.file, b.id, b.at.place); err != nil {
+			return none, err
+		}
+	}
+	out := sdk.SourceOpened{Identity: b.id.bytes(), Constants: map[string]string{"path": s.path}, Restarted: b.anew}
+	if b.why != "" { // anew without a reason is the ordinary way on
+		out.Detail = s.path + ": " + b.why + "; reading begins at its start"
+	}
+	return out, s.lines.seek(s.file, b.at)
+}
+
+// once opens a file that is read to its end.
+func (d folder) once(r sdk.SourceRequest) (beginning, error) {
+	f, info, err := d.open(d.name)
+	if err != nil {
+		return beginning{}, err
+	}
+	id, at, why, err := recognize(f, info.Size(), r.Identity, r.Position)
+	return beginning{file: f, id: id, at: at, anew: why != "", why: why}, err
+}
+
+func (s *single) read(ctx context.Context, b *sdk.Batch) (err error) {
+	if s.finite {
+		err = s.fill(&s.lines, b)
+	} else {
+		err = s.follow(ctx, b)
+	}
+	if err != nil && err != io.EOF {
+		return failure(s.path, err)
+	}
+	return err
+}
+
+func (s *single) repeat(at position, with *lines, b *sdk.Batch) error {
+	return s.reader.repeat(s.file, at, with, b)
+}
+
+func (s *single) settled(at position) {
+	if s.tail != nil {
+		s.tail.safe = max(s.tail.safe, at.end)
+	}
+}
+
+func (s *single) close() error { return closed(s.file) }

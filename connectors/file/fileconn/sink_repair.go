@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+)
+
+const (
+	// sampleBytes is how much of a write its note holds, to tell it from what somebody else put there.
+	sampleBytes = 32
+	// sector divides the size of a file whose writer was cut off: a kill ends a write between two pages, a full disk between two blocks.
+	sector = 512
+)
+
+// append writes at the end of the file, which is at offset. The first write of a publication leaves a note before it:
+//
+//	0  i64 offset   8  the first bytes that are written
+func (s *sink) append(text []byte, offset int64) (int, error) {
+	if offset == s.size && len(text) > 0 {
+		s.intent.set(append(binary.LittleEndian.AppendUint64(nil, uint64(offset)), text[:min(len(text), sampleBytes)]...))
+	}
+	return s.file.Write(text)
+}
+
+// repair makes the file end with a line end. Half a line of a killed predecessor is cut off: it was never confirmed, and comes again. Any other
+// last line is somebody's data and gets its end.
+func (s *sink) repair() error {
+	info, err := s.file.Stat()
+	if err != nil {
+		return s.wrap(err)
+	}
+	size := info.Size()
+	whole, err := s.lastLineEnd(size)
+	if err != nil {
+		return s.wrap(err)
+	}
+	if whole < size {
+		if whole >= s.tornFrom(size) {
+			size, err = whole, s.file.Truncate(whole)
+		} else {
+			_, err = s.file.Write([]byte{newline})
+			size++
+		}
+		if err == nil {
+			err = s.file.Sync()
+		}
+		if err != nil {
+			return s.wrap(err)
+		}
+	}
+	s.size = size
+	s.intent.clear()
+	return nil
+}
+
+// tornFrom gives where the publication began that a file of this size ends in the middle of; beyond any offset if nothing proves one.
+func (s *sink) tornFrom(size int64) int64 {
+	note := s.intent.get()
+	if len(note) <= 8 || size%sector != 0 {
+		return math.MaxInt64
+	}
+	offset, sample := int64(binary.LittleEndian.Uint64(note)), note[8:]
+	there := make([]byte, len(sample))
+	if n, _ := s.file.ReadAt(there, offset); n == 0 || !bytes.HasPrefix(sample, there[:n]) {
+		return math.MaxInt64
+	}
+	return offset
+}
+
+// lastLineEnd is the offset behind the last line end before end, 0 if there is none.
+func (s *sink) lastLineEnd(end int64) (int64, error) {
+	for b := make([]byte, 64<<10); end > 0; {
+		from := max(0, end-int64(len(b)))
+		part := b[:end-from]
+		if _, err := s.file.ReadAt(part, from); err != nil {
+			return 0, err
+		}
+		if i := bytes.LastIndexByte(part, newline); i >= 0 {
+			return from + int64(i) + 1, nil
+		}
+		end = from
+	}
+	return 0, nil
+}
+
+// cutBack removes what a failed publication wrote.
+func (s *sink) cutBack() error {
+	info, err := s.file.Stat()
+	if err == nil {
+		s.size = min(s.size, info.Size()) // a file that was emptied meanwhile must not grow by a gap
+		err = s.file.Truncate(s.size)
+	}
+	if s.dirty = err != nil; s.dirty {
+		return s.wrap(err)
+	}
+	s.intent.clear()
+	return nil
+}
