@@ -3,6 +3,7 @@
 package protocol
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -20,6 +21,10 @@ type Ledger struct {
 	live    int
 	last    int   // the batch of the last token that was found
 	touched []int // the batches of which the running callback noted something
+
+	// Tokens from offFrom up to offTo ended with a WriteOff at the latest. stale says that the last Check met one.
+	offFrom, offTo uint64
+	stale          bool
 }
 
 // held is one input batch with live tokens. As long as all rows have one fate, which is nearly always, there is no list of them: fates is nil, and
@@ -152,6 +157,16 @@ func (l *Ledger) Settle(gone func(first uint64)) {
 	l.batches, l.last = kept, 0
 }
 
+// WriteOff ends every live token: the host has decided over those inputs without the guest.
+func (l *Ledger) WriteOff() {
+	if len(l.batches) > 0 {
+		*l = Ledger{next: l.next, offFrom: cmp.Or(l.offFrom, l.batches[0].first), offTo: l.next}
+	}
+}
+
+// Stale says that the last Check failed for a token that was written off. The ABI has no call that would have told the guest.
+func (l *Ledger) Stale() bool { return l.stale }
+
 // Forget undoes what the last Check noted: the callback's output is not used, and its inputs are live as before.
 func (l *Ledger) Forget() {
 	l.untouch(func(b *held) {
@@ -201,6 +216,9 @@ func (l *Ledger) find(token uint64) (batch *held, row int, err error) {
 			return b, int(at), nil
 		}
 	}
+	if l.stale = l.offFrom <= token && token < l.offTo; l.stale {
+		return nil, 0, badToken("wasm output referenced unknown ack token %d: a failed callback ended all inputs that the guest held then", token)
+	}
 	return nil, 0, badToken("wasm output referenced unknown ack token %d", token)
 }
 
@@ -242,6 +260,7 @@ func (l *Ledger) decide(set Tokens, fate Fate) error {
 // the first of the groups is checked again or released. After an error nothing is noted. Fault: wasm.token.
 func (l *Ledger) Check(groups []*Group) ([][]Selection, error) {
 	l.Forget()
+	l.stale = false
 	selections, err := l.check(groups)
 	if err != nil {
 		l.Forget()

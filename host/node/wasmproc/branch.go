@@ -180,7 +180,7 @@ func (s *state) perform(l *lanes.Lane, do effects) (next event, more bool) {
 	if do&doDispatch != 0 {
 		s.dispatch(l)
 	}
-	if do&(doNackWork|doAcceptWork|doHoldWork|doNackAll|doHoldAll) != 0 {
+	if do&(doNackWork|doAcceptWork|doNackAll|doHoldAll) != 0 {
 		s.settle(do)
 	}
 	if do&doCommit != 0 {

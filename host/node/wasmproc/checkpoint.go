@@ -153,11 +153,6 @@ func (s *state) settle(do effects) {
 			s.p.reject(classCallback, in.open())
 			in.succeed()
 		})
-	case do&doHoldWork != 0:
-		s.endWork(func(in *intake) {
-			in.ignore()
-			s.done = append(s.done, in)
-		})
 	}
 	switch {
 	case do&doNackAll != 0:
@@ -172,7 +167,7 @@ func (s *state) settle(do effects) {
 	}
 }
 
-// endWork ends the inputs of the callback: before they have tokens, or with them.
+// endWork ends the inputs of the callback: before they have tokens, or with an instance that goes.
 func (s *state) endWork(end func(*intake)) {
 	if s.fresh != nil {
 		in := intakeOf(s.fresh, 0)
@@ -184,7 +179,6 @@ func (s *state) endWork(end func(*intake)) {
 	}
 	var in *intake
 	if s.inputs, in = remove(s.inputs, s.current.first); in != nil {
-		s.writeOff(in)
 		end(in)
 	}
 	s.current = nil
@@ -213,8 +207,8 @@ func (s *state) failAll() {
 
 // renew makes every token unknown that the instance has.
 func (s *state) renew() {
-	if s.ledger != nil && s.ledger.Live() > 0 {
-		s.ledger = protocol.NewLedger(s.ledger.Next())
+	if s.ledger != nil {
+		s.ledger.WriteOff()
 	}
 }
 

@@ -28,7 +28,7 @@ func TestFailedCallbacks(t *testing.T) {
 		keeps       bool   // the instance
 		dropped     uint64 // rows that IGNORE accepts
 	}{
-		{"negative", []string{"no", "y"}, "batch processing failed (branch ..., export 'nervix_process_batch'): wasm guest rejected the call of nervix_process_batch with code -3: not this one", fate{0, 1}, nil, false, false, true, 2},
+		{"negative", []string{"no", "y"}, "batch processing failed (branch ..., export 'nervix_process_batch'): wasm guest rejected the call of nervix_process_batch with code -3: not this one", fate{0, 1}, nil, true, false, true, 3},
 		{"trap", []string{"trap"}, "batch processing failed (branch ..., export 'nervix_process_batch'): wasm guest trapped: unreachable executed", fate{0}, nil, true, true, false, 1},
 		{"fuel", []string{"fuel", "y"}, "batch processing failed (branch ...): wasm guest exhausted MAX FUEL 1000", fate{0, 1}, nil, true, true, false, 2},
 		{"invalid", []string{"y", "bad"}, "output emission failed (branch ..., export 'nervix_read_emit'): wasm output referenced unknown ack token ...", fate{0, 1}, nil, true, false, true, 3},
@@ -56,7 +56,7 @@ func TestFailedCallbacks(t *testing.T) {
 					if heldFails {
 						b.wantEnd(held, true, 0)
 					} else {
-						b.wantEnd(held, c.name == "invalid") // held on by the guest, or accepted with the checkpoint
+						b.wantEnd(held, true) // accepted with the checkpoint
 					}
 					if n := len(copies.Rows()); n != 0 {
 						b.T.Fatalf("%d rows of a callback that failed", n)
@@ -371,6 +371,31 @@ func TestTokensEndWithTheirDecision(t *testing.T) {
 				b.wantEnd(b.say("x"), true)
 				b.wantErrors()
 			})
+		})
+	}
+}
+
+// A guest that keeps its buffer over a failure names inputs that it has no more. That loses no later input, and it comes to an end.
+func TestInputsKeptOverAFailure(t *testing.T) {
+	for _, policy := range []string{logs, quiet} {
+		run(t, 1, watch+policy, counting(), func(b *bench) {
+			b.Reader("alarms")
+			b.say("hold")
+			b.say("no")
+			later := b.say("hold")
+			b.wantEnd(b.say("free"), true, 0)
+			b.wantEnd(later, true, 0)
+			b.wantEnd(b.say("hold", "free"), true)
+			if made := b.p.Observe().Made; made != 1 {
+				b.T.Fatalf("%d instances for a guest that empties its buffer", made)
+			}
+			b.say("hold")
+			b.say("no")
+			b.wantEnd(b.say("free", "hold"), true, 0, 1) // from here on it always keeps a row
+			b.wantEnd(b.say("free", "hold"), true, 0, 1)
+			last := b.say("free", "hold")
+			b.wantEnd(b.say("free"), true)
+			b.wantEnd(last, true)
 		})
 	}
 }

@@ -63,6 +63,15 @@ func (f *flood) stake(g *guest, decided []string) {
 	f.stakes[g.number] = append(slices.Clone(decided), names(g.kept)...)
 }
 
+// giveUp is a failure that keeps the instance: the rows of the callback and all that the guest held follow the policy.
+func (f *flood) giveUp(g *guest, rows []string) {
+	f.stake(g, rows)
+	if !f.ignore {
+		f.fail(append(rows, names(g.kept)...)...)
+	}
+	g.kept = nil
+}
+
 func names(kept []keptRow) (out []string) {
 	for _, k := range kept {
 		out = append(out, k.text)
@@ -94,7 +103,7 @@ func (f *flood) script() script {
 				g.trap("unreachable executed")
 			}
 			if f.chance(g, 12) {
-				f.stake(g, nil)
+				f.giveUp(g, nil)
 				return -2
 			}
 			return f.empty(g)
@@ -162,17 +171,10 @@ func (f *flood) batch(g *guest, in *given) int32 {
 		}
 		g.trap("unreachable executed")
 	case f.chance(g, 25):
-		if !f.ignore {
-			f.fail(rows...)
-		}
-		f.stake(g, rows)
+		f.giveUp(g, rows)
 		return -3
 	case f.chance(g, 25):
-		f.stake(g, append(rows, names(g.kept)...))
-		if !f.ignore {
-			f.fail(append(rows, names(g.kept)...)...)
-		}
-		g.kept = nil
+		f.giveUp(g, rows)
 		g.emit(copied(envelope()).rows(in.tokens...).message())
 		g.emit([]byte("rubbish"))
 		return 0

@@ -213,6 +213,9 @@ func (s *state) returned(l *lanes.Lane, kit *laneKit, c *callback) event {
 		if f := s.validate(kit, c.messages); f != nil {
 			s.fail(f, 0)
 			e.outcome = invalid
+			if fault.CodeOf(f.Cause) == fault.WasmToken && s.ledger.Stale() {
+				e.outcome = stale
+			}
 		}
 	}
 	s.arm(l)

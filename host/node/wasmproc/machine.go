@@ -22,7 +22,7 @@ import (
 //	  +---- resetting <---- reset asked, whatever else came of the call
 //
 // From storing a branch goes to renewing first, and from there to idle, when the instance is to be recycled (recycle.go).
-// From calling a branch goes to idle at once if there is nothing to save: a flush that emitted nothing or was rejected, and a message that was never
+// From calling a branch goes to idle at once if there is nothing to save: a flush that emitted nothing, and a message that was never
 // delivered. end leads to ended from everywhere; while a guest call runs, when it returns.
 type machine struct {
 	phase phase
@@ -35,6 +35,8 @@ type machine struct {
 	failed  int
 	last    outcome
 	retryAt vtime.Mono
+	// forgiven says that the instance gave stale output once since it failed last.
+	forgiven bool
 	// sound says that the newest callback was fine. recycling judges the memory of the instance.
 	sound     bool
 	recycling recycling
@@ -84,10 +86,11 @@ const (
 	lost             // the instance is gone by its own fault: a trap, a limit, a restore that failed
 	faulty           // the host or the node's room failed, not the guest
 	stopped          // the node stops its guests
+	stale            // the guest lives on; its output names inputs that an earlier failure took from it
 )
 
 func (o outcome) String() string {
-	return [...]string{"fine", "refused", "rejected", "invalid", "lost", "faulty", "stopped"}[o]
+	return [...]string{"fine", "refused", "rejected", "invalid", "lost", "faulty", "stopped", "stale"}[o]
 }
 
 type eventKind uint8
@@ -127,10 +130,9 @@ const (
 	doReport effects = 1 << iota
 	// The callback's rows go to their relays, its nacks and message errors are carried out, and the success of all it decided is held back.
 	doDispatch
-	// The inputs of the callback are acknowledged negatively, succeed now, or succeed with the checkpoint.
+	// The inputs of the callback are acknowledged negatively, or succeed now.
 	doNackWork
 	doAcceptWork
-	doHoldWork
 	// Every input that the branch still has is acknowledged negatively: of the callback, held back, in the guest's buffer.
 	doNackAll
 	// Every input that the branch still has succeeds with the checkpoint.
@@ -155,7 +157,7 @@ const (
 )
 
 var effectNames = [...]string{
-	"report", "dispatch", "nack-work", "accept-work", "hold-work", "nack-all", "hold-all", "commit", "release", "abort", "drop", "finish", "reset",
+	"report", "dispatch", "nack-work", "accept-work", "nack-all", "hold-all", "commit", "release", "abort", "drop", "finish", "reset",
 	"load", "create", "run", "save", "persist", "renew",
 }
 
@@ -303,16 +305,25 @@ func (m *machine) returned(e event) effects {
 	case e.outcome == refused:
 		m.phase = idle
 		return m.policy(doNackWork, doAcceptWork) | doFinish
-	case e.outcome == rejected && m.work == workFlush:
-		m.phase = idle
-		return m.policy(0, 0) | doFinish
-	case e.outcome == rejected:
-		m.phase = saving
-		return m.policy(doNackWork, doHoldWork) | doSave
-	default: // invalid (W-187)
-		m.phase = saving
+	case e.outcome == stale:
+		return m.outdated()
+	default:
+		// Rejected or invalid. Nobody can tell which inputs the guest let go of before it failed, so all that it held follow the policy (W-187).
+		m.phase, m.forgiven = saving, false
 		return m.policy(doNackAll, doHoldAll) | doSave
 	}
+}
+
+// outdated is a guest that kept inputs over a failure and names them now. The inputs that came since are not to blame: they come again under both
+// policies. A guest that has emptied its buffer with this is in step again; one that always keeps a part never would be, so the second time it goes.
+func (m *machine) outdated() effects {
+	do := m.policy(doNackAll, doNackAll)
+	if m.forgiven {
+		m.phase, m.forgiven = absent, false
+		return do | doDrop | doFinish
+	}
+	m.phase, m.forgiven = saving, true
+	return do | doSave
 }
 
 // policy is ON GLOBAL ERROR.

@@ -71,7 +71,7 @@ func TestMachine(t *testing.T) {
 		{lives + "flush", "run", "", "calling"},
 		{lives + "flush returned", "finish", "", "idle"},
 		{lives + "flush returned+emitted", "dispatch save", "", "saving"},
-		{lives + "flush returned:rejected", "report finish", "finish", "idle"},
+		{lives + "flush returned:rejected", "report nack-all save", "hold-all save", "saving"},
 		// No instance comes to be.
 		{"input loaded:faulty", "report nack-all drop finish", "", "absent"},
 		{"input loaded created:lost", "report nack-all drop finish", "accept-work nack-all drop finish", "absent"},
@@ -81,10 +81,10 @@ func TestMachine(t *testing.T) {
 		{"flush", "finish", "", "absent"},
 		// The callback fails.
 		{calls + "returned:refused", "report nack-work finish", "accept-work finish", "idle"},
-		{calls + "returned:rejected", "report nack-work save", "hold-work save", "saving"},
+		{calls + "returned:rejected", "report nack-all save", "hold-all save", "saving"},
 		{calls + "returned:rejected saved stored", "commit release finish", "", "idle"},
 		{calls + "returned:invalid+emitted", "report nack-all save", "hold-all save", "saving"},
-		{lives + "timeout returned:rejected", "report nack-work save", "hold-work save", "saving"},
+		{lives + "timeout returned:rejected", "report nack-all save", "hold-all save", "saving"},
 		{lives + "flush returned:invalid+emitted", "report nack-all save", "hold-all save", "saving"},
 		{calls + "returned:lost", "report nack-all drop finish", "accept-work nack-all drop finish", "absent"},
 		{calls + "returned:faulty", "report nack-all drop finish", "", "absent"},
@@ -239,9 +239,6 @@ func (b *books) apply(t *rapid.T, e effects, share int) {
 		b.ack(b.work)
 		b.work = nil
 	}
-	if has(doHoldWork) {
-		b.held, b.work = append(b.held, b.work...), nil
-	}
 	if has(doNackAll) {
 		b.nack(b.work)
 		b.nack(b.held)
@@ -353,7 +350,7 @@ func answerOf(t *rapid.T, p phase) event {
 	e.memory = rapid.Uint64Range(0, 9).Draw(t, "memory")
 	can := map[phase][]outcome{
 		loading: {fine, fine, fine, faulty}, creating: {fine, fine, fine, lost, faulty, stopped},
-		calling: {fine, fine, fine, refused, rejected, invalid, lost, faulty, stopped}, saving: {fine, fine, fine, rejected, lost, faulty, stopped},
+		calling: {fine, fine, fine, refused, rejected, invalid, stale, lost, faulty, stopped}, saving: {fine, fine, fine, rejected, lost, faulty, stopped},
 		storing: {fine, fine, faulty}, renewing: {fine, fine, lost, faulty, stopped},
 	}[p]
 	e.outcome = rapid.SampledFrom(can).Draw(t, "outcome")

@@ -391,8 +391,8 @@ func TestFailedFlush(t *testing.T) {
 			b.T.Fatal("no end of the drain")
 		}
 		b.wantErrors(marker + "quiesce flush failed (branch ..., export 'nervix_flush'): wasm guest rejected the call of nervix_flush with code -6")
-		b.wantEnd(f, false)
-		if d := b.branchOf(0); d.Committed != 1 {
+		b.wantEnd(f, true, 0)
+		if d := b.branchOf(0); d.Committed != 2 {
 			b.T.Fatalf("%+v", d)
 		}
 	})
