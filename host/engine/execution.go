@@ -5,7 +5,6 @@ package engine
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -148,37 +147,6 @@ func (x *execution) stopIntake(ctx context.Context) {
 		})
 	}
 	wait.Wait()
-}
-
-// askGuests asks the guests of the first processor that has some to flush (W-239), processors in the order of the graph. It is called when all else is
-// quiet, so that each guest flushes once, after everything before it is through.
-func (x *execution) askGuests() bool {
-	for _, ref := range slices.Backward(x.graph.Runtime()) { // upstream first
-		if p := x.guest(ref.Name); ref.Kind == ident.KindWASM && p.Quiesce() {
-			return true
-		}
-	}
-	return false
-}
-
-// drain stops intake and flushes until nothing admitted is left; it returns false when ctx, or the execution, ends before.
-func (x *execution) drain(ctx context.Context) bool {
-	x.stopIntake(ctx)
-	for {
-		if x.ctx.Err() != nil {
-			return false // what was left has failed
-		}
-		x.flush()
-		if x.quiet() {
-			if !x.askGuests() {
-				return true
-			}
-			continue
-		}
-		if osclock.Wait(ctx, drainPoll) != nil {
-			return x.quiet()
-		}
-	}
 }
 
 // flush publishes what routes and emitters hold, without waiting for their size or deadline.

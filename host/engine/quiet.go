@@ -2,8 +2,13 @@
 
 package engine
 
+import "github.com/nervix-go/nervix/host/node/ingestor"
+
 // quiet says that nothing admitted is left.
-func (x *execution) quiet() bool { return settled(x.places(), x.admissions) }
+func (x *execution) quiet() bool { return settled(x.places((*ingestor.Ingestor).Busy), x.admissions) }
+
+// still says that nothing admitted moves: what is left, guests hold.
+func (x *execution) still() bool { return settled(x.places((*ingestor.Ingestor).Moving), x.admissions) }
 
 // settled is one observation (data-plane 9): what the relays admitted, then the places in the order of the path, relays before the nodes that
 // read them, then the admissions again. Every place counts a row before the place before it lets go, so a row could only hide by entering
@@ -18,11 +23,11 @@ func settled(places []func() (busy bool), admissions func() uint64) bool {
 	return before == admissions()
 }
 
-// places are where rows may be: ingestors, relays, junctions, WASM processors, emitters.
-func (x *execution) places() []func() bool {
+// places are where rows may be: ingestors, relays, junctions, WASM processors, emitters. busy is what ingestors are asked.
+func (x *execution) places(busy func(*ingestor.Ingestor) bool) []func() bool {
 	var all []func() bool
 	for _, i := range x.ingestors {
-		all = append(all, i.Busy)
+		all = append(all, func() bool { return busy(i) })
 	}
 	for _, r := range x.relays {
 		all = append(all, func() bool {

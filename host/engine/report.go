@@ -93,7 +93,7 @@ type Progress struct {
 	Busy bool
 	// Moved grows with everything that is read for the first time or emitted.
 	Moved uint64
-	// Failing is the error of a sink that reports one; empty when none does.
+	// Failing is the error of a sink that reports one, or says that guests and sources wait for each other; else it is empty.
 	Failing string
 }
 
@@ -127,6 +127,9 @@ func (e *Engine) Progress() Progress {
 				p.Failing = x.graph.Emitters[n].Ref.String() + ": " + o.Detail
 			}
 		}
+		if p.Failing == "" && !endless {
+			p.Failing = x.deadlock()
+		}
 		p.Busy = p.Busy || !endless && !x.quiet()
 	}
 	return p
@@ -136,7 +139,7 @@ func (e *Engine) Progress() Progress {
 func (e *Engine) Flush() {
 	for _, x := range e.all() {
 		x.flush()
-		if x.quiet() {
+		if x.still() {
 			x.askGuests()
 		}
 	}

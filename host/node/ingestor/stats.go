@@ -202,7 +202,7 @@ func (s *stats) count(read, again, filtered int, rejected map[string]uint64) {
 func (i *Ingestor) Busy() bool {
 	busy := false
 	i.onLane(func(*lanes.Lane) {
-		busy = !i.closed && (i.alive.Len() > 0 || i.window.InFlight() > 0 || i.parked > 0 || i.commit.writing || i.commit.count > 0 && !i.commit.failed)
+		busy = !i.closed && (i.moving() || i.window.InFlight() > 0)
 	})
 	return busy
 }

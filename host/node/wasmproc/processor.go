@@ -79,6 +79,7 @@ type Processor struct {
 	active    atomic.Int64 // branches that are held for work outside of Branch.Run
 	unflushed atomic.Int64 // branches whose guest got input since it was flushed
 	queued    atomic.Int64 // len(mu.waiting)
+	timeouts  atomic.Int64 // that guests wait for
 	handles   atomic.Int64 // handles up to here were used by branches that were evicted (W-234)
 
 	received []runtime.Traffic // one an input

@@ -49,6 +49,14 @@ func (s *state) touch(monoNS int64) {
 // is no work; Quiesce asks them for it. Counts are raised before the work moves on, so a false answer is never too early.
 func (p *Processor) Busy() bool { return p.node.Busy() || p.active.Load() > 0 }
 
+// Holds says whether some branch has inputs. While the processor is not Busy, its guests have them.
+func (p *Processor) Holds() bool {
+	return slices.ContainsFunc(p.kits, func(k *laneKit) bool { return k.holding.Load() > 0 })
+}
+
+// Timed says whether some guest waits for a timeout, and so may act without further input.
+func (p *Processor) Timed() bool { return p.timeouts.Load() > 0 }
+
 // Quiesce asks every guest that got input since it was last asked to flush (W-239) and says whether there was one. It does not wait: Busy is
 // true until the flushes, their checkpoints and their output are through. A guest that keeps input nevertheless is not asked again before it
 // gets more (W-241).

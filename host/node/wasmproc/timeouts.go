@@ -54,6 +54,7 @@ func (s *state) ask(now vtime.Logical, asked []Timeout) error {
 			at = vtime.LogicalFromNS(1<<63 - 1)
 		}
 		heap.Push(&s.timeouts.heap, deadline{at, t.Handle})
+		s.p.timeouts.Add(1)
 	}
 	return nil
 }
@@ -95,11 +96,13 @@ func (a *alarm) Run(l *lanes.Lane) {
 // nextDue takes the deadline that was reached.
 func (s *state) nextDue() (handle int64) {
 	s.timeouts.due = false
+	s.p.timeouts.Add(-1)
 	return heap.Pop(&s.timeouts.heap).(deadline).handle
 }
 
 // forget drops all timeouts with their instance (W-238).
 func (s *state) forget(l *lanes.Lane) {
 	l.Disarm(&s.timeouts.timer)
+	s.p.timeouts.Add(-int64(len(s.timeouts.heap)))
 	s.timeouts.heap, s.timeouts.due = nil, false
 }
