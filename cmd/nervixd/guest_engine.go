@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 
 	"github.com/spf13/pflag"
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/wasm/engine"
@@ -59,6 +61,7 @@ func (n *node) openGuests() error {
 	profile := asked.Resolve(lim.Stores)
 	n.guests, err = engine.New(engine.Config{
 		Profile: profile, Limits: lim, CacheDir: cache, Compiler: guestCompiler(profile, lim), Observe: n.moduleReady,
+		Crowding: func() float64 { return float64(lanes.AllAway()) / float64(runtime.GOMAXPROCS(0)) },
 	}, shim.Open)
 	if err != nil {
 		return err

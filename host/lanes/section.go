@@ -19,9 +19,15 @@ const (
 	watchEvery = time.Millisecond
 	// lingers is how many periods without any section the watcher stays, so that a steady stream of short sections does not start it over and over.
 	lingers = 16
-	// maxAway bounds the goroutines, and threads, that sit in long sections. Beyond it lanes wait for their sections.
-	maxAway = 64
+	// maxAway bounds the goroutines, and threads, of the process that sit in long sections. Beyond it lanes wait for their sections.
+	maxAway = 256
 )
+
+// allAway is the sum of Away over all executors: threads and cores belong to the process.
+var allAway atomic.Int32
+
+// AllAway is the number of tasks of the process that are in a section while their lane went on.
+func AllAway() int { return int(allAway.Load()) }
 
 // Section is a stay of a task outside of its lane.
 type Section struct {
@@ -29,12 +35,6 @@ type Section struct {
 	turn uint64
 	gate *Gate
 }
-
-// Gate counts the long sections of one owner, which can thus bound its own.
-type Gate struct{ away atomic.Int32 }
-
-// Away is the number of sections of the gate whose lane went on without them.
-func (g *Gate) Away() int { return int(g.away.Load()) }
 
 // Enter begins a section of the running task: until Leave it must not touch the lane or anything that belongs to it, because another task may
 // run there. gate may be nil. It costs some tens of nanoseconds and allocates nothing.
@@ -68,8 +68,9 @@ func (s Section) rejoin() {
 	l.rouse()
 	<-mine
 	l.exec.away.Add(-1)
+	allAway.Add(-1)
 	if s.gate != nil {
-		s.gate.away.Add(-1)
+		s.gate.remove(s)
 	}
 	l.now = osclock.Mono()
 	l.yielded = l.now
@@ -147,15 +148,16 @@ func (e *Executor) unwatch() bool {
 // takeAway gives the lane of a long section to a spare goroutine. If a task waits to come back, that one gets it first, and the spare ends.
 func (e *Executor) takeAway(l *Lane, turn uint64) {
 	l.inbox.Lock()
-	if e.away.Load() >= maxAway && len(l.inbox.returns) == 0 || !l.turn.CompareAndSwap(turn, turn+1) {
+	if allAway.Load() >= maxAway && len(l.inbox.returns) == 0 || !l.turn.CompareAndSwap(turn, turn+1) {
 		l.inbox.Unlock()
 		return // too many are away, or the section has just ended
 	}
 	l.inbox.away++
 	l.inbox.Unlock()
 	e.away.Add(1)
+	allAway.Add(1)
 	if l.gate != nil {
-		l.gate.away.Add(1)
+		l.gate.add(Section{lane: l, turn: turn, gate: l.gate})
 	}
 	e.start(l)
 }

@@ -28,6 +28,9 @@ type Config struct {
 	Compiler Compiler
 	// Observe is told what became of each module; may be nil. It must not block.
 	Observe func(Event)
+	// Crowding tells how many long guest calls share each core now; may be nil. Above 1, Limits.OperationTime passes that many times slower, so that
+	// no guest runs out of time because others loop. It must not block.
+	Crowding func() float64
 }
 
 // Compiler gives the serialized code of a module for the backend and profile it was made for. It ends with ctx.
@@ -54,12 +57,13 @@ type BackendOptions struct {
 
 // Engine compiles and runs guests of one profile.
 type Engine struct {
-	backend Backend
-	profile Profile
-	lim     Limits
-	cache   *cache
-	observe func(Event)
-	outside Compiler
+	backend  Backend
+	profile  Profile
+	lim      Limits
+	cache    *cache
+	observe  func(Event)
+	outside  Compiler
+	crowding func() float64
 
 	stopping atomic.Bool
 	compile  chan struct{} // one compilation at a time
@@ -84,7 +88,7 @@ func New(c Config, open func(BackendOptions) (Backend, error)) (*Engine, error) 
 	if err := c.Limits.Validate(); err != nil {
 		return nil, err
 	}
-	e := &Engine{lim: c.Limits, profile: c.Profile.Resolve(c.Limits.Stores), observe: c.Observe, outside: c.Compiler,
+	e := &Engine{lim: c.Limits, profile: c.Profile.Resolve(c.Limits.Stores), observe: c.Observe, outside: c.Compiler, crowding: c.Crowding,
 		compile: make(chan struct{}, 1), wake: make(chan struct{}, 1), ended: make(chan struct{})}
 	var err error
 	e.backend, err = open(BackendOptions{Dense: e.profile == ProfileDense, StackBytes: e.lim.StackBytes, LinearBytes: e.lim.LinearBytes, Maps: e.lim.Maps})
@@ -135,14 +139,26 @@ func (e *Engine) advance(ctx context.Context) {
 		case <-e.wake:
 		}
 		while, stop := context.WithCancel(ctx)
+		var periods float64
 		osclock.Every(while, e.lim.EpochPeriod, func() {
-			e.backend.Tick(1)
+			if periods += e.share(); periods >= 1 {
+				periods--
+				e.backend.Tick(1)
+			}
 			if e.empty() {
 				stop()
 			}
 		})
 		stop()
 	}
+}
+
+// share is how much of a core a running guest has.
+func (e *Engine) share() float64 {
+	if e.crowding == nil {
+		return 1
+	}
+	return 1 / max(1, e.crowding())
 }
 
 func (e *Engine) empty() bool {

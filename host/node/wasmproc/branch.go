@@ -33,7 +33,8 @@ type state struct {
 	blocked       int  // publications that wait for a place
 	posted        bool // a task of the branch waits in its lane
 	closed        bool
-	waiting       bool // it is in the processor's list of those; guarded by its lock
+	standing      standing
+	waiting       [standings]bool // it stands in that line; guarded by the lock of the line
 
 	// The work at hand.
 	now      vtime.Logical
@@ -92,7 +93,7 @@ func errEvicted(ref ident.Ref) error {
 // Run begins the next work of the branch. It implements lanes.Task.
 func (s *state) Run(l *lanes.Lane) {
 	s.posted = false
-	s.p.passOn()
+	s.p.look(l)
 	s.next(l)
 }
 
@@ -107,9 +108,9 @@ func (s *state) next(l *lanes.Lane) {
 		s.letGo(l)
 		return
 	}
-	if !s.p.ready() {
+	if !s.p.ready(s.standing) {
 		s.hold()
-		s.p.enqueue(s)
+		s.p.enqueue(l, s)
 		return
 	}
 	snapshot, err := s.p.config.Clock.Snapshot()
@@ -248,6 +249,7 @@ func (s *state) why() error {
 // finish ends a piece of work.
 func (s *state) finish(l *lanes.Lane) {
 	s.current, s.dump, s.saved, s.first = nil, nil, Saved{}, 0
+	s.standing = standingAfter(s.failure)
 	if s.m.failed == 0 {
 		s.failure, s.revision = nil, 0
 	}

@@ -43,7 +43,7 @@ func (s *state) instance(l *lanes.Lane, saved Saved) (guest Guest, memory uint64
 	}
 	limits := Limits{Fuel: p.plan.MaxFuel, Memory: p.plan.MaxMemory, FirstHandle: s.handle, Alloc: p.config.Alloc}
 	now, module := s.now, p.module.Load()
-	section := l.Enter(&p.gate)
+	section := l.Enter(s.gate())
 	guest, answer, asked, err := instantiate(module, limits, now, message, saved)
 	s.back(section)
 	s.handle = max(s.handle, answer.NextHandle)
@@ -121,7 +121,7 @@ func (s *state) run(l *lanes.Lane) event {
 		s.clean()
 	}
 	c.messages = kit.takeMessages()
-	section := l.Enter(&s.p.gate)
+	section := l.Enter(s.gate())
 	c.run()
 	s.back(section)
 	kit = s.p.kit(l)
@@ -270,7 +270,7 @@ func (s *state) save(l *lanes.Lane) event {
 		return e
 	}
 	guest, now := s.guest, s.now
-	section := l.Enter(&s.p.gate)
+	section := l.Enter(s.gate())
 	guest.Begin(OpSave, now)
 	answer, err := guest.Dump()
 	s.back(section)

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -26,6 +27,7 @@ type laneKit struct {
 	all     []*state // every branch of the lane
 	listed  []*state // those that have inputs
 	holding atomic.Int64
+	look    lanes.Timer // of Processor.look
 
 	// gone and touched are the callbacks of the ledger, made once; they speak of at.
 	at      *state

@@ -89,7 +89,7 @@ type Observation struct {
 
 // Observe copies the state. It may be called from anywhere and makes no guest call (W-209).
 func (p *Processor) Observe() Observation {
-	o := Observation{LongCalls: p.gate.Away()}
+	o := Observation{LongCalls: p.lines[regular].gate.Away() + p.lines[runaway].gate.Away()}
 	for i := range p.received {
 		o.Received = append(o.Received, p.received[i].Passed())
 	}

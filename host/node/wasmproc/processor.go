@@ -74,11 +74,9 @@ type Processor struct {
 	init   *protocol.Init
 
 	module    atomic.Pointer[heldModule] // nil until Start
-	gate      lanes.Gate
-	longCalls int          // most long guest calls at a time
+	lines     [standings]line
 	active    atomic.Int64 // branches that are held for work outside of Branch.Run
 	unflushed atomic.Int64 // branches whose guest got input since it was flushed
-	queued    atomic.Int64 // len(mu.waiting)
 	timeouts  atomic.Int64 // that guests wait for
 	handles   atomic.Int64 // handles up to here were used by branches that were evicted (W-234)
 
@@ -93,7 +91,6 @@ type Processor struct {
 	mu struct {
 		sync.Mutex
 		rejected map[string]uint64
-		waiting  []*state // for the module, or for a long call of the processor to end
 		ending   error
 		left     int           // branches that have not ended yet, and lanes that have not looked
 		over     chan struct{} // closed when none is left after End
@@ -123,7 +120,8 @@ func New(c Config) (*Processor, error) {
 	if c.Resets == nil {
 		c.Resets = NoResets{}
 	}
-	p := &Processor{plan: c.Plan, config: c, received: make([]runtime.Traffic, len(c.Plan.Inputs)), longCalls: max(2, c.Lanes.Len())}
+	p := &Processor{plan: c.Plan, config: c, received: make([]runtime.Traffic, len(c.Plan.Inputs))}
+	p.openLines(c.Lanes.Len())
 	p.mu.rejected = make(map[string]uint64)
 	p.live.set = make(map[*state]struct{})
 	nc := runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Now: c.Now, Alloc: c.Alloc}
@@ -279,41 +277,6 @@ func (p *Processor) reject(class string, rows int) {
 	p.mu.Lock()
 	p.mu.rejected[class] += uint64(rows)
 	p.mu.Unlock()
-}
-
-// ready says whether a branch may begin guest work: the module is there, and not too many of its guests are in long calls. The bound keeps a
-// processor whose guests all run for seconds from taking every spare goroutine of the lanes, and every core of the node.
-func (p *Processor) ready() bool { return p.module.Load() != nil && p.gate.Away() < p.longCalls }
-
-// enqueue makes a branch wait until ready: register first, then look again.
-func (p *Processor) enqueue(s *state) {
-	p.mu.Lock()
-	if !s.waiting {
-		s.waiting = true
-		p.mu.waiting = append(p.mu.waiting, s)
-		p.queued.Add(1)
-	}
-	p.mu.Unlock()
-	p.passOn()
-}
-
-// passOn lets the branch go on that waits longest, if there may be one more. Each one that goes on calls it again.
-func (p *Processor) passOn() {
-	if p.queued.Load() == 0 || !p.ready() {
-		return
-	}
-	p.mu.Lock()
-	var s *state
-	if len(p.mu.waiting) > 0 {
-		s = p.mu.waiting[0]
-		s.waiting = false
-		p.mu.waiting = p.mu.waiting[1:]
-		p.queued.Add(-1)
-	}
-	p.mu.Unlock()
-	if s != nil {
-		s.lane.Post(s)
-	}
 }
 
 // storeDeadline bounds a checkpoint from the save to the last replica (W-201). It is physical.

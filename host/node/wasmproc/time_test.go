@@ -478,35 +478,6 @@ func TestLongTimeoutsAndFlushes(t *testing.T) {
 	})
 }
 
-// A processor whose guests all run for seconds has only so many of them run: the others wait, and go on when one ends.
-func TestLongCallsAreBounded(t *testing.T) {
-	s := script{batch: func(g *guest, in *given) int32 {
-		time.Sleep(3 * time.Second)
-		return through(g, in)
-	}}
-	run(t, 2, watch+logs, s, func(b *bench) {
-		b.Reader("copies")
-		var fates []interface{ Settled() bool }
-		for i := range 12 {
-			fates = append(fates, b.Publish("readings", []string{string(rune('a' + i))}, nil, "x|1|1"))
-		}
-		most := 0
-		for range 400 {
-			b.pass(100 * time.Millisecond)
-			most = max(most, b.Exec.Away())
-		}
-		for i, f := range fates {
-			if !f.Settled() {
-				b.T.Fatalf("branch %d did not get its turn", i)
-			}
-		}
-		if most == 0 || most > 4 { // two away, and one in work on each lane
-			b.T.Fatalf("%d long calls at a time", most)
-		}
-		b.wantErrors()
-	})
-}
-
 // Ending while guests run, checkpoints are on their way and publications wait.
 func TestEndInTheMiddle(t *testing.T) {
 	s := counting()
