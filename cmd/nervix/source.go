@@ -3,9 +3,7 @@
 package main
 
 import (
-	"fmt"
-	"strings"
-
+	"github.com/nervix-go/nervix/client/report"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -15,7 +13,7 @@ import (
 type source struct {
 	text       string
 	statements []parse.Parsed
-	secrets    []fault.Span
+	shown      report.Source
 }
 
 // defect is a diagnostic of a statement that was not sent. Statements count from 1.
@@ -27,7 +25,7 @@ type defect struct {
 // parseSource parses the input; with defects the source is only good for showing them.
 func parseSource(text string) (*source, []defect) {
 	list, diagnostics := parse.Text(text)
-	src := &source{text: text, statements: list, secrets: secretSpans(text)}
+	src := &source{text: text, statements: list, shown: report.NewSource(text)}
 	return src, number(text, list, diagnostics)
 }
 
@@ -70,13 +68,5 @@ func (s *source) locate(p parse.Parsed, list fault.Diagnostics) fault.Diagnostic
 	return out
 }
 
-// render draws a diagnostic with its source line and a caret; a line that may hold a password is left out.
-func (s *source) render(d fault.Diagnostic) string {
-	if !d.Located || !s.hides(d.Span.Offset) {
-		return d.Render(s.text)
-	}
-	line, column := fault.Position(s.text, d.Span.Offset)
-	d.Located = false
-	head, rest, _ := strings.Cut(d.Render(s.text), "\n")
-	return fmt.Sprintf("%s\n --> line %d, column %d (not shown, it may hold a password)\n%s", head, line, column, rest)
-}
+// render draws a diagnostic whose place counts bytes of the whole input.
+func (s *source) render(d fault.Diagnostic) string { return s.shown.Render(d) }

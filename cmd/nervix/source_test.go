@@ -65,3 +65,22 @@ func TestJoinedCommands(t *testing.T) {
 		}
 	}
 }
+
+// FuzzSource: no input makes the client fail before it sends anything, and every defect can be shown.
+func FuzzSource(f *testing.F) {
+	for _, p := range pieces {
+		f.Add(p + ";" + p)
+	}
+	f.Add("ALTER USER a WITH PASSWORD 'x\n\xff")
+	f.Fuzz(func(t *testing.T, text string) {
+		src, defects := parseSource(text)
+		for i, d := range defects {
+			if src.render(d.Diagnostic) == "" || d.statement < 1 || i > 0 && d.statement < defects[i-1].statement {
+				t.Fatal(d)
+			}
+		}
+		if len(defects) == 0 {
+			checkModels(src.statements)
+		}
+	})
+}

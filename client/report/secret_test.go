@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package report
 
 import (
 	"strings"
@@ -28,9 +28,9 @@ func TestNoPasswordIsRendered(t *testing.T) {
 		"CREATE CLIENT c TYPE X CONFIG { 'client_secret' 'hunter2' }",
 		"\xff ALTER USER a WITH PASSWORD 'hunter2'",
 	} {
-		src, _ := parseSource(text)
+		src := NewSource(text)
 		for offset := 0; offset <= len(text); offset++ {
-			got := src.render(fault.At(fault.StageCheck, fault.UserUnknown, fault.Span{Offset: offset, Length: 1}, "why", "what to do"))
+			got := src.Render(fault.At(fault.StageCheck, fault.UserUnknown, fault.Span{Offset: offset, Length: 1}, "why", "what to do"))
 			if strings.Contains(got, "hunter2") {
 				t.Fatalf("%q at %d:\n%s", text, offset, got)
 			}
@@ -49,39 +49,26 @@ func TestOtherLinesAreShown(t *testing.T) {
 		"CREATE SCHEMA s (a I64);\nSHOW NOTHING",
 		"CREATE RELAY user SCHEMA s UNBRANCHED",
 	} {
-		src, _ := parseSource(text)
+		src := NewSource(text)
 		for offset := range text {
 			if src.hides(offset) {
 				t.Errorf("%q hides byte %d", text, offset)
 			}
 		}
 	}
-	src, _ := parseSource("START;\nALTER USER a WITH PASSWORD 'x';\nSTOP")
+	src := NewSource("START;\nALTER USER a WITH PASSWORD 'x';\nSTOP")
 	if src.hides(0) || !src.hides(8) || src.hides(len(src.text)-1) {
 		t.Error("only the line of the password is left out")
 	}
 }
 
-// FuzzSource: no input makes the client fail before it sends anything, and every defect can be shown.
-func FuzzSource(f *testing.F) {
-	for _, p := range pieces {
-		f.Add(p + ";" + p)
-	}
-	f.Add("ALTER USER a WITH PASSWORD 'x\n\xff")
+func FuzzSecretsLieInTheText(f *testing.F) {
+	f.Add("ALTER USER a WITH PASSWORD 'x")
 	f.Fuzz(func(t *testing.T, text string) {
-		src, defects := parseSource(text)
-		for _, s := range src.secrets {
+		for _, s := range secretSpans(text) {
 			if s.Offset < 0 || s.Length < 0 || s.End() > len(text) {
 				t.Fatalf("%v of %d bytes", s, len(text))
 			}
-		}
-		for i, d := range defects {
-			if src.render(d.Diagnostic) == "" || d.statement < 1 || i > 0 && d.statement < defects[i-1].statement {
-				t.Fatal(d)
-			}
-		}
-		if len(defects) == 0 {
-			checkModels(src.statements)
 		}
 	})
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package report
 
 import (
 	"strings"
@@ -98,7 +98,7 @@ func (f *secretFinder) hide(start, end int) {
 }
 
 // hides says whether the line of an offset may hold a password.
-func (s *source) hides(offset int) bool {
+func (s Source) hides(offset int) bool {
 	offset = max(0, min(offset, len(s.text)))
 	start := strings.LastIndexByte(s.text[:offset], '\n') + 1
 	end := len(s.text)
