@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
@@ -117,9 +118,9 @@ func refusal(got result) (failed *Error, again bool) {
 		case wire.ClockAlreadyAttached:
 			return told(ErrClockAttached, reply.Text, reply.Hint), false
 		}
-		return told(ErrClockRefused, reply.Text, reply.Hint), false
+		return told(ErrClockRefused, reply.Text, reply.Hint).coded(fault.Code(reply.Code)), false
 	case wire.DomainClockDetachOutcome:
-		return told(ErrClockRefused, reply.Text, reply.Hint), false
+		return told(ErrClockRefused, reply.Text, reply.Hint).coded(fault.Code(reply.Code)), false
 	case wire.RequestRejected:
 		failed = rejection(reply)
 		return failed, repeatable(reply.Kind)
@@ -157,7 +158,7 @@ func (c *Client) DetachDomainClock(ctx context.Context, domain string) error {
 		}
 		return nil
 	case <-ctx.Done():
-		return c.gaveUp(ctx)
+		return c.gaveUp(ctx).coded(fault.SessionDetaching)
 	}
 }
 
@@ -211,7 +212,8 @@ func (c *Client) FollowedClocks() []string { return c.following.domains() }
 // and never holds up the session.
 //
 // While a clock waits to be restored on a new session, the call opens one; its failure is returned, and the next call tries again. When ctx
-// ends, the error is its cause. ErrClosed ends the stream.
+// ends, the error is its cause. ErrClosed ends the stream. With Config.RestoreClocks the call waits through every failure to reconnect but
+// ErrAuthentication.
 func (c *Client) NextClockEvent(ctx context.Context) (ClockEvent, error) {
 	for {
 		e, changed, interrupted := c.following.next()
@@ -222,6 +224,10 @@ func (c *Client) NextClockEvent(ctx context.Context) (ClockEvent, error) {
 			return *e, nil
 		case ctx.Err() != nil:
 			return ClockEvent{}, context.Cause(ctx)
+		case c.config.RestoreClocks:
+			if err := c.following.lockedOut(); err != nil {
+				return ClockEvent{}, err
+			}
 		case interrupted && c.lost():
 			if _, failed := c.session(ctx); failed != nil {
 				if ctx.Err() != nil {
@@ -237,6 +243,18 @@ func (c *Client) NextClockEvent(ctx context.Context) (ClockEvent, error) {
 		case <-c.life.Done():
 		}
 	}
+}
+
+// TryNextClockEvent takes the next event if one is there; it neither waits nor reconnects. It is for event loops, with Config.ClockNews and
+// Config.RestoreClocks. Errors: ErrClosed, and ErrAuthentication while the node refuses the login that would restore the clocks.
+func (c *Client) TryNextClockEvent() (event ClockEvent, ok bool, err error) {
+	if c.life.Err() != nil {
+		return ClockEvent{}, false, failure(ErrClosed, "", nil)
+	}
+	if e, _, _ := c.following.next(); e != nil {
+		return *e, true, nil
+	}
+	return ClockEvent{}, false, c.following.lockedOut()
 }
 
 // lost says whether the current session is over.

@@ -21,8 +21,8 @@ type Client struct {
 	mu      struct {
 		sync.Mutex
 		current *session
-		// transaction is the one that the current session holds open; empty for none.
-		transaction string
+		// transaction is the session that holds one open, also after it was lost and replaced; nil for none.
+		transaction *session
 		closed      bool
 	}
 	// life ends with Close.
@@ -34,6 +34,7 @@ type Client struct {
 // ErrProtocol.
 func Dial(ctx context.Context, config Config) (*Client, error) {
 	c := &Client{config: config.withDefaults(), following: newFollowing(), dialing: make(chan struct{}, 1)}
+	c.following.guard, c.following.news, c.following.monotonic = config.Guard, config.ClockNews, config.Monotonic
 	for _, server := range config.servers() {
 		address, err := ParseAddress(server)
 		if err != nil {
@@ -48,6 +49,9 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 		return nil, failed
 	}
 	c.mu.current = s
+	if config.RestoreClocks {
+		c.following.start(c.keepClocks)
+	}
 	return c, nil
 }
 
@@ -100,11 +104,11 @@ func (c *Client) session(ctx context.Context) (*session, *Error) {
 		failed  *Error
 	}
 	done := make(chan made, 1)
-	go func() { // Close waits for it: it has the place in dialing
+	go c.config.Guard.run(func() { // Close waits for it: it has the place in dialing
 		defer func() { <-c.dialing }()
 		s, failed := c.replace(old)
 		done <- made{s, failed}
-	}()
+	})
 	select {
 	case m := <-done:
 		return m.session, m.failed
@@ -117,13 +121,16 @@ func (c *Client) session(ctx context.Context) (*session, *Error) {
 func (c *Client) replace(old *session) (*session, *Error) {
 	old.close()
 	s, failed := c.connect(c.life)
+	if c.config.RestoreClocks {
+		c.following.loggedIn(failed)
+	}
 	if failed != nil {
 		if c.life.Err() != nil {
 			failed = failure(ErrClosed, "", nil)
 		}
 		return nil, failed
 	}
-	defer context.AfterFunc(c.life, func() { s.fail(failure(ErrClosed, "", nil)) })()
+	defer s.guard.after(c.life, func() { s.fail(failure(ErrClosed, "", nil)) })()
 	if failed := c.following.restore(s); failed != nil {
 		s.close()
 		return nil, failed

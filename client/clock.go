@@ -35,6 +35,8 @@ type DomainClock struct {
 	Tick *ClockTick
 	// Interrupted says that no session holds the attachment at present: the clock is the last one told, and may be old.
 	Interrupted bool
+	// TickArrived is what Config.Monotonic said when Tick came; it has no meaning without both.
+	TickArrived time.Duration
 }
 
 // At, Wait and Window are those of clock.Observed: the server's own arithmetic (C-111). A stopped or uninstalled clock and what leaves the range of an

@@ -42,6 +42,19 @@ type Config struct {
 	KeepAlive, IdleTimeout time.Duration
 	// FrameLimit is the greatest frame in bytes, 4 MiB.
 	FrameLimit int
+	// CancelWait is how long a call whose context has ended waits for the node to say what became of its request, 1 s.
+	CancelWait time.Duration
+
+	// RestoreClocks makes the client reconnect by itself while a followed clock is interrupted. Without it only calls reconnect, which a
+	// program that waits for ClockNews does not make.
+	RestoreClocks bool
+	// ClockNews, if set, is called with true when TryNextClockEvent begins to have an event or ErrAuthentication to give, and with false
+	// when it no longer has. It runs under a lock of the client: it must return at once and must not call the client.
+	ClockNews func(pending bool)
+	// Monotonic, if set, reads a monotonic clock of any origin, for DomainClock.TickArrived. It runs under the same lock.
+	Monotonic func() time.Duration
+	// Guard, if set, surrounds each goroutine of the client.
+	Guard Guard
 
 	// socket opens the socket of a connection; tests replace it.
 	socket func() (net.PacketConn, error)
@@ -64,7 +77,7 @@ func (c Config) withDefaults() Config {
 		value time.Duration
 	}{
 		{&c.ConnectTimeout, 10 * time.Second}, {&c.RequestTimeout, 120 * time.Second}, {&c.CallTimeout, 120 * time.Second},
-		{&c.KeepAlive, 5 * time.Second}, {&c.IdleTimeout, 15 * time.Second},
+		{&c.KeepAlive, 5 * time.Second}, {&c.IdleTimeout, 15 * time.Second}, {&c.CancelWait, cancelWait},
 	} {
 		if *d.field == 0 {
 			*d.field = d.value

@@ -105,7 +105,7 @@ func (c *Client) connectTo(ctx context.Context, at netip.AddrPort, tlsConfig *tl
 	open := c.config.socket
 	if open == nil {
 		open = func() (net.PacketConn, error) { return net.ListenUDP("udp", nil) }
-		watch := watchRefusal(at, refuse)
+		watch := watchRefusal(at, refuse, c.config.Guard)
 		defer watch.stop()
 	}
 	socket, err := open()
@@ -162,13 +162,13 @@ type refusalWatch struct {
 	done chan struct{}
 }
 
-func watchRefusal(at netip.AddrPort, refuse context.CancelCauseFunc) *refusalWatch {
+func watchRefusal(at netip.AddrPort, refuse context.CancelCauseFunc, guard Guard) *refusalWatch {
 	conn, err := net.Dial("udp", at.String())
 	if err != nil {
 		return &refusalWatch{}
 	}
 	w := &refusalWatch{conn: conn, done: make(chan struct{})}
-	go func() {
+	go guard.run(func() {
 		defer close(w.done)
 		// One zero byte: no QUIC packet, so a listening node drops it.
 		if _, err := conn.Write([]byte{0}); err == nil {
@@ -179,7 +179,7 @@ func watchRefusal(at netip.AddrPort, refuse context.CancelCauseFunc) *refusalWat
 		} else if refusedByHost(err) {
 			refuse(errRefused)
 		}
-	}()
+	})
 	return w
 }
 
@@ -198,7 +198,7 @@ func (s *session) greet(ctx context.Context, c Config) *Error {
 	if err != nil {
 		return failure(ErrAuthentication, "user, password or domain cannot be sent", err)
 	}
-	defer context.AfterFunc(ctx, func() { s.fail(failure(ErrConnect, "no answer to the greeting in time", nil)) })()
+	defer s.guard.after(ctx, func() { s.fail(failure(ErrConnect, "no answer to the greeting in time", nil)) })()
 	if err := s.open(ctx); err != nil {
 		return asError(err)
 	}

@@ -3,12 +3,13 @@
 // Package client speaks to a Nervix node: it executes commands, lists domains and asks for a node's state, over one QUIC session that is
 // made again when it is lost.
 //
-//	c, err := client.Dial(ctx, client.Config{Server: "nervix://127.0.0.1:47391", CAPEM: ca, User: "admin", Password: secret})
+//	config, err := client.LoadConfig("") // the context file that nervix would use
+//	c, err := client.Dial(ctx, config)
 //	outcome, err := c.Execute(ctx, client.Command{Domain: "weather", Text: "SHOW INGESTORS"})
 //
 // A command has an execution reference from before it is sent until its result is known. When a session is lost, or the server says that
 // it does not know yet, the same command is sent again under the same reference, so that it takes effect once. An error says whether the
-// command can have had an effect: it may after ErrUncertain, it did run after ErrReplyTooLarge, and after no other.
+// command can have had an effect: it may after ErrUncertain, it did run after ErrReplyTooLarge, and after no other. Code gives its stable name.
 //
 // A client can follow the clocks of domains over all its sessions:
 //
@@ -16,7 +17,7 @@
 //	for {
 //		event, err := c.NextClockEvent(ctx) // state, tick, interrupted, refused, ended
 //		known, follows := c.DomainClock("history")
-//		logical, err := known.At(utc)       // and Wait, Window, Admits: the server's own arithmetic
+//		logical, err := known.LogicalAtNS(utc) // and WaitNS, AdmitsNS: the server's own arithmetic
 //	}
 //
 // A lost session interrupts its clocks, and the next session attaches them again before anything else uses it. What nobody reads is coalesced, so

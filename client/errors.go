@@ -2,7 +2,11 @@
 
 package client
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+)
 
 // The kinds of failure. errors.Is finds them in what this package returns. After all but ErrUncertain and ErrReplyTooLarge a command had
 // no effect through this call.
@@ -52,6 +56,9 @@ type Error struct {
 	Detail string
 	// Cause is the underlying error, if there is one.
 	Cause error
+
+	// code is set where more is known than Kind says.
+	code fault.Code
 }
 
 // Error prints kind, detail, cause and reference.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
@@ -68,11 +69,14 @@ func (x *execution) run(ctx context.Context) (Outcome, *Error) {
 // attempt sends the command once. again says that a repetition may bring the result.
 func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, again bool) {
 	if x.client.transactionLost() {
-		return Outcome{}, failure(ErrTransactionLost, "the node reverts what was not committed", nil), false
+		return Outcome{}, lostTransaction(), false
 	}
 	s, failed := x.client.session(ctx)
 	if failed != nil {
 		return x.noSession(failed)
+	}
+	if x.client.transactionLost() { // between the look above and the session that took its place
+		return Outcome{}, lostTransaction(), false
 	}
 	inside := x.client.holdsTransaction(s)
 	got := s.roundTrip(ctx, x.client.config.RequestTimeout, orderedLane, x.body)
@@ -165,6 +169,9 @@ func rejection(r wire.RequestRejected) *Error {
 	}
 	if r.Text != "" {
 		detail += ": " + r.Text
+	}
+	if kind == ErrRejected && !repeatable(r.Kind) {
+		return failure(kind, detail, nil).coded(fault.SessionRequestInvalid)
 	}
 	return failure(kind, detail, nil)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/wire"
@@ -34,7 +35,13 @@ type followed struct {
 // order in which they came, and never wait; the operations on one domain come one after the other, through its gate.
 type following struct {
 	gates gates
-	mu    struct {
+	// guard, news and monotonic are those of the Config.
+	guard     Guard
+	news      func(pending bool)
+	monotonic func() time.Duration
+	// losses has a token after a session was lost.
+	losses chan struct{}
+	mu     struct {
 		sync.Mutex
 		clocks map[string]*followed
 		// asked are the attaches and detaches that wait for their replies.
@@ -45,6 +52,9 @@ type following struct {
 		// changed is closed and replaced when there is news, or a session is lost.
 		changed chan struct{}
 		closed  bool
+		// refusedLogin is why the client does not reconnect by itself; pending is what news was told last.
+		refusedLogin *Error
+		pending      bool
 	}
 	work sync.WaitGroup // detaches, and retries
 }
@@ -58,7 +68,7 @@ type asked struct {
 }
 
 func newFollowing() *following {
-	f := &following{}
+	f := &following{losses: make(chan struct{}, 1)}
 	f.gates.init()
 	f.mu.clocks, f.mu.asked, f.mu.unread = map[string]*followed{}, map[string]*asked{}, map[string]*unread{}
 	f.mu.changed = make(chan struct{})
@@ -73,10 +83,10 @@ func (f *following) start(work func()) bool {
 		return false
 	}
 	f.work.Add(1)
-	go func() {
+	go f.guard.run(func() {
 		defer f.work.Done()
 		work()
-	}()
+	})
 	return true
 }
 
@@ -84,6 +94,7 @@ func (f *following) start(work func()) bool {
 func (f *following) close() {
 	f.mu.Lock()
 	f.mu.closed = true
+	f.wakeLocked()
 	f.mu.Unlock()
 	f.work.Wait()
 }
@@ -199,6 +210,9 @@ func (f *following) tickedLocked(s carrier, b wire.DomainClockTicked) {
 		return // not newer than what is known
 	}
 	one.clock.Tick = t
+	if f.monotonic != nil {
+		one.clock.TickArrived = f.monotonic()
+	}
 	f.newsLocked(&ClockEvent{Kind: ClockTicked, Domain: b.Domain, Tick: *t})
 }
 
@@ -230,6 +244,10 @@ func (f *following) lost(s carrier) {
 		f.newsLocked(&ClockEvent{Kind: ClockInterrupted, Domain: domain})
 	}
 	f.wakeLocked()
+	select {
+	case f.losses <- struct{}{}:
+	default:
+	}
 }
 
 // newsLocked makes an event readable. The clock was changed before, so that nobody reads one older than an event.
@@ -250,9 +268,19 @@ func (f *following) newsLocked(e *ClockEvent) {
 func (f *following) dropLocked(domain string) {
 	delete(f.mu.unread, domain)
 	f.mu.line = slices.DeleteFunc(f.mu.line, func(d string) bool { return d == domain })
+	f.wakeLocked() // who waits for an instant of this clock has to look again
+}
+
+// tellLocked calls the hook when there begins or ceases to be something to take.
+func (f *following) tellLocked() {
+	if pending := len(f.mu.line) > 0 || f.mu.refusedLogin != nil; pending != f.mu.pending && f.news != nil {
+		f.mu.pending = pending
+		f.news(pending)
+	}
 }
 
 func (f *following) wakeLocked() {
+	f.tellLocked()
 	close(f.mu.changed)
 	f.mu.changed = make(chan struct{})
 }
@@ -263,10 +291,7 @@ func (f *following) next() (e *ClockEvent, changed <-chan struct{}, interrupted 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.mu.line) == 0 {
-		for _, one := range f.mu.clocks {
-			interrupted = interrupted || one.holder == nil
-		}
-		return nil, f.mu.changed, interrupted
+		return nil, f.mu.changed, f.interruptedLocked()
 	}
 	domain := f.mu.line[0]
 	f.mu.line = f.mu.line[1:]
@@ -276,7 +301,17 @@ func (f *following) next() (e *ClockEvent, changed <-chan struct{}, interrupted 
 	} else {
 		delete(f.mu.unread, domain)
 	}
+	f.tellLocked()
 	return e, nil, false
+}
+
+func (f *following) interruptedLocked() bool {
+	for _, one := range f.mu.clocks {
+		if one.holder == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // clock is the newest known clock of a domain.

@@ -6,10 +6,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
-// cancelWait is how long a call that was given up waits for the node to say what became of its request.
+// cancelWait is the default of Config.CancelWait.
 const cancelWait = time.Second
 
 // result is what one request brought: a reply, or why there is none.
@@ -27,7 +28,7 @@ func (s *session) roundTrip(ctx context.Context, bound time.Duration, lane int, 
 	defer s.forget(id)
 	frame, err := wire.EncodeClient(wire.ClientFrame{RequestID: id, Body: body}, min(s.frameLimit, int(s.node.FrameLimit)))
 	if err != nil {
-		return result{failed: failure(ErrRejected, "the request does not fit a frame", err)}
+		return result{failed: failure(ErrRejected, "the request does not fit a frame", err).coded(fault.SessionRequestInvalid)}
 	}
 	if ctx.Err() != nil {
 		return result{failed: failure(ErrCancelled, "", context.Cause(ctx))}
@@ -84,7 +85,7 @@ func (s *session) giveUp(ctx context.Context, lane int, id uint64, waiter chan w
 	if err != nil {
 		return result{failed: failed, doubt: true}
 	}
-	wait, stop := context.WithTimeout(context.Background(), cancelWait)
+	wait, stop := context.WithTimeout(context.Background(), s.cancelWait)
 	defer stop()
 	select {
 	case s.out[lane] <- frame:

@@ -37,6 +37,8 @@ type session struct {
 	frameLimit int
 	// requestTimeout bounds a request that has no bound of its own; keepAlive is the pause between signs of life, zero for none.
 	requestTimeout, keepAlive time.Duration
+	cancelWait                time.Duration
+	guard                     Guard
 	// clocks hear every frame before a caller does, and learn of the end.
 	clocks  listener
 	node    wire.HelloReply
@@ -68,7 +70,7 @@ type listener interface {
 
 func newSession(conn *quic.Conn, tr *quic.Transport, socket net.PacketConn, c Config, clocks listener) *session {
 	s := &session{conn: conn, transport: tr, socket: socket, frameLimit: c.FrameLimit, requestTimeout: c.RequestTimeout, keepAlive: c.KeepAlive, clocks: clocks,
-		over:    make(chan struct{}),
+		cancelWait: c.CancelWait, guard: c.Guard, over: make(chan struct{}),
 		welcome: make(chan wire.HelloReply, 1), out: [2]chan []byte{make(chan []byte), make(chan []byte)}}
 	s.mu.waiters = make(map[uint64]chan wire.ServerBody)
 	return s
@@ -90,14 +92,14 @@ func (s *session) open(ctx context.Context) error {
 func (s *session) start() {
 	for lane := range s.lanes {
 		s.work.Add(2)
-		go func() {
+		go s.guard.run(func() {
 			defer s.work.Done()
 			s.read(s.lanes[lane])
-		}()
-		go func() {
+		})
+		go s.guard.run(func() {
 			defer s.work.Done()
 			s.write(lane)
-		}()
+		})
 	}
 }
 
@@ -108,11 +110,11 @@ func (s *session) live(frame []byte) {
 		return
 	}
 	s.work.Add(1) // by greet, before the session is anybody's to close
-	go func() {
+	go s.guard.run(func() {
 		defer s.work.Done()
 		for pause(s.keepAlive, s.over) && s.send(controlLane, frame) {
 		}
-	}()
+	})
 }
 
 // read routes the frames of one lane until it ends. It never waits for a caller.
@@ -162,14 +164,14 @@ func (s *session) route(f wire.ServerFrame) {
 // closing gives the other lane a moment for the replies before its own ending, then ends the session.
 func (s *session) closing() {
 	s.work.Add(1) // by a reader, so the count is not zero
-	go func() {
+	go s.guard.run(func() {
 		defer s.work.Done()
 		s.pause(endingWait)
 		s.mu.Lock()
 		why := s.mu.ending
 		s.mu.Unlock()
 		s.fail(why)
-	}()
+	})
 }
 
 // pause returns after d, or when the session is over.
@@ -247,12 +249,13 @@ func (s *session) takesClocks() *Error {
 	return nil
 }
 
-// reason is why the session is over.
+// reason is why the session is over. Each caller gets a copy, into which it may write its reference.
 func (s *session) reason() *Error {
 	<-s.over
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mu.why
+	why := *s.mu.why
+	return &why
 }
 
 // lostAlready says whether the session is over.

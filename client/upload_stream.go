@@ -53,16 +53,16 @@ func (u *uploadStream) run(ctx context.Context) (wire.UploadResult, *Error) {
 	}
 	u.replies = make(chan uploadReply, 2) // all there may be, so the reader never waits
 	done := make(chan struct{})
-	go func() {
+	go u.session.guard.run(func() {
 		defer close(done)
 		u.read()
-	}()
+	})
 	defer func() {
 		u.stream.CancelRead(0)
 		u.stream.CancelWrite(0) // after Close it does nothing
 		<-done
 	}()
-	defer context.AfterFunc(ctx, func() {
+	defer u.session.guard.after(ctx, func() {
 		u.stream.CancelRead(0)
 		u.stream.CancelWrite(0)
 	})()

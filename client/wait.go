@@ -17,13 +17,13 @@ import (
 // WaitForDomainTime waits until domain time of one generation of a followed clock has reached target, and never returns nil before. utc
 // observes this host's UTC, whose offset shifts the end (see DomainClock). The clock is read again after each change; one that is uninstalled for a
 // while is waited for, and over a lost session the last known mapping goes on. Errors: clock.ErrStopped, clock.ErrStale for another
-// generation, ErrClockNotAttached when the clock is no longer followed, clock.ErrRange, clock.ErrUnschedulable, and the cause of ctx.
+// generation, ErrClockNotAttached when the clock is no longer followed, clock.ErrRange, clock.ErrUnschedulable, ErrClosed, and the cause of ctx.
 func (c *Client) WaitForDomainTime(ctx context.Context, domain string, generation ident.Generation, target vtime.Logical, utc func() vtime.UTC) error {
 	for {
-		now, follows, changed := c.following.watch(domain)
+		now, changed, failed := c.following.watch(domain)
 		switch {
-		case !follows:
-			return failure(ErrClockNotAttached, "the client does not follow the clock of domain "+domain, nil)
+		case failed != nil:
+			return failed
 		case now.Generation != generation:
 			return fault.New(fault.ClockStale, "client.WaitForDomainTime", ident.Ref{Kind: ident.KindDomain, Name: ident.Name(domain)},
 				fmt.Sprintf("generation %d is over, the clock is of generation %d", generation, now.Generation), nil)
@@ -58,11 +58,15 @@ func idle(ctx context.Context, d time.Duration, changed <-chan struct{}) error {
 }
 
 // watch is the newest known clock of a domain, and a channel that is closed when there may be a newer one.
-func (f *following) watch(domain string) (c DomainClock, follows bool, changed <-chan struct{}) {
+func (f *following) watch(domain string) (c DomainClock, changed <-chan struct{}, failed *Error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if one := f.mu.clocks[domain]; one != nil {
-		c, follows = one.clock, true
+	one := f.mu.clocks[domain]
+	switch {
+	case f.mu.closed:
+		return c, nil, failure(ErrClosed, "", nil)
+	case one == nil:
+		return c, nil, failure(ErrClockNotAttached, "the client does not follow the clock of domain "+domain, nil)
 	}
-	return c, follows, f.mu.changed
+	return one.clock, f.mu.changed, nil
 }

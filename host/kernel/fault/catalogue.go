@@ -21,6 +21,7 @@ func Catalogue() []Entry {
 		resourceFileCodes(),
 		sessionCodes(),
 		cliCodes(),
+		clientCodes(),
 		wireCodes(),
 		wasmEngineCodes(),
 		wasmCodes(),

@@ -2,7 +2,7 @@
 
 package fault
 
-// Codes of cmd/nervix. A client tells them; no node does.
+// Codes of cmd/nervix, which the client libraries share. A client tells them; no node does.
 const (
 	CLIAtomic          Code = "cli.atomic"
 	CLICancelled       Code = "cli.cancelled"
