@@ -89,7 +89,8 @@ var impure = map[string]string{
 // pureMay excepts single packages from impure.
 var pureMay = map[string]string{
 	"host/kernel/lineage sync/atomic": "", "host/ack sync/atomic": "", "host/clock sync/atomic": "",
-	"host/wire/tablegen os": "a generator reads and writes files",
+	"host/kernel/simd golang.org/x/sys/cpu": "which instructions the processor has",
+	"host/wire/tablegen os":                 "a generator reads and writes files",
 }
 
 // timeReads are the functions of package time that read or wait for the clock.

@@ -2,7 +2,11 @@
 
 package loop
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/nervix-go/nervix/host/kernel/simd"
+)
 
 const highBits = 0x8080808080808080
 
@@ -21,7 +25,7 @@ func IsASCII(s []byte) bool {
 	return v < 0x80
 }
 
-// MapASCII changes the case of ASCII letters, eight bytes at a time, and says whether all bytes were ASCII; dst is of no use if not. For
+// MapASCII changes the case of ASCII letters, by vectors and then by words, and says whether all bytes were ASCII; dst is of no use if not. For
 // bytes below 0x80 the additions carry into the top bit of a byte exactly when it is at least the first letter, and above the last one;
 // 0x20, the difference of the cases, is that top bit shifted.
 func MapASCII(dst, src []byte, up bool) bool {
@@ -30,7 +34,8 @@ func MapASCII(dst, src []byte, up bool) bool {
 		first, last = 'a', 'z'
 	}
 	from, past := (0x80-first)*ones, (0x7f-last)*ones
-	dst = dst[:len(src)]
+	done := simd.FlipCase(dst, src, byte(first))
+	dst, src = dst[done:len(src)], src[done:]
 	var seen uint64
 	for len(src) >= 16 && len(dst) >= 16 {
 		v, w := binary.LittleEndian.Uint64(src), binary.LittleEndian.Uint64(src[8:])

@@ -6,9 +6,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+
+	"github.com/nervix-go/nervix/host/kernel/simd"
 )
 
-// Finder looks for the two least common bytes of a needle at their distance, eight positions at a time, and compares there. In contrast
+// Finder looks for the two least common bytes of a needle at their distance, a vector or a word at a time, and compares there. In contrast
 // to bytes.Index its speed hardly depends on how often the first byte occurs.
 type Finder struct {
 	needle        []byte
@@ -63,6 +65,12 @@ func (f *Finder) Next(text []byte, pos int) int {
 		return -1
 	}
 	end := len(text) - n + 1 // positions below it can hold the needle
+	for ; simd.Enabled && end-pos >= simd.Width; pos++ {
+		pos += simd.SkipToPair(text[pos+f.first:end+f.first], text[pos+f.second:], byte(f.a), byte(f.b))
+		if pos < end && string(text[pos:pos+n]) == string(f.needle) {
+			return pos
+		}
+	}
 	if end-pos >= 16 {
 		x, y := text[pos+f.first:end+f.first], text[pos+f.second:end+f.second]
 		for len(x) >= 16 && len(y) >= 16 {

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/nervix-go/nervix/host/expr/loop"
+	"github.com/nervix-go/nervix/host/kernel/simd"
 )
 
 // narrowText is drawn from few bytes, so that needles occur, overlap and nearly occur.
@@ -90,4 +91,27 @@ func TestWideProducts(t *testing.T) {
 			t.Fatalf("%d * %d = %d", ua, ub, udst[0])
 		}
 	})
+}
+
+// Vectors and words find a needle, and map the text around it, at every place of texts of every length.
+func TestTextLoopsWithAndWithoutVectors(t *testing.T) {
+	defer func(before bool) { simd.Enabled = before }(simd.Enabled)
+	f := loop.NewFinder([]byte("omega"))
+	for _, simd.Enabled = range []bool{simd.Enabled, false} {
+		for n := range 140 {
+			for at := range n {
+				text, dst := bytes.Repeat([]byte("Omega`{ "), 20)[:n], make([]byte, n)
+				copy(text[at:], "omega")
+				if got, want := f.Next(text, 0), bytes.Index(text, []byte("omega")); got != want {
+					t.Fatalf("%q: found at %d, want %d", text, got, want)
+				}
+				if !loop.MapASCII(dst, text, true) || !bytes.Equal(dst, bytes.ToUpper(text)) {
+					t.Fatalf("%q: upper is %q", text, dst)
+				}
+				if text[at] = 0xc3; loop.MapASCII(dst, text, true) {
+					t.Fatalf("%q passes for ASCII", text)
+				}
+			}
+		}
+	}
 }

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simd
+
+import "golang.org/x/sys/cpu"
+
+var available = cpu.X86.HasAVX2
+
+//go:noescape
+func skipToPair(x, y []byte, a, b byte) int
+
+//go:noescape
+func flipCase(dst, src []byte, first byte) int
+
+//go:noescape
+func skipPlain(text []byte) int
+
+//go:noescape
+func readQuoted(buf []byte, cursors []Cursor, spans []Span) int
+
+//go:noescape
+func copySpans(dst, src []byte, spans []Span, offsets []int32, at int) (done, end int)

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+
+#include "textflag.h"
+
+// SPREAD fills a vector with the low byte of AX.
+#define SPREAD(x, y) VMOVD AX, x; VPBROADCASTB x, y
+
+#define STOP_BYTES \
+	MOVL $0x20, AX; SPREAD(X0, Y0); \
+	MOVL $0x22, AX; SPREAD(X1, Y1); \
+	MOVL $0x5c, AX; SPREAD(X2, Y2)
+
+// STOPS sets a bit of AX for each byte of Y3 that is not plain. One signed comparison finds control bytes and those that are not ASCII.
+#define STOPS \
+	VPCMPGTB  Y3, Y0, Y4; \
+	VPCMPEQB  Y3, Y1, Y5; \
+	VPCMPEQB  Y3, Y2, Y6; \
+	VPOR      Y4, Y5, Y4; \
+	VPOR      Y4, Y6, Y4; \
+	VPMOVMSKB Y4, AX
+
+// func skipToPair(x, y []byte, a, b byte) int
+TEXT ·skipToPair(SB), NOSPLIT, $0-64
+	MOVQ    x_base+0(FP), SI
+	MOVQ    x_len+8(FP), CX
+	MOVQ    y_base+24(FP), DI
+	MOVBLZX a+48(FP), AX
+	SPREAD(X0, Y0)
+	MOVBLZX b+49(FP), AX
+	SPREAD(X1, Y1)
+	SUBQ    $32, CX
+	MOVQ    $-32, DX
+
+next:
+	ADDQ      $32, DX
+	CMPQ      DX, CX
+	JGT       out
+	VPCMPEQB  (SI)(DX*1), Y0, Y2
+	VPCMPEQB  (DI)(DX*1), Y1, Y3
+	VPAND     Y2, Y3, Y2
+	VPMOVMSKB Y2, AX
+	TESTL     AX, AX
+	JZ        next
+	TZCNTL    AX, AX
+	ADDQ      AX, DX
+
+out:
+	MOVQ DX, ret+56(FP)
+	VZEROUPPER
+	RET
+
+// func flipCase(dst, src []byte, first byte) int
+TEXT ·flipCase(SB), NOSPLIT, $0-64
+	MOVQ    dst_base+0(FP), DI
+	MOVQ    src_base+24(FP), SI
+	MOVQ    src_len+32(FP), CX
+	MOVBLZX first+48(FP), AX
+	DECL    AX
+	SPREAD(X0, Y0)              // before the first letter
+	ADDL    $27, AX
+	SPREAD(X1, Y1)              // behind the last
+	MOVL    $0x20, AX
+	SPREAD(X2, Y2)
+	SUBQ    $32, CX
+	XORL    DX, DX
+
+next:
+	CMPQ      DX, CX
+	JGT       out
+	VMOVDQU   (SI)(DX*1), Y3
+	VPMOVMSKB Y3, AX
+	TESTL     AX, AX
+	JNZ       out
+	VPCMPGTB  Y0, Y3, Y4
+	VPCMPGTB  Y3, Y1, Y5
+	VPAND     Y4, Y5, Y4
+	VPAND     Y4, Y2, Y4
+	VPXOR     Y4, Y3, Y3
+	VMOVDQU   Y3, (DI)(DX*1)
+	ADDQ      $32, DX
+	JMP       next
+
+out:
+	MOVQ DX, ret+56(FP)
+	VZEROUPPER
+	RET
+
+// func skipPlain(text []byte) int
+TEXT ·skipPlain(SB), NOSPLIT, $0-32
+	MOVQ text_base+0(FP), SI
+	MOVQ text_len+8(FP), CX
+	STOP_BYTES
+	SUBQ $32, CX
+	MOVQ $-32, DX
+
+next:
+	ADDQ    $32, DX
+	CMPQ    DX, CX
+	JGT     out
+	VMOVDQU (SI)(DX*1), Y3
+	STOPS
+	TESTL   AX, AX
+	JZ      next
+	TZCNTL  AX, AX
+	ADDQ    AX, DX
+
+out:
+	MOVQ DX, ret+24(FP)
+	VZEROUPPER
+	RET
+
+// func readQuoted(buf []byte, cursors []Cursor, spans []Span) int
+// It looks at two vectors a turn: most texts end in the first turn, so that the branch is predicted.
+TEXT ·readQuoted(SB), NOSPLIT, $0-80
+	MOVQ buf_base+0(FP), SI
+	MOVQ buf_len+8(FP), R8
+	MOVQ cursors_base+24(FP), DI
+	MOVQ spans_base+48(FP), R9
+	STOP_BYTES
+	SUBQ $64, R8
+	XORL CX, CX
+
+cursor:
+	CMPQ CX, cursors_len+32(FP)
+	JGE  out
+	MOVL (DI), BX               // At
+	MOVL 4(DI), R10             // End
+	MOVL 8(DI), R11             // Row
+	CMPQ R10, R8
+	JGT  out
+	CMPQ BX, R10
+	JGE  out
+	CMPQ R11, spans_len+56(FP)
+	JGE  out
+	CMPB (SI)(BX*1), $0x22
+	JNE  out
+	INCQ BX
+	LEAQ -64(BX), DX
+
+scan:
+	ADDQ    $64, DX
+	CMPQ    DX, R10
+	JGE     out
+	VMOVDQU (SI)(DX*1), Y3
+	STOPS
+	MOVL    AX, R12
+	VMOVDQU 32(SI)(DX*1), Y3
+	STOPS
+	SHLQ    $32, AX
+	ORQ     R12, AX
+	JZ      scan
+	TZCNTQ  AX, AX
+	ADDQ    AX, DX
+	CMPQ    DX, R10
+	JGE     out
+	CMPB    (SI)(DX*1), $0x22
+	JNE     out
+	LEAL    1(DX), AX
+	MOVL    AX, (DI)
+	SUBL    BX, DX
+	MOVL    BX, (R9)(R11*8)
+	MOVL    DX, 4(R9)(R11*8)
+	ADDQ    $12, DI
+	INCQ    CX
+	JMP     cursor
+
+out:
+	MOVQ CX, ret+72(FP)
+	VZEROUPPER
+	RET
+
+// func copySpans(dst, src []byte, spans []Span, offsets []int32, at int) (done, end int)
+TEXT ·copySpans(SB), NOSPLIT, $0-120
+	MOVQ dst_base+0(FP), DI
+	MOVQ dst_len+8(FP), R11
+	MOVQ src_base+24(FP), SI
+	MOVQ src_len+32(FP), R10
+	MOVQ spans_base+48(FP), R8
+	MOVQ offsets_base+72(FP), R9
+	MOVQ at+96(FP), DX
+	SUBQ $32, R10
+	SUBQ $32, R11
+	XORL CX, CX
+
+span:
+	CMPQ CX, spans_len+56(FP)
+	JGE  out
+	MOVL (R8)(CX*8), AX       // Begin
+	MOVL 4(R8)(CX*8), BX      // Size
+	LEAQ (AX)(BX*1), R12
+	CMPQ R12, R10
+	JGT  out
+	MOVQ R11, R12
+	SUBQ BX, R12
+	CMPQ DX, R12
+	JGT  out
+	MOVL DX, (R9)(CX*4)
+	ADDQ SI, AX
+	LEAQ (DI)(DX*1), R12
+	ADDQ BX, DX
+	INCQ CX
+
+move:
+	VMOVDQU (AX), Y0
+	VMOVDQU Y0, (R12)
+	ADDQ    $32, AX
+	ADDQ    $32, R12
+	SUBQ    $32, BX
+	JGT     move
+	JMP     span
+
+out:
+	MOVQ CX, done+104(FP)
+	MOVQ DX, end+112(FP)
+	VZEROUPPER
+	RET

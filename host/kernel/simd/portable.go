@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !amd64
+
+package simd
+
+const available = false
+
+func skipToPair(x, y []byte, a, b byte) int { return 0 }
+
+func flipCase(dst, src []byte, first byte) int { return 0 }
+
+func skipPlain(text []byte) int { return 0 }
+
+func readQuoted(buf []byte, cursors []Cursor, spans []Span) int { return 0 }
+
+func copySpans(dst, src []byte, spans []Span, offsets []int32, at int) (done, end int) { return 0, at }

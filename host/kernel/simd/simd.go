@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package simd holds the loops over text that use vector instructions: AVX2, in Go assembly, chosen at run time.
+//
+// Each function does as much of the beginning of its work as it can and says how much that was: nothing, where there are no vectors. The
+// caller goes on from there in portable code, so that code is complete and in use on every machine. Assembly has no bounds checks, so each
+// loop checks its own: no argument makes a function touch memory outside its slices.
+package simd
+
+// Width is the bytes of one vector. Functions that read or write whole vectors stop this far before the end of a slice.
+const Width = 32
+
+// Enabled says whether vectors are used; GODEBUG=cpu.avx2=off clears it. Tests clear it to compare both ways, while nothing else runs.
+var Enabled = available
+
+// Span is where a text stands in a buffer.
+type Span struct{ Begin, Size uint32 }
+
+// Cursor is the place At in a document that ends before End and becomes the row Row.
+type Cursor struct{ At, End, Row uint32 }
+
+// SkipToPair returns a number of leading positions i at which it is not true that x[i] == a and y[i] == b. It stops at the first where it
+// is, or fewer than Width before the end.
+func SkipToPair(x, y []byte, a, b byte) int {
+	if !Enabled {
+		return 0
+	}
+	return skipToPair(x[:min(len(x), len(y))], y, a, b)
+}
+
+// FlipCase copies leading ASCII from src to dst, changing the case of the 26 letters from first ('a' or 'A') on, and returns its length.
+func FlipCase(dst, src []byte, first byte) int {
+	if !Enabled {
+		return 0
+	}
+	return flipCase(dst, src[:min(len(src), len(dst))], first)
+}
+
+// SkipPlain returns a number of leading bytes that are plain: ASCII, and no quote, backslash or byte below 0x20.
+func SkipPlain(text []byte) int {
+	if !Enabled {
+		return 0
+	}
+	return skipPlain(text)
+}
+
+// ReadQuoted moves leading cursors over the plain text in quotes that they stand at, notes it in spans at their rows, and returns their number.
+func ReadQuoted(buf []byte, cursors []Cursor, spans []Span) int {
+	if !Enabled {
+		return 0
+	}
+	return readQuoted(buf, cursors, spans)
+}
+
+// CopySpans copies leading spans of src to dst[at:], one behind the other, and notes in offsets where each begins. It returns their number
+// and where they end; up to Width bytes behind that are overwritten. It stops at a span outside src.
+func CopySpans(dst, src []byte, spans []Span, offsets []int32, at int) (done, end int) {
+	if !Enabled || at < 0 {
+		return 0, at
+	}
+	return copySpans(dst, src, spans[:min(len(spans), len(offsets))], offsets, at)
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simd
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"os"
+	"syscall"
+	"testing"
+)
+
+// fenced gives a page behind which every access ends the process.
+func fenced(t *testing.T) []byte {
+	page := os.Getpagesize()
+	b, err := syscall.Mmap(-1, 0, 2*page, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Munmap(b) })
+	if err := syscall.Mprotect(b[page:], syscall.PROT_NONE); err != nil {
+		t.Fatal(err)
+	}
+	return b[:page]
+}
+
+func plainPrefix(b []byte) (n int) {
+	for n < len(b) && b[n] >= 0x20 && b[n] < 0x80 && b[n] != '"' && b[n] != '\\' {
+		n++
+	}
+	return n
+}
+
+func TestLoopsAreRightAndStayInsideTheirSlices(t *testing.T) {
+	from, to, r := fenced(t), fenced(t), rand.New(rand.NewPCG(1, 2))
+	for range 10_000 {
+		src, dst := from[len(from)-1-r.IntN(300):], to[len(to)-r.IntN(300):]
+		for i := range src {
+			if src[i] = "@AZ[`az{ \x7f"[r.IntN(10)]; r.IntN(40) == 0 {
+				src[i] = []byte{'"', byte(r.Uint32())}[r.IntN(2)]
+			}
+		}
+		if n, want := SkipPlain(src), plainPrefix(src); n > want || Enabled && n != want && n+Width <= len(src) {
+			t.Fatalf("%q: %d plain bytes", src, n)
+		}
+		n := SkipToPair(src, src[1:], 'a', 'z')
+		if bytes.Contains(src[:n+1], []byte("az")) || Enabled && n+Width < len(src) && string(src[n:n+2]) != "az" {
+			t.Fatalf("%q: pair at %d", src, n)
+		}
+		if n := FlipCase(dst, src, 'a'); !bytes.Equal(dst[:n], bytes.ToUpper(src[:n])) {
+			t.Fatalf("%q: upper is %q", src, dst[:n])
+		}
+		if n := FlipCase(dst, src, 'A'); !bytes.Equal(dst[:n], bytes.ToLower(src[:n])) {
+			t.Fatalf("%q: lower is %q", src, dst[:n])
+		}
+		s, at := Span{r.Uint32N(300), r.Uint32N(100)}, r.IntN(300)
+		if n, end := CopySpans(dst, src, []Span{s}, []int32{0}, at); n == 1 && !bytes.Equal(dst[at:end], src[s.Begin:][:s.Size]) {
+			t.Fatalf("%q: copy of %v is %q", src, s, dst[at:end])
+		}
+		quote := bytes.IndexByte(src, '"')
+		c, spans := []Cursor{{uint32(quote), r.Uint32N(400), r.Uint32N(2)}}, []Span{{}}
+		if ReadQuoted(src, c, spans) == 1 {
+			want := Span{uint32(quote + 1), uint32(plainPrefix(src[quote+1:]))}
+			if spans[0] != want || c[0].At != want.Begin+want.Size+1 || c[0].At > c[0].End || src[c[0].At-1] != '"' {
+				t.Fatalf("%q: %v, %v", src, c, spans)
+			}
+		}
+	}
+}
