@@ -9,9 +9,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/kernel/simd"
 )
 
-// column is one Arrow column in the making. Rows are written at an index, so writing a row again is the rollback of a rejected one.
+// column is one Arrow column in the making. Each payload has a row, which may be written again; those of rejected payloads are removed at the end.
 type column struct {
 	fixed    *memory.Buffer // values of a fixed width, or the offsets of texts
 	text     *memory.Buffer // the bytes of texts
@@ -27,14 +29,14 @@ type column struct {
 }
 
 // span is where a text stands in the payload column; the values of a Binary column stay below 2^31, which leaves room for the mark.
-type span struct{ begin, size uint32 }
+type span = simd.Span
 
 const escapedMark = 1 << 31
 
 func newSpan(begin, end int, escaped bool) span {
-	s := span{uint32(begin), uint32(end - begin)}
+	s := span{Begin: uint32(begin), Size: uint32(end - begin)}
 	if escaped {
-		s.begin |= escapedMark
+		s.Begin |= escapedMark
 	}
 	return s
 }
@@ -114,12 +116,59 @@ func (c *column) setBit(row int, v bool) {
 	}
 }
 
+// remove takes rows, which ascend, out of the count there are.
+func (c *column) remove(op operation, rows []int, count int) {
+	if c.valid != nil {
+		removeBits(c.valid, rows, count)
+	}
+	switch op {
+	case opString:
+		without(c.spans, rows)
+	case opBool:
+		removeBits(c.data, rows, count)
+	case opInt8:
+		without(c.data, rows)
+	case opInt16:
+		without(c.u16, rows)
+	case opInt32, opF32:
+		without(c.u32, rows)
+	default:
+		without(c.u64, rows)
+	}
+}
+
+// without removes one or more rows in place.
+func without[T any](values []T, rows []int) []T {
+	w := rows[0]
+	for i, r := range rows {
+		next := len(values)
+		if i+1 < len(rows) {
+			next = rows[i+1]
+		}
+		w += copy(values[w:], values[r+1:next])
+	}
+	return values[:w]
+}
+
+func removeBits(bits []byte, rows []int, count int) {
+	w := rows[0]
+	for r := w; r < count; r++ {
+		if len(rows) > 0 && rows[0] == r {
+			rows = rows[1:]
+			continue
+		}
+		bitutil.SetBitTo(bits, w, bitutil.BitIsSet(bits, r))
+		w++
+	}
+	bitutil.SetBitsTo(bits, int64(w), int64(count-w), false)
+}
+
 // copyStrings is the second pass: offsets and bytes of a text column. It returns false if they do not fit an int32.
 func (c *column) copyStrings(mem memory.Allocator, buf []byte, rows int) bool {
 	spans := c.spans[:rows]
 	total := 0
 	for _, s := range spans {
-		total += int(s.size)
+		total += int(s.Size)
 	}
 	if total > math.MaxInt32 {
 		return false
@@ -127,15 +176,21 @@ func (c *column) copyStrings(mem memory.Allocator, buf []byte, rows int) bool {
 	c.fixed = memory.NewResizableBuffer(mem)
 	c.fixed.Resize(4 * (rows + 1))
 	c.text = memory.NewResizableBuffer(mem)
-	c.text.Resize(total + 16) // room to copy by 16 bytes
+	c.text.Resize(total + simd.Width) // room to copy by vectors
 	offsets := arrow.Int32Traits.CastFromBytes(c.fixed.Bytes())[:rows+1]
 	dst := c.text.Bytes()
 	w := 0
-	for r, s := range spans {
+	for r := 0; r < rows; r++ {
+		// The mark puts a text with escapes outside every source, so that vectors stop at it.
+		n, end := simd.CopySpans(dst, buf[:min(len(buf), math.MaxInt32)], spans[r:], offsets[r:], w)
+		if r, w = r+n, end; r == rows {
+			break
+		}
+		s := spans[r]
 		offsets[r] = int32(w)
-		begin, size := int(s.begin&^escapedMark), int(s.size)
+		begin, size := int(s.Begin&^escapedMark), int(s.Size)
 		switch {
-		case s.begin&escapedMark != 0:
+		case s.Begin&escapedMark != 0:
 			w += unescape(dst[w:], buf[begin:begin+size])
 			continue
 		case size <= 16 && begin+16 <= len(buf):
@@ -147,7 +202,7 @@ func (c *column) copyStrings(mem memory.Allocator, buf []byte, rows int) bool {
 		w += size
 	}
 	offsets[rows] = int32(w)
-	clear(dst[w:min(w+16, len(dst))])
+	clear(dst[w:min(w+simd.Width, len(dst))])
 	c.text.ResizeNoShrink(w)
 	return true
 }

@@ -63,6 +63,10 @@ func runDecode(t *testing.T, d *datadriven.TestData, plan *Plan) string {
 		}
 		payloads = append(payloads, []byte(line))
 	}
+	for _, payload := range payloads {
+		agreeAmong(t, plan, payloads[0], payload)
+		agreeAmong(t, plan, payload, payloads[0])
+	}
 	rows, rejects := decodeAll(t, plan.NewDecoder(), payloads...)
 	var b strings.Builder
 	for i := range payloads {

@@ -3,6 +3,8 @@
 package jsoncodec
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
@@ -14,12 +16,12 @@ import (
 // maxDepth is the deepest nesting of a payload, its own object counted (Q52).
 const maxDepth = 128
 
-// decoder implements codec.Decoder. All state but next belongs to one call.
+// decoder implements codec.Decoder. Only guesses outlive a call: next, skeletons and days.
 type decoder struct {
 	plan *Plan
 	buf  []byte // the values of the whole payload column: reading ahead of a payload is allowed
 	end  int    // where the payload in work ends
-	row  int    // the free row of the columns
+	row  int    // the row of the payload in work
 	cols []column
 	// attempt numbers the payloads of this decoder's life, from 1; seen holds the attempt in which a field was last met.
 	attempt uint64
@@ -28,6 +30,15 @@ type decoder struct {
 	next    []int
 	bad     failure
 	scratch []byte
+
+	skeletons   []*skeleton
+	rest        int // blocks until the next skeleton may be learnt
+	setbacks    int
+	tracing     bool
+	traced      []member // of the payload in work, while tracing
+	days        []day    // by field
+	block, live [blockRows]cursor
+	refused     []int // rows of rejected payloads
 }
 
 // NewDecoder makes a decoder for one lane.
@@ -37,41 +48,40 @@ func (p *Plan) NewDecoder() codec.Decoder {
 		d.next[i] = (i + 1) % len(p.fields)
 	}
 	d.next[len(p.fields)] = 0
+	d.days = make([]day, len(p.fields))
 	return d
 }
 
 // Decode implements codec.Decoder. req P-020: a rejected payload drops only its own partial row.
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
-	count := len(rows)
+	out := codec.Decoded{Rows: slices.Clone(rows)}
 	if rows == nil {
-		count = payloads.Len()
+		out.Rows = make([]int32, payloads.Len())
+		for r := range out.Rows {
+			out.Rows[r] = int32(r)
+		}
 	}
-	out := codec.Decoded{Rows: make([]int32, 0, count)}
-	offsets := payloads.ValueOffsets()
-	d.buf, d.row = nil, 0
+	count := len(out.Rows)
+	d.buf, d.refused = nil, d.refused[:0]
 	if values := payloads.Data().Buffers()[2]; values != nil {
 		d.buf = values.Bytes()
 	}
 	for i := range d.cols {
 		d.cols[i].open(mem, d.plan.fields[i].op, d.plan.fields[i].optional, count)
 	}
-	for n := range count {
-		r := int32(n)
-		if rows != nil {
-			r = rows[n]
+	for from := 0; from < count; from += blockRows {
+		for _, c := range d.bySkeletons(d.cursors(payloads, out.Rows, from)) {
+			if !d.general(c) {
+				d.refused = append(d.refused, int(c.Row))
+				out.Rejects = append(out.Rejects, d.reject(out.Rows[c.Row], int(c.At)))
+			}
 		}
-		begin, end := 0, 0
-		if payloads.IsValid(int(r)) {
-			begin, end = int(offsets[r]), int(offsets[r+1])
+	}
+	if len(d.refused) > 0 {
+		for i := range d.cols {
+			d.cols[i].remove(d.plan.fields[i].op, d.refused, count)
 		}
-		d.end = end
-		d.attempt++
-		if d.payload(begin) {
-			out.Rows = append(out.Rows, r)
-			d.row++
-			continue
-		}
-		out.Rejects = append(out.Rejects, d.reject(r, begin))
+		out.Rows = without(out.Rows, d.refused)
 	}
 	if err := d.finish(mem, &out); err != nil {
 		return codec.Decoded{}, err
@@ -79,10 +89,31 @@ func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 	return out, nil
 }
 
+// cursors stand at the beginnings of the block of payloads that starts with rows[from]. A null payload is an empty one.
+func (d *decoder) cursors(payloads *array.Binary, rows []int32, from int) []cursor {
+	offsets, nulls := payloads.ValueOffsets(), payloads.Data().NullN() != 0
+	block := d.block[:min(blockRows, len(rows)-from)]
+	for k, r := range rows[from:][:len(block)] {
+		begin, end := offsets[r], offsets[r+1]
+		if begin|end < 0 || nulls && payloads.IsNull(int(r)) {
+			begin, end = 0, 0
+		}
+		block[k] = cursor{At: uint32(begin), End: uint32(end), Row: uint32(from + k)}
+	}
+	return block
+}
+
+// general reads a payload of any shape, whatever its row holds. It alone refuses payloads.
+func (d *decoder) general(c cursor) bool {
+	d.end, d.row = int(c.End), int(c.Row)
+	d.attempt++
+	return d.payload(int(c.At))
+}
+
 // finish makes the columns, in schema order.
 func (d *decoder) finish(mem memory.Allocator, out *codec.Decoded) error {
 	for i := range d.cols {
-		if d.plan.fields[i].op == opString && !d.cols[i].copyStrings(mem, d.buf, d.row) {
+		if d.plan.fields[i].op == opString && !d.cols[i].copyStrings(mem, d.buf, out.Len()) {
 			for j := range d.cols {
 				d.cols[j].drop()
 			}
@@ -92,13 +123,13 @@ func (d *decoder) finish(mem memory.Allocator, out *codec.Decoded) error {
 	out.Columns = makeColumns(len(d.cols))
 	for i := range d.cols {
 		f := &d.plan.fields[i]
-		out.Columns[f.column] = d.cols[i].array(d.plan.schema.Field(f.column).Type.Arrow(), f.op, d.row)
+		out.Columns[f.column] = d.cols[i].array(d.plan.schema.Field(f.column).Type.Arrow(), f.op, out.Len())
 	}
 	d.buf = nil
 	return nil
 }
 
-// payload reads one payload into the free row. If it returns false, d.bad says why.
+// payload reads one payload into its row. If it returns false, d.bad says why.
 func (d *decoder) payload(i int) bool {
 	buf := d.buf
 	if i = d.skipSpace(i); i >= d.end {
@@ -149,6 +180,7 @@ func (d *decoder) members(i int) int {
 			}
 		}
 		// 3. The value.
+		begin := i
 		if f < 0 {
 			i = d.skipValue(i)
 		} else {
@@ -164,11 +196,10 @@ func (d *decoder) members(i int) int {
 		if i < 0 {
 			return -1
 		}
+		d.trace(f, begin, i)
 		// 4. What follows.
-		if i >= end || buf[i] <= ' ' {
-			if i = d.skipSpace(i); i >= end {
-				return d.failEndAt(i)
-			}
+		if i = d.skipSpace(i); i >= end {
+			return d.failEndAt(i)
 		}
 		if buf[i] == '}' {
 			return d.complete(i+1, met)
@@ -202,7 +233,7 @@ func (d *decoder) complete(i, met int) int {
 	return i
 }
 
-// value reads the value of a field at i into the free row and returns what is behind it; -1 if it failed.
+// value reads the value of a field at i into its row and returns what is behind it; -1 if it failed.
 func (d *decoder) value(f *field, c *column, index, i int) int {
 	if d.buf[i] == 'n' {
 		return d.null(f, c, index, i)

@@ -12,12 +12,13 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // maxScalar bounds what a number, boolean or time takes when written; slack lets words be stored whole.
 const (
 	maxScalar = 40
-	slack     = 32
+	slack     = 64
 )
 
 // encoder implements codec.Encoder. All state but average belongs to one call.
@@ -29,9 +30,15 @@ type encoder struct {
 	w    int
 	// rowMost is the most a row takes without its texts.
 	rowMost int
-	// average is the size of a row last time, to begin with enough memory.
+	// average is the size of a row without its texts last time, to begin with enough memory.
 	average int
 	bad     failure
+	// begin is where the row in work begins.
+	begin int
+	// texts is the size of all texts of the record.
+	texts int
+	// quickMost is the most texts of a record that quickRow writes: escaped, a row of them stays below the payload limit.
+	quickMost int
 }
 
 // source is a column to be read, by the views its type has.
@@ -44,6 +51,14 @@ type source struct {
 	u64     []uint64
 	offsets []int32
 	text    []byte
+	// The bytes text[plainFrom:plainTo] are known to need no escape.
+	plainFrom, plainTo int
+	// u8 holds booleans from the bit firstBit on.
+	firstBit int
+	// date is `"2006-01-02T` of the day that begins at midnight; empty before the first time.
+	date     [16]byte
+	midnight int64
+	field    *field
 }
 
 // NewEncoder makes an encoder for one lane.
@@ -52,6 +67,7 @@ func (p *Plan) NewEncoder() codec.Encoder {
 	for _, f := range p.fields {
 		e.rowMost += len(f.prefix.text) + maxScalar
 	}
+	e.quickMost = (types.MaxPayload - e.rowMost) / 6
 	return e
 }
 
@@ -70,15 +86,20 @@ func (e *encoder) Encode(mem memory.Allocator, record arrow.RecordBatch, rows []
 	offsetBuf.Resize(4 * (count + 1))
 	offsets := arrow.Int32Traits.CastFromBytes(offsetBuf.Bytes())
 	e.buf, e.out, e.w = memory.NewResizableBuffer(mem), nil, 0 // out is stale after a call that failed
-	e.grow(count*(e.average+e.average/8) + e.rowMost)
+	texts := e.texts * count / max(int(record.NumRows()), 1)
+	e.grow(count*(e.average+e.average/8) + min(texts, types.MaxPayload/2) + e.rowMost)
+	write := (*encoder).row
+	if e.texts <= e.quickMost {
+		write = (*encoder).quickRow
+	}
 	for n := range count {
 		r := n
 		if rows != nil {
 			r = int(rows[n])
 		}
-		begin := e.w
-		if !e.row(r) {
-			e.w = begin
+		e.begin = e.w
+		if !write(e, r) {
+			e.w = e.begin
 			out.Rejects = append(out.Rejects, e.reject(int32(r)))
 			continue
 		}
@@ -93,7 +114,7 @@ func (e *encoder) Encode(mem memory.Allocator, record arrow.RecordBatch, rows []
 	offsets[0] = 0
 	good := len(out.Rows)
 	if good > 0 {
-		e.average = e.w / good
+		e.average = min(max(e.w-texts, 0)/good, e.rowMost)
 	}
 	e.buf.ResizeNoShrink(e.w)
 	offsetBuf.ResizeNoShrink(4 * (good + 1))
@@ -112,15 +133,16 @@ func (e *encoder) bind(record arrow.RecordBatch) error {
 	if int(record.NumCols()) != e.plan.schema.Len() {
 		return fault.New(fault.CodecMisuse, "jsoncodec.Encode", ident.Ref{}, "the record has another number of columns than SCHEMA "+string(e.plan.schema.Name()), nil)
 	}
+	e.texts = 0
 	for i := range e.plan.fields {
 		f, s := &e.plan.fields[i], &e.cols[i]
 		a := record.Column(f.column)
 		if want := e.plan.schema.Field(f.column).Type.Arrow(); !arrow.TypeEqual(a.DataType(), want) {
 			return fault.New(fault.CodecMisuse, "jsoncodec.Encode", ident.Ref{}, "column "+f.name+" is "+a.DataType().String()+", not "+want.String(), nil)
 		}
-		*s = source{array: a, nulls: a.NullN() > 0}
+		*s = source{field: f, array: a, nulls: a.NullN() > 0}
 		buffers, from, n := a.Data().Buffers(), a.Data().Offset(), a.Len()
-		if f.op == opBool || n == 0 {
+		if n == 0 {
 			continue
 		}
 		fixed := buffers[1].Bytes()
@@ -130,6 +152,9 @@ func (e *encoder) bind(record arrow.RecordBatch) error {
 			if buffers[2] != nil {
 				s.text = buffers[2].Bytes()
 			}
+			e.texts += int(s.offsets[n] - s.offsets[0])
+		case opBool:
+			s.u8, s.firstBit = fixed, from
 		case opInt8:
 			s.u8 = fixed[from : from+n]
 		case opInt16:
@@ -148,7 +173,7 @@ func (e *encoder) grow(n int) {
 	if e.w+n <= len(e.out) {
 		return
 	}
-	e.buf.Resize(max(e.w+n, 2*len(e.out)))
+	e.buf.Resize(max(e.w+n, len(e.out)+len(e.out)/2))
 	e.out = e.buf.Bytes()
 }
 
@@ -157,7 +182,6 @@ func (e *encoder) row(r int) bool {
 	if e.w+e.rowMost > len(e.out) {
 		e.grow(e.rowMost)
 	}
-	begin := e.w
 	for i := range e.plan.fields {
 		f, c := &e.plan.fields[i], &e.cols[i]
 		if c.nulls && c.array.IsNull(r) {
@@ -171,17 +195,27 @@ func (e *encoder) row(r int) bool {
 			copy(e.out[e.w:], p.text)
 		}
 		e.w += len(p.text)
-		if !e.value(f, c, i, r) {
+		if !e.value(f, c, i, r) || !e.fits(1, i) {
 			return false
 		}
 	}
-	if e.w == begin {
+	e.brace()
+	return true
+}
+
+// brace makes an object of the members written.
+func (e *encoder) brace() {
+	if e.w == e.begin {
 		e.w++
 	}
-	e.out[begin] = '{' // in place of the first comma
+	e.out[e.begin] = '{' // in place of the first comma
 	e.out[e.w] = '}'
 	e.w++
-	return true
+}
+
+// fits says whether the row in work may have n more bytes.
+func (e *encoder) fits(n, index int) bool {
+	return e.w-e.begin+n <= types.MaxPayload || e.fail(index, "makes the row "+types.BeyondMaxPayload)
 }
 
 func (e *encoder) value(f *field, c *source, index, r int) bool {

@@ -208,6 +208,8 @@ func compare(t tester, p *Plan, good, payload []byte) {
 	if got, accepted := alone[0]; accepted != ok || got != want {
 		t.Fatalf("%q\n  got %q %v\n want %q %v", payload, got, rejects, want, ok)
 	}
+	agreeAmong(t, p, good, payload)
+	agreeAmong(t, p, payload, good)
 	neighbour, _ := reference(p, good)
 	rows, rejects := decodeAll(t, p.NewDecoder(), good, payload, payload, good)
 	if rows[0] != neighbour || rows[3] != neighbour || rows[1] != alone[0] || rows[2] != alone[0] || len(rows)+len(rejects) != 4 {

@@ -56,7 +56,7 @@ func (d *decoder) textSlow(begin, i int) (quote int, escaped bool) {
 			if !d.earlier(begin, i, foreign) {
 				return -1, false
 			}
-			escaped = true
+			escaped, begin, foreign = true, i, false // what was checked is not checked again at the next escape
 			n := d.escape(i)
 			if n < 0 {
 				return -1, false

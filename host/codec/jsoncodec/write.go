@@ -157,6 +157,9 @@ func (e *encoder) datetime(ns int64) {
 
 // text writes a string: eight bytes are copied and looked at together.
 func (e *encoder) text(src []byte, i, end, index int) bool {
+	if !e.fits(end-i, index) {
+		return false
+	}
 	if need := end - i + 2 + e.rowMost; e.w+need > len(e.out) {
 		e.grow(need)
 	}
@@ -186,7 +189,9 @@ func (e *encoder) text(src []byte, i, end, index int) bool {
 			}
 		}
 		i, w = i+clean, w+clean
-		e.w = w
+		if e.w = w; !e.fits(end-i, index) {
+			return false
+		}
 		e.grow(end - i + 8 + e.rowMost) // an escape takes up to 6 bytes
 		out = e.out
 		w += len(appendEscaped(out[w:w], src[i]))
