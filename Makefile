@@ -42,12 +42,23 @@ generate:
 soak:
 	NERVIX_SOAK=1 $(GO) test -tags invariants -count=1 -timeout 60m ./...
 
-# The figures of README.md; bench/peers brings Benthos and its dependencies.
-bench: build
-	@mkdir -p bench-out
+# The figures of docs/performance.md; bench/peers brings Benthos and its dependencies.
+bench: build bench-out/python/ready
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .
-	$(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -peers bench-out/peers
+	$(NDJSON) -peers bench-out/peers
+
+# File to file alone, without Benthos. For example: make bench-ndjson NDJSON_FLAGS='-contenders run,duckdb -parts way'
+NDJSON = $(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -python bench-out/python/bin/python $(NDJSON_FLAGS)
+.PHONY: bench-ndjson
+bench-ndjson: build bench-out/python/ready
+	$(NDJSON)
+
+# DuckDB and Polars, the baselines, in a Python environment of their own.
+bench-out/python/ready: bench/ndjson/requirements.txt
+	python3 -m venv bench-out/python
+	bench-out/python/bin/pip install --quiet -r $<
+	@touch $@
 
 licenses:
 	@cd tools && $(GO) build -o ../$(BIN)/licenses ./licenses

@@ -4,12 +4,65 @@ package main
 
 import (
 	"bufio"
+	_ "embed"
 	"encoding/json"
+	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
+
+type contender struct {
+	name string
+	run  func() (result, error)
+	// lacks is the flag that has to name its program first.
+	lacks string
+	// tenfold says that it gets ten times the file too; reorders, that it may write rows in any order.
+	tenfold, reorders bool
+}
+
+//go:embed engines.py
+var engines string
+
+// choose gives the contenders of a list with commas; of an empty one, all that can run.
+func (b bench) choose(names string) ([]contender, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	unset := func(flag, value string) string {
+		if value == "" {
+			return flag
+		}
+		return ""
+	}
+	all := []contender{
+		{name: "run", tenfold: true, run: command(b.nervixd, "run", b.place("pipeline.nspl", pipeline), "--file-root", b.dir)},
+		{name: "node", tenfold: true, run: b.node},
+		{name: "duckdb", tenfold: true, lacks: unset("-python", b.python), run: command(b.python, "-c", engines, "duckdb", b.input(), b.output())},
+		{name: "polars", lacks: unset("-python", b.python), run: command(b.python, "-c", engines, "polars", b.input(), b.output())},
+		{name: "kernels", run: command(self, "-dir", b.dir, "-mode", "kernels")},
+		{name: "loop", run: command(self, "-dir", b.dir, "-mode", "loop")},
+		{name: "benthos", reorders: true, lacks: unset("-peers", b.peers), run: command(b.peers, "run", b.place("benthos.yaml", benthos))},
+	}
+	if names == "" {
+		return slices.DeleteFunc(all, func(c contender) bool { return c.lacks != "" }), nil
+	}
+	var chosen []contender
+	for name := range strings.SplitSeq(names, ",") {
+		i := slices.IndexFunc(all, func(c contender) bool { return c.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("-contenders: %q is unknown or named twice; -help lists them", name)
+		}
+		if all[i].lacks != "" {
+			return nil, fmt.Errorf("-contenders: %s needs %s", name, all[i].lacks)
+		}
+		chosen = append(chosen, all[i])
+		all = slices.Delete(all, i, i+1)
+	}
+	return chosen, nil
+}
 
 const pipeline = `
 CREATE DOMAIN b; USE b;
@@ -32,12 +85,6 @@ CREATE EMITTER e FROM z TO FILE files PATH 'out.ndjson' MODE ACK RETRY POLICY BA
 START;
 `
 
-func nervixCommand(nervixd, dir string) []string {
-	file := filepath.Join(dir, "pipeline.nspl")
-	check(os.WriteFile(file, []byte(strings.ReplaceAll(pipeline, "@ROOT@", dir)), 0o644))
-	return []string{nervixd, "run", file, "--file-root", dir}
-}
-
 const benthos = `
 http: { enabled: false }
 logger: { level: ERROR }
@@ -56,12 +103,6 @@ output:
     path: @ROOT@/out.ndjson
     codec: lines
 `
-
-func benthosCommand(binary, dir string) []string {
-	file := filepath.Join(dir, "benthos.yaml")
-	check(os.WriteFile(file, []byte(strings.ReplaceAll(benthos, "@ROOT@", dir)), 0o644))
-	return []string{binary, "run", file}
-}
 
 type event struct {
 	ID      int64     `json:"id"`

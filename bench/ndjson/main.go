@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command ndjson compares pipelines that read an NDJSON file, keep the lines whose message contains a word, turn the message to upper case and
-// write an NDJSON file, with acknowledgements on. The figure is input MiB per second of processor time, user and system together, of the whole
-// process tree.
+// Command ndjson compares programs that read an NDJSON file, keep the lines whose message contains a word, turn the message to upper case and
+// write an NDJSON file. The figure is input MiB per second of processor time, user and system together, of the whole process tree from its start
+// to its end. Contenders take turns, and each output is checked against the rows that the input must give.
 //
-//	go run ./bench/ndjson -nervixd bin/nervixd -peers bench-out/peers
+//	make bench-ndjson
+//	go run ./bench/ndjson -contenders run,loop -parts way
 //
-// Compared in turn, several times: Nervix with its connector processes; Benthos (bench/peers); a hand-written bufio + encoding/json loop;
-// and the codec and expression kernels of Nervix in one process without relays, acknowledgements or connector.
+// docs/performance.md describes contenders and parts.
 package main
 
 import (
@@ -19,104 +19,117 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"time"
 )
 
+// bench is what the command line says.
+type bench struct {
+	nervixd, python, peers, dir string
+	lines, rounds               int
+}
+
+func (b bench) input() string  { return filepath.Join(b.dir, "in.ndjson") }
+func (b bench) output() string { return filepath.Join(b.dir, "out.ndjson") }
+
 func main() {
-	nervixd := flag.String("nervixd", "bin/nervixd", "the daemon")
-	peers := flag.String("peers", "", "the Benthos binary built from bench/peers; empty leaves it out")
-	folder := flag.String("dir", "bench-out", "working folder")
-	lines := flag.Int("lines", 1_000_000, "input lines")
-	rounds := flag.Int("rounds", 5, "runs of each")
+	var b bench
+	flag.StringVar(&b.nervixd, "nervixd", "bin/nervixd", "the daemon")
+	flag.StringVar(&b.python, "python", "", "a Python with bench/ndjson/requirements.txt; empty leaves duckdb and polars out")
+	flag.StringVar(&b.peers, "peers", "", "the Benthos binary built from bench/peers; empty leaves benthos out")
+	flag.StringVar(&b.dir, "dir", "bench-out", "working folder")
+	flag.IntVar(&b.lines, "lines", 1_000_000, "input lines")
+	flag.IntVar(&b.rounds, "rounds", 5, "runs of each")
+	names := flag.String("contenders", "", "some of run,node,duckdb,polars,kernels,loop,benthos (default: all whose program is given)")
+	parts := flag.String("parts", "way,start,tenfold", "some of way,start,tenfold,profile")
 	mode := flag.String("mode", "", "internal: run one contender in this process")
 	flag.Parse()
-	dir, err := filepath.Abs(*folder)
+	var err error
+	b.dir, err = filepath.Abs(b.dir)
 	check(err)
-	check(os.MkdirAll(dir, 0o755))
-	input, output := filepath.Join(dir, "in.ndjson"), filepath.Join(dir, "out.ndjson")
+	check(os.MkdirAll(b.dir, 0o755))
 	switch *mode {
 	case "loop":
-		check(loop(input, output))
-		return
+		check(loop(b.input(), b.output()))
 	case "kernels":
-		check(kernels(input, output))
-		return
+		check(kernels(b.input(), b.output()))
+	default:
+		contenders, err := b.choose(*names)
+		check(err)
+		check(b.measure(contenders, strings.Split(*parts, ",")))
 	}
-	bytes, kept := generate(input, *lines)
-	self, err := os.Executable()
-	check(err)
-	contenders := []contender{
-		{"nervix", nervixCommand(*nervixd, dir)},
-		{"kernels in one process", []string{self, "-dir", dir, "-mode", "kernels"}},
-		{"bufio + encoding/json", []string{self, "-dir", dir, "-mode", "loop"}},
-	}
-	if *peers != "" {
-		contenders = append(contenders, contender{"benthos v4.60.0", benthosCommand(*peers, dir)})
-	}
-	fmt.Printf("machine: %s, %d processors, %s %s/%s\n", processor(), runtime.NumCPU(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
-	fmt.Printf("input: %d lines, %.1f MiB; %d lines are kept; %d rounds, interleaved\n\n", *lines, mib(bytes), kept, *rounds)
-	results := make([][]result, len(contenders))
-	for range *rounds {
-		for i, c := range contenders {
-			_ = os.Remove(output)
-			results[i] = append(results[i], c.run(output, kept))
+}
+
+func (b bench) measure(contenders []contender, parts []string) error {
+	for _, p := range parts {
+		if !slices.Contains([]string{"way", "start", "tenfold", "profile"}, p) {
+			return fmt.Errorf("-parts: %q is unknown: use way, start, tenfold or profile", p)
 		}
 	}
-	fmt.Printf("%-24s %28s %12s %12s\n", "", "MiB/s/core median (min..max)", "cpu s", "wall s")
-	for i, c := range contenders {
-		report(c.name, bytes, results[i])
+	if b.lines < 100 || b.rounds < 1 {
+		return fmt.Errorf("-lines is at least 100 and -rounds at least 1")
 	}
-	profile(*nervixd, dir, output)
+	load, _ := os.ReadFile("/proc/loadavg")
+	fmt.Printf("machine: %s, %d processors, load %.4s, %s %s/%s\n", processor(), runtime.NumCPU(), load, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	if slices.Contains(parts, "start") {
+		b.startUp()
+	}
+	in := generate(b.input(), b.lines)
+	if slices.Contains(parts, "profile") {
+		b.profile()
+	}
+	if slices.Contains(parts, "way") || slices.Contains(parts, "tenfold") {
+		once := b.compare(contenders, in, b.rounds)
+		if slices.Contains(parts, "tenfold") {
+			b.tenfold(contenders, in, once)
+		}
+	}
+	return nil
 }
 
-type contender struct {
-	name    string
-	command []string
-}
-
-type result struct{ cpu, wall time.Duration }
-
-// run measures one run of a process tree; the processes it started are waited for by it, so that its usage holds theirs.
-func (c contender) run(output string, kept int) result {
-	cmd := exec.Command(c.command[0], c.command[1:]...)
-	cmd.Stdout, cmd.Stderr = nil, nil
-	began := time.Now()
-	if err := cmd.Run(); err != nil {
-		fmt.Fprintf(os.Stderr, "%s failed: %v\n", c.name, err)
-		os.Exit(1)
-	}
-	wall := time.Since(began)
-	if got := countLines(output); got != kept {
-		fmt.Fprintf(os.Stderr, "%s wrote %d lines, want %d\n", c.name, got, kept)
-		os.Exit(1)
-	}
-	return result{cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), wall}
-}
-
-func report(name string, bytes int64, results []result) {
-	rates := make([]float64, len(results))
-	for i, r := range results {
-		rates[i] = mib(bytes) / r.cpu.Seconds()
-	}
-	slices.Sort(rates)
-	slices.SortFunc(results, func(a, b result) int { return int(a.cpu - b.cpu) })
-	mid := results[len(results)/2]
-	fmt.Printf("%-24s %10.1f (%.1f..%.1f) %20.2f %12.2f\n",
-		name, rates[len(rates)/2], rates[0], rates[len(rates)-1], mid.cpu.Seconds(), mid.wall.Seconds())
-}
-
-// profile prints where the daemon spends its time in one more run.
-func profile(nervixd, dir, output string) {
-	_ = os.Remove(output)
-	file := filepath.Join(dir, "cpu.prof")
-	command := append(nervixCommand(nervixd, dir), "--cpu-profile", file)
-	if err := exec.Command(command[0], command[1:]...).Run(); err != nil {
-		fmt.Fprintln(os.Stderr, "profile:", err)
-		return
-	}
-	out, err := exec.Command("go", "tool", "pprof", "-top", "-nodecount=25", nervixd, file).Output()
+// startUp measures `nervixd run` of the tour's first program over an empty source.
+func (b bench) startUp() {
+	program, err := os.ReadFile("examples/tour/first.nspl")
 	check(err)
-	fmt.Printf("\nprofile of the daemon (connector process not included):\n%s", out)
+	b.place("orders.ndjson", "")
+	run := command(b.nervixd, "run", b.place("first.nspl", string(program)), "--file-root", b.dir)
+	var all results
+	for range 3 * b.rounds {
+		r, err := run()
+		check(err)
+		all = append(all, r)
+	}
+	fmt.Printf("\nstart-up, `nervixd run` with an empty source, %d runs: %s CPU-s, %s s, %s MiB\n",
+		len(all), all.of(cpuSeconds).text(3), all.of(wallSeconds).text(2), all.of(peakMiB).text(0))
+}
+
+// tenfold repeats the comparison with ten times the file, and tells how time and memory grew.
+func (b bench) tenfold(contenders []contender, in input, once map[string]results) {
+	defer os.Remove(b.input())
+	defer os.Remove(b.output())
+	contenders = slices.DeleteFunc(slices.Clone(contenders), func(c contender) bool { return !c.tenfold })
+	ten := b.compare(contenders, in.repeat(b.input(), 10), min(b.rounds, 3))
+	fmt.Println()
+	for _, c := range contenders {
+		growth := func(f func(result) float64) float64 { return ten[c.name].of(f).median() / once[c.name].of(f).median() }
+		fmt.Printf("%s, ten times the file: %.1f times the processor time, %.2f times the memory\n", c.name, growth(cpuSeconds), growth(peakMiB))
+	}
+}
+
+// profile prints where `nervixd run` spends its time.
+func (b bench) profile() {
+	_ = os.Remove(b.output())
+	file := filepath.Join(b.dir, "cpu.prof")
+	_, err := command(b.nervixd, "run", b.place("pipeline.nspl", pipeline), "--file-root", b.dir, "--cpu-profile", file)()
+	check(err)
+	out, err := exec.Command("go", "tool", "pprof", "-top", "-nodecount=25", b.nervixd, file).Output()
+	check(err)
+	fmt.Printf("\nprofile of `nervixd run`:\n%s", out)
+}
+
+// place writes a file of the working folder, with that folder for @ROOT@, and gives its path.
+func (b bench) place(name, text string) string {
+	path := filepath.Join(b.dir, name)
+	check(os.WriteFile(path, []byte(strings.ReplaceAll(text, "@ROOT@", b.dir)), 0o644))
+	return path
 }
 
 func mib(bytes int64) float64 { return float64(bytes) / (1 << 20) }

@@ -7,7 +7,7 @@ var owners = []Owner{
 	{"bench/clock/ticks", Physical, "osclock.Mono osclock.Wait osclock.WithTimeout", "benchmark: measures elapsed time"},
 	{"bench/clock/ticks", UTC, "osclock.UTC", "benchmark: compares receipt of a tick with its authority's UTC"},
 	{"bench/datapath", Physical, "osclock.Mono", "benchmark: measures elapsed time"},
-	{"bench/ndjson", Physical, "time.Now time.Since", "benchmark: measures elapsed time"},
+	{"bench/ndjson", Physical, "osclock.Wait osclock.WithTimeout time.Now time.Since", "benchmark: measures elapsed time, waits for a node"},
 	{"bench/wasm", Physical, "osclock.Mono", "benchmark: measures elapsed time"},
 	{"client", Physical, "context.WithTimeout field:HandshakeIdleTimeout field:KeepAlivePeriod field:MaxIdleTimeout", "bounds of connections, requests and calls of a client"},
 	{"client", UTC, "uuid.NewV7", "execution references are UUIDs of actual UTC"},
