@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/datadir"
@@ -42,6 +41,7 @@ const closeTimeout = 5 * time.Second
 // nodeOptions are what both commands start a node with.
 type nodeOptions struct {
 	data       string
+	temporary  bool // data is removed when the node ends
 	connectors string
 	builtIn    bool // FILE is served in this process, unless the folder of connectors has another program for it
 	fileRoot   string
@@ -66,7 +66,7 @@ type node struct {
 	ticks     *timekeeper.Production
 	unfence   func()
 	engine    *engine.Engine
-	raft      *dragon.Log
+	raft      controlLog
 	control   *control.Control
 	keeper    *revisionKeeper
 	opened    atomic.Bool
@@ -124,10 +124,7 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	})
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.
-	if path, err = n.dir.Sub("raft"); err != nil {
-		return n, err
-	}
-	if n.raft, err = dragon.Open(dragon.Config{Dir: path, Cluster: identity.Cluster.String(), Node: identity.Node, Logger: o.log, Fatal: n.raftFailed}); err != nil {
+	if n.raft, err = n.openLog(); err != nil {
 		return n, err
 	}
 	if err = n.checkReplayed(ctx, reached); err != nil {
@@ -146,7 +143,9 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	}
 	n.serveUploads()
 	n.opened.Store(true)
-	n.keeper, err = n.keepRevision()
+	if !o.temporary {
+		n.keeper, err = n.keepRevision()
+	}
 	return n, err
 }
 

@@ -96,7 +96,8 @@ func runFile(path string, o runOptions) error {
 		tell(source, diagnostics)
 		return failed{} // nothing was applied
 	}
-	if o.data == "" {
+	temporary := o.data == ""
+	if temporary {
 		if o.data, err = os.MkdirTemp("", "nervix-run-"); err != nil {
 			return err
 		}
@@ -104,7 +105,7 @@ func runFile(path string, o runOptions) error {
 	}
 	ctx, stop := stopSignals()
 	defer stop()
-	n, err := openNode(ctx, nodeOptions{data: o.data, connectors: o.connectors, builtIn: o.connectors == "", fileRoot: o.fileRoot, log: log, guests: o.guests})
+	n, err := openNode(ctx, nodeOptions{data: o.data, temporary: temporary, connectors: o.connectors, builtIn: o.connectors == "", fileRoot: o.fileRoot, log: log, guests: o.guests})
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,6 @@ var edges = []edge{
 var kits = map[string]string{
 	"host/node/nodetest":  "a relay graph for tests of node kinds",
 	"host/nspl/nspltest":  "the language's own test language",
-	"host/control/memlog": "a replicated log in memory, for tests of the control plane",
 	"plugins/conformance": "one suite for all connectors",
 	"host/wire/tablegen":  "a generator that runs at development time",
 	"internal":            "checks of the repository itself",

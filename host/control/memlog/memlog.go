@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package memlog is a log of the control plane in memory, for tests: one replica, nothing durable, with faults on demand. It satisfies the
-// Log port of host/control. Closing a Control and opening another on the same Log is a restart that lost nothing.
+// Package memlog is a log of the control plane in memory, for a run that keeps nothing and for tests: one replica, nothing durable, with
+// faults on demand. It satisfies the Log port of host/control.
+//
+// Closing a Control and opening another on the same Log is a restart that lost nothing.
 package memlog
 
 import (

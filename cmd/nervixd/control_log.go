@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"github.com/nervix-go/nervix/dragon"
+	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/control/memlog"
+)
+
+// controlLog is the log of the control plane as a node uses it.
+type controlLog interface {
+	control.Log
+	Leader() bool
+	Term() uint64
+	Close() error
+}
+
+// openLog opens Raft's log in the data folder. Nobody ever reads the log of a temporary folder again, so that one is kept in memory and needs
+// no election (ADR 0010).
+func (n *node) openLog() (controlLog, error) {
+	if n.options.temporary {
+		return temporaryLog{memlog.New()}, nil
+	}
+	path, err := n.dir.Sub("raft")
+	if err != nil {
+		return nil, err
+	}
+	identity := n.dir.Identity()
+	log, err := dragon.Open(dragon.Config{Dir: path, Cluster: identity.Cluster.String(), Node: identity.Node, Logger: n.options.log, Fatal: n.raftFailed})
+	if err != nil {
+		return nil, err
+	}
+	return log, nil
+}
+
+// temporaryLog has one replica, which leads for its one term.
+type temporaryLog struct{ *memlog.Log }
+
+func (temporaryLog) Leader() bool { return true }
+func (temporaryLog) Term() uint64 { return 1 }
+func (temporaryLog) Close() error { return nil }
