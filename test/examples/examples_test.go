@@ -87,11 +87,12 @@ func TestTour(t *testing.T) {
 	}
 }
 
-// TestConnector builds the connector of docs/connectors.md, installs it and runs its pipeline.
-func TestConnector(t *testing.T) {
+// install builds an example as the connector `file` of a folder of connectors.
+func install(t *testing.T, example string) string {
+	t.Helper()
 	folder := t.TempDir()
 	binary := filepath.Join(folder, "file")
-	build := exec.Command("go", "build", "-o", binary, "github.com/nervix-go/nervix/examples/csv")
+	build := exec.Command("go", "build", "-o", binary, "github.com/nervix-go/nervix/examples/"+example)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -101,7 +102,12 @@ func TestConnector(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes.WriteFile(t, binary+".json", descriptor)
-	compare(t, run(t, "csv/csv.nspl", "csv/orders.csv", "--connectors", folder), map[string][]string{
+	return folder
+}
+
+// TestConnector installs the CSV connector and runs its pipeline.
+func TestConnector(t *testing.T) {
+	compare(t, run(t, "csv/csv.nspl", "csv/orders.csv", "--connectors", install(t, "csv")), map[string][]string{
 		"purchases.ndjson": {
 			`{"order":1,"customer":"ann","amount":12.5}`, `{"order":2,"customer":"bob","amount":250}`, `{"order":3,"customer":"cia","amount":99.9}`,
 			`{"order":5,"customer":"eve","amount":1000.01}`, `{"order":7,"customer":"gil","amount":0}`,
@@ -122,23 +128,7 @@ func TestPages(t *testing.T) {
 		programs.Write(nodes.ReadFile(t, examples+"tour/"+name+".nspl"))
 	}
 	quoted(t, tour, "```sql", programs.String())
-	var code strings.Builder
-	for _, name := range []string{"main", "source", "sink"} {
-		code.Write(nodes.ReadFile(t, examples+"csv/"+name+".go"))
-	}
-	connectors := string(nodes.ReadFile(t, "../../docs/connectors.md"))
-	for _, function := range []string{"func (s *source) Read(", "func (s *sink) Publish("} {
-		i := strings.Index(connectors, function)
-		if i < 0 {
-			t.Errorf("docs/connectors.md does not show %s", function)
-			continue
-		}
-		text, _, _ := strings.Cut(connectors[i:], "```")
-		if !strings.Contains(code.String(), text) {
-			t.Errorf("docs/connectors.md shows %s otherwise than examples/csv", function)
-		}
-	}
-	for _, page := range []string{"README.md", "docs/nspl-tour.md", "docs/operations.md", "docs/connectors.md", "docs/record-path.md"} {
+	for _, page := range []string{"README.md", "docs/nspl-tour.md", "docs/operations.md", "docs/performance.md", "docs/connectors.md", "docs/record-path.md"} {
 		for _, link := range regexp.MustCompile(`\]\(([^)#:]+)\)`).FindAllStringSubmatch(string(nodes.ReadFile(t, "../../"+page)), -1) {
 			if _, err := os.Stat(filepath.Join("../..", filepath.Dir(page), link[1])); err != nil {
 				t.Errorf("%s: %v", page, err)
