@@ -2,7 +2,7 @@
 
 // Command wasm measures what guests cost: operations and callbacks without guest work, the same job in guests, junctions, Go and another engine,
 // copies, the price of metering, instances, idle branches, and a soak. It runs in the root of the repository, takes two to three minutes, and
-// prints Markdown; docs/adr/0007 holds a run.
+// prints Markdown; docs/performance.md holds a run.
 //
 //	go run ./bench/wasm              everything
 //	go run ./bench/wasm PART...      some parts: job callback operations copies metering instances idle branches soak
