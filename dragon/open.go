@@ -187,8 +187,9 @@ func (l *Log) Term() uint64 {
 
 // WaitLeader waits until a leader is known and everything stored is applied: a linearizable read succeeds.
 func (l *Log) WaitLeader(ctx context.Context) error {
+	patience := firstPatience
 	for {
-		try, cancel := osclock.WithTimeout(ctx, attempt)
+		try, cancel := osclock.WithTimeout(ctx, patience)
 		_, err := l.host.SyncRead(try, shardID, nil)
 		cancel()
 		if err == nil {
@@ -197,6 +198,7 @@ func (l *Log) WaitLeader(ctx context.Context) error {
 		if errors.Is(err, dragonboat.ErrClosed) || errors.Is(err, dragonboat.ErrShardClosed) {
 			return closedError()
 		}
+		patience = grown(patience, err)
 		if osclock.Wait(ctx, pause) != nil {
 			return fault.New(fault.ControlUnavailable, "dragon.WaitLeader", ident.Ref{}, "no leader was elected in time", err)
 		}

@@ -10,12 +10,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -186,4 +188,23 @@ func TestCancelledProposalIsUncertainOrUnavailable(t *testing.T) {
 func TestStandardLogIsGivenBack(t *testing.T) {
 	open(t, t.TempDir(), "c")
 	log.Print("this line goes to the logger of the log and not into Dragonboat's writer")
+}
+
+// TestASlowAnswerIsAwaited holds each entry up for longer than the first patience, as a slow sync does. It is stored once, and not answered
+// as a repetition of itself.
+func TestASlowAnswerIsAwaited(t *testing.T) {
+	l := open(t, t.TempDir(), "c")
+	setUp(t.Context(), l)
+	before := l.State().Revision
+	defer l.Watch(func(s *registry.State) {
+		if s.Revision > before {
+			_ = osclock.Wait(t.Context(), 700*time.Millisecond)
+		}
+	})()
+	ctx, stop := osclock.WithTimeout(t.Context(), time.Minute)
+	defer stop()
+	res, err := l.Propose(ctx, registry.EncodeCommand(command(1, &registry.Conclude{})))
+	if err != nil || res.Verdict != registry.Applied || res.Revision != before+1 {
+		t.Fatalf("after revision %d: %+v, %v", before, res, err)
+	}
 }

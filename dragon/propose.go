@@ -5,6 +5,7 @@ package dragon
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/lni/dragonboat/v4"
 
@@ -19,21 +20,24 @@ import (
 // `control.uncertain` otherwise: the same entry may be proposed again.
 func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error) {
 	session := l.host.GetNoOPSession(shardID)
-	sent := false
+	sent, patience := false, firstPatience
 	for {
 		select {
 		case <-l.done:
 			return registry.Result{}, lost(sent, closedError())
 		default:
 		}
-		try, cancel := osclock.WithTimeout(ctx, attempt)
+		if l.leads() {
+			patience = lastPatience // nothing is lost on the way, and a repetition would only wait for the same disk once more
+		}
+		try, cancel := osclock.WithTimeout(ctx, patience)
 		res, err := l.host.SyncPropose(try, session, entry)
 		cancel()
 		if err == nil {
 			return registry.DecodeResult(res.Data)
 		}
 		again, stored := judge(err)
-		sent = sent || stored
+		sent, patience = sent || stored, grown(patience, err)
 		if !again {
 			return registry.Result{}, lost(sent, err)
 		}
@@ -41,6 +45,20 @@ func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error
 			return registry.Result{}, lost(sent, err)
 		}
 	}
+}
+
+// leads says whether this replica is the leader.
+func (l *Log) leads() bool {
+	leader, _, known, err := l.host.GetLeaderID(shardID)
+	return err == nil && known && leader == replicaID
+}
+
+// grown is the patience after an attempt that ended with err.
+func grown(patience time.Duration, err error) time.Duration {
+	if errors.Is(err, dragonboat.ErrTimeout) || errors.Is(err, context.DeadlineExceeded) {
+		return min(2*patience, lastPatience)
+	}
+	return patience
 }
 
 // judge says whether an attempt may be repeated and whether its entry may have been stored.

@@ -11,9 +11,10 @@ import (
 const (
 	shardID   = 1
 	replicaID = 1
-	// attempt is how long one proposal may take before it is repeated with the same entry. A forwarded proposal that is lost has no other
-	// end than this (probes B2.4).
-	attempt = 300 * time.Millisecond
+	// firstPatience is how long a request may take before it is repeated: one that is lost on its way to the leader has no other end. A
+	// slow disk looks the same, so each timeout doubles the patience, up to lastPatience.
+	firstPatience = 300 * time.Millisecond
+	lastPatience  = 30 * time.Second
 	// pause separates attempts that were refused at once: no leader yet, or a full queue.
 	pause = 20 * time.Millisecond
 	// tick is the unit of Raft's timers.
