@@ -11,9 +11,8 @@
 // InstallFences follows every committed revision ahead of it and brings only changes of authority, so that a takeover never waits for a graph (C-049,
 // C-050). Each cell remembers the revision it holds and is never replaced by an older one (C-051).
 //
-// Decisions about ticks are pure and live in host/timekeeper/authority; the recurring cadence of pollers and generators in
-// host/timekeeper/cadence. Keeper itself starts no goroutine and reads UTC only through its configuration, so that host/sim drives it
-// with clocks of its own.
+// Decisions about ticks are pure and live in host/timekeeper/authority. Keeper itself starts no goroutine and reads UTC only through its
+// configuration, so that host/sim drives it with clocks of its own.
 //
 // Locks, in this order: Keeper.order (one installation at a time), Keeper.mu (the table of cells), cell.mu (writers of a cell). Callbacks run under
 // Keeper.order only. None of them is ever taken by a read.

@@ -10,7 +10,7 @@ var ring = map[string]int{
 	"host/schedule": 2, "host/clock": 2, "host/ack": 2, "host/branch": 2, "host/registry": 2,
 	"host": 3,
 	// The decisions of the timekeeper are pure, so that host/sim drives them with clocks of its own.
-	"host/timekeeper/authority": 2, "host/timekeeper/cadence": 2,
+	"host/timekeeper/authority": 2,
 	// The guest contract is as pure as host/wire; who runs guests must speak it (ADR 0005).
 	"wasm/protocol": 1,
 	"host/engine":   4, "host/sim": 4,
