@@ -8,8 +8,10 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/session/clocks"
@@ -140,6 +142,7 @@ func TestAnAttachHoldsTheLane(t *testing.T) {
 		if err := s.Receive(lanes.Control, wire.ClientFrame{RequestID: 4, Body: wire.StatusRequest{}}); err != nil {
 			t.Error(err)
 		}
+		time.Sleep(24 * time.Hour) // the wait has no bound of its own
 		if d.reply(1) != nil || d.reply(3) != nil || d.reply(4) == nil || d.reply(2) != (wire.CancelOutcome{Result: wire.CancelRequested}) {
 			t.Fatalf("before the installation: %v", d.replies)
 		}
@@ -207,6 +210,12 @@ func TestTheEndDuringAnAttach(t *testing.T) {
 					t.Errorf("drain: %+v", d.reply(1))
 				}
 				s.End()
+			}
+			// Before the node installs anything, which would end the wait too.
+			soon, stop := context.WithTimeout(t.Context(), time.Millisecond)
+			defer stop()
+			if s.Wait(soon) != nil {
+				t.Errorf("%s: the attach still waits", end)
 			}
 			n.Install()
 			n.Publish("weather", clock.Observed{Generation: 2, State: clock.Unpaced})

@@ -5,9 +5,11 @@ package verify_test
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"testing"
 
 	flatbuffers "github.com/google/flatbuffers/go"
+
 	"github.com/nervix-go/nervix/host/wire/verify"
 )
 
@@ -164,4 +166,57 @@ func FuzzVerify(f *testing.F) {
 			t.Fatalf("%q, then %q", a, b)
 		}
 	})
+}
+
+// shared builds a frame of size bytes whose root refers three times to one table, which refers leaves times to one table with a text:
+// 4+3*leaves visits. Zeros that nothing refers to make up the size.
+func shared(leaves, text, size int) []byte {
+	b := flatbuffers.NewBuilder(size)
+	var label flatbuffers.UOffsetT
+	if text > 0 {
+		label = b.CreateByteString(make([]byte, text))
+	}
+	b.StartObject(2)
+	b.PrependUOffsetTSlot(1, label, 0)
+	table := b.EndObject()
+	for _, n := range []int{leaves, 3} {
+		children := b.CreateVectorOfTables(slices.Repeat([]flatbuffers.UOffsetT{table}, n))
+		b.StartObject(2)
+		b.PrependUOffsetTSlot(0, children, 0)
+		table = b.EndObject()
+	}
+	for int(b.Offset()) < size-8 {
+		b.PrependByte(0)
+	}
+	b.FinishWithFileIdentifier(table, []byte("FANS"))
+	return b.FinishedBytes()
+}
+
+// TestEachBudgetRefusesAlone: every frame here exhausts one budget at most, so that no other can refuse in its place.
+func TestEachBudgetRefusesAlone(t *testing.T) {
+	// req: X-027
+	for _, c := range []struct {
+		name  string
+		frame []byte
+		cost  int
+		want  verify.Rule
+	}{
+		{"100 tables in 400 bytes", shared(32, 0, 400), 0, ""},
+		{"100 tables in 396 bytes", shared(32, 0, 396), 0, verify.RuleTables},
+		{"1,000 tables in 4,000 bytes", shared(332, 0, 4000), 0, ""},
+		{"1,000 tables in 3,996 bytes", shared(332, 0, 3996), 0, verify.RuleTables},
+		{"texts of 7.5 times the frame", shared(5, 2000, 4000), 0, ""},
+		{"texts of 8.25 times the frame", shared(5, 2200, 4000), 0, verify.RuleSize},
+		{"objects of 40 kB", shared(32, 0, 400), 400, ""},
+		{"objects of 60 kB", shared(32, 0, 400), 600, verify.RuleSize},
+	} {
+		fans := verify.Schema{Tables: []verify.Table{{Name: "Fan", Identifier: "FANS", Slots: 2, Cost: c.cost, Fields: []verify.Field{
+			{Name: "children", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Size: 4, Align: 4},
+			{Name: "label", Slot: 1, Kind: verify.KindString},
+		}}}}
+		v := &verify.Violation{}
+		if err := verify.Verify(&fans, 0, c.frame, verify.DefaultLimits()); err != nil && !errors.As(err, &v) || v.Rule != c.want {
+			t.Errorf("%s: %v, want %q", c.name, err, c.want)
+		}
+	}
 }
