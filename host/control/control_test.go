@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/memlog"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -203,4 +204,16 @@ func TestCloseEndsWaits(t *testing.T) {
 	if got := s.control.Execute(t.Context(), in("STOP")); got.Code() != fault.ControlClosed {
 		t.Errorf("after Close: %v", got.Diagnostics)
 	}
+}
+
+func TestAClockThatIsSetBackWhileTheNodeRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := world(t)
+		ahead := &registry.Command{UTC: vtime.UTCFromNS(osclock.UTC().NS() + int64(2*time.Hour)), Body: &registry.Conclude{}}
+		if _, err := s.log.Propose(t.Context(), registry.EncodeCommand(ahead)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		s.must(t, in("CREATE SCHEMA a (x I64)"))
+	})
 }

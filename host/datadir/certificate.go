@@ -6,10 +6,13 @@ import (
 	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
+	"crypto/hmac"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/hex"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -41,9 +44,16 @@ type Certificates struct {
 	ResetKey [32]byte
 }
 
+// LoginKey is the secret by which the node knows holders of its context file. It follows from ResetKey and tells nothing of it.
+func (c Certificates) LoginKey() string {
+	mac := hmac.New(sha256.New, c.ResetKey[:])
+	mac.Write([]byte("nervix login key"))
+	return hex.EncodeToString(mac.Sum(nil)[:16])
+}
+
 // Certificates reads or makes the authority, the node's certificate for localhost, 127.0.0.1, ::1 and hosts, and the reset key. The
-// authority stays over restarts; the node's certificate is made again when it is near its end, when hosts are missing in it, or when it
-// is not of this authority. Faults: daemon.damaged for files that cannot be read as what they are.
+// authority keeps its key for ever. A certificate is made again when it is not valid yet or near its end, the node's also when hosts are
+// missing in it or when it is not of this authority. Faults: daemon.damaged for files that cannot be read as what they are.
 func (d *Dir) Certificates(now vtime.UTC, hosts ...string) (Certificates, error) {
 	var c Certificates
 	if _, err := d.Sub(tlsName); err != nil {
@@ -65,21 +75,42 @@ func (d *Dir) Certificates(now vtime.UTC, hosts ...string) (Certificates, error)
 func (d *Dir) authority(at time.Time) (tls.Certificate, error) {
 	pair, err := d.loadPair("ca")
 	switch {
-	case err == nil && at.Add(renewBefore).Before(pair.Leaf.NotAfter):
+	case err == nil && lasts(pair.Leaf, at):
 		return pair, nil
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return pair, damaged(d.path, err)
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "Nervix cluster " + d.identity.Cluster.String()},
-		NotBefore:             at.Add(-clockSlack),
+		NotBefore:             time.Unix(0, 0), // copies of it stay good however wrong the clock is today
 		NotAfter:              at.Add(authorityLife),
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 		BasicConstraintsValid: true,
 		KeyUsage:              x509.KeyUsageCertSign,
 	}
+	if err == nil {
+		return d.redate(pair, template)
+	}
 	return d.makePair("ca", template, nil)
+}
+
+// redate gives the authority other dates under the same name and key, so that clients who hold its former certificate go on trusting the node.
+func (d *Dir) redate(authority tls.Certificate, template *x509.Certificate) (tls.Certificate, error) {
+	template.RawSubject, template.SubjectKeyId = authority.Leaf.RawSubject, authority.Leaf.SubjectKeyId
+	der, err := x509.CreateCertificate(rand.Reader, template, template, authority.Leaf.PublicKey, authority.PrivateKey)
+	if err == nil {
+		err = replace(d.join(tlsName, "ca.pem"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), publicFile)
+	}
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return d.loadPair("ca")
+}
+
+// lasts says that a certificate is valid and not near its end.
+func lasts(c *x509.Certificate, at time.Time) bool {
+	return !at.Before(c.NotBefore) && at.Add(renewBefore).Before(c.NotAfter)
 }
 
 func (d *Dir) server(at time.Time, authority tls.Certificate, hosts []string) (tls.Certificate, error) {
@@ -112,7 +143,7 @@ func (d *Dir) server(at time.Time, authority tls.Certificate, hosts []string) (t
 
 // current says whether a certificate can go on being shown.
 func current(leaf *x509.Certificate, at time.Time, authority *x509.Certificate, hosts []string) bool {
-	if leaf.CheckSignatureFrom(authority) != nil || at.Before(leaf.NotBefore) || !at.Add(renewBefore).Before(leaf.NotAfter) {
+	if leaf.CheckSignatureFrom(authority) != nil || !lasts(leaf, at) {
 		return false
 	}
 	for _, h := range hosts {

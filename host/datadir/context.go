@@ -19,12 +19,15 @@ type contextFile struct {
 	CAPEM    string `json:"ca_pem"`
 	Username string `json:"username"`
 	Password string `json:"password"`
+	LoginKey string `json:"login_key,omitempty"`
 }
 
 // Credentials are the first user of a node.
 type Credentials struct {
 	Username string `json:"username"`
 	Password string `json:"password"`
+	// LoginKey goes into the context file only; see Certificates.LoginKey.
+	LoginKey string `json:"-"`
 }
 
 // AdminUser is the name of the first user.
@@ -63,7 +66,9 @@ func (d *Dir) writeAdmin(c Credentials) error {
 
 // WriteContext writes DIR/context.json, private and at once, and gives its path.
 func (d *Dir) WriteContext(server string, caPEM []byte, c Credentials) (string, error) {
-	content, err := json.Marshal(contextFile{Version: contextVersion, Server: server, CAPEM: string(caPEM), Username: c.Username, Password: c.Password})
+	content, err := json.Marshal(contextFile{
+		Version: contextVersion, Server: server, CAPEM: string(caPEM), Username: c.Username, Password: c.Password, LoginKey: c.LoginKey,
+	})
 	if err != nil {
 		return "", err
 	}

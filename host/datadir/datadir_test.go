@@ -11,8 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -289,5 +291,25 @@ func TestRealClock(t *testing.T) {
 	pool.AppendCertsFromPEM(c.CAPEM)
 	if _, err := leafOf(t, c).Verify(x509.VerifyOptions{DNSName: "localhost", Roots: pool}); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestAWrongClockSpoilsNoContext: an authority that was given out at any time is good for the certificate of the right time.
+func TestAWrongClockSpoilsNoContext(t *testing.T) {
+	d := open(t, t.TempDir())
+	var given []datadir.Certificates
+	for _, now := range []vtime.UTC{after(2), after(20 * 365), start} {
+		c, err := d.Certificates(now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		given = append(given, c)
+	}
+	for i, c := range given {
+		pool := x509.NewCertPool()
+		pool.AppendCertsFromPEM(c.CAPEM)
+		if _, err := leafOf(t, given[2]).Verify(x509.VerifyOptions{Roots: pool, CurrentTime: time.Unix(0, start.NS())}); err != nil || c.LoginKey() != given[2].LoginKey() {
+			t.Errorf("the context of start %d: %v", i+1, err)
+		}
 	}
 }

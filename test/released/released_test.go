@@ -57,3 +57,14 @@ func TestTheFolderOf10f396b(t *testing.T) {
 	}
 	n.Stop()
 }
+
+// TestAFolderThat10f396bLeftAhead was started once with a clock in the year 2196 and once with the right one. That version then refused
+// every client for its authority, and would have refused every command as expired.
+func TestAFolderThat10f396bLeftAhead(t *testing.T) {
+	o := unpack(t, "testdata/10f396b-ahead.tar.zst")
+	for _, text := range []string{"CREATE UNPACED DOMAIN d", "DROP DOMAIN d"} {
+		n := nodes.Start(t, o)
+		n.Dial().Do(text)
+		n.Stop()
+	}
+}
