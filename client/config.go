@@ -29,6 +29,8 @@ type Config struct {
 	TLS      *tls.Config
 	User     string
 	Password string
+	// LoginKey is the optional login_key of context.json. With it a login does not wait behind the wrong passwords of strangers.
+	LoginKey string
 	// Domain is used by commands that name none.
 	Domain string
 	// Program names the calling program in the node's log; `client` if empty.

@@ -193,7 +193,7 @@ func (w *refusalWatch) stop() {
 // greet opens both lanes and waits for HelloReply.
 func (s *session) greet(ctx context.Context, c Config) *Error {
 	hello := wire.Hello{ProtocolMin: wire.MinSessionProtocol, ProtocolMax: wire.SessionProtocol, User: c.User, Password: c.Password,
-		Domain: c.Domain, Client: c.Program}
+		Domain: c.Domain, Client: c.Program, LoginKey: c.LoginKey}
 	frame, err := wire.EncodeClient(wire.ClientFrame{Body: hello}, s.frameLimit)
 	if err != nil {
 		return failure(ErrAuthentication, "user, password or domain cannot be sent", err)

@@ -31,6 +31,7 @@ type Context struct {
 	CAPEM    string `json:"ca_pem"`
 	Username string `json:"username"`
 	Password string `json:"password"`
+	LoginKey string `json:"login_key,omitempty"`
 }
 
 // String leaves the password out, so that a context can be logged.
@@ -41,7 +42,7 @@ func (c Context) GoString() string { return c.String() }
 
 // Config is the configuration that logs in with this context.
 func (c Context) Config() Config {
-	return Config{Server: c.Server, CAPEM: []byte(c.CAPEM), User: c.Username, Password: c.Password}
+	return Config{Server: c.Server, CAPEM: []byte(c.CAPEM), User: c.Username, Password: c.Password, LoginKey: c.LoginKey}
 }
 
 // LoadConfig is the configuration of a context file. An empty path means the file that `nervix` would use. Errors as in ReadContext.

@@ -124,7 +124,7 @@ func (h *host) start() {
 	check(err)
 	phc, err := users.Hash(admin.Password)
 	check(err)
-	h.judge, err = users.NewJudge(passwords{admin.Username: phc})
+	h.judge = users.NewJudge(passwords{admin.Username: phc})
 	check(err)
 	h.server = transport.NewServer(transport.Config{Node: h.dir.Identity().Node.String(), Incarnation: uint64(h.dir.Incarnation()),
 		TLS: &tls.Config{Certificates: []tls.Certificate{certificates.Server}}, Authenticate: h.judge,

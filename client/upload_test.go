@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
@@ -81,7 +82,7 @@ func refuse(stream io.Writer, code fault.Code) {
 
 type anybody struct{}
 
-func (anybody) Authenticate(context.Context, string, string) error { return nil }
+func (anybody) Authenticate(context.Context, string, string, netip.Addr, bool) error { return nil }
 
 // listen starts a node that only takes uploads.
 func listen(t *testing.T, dir *datadir.Dir, address string, up transport.Uploads) (*transport.Server, client.Config) {

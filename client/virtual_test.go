@@ -7,11 +7,14 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quic-go/quic-go/testutils/simnet"
 
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -21,7 +24,6 @@ import (
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/wire"
-	"github.com/quic-go/quic-go/testutils/simnet"
 )
 
 // network is a network in memory, in virtual time; it can be cut.
@@ -89,7 +91,7 @@ func (n *realNode) Status(context.Context) (wire.StatusReport, error) {
 	return wire.StatusReport{Node: "n1", Role: "leader"}, nil
 }
 
-func (n *realNode) Authenticate(context.Context, string, string) error { return nil }
+func (n *realNode) Authenticate(context.Context, string, string, netip.Addr, bool) error { return nil }
 
 // start serves on the node's address. A restart is stop and start; sessions counts what was opened.
 func (n *realNode) start() {

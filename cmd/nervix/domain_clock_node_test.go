@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"net/netip"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -78,7 +79,7 @@ func (n *clockNode) stop() {
 	}
 }
 
-func (n *clockNode) Authenticate(context.Context, string, string) error { return nil }
+func (n *clockNode) Authenticate(context.Context, string, string, netip.Addr, bool) error { return nil }
 
 func (n *clockNode) Execute(_ context.Context, r commands.Request) commands.Outcome {
 	r.Admit()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -81,8 +82,6 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 			n = nil
 		}
 	}()
-	ctx, cancel := osclock.WithTimeout(ctx, startTimeout)
-	defer cancel()
 
 	// 1. The data folder: lock, identity, incarnation, the first user.
 	if n.dir, err = datadir.Open(o.data, osclock.UTC()); err != nil {
@@ -127,6 +126,8 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	if n.raft, err = n.openLog(); err != nil {
 		return n, err
 	}
+	ctx, cancel := osclock.WithTimeout(ctx, startTimeout) // from here: what came before takes as long as the disk needs
+	defer cancel()
 	if err = n.checkReplayed(ctx, reached); err != nil {
 		return n, err
 	}
@@ -312,8 +313,8 @@ func userName(name string) ident.Name { return ident.Name(strings.ToLower(name))
 type caseless struct{ judge *users.Judge }
 
 // Authenticate implements transport.Authenticator.
-func (c caseless) Authenticate(ctx context.Context, user, password string) error {
-	return c.judge.Authenticate(ctx, string(userName(user)), password)
+func (c caseless) Authenticate(ctx context.Context, user, password string, from netip.Addr, keyed bool) error {
+	return c.judge.Authenticate(ctx, string(userName(user)), password, from, keyed)
 }
 
 // PasswordHash implements users.Store.

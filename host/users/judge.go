@@ -4,7 +4,10 @@ package users
 
 import (
 	"context"
+	"crypto/rand"
+	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -16,44 +19,30 @@ type Store interface {
 	PasswordHash(ctx context.Context, user string) (phc string, ok bool, err error)
 }
 
-// queued is the greatest number of attempts that wait for the worker.
-const queued = 64
-
 // Judge authenticates users. It implements the Authenticator of host/session/transport. Close stops its worker and waits.
 type Judge struct {
 	store Store
 	// decoy is the hash that unknown users are compared with.
-	decoy    stored
-	attempts chan attempt
-	pace     pacer
-	stop     context.CancelFunc
-	life     context.Context
-	work     sync.WaitGroup
-}
-
-// attempt is one comparison for the worker.
-type attempt struct {
-	against  stored
-	password string
-	result   chan bool // capacity 1
+	decoy  stored
+	proven proven
+	mu     struct {
+		sync.Mutex
+		queue
+	}
+	arrived chan struct{} // wakes the worker; capacity 1
+	stop    context.CancelFunc
+	life    context.Context
+	work    sync.WaitGroup
 }
 
 // NewJudge starts the worker.
-func NewJudge(store Store) (*Judge, error) {
-	phc, err := Hash(GeneratePassword())
-	if err != nil {
-		return nil, err
-	}
-	decoy, err := parse(phc)
-	if err != nil {
-		return nil, err
-	}
-	j := &Judge{store: store, decoy: decoy, attempts: make(chan attempt, queued)}
-	j.pace.init()
+func NewJudge(store Store) *Judge {
+	j := &Judge{store: store, proven: proven{key: rand.Text()}, arrived: make(chan struct{}, 1)}
+	j.decoy = stored{memory: memoryKiB, passes: passes, lanes: lanes, salt: make([]byte, saltBytes), key: make([]byte, keyBytes)}
+	j.mu.queue = newQueue()
 	j.life, j.stop = context.WithCancel(context.Background())
-	j.work.Add(1)
-	go j.worker()
-	return j, nil
+	j.work.Go(j.worker)
+	return j
 }
 
 // Close stops the worker. Attempts that wait end as unavailable.
@@ -63,20 +52,42 @@ func (j *Judge) Close() {
 }
 
 func (j *Judge) worker() {
-	defer j.work.Done()
-	for {
-		select {
-		case a := <-j.attempts:
-			a.result <- a.against.verify(a.password)
-		case <-j.life.Done():
-			return
+	for j.life.Err() == nil {
+		now := osclock.Mono()
+		j.mu.Lock()
+		a, wait := j.mu.take(now)
+		j.mu.Unlock()
+		if a == nil {
+			j.rest(wait)
+			continue
 		}
+		right := a.compare()
+		j.mu.Lock()
+		j.mu.judged(a.caller, right, now) // also when the client has left meanwhile
+		j.mu.Unlock()
+		a.result <- right
+	}
+}
+
+// rest waits for another attempt, and at most for wait unless that is zero.
+func (j *Judge) rest(wait time.Duration) {
+	var due <-chan time.Time
+	if wait > 0 {
+		alarm := osclock.NewAlarm(wait)
+		defer alarm.Stop()
+		due = alarm.C()
+	}
+	select {
+	case <-due:
+	case <-j.arrived:
+	case <-j.life.Done():
 	}
 }
 
 // Authenticate judges user and password: nil, session.unauthenticated, or session.credentials_unavailable when they cannot be judged
-// within ctx. A refusal does not tell an unknown user from a wrong password.
-func (j *Judge) Authenticate(ctx context.Context, user, password string) error {
+// within ctx. A refusal does not tell an unknown user from a wrong password. from is the client's address, and keyed says that it showed
+// the node's login key; both decide only how soon it is judged.
+func (j *Judge) Authenticate(ctx context.Context, user, password string, from netip.Addr, keyed bool) error {
 	if len(password) > MaxPasswordBytes {
 		return refused()
 	}
@@ -84,44 +95,48 @@ func (j *Judge) Authenticate(ctx context.Context, user, password string) error {
 	if err != nil {
 		return unavailable("users cannot be read", err)
 	}
+	if j.proven.knows(user, phc, password) && known {
+		return nil
+	}
 	against := j.decoy
 	if known {
 		if against, err = parse(phc); err != nil {
 			return unavailable("user "+user, err)
 		}
 	}
-	if delay := j.pace.reserve(user, osclock.Mono()); delay > 0 {
-		if err := osclock.Wait(ctx, delay); err != nil {
-			return unavailable("the attempt waited for its turn", err)
-		}
-	}
-	right, err := j.compare(ctx, against, password)
-	switch {
-	case err != nil:
+	compare := func() bool { return against.verify(password) && known }
+	if err := j.await(ctx, &attempt{caller{account{user, keyed}, from}, compare, make(chan bool, 1)}); err != nil {
 		return err
-	case known && right:
-		j.pace.succeeded(user)
-		return nil
-	default:
-		j.pace.failed(user, osclock.Mono())
-		return refused()
 	}
+	j.proven.remember(user, phc, password)
+	return nil
 }
 
-func (j *Judge) compare(ctx context.Context, against stored, password string) (bool, error) {
-	a := attempt{against: against, password: password, result: make(chan bool, 1)}
+// await queues an attempt and gives its judgement.
+func (j *Judge) await(ctx context.Context, a *attempt) error {
+	j.mu.Lock()
+	room := j.mu.add(a)
+	j.mu.Unlock()
+	if !room {
+		return unavailable("too many logins at once", nil)
+	}
 	select {
-	case j.attempts <- a:
+	case j.arrived <- struct{}{}:
 	default:
-		return false, unavailable("too many logins at once", nil)
 	}
 	select {
 	case right := <-a.result:
-		return right, nil
+		if !right {
+			return refused()
+		}
+		return nil
 	case <-ctx.Done():
-		return false, unavailable("", context.Cause(ctx))
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.mu.remove(a)
+		return unavailable("the attempt waited for its turn", context.Cause(ctx))
 	case <-j.life.Done():
-		return false, unavailable("the node stops", nil)
+		return unavailable("the node stops", nil)
 	}
 }
 

@@ -7,13 +7,10 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
+
+	"go.uber.org/goleak"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/host/osclock"
-	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -37,9 +34,6 @@ func mustHash(t *testing.T, password string) string {
 	}
 	return phc
 }
-
-// cheap is a valid hash that costs nearly nothing, so that virtual time is not spent on arithmetic.
-const cheap = "$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHQ$"
 
 func TestHashIsPHCAndVerifies(t *testing.T) {
 	phc := mustHash(t, "correct horse")
@@ -85,10 +79,7 @@ func FuzzParse(f *testing.F) {
 
 func TestAnswers(t *testing.T) {
 	store := book{hashes: map[string]string{"admin": mustHash(t, "secret"), "broken": "nonsense"}}
-	j, err := NewJudge(store)
-	if err != nil {
-		t.Fatal(err)
-	}
+	j := NewJudge(store)
 	defer j.Close()
 	for _, c := range []struct {
 		user, password string
@@ -100,7 +91,7 @@ func TestAnswers(t *testing.T) {
 		{"admin", strings.Repeat("x", 2000), fault.SessionUnauthenticated},
 		{"broken", "x", fault.SessionCredentialsUnavailable},
 	} {
-		err := j.Authenticate(t.Context(), c.user, c.password)
+		err := j.Authenticate(t.Context(), c.user, c.password, here, false)
 		if fault.CodeOf(err) != c.code {
 			t.Errorf("%s: got %v, want %s", c.user, err, c.code)
 		}
@@ -109,88 +100,7 @@ func TestAnswers(t *testing.T) {
 		}
 	}
 	j.store = book{err: errors.New("no leader")}
-	if err := j.Authenticate(t.Context(), "admin", "secret"); !fault.Has(err, fault.SessionCredentialsUnavailable) {
+	if err := j.Authenticate(t.Context(), "admin", "secret", here, false); !fault.Has(err, fault.SessionCredentialsUnavailable) {
 		t.Errorf("store without answer: %v", err)
-	}
-}
-
-// TestFailingUsersArePaced runs in virtual time: the figures are exact.
-func TestFailingUsersArePaced(t *testing.T) {
-	// req: X-017
-	good, err := parse(cheap + "AAAAAAAAAAAAAAAAAAAAAA")
-	if err != nil {
-		t.Fatal(err)
-	}
-	synctest.Test(t, func(t *testing.T) {
-		j, err := NewJudge(book{hashes: map[string]string{"slow": cheap + "AAAAAAAAAAAAAAAAAAAAAA", "other": cheap + "AAAAAAAAAAAAAAAAAAAAAA"}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer j.Close()
-		j.decoy = good
-		begin := osclock.Mono()
-		for range 18 {
-			if err := j.Authenticate(t.Context(), "slow", "wrong"); !fault.Has(err, fault.SessionUnauthenticated) {
-				t.Fatal(err)
-			}
-		}
-		if took := osclock.Mono().Sub(begin); took != 17*paceInterval {
-			t.Errorf("18 failures took %v, want 1.7 s", took)
-		}
-		begin = osclock.Mono()
-		if err := j.Authenticate(t.Context(), "other", "wrong"); !fault.Has(err, fault.SessionUnauthenticated) {
-			t.Fatal(err)
-		}
-		if took := osclock.Mono().Sub(begin); took != 0 {
-			t.Errorf("another user waited %v", took)
-		}
-		// A success ends the pacing: the attempt waits for its place, the one after it does not.
-		j.pace.succeeded("slow")
-		begin = osclock.Mono()
-		_ = j.Authenticate(t.Context(), "slow", "wrong")
-		if took := osclock.Mono().Sub(begin); took != 0 {
-			t.Errorf("after a success an attempt waited %v", took)
-		}
-	})
-}
-
-// TestSaturationIsNoFailure: attempts that find the queue full are not judged and not paced.
-func TestSaturationIsNoFailure(t *testing.T) {
-	// req: X-016
-	store := book{hashes: map[string]string{"admin": mustHash(t, "secret")}}
-	j, err := NewJudge(store)
-	if err != nil {
-		t.Fatal(err)
-	}
-	j.Close() // the worker is gone, so the queue only fills
-	j.life, j.stop = context.WithCancel(context.Background())
-	defer j.stop()
-	for range queued {
-		j.attempts <- attempt{result: make(chan bool, 1)}
-	}
-	if err := j.Authenticate(t.Context(), "admin", "secret"); !fault.Has(err, fault.SessionCredentialsUnavailable) {
-		t.Fatalf("full queue: %v", err)
-	}
-	for range queued {
-		<-j.attempts
-	}
-	ctx, stop := osclock.WithTimeout(t.Context(), time.Millisecond)
-	defer stop()
-	if err := j.Authenticate(ctx, "admin", "wrong"); !fault.Has(err, fault.SessionCredentialsUnavailable) {
-		t.Fatalf("deadline: %v", err)
-	}
-	if delay := j.pace.reserve("admin", osclock.Mono()); delay != 0 {
-		t.Fatalf("an attempt that was not judged is paced by %v", delay)
-	}
-}
-
-func TestPacerForgetsAtItsBound(t *testing.T) {
-	var p pacer
-	p.init()
-	for i := range maxPaced + 10 {
-		p.failed(strings.Repeat("x", i%50)+string(rune('a'+i%26))+time.Duration(i).String(), vtime.MonoFromNS(int64(i)))
-	}
-	if n := len(p.mu.next); n != maxPaced {
-		t.Fatalf("%d users are remembered", n)
 	}
 }

@@ -17,10 +17,10 @@ func EncodeClient(f ClientFrame, limit int) ([]byte, error) {
 	size := 0
 	switch b := f.Body.(type) {
 	case Hello:
-		size = len(b.User) + len(b.Password) + len(b.Domain) + len(b.Client)
+		size = len(b.User) + len(b.Password) + len(b.Domain) + len(b.Client) + len(b.LoginKey)
 		t.Body.Type = sessionfb.ClientBodyHello
 		t.Body.Value = &sessionfb.HelloT{ProtocolMin: b.ProtocolMin, ProtocolMax: b.ProtocolMax, User: b.User, Password: b.Password,
-			Domain: b.Domain, Client: b.Client}
+			Domain: b.Domain, Client: b.Client, LoginKey: b.LoginKey}
 	case CommandRequest:
 		size = len(b.Reference) + len(b.Domain) + len(b.Text)
 		format := sessionfb.Format(b.Format)
@@ -73,7 +73,7 @@ func clientBody(kind sessionfb.ClientBody, tab flatbuffers.Table) ClientBody {
 		var x sessionfb.Hello
 		x.Init(tab.Bytes, tab.Pos)
 		return Hello{ProtocolMin: x.ProtocolMin(), ProtocolMax: x.ProtocolMax(), User: string(x.User()), Password: string(x.Password()),
-			Domain: string(x.Domain()), Client: string(x.Client())}
+			Domain: string(x.Domain()), Client: string(x.Client()), LoginKey: string(x.LoginKey())}
 	case sessionfb.ClientBodyCommandRequest:
 		var x sessionfb.CommandRequest
 		x.Init(tab.Bytes, tab.Pos)

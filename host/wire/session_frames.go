@@ -34,6 +34,8 @@ type Hello struct {
 	Domain string
 	// Client names the program for logs.
 	Client string
+	// LoginKey is that of the context file, or empty. A node that gives out none refuses a Hello with one.
+	LoginKey string
 }
 
 // Format is the wanted form of inspections.

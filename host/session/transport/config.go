@@ -7,21 +7,24 @@ import (
 	"crypto/tls"
 	"io"
 	"log/slog"
+	"net/netip"
 	"time"
+
+	"github.com/quic-go/quic-go"
 
 	"github.com/nervix-go/nervix/host/session/clocks"
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/wire"
-	"github.com/quic-go/quic-go"
 )
 
 // ALPN names the session protocol in the TLS handshake. The node's UDP port serves other protocols under other names.
 const ALPN = "nervix-session/1"
 
 // Authenticator judges user and password. nil accepts. session.credentials_unavailable says that they could not be judged; everything
-// else is a refusal. Pacing of failed attempts is the authenticator's business; ctx bounds the wait.
+// else is a refusal. Pacing of failed attempts is the authenticator's business; ctx bounds the wait. from is the address of
+// the client, for IPv6 its /64 network; keyed says that it showed Config.LoginKey.
 type Authenticator interface {
-	Authenticate(ctx context.Context, user, password string) error
+	Authenticate(ctx context.Context, user, password string, from netip.Addr, keyed bool) error
 }
 
 // Opened describes a session that passed authentication.
@@ -61,6 +64,8 @@ type Config struct {
 	TLS          *tls.Config
 	Authenticate Authenticator
 	Open         Opener
+	// LoginKey is a secret that tells holders of a context file from strangers before their password is judged; empty is none.
+	LoginKey string
 	// Uploads serves upload streams; nil refuses them: the session lacks the feature FeatureUploads, and no third stream can be opened.
 	Uploads Uploads
 	// Clocks lets sessions follow the domain clocks of this node; nil refuses it, and the session lacks the feature FeatureClocks.
@@ -72,8 +77,10 @@ type Config struct {
 	FrameLimit int
 	// InFlight is the greatest number of requests of a session, 64.
 	InFlight int
-	// MaxSessions bounds connections, authenticated or not, 1,024.
+	// MaxSessions bounds the connections that have logged in, 1,024.
 	MaxSessions int
+	// MaxGreetings bounds those that have not, 1,024. One more ends the oldest of the address that has the most.
+	MaxGreetings int
 	// HelloTimeout bounds the wait for Hello, and then the wait for a judgement of the credentials, 10 s each.
 	HelloTimeout time.Duration
 	// KeepAlive is the idleness after which either side says that it lives, 5 s; IdleTimeout is the silence after which the connection
@@ -87,6 +94,7 @@ func (c Config) withDefaults() Config {
 	setDefault(&c.FrameLimit, wire.DefaultFrameLimit)
 	setDefault(&c.InFlight, lanes.DefaultInFlight)
 	setDefault(&c.MaxSessions, 1024)
+	setDefault(&c.MaxGreetings, 1024)
 	setDefault(&c.HelloTimeout, 10*time.Second)
 	setDefault(&c.KeepAlive, 5*time.Second)
 	setDefault(&c.IdleTimeout, 15*time.Second)

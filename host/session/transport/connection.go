@@ -4,15 +4,17 @@ package transport
 
 import (
 	"context"
+	"crypto/hmac"
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/quic-go/quic-go"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/wire"
-	"github.com/quic-go/quic-go"
 )
 
 // ending is why a session is over. The zero reason is the client's own leave.
@@ -45,9 +47,14 @@ func (c *Config) features(protocol uint32) []string {
 	return list
 }
 
-// connection greets one connection and, if it passes, runs its session. It returns when the connection is closed.
-func (s *Server) connection(conn *quic.Conn) {
-	stream, hello, bad := s.greet(conn)
+// connection greets one connection and, if it passes, runs its session. It returns when the connection is closed. greeting ends when
+// the connection has to leave the lobby.
+func (s *Server) connection(greeting context.Context, conn *quic.Conn, v *visitor) {
+	stream, hello, bad := s.greet(greeting, conn)
+	if bad != nil && greeting.Err() != nil {
+		bad = &ending{wire.EndingTooManySessions, "too many connections wait to log in, try again"}
+	}
+	s.greeted(v)
 	if bad != nil {
 		if s.listening.Err() != nil {
 			bad = &ending{wire.EndingShuttingDown, "the node stops"}
@@ -66,8 +73,8 @@ func (s *Server) connection(conn *quic.Conn) {
 
 // greet reads Hello as the first frame of the first stream and judges protocol range and credentials, in this order. Nothing else of the
 // client is read before.
-func (s *Server) greet(conn *quic.Conn) (*quic.Stream, wire.Hello, *ending) {
-	ctx, stop := osclock.WithTimeout(s.listening, s.config.HelloTimeout)
+func (s *Server) greet(greeting context.Context, conn *quic.Conn) (*quic.Stream, wire.Hello, *ending) {
+	ctx, stop := osclock.WithTimeout(greeting, s.config.HelloTimeout)
 	defer stop()
 	stream, err := conn.AcceptStream(ctx)
 	if err != nil {
@@ -91,7 +98,7 @@ func (s *Server) greet(conn *quic.Conn) (*quic.Stream, wire.Hello, *ending) {
 		return stream, wire.Hello{}, &ending{wire.EndingProtocolVersion, fmt.Sprintf("client speaks session protocol %d to %d, server %d to %d",
 			hello.ProtocolMin, hello.ProtocolMax, wire.MinSessionProtocol, wire.SessionProtocol)}
 	}
-	return stream, hello, s.judge(conn, hello)
+	return stream, hello, s.judge(greeting, conn, hello)
 }
 
 // speakable says whether there is a protocol version in common.
@@ -100,11 +107,12 @@ func speakable(hello wire.Hello) bool {
 	return ok
 }
 
-func (s *Server) judge(conn *quic.Conn, hello wire.Hello) *ending {
-	ctx, stop := osclock.WithTimeout(s.listening, s.config.HelloTimeout)
+func (s *Server) judge(greeting context.Context, conn *quic.Conn, hello wire.Hello) *ending {
+	ctx, stop := osclock.WithTimeout(greeting, s.config.HelloTimeout)
 	defer stop()
 	defer context.AfterFunc(conn.Context(), stop)() // a client that left needs no judgement
-	err := s.config.Authenticate.Authenticate(ctx, hello.User, hello.Password)
+	keyed := hello.LoginKey != "" && hmac.Equal([]byte(hello.LoginKey), []byte(s.config.LoginKey))
+	err := s.config.Authenticate.Authenticate(ctx, hello.User, hello.Password, origin(conn.RemoteAddr()), keyed)
 	switch {
 	case err == nil:
 		return nil

@@ -3,16 +3,19 @@
 package transport_test
 
 import (
+	"context"
 	"crypto/tls"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/quic-go/quic-go"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/wire"
-	"github.com/quic-go/quic-go"
 )
 
 func TestWrongPasswordEndsBeforeAnythingIsRead(t *testing.T) {
@@ -117,4 +120,48 @@ func TestNumberOfSessionsIsBounded(t *testing.T) {
 	}
 	first.send(command("ok"))
 	first.read(lanes.Ordered)
+}
+
+func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
+	n := serve(t, func(c *transport.Config) { c.MaxSessions, c.MaxGreetings, c.HelloTimeout = 2, 4, time.Hour })
+	first := n.login(t)
+	ended := make(chan error, 8)
+	for range cap(ended) {
+		ctx := n.connect(t).conn.Context()
+		context.AfterFunc(ctx, func() { ended <- context.Cause(ctx) })
+	}
+	for range 4 {
+		if err := <-ended; !strings.Contains(err.Error(), "wait to log in") {
+			t.Fatalf("got %v", err)
+		}
+	}
+	n.login(t)
+	first.send(command("ok"))
+	first.read(lanes.Ordered)
+}
+
+func TestOnlyTheLoginKeyOfTheNodeCounts(t *testing.T) {
+	for keys, want := range map[[2]string]bool{{"k", "k"}: true, {"k", "x"}: false, {"k", ""}: false, {"", ""}: false} {
+		n := serve(t, func(c *transport.Config) { c.LoginKey = keys[0] })
+		p, h := n.connect(t), hello(password)
+		h.LoginKey = keys[1]
+		p.write(lanes.Ordered, wire.ClientFrame{Body: h})
+		if _, in := p.read(lanes.Ordered).Body.(wire.HelloReply); !in || n.doorman.keyed.Load() != want {
+			t.Errorf("%q: logged in %v, keyed %v", keys, in, n.doorman.keyed.Load())
+		}
+	}
+}
+
+func TestAStoppingServerTellsNewClients(t *testing.T) {
+	n := serve(t, nil)
+	n.server.Drain()
+	for range 3 {
+		conn, err := quic.DialAddr(t.Context(), n.address.String(), n.clientTLS(), nil)
+		if err == nil {
+			_, err = conn.AcceptStream(t.Context())
+		}
+		if err == nil || !strings.Contains(err.Error(), "the node stops") {
+			t.Fatalf("got %v", err)
+		}
+	}
 }

@@ -8,10 +8,15 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/quic-go/quic-go"
+	"go.uber.org/goleak"
 
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -21,8 +26,6 @@ import (
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/wire"
-	"github.com/quic-go/quic-go"
-	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -113,12 +116,14 @@ func (e *executor) Status(context.Context) (wire.StatusReport, error) {
 type doorman struct {
 	mu    sync.Mutex
 	count int
+	keyed atomic.Bool // the last attempt
 	err   error
 }
 
-func (d *doorman) Authenticate(_ context.Context, _, given string) error {
+func (d *doorman) Authenticate(_ context.Context, _, given string, _ netip.Addr, keyed bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.keyed.Store(keyed)
 	d.count++
 	switch {
 	case d.err != nil:

@@ -5,12 +5,14 @@ package transport
 import (
 	"context"
 	"net"
+	"net/netip"
 	"sync"
+
+	"github.com/quic-go/quic-go"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/wire"
-	"github.com/quic-go/quic-go"
 )
 
 // Server serves the client sessions of a node. Listen, then Drain or Abort, then Wait.
@@ -19,7 +21,7 @@ type Server struct {
 	// ctx bounds the work of all sessions; Abort ends it.
 	ctx   context.Context
 	abort context.CancelFunc
-	// listening bounds the accept loop; Drain ends it, and with it the greeting of connections.
+	// listening bounds the greeting of connections; Drain ends it.
 	listening context.Context
 	deafen    context.CancelFunc
 
@@ -27,12 +29,13 @@ type Server struct {
 		sync.Mutex
 		draining bool
 		sessions map[*session]struct{}
-		count    int // connections being served, greeted or not
+		lobby    lobby
 		socket   net.PacketConn
 		quic     *quic.Transport
 		listener *quic.Listener
 	}
-	work sync.WaitGroup // owners of connections, and the accept loop
+	work      sync.WaitGroup // owners of connections
+	accepting sync.WaitGroup
 }
 
 // NewServer makes a server that does not listen yet.
@@ -41,6 +44,7 @@ func NewServer(c Config) *Server {
 	s.ctx, s.abort = context.WithCancel(context.Background())
 	s.listening, s.deafen = context.WithCancel(s.ctx)
 	s.mu.sessions = make(map[*session]struct{})
+	s.mu.lobby.counts = make(map[netip.Addr]int)
 	return s
 }
 
@@ -75,18 +79,17 @@ func (s *Server) ListenOn(socket net.PacketConn, reset *[32]byte) error {
 	}
 	s.mu.Lock()
 	s.mu.socket, s.mu.quic, s.mu.listener = socket, tr, listener
-	s.work.Add(1)
+	s.accepting.Go(func() { s.accept(listener) })
 	s.mu.Unlock()
-	go s.accept(listener)
 	return nil
 }
 
+// accept goes on while the server drains: a connection that nobody took would wait for its whole timeout.
 func (s *Server) accept(listener *quic.Listener) {
-	defer s.work.Done()
 	for {
-		conn, err := listener.Accept(s.listening)
+		conn, err := listener.Accept(context.Background())
 		if err != nil {
-			return // Drain or Abort: nothing else ends a listener
+			return // Wait closed the listener
 		}
 		s.Serve(conn)
 	}
@@ -96,39 +99,47 @@ func (s *Server) accept(listener *quic.Listener) {
 // for the connections that negotiated ALPN.
 func (s *Server) Serve(conn *quic.Conn) {
 	s.mu.Lock()
-	reason, text := wire.EndingReason(0), ""
-	switch {
-	case s.mu.draining:
-		reason, text = wire.EndingShuttingDown, "the node stops"
-	case s.mu.count >= s.config.MaxSessions:
-		reason, text = wire.EndingTooManySessions, "the node serves its greatest number of sessions"
-	default:
-		s.mu.count++
-		s.work.Add(1)
+	refusal := s.refusalLocked()
+	if refusal == nil {
+		greeting, dismiss := context.WithCancel(s.listening)
+		v := &visitor{origin(conn.RemoteAddr()), dismiss}
+		s.mu.lobby.enter(v, s.config.MaxGreetings)
+		s.work.Go(func() { s.connection(greeting, conn, v) })
 	}
 	s.mu.Unlock()
-	if reason != 0 {
-		_ = conn.CloseWithError(quic.ApplicationErrorCode(reason), text)
-		return
+	if refusal != nil {
+		closeConn(conn, *refusal)
 	}
-	go func() {
-		defer s.work.Done()
-		s.connection(conn)
-		s.mu.Lock()
-		s.mu.count--
-		s.mu.Unlock()
-	}()
 }
 
-// enter lists a greeted session, so that Drain reaches it. False means that the server drains.
-func (s *Server) enter(one *session) bool {
+// refusalLocked says why no further session can begin; nil if one can.
+func (s *Server) refusalLocked() *ending {
+	switch {
+	case s.mu.draining:
+		return &ending{wire.EndingShuttingDown, "the node stops"}
+	case len(s.mu.sessions) >= s.config.MaxSessions:
+		return &ending{wire.EndingTooManySessions, "the node serves its greatest number of sessions"}
+	}
+	return nil
+}
+
+// greeted takes a connection out of the lobby.
+func (s *Server) greeted(v *visitor) {
+	v.dismiss()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.draining {
-		return false
+	s.mu.lobby.leave(v)
+}
+
+// enter lists a greeted session, so that Drain reaches it, or says why not.
+func (s *Server) enter(one *session) *ending {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	refusal := s.refusalLocked()
+	if refusal == nil {
+		s.mu.sessions[one] = struct{}{}
 	}
-	s.mu.sessions[one] = struct{}{}
-	return true
+	return refusal
 }
 
 func (s *Server) leave(one *session) {
@@ -167,6 +178,7 @@ func (s *Server) Wait(ctx context.Context) error {
 		s.mu.Unlock()
 		if socket != nil {
 			_ = listener.Close()
+			s.accepting.Wait()
 			_ = tr.Close()
 			_ = socket.Close()
 		}

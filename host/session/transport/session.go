@@ -6,13 +6,14 @@ import (
 	"context"
 	"sync"
 
+	"github.com/quic-go/quic-go"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/session/clocks"
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/wire"
-	"github.com/quic-go/quic-go"
 )
 
 // session is one greeted connection. run owns it.
@@ -40,8 +41,8 @@ func (s *session) run(ordered *quic.Stream) {
 	for i := range s.queues {
 		s.queues[i] = newOutbox()
 	}
-	if !s.welcome() {
-		s.server.refuse(s.conn, ordered, ending{wire.EndingShuttingDown, "the node stops"})
+	if refusal := s.welcome(); refusal != nil {
+		s.server.refuse(s.conn, ordered, *refusal)
 		return
 	}
 	log.Info("session opened", "client", s.opened.Client)
@@ -64,8 +65,8 @@ func (s *session) run(ordered *quic.Stream) {
 	log.Info("session closed", "reason", why.reason.String(), "detail", why.text)
 }
 
-// welcome makes the request side and queues HelloReply as the first frame. False means that the server drains.
-func (s *session) welcome() bool {
+// welcome makes the request side and queues HelloReply as the first frame, or says why there is no session.
+func (s *session) welcome() *ending {
 	c := &s.server.config
 	reply := wire.HelloReply{Node: c.Node, Incarnation: c.Incarnation, ProtocolMin: wire.MinSessionProtocol, ProtocolMax: wire.SessionProtocol,
 		Protocol: s.protocol, Features: c.features(s.protocol), FrameLimit: uint32(c.FrameLimit)}
@@ -74,13 +75,13 @@ func (s *session) welcome() bool {
 		options.Clocks = clocks.New(c.Clocks, clockLane{s}, c.Log.With("remote", s.opened.Remote))
 	}
 	s.lanes = lanes.New(s.server.ctx, c.Open(s.opened), s, options)
-	if !s.server.enter(s) {
+	if refusal := s.server.enter(s); refusal != nil {
 		s.lanes.End()
 		_ = s.lanes.Wait(context.Background()) // nothing was taken, so it ends at once
-		return false
+		return refusal
 	}
 	s.Send(lanes.Ordered, wire.ServerFrame{Body: reply})
-	return true
+	return nil
 }
 
 // control accepts the second lane, and after it the upload streams.

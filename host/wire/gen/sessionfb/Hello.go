@@ -15,6 +15,7 @@ type HelloT struct {
 	Password    string `json:"password"`
 	Domain      string `json:"domain"`
 	Client      string `json:"client"`
+	LoginKey    string `json:"login_key"`
 }
 
 func (t *HelloT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -28,6 +29,10 @@ func (t *HelloT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		domainOffset = builder.CreateString(t.Domain)
 	}
 	clientOffset := builder.CreateString(t.Client)
+	loginKeyOffset := flatbuffers.UOffsetT(0)
+	if t.LoginKey != "" {
+		loginKeyOffset = builder.CreateString(t.LoginKey)
+	}
 	HelloStart(builder)
 	HelloAddProtocolMin(builder, t.ProtocolMin)
 	HelloAddProtocolMax(builder, t.ProtocolMax)
@@ -35,6 +40,7 @@ func (t *HelloT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	HelloAddPassword(builder, passwordOffset)
 	HelloAddDomain(builder, domainOffset)
 	HelloAddClient(builder, clientOffset)
+	HelloAddLoginKey(builder, loginKeyOffset)
 	return HelloEnd(builder)
 }
 
@@ -45,6 +51,7 @@ func (rcv *Hello) UnPackTo(t *HelloT) {
 	t.Password = string(rcv.Password())
 	t.Domain = string(rcv.Domain())
 	t.Client = string(rcv.Client())
+	t.LoginKey = string(rcv.LoginKey())
 }
 
 func (rcv *Hello) UnPack() *HelloT {
@@ -147,8 +154,16 @@ func (rcv *Hello) Client() []byte {
 	return nil
 }
 
+func (rcv *Hello) LoginKey() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func HelloStart(builder *flatbuffers.Builder) {
-	builder.StartObject(6)
+	builder.StartObject(7)
 }
 func HelloAddProtocolMin(builder *flatbuffers.Builder, protocolMin uint32) {
 	builder.PrependUint32Slot(0, protocolMin, 0)
@@ -167,6 +182,9 @@ func HelloAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 }
 func HelloAddClient(builder *flatbuffers.Builder, client flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(5, flatbuffers.UOffsetT(client), 0)
+}
+func HelloAddLoginKey(builder *flatbuffers.Builder, loginKey flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(6, flatbuffers.UOffsetT(loginKey), 0)
 }
 func HelloEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

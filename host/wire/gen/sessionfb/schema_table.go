@@ -121,13 +121,14 @@ var Schema = verify.Schema{
 		16: {Name: "DomainList", Slots: 1, Cost: 56, Fields: []verify.Field{
 			{Name: "domains", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 15},
 		}},
-		17: {Name: "Hello", Slots: 6, Cost: 128, Fields: []verify.Field{
+		17: {Name: "Hello", Slots: 7, Cost: 144, Fields: []verify.Field{
 			{Name: "protocol_min", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "protocol_max", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "user", Slot: 2, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "password", Slot: 3, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 1024},
 			{Name: "domain", Slot: 4, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "client", Slot: 5, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
+			{Name: "login_key", Slot: 6, Kind: verify.KindString, MaxBytes: 255},
 		}},
 		18: {Name: "HelloReply", Slots: 7, Cost: 152, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/edge/admin"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/observe"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/session/commands"
+	"github.com/nervix-go/nervix/host/session/lanes"
+	"github.com/nervix-go/nervix/host/session/transport"
+	"github.com/nervix-go/nervix/host/users"
+)
+
+// listeners are the sockets of a node.
+type listeners struct {
+	judge       *users.Judge
+	renewal     *renewal
+	draining    atomic.Bool
+	sessions    *transport.Server
+	sessionAddr net.Addr
+	web         *admin.Server
+	admin       *admin.Server
+}
+
+// listen binds everything and writes context.json.
+func listen(n *node, o devOptions) (l *listeners, err error) {
+	l = &listeners{}
+	defer func() {
+		if err != nil {
+			l.drain()
+			l.close()
+		}
+	}()
+	l.judge = users.NewJudge(passwords{n.control})
+	n.followPassword()
+	// The judge learns the password of the context file before anybody can stand in its way. A wrong one was told above.
+	_ = l.judge.Authenticate(context.Background(), n.admin.Username, n.admin.Password, netip.Addr{}, true)
+	if l.renewal, err = newRenewal(n.dir, o.reach.hosts, n.options.log); err != nil {
+		return l, err
+	}
+	certificates := l.renewal.shown.Load()
+	n.admin.LoginKey = certificates.LoginKey()
+	l.sessions = transport.NewServer(transport.Config{
+		Node: n.engine.NodeName(), Incarnation: uint64(n.dir.Incarnation()),
+		TLS:          &tls.Config{GetCertificate: l.renewal.certificate},
+		LoginKey:     n.admin.LoginKey,
+		Authenticate: caseless{l.judge},
+		Open: func(s transport.Opened) lanes.Handler {
+			return commands.New(executor{n}, about{n}, s.User, ident.Domain(s.Domain))
+		},
+		Clocks:  sessionClocks{n.clocks},
+		Uploads: streamedUploads{n.uploads},
+		Log:     n.options.log,
+	})
+	if l.sessionAddr, err = l.sessions.Listen(o.session, &certificates.ResetKey); err != nil {
+		return l, fmt.Errorf("--session-listen: %w", err)
+	}
+	if l.web, err = serveHTTP(o.http, "--http-listen", func(s net.Listener) *admin.Server {
+		return admin.Serve(s, n.options.log, http.NotFoundHandler())
+	}); err != nil {
+		return l, err
+	}
+	if l.admin, err = serveHTTP(o.admin, "--admin-listen", func(s net.Listener) *admin.Server {
+		return admin.Start(s, n.options.log, observe.NewCollector(n.readings), append(n.checks(), admin.Check{Name: "sessions accepted", Ready: l.accepting}))
+	}); err != nil {
+		return l, err
+	}
+	server := o.reach.server(l.sessionAddr.(*net.UDPAddr)).String()
+	if _, err = n.dir.WriteContext(server, certificates.CAPEM, n.admin); err != nil {
+		return l, err
+	}
+	l.renewal.watch(certificates.CAPEM, func(authority []byte) error {
+		n.followPassword()
+		_, err := n.dir.WriteContext(server, authority, n.admin)
+		return err
+	})
+	return l, nil
+}
+
+// accepting is the check of /readyz that fails from the beginning of a stop.
+func (l *listeners) accepting() error {
+	if l.draining.Load() {
+		return errors.New("the node stops")
+	}
+	return nil
+}
+
+func serveHTTP(address, flag string, serve func(net.Listener) *admin.Server) (*admin.Server, error) {
+	socket, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	return serve(socket), nil
+}
+
+// drain refuses new sessions and ends each one when its admitted requests have their replies.
+func (l *listeners) drain() {
+	l.draining.Store(true)
+	if l.sessions != nil {
+		l.sessions.Drain()
+	}
+}
+
+func (l *listeners) close() {
+	ctx, cancel := osclock.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	if l.sessions != nil {
+		grace, done := osclock.WithTimeout(ctx, time.Second)
+		if l.sessions.Wait(grace) != nil {
+			l.sessions.Abort()
+			_ = l.sessions.Wait(ctx)
+		}
+		done()
+	}
+	for _, s := range []*admin.Server{l.web, l.admin} {
+		if s != nil {
+			_ = s.Close(ctx)
+		}
+	}
+	if l.renewal != nil {
+		l.renewal.stop()
+	}
+	if l.judge != nil {
+		l.judge.Close()
+	}
+}

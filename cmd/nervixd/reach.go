@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/nervix-go/nervix/client"
+)
+
+// reach is the names and addresses by which clients come to the session listener.
+type reach struct {
+	listen     string           // the host of --session-listen; empty for all addresses of the machine
+	advertised []client.Address // a port of zero is the listener's
+}
+
+// parseReach judges --session-listen and --session-advertise.
+func parseReach(listen string, advertise []string) (r reach, err error) {
+	host, _, err := net.SplitHostPort(listen)
+	if err != nil {
+		return r, usage("--session-listen: " + err.Error())
+	}
+	if !net.ParseIP(host).IsUnspecified() {
+		host, _, _ = strings.Cut(host, "%") // a certificate knows no zone
+		r.listen = strings.TrimSuffix(host, ".")
+	}
+	for _, text := range advertise {
+		a, err := parseAdvertised(text)
+		if err != nil {
+			return r, usage(fmt.Sprintf("--session-advertise %q: %v; write HOST or HOST:PORT, as clients on other machines would", text, err))
+		}
+		r.advertised = append(r.advertised, a)
+	}
+	return r, nil
+}
+
+func parseAdvertised(text string) (client.Address, error) {
+	a := client.Address{Host: text}
+	if host, port, err := net.SplitHostPort(text); err == nil {
+		number, err := strconv.ParseUint(port, 10, 16)
+		if err != nil || number == 0 {
+			return a, errors.New("what follows the colon is no port from 1 to 65535")
+		}
+		a = client.Address{Host: host, Port: uint16(number)}
+	} else if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		a.Host = text[1 : len(text)-1]
+	}
+	a.Host = strings.TrimSuffix(a.Host, ".")
+	switch ip := net.ParseIP(a.Host); {
+	case ip.IsUnspecified():
+		return a, errors.New("nobody can connect to this address")
+	case ip == nil && !isHostName(a.Host):
+		return a, errors.New("it is neither an IP address nor a host name in ASCII")
+	}
+	return a, nil
+}
+
+func isHostName(name string) bool {
+	ok, _ := regexp.MatchString(`^\w[\w-]*(\.\w[\w-]*)*$`, name)
+	return ok && len(name) <= 253
+}
+
+// hosts are what the certificate needs besides the local names. Those of the machine may change while the node runs.
+func (r reach) hosts() (hosts []string) {
+	for _, a := range r.advertised {
+		hosts = append(hosts, a.Host)
+	}
+	if r.listen != "" {
+		return append(hosts, r.listen)
+	}
+	if name, err := os.Hostname(); err == nil && isHostName(name) {
+		hosts = append(hosts, name)
+	}
+	addresses, _ := net.InterfaceAddrs() // where the system does not tell, the advertised ones remain
+	for _, a := range addresses {
+		if network, ok := a.(*net.IPNet); ok && network.IP.IsGlobalUnicast() {
+			hosts = append(hosts, network.IP.String())
+		}
+	}
+	return hosts
+}
+
+// server is the address for the context file: the first advertised one, else where a client on this machine finds the listener.
+func (r reach) server(bound *net.UDPAddr) client.Address {
+	if len(r.advertised) > 0 {
+		return client.Address{Host: r.advertised[0].Host, Port: cmp.Or(r.advertised[0].Port, uint16(bound.Port))}
+	}
+	host := cmp.Or(r.listen, "127.0.0.1") // as it was written, which is what the certificate has
+	if host == "localhost" {
+		host = bound.IP.String()
+	}
+	return client.Address{Host: host, Port: uint16(bound.Port)}
+}

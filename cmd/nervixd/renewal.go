@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/datadir"
+	"github.com/nervix-go/nervix/host/osclock"
+)
+
+// renewEvery is how often the certificates are held against the clock, their files and the addresses of the machine.
+const renewEvery = time.Minute
+
+// renewal keeps the certificate that the node shows valid for as long as it runs. Sessions that are open are not touched.
+type renewal struct {
+	dir   *datadir.Dir
+	hosts func() []string
+	log   *slog.Logger
+	shown atomic.Pointer[datadir.Certificates]
+	// failing keeps handshakes from trying again what just failed.
+	failing atomic.Bool
+	files   sync.Mutex // one renewal at a time
+	// stop ends watch and waits for it.
+	stop func()
+}
+
+func newRenewal(dir *datadir.Dir, hosts func() []string, log *slog.Logger) (*renewal, error) {
+	c, err := dir.Certificates(osclock.UTC(), hosts()...)
+	if err != nil {
+		return nil, err
+	}
+	r := &renewal{dir: dir, hosts: hosts, log: log, stop: func() {}}
+	r.shown.Store(&c)
+	return r, nil
+}
+
+// watch renews until stop. publish is called while the authority's certificate is another than the one that was published last.
+func (r *renewal) watch(published []byte, publish func(authority []byte) error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var watcher sync.WaitGroup
+	r.stop = func() { cancel(); watcher.Wait() }
+	watcher.Go(func() {
+		osclock.Every(ctx, renewEvery, func() {
+			r.renew()
+			authority := r.shown.Load().CAPEM
+			if bytes.Equal(authority, published) {
+				return
+			}
+			if err := publish(authority); err != nil {
+				r.log.Warn("the renewed authority cannot be written into the context file; the node tries again", "error", err)
+				return
+			}
+			published = authority
+			r.log.Warn("the certificate authority was renewed; give clients on other machines the ca_pem of the context file")
+		})
+	})
+}
+
+// certificate is tls.Config.GetCertificate. After a step of the clock or a long suspend the first client does not wait for the next round.
+func (r *renewal) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	leaf, now := r.shown.Load().Server.Leaf, time.Unix(0, osclock.UTC().NS())
+	if (now.Before(leaf.NotBefore) || now.After(leaf.NotAfter)) && !r.failing.Load() {
+		r.renew()
+	}
+	return &r.shown.Load().Server, nil
+}
+
+func (r *renewal) renew() {
+	r.files.Lock()
+	defer r.files.Unlock()
+	old := r.shown.Load().Server.Leaf
+	c, err := r.load()
+	r.failing.Store(err != nil)
+	if err != nil {
+		r.log.Warn("the certificate cannot be renewed; the node shows the one it has and tries again", "until", old.NotAfter, "error", err)
+		return
+	}
+	r.shown.Store(&c)
+	if !c.Server.Leaf.Equal(old) {
+		r.log.Info("the certificate of the node was renewed", "until", c.Server.Leaf.NotAfter)
+	}
+}
+
+// load never makes another authority, which no client would trust.
+func (r *renewal) load() (datadir.Certificates, error) {
+	if lost := r.dir.Lost("tls/ca.pem"); len(lost) > 0 {
+		return datadir.Certificates{}, damage(r.dir.Path(), "has lost "+lost[0], nil)
+	}
+	return r.dir.Certificates(osclock.UTC(), r.hosts()...)
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nervix-go/nervix/host/datadir"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/osclock"
+)
+
+// dated is a renewal whose authority and certificate were made at another time.
+func dated(t *testing.T, ago time.Duration) *renewal {
+	t.Helper()
+	dir, err := datadir.Open(t.TempDir(), osclock.UTC())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = dir.Close() })
+	c, err := dir.Certificates(vtime.UTCFromNS(osclock.UTC().NS() - int64(ago)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &renewal{dir: dir, hosts: reach{listen: "node-a"}.hosts, log: slog.New(slog.DiscardHandler)}
+	r.shown.Store(&c)
+	return r
+}
+
+func wantTrusted(t *testing.T, c *tls.Certificate, authority []byte) {
+	t.Helper()
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM(authority)
+	if _, err := c.Leaf.Verify(x509.VerifyOptions{Roots: pool, DNSName: "node-a"}); err != nil {
+		t.Error(err)
+	}
+}
+
+const day = 24 * time.Hour
+
+func TestAHandshakeNeverShowsACertificateOutOfDate(t *testing.T) {
+	for _, ago := range []time.Duration{366 * day, -2 * time.Hour} {
+		r := dated(t, ago)
+		authority := r.shown.Load().CAPEM
+		c, _ := r.certificate(nil)
+		wantTrusted(t, c, authority)
+	}
+}
+
+func TestCertificatesAreRenewedWhileTheNodeRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := dated(t, 3640*day)
+		former, published := r.shown.Load().CAPEM, [][]byte{}
+		r.watch(former, func(authority []byte) error {
+			if published = append(published, authority); len(published) == 1 {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		time.Sleep(5 * renewEvery)
+		r.stop()
+		if len(published) != 2 {
+			t.Fatalf("%d attempts to publish, want one that fails and one more", len(published))
+		}
+		wantTrusted(t, &r.shown.Load().Server, former)
+		time.Sleep(100 * day)
+		if err := os.RemoveAll(filepath.Join(r.dir.Path(), "tls")); err != nil {
+			t.Fatal(err)
+		}
+		r.renew() // fails, and keeps what it has
+		wantTrusted(t, &r.shown.Load().Server, published[1])
+	})
+}
