@@ -133,6 +133,6 @@ func (r *run) blendText(kind types.Scalar, arms []arm, sel, valid []byte, root b
 		}
 		out.offs[row+1] = int32(at)
 	}
-	out.cut(at)
+	r.cut(&out, at)
 	return out
 }

@@ -117,6 +117,6 @@ func (x *cast) print(r *run, sel []byte, a *column) column {
 		}
 		out.offs[i+1] = int32(at)
 	}
-	out.cut(at)
+	r.cut(&out, at)
 	return out
 }

@@ -31,8 +31,9 @@ type Checked struct {
 	// Span is where the expression stands.
 	Span fault.Span
 
-	root  node
-	reads []Ref
+	root   node
+	reads  []Ref
+	growth Growth
 }
 
 // Reads lists the fields the expression reads, each once.
@@ -50,7 +51,7 @@ func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) 
 		return nil, c.faults
 	}
 	return &Checked{
-		Type: v.typ, Optional: v.optional, Sensitive: v.sensitive, Volatile: c.volatile, Span: v.span, root: v.node, reads: c.reads,
+		Type: v.typ, Optional: v.optional, Sensitive: v.sensitive, Volatile: c.volatile, Span: v.span, root: v.node, reads: c.reads, growth: c.growth,
 	}, nil
 }
 
@@ -70,11 +71,13 @@ func Compile(c *Checked) *Program {
 		p.markRoot()
 	}
 	reads := make([]string, len(c.reads))
+	var texts [RecordCount]bool
 	for i, r := range c.reads {
+		texts[r.Record] = texts[r.Record] || textual(r.Type.Scalar)
 		reads[i] = r.Path()
 	}
 	slices.Sort(reads)
-	return &Program{root: c.root, typ: c.Type, optional: c.Optional, sensitive: c.Sensitive, reads: slices.Compact(reads)}
+	return &Program{root: c.root, typ: c.Type, optional: c.Optional, sensitive: c.Sensitive, reads: slices.Compact(reads), growth: c.growth, textRecords: texts}
 }
 
 // operand is a checked subexpression.
@@ -98,6 +101,8 @@ type checker struct {
 	volatile bool
 	// inList is set while an element of IN is checked.
 	inList bool
+	// growth.Result sums the operands checked so far of the operation in work.
+	growth Growth
 }
 
 func (c *checker) report(span fault.Span, code fault.Code, message, hint string) operand {
@@ -113,6 +118,8 @@ func (c *checker) report(span fault.Span, code fault.Code, message, hint string)
 }
 
 func (c *checker) expr(e ast.Expr) operand {
+	siblings := c.growth.Result
+	c.growth.Result = 0
 	var v operand
 	switch e := e.(type) {
 	case *ast.Literal:
@@ -148,7 +155,9 @@ func (c *checker) expr(e ast.Expr) operand {
 		v = c.report(e.Where(), fault.ExprPlace, "this expression is not available yet", "")
 	}
 	v.span = e.Where()
-	return c.fold(v)
+	v = c.fold(v)
+	c.growth.Result = siblings + c.weigh(v)
+	return v
 }
 
 func (c *checker) literal(e *ast.Literal) operand {

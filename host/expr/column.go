@@ -145,7 +145,8 @@ func (r *run) room(n int, root bool) ([]byte, *memory.Buffer) {
 }
 
 // cut ends the text of a column whose room was an upper bound.
-func (c *column) cut(size int) {
+func (r *run) cut(c *column, size int) {
+	r.made += size
 	c.text = c.text[:size]
 	if c.textMem != nil {
 		c.textMem.ResizeNoShrink(size)

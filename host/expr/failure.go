@@ -68,12 +68,14 @@ type run struct {
 	list   []Failure
 	// transient says that no array is made of the root's column, so that it stays in the scratch.
 	transient bool
+	// made is the text of the columns finished so far.
+	made int
 }
 
 func (r *run) start(env *Env, mem *Scratch) {
 	mem.reset()
 	r.env, r.mem, r.n = env, mem, env.Rows
-	r.failed, r.list, r.transient = nil, r.list[:0], false
+	r.failed, r.list, r.transient, r.made = nil, r.list[:0], false, 0
 }
 
 func (r *run) fail(row int, kind Kind, text string) {

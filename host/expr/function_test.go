@@ -192,7 +192,7 @@ func TestNowAndUUID(t *testing.T) {
 	}
 }
 
-// TestColumnLimit: the rows of one call share one column; a row that no longer fits overflows (nspl 7.5). A lower limit stands in for 2 GiB.
+// TestColumnLimit: the rows of one call share one column; a row that no longer fits overflows (nspl 7.5). A lower limit stands in for the real one.
 func TestColumnLimit(t *testing.T) {
 	w := newWorld(col{name: "s", kind: types.String, values: []any{"äaaa", "bbbb", "c", "dddd"}}).withBranch(col{name: "k", kind: types.String, values: []any{"kkkkk"}})
 	w.env.TextLimit = 10

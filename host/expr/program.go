@@ -27,7 +27,7 @@ type Env struct {
 	Alloc memory.Allocator
 	// Scratch is the lane's working memory; nil makes one for the call.
 	Scratch *Scratch
-	// TextLimit lowers the bytes a text column may hold; 0 is the limit of nspl 7.5. It exists for tests of that limit.
+	// TextLimit lowers the bytes a text column may hold; 0 leaves the limit of an evaluation. It exists for tests.
 	TextLimit int
 }
 
@@ -39,11 +39,13 @@ type BranchFields interface {
 
 // Program is a compiled expression: immutable and shared by all lanes.
 type Program struct {
-	root      node
-	typ       types.Type
-	optional  bool
-	sensitive bool
-	reads     []string
+	root        node
+	typ         types.Type
+	optional    bool
+	sensitive   bool
+	reads       []string
+	growth      Growth
+	textRecords [RecordCount]bool
 }
 
 // Type is the exact type of the result.

@@ -3,8 +3,6 @@
 package expr
 
 import (
-	"math"
-
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -12,11 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
-
-// maxText is the most bytes one text column holds, because its offsets are 32-bit (nspl 7.5).
-const maxText = math.MaxInt32
-
-const textTooLong = "the text column of this batch is full (2147483647 bytes)"
 
 // finish turns the root column into an Arrow array of r.n rows in which every failed row is null.
 func (r *run) finish(c column, t types.Type) arrow.Array {
@@ -141,11 +134,4 @@ func (r *run) spreadRoot(c *column) column {
 		out.valid, out.ownValid = r.mem.zeros(n), true
 	}
 	return out
-}
-
-func (r *run) textLimit() int {
-	if r.env.TextLimit > 0 {
-		return min(r.env.TextLimit, maxText)
-	}
-	return maxText
 }

@@ -26,12 +26,16 @@ func (x *changeCase) eval(r *run, sel []byte) column {
 		return r.nulls(types.String)
 	}
 	base, end := int(a.offs[0]), int(a.offs[a.n])
+	if r.made+end-base > maxWork {
+		return r.exhausted(sel, textTooLong)
+	}
 	out := r.newText(types.String, a.n, end-base, a.konst, x.root)
 	out.valid = a.valid
 	if !loop.MapASCII(out.text, a.text[base:end], x.up) {
 		x.unicode(r, sel, &a, &out)
 		return out
 	}
+	r.cut(&out, end-base)
 	for i, o := range a.offs {
 		out.offs[i] = o - int32(base)
 	}
@@ -53,7 +57,9 @@ func (x *changeCase) unicode(r *run, sel []byte, a, out *column) {
 			if !loop.MapASCII(out.text[at:end], s, x.up) {
 				end = r.mapCase(out, at, s, caser)
 			}
-			if end > limit {
+			if end-at > types.MaxPayload {
+				r.reject(out, sel, i, Overflow, name+": "+valueTooLong)
+			} else if end > limit {
 				r.reject(out, sel, i, Overflow, name+": "+textTooLong)
 			} else {
 				at = end
@@ -61,7 +67,7 @@ func (x *changeCase) unicode(r *run, sel []byte, a, out *column) {
 		}
 		out.offs[i+1] = int32(at)
 	}
-	out.cut(at)
+	r.cut(out, at)
 }
 
 // mapCase writes the mapping of s at position at and gives the end.

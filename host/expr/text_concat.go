@@ -2,9 +2,13 @@
 
 package expr
 
-import "github.com/nervix-go/nervix/host/kernel/types"
+import (
+	"github.com/nervix-go/nervix/host/expr/loop"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
 
-// concat joins texts; a null contributes nothing, so the result is never null except where it does not fit the column.
+// concat joins texts; a null contributes nothing, so the result is never null except where it is too long. Rows are measured before
+// anything is copied.
 type concat struct {
 	args []node
 	place
@@ -14,49 +18,58 @@ func (x *concat) eval(r *run, sel []byte) column {
 	var room [8]column
 	cols := room[:0]
 	konst := true
+	sizes := loop.View[int64](r.mem.bytes(8 * max(r.n, 1)))
+	clear(sizes)
 	for _, a := range x.args {
 		c := a.eval(r, sel)
 		konst = konst && c.konst
 		cols = append(cols, c)
+		if addSizes(sizes, &c) > types.MaxPayload {
+			return r.exhausted(sel, "concat: "+valueTooLong)
+		}
 	}
 	n := r.n
 	if konst {
 		n = 1
 	}
-	size := 0
-	for i := range cols {
-		size += joined(&cols[i], n)
+	total := int64(0)
+	for _, size := range sizes[:n] {
+		if size <= types.MaxPayload {
+			total += size
+		}
 	}
-	limit := r.textLimit()
-	out := r.newText(types.String, n, min(size, limit), konst, x.root)
+	out := r.newText(types.String, n, min(int(total), r.textLimit()), konst, x.root)
 	at := 0
-	for i := range n {
-		start := at
-		for j := range cols {
-			c := &cols[j]
-			k := c.at(i)
-			if !validAt(c.valid, k) {
-				continue
+	for i, size := range sizes[:n] {
+		switch {
+		case size > types.MaxPayload:
+			r.reject(&out, sel, i, Overflow, "concat: "+valueTooLong)
+		case at+int(size) > len(out.text):
+			r.reject(&out, sel, i, Overflow, "concat: "+textTooLong)
+		default:
+			for j := range cols {
+				if c := &cols[j]; validAt(c.valid, c.at(i)) {
+					at += copy(out.text[at:], c.span(c.at(i)))
+				}
 			}
-			s := c.span(k)
-			if at+len(s) > limit {
-				at = start
-				r.reject(&out, sel, i, Overflow, "concat: "+textTooLong)
-				break
-			}
-			at += copy(out.text[at:], s)
 		}
 		out.offs[i+1] = int32(at)
 	}
-	out.cut(at)
+	r.cut(&out, at)
 	return out
 }
 
-// joined bounds what a column adds to n rows.
-func joined(c *column, n int) int {
-	size := int(c.offs[c.n] - c.offs[0])
-	if c.konst {
-		return size * n
+// addSizes adds the length of each value of a column to the size of its row, and returns the least size.
+func addSizes(sizes []int64, c *column) (least int64) {
+	if c.n == 0 {
+		return 0
 	}
-	return size
+	least = types.MaxPayload + 1
+	for i := range sizes {
+		if k := c.at(i); validAt(c.valid, k) {
+			sizes[i] += int64(c.offs[k+1] - c.offs[k])
+		}
+		least = min(least, sizes[i])
+	}
+	return least
 }

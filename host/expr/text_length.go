@@ -83,7 +83,7 @@ func (x *substr) eval(r *run, sel []byte) column {
 		}
 		out.offs[i+1] = int32(at)
 	}
-	out.cut(at)
+	r.cut(&out, at)
 	return out
 }
 

@@ -20,14 +20,18 @@ func (x *trim) eval(r *run, sel []byte) column {
 	if a.null() {
 		return r.nulls(types.String)
 	}
-	out := r.newText(types.String, a.n, int(a.offs[a.n]-a.offs[0]), a.konst, x.root)
+	size := int(a.offs[a.n] - a.offs[0])
+	if r.made+size > maxWork {
+		return r.exhausted(sel, textTooLong)
+	}
+	out := r.newText(types.String, a.n, size, a.konst, x.root)
 	out.valid = a.valid
 	at := 0
 	for i := range a.n {
 		at += copy(out.text[at:], trimSpace(a.span(i)))
 		out.offs[i+1] = int32(at)
 	}
-	out.cut(at)
+	r.cut(&out, at)
 	return out
 }
 

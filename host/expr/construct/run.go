@@ -65,6 +65,7 @@ type Outcome struct {
 	failed []byte
 	shots  [][]arrow.Array
 	rows   int
+	text   int // bytes of the texts in Columns
 	// absent says, in RunOver, which fields are neither initialised nor assigned.
 	absent []bool
 }
@@ -102,7 +103,7 @@ func (p *Plan) RunOver(env *expr.Env, base []arrow.Array, out *Outcome) {
 		switch {
 		case !out.absent[i]:
 			base[i].Retain()
-			out.Columns[i] = base[i]
+			out.replace(i, base[i])
 		case p.reads[i]:
 			out.Columns[i] = expr.Nulls(env.Alloc, p.target.Field(i).Type, env.Rows)
 		}
@@ -138,7 +139,7 @@ func (o *Outcome) start(fields, rows int) {
 	need := (rows + 7) / 8
 	o.failed = slices.Grow(o.failed[:0], need)[:need]
 	clear(o.failed)
-	o.rows = rows
+	o.rows, o.text = rows, 0
 }
 
 func (s *step) run(p *Plan, env *expr.Env, out *Outcome, index int) {
@@ -147,17 +148,16 @@ func (s *step) run(p *Plan, env *expr.Env, out *Outcome, index int) {
 	case s.inherit:
 		next = env.Columns[expr.RecordInput][s.input]
 		next.Retain()
-	case s.program == nil:
+	case s.program == nil, len(out.Failures) == out.rows: // with no row left nothing more is computed
 		next = expr.Nulls(env.Alloc, p.target.Field(s.field).Type, env.Rows)
 	default:
 		res := s.program.Eval(env)
 		next = res.Array
-		out.fail(res.Failed, Failure{Operation: p.setOp, Index: index, Fields: s.paths})
+		what := Failure{Operation: p.setOp, Index: index, Fields: s.paths}
+		out.fail(res.Failed, what)
+		out.fail(out.tooLong(s.field, next), what)
 	}
-	if old := out.Columns[s.field]; old != nil {
-		old.Release()
-	}
-	out.Columns[s.field] = next
+	out.replace(s.field, next)
 }
 
 // fail adds the rows that had not failed before; what was set until now is kept for partial_output.

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package expr
+
+import "github.com/nervix-go/nervix/host/kernel/types"
+
+// RowFloor is the bytes that a row weighs beside its text, so that constants and printed numbers have a share in Growth.
+const RowFloor = 64
+
+// maxWork is the most text of one evaluation, intermediate results included. Nodes cut batches by Growth, so that a row that comes near
+// it is evaluated alone.
+const maxWork = 4 * types.MaxPayload
+
+const (
+	textTooLong  = "the expression makes more than 256 MiB of text at once, intermediate results included; shorten its input"
+	valueTooLong = "the result would be " + types.BeyondMaxPayload
+)
+
+// Growth estimates from above the text that a program makes, as multiples of the longest text column that it reads plus RowFloor a row.
+type Growth struct {
+	// Result is the size of its value, Work that of everything that it computes.
+	Result, Work float64
+}
+
+// Growth is known from the expression alone. A nil program has none.
+func (p *Program) Growth() Growth {
+	if p == nil {
+		return Growth{}
+	}
+	return p.growth
+}
+
+// ReadsRecord says whether the program reads a text of the record.
+func (p *Program) ReadsRecord(r RecordID) bool { return p.textRecords[r] }
+
+// weigh gives the size of a value whose operands have the size c.growth.Result together, and counts its work.
+func (c *checker) weigh(v operand) float64 {
+	if v.bad || v.null || !textual(v.typ.Scalar) {
+		return 0
+	}
+	switch x := v.node.(type) {
+	case *reference:
+		return 1
+	case *constant:
+		return float64(len(x.col.text)) / RowFloor
+	}
+	size := max(c.growth.Result, 1)
+	c.growth.Work += size
+	return size
+}
+
+// textLimit is the most bytes that the next text column may have.
+func (r *run) textLimit() int {
+	left := max(maxWork-r.made, 0)
+	if r.env.TextLimit > 0 {
+		return min(r.env.TextLimit, left)
+	}
+	return left
+}
+
+// exhausted fails the selected rows, because their text has no room.
+func (r *run) exhausted(sel []byte, text string) column {
+	out := r.nulls(types.String)
+	r.reject(&out, sel, 0, Overflow, text)
+	return out
+}
