@@ -25,6 +25,8 @@ const (
 	GuestErrorsTotal
 	GuestInstances
 	GuestMemoryBytes
+	RowMemoryBytes
+	RowBudgetBytes
 	metricCount
 )
 
@@ -46,6 +48,8 @@ var definitions = [metricCount]definition{
 	ConnectorRestartsTotal: {"nervix_connector_restarts_total", "Restarts of a connector process.", true, []string{"kind", "node"}},
 	GuestRestartsTotal:     {"nervix_guest_restarts_total", "Guest instances that were discarded after a failure.", true, objectLabels},
 	GuestErrorsTotal:       {"nervix_guest_errors_total", "Runtime errors of a WASM processor.", true, objectLabels},
+	RowMemoryBytes:         {"nervix_row_memory_bytes", "Columns and payloads that the running domains of a node hold.", false, []string{"node"}},
+	RowBudgetBytes:         {"nervix_row_budget_bytes", "Row memory beyond which a node stops buffering.", false, []string{"node"}},
 	GuestInstances:         {"nervix_guest_instances", "Live guest instances of a node.", false, []string{"node"}},
 	GuestMemoryBytes:       {"nervix_guest_memory_bytes", "Linear memory of all guest instances of a node.", false, []string{"node"}},
 }

@@ -160,7 +160,7 @@ func (e *Emitter) hold(l *lanes.Lane, in *batch.Batch, encoded codec.Encoded, no
 	e.held = append(e.held, p)
 	e.bundled = e.bundled || len(in.Groups) > 1
 	e.bytes += batch.Piece{Record: p.record}.Bytes()
-	if f := e.plan.Flush; !f.Immediate && e.bytes >= f.MaxBytes {
+	if f := e.plan.Flush; !f.Immediate && e.bytes >= f.MaxBytes || runtime.Tight(e.config.Alloc) {
 		e.due = true
 		e.publish(l)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
 // events receives what the source session reports and moves it to the lane.
@@ -113,7 +114,7 @@ func (i *Ingestor) work(l *lanes.Lane) {
 	}
 	in := &i.queue[0]
 	rows := int(in.batch.NumRows())
-	end := min(in.next+groupRows, rows)
+	end := runtime.PortionEnd(in.batch, in.next, min(in.next+groupRows, rows), i.growth)
 	i.group.run(l, in.batch, in.next, end)
 	in.next = end
 	if end == rows {

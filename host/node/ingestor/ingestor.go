@@ -68,6 +68,7 @@ type Ingestor struct {
 	lane    *lanes.Lane
 	session connector.SourceSession
 	stats   stats
+	growth  float64
 
 	// Told by holders of blocks, from any lane.
 	told struct {
@@ -111,6 +112,7 @@ func New(c Config) *Ingestor {
 	i := &Ingestor{
 		plan:   c.Plan,
 		config: c,
+		growth: c.Plan.Growth(),
 		lane:   c.Lanes.For(xxh3.HashString(c.Plan.Ref.String())),
 		window: ack.NewWindow(max(mode.AckTimeout, leastSilence), mode.Retry.Backoff, mode.Retry.MaxBackoff),
 	}

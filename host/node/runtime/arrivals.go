@@ -12,6 +12,7 @@ import (
 type arrival struct {
 	batch *batch.Batch
 	input int
+	taken int    // rows that were worked in portions
 	seq   uint64 // at its relay, where it still counts in CAPACITY; unless it was dealt
 	bytes int64  // what a dealt batch counts in the backlog
 }

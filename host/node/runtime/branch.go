@@ -50,7 +50,7 @@ func (b *Branch) Run(l *lanes.Lane) {
 			b.idle = true // unpark posts again
 			return
 		}
-		a, more := b.next()
+		a, more := b.nextPortion()
 		if !more {
 			b.tryLeaving(l)
 			return

@@ -41,6 +41,7 @@ type Node struct {
 	handler Handler
 	inputs  []*Input
 	merged  bool
+	growth  float64
 	shares  []*Branch // one a partition in a stateless node
 	dealers []*dealer // one a partition in a node with state
 	seed    uint64
@@ -73,6 +74,8 @@ type Config struct {
 	Merged bool
 	// Stateless makes each partition of keys one unit of work: the kind keeps nothing for a branch and takes bundles as they are.
 	Stateless bool
+	// Growth is the text that the kind makes of a batch (expr.Growth); one that would grow too much is handled in portions.
+	Growth float64
 	// Alloc gives the memory of rows that are copied out of bundles; nil is Go's.
 	Alloc memory.Allocator
 }
@@ -81,6 +84,7 @@ type Config struct {
 func NewNode(c Config, handler Handler) *Node {
 	n := &Node{ref: c.Ref, exec: c.Lanes, handler: handler, seed: xxh3.HashString(c.Ref.String()), merged: c.Merged, now: c.Now, alive: make([]Alive, c.Lanes.Len())}
 	n.mu.branches = branch.NewTable[*Branch](c.TTL, c.MaxInstances)
+	n.growth = c.Growth
 	n.mu.leaving = make(map[string]*Branch)
 	for i := range c.Inputs {
 		n.inputs = append(n.inputs, &Input{node: n, index: i})

@@ -84,7 +84,7 @@ func (o *Outlet) add(l *lanes.Lane, p batch.Piece, now vtime.Logical) {
 	o.alive.link(o)
 	o.pieces = append(o.pieces, p)
 	o.rows += p.Len()
-	if o.scale.full(o) {
+	if o.scale.full(o) || Tight(o.route.Alloc) {
 		o.Flush(l)
 	} else if len(o.pieces) == 1 {
 		o.arm(l, now)

@@ -40,12 +40,15 @@ type Config struct {
 	MaxInstances uint64
 	// Now is domain time, for presence. ok is false while the clock is not usable.
 	Now func() (now vtime.Logical, ok bool)
+	// Tight says that the node is short of memory; the relay then works as with CAPACITY 1. It must not block. Nil: never.
+	Tight func() bool
 }
 
 // Owner owns a relay.
 type Owner struct {
-	ref ident.Ref
-	now func() (vtime.Logical, bool)
+	ref   ident.Ref
+	now   func() (vtime.Logical, bool)
+	tight func() bool
 
 	batches atomic.Uint64
 	rows    atomic.Uint64
@@ -72,7 +75,7 @@ type entry struct {
 
 // New makes a relay without consumers.
 func New(c Config) *Owner {
-	o := &Owner{ref: c.Ref, now: c.Now}
+	o := &Owner{ref: c.Ref, now: c.Now, tight: c.Tight}
 	o.mu.capacity = c.Capacity
 	o.mu.branches = branch.NewPresence(c.TTL, c.MaxInstances)
 	o.mu.evictions = map[branch.Reason]uint64{branch.Expired: 0, branch.Evicted: 0}

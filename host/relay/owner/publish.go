@@ -14,13 +14,18 @@ func (o *Owner) Publish(p *batch.Publication) bool {
 		p.Batch.Fail(o.errClosed())
 		return true
 	}
-	if len(o.mu.waiting) > 0 || o.mu.depth >= o.mu.capacity {
+	if len(o.mu.waiting) > 0 || o.fullLocked() {
 		o.mu.waiting = append(o.mu.waiting, p)
 		o.mu.Unlock()
 		return false
 	}
 	o.finish(o.admitAndUnlock(p.Batch))
 	return true
+}
+
+// fullLocked says that no batch has a place. An empty relay always has one, so nobody waits for memory itself, only for a consumer.
+func (o *Owner) fullLocked() bool {
+	return o.mu.depth >= o.mu.capacity || o.mu.depth > 0 && o.tight != nil && o.tight()
 }
 
 // admission is what remains to be done with an admitted batch once the lock is free.
@@ -77,7 +82,7 @@ func (o *Owner) finish(a admission) {
 func (o *Owner) admitWaiting() {
 	for {
 		o.mu.Lock()
-		if len(o.mu.waiting) == 0 || (o.mu.depth >= o.mu.capacity && !o.mu.closed) {
+		if len(o.mu.waiting) == 0 || (o.fullLocked() && !o.mu.closed) {
 			o.mu.Unlock()
 			return
 		}

@@ -41,7 +41,7 @@ func (o *Owner) started(seq uint64) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.startedLocked(seq)
-	return len(o.mu.waiting) > 0 && o.mu.depth < o.mu.capacity
+	return len(o.mu.waiting) > 0 && !o.fullLocked()
 }
 
 func (o *Owner) startedLocked(seq uint64) {

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package budget bounds the memory of a node's rows as a whole (docs/memory.md).
+//
+// It counts and never refuses or blocks. While it is tight, buffers flush at once and relays hold one batch, so sources go at the pace of
+// sinks. That is a way in which every graph can run, so the budget cannot cause a deadlock.
+package budget
+
+import (
+	"math"
+	"sync/atomic"
+
+	"github.com/apache/arrow-go/v18/arrow/memory"
+)
+
+// Budget counts the columns of all domains of a node. It is safe for concurrent use.
+type Budget struct {
+	limit int64
+	alloc memory.Allocator
+	held  atomic.Int64
+}
+
+// New makes a budget of limit bytes over an allocator.
+func New(limit int64, alloc memory.Allocator) *Budget { return &Budget{limit: limit, alloc: alloc} }
+
+// Limit is the bytes beyond which the budget is tight.
+func (b *Budget) Limit() int64 { return b.limit }
+
+// Held is the bytes that open accounts hold.
+func (b *Budget) Held() int64 { return b.held.Load() }
+
+// Open makes the account of one execution, which closes it.
+func (b *Budget) Open() *Account { return &Account{budget: b} }
+
+// Account is the allocator of one execution. It is safe for concurrent use.
+type Account struct {
+	budget *Budget
+	held   atomic.Int64
+}
+
+const (
+	// closed is a balance so low that nothing booked later brings it near zero.
+	closed = math.MinInt64 / 2
+	// An account with less than this part of the budget is not what fills it.
+	modestPart = 64
+)
+
+// Tight says that the node's rows are over their budget and that this account has a share in it.
+func (a *Account) Tight() bool {
+	b := a.budget
+	return b.held.Load() > b.limit && a.held.Load() > b.limit/modestPart
+}
+
+// Close writes off what the account holds: an execution that broke off may never release it. The account still allocates, uncounted.
+func (a *Account) Close() {
+	if held := a.held.Swap(closed); held > closed/2 {
+		a.budget.held.Add(-held)
+	}
+}
+
+func (a *Account) book(bytes int) {
+	if a.held.Add(int64(bytes)) > closed/2 {
+		a.budget.held.Add(int64(bytes))
+	}
+}
+
+// Allocate implements memory.Allocator.
+func (a *Account) Allocate(size int) []byte {
+	b := a.budget.alloc.Allocate(size)
+	a.book(cap(b))
+	return b
+}
+
+// Reallocate implements memory.Allocator.
+func (a *Account) Reallocate(size int, b []byte) []byte {
+	next := a.budget.alloc.Reallocate(size, b)
+	a.book(cap(next) - cap(b))
+	return next
+}
+
+// Free implements memory.Allocator.
+func (a *Account) Free(b []byte) {
+	a.book(-cap(b))
+	a.budget.alloc.Free(b)
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package budget
+
+import (
+	"errors"
+	"log/slog"
+	"math"
+	"os"
+	"runtime/debug"
+	"syscall"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// DefaultRows is the greatest budget in bytes that nobody asked for: more rows in relays make nothing faster.
+const DefaultRows = 256 << 20
+
+// LimitProcess gives Go's collector a limit by the memory that the process may use, unless GOMEMLIMIT is set, and returns the budget of rows
+// in bytes.
+func LimitProcess(log *slog.Logger) (rows int64) {
+	group, err := memlimit.FromCgroup()
+	if err != nil && !errors.Is(err, memlimit.ErrNoLimit) && !errors.Is(err, memlimit.ErrNoCgroup) && !errors.Is(err, memlimit.ErrCgroupsNotSupported) {
+		log.Warn("the memory limit of the control group cannot be read; set GOMEMLIMIT if there is one", "error", err)
+	}
+	machine, _ := memlimit.FromSystem()
+	var data syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_DATA, &data)
+	var chosen int64
+	if os.Getenv("GOMEMLIMIT") != "" {
+		chosen = debug.SetMemoryLimit(-1)
+	}
+	heap, rows := divide(chosen, group, machine, data.Cur)
+	debug.SetMemoryLimit(heap)
+	log.Debug("memory is limited", "heap_bytes", heap, "row_bytes", rows)
+	return rows
+}
+
+// divide shares out the least of the caps; 0 stands for one that is not known, and for no chosen heap. A quarter is left to connectors,
+// guests and code. Rows get a quarter of the heap: a flush copies them, and the collector needs room to be cheap.
+func divide(chosen int64, caps ...uint64) (heap, rows int64) {
+	least := uint64(math.MaxInt64)
+	for _, c := range caps {
+		if c > 0 {
+			least = min(least, c)
+		}
+	}
+	heap = int64(least / 4 * 3)
+	switch chosen {
+	case 0:
+		return heap, min(heap/4, DefaultRows)
+	case math.MaxInt64: // GOMEMLIMIT=off
+		return chosen, min(heap/4, DefaultRows)
+	default:
+		return chosen, min(chosen, heap) / 4
+	}
+}

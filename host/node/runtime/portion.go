@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"sort"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/batch"
+)
+
+// portionBytes is about the most text that a node makes of several rows before it looks whether its consumers keep up.
+const portionBytes = 16 << 20
+
+// Budgeted is an allocator that knows when the node's rows take more memory than they should.
+type Budgeted interface{ Tight() bool }
+
+// Tight says that buffers must pass their rows on at once.
+func Tight(alloc memory.Allocator) bool {
+	b, ok := alloc.(Budgeted)
+	return ok && b.Tight()
+}
+
+// PortionEnd says how far the rows [from, to) of a record may be worked at once by programs of the given growth (expr.Growth): at least one row.
+func PortionEnd(record arrow.RecordBatch, from, to int, growth float64) int {
+	if growth == 0 || to-from < 2 {
+		return to
+	}
+	room := int(portionBytes / growth)
+	to = min(to, from+room/expr.RowFloor)
+	for _, c := range record.Columns() {
+		text, ok := c.(interface{ ValueOffsets() []int32 })
+		if !ok {
+			continue
+		}
+		offsets := text.ValueOffsets()[from:]
+		over := func(last int) bool { return int(offsets[last+1]-offsets[0])+(last+1)*expr.RowFloor > room }
+		if over(to - from - 1) {
+			to = from + sort.Search(to-from, over)
+		}
+	}
+	return max(to, from+1)
+}
+
+// portion takes the next rows off the oldest arrival, if what is left of it is too much for one turn. The arrival stays queued, and so
+// counted in its relay and reported alive, until its last portion is due; then a has no batch. Without arrivals the branch is unqueued.
+func (b *Branch) portion() (a arrival, more bool) {
+	n := b.node
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if b.arrivals.len() == 0 {
+		b.queued = false
+		n.mu.working--
+		return a, false
+	}
+	oldest := &b.arrivals.all()[0]
+	from, rows := oldest.taken, oldest.batch.Rows()
+	to := PortionEnd(oldest.batch.Record, from, rows, n.growth)
+	if to == rows {
+		return a, true
+	}
+	oldest.taken = to
+	return arrival{batch: rowsOf(oldest.batch, from, to), input: oldest.input}, true
+}
+
+// nextPortion is next for a node whose programs make text.
+func (b *Branch) nextPortion() (a arrival, more bool) {
+	if b.node.growth == 0 {
+		return b.next()
+	}
+	if a, more = b.portion(); !more || a.batch != nil {
+		return a, more
+	}
+	if a, more = b.next(); a.taken > 0 {
+		whole := a.batch
+		a.batch = rowsOf(whole, a.taken, whole.Rows())
+		whole.Settle()
+	}
+	return a, more
+}
+
+// rowsOf gives the rows [from, to) as a batch of their own beside whole.
+func rowsOf(whole *batch.Batch, from, to int) *batch.Batch {
+	rows := make([]uint32, to-from)
+	for i := range rows {
+		rows[i] = uint32(from + i)
+	}
+	return batch.NewBundle(whole.Record.NewSlice(int64(from), int64(to)), batch.SelectGroups(whole.Groups, rows),
+		whole.Lineage.Cutter().Cut(uint32(from), uint32(to)), whole.Low[from:to], whole.High[from:to])
+}
