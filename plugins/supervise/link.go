@@ -36,18 +36,27 @@ type link struct {
 
 // inbound is the receiving side of one channel. Its credit is checked before a body is allocated.
 type inbound struct {
-	source  bool
-	credit  wire.Credit  // guarded by link.mu
-	again   int64        // rows the host rejected and did not get again, guarded by link.mu
-	deliver func(frame)  // does not block
-	queued  atomic.Int64 // frames delivered and not released
+	source      bool
+	credit      wire.Credit  // guarded by link.mu
+	again       int64        // rows the host rejected and did not get again, guarded by link.mu
+	deliver     func(frame)  // does not block
+	queued      atomic.Int64 // frames delivered and not released
+	queuedBytes atomic.Int64 // of those that are no batches
 }
 
 // maxQueued bounds what waits for a session beside batches, which credit bounds.
 const maxQueued = 4096
 
-// maxQueuedOfSink is the same for a sink, whose frames may be long: it has one answer at a time, and its end.
-const maxQueuedOfSink = 4
+// maxQueuedBytes bounds the bodies of those frames. Notices that announce all the partitions a source may have stay below it.
+const maxQueuedBytes = 128 << 20
+
+// count adds a frame to those that wait, or with -1 takes it away.
+func (in *inbound) count(h wire.Header, frames int64) {
+	in.queued.Add(frames)
+	if h.Kind != wire.KindBatch {
+		in.queuedBytes.Add(frames * int64(h.Length))
+	}
+}
 
 // frame is what a channel received. The receiver owns body.
 type frame struct {
@@ -59,7 +68,7 @@ type frame struct {
 
 func (f frame) release() {
 	if f.in != nil {
-		f.in.queued.Add(-1)
+		f.in.count(f.h, -1)
 	}
 	if f.body != nil {
 		f.body.Release()
@@ -177,8 +186,8 @@ func (l *link) accept(h wire.Header) error {
 		}
 		return nil // closed by us while the frame was on its way
 	}
-	if queued := in.queued.Load(); queued > maxQueued || !in.source && queued > maxQueuedOfSink {
-		return fmt.Errorf("%w: %d frames wait on channel %d", wire.ErrViolation, queued, h.Channel)
+	if queued, bytes := in.queued.Load(), in.queuedBytes.Load(); queued > maxQueued || bytes > maxQueuedBytes {
+		return fmt.Errorf("%w: %d frames with %d bytes wait on channel %d", wire.ErrViolation, queued, bytes, h.Channel)
 	}
 	switch {
 	case h.Kind == wire.KindBatch && in.source:
@@ -223,7 +232,7 @@ func (l *link) read() {
 			f.release()
 			continue
 		}
-		in.queued.Add(1)
+		in.count(h, 1)
 		in.deliver(f)
 	}
 }

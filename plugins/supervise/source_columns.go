@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -153,7 +154,8 @@ func (c *sourceColumns) extend(rows int) {
 	for i, from := range c.from {
 		switch field := c.full.Field(connector.SourceMetadata + i); from {
 		case fromConstant:
-			c.cached[connector.SourceMetadata+i] = repeated(c.constants[field.Name], c.cachedLen)
+			text := strings.ToValidUTF8(c.constants[field.Name], "\uFFFD") // no protobuf has checked that of a built-in connector
+			c.cached[connector.SourceMetadata+i] = repeated(text, c.cachedLen)
 		case fromNowhere:
 			c.cached[connector.SourceMetadata+i] = nulls(field.Type, c.cachedLen)
 		}
