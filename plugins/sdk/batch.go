@@ -6,6 +6,7 @@ import (
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
+	"github.com/nervix-go/nervix/plugins/wire"
 )
 
 // Batch collects rows of a source in columns. It is reused; nothing given to it is kept.
@@ -20,6 +21,9 @@ type Batch struct {
 	targetBytes       int
 	targetRows        int
 	rowLimit          int // of this batch: targetRows or what is left of the credit
+
+	block wire.Block // where the payloads are collected, once batches are long
+	ends  []int32    // of the last AppendLines
 
 	nodes   []arrowipc.Node
 	columns [][]byte
@@ -158,6 +162,24 @@ func (b *Batch) encode(e *arrowipc.Encoder) (parts [][]byte, size int, err error
 		}
 	}
 	return e.EncodeRaw(rows, b.nodes, b.columns)
+}
+
+const (
+	// leastHanded is the shortest message that takes its block along. A shorter one is copied, so that a trickle of rows holds little memory.
+	leastHanded = 32 << 10
+	// headBytes is room for the head of a message.
+	headBytes = 1 << 10
+)
+
+// write sends the encoded batch, which has to be reset afterwards. The next one is expected to be of about its size.
+func (b *Batch) write(conn *wire.Conn, h wire.Header, parts [][]byte, size int) error {
+	if size < leastHanded {
+		return conn.Write(h, parts...)
+	}
+	err := conn.WriteBlock(h, b.block, parts...)
+	b.block = wire.NewBlock(headBytes+4*b.targetRows, size+size/4) // the offsets of the payloads stand before them
+	b.payload.values = b.block.Bytes()
+	return err
 }
 
 func (b *Batch) errorColumn(rows int) (nulls int) {

@@ -263,5 +263,5 @@ func (c *sourceChannel) send(flags uint8) error {
 	c.mu.Lock()
 	c.mu.credit.Take(int64(size), counted)
 	c.mu.Unlock()
-	return c.conn.Write(wire.Header{Kind: wire.KindBatch, Flags: flags, Channel: c.id, Count: uint32(index), Arg: uint64(rows)}, parts...)
+	return c.batch.write(c.conn, wire.Header{Kind: wire.KindBatch, Flags: flags, Channel: c.id, Count: uint32(index), Arg: uint64(rows)}, parts, size)
 }

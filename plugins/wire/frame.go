@@ -25,8 +25,8 @@ const (
 	FlagDefinitive = 1
 	// FlagAgain marks a KindBatch of rows that are sent again after a rejection.
 	FlagAgain = 1
-	// FlagLines marks a KindBatch in which a line feed follows each payload, within its value. It is no part of the payload. Only a side whose
-	// descriptor says `lines` has such batches.
+	// FlagLines marks a KindBatch in which a line feed follows each payload, within its value. It is no part of the payload. Only a sink whose
+	// descriptor says `lines` gets such batches.
 	FlagLines = 2
 )
 

@@ -56,7 +56,7 @@ func connectorAt(now func() vtime.Mono, openFiles int64) sdk.Connector {
 				Position: []string{"start", "offset", "line"},
 				Finite:   true,
 			},
-			Sink: &descriptor.Sink{Options: []descriptor.Option{path}},
+			Sink: &descriptor.Sink{Options: []descriptor.Option{path}, Lines: true},
 		},
 		Source: func() sdk.Source { return &source{shared: common} },
 		Sink:   func() sdk.Sink { return &sink{} },

@@ -137,20 +137,13 @@ func (l *lines) passGap() (began bool) {
 	return began
 }
 
-// quick is next for the common case: a line that lies whole in the buffer, begins with no blank, and is neither too long nor the first. text is
-// nil when next has to look. The line's place is before and after in at and number.
-func (l *lines) quick() (text []byte) {
-	b := l.buf[l.from:l.to]
-	i := bytes.IndexByte(b, newline)
-	if i <= 0 || b[0] <= ' ' || i > l.limit || l.at == 0 || l.passing {
+// ahead is the unread bytes of the buffer, for a caller that cuts lines itself. It is empty at the first line, which may have a byte order mark,
+// and within a line that is passed over.
+func (l *lines) ahead() []byte {
+	if l.at == 0 || l.passing {
 		return nil
 	}
-	l.advance(i + 1)
-	l.number++
-	if b[i-1] == '\r' {
-		i--
-	}
-	return b[:i]
+	return l.buf[l.from:l.to]
 }
 
 // cut takes a line of n bytes that ends, its end of line included, after size bytes.

@@ -114,12 +114,7 @@ func TestLinesProperty(t *testing.T) {
 		l := newLines(strings.NewReader(text), 50, place{})
 		at := int64(0)
 		for {
-			start := l.at
-			text1 := l.quick()
-			one, err := line{text: text1, place: place{start, l.at, l.number}}, error(nil)
-			if text1 == nil {
-				one, err = l.next()
-			}
+			one, err := l.next()
 			if err == io.EOF {
 				break
 			}

@@ -25,11 +25,8 @@ type reader struct {
 // fill adds the lines that are there; io.EOF at the end of the file.
 func (r *reader) fill(from *lines, b *sdk.Batch) error {
 	for !b.Full() {
-		start := from.at
-		if text := from.quick(); text != nil {
-			b.Append(text, r.pass(from, start))
-			r.metadata(b)
-			continue
+		if r.block(from, b); b.Full() {
+			break
 		}
 		l, err := from.next()
 		if err != nil {
@@ -38,6 +35,26 @@ func (r *reader) fill(from *lines, b *sdk.Batch) error {
 		r.add(from, l, b)
 	}
 	return nil
+}
+
+// block delivers the ordinary lines that lie whole in the buffer. All others are left to from.next.
+func (r *reader) block(from *lines, b *sdk.Batch) {
+	added := b.AppendLines(from.ahead(), from.limit, positionBytes)
+	if len(added.Ends) == 0 {
+		return
+	}
+	added.SetText(metaPath, r.path)
+	numbers, offsets := added.Int64s(metaLine), added.Int64s(metaOffset)
+	at, before := &r.last, int32(0)
+	at.checked = true
+	for i, end := range added.Ends {
+		at.start = from.at
+		from.advance(int(end - before))
+		from.number++
+		at.end, at.line, at.check = from.at, from.number, from.check
+		at.put((*[positionBytes]byte)(added.Positions[i*positionBytes:]))
+		numbers[i], offsets[i], before = at.line, at.start, end
+	}
 }
 
 // add delivers, counts or leaves the line that was cut last.

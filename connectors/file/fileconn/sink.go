@@ -105,7 +105,14 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 	if err := s.stay(ctx); err != nil {
 		return err
 	}
-	end, err := s.write(p)
+	var end int64
+	var err error
+	text, inBlock := p.Lines()
+	if inBlock {
+		end, err = s.writeBlock(text, s.size)
+	} else {
+		end, err = s.writeEach(p)
+	}
 	if err == nil && end > s.size {
 		if err = unix.Fdatasync(int(s.file.Fd())); err != nil {
 			err = s.wrap(err)
@@ -118,23 +125,33 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 	}
 	s.size = end
 	s.intent.clear()
-	s.answer(p, a)
+	if inBlock {
+		a.AllDelivered(p)
+	} else {
+		s.answer(p, a)
+	}
 	return nil
 }
 
-func (s *sink) write(p sdk.Payloads) (end int64, err error) {
+// writeBlock writes whole lines at the end of the file, which is at offset, and gives its end afterwards.
+func (s *sink) writeBlock(text []byte, offset int64) (end int64, err error) {
+	n, err := s.append(text, offset)
+	if err != nil {
+		err = s.wrap(err)
+	}
+	return offset + int64(n), err
+}
+
+// writeEach makes lines of the payloads and leaves out those that hold a line end.
+func (s *sink) writeEach(p sdk.Payloads) (end int64, err error) {
 	if s.buf == nil {
 		s.buf = make([]byte, 0, writeBuffer)
 	}
 	end = s.size
 	flush := func() error {
-		n, err := s.append(s.buf, end)
-		end += int64(n)
+		end, err = s.writeBlock(s.buf, end)
 		s.buf = s.buf[:0]
-		if err != nil {
-			return s.wrap(err)
-		}
-		return nil
+		return err
 	}
 	for i := range p.Len() {
 		text := p.Payload(i)

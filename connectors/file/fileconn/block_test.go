@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn_test
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+// Lines that are read in blocks have the places of a plain split. One that is asked for again is read alone, and has to be the same.
+func TestLinesOfABlockAreThoseReadAlone(t *testing.T) {
+	w, random := newWorld(t), rand.New(rand.NewPCG(1, 2))
+	var text strings.Builder
+	var payloads []string
+	var starts, numbers []int64
+	for number := int64(1); text.Len() < 2<<20; number++ {
+		payload := []string{"", " x", "\ufeffx", "x\rx", "x"}[min(random.IntN(60), 4)]
+		if payload != "" {
+			payload += strings.Repeat(string(rune('a'+number%26)), random.IntN(300))
+			payloads, starts, numbers = append(payloads, payload), append(starts, int64(text.Len())), append(numbers, number)
+		}
+		text.WriteString(payload + []string{"\n", "\r\n"}[random.IntN(2)])
+	}
+	w.write("a", text.String())
+	src := w.open(w.sourcePlan("a"))
+	defer src.Close()
+	for i, row := range src.Take(len(payloads)) {
+		if row.Payload != payloads[i] || row.Offset != starts[i] || row.Line != numbers[i] || row.Path != w.path("a") {
+			t.Fatalf("%+v, want line %d at %d: %q", row, numbers[i], starts[i], payloads[i])
+		}
+		if i%97 == 0 {
+			src.Session.Reject(row.Epoch, []byte(row.Position))
+			if again := src.Take(1)[0]; again != row {
+				t.Fatalf("%+v came again as %+v", row, again)
+			}
+		}
+	}
+}

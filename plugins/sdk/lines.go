@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sdk
+
+import (
+	"bytes"
+	"slices"
+)
+
+// Lines are the rows that AppendLines has added. They are valid until the next row is added.
+type Lines struct {
+	// Ends has for each row the offset in the text behind its line end.
+	Ends []int32
+	// Positions has the positions of the rows one after the other. The source has to write all of its bytes.
+	Positions []byte
+
+	b *Batch
+}
+
+// AppendLines adds the lines that text begins with, each as a row without its LF or CR LF, until the batch is full. It is faster than an Append
+// for each. It stops before a line that needs a closer look: one without its end, one that is empty or begins with a blank or a control
+// character, one with more than longest bytes before its LF. Each position has positionBytes bytes; metadata is as after Append.
+func (b *Batch) AppendLines(text []byte, longest, positionBytes int) Lines {
+	values, offsets, ends := b.payload.values, b.payload.offsets, b.ends[:0]
+	for at := 0; len(offsets) <= b.rowLimit && len(values) < b.targetBytes; {
+		line := text[at:]
+		n := bytes.IndexByte(line, '\n')
+		if n <= 0 || n > longest || line[0] <= ' ' {
+			break
+		}
+		at += n + 1
+		if line[n-1] == '\r' {
+			n--
+		}
+		values = append(values, line[:n]...)
+		offsets, ends = append(offsets, int32(len(values))), append(ends, int32(at))
+	}
+	b.payload.values, b.payload.offsets, b.ends = values, offsets, ends
+	rows := len(ends)
+	if b.bad {
+		b.errors = append(b.errors, make([]string, rows)...)
+	}
+	for i := range b.meta {
+		if m := &b.meta[i]; m.isText {
+			m.text.reserve(rows, 0)
+		} else {
+			m.number = append(m.number, make([]int64, rows)...)
+		}
+	}
+	return Lines{Ends: ends, Positions: b.position.reserve(rows, positionBytes), b: b}
+}
+
+// reserve adds values of one size and gives their bytes, which are not cleared.
+func (c *bytesColumn) reserve(rows, size int) []byte {
+	from, first := len(c.values), len(c.offsets)
+	c.values = slices.Grow(c.values, rows*size)[:from+rows*size]
+	c.offsets = slices.Grow(c.offsets, rows)[:first+rows]
+	added := c.offsets[first:]
+	for row := range added {
+		added[row] = int32(from + (row+1)*size)
+	}
+	return c.values[from:]
+}
+
+// Int64s is a numeric metadata column (its index in the descriptor) of the rows, to be written.
+func (l Lines) Int64s(column int) []int64 {
+	numbers := l.b.meta[l.b.index[column]].number
+	return numbers[len(numbers)-len(l.Ends):]
+}
+
+// SetText gives all the rows one value in a metadata column (its index in the descriptor), once.
+func (l Lines) SetText(column int, v string) {
+	if i := l.b.index[column]; i >= 0 {
+		c := &l.b.meta[i].text
+		c.offsets = c.offsets[:len(c.offsets)-len(l.Ends)]
+		for room := c.reserve(len(l.Ends), len(v)); len(room) > 0; {
+			room = room[copy(room, v):]
+		}
+	}
+}
