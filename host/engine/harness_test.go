@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -78,16 +79,20 @@ type node struct {
 	logs  *nodetest.Logs
 	heap  *nodetest.Heap
 	at    ident.Revision
+
+	laneCount int
 }
 
 const self = ident.Node(1)
 
 // start makes an engine without executions.
-func start(t *testing.T) *node {
+func start(t *testing.T) *node { return startOn(t, 3) }
+
+func startOn(t *testing.T, laneCount int) *node {
 	t.Helper()
 	n := &node{
 		t: t, state: registry.NewState(), fs: vfs.NewMem(), fleet: &fleet{sources: map[ident.Name]*nodetest.Source{}}, sink: &nodetest.Sink{}, logs: &nodetest.Logs{},
-		heap: nodetest.NewHeap(),
+		heap: nodetest.NewHeap(), laneCount: laneCount,
 	}
 	n.open()
 	n.must(n.apply(&registry.Bootstrap{Cluster: "c", Limits: registry.DefaultLimits()}))
@@ -103,7 +108,7 @@ func (n *node) open() {
 	}
 	n.store = store
 	n.e = New(Config{
-		Node: self, Sources: n.fleet, Sinks: n.sink, Store: store, Log: slog.New(slog.NewTextHandler(n.logs, nil)), Lanes: 3,
+		Node: self, Sources: n.fleet, Sinks: n.sink, Store: store, Log: slog.New(slog.NewTextHandler(n.logs, nil)), Lanes: cmp.Or(n.laneCount, 3),
 		PositionFields: func(string) []string { return []string{"offset", "line"} },
 	})
 }

@@ -15,7 +15,7 @@ import (
 const window = 1000
 
 // branches is how many keys the lines have.
-const branches = 60
+const branches = 100_000
 
 // pipeline reads numbered lines, marks them in a junction and writes them, branch by branch.
 func pipeline(root string) string {
@@ -49,10 +49,14 @@ START;
 `, root, window)
 }
 
-// bedOf spreads numbers over branches unevenly and without a pattern that batches could hide behind.
+// bedOf spreads numbers over branches unevenly and without a pattern that batches could hide behind: half of the lines belong to 60 busy
+// branches, the others to all in turn.
 func bedOf(id int) int {
+	if id%2 == 0 {
+		return id / 2 * 7919 % branches
+	}
 	x := uint32(id) * 2654435761
-	return int(x>>16) % branches
+	return int(x>>16) % 60
 }
 
 const filler = "the quick brown fox jumps over the lazy dog"
