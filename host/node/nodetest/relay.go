@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/osclock"
@@ -138,6 +139,15 @@ func (r *Reader) Let(err error) {
 	}
 }
 
+// Kept passes the batches that were kept to the caller.
+func (r *Reader) Kept() []*batch.Batch {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	kept := r.kept
+	r.kept = nil
+	return kept
+}
+
 // Do changes the reader, or what Judge reads, while it is in use.
 func (r *Reader) Do(change func()) {
 	r.mu.Lock()
@@ -196,6 +206,8 @@ type Fate struct {
 	settled  bool
 	admitted bool
 	reports  int
+	released []*ack.Part
+	window   *ack.Window // made by the first Unresolved
 }
 
 // BlockSettled implements ack.Owner.
@@ -210,6 +222,33 @@ func (f *Fate) BlockFailed(*ack.Block) {
 	f.mu.Lock()
 	f.reports++
 	f.mu.Unlock()
+}
+
+// PartReleased implements ack.PartOwner.
+func (f *Fate) PartReleased(p *ack.Part) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.released = append(f.released, p)
+}
+
+// Unresolved is the number of rows that a source would not count as succeeded. From its first call on, Alive no longer sees parts of the batch.
+func (f *Fate) Unresolved() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.window == nil {
+		f.window = ack.NewWindow(0, 0, 0)
+		tokens, _ := f.window.ArriveRun(f.block.Deliveries[:0], nil, make([]int32, len(f.block.Deliveries)+1))
+		f.window.Expect(tokens...)
+		f.window.Seal(tokens...)
+		f.window.Begin(f.block)
+	}
+	for _, p := range f.released {
+		f.window.Released(p, vtime.Mono{})
+	}
+	if f.released = nil; f.settled {
+		f.window.Settled(f.block, vtime.Mono{})
+	}
+	return f.window.Unresolved()
 }
 
 // Settled says whether everybody let go of the batch.
@@ -271,6 +310,9 @@ func (w *World) PublishBundles(relay ident.Name, key func(row string) []string, 
 	}
 	return fates
 }
+
+// ByFirstValue is the key of PublishBundles for rows that begin with it.
+func ByFirstValue(row string) []string { return strings.Split(row, "|")[:1] }
 
 // Key makes the key of a branched relay from its fields.
 func (w *World) Key(relay ident.Name, fields ...string) *batch.Key {

@@ -178,6 +178,9 @@ type Heap struct{ checked *memory.CheckedAllocator }
 // NewHeap makes an empty heap.
 func NewHeap() *Heap { return &Heap{memory.NewCheckedAllocator(memory.NewGoAllocator())} }
 
+// Bytes is the column memory in use.
+func (h *Heap) Bytes() int { return h.checked.CurrentAlloc() }
+
 // Allocate implements memory.Allocator.
 func (h *Heap) Allocate(size int) []byte {
 	b := h.checked.Allocate(size)

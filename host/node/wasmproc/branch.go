@@ -257,6 +257,9 @@ func (s *state) finish(l *lanes.Lane) {
 		s.close(l)
 		return
 	}
+	if n := len(s.inputs); n > 0 {
+		s.inputs[n-1].stay()
+	}
 	if s.ledger != nil {
 		put(&s.figures.held, uint64(s.ledger.Live()))
 	}

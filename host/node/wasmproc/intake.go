@@ -12,13 +12,14 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 )
 
-// intake is an input batch whose rows have tokens. Its columns stay as long as a token lives (W-110), its hold on the sources until the
-// checkpoint that covers its last decision was committed.
+// intake is an input batch whose rows have tokens. Its columns stay as long as a token lives (W-110), its hold on the delivery of a row until the
+// checkpoint that covers the decision over that row was committed.
 type intake struct {
 	first     uint64 // token of row 0; it names the batch in the ledger
 	rows      int
 	record    arrow.RecordBatch // nil when no token lives
 	lin       lineage.Lineage
+	narrow    bool // lin holds back no delivery but those of open rows
 	low, high []int64
 	// settled are the rows whose success is covered by a checkpoint while others still wait; nil for none. decided are those of the running
 	// callback, which will be.
@@ -40,7 +41,7 @@ func (in *intake) drop() {
 	}
 }
 
-// cover notes that the checkpoint of the running callback covers what it decided.
+// cover notes that the checkpoint of the running callback covers what it decided: those rows succeed without the ones that the guest keeps.
 func (in *intake) cover() {
 	in.refused = 0
 	if len(in.decided) == 0 {
@@ -53,6 +54,25 @@ func (in *intake) cover() {
 		in.settled[row] = true
 	}
 	in.decided = nil
+	in.lin, in.narrow = in.lin.Keep(in.uncovered(), in.rows), true
+}
+
+// stay lets go of the rows that were ingested together with these and went another way: the guest keeps the batch beyond its callback.
+func (in *intake) stay() {
+	if !in.narrow {
+		in.lin, _ = in.lin.Narrow()
+		in.narrow = true
+	}
+}
+
+// uncovered lists the rows that are not settled; some are.
+func (in *intake) uncovered() (rows []uint32) {
+	for row, done := range in.settled {
+		if !done {
+			rows = append(rows, uint32(row))
+		}
+	}
+	return rows
 }
 
 // open counts the rows that are neither failed nor covered by a checkpoint.
@@ -85,12 +105,7 @@ func (in *intake) fail(reason error) (failed int) {
 		in.lin.Fail(reason)
 		return in.rows - in.refused
 	}
-	var rows []uint32
-	for row, done := range in.settled {
-		if !done {
-			rows = append(rows, uint32(row))
-		}
-	}
+	rows := in.uncovered()
 	in.lin.FailRows(rows, reason)
 	in.lin.Settle()
 	return len(rows) - in.refused

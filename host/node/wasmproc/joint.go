@@ -20,7 +20,7 @@ type joint struct {
 
 type member struct{ block, member uint32 }
 
-var _ lineage.Block = (*joint)(nil)
+var _ lineage.Divisible = (*joint)(nil)
 
 // Hold implements lineage.Block.
 func (j *joint) Hold(n int) { j.holds.Add(int64(n)) }
@@ -51,6 +51,33 @@ func (j *joint) Fail(rows lineage.Members, reason error) {
 			j.blocks[b].Fail(lineage.Members{List: list}, reason)
 		}
 	}
+}
+
+// Divide implements lineage.Divisible: a joint of these rows, which holds their inputs only.
+func (j *joint) Divide(rows lineage.Members) lineage.Run {
+	part := &joint{starts: make([]uint32, 1, rows.Len()+1)}
+	places := make(map[uint32][]int) // in part.refs, by block of j
+	for i := range rows.Len() {
+		row := rows.At(i)
+		for _, ref := range j.refs[j.starts[row]:j.starts[row+1]] {
+			places[ref.block] = append(places[ref.block], len(part.refs))
+			part.refs = append(part.refs, ref)
+		}
+		part.starts = append(part.starts, uint32(len(part.refs)))
+	}
+	for b, at := range places {
+		list := make([]uint32, len(at))
+		for i, place := range at {
+			list[i] = part.refs[place].member
+		}
+		run := lineage.Run{Block: j.blocks[b], Members: lineage.Members{List: list}}.Divide()
+		for i, place := range at {
+			part.refs[place] = member{uint32(len(part.blocks)), run.Members.At(i)}
+		}
+		part.blocks = append(part.blocks, run.Block)
+	}
+	part.holds.Store(1)
+	return lineage.Run{Block: part, Members: lineage.Members{Rows: uint32(rows.Len()), Step: 1}}
 }
 
 // Touch implements lineage.Block.
