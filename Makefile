@@ -45,6 +45,7 @@ soak:
 # The figures of docs/performance.md; bench/peers brings Benthos and its dependencies.
 bench: build bench-out/python/ready
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
+	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .
 	$(NDJSON) -peers bench-out/peers
 
