@@ -3,22 +3,38 @@
 package emitter
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
-// rejected applies the policy to a payload that the sink refused.
+// rejected notes a payload that the sink refused. Each reason gets its line in the log; error records are made for a whole attempt, because
+// that costs a walk over the lineage of the bundle.
 func (e *Emitter) rejected(l *lanes.Lane, p *payloads, row int, reason string) {
-	source := row
-	if p.origin != nil {
-		source = int(p.origin[row])
+	p.refused = append(p.refused, runtime.Failure{
+		Row: uint32(row), Code: runtime.CodeExternal, Operation: runtime.OpPublish, Index: construct.NoIndex, Reason: reason, Class: "rejected by the sink",
+	})
+	if e.errors == nil {
+		e.reportRefused(l, p)
 	}
-	failures := []runtime.Failure{{
-		Row: uint32(source), Code: runtime.CodeExternal, Operation: runtime.OpPublish, Index: construct.NoIndex, Reason: reason, Class: "rejected by the sink",
-	}}
-	answers := []runtime.Failure{failures[0]}
-	answers[0].Row = uint32(row) // the lineage counts payloads, not source rows
+}
+
+// reportRefused applies the policy to the payloads that were noted.
+func (e *Emitter) reportRefused(l *lanes.Lane, p *payloads) {
+	answers := p.refused // the lineage counts payloads, error records read source rows
+	if p.refused = nil; answers == nil {
+		return
+	}
+	slices.SortFunc(answers, func(a, b runtime.Failure) int { return cmp.Compare(a.Row, b.Row) })
+	failures := slices.Clone(answers)
+	if p.origin != nil {
+		for i := range failures {
+			failures[i].Row = p.origin[failures[i].Row]
+		}
+	}
 	src := runtime.Source{Groups: p.groups, Now: p.now, Low: p.low, High: p.high}
 	if p.source != nil {
 		src.Input = p.source.Columns()

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
@@ -22,9 +23,10 @@ type payloads struct {
 	record  arrow.RecordBatch // sinkSchema
 	firstID uint64
 	rows    int
-	open    int    // rows without an answer
-	first   int    // no row before it is without an answer
-	answer  []bool // allocated with the first partial answer
+	open    int               // rows without an answer
+	first   int               // no row before it is without an answer
+	answer  []bool            // allocated with the first partial answer
+	refused []runtime.Failure // by the sink, and not reported yet
 	lineage lineage.Lineage
 	source  arrow.RecordBatch // the input record
 	origin  []uint32          // source row of each payload; nil: the same
@@ -187,6 +189,9 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 	e.sink.under = false
 	for _, a := range answers {
 		e.judge(l, a)
+	}
+	for _, p := range e.held {
+		e.reportRefused(l, p)
 	}
 	if e.complete(l) {
 		return
