@@ -130,7 +130,7 @@ func runFile(path string, o runOptions) error {
 	}
 	n.drain(o.drain)
 	report = report.Refresh(n.engine.Report())
-	err = n.close()
+	err = errors.Join(n.close(), errors.Join(n.engine.Failures()...))
 	if e := writeReport(os.Stdout, o.format, report, osclock.Mono().Sub(began)); e != nil {
 		err = errors.Join(err, e)
 	}
@@ -218,6 +218,8 @@ func (r *fileRun) watch(ctx context.Context) error {
 		}
 		moved = p
 		switch {
+		case len(r.node.engine.Failures()) > 0:
+			return nil // runFile tells them, with those of the drain
 		case p.Finite > 0 && p.Finished == p.Finite && !p.Busy:
 			return nil
 		case p.Finite > 0 && p.Blocked > 0 && p.Finished+p.Blocked == p.Finite && !p.Busy && now.Sub(blockedSince) >= blockedAfter:

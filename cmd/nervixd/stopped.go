@@ -32,6 +32,9 @@ func (n *node) stoppedIngestor(d *registry.Domain, stmt *ast.Describe) (shown co
 	if seen.Position, err = keptPosition(n.store, d, plan, n.positionFields(plan.Source.Kind)); err != nil {
 		seen.TransientError = err.Error()
 	}
+	if err := n.engine.Failure(d.Name); err != nil {
+		seen.TransientError = err.Error()
+	}
 	at := describe.Placement{}
 	if owner, placed := d.Schedule[registry.Key{Kind: plan.Ref.Kind, Name: plan.Ref.Name}]; placed {
 		at.Owner = owner.String()

@@ -27,6 +27,8 @@ type Config struct {
 	Installer Installer
 	Inspector Inspector
 	Hasher    PasswordHasher
+	// Halts tells executions that failed; their domains are stopped. Nil tells none.
+	Halts <-chan Halt
 	// Scheduler places runtime nodes. Nil places all of them on Node.
 	Scheduler Scheduler
 	// Modules judges guest modules before they are bound. Nil binds without a check.
@@ -121,6 +123,7 @@ func Open(ctx context.Context, cfg Config) (*Control, error) {
 	}
 	c.resume()
 	c.spawn(c.expireIdle)
+	c.spawn(c.stopHalted)
 	return c, nil
 }
 

@@ -23,6 +23,10 @@ const (
 // drain stops intake and flushes until nothing admitted is left. It returns false when ctx, or the execution, ends before, and when all that is
 // left are rows that guests keep though they were asked for them.
 func (x *execution) drain(ctx context.Context) bool {
+	if x.failed() != nil {
+		return false
+	}
+	defer x.contain()
 	x.stopIntake(ctx)
 	urgeAt := osclock.Mono().Add(urgeAfter)
 	for rested := false; x.ctx.Err() == nil; {

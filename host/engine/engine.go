@@ -9,7 +9,6 @@ package engine
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,10 +17,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/connector"
-	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/recycler"
@@ -51,7 +49,7 @@ type Config struct {
 	PositionFields func(kind string) []string
 	// Term is Raft's term, for SHOW CLUSTER STATUS; nil where there is none.
 	Term func() uint64
-	// Lanes is the number of lanes; 0 means GOMAXPROCS.
+	// Lanes is the number of lanes of each execution; 0 means GOMAXPROCS.
 	Lanes int
 }
 
@@ -60,10 +58,10 @@ const sessionsEnd = 3 * time.Second
 
 // Engine runs executions. Install and Ready implement control's installer.
 type Engine struct {
-	config  Config
-	exec    *lanes.Executor
-	benches runtime.Benches
-	alloc   memory.Allocator
+	config      Config
+	halts       chan control.Halt
+	supervisors sync.WaitGroup // one an execution
+	alloc       memory.Allocator
 
 	// starting bounds the life of start attempts.
 	ctx    context.Context
@@ -73,6 +71,7 @@ type Engine struct {
 		sync.Mutex
 		executions map[ident.Domain]*execution
 		graphs     map[ident.Domain]graphAt
+		failures   map[ident.Domain]error
 	}
 }
 
@@ -84,11 +83,11 @@ func New(c Config) *Engine {
 	if c.Checkpoints == nil {
 		c.Checkpoints = wasmproc.NewMemory()
 	}
-	e := &Engine{config: c, exec: lanes.New(c.Lanes), alloc: &recycler.Allocator{}}
-	e.benches = runtime.NewBenches(e.exec, e.alloc, func(b []byte) { _, _ = rand.Read(b) })
+	e := &Engine{config: c, halts: make(chan control.Halt), alloc: &recycler.Allocator{}}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.mu.executions = make(map[ident.Domain]*execution)
 	e.mu.graphs = make(map[ident.Domain]graphAt)
+	e.mu.failures = make(map[ident.Domain]error)
 	return e
 }
 
@@ -113,18 +112,41 @@ func (e *Engine) Close(ctx context.Context) error {
 	defer cancel()
 	for _, x := range e.all() {
 		x.end(ending)
+		e.remove(x)
 	}
-	e.mu.Lock()
-	clear(e.mu.executions)
-	e.mu.Unlock()
 	var guests error
 	if e.config.StopGuests != nil {
 		guests = e.config.StopGuests(ctx) // before the lanes, which wait for calls under way
 	}
-	if err := errors.Join(guests, e.exec.Close(ctx)); err != nil {
+	if err := errors.Join(guests, within(ctx, e.supervisors.Wait)); err != nil {
 		return fmt.Errorf("guests or lanes did not end in time: %w", err)
 	}
 	return nil
+}
+
+// within waits for f until ctx ends; then f goes on by itself.
+func within(ctx context.Context, f func()) error {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f()
+	}()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// remove forgets an execution that has ended.
+func (e *Engine) remove(x *execution) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.mu.executions[x.domain] == x {
+		delete(e.mu.executions, x.domain)
+		close(x.removed)
+	}
 }
 
 func (e *Engine) all() []*execution {

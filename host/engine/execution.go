@@ -4,15 +4,20 @@ package engine
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/emitter"
 	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/node/junction"
+	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/relay/owner"
@@ -37,6 +42,11 @@ type execution struct {
 	graph      *model.Graph
 	clock      *timekeeper.Handle
 
+	// Lanes and their working memory are its own, so that a panic leaves nothing half done that another domain uses.
+	exec    *lanes.Executor
+	benches runtime.Benches
+	failure atomic.Pointer[fault.Error]
+
 	relays    map[ident.Name]*owner.Owner
 	ingestors []*ingestor.Ingestor
 	junctions []*junction.Junction
@@ -55,13 +65,18 @@ type execution struct {
 
 	ready    chan struct{} // closed when the start has an outcome
 	startErr error         // written before ready is closed
+	ending   atomic.Bool
+	ended    chan struct{} // closed when end is through
+	removed  chan struct{} // closed when the engine has forgotten it
 }
 
 func newExecution(e *Engine, graph *model.Graph, generation ident.Generation) *execution {
 	x := &execution{
 		engine: e, domain: graph.Domain, generation: generation, graph: graph, relays: make(map[ident.Name]*owner.Owner, len(graph.Relays)),
-		ready: make(chan struct{}),
+		ready: make(chan struct{}), ended: make(chan struct{}), removed: make(chan struct{}),
 	}
+	x.exec = lanes.Recovering(e.config.Lanes, x.panicked)
+	x.benches = runtime.NewBenches(x.exec, e.alloc, func(b []byte) { _, _ = rand.Read(b) })
 	x.history = newHistory()
 	x.ctx, x.cancel = context.WithCancel(e.ctx)
 	x.opening, x.stopOpening = context.WithCancel(x.ctx)
@@ -70,10 +85,16 @@ func newExecution(e *Engine, graph *model.Graph, generation ident.Generation) *e
 
 // start opens sinks, then sources, in the background. With resume a source that is missing is tried again until it is there.
 func (x *execution) start(resume bool) {
-	x.work.Go(func() { osclock.Every(x.ctx, upkeepEvery, x.upkeep) })
+	x.work.Go(func() {
+		defer x.contain()
+		osclock.Every(x.ctx, upkeepEvery, x.upkeep)
+	})
 	x.openers.Go(func() {
-		x.startErr = x.open(resume)
-		close(x.ready)
+		defer close(x.ready)
+		defer x.contain()
+		if x.failed() == nil {
+			x.startErr = x.open(resume)
+		}
 	})
 }
 
@@ -104,6 +125,7 @@ func (x *execution) begin(resume bool, what string, start func(context.Context) 
 	}
 	x.engine.config.Log.Warn("a "+what+" is missing and is tried again", "domain", x.domain, "error", err)
 	x.openers.Go(func() {
+		defer x.contain()
 		for wait := resumeFirst; ; wait = min(2*wait, resumeLatest) {
 			if osclock.Wait(x.opening, wait) != nil || start(x.opening) == nil {
 				return
@@ -141,6 +163,7 @@ func (x *execution) stopIntake(ctx context.Context) {
 	var wait sync.WaitGroup
 	for _, i := range x.ingestors {
 		wait.Go(func() {
+			defer x.contain()
 			if err := i.StopIntake(ctx); err != nil {
 				x.engine.config.Log.Warn("a source did not close in time", "domain", x.domain, "error", err)
 			}
@@ -162,40 +185,54 @@ func (x *execution) flush() {
 	}
 }
 
-// end fails what is left and lets go of everything. It is final.
+// end fails what is left and lets go of everything. It is final; a second caller waits for the first. Each step stands
+// alone, so that after a panic every sink and source is still let go of.
 func (x *execution) end(ctx context.Context) {
+	if x.ending.Swap(true) {
+		select {
+		case <-x.ended:
+		case <-ctx.Done():
+		}
+		return
+	}
+	defer close(x.ended)
 	x.cancel()
 	x.stopIntake(ctx)
 	for _, i := range x.ingestors {
-		i.Close()
+		x.guarded(i.Close)
 	}
 	for _, j := range x.junctions {
-		j.Node().Close(errStopped)
-		j.Node().Abandon(errStopped)
+		x.abandon(j.Node())
 	}
 	for _, p := range x.guests {
-		p.Node().Close(errStopped)
-		p.Node().Abandon(errStopped)
+		x.abandon(p.Node())
 		if err := p.End(ctx, errStopped); err != nil {
 			x.engine.config.Log.Warn("a guest did not end in time; it ends with its call", "domain", x.domain, "error", err)
 		}
 	}
 	for _, m := range x.emitters {
-		m.Node().Close(errStopped)
-		m.Node().Abandon(errStopped)
+		x.abandon(m.Node())
 		if err := m.Close(ctx, errStopped); err != nil {
 			x.engine.config.Log.Warn("a sink did not close in time", "domain", x.domain, "error", err)
 		}
 	}
 	for _, r := range x.relays {
-		r.Close()
+		x.guarded(r.Close)
 	}
 	x.clock.End()
 	x.work.Wait()
 }
 
+// abandon takes a node off its relays and fails the rows that it has.
+func (x *execution) abandon(n *runtime.Node) {
+	defer x.contain()
+	n.Close(errStopped)
+	n.Abandon(errStopped)
+}
+
 // setCapacities brings the relays to the capacities of a newer graph.
 func (x *execution) setCapacities(graph *model.Graph) {
+	defer x.contain()
 	for _, plan := range graph.Relays {
 		if r := x.relays[plan.Ref.Name]; r != nil {
 			r.SetCapacity(plan.Capacity)

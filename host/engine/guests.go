@@ -35,7 +35,7 @@ func (x *execution) newProcessor(plan *model.WASM, d *registry.Domain) (*wasmpro
 	return wasmproc.New(wasmproc.Config{
 		Plan: plan, Targets: targets, Modules: e.config.Modules, Checkpoints: e.config.Checkpoints,
 		Created:    lifetime(d.Definitions[registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}].Created, plan.Module),
-		DomainType: d.Pace.String(), Clock: x.clock, Now: x.clock.Now, Lanes: e.exec, Benches: e.benches, Alloc: e.alloc,
+		DomainType: d.Pace.String(), Clock: x.clock, Now: x.clock.Now, Lanes: x.exec, Benches: x.benches, Alloc: e.alloc,
 		Random: func(b []byte) { _, _ = rand.Read(b) }, Log: e.config.Log,
 	})
 }

@@ -29,7 +29,7 @@ func (e *Engine) Inspect(_ context.Context, s *registry.State, domain ident.Doma
 		return control.Inspection{}, err
 	}
 	in := inspection{e: e, d: d, graph: graph}
-	if x := e.execution(domain); x != nil && d.Status == registry.Running && x.generation == d.Generation {
+	if x := e.execution(domain); x != nil && d.Status == registry.Running && x.generation == d.Generation && x.failed() == nil {
 		in.x = x // not one that still drains while the domain changes
 	}
 	switch stmt := stmt.(type) {
@@ -125,7 +125,11 @@ func (in inspection) relayObservation(plan *model.Relay) *describe.RelayObservat
 func (in inspection) ingestor(plan *model.Ingestor) describe.IngestorObservation {
 	o, _, ok := in.x.ingestor(plan.Ref.Name)
 	if !ok {
-		return describe.IngestorObservation{Quiesce: describe.QuiesceNone}
+		seen := describe.IngestorObservation{Quiesce: describe.QuiesceNone}
+		if err := in.e.Failure(in.d.Name); err != nil {
+			seen.TransientError = err.Error()
+		}
+		return seen
 	}
 	fields := in.e.positionFields(plan.Source.Kind)
 	seen := describe.IngestorObservation{

@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/nervix-go/nervix/host/clock"
@@ -80,6 +81,7 @@ func (e *Engine) installDomain(before, now *registry.Domain, name ident.Domain, 
 	if now == nil {
 		e.mu.Lock()
 		delete(e.mu.graphs, name)
+		delete(e.mu.failures, name)
 		e.mu.Unlock()
 		return nil
 	}
@@ -94,6 +96,9 @@ func (e *Engine) installDomain(before, now *registry.Domain, name ident.Domain, 
 		x.setCapacities(graph)
 		return nil
 	}
+	e.mu.Lock()
+	delete(e.mu.failures, name)
+	e.mu.Unlock()
 	x, err := e.wire(graph, now)
 	if err != nil {
 		return err
@@ -102,6 +107,7 @@ func (e *Engine) installDomain(before, now *registry.Domain, name ident.Domain, 
 	e.mu.executions[name] = x
 	e.mu.Unlock()
 	x.start(resume)
+	e.supervisors.Go(x.supervise)
 	return nil
 }
 
@@ -127,9 +133,7 @@ func (e *Engine) stop(ctx context.Context, x *execution) {
 	ending, release := osclock.WithTimeout(context.WithoutCancel(ctx), stopDrain)
 	defer release()
 	x.end(ending)
-	e.mu.Lock()
-	delete(e.mu.executions, x.domain)
-	e.mu.Unlock()
+	e.remove(x)
 }
 
 // forget removes durable state of what a revision dropped.
@@ -160,7 +164,7 @@ func (e *Engine) Ready(ctx context.Context, domain ident.Domain, generation iden
 	}
 	select {
 	case <-x.ready:
-		return x.startErr
+		return cmp.Or(x.failed(), x.startErr)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

@@ -51,7 +51,7 @@ func (x *execution) emitter(name ident.Name) *emitter.Emitter {
 // Readings are the values of the metrics now.
 func (e *Engine) Readings() []observe.Reading {
 	var out []observe.Reading
-	for _, x := range e.all() {
+	for x := range e.sound {
 		out = x.readings(out)
 	}
 	return out

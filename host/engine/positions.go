@@ -15,10 +15,11 @@ type positions struct {
 	store    *state.Store
 	key      state.PositionKey
 	sequence uint64
+	failed   func() error // of the execution
 }
 
-func newPositions(store *state.Store, ingestor ident.Ref, epoch state.Epoch) *positions {
-	return &positions{store: store, key: state.PositionKey{Domain: ingestor.Domain, Ingestor: ingestor.Name, Epoch: epoch}}
+func (x *execution) newPositions(ingestor ident.Ref, epoch state.Epoch) *positions {
+	return &positions{store: x.engine.config.Store, failed: x.failed, key: state.PositionKey{Domain: ingestor.Domain, Ingestor: ingestor.Name, Epoch: epoch}}
 }
 
 // positionEpoch is the committed life of an ingestor's positions: it begins when the ingestor is created and anew with START AT NOW. It does not
@@ -43,6 +44,9 @@ func (p *positions) Load() (identity, position []byte, err error) {
 
 // Save implements ingestor.Positions. The ingestor has one write under way at a time.
 func (p *positions) Save(identity, position []byte, durable func(error)) {
+	if p.failed() != nil {
+		return // never durable, so the source is told nothing either
+	}
 	p.sequence++
 	p.store.PutPosition(p.key, state.Position{Sequence: p.sequence, Identity: identity, Bytes: position}).Notify(durable)
 }

@@ -50,7 +50,7 @@ func (r Report) Refresh(later Report) Report {
 // Report reads every node that runs.
 func (e *Engine) Report() Report {
 	var r Report
-	for _, x := range e.all() {
+	for x := range e.sound {
 		for n, i := range x.ingestors {
 			o, plan := i.Observe(), x.graph.Ingestors[n]
 			r.Ingestors = append(r.Ingestors, IngestorReport{
@@ -100,7 +100,7 @@ type Progress struct {
 // Progress reads every node that runs. It must not be called on a lane.
 func (e *Engine) Progress() Progress {
 	var p Progress
-	for _, x := range e.all() {
+	for x := range e.sound {
 		endless := false
 		for n, i := range x.ingestors {
 			if x.graph.Ingestors[n].Source.Endless {
@@ -137,7 +137,7 @@ func (e *Engine) Progress() Progress {
 
 // Flush publishes what every route and emitter holds, and once nothing moves asks guests for what they hold.
 func (e *Engine) Flush() {
-	for _, x := range e.all() {
+	for x := range e.sound {
 		x.flush()
 		if x.still() {
 			x.askGuests()

@@ -18,8 +18,9 @@ import (
 //	source process -> ingestor -> relay -> junction or WASM processor -> relay -> ... -> emitter -> sink process
 //
 // Nothing flows yet: start opens the sinks first and the sources last.
-func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (*execution, error) {
-	x := newExecution(e, graph, d.Generation)
+func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ error) {
+	x = newExecution(e, graph, d.Generation)
+	defer x.contain()
 
 	// 1. The clock handle that every unit of work of this generation reads.
 	x.clock = e.config.Clocks.Retain(graph.Domain, d.Generation)
@@ -33,8 +34,8 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (*execution, error
 	for _, plan := range graph.Ingestors {
 		x.ingestors = append(x.ingestors, ingestor.New(ingestor.Config{
 			Plan: plan, Targets: x.ingestTargets(plan), Sources: e.config.Sources,
-			Positions: newPositions(e.config.Store, plan.Ref, positionEpoch(d, plan.Ref.Name)),
-			Clock:     x.clock, Lanes: e.exec, Benches: e.benches, Alloc: e.alloc, Log: e.config.Log,
+			Positions: x.newPositions(plan.Ref, positionEpoch(d, plan.Ref.Name)),
+			Clock:     x.clock, Lanes: x.exec, Benches: x.benches, Alloc: e.alloc, Log: e.config.Log,
 		}))
 	}
 
@@ -42,7 +43,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (*execution, error
 	for _, plan := range graph.Junctions {
 		j := junction.New(junction.Config{
 			Plan: plan, Targets: x.junctionTargets(plan),
-			Clock: x.clock, Lanes: e.exec, Benches: e.benches, Alloc: e.alloc, Log: e.config.Log,
+			Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: e.alloc, Log: e.config.Log,
 		})
 		x.attach(j.Node(), plan.Inputs, plan.Attached)
 		x.junctions = append(x.junctions, j)
@@ -63,7 +64,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (*execution, error
 	for _, plan := range graph.Emitters {
 		m := emitter.New(emitter.Config{
 			Plan: plan, Error: x.target(plan.Policy.Relay), Sinks: e.config.Sinks,
-			Clock: x.clock, Lanes: e.exec, Benches: e.benches, Alloc: e.alloc, Log: e.config.Log,
+			Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: e.alloc, Log: e.config.Log,
 		})
 		x.attach(m.Node(), plan.Inputs, plan.Attached)
 		x.emitters = append(x.emitters, m)

@@ -25,6 +25,7 @@ type Lane struct {
 	inbox struct {
 		sync.Mutex
 		tasks    []Task
+		unused   bool // it has no goroutine yet
 		sleeping bool
 		stopping bool
 		away     int             // tasks whose section is not over and which will want the lane back
@@ -49,14 +50,33 @@ type Lane struct {
 func (l *Lane) Index() int { return l.index }
 
 // Post appends a task; it may be called from any goroutine.
-func (l *Lane) Post(t Task) {
+func (l *Lane) Post(t Task) { l.post(t) }
+
+// Call runs f on the lane and waits until it has returned or panicked. A lane that has stopped runs nothing. It must not be called on a lane.
+func (l *Lane) Call(f func(*Lane)) {
+	done := make(chan struct{})
+	posted := l.post(Func(func(l *Lane) {
+		defer close(done)
+		f(l)
+	}))
+	if posted {
+		<-done
+	}
+}
+
+func (l *Lane) post(t Task) bool {
 	l.inbox.Lock()
 	if l.inbox.stopping {
 		l.inbox.Unlock()
-		return
+		return false
 	}
 	l.inbox.tasks = append(l.inbox.tasks, t)
+	if l.inbox.unused {
+		l.inbox.unused = false
+		l.exec.start(l)
+	}
 	l.rouse()
+	return true
 }
 
 // rouse wakes the lane if it sleeps. It is called with the inbox locked and unlocks it.

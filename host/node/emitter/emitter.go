@@ -103,14 +103,7 @@ func (e *Emitter) Start(ctx context.Context) error {
 
 func (e *Emitter) home() *lanes.Lane { return e.node.Home() }
 
-func (e *Emitter) onLane(f func(*lanes.Lane)) {
-	done := make(chan struct{})
-	e.home().Post(lanes.Func(func(l *lanes.Lane) {
-		f(l)
-		close(done)
-	}))
-	<-done
-}
+func (e *Emitter) onLane(f func(*lanes.Lane)) { e.home().Call(f) }
 
 // Open implements runtime.Handler.
 func (e *Emitter) Open(_ *lanes.Lane, b *runtime.Branch) {

@@ -130,13 +130,10 @@ func (i *Ingestor) Start(ctx context.Context) error {
 		return err
 	}
 	i.stats.setPosition(identity, position)
-	opened := make(chan struct{})
-	i.lane.Post(lanes.Func(func(l *lanes.Lane) {
+	i.onLane(func(l *lanes.Lane) {
 		i.identity, i.position, i.commit.stored = identity, position, identity
 		i.armCheck(l)
-		close(opened)
-	}))
-	<-opened
+	})
 	session, err := i.config.Sources.OpenSource(ctx, i.sourcePlan(identity, position), events{i: i})
 	if err != nil {
 		i.stats.setTransient(err.Error())
@@ -184,14 +181,7 @@ func (i *Ingestor) rowCredit() int64 {
 }
 
 // onLane runs f on the lane and waits for it. It must not be called on a lane.
-func (i *Ingestor) onLane(f func(*lanes.Lane)) {
-	done := make(chan struct{})
-	i.lane.Post(lanes.Func(func(l *lanes.Lane) {
-		f(l)
-		close(done)
-	}))
-	<-done
-}
+func (i *Ingestor) onLane(f func(*lanes.Lane)) { i.lane.Call(f) }
 
 // StopIntake ends the source session; what was admitted goes on. Payloads not yet taken up are dropped unjudged: they stay at the source.
 func (i *Ingestor) StopIntake(ctx context.Context) error {

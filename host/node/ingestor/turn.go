@@ -61,6 +61,7 @@ func (i *Ingestor) turn(l *lanes.Lane) {
 	plan, events := i.sourcePlan(i.identity, i.position), events{i, i.next.life}
 	go func() {
 		defer close(done)
+		defer i.config.Lanes.Contain()
 		// The old session is closed last: without any the connector would end, and forget what it knows of the part that is over.
 		defer i.leave(old)
 		i.reopen(ctx, plan, events, pause)

@@ -43,9 +43,9 @@ func (s *state) instance(l *lanes.Lane, saved Saved) (guest Guest, memory uint64
 	}
 	limits := Limits{Fuel: p.plan.MaxFuel, Memory: p.plan.MaxMemory, FirstHandle: s.handle, Alloc: p.config.Alloc}
 	now, module := s.now, p.module.Load()
-	section := l.Enter(s.gate())
-	guest, answer, asked, err := instantiate(module, limits, now, message, saved)
-	s.back(section)
+	var answer Answer
+	var asked []Timeout
+	s.outside(l, func() { guest, answer, asked, err = instantiate(module, limits, now, message, saved) })
 	s.handle = max(s.handle, answer.NextHandle)
 	if err != nil {
 		f := failureOf(err, protocol.StageInstantiation)
@@ -102,6 +102,12 @@ func (s *state) back(section lanes.Section) {
 	}
 }
 
+// outside runs guest code in a section, and has the lane again afterwards, also in a panic.
+func (s *state) outside(l *lanes.Lane, call func()) {
+	defer s.back(l.Enter(s.gate()))
+	call()
+}
+
 // run makes the callback of the work at hand and validates what it brought.
 func (s *state) run(l *lanes.Lane) event {
 	c := callback{work: s.m.work, guest: s.guest, now: s.now}
@@ -121,9 +127,7 @@ func (s *state) run(l *lanes.Lane) event {
 		s.clean()
 	}
 	c.messages = kit.takeMessages()
-	section := l.Enter(s.gate())
-	c.run()
-	s.back(section)
+	s.outside(l, c.run)
 	kit = s.p.kit(l)
 	if c.encoder != nil {
 		kit.putEncoder(c.encoder)
@@ -270,10 +274,12 @@ func (s *state) save(l *lanes.Lane) event {
 		return e
 	}
 	guest, now := s.guest, s.now
-	section := l.Enter(s.gate())
-	guest.Begin(OpSave, now)
-	answer, err := guest.Dump()
-	s.back(section)
+	var answer Answer
+	var err error
+	s.outside(l, func() {
+		guest.Begin(OpSave, now)
+		answer, err = guest.Dump()
+	})
 	put(&s.figures.memory, answer.Memory)
 	if err != nil {
 		f := failureOf(err, protocol.StageSnapshot)
