@@ -105,6 +105,47 @@ func TestResume(t *testing.T) {
 	}
 }
 
+func save(t *testing.T, s conformance.Subject, text string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(s.Root, "in.csv"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestFilesAsSpreadsheetsSaveThem(t *testing.T) {
+	s := host(t)
+	for _, text := range []string{"\ufeffa,b\r\n1,2\r\n", "\ufeff\"a\";\"b\"\n1;2", "a\tb\n1\t2\n", "\na, b\n,\n \n1,2\n"} {
+		save(t, s, text)
+		src := open(t, s, s.SourcePlan("in.csv"))
+		if r := src.Take(1)[0]; r.Payload != `{"a":"1","b":"2"}` {
+			t.Errorf("%q: %+v", text, r)
+		}
+		src.Close()
+	}
+	save(t, s, "\xff\xfea\x00\n\x00")
+	if _, err := conformance.OpenSource(t, s.Host, s.SourcePlan("in.csv")); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+		t.Error(err)
+	}
+}
+
+func TestHalfARowAndAFileWrittenAnew(t *testing.T) {
+	s := host(t)
+	plan := s.SourcePlan("in.csv")
+	for _, step := range [][2]string{{"a,b\n1,2\n3", `{"a":"1","b":"2"}`}, {"a,b\n1,2\n3,4\n", `{"a":"3","b":"4"}`}, {"a,b\n50000,6\n", `{"a":"50000","b":"6"}`}} {
+		save(t, s, step[0])
+		plan.CreditRows = 2 // a row for the half would use it up, and the source would not finish
+		src := open(t, s, plan)
+		src.Hold = true
+		plan.Identity = src.State(connector.Open).Identity
+		src.State(connector.Finished)
+		r := src.Take(1)[0]
+		if plan.Position = []byte(r.Position); r.Payload != step[1] {
+			t.Errorf("%q: %+v", step[0], r)
+		}
+		src.Close()
+	}
+}
+
 func TestSink(t *testing.T) {
 	s := host(t)
 	out := filepath.Join(s.Root, "deep", "out")
@@ -118,7 +159,7 @@ func TestSink(t *testing.T) {
 	sink.State(connector.Open)
 	sink.Write("one", "two")
 	sink.Close()
-	if text, err := os.ReadFile(out); err != nil || string(text) != "whole\none\ntwo\n" {
+	if text, err := os.ReadFile(out); err != nil || string(text) != "whole\npart\none\ntwo\n" {
 		t.Errorf("%q, %v", text, err)
 	}
 }

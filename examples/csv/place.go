@@ -3,57 +3,49 @@
 package main
 
 import (
+	"bytes"
 	"encoding/binary"
-	"fmt"
+	"hash/crc32"
 	"os"
-	"path/filepath"
 
+	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 // place is a position: where a row starts and ends in bytes, and the line it starts on.
 type place struct{ start, end, line int64 }
 
-// bytes is the form the host stores: consecutive little-endian int64 values, as the descriptor names them.
-func (p place) bytes() []byte {
+// bytes is the form the host stores: consecutive little-endian int64 values, as the descriptor names them. Behind them stands a checksum of the
+// last KiB before the end, by which a file that was written anew is told from the one that was read.
+func (p place) bytes(f *os.File) []byte {
+	before := make([]byte, min(p.end, 1024))
+	n, _ := f.ReadAt(before, p.end-int64(len(before))) // fewer bytes give another sum
 	b := binary.LittleEndian.AppendUint64(nil, uint64(p.start))
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.end))
-	return binary.LittleEndian.AppendUint64(b, uint64(p.line))
+	b = binary.LittleEndian.AppendUint64(b, uint64(p.line))
+	return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(before[:n]))
 }
 
-// parsePlace reads a position; it came back from the host, and may be of another connector.
-func parsePlace(b []byte) (place, bool) {
-	if len(b) != 24 {
+// parsePlace reads a position; it came back from the host, and may be of another connector or another content.
+func parsePlace(b []byte, f *os.File) (place, bool) {
+	if len(b) < 24 {
 		return place{}, false
 	}
 	n := func(i int) int64 { return int64(binary.LittleEndian.Uint64(b[8*i:])) }
 	p := place{n(0), n(1), n(2)}
-	return p, 0 <= p.start && p.start <= p.end && p.line > 0
+	return p, 0 <= p.start && p.start <= p.end && p.line > 0 && bytes.HasPrefix(p.bytes(f), b)
 }
 
-// openBelow opens a file below the client's root, which must lie below the node's file root. What a retry cannot mend is definitive.
+// openBelow opens a file below the client's root, as far as the node allows. What a retry cannot mend is definitive.
 func openBelow(client, options map[string]string, env sdk.Environment, flag int) (*os.File, string, error) {
-	if env.FileRoot == "" {
-		return nil, "", sdk.Definitive(fmt.Errorf("this node has no file root"))
-	}
-	abs := filepath.Join(client["root"], options["path"])
-	name, err := filepath.Rel(env.FileRoot, abs)
+	root, err := fileroot.Open(client["root"], env.FileRoot, env.Private)
 	if err != nil {
-		return nil, "", sdk.Definitive(fmt.Errorf("%s is not below the file root of the node", abs))
-	}
-	root, err := os.OpenRoot(env.FileRoot)
-	if err != nil {
-		return nil, "", err
+		return nil, "", sdk.Definitive(err)
 	}
 	defer root.Close()
-	if flag&os.O_CREATE != 0 {
-		if err := root.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-			return nil, "", sdk.Definitive(err)
-		}
-	}
-	f, err := root.OpenFile(name, flag, 0o644)
+	f, err := root.OpenFile(options["path"], flag, 0o644)
 	if err != nil {
 		return nil, "", sdk.Definitive(err) // nothing is there, or the path leaves the root
 	}
-	return f, abs, nil
+	return f, root.Path(options["path"]), nil
 }

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -18,19 +17,23 @@ type sink struct {
 	size int64
 }
 
-// Open finds the end of the last whole line: a writer that was killed may have left a part of one.
+// Open gives a last line its end. It may be somebody's data or half a line of a writer that was killed; connectors/file can tell, this one keeps both.
 func (s *sink) Open(_ context.Context, r sdk.SinkRequest) error {
 	f, _, err := openBelow(r.Client, r.Options, r.Environment, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return err
 	}
 	s.file = f
-	text, err := io.ReadAll(f) // short, for an example: connectors/file searches backwards
-	if err != nil {
+	if s.size, err = f.Seek(0, io.SeekEnd); err != nil || s.size == 0 {
 		return err
 	}
-	s.size = int64(bytes.LastIndexByte(text, '\n') + 1)
-	return f.Truncate(s.size)
+	last := make([]byte, 1)
+	if _, err := f.ReadAt(last, s.size-1); err != nil || last[0] == '\n' {
+		return err
+	}
+	s.size++
+	_, err = f.WriteString("\n")
+	return err
 }
 
 // Publish writes everything, makes it durable, and only then says delivered. Otherwise nothing of it stays and all of it comes again.

@@ -12,6 +12,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -20,6 +21,7 @@ import (
 // source reads one CSV file. Each row becomes a JSON object of strings, by the names of the header; an empty cell becomes no field.
 type source struct {
 	file   *os.File
+	comma  rune
 	header []string
 	rows   *rows
 }
@@ -33,6 +35,7 @@ type rows struct {
 
 func (s *source) rowsAt(offset, line int64) *rows {
 	r := csv.NewReader(io.NewSectionReader(s.file, offset, math.MaxInt64-offset))
+	r.Comma = s.comma
 	r.FieldsPerRecord = -1 // judged here, so that a row of the wrong width is a row and no end
 	return &rows{csv: r, from: offset, fromLine: line}
 }
@@ -61,38 +64,32 @@ func (s *source) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened,
 		return none, err
 	}
 	s.file = f
-	first := s.rowsAt(0, 1)
-	header, at, err := first.next()
+	after, err := s.readHeader()
 	if err != nil {
 		return none, sdk.Definitive(fmt.Errorf("%s has no readable header: %w", abs, err))
 	}
-	s.header = header
 
-	// The same header is taken for the same file; a stricter connector would look at more.
-	sum := sha256.Sum256([]byte(strings.Join(header, "\x00")))
+	// The same header, and the same bytes before the position, are taken for the same file.
+	sum := sha256.Sum256([]byte(strings.Join(s.header, "\x00")))
 	opened := sdk.SourceOpened{Identity: sum[:], Constants: map[string]string{"path": abs}}
-	after := place{end: at.end, line: 1}
 	if len(r.Identity) > 0 {
-		before, ok := parsePlace(r.Position)
-		if ok && string(r.Identity) == string(opened.Identity) && before.end >= at.end {
+		before, ok := parsePlace(r.Position, f)
+		if ok && string(r.Identity) == string(opened.Identity) && before.end >= after.end {
 			after = before
 		} else {
-			opened.Restarted, opened.Detail = true, abs+": another header than before; reading begins at the first row"
+			opened.Restarted, opened.Detail = true, abs+": another header or other rows than before; reading begins at the first row"
 		}
 	}
 	// A record may hold line ends, so the line after it is counted and not guessed.
-	s.rows = s.rowsAt(after.end, after.line+1)
-	if after.start > 0 {
-		s.rows.fromLine = after.line + int64(s.lineEnds(after.start, after.end))
-	}
+	s.rows = s.rowsAt(after.end, after.line+int64(strings.Count(s.text(after), "\n")))
 	return opened, nil
 }
 
-// lineEnds counts the line ends between two offsets.
-func (s *source) lineEnds(start, end int64) int {
-	b := make([]byte, end-start)
-	n, _ := s.file.ReadAt(b, start)
-	return strings.Count(string(b[:n]), "\n")
+// text is a record as the file has it, without the empty lines before it.
+func (s *source) text(at place) string {
+	b := make([]byte, at.end-at.start)
+	n, _ := s.file.ReadAt(b, at.start)
+	return strings.TrimLeft(string(b[:n]), "\r\n")
 }
 
 // Read fills the batch. It returns io.EOF at the end of the file: everything was delivered.
@@ -103,7 +100,15 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 		if err != nil && !errors.As(err, &parse) {
 			return err // io.EOF too
 		}
-		s.add(b, cells, at, err)
+		switch {
+		case err == nil && strings.TrimSpace(strings.Join(cells, "")) == "":
+			b.Skip(1)
+		case (errors.Is(err, csv.ErrQuote) || len(cells) < len(s.header)) && !strings.HasSuffix(s.text(at), "\n"):
+			b.Unread(s.file.Name(), fmt.Sprintf("line %d is unfinished; the position stays before it", at.line))
+			return io.EOF
+		default:
+			s.add(b, cells, at, err)
+		}
 	}
 	return nil
 }
@@ -112,11 +117,13 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 func (s *source) add(b *sdk.Batch, cells []string, at place, err error) {
 	switch {
 	case err != nil:
-		b.AppendError(at.bytes(), "no CSV: quotes do not match")
+		b.AppendError(at.bytes(s.file), "no CSV: quotes do not match")
 	case len(cells) != len(s.header):
-		b.AppendError(at.bytes(), fmt.Sprintf("%d cells; the header has %d", len(cells), len(s.header)))
+		b.AppendError(at.bytes(s.file), fmt.Sprintf("%d cells; the header has %d", len(cells), len(s.header)))
+	case slices.ContainsFunc(cells, notUTF8):
+		b.AppendError(at.bytes(s.file), "a cell is not UTF-8; save the file as CSV in UTF-8")
 	default:
-		b.Append(s.object(cells), at.bytes())
+		b.Append(s.object(cells), at.bytes(s.file))
 	}
 	b.SetInt64(metaLine, at.line)
 	b.SetInt64(metaOffset, at.start)
@@ -135,9 +142,9 @@ func (s *source) object(cells []string) []byte {
 
 // Reject reads the row at a position again: the same payload, position and metadata as the first time.
 func (s *source) Reject(_ context.Context, position []byte, b *sdk.Batch) error {
-	p, ok := parsePlace(position)
+	p, ok := parsePlace(position, s.file)
 	if !ok {
-		return errors.New("the rejected position is not one of this connector")
+		return errors.New("the rejected position is not one of this file")
 	}
 	cells, at, err := s.rowsAt(p.start, p.line).next()
 	var parse *csv.ParseError

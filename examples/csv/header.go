@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// readHeader finds out how the file was saved, and reads the names of its columns. Spreadsheets put a byte order mark first, and in many countries
+// a semicolon between cells.
+func (s *source) readHeader() (at place, err error) {
+	head := make([]byte, 4096)
+	n, err := s.file.ReadAt(head, 0)
+	if err != nil && err != io.EOF {
+		return at, err
+	}
+	text := bytes.TrimPrefix(head[:n], []byte("\ufeff"))
+	line, _, _ := bytes.Cut(bytes.TrimSpace(text), []byte("\n"))
+	if bytes.IndexByte(line, 0) >= 0 {
+		return at, errors.New("the file is UTF-16, or no text; save it as CSV in UTF-8")
+	}
+	if bytes.IndexByte(bytes.TrimSpace(line), '\r') >= 0 {
+		return at, errors.New("its lines end with CR alone; save it with LF or CR LF")
+	}
+	s.comma = ','
+	if i := bytes.IndexAny(line, ";\t|"); i >= 0 && bytes.IndexByte(line, ',') < 0 {
+		s.comma = rune(line[i])
+	}
+	if s.header, at, err = s.rowsAt(int64(n-len(text)), 1).next(); err != nil {
+		return at, err
+	}
+	for i, name := range s.header {
+		s.header[i] = strings.TrimSpace(name)
+		if s.header[i] != "" && slices.Contains(s.header[:i], s.header[i]) {
+			return at, fmt.Errorf("column %d has the name of an earlier one; rename it", i+1)
+		}
+	}
+	if slices.ContainsFunc(s.header, notUTF8) {
+		return at, errors.New("it is not UTF-8; save the file as CSV in UTF-8")
+	}
+	return at, nil
+}
+
+func notUTF8(cell string) bool { return !utf8.ValidString(cell) }
