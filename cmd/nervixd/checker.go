@@ -30,6 +30,7 @@ func (c checker) Check(domain ident.Domain, base []ast.Definition, changes []ast
 	var at []int
 	for i, change := range changes {
 		found := append(c.installation(change), c.checkWriters(domain, base, change, changes)...)
+		found = append(found, c.checkConfined(base, change, changes)...)
 		for range found {
 			at = append(at, i)
 		}

@@ -20,7 +20,14 @@ func writeReport(w io.Writer, format string, r engine.Report, took time.Duration
 		return writeJSON(w, r, took)
 	}
 	for _, i := range r.Ingestors {
-		fmt.Fprintf(w, "ingestor %s.%s: status=%s read=%d rejected=%d%s\n", i.Domain, i.Name, i.Status, i.Read, total(i.Rejected), reasons(i.Rejected))
+		fmt.Fprintf(w, "ingestor %s.%s: status=%s read=%d rejected=%d%s", i.Domain, i.Name, i.Status, i.Read, total(i.Rejected), reasons(i.Rejected))
+		if i.Skipped > 0 {
+			fmt.Fprintf(w, " skipped=%d", i.Skipped)
+		}
+		fmt.Fprintln(w)
+		for _, name := range slices.Sorted(maps.Keys(i.Unread)) {
+			fmt.Fprintf(w, "  unread %q: %s\n", name, i.Unread[name])
+		}
 	}
 	for _, e := range r.Emitters {
 		fmt.Fprintf(w, "emitter %s.%s: emitted=%d rejected=%d%s\n", e.Domain, e.Name, e.Emitted, total(e.Rejected), reasons(e.Rejected))
@@ -34,7 +41,7 @@ func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
 	for _, i := range r.Ingestors {
 		if err := encoder.Encode(map[string]any{
 			"kind": "ingestor", "domain": i.Domain, "name": i.Name, "status": i.Status, "read": i.Read, "filtered": i.Filtered, "skipped": i.Skipped,
-			"rejected": total(i.Rejected), "reasons": nonNil(i.Rejected),
+			"rejected": total(i.Rejected), "reasons": nonNil(i.Rejected), "unread": nonNil(i.Unread),
 		}); err != nil {
 			return err
 		}
@@ -49,9 +56,9 @@ func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
 	return encoder.Encode(map[string]any{"kind": "run", "seconds": took.Seconds()})
 }
 
-func nonNil(m map[string]uint64) map[string]uint64 {
+func nonNil[V any](m map[string]V) map[string]V {
 	if m == nil {
-		return map[string]uint64{}
+		return map[string]V{}
 	}
 	return m
 }

@@ -21,17 +21,7 @@ func (c checker) checkWriters(domain ident.Domain, base []ast.Definition, change
 		return nil
 	}
 	target := fileTarget(e, func(client ident.Name) *ast.CreateClient {
-		for _, s := range changes {
-			if made, ok := s.(*ast.CreateClient); ok && made.DefName() == client {
-				return made
-			}
-		}
-		for _, d := range base {
-			if made, ok := d.(*ast.CreateClient); ok && made.DefName() == client {
-				return made
-			}
-		}
-		return nil
+		return clientOf(client, base, changes)
 	})
 	if target == "" {
 		return nil

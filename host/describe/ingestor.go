@@ -40,10 +40,14 @@ type IngestorObservation struct {
 	Ready  bool
 	// Position is the durable position in the order of the source's own fields, for FILE offset and line; empty when there is none.
 	Position []PositionField
+	// Files are the files of a pattern, which has no Position of its own; nil for any other source.
+	Files []File
+	// Unread says by name what is neither read nor rejected, and why.
+	Unread map[string]string
 	// Unresolved counts deliveries that are not settled, Rejected failed payloads and rows by reason.
 	Unresolved uint64
 	Rejected   map[string]uint64
-	// Skipped counts payloads the source itself left out since it was opened, for FILE empty lines.
+	// Skipped counts payloads the source itself left out since it was opened, for FILE blank lines and gaps of NUL bytes.
 	Skipped uint64
 	// Blocked is set with StatusBlocked.
 	Blocked *Blocked
@@ -65,6 +69,8 @@ type PositionField struct {
 
 // Blocked says which delivery blocks a source and why. Reason holds no payload value.
 type Blocked struct {
+	// Path is the file of a pattern, else empty.
+	Path    string
 	At      []PositionField
 	Attempt uint64
 	Reason  string
@@ -96,6 +102,7 @@ func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Insp
 	for _, r := range plan.Routes {
 		lines = append(lines, output(r.Route, branchWords(r.Branch), plan.Definition.Routes[r.Index].Route))
 	}
+	lines = append(lines, files(seen)...)
 	return Inspection{append(lines, pair{"metrics", section{{"outgoing_edges", edges("sent", seen.Sent)}}})}
 }
 
@@ -129,6 +136,9 @@ func blocked(b *Blocked) any {
 		return nil
 	}
 	made, _ := position(b.At).(record)
+	if b.Path != "" {
+		made = append(record{{"path", shownPath(b.Path)}}, made...)
+	}
 	return append(made, pair{"attempt", b.Attempt}, pair{"reason", b.Reason})
 }
 

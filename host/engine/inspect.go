@@ -142,6 +142,7 @@ func (in inspection) ingestor(plan *model.Ingestor) describe.IngestorObservation
 			seen.Blocked.At = append(seen.Blocked.At, describe.PositionField{Name: fields[i], Value: n})
 		}
 	}
+	in.files(plan, o.BlockedAt, &seen)
 	for i, sent := range o.Sent {
 		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, plan.Routes[i].Relay, sent.Rows))
 	}

@@ -51,9 +51,9 @@ func (p *positions) Save(identity, position []byte, durable func(error)) {
 	p.store.PutPosition(p.key, state.Position{Sequence: p.sequence, Identity: identity, Bytes: position}).Notify(durable)
 }
 
-// positionNumbers reads the numbers of a position: consecutive little-endian int64 values.
+// positionNumbers reads the numbers of a position: consecutive little-endian int64 values. What follows them is not shown.
 func positionNumbers(position []byte, fields []string) []uint64 {
-	if len(position) != 8*len(fields) {
+	if len(position) < 8*len(fields) {
 		return nil
 	}
 	out := make([]uint64, len(fields))

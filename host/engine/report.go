@@ -23,11 +23,13 @@ type IngestorReport struct {
 	Domain, Name   ident.Name
 	Status         string
 	Read, Filtered uint64
-	// Skipped counts payloads the source itself left out, for FILE empty lines.
+	// Skipped counts payloads the source itself left out, for FILE blank lines and gaps of NUL bytes.
 	Skipped  uint64
 	Rejected map[string]uint64
 	// Blocked says which delivery blocks the source and why; empty when none does.
 	Blocked string
+	// Unread says by name what is neither read nor rejected, and why.
+	Unread map[string]string
 }
 
 // EmitterReport is one emitter. Emitted counts payloads the sink confirmed.
@@ -55,7 +57,7 @@ func (e *Engine) Report() Report {
 			o, plan := i.Observe(), x.graph.Ingestors[n]
 			r.Ingestors = append(r.Ingestors, IngestorReport{
 				Domain: x.domain, Name: plan.Ref.Name, Status: string(o.Status), Read: o.Read - o.Redelivered, Filtered: o.Filtered, Skipped: o.Skipped, Rejected: o.Rejected,
-				Blocked: e.blockedText(o, plan.Source.Kind),
+				Blocked: e.blockedText(o, plan.Source.Kind, i.PartitionName(o.BlockedAt)), Unread: i.Unread(),
 			})
 		}
 		for n, m := range x.emitters {
@@ -72,12 +74,15 @@ func (e *Engine) Report() Report {
 	return r
 }
 
-func (e *Engine) blockedText(o ingestor.Observation, kind string) string {
+func (e *Engine) blockedText(o ingestor.Observation, kind, file string) string {
 	if o.BlockedWhy == "" {
 		return ""
 	}
 	fields := e.positionFields(kind)
 	var place []string
+	if file != "" {
+		place = append(place, fmt.Sprintf("path=%q", file))
+	}
 	for i, n := range positionNumbers(o.BlockedAt, fields) {
 		place = append(place, fmt.Sprintf("%s=%d", fields[i], n))
 	}

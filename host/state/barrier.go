@@ -34,7 +34,7 @@ type round struct {
 	}
 }
 
-// op is one write: a value, or the deletion of the range [key, end).
+// op is one write: a value, the deletion of the key (no value), or that of the range [key, end).
 type op struct {
 	key, value, end []byte
 }
@@ -194,9 +194,12 @@ func (s *Store) commit(r *round) (err error) {
 	}()
 	b := s.db.NewBatch()
 	for _, o := range r.ops {
-		if o.end != nil {
+		switch {
+		case o.end != nil:
 			err = b.DeleteRange(o.key, o.end, nil)
-		} else {
+		case o.value == nil:
+			err = b.Delete(o.key, nil)
+		default:
 			err = b.Set(o.key, o.value, nil)
 		}
 		if err != nil {

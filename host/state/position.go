@@ -14,7 +14,7 @@ import (
 // positions of every smaller one void.
 type Epoch uint64
 
-// Instance tells the sources of one ingestor apart where it has several; 0 where it has one.
+// Instance tells the partitions of one ingestor apart where it has several; 0 where it has one.
 type Instance uint32
 
 // PositionKey names one source position.
@@ -63,27 +63,35 @@ func (s *Store) PutPosition(k PositionKey, p Position) Ticket {
 		return Ticket{refused: err}
 	}
 	key, value := k.bytes(), encodePosition(p)
-	id := ingestorID{k.Domain, k.Ingestor}
 	return s.accept(func(r *round) error {
-		known := s.mu.positions[id]
-		switch {
-		case known == nil || k.Epoch > known.epoch:
-			if known != nil {
-				r.deleteRange(ingestorPrefix(k.Domain, k.Ingestor), epochPrefix(k.Domain, k.Ingestor, k.Epoch))
-			}
-			known = &progress{epoch: k.Epoch, at: make(map[Instance]Position)}
-			s.mu.positions[id] = known
-		case k.Epoch < known.epoch:
-			return stale(k, "epoch "+strconv.FormatUint(uint64(k.Epoch), 10)+" is void since epoch "+strconv.FormatUint(uint64(known.epoch), 10))
-		default:
-			if old, ok := known.at[k.Instance]; ok && p.Sequence <= old.Sequence {
-				return stale(k, "sequence "+strconv.FormatUint(p.Sequence, 10)+" is not beyond "+strconv.FormatUint(old.Sequence, 10))
-			}
+		known, err := s.progressLocked(r, k)
+		if err != nil {
+			return err
+		}
+		if old, ok := known.at[k.Instance]; ok && p.Sequence <= old.Sequence {
+			return stale(k, "sequence "+strconv.FormatUint(p.Sequence, 10)+" is not beyond "+strconv.FormatUint(old.Sequence, 10))
 		}
 		known.at[k.Instance] = p.clone()
 		r.put(key, value)
 		return nil
 	})
+}
+
+// progressLocked gives the positions of a key's epoch for a write in r. A new epoch deletes the older ones; a void one is refused.
+func (s *Store) progressLocked(r *round, k PositionKey) (*progress, error) {
+	id := ingestorID{k.Domain, k.Ingestor}
+	known := s.mu.positions[id]
+	switch {
+	case known == nil || k.Epoch > known.epoch:
+		if known != nil {
+			r.deleteRange(ingestorPrefix(k.Domain, k.Ingestor), epochPrefix(k.Domain, k.Ingestor, k.Epoch))
+		}
+		known = &progress{epoch: k.Epoch, at: make(map[Instance]Position)}
+		s.mu.positions[id] = known
+	case k.Epoch < known.epoch:
+		return nil, stale(k, "epoch "+strconv.FormatUint(uint64(k.Epoch), 10)+" is void since epoch "+strconv.FormatUint(uint64(known.epoch), 10))
+	}
+	return known, nil
 }
 
 // GetPosition gives the newest accepted position of a key; found is false if there is none, or only one of another epoch. After a

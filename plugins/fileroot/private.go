@@ -62,12 +62,19 @@ func (p private) holds(path string) bool {
 	}
 }
 
-// IsPrivate says whether an absolute path leads into one of the folders at this moment, through links or not. It is for early refusals; only
-// [Root] is safe against links that change meanwhile.
-func IsPrivate(folders []string, path string) bool {
-	p, err := findPrivate(folders)
-	if err == nil {
-		path, err = Real(path)
+// Check gives ErrPrivate or ErrAbove if an absolute path leads into one of the folders or out of the file root at this moment, through links or
+// not; else nil. It is for early refusals: only [Root] is safe against links that change meanwhile.
+func Check(path, fileRoot string, privateFolders []string) error {
+	path, err := Real(path)
+	if err != nil {
+		return nil // a loop of links leads nowhere
 	}
-	return err == nil && p.holds(path)
+	if p, _ := findPrivate(privateFolders); p.holds(path) {
+		return ErrPrivate
+	}
+	top, _ := Real(fileRoot)
+	if _, ok := below(top, path); !ok {
+		return ErrAbove
+	}
+	return nil
 }

@@ -58,8 +58,8 @@ func TestWhereNamesMayLead(t *testing.T) {
 			}
 			_ = f.Close()
 		}
-		if got := IsPrivate([]string{r.Path("state")}, r.Path(name)); got != errors.Is(want, ErrPrivate) {
-			t.Errorf("%s: private %v", name, got)
+		if got := Check(r.Path(name), r.Path("."), []string{r.Path("state")}); !errors.Is(got, map[error]error{ErrPrivate: ErrPrivate, ErrEscapes: ErrAbove}[want]) {
+			t.Errorf("%s: early answer %v", name, got)
 		}
 	}
 	for _, name := range []string{"data/unmade", "../unmade"} {

@@ -3,10 +3,14 @@
 package supervise
 
 import (
+	"errors"
 	"path/filepath"
 
 	"github.com/nervix-go/nervix/plugins/fileroot"
 )
+
+// CheckPath says why connectors may not touch an absolute path as links stand; nil if they may.
+func (h *Host) CheckPath(path string) error { return fileroot.Check(path, h.o.FileRoot, h.o.Private) }
 
 // forbidden says why a source or sink is not offered to its connector: its file lies in a folder of the node. It is empty otherwise. Connectors
 // keep to that themselves, but not those that were built before they were told of such folders.
@@ -17,8 +21,8 @@ func (p *process) forbidden(client, options map[string]string) string {
 	// A connector may take `link/..` as the system does, or clean it away first.
 	written := client["root"] + "/" + options["path"]
 	for _, path := range []string{written, filepath.Clean(written)} {
-		if fileroot.IsPrivate(p.configure.GetPrivateFolders(), path) {
-			return path + ": " + fileroot.ErrPrivate.Error()
+		if err := fileroot.Check(path, p.configure.GetFileRoot(), p.configure.GetPrivateFolders()); errors.Is(err, fileroot.ErrPrivate) {
+			return path + ": " + err.Error()
 		}
 	}
 	return ""

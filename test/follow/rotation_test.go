@@ -65,6 +65,12 @@ func TestRotations(t *testing.T) {
 // TestRotationsAndKills: nothing is lost when the node is killed at any moment of a rotation, and nothing that was rotated while it was away.
 func TestRotationsAndKills(t *testing.T) {
 	// req: K02
+	t.Run("one file", func(t *testing.T) { rotateAndKill(t, "'logs/app.log' FOLLOW") })
+	t.Run("pattern", func(t *testing.T) { rotateAndKill(t, "'logs/*.log' FOLLOW") })
+}
+
+func rotateAndKill(t *testing.T, path string) {
+	t.Parallel()
 	o := nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir()}
 	w := newWriter(t, o.Root)
 	seed := uint64(time.Now().UnixNano())
@@ -72,7 +78,7 @@ func TestRotationsAndKills(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	n := nodes.Start(t, o)
 	s := n.Dial()
-	s.Do(graph(o.Root))
+	s.Do(graphOf(o.Root, path))
 	hosts, connectors := 0, 0
 	for done := w.rotations(turns, 8*time.Millisecond); ; {
 		select {

@@ -50,6 +50,7 @@ func (i *Ingestor) advance(l *lanes.Lane) {
 	if position, count := i.window.Advance(); count > 0 {
 		i.commit.position = append(i.commit.position[:0], position...)
 		i.commit.count += count
+		i.partitions.advance(position, count)
 		i.save()
 	}
 	i.redeliver(l)
@@ -58,7 +59,7 @@ func (i *Ingestor) advance(l *lanes.Lane) {
 
 // save hands the position to the store unless a write is under way.
 func (i *Ingestor) save() {
-	if i.commit.writing || i.commit.failed || i.commit.count == 0 && i.commit.begun == nil {
+	if i.commit.writing || i.commit.failed || i.commit.count == 0 && i.commit.begun == nil && !i.partitions.unsaved() {
 		return
 	}
 	w := write{epoch: i.epoch, part: i.part, count: i.commit.count, identity: i.identity, position: append([]byte(nil), i.commit.position...)}
@@ -66,9 +67,13 @@ func (i *Ingestor) save() {
 		w.position = i.position
 	}
 	i.commit.writing, i.commit.count, i.commit.stored = true, 0, i.identity
-	i.config.Positions.Save(w.identity, w.position, func(err error) {
-		i.lane.Post(lanes.Func(func(l *lanes.Lane) { i.saved(l, w, err) }))
-	})
+	durable := func(err error) { i.lane.Post(lanes.Func(func(l *lanes.Lane) { i.saved(l, w, err) })) }
+	if i.partitions.active {
+		w.partitions = i.partitions.take()
+		i.config.Positions.SavePartitions(w.partitions.changed, w.partitions.retired, durable)
+		return
+	}
+	i.config.Positions.Save(w.identity, w.position, durable)
 }
 
 // write is one position on its way to disk, with the number of deliveries it settles.
@@ -76,6 +81,7 @@ type write struct {
 	epoch, part        uint64
 	count              int
 	identity, position []byte
+	partitions         partitionChange
 }
 
 // saved gives the source its places back: the position survives a crash now.
@@ -93,6 +99,7 @@ func (i *Ingestor) saved(l *lanes.Lane, w write, err error) {
 		return
 	}
 	i.stats.setPosition(w.identity, w.position)
+	i.partitions.show(w.partitions)
 	if i.session != nil && w.count > 0 {
 		i.session.Acknowledge(w.epoch, w.position) // also of an epoch that was lost meanwhile: the next one begins after it
 	}

@@ -24,7 +24,8 @@ func (e events) SourceBatch(epoch uint64, batch arrow.RecordBatch, bytes int64) 
 			return
 		}
 		e.i.next.pause = 0
-		e.i.queue = append(e.i.queue, intake{epoch: epoch, batch: batch, bytes: bytes})
+		e.i.queue = append(e.i.queue, intake{epoch: epoch, batch: batch, bytes: bytes, unfinished: e.i.notices.unfinished})
+		e.i.notices.unfinished = false
 		e.i.schedule(l)
 	}))
 }
@@ -47,12 +48,14 @@ func (i *Ingestor) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		i.epoch = s.Epoch
 		i.identity = append([]byte(nil), s.Identity...)
 		i.stats.opened(s)
+		i.notices.opened()
+		i.partitions.opened(s)
 		if s.Restarted {
 			i.part++
 			i.position = nil
 		}
-		if i.plan.Source.Endless {
-			i.mark(s.Restarted)
+		if i.plan.Source.Endless || s.Partitioned {
+			i.mark(s.Restarted || i.partitions.unsaved())
 		}
 		if s.Restarted && s.Detail != "" { // without a reason it is the next part of an endless source
 			i.config.Log.Warn("the source is read from its beginning", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", s.Detail)
@@ -113,11 +116,15 @@ func (i *Ingestor) work(l *lanes.Lane) {
 		return
 	}
 	in := &i.queue[0]
+	i.withhold(in)
 	rows := int(in.batch.NumRows())
-	end := runtime.PortionEnd(in.batch, in.next, min(in.next+groupRows, rows), i.growth)
-	i.group.run(l, in.batch, in.next, end)
-	in.next = end
-	if end == rows {
+	if before := i.window.Volatile(); in.next < rows {
+		end := runtime.PortionEnd(in.batch, in.next, min(in.next+groupRows, rows), i.growth)
+		i.group.run(l, in.batch, in.next, end)
+		i.partitions.arrived(in, i.window.Volatile()-before)
+		in.next = end
+	}
+	if in.next == rows {
 		i.session.Grant(in.epoch, 1, in.bytes, 0)
 		in.batch.Release()
 		i.queue[0] = intake{}

@@ -148,8 +148,12 @@ func (g *group) undecodable(l *lanes.Lane, rejects []codec.Reject) {
 
 // failure describes an undecodable row; place is where the source says it stands.
 func (g *group) failure(row int, text, class string) runtime.Failure {
+	text = g.place(row) + text
+	if name := g.partition(row); name != "" {
+		text = name + ", " + text
+	}
 	return runtime.Failure{
-		Row: uint32(row), Code: runtime.CodeValidation, Operation: runtime.OpDecode, Index: construct.NoIndex, Reason: g.place(row) + text, Class: class,
+		Row: uint32(row), Code: runtime.CodeValidation, Operation: runtime.OpDecode, Index: construct.NoIndex, Reason: text, Class: class,
 	}
 }
 

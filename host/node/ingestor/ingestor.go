@@ -40,6 +40,9 @@ type Positions interface {
 	// Save stores a position and calls durable once it would survive a crash, or with the reason why it does not. durable is called on
 	// another goroutine.
 	Save(identity, position []byte, durable func(error))
+	// LoadPartitions and SavePartitions do the same for a source with a position for each partition. One save is atomic.
+	LoadPartitions() ([]connector.Partition, error)
+	SavePartitions(changed []connector.Partition, retired []uint32, durable func(error))
 }
 
 // Target is where one route leads: its relay, and the relay of its error records (nil unless the policy is SEND TO).
@@ -69,6 +72,9 @@ type Ingestor struct {
 	session connector.SourceSession
 	stats   stats
 	growth  float64
+
+	partitions partitions
+	notices    notices
 
 	// Told by holders of blocks, from any lane.
 	told struct {
@@ -104,6 +110,8 @@ type intake struct {
 	batch arrow.RecordBatch
 	bytes int64
 	next  int // first row not taken up
+	// unfinished says that the last row is a delivery only if it decodes.
+	unfinished bool
 }
 
 // New builds an ingestor that does nothing yet.
@@ -129,9 +137,14 @@ func (i *Ingestor) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	stored, err := i.config.Positions.LoadPartitions()
+	if err != nil {
+		return err
+	}
 	i.stats.setPosition(identity, position)
 	i.onLane(func(l *lanes.Lane) {
 		i.identity, i.position, i.commit.stored = identity, position, identity
+		i.partitions.load(stored)
 		i.armCheck(l)
 	})
 	session, err := i.config.Sources.OpenSource(ctx, i.sourcePlan(identity, position), events{i: i})
@@ -168,7 +181,7 @@ func (i *Ingestor) Start(ctx context.Context) error {
 func (i *Ingestor) sourcePlan(identity, position []byte) connector.SourcePlan {
 	return connector.SourcePlan{
 		Ingestor: i.plan.Ref, Kind: i.plan.Source.Kind, Client: i.plan.Client.Config, Options: i.plan.Source.Options,
-		Identity: identity, Position: position, Metadata: metadataColumns(i.plan.Source),
+		Identity: identity, Position: position, Partitions: i.resumeAt, Metadata: metadataColumns(i.plan.Source),
 		CreditBatches: creditBatches, CreditBytes: creditBytes, CreditRows: i.rowCredit(),
 	}
 }

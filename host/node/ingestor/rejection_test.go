@@ -145,6 +145,7 @@ type kit struct {
 
 // counted is a durable position whose lines are this broker's.
 type counted struct {
+	nodetest.Unpartitioned
 	mu                 sync.Mutex
 	identity, position []byte
 }

@@ -340,6 +340,7 @@ func (x session) Close(context.Context) error {
 
 // Positions is an ingestor's durable position in memory.
 type Positions struct {
+	Unpartitioned
 	mu       sync.Mutex
 	identity []byte
 	position []byte

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// checkConfined refuses at CREATE a root, source or sink that leads into the data folder or out of the file root as links stand. It is the early
+// answer only: links change, so connectors check whenever they open a file.
+func (c checker) checkConfined(base []ast.Definition, change ast.Statement, changes []ast.Statement) fault.Diagnostics {
+	var client *ast.CreateClient
+	path, span := "", change.Where()
+	switch s := change.(type) {
+	case *ast.CreateClient:
+		client = s
+	case *ast.CreateIngestor:
+		if file, ok := s.Source.(*ast.FileSource); ok {
+			client, path, span = clientOf(file.Client.Name, base, changes), file.Path.Value, file.Path.Span
+		}
+	case *ast.CreateEmitter:
+		if file, ok := s.Sink.(*ast.FileSink); ok {
+			client, path, span = clientOf(file.Client.Name, base, changes), file.Path.Value, file.Path.Span
+		}
+	}
+	if client == nil || client.Config.Find("root") == nil || len(c.root(client)) > 0 {
+		return nil
+	}
+	path = filepath.Join(client.Config.Find("root").Text, path)
+	if err := c.plugins.CheckPath(path); err != nil {
+		return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelPath, span, path+": "+err.Error(), "")}
+	}
+	return nil
+}
+
+// clientOf finds a client among the changes, the latest first, or else among the definitions before them.
+func clientOf(name ident.Name, base []ast.Definition, changes []ast.Statement) *ast.CreateClient {
+	for _, s := range slices.Backward(changes) {
+		if made, ok := s.(*ast.CreateClient); ok && made.DefName() == name {
+			return made
+		}
+	}
+	for _, d := range base {
+		if made, ok := d.(*ast.CreateClient); ok && made.DefName() == name {
+			return made
+		}
+	}
+	return nil
+}

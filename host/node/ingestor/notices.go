@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ingestor
+
+import (
+	"maps"
+	"strings"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/node/connector"
+)
+
+// notices is what the source said beside its rows in this epoch.
+type notices struct {
+	// unfinished says that the last row of the next batch is a delivery only if it decodes. Lane only.
+	unfinished bool
+
+	mu     sync.Mutex
+	unread map[string]string
+}
+
+// Unread says by name what of the source is neither delivered nor rejected, and why: half a last line, or a file of a pattern that cannot be read.
+func (i *Ingestor) Unread() map[string]string {
+	i.notices.mu.Lock()
+	defer i.notices.mu.Unlock()
+	return maps.Clone(i.notices.unread)
+}
+
+// opened begins an epoch: what still holds is said again.
+func (n *notices) opened() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.unfinished, n.unread = false, make(map[string]string)
+}
+
+// leaveOut notes why something is not read; an empty reason takes that back.
+func (n *notices) leaveOut(name, reason string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.unread, name)
+	if reason != "" && len(n.unread) < connector.MaxPartitions {
+		n.unread[name] = reason
+	}
+}
+
+// SourceNotice implements connector.NoticeEvents.
+func (e events) SourceNotice(epoch uint64, n connector.Notice) {
+	e.i.lane.Post(lanes.Func(func(*lanes.Lane) {
+		if e.life == e.i.next.life && epoch == e.i.epoch && !e.i.closed {
+			e.i.notice(n)
+		}
+	}))
+}
+
+func (i *Ingestor) notice(n connector.Notice) {
+	i.stats.skipped(n.Skipped)
+	i.notices.unfinished = i.notices.unfinished || n.Unfinished
+	for name, reason := range n.Unread {
+		i.notices.leaveOut(name, reason)
+		if reason != "" {
+			i.config.Log.Warn("a part of the source is not read", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "name", name, "reason", reason)
+		}
+	}
+	if !i.partitions.active {
+		return
+	}
+	for _, p := range n.Partitions {
+		i.partitions.announce(p)
+	}
+	for _, number := range n.Retired {
+		i.partitions.retire(number)
+	}
+	i.save()
+}
+
+// skipped takes what the present part of the source has skipped so far.
+func (s *stats) skipped(n uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.o.Skipped = s.before + n
+}
+
+// withhold takes an unfinished last row off its batch unless it decodes. It never enters the window, so it is no error and no position passes it.
+func (i *Ingestor) withhold(in *intake) {
+	if !in.unfinished {
+		return
+	}
+	in.unfinished = false
+	last, whole := int(in.batch.NumRows())-1, in.batch
+	decoded, err := i.group.decoder.Decode(i.config.Alloc, whole.Column(connector.SourcePayload).(*array.Binary), []int32{int32(last)})
+	if err != nil {
+		return // it fails with its group
+	}
+	defer decoded.Release()
+	if len(decoded.Rejects) == 0 {
+		return
+	}
+	g := group{i: i, batch: whole}
+	name := g.partition(last)
+	if name == "" {
+		name = i.plan.Source.Options["path"]
+	}
+	i.notices.leaveOut(name, g.place(last)+"the last line is unfinished: it has no line end and does not decode ("+decoded.Rejects[0].Text+
+		"); the position stays before it, and the next START reads it again")
+	in.batch = whole.NewSlice(0, int64(last))
+	whole.Release()
+	i.session.Grant(in.epoch, 0, 0, 1)
+}
+
+// partition names the partition of a row; it is empty if the source has none.
+func (g *group) partition(row int) string {
+	if !g.i.partitions.active {
+		return ""
+	}
+	position := g.batch.Column(connector.SourcePosition).(*array.Binary).Value(row)
+	return strings.ToValidUTF8(g.i.partitions.all[connector.PartitionOf(position)].Name, "\uFFFD")
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+)
+
+// Partition is the position of one of several things that a source reads side by side. It is stored as the position of an instance, with the
+// name before the identity.
+type Partition struct {
+	// Instance is 1 or more.
+	Instance Instance
+	// Name and Identity have at most MaxIdentityBytes-2 bytes together.
+	Name            string
+	Identity, Bytes []byte
+}
+
+// PutPartitions stores some partitions of an ingestor and deletes others, in one atomic write. k.Instance is not looked at; epochs count as in
+// PutPosition. The ingestor is the only writer, so its writes are in order. Slices are copied. It does not wait for the disk.
+func (s *Store) PutPartitions(k PositionKey, changed []Partition, deleted []Instance) Ticket {
+	positions := make([]Position, len(changed))
+	for i, p := range changed {
+		identity := append(binary.LittleEndian.AppendUint16(nil, uint16(len(p.Name))), p.Name...)
+		positions[i] = Position{Identity: append(identity, p.Identity...), Bytes: slices.Clone(p.Bytes)}
+		if err := checkPosition(k, positions[i]); err != nil {
+			return Ticket{refused: err}
+		}
+	}
+	if slices.Contains(deleted, 0) || slices.ContainsFunc(changed, func(p Partition) bool { return p.Instance == 0 }) {
+		return Ticket{refused: misuse("a partition with the number 0")}
+	}
+	return s.accept(func(r *round) error {
+		known, err := s.progressLocked(r, k)
+		if err != nil {
+			return err
+		}
+		for i, p := range positions {
+			k.Instance = changed[i].Instance
+			p.Sequence = known.at[k.Instance].Sequence + 1
+			known.at[k.Instance] = p
+			r.put(k.bytes(), encodePosition(p))
+		}
+		for _, k.Instance = range deleted {
+			delete(known.at, k.Instance)
+			r.put(k.bytes(), nil)
+		}
+		return nil
+	})
+}
+
+// GetPartitions gives the newest accepted partitions of an ingestor in k's epoch, in order of instance. They are the caller's.
+func (s *Store) GetPartitions(k PositionKey) (all []Partition, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := s.mu.positions[ingestorID{k.Domain, k.Ingestor}]
+	if err := s.refusalLocked(); err != nil || known == nil || known.epoch != k.Epoch {
+		return nil, err
+	}
+	for instance, p := range known.at {
+		if instance == 0 {
+			continue
+		}
+		if len(p.Identity) < 2 || int(binary.LittleEndian.Uint16(p.Identity)) > len(p.Identity)-2 {
+			return nil, damaged(s.dir, "the name of a partition is unreadable", nil)
+		}
+		p = p.clone()
+		end := 2 + binary.LittleEndian.Uint16(p.Identity)
+		all = append(all, Partition{instance, string(p.Identity[2:end]), p.Identity[end:], p.Bytes})
+	}
+	slices.SortFunc(all, func(a, b Partition) int { return cmp.Compare(a.Instance, b.Instance) })
+	return all, nil
+}
