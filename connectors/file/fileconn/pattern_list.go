@@ -80,12 +80,13 @@ func (l listing) named(name string) (beside, bool) {
 
 // rotations gives the files with a name that rotation makes of another, the oldest name first.
 func (l listing) rotations(of folder) (found []beside) {
-	stem := strings.TrimSuffix(of.name, filepath.Ext(of.name))
+	extension := filepath.Ext(of.name)
+	stem := strings.TrimSuffix(of.name, extension)
 	for _, one := range l.from(stem) {
 		if !strings.HasPrefix(one.name, stem) {
 			break
 		}
-		if of.rotated(one.name) {
+		if (strings.HasPrefix(one.name, of.name) || strings.HasSuffix(one.name, extension)) && of.rotated(one.name) { // the cheap tests first
 			found = append(found, one)
 		}
 	}

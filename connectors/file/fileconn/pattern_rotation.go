@@ -165,7 +165,7 @@ func (s *scan) retire() {
 		}
 		if m.overwritten() {
 			s.log.Warn("a file was cut or written anew and is read from its beginning", "path", m.path)
-		} else if s.follow && m.lost() && (m.due || !m.seen.valid) {
+		} else if s.follow && m.lost() && (m.due || !m.seen.valid) || !s.follow && m.seen.size > m.last.end {
 			s.log.Warn("a file is gone that may not have been read to its end", "path", m.path, "line", m.last.line)
 		}
 		s.release(m)

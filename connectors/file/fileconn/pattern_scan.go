@@ -3,6 +3,7 @@
 package fileconn
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -93,7 +94,7 @@ func (s *scan) inPlace(m *member) bool {
 // renumbered says whether the name of a member leads to its content under another device or inode number.
 func (s *scan) renumbered(m *member) bool {
 	one, ok := s.matching.named(m.name)
-	return ok && !s.claimed[one.inode()] && !m.overwritten() && s.claimMatching(m, one, true)
+	return ok && !s.claimed[one.inode()] && !m.overwritten() && m.departure == nil && s.claimMatching(m, one, true)
 }
 
 // claimMatching is claim of a file that matches. One that cannot be looked into stays the member's until it can.
@@ -118,6 +119,7 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 	same := id.inode(m.id)
 	switch {
 	case err != nil:
+		err = cmp.Or(unlessShort(err), errChanging) // it was cut just now
 	case m.last.partition == 0: // it is being admitted
 		ok = true
 	case same || byContent && m.id.telling(m.last):
