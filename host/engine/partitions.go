@@ -22,6 +22,9 @@ func (p *positions) LoadPartitions() (all []connector.Partition, err error) {
 
 // SavePartitions implements ingestor.Positions.
 func (p *positions) SavePartitions(changed []connector.Partition, retired []uint32, durable func(error)) {
+	if p.failed() != nil {
+		return // as in Save
+	}
 	put, deleted := make([]state.Partition, len(changed)), make([]state.Instance, len(retired))
 	for i, c := range changed {
 		put[i] = state.Partition{Instance: state.Instance(c.Number), Name: c.Name, Identity: c.Identity, Bytes: c.Position}

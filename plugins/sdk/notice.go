@@ -30,7 +30,7 @@ type Partition struct {
 	Identity, Position []byte
 }
 
-// AppendUnfinished is Append for a payload whose writer may not have finished it, such as a last line without its end. If it decodes it is a row
+// AppendUnfinished is Append for a payload whose writer may not have finished it, such as a last line without its end. If it is whole it is a row
 // like any other. If not, the host neither reports an error nor moves the position, so no further row of the source, or of this partition, may
 // follow. The batch is full afterwards.
 func (b *Batch) AppendUnfinished(payload, position []byte) {

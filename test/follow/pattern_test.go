@@ -103,7 +103,7 @@ func TestHalfALine(t *testing.T) {
 	for _, path := range []string{"'a.log'", "'*.log'"} {
 		root := t.TempDir()
 		// One place in the window: a half line that kept it would stop the files behind.
-		text := strings.Replace(graphOf(root, path), "MAX 300", "MAX 1", 1)
+		text := strings.NewReplacer("MAX 300", "MAX 1", "MESSAGE ERROR LOG", "MESSAGE ERROR IGNORE").Replace(graphOf(root, path))
 		grow(t, root+"/0.log", "{")
 		for _, step := range []struct {
 			more, summary string
@@ -112,6 +112,8 @@ func TestHalfALine(t *testing.T) {
 			{item(1) + "\n\t\n" + item(2)[:9], "read=1 rejected=0 skipped=1\n", true},
 			{item(2)[9:], "read=1 rejected=0", false},
 			{"\n" + item(3) + "\n", "read=1 rejected=0\n", false},
+			{`{"id":"wrong","te`, "read=0 rejected=0\n", false},
+			{`xt":"but whole"}`, "read=1 rejected=1", false},
 		} {
 			grow(t, root+"/a.log", step.more)
 			nodes.WriteFile(t, root+"/graph.nspl", []byte(text))

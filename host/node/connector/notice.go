@@ -35,7 +35,7 @@ func PartitionOf(position []byte) uint32 {
 type Notice struct {
 	// Skipped counts the payloads that the source left out in this epoch so far.
 	Skipped uint64
-	// Unfinished says that the last row of the next batch may be only the beginning of a payload: it is a delivery only if it decodes.
+	// Unfinished says that the last row of the next batch may be only the beginning of a payload: it is a delivery only if it is a whole document.
 	Unfinished bool
 	// Partitions begin, or have another name or identity; their Position means nothing. Retired ones are forgotten afterwards.
 	Partitions []Partition

@@ -110,7 +110,7 @@ type intake struct {
 	batch arrow.RecordBatch
 	bytes int64
 	next  int // first row not taken up
-	// unfinished says that the last row is a delivery only if it decodes.
+	// unfinished says that the last row is a delivery only if it is whole.
 	unfinished bool
 }
 

@@ -3,6 +3,7 @@
 package ingestor
 
 import (
+	"encoding/json"
 	"maps"
 	"strings"
 	"sync"
@@ -15,7 +16,7 @@ import (
 
 // notices is what the source said beside its rows in this epoch.
 type notices struct {
-	// unfinished says that the last row of the next batch is a delivery only if it decodes. Lane only.
+	// unfinished says that the last row of the next batch is a delivery only if it is whole. Lane only.
 	unfinished bool
 
 	mu     sync.Mutex
@@ -83,14 +84,18 @@ func (s *stats) skipped(n uint64) {
 	s.o.Skipped = s.before + n
 }
 
-// withhold takes an unfinished last row off its batch unless it decodes. It never enters the window, so it is no error and no position passes it.
+// withhold takes an unfinished last row off its batch unless it is whole. It never enters the window, so it is no error and no position passes it.
 func (i *Ingestor) withhold(in *intake) {
 	if !in.unfinished {
 		return
 	}
 	in.unfinished = false
 	last, whole := int(in.batch.NumRows())-1, in.batch
-	decoded, err := i.group.decoder.Decode(i.config.Alloc, whole.Column(connector.SourcePayload).(*array.Binary), []int32{int32(last)})
+	payloads := whole.Column(connector.SourcePayload).(*array.Binary)
+	if json.Valid(payloads.Value(last)) {
+		return // a whole document is no half: if the schema refuses it, no further byte would mend that
+	}
+	decoded, err := i.group.decoder.Decode(i.config.Alloc, payloads, []int32{int32(last)})
 	if err != nil {
 		return // it fails with its group
 	}
