@@ -139,7 +139,7 @@ func live(k Checked) bool {
 
 // mutation is the command body of a checked difference: texts, and places for new runtime nodes.
 func (c *Control) mutation(d *registry.Domain, k Checked, binds []registry.Binding) *registry.MutateModels {
-	m := &registry.MutateModels{Domain: d.Name, Base: d.Model, Drops: k.Drops, Binds: binds}
+	m := &registry.MutateModels{Domain: d.Name, Base: d.Model, Drops: k.Drops, Binds: binds, Renew: k.Renew}
 	var place []registry.Key
 	for _, p := range k.Puts {
 		key := registry.Key{Kind: p.Definition.DefKind(), Name: p.Definition.DefName()}

@@ -23,6 +23,9 @@ func (ModelChecker) Check(domain ident.Domain, base []ast.Definition, changes []
 	for _, p := range candidate.Puts {
 		out.Puts = append(out.Puts, CheckedPut{Definition: p.Definition, Dependencies: toKeys(p.Dependencies), CapacityOnly: p.CapacityOnly})
 	}
+	for _, r := range candidate.Renewals {
+		out.Renew = append(out.Renew, registry.Renewal(r))
+	}
 	out.Drops = toKeys(candidate.Drops)
 	return out, nil
 }

@@ -36,6 +36,8 @@ type Checker interface {
 type Checked struct {
 	Puts  []CheckedPut
 	Drops []registry.Key
+	// Renew are the WASM processors that stay and lose their saved state.
+	Renew []registry.Renewal
 	// Existed tells for each change whether it was an IF NOT EXISTS that found its object, Notices what to say about it.
 	Existed []bool
 	Notices []string

@@ -4,8 +4,6 @@ package engine
 
 import (
 	"crypto/rand"
-	"fmt"
-	"hash/fnv"
 
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -13,17 +11,6 @@ import (
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/registry"
 )
-
-// lifetimeBits is how much of a lifetime is the mark of the module.
-const lifetimeBits = 24
-
-// lifetime names the saved state of a processor: its creation, and the module it is bound to. A processor that is dropped and created again, and one
-// that is bound to another resource, version or file, finds nothing of its predecessor (W-139).
-func lifetime(created ident.Revision, m model.Module) uint64 {
-	h := fnv.New32a()
-	fmt.Fprintf(h, "%s/%d/%s", m.Resource, m.Version, m.File)
-	return uint64(created)<<lifetimeBits | uint64(h.Sum32()>>(32-lifetimeBits))
-}
 
 // newProcessor builds a WASM processor.
 func (x *execution) newProcessor(plan *model.WASM, d *registry.Domain) (*wasmproc.Processor, error) {
@@ -34,29 +21,10 @@ func (x *execution) newProcessor(plan *model.WASM, d *registry.Domain) (*wasmpro
 	}
 	return wasmproc.New(wasmproc.Config{
 		Plan: plan, Targets: targets, Modules: e.config.Modules, Checkpoints: e.config.Checkpoints,
-		Created:    lifetime(d.Definitions[registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}].Created, plan.Module),
+		DomainCreated: uint64(d.Created), Created: uint64(d.Definitions[registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}].Created),
+		Schemas: plan.Schemas(), Lifetimes: d.Lifetimes(plan.Ref.Name),
 		DomainType: d.Pace.String(), Clock: x.clock, Now: x.clock.Now, Lanes: x.exec, Benches: x.benches, Alloc: e.alloc,
 		Random: func(b []byte) { _, _ = rand.Read(b) }, Log: e.config.Log,
-	})
-}
-
-// forgetGuests drops the saved state of processors that a revision dropped, where the store keeps it in this process.
-func (e *Engine) forgetGuests(before, now *registry.Domain) {
-	store, ok := e.config.Checkpoints.(interface {
-		Forget(func(wasmproc.Place) bool)
-	})
-	if !ok || before == nil {
-		return
-	}
-	store.Forget(func(p wasmproc.Place) bool {
-		if p.Domain != before.Name {
-			return false
-		}
-		if now == nil || now.Created != before.Created {
-			return true
-		}
-		d := now.Definitions[registry.Key{Kind: ident.KindWASM, Name: p.Processor}]
-		return d == nil || uint64(d.Created) != p.Created>>lifetimeBits
 	})
 }
 

@@ -34,6 +34,7 @@ func (e *Engine) Install(ctx context.Context, prev, next *registry.State) error 
 			e.stop(ctx, x)
 		}
 	}
+	e.freeGuestState(prev, next)
 	e.config.Clocks.Install(Clocks(next), next.Revision)
 	for _, name := range known(prev, next) {
 		before, now := domainOf(prev, name), domainOf(next, name)
@@ -94,6 +95,9 @@ func (e *Engine) installDomain(before, now *registry.Domain, name ident.Domain, 
 	}
 	if x := e.execution(name); x != nil {
 		x.setCapacities(graph)
+		for _, plan := range graph.WASMs {
+			x.guest(plan.Ref.Name).Follow(plan, now.Lifetimes(plan.Ref.Name))
+		}
 		return nil
 	}
 	e.mu.Lock()
@@ -138,7 +142,6 @@ func (e *Engine) stop(ctx context.Context, x *execution) {
 
 // forget removes durable state of what a revision dropped.
 func (e *Engine) forget(before, now *registry.Domain) {
-	e.forgetGuests(before, now)
 	if before == nil {
 		return
 	}

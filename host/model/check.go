@@ -30,6 +30,8 @@ type Candidate struct {
 	// was dropped and created in one run is one modification and only in Puts; if it did not change it is in neither.
 	Puts  []Put
 	Drops []ident.Ref
+	// Renewals are the WASM processors that stay and lose their saved state.
+	Renewals []Renewal
 	// CapacityOnly says that the whole difference is capacities of relays and resources, which nothing runs: the only one a running domain
 	// takes (Q54, nspl 2.6). It is also true when there is no difference at all.
 	CapacityOnly bool
@@ -75,6 +77,7 @@ func Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement, 
 	}
 	result.Graph = graph
 	c.difference(result)
+	result.Renewals = c.renewals(result)
 	return result, nil
 }
 

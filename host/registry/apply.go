@@ -87,7 +87,7 @@ func (s *State) applyStep(c *Command) (*State, Result, error) {
 func (s *State) record(c *Command, res *Result) *State {
 	if res.Verdict == Applied || res.Verdict == Kept {
 		if res.Outcome.Text == "" {
-			res.Outcome.Text = c.Text
+			res.Outcome.Text, res.Outcome.Data = c.Text, c.Data
 		}
 		res.Pending = c.Pending && !res.Outcome.Failed()
 	}
@@ -155,6 +155,9 @@ func (s *State) applyBody(c *Command) (*State, Result, error) {
 		return next, res, nil
 	case *Conclude, *ObserveClock:
 		return s, applied(), nil
+	}
+	if next, res, known := s.applyLifetimes(c); known {
+		return next, res, nil
 	}
 	if next, res, known := s.applyVersion(c); known {
 		return next, res, nil

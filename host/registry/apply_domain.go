@@ -25,6 +25,7 @@ func (s *State) createDomain(b *CreateDomain) (*State, Result) {
 		Name: b.Name, Text: b.Text, Grammar: b.Grammar, Pace: b.Pace, Placement: b.Placement, Pacing: b.Pacing, Status: Stopped,
 		PositionEpoch: uint64(s.Revision), Model: s.Revision, Created: s.Revision,
 		Definitions: map[Key]*Definition{}, Schedule: map[Key]ident.Node{}, Resources: map[ident.Name]*Resource{},
+		Replicas: map[Key][]ident.Node{}, lifetimes: map[ident.Name]*Lifetimes{},
 	}
 	if d.Pace == Paced {
 		d.Fence.Revision = uint64(s.Revision)
@@ -82,7 +83,11 @@ func (s *State) mutateModels(c *Command, b *MutateModels) (*State, Result) {
 	next := *d
 	next.Model = s.Revision
 	next.Definitions, next.Schedule, next.Resources = maps.Clone(d.Definitions), maps.Clone(d.Schedule), cloneOrMake(d.Resources)
+	next.Replicas, next.lifetimes = cloneOrMake(d.Replicas), cloneOrMake(d.lifetimes)
 	if res, ok := next.change(b, s.Revision); !ok {
+		return s, res
+	}
+	if res, ok := next.renew(b.Renew, s.Revision); !ok {
 		return s, res
 	}
 	if res, ok := s.bindable(&next, b.Binds); !ok {
@@ -107,6 +112,10 @@ func (d *Domain) change(b *MutateModels, at ident.Revision) (Result, bool) {
 		}
 		delete(d.Definitions, k)
 		delete(d.Schedule, k)
+		delete(d.Replicas, k)
+		if k.Kind == ident.KindWASM {
+			delete(d.lifetimes, k.Name)
+		}
 		if k.Kind == ident.KindResource {
 			delete(d.Resources, k.Name)
 		}
@@ -144,7 +153,7 @@ func (b *MutateModels) needsStop(d *Domain) string {
 		if !known && p.Key.Kind == ident.KindResource {
 			continue // nothing runs with it yet
 		}
-		if !known || !p.CapacityOnly {
+		if !known || !p.CapacityOnly && !p.Paused {
 			return "changing " + p.Key.In("").String() + " needs it stopped"
 		}
 	}
@@ -160,10 +169,21 @@ func (s *State) assign(d *Domain, list []Assignment) (Result, bool) {
 		if _, defined := d.Definitions[a.Key]; !defined {
 			return refused(fault.ObjectUnknown, "the schedule places "+a.Key.In(d.Name).String()+", which is not defined"), false
 		}
-		if _, member := s.Nodes[a.Node]; !member {
-			return refused(fault.ControlIncarnation, fmt.Sprintf("the schedule names node %s, which is no member", a.Node)), false
+		for _, node := range append([]ident.Node{a.Node}, a.Replicas...) {
+			if _, member := s.Nodes[node]; !member {
+				return refused(fault.ControlIncarnation, fmt.Sprintf("the schedule names node %s, which is no member", node)), false
+			}
 		}
-		d.Schedule[a.Key] = a.Node
+		d.place(a)
 	}
 	return Result{}, true
+}
+
+// place enters an assignment in d, which is private to the caller.
+func (d *Domain) place(a Assignment) {
+	d.Schedule[a.Key] = a.Node
+	delete(d.Replicas, a.Key)
+	if len(a.Replicas) > 0 {
+		d.Replicas[a.Key] = a.Replicas
+	}
 }

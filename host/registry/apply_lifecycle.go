@@ -30,7 +30,7 @@ func (s *State) start(c *Command, b *Start) (*State, Result) {
 	if res, ok := next.open(b); !ok {
 		return s, res
 	}
-	next.Schedule = maps.Clone(d.Schedule)
+	next.Schedule, next.Replicas = maps.Clone(d.Schedule), cloneOrMake(d.Replicas)
 	if res, ok := s.assign(&next, b.Assign); !ok {
 		return s, res
 	}

@@ -18,7 +18,7 @@ func EncodeCommand(c *Command) []byte {
 	w := &wire.ControlCommand{
 		Format: cmp.Or(c.olderFormat, CommandFormat),
 		UtcNs:  c.UTC.NS(), Reference: packReference(c.Reference), User: string(c.User), Domain: string(c.Domain),
-		Text: c.Text, Pending: c.Pending, Body: packBody(c.Body),
+		Text: c.Text, Data: c.Data, Pending: c.Pending, Body: packBody(c.Body),
 	}
 	if c.Digest != (Digest{}) {
 		w.Digest = packDigest(c.Digest)
@@ -44,7 +44,7 @@ func DecodeCommand(entry []byte) (*Command, error) {
 	var r reader
 	c := &Command{
 		UTC: vtime.UTCFromNS(w.UtcNs), Reference: r.reference(w.Reference), User: ident.Name(w.User), Domain: ident.Name(w.Domain),
-		Digest: r.digest(w.Digest), Text: w.Text, Pending: w.Pending, Body: r.body(w.Body),
+		Digest: r.digest(w.Digest), Text: w.Text, Data: w.Data, Pending: w.Pending, Body: r.body(w.Body),
 	}
 	if w.Format != CommandFormat {
 		c.olderFormat = w.Format
@@ -95,7 +95,7 @@ func (r *reader) body(b *wire.ControlBody) Body {
 	case *wire.ControlMutateModels:
 		return &MutateModels{
 			Domain: ident.Name(v.Domain), Base: ident.Revision(v.Base), Drops: r.keys(v.Drops), Puts: each(v.Puts, r.put),
-			Assign: each(v.Assign, r.assignment), Binds: each(v.Binds, r.binding),
+			Assign: each(v.Assign, r.assignment), Binds: each(v.Binds, r.binding), Renew: each(v.Renew, r.renewal),
 		}
 	case *wire.ControlStart:
 		o := r.opening(v.RestartPositions, v.WallStartedAtNs, v.LogicalStartNs, v.Rate, v.AuthorityNode, v.AuthorityIncarnation)
@@ -120,7 +120,7 @@ func (r *reader) body(b *wire.ControlBody) Body {
 	case *wire.ControlObserveClock:
 		return &ObserveClock{}
 	}
-	if body := r.resourceBody(b); body != nil {
+	if body := cmp.Or(r.resourceBody(b), r.lifetimesBody(b)); body != nil {
 		return body
 	}
 	r.fail("command body %d", b.Type)
@@ -128,7 +128,7 @@ func (r *reader) body(b *wire.ControlBody) Body {
 }
 
 func (r *reader) put(p *wire.ControlPut) Put {
-	return Put{Key: r.key(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: r.keys(p.Dependencies), CapacityOnly: p.CapacityOnly}
+	return Put{Key: r.key(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: r.keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Paused}
 }
 
 func (r *reader) user(u *wire.ControlUser) User { return User{ident.Name(u.Name), u.Phc} }
@@ -161,7 +161,7 @@ func packBody(b Body) *wire.ControlBody {
 	case *MutateModels:
 		return &wire.ControlBody{Type: wire.ControlBodyMutateModels, Value: &wire.ControlMutateModels{
 			Domain: string(v.Domain), Base: uint64(v.Base), Drops: each(v.Drops, packKey), Puts: each(v.Puts, packPut),
-			Assign: each(v.Assign, packAssignment), Binds: each(v.Binds, packBinding),
+			Assign: each(v.Assign, packAssignment), Binds: each(v.Binds, packBinding), Renew: each(v.Renew, packRenewal),
 		}}
 	case *Start:
 		return &wire.ControlBody{Type: wire.ControlBodyStart, Value: &wire.ControlStart{
@@ -201,11 +201,11 @@ func packClientBody(b Body) *wire.ControlBody {
 	case *Conclude:
 		return &wire.ControlBody{Type: wire.ControlBodyConclude, Value: &wire.ControlConclude{}}
 	}
-	return packResourceBody(b)
+	return cmp.Or(packResourceBody(b), packLifetimesBody(b))
 }
 
 func packPut(p Put) *wire.ControlPut {
 	return &wire.ControlPut{
-		Key: packKey(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: each(p.Dependencies, packKey), CapacityOnly: p.CapacityOnly,
+		Key: packKey(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: each(p.Dependencies, packKey), CapacityOnly: p.CapacityOnly, Paused: p.Paused,
 	}
 }

@@ -61,7 +61,7 @@ func (r *reader) key(k *wire.ControlKey) Key {
 func (r *reader) keys(list []*wire.ControlKey) []Key { return each(list, r.key) }
 
 func (r *reader) assignment(a *wire.ControlAssignment) Assignment {
-	return Assignment{r.key(a.Key), ident.Node(a.Node)}
+	return Assignment{r.key(a.Key), ident.Node(a.Node), each(a.Replicas, func(n uint64) ident.Node { return ident.Node(n) })}
 }
 
 func (r *reader) outcome(o *wire.ControlOutcome) Outcome {
@@ -70,7 +70,7 @@ func (r *reader) outcome(o *wire.ControlOutcome) Outcome {
 	}
 	return Outcome{
 		Code: fault.Code(o.Code), Text: o.Text, AlreadyExisted: o.AlreadyExisted, Transaction: r.reference(o.Transaction), Position: o.Position,
-		Diagnostics: each(o.Diagnostics, r.diagnostic),
+		Diagnostics: each(o.Diagnostics, r.diagnostic), Data: o.Data,
 	}
 }
 
@@ -110,13 +110,13 @@ func packKey(k Key) *wire.ControlKey {
 }
 
 func packAssignment(a Assignment) *wire.ControlAssignment {
-	return &wire.ControlAssignment{Key: packKey(a.Key), Node: uint64(a.Node)}
+	return &wire.ControlAssignment{Key: packKey(a.Key), Node: uint64(a.Node), Replicas: each(a.Replicas, func(n ident.Node) uint64 { return uint64(n) })}
 }
 
 func packOutcome(o Outcome) *wire.ControlOutcome {
 	return &wire.ControlOutcome{
 		Code: string(o.Code), Text: o.Text, AlreadyExisted: o.AlreadyExisted, Transaction: packReference(o.Transaction), Position: o.Position,
-		Diagnostics: each(o.Diagnostics, packDiagnostic),
+		Diagnostics: each(o.Diagnostics, packDiagnostic), Data: o.Data,
 	}
 }
 

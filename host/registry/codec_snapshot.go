@@ -110,10 +110,13 @@ func packDomain(d *Domain) *wire.ControlStoredDomain {
 		})
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(d.Schedule), CompareKeys) {
-		w.Schedule = append(w.Schedule, packAssignment(Assignment{k, d.Schedule[k]}))
+		w.Schedule = append(w.Schedule, packAssignment(Assignment{k, d.Schedule[k], d.Replicas[k]}))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Resources)) {
 		w.Resources = append(w.Resources, packResource(d.Resources[name]))
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.lifetimes)) {
+		w.Lifetimes = append(w.Lifetimes, packLifetimes(name, d.lifetimes[name]))
 	}
 	return w
 }
@@ -185,6 +188,7 @@ func (r *reader) domain(w *wire.ControlStoredDomain) *Domain {
 		Created: ident.Revision(w.Created), Committing: r.reference(w.Committing),
 		Definitions: make(map[Key]*Definition, len(w.Definitions)), Schedule: make(map[Key]ident.Node, len(w.Schedule)),
 		Resources: make(map[ident.Name]*Resource, len(w.Resources)), Pacing: clock.Pace{Period: w.PeriodNs, Skew: w.SkewNs},
+		Replicas: map[Key][]ident.Node{}, lifetimes: map[ident.Name]*Lifetimes{},
 		Mapping: r.mapping(w.WallStartedAtNs, w.LogicalStartNs, w.Rate),
 		Fence:   clock.Fence{Revision: w.Fence, Authority: authority(w.AuthorityNode, w.AuthorityIncarnation)},
 	}
@@ -203,9 +207,10 @@ func (r *reader) domain(w *wire.ControlStoredDomain) *Domain {
 		if _, defined := d.Definitions[one.Key]; !defined {
 			r.fail("the schedule of domain %s places an object that is not defined", w.Name)
 		}
-		d.Schedule[one.Key] = one.Node
+		d.place(one)
 	}
 	r.resources(d, w.Resources)
+	r.lifetimes(d, w.Lifetimes)
 	return d
 }
 

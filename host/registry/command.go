@@ -17,6 +17,7 @@ type Command struct {
 	Domain    ident.Domain // the selected domain, part of the command's identity
 	Digest    Digest
 	Text      string // what the client is told when the command applies
+	Data      string // the same as JSON; mostly empty
 	Pending   bool   // the outcome is not final: a Conclusion follows when the effect is usable
 	Step      *Step
 	Concludes *Conclusion // settled together with the effect
@@ -73,15 +74,19 @@ type Put struct {
 	Text         string
 	Grammar      uint32
 	Dependencies []Key
-	// CapacityOnly says that the proposer found no other difference to the stored definition than the capacity of a relay. Only such puts
-	// may change a running domain (Q54).
+	// CapacityOnly says that the proposer found no other difference to the stored definition than the capacity of a relay. A running domain
+	// takes such puts (Q54).
 	CapacityOnly bool
+	// Paused says that only module, limits or policies of a WASM processor differ, and that the proposer holds it still if it runs.
+	Paused bool
 }
 
 // Assignment places one runtime node.
 type Assignment struct {
 	Key  Key
 	Node ident.Node
+	// Replicas hold copies of its state; none in a cluster of one.
+	Replicas []ident.Node
 }
 
 // MutateModels changes the definitions of a domain as one candidate, planned against revision Base of its models. Drops come first. A
@@ -94,6 +99,13 @@ type MutateModels struct {
 	Puts   []Put
 	Assign []Assignment
 	Binds  []Binding
+	Renew  []Renewal
+}
+
+// Renewal says that the saved state of a WASM processor does not outlive a mutation: its schemas or its branch change, or with Rebound its module.
+type Renewal struct {
+	Processor ident.Name
+	Rebound   bool
 }
 
 // Binding is a version of a resource that a definition names. Latest says that the proposer resolved VERSION LATEST to it, and wants to
@@ -201,6 +213,30 @@ type ReconcileAuthority struct {
 	Authority  clock.Authority
 }
 
+// PublishReset begins a generation of guest state in a running domain, in phase PUBLISHING. It is stale unless Epoch is the current one and the
+// generation follows the highest. Repeated it changes nothing.
+type PublishReset struct {
+	Domain    ident.Domain
+	Processor ident.Name
+	Epoch     uint64
+	Reset     Reset
+}
+
+// CompleteReset makes the published reset with this reference READY; without one it changes nothing.
+type CompleteReset struct {
+	Domain    ident.Domain
+	Processor ident.Name
+	Reference string
+}
+
+// RecordRecovery spends the attempt of a lifetime, or says that it failed. It is stale when the branch has left that lifetime.
+type RecordRecovery struct {
+	Domain    ident.Domain
+	Processor ident.Name
+	Epoch     uint64
+	Recovery  Recovery
+}
+
 // Conclude has no effect of its own; the command's Concludes has.
 type Conclude struct{}
 
@@ -222,3 +258,6 @@ func (*AdmitVersion) body()        {}
 func (*CompleteVersion) body()     {}
 func (*FailVersion) body()         {}
 func (*ReconcileAuthority) body()  {}
+func (*PublishReset) body()        {}
+func (*CompleteReset) body()       {}
+func (*RecordRecovery) body()      {}

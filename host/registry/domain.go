@@ -118,8 +118,12 @@ type Domain struct {
 	Committing  ident.Reference
 	Definitions map[Key]*Definition
 	Schedule    map[Key]ident.Node
+	// Replicas are the nodes beside the scheduled one that hold the state of a runtime node; no entry for none.
+	Replicas map[Key][]ident.Node
 	// Resources are the versions beside the definitions of kind RESOURCE: one entry for each, created and dropped with it.
 	Resources map[ident.Name]*Resource
+
+	lifetimes map[ident.Name]*Lifetimes // of the WASM processors that have left their first
 }
 
 // Clock is what the committed state says about the clock of the domain.

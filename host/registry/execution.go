@@ -16,6 +16,7 @@ type Digest [DigestBytes]byte
 type Outcome struct {
 	Code           fault.Code
 	Text           string
+	Data           string // JSON; mostly empty
 	AlreadyExisted bool
 	Transaction    ident.Reference // the transaction a BEGIN opened or an append belongs to
 	Position       uint32          // operation number of an appended statement

@@ -20,6 +20,10 @@ const (
 	DigestBytes = 32
 	// maxForgotten bounds the spans in which the times of dropped outcomes are remembered.
 	maxForgotten = 4096
+	// maxOwnLifetimes bounds the branches of all processors together that have a generation or a spent recovery attempt of their own.
+	maxOwnLifetimes = 1 << 18
+	// recoveriesKept is how many recovery attempts of a processor are remembered one by one.
+	recoveriesKept = 128
 )
 
 // snapshotMarks has, for each format that is read, what stands in bytes 8 to 16 of a snapshot.

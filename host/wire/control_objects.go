@@ -48,6 +48,14 @@ type (
 	ControlReconcileAuthority  = controlfb.ReconcileAuthorityT
 	ControlStoredVersion       = controlfb.StoredVersionT
 	ControlStoredResource      = controlfb.StoredResourceT
+	ControlRenewal             = controlfb.RenewalT
+	ControlStateReset          = controlfb.StateResetT
+	ControlRecovery            = controlfb.RecoveryT
+	ControlPublishReset        = controlfb.PublishResetT
+	ControlCompleteReset       = controlfb.CompleteResetT
+	ControlRecordRecovery      = controlfb.RecordRecoveryT
+	ControlStoredBranch        = controlfb.StoredBranchT
+	ControlStoredLifetimes     = controlfb.StoredLifetimesT
 	ControlSnapshot            = controlfb.SnapshotT
 )
 
@@ -58,6 +66,10 @@ type (
 	ControlStatus           = controlfb.Status
 	ControlTransactionState = controlfb.TransactionState
 	ControlVersionState     = controlfb.VersionState
+	ControlResetScope       = controlfb.ResetScope
+	ControlResetReason      = controlfb.ResetReason
+	ControlRejection        = controlfb.Rejection
+	ControlRecoveryOutcome  = controlfb.RecoveryOutcome
 	ControlVerdict          = controlfb.Verdict
 	ControlBodyType         = controlfb.Body
 )
@@ -82,4 +94,7 @@ const (
 	ControlBodyFailVersion         = controlfb.BodyFailVersion
 	ControlBodyReconcileAuthority  = controlfb.BodyReconcileAuthority
 	ControlBodyObserveClock        = controlfb.BodyObserveClock
+	ControlBodyPublishReset        = controlfb.BodyPublishReset
+	ControlBodyCompleteReset       = controlfb.BodyCompleteReset
+	ControlBodyRecordRecovery      = controlfb.BodyRecordRecovery
 )

@@ -21,12 +21,13 @@ import (
 // While the branch does something, or something is due, it is held: the runtime gives it no batch. A batch that is worked to its end inside of
 // Handle holds nothing.
 type state struct {
-	p     *Processor
-	b     *runtime.Branch
-	lane  *lanes.Lane
-	print string // fingerprint, empty when unbranched
-	slot  Slot
-	m     machine
+	p        *Processor
+	b        *runtime.Branch
+	lane     *lanes.Lane
+	print    string // fingerprint, empty when unbranched
+	slot     Slot
+	lifetime lifetime // of slot
+	m        machine
 
 	place, listed int // in the lane's lists
 	held          bool

@@ -12,6 +12,7 @@ import (
 
 // load reads the committed checkpoint before an instance is made.
 func (s *state) load() (next event, more bool) {
+	s.follow()
 	s.epoch++
 	mine := s.epoch
 	saved, pending, err := s.slot.Load(func(saved Saved, err error) {

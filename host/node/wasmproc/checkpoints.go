@@ -8,8 +8,11 @@ import "github.com/nervix-go/nervix/host/kernel/ident"
 type Place struct {
 	Domain    ident.Domain
 	Processor ident.Name
-	// Created is the committed index at which the processor was created; it never repeats.
-	Created uint64
+	// DomainCreated and Created are the committed indexes at which domain and processor were created, Epoch the one since which the processor has
+	// its module, schemas and branch. None of them ever repeats.
+	DomainCreated, Created, Epoch uint64
+	// Schemas is model.WASM.Schemas.
+	Schemas [32]byte
 	// Branch is the fingerprint of the branch; empty means unbranched.
 	Branch string
 	// Generation is the lifetime of the state, counted from 1 (W-133).
@@ -27,6 +30,12 @@ type Saved struct {
 type Checkpoints interface {
 	// Open gives the slot of a branch. It is cheap and may be called on a lane; the branch keeps the slot as long as it lives.
 	Open(p Place) Slot
+	// Has says whether a place has a committed checkpoint. It may read the disk and belongs on no lane.
+	Has(p Place) (bool, error)
+	// Delete frees one place that a reset superseded. It need not be durable: Forget follows each start.
+	Delete(p Place)
+	// Forget frees every place that superseded names. What that function says once stays true, so it may be asked later and from any goroutine.
+	Forget(superseded func(Place) bool)
 }
 
 // Slot keeps the checkpoints of one branch. Its methods are called by one caller at a time, which has at most one checkpoint on its way (W-231).

@@ -41,7 +41,8 @@ func (s *state) instance(l *lanes.Lane, saved Saved) (guest Guest, memory uint64
 		s.fail(&Failure{Stage: protocol.StageInitialization, Cause: err}, 0)
 		return nil, 0, faulty
 	}
-	limits := Limits{Fuel: p.plan.MaxFuel, Memory: p.plan.MaxMemory, FirstHandle: s.handle, Alloc: p.config.Alloc}
+	t := p.terms.Load()
+	limits := Limits{Fuel: t.fuel, Memory: t.memory, FirstHandle: s.handle, Alloc: p.config.Alloc}
 	now, module := s.now, p.module.Load()
 	var answer Answer
 	var asked []Timeout
@@ -267,7 +268,7 @@ func outcomeOf(f *Failure, kept outcome) outcome {
 // save asks the guest for its state.
 func (s *state) save(l *lanes.Lane) event {
 	e := event{kind: evSaved}
-	if err := s.slot.Begin(); err != nil {
+	if err := s.beginCheckpoint(); err != nil {
 		s.fail(failureOf(err, protocol.StageAuthority), 0)
 		s.figures.stage.Store(uint32(StageFailed))
 		e.outcome = faulty
@@ -297,12 +298,12 @@ func (s *state) save(l *lanes.Lane) event {
 // and failure says why.
 func (s *state) give(kit *laneKit) *protocol.InputEncoder {
 	encoder := kit.encoder()
-	first := s.ledger.Next()
+	first, ceiling := s.ledger.Next(), s.p.terms.Load().memory
 	for {
 		err := encoder.Prepare(s.fresh.Record, first)
 		size, rows := encoder.Size(), s.fresh.Rows()
-		if err == nil && size > s.p.limit && (rows > 1 || uint64(size) > s.p.plan.MaxMemory) {
-			err = fault.New(fault.WasmBuffer, "wasmproc.give", ident.Ref{}, fmt.Sprintf("guest buffer size %d exceeds configured limit %d, which is MAX MEMORY", size, s.p.plan.MaxMemory), nil)
+		if err == nil && size > messageLimit(ceiling) && (rows > 1 || uint64(size) > ceiling) {
+			err = fault.New(fault.WasmBuffer, "wasmproc.give", ident.Ref{}, fmt.Sprintf("guest buffer size %d exceeds configured limit %d, which is MAX MEMORY", size, ceiling), nil)
 		}
 		switch {
 		case err == nil:

@@ -32,7 +32,21 @@ func (m *Memory) Len() int {
 	return len(m.places)
 }
 
-// Forget drops every place that match names: the processor or its domain was dropped.
+// Has implements Checkpoints.
+func (m *Memory) Has(p Place) (bool, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.places[p] != nil && m.places[p].saved.Revision > 0, nil
+}
+
+// Delete implements Checkpoints.
+func (m *Memory) Delete(p Place) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.places, p)
+}
+
+// Forget implements Checkpoints.
 func (m *Memory) Forget(match func(Place) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -33,8 +33,8 @@ func (s Stage) String() string {
 
 // figures are what a branch publishes about itself: its lane writes, anybody reads.
 type figures struct {
-	instance, callbacks, fuel, memory, held, committed, latest atomic.Uint64
-	stage                                                      atomic.Uint32
+	generation, instance, callbacks, fuel, memory, held, committed, latest atomic.Uint64
+	stage                                                                  atomic.Uint32
 }
 
 func put(a *atomic.Uint64, v uint64) {
@@ -148,7 +148,7 @@ func (r *roll) first(n int) (first []*state, total int) {
 func (s *state) observe() BranchObservation {
 	f := &s.figures
 	return BranchObservation{
-		Fingerprint: s.print, Generation: firstGeneration, Instance: f.instance.Load(), Callbacks: f.callbacks.Load(), FuelUsed: f.fuel.Load(),
+		Fingerprint: s.print, Generation: f.generation.Load(), Instance: f.instance.Load(), Callbacks: f.callbacks.Load(), FuelUsed: f.fuel.Load(),
 		MemoryBytes: f.memory.Load(), HeldRows: f.held.Load(), Committed: f.committed.Load(), Latest: f.latest.Load(), Stage: Stage(f.stage.Load()),
 	}
 }

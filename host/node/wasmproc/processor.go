@@ -3,6 +3,7 @@
 package wasmproc
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"log/slog"
@@ -21,23 +22,23 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// firstGeneration is the lifetime in which every branch starts (W-133). Others come with resets and recoveries.
-const firstGeneration = 1
-
 // Target is where one route leads: its relay, and the relay of its error records (nil unless the policy is SEND TO).
 type Target struct {
 	Relay runtime.Target
 	Error runtime.Target
 }
 
-// Config is what a processor is built from. Nothing in it changes while it runs.
+// Config is what a processor is built from. What of Plan and Lifetimes changes while it runs comes with Follow.
 type Config struct {
 	Plan    *model.WASM
 	Targets []Target // one a route
 	Modules Modules
-	// Checkpoints keeps the state of branches; a place names this processor by Created, the committed index of its creation.
-	Checkpoints Checkpoints
-	Created     uint64
+	// Checkpoints keeps the state of branches. DomainCreated, Created and Schemas are those of every Place of this processor.
+	Checkpoints            Checkpoints
+	DomainCreated, Created uint64
+	Schemas                [32]byte
+	// Lifetimes is nil for a processor whose branches are all in their first.
+	Lifetimes Lifetimes
 	// Resets is nil on a node without a coordinator: NoResets.
 	Resets Resets
 	// DomainType is told to guests (W-053).
@@ -70,9 +71,9 @@ type Processor struct {
 	node   *runtime.Node
 	routes []*route
 	kits   []*laneKit // one a lane
-	limit  int        // of a message
 	init   *protocol.Init
 
+	terms     atomic.Pointer[terms]
 	module    atomic.Pointer[heldModule] // nil until Start
 	lines     [standings]line
 	active    atomic.Int64 // branches that are held for work outside of Branch.Run
@@ -121,6 +122,7 @@ func New(c Config) (*Processor, error) {
 		c.Resets = NoResets{}
 	}
 	p := &Processor{plan: c.Plan, config: c, received: make([]runtime.Traffic, len(c.Plan.Inputs))}
+	p.Follow(c.Plan, cmp.Or[Lifetimes](c.Lifetimes, firstLifetimes{}))
 	p.openLines(c.Lanes.Len())
 	p.mu.rejected = make(map[string]uint64)
 	p.live.set = make(map[*state]struct{})
@@ -140,7 +142,6 @@ func New(c Config) (*Processor, error) {
 		declared[i] = protocol.Route{Relay: r.Relay.Ref.Name, Schema: r.Relay.Schema}
 		p.init.Outputs = append(p.init.Outputs, protocol.ShapeOf(r.Relay.Ref.Name, r.Relay.Schema))
 	}
-	p.limit = messageLimit(c.Plan.MaxMemory)
 	for range c.Lanes.Len() {
 		kit, err := newKit(p, declared)
 		if err != nil {
@@ -179,7 +180,7 @@ func (p *Processor) Start(ctx context.Context) error {
 	if p.module.Load() != nil {
 		return nil
 	}
-	m := p.plan.Module
+	m := p.terms.Load().module
 	module, err := p.config.Modules.Acquire(ctx, Pin{Domain: p.plan.Ref.Domain, Resource: m.Resource, Version: m.Version, File: m.File})
 	if err != nil {
 		failure := p.diagnostic(failureOf(err, protocol.StageCompilation), "", 0)
@@ -214,18 +215,10 @@ func (p *Processor) Open(l *lanes.Lane, b *runtime.Branch) {
 	if s.closed {
 		return // the branch was under way to its lane when the processor ended
 	}
-	s.m.log = p.plan.GlobalLog
-	s.m.recycling.rules = p.config.Recycling.rules(p.plan.MaxMemory)
 	s.print = fingerprint(b.Key)
+	s.follow()
 	p.live.add(s)
-	s.slot = p.config.Checkpoints.Open(s.where())
 	p.kit(l).enlist(s)
-}
-
-// where names the state of the branch.
-func (s *state) where() Place {
-	ref := s.p.plan.Ref
-	return Place{Domain: ref.Domain, Processor: ref.Name, Created: s.p.config.Created, Branch: s.print, Generation: firstGeneration}
 }
 
 // firstToken is a random number, so that a token which a guest kept in its state is unknown after a restart (W-102).

@@ -90,7 +90,7 @@ func (p *Processor) diagnostic(f *Failure, branch string, revision uint64) *prot
 	if f.Export != "" && f.Export != f.Stage.Export() { // another export than the one that names the operation
 		cause = within("the call of "+f.Export, cause)
 	}
-	m := p.plan.Module
+	m := p.terms.Load().module
 	return &protocol.Failure{
 		Processor: string(p.plan.Ref.Name), Stage: f.Stage, Branch: branch, Resource: string(m.Resource), Version: m.Version, File: m.File,
 		Revision: revision, Cause: cause,

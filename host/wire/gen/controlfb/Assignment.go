@@ -9,8 +9,9 @@ import (
 )
 
 type AssignmentT struct {
-	Key  *KeyT  `json:"key"`
-	Node uint64 `json:"node"`
+	Key      *KeyT    `json:"key"`
+	Node     uint64   `json:"node"`
+	Replicas []uint64 `json:"replicas"`
 }
 
 func (t *AssignmentT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -18,15 +19,30 @@ func (t *AssignmentT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return 0
 	}
 	keyOffset := t.Key.Pack(builder)
+	replicasOffset := flatbuffers.UOffsetT(0)
+	if t.Replicas != nil {
+		replicasLength := len(t.Replicas)
+		AssignmentStartReplicasVector(builder, replicasLength)
+		for j := replicasLength - 1; j >= 0; j-- {
+			builder.PrependUint64(t.Replicas[j])
+		}
+		replicasOffset = builder.EndVector(replicasLength)
+	}
 	AssignmentStart(builder)
 	AssignmentAddKey(builder, keyOffset)
 	AssignmentAddNode(builder, t.Node)
+	AssignmentAddReplicas(builder, replicasOffset)
 	return AssignmentEnd(builder)
 }
 
 func (rcv *Assignment) UnPackTo(t *AssignmentT) {
 	t.Key = rcv.Key(nil).UnPack()
 	t.Node = rcv.Node()
+	replicasLength := rcv.ReplicasLength()
+	t.Replicas = make([]uint64, replicasLength)
+	for j := 0; j < replicasLength; j++ {
+		t.Replicas[j] = rcv.Replicas(j)
+	}
 }
 
 func (rcv *Assignment) UnPack() *AssignmentT {
@@ -98,14 +114,46 @@ func (rcv *Assignment) MutateNode(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(6, n)
 }
 
+func (rcv *Assignment) Replicas(j int) uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.GetUint64(a + flatbuffers.UOffsetT(j*8))
+	}
+	return 0
+}
+
+func (rcv *Assignment) ReplicasLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *Assignment) MutateReplicas(j int, n uint64) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.MutateUint64(a+flatbuffers.UOffsetT(j*8), n)
+	}
+	return false
+}
+
 func AssignmentStart(builder *flatbuffers.Builder) {
-	builder.StartObject(2)
+	builder.StartObject(3)
 }
 func AssignmentAddKey(builder *flatbuffers.Builder, key flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(key), 0)
 }
 func AssignmentAddNode(builder *flatbuffers.Builder, node uint64) {
 	builder.PrependUint64Slot(1, node, 0)
+}
+func AssignmentAddReplicas(builder *flatbuffers.Builder, replicas flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(2, flatbuffers.UOffsetT(replicas), 0)
+}
+func AssignmentStartReplicasVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(8, numElems, 8)
 }
 func AssignmentEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -31,6 +31,9 @@ const (
 	BodyFailVersion         Body = 16
 	BodyReconcileAuthority  Body = 17
 	BodyObserveClock        Body = 18
+	BodyPublishReset        Body = 19
+	BodyCompleteReset       Body = 20
+	BodyRecordRecovery      Body = 21
 )
 
 var EnumNamesBody = map[Body]string{
@@ -53,6 +56,9 @@ var EnumNamesBody = map[Body]string{
 	BodyFailVersion:         "FailVersion",
 	BodyReconcileAuthority:  "ReconcileAuthority",
 	BodyObserveClock:        "ObserveClock",
+	BodyPublishReset:        "PublishReset",
+	BodyCompleteReset:       "CompleteReset",
+	BodyRecordRecovery:      "RecordRecovery",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -75,6 +81,9 @@ var EnumValuesBody = map[string]Body{
 	"FailVersion":         BodyFailVersion,
 	"ReconcileAuthority":  BodyReconcileAuthority,
 	"ObserveClock":        BodyObserveClock,
+	"PublishReset":        BodyPublishReset,
+	"CompleteReset":       BodyCompleteReset,
+	"RecordRecovery":      BodyRecordRecovery,
 }
 
 func (v Body) String() string {
@@ -130,6 +139,12 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*ReconcileAuthorityT).Pack(builder)
 	case BodyObserveClock:
 		return t.Value.(*ObserveClockT).Pack(builder)
+	case BodyPublishReset:
+		return t.Value.(*PublishResetT).Pack(builder)
+	case BodyCompleteReset:
+		return t.Value.(*CompleteResetT).Pack(builder)
+	case BodyRecordRecovery:
+		return t.Value.(*RecordRecoveryT).Pack(builder)
 	}
 	return 0
 }
@@ -208,6 +223,18 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x ObserveClock
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodyObserveClock, Value: x.UnPack()}
+	case BodyPublishReset:
+		var x PublishReset
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyPublishReset, Value: x.UnPack()}
+	case BodyCompleteReset:
+		var x CompleteReset
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyCompleteReset, Value: x.UnPack()}
+	case BodyRecordRecovery:
+		var x RecordRecovery
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyRecordRecovery, Value: x.UnPack()}
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ type CommandT struct {
 	Step      *StepT       `json:"step"`
 	Concludes *ConclusionT `json:"concludes"`
 	Body      *BodyT       `json:"body"`
+	Data      string       `json:"data"`
 }
 
 func (t *CommandT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -47,6 +48,10 @@ func (t *CommandT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	concludesOffset := t.Concludes.Pack(builder)
 	bodyOffset := t.Body.Pack(builder)
 
+	dataOffset := flatbuffers.UOffsetT(0)
+	if t.Data != "" {
+		dataOffset = builder.CreateString(t.Data)
+	}
 	CommandStart(builder)
 	CommandAddUser(builder, userOffset)
 	CommandAddFormat(builder, t.Format)
@@ -62,6 +67,7 @@ func (t *CommandT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		CommandAddBodyType(builder, t.Body.Type)
 	}
 	CommandAddBody(builder, bodyOffset)
+	CommandAddData(builder, dataOffset)
 	return CommandEnd(builder)
 }
 
@@ -80,6 +86,7 @@ func (rcv *Command) UnPackTo(t *CommandT) {
 	if rcv.Body(&bodyTable) {
 		t.Body = rcv.BodyType().UnPack(bodyTable)
 	}
+	t.Data = string(rcv.Data())
 }
 
 func (rcv *Command) UnPack() *CommandT {
@@ -301,8 +308,16 @@ func (rcv *Command) Body(obj *flatbuffers.Table) bool {
 	return false
 }
 
+func (rcv *Command) Data() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(28))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func CommandStart(builder *flatbuffers.Builder) {
-	builder.StartObject(12)
+	builder.StartObject(13)
 }
 func CommandAddUser(builder *flatbuffers.Builder, user flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(user), 0)
@@ -345,6 +360,9 @@ func CommandAddBodyType(builder *flatbuffers.Builder, bodyType Body) {
 }
 func CommandAddBody(builder *flatbuffers.Builder, body flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(11, flatbuffers.UOffsetT(body), 0)
+}
+func CommandAddData(builder *flatbuffers.Builder, data flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(12, flatbuffers.UOffsetT(data), 0)
 }
 func CommandEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

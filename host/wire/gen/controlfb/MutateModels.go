@@ -15,6 +15,7 @@ type MutateModelsT struct {
 	Puts   []*PutT        `json:"puts"`
 	Assign []*AssignmentT `json:"assign"`
 	Binds  []*BindingT    `json:"binds"`
+	Renew  []*RenewalT    `json:"renew"`
 }
 
 func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -74,6 +75,19 @@ func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 		}
 		bindsOffset = builder.EndVector(bindsLength)
 	}
+	renewOffset := flatbuffers.UOffsetT(0)
+	if t.Renew != nil {
+		renewLength := len(t.Renew)
+		renewOffsets := make([]flatbuffers.UOffsetT, renewLength)
+		for j := 0; j < renewLength; j++ {
+			renewOffsets[j] = t.Renew[j].Pack(builder)
+		}
+		MutateModelsStartRenewVector(builder, renewLength)
+		for j := renewLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(renewOffsets[j])
+		}
+		renewOffset = builder.EndVector(renewLength)
+	}
 	MutateModelsStart(builder)
 	MutateModelsAddDomain(builder, domainOffset)
 	MutateModelsAddBase(builder, t.Base)
@@ -81,6 +95,7 @@ func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	MutateModelsAddPuts(builder, putsOffset)
 	MutateModelsAddAssign(builder, assignOffset)
 	MutateModelsAddBinds(builder, bindsOffset)
+	MutateModelsAddRenew(builder, renewOffset)
 	return MutateModelsEnd(builder)
 }
 
@@ -114,6 +129,13 @@ func (rcv *MutateModels) UnPackTo(t *MutateModelsT) {
 		x := Binding{}
 		rcv.Binds(&x, j)
 		t.Binds[j] = x.UnPack()
+	}
+	renewLength := rcv.RenewLength()
+	t.Renew = make([]*RenewalT, renewLength)
+	for j := 0; j < renewLength; j++ {
+		x := Renewal{}
+		rcv.Renew(&x, j)
+		t.Renew[j] = x.UnPack()
 	}
 }
 
@@ -273,8 +295,31 @@ func (rcv *MutateModels) BindsLength() int {
 	return 0
 }
 
+func (rcv *MutateModels) Renew(obj *Renewal, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(Renewal)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *MutateModels) RenewLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func MutateModelsStart(builder *flatbuffers.Builder) {
-	builder.StartObject(6)
+	builder.StartObject(7)
 }
 func MutateModelsAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -304,6 +349,12 @@ func MutateModelsAddBinds(builder *flatbuffers.Builder, binds flatbuffers.UOffse
 	builder.PrependUOffsetTSlot(5, flatbuffers.UOffsetT(binds), 0)
 }
 func MutateModelsStartBindsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
+}
+func MutateModelsAddRenew(builder *flatbuffers.Builder, renew flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(6, flatbuffers.UOffsetT(renew), 0)
+}
+func MutateModelsStartRenewVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
 }
 func MutateModelsEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {

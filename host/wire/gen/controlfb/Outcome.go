@@ -15,6 +15,7 @@ type OutcomeT struct {
 	Transaction    []byte         `json:"transaction"`
 	Position       uint32         `json:"position"`
 	Diagnostics    []*DiagnosticT `json:"diagnostics"`
+	Data           string         `json:"data"`
 }
 
 func (t *OutcomeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -43,6 +44,10 @@ func (t *OutcomeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		}
 		diagnosticsOffset = builder.EndVector(diagnosticsLength)
 	}
+	dataOffset := flatbuffers.UOffsetT(0)
+	if t.Data != "" {
+		dataOffset = builder.CreateString(t.Data)
+	}
 	OutcomeStart(builder)
 	OutcomeAddCode(builder, codeOffset)
 	OutcomeAddText(builder, textOffset)
@@ -50,6 +55,7 @@ func (t *OutcomeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	OutcomeAddTransaction(builder, transactionOffset)
 	OutcomeAddPosition(builder, t.Position)
 	OutcomeAddDiagnostics(builder, diagnosticsOffset)
+	OutcomeAddData(builder, dataOffset)
 	return OutcomeEnd(builder)
 }
 
@@ -66,6 +72,7 @@ func (rcv *Outcome) UnPackTo(t *OutcomeT) {
 		rcv.Diagnostics(&x, j)
 		t.Diagnostics[j] = x.UnPack()
 	}
+	t.Data = string(rcv.Data())
 }
 
 func (rcv *Outcome) UnPack() *OutcomeT {
@@ -209,8 +216,16 @@ func (rcv *Outcome) DiagnosticsLength() int {
 	return 0
 }
 
+func (rcv *Outcome) Data() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func OutcomeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(6)
+	builder.StartObject(7)
 }
 func OutcomeAddCode(builder *flatbuffers.Builder, code flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(code), 0)
@@ -235,6 +250,9 @@ func OutcomeAddDiagnostics(builder *flatbuffers.Builder, diagnostics flatbuffers
 }
 func OutcomeStartDiagnosticsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func OutcomeAddData(builder *flatbuffers.Builder, data flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(6, flatbuffers.UOffsetT(data), 0)
 }
 func OutcomeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

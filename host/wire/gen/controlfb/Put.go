@@ -14,6 +14,7 @@ type PutT struct {
 	Grammar      uint32  `json:"grammar"`
 	Dependencies []*KeyT `json:"dependencies"`
 	CapacityOnly bool    `json:"capacity_only"`
+	Paused       bool    `json:"paused"`
 }
 
 func (t *PutT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -41,6 +42,7 @@ func (t *PutT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	PutAddGrammar(builder, t.Grammar)
 	PutAddDependencies(builder, dependenciesOffset)
 	PutAddCapacityOnly(builder, t.CapacityOnly)
+	PutAddPaused(builder, t.Paused)
 	return PutEnd(builder)
 }
 
@@ -56,6 +58,7 @@ func (rcv *Put) UnPackTo(t *PutT) {
 		t.Dependencies[j] = x.UnPack()
 	}
 	t.CapacityOnly = rcv.CapacityOnly()
+	t.Paused = rcv.Paused()
 }
 
 func (rcv *Put) UnPack() *PutT {
@@ -170,8 +173,20 @@ func (rcv *Put) MutateCapacityOnly(n bool) bool {
 	return rcv._tab.MutateBoolSlot(12, n)
 }
 
+func (rcv *Put) Paused() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *Put) MutatePaused(n bool) bool {
+	return rcv._tab.MutateBoolSlot(14, n)
+}
+
 func PutStart(builder *flatbuffers.Builder) {
-	builder.StartObject(5)
+	builder.StartObject(6)
 }
 func PutAddKey(builder *flatbuffers.Builder, key flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(key), 0)
@@ -190,6 +205,9 @@ func PutStartDependenciesVector(builder *flatbuffers.Builder, numElems int) flat
 }
 func PutAddCapacityOnly(builder *flatbuffers.Builder, capacityOnly bool) {
 	builder.PrependBoolSlot(4, capacityOnly, false)
+}
+func PutAddPaused(builder *flatbuffers.Builder, paused bool) {
+	builder.PrependBoolSlot(5, paused, false)
 }
 func PutEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

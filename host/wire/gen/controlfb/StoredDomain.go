@@ -31,6 +31,7 @@ type StoredDomainT struct {
 	AuthorityNode        uint64               `json:"authority_node"`
 	AuthorityIncarnation uint64               `json:"authority_incarnation"`
 	Resources            []*StoredResourceT   `json:"resources"`
+	Lifetimes            []*StoredLifetimesT  `json:"lifetimes"`
 }
 
 func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -82,6 +83,19 @@ func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 		}
 		resourcesOffset = builder.EndVector(resourcesLength)
 	}
+	lifetimesOffset := flatbuffers.UOffsetT(0)
+	if t.Lifetimes != nil {
+		lifetimesLength := len(t.Lifetimes)
+		lifetimesOffsets := make([]flatbuffers.UOffsetT, lifetimesLength)
+		for j := 0; j < lifetimesLength; j++ {
+			lifetimesOffsets[j] = t.Lifetimes[j].Pack(builder)
+		}
+		StoredDomainStartLifetimesVector(builder, lifetimesLength)
+		for j := lifetimesLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(lifetimesOffsets[j])
+		}
+		lifetimesOffset = builder.EndVector(lifetimesLength)
+	}
 	StoredDomainStart(builder)
 	StoredDomainAddName(builder, nameOffset)
 	StoredDomainAddText(builder, textOffset)
@@ -105,6 +119,7 @@ func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	StoredDomainAddAuthorityNode(builder, t.AuthorityNode)
 	StoredDomainAddAuthorityIncarnation(builder, t.AuthorityIncarnation)
 	StoredDomainAddResources(builder, resourcesOffset)
+	StoredDomainAddLifetimes(builder, lifetimesOffset)
 	return StoredDomainEnd(builder)
 }
 
@@ -148,6 +163,13 @@ func (rcv *StoredDomain) UnPackTo(t *StoredDomainT) {
 		x := StoredResource{}
 		rcv.Resources(&x, j)
 		t.Resources[j] = x.UnPack()
+	}
+	lifetimesLength := rcv.LifetimesLength()
+	t.Lifetimes = make([]*StoredLifetimesT, lifetimesLength)
+	for j := 0; j < lifetimesLength; j++ {
+		x := StoredLifetimes{}
+		rcv.Lifetimes(&x, j)
+		t.Lifetimes[j] = x.UnPack()
 	}
 }
 
@@ -506,8 +528,31 @@ func (rcv *StoredDomain) ResourcesLength() int {
 	return 0
 }
 
+func (rcv *StoredDomain) Lifetimes(obj *StoredLifetimes, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(48))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(StoredLifetimes)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *StoredDomain) LifetimesLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(48))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func StoredDomainStart(builder *flatbuffers.Builder) {
-	builder.StartObject(22)
+	builder.StartObject(23)
 }
 func StoredDomainAddName(builder *flatbuffers.Builder, name flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(name), 0)
@@ -585,6 +630,12 @@ func StoredDomainAddResources(builder *flatbuffers.Builder, resources flatbuffer
 	builder.PrependUOffsetTSlot(21, flatbuffers.UOffsetT(resources), 0)
 }
 func StoredDomainStartResourcesVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
+}
+func StoredDomainAddLifetimes(builder *flatbuffers.Builder, lifetimes flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(22, flatbuffers.UOffsetT(lifetimes), 0)
+}
+func StoredDomainStartLifetimesVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
 }
 func StoredDomainEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {

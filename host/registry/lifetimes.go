@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import "github.com/nervix-go/nervix/host/kernel/ident"
+
+// Lifetimes says which saved state of a WASM processor is current (W-130). It is immutable. Branches are named by their fingerprints; the
+// unbranched instance has the empty one.
+type Lifetimes struct {
+	epoch ident.Revision
+	// Default is the generation of every branch without one of its own, Highest the greatest that was ever given.
+	Default, Highest uint64
+	// Reset is the latest one, or nil. Publishing says that its generation rules but takes no input yet.
+	Reset      *Reset
+	Publishing bool
+	// Recoveries are the newest attempts to recover from rejected state, oldest first; Attempts counts all.
+	Recoveries []Recovery
+	Attempts   uint64
+
+	own *byBranch
+}
+
+// Lifetimes gives those of a WASM processor; nil when there is no such processor.
+func (d *Domain) Lifetimes(processor ident.Name) *Lifetimes {
+	if l := d.lifetimes[processor]; l != nil {
+		return l
+	}
+	if def := d.Definitions[Key{ident.KindWASM, processor}]; def != nil {
+		return &Lifetimes{epoch: def.Created, Default: 1, Highest: 1}
+	}
+	return nil
+}
+
+// Epoch is the revision since which the processor has its module, schemas and branch. It never repeats, so a return to an earlier binding
+// revives no state.
+func (l *Lifetimes) Epoch() uint64 { return uint64(l.epoch) }
+
+// Generation is the current lifetime of a branch, from 1. It only grows.
+func (l *Lifetimes) Generation(branch string) uint64 {
+	return max(l.Default, l.own.get(branch).generation)
+}
+
+// Spent says that the current lifetime of a branch has had its one recovery attempt (W-177).
+func (l *Lifetimes) Spent(branch string) bool { return l.own.get(branch).spentIn == l.epoch }
+
+// Reset is one replacement of lifetimes.
+type Reset struct {
+	// Reference names the request; repeating it begins no further generation (W-153).
+	Reference string
+	Scope     ResetScope
+	Branch    string // with ScopeBranch
+	Reason    ResetReason
+	// Generation is the one it begins.
+	Generation uint64
+}
+
+// ResetScope says which branches a reset selects. The numbers are stored.
+type ResetScope uint8
+
+// The scopes.
+const (
+	ScopeUnbranched ResetScope = 1
+	ScopeAll        ResetScope = 2
+	ScopeBranch     ResetScope = 3
+)
+
+func (s ResetScope) String() string { return [...]string{"?", "unbranched", "all", "branch"}[s&3] }
+
+// ResetReason says who wanted a reset. The numbers are stored.
+type ResetReason uint8
+
+// The reasons. ReasonTransaction is a RESET statement, inside BEGIN or not.
+const (
+	ReasonTransaction   ResetReason = 1
+	ReasonGuest         ResetReason = 2
+	ReasonRejectedState ResetReason = 3
+)
+
+func (r ResetReason) String() string {
+	return [...]string{"?", "TRANSACTION", "GUEST", "REJECTED_STATE"}[r&3]
+}
+
+// Recovery is the one attempt to replace a lifetime whose saved state the guest refused. It holds nothing of that state (W-182).
+type Recovery struct {
+	Branch     string
+	Generation uint64 // that was refused
+	Rejection  Rejection
+	Outcome    RecoveryOutcome
+}
+
+// Rejection is the verdict of a guest on its saved state. The numbers are stored.
+type Rejection uint8
+
+// The verdicts: -7 and -8 of nervix_load_state.
+const (
+	RejectedEnvelope    Rejection = 1
+	RejectedApplication Rejection = 2
+)
+
+func (r Rejection) String() string {
+	return [...]string{"?", "snapshot_envelope", "application_state", "?"}[r&3]
+}
+
+// RecoveryOutcome is what an attempt achieved. The numbers are stored.
+type RecoveryOutcome uint8
+
+// The outcomes. An attempt that a crash cut off before it published stays RecoveryAttempted.
+const (
+	RecoveryAttempted RecoveryOutcome = 1
+	RecoveryRecovered RecoveryOutcome = 2
+	RecoveryFailed    RecoveryOutcome = 3
+)
+
+func (o RecoveryOutcome) String() string {
+	return [...]string{"?", "attempted", "recovered", "failed"}[o&3]
+}
