@@ -11,6 +11,8 @@ var ring = map[string]int{
 	"host": 3,
 	// The decisions of the timekeeper are pure, so that host/sim drives them with clocks of its own.
 	"host/timekeeper/authority": 2,
+	// Host and connectors must agree on what a path and a pattern mean.
+	"plugins/fileroot": 3,
 	// The guest contract is as pure as host/wire; who runs guests must speak it (ADR 0005).
 	"wasm/protocol": 1,
 	"host/engine":   4, "host/sim": 4,
@@ -49,6 +51,7 @@ var edges = []edge{
 	{"host/registry", "host/registry", "its parts"},
 	{"host/timekeeper/authority", "host/clock", "producers and progress are arithmetic of the clock"},
 	// Ring 3.
+	{"host/control/circles", "plugins/fileroot", "links and patterns are read as the FILE connector reads them"},
 	{"host/control", "host/control/circles", "CREATE and START are refused where files would feed themselves"},
 	{"host", "host/osclock", "the only reader of the clock serves every driver"},
 	{"host/node", "host/node/runtime", "all kinds stand on the runtime"},

@@ -53,6 +53,7 @@ func TestCircles(t *testing.T) {
 		{"a pattern of another ending", "", "x/*.log>x/out.json", false},
 		{"a pattern stays in its folder", "", "*.log>x/out.log", false},
 		{"a pattern in a linked folder", "mkdir x; ln -s x y", "y/*.log>x/out.log", true},
+		{"a star matches no hidden file", "", "*.log>.out.log", false},
 		{"a link that matches", "ln -s out a.log", "*.log>out", true},
 		{"a file with a star in its name", "touch '*.log'", "*.log>out.log", false},
 		{"only the star is a pattern", "", "?*.log>out.log", false},

@@ -10,10 +10,8 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 )
-
-// maxLinks is how many links of one path are followed, as in Linux. A path with more cannot be opened, so it closes no circle.
-const maxLinks = 40
 
 // file is a file that may not exist yet.
 type file struct {
@@ -30,24 +28,12 @@ func (f file) is(other file) bool {
 	return f.path == other.path || f.info != nil && other.info != nil && os.SameFile(f.info, other.info)
 }
 
-// resolve follows the links of an absolute path. Unlike filepath.EvalSymlinks it goes on where nothing exists: an emitter will make it.
+// resolve follows the links of a path. One with a loop of links stays as it is: it cannot be opened, so it closes no circle.
 func resolve(path string) string {
-	at, rest := "/", strings.Split(path, "/")
-	for links := 0; len(rest) > 0; {
-		next := filepath.Join(at, rest[0])
-		rest = rest[1:]
-		target, err := os.Readlink(next)
-		if err != nil || links == maxLinks {
-			at = next
-			continue
-		}
-		links++
-		if filepath.IsAbs(target) {
-			at = "/"
-		}
-		rest = append(strings.Split(target, "/"), rest...)
+	if resolved, err := fileroot.Real(path); err == nil {
+		return resolved
 	}
-	return at
+	return path
 }
 
 // source is what one ingestor reads.
@@ -57,7 +43,7 @@ type source struct {
 
 	// Filled by the first question.
 	files    []file
-	patterns []string // for files that are still to come, in the syntax of filepath.Match
+	patterns []string // for files that are still to come
 }
 
 func (s *source) reads(target file) bool {
@@ -65,16 +51,9 @@ func (s *source) reads(target file) bool {
 		s.look()
 	}
 	return slices.ContainsFunc(s.files, target.is) || slices.ContainsFunc(s.patterns, func(pattern string) bool {
-		ok, _ := filepath.Match(pattern, target.path) // quoted, so it is well formed
-		return ok
+		return fileroot.Match(pattern, target.path)
 	})
 }
-
-// Only `*` is a pattern, and only in the path below the root.
-var (
-	quoteAll     = strings.NewReplacer(`\`, `\\`, `?`, `\?`, `[`, `\[`, `*`, `\*`)
-	quoteButStar = strings.NewReplacer(`\`, `\\`, `?`, `\?`, `[`, `\[`)
-)
 
 func (s *source) look() {
 	exact := locate(filepath.Join(s.root, s.path))
@@ -92,11 +71,12 @@ func (s *source) expand(at string, steps []string) {
 	case !strings.Contains(steps[0], "*"):
 		s.expand(filepath.Join(at, steps[0]), steps[1:])
 	default:
-		folder := quoteAll.Replace(resolve(at))
-		s.patterns = append(s.patterns, filepath.Join(folder, quoteButStar.Replace(filepath.Join(steps...))))
-		matches, _ := filepath.Glob(filepath.Join(folder, quoteButStar.Replace(steps[0])))
-		for _, match := range matches {
-			s.expand(match, steps[1:])
+		s.patterns = append(s.patterns, filepath.Join(resolve(at), filepath.Join(steps...)))
+		entries, _ := os.ReadDir(at) // a folder that is still to come has none
+		for _, entry := range entries {
+			if fileroot.Match(steps[0], entry.Name()) {
+				s.expand(filepath.Join(at, entry.Name()), steps[1:])
+			}
 		}
 	}
 }
