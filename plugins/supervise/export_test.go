@@ -21,3 +21,9 @@ func EndlessStart(o Options) Options {
 	o.startTimeout = time.Hour
 	return o
 }
+
+// PatientPings makes a host look after a connector often, without taking a slow one for hung.
+func PatientPings(o Options) Options {
+	o.pingEvery, o.pingTimeout = 50*time.Millisecond, time.Minute
+	return o
+}

@@ -280,7 +280,7 @@ func TestHelperThatKeepsDescriptorsHoldsNobodyUp(t *testing.T) {
 
 func TestConnectorWithoutItsDataSocketIsReplaced(t *testing.T) {
 	// req: P-007
-	h, book := newHostPinging(t)
+	h, book := hostWith(t, supervise.PatientPings)
 	sink := conformance.OpenSink(t, h, sinkPlan("shutdown_publish", filepath.Join(t.TempDir(), "once")))
 	defer sink.Close()
 	sink.State(connector.Open)
