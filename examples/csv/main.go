@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command csv is a first connector: rows of CSV files in, lines out. docs/connectors.md walks through it.
+// Command csv is a whole connector: rows of CSV files in, lines out. docs/connectors.md has the rules that it follows.
 //
 // It calls itself `file`, so that a pipeline reaches it with TYPE FILE when it lies in the folder of connectors; the language of this version
 // knows no other type.
