@@ -5,6 +5,8 @@ package sdk
 import (
 	"bytes"
 	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/simd"
 )
 
 // Lines are the rows that AppendLines has added. They are valid until the next row is added.
@@ -21,8 +23,9 @@ type Lines struct {
 // for each. It stops before a line that needs a closer look: one without its end, one that is empty or begins with a blank or a control
 // character, one with more than longest bytes before its LF. Each position has positionBytes bytes; metadata is as after Append.
 func (b *Batch) AppendLines(text []byte, longest, positionBytes int) Lines {
-	values, offsets, ends := b.payload.values, b.payload.offsets, b.ends[:0]
-	for at := 0; len(offsets) <= b.rowLimit && len(values) < b.targetBytes; {
+	at := b.copyLines(text, longest)
+	values, offsets, ends := b.payload.values, b.payload.offsets, b.ends
+	for len(offsets) <= b.rowLimit && len(values) < b.targetBytes {
 		line := text[at:]
 		n := bytes.IndexByte(line, '\n')
 		if n <= 0 || n > longest || line[0] <= ' ' {
@@ -77,4 +80,17 @@ func (l Lines) SetText(column int, v string) {
 			room = room[copy(room, v):]
 		}
 	}
+}
+
+// copyLines begins the work of AppendLines with vectors, within the room that the batch has already, and returns how much of text it took.
+func (b *Batch) copyLines(text []byte, longest int) int {
+	values, offsets := b.payload.values, b.payload.offsets
+	rows := max(min(cap(offsets), b.rowLimit+1)-len(offsets), 0)
+	rows = simd.CopyLines(values[:min(cap(values), b.targetBytes)], text, offsets[len(offsets):][:rows], b.ends[:cap(b.ends)], len(values), longest)
+	if b.ends = b.ends[:rows]; rows == 0 {
+		return 0
+	}
+	offsets = offsets[:len(offsets)+rows]
+	b.payload.values, b.payload.offsets = values[:offsets[len(offsets)-1]], offsets
+	return int(b.ends[rows-1])
 }

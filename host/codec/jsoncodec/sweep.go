@@ -16,6 +16,8 @@ const (
 	fewestRows = 8
 	// ahead is how many bytes of the column must lie behind a payload that is swept.
 	ahead = 64
+	// prefetchMost is well below the second cache.
+	prefetchMost = 128 << 10
 )
 
 type cursor = simd.Cursor
@@ -41,7 +43,12 @@ func (d *decoder) sweep(s *skeleton, open []cursor) []cursor {
 			live = append(live, c)
 		}
 	}
+	// The processor cannot guess the strides of a sweep, so each step asks for a part of the next block.
+	last := int(open[len(open)-1].End)
+	next := d.buf[last:]
+	part := max(min(last-int(open[0].At), len(next), prefetchMost), 0) / len(s.steps)
 	for i := range s.steps {
+		simd.Prefetch(next[i*part:][:part])
 		st := &s.steps[i]
 		n := st.gap.pass(d.buf, live, 1)
 		d.values(st.field, live[:n])

@@ -7,6 +7,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/kernel/simd"
 )
 
 // gatherColumn copies the chosen rows of column c of every piece into one array of rows values.
@@ -71,23 +73,28 @@ func gatherValidity(c int, pieces []Piece, rows int, alloc memory.Allocator) (*m
 	b := newBuffer(int(bitutil.BytesForBits(int64(rows))), alloc)
 	bits := b.Bytes()
 	clear(bits)
-	at, nulls := 0, 0
+	at := 0
 	for i := range pieces {
-		column := pieces[i].Record.Column(c)
-		for r := range pieces[i].Len() {
-			row := r
-			if pieces[i].Rows != nil {
-				row = int(pieces[i].Rows[r])
-			}
-			if column.IsValid(row) {
-				bitutil.SetBit(bits, at)
-			} else {
-				nulls++
-			}
-			at++
+		if column := pieces[i].Record.Column(c); column.NullN() > 0 {
+			copyBits(bits, at, column.NullBitmapBytes(), column.Data().Offset(), &pieces[i])
+		} else {
+			bitutil.SetBitsTo(bits, int64(at), int64(pieces[i].Len()), true)
 		}
+		at += pieces[i].Len()
 	}
-	return b, nulls
+	return b, rows - bitutil.CountSetBits(bits, 0, rows)
+}
+
+// copyBits copies the bits of a piece's rows to dst, which is clear from the bit at on. It does not branch on their values.
+func copyBits(dst []byte, at int, src []byte, offset int, p *Piece) {
+	if p.Rows == nil {
+		bitutil.CopyBitmap(src, offset, p.Len(), dst, at)
+		return
+	}
+	for i, r := range p.Rows {
+		from, to := offset+int(r), at+i
+		dst[to>>3] |= src[from>>3] >> (from & 7) & 1 << (to & 7)
+	}
 }
 
 func gatherBits(c int, pieces []Piece, rows int, alloc memory.Allocator) *memory.Buffer {
@@ -100,17 +107,8 @@ func gatherBits(c int, pieces []Piece, rows int, alloc memory.Allocator) *memory
 			continue // an array without rows may have no buffers
 		}
 		data := pieces[i].Record.Column(c).Data()
-		src, offset := data.Buffers()[1].Bytes(), data.Offset()
-		for r := range pieces[i].Len() {
-			row := r
-			if pieces[i].Rows != nil {
-				row = int(pieces[i].Rows[r])
-			}
-			if bitutil.BitIsSet(src, offset+row) {
-				bitutil.SetBit(bits, at)
-			}
-			at++
-		}
+		copyBits(bits, at, data.Buffers()[1].Bytes(), data.Offset(), &pieces[i])
+		at += pieces[i].Len()
 	}
 	return b
 }
@@ -172,13 +170,29 @@ func gatherBinary(c int, pieces []Piece, rows int, alloc memory.Allocator) (offs
 			n = out[at]
 			continue
 		}
-		for _, r := range pieces[i].Rows {
-			n += int32(copy(dst[n:], src[o[r]:o[r+1]]))
-			at++
-			out[at] = n
-		}
+		copyTexts(dst, out[at:], src, o, pieces[i].Rows)
+		at += len(pieces[i].Rows)
+		n = out[at]
 	}
 	return offsets, values
+}
+
+// copyTexts copies the values of rows to dst from out[0] on and notes their ends in out[1:].
+func copyTexts(dst []byte, out []int32, src []byte, offsets []int32, rows []uint32) {
+	var spans [128]simd.Span
+	for len(rows) > 0 {
+		chunk := spans[:min(len(rows), len(spans))]
+		for i, r := range rows[:len(chunk)] {
+			chunk[i] = simd.Span{Begin: uint32(offsets[r]), Size: uint32(offsets[r+1] - offsets[r])}
+		}
+		i, end := simd.CopySpans(dst, src, chunk, out, int(out[0]))
+		for ; i < len(chunk); i++ {
+			out[i] = int32(end)
+			end += copy(dst[end:], src[chunk[i].Begin:][:chunk[i].Size])
+		}
+		rows, out = rows[len(chunk):], out[len(chunk):]
+		out[0] = int32(end)
+	}
 }
 
 // binaryParts gives the value bytes and the len+1 offsets of a STRING or BINARY array.

@@ -20,3 +20,9 @@ func readQuoted(buf []byte, cursors []Cursor, spans []Span) int
 
 //go:noescape
 func copySpans(dst, src []byte, spans []Span, offsets []int32, at int) (done, end int)
+
+//go:noescape
+func copyLines(dst, src []byte, offsets, ends []int32, at, longest int) int
+
+//go:noescape
+func prefetch(b []byte)

@@ -214,3 +214,79 @@ out:
 	MOVQ DX, end+112(FP)
 	VZEROUPPER
 	RET
+
+// func copyLines(dst, src []byte, offsets, ends []int32, at, longest int) int
+TEXT ·copyLines(SB), NOSPLIT, $0-120
+	MOVQ dst_base+0(FP), DI
+	MOVQ dst_len+8(FP), R11
+	MOVQ src_base+24(FP), SI
+	MOVQ src_len+32(FP), R10
+	MOVQ offsets_base+48(FP), R8
+	MOVQ ends_base+72(FP), R9
+	MOVQ at+96(FP), DX           // place in dst
+	XORL BX, BX                  // place in src
+	MOVL $0x0a, AX
+	SPREAD(X0, Y0)
+	SUBQ $64, R10
+	SUBQ $64, R11
+	XORL CX, CX
+
+line:
+	CMPQ CX, offsets_len+56(FP)
+	JGE  out
+	MOVQ BX, R12                // where the line begins
+
+move:
+	CMPQ      BX, R10
+	JGT       out
+	CMPQ      DX, R11
+	JGT       out
+	VMOVDQU   (SI)(BX*1), Y1
+	VMOVDQU   32(SI)(BX*1), Y2
+	VMOVDQU   Y1, (DI)(DX*1)
+	VMOVDQU   Y2, 32(DI)(DX*1)
+	ADDQ      $64, BX
+	ADDQ      $64, DX
+	VPCMPEQB  Y0, Y1, Y1
+	VPCMPEQB  Y0, Y2, Y2
+	VPMOVMSKB Y1, R13
+	VPMOVMSKB Y2, AX
+	SHLQ      $32, AX
+	ORQ       R13, AX
+	JZ        move
+	TZCNTQ    AX, AX
+	LEAQ      -64(BX)(AX*1), BX
+	LEAQ      -64(DX)(AX*1), DX
+	CMPB      (SI)(R12*1), $0x20
+	JLS       out
+	MOVQ      BX, AX
+	SUBQ      R12, AX
+	CMPQ      AX, longest+104(FP)
+	JGT       out
+	CMPB      -1(SI)(BX*1), $0x0d
+	JNE       note
+	DECQ      DX
+
+note:
+	INCQ BX
+	MOVL DX, (R8)(CX*4)
+	MOVL BX, (R9)(CX*4)
+	INCQ CX
+	JMP  line
+
+out:
+	MOVQ CX, ret+112(FP)
+	VZEROUPPER
+	RET
+
+// func prefetch(b []byte)
+TEXT ·prefetch(SB), NOSPLIT, $0-24
+	MOVQ b_base+0(FP), SI
+	MOVQ b_len+8(FP), CX
+
+next:
+	PREFETCHT1 (SI)
+	ADDQ       $64, SI
+	SUBQ       $64, CX
+	JGT        next
+	RET

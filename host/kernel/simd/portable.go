@@ -15,3 +15,7 @@ func skipPlain(text []byte) int { return 0 }
 func readQuoted(buf []byte, cursors []Cursor, spans []Span) int { return 0 }
 
 func copySpans(dst, src []byte, spans []Span, offsets []int32, at int) (done, end int) { return 0, at }
+
+func copyLines(dst, src []byte, offsets, ends []int32, at, longest int) int { return 0 }
+
+func prefetch([]byte) {}

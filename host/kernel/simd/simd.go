@@ -60,3 +60,20 @@ func CopySpans(dst, src []byte, spans []Span, offsets []int32, at int) (done, en
 	}
 	return copySpans(dst, src, spans[:min(len(spans), len(offsets))], offsets, at)
 }
+
+// CopyLines copies leading lines of src to dst[at:] without their LF or CR LF and returns their number. It notes in offsets where each ends in
+// dst, and in ends where its line end ends in src. It stops before a line that begins with a byte up to the blank, or has more than longest
+// bytes before its LF. The rest of dst may be overwritten.
+func CopyLines(dst, src []byte, offsets, ends []int32, at, longest int) int {
+	if !Enabled || at < 0 {
+		return 0
+	}
+	return copyLines(dst, src, offsets[:min(len(offsets), len(ends))], ends, at, longest)
+}
+
+// Prefetch asks for bytes to be brought into the cache, and does not wait for them.
+func Prefetch(b []byte) {
+	if Enabled {
+		prefetch(b)
+	}
+}

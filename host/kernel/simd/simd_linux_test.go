@@ -67,3 +67,28 @@ func TestLoopsAreRightAndStayInsideTheirSlices(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyLines(t *testing.T) {
+	from, to, r := fenced(t), fenced(t), rand.New(rand.NewPCG(3, 4))
+	copied := 0
+	for range 5000 {
+		src, dst := from[len(from)-r.IntN(600):], to[len(to)-r.IntN(600):]
+		for i := range src {
+			if src[i] = "ab\xc3!{}\r "[r.IntN(8)]; r.IntN(50) == 0 {
+				src[i] = '\n'
+			}
+		}
+		offsets, ends, at, begin, longest := make([]int32, r.IntN(6)), make([]int32, 4), r.Int32N(20), int32(0), r.IntN(300)
+		for i := range CopyLines(dst, src, offsets, ends, int(at), longest) {
+			line, _, whole := bytes.Cut(src[begin:], []byte("\n"))
+			begin += int32(len(line) + 1)
+			if !whole || line[0] <= ' ' || len(line) > longest || ends[i] != begin || !bytes.Equal(dst[at:offsets[i]], bytes.TrimSuffix(line, []byte("\r"))) {
+				t.Fatalf("line %d of %q is %q", i, src, dst[at:offsets[i]])
+			}
+			at, copied = offsets[i], copied+1
+		}
+	}
+	if Enabled && copied < 1000 {
+		t.Errorf("only %d lines were copied", copied)
+	}
+}
