@@ -19,6 +19,8 @@ func (n *node) readings() []observe.Reading {
 	}
 	guests, me := n.guests.Usage(), []string{n.engine.NodeName()}
 	return append(out,
+		observe.Reading{Metric: observe.RowMemoryBytes, Value: float64(n.engine.Budget().Held()), Labels: me},
+		observe.Reading{Metric: observe.RowBudgetBytes, Value: float64(n.engine.Budget().Limit()), Labels: me},
 		observe.Reading{Metric: observe.GuestInstances, Value: float64(guests.Stores), Labels: me},
 		observe.Reading{Metric: observe.GuestMemoryBytes, Value: float64(guests.LinearBytes), Labels: me},
 	)

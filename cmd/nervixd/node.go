@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/datadir"
@@ -119,7 +120,7 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	n.openClocks(clock.Authority{Node: identity.Node, Incarnation: n.dir.Incarnation()})
 	n.engine = engine.New(engine.Config{
 		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.log, Clocks: n.clocks, Modules: n.modules, StopGuests: n.guests.Stop,
-		PositionFields: n.positionFields, Term: n.term,
+		PositionFields: n.positionFields, Term: n.term, RowBudget: budget.LimitProcess(o.log),
 	})
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.

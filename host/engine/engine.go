@@ -8,6 +8,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow/memory"
-
+	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/connector"
@@ -51,6 +51,8 @@ type Config struct {
 	Term func() uint64
 	// Lanes is the number of lanes of each execution; 0 means GOMAXPROCS.
 	Lanes int
+	// RowBudget is the bytes of rows beyond which the node stops buffering; 0 means budget.DefaultRows.
+	RowBudget int64
 }
 
 // sessionsEnd is how long Close waits for connectors to let go; who hangs is killed later, and the lanes still have time to end.
@@ -61,7 +63,7 @@ type Engine struct {
 	config      Config
 	halts       chan control.Halt
 	supervisors sync.WaitGroup // one an execution
-	alloc       memory.Allocator
+	budget      *budget.Budget
 
 	// starting bounds the life of start attempts.
 	ctx    context.Context
@@ -83,13 +85,16 @@ func New(c Config) *Engine {
 	if c.Checkpoints == nil {
 		c.Checkpoints = wasmproc.NewMemory()
 	}
-	e := &Engine{config: c, halts: make(chan control.Halt), alloc: &recycler.Allocator{}}
+	e := &Engine{config: c, halts: make(chan control.Halt), budget: budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{})}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.mu.executions = make(map[ident.Domain]*execution)
 	e.mu.graphs = make(map[ident.Domain]graphAt)
 	e.mu.failures = make(map[ident.Domain]error)
 	return e
 }
+
+// Budget counts the rows of all executions.
+func (e *Engine) Budget() *budget.Budget { return e.budget }
 
 // NodeName is the name of this node in inspections and metrics.
 func (e *Engine) NodeName() string { return e.config.Node.String() }

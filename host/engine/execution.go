@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/lanes"
@@ -45,6 +46,7 @@ type execution struct {
 	// Lanes and their working memory are its own, so that a panic leaves nothing half done that another domain uses.
 	exec    *lanes.Executor
 	benches runtime.Benches
+	alloc   *budget.Account
 	failure atomic.Pointer[fault.Error]
 
 	relays    map[ident.Name]*owner.Owner
@@ -76,7 +78,8 @@ func newExecution(e *Engine, graph *model.Graph, generation ident.Generation) *e
 		ready: make(chan struct{}), ended: make(chan struct{}), removed: make(chan struct{}),
 	}
 	x.exec = lanes.Recovering(e.config.Lanes, x.panicked)
-	x.benches = runtime.NewBenches(x.exec, e.alloc, func(b []byte) { _, _ = rand.Read(b) })
+	x.alloc = e.budget.Open()
+	x.benches = runtime.NewBenches(x.exec, x.alloc, func(b []byte) { _, _ = rand.Read(b) })
 	x.history = newHistory()
 	x.ctx, x.cancel = context.WithCancel(e.ctx)
 	x.opening, x.stopOpening = context.WithCancel(x.ctx)
@@ -196,6 +199,7 @@ func (x *execution) end(ctx context.Context) {
 		return
 	}
 	defer close(x.ended)
+	defer x.alloc.Close()
 	x.cancel()
 	x.stopIntake(ctx)
 	for _, i := range x.ingestors {

@@ -23,7 +23,7 @@ func (x *execution) newProcessor(plan *model.WASM, d *registry.Domain) (*wasmpro
 		Plan: plan, Targets: targets, Modules: e.config.Modules, Checkpoints: e.config.Checkpoints,
 		DomainCreated: uint64(d.Created), Created: uint64(d.Definitions[registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}].Created),
 		Schemas: plan.Schemas(), Lifetimes: d.Lifetimes(plan.Ref.Name),
-		DomainType: d.Pace.String(), Clock: x.clock, Now: x.clock.Now, Lanes: x.exec, Benches: x.benches, Alloc: e.alloc,
+		DomainType: d.Pace.String(), Clock: x.clock, Now: x.clock.Now, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc,
 		Random: func(b []byte) { _, _ = rand.Read(b) }, Log: e.config.Log,
 	})
 }

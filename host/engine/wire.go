@@ -27,7 +27,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 
 	// 2. Relays: each has one owner with one buffer. They come first because every hop ends in one.
 	for _, plan := range graph.Relays {
-		x.relays[plan.Ref.Name] = newOwner(plan, x.clock)
+		x.relays[plan.Ref.Name] = newOwner(plan, x.clock, x.alloc.Tight)
 	}
 
 	// 3. Ingestors: payloads of a source process become rows of relays.
@@ -35,7 +35,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 		x.ingestors = append(x.ingestors, ingestor.New(ingestor.Config{
 			Plan: plan, Targets: x.ingestTargets(plan), Sources: e.config.Sources,
 			Positions: x.newPositions(plan.Ref, positionEpoch(d, plan.Ref.Name)),
-			Clock:     x.clock, Lanes: x.exec, Benches: x.benches, Alloc: e.alloc, Log: e.config.Log,
+			Clock:     x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: e.config.Log,
 		}))
 	}
 
@@ -43,7 +43,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 	for _, plan := range graph.Junctions {
 		j := junction.New(junction.Config{
 			Plan: plan, Targets: x.junctionTargets(plan),
-			Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: e.alloc, Log: e.config.Log,
+			Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: e.config.Log,
 		})
 		x.attach(j.Node(), plan.Inputs, plan.Attached)
 		x.junctions = append(x.junctions, j)
@@ -64,7 +64,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 	for _, plan := range graph.Emitters {
 		m := emitter.New(emitter.Config{
 			Plan: plan, Error: x.target(plan.Policy.Relay), Sinks: e.config.Sinks,
-			Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: e.alloc, Log: e.config.Log,
+			Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: e.config.Log,
 		})
 		x.attach(m.Node(), plan.Inputs, plan.Attached)
 		x.emitters = append(x.emitters, m)
@@ -73,8 +73,8 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 }
 
 // newOwner builds a relay from its plan.
-func newOwner(plan *model.Relay, clock *timekeeper.Handle) *owner.Owner {
-	c := owner.Config{Ref: plan.Ref, Capacity: plan.Capacity, Now: clock.Now}
+func newOwner(plan *model.Relay, clock *timekeeper.Handle, tight func() bool) *owner.Owner {
+	c := owner.Config{Ref: plan.Ref, Capacity: plan.Capacity, Now: clock.Now, Tight: tight}
 	if plan.Branch != nil {
 		c.TTL, c.MaxInstances = plan.Branch.TTL, plan.Branch.MaxInstances
 	}
