@@ -145,6 +145,9 @@ func isAdapter(path string) bool {
 func isKit(path string) bool { return kitReason(path) != "" }
 
 func kitReason(path string) string {
+	if _, listed := ring[path]; listed {
+		return ""
+	}
 	for k, why := range kits {
 		if below(path, k) {
 			return why

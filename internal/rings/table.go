@@ -6,7 +6,9 @@ package rings
 // nothing here covers is in ring 3, the strictest place to be imported from.
 var ring = map[string]int{
 	"host/kernel": 0, "host/wire": 0, "host/arrowipc": 0,
-	"host/nspl": 1, "host/expr": 1, "host/codec": 1, "host/model": 1,
+	// Loops over bytes that know nothing of Nervix; the connector SDK uses them too.
+	"internal/simd": 0,
+	"host/nspl":     1, "host/expr": 1, "host/codec": 1, "host/model": 1,
 	"host/schedule": 2, "host/clock": 2, "host/ack": 2, "host/branch": 2, "host/registry": 2,
 	"host": 3,
 	// The decisions of the timekeeper are pure, so that host/sim drives them with clocks of its own.
@@ -29,7 +31,7 @@ var edges = []edge{
 	{"host/kernel/batch", "host/kernel/lineage", "a batch carries the lineage of its rows"},
 	{"host/kernel/batch", "host/kernel/ident", "a key names its branch declaration"},
 	{"host/kernel/batch", "host/kernel/types", "the canonical text of a key follows its schema"},
-	{"host/kernel/batch", "host/kernel/simd", "texts are gathered by vectors"},
+	{"host/kernel/batch", "internal/simd", "texts are gathered by vectors"},
 	{"host/arrowipc", "host/kernel", "refusals are faults"},
 	{"host/wire", "host/kernel", "frames carry references and faults"},
 	{"host/wire", "host/wire/gen", "the only importer of generated code"},
@@ -92,8 +94,7 @@ var impure = map[string]string{
 // pureMay excepts single packages from impure.
 var pureMay = map[string]string{
 	"host/kernel/lineage sync/atomic": "", "host/ack sync/atomic": "", "host/clock sync/atomic": "",
-	"host/kernel/simd golang.org/x/sys/cpu": "which instructions the processor has",
-	"host/wire/tablegen os":                 "a generator reads and writes files",
+	"host/wire/tablegen os": "a generator reads and writes files",
 }
 
 // timeReads are the functions of package time that read or wait for the clock.

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/nervix-go/nervix/host/kernel/simd"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // Lines are the rows that AppendLines has added. They are valid until the next row is added.

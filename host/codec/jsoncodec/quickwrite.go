@@ -7,7 +7,7 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/nervix-go/nervix/host/kernel/simd"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // room is the output at the place of a value. Its fixed size spares the bounds checks; rowMost has that much slack.

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"unsafe"
 
-	"github.com/nervix-go/nervix/host/kernel/simd"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 const (

@@ -5,8 +5,8 @@ package jsoncodec
 import (
 	"math"
 
-	"github.com/nervix-go/nervix/host/kernel/simd"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // usual reads the values of a field at the leading cursors as long as they have the usual form, and returns their number. The loops may run

@@ -19,7 +19,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/codec"
-	"github.com/nervix-go/nervix/host/kernel/simd"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 const waysBinding = `id INTEGER I64

@@ -5,7 +5,7 @@ package loop
 import (
 	"encoding/binary"
 
-	"github.com/nervix-go/nervix/host/kernel/simd"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 const highBits = 0x8080808080808080

@@ -7,7 +7,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 
-	"github.com/nervix-go/nervix/host/kernel/simd"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // Finder looks for the two least common bytes of a needle at their distance, a vector or a word at a time, and compares there. In contrast

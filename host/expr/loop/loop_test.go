@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/nervix-go/nervix/host/expr/loop"
-	"github.com/nervix-go/nervix/host/kernel/simd"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // narrowText is drawn from few bytes, so that needles occur, overlap and nearly occur.
