@@ -38,7 +38,7 @@ func TestDivide(t *testing.T) {
 		heap, rows int64
 	}{
 		"machine":           {0, 0, 6000 * m, DefaultRows},
-		"control group":     {0, 800 * m, 600 * m, 150 * m},
+		"control group":     {0, 400 * m, 300 * m, 75 * m},
 		"GOMEMLIMIT":        {4000 * m, 0, 4000 * m, 1000 * m},
 		"one above the cap": {4000 * m, 800 * m, 4000 * m, 150 * m},
 		"off":               {math.MaxInt64, 0, math.MaxInt64, DefaultRows},

@@ -14,7 +14,7 @@ import (
 )
 
 // DefaultRows is the greatest budget in bytes that nobody asked for: more rows in relays make nothing faster.
-const DefaultRows = 256 << 20
+const DefaultRows = 128 << 20
 
 // LimitProcess gives Go's collector a limit by the memory that the process may use, unless GOMEMLIMIT is set, and returns the budget of rows
 // in bytes.

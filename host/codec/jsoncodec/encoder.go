@@ -87,7 +87,7 @@ func (e *encoder) Encode(mem memory.Allocator, record arrow.RecordBatch, rows []
 	offsets := arrow.Int32Traits.CastFromBytes(offsetBuf.Bytes())
 	e.buf, e.out, e.w = memory.NewResizableBuffer(mem), nil, 0 // out is stale after a call that failed
 	texts := e.texts * count / max(int(record.NumRows()), 1)
-	e.grow(count*(e.average+e.average/8) + min(texts, types.MaxPayload/2) + e.rowMost)
+	e.grow(count*(e.average+e.average/8) + min(texts, types.MaxPayload) + e.rowMost)
 	write := (*encoder).row
 	if e.texts <= e.quickMost {
 		write = (*encoder).quickRow
