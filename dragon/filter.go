@@ -5,7 +5,7 @@ package dragon
 import "github.com/lni/dragonboat/v4/raftpb"
 
 // remote says which message types may come from another replica. Every other type is local to a NodeHost and panics it when it arrives from
-// outside; a snapshot comes in chunks and never as a message (probes B2.8).
+// outside; a snapshot comes in chunks and never as a message.
 var remote = map[raftpb.MessageType]bool{
 	raftpb.NoOP: true, raftpb.Ping: true, raftpb.Pong: true, raftpb.Propose: true, raftpb.Replicate: true, raftpb.ReplicateResp: true,
 	raftpb.RequestVote: true, raftpb.RequestVoteResp: true, raftpb.Heartbeat: true, raftpb.HeartbeatResp: true, raftpb.ReadIndex: true,

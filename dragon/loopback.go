@@ -34,7 +34,7 @@ func (*loopback) Name() string { return "loopback" }
 func (*loopback) Start() error { return nil }
 func (*loopback) Close() error { return nil }
 
-// GetConnection never fails: an error would trip a breaker that holds heartbeats back (probes B4). What cannot be delivered is dropped.
+// GetConnection never fails: an error would trip a breaker that holds heartbeats back. What cannot be delivered is dropped.
 func (l *loopback) GetConnection(_ context.Context, target string) (raftio.IConnection, error) {
 	return loopbackConnection{l, target}, nil
 }

@@ -21,7 +21,7 @@ const (
 	tick = 10 * time.Millisecond
 )
 
-// hostConfig holds the measured values of probes B8.2. Shard counts are fixed for ever by the first start.
+// hostConfig holds sizes for one small shard: few workers, and buffers of a few MiB. Shard counts are fixed for ever by the first start.
 func hostConfig(c Config, dir string) config.NodeHostConfig {
 	log := config.GetTinyMemLogDBConfig()
 	log.Shards = 1

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"strings"
 
@@ -29,6 +30,10 @@ func connect(ctx context.Context, t terminal, o options) (*client.Client, error)
 	case errors.Is(err, client.ErrAuthentication):
 		return nil, exit(exitAuthentication, "%v\n  the node at %s does not take user %s with the password in %s\n  hint: write the present password into that file, or name another file with --context",
 			err, c.Server, c.Username, path)
+	case errors.As(err, new(x509.HostnameError)):
+		return nil, exit(exitConnect, "%v\n  context file: %s\n  hint: start the node with --session-advertise and the host of %s", err, path, c.Server)
+	case errors.As(err, new(x509.CertificateInvalidError)):
+		return nil, exit(exitConnect, "%v\n  context file: %s\n  hint: compare the clocks of this machine and the node; if both are right, copy the node's context.json again", err, path)
 	case errors.Is(err, client.ErrTLS):
 		return nil, exit(exitConnect, "%v\n  context file: %s\n  hint: the certificate authority in the context file is not that of the node; use the context.json in the data folder of this node", err, path)
 	}

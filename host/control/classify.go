@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
 
-// class groups statements by the table of nspl 2.2.
+// class groups statements by who executes them, whether they are stored, and whether a transaction may hold them.
 type class uint8
 
 const (
@@ -65,7 +65,7 @@ func (c class) queueable() bool { return c == classModel || c == classResource |
 // checked says whether the statement changes definitions, so that the Checker judges it.
 func (c class) checked() bool { return c == classModel || c == classResource }
 
-// elsewhere says whether somebody else executes the statement; nspl 2.2 then wants it alone, and outside transactions.
+// elsewhere says whether somebody else executes the statement; it must then stand alone, and outside transactions.
 func (c class) elsewhere() bool { return c == classClock || c == classClient }
 
 // persistent says whether the statement runs under an execution reference.

@@ -31,7 +31,8 @@ func (c *Control) capture(d *registry.Domain, s *ast.Start) captured {
 	return seen
 }
 
-// decide turns a START into the transition to commit (C-020..C-023). d may still run: in a transaction a STOP stands before the START.
+// decide turns a START into the transition to commit: where domain time begins, its rate, and who ticks (C-020..C-023).
+// d may still run: in a transaction a STOP stands before the START.
 func (c *Control) decide(d *registry.Domain, s *ast.Start, seen captured) (registry.Opening, fault.Diagnostics) {
 	next, err := clock.Start(clock.Stop(d.Clock()), requested(s), clock.StartInputs{UTC: seen.utc, Readable: seen.readable, Candidates: c.cfg.Voters()})
 	if err != nil {

@@ -22,7 +22,7 @@ type Limits struct {
 	Versions         uint32
 }
 
-// DefaultLimits are the values of nspl 25; the bounds on bytes and versions are ours.
+// DefaultLimits are what a new cluster stores; a folder keeps those it began with.
 func DefaultLimits() Limits {
 	return Limits{
 		Statements: 256, SourceBytes: 1 << 20, Open: 1024, Idle: 15 * time.Minute, Tombstone: 15 * time.Minute, References: 65536,

@@ -100,7 +100,7 @@ func clientBody(kind sessionfb.ClientBody, tab flatbuffers.Table) ClientBody {
 	}
 }
 
-// clientIdentity holds the rule of X-010: requests have an identity, greeting and keepalive have none.
+// clientIdentity holds the rule that requests have an identity, greeting and keepalive have none.
 func clientIdentity(f ClientFrame) error {
 	switch f.Body.(type) {
 	case Hello, Keepalive:

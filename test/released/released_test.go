@@ -3,6 +3,8 @@
 package released
 
 import (
+	"bytes"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -36,9 +38,23 @@ func wantAnswers(t *testing.T, s *nodes.Session) {
 // TestTheFolderOf10f396b has a snapshot and a log of format 2. The second start replays entries of both formats.
 func TestTheFolderOf10f396b(t *testing.T) {
 	o := unpack(t, "testdata/10f396b.tar.zst")
+	source, wet := filepath.Join(o.Root, "examples/weather/data/daily.ndjson"), filepath.Join(o.Root, "demo-out/wet_days.ndjson")
+	const day = `{"location":"Later","date":"2013-02-03T00:00:00Z","precipitation":2.0,"temp_max":6.1,"temp_min":2.8,"wind":2.0,"weather":"rain"}`
+	nodes.WriteFile(t, source, append(nodes.ReadFile(t, source), day+"\n"...))
+	before := nodes.ReadFile(t, wet)
+	// Unpacking gave the source another inode. The appended line comes out once, and none of the 400 before it comes again.
+	wantOneMore := func(s *nodes.Session) {
+		t.Helper()
+		line := s.Finish("daily").Position.Line
+		added, kept := bytes.CutPrefix(nodes.ReadFile(t, wet), before)
+		if line != 401 || !kept || bytes.Count(added, []byte("\n")) != 1 || !bytes.Contains(added, []byte("Later")) {
+			t.Errorf("the source is at line %d, and the output grew by %.300s", line, added)
+		}
+	}
 	n := nodes.Start(t, o)
 	s := n.Dial()
 	wantAnswers(t, s)
+	wantOneMore(s)
 	if revision := s.Revision(); revision <= 11_033 {
 		t.Errorf("the log ends at %d", revision)
 	}
@@ -52,6 +68,7 @@ func TestTheFolderOf10f396b(t *testing.T) {
 	n = nodes.Start(t, o)
 	s = n.Dial()
 	wantAnswers(t, s)
+	wantOneMore(s)
 	if again := s.Do("LIST DOMAINS").Text; again != domains {
 		t.Errorf("after a restart the domains are\n%s\nwant\n%s", again, domains)
 	}

@@ -26,7 +26,8 @@ const (
 	tellEnd
 )
 
-// delivery decides what one attachment sends (C-092 to C-098). It is pure: the task tells it what became of each action, with the methods
+// delivery decides what one attachment sends: each state before its ticks, and of the ticks only the newest (C-092 to C-098).
+// It is pure: the task tells it what became of each action, with the methods
 // named in the past tense, and asks again with a fresh reading.
 //
 // Invariant: a tick is in its place, or was taken from it, only after told was Paced and of its generation, and with a greater id than all
