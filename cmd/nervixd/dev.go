@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/nervix-go/nervix/host/observe"
 )
 
 // devOptions are the flags of `nervixd dev`.
@@ -94,7 +92,7 @@ func prepare(o *devOptions) (*slog.Logger, error) {
 	if o.data == "" {
 		return nil, usage("--data names no folder")
 	}
-	log, err := observe.NewLogger(os.Stderr, o.logFormat)
+	log, err := nodeLogger(os.Stderr, o.logFormat)
 	if err != nil {
 		return nil, usage(err.Error())
 	}

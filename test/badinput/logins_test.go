@@ -26,6 +26,7 @@ import (
 
 // knock tries one login, and leaves.
 func knock(ctx context.Context, config client.Config) error {
+	config.ConnectTimeout = time.Minute
 	c, err := client.Dial(ctx, config)
 	if err == nil {
 		_ = c.Close()
@@ -33,12 +34,12 @@ func knock(ctx context.Context, config client.Config) error {
 	return err
 }
 
-// TestLoginsDuringAStorm: wrong passwords come from the same address and name the same users, more of them than get a turn before a client
-// gives up. With NERVIX_SOAK=1 they are 800 at a time for 40 s; -v prints how long the right logins took.
+// TestLoginsDuringAStorm: wrong passwords come from the same address and name the same users, and the right ones
+// overtake them. With NERVIX_SOAK=1 they are 800 at a time for 40 s; -v prints how long the right logins took.
 func TestLoginsDuringAStorm(t *testing.T) {
-	guessers, rounds := 240, 2
+	guessers, lasting := 120, time.Duration(0)
 	if os.Getenv("NERVIX_SOAK") == "1" {
-		guessers, rounds = 800, 160
+		guessers, lasting = 800, 40*time.Second
 	}
 	n := nodes.Start(t, nodes.Options{Data: t.TempDir(), Root: t.TempDir()})
 	keyed, err := client.LoadConfig(filepath.Join(n.Data, "context.json"))
@@ -65,22 +66,7 @@ func TestLoginsDuringAStorm(t *testing.T) {
 			}
 		})
 	}
-	nodes.Eventually(t, "the storm has begun", func() bool { return strings.Count(n.Log(), "password is wrong") >= 20 })
-	took := map[string][]time.Duration{}
-	for range rounds {
-		for _, config := range []client.Config{n.Config(), keyed} {
-			begin := time.Now()
-			if err := knock(ctx, config); err != nil {
-				t.Errorf("%s during the storm: %v", config.User, err)
-			}
-			took[config.User] = append(took[config.User], time.Since(begin))
-		}
-		_ = osclock.Wait(ctx, 250*time.Millisecond)
-	}
-	for user, all := range took {
-		slices.Sort(all)
-		t.Logf("%s: median %v, slowest %v of %d", user, all[rounds/2], all[rounds-1], rounds)
-	}
+	overtake(t, n, guessers/2, lasting, n.Config(), keyed)
 	calm()
 	storm.Wait()
 	keyed.LoginKey = ""
@@ -89,6 +75,31 @@ func TestLoginsDuringAStorm(t *testing.T) {
 		t.Errorf("after the storm: %v", err)
 	}
 	t.Logf("after the storm, without the key: %v", time.Since(begin))
+}
+
+// overtake logs in with each configuration, three times or more. A login that stood in line would see all who wait refused before it.
+func overtake(t *testing.T, n *nodes.Node, waiting int, lasting time.Duration, configs ...client.Config) {
+	t.Helper()
+	refused := func() int { return strings.Count(n.Log(), "session refused") }
+	nodes.Eventually(t, "the storm has begun", func() bool { return refused() >= 20 })
+	took, ahead := map[string][]time.Duration{}, map[string][]int{}
+	for round, end := 0, time.Now().Add(lasting); round < 3 || time.Now().Before(end); round++ {
+		for _, c := range configs {
+			before, begin := refused(), time.Now()
+			if err := knock(t.Context(), c); err != nil {
+				t.Errorf("%s during the storm: %v", c.User, err)
+			}
+			took[c.User], ahead[c.User] = append(took[c.User], time.Since(begin)), append(ahead[c.User], refused()-before)
+		}
+		_ = osclock.Wait(t.Context(), lasting/160)
+	}
+	for user, all := range took {
+		slices.Sort(all)
+		t.Logf("%s: median %v, slowest %v of %d", user, all[len(all)/2], all[len(all)-1], len(all))
+		if slices.Min(ahead[user]) >= waiting {
+			t.Errorf("%s waited for %v wrong attempts", user, ahead[user])
+		}
+	}
 }
 
 func TestAdvertisedNamesAreCertified(t *testing.T) {

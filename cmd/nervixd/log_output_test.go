@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"io"
+	"regexp"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestALogThatIsNotReadHoldsNobodyUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		log, err := nodeLogger(w, "text")
+		if err != nil {
+			t.Fatal(err)
+		}
+		begin := time.Now()
+		for i := range 10 {
+			log.Info("unread", "n", i)
+		}
+		if took := time.Since(begin); took != logPatience {
+			t.Errorf("ten lines took %v", took)
+		}
+		read := make(chan []byte)
+		go func() { text, _ := io.ReadAll(r); read <- text }()
+		synctest.Wait()
+		log.Info("again")
+		_ = w.Close()
+		if text := <-read; !regexp.MustCompile(`^.*n=0\n.*lines=9\n.*again\n$`).Match(text) {
+			t.Errorf("the log is\n%s", text)
+		}
+	})
+}
