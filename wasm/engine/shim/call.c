@@ -252,14 +252,29 @@ static void report(nv_inst *i, nv_res *r) {
   r->next_handle = i->next_handle;
 }
 
-void nv_run(nv_inst *i, const nv_req *q, const void *payload, nv_res *r) {
-  memset(r, 0, sizeof *r);
-  if (q->begin) begin(i, q);
+struct operation {
+  nv_inst *inst;
+  const nv_req *req;
+  const void *payload;
+  nv_res *res;
+};
+
+static void operate(void *argument) {
+  const struct operation *o = argument;
+  nv_inst *i = o->inst;
+  const nv_req *q = o->req;
+  nv_res *r = o->res;
   if (!q->ask || grant(i, q, r)) {
-    if (q->deliver && q->alloc) memcpy((void *)r->grant, payload, q->alloc);
+    if (q->deliver && q->alloc) memcpy((void *)r->grant, o->payload, q->alloc);
     if (q->entry != NV_NONE) enter(i, q, r);
   }
   if (r->status == NV_TRAP && !r->reason_len) last_words(i, r);
+}
+
+void nv_run(nv_inst *i, const nv_req *q, const void *payload, nv_res *r) {
+  memset(r, 0, sizeof *r);
+  if (q->begin) begin(i, q);
+  if (!nv_with_stack(operate, &(struct operation){i, q, payload, r})) r->status = NV_MEMORY_OS;
   report(i, r);
 }
 
@@ -303,6 +318,18 @@ static bool start(nv_inst *i, nv_module *m, nv_res *r) {
   return !i->has_initialize || call(i, r, NV_INITIALIZE, v, 0);
 }
 
+struct instantiation {
+  nv_inst *inst;
+  nv_module *module;
+  nv_res *res;
+  bool ok;
+};
+
+static void instantiate(void *argument) {
+  struct instantiation *x = argument;
+  x->ok = start(x->inst, x->module, x->res);
+}
+
 nv_inst *nv_instantiate(nv_module *m, const nv_req *q, nv_res *r) {
   memset(r, 0, sizeof *r);
   nv_inst *i = calloc(1, sizeof *i);
@@ -318,9 +345,10 @@ nv_inst *nv_instantiate(nv_module *m, const nv_req *q, nv_res *r) {
   i->ctx = wasmtime_store_context(i->store);
   wasmtime_store_limiter(i->store, -1, NV_STORE_TABLE_ELEMENTS, 1, NV_STORE_TABLES, NV_STORE_MEMORIES);
   begin(i, q);
-  bool ok = start(i, m, r);
+  struct instantiation x = {i, m, r, false};
+  if (!nv_with_stack(instantiate, &x)) r->status = NV_MEMORY_OS;
   report(i, r);
-  if (ok) return i;
+  if (x.ok) return i;
   nv_inst_delete(i);
   r->timeouts = 0;
   r->ntimeouts = 0;

@@ -187,10 +187,22 @@ static nv_module *finish(nv_engine *e, wasmtime_error_t *error, wasmtime_module_
   return m;
 }
 
+struct compilation {
+  nv_engine *engine;
+  const void *wasm;
+  size_t size;
+  wasmtime_module_t *module;
+  wasmtime_error_t *error;
+};
+
+static void compile(void *argument) {
+  struct compilation *c = argument;
+  c->error = wasmtime_module_new(c->engine->engine, c->wasm, c->size, &c->module);
+}
+
 nv_module *nv_module_compile(nv_engine *e, const void *wasm, size_t n, char **message) {
-  wasmtime_module_t *module = NULL;
-  wasmtime_error_t *error = wasmtime_module_new(e->engine, wasm, n, &module);
-  return finish(e, error, module, message);
+  struct compilation c = {e, wasm, n, NULL, NULL};
+  return nv_with_stack(compile, &c) ? finish(e, c.error, c.module, message) : NULL;
 }
 
 nv_module *nv_module_load(nv_engine *e, const void *code, size_t n, char **message) {

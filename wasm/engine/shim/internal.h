@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What engine.c and call.c share.
+// What the C files share.
 #ifndef NV_INTERNAL_H
 #define NV_INTERNAL_H
 
@@ -52,6 +52,8 @@ char *nv_trap_text(wasm_trap_t *trap);
 // The creator's callback: linear memory for the instance that this thread instantiates.
 wasmtime_error_t *nv_create_memory(void *env, const wasm_memorytype_t *ty, size_t minimum, size_t maximum, size_t reserved, size_t guard,
                                    wasmtime_linear_memory_t *ret);
+// Runs work on this thread, on a stack with room for a guest. False if the system has no memory for one; work has not run then.
+bool nv_with_stack(void (*work)(void *), void *argument);
 // The host functions.
 char *nv_define_imports(wasmtime_linker_t *linker);
 
