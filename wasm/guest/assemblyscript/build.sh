@@ -8,7 +8,7 @@ set -euo pipefail
 dir="${1:?usage: build.sh DIR [NAME]}"
 asc="${ASC:-node_modules/.bin/asc}"
 [[ -n "$(command -v "$asc")" ]] || { echo "build.sh: the compiler is not installed: run npm install in $PWD" >&2; exit 3; }
-names=(first reference tests/mirror)
+names=(first reference sessions tests/mirror)
 [[ -z "${2:-}" ]] || names=("$2")
 mkdir -p "$dir/tests"
 

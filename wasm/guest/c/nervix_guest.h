@@ -215,6 +215,9 @@ void nv_hold(nv_held *held, nv_entry entry);
 uint32_t nv_held_count(const nv_held *held);
 /* Lent until the next nv_hold or nv_held_clear. */
 nv_entry nv_held_entry(const nv_held *held, uint32_t i);
+/* Lends one entry that stands for all held ones, for the row of a window or session: when that row fails, all its inputs do.
+ * Input columns are read from entry `source`; the guest panics if there is none. Lent until the next nv_hold or nv_held_clear. */
+nv_entry nv_held_merged(const nv_held *held, uint32_t source);
 void nv_held_clear(nv_held *held);
 
 /* Values by row. The row is below rows, and the function is that of the column's type; the guest panics otherwise. A null reads as anything. */
@@ -1245,6 +1248,13 @@ nv_entry nv_held_entry(const nv_held *held, uint32_t i) {
   if (i >= nv_held_count(held)) nv_panic("entry %u of %u held ones", i, nv_held_count(held));
   const nv__held_entry *e = (const nv__held_entry *)(const void *)held->entries_.data + i;
   nv_entry entry = {(const uint64_t *)(const void *)held->tokens_.data + e->first, e->count, e->has_source != 0, e->source};
+  return entry;
+}
+
+nv_entry nv_held_merged(const nv_held *held, uint32_t source) {
+  nv_entry entry = nv_held_entry(held, source);
+  entry.tokens = (const uint64_t *)(const void *)held->tokens_.data;
+  entry.count = held->tokens_.size / 8;
   return entry;
 }
 

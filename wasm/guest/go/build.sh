@@ -8,7 +8,7 @@
 # recipe for TinyGo, whose modules are small.
 set -euo pipefail
 dir="${1:?usage: build.sh DIR [NAME]}"
-names=(reference first tests/mirror)
+names=(reference first sessions tests/mirror)
 [[ -z "${2:-}" ]] || names=("$2")
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT

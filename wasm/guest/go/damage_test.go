@@ -63,6 +63,11 @@ func TestDamagedInput(t *testing.T) {
 		}
 	}
 	b := began(t, reading(), wideInit())
+	for _, at := range []int{0, 1, 2, 3, 8, 9, 10, 11} { // a changed size prefix or identifier is never harmless
+		bad := append([]byte(nil), good...)
+		bad[at] ^= 1
+		b.refuses(b.deliver(b.ProcessBatch, bad), BadMessage, "the input message is damaged or of another kind")
+	}
 	b.refuses(b.deliver(b.ProcessBatch, append(good, 0)), BadMessage, "the input message is damaged or of another kind")
 	b.refuses(b.deliver(b.ProcessBatch, encodeInit(wideInit())), BadMessage, "the input message is damaged or of another kind")
 	other := plainInit()

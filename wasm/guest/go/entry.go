@@ -49,6 +49,14 @@ func (h *Held) Entry(i int) Entry {
 	return Entry{h.tokens[e.first : e.first+e.count : e.first+e.count], e.source, e.hasSource}
 }
 
+// Merged lends one entry that stands for all held ones, for the row of a window or session: when that row fails, all its inputs do.
+// Input columns are read from entry source; the guest panics if there is none. It is lent until the next Hold or Clear.
+func (h *Held) Merged(source int) Entry {
+	e := h.Entry(source)
+	e.tokens = h.tokens
+	return e
+}
+
 // Clear forgets all and keeps the room.
 func (h *Held) Clear() { h.tokens, h.entries = h.tokens[:0], h.entries[:0] }
 

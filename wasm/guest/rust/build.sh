@@ -29,7 +29,7 @@ work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
 flags=(--edition 2021 --target "$target" -C opt-level=3 -C panic=abort -C codegen-units=1 -C embed-bitcode=yes)
 "$rustc" "${flags[@]}" --crate-type rlib --crate-name nervix_guest --cfg 'feature="std"' src/lib.rs -o "$work/libnervix_guest.rlib"
-names=(first reference tests/mirror)
+names=(first reference sessions tests/mirror)
 [[ -z "${2:-}" ]] || names=("$2")
 mkdir -p "$dir/tests"
 

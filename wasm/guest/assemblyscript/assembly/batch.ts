@@ -47,6 +47,13 @@ export class Held {
     return new Entry(this.tokens.ptr + load<u32>(at, 8), load<u32>(at, 12), load<u32>(at, 16) != 0, load<u64>(at));
   }
 
+  // Lends one entry that stands for all held ones, for the row of a window or session: when that row fails, all its inputs do.
+  // Input columns are read from entry `source`; the guest panics if there is none. It is lent until the next hold or clear.
+  merged(source: i32): Entry {
+    const e = this.entry(source);
+    return new Entry(this.tokens.ptr, this.tokens.size / 8, e.hasSource, e.source);
+  }
+
   // Forgets all and keeps the room.
   clear(): void {
     this.tokens.clear();

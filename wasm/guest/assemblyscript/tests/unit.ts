@@ -750,6 +750,7 @@ export function testDamagedInput(): void {
     bad.add(good.ptr, good.size);
     bad.put8(i, <u32>load<u8>(good.ptr + i) ^ 0x81);
     const code = nervix_process_batch(place(bad), bad.size);
+    if (i < 4 || (i >= 8 && i < 12)) check(code == -5, "byte " + i.toString() + " of size prefix or identifier is not judged");
     check(code <= 0 && (code == 0) == (reasonLength() == 0), "byte " + i.toString() + ": " + code.toString() + " " + reason());
     nervix_clear_global_error();
     check(nervix_process_batch(place(good), i) < 0, i.toString() + " bytes are taken");

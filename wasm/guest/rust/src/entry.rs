@@ -54,6 +54,12 @@ impl Held {
         Entry { tokens: &self.tokens[first..end], source }
     }
 
+    /// Lends one entry that stands for all held ones, for the row of a window or session: when that row fails, all its inputs do.
+    /// Input columns are read from entry `source`; the guest panics if there is none.
+    pub fn merged(&self, source: usize) -> Entry<'_> {
+        Entry { tokens: &self.tokens, source: self.entry(source).source }
+    }
+
     /// Forgets all and keeps the room.
     pub fn clear(&mut self) {
         self.tokens.clear();

@@ -323,6 +323,13 @@ fn damaged_inputs_are_refused() {
         assert!(b.deliver(Entrance::Batch, &good[..at]) < 0, "{} of {} bytes are taken", at, good.len());
         b.fake.borrow_mut().reason.clear();
     }
+    // A changed size prefix or identifier is never harmless.
+    for at in (0..4).chain(8..12) {
+        let mut bad = good.clone();
+        bad[at] ^= 1;
+        let code = b.deliver(Entrance::Batch, &bad);
+        b.refuses(code, -5, "the input message is damaged or of another kind");
+    }
     let code = b.deliver(Entrance::Batch, &good);
     b.ok(code);
     let message = encode_init(&b.desc);
