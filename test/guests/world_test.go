@@ -229,9 +229,14 @@ func (a *arena) feed(items ...item) {
 		b.Write(line)
 		b.WriteByte('\n')
 	}
+	a.write(b.String())
+}
+
+func (a *arena) write(text string) {
+	a.t.Helper()
 	f, err := os.OpenFile(a.at+"/in.ndjson", os.O_APPEND|os.O_WRONLY, 0)
 	if err == nil {
-		_, err = f.WriteString(b.String())
+		_, err = f.WriteString(text)
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
