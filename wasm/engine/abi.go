@@ -56,7 +56,8 @@ func (e Export) String() string {
 // Signature is the export's type. e is not NoExport.
 func (e Export) Signature() protocol.Function { return exportTable[e] }
 
-// Op is the kind of a logical operation. It decides what the guest may ask the host for (W-162, W-233).
+// Op is the kind of a logical operation. It decides what the guest may ask the host for: a reset only in a callback, no timeout
+// during a save or restore (W-162, W-233).
 type Op uint8
 
 // The operations. OpInstantiate is begun by the engine itself.

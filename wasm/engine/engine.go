@@ -122,7 +122,7 @@ func (e *Engine) Usage() Usage {
 	return u
 }
 
-// Modules is the number of modules that are compiled or being compiled (W-005).
+// Modules is the number of modules that are compiled or being compiled; each is kept while a processor uses it (W-005).
 func (e *Engine) Modules() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()

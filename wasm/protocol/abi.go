@@ -77,7 +77,7 @@ func GlobalErrorExports() []Function {
 	return []Function{{ExportGlobalErrorPtr, nil, status}, {ExportGlobalErrorLen, nil, status}, {ExportClearGlobalError, nil, status}}
 }
 
-// Codes with a fixed meaning (gaps 1.1). Every other negative code of a guest is a plain rejection (W-033).
+// Codes with a fixed meaning. Every other negative code of a guest is a plain rejection (W-033).
 const (
 	// CodeSnapshotRejected is the verdict of nervix_load_state that the saved bytes are not a snapshot it can decode.
 	CodeSnapshotRejected int32 = -7

@@ -66,7 +66,8 @@ const (
 	bytesPerRow   = rowBytes + 4
 )
 
-// InputEncoder writes the input envelopes of one processor (W-061, W-086). It holds at most one message at a time, between Prepare and
+// InputEncoder writes the input envelopes of one processor: an Arrow batch, and one fresh token a row (W-061, W-086).
+// It holds at most one message at a time, between Prepare and
 // the next Prepare, and belongs to one caller at a time.
 type InputEncoder struct {
 	schema  []byte // the encoded schema message

@@ -28,7 +28,7 @@ type Column struct {
 	Index  uint32
 }
 
-// Output is a verified output envelope (W-062). It shares the memory of its message.
+// Output is a verified output envelope: generated columns, and the routed outputs that share them (W-062). It shares the memory of its message.
 type Output struct {
 	// Generated is the Arrow IPC stream of the generated batch, not yet judged; empty if there is none.
 	Generated []byte

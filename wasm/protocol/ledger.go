@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
-// Ledger knows the tokens of one guest instance: which were issued, and which were decided (W8). Tokens count up over the inputs of the
+// Ledger knows the tokens of one guest instance: which were issued, and which were decided. Tokens count up over the inputs of the
 // instance, so a batch is a range of them. It dies with the instance; the ledger of the next instance of the branch begins behind it
 // (Next), so that a token a guest kept in its state is unknown there (W-102).
 type Ledger struct {
@@ -236,7 +236,7 @@ func (l *Ledger) carry(token uint64) (*held, int, error) {
 	return b, row, nil
 }
 
-// decide notes a terminal decision (W-104, W-107).
+// decide notes a terminal decision: a token has at most one, and none if a row carries it (W-104, W-107).
 func (l *Ledger) decide(set Tokens, fate Fate) error {
 	for i := range set.Len() {
 		token := set.At(i)

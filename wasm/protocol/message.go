@@ -20,7 +20,7 @@ const (
 	headerBytes = 12 // size prefix, root offset, identifier
 )
 
-// Class is the way in which a message is wrong (gaps 1.8), in the order in which a message meets them.
+// Class is the way in which a message is wrong, in the order in which a message meets them.
 type Class uint8
 
 // The classes.

@@ -141,7 +141,7 @@ func (p *poolReader) prepare(message []byte) error {
 	return nil
 }
 
-// carried says whether a column of this type may be generated (W-068).
+// carried says whether a column of this type may be generated: only types that a relay can carry (W-068).
 func carried(t arrow.DataType) bool {
 	switch t := t.(type) {
 	case *arrow.ListType:

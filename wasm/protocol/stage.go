@@ -13,7 +13,7 @@ import (
 // Stage says what failed, in the words of diagnostics (W-253).
 type Stage string
 
-// The stages, in the order of gaps 1.2.
+// The stages, each with the name that diagnostics print.
 const (
 	StageCompilation      Stage = "module compilation"
 	StageInstantiation    Stage = "instantiation"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package wasmproc runs WASM processors: each concrete branch has one guest instance, whose callbacks are worked one after the other
-// (nspl 15.7; W1 to W9, W14, W18, W19, W21). The guest engine, the store of checkpoints and the coordinator of resets are ports; the adapter
+// (docs/adr/0006-guest-calls.md). The guest engine, the store of checkpoints and the coordinator of resets are ports; the adapter
 // of the engine is wasm/instances.
 //
 // The way of one callback (W-186): run, read all output, validate it as a whole, dispatch rows and hold back the success of what was decided,

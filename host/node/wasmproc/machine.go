@@ -192,7 +192,7 @@ func (m *machine) step(e event) effects {
 	case m.phase == absent && e.kind == evWork:
 		return m.begin(e)
 	case m.phase == resetting && e.kind == evWork:
-		return doNackWork | doFinish // gaps 1.7.16
+		return doNackWork | doFinish // the branch accepts nothing until its new lifetime is durable
 	case m.phase == loading && e.kind == evLoaded:
 		return m.loaded(e)
 	case m.phase == creating && e.kind == evCreated:

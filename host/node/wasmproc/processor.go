@@ -41,7 +41,7 @@ type Config struct {
 	Lifetimes Lifetimes
 	// Resets is nil on a node without a coordinator: NoResets.
 	Resets Resets
-	// DomainType is told to guests (W-053).
+	// DomainType is told to guests as descriptive text that nothing depends on (W-053).
 	DomainType string
 	// Recycling says when instances are replaced for their memory.
 	Recycling Recycling

@@ -15,7 +15,8 @@ import (
 // errorsKept is how many runtime errors a processor remembers.
 const errorsKept = 16
 
-// RuntimeError is one reported failure. Message has the shape of W-246 where a guest, its module or its checkpoint failed; that shape has no place for
+// RuntimeError is one reported failure. Message names processor, stage, branch, module and cause in a fixed shape (W-246) where a guest, its
+// module or its checkpoint failed; that shape has no place for
 // the module's content and the row, which stand beside it (A01).
 type RuntimeError struct {
 	At      vtime.UTC

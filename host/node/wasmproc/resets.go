@@ -7,7 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Resets replaces state lifetimes (W11, W12).
+// Resets replaces state lifetimes: a branch gives up its saved state and begins with a fresh guest.
 type Resets interface {
 	// Request asks for a new lifetime of the state at p, because its guest asked. If it gives pending, done is called once, later and from any
 	// goroutine; nil means that the new lifetime is durable. The branch keeps its lifetime if there is an error.
