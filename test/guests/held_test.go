@@ -120,7 +120,8 @@ func TestARowThatStandsForSeveralInputs(t *testing.T) {
 			a.more(click(5))
 			a.Do("START")
 			a.holding("visits", 5)
-			a.Do("STOP", "START")
+			a.Do("STOP")
+			a.Do("START")
 			a.settled()
 			got := lines[session](t, a.at+"/out.ndjson")
 			if len(got) != 1 || got[0].User != "u" || got[0].Clicks != 5 || !strings.HasPrefix(got[0].Last, "2026-07-01T12:00:05") {

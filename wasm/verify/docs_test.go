@@ -44,15 +44,15 @@ func code(t *testing.T, name, comment string) string {
 	return rest
 }
 
-// What docs/guests.md shows is what there is: the first guest and its schemas are the committed files, the statements parse, the table of
+// What the pages about guests show is what there is: the first guest and its schemas are the committed files, the statements parse, the table of
 // checks is that of the kit, and the C compiles.
 func TestGuestsPage(t *testing.T) {
-	text := page(t, "guests.md")
+	text := page(t, "guests.md") + page(t, "guest-reference.md")
 	c, statements := blocks(text, "c"), blocks(text, "nspl")
 	if len(c) != 3 || len(statements) != 2 {
 		t.Fatalf("%d blocks of C, %d of NSPL", len(c), len(statements))
 	}
-	if d := difference(code(t, "first.c", "//"), c[0]); d != "" {
+	if d := difference(code(t, "first.c", "//"), c[1]); d != "" {
 		t.Errorf("the first guest: %s", d)
 	}
 	if d := difference(code(t, "first.nspl", "--"), statements[0]); d != "" {
