@@ -61,7 +61,7 @@ func (n *node) openGuests() error {
 	profile := asked.Resolve(lim.Stores)
 	n.guests, err = engine.New(engine.Config{
 		Profile: profile, Limits: lim, CacheDir: cache, Compiler: guestCompiler(profile, lim), Observe: n.moduleReady,
-		Crowding: func() float64 { return float64(lanes.AllAway()) / float64(runtime.GOMAXPROCS(0)) },
+		Crowding: func() float64 { return float64(lanes.Awaited()) / float64(runtime.GOMAXPROCS(0)) },
 	}, shim.Open)
 	if err != nil {
 		return err

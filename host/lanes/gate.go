@@ -14,9 +14,10 @@ import (
 
 // Gate counts the long sections of one owner, which can thus bound its own.
 type Gate struct {
-	away  atomic.Int32 // len(stays), for a look without the lock
-	mu    sync.Mutex
-	stays []stay // oldest first
+	away      atomic.Int32 // len(stays), for a look without the lock
+	mu        sync.Mutex
+	stays     []stay // oldest first
+	abandoned bool
 }
 
 type stay struct {
@@ -42,12 +43,34 @@ func (g *Gate) add(s Section) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.stays = append(g.stays, stay{s, osclock.Mono()})
-	g.away.Add(1)
+	g.count(1)
 }
 
 func (g *Gate) remove(s Section) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.stays = slices.DeleteFunc(g.stays, func(x stay) bool { return x.section == s })
-	g.away.Add(-1)
+	g.count(-1)
 }
+
+func (g *Gate) count(n int32) {
+	g.away.Add(n)
+	if !g.abandoned {
+		awaited.Add(n)
+	}
+}
+
+// Abandon says that the results of the gate's sections are of no use any more. It is final.
+func (g *Gate) Abandon() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.abandoned {
+		g.abandoned = true
+		awaited.Add(-g.away.Load())
+	}
+}
+
+var awaited atomic.Int32
+
+// Awaited is the sum of Away over all gates of the process that are not abandoned.
+func Awaited() int { return int(awaited.Load()) }

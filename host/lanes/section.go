@@ -26,9 +26,6 @@ const (
 // allAway is the sum of Away over all executors: threads and cores belong to the process.
 var allAway atomic.Int32
 
-// AllAway is the number of tasks of the process that are in a section while their lane went on.
-func AllAway() int { return int(allAway.Load()) }
-
 // Section is a stay of a task outside of its lane.
 type Section struct {
 	lane *Lane

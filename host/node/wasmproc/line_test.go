@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 )
 
@@ -70,6 +71,22 @@ func TestLoopingBranchesHoldUpNoOther(t *testing.T) {
 			if most := b.mostAway(loops, time.Second); most > bound {
 				b.T.Fatalf("%d loop at a time, want at most %d", most, bound)
 			}
+		}
+	})
+}
+
+// Long calls crowd the node, which gives each more time, only until their processor ends.
+func TestCallsOfAnEndedProcessorAreNotAwaited(t *testing.T) {
+	run(t, 2, watch+logs, lasting, func(b *bench) {
+		b.each(8, "10s")
+		b.pass(time.Second)
+		before := lanes.Awaited()
+		go b.stop()
+		b.pass(time.Second)
+		during := lanes.Awaited()
+		b.pass(10 * time.Second)
+		if after := lanes.Awaited(); before != 8 || during != 0 || after != 0 {
+			b.T.Fatalf("awaited: %d, %d after the end, %d after the calls", before, during, after)
 		}
 	})
 }

@@ -95,6 +95,9 @@ func (p *Processor) Recheck() {
 // End ends every branch and fails what they hold; a guest in a call ends when the call returns. The node must be closed and abandoned before. It waits
 // until nothing of the processor is left, then the module is released, or until ctx ends; the rest happens then by itself.
 func (p *Processor) End(ctx context.Context, reason error) error {
+	for of := range standings {
+		p.lines[of].gate.Abandon() // calls that loop on win no more time by being many
+	}
 	p.mu.Lock()
 	if p.mu.ending != nil {
 		over := p.mu.over
