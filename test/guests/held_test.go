@@ -109,7 +109,8 @@ func TestARowThatStandsForSeveralInputs(t *testing.T) {
 		User, Last string
 		Clicks     int
 	}
-	for _, kit := range []string{"c", "go", "rust", "assemblyscript"} {
+	kits := []string{"c", "rust", "assemblyscript", "go"} // a module of Go compiles for seconds; its kit has TestMergedEntry
+	for _, kit := range kits[:soak(3, 4)] {
 		t.Run(kit, func(t *testing.T) {
 			w := start(t)
 			a := pipeline{module: sessionsOf(t, kit), input: "user STRING, page STRING OPTIONAL, at DATETIME", relay: "sessions",

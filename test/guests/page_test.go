@@ -29,14 +29,15 @@ func TestFirstGuestOfThePage(t *testing.T) {
 		}
 	}
 	clone := t.TempDir()
+	moved := strings.NewReplacer("/tmp/numbers", clone+"/numbers").Replace
 	for _, name := range []string{"positive.c", "schemas.nspl", "pipeline.nspl", "values.ndjson", "../../wasm/guest/c/nervix_guest.h"} {
-		nodes.WriteFile(t, filepath.Join(clone, "examples/guest", name), nodes.ReadFile(t, "../../examples/guest/"+name))
+		nodes.WriteFile(t, filepath.Join(clone, "examples/guest", name), []byte(moved(string(nodes.ReadFile(t, "../../examples/guest/"+name)))))
 	}
 	if err := os.Symlink(filepath.Dir(nodes.Built().Daemon), clone+"/bin"); err != nil {
 		t.Fatal(err)
 	}
-	out := nodes.RunCommand(t, clone, exec.Command("sh", "-ec", block("sh")))
-	if got := lines[struct{ Value int }](t, clone+"/examples/guest/kept.ndjson"); out.Code != 0 || len(got) != 2 || got[0].Value != 3 || got[1].Value != 7 {
+	out := nodes.RunCommand(t, clone, exec.Command("sh", "-ec", moved(block("sh"))))
+	if got := lines[struct{ Value int }](t, clone+"/numbers/kept.ndjson"); out.Code != 0 || len(got) != 2 || got[0].Value != 3 || got[1].Value != 7 {
 		t.Errorf("came %v: %+v", got, out)
 	}
 }
