@@ -25,8 +25,8 @@ test:
 	$(GO) test -race -tags invariants -count=1 -timeout 20m ./...
 
 lint:
-	$(GO) vet ./...
-	$(GO) tool -modfile=tools/go.mod staticcheck ./...
+	$(GO) vet -tags capi ./...
+	$(GO) tool -modfile=tools/go.mod staticcheck -tags capi ./...
 
 # cgo is fenced into wasm/engine/shim, its yardstick and capi; all else builds without a C compiler.
 nocgo:
@@ -61,9 +61,12 @@ bench-out/python/ready: bench/ndjson/requirements.txt
 	bench-out/python/bin/pip install --quiet -r $<
 	@touch $@
 
+# The C library: capi, dist, capi-test, capi-lint, bench-capi.
+include capi/capi.mk
+
 licenses:
 	@cd tools && $(GO) build -o ../$(BIN)/licenses ./licenses
-	@$(BIN)/licenses ./cmd/... ./connectors/...
+	@$(BIN)/licenses ./cmd/... ./connectors/... ./capi
 
 clean:
-	rm -rf $(BIN) demo-out bench-out
+	rm -rf $(BIN) dist demo-out bench-out

@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+# The targets of the C library; the Makefile includes this file.
+CAPI_VERSION = $(shell sed -n 's/^.define NX_VERSION "\(.*\)"/\1/p' include/nervix/nervix.h)
+CAPI_DIST    = libnervix-$(CAPI_VERSION)-linux-$(shell $(GO) env GOARCH)
+CAPI_SOURCES = $(wildcard capi/*.c capi/objects.h capi/memcheck.h capi/ctest/*.[ch] capi/ctest/*.cpp examples/capi/*.c examples/capi/*.cpp bench/capi/*.c)
+CAPI_WARN    = -fsyntax-only -Wall -Wextra -Wshadow -Werror -Iinclude -isystem $(BIN)/capi-lint
+CAPI_TEST    = cd test/capi && NERVIX_PREFIX="$(abspath $(BIN))/capi" NERVIX_PROGRAMS="$(abspath $(BIN))" \
+               NERVIX_ARCHIVE="$(CURDIR)/dist/$(CAPI_DIST).tar.gz" "$(abspath $(BIN))/capi.test"
+
+MAKEFLAGS += --no-print-directory
+
+.PHONY: capi dist capi-driver capi-test capi-lint bench-capi
+
+# A prefix that may be moved. CMake's cache holds absolute paths, so that of a tree that was moved or copied is dropped.
+capi:
+	@grep -qsxF 'CMAKE_HOME_DIRECTORY:INTERNAL=$(CURDIR)' $(BIN)/capi-build/CMakeCache.txt || rm -rf $(BIN)/capi-build
+	cmake -S . -B $(BIN)/capi-build -DCMAKE_INSTALL_MESSAGE=NEVER -DNERVIX_GO="$$(command -v $(GO))"
+	cmake --build $(BIN)/capi-build
+	cmake --install $(BIN)/capi-build --prefix "$(abspath $(BIN))/capi"
+
+dist: capi
+	@mkdir -p dist
+	tar -C $(BIN) --owner=0 --group=0 --sort=name --transform 's,^capi,$(CAPI_DIST),' -czf dist/$(CAPI_DIST).tar.gz capi
+
+capi-driver: build capi
+	$(GO) test -c -vet=off -tags capi -o $(BIN)/capi.test ./test/capi
+
+# CAPI_FLAGS goes to the test binary, for example CAPI_FLAGS='-test.run Valgrind/clocks -test.v'.
+capi-test: capi-driver dist
+	@$(CAPI_TEST) -test.timeout 15m $(CAPI_FLAGS)
+
+bench-capi: capi-driver
+	@$(CAPI_TEST) -test.run '^$$' -test.bench Library -test.benchtime 1x
+
+# Layout, the warnings of both compilers, and clang's static analyser over what is shipped. misuse.c is whole only inside its test.
+capi-lint:
+	clang-format --dry-run -Werror $(CAPI_SOURCES) include/nervix/nervix.hpp
+	@mkdir -p $(BIN)/capi-lint
+	cd capi && $(GO) tool cgo -objdir "$(abspath $(BIN))/capi-lint" exports.go
+	for cc in gcc clang; do \
+	  $$cc $(CAPI_WARN) -Icapi $(filter-out %/misuse.c,$(filter %.c,$(CAPI_SOURCES))) && $$cc $(CAPI_WARN) -std=c++17 $(filter %.cpp,$(CAPI_SOURCES)) || exit 1; \
+	done
+	clang --analyze --analyzer-output text -Xclang -analyzer-werror -Iinclude -Icapi -I$(BIN)/capi-lint capi/*.c examples/capi/*.c

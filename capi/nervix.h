@@ -1,0 +1,1 @@
+../include/nervix/nervix.h

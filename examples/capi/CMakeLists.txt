@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+# Part of the library's build, or a project of its own: cmake -S examples/capi -B B -DCMAKE_PREFIX_PATH=PREFIX
+cmake_minimum_required(VERSION 3.15)
+project(nervix_examples LANGUAGES C)
+
+if(NOT TARGET nervix::nervix)
+  find_package(nervix 1 REQUIRED)
+endif()
+
+function(nervix_example name source)
+  add_executable(${name} ${source})
+  target_link_libraries(${name} PRIVATE nervix::nervix)
+  set_target_properties(${name} PROPERTIES CXX_STANDARD 17 INSTALL_RPATH "$ORIGIN/../lib")
+  install(TARGETS ${name} DESTINATION examples)
+endfunction()
+
+nervix_example(execute execute.c)
+nervix_example(clock clock.c)
+nervix_example(loop loop.c)
+
+include(CheckLanguage)
+check_language(CXX)
+if(CMAKE_CXX_COMPILER)
+  enable_language(CXX)
+  nervix_example(clock_cpp clock.cpp)
+endif()

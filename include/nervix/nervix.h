@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Client library for Nervix. C99, C11, C++17.
+ *
+ * Result   NX_OK: done. Above 0: nothing happened, and there is no error object. Below 0: failed, and *err says why; err may be NULL.
+ * Out      Objects are written on NX_OK, else set to NULL. The caller releases them. Numbers are written on NX_OK only.
+ * Time     Nanoseconds. Instants count from 1970 and may be negative. A timeout of 0 does not wait; NX_FOREVER has no end.
+ * Next     nx_..._next waits through lost connections: they are no failure of it.
+ * Text     UTF-8 with a NUL. What a function returns belongs to the object it was asked of, and lives as long.
+ * domain   NULL is the domain of the session: the setting "domain", or that of the last USE.
+ * Threads  Every function may be called from any thread. Release an object once, when no call uses it any more; NULL is allowed.
+ * Misuse   NULL or a released object where one is needed: NX_ERR_ARGUMENT, or from a function without a status 0, -1, NULL or "".
+ *          The last 1,024 released objects are recognised; that is to find mistakes, not to build on.
+ * ..._fd   A descriptor that is readable while there is something to take, or the end to learn. Poll it; never read, write or close it.
+ * fork     The child gets NX_ERR_FORKED from everything but releases, until it calls exec.
+ */
+#ifndef NERVIX_NERVIX_H
+#define NERVIX_NERVIX_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define NX_VERSION "1.0.0"
+const char *nx_version(void); /* of the loaded library */
+
+#define NX_FOREVER ((int64_t)-1)
+#define NX_SECOND ((int64_t)1000000000)
+
+/* ---- results and errors ---- */
+
+typedef int32_t nx_status;
+enum {
+  NX_OK = 0,
+  NX_TIMEOUT = 1,     /* nothing came in the time given */
+  NX_INTERRUPTED = 2, /* nx_session_interrupt */
+
+  NX_ERR_ARGUMENT = -1, /* a NULL, a released object, a text that cannot be: a defect of the caller */
+  NX_ERR_MEMORY = -2,
+  NX_ERR_FORKED = -3,
+  NX_ERR_INTERNAL = -4, /* a defect of the library; from now on everything but releases answers this */
+  NX_ERR_CONNECT = -10, /* no node was reached, or the connection was lost before anything happened */
+  NX_ERR_TLS = -11,
+  NX_ERR_AUTHENTICATION = -12,
+  NX_ERR_PROTOCOL = -13,
+  NX_ERR_REFUSED = -20,   /* the node said no; nx_error_code tells why */
+  NX_ERR_UNCERTAIN = -21, /* it may have happened; repeat it under nx_error_reference to learn */
+  NX_ERR_ENDED = -22,     /* the session is over; nx_error_code tells why */
+  NX_ERR_STALE = -23,     /* a later generation has taken its place */
+  NX_ERR_CLOCK = -24      /* the clock cannot be read: stopped, uninstalled, unpaced, out of range */
+};
+const char *nx_status_name(nx_status status); /* "NX_ERR_TLS" */
+
+typedef struct nx_error nx_error;
+nx_status nx_error_status(const nx_error *e);
+const char *nx_error_code(const nx_error *e);      /* a stable name, "domain.stopped" */
+const char *nx_error_message(const nx_error *e);   /* one line */
+const char *nx_error_report(const nx_error *e);    /* what `nervix` prints: where in the text, causes, what to do */
+const char *nx_error_reference(const nx_error *e); /* of a statement; else NULL */
+int nx_error_retryable(const nx_error *e);         /* the same call may succeed later */
+void nx_error_release(nx_error *e);
+
+/* ---- session ---- */
+
+typedef struct nx_session nx_session;
+
+/* settings: key, value, key, value, NULL. Without "server" the context file is used that `nervix` would use; NULL is that alone.
+ * Keys: context, server, seeds, ca_file, ca_pem, user, password, domain, program, connect_timeout, idle_timeout, credit; for the
+ * whole library processors, memory_limit. */
+nx_status nx_session_open(const char *const *settings, int64_t timeout_ns, nx_session **out, nx_error **err);
+
+/* on = 1: every function with a timeout, of this session and of what was opened on it, returns NX_INTERRUPTED, also where it waits now;
+ * on = 0: they work again. May be called from a signal handler. */
+void nx_session_interrupt(nx_session *s, int on);
+
+/* Ends the session and everything that was opened on it; those objects still have to be released, in any order. */
+void nx_session_release(nx_session *s);
+
+/* One NSPL statement. reference: NULL, or a UUIDv7 under which it takes effect once, however often it is sent. out may be NULL. */
+typedef struct nx_result nx_result;
+nx_status nx_session_execute(nx_session *s, const char *domain, const char *statement, const char *reference, int64_t timeout_ns,
+                             nx_result **out, nx_error **err);
+const char *nx_result_text(const nx_result *r);    /* for people */
+const char *nx_result_json(const nx_result *r);    /* the data of SHOW, DESCRIBE and LIST; else NULL */
+int nx_result_already_existed(const nx_result *r); /* CREATE IF NOT EXISTS found it */
+void nx_result_release(nx_result *r);
+
+/* ---- domain clocks ---- */
+
+enum { NX_CLOCK_PACED = 1, NX_CLOCK_UNPACED = 2, NX_CLOCK_STOPPED = 3, NX_CLOCK_UNINSTALLED = 4 };
+
+typedef struct nx_clock_mapping { /* of a paced clock */
+  int64_t wall_started_at_ns;     /* UTC at which ... */
+  int64_t logical_start_ns;       /* ... domain time was this */
+  double time_rate;
+  uint64_t period_ns, skew_ns;
+} nx_clock_mapping;
+
+typedef struct nx_clock_tick {
+  uint64_t generation, id; /* id from 1 */
+  int64_t boundary_ns;     /* logical_start_ns + (id - 1) * period_ns */
+  int64_t authority_utc_ns;
+  int64_t node_logical_ns; /* domain time on the serving node when it told */
+} nx_clock_tick;
+
+/* Follows the clock of a domain, over reconnects, until it is detached or the domain removed. May wait for a node that starts. */
+nx_status nx_session_attach_clock(nx_session *s, const char *domain, int64_t timeout_ns, nx_error **err);
+nx_status nx_session_detach_clock(nx_session *s, const char *domain, int64_t timeout_ns, nx_error **err);
+
+/* News of all followed clocks. What is not taken is replaced by what is newer, so a slow reader loses only what is out of date. */
+typedef struct nx_clock_event nx_clock_event;
+enum {
+  NX_CLOCK_EVENT_STATE = 1,       /* generation, state, mapping */
+  NX_CLOCK_EVENT_TICK = 2,        /* generation, tick */
+  NX_CLOCK_EVENT_INTERRUPTED = 3, /* the connection was lost; the clock is attached again on the next */
+  NX_CLOCK_EVENT_REFUSED = 4,     /* attaching it again was refused; refusal, retry */
+  NX_CLOCK_EVENT_ENDED = 5        /* no longer followed; end reason */
+};
+enum { NX_CLOCK_END_DOMAIN_REMOVED = 1 };
+nx_status nx_session_next_clock_event(nx_session *s, int64_t timeout_ns, nx_clock_event **out, nx_error **err);
+int nx_session_clock_fd(const nx_session *s);
+int32_t nx_clock_event_kind(const nx_clock_event *e);
+const char *nx_clock_event_domain(const nx_clock_event *e);
+uint64_t nx_clock_event_generation(const nx_clock_event *e);                  /* 0: the event has none */
+int32_t nx_clock_event_state(const nx_clock_event *e);                        /* 0: the event has none */
+int nx_clock_event_mapping(const nx_clock_event *e, nx_clock_mapping *out);   /* 1: there is one, 0: there is none */
+int nx_clock_event_tick(const nx_clock_event *e, nx_clock_tick *out);         /* the same */
+const char *nx_clock_event_refusal(const nx_clock_event *e, int64_t *retry_ns); /* NULL: the event has none */
+int32_t nx_clock_event_end_reason(const nx_clock_event *e);                   /* 0: the event has none */
+nx_clock_event *nx_clock_event_retain(const nx_clock_event *e);
+void nx_clock_event_release(nx_clock_event *e);
+
+/* The newest clock of a followed domain, at least as new as every event taken. It does not change; ask again after an event. */
+typedef struct nx_domain_clock nx_domain_clock;
+nx_status nx_session_domain_clock(nx_session *s, const char *domain, nx_domain_clock **out, nx_error **err);
+const char *nx_domain_clock_domain(const nx_domain_clock *k);
+uint64_t nx_domain_clock_generation(const nx_domain_clock *k);
+int32_t nx_domain_clock_state(const nx_domain_clock *k);
+int nx_domain_clock_interrupted(const nx_domain_clock *k); /* 1: no connection holds it now, and it may be old */
+int nx_domain_clock_mapping(const nx_domain_clock *k, nx_clock_mapping *out); /* 1: it is paced */
+int nx_domain_clock_tick(const nx_domain_clock *k, nx_clock_tick *out);       /* 1: a tick of this generation is known */
+
+/* The node's own arithmetic. utc_ns: what clock_gettime(CLOCK_REALTIME) says. */
+nx_status nx_domain_clock_logical_at(const nx_domain_clock *k, int64_t utc_ns, int64_t *logical_ns, nx_error **err);
+nx_status nx_domain_clock_wait_ns(const nx_domain_clock *k, int64_t utc_ns, int64_t target_logical_ns, int64_t *wait_ns,
+                                  nx_error **err); /* 0: it is due; fits a timeout */
+/* admitted[i] = 1 when the domain takes an event of the time events_ns[i], else 0. */
+nx_status nx_domain_clock_admits(const nx_domain_clock *k, int64_t utc_ns, const int64_t *events_ns, size_t count, uint8_t *admitted,
+                                 nx_error **err);
+/* Domain time by the newest tick and this host's monotonic clock: for hosts whose UTC is wrong. */
+nx_status nx_domain_clock_logical_by_tick(const nx_domain_clock *k, int64_t *logical_ns, nx_error **err);
+nx_domain_clock *nx_domain_clock_retain(const nx_domain_clock *k);
+void nx_domain_clock_release(nx_domain_clock *k);
+
+/* Waits until domain time reaches a target in this generation, through changes of the clock. NX_ERR_STALE: the generation is over. */
+nx_status nx_session_wait_logical(nx_session *s, const char *domain, uint64_t generation, int64_t target_logical_ns, int64_t timeout_ns,
+                                  nx_error **err);
+
+#ifdef __cplusplus
+}
+#endif
+#endif
