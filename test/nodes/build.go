@@ -21,10 +21,13 @@ var built Programs
 
 // Main builds the programs, runs the tests and removes the programs. NERVIX_RACE=1 builds the daemon with the race detector. NERVIX_PROGRAMS
 // names a folder that `make build` filled; then nothing is built.
-func Main(m *testing.M) {
+func Main(m *testing.M) { os.Exit(Test(m)) }
+
+// Test is Main without the exit: it gives the code.
+func Test(m *testing.M) int {
 	if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {
 		built = Programs{Daemon: filepath.Join(ready, "nervixd"), File: filepath.Join(ready, "connectors", "file")}
-		os.Exit(m.Run())
+		return m.Run()
 	}
 	folder, err := os.MkdirTemp("", "nervix-e2e-")
 	code := 1
@@ -37,7 +40,7 @@ func Main(m *testing.M) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "building the programs under test:", err)
 	}
-	os.Exit(code)
+	return code
 }
 
 // Built gives the programs that Main built.

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * nervix.hpp, and the numbers of nervix.h, which abidiff cannot see because no function has their types. */
+#include "check.h"
+
+#include <nervix/nervix.hpp>
+
+#define STATUS(name, number) CHECK(name == number && !strcmp(nx_status_name(number), #name))
+
+static_assert(NX_FOREVER == -1 && NX_SECOND == 1000000000 && NX_CLOCK_END_DOMAIN_REMOVED == 1);
+static_assert(NX_CLOCK_PACED == 1 && NX_CLOCK_UNPACED == 2 && NX_CLOCK_STOPPED == 3 && NX_CLOCK_UNINSTALLED == 4);
+static_assert(NX_CLOCK_EVENT_STATE == 1 && NX_CLOCK_EVENT_TICK == 2 && NX_CLOCK_EVENT_INTERRUPTED == 3 && NX_CLOCK_EVENT_REFUSED == 4 &&
+              NX_CLOCK_EVENT_ENDED == 5);
+
+static void statuses() {
+  STATUS(NX_OK, 0);
+  STATUS(NX_TIMEOUT, 1);
+  STATUS(NX_INTERRUPTED, 2);
+  STATUS(NX_ERR_ARGUMENT, -1);
+  STATUS(NX_ERR_MEMORY, -2);
+  STATUS(NX_ERR_FORKED, -3);
+  STATUS(NX_ERR_INTERNAL, -4);
+  STATUS(NX_ERR_CONNECT, -10);
+  STATUS(NX_ERR_TLS, -11);
+  STATUS(NX_ERR_AUTHENTICATION, -12);
+  STATUS(NX_ERR_PROTOCOL, -13);
+  STATUS(NX_ERR_REFUSED, -20);
+  STATUS(NX_ERR_UNCERTAIN, -21);
+  STATUS(NX_ERR_ENDED, -22);
+  STATUS(NX_ERR_STALE, -23);
+  STATUS(NX_ERR_CLOCK, -24);
+  SAME(nx_status_name(-25), "unknown status");
+}
+
+int main() {
+  statuses();
+  const char *settings[] = {"connect_timeout", "90s", nullptr};
+  nervix::session s(open_with(settings));
+  s = nervix::make<nervix::session>(nx_session_open, settings, PATIENCE);
+  const auto execute = [&](std::string text) {
+    return nervix::make<nervix::result>(nx_session_execute, s, nullptr, text, nullptr, PATIENCE);
+  };
+  CHECK(strstr(nx_result_text(execute("CREATE DOMAIN shop").get()), "shop"));
+  CHECK(!nervix::make<nervix::clock_event>(nx_session_next_clock_event, s.get(), 0));
+  CHECK(nervix::call(nx_session_attach_clock, s, "shop", PATIENCE));
+  const auto clock = nervix::make<nervix::domain_clock>(nx_session_domain_clock, s, "shop");
+  try {
+    execute(std::string("DROP DOMAIN shop\0_copy", 22));
+    return 1;
+  } catch (const std::invalid_argument &e) {
+    CHECK(strstr(e.what(), "NUL at byte 16"));
+  }
+  try {
+    execute("CREATE DOMAIN shop");
+    return 1;
+  } catch (const nervix::error &e) {
+    const nervix::error copy = e;
+    CHECK(copy.status == NX_ERR_REFUSED && !strcmp(copy.code(), "domain.exists") && strchr(copy.what(), '^'));
+  }
+  s.reset();
+  SAME(nx_domain_clock_domain(clock.get()), "shop");
+  return 0;
+}

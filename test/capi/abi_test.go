@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build capi
+
+package capi
+
+import (
+	"flag"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write the description of the ABI again, after functions were added")
+
+func TestABI(t *testing.T) {
+	t.Parallel()
+	check(t, "symbols", func(t *testing.T) {
+		var exported, inHeader []string
+		for line := range strings.Lines(tool(t, "nm", "-D", "--defined-only", library)) {
+			if name := strings.Fields(line)[2]; name != "NERVIX_1.0" {
+				wantIn(t, name, "@@NERVIX_1.0")
+				exported = append(exported, strings.TrimSuffix(name, "@@NERVIX_1.0"))
+			}
+		}
+		for _, f := range declared(t) {
+			inHeader = append(inHeader, f.name)
+		}
+		slices.Sort(exported)
+		slices.Sort(inHeader)
+		if listed := strings.Fields(source(t, "capi/symbols.txt")); !slices.Equal(exported, listed) || !slices.Equal(inHeader, listed) {
+			t.Errorf("symbols.txt: %v\nlibrary: %v\nheader: %v", listed, exported, inHeader)
+		}
+		for _, mark := range []string{"soname: [libnervix.so.1]", "NODELETE", "NOW"} {
+			wantIn(t, tool(t, "readelf", "-d", library), mark)
+		}
+	})
+	check(t, "abidiff and the prefix of CMake", func(t *testing.T) {
+		const committed = "capi/abi/nervix-1.0.abi"
+		unstripped := variant(t, "-DNERVIX_STRIP=OFF")
+		sameFiles(t, unstripped)
+		described := t.TempDir() + "/built.abi"
+		if *rewrite {
+			described = committed
+		}
+		tool(t, "abidw", "--headers-dir", "include/nervix", "--drop-private-types", "--exported-interfaces-only", "--drop-undefined-syms", "--no-corpus-path",
+			"--no-comp-dir-path", "--no-show-locs", "--no-architecture", "--no-elf-needed", "--short-locs", "--out-file", described, unstripped+"/lib/libnervix.so.1.0.0")
+		if differences := tool(t, "abidiff", committed, described); differences != "" {
+			t.Error(differences)
+		}
+		// Without debug information the comparison would be one of names.
+		if n := len(regexp.MustCompile(`<function-decl name='nx_`).FindAllString(tool(t, "cat", described), -1)); n != len(declared(t)) {
+			t.Errorf("the types of %d functions were compared", n)
+		}
+	})
+}
+
+func TestHeaders(t *testing.T) {
+	t.Parallel()
+	for _, compiler := range []string{"gcc", "clang"} {
+		for _, form := range []string{"h c99", "h c11", "h c17", "h c++11", "h c++17", "h c++20", "hpp c++17"} {
+			check(t, compiler+" "+form, func(t *testing.T) {
+				extension, standard, _ := strings.Cut(form, " ")
+				tool(t, compiler, "-x", standard[:len(standard)-2], "-std="+standard, "-fsyntax-only", "-Wall", "-Wextra", "-Wpedantic", "-Wpadded", "-Werror",
+					"-I"+prefix+"/include", prefix+"/include/nervix/nervix."+extension)
+			})
+		}
+	}
+}

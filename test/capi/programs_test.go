@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build capi
+
+package capi
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	programs = []string{"clocks.c", "scripted.c", "session.c", "threads.c", "misuse.c", "owners.cpp", "signals.c"}
+	// LeakSanitizer is part of AddressSanitizer.
+	addressSanitizer = []string{"-fsanitize=address,undefined", "-fno-sanitize-recover=all"}
+	valgrind         = []string{"valgrind", "-q", "--fair-sched=yes", "--error-exitcode=9", "--leak-check=full", "--suppressions=" + prefix + "/share/nervix/nervix.supp"}
+)
+
+// each compiles programs of capi/ctest with flags, and runs them behind the words of runner.
+func each(t *testing.T, names, flags []string, runner ...string) {
+	for _, name := range names {
+		check(t, name, func(t *testing.T) {
+			open := newStage
+			if name == "scripted.c" {
+				open = scriptedStage
+			}
+			s := open(t)
+			writeMisuse(t, s.folder)
+			s.run(append(slices.Clone(runner), compile(t, s.folder, "capi/ctest/"+name, flags...))...)
+		})
+	}
+}
+
+func without(name string) []string {
+	return slices.DeleteFunc(slices.Clone(programs), func(p string) bool { return p == name })
+}
+
+func TestPlain(t *testing.T) {
+	t.Parallel()
+	each(t, programs, linking(prefix))
+	check(t, "loading.c", func(t *testing.T) {
+		s := newStage(t)
+		s.run(compile(t, s.folder, "capi/ctest/loading.c", "-ldl"), library, otherLibrary(t))
+	})
+	check(t, "panic", func(t *testing.T) {
+		s := newStage(t)
+		writeMisuse(t, s.folder)
+		got := s.try(compile(t, s.folder, "capi/ctest/misuse.c", linking(prefix)...), "panic")
+		if got.Code != 0 || strings.Count(got.Stderr, "libnervix: panic") != 1 || !strings.Contains(got.Stderr, "goAdmits") {
+			t.Errorf("want exit 0 and one stack: %+v", got)
+		}
+	})
+}
+
+func TestAddressSanitizer(t *testing.T) {
+	t.Parallel()
+	each(t, programs, append(linking(prefix), addressSanitizer...))
+}
+
+// TestThreadSanitizer leaves signals out: it holds a handler back while its thread waits in Go.
+func TestThreadSanitizer(t *testing.T) {
+	t.Parallel()
+	each(t, without("signals.c"), append(linking(prefix), "-fsanitize=thread"))
+}
+
+// TestInstrumentedLibrary has AddressSanitizer in the library's own C and Go as well.
+func TestInstrumentedLibrary(t *testing.T) {
+	t.Parallel()
+	each(t, programs, append(linking(variant(t, "-DNERVIX_GO_FLAGS=-asan", "-DNERVIX_EXAMPLES=OFF")), addressSanitizer...))
+}
+
+func TestValgrind(t *testing.T) {
+	t.Parallel()
+	each(t, programs, linking(prefix), valgrind...)
+	check(t, "a leak of the host still shows", func(t *testing.T) {
+		s := &stage{t: t, folder: t.TempDir()}
+		got := s.try(append(slices.Clone(valgrind), compile(t, s.folder, "capi/ctest/leak.c", linking(prefix)...))...)
+		wantIn(t, got.Stderr, "definitely lost")
+	})
+}
