@@ -21,6 +21,7 @@ endif()
 
 set(soname libnervix.so.${PROJECT_VERSION_MAJOR})
 set(filename libnervix.so.${PROJECT_VERSION})
+set(with_cgo "${CMAKE_COMMAND}" -E env CGO_ENABLED=1 GOWORK=off)
 set(lib "${PROJECT_BINARY_DIR}/lib")
 
 # Go links again when a flag changes, not when a file that a flag names does: so the name of the version script holds its digest.
@@ -34,11 +35,12 @@ endif()
 
 # It runs at every build, because only Go knows the sources. Programs are linked again only if the library differs.
 add_custom_target(nervix_library ALL
-  COMMAND "${CMAKE_COMMAND}" -E env CGO_ENABLED=1 GOWORK=off "${NERVIX_GO}" build -buildmode=c-shared -trimpath -buildvcs=false
+  COMMAND ${with_cgo} "${NERVIX_GO}" build -buildmode=c-shared -trimpath -buildvcs=false
           ${NERVIX_GO_FLAGS} -ldflags "${ldflags}" -o "${PROJECT_BINARY_DIR}/go/libnervix.so" ./capi
   COMMAND "${CMAKE_COMMAND}" -E copy_if_different "${PROJECT_BINARY_DIR}/go/libnervix.so" "${lib}/${filename}"
   COMMAND "${CMAKE_COMMAND}" -E create_symlink ${filename} "${lib}/${soname}"
   COMMAND "${CMAKE_COMMAND}" -E create_symlink ${soname} "${lib}/libnervix.so"
+  COMMAND ${with_cgo} "${CMAKE_COMMAND}" "-DGO=${NERVIX_GO}" "-DOUTPUT=${PROJECT_BINARY_DIR}/THIRD_PARTY" -P capi/install/licenses.cmake
   BYPRODUCTS "${lib}/${filename}"
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
   COMMENT "Building ${filename} with Go"
@@ -61,7 +63,7 @@ install(DIRECTORY include/nervix DESTINATION include)
 install(PROGRAMS "${lib}/${filename}" "${lib}/${soname}" "${lib}/libnervix.so" DESTINATION lib)
 install(FILES "${PROJECT_BINARY_DIR}/nervix.pc" DESTINATION lib/pkgconfig)
 install(FILES "${PROJECT_BINARY_DIR}/nervixConfig.cmake" "${PROJECT_BINARY_DIR}/nervixConfigVersion.cmake" DESTINATION lib/cmake/nervix)
-install(FILES "${PROJECT_BINARY_DIR}/nervix.supp" docs/libnervix.md LICENSE NOTICE DESTINATION share/nervix)
+install(FILES "${PROJECT_BINARY_DIR}/nervix.supp" "${PROJECT_BINARY_DIR}/THIRD_PARTY" docs/libnervix.md LICENSE NOTICE DESTINATION share/nervix)
 
 if(NERVIX_EXAMPLES)
   add_subdirectory(examples/capi)

@@ -46,7 +46,9 @@ __attribute__((constructor)) static void after_runtime(void) {
 
 void process_runtime_ready(void) {
   /* Go raises the limit of open files, which breaks hosts and their children that use select. */
-  if (host_files.rlim_cur < host_files.rlim_max) setrlimit(RLIMIT_NOFILE, &host_files);
+  struct rlimit now;
+  if (!getrlimit(RLIMIT_NOFILE, &now) && now.rlim_cur > host_files.rlim_cur && now.rlim_cur >= now.rlim_max - 1)
+    setrlimit(RLIMIT_NOFILE, &host_files);
   sem_post(&runtime_ready);
 }
 

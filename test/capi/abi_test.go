@@ -45,8 +45,8 @@ func TestABI(t *testing.T) {
 			described = committed
 		}
 		tool(t, "abidw", "--headers-dir", "include/nervix", "--drop-private-types", "--exported-interfaces-only", "--drop-undefined-syms", "--no-corpus-path",
-			"--no-comp-dir-path", "--no-show-locs", "--no-architecture", "--no-elf-needed", "--short-locs", "--out-file", described, unstripped+"/lib/libnervix.so.1.0.0")
-		if differences := tool(t, "abidiff", committed, described); differences != "" {
+			"--no-comp-dir-path", "--no-show-locs", "--no-elf-needed", "--short-locs", "--out-file", described, unstripped+"/lib/libnervix.so.1.0.0")
+		if differences := tool(t, "abidiff", "--no-architecture", committed, described); differences != "" {
 			t.Error(differences)
 		}
 		// Without debug information the comparison would be one of names.
