@@ -114,7 +114,7 @@ func save(t *testing.T, s conformance.Subject, text string) {
 
 func TestFilesAsSpreadsheetsSaveThem(t *testing.T) {
 	s := host(t)
-	for _, text := range []string{"\ufeffa,b\r\n1,2\r\n", "\ufeff\"a\";\"b\"\n1;2", "a\tb\n1\t2\n", "\na, b\n,\n \n1,2\n"} {
+	for _, text := range []string{"\ufeffa,b\r\n1,2\r\n", "\ufeff\"a\";\"b\"\n1;2", "a\tb\n1\t2\n", "sep=;\na;b\n1; 2\n", "\na, b\n,\n \n1,2\n"} {
 		save(t, s, text)
 		src := open(t, s, s.SourcePlan("in.csv"))
 		if r := src.Take(1)[0]; r.Payload != `{"a":"1","b":"2"}` {

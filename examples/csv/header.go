@@ -28,11 +28,18 @@ func (s *source) readHeader() (at place, err error) {
 	if bytes.IndexByte(bytes.TrimSpace(line), '\r') >= 0 {
 		return at, errors.New("its lines end with CR alone; save it with LF or CR LF")
 	}
+	if len(line) == 0 {
+		return at, errors.New("the file is empty; its first line must name the columns")
+	}
 	s.comma = ','
 	if i := bytes.IndexAny(line, ";\t|"); i >= 0 && bytes.IndexByte(line, ',') < 0 {
 		s.comma = rune(line[i])
 	}
-	if s.header, at, err = s.rowsAt(int64(n-len(text)), 1).next(); err != nil {
+	first := s.rowsAt(int64(n-len(text)), 1)
+	if s.header, at, err = first.next(); err == nil && s.header[0] == "sep=" { // a line for Excel that only names the separator
+		s.header, at, err = first.next()
+	}
+	if err != nil {
 		return at, err
 	}
 	for i, name := range s.header {

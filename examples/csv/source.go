@@ -35,7 +35,7 @@ type rows struct {
 
 func (s *source) rowsAt(offset, line int64) *rows {
 	r := csv.NewReader(io.NewSectionReader(s.file, offset, math.MaxInt64-offset))
-	r.Comma = s.comma
+	r.Comma, r.TrimLeadingSpace = s.comma, s.comma != '\t'
 	r.FieldsPerRecord = -1 // judged here, so that a row of the wrong width is a row and no end
 	return &rows{csv: r, from: offset, fromLine: line}
 }
