@@ -15,13 +15,11 @@ func FuzzChecks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, piece []byte, times uint16) {
 		text := bytes.Repeat(piece, min(int(times), 1<<20/(len(piece)+1)))
 		for l := newLines(bytes.NewReader(text), 100, place{}); ; {
-			if l.quick() == nil {
-				if _, err := l.next(); err != nil {
-					if err == io.EOF && l.at != int64(len(text)) {
-						t.Fatalf("ended at %d of %d", l.at, len(text))
-					}
-					return
+			if _, err := l.next(); err != nil {
+				if err == io.EOF && l.at != int64(len(text)) {
+					t.Fatalf("ended at %d of %d", l.at, len(text))
 				}
+				return
 			}
 			at := position{place: place{end: l.at}, check: l.check, checked: true}
 			for _, want := range []bool{true, false} {
