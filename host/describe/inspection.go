@@ -83,13 +83,18 @@ func writeLines(b *strings.Builder, lines section, indent string) {
 	}
 }
 
+var (
+	oneLine    = strings.NewReplacer("\n", " ", "\r", " ", "\t", " ")
+	memberName = strings.NewReplacer(" ", "_", "-", "_")
+)
+
 // inline is a value within a line.
 func inline(value any) string {
 	switch v := value.(type) {
 	case nil:
 		return "-"
 	case string:
-		return strings.NewReplacer("\n", " ", "\r", " ", "\t", " ").Replace(v) // one fact is one line
+		return oneLine.Replace(v) // one fact is one line
 	case bool:
 		if v {
 			return "yes"
@@ -164,7 +169,7 @@ func writeObject(b *bytes.Buffer, members []pair) {
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		writeScalar(b, strings.NewReplacer(" ", "_", "-", "_").Replace(p.words))
+		writeScalar(b, memberName.Replace(p.words))
 		b.WriteByte(':')
 		writeJSON(b, p.value)
 	}
