@@ -69,6 +69,7 @@ func (p *Presence) Accept(groups []batch.Group, now vtime.Logical) (evicted int)
 	}
 	var ids [shelf]uint32
 	for some := range slices.Chunk(groups, shelf) {
+		some = p.acceptInTurn(some, now)
 		for i := range some { // no step depends on the one before, so the cache misses overlap
 			ids[i] = p.index.guess(some[i].Hash)
 		}
@@ -88,6 +89,18 @@ func (p *Presence) Accept(groups []batch.Group, now vtime.Logical) (evicted int)
 		}
 	}
 	return evicted
+}
+
+// acceptInTurn records the first groups as far as their branches follow each other as they did when they were new, and returns the rest.
+// Keys that are polled come so, and need no index then.
+func (p *Presence) acceptInTurn(groups []batch.Group, now vtime.Logical) []batch.Group {
+	id := p.find(groups[0].Hash, groups[0].Key)
+	for ; len(groups) > 0 && int(id) < len(p.all) && p.all[id].key == groups[0].Key; id, groups = id+1, groups[1:] {
+		p.all[id].lastUsed = now
+		p.unlink(id)
+		p.link(id)
+	}
+	return groups
 }
 
 // accept records one input. id is a guess: its branch may have given way to an earlier group of the same bundle.

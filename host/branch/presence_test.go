@@ -58,9 +58,12 @@ func TestPresenceAgreesWithModel(t *testing.T) {
 
 // drawGroups draws a short or a long bundle; some keys are those of another producer.
 func drawGroups(r *rand.Rand, keys []*batch.Key) (groups []batch.Group) {
+	at, inTurn := r.IntN(2), r.IntN(3) == 0
 	for range 1 + r.IntN([]int{2, 5, 10, len(keys)}[r.IntN(4)]) {
 		k := keys[r.IntN(len(keys))]
-		if r.IntN(4) == 0 {
+		if inTurn {
+			k = keys[(at+len(groups))%len(keys)]
+		} else if r.IntN(4) == 0 {
 			twin := *k
 			k = &twin
 		}

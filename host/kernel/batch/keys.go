@@ -28,6 +28,7 @@ type Keys struct {
 	slots []keySlot  // open addressing, at most half full
 	known []knownKey // from 1
 	bytes int
+	last  uint32 // the place in known of the newest row
 	round []Group
 
 	// Working memory of Number.
@@ -87,7 +88,8 @@ func (k *Keys) Number(dst []uint32, columns []arrow.Array, rows []uint32) []uint
 	k.digestAll(rows, n)
 	dst = slices.Grow(dst, n)[:len(dst)+n]
 	ids := dst[len(dst)-n:]
-	k.guess(ids)
+	k.guess(ids, k.inTurn(ids))
+	last := uint32(0)
 	for i, id := range ids {
 		if id == 0 {
 			id = k.find(k.digests[i], k.hashes[i], columns, rowAt(rows, i))
@@ -98,8 +100,9 @@ func (k *Keys) Number(dst []uint32, columns []arrow.Array, rows []uint32) []uint
 			k.round = append(k.round, Group{Key: e.key, Hash: e.hash})
 		}
 		k.round[e.number].End++
-		ids[i] = e.number
+		ids[i], last = e.number, id
 	}
+	k.last = last
 	clear(k.fields)
 	return dst
 }
@@ -140,11 +143,25 @@ func (k *Keys) digestOf(value []byte) digest {
 	return digest{lo & (1<<(8*n) - 1), hi&(1<<(8*(max(n, 8)-8))-1) | uint64(n)<<56}
 }
 
-// guess finds the short keys that lie in their first slot or the next, and leaves 0 for the others. No step of its loops depends on the one
-// before, so their cache misses overlap.
-func (k *Keys) guess(ids []uint32) {
+// inTurn finds the first rows as far as their keys are short and follow each other as they did when they were new, and counts them. Keys that
+// are polled come so, and need no slots then.
+func (k *Keys) inTurn(ids []uint32) int {
+	for i, d := range k.digests {
+		id := int(k.last) + 1 + i
+		if id >= len(k.known) || k.known[id].digest != d || d.hi == digestOfLong {
+			return i
+		}
+		ids[i] = uint32(id)
+	}
+	return len(ids)
+}
+
+// guess finds, from one row on, the short keys that lie in their first slot or the next, and leaves 0 for the others. No step of its loops
+// depends on the one before, so their cache misses overlap.
+func (k *Keys) guess(ids []uint32, from int) {
 	k.hashes = slices.Grow(k.hashes[:0], len(ids))[:len(ids)]
-	hashes, digests, slots, known := k.hashes, k.digests[:len(ids)], k.slots, k.known
+	ids = ids[from:]
+	hashes, digests, slots, known := k.hashes[from:], k.digests[from:][:len(ids)], k.slots, k.known
 	mask := uint32(len(slots) - 1)
 	for i, d := range digests {
 		hi, lo := bits.Mul64(d.lo^k.salt.lo, d.hi^k.salt.hi)

@@ -4,6 +4,7 @@ package batch
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -82,6 +83,23 @@ func TestKeysNumberRowsAsTheirTextsDo(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestKeysInTurn(t *testing.T) {
+	keys := NewKeys(NewKeyForm("b", types.NewSchema("k", []types.Field{{Name: "k", Type: types.Of(types.I64)}})))
+	for _, values := range [][]int64{{0, 1, 2, 3, 4, 5}, {0, 1}, {2, 3}, {4, 9, 5, 0}, {1, 2, 3, 4, 5, 9, 7, 0}} {
+		b := array.NewInt64Builder(memory.DefaultAllocator)
+		b.AppendValues(values, nil)
+		for row, number := range keys.Number(nil, []arrow.Array{b.NewArray()}, nil) {
+			if got := keys.Round()[number].Key.Text; got != fmt.Sprintf(`{"k":%d}`, values[row]) {
+				t.Fatalf("row %d of %v has the key %s", row, values, got)
+			}
+		}
+		keys.NextRound()
+	}
+	if len(keys.known) != 1+8 {
+		t.Fatalf("%d keys were made of 8", len(keys.known)-1)
 	}
 }
 
