@@ -3,6 +3,8 @@
 package ingestor
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
@@ -23,7 +25,7 @@ func (m *message) keep(rows []uint32, g *group) {
 	for n, r := range rows {
 		source[n] = m.rows[r]
 	}
-	m.record, m.marks, m.rows = record, marks, source
+	m.record, m.marks, m.rows, m.passed = record, marks, source, nil
 	if m.metadata == nil {
 		return
 	}
@@ -52,23 +54,37 @@ func (g *group) filter(l *lanes.Lane, m *message) (dropped int) {
 	}
 	before := int(m.record.NumRows())
 	w := g.i.config.Benches.At(l)
-	w.Begin(m.record, nil, g.now)
-	w.Env.Columns[expr.RecordMetadata] = m.metadata
+	g.begin(w, m)
 	mask, failed := w.Mask(where)
 	rows, all := runtime.RowsOf(mask, int(m.record.NumRows()))
 	failures := runtime.FromPredicate(nil, runtime.OpFilterWhere, where.Reads(), failed)
 	w.End()
 	g.report(l, failures, g.source(m, nil), nil, m.rows)
-	if !all {
+	if all {
+		return 0
+	}
+	if m.passed = rows; !runtime.Dense(m.record, rows) {
 		m.keep(rows, g)
 	}
-	return before - int(m.record.NumRows()) - len(failures)
+	return before - len(rows) - len(failures)
+}
+
+// begin lets programs read the message.
+func (g *group) begin(w *runtime.Workbench, m *message) {
+	w.Begin(m.record, nil, g.now)
+	w.Env.Columns[expr.RecordMetadata] = m.metadata
 }
 
 // route constructs the rows of one route, builds their keys and buffers what is kept.
 func (g *group) route(l *lanes.Lane, w *runtime.Workbench, r *route, m *message) {
 	plan := r.plan.Construct
+	g.begin(w, m)
 	plan.Run(&w.Env, &w.Out)
+	if len(w.Out.Failures) > 0 && m.passed != nil {
+		m.keep(m.passed, g)
+		g.begin(w, m)
+		plan.Run(&w.Env, &w.Out)
+	}
 	if len(w.Out.Failures) > 0 {
 		partial := func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) }
 		g.report(l, runtime.FromConstruct(nil, w.Out.Failures), g.source(m, partial), r, m.rows)
@@ -77,10 +93,7 @@ func (g *group) route(l *lanes.Lane, w *runtime.Workbench, r *route, m *message)
 		return
 	}
 	n := int(m.record.NumRows())
-	var rows []uint32
-	if !w.Out.All {
-		rows, _ = runtime.RowsOf(w.Out.Keep, n)
-	}
+	rows := w.Kept(m.passed)
 	if r.plan.Branch != nil {
 		rows = g.keys(l, w, r, m, rows)
 	}
@@ -100,9 +113,9 @@ func (g *group) keys(l *lanes.Lane, w *runtime.Workbench, r *route, m *message, 
 	if len(w.Key.Failures) == 0 {
 		return rows
 	}
-	kept := make([]bool, m.record.NumRows())
-	for row := range kept {
-		kept[row] = rows == nil || w.Out.Keep[row>>3]>>(row&7)&1 != 0
+	kept := slices.Repeat([]bool{rows == nil}, w.Env.Rows)
+	for _, row := range rows {
+		kept[row] = true
 	}
 	var failures []construct.Failure
 	for _, f := range w.Key.Failures {

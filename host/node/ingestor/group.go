@@ -13,7 +13,6 @@ import (
 	"github.com/nervix-go/nervix/host/ack"
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/codec"
-	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -250,8 +249,6 @@ func (g *group) messages(l *lanes.Lane, d codec.Decoded) (filtered int) {
 	}
 	w := g.i.config.Benches.At(l)
 	for _, r := range g.i.routes {
-		w.Begin(work.record, nil, g.now)
-		w.Env.Columns[expr.RecordMetadata] = work.metadata
 		g.route(l, w, r, &work)
 		w.End()
 	}
@@ -264,6 +261,7 @@ type message struct {
 	rows     []int32 // row of the source batch by row of record
 	metadata []arrow.Array
 	marks    []int64
+	passed   []uint32 // the rows that FILTER left, if they were not copied out (runtime.Dense); nil for all
 }
 
 func (m *message) release() {

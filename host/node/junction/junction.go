@@ -112,42 +112,59 @@ func (j *Junction) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch
 	}
 	w := j.config.Benches.At(l)
 	defer w.End()
-	if in = j.choose(w, j.plan.Inputs[input].Where, runtime.OpSourceWhere, in, snapshot.Now); in == nil {
+	work := passing{in: in}
+	if !j.choose(w, j.plan.Inputs[input].Where, runtime.OpSourceWhere, &work, snapshot.Now) ||
+		!j.choose(w, j.plan.Filter, runtime.OpFilterWhere, &work, snapshot.Now) {
 		return
 	}
-	if in = j.choose(w, j.plan.Filter, runtime.OpFilterWhere, in, snapshot.Now); in == nil {
-		return
-	}
-	w.Begin(in.Record, in.Groups, snapshot.Now)
+	w.Begin(work.in.Record, work.in.Groups, snapshot.Now)
 	s := b.State.(*state)
 	for i := range j.routes {
-		j.send(l, w, s, i, in, snapshot.Now)
+		j.send(l, w, s, i, &work, snapshot.Now)
 	}
-	in.Settle()
+	work.in.Settle()
 }
 
-// choose applies a predicate of the node. A row it fails for is logged and not acknowledged (nspl 9.4); nil means that no row is left.
-func (j *Junction) choose(w *runtime.Workbench, where *expr.Program, operation string, in *batch.Batch, now vtime.Logical) *batch.Batch {
-	if where == nil {
-		return in
+// passing is a batch with the rows that passed the predicates of the node; nil stands for all.
+type passing struct {
+	in   *batch.Batch
+	rows []uint32
+}
+
+// copyOut makes a batch of the rows that passed; it is nil, and has ended, if there are none.
+func (p *passing) copyOut(w *runtime.Workbench) *batch.Batch {
+	if p.rows != nil {
+		p.in, p.rows = p.in.Select(p.rows, w.Alloc()), nil
 	}
+	return p.in
+}
+
+// choose applies a predicate of the node and says whether a row is left. A row it fails for is logged and not acknowledged (nspl 9.4).
+func (j *Junction) choose(w *runtime.Workbench, where *expr.Program, operation string, work *passing, now vtime.Logical) bool {
+	if where == nil {
+		return true
+	}
+	in := work.copyOut(w)
 	w.Begin(in.Record, in.Groups, now)
 	mask, failed := w.Mask(where)
 	if failures := runtime.FromPredicate(nil, operation, where.Reads(), failed); len(failures) > 0 {
 		policy := runtime.Faults{Node: j.plan.Ref, Policy: &model.Policy{Kind: model.PolicyLog}, Log: j.config.Log, Count: j.reject}
 		policy.Report(nil, w, failures, runtime.Source{}, runtime.LineageAnswers{Lineage: in.Lineage, Failures: failures})
 	}
-	rows, all := runtime.RowsOf(mask, in.Rows())
-	if all {
-		return in
-	}
-	return in.Select(rows, w.Alloc())
+	work.rows, _ = runtime.RowsOf(mask, in.Rows())
+	return work.rows == nil || runtime.Dense(in.Record, work.rows) || work.copyOut(w) != nil
 }
 
 // send constructs the rows of one route and buffers what it keeps.
-func (j *Junction) send(l *lanes.Lane, w *runtime.Workbench, s *state, route int, in *batch.Batch, now vtime.Logical) {
+func (j *Junction) send(l *lanes.Lane, w *runtime.Workbench, s *state, route int, work *passing, now vtime.Logical) {
 	plan := j.plan.Routes[route].Construct
 	plan.Run(&w.Env, &w.Out)
+	in := work.in
+	if len(w.Out.Failures) > 0 && work.rows != nil {
+		in = work.copyOut(w)
+		w.Begin(in.Record, in.Groups, now)
+		plan.Run(&w.Env, &w.Out)
+	}
 	if len(w.Out.Failures) > 0 {
 		failures := runtime.FromConstruct(nil, w.Out.Failures)
 		src := runtime.Source{
@@ -159,11 +176,10 @@ func (j *Junction) send(l *lanes.Lane, w *runtime.Workbench, s *state, route int
 	if w.Out.Kept == 0 {
 		return
 	}
-	var rows []uint32
+	rows := w.Kept(work.rows)
 	lin := in.Lineage
 	lin.Share(1)
-	if !w.Out.All {
-		rows, _ = runtime.RowsOf(w.Out.Keep, in.Rows())
+	if rows != nil {
 		lin = lin.Select(rows)
 	}
 	record := array.NewRecordBatch(j.routes[route].Schema, w.Out.Columns, int64(in.Rows()))
