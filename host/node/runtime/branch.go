@@ -9,8 +9,11 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// turns bounds how many batches of one branch a lane works before other branches get their turn.
-const turns = 8
+// A lane works so many batches of one branch, or until it has worked so many rows, before other tasks and goroutines get their turn.
+const (
+	turns    = 8
+	turnRows = 8192
+)
 
 // Branch is one unit of work of a node: the isolated execution of a concrete key, of a partition of keys, or of all rows. Its lane alone touches
 // it, apart from the arrivals.
@@ -45,7 +48,7 @@ func (b *Branch) Run(l *lanes.Lane) {
 		b.opened = true
 		b.node.handler.Open(l, b)
 	}
-	for range turns {
+	for batches, rows := 0, 0; batches < turns && rows < turnRows; batches++ {
 		if b.parked > 0 {
 			b.idle = true // unpark posts again
 			return
@@ -55,6 +58,7 @@ func (b *Branch) Run(l *lanes.Lane) {
 			b.tryLeaving(l)
 			return
 		}
+		rows += a.batch.Rows()
 		b.node.handler.Handle(l, b, a.input, a.batch)
 	}
 	l.Post(b)
