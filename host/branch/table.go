@@ -110,15 +110,6 @@ func (t *Table[V]) Overdue(now vtime.Logical) []*Entry[V] {
 	return out
 }
 
-// Expire removes and returns what is overdue.
-func (t *Table[V]) Expire(now vtime.Logical) []*Entry[V] {
-	out := t.Overdue(now)
-	for _, e := range out {
-		t.remove(e)
-	}
-	return out
-}
-
 // Remove ends a branch.
 func (t *Table[V]) Remove(e *Entry[V]) {
 	if t.byText[text(e.Key)] == e {

@@ -47,6 +47,15 @@ func (m *model) over(now, ttl int64) []string {
 	return out
 }
 
+// expire removes what is overdue, as a node does with branches that hold nothing.
+func expire(table *Table[int], now vtime.Logical) []*Entry[int] {
+	out := table.Overdue(now)
+	for _, e := range out {
+		table.Remove(e)
+	}
+	return out
+}
+
 func names(entries []*Entry[int]) []string {
 	var out []string
 	for _, e := range entries {
@@ -93,7 +102,7 @@ func TestTableAgreesWithModel(t *testing.T) {
 				if rapid.Bool().Draw(t, "only look") {
 					continue
 				}
-				if got := names(table.Expire(at)); !slices.Equal(got, want) {
+				if got := names(expire(table, at)); !slices.Equal(got, want) {
 					t.Fatalf("at %d released %v, want %v of %v", now, got, want, m.used)
 				}
 				for _, text := range want {
@@ -149,7 +158,7 @@ func TestUnbranchedRootsNeverExpire(t *testing.T) {
 	// req: R-046 half: the table; that TTL on a relay is a syntax error is the language's
 	table := NewTable[int](0, 0)
 	table.Accept(nil, vtime.LogicalFromNS(0))
-	if out := table.Expire(vtime.LogicalFromNS(math.MaxInt64)); out != nil || table.Find(nil) == nil {
+	if out := expire(table, vtime.LogicalFromNS(math.MaxInt64)); out != nil || table.Find(nil) == nil {
 		t.Fatalf("the root expired: %v", out)
 	}
 }
@@ -158,10 +167,10 @@ func TestExpiryIsAtTheBoundary(t *testing.T) {
 	// req: R-052 half: never before; scan intervals are the owner's
 	table := NewTable[int](10, 0)
 	table.Accept(key(1), vtime.LogicalFromNS(100))
-	if out := table.Expire(vtime.LogicalFromNS(109)); out != nil {
+	if out := expire(table, vtime.LogicalFromNS(109)); out != nil {
 		t.Fatal("released one nanosecond early")
 	}
-	if out := table.Expire(vtime.LogicalFromNS(110)); len(out) != 1 {
+	if out := expire(table, vtime.LogicalFromNS(110)); len(out) != 1 {
 		t.Fatal("not released at the boundary")
 	}
 }
@@ -171,11 +180,11 @@ func TestIdleTimeBeyondTheRange(t *testing.T) {
 	table := NewTable[int](10, 0)
 	table.Accept(key(1), vtime.LogicalFromNS(math.MinInt64))
 	table.Accept(key(2), vtime.LogicalFromNS(0))
-	if out := names(table.Expire(vtime.LogicalFromNS(math.MaxInt64))); len(out) != 2 {
+	if out := names(expire(table, vtime.LogicalFromNS(math.MaxInt64))); len(out) != 2 {
 		t.Fatalf("released %v", out)
 	}
 	table.Accept(key(3), vtime.LogicalFromNS(math.MaxInt64))
-	if out := table.Expire(vtime.LogicalFromNS(math.MinInt64)); out != nil {
+	if out := expire(table, vtime.LogicalFromNS(math.MinInt64)); out != nil {
 		t.Fatal("a branch of the future was released")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/nervix-go/nervix/host/branch"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 )
 
@@ -62,8 +63,8 @@ func (s *slotted) Offer(b *batch.Batch, seq uint64) bool {
 	}
 	defer s.offered.Add(-1)
 	s.mu.Lock()
-	if s.waiting[b.Sole().Text] {
-		s.refused = b.Sole().Text
+	if s.waiting[b.Groups[0].Key.Text] {
+		s.refused = b.Groups[0].Key.Text
 		s.mu.Unlock()
 		if seq%2 == 0 {
 			runtime.Gosched() // a Resume may come before the refusal is known to the relay
@@ -73,7 +74,7 @@ func (s *slotted) Offer(b *batch.Batch, seq uint64) bool {
 	if b.Lineage.Tracked() != s.attached {
 		s.err = fmt.Errorf("tracked: %v", b.Lineage.Tracked())
 	}
-	s.waiting[b.Sole().Text] = true
+	s.waiting[b.Groups[0].Key.Text] = true
 	s.queue = append(s.queue, offer{b, seq})
 	s.seen = append(s.seen, number(b))
 	s.mu.Unlock()
@@ -113,7 +114,7 @@ func (s *slotted) drain() {
 		}
 		next := s.queue[0]
 		s.queue = s.queue[1:]
-		text := next.batch.Sole().Text
+		text := next.batch.Groups[0].Key.Text
 		s.waiting[text] = false
 		resume := s.refused == text
 		if resume {
@@ -158,6 +159,9 @@ func run(t *testing.T, seed uint64) {
 				one.Admitted = func() {
 					one.admitted.Add(1)
 					place <- struct{}{}
+				}
+				if j.IntN(2) == 0 { // a bundle: its second row belongs to a branch of its own
+					one.Batch.Groups = append(batch.OneGroup(one.Batch.Sole(), 1), batch.OneGroup(key(1000+int(one.n)), 2)...)
 				}
 				j.step()
 				if !b.relay.Publish(&one.Publication) {
@@ -234,6 +238,9 @@ func judge(t *testing.T, seed uint64, b *bench, firm, guests []*slotted, parcels
 		}
 	}
 	for _, p := range parcels {
+		if g := p.Batch.Groups; b.relay.Observe().Evictions[branch.Evicted] == 0 && !b.relay.Exists(g[len(g)-1].Key.Text) {
+			t.Fatalf("seed %d: the last branch of batch %d is not live", seed, p.n)
+		}
 		if p.fate.settled.Load() != 1 || p.admitted.Load() > 1 || p.fate.block.Holds() != 0 {
 			t.Fatalf("seed %d: batch %d settled %d times, admitted %d times", seed, p.n, p.fate.settled.Load(), p.admitted.Load())
 		}
