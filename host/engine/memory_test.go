@@ -4,6 +4,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -115,5 +116,24 @@ func TestFieldsPassThePayloadLimitTogether(t *testing.T) {
 		if !strings.Contains(n.logs.String(), "the row would be longer than the payload limit") {
 			n.t.Error(n.logs.String())
 		}
+	})
+}
+
+func TestPortionsOfABundleKeepTheirBranches(t *testing.T) {
+	bubble(t, func(n *node) {
+		var lines []string
+		for i := range 60 {
+			lines = append(lines, item(fmt.Sprint(strings.Repeat("x", 1000), i%7), 100+i))
+		}
+		n.source("probes", lines...).Size = 100
+		n.define(replace(t, short, "(input.n - 13)", "1 WHERE starts_with("+copiesOfBed(2000)+", branch.bed)"))
+		n.must(n.startDomain(false))
+		pass(time.Second)
+		out := n.emitted()
+		slices.SortStableFunc(out, func(a, b string) int { return strings.Compare(a[:1010], b[:1010]) }) // by bed alone
+		if slices.Sort(lines); !slices.Equal(out, lines) || n.e.Budget().Held() != 0 {
+			n.t.Errorf("%d rows, or in another order; %d bytes held", len(out), n.e.Budget().Held())
+		}
+		n.show("DESCRIBE INGESTOR probes", "unresolved: 0")
 	})
 }
