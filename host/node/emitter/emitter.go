@@ -77,7 +77,7 @@ type sinkState struct {
 // New builds an emitter that takes nothing yet.
 func New(c Config) *Emitter {
 	e := &Emitter{plan: c.Plan, config: c, inputs: make([]runtime.Traffic, len(c.Plan.Inputs))}
-	e.node = runtime.NewNode(runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Merged: true, Growth: c.Plan.Growth()}, e)
+	e.node = runtime.NewNode(runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Merged: true, Growth: runtime.EmitterGrowth(c.Plan)}, e)
 	e.encoder = c.Plan.Codec.NewEncoder()
 	e.stats.init()
 	return e

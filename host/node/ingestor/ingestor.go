@@ -120,7 +120,7 @@ func New(c Config) *Ingestor {
 	i := &Ingestor{
 		plan:   c.Plan,
 		config: c,
-		growth: c.Plan.Growth(),
+		growth: runtime.IngestorGrowth(c.Plan),
 		lane:   c.Lanes.For(xxh3.HashString(c.Plan.Ref.String())),
 		window: ack.NewWindow(max(mode.AckTimeout, leastSilence), mode.Retry.Backoff, mode.Retry.MaxBackoff),
 	}

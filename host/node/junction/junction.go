@@ -60,7 +60,7 @@ type state struct {
 // New builds a junction without inputs attached.
 func New(c Config) *Junction {
 	j := &Junction{plan: c.Plan, config: c, rejected: make(map[string]uint64), received: make([]runtime.Traffic, len(c.Plan.Inputs))}
-	j.node = runtime.NewNode(runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Stateless: true, Growth: c.Plan.Growth()}, j)
+	j.node = runtime.NewNode(runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Stateless: true, Growth: runtime.JunctionGrowth(c.Plan)}, j)
 	for i := range c.Plan.Routes {
 		r := &c.Plan.Routes[i]
 		j.routes = append(j.routes, j.route(r.Relay, c.Targets[i].Relay, r.Flush))

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package model
+package runtime
 
-import "github.com/nervix-go/nervix/host/expr/construct"
+import (
+	"github.com/nervix-go/nervix/host/expr/construct"
+	"github.com/nervix-go/nervix/host/model"
+)
 
-// Growth estimates the text that the ingestor's expressions make, in the unit of expr.Growth.
-func (i *Ingestor) Growth() float64 {
+// IngestorGrowth estimates the text that the ingestor's expressions make, in the unit of expr.Growth.
+func IngestorGrowth(i *model.Ingestor) float64 {
 	sum := i.Filter.Growth().Work
 	for _, r := range i.Routes {
 		sum += routeGrowth(r.Construct, r.Key, r.Policy.Record)
@@ -13,8 +16,8 @@ func (i *Ingestor) Growth() float64 {
 	return sum
 }
 
-// Growth estimates the text that the junction's expressions make, in the unit of expr.Growth.
-func (j *Junction) Growth() float64 {
+// JunctionGrowth estimates the text that the junction's expressions make, in the unit of expr.Growth.
+func JunctionGrowth(j *model.Junction) float64 {
 	sum := inputGrowth(j.Inputs) + j.Filter.Growth().Work
 	for _, r := range j.Routes {
 		sum += routeGrowth(r.Construct, r.Policy.Record)
@@ -22,12 +25,12 @@ func (j *Junction) Growth() float64 {
 	return sum
 }
 
-// Growth estimates the text that the emitter's expressions and its encoder make, in the unit of expr.Growth.
-func (e *Emitter) Growth() float64 {
+// EmitterGrowth estimates the text that the emitter's expressions and its encoder make, in the unit of expr.Growth.
+func EmitterGrowth(e *model.Emitter) float64 {
 	return inputGrowth(e.Inputs) + routeGrowth(e.Construct, e.Policy.Record) + e.Construct.Growth().Result
 }
 
-func inputGrowth(inputs []Input) (most float64) {
+func inputGrowth(inputs []model.Input) (most float64) {
 	for _, in := range inputs {
 		most = max(most, in.Where.Growth().Work)
 	}
