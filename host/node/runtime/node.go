@@ -53,6 +53,7 @@ type Node struct {
 		branches  *branch.Table[*Branch]
 		leaving   map[string]*Branch // gave way to newer branches and are not evicted yet, by key text
 		closed    bool
+		gated     bool
 		abandoned error
 		working   int // branches and dealers with a task posted or running, or parked with work
 	}
@@ -136,7 +137,7 @@ func (in *Input) Offer(b *batch.Batch, seq uint64) bool {
 	n := in.node
 	a := arrival{batch: b, seq: seq, input: in.index}
 	n.mu.Lock()
-	if n.mu.closed || in.waiting {
+	if n.mu.closed || n.mu.gated || in.waiting {
 		in.refused = in.waiting
 		n.mu.Unlock()
 		return false

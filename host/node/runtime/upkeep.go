@@ -122,12 +122,7 @@ func (n *Node) evicted(l *lanes.Lane, b *Branch) {
 func (n *Node) Close(reason error) {
 	n.mu.Lock()
 	n.mu.closed = true
-	ups := make([]Upstream, 0, len(n.inputs))
-	for _, in := range n.inputs {
-		if in.up != nil {
-			ups = append(ups, in.up)
-		}
-	}
+	ups := n.upstreamsLocked()
 	n.mu.Unlock()
 	for _, up := range ups {
 		up.Leave(reason)

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/runtime"
+	"github.com/nervix-go/nervix/host/node/wasmproc/held"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -37,17 +38,22 @@ type state struct {
 	standing      standing
 	waiting       [standings]bool // it stands in that line; guarded by the lock of the line
 
+	pause    *Pause // that selects it
+	stopping bool   // the pause waits for it
+	revive   bool   // its instance was retired, and the successor is due
+
 	// The work at hand.
 	now      vtime.Logical
 	finished bool
-	fresh    *batch.Batch // the input before it has tokens
-	taken    uint64       // rows that were taken into work so far, redelivered ones again
-	first    uint64       // which of them, from 1, is the first row of the input; 0 without one
-	current  *intake      // the input of the callback
-	failure  *Failure     // the newest; it stays until an instance works again
-	revision uint64       // of the saved state that failure is about
-	unreset  error        // a reset that failed
-	reason   error        // of negative acknowledgements without a failure: the end of the branch, a reset
+	fresh    *batch.Batch   // the input before it has tokens
+	taken    uint64         // rows that were taken into work so far, redelivered ones again
+	first    uint64         // which of them, from 1, is the first row of the input; 0 without one
+	current  *held.Input    // the input of the callback
+	failure  *Failure       // the newest; it stays until an instance works again
+	revision uint64         // of the saved state that failure is about
+	unreset  error          // a reset that failed
+	reason   error          // of negative acknowledgements without a failure: the end of the branch, a reset
+	verdict  protocol.Stage // of the refusal that a reset was asked for; empty when the guest asked
 	saved    Saved
 	dump     []byte
 
@@ -60,9 +66,9 @@ type state struct {
 
 	// Inputs.
 	queue  []*batch.Batch // of the batch in work, what is not worked yet
-	inputs []*intake      // with live tokens, in the order of tokens
-	covers []*intake      // those of which the callback decided some rows
-	done   []*intake      // without live tokens; their success waits for the checkpoint
+	inputs held.Inputs    // with live tokens, in the order of tokens
+	covers []*held.Input  // those of which the callback decided some rows
+	done   []*held.Input  // without live tokens; their success waits for the checkpoint
 	flush  bool           // a flush was asked for
 	dirty  bool           // the guest got input since its last flush
 
@@ -78,8 +84,8 @@ type state struct {
 	figures figures
 }
 
-// fingerprint names a branch in diagnostics: all 32 bytes of the digest that batch.Key.Fingerprint shows half of (W-247).
-func fingerprint(key *batch.Key) string {
+// Fingerprint names a branch in diagnostics: all 32 bytes of the digest that batch.Key.Fingerprint shows half of (W-247).
+func Fingerprint(key *batch.Key) string {
 	if key == nil {
 		return ""
 	}
@@ -105,8 +111,7 @@ func (s *state) next(l *lanes.Lane) {
 	}
 	w, some := s.pick()
 	if !some {
-		s.unlist()
-		s.letGo(l)
+		s.rest(l)
 		return
 	}
 	if !s.p.ready(s.standing) {
@@ -128,6 +133,8 @@ func (s *state) next(l *lanes.Lane) {
 		s.taken += uint64(s.fresh.Rows())
 	case workFlush:
 		s.flush = false
+	case workRevive:
+		s.revive = false
 	}
 	s.advance(l, event{kind: evWork, work: w, now: l.Now()})
 	if !s.closed && !s.m.free() {
@@ -137,6 +144,10 @@ func (s *state) next(l *lanes.Lane) {
 
 func (s *state) pick() (w work, some bool) {
 	switch {
+	case s.pause != nil:
+		return s.pickBeforePause()
+	case s.revive:
+		return workRevive, true
 	case s.timeouts.due:
 		return workTimeout, true
 	case len(s.queue) > 0:
@@ -156,6 +167,8 @@ func (s *state) skip(l *lanes.Lane, w work, err error) {
 		s.queue = nil
 	case workFlush:
 		s.flush = false
+	case workRevive:
+		s.revive = false
 	case workTimeout:
 		s.timeouts.due = false
 		l.Arm(&s.timeouts.timer, clockRetry, (*alarm)(s))
@@ -259,7 +272,7 @@ func (s *state) finish(l *lanes.Lane) {
 		return
 	}
 	if n := len(s.inputs); n > 0 {
-		s.inputs[n-1].stay()
+		s.inputs[n-1].Stay()
 	}
 	if s.ledger != nil {
 		put(&s.figures.held, uint64(s.ledger.Live()))
@@ -277,8 +290,7 @@ func (s *state) turn(l *lanes.Lane) {
 		return
 	}
 	if _, some := s.pick(); !some {
-		s.unlist()
-		s.letGo(l)
+		s.rest(l)
 		return
 	}
 	s.hold()
@@ -320,7 +332,7 @@ func (s *state) Unpark(l *lanes.Lane) {
 
 // quiet says that nothing runs, waits or is due. The guest may hold inputs.
 func (s *state) quiet() bool {
-	return s.closed || s.m.free() && !s.held && s.blocked == 0 && len(s.queue) == 0 && !s.timeouts.due
+	return s.closed || s.m.free() && s.m.phase != resetting && !s.held && s.blocked == 0 && len(s.queue) == 0 && !s.timeouts.due
 }
 
 // list puts the branch among those whose inputs are reported alive; unlist takes it out when it has none.
@@ -347,6 +359,7 @@ func (s *state) end(l *lanes.Lane, reason error) {
 // close lets go of everything; the machine has ended.
 func (s *state) close(l *lanes.Lane) {
 	s.closed = true
+	s.stopped()
 	for _, b := range s.queue {
 		b.Fail(s.reason)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/node/wasmproc/held"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -92,11 +93,11 @@ func (s *state) abort(l *lanes.Lane) {
 	s.slot.Abort()
 }
 
-// reset hands the guest's request on. The instance is gone already.
+// reset asks for a new lifetime. The instance is gone already.
 func (s *state) reset() (next event, more bool) {
 	s.epoch++
 	mine := s.epoch
-	pending, err := s.p.config.Resets.Request(s.where(), func(err error) {
+	pending, err := s.p.config.Resets.Request(s.where(), s.verdict, func(err error) {
 		s.lane.Post(lanes.Func(func(l *lanes.Lane) {
 			if s.epoch == mine && s.m.phase == resetting {
 				s.advance(l, s.wasReset(err))
@@ -109,10 +110,14 @@ func (s *state) reset() (next event, more bool) {
 	return s.wasReset(err), true
 }
 
-// wasReset takes up the end of a reset. Its failure has no stage; the report names processor, domain and branch.
+// wasReset takes up the end of a reset. The failure of a guest's own has no stage; the report names processor, domain and branch.
 func (s *state) wasReset(err error) event {
 	if err == nil {
 		return event{kind: evReset}
+	}
+	if s.verdict != "" {
+		s.unreset = s.p.diagnostic(&Failure{Stage: protocol.StageRecovery, Cause: err}, s.print, 0)
+		return event{kind: evReset, outcome: faulty}
 	}
 	branch := "unbranched"
 	if s.print != "" {
@@ -148,11 +153,11 @@ const classCallback = "callback"
 func (s *state) settle(do effects) {
 	switch {
 	case do&doNackWork != 0:
-		s.endWork(func(in *intake) { s.p.rows.nacked.Add(uint64(in.fail(s.why()))) })
+		s.endWork(func(in *held.Input) { s.p.rows.nacked.Add(uint64(in.Fail(s.why()))) })
 	case do&doAcceptWork != 0:
-		s.endWork(func(in *intake) {
-			s.p.reject(classCallback, in.open())
-			in.succeed()
+		s.endWork(func(in *held.Input) {
+			s.p.reject(classCallback, in.Open())
+			in.Succeed()
 		})
 	}
 	switch {
@@ -160,7 +165,7 @@ func (s *state) settle(do effects) {
 		s.failAll()
 	case do&doHoldAll != 0:
 		for _, in := range s.inputs {
-			in.ignore()
+			in.Ignore()
 			s.done = append(s.done, in)
 		}
 		s.inputs = nil
@@ -169,17 +174,17 @@ func (s *state) settle(do effects) {
 }
 
 // endWork ends the inputs of the callback: before they have tokens, or with an instance that goes.
-func (s *state) endWork(end func(*intake)) {
+func (s *state) endWork(end func(*held.Input)) {
 	if s.fresh != nil {
-		in := intakeOf(s.fresh, 0)
+		in := held.InputOf(s.fresh, 0)
 		end(&in)
 		s.fresh = nil
 	}
 	if s.current == nil {
 		return
 	}
-	var in *intake
-	if s.inputs, in = remove(s.inputs, s.current.first); in != nil {
+	var in *held.Input
+	if s.inputs, in = s.inputs.Remove(s.current.First); in != nil {
 		end(in)
 	}
 	s.current = nil
@@ -197,7 +202,7 @@ func (s *state) failAll() {
 		s.fresh = nil
 	}
 	for _, in := range append(s.inputs, s.done...) {
-		rows += in.fail(reason)
+		rows += in.Fail(reason)
 	}
 	s.p.rows.nacked.Add(uint64(rows))
 	clear(s.inputs)
@@ -217,16 +222,16 @@ func (s *state) renew() {
 func (s *state) release() {
 	kit := s.p.kit(s.lane)
 	for i, in := range s.done {
-		if in.dropped > 0 {
-			s.p.reject(classCallback, in.dropped)
+		if in.Dropped > 0 {
+			s.p.reject(classCallback, in.Dropped)
 		}
-		in.succeed()
+		in.Succeed()
 		s.done[i] = nil
 		kit.putIntake(in)
 	}
 	s.done = s.done[:0]
 	for i, in := range s.covers {
-		in.cover()
+		in.Cover()
 		s.covers[i] = nil
 	}
 	s.covers = s.covers[:0]
@@ -244,23 +249,23 @@ func (s *state) note(first uint64, fates []protocol.Fate) {
 	if !live {
 		return // the batch leaves as a whole
 	}
-	in := find(s.inputs, first)
-	in.decided = nil
+	in := s.inputs.Find(first)
+	in.Decided = nil
 	for row, f := range fates {
 		if f != protocol.FateLive && f != protocol.FatePast {
-			in.decided = append(in.decided, uint32(row))
+			in.Decided = append(in.Decided, uint32(row))
 		}
 	}
-	if len(in.decided) > 0 {
+	if len(in.Decided) > 0 {
 		s.covers = append(s.covers, in)
 	}
 }
 
 // leaves is told a batch without live tokens: its columns go, its success waits for the checkpoint.
 func (s *state) leaves(first uint64) {
-	var in *intake
-	if s.inputs, in = remove(s.inputs, first); in != nil {
-		in.drop()
+	var in *held.Input
+	if s.inputs, in = s.inputs.Remove(first); in != nil {
+		in.Drop()
 		s.done = append(s.done, in)
 	}
 }

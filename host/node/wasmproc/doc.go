@@ -11,4 +11,7 @@
 // A guest call may take seconds, so it runs in a blocking section of its lane (lanes.Lane.Enter): nothing of the lane is touched inside, and the lane
 // goes on with other branches meanwhile. A branch that waits for a checkpoint, for a place in a relay or for its guest stands still;
 // its lane does not.
+//
+// Module, limits, policies and state lifetimes change while the processor runs: a Pause holds the branches still, Follow tells what was committed, and
+// Resume replaces the instances that it concerns. The node, its cursors at the relays and its counters stay.
 package wasmproc

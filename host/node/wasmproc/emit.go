@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/runtime"
+	"github.com/nervix-go/nervix/host/node/wasmproc/held"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -85,28 +86,28 @@ func (s *state) emit(l *lanes.Lane, w *runtime.Workbench, g *protocol.Group, out
 		return
 	}
 	r := s.p.routes[out.Route]
-	from := s.provenanceOf(sel, &out.Acks)
+	from := s.inputs.Provenance(sel, &out.Acks, s.ledger, s.now)
 	kit := s.p.kit(l)
-	kit.columns = s.columnsOf(kit.columns, g, out, sel, w.Alloc())
+	kit.columns = s.inputs.Columns(kit.columns, g, out, sel, w.Alloc())
 	w.BeginRows(n, s.b.Key, s.now)
 	defer w.End()
 	r.plan.Construct.RunOver(&w.Env, kit.columns, &w.Out)
-	releaseAll(kit.columns)
+	held.Release(kit.columns)
 	clear(kit.columns)
 	if len(w.Out.Failures) > 0 {
 		s.failRows(l, w, out, &from)
 	}
 	if w.Out.Kept == 0 {
-		from.lin.Settle()
+		from.Lin.Settle()
 		return
 	}
 	record := array.NewRecordBatch(r.schema, w.Out.Columns, int64(n))
 	if !w.Out.All {
 		rows, _ := runtime.RowsOf(w.Out.Keep, n)
-		from.lin = from.lin.Select(rows)
-		record, from.low, from.high = batch.Gather(r.schema, []batch.Piece{{Record: record, Rows: rows, Low: from.low, High: from.high}}, w.Alloc())
+		from.Lin = from.Lin.Select(rows)
+		record, from.Low, from.High = batch.Gather(r.schema, []batch.Piece{{Record: record, Rows: rows, Low: from.Low, High: from.High}}, w.Alloc())
 	}
-	s.sender(out.Route).send(batch.New(record, s.b.Key, from.lin, from.low, from.high))
+	s.sender(out.Route).send(batch.New(record, s.b.Key, from.Lin, from.Low, from.High))
 }
 
 func (s *state) sender(route int) *sender {
@@ -120,20 +121,20 @@ func (s *state) sender(route int) *sender {
 }
 
 // failRows applies the route's policy to rows that its SET, WHERE or schema failed for.
-func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound, from *provenance) {
+func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound, from *held.Provenance) {
 	r := s.p.routes[out.Route]
 	failures := runtime.FromConstruct(nil, w.Out.Failures)
 	src := runtime.Source{Groups: batch.OneGroup(s.b.Key, len(failures)), Now: s.now}
-	a := outputAnswers{lin: from.lin, rows: make([]uint32, len(failures))}
+	a := outputAnswers{lin: from.Lin, rows: make([]uint32, len(failures))}
 	for i := range failures {
 		a.rows[i] = failures[i].Row
-		src.Low, src.High = append(src.Low, from.low[a.rows[i]]), append(src.High, from.high[a.rows[i]])
+		src.Low, src.High = append(src.Low, from.Low[a.rows[i]]), append(src.High, from.High[a.rows[i]])
 		failures[i].Row = uint32(i)
 	}
 	if r.errors != nil {
 		plan := r.plan.Construct
 		src.Input = s.sources(&out.Acks, a.rows, w)
-		defer releaseAll(src.Input)
+		defer held.Release(src.Input)
 		src.Partial = func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) }
 	}
 	s.tell(l, w, out.Route, failures, src, a)
@@ -149,7 +150,7 @@ func (s *state) sources(acks *protocol.Sidecar, rows []uint32, w *runtime.Workbe
 			picks[i] = expr.Pick{}
 			if entry := acks.Row(int(row)); entry.HasSource {
 				place, _ := s.ledger.Locate(entry.Source)
-				picks[i] = expr.Pick{Array: find(s.inputs, place.Batch).record.Column(c), Row: int(place.Row)}
+				picks[i] = expr.Pick{Array: s.inputs.Find(place.Batch).Record.Column(c), Row: int(place.Row)}
 			}
 		}
 		var err error
@@ -216,9 +217,9 @@ func (s *state) decide(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound)
 		tokens, text := acks.NackedSet(i)
 		s.p.rows.nacked.Add(uint64(tokens.Len()))
 		reason := fault.New(fault.WasmNacked, "wasmproc.decide", s.p.plan.Ref, "the guest refused the input: "+reasonOf(text), nil)
-		s.byBatch(tokens, func(in *intake, rows []uint32) {
-			in.refused += len(rows)
-			in.lin.FailRows(rows, reason)
+		s.byBatch(tokens, func(in *held.Input, rows []uint32) {
+			in.Refused += len(rows)
+			in.Lin.FailRows(rows, reason)
 		})
 	}
 	if acks.Failed() > 0 {
@@ -228,13 +229,13 @@ func (s *state) decide(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound)
 
 // messageErrors hands what the guest calls faulty to the route's policy, batch by batch.
 func (s *state) messageErrors(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound) {
-	failed := make(map[*intake][]runtime.Failure)
-	var order []*intake
+	failed := make(map[*held.Input][]runtime.Failure)
+	var order []*held.Input
 	for i := range out.Acks.Failed() {
 		tokens, text := out.Acks.FailedSet(i)
 		s.p.rows.failed.Add(uint64(tokens.Len()))
 		reason := reasonOf(text)
-		s.byBatch(tokens, func(in *intake, rows []uint32) {
+		s.byBatch(tokens, func(in *held.Input, rows []uint32) {
 			if failed[in] == nil {
 				order = append(order, in)
 			}
@@ -248,13 +249,13 @@ func (s *state) messageErrors(l *lanes.Lane, w *runtime.Workbench, out *protocol
 	for _, in := range order {
 		failures := failed[in]
 		slices.SortFunc(failures, func(a, b runtime.Failure) int { return int(a.Row) - int(b.Row) })
-		src := runtime.Source{Input: in.record.Columns(), Groups: batch.OneGroup(s.b.Key, in.rows), Now: s.now, Low: in.low, High: in.high}
-		s.tell(l, w, out.Route, failures, src, runtime.LineageAnswers{Lineage: in.lin, Failures: failures})
+		src := runtime.Source{Input: in.Record.Columns(), Groups: batch.OneGroup(s.b.Key, in.Rows), Now: s.now, Low: in.Low, High: in.High}
+		s.tell(l, w, out.Route, failures, src, runtime.LineageAnswers{Lineage: in.Lin, Failures: failures})
 	}
 }
 
 // byBatch calls visit for each batch that has some of the tokens, with their rows in order.
-func (s *state) byBatch(tokens protocol.Tokens, visit func(in *intake, rows []uint32)) {
+func (s *state) byBatch(tokens protocol.Tokens, visit func(in *held.Input, rows []uint32)) {
 	places := make([]protocol.Place, tokens.Len())
 	for i := range places {
 		places[i], _ = s.ledger.Locate(tokens.At(i))
@@ -271,7 +272,7 @@ func (s *state) byBatch(tokens protocol.Tokens, visit func(in *intake, rows []ui
 		for ; i < len(places) && places[i].Batch == first; i++ {
 			rows = append(rows, places[i].Row)
 		}
-		visit(find(s.inputs, first), rows)
+		visit(s.inputs.Find(first), rows)
 	}
 }
 

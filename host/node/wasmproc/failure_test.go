@@ -290,14 +290,13 @@ type resets struct {
 	done   func(error)
 }
 
-func (r *resets) Request(p wasmproc.Place, done func(error)) (bool, error) {
+func (r *resets) Request(p wasmproc.Place, _ protocol.Stage, done func(error)) (bool, error) {
 	r.places, r.done = append(r.places, p), done
 	return true, nil
 }
 
 func TestGuestRequestedReset(t *testing.T) {
-	// req: W-163 half: what the callback did; the new lifetime comes with the coordinator
-	// req: W-168, W-170 half: without a coordinator a request is reported and the lifetime stays
+	// req: W-163, W-168, W-170
 	run(t, 1, watch+quiet, counting(), func(b *bench) {
 		alarms, copies := b.Reader("alarms"), b.Reader("copies")
 		held := b.say("hold", "x")
@@ -311,7 +310,7 @@ func TestGuestRequestedReset(t *testing.T) {
 		if n := len(slices.DeleteFunc(b.fakes.calls(), func(c string) bool { return c != "1:nervix_dump_state" })); n != 1 {
 			b.T.Fatalf("%d saves", n)
 		}
-		b.wantErrors("wasm processor 'watch' of domain 'farm' could not reset its state (branch ...: coordinated resets of guest state are not available yet; the branch keeps its state")
+		b.wantErrors("wasm processor 'watch' of domain 'farm' could not reset its state (branch ...: nothing coordinates resets of guest state here; the branch keeps its state")
 		b.wantEnd(b.say("z"), true)
 		wantRows(b.T, "alarms", alarms.Rows(), "x|2", "z|3")
 		b.wantEnd(b.say("reset"), true, 0) // it may ask again

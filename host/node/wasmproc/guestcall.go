@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/node/wasmproc/held"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -23,8 +24,9 @@ import (
 // create makes an instance, initialises it and restores it.
 func (s *state) create(l *lanes.Lane) event {
 	guest, memory, out := s.instance(l, s.saved)
+	s.verdict = s.recoverable(out)
 	if out != fine {
-		return event{kind: evCreated, outcome: out, now: l.Now()}
+		return event{kind: evCreated, outcome: out, reset: s.verdict != "", now: l.Now()}
 	}
 	s.guest = guest
 	s.ledger = protocol.NewLedger(s.token)
@@ -36,13 +38,12 @@ func (s *state) create(l *lanes.Lane) event {
 // none, and the failure is noted.
 func (s *state) instance(l *lanes.Lane, saved Saved) (guest Guest, memory uint64, out outcome) {
 	p := s.p
-	message, err := s.initMessage()
+	message, err := p.initMessage(s.b.Key)
 	if err != nil {
 		s.fail(&Failure{Stage: protocol.StageInitialization, Cause: err}, 0)
 		return nil, 0, faulty
 	}
-	t := p.terms.Load()
-	limits := Limits{Fuel: t.fuel, Memory: t.memory, FirstHandle: s.handle, Alloc: p.config.Alloc}
+	limits := p.limits(s.handle)
 	now, module := s.now, p.module.Load()
 	var answer Answer
 	var asked []Timeout
@@ -86,11 +87,17 @@ func instantiate(module Module, limits Limits, now vtime.Logical, init protocol.
 	return g, a, asked, nil
 }
 
+// limits are those of an instance that is made now.
+func (p *Processor) limits(firstHandle int64) Limits {
+	t := p.terms.Load()
+	return Limits{Fuel: t.fuel, Memory: t.memory, FirstHandle: firstHandle, Alloc: p.config.Alloc}
+}
+
 // initMessage is what nervix_init gets.
-func (s *state) initMessage() (protocol.Message, error) {
-	init := *s.p.init
-	if s.b.Key != nil {
-		init.BranchKey = []byte(s.b.Key.Text)
+func (p *Processor) initMessage(key *batch.Key) (protocol.Message, error) {
+	init := *p.init
+	if key != nil {
+		init.BranchKey = []byte(key.Text)
 	}
 	message, err := protocol.EncodeInit(&init)
 	return protocol.Bytes(message), err
@@ -194,7 +201,7 @@ func (a *Answer) message() *memory.Buffer {
 
 // returned takes up the answer of a callback.
 func (s *state) returned(l *lanes.Lane, kit *laneKit, c *callback) event {
-	e := event{kind: evReturned, emitted: len(c.messages) > 0, reset: c.answer.Reset}
+	e := event{kind: evReturned, emitted: len(c.messages) > 0, reset: c.answer.Reset, capture: s.pause != nil && s.pause.capture}
 	s.figures.callbacks.Add(1)
 	put(&s.figures.fuel, c.answer.FuelUsed)
 	put(&s.figures.memory, c.answer.Memory)
@@ -240,11 +247,11 @@ func (s *state) asked(c *callback) error {
 }
 
 // sized tells the size of the input where a guest had no room for it (A08).
-func sized(f *Failure, in *intake, message protocol.Message) *Failure {
+func sized(f *Failure, in *held.Input, message protocol.Message) *Failure {
 	switch fault.CodeOf(f.Cause) {
 	case fault.WasmMemory, fault.WasmRange, fault.WasmBuffer:
 		with := *f
-		with.Cause = within(fmt.Sprintf("an input message of %d bytes for %d rows", message.Size(), in.rows), f.Cause)
+		with.Cause = within(fmt.Sprintf("an input message of %d bytes for %d rows", message.Size(), in.Rows), f.Cause)
 		return &with
 	default:
 		return f

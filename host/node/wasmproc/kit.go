@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/node/wasmproc/held"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -21,7 +22,7 @@ type laneKit struct {
 	out      output
 	encoders []*protocol.InputEncoder // free ones
 	messages [][]*memory.Buffer       // free ones
-	intakes  []*intake                // free ones
+	intakes  []*held.Input            // free ones
 	columns  []arrow.Array            // of one output
 
 	all     []*state // every branch of the lane
@@ -83,21 +84,21 @@ func (k *laneKit) putMessages(m []*memory.Buffer) {
 }
 
 // intake makes the intake of a batch.
-func (k *laneKit) intake(b *batch.Batch, first uint64) *intake {
-	var in *intake
+func (k *laneKit) intake(b *batch.Batch, first uint64) *held.Input {
+	var in *held.Input
 	if n := len(k.intakes); n > 0 {
 		in = k.intakes[n-1]
 		k.intakes = k.intakes[:n-1]
 	} else {
-		in = new(intake)
+		in = new(held.Input)
 	}
-	*in = intakeOf(b, first)
+	*in = held.InputOf(b, first)
 	return in
 }
 
 // putIntake takes back an intake that has ended.
-func (k *laneKit) putIntake(in *intake) {
-	*in = intake{}
+func (k *laneKit) putIntake(in *held.Input) {
+	*in = held.Input{}
 	if len(k.intakes) < 64 {
 		k.intakes = append(k.intakes, in)
 	}

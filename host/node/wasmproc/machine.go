@@ -52,7 +52,7 @@ const (
 	calling                // a callback runs: a guest call
 	saving                 // the guest saves its state: a guest call
 	storing                // the checkpoint is on its way
-	resetting              // a reset that the guest asked for is with the coordinator
+	resetting              // a reset that the guest or its refusal asked for is with the coordinator
 	renewing               // a successor of the instance is made from the checkpoint just committed: a guest call
 	ended
 )
@@ -71,9 +71,10 @@ const (
 	workInput work = iota
 	workTimeout
 	workFlush
+	workRevive // the successor of a retired instance is made; no callback follows
 )
 
-func (w work) String() string { return [...]string{"input", "timeout", "flush"}[w] }
+func (w work) String() string { return [...]string{"input", "timeout", "flush", "revive"}[w] }
 
 // outcome is what a step of work came to.
 type outcome uint8
@@ -116,7 +117,8 @@ type event struct {
 	work    work
 	outcome outcome
 	emitted bool       // evReturned: some output was read
-	reset   bool       // evReturned: the guest asked for a reset and was told yes
+	reset   bool       // evReturned: the guest asked for a reset and was told yes. evCreated: ON REJECTED STATE asks for one
+	capture bool       // evReturned: a successor will go on from this state
 	now     vtime.Mono // evWork, evLoaded, evCreated: for the backoff of creations
 	memory  uint64     // evCreated, evStored, evRenewed: linear memory of the instance in bytes
 	bound   bool       // evStored: the guest holds inputs or waits for a timeout, which no successor would have
@@ -232,7 +234,7 @@ func (m *machine) free() bool { return m.phase == absent || m.phase == idle || m
 func (m *machine) begin(e event) effects {
 	m.work = e.work
 	switch {
-	case e.work != workInput:
+	case e.work == workTimeout || e.work == workFlush:
 		return doFinish // the instance went, and its timeouts and buffer with it
 	case m.failed >= freeRetries && e.now.Before(m.retryAt):
 		return m.judge(m.last) | doFinish
@@ -251,11 +253,19 @@ func (m *machine) loaded(e event) effects {
 }
 
 func (m *machine) created(e event) effects {
+	if e.outcome == lost && e.reset {
+		m.phase = resetting
+		return m.policy(doNackAll, doNackAll) | doDrop | doFinish | doReset // the input comes again, into the new lifetime
+	}
 	if e.outcome != fine {
 		return m.uncreated(e)
 	}
 	m.failed = 0
 	m.recycling.begin(e.memory)
+	if m.work == workRevive {
+		m.phase = idle
+		return doFinish
+	}
 	m.phase = calling
 	return doRun
 }
@@ -296,7 +306,7 @@ func (m *machine) returned(e event) effects {
 			report = doReport
 		}
 		return report | doNackAll | doDrop | doFinish | doReset
-	case e.outcome == fine && m.work == workFlush && !e.emitted:
+	case e.outcome == fine && m.work == workFlush && !e.emitted && !e.capture:
 		m.phase = idle
 		return doFinish // it decided nothing (W-240)
 	case e.outcome == fine:
@@ -342,6 +352,15 @@ func (m *machine) failCheckpoint(o outcome) effects {
 		e |= doReport
 	}
 	return e
+}
+
+// retire ends the instance of a free branch and forgets its failures. moved says that its lifetime ends too, which answers a request for a reset.
+func (m *machine) retire(moved bool) effects {
+	m.failed, m.forgiven = 0, false
+	if moved || m.phase == idle {
+		m.phase = absent
+	}
+	return doNackAll | doDrop
 }
 
 func (m *machine) end() effects {

@@ -113,26 +113,32 @@ func (p *Processor) Observe() Observation {
 // roll is the set of live branches. It has a lock of its own, because reading it takes a while when there are many.
 type roll struct {
 	mu  sync.Mutex
-	set map[*state]struct{}
+	set map[string]*state // by fingerprint
 }
 
 func (r *roll) add(s *state) {
 	r.mu.Lock()
-	r.set[s] = struct{}{}
+	r.set[s.print] = s
 	r.mu.Unlock()
 }
 
 func (r *roll) remove(s *state) {
 	r.mu.Lock()
-	delete(r.set, s)
+	delete(r.set, s.print)
 	r.mu.Unlock()
+}
+
+func (r *roll) find(fingerprint string) *state {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.set[fingerprint]
 }
 
 // first are the n branches with the lowest fingerprints; total is the number of all.
 func (r *roll) first(n int) (first []*state, total int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for s := range r.set {
+	for _, s := range r.set {
 		if len(first) == n && s.print > first[n-1].print {
 			continue
 		}
@@ -147,6 +153,9 @@ func (r *roll) first(n int) (first []*state, total int) {
 
 func (s *state) observe() BranchObservation {
 	f := &s.figures
+	if now := s.p.current(s.print).generation; now != f.generation.Load() { // published, and the branch has not resumed yet
+		return BranchObservation{Fingerprint: s.print, Generation: now, Instance: f.instance.Load(), Callbacks: f.callbacks.Load()}
+	}
 	return BranchObservation{
 		Fingerprint: s.print, Generation: f.generation.Load(), Instance: f.instance.Load(), Callbacks: f.callbacks.Load(), FuelUsed: f.fuel.Load(),
 		MemoryBytes: f.memory.Load(), HeldRows: f.held.Load(), Committed: f.committed.Load(), Latest: f.latest.Load(), Stage: Stage(f.stage.Load()),

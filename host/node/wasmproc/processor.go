@@ -75,6 +75,10 @@ type Processor struct {
 
 	terms     atomic.Pointer[terms]
 	module    atomic.Pointer[heldModule] // nil until Start
+	candidate atomic.Pointer[heldModule] // of a change that is not committed yet
+	turn      chan struct{}              // full while there is a Pause
+	pause     atomic.Pointer[Pause]      // the one that stops branches
+	confirmed atomic.Uint64              // of Confirmed
 	lines     [standings]line
 	active    atomic.Int64 // branches that are held for work outside of Branch.Run
 	unflushed atomic.Int64 // branches whose guest got input since it was flushed
@@ -125,7 +129,8 @@ func New(c Config) (*Processor, error) {
 	p.Follow(c.Plan, cmp.Or[Lifetimes](c.Lifetimes, firstLifetimes{}))
 	p.openLines(c.Lanes.Len())
 	p.mu.rejected = make(map[string]uint64)
-	p.live.set = make(map[*state]struct{})
+	p.live.set = make(map[string]*state)
+	p.turn = make(chan struct{}, 1)
 	nc := runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Now: c.Now, Alloc: c.Alloc}
 	if c.Plan.Branch != nil {
 		nc.TTL, nc.MaxInstances = c.Plan.Branch.TTL, c.Plan.Branch.MaxInstances
@@ -180,24 +185,28 @@ func (p *Processor) Start(ctx context.Context) error {
 	if p.module.Load() != nil {
 		return nil
 	}
-	m := p.terms.Load().module
+	if err := p.acquire(ctx, p.terms.Load().module, &p.module); err != nil {
+		p.report(err, 0)
+		return err
+	}
+	p.passOn()
+	return nil
+}
+
+// acquire puts a module into a place that is still empty then.
+func (p *Processor) acquire(ctx context.Context, m model.Module, into *atomic.Pointer[heldModule]) error {
 	module, err := p.config.Modules.Acquire(ctx, Pin{Domain: p.plan.Ref.Domain, Resource: m.Resource, Version: m.Version, File: m.File})
 	if err != nil {
 		failure := p.diagnostic(failureOf(err, protocol.StageCompilation), "", 0)
-		p.report(failure, 0)
+		failure.Resource, failure.Version, failure.File = string(m.Resource), m.Version, m.File
 		return failure
 	}
 	p.mu.Lock()
-	ending := p.mu.ending != nil
-	if !ending {
-		p.module.Store(&heldModule{module, contentOf(module)})
-	}
+	kept := p.mu.ending == nil && into.CompareAndSwap(nil, &heldModule{module, contentOf(module)})
 	p.mu.Unlock()
-	if ending {
+	if !kept {
 		module.Release()
-		return nil
 	}
-	p.passOn()
 	return nil
 }
 
@@ -205,20 +214,16 @@ func (p *Processor) Start(ctx context.Context) error {
 func (p *Processor) Open(l *lanes.Lane, b *runtime.Branch) {
 	s := &state{p: p, b: b, lane: l, token: p.firstToken(), handle: p.handles.Load() + 1}
 	b.State = s
-	p.mu.Lock()
-	s.reason = p.mu.ending
+	s.reason = p.enter()
 	s.closed = s.reason != nil
-	if !s.closed {
-		p.mu.left++
-	}
-	p.mu.Unlock()
 	if s.closed {
 		return // the branch was under way to its lane when the processor ended
 	}
-	s.print = fingerprint(b.Key)
+	s.print = Fingerprint(b.Key)
 	s.follow()
 	p.live.add(s)
 	p.kit(l).enlist(s)
+	s.join(l, p.pause.Load())
 }
 
 // firstToken is a random number, so that a token which a guest kept in its state is unknown after a restart (W-102).

@@ -27,10 +27,10 @@ func (p *Processor) Touch(monoNS int64) {
 
 func (s *state) touch(monoNS int64) {
 	for _, in := range s.inputs {
-		in.lin.Touch(monoNS)
+		in.Lin.Touch(monoNS)
 	}
 	for _, in := range s.done {
-		in.lin.Touch(monoNS)
+		in.Lin.Touch(monoNS)
 	}
 	for _, b := range s.queue {
 		b.Lineage.Touch(monoNS)
@@ -129,6 +129,16 @@ func wait(ctx context.Context, over <-chan struct{}) error {
 	}
 }
 
+// enter counts a user of the module until its leave, or says why the processor ends.
+func (p *Processor) enter() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.ending == nil {
+		p.mu.left++
+	}
+	return p.mu.ending
+}
+
 // leave counts a branch, or a lane, that has ended.
 func (p *Processor) leave() {
 	p.mu.Lock()
@@ -137,8 +147,10 @@ func (p *Processor) leave() {
 	if p.mu.left > 0 || p.mu.ending == nil {
 		return
 	}
-	if m := p.module.Swap(nil); m != nil {
-		m.Release()
+	for _, m := range []*heldModule{p.module.Swap(nil), p.candidate.Swap(nil)} {
+		if m != nil {
+			m.Release()
+		}
 	}
 	close(p.mu.over)
 }

@@ -14,14 +14,14 @@ import (
 
 // The processor's part of a reset that a guest asks for, and asks for again, in a callback of one of two branches: the instance is entered no more, nothing of
 // the callback is saved or goes out, all inputs of the branch fail, what earlier callbacks did stands, and one request names this branch and its generation. The
-// other branch goes on meanwhile. What a coordinator does between request and answer does not exist yet.
+// other branch goes on meanwhile. What a coordinator does between request and answer is in farm_reset_test.go.
 func TestWhatARequestedResetDoesToTheBranch(t *testing.T) {
-	// req: W-158 half: what replaces the lifetime comes with the coordinator
+	// req: W-158
 	// req: W-159 half: that the import takes no argument is in wasm/protocol
-	// req: W-164 half: the new lifetime, into which sources deliver again, comes with the coordinator
-	// req: W-165 half: as W-158
-	// req: W-167 half: as W-158
-	// req: W-169 half: that one request is one replacement is the coordinator's
+	// req: W-164
+	// req: W-165
+	// req: W-167
+	// req: W-169
 	r := &resets{}
 	s := counting()
 	plain := s.batch

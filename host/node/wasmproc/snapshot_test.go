@@ -175,7 +175,7 @@ func TestSnapshotsOfOperations(t *testing.T) {
 
 // What is looked at costs no execution: no snapshot is taken, no guest is called, and nothing moves.
 func TestObservingReadsNoClock(t *testing.T) {
-	// req: C-119 half: inspecting resets comes with them
+	// req: C-119
 	// req: W-209 half: the scheduled binding is host/describe's part
 	// req: W-216 half: there are no replicas, so a checkpoint that is taken here is confirmed at once
 	var x stamps

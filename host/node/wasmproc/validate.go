@@ -72,7 +72,7 @@ func (s *state) checkSizes(out *output) error {
 			sel, bound := &out.selections[i][k], &g.Outputs[k]
 			total += int64(sel.Count) * s.p.routes[bound.Route].rowBytes
 			if sel.Class == protocol.SelectRows || sel.Class == protocol.SelectAcross {
-				total += s.copiedBytes(sel, bound.Columns, maxCopiedBytes-total)
+				total += s.inputs.CopiedBytes(sel, bound.Columns, maxCopiedBytes-total)
 			}
 			if total > maxCopiedBytes {
 				return fault.New(fault.WasmOutput, "wasmproc.validate", ident.Ref{},
@@ -81,34 +81,6 @@ func (s *state) checkSizes(out *output) error {
 		}
 	}
 	return nil
-}
-
-// copiedBytes is the size of the text and bytes in the input columns of a selection; it stops counting above most.
-func (s *state) copiedBytes(sel *protocol.Selection, columns []protocol.Column, most int64) (total int64) {
-	counted := make(map[uint32]bool)
-	for _, c := range columns {
-		if c.Source != protocol.Input || counted[c.Index] || !variable(s.p.plan.InputSchema.Arrow().Field(int(c.Index)).Type) {
-			continue
-		}
-		counted[c.Index] = true
-		for _, part := range s.stretches(sel) {
-			column := part.in.record.Column(int(c.Index)).Data()
-			for _, row := range part.rows {
-				if total += valueBytes(column, int(row)); total > most {
-					return total
-				}
-			}
-		}
-	}
-	return total
-}
-
-func variable(t arrow.DataType) bool { return t.ID() == arrow.STRING || t.ID() == arrow.BINARY }
-
-// valueBytes is the size of a text or of bytes.
-func valueBytes(d arrow.ArrayData, row int) int64 {
-	offsets := arrow.Int32Traits.CastFromBytes(d.Buffers()[1].Bytes())[d.Offset()+row:]
-	return int64(offsets[1] - offsets[0])
 }
 
 // rowBytes is the fixed part of a row of a schema.

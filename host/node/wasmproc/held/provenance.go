@@ -1,49 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package wasmproc
+package held
 
 import (
 	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// provenance is where the rows of one output come from: a lineage with holds of its own, and the watermarks by row. A row of several inputs has
+// Provenance is where the rows of one output come from: a lineage with holds of its own, and the watermarks by row. A row of several inputs has
 // the lowest and the highest of theirs, a row of none the execution snapshot.
-type provenance struct {
-	lin       lineage.Lineage
-	low, high []int64
+type Provenance struct {
+	Lin       lineage.Lineage
+	Low, High []int64
 }
 
 // maxRuns bounds the runs that are joined one by one; more interleaved rows get a joint.
 const maxRuns = 64
 
-// provenanceOf judges by selection: the shapes of guests that keep rows in order cost nothing by row.
-func (s *state) provenanceOf(sel *protocol.Selection, acks *protocol.Sidecar) provenance {
+// Provenance judges by selection: the shapes of guests that keep rows in order cost nothing by row.
+func (list Inputs) Provenance(sel *protocol.Selection, acks *protocol.Sidecar, ledger *protocol.Ledger, now vtime.Logical) Provenance {
 	if !sel.Plain {
-		return s.joined(acks)
+		return list.joined(acks, ledger, now)
 	}
 	switch sel.Class {
 	case protocol.SelectAll:
-		in := find(s.inputs, sel.Batch)
-		in.lin.Share(1)
-		return provenance{in.lin, in.low, in.high}
+		in := list.Find(sel.Batch)
+		in.Lin.Share(1)
+		return Provenance{in.Lin, in.Low, in.High}
 	case protocol.SelectSlice:
-		in := find(s.inputs, sel.Batch)
+		in := list.Find(sel.Batch)
 		end := sel.First + sel.Count
-		return provenance{sliceOf(in.lin, sel.First, end), in.low[sel.First:end:end], in.high[sel.First:end:end]}
+		return Provenance{sliceOf(in.Lin, sel.First, end), in.Low[sel.First:end:end], in.High[sel.First:end:end]}
 	case protocol.SelectRows:
 		if ascending(sel.Rows) {
-			in := find(s.inputs, sel.Batch)
-			in.lin.Share(1)
+			in := list.Find(sel.Batch)
+			in.Lin.Share(1)
 			low, high := picked(in, sel.Rows)
-			return provenance{in.lin.Select(sel.Rows), low, high}
+			return Provenance{in.Lin.Select(sel.Rows), low, high}
 		}
 	case protocol.SelectAcross:
 		if groups := grouped(sel.Places); groups != nil {
-			return s.appended(groups)
+			return list.appended(groups)
 		}
 	}
-	return s.joined(acks)
+	return list.joined(acks, ledger, now)
 }
 
 // sliceOf is a live lineage of consecutive rows, beside l.
@@ -67,17 +68,17 @@ func ascending(rows []uint32) bool {
 
 func sameSlice(a, b []int64) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-func picked(in *intake, rows []uint32) (low, high []int64) {
+func picked(in *Input, rows []uint32) (low, high []int64) {
 	low = make([]int64, len(rows))
 	for i, r := range rows {
-		low[i] = in.low[r]
+		low[i] = in.Low[r]
 	}
-	if sameSlice(in.low, in.high) {
+	if sameSlice(in.Low, in.High) {
 		return low, low
 	}
 	high = make([]int64, len(rows))
 	for i, r := range rows {
-		high[i] = in.high[r]
+		high[i] = in.High[r]
 	}
 	return low, high
 }
@@ -111,44 +112,44 @@ func grouped(places []protocol.Place) []group {
 	return append(groups, group{places[len(places)-1].Batch, rows[start:]})
 }
 
-func (s *state) appended(groups []group) provenance {
-	var p provenance
+func (list Inputs) appended(groups []group) Provenance {
+	var p Provenance
 	rows := 0
 	for _, g := range groups {
-		in := find(s.inputs, g.batch)
-		in.lin.Share(1)
+		in := list.Find(g.batch)
+		in.Lin.Share(1)
 		low, high := picked(in, g.rows)
-		p.lin = p.lin.Append(in.lin.Select(g.rows), rows, len(g.rows))
-		p.low, p.high = append(p.low, low...), append(p.high, high...)
+		p.Lin = p.Lin.Append(in.Lin.Select(g.rows), rows, len(g.rows))
+		p.Low, p.High = append(p.Low, low...), append(p.High, high...)
 		rows += len(g.rows)
 	}
 	return p
 }
 
 // joined reads the tokens of each row.
-func (s *state) joined(acks *protocol.Sidecar) provenance {
+func (list Inputs) joined(acks *protocol.Sidecar, ledger *protocol.Ledger, now vtime.Logical) Provenance {
 	n := acks.Rows()
-	p := provenance{low: make([]int64, n), high: make([]int64, n)}
+	p := Provenance{Low: make([]int64, n), High: make([]int64, n)}
 	j := newJoiner(n)
-	var in *intake
+	var in *Input
 	for i := range n {
 		tokens := acks.Row(i).Tokens
-		p.low[i], p.high[i] = s.now.NS(), s.now.NS()
+		p.Low[i], p.High[i] = now.NS(), now.NS()
 		for k := range tokens.Len() {
-			place, _ := s.ledger.Locate(tokens.At(k)) // the ledger has passed it
-			if in == nil || in.first != place.Batch {
-				in = find(s.inputs, place.Batch)
+			place, _ := ledger.Locate(tokens.At(k)) // the ledger has passed it
+			if in == nil || in.First != place.Batch {
+				in = list.Find(place.Batch)
 			}
 			j.add(in, int(place.Row))
-			low, high := in.low[place.Row], in.high[place.Row]
+			low, high := in.Low[place.Row], in.High[place.Row]
 			if k == 0 {
-				p.low[i], p.high[i] = low, high
+				p.Low[i], p.High[i] = low, high
 			} else {
-				p.low[i], p.high[i] = min(p.low[i], low), max(p.high[i], high)
+				p.Low[i], p.High[i] = min(p.Low[i], low), max(p.High[i], high)
 			}
 		}
 		j.next()
 	}
-	p.lin = j.done()
+	p.Lin = j.done()
 	return p
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package wasmproc
+package held
 
 import (
 	"slices"
@@ -13,9 +13,9 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// columnsOf makes the columns of an output before its route sees them: generated columns by identity (W-075), input columns as the selection has
+// Columns makes the columns of an output before its route sees them: generated columns by identity (W-075), input columns as the selection has
 // them (W-110), nil where the guest left one uninitialised. The caller releases them; the slice is columns, used again.
-func (s *state) columnsOf(columns []arrow.Array, g *protocol.Group, out *protocol.Bound, sel *protocol.Selection, alloc memory.Allocator) []arrow.Array {
+func (list Inputs) Columns(columns []arrow.Array, g *protocol.Group, out *protocol.Bound, sel *protocol.Selection, alloc memory.Allocator) []arrow.Array {
 	columns = slices.Grow(columns[:0], len(out.Columns))[:len(out.Columns)]
 	copied := false
 	for i, c := range out.Columns {
@@ -25,24 +25,24 @@ func (s *state) columnsOf(columns []arrow.Array, g *protocol.Group, out *protoco
 			columns[i] = g.Generated.Column(int(c.Index))
 			columns[i].Retain()
 		case c.Source == protocol.Input && sel.Class == protocol.SelectAll:
-			columns[i] = find(s.inputs, sel.Batch).record.Column(int(c.Index))
+			columns[i] = list.Find(sel.Batch).Record.Column(int(c.Index))
 			columns[i].Retain()
 		case c.Source == protocol.Input && sel.Class == protocol.SelectSlice:
-			columns[i] = array.NewSlice(find(s.inputs, sel.Batch).record.Column(int(c.Index)), int64(sel.First), int64(sel.First+sel.Count))
+			columns[i] = array.NewSlice(list.Find(sel.Batch).Record.Column(int(c.Index)), int64(sel.First), int64(sel.First+sel.Count))
 		case c.Source == protocol.Input:
 			copied = true
 		}
 	}
 	if copied {
-		s.copyColumns(columns, out.Columns, sel, alloc)
+		list.copyColumns(columns, out.Columns, sel, alloc)
 	}
 	return columns
 }
 
 // copyColumns fills the input columns of a selection whose rows are no stretch of one batch: in another order, with gaps or repetitions, or of
 // several batches.
-func (s *state) copyColumns(columns []arrow.Array, sources []protocol.Column, sel *protocol.Selection, alloc memory.Allocator) {
-	from := s.stretches(sel)
+func (list Inputs) copyColumns(columns []arrow.Array, sources []protocol.Column, sel *protocol.Selection, alloc memory.Allocator) {
+	from := list.stretches(sel)
 	var fields []arrow.Field
 	var indexes []int // of the fields in the input
 	at := make(map[uint32]int)
@@ -52,7 +52,7 @@ func (s *state) copyColumns(columns []arrow.Array, sources []protocol.Column, se
 		}
 		if _, known := at[c.Index]; !known {
 			at[c.Index] = len(fields)
-			fields, indexes = append(fields, s.p.plan.InputSchema.Arrow().Field(int(c.Index))), append(indexes, int(c.Index))
+			fields, indexes = append(fields, list.schema().Field(int(c.Index))), append(indexes, int(c.Index))
 		}
 	}
 	record := takeFields(fields, indexes, from, alloc)
@@ -67,13 +67,13 @@ func (s *state) copyColumns(columns []arrow.Array, sources []protocol.Column, se
 
 // stretch is some rows of one input batch.
 type stretch struct {
-	in   *intake
+	in   *Input
 	rows []uint32
 }
 
-func (s *state) stretches(sel *protocol.Selection) []stretch {
+func (list Inputs) stretches(sel *protocol.Selection) []stretch {
 	if sel.Class == protocol.SelectRows {
-		return []stretch{{find(s.inputs, sel.Batch), sel.Rows}}
+		return []stretch{{list.Find(sel.Batch), sel.Rows}}
 	}
 	var out []stretch
 	rows := make([]uint32, len(sel.Places))
@@ -81,7 +81,7 @@ func (s *state) stretches(sel *protocol.Selection) []stretch {
 	for i, p := range sel.Places {
 		rows[i] = p.Row
 		if i+1 == len(sel.Places) || sel.Places[i+1].Batch != p.Batch {
-			out = append(out, stretch{find(s.inputs, p.Batch), rows[start : i+1 : i+1]})
+			out = append(out, stretch{list.Find(p.Batch), rows[start : i+1 : i+1]})
 			start = i + 1
 		}
 	}
@@ -94,18 +94,47 @@ func takeFields(fields []arrow.Field, indexes []int, from []stretch, alloc memor
 	for i, f := range from {
 		columns := make([]arrow.Array, len(indexes))
 		for k, c := range indexes {
-			columns[k] = f.in.record.Column(c)
+			columns[k] = f.in.Record.Column(c)
 		}
-		pieces[i] = batch.Piece{Record: array.NewRecordBatch(schema, columns, int64(f.in.rows)), Rows: f.rows, Low: f.in.low, High: f.in.low}
+		pieces[i] = batch.Piece{Record: array.NewRecordBatch(schema, columns, int64(f.in.Rows)), Rows: f.rows, Low: f.in.Low, High: f.in.Low}
 	}
 	record, _, _ := batch.Gather(schema, pieces, alloc)
 	return record
 }
 
-func releaseAll(columns []arrow.Array) {
+// Release lets go of columns, of which some may be nil.
+func Release(columns []arrow.Array) {
 	for _, c := range columns {
 		if c != nil {
 			c.Release()
 		}
 	}
+}
+
+// CopiedBytes is the size of the text and bytes in the input columns of a selection; it stops counting above most.
+func (list Inputs) CopiedBytes(sel *protocol.Selection, columns []protocol.Column, most int64) (total int64) {
+	counted := make(map[uint32]bool)
+	for _, c := range columns {
+		if c.Source != protocol.Input || counted[c.Index] || !variable(list.schema().Field(int(c.Index)).Type) {
+			continue
+		}
+		counted[c.Index] = true
+		for _, part := range list.stretches(sel) {
+			column := part.in.Record.Column(int(c.Index)).Data()
+			for _, row := range part.rows {
+				if total += valueBytes(column, int(row)); total > most {
+					return total
+				}
+			}
+		}
+	}
+	return total
+}
+
+func variable(t arrow.DataType) bool { return t.ID() == arrow.STRING || t.ID() == arrow.BINARY }
+
+// valueBytes is the size of a text or of bytes.
+func valueBytes(d arrow.ArrayData, row int) int64 {
+	offsets := arrow.Int32Traits.CastFromBytes(d.Buffers()[1].Bytes())[d.Offset()+row:]
+	return int64(offsets[1] - offsets[0])
 }

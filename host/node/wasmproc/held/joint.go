@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package wasmproc
+package held
 
 import (
 	"sync/atomic"
@@ -91,23 +91,23 @@ func (j *joint) Touch(monoNS int64) {
 type joiner struct {
 	j       *joint
 	numbers map[lineage.Block]uint32
-	cursors map[*intake]*cursor
-	last    *intake
+	cursors map[*Input]*cursor
+	last    *Input
 	at      *cursor
 }
 
 func newJoiner(rows int) *joiner {
 	return &joiner{
-		j: &joint{starts: make([]uint32, 1, rows+1), refs: make([]member, 0, rows)}, numbers: make(map[lineage.Block]uint32), cursors: make(map[*intake]*cursor),
+		j: &joint{starts: make([]uint32, 1, rows+1), refs: make([]member, 0, rows)}, numbers: make(map[lineage.Block]uint32), cursors: make(map[*Input]*cursor),
 	}
 }
 
 // add says that the present row stands for an input row.
-func (j *joiner) add(in *intake, row int) {
+func (j *joiner) add(in *Input, row int) {
 	if in != j.last {
 		j.last = in
 		if j.at = j.cursors[in]; j.at == nil {
-			j.at = &cursor{runs: in.lin.Runs()}
+			j.at = &cursor{runs: in.Lin.Runs()}
 			j.cursors[in] = j.at
 		}
 	}

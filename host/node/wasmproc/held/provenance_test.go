@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package wasmproc
+package held
 
 import (
 	"errors"
@@ -69,10 +69,10 @@ func sources(t *rapid.T, s *state, ledger *protocol.Ledger) (blocks []*counted, 
 			rows += n
 		}
 		first := ledger.Issue(rows)
-		in := &intake{first: first, rows: rows, lin: lin}
+		in := &Input{First: first, Rows: rows, Lin: lin}
 		for i := range rows {
 			origins[first+uint64(i)] = from[i]
-			in.low, in.high = append(in.low, rapid.Int64Range(0, 99).Draw(t, "low")), append(in.high, rapid.Int64Range(100, 199).Draw(t, "high"))
+			in.Low, in.High = append(in.Low, rapid.Int64Range(0, 99).Draw(t, "low")), append(in.High, rapid.Int64Range(100, 199).Draw(t, "high"))
 		}
 		s.inputs = append(s.inputs, in)
 	}
@@ -95,9 +95,9 @@ func TestProvenanceAgreesWithPerRowReference(t *testing.T) {
 		switch rapid.IntRange(0, 3).Draw(t, "shape") {
 		case 0: // all of one batch, or a stretch
 			in := s.inputs[rapid.IntRange(0, len(s.inputs)-1).Draw(t, "batch")]
-			from := rapid.IntRange(0, in.rows-1).Draw(t, "from")
-			for i := from; i < rapid.IntRange(from+1, in.rows).Draw(t, "to"); i++ {
-				rows = append(rows, []uint64{in.first + uint64(i)})
+			from := rapid.IntRange(0, in.Rows-1).Draw(t, "from")
+			for i := from; i < rapid.IntRange(from+1, in.Rows).Draw(t, "to"); i++ {
+				rows = append(rows, []uint64{in.First + uint64(i)})
 			}
 		case 1: // some, in order
 			for _, token := range live {
@@ -119,7 +119,7 @@ func TestProvenanceAgreesWithPerRowReference(t *testing.T) {
 	})
 }
 
-func provenanceOf(t *rapid.T, s *state, rows [][]uint64) provenance {
+func provenanceOf(t *rapid.T, s *state, rows [][]uint64) Provenance {
 	output, err := protocol.DecodeOutput(carrying(rows))
 	if err != nil {
 		t.Fatal(err)
@@ -129,27 +129,27 @@ func provenanceOf(t *rapid.T, s *state, rows [][]uint64) provenance {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s.provenanceOf(&selections[0][0], &acks)
+	return s.inputs.Provenance(&selections[0][0], &acks, s.ledger, s.now)
 }
 
-func check(t *rapid.T, s *state, blocks []*counted, origins map[uint64]origin, rows [][]uint64, p provenance) {
+func check(t *rapid.T, s *state, blocks []*counted, origins map[uint64]origin, rows [][]uint64, p Provenance) {
 	for i, row := range rows {
 		low, high := s.now.NS(), s.now.NS()
 		for k, token := range row {
 			in := s.inputs[0]
 			for _, x := range s.inputs {
-				if x.first <= token {
+				if x.First <= token {
 					in = x
 				}
 			}
-			l, h := in.low[token-in.first], in.high[token-in.first]
+			l, h := in.Low[token-in.First], in.High[token-in.First]
 			if k == 0 {
 				low, high = l, h
 			}
 			low, high = min(low, l), max(high, h)
 		}
-		if p.low[i] != low || p.high[i] != high {
-			t.Fatalf("row %d: watermarks %d and %d, want %d and %d", i, p.low[i], p.high[i], low, high)
+		if p.Low[i] != low || p.High[i] != high {
+			t.Fatalf("row %d: watermarks %d and %d, want %d and %d", i, p.Low[i], p.High[i], low, high)
 		}
 	}
 	used := map[*counted]bool{}
@@ -158,14 +158,14 @@ func check(t *rapid.T, s *state, blocks []*counted, origins map[uint64]origin, r
 			used[origins[token].block] = true
 		}
 	}
-	p.lin.Touch(7)
+	p.Lin.Touch(7)
 	for i, b := range blocks {
 		if (b.touched == 7) != used[b] {
 			t.Fatalf("block %d touched %d, used %v", i, b.touched, used[b])
 		}
 	}
 	for _, in := range s.inputs { // the inputs end first: the output holds what it stands for
-		in.lin.Settle()
+		in.Lin.Settle()
 	}
 	for i, b := range blocks {
 		if (b.settled == 0) != used[b] {
@@ -185,12 +185,12 @@ func check(t *rapid.T, s *state, blocks []*counted, origins map[uint64]origin, r
 		}
 	}
 	if len(list) > 0 {
-		p.lin.FailRows(list, errors.New("lost"))
+		p.Lin.FailRows(list, errors.New("lost"))
 	}
-	p.lin.Share(2)
-	p.lin.Settle()
-	p.lin.Settle()
-	p.lin.Settle()
+	p.Lin.Share(2)
+	p.Lin.Settle()
+	p.Lin.Settle()
+	p.Lin.Settle()
 	for i, b := range blocks {
 		if b.settled != 1 || b.holds != 0 {
 			t.Fatalf("block %d settled %d times, %d holds", i, b.settled, b.holds)
@@ -227,4 +227,11 @@ func carrying(rows [][]uint64) []byte {
 	m := &nervix_wasm.MessageT{Payload: &nervix_wasm.MessagePayloadT{Type: nervix_wasm.MessagePayloadOutputEnvelope, Value: envelope}}
 	b.FinishSizePrefixedWithFileIdentifier(m.Pack(b), []byte(protocol.Identifier))
 	return b.FinishedBytes()
+}
+
+// state is what a branch has during a callback.
+type state struct {
+	inputs Inputs
+	ledger *protocol.Ledger
+	now    vtime.Logical
 }

@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package wasmproc
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/osclock"
+)
+
+// gateDrain is how long a gated processor may work off what waits for its branches. The rest waits on, for the successors of its guests: a guest
+// that loops must not keep out the change that mends it.
+const gateDrain = 2 * time.Second
+
+// Scope selects branches of a processor: all of them, or one.
+type Scope struct {
+	All bool
+	// Key names the one; nil is the unbranched instance.
+	Key *batch.Key
+	// Asked names it instead of Key, as it was given to Resets: the branch must still be in that lifetime.
+	Asked *Place
+	// Rejected says that it asked by ON REJECTED STATE RESET, which must still be the policy.
+	Rejected bool
+}
+
+// Pause holds branches still between two callbacks while a change is committed. Their guests are flushed and stay alive with their timeouts, so
+// a change that fails costs nothing (W-146). A processor has one Pause at a time, and each needs one Resume. It has one caller at a time, on no lane.
+type Pause struct {
+	p      *Processor
+	all    bool
+	branch string // the fingerprint, unless all
+	// capture says that the state is carried over, so that it is saved even after a flush that emits nothing (W-240).
+	capture bool
+	before  settings
+
+	moving atomic.Int64   // branches that have not stopped yet, and one for the caller
+	still  chan struct{}  // closed when none is left
+	keys   [][]*batch.Key // of the branches that get a fresh guest, by lane
+	live   atomic.Int64   // selected branches
+	first  []firstCheckpoint
+}
+
+// Pause waits for the processor's turn. Nothing stops before Alter or Reset.
+func (p *Processor) Pause(ctx context.Context) (*Pause, error) {
+	select {
+	case p.turn <- struct{}{}:
+		return &Pause{p: p, before: p.terms.Load().settings, still: make(chan struct{}), keys: make([][]*batch.Key, len(p.kits))}, nil
+	case <-ctx.Done():
+		return nil, fault.New(fault.DomainBusy, "wasmproc.Pause", p.plan.Ref, "a reset of its state is not ready yet", nil)
+	}
+}
+
+// Alter stops all branches for a change of limits, policies or module. module is the one that the processor will have; it is acquired first, so
+// that nothing can fail once the change is committed (W-141).
+func (x *Pause) Alter(ctx context.Context, module model.Module) error {
+	x.all, x.capture = true, module == x.before.module
+	if !x.capture {
+		if err := x.p.acquire(ctx, module, &x.p.candidate); err != nil {
+			return err
+		}
+	}
+	return x.stop(ctx)
+}
+
+// stop brings the selected branches to a callback boundary.
+func (x *Pause) stop(ctx context.Context) error {
+	p := x.p
+	if x.all {
+		bounded, cancel := osclock.WithTimeout(ctx, gateDrain)
+		p.node.Gate(bounded)
+		cancel()
+	}
+	x.moving.Store(1)
+	p.pause.Store(x)
+	err := x.each(ctx, func(l *lanes.Lane, s *state) {
+		if s.m.failed == 0 { // a key for which no guest can be made must not keep all others from their reset
+			x.keys[l.Index()] = append(x.keys[l.Index()], s.b.Key)
+		}
+		x.live.Add(1)
+		x.moving.Add(1)
+		s.stopping, s.flush = true, true
+		s.join(l, x)
+	})
+	if err == nil {
+		x.arrive()
+		err = wait(ctx, x.still)
+	}
+	if err != nil {
+		return fault.New(fault.WasmPause, "wasmproc.stop", p.plan.Ref, fmt.Sprintf(
+			"%d of its branches still wait for a guest, a checkpoint or room in a relay; nothing was changed", x.moving.Load()), err)
+	}
+	return nil
+}
+
+func (x *Pause) arrive() {
+	if x.moving.Add(-1) == 0 {
+		close(x.still)
+	}
+}
+
+// each visits the selected live branches on their lanes and waits for that. visit runs no guest and ends no branch.
+func (x *Pause) each(ctx context.Context, visit func(*lanes.Lane, *state)) error {
+	var left atomic.Int64
+	left.Store(int64(len(x.p.kits)))
+	done := make(chan struct{})
+	for i, kit := range x.p.kits {
+		x.p.config.Lanes.At(i).Post(lanes.Func(func(l *lanes.Lane) {
+			if x.all {
+				for _, s := range kit.all {
+					visit(l, s)
+				}
+			} else if s := x.p.live.find(x.branch); s != nil && s.lane == l {
+				visit(l, s)
+			}
+			if left.Add(-1) == 0 {
+				close(done)
+			}
+		}))
+	}
+	return wait(ctx, done)
+}
+
+// Resume lets the branches go on under what Follow told last: with the same instances if that is as before, else with successors. ctx ends with
+// the processor.
+func (x *Pause) Resume(ctx context.Context) {
+	p, now := x.p, x.p.terms.Load().settings
+	p.mu.Lock()
+	unused := p.candidate.Swap(nil)
+	if unused != nil && now.module != x.before.module {
+		unused = p.module.Swap(unused)
+	}
+	p.mu.Unlock()
+	p.pause.Store(nil)
+	_ = x.each(ctx, func(l *lanes.Lane, s *state) { s.resume(l, now != x.before) })
+	if unused != nil {
+		unused.Release()
+	}
+	if x.all {
+		p.node.Ungate()
+	}
+	<-p.turn
+}
+
+// join makes a branch part of a pause; x may be nil, or one that does not select it.
+func (s *state) join(l *lanes.Lane, x *Pause) {
+	if x != nil && (x.all || x.branch == s.print) {
+		s.pause = x
+		s.b.StandAside()
+		s.turn(l)
+	}
+}
+
+// pickBeforePause is what an instance still does: the rest of the batch in work, then the flush. Timeouts wait.
+func (s *state) pickBeforePause() (w work, some bool) {
+	switch {
+	case s.guest == nil || !s.stopping:
+		return 0, false
+	case len(s.queue) > 0:
+		return workInput, true
+	default:
+		return workFlush, s.flush
+	}
+}
+
+// rest is what a free branch without work does.
+func (s *state) rest(l *lanes.Lane) {
+	s.unlist()
+	if s.pause == nil {
+		s.letGo(l)
+		return
+	}
+	s.hold()
+	s.stopped()
+}
+
+// stopped tells the pause, if it waits for this branch.
+func (s *state) stopped() {
+	if s.stopping {
+		s.stopping = false
+		s.pause.arrive()
+	}
+}
+
+// resume ends the pause of a branch. altered says that the processor has other settings.
+func (s *state) resume(l *lanes.Lane, altered bool) {
+	if s.pause == nil {
+		return
+	}
+	s.pause, s.stopping, s.flush = nil, false, false
+	if moved := s.p.current(s.print) != s.lifetime; (moved || altered) && s.m.free() {
+		s.retire(l, moved)
+	}
+	s.turn(l)
+}
+
+// retire ends the instance in favour of a successor. What it kept past its flush comes again (W-241). The successor is made without waiting for
+// input, because a guest may ask for its first timeout in nervix_init.
+func (s *state) retire(l *lanes.Lane, moved bool) {
+	s.revive = s.revive || moved || s.guest != nil
+	s.reason = fault.New(fault.WasmReplaced, "wasmproc.retire", s.p.plan.Ref, "the guest kept the input past nervix_flush, and was reset or altered", nil)
+	s.perform(l, s.m.retire(moved))
+	s.reason, s.failure, s.revision, s.standing = nil, nil, 0, regular
+	s.follow()
+}
