@@ -23,6 +23,8 @@ type batch struct {
 	source    *source
 	print     printer
 	keepGoing bool
+	// reference is that of --reference, for the one statement that is no USE.
+	reference string
 	// domain is that of the next statement; open says that the session holds a transaction.
 	domain string
 	open   bool
@@ -87,7 +89,11 @@ func (b *batch) execute(ctx context.Context, statement int) result {
 
 // command is the request of a statement. jsonl asks for the data of what is read, in whatever format the text would show it.
 func (b *batch) command(p parse.Parsed) client.Command {
-	return client.Command{Text: b.source.textOf(p), Domain: b.domain, JSON: b.print.format == formatJSONL}
+	c := client.Command{Text: b.source.textOf(p), Domain: b.domain, JSON: b.print.format == formatJSONL}
+	if _, use := p.Stmt.(*ast.Use); !use {
+		c.Reference = b.reference
+	}
+	return c
 }
 
 // describe says how far a text came, for people.

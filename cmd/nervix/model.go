@@ -71,7 +71,9 @@ func (r *replay) statement(number int, stmt ast.Statement) {
 	case *ast.CreateUser:
 	case ast.Definition:
 		r.change(number, s, true)
-	case *ast.AlterRelay:
+	case *ast.ResetWASM:
+		r.reset(number, s)
+	case *ast.AlterRelay, *ast.AlterWASM, *ast.Rebind:
 		r.change(number, s, true)
 	}
 }
@@ -80,6 +82,18 @@ func (r *replay) lifecycle(running bool) {
 	r.plan()
 	if r.current != nil {
 		r.current.running = running
+	}
+}
+
+// reset checks processor and scope; whether the branch exists only a node knows.
+func (r *replay) reset(number int, s *ast.ResetWASM) {
+	r.plan()
+	if d := r.domains[s.Domain.Name]; d != nil && !d.broken {
+		r.checked++
+		_, diagnostics := model.CheckReset(d.base, s)
+		for _, found := range diagnostics {
+			r.defects = append(r.defects, defect{number, found})
+		}
 	}
 }
 
@@ -111,7 +125,7 @@ func (r *replay) plan() {
 		r.defects = append(r.defects, defect{at, found})
 	}
 	last := len(run) - 1
-	if len(diagnostics) == 0 && d.running && !candidate.CapacityOnly {
+	if len(diagnostics) == 0 && d.running && !candidate.Live {
 		r.defects = append(r.defects, defect{numbers[last], fault.At(fault.StagePlan, fault.DomainRunning, run[last].Where(),
 			"domain "+string(d.name)+" runs at this point, and this change needs it stopped", fault.Lookup(fault.DomainRunning).Hint)})
 		d.broken = true

@@ -19,7 +19,7 @@ const (
 // options are the flags.
 type options struct {
 	context, domain, format string
-	onError                 string
+	onError, reference      string
 	atomic                  bool
 	commands, files         []string
 }
@@ -31,6 +31,9 @@ statements after it. BEGIN and COMMIT work on the session of this run; a transac
 
 --atomic wraps all statements in one transaction of the domain named by --domain; the text may then hold no BEGIN, COMMIT, REVERT,
 USE or CREATE DOMAIN. Consecutive changes of the model apply all or none; a START that fails keeps what was applied before it.
+
+When a result is unknown (exit 3), send that statement again with the same domain and the --reference that was printed. It takes
+effect once: the node tells the outcome it has kept, or waits for it. A reference lasts 15 minutes.
 
 The context file (address, certificate authority, user, password) is that of --context, else of NERVIX_CONTEXT, else
 nervix/context.json in the user's configuration folder. nervixd writes context.json into its data folder.
@@ -61,6 +64,7 @@ func rootCommand(t terminal) *cobra.Command {
 	shared.StringVar(&o.format, "format", formatTable, "table or jsonl: one JSON object a statement")
 	own := root.Flags()
 	own.StringVar(&o.onError, "on-error", "stop", "stop or continue after a statement that was refused or failed")
+	own.StringVar(&o.reference, "reference", "", "execution reference of a statement whose result is unknown")
 	own.BoolVar(&o.atomic, "atomic", false, "wrap the statements in one transaction")
 	own.StringArrayVarP(&o.commands, "command", "c", nil, "statements; may be repeated")
 	own.StringArrayVarP(&o.files, "file", "f", nil, "file of statements, - for standard input")
@@ -114,6 +118,9 @@ func statements(ctx context.Context, t terminal, o options) error {
 		p.defects(src, defects)
 		return exit(exitUsage, "nothing was sent")
 	}
+	if err := checkReference(o, src); err != nil {
+		return err
+	}
 	if len(src.statements) == 0 {
 		return nil
 	}
@@ -125,7 +132,7 @@ func statements(ctx context.Context, t terminal, o options) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	b := &batch{node: c, source: src, domain: strings.ToLower(o.domain), keepGoing: o.onError == "continue", print: p}
+	b := &batch{node: c, source: src, domain: strings.ToLower(o.domain), keepGoing: o.onError == "continue", print: p, reference: o.reference}
 	if o.atomic {
 		return told(b.atomic(ctx))
 	}

@@ -136,7 +136,7 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	n.control, err = control.Open(ctx, control.Config{
 		Log: n.raft, Checker: checker{plugins: n.plugins, fileRoot: o.fileRoot, state: n.raft.State}, Installer: n.engine, Halts: n.engine.Halts(),
 		Inspector: inspector{n}, Hasher: hasher{},
-		Modules: moduleJudge{n.modules}, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
+		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first,
 		Node:   registry.Node{ID: identity.Node, Incarnation: n.dir.Incarnation(), Logical: identity.Node.String() + ".node", Session: o.session},
 		Logger: o.log,

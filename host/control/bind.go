@@ -77,8 +77,16 @@ func (b *binder) bind(base []ast.Definition, stmts []ast.Statement, first int) (
 			case !ok:
 				bad = append(bad, told{first + i, diagnostic})
 			default:
-				b.note(one, number, first+i)
+				b.note(one.Resource, one.Version, number, first+i)
 			}
+		case *ast.Rebind:
+			bound := *one
+			bad = append(bad, b.pin(one.Resource, &bound.Version, first+i)...)
+			out[i] = &bound
+		case *ast.AlterWASM:
+			bound := *one
+			bad = append(bad, b.pinOperations(&bound, first+i)...)
+			out[i] = &bound
 		case ast.Definition:
 			exists[keyOf(one)] = true
 		}
@@ -86,19 +94,42 @@ func (b *binder) bind(base []ast.Definition, stmts []ast.Statement, first int) (
 	return out, bad
 }
 
-// note keeps what a statement binds. A frozen resolution is no longer compared with the latest version.
-func (b *binder) note(s *ast.CreateWASM, number uint64, operation int) {
-	latest := s.Version.Latest
-	if latest {
-		b.resolved = append(b.resolved, resolution{operation, s.Resource.Name, number})
+// pinOperations gives s operations of its own, with their versions pinned.
+func (b *binder) pinOperations(s *ast.AlterWASM, operation int) (bad toldList) {
+	s.Ops = slices.Clone(s.Ops)
+	for i, op := range s.Ops {
+		if set, binds := op.(*ast.SetResource); binds {
+			bound := *set
+			bad = append(bad, b.pin(set.Resource, &bound.Version, operation)...)
+			s.Ops[i] = &bound
+		}
 	}
-	_, frozen := b.decided(operation)
-	b.binds = append(b.binds, registry.Binding{Resource: s.Resource.Name, Version: number, Latest: latest && !frozen})
+	return bad
 }
 
-func (b *binder) decided(operation int) (uint64, bool) {
+// pin makes v the number of a completed version.
+func (b *binder) pin(resource ast.Ident, v *ast.Version, operation int) toldList {
+	number, diagnostic, ok := b.version(resource, *v, operation)
+	if !ok {
+		return toldList{{operation, diagnostic}}
+	}
+	b.note(resource, *v, number, operation)
+	v.Latest, v.Number = false, number
+	return nil
+}
+
+// note keeps what a statement binds. A frozen resolution is no longer compared with the latest version.
+func (b *binder) note(resource ast.Ident, v ast.Version, number uint64, operation int) {
+	if v.Latest {
+		b.resolved = append(b.resolved, resolution{operation, resource.Name, number})
+	}
+	_, frozen := b.decided(operation, resource.Name)
+	b.binds = append(b.binds, registry.Binding{Resource: resource.Name, Version: number, Latest: v.Latest && !frozen})
+}
+
+func (b *binder) decided(operation int, resource ident.Name) (uint64, bool) {
 	for _, f := range b.frozen {
-		if int(f.Operation) == operation && f.Version > 0 {
+		if int(f.Operation) == operation && f.Resource == resource && f.Version > 0 {
 			return f.Version, true
 		}
 	}
@@ -121,7 +152,7 @@ func (b *binder) version(name ast.Ident, v ast.Version, operation int) (uint64, 
 	}
 	number := v.Number
 	if v.Latest {
-		if frozen, ok := b.decided(operation); ok {
+		if frozen, ok := b.decided(operation, name.Name); ok {
 			number = frozen
 		} else if latest := r.Latest(); latest != nil {
 			number = latest.Number
@@ -166,4 +197,45 @@ func frozenResolutions(frozen []registry.Frozen) []resolution {
 		}
 	}
 	return list
+}
+
+// prepare has the module of a bound definition judged before anything is committed. It may take a minute, so the caller holds at most the
+// alteration lock of the domain. Anything but a WASM processor is nothing to judge.
+func (c *Control) prepare(d *registry.Domain, s ast.Statement) fault.Diagnostics {
+	one, ok := s.(*ast.CreateWASM)
+	if !ok || c.cfg.Modules == nil || one.Version.Latest {
+		return nil
+	}
+	r := d.Resources[one.Resource.Name]
+	if r == nil || r.Version(one.Version.Number) == nil {
+		return nil // told already
+	}
+	err := c.cfg.Modules.Prepare(c.ctx, ModuleBinding{
+		Processor: ident.Ref{Domain: d.Name, Kind: ident.KindWASM, Name: one.DefName()}, Resource: one.Resource.Name,
+		Version: one.Version.Number, Digest: r.Version(one.Version.Number).Digest, File: one.File.Value,
+		MaxMemory: one.MaxMemory.Bytes, MaxFuel: one.MaxFuel.Value,
+	})
+	switch {
+	case err == nil:
+		return nil
+	case c.ctx.Err() != nil:
+		return fault.Diagnostics{complaint(fault.StageAdmit, fault.ControlClosed, "the node is stopping")}
+	}
+	list := fromError(fault.StagePlan, fault.NodeFailed, err)
+	for i := range list {
+		if !list[i].Located {
+			list[i].Located, list[i].Span = true, one.File.Span
+		}
+	}
+	return list
+}
+
+// prepareAll judges the modules of a checked difference.
+func (c *Control) prepareAll(d *registry.Domain, k Checked) fault.Diagnostics {
+	for _, p := range k.Puts {
+		if bad := c.prepare(d, p.Definition); len(bad) > 0 {
+			return bad
+		}
+	}
+	return nil
 }

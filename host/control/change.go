@@ -13,10 +13,6 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// quiesced ends the text of every change. As long as a running domain takes nothing but capacities (Q54), and a stopped one has nothing to
-// quiesce, no change has another level (nspl 2.6).
-const quiesced = "; quiesce level: DYNAMIC"
-
 // plans is how often a statement is planned anew because its domain changed before its effect (nspl 2.4).
 const plans = 8
 
@@ -36,21 +32,23 @@ func (c *Control) change(h head) answer {
 			return a
 		}
 		checked := plan.checked
-		text := changed(h.stmt) + resolved(plan.resolved) + quiesced
 		if checked.Existed[0] {
-			text = named(h.stmt) + " already exists; nothing changed"
+			text := named(h.stmt) + " already exists; nothing changed"
 			if checked.Notices[0] != "" {
 				text = checked.Notices[0]
 			}
 			return answer{text: text, alreadyExisted: true}
 		}
-		if len(checked.Puts)+len(checked.Drops) == 0 {
-			return answer{text: named(h.stmt) + " is so already; nothing changed" + quiesced}
+		if plan.idle() {
+			return plan.reply()
 		}
 		if bad := c.prepareAll(d, checked); len(bad) > 0 {
+			if _, creates := h.stmt.(ast.Definition); !creates {
+				h.locate(bad) // their places are those of a stored text
+			}
 			return answer{diagnostics: bad}
 		}
-		a, stale := c.effect(h, c.mutation(d, checked, plan.binds), text)
+		a, stale := c.mutate(h, d, plan, plan.reply())
 		if !stale {
 			return a
 		}
@@ -86,6 +84,9 @@ type planned struct {
 	checked  Checked
 	binds    []registry.Binding
 	resolved []resolution
+	stmt     ast.Statement // with numbers for LATEST
+	base     []ast.Definition
+	level    model.Level
 }
 
 // check plans one statement against the definitions of d.
@@ -111,7 +112,7 @@ func (c *Control) check(h head, d *registry.Domain) (planned, answer, bool) {
 			return planned{}, answer{diagnostics: bad}, false
 		}
 	}
-	return planned{checked, binder.binds, binder.resolved}, answer{}, true
+	return planned{checked, binder.binds, binder.resolved, stmts[0], base, levelOf(d.Status == registry.Running, checked)}, answer{}, true
 }
 
 // candidate asks the Checker, and in a paced domain also for the rules that only paced domains have.
@@ -127,10 +128,10 @@ func (c *Control) candidate(d *registry.Domain, base []ast.Definition, stmts []a
 	return checked, diagnostics
 }
 
-// live says whether a running domain takes the change: capacities (Q54), and new resources, with which nothing runs yet (nspl 2.6).
+// live says whether a running domain takes the change: capacities (Q54), what pauses a WASM processor, and new resources, with which nothing runs yet (nspl 2.6).
 func live(k Checked) bool {
 	for _, p := range k.Puts {
-		if !p.CapacityOnly && p.Definition.DefKind() != ident.KindResource {
+		if !p.CapacityOnly && !p.Pauses && p.Definition.DefKind() != ident.KindResource {
 			return false
 		}
 	}
@@ -145,6 +146,7 @@ func (c *Control) mutation(d *registry.Domain, k Checked, binds []registry.Bindi
 		key := registry.Key{Kind: p.Definition.DefKind(), Name: p.Definition.DefName()}
 		m.Puts = append(m.Puts, registry.Put{
 			Key: key, Text: print.Statement(p.Definition), Grammar: GrammarVersion, Dependencies: p.Dependencies, CapacityOnly: p.CapacityOnly,
+			Paused: p.Pauses,
 		})
 		if _, placed := d.Schedule[key]; !placed && key.Kind.Runtime() {
 			place = append(place, key)
@@ -161,6 +163,12 @@ func named(s ast.Statement) string {
 		return object(one.DefKind(), one.DefName())
 	case *ast.AlterRelay:
 		return object(ident.KindRelay, one.Name.Name)
+	case *ast.AlterWASM:
+		return object(ident.KindWASM, one.Name.Name)
+	case *ast.Rebind:
+		return "REBIND of " + object(ident.KindResource, one.Resource.Name)
+	case *ast.ResetWASM:
+		return "RESET of " + object(ident.KindWASM, one.Name.Name) // without the key, which may be sensitive
 	case *ast.Drop:
 		return object(one.Kind, one.Name.Name)
 	default:
@@ -175,7 +183,7 @@ func changed(s ast.Statement) string {
 	switch s.(type) {
 	case *ast.Drop:
 		return named(s) + " dropped"
-	case *ast.AlterRelay:
+	case *ast.AlterRelay, *ast.AlterWASM:
 		return named(s) + " altered"
 	default:
 		return named(s) + " created"

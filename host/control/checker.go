@@ -21,7 +21,7 @@ func (ModelChecker) Check(domain ident.Domain, base []ast.Definition, changes []
 		return out, diagnostics
 	}
 	for _, p := range candidate.Puts {
-		out.Puts = append(out.Puts, CheckedPut{Definition: p.Definition, Dependencies: toKeys(p.Dependencies), CapacityOnly: p.CapacityOnly})
+		out.Puts = append(out.Puts, CheckedPut{Definition: p.Definition, Dependencies: toKeys(p.Dependencies), CapacityOnly: p.CapacityOnly, Pauses: p.Pauses})
 	}
 	for _, r := range candidate.Renewals {
 		out.Renew = append(out.Renew, registry.Renewal(r))

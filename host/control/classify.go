@@ -19,6 +19,7 @@ const (
 	classModel           // CREATE, ALTER, DROP of a model: queueable, part of a run
 	classResource        // CREATE RESOURCE: queueable, a step of its own
 	classLifecycle       // START, STOP: queueable, a step of its own
+	classReset           // RESET: queueable, a step of its own
 	classCluster         // CREATE/DROP DOMAIN, users: never in a transaction
 	classBegin
 	classEnd     // COMMIT, REVERT
@@ -34,7 +35,9 @@ func classify(s ast.Statement) class {
 		return classCluster
 	case *ast.CreateResource:
 		return classResource
-	case ast.Definition, *ast.AlterRelay:
+	case *ast.ResetWASM:
+		return classReset
+	case ast.Definition, *ast.AlterRelay, *ast.AlterWASM, *ast.Rebind:
 		return classModel
 	case *ast.Drop:
 		if one.Kind == ident.KindDomain || one.Kind == ident.KindUser {
@@ -60,7 +63,7 @@ func classify(s ast.Statement) class {
 	}
 }
 
-func (c class) queueable() bool { return c == classModel || c == classResource || c == classLifecycle }
+func (c class) queueable() bool { return c >= classModel && c <= classReset }
 
 // checked says whether the statement changes definitions, so that the Checker judges it.
 func (c class) checked() bool { return c == classModel || c == classResource }

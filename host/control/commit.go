@@ -39,7 +39,7 @@ func (c *Control) commit(h head) answer {
 	}
 	res, failed := c.submit(h, &registry.Command{
 		Body: &registry.SetTransactionState{Transaction: t.ID, To: registry.TransactionCommitting, Frozen: frozen}, Pending: true,
-		Text: committedText(t.Count, frozen),
+		Text: committedText(t.Count, frozen) + quiesced(plan.level), Data: committedData(plan.level),
 	})
 	if failed != nil {
 		return *failed
@@ -51,7 +51,7 @@ func (c *Control) commit(h head) answer {
 }
 
 func committedText(operations uint32, frozen []registry.Frozen) string {
-	return "transaction committed; " + count(operations, "statement") + " applied" + resolved(frozenResolutions(frozen)) + quiesced
+	return "transaction committed; " + count(operations, "statement") + " applied" + resolved(frozenResolutions(frozen))
 }
 
 // freeze makes the decisions of an admitted COMMIT (C-027, nspl 13.1): LATEST becomes a number, modules are judged, and every START gets its
@@ -103,26 +103,35 @@ func (c *Control) apply(id, ref ident.Reference) {
 	}
 	c.mustSettle(&registry.Command{
 		User: t.Owner, Domain: t.Domain, Body: &registry.SetTransactionState{Transaction: id, To: registry.TransactionCommitted},
-		Concludes: &registry.Conclusion{Reference: ref, Outcome: registry.Outcome{Text: committedText(t.Count, t.Frozen), Transaction: id}},
+		Concludes: c.asAdmitted(ref),
 	}, "the end of a transaction could not be stored", t.Domain)
 }
 
 // applyStep applies one step; false ends the transaction or, when control closes, leaves it to the next Open.
 func (c *Control) applyStep(t *registry.Transaction, ref ident.Reference, s step) bool {
+	if one, resets := s.stmts[0].(*ast.ResetWASM); resets {
+		return c.resetStep(t, ref, s.first, one)
+	}
 	for range plans {
 		d := c.State().Domains[t.Domain]
 		if d == nil {
 			c.fail(t, ref, s.first, fault.Diagnostics{complaint(fault.StageApply, fault.DomainUnknown, "the domain is gone")})
 			return false
 		}
-		body, bad := c.stepBody(d, t, s)
+		body, checked, bad := c.stepBody(d, t, s)
 		if len(bad) > 0 {
 			c.fail(t, ref, bad[0].operation, bad.of(bad[0].operation))
+			return false
+		}
+		resume, err := c.pause(d, checked)
+		if err != nil {
+			c.fail(t, ref, s.first, fromError(fault.StageApply, fault.NodeFailed, err))
 			return false
 		}
 		res, ok := c.mustSettle(&registry.Command{
 			User: t.Owner, Domain: t.Domain, Body: body, Step: &registry.Step{Transaction: t.ID, Through: uint32(s.last)},
 		}, "a step of a transaction could not be stored", t.Domain)
+		resume()
 		switch {
 		case !ok:
 			return false
@@ -165,31 +174,31 @@ func (c *Control) started(t *registry.Transaction, ref ident.Reference, s step) 
 }
 
 // stepBody plans one step against the newest state, with what the COMMIT decided.
-func (c *Control) stepBody(d *registry.Domain, t *registry.Transaction, s step) (registry.Body, toldList) {
+func (c *Control) stepBody(d *registry.Domain, t *registry.Transaction, s step) (registry.Body, Checked, toldList) {
 	switch s.stmts[0].(type) {
 	case *ast.Start:
 		opening, ok := frozenStart(t, s.first)
 		if !ok {
-			return nil, toldList{{s.first, complaint(fault.StageApply, fault.ControlCorrupt, "the COMMIT was admitted without a decision about this START")}}
+			return nil, Checked{}, toldList{{s.first, complaint(fault.StageApply, fault.ControlCorrupt, "the COMMIT was admitted without a decision about this START")}}
 		}
-		return c.starting(d, opening), nil
+		return c.starting(d, opening), Checked{}, nil
 	case *ast.Stop:
-		return &registry.Stop{Domain: d.Name}, nil
+		return &registry.Stop{Domain: d.Name}, Checked{}, nil
 	}
 	base, err := c.parsed.base(d)
 	if err != nil {
-		return nil, toldList{{s.first, fromError(fault.StagePlan, fault.ControlCorrupt, err)[0]}}
+		return nil, Checked{}, toldList{{s.first, fromError(fault.StagePlan, fault.ControlCorrupt, err)[0]}}
 	}
 	binder := binder{domain: d, frozen: t.Frozen}
 	stmts, unbound := binder.bind(base, s.stmts, s.first)
 	if len(unbound) > 0 {
-		return nil, unbound
+		return nil, Checked{}, unbound
 	}
 	checked, diagnostics := c.candidate(d, base, stmts)
 	if len(diagnostics) > 0 {
-		return nil, judgeRun(s, checked.At, diagnostics, false).refused
+		return nil, Checked{}, judgeRun(s, checked.At, diagnostics, false).refused
 	}
-	return c.mutation(d, checked, binder.binds), nil
+	return c.mutation(d, checked, binder.binds), checked, nil
 }
 
 // fail ends the transaction FAILED and tells which operation it was.

@@ -33,6 +33,8 @@ type Config struct {
 	Scheduler Scheduler
 	// Modules judges guest modules before they are bound. Nil binds without a check.
 	Modules Modules
+	// Guests pauses and resets running WASM processors. Nil is a node without any.
+	Guests Guests
 	// Clocks reads the domain time that a plain START continues from. Nil reads none: START begins at the sampled UTC.
 	Clocks Clocks
 	// Voters gives the live voter incarnations, out of which the authority of a paced domain is chosen (C-036). It must not block; tell a change
@@ -93,6 +95,9 @@ func (cfg Config) withDefaults() Config {
 	if cfg.Leads == nil {
 		cfg.Leads = func() bool { return true }
 	}
+	if cfg.Guests == nil {
+		cfg.Guests = noGuests{}
+	}
 	if cfg.UTC == nil {
 		cfg.UTC = osclock.UTC
 	}
@@ -122,6 +127,7 @@ func Open(ctx context.Context, cfg Config) (*Control, error) {
 		return nil, fault.New(fault.ControlClosed, "control.Open", ident.Ref{}, "the committed revision could not be installed in time", err)
 	}
 	c.resume()
+	c.spawn(c.serveResets)
 	c.spawn(c.expireIdle)
 	c.spawn(c.stopHalted)
 	return c, nil
@@ -143,7 +149,7 @@ func (c *Control) join(ctx context.Context) error {
 			return fault.New(res.Outcome.Code, "control.Open", ident.Ref{}, res.Outcome.Text, nil)
 		}
 	}
-	return nil
+	return c.completeResets(ctx)
 }
 
 // Close ends the waits of all callers with `control.uncertain`, stops every goroutine of Control and waits for them. Committed work is

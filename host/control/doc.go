@@ -29,6 +29,10 @@
 // A guest module is judged through the port Modules before its definition is committed, which may take a minute: under the alteration lock of its
 // domain at most, and under no other.
 //
+// # Changes of what runs
+//
+// A WASM processor is paused through the port Guests, then its change is committed and installed, then it resumes (pause.go, reset.go).
+//
 // Locks: Control.mu guards maps and is never held across a call to a port. A domain is changed by one execution at a time; another one is
 // refused with `domain.busy` (nspl 2.6).
 package control

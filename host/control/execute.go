@@ -191,6 +191,8 @@ func (c *Control) statement(h head) answer {
 		return c.revertBound(h)
 	case *ast.Start:
 		return c.start(h, s)
+	case *ast.ResetWASM:
+		return c.resetState(h, s)
 	case *ast.Stop:
 		return c.stop(h)
 	case *ast.CreateDomain:
@@ -214,6 +216,9 @@ func (c *Control) recall(h head) (answer, bool) {
 	}
 	if res.Verdict == registry.Refused {
 		return h.answer(res.Outcome), true
+	}
+	if classify(h.stmt) == classReset {
+		return c.joinReset(h, res), true
 	}
 	return c.settled(h, res), true
 }
@@ -248,7 +253,12 @@ func (c *Control) settled(h head, res registry.Result) answer {
 
 // effect proposes a body under the reference of the statement and waits for a final answer, unless it is stale.
 func (c *Control) effect(h head, body registry.Body, text string) (a answer, stale bool) {
-	res, failed := c.submit(h, &registry.Command{Body: body, Text: text})
+	return c.carryOut(h, &registry.Command{Body: body, Text: text})
+}
+
+// carryOut is effect for a whole command.
+func (c *Control) carryOut(h head, cmd *registry.Command) (a answer, stale bool) {
+	res, failed := c.submit(h, cmd)
 	if failed != nil {
 		return *failed, false
 	}
@@ -260,15 +270,20 @@ func (c *Control) effect(h head, body registry.Body, text string) (a answer, sta
 
 // submit proposes a command under the identity of the statement. failed is set when there is no result.
 func (c *Control) submit(h head, cmd *registry.Command) (res registry.Result, failed *answer) {
-	cmd.Reference, cmd.User, cmd.Domain, cmd.Digest = h.reference, h.user, h.domain, h.digest
 	ctx, cancel := c.limited()
 	defer cancel()
-	res, err := c.propose(ctx, cmd)
+	res, err := c.propose(ctx, h.sign(cmd))
 	if err != nil {
 		a := answer{diagnostics: fromError(fault.StageApply, fault.ControlUncertain, err), unknown: fault.Has(err, fault.ControlUncertain)}
 		return res, &a
 	}
 	return res, nil
+}
+
+// sign gives a command the identity of the statement.
+func (h head) sign(cmd *registry.Command) *registry.Command {
+	cmd.Reference, cmd.User, cmd.Domain, cmd.Digest = h.reference, h.user, h.domain, h.digest
+	return cmd
 }
 
 func (c *Control) limited() (context.Context, context.CancelFunc) {
@@ -278,6 +293,9 @@ func (c *Control) limited() (context.Context, context.CancelFunc) {
 // answer turns a stored outcome into what the client is told; a first and a repeated answer are made from the same parts.
 func (h head) answer(o registry.Outcome) answer {
 	a := answer{text: o.Text, alreadyExisted: o.AlreadyExisted, operation: o.Position}
+	if o.Data != "" {
+		a.json = []byte(o.Data)
+	}
 	if o.Failed() {
 		a.text = ""
 		a.diagnostics = o.Diagnostics

@@ -5,9 +5,11 @@ package control
 import (
 	"context"
 
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -49,6 +51,7 @@ type CheckedPut struct {
 	Definition   ast.Definition
 	Dependencies []registry.Key
 	CapacityOnly bool
+	Pauses       bool // as in model.Put
 }
 
 // Installer brings the node to a committed revision.
@@ -106,4 +109,54 @@ type ModuleBinding struct {
 type Clocks interface {
 	// Read gives the domain time of a generation that is readable now, and its time rate; false when it is not, as in a stopped domain.
 	Read(domain ident.Domain, generation ident.Generation) (now vtime.Logical, rate float64, ok bool)
+}
+
+// Guests holds running WASM processors still while changes of them are committed. Whatever resumes goes on under the revision that is installed
+// by then. When Control closes it resumes nothing, because it cannot know what was committed.
+type Guests interface {
+	// Pause gates, flushes and saves processors; modules has for each the module it is going to have. After an error all of them run on.
+	Pause(ctx context.Context, domain ident.Domain, modules map[ident.Name]model.Module) (resume func(), err error)
+	// PrepareReset stops branches and makes fresh guests for them; key goes with registry.ScopeBranch. After an error they run on.
+	PrepareReset(ctx context.Context, processor ident.Ref, scope registry.ResetScope, key *batch.Key) (PreparedReset, error)
+	// ResetRequests waits until branches ask for resets or ctx ends. It has one caller.
+	ResetRequests(ctx context.Context) []ResetRequest
+}
+
+// PreparedReset is a reset that has changed nothing durable yet. No other change of its processor is prepared before Resume.
+type PreparedReset struct {
+	// Branches counts the fresh guests; Branch is the fingerprint when the scope is one concrete branch.
+	Branches int
+	Branch   string
+	// Persist follows the installation of the new generation. It returns when the first checkpoints are complete, or when ctx or the processor ends.
+	Persist func(ctx context.Context)
+	Resume  func()
+}
+
+// ResetRequest is a branch that wants its lifetime replaced.
+type ResetRequest struct {
+	Processor         ident.Ref
+	Branch            string // fingerprint; empty for unbranched
+	Epoch, Generation uint64
+	// Rejection is the verdict that ON REJECTED STATE RESET answers; zero when the guest asked.
+	Rejection registry.Rejection
+	// Prepare is Guests.PrepareReset for this lifetime; it fails when that has ended.
+	Prepare func(ctx context.Context) (PreparedReset, error)
+	// Done is told the end, once; it does not block.
+	Done func(error)
+}
+
+// noGuests is a node on which no guest runs.
+type noGuests struct{}
+
+func (noGuests) Pause(context.Context, ident.Domain, map[ident.Name]model.Module) (func(), error) {
+	return func() {}, nil
+}
+
+func (noGuests) PrepareReset(_ context.Context, processor ident.Ref, _ registry.ResetScope, _ *batch.Key) (PreparedReset, error) {
+	return PreparedReset{}, fault.New(fault.WasmReset, "control.reset", processor, "no guest runs on this node", nil)
+}
+
+func (noGuests) ResetRequests(ctx context.Context) []ResetRequest {
+	<-ctx.Done()
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/registry"
@@ -20,7 +21,7 @@ type step struct {
 	stmts       []ast.Statement
 }
 
-// checked says whether the step changes definitions; the other steps are START and STOP.
+// checked says whether the step changes definitions; the other steps are START, STOP and RESET.
 func (s step) checked() bool { return classify(s.stmts[0]).checked() }
 
 // run says whether further model statements belong to the step. CREATE RESOURCE is a step of its own (nspl 2.2).
@@ -103,6 +104,8 @@ type replayed struct {
 	puts     []plannedPut
 	// last is the last statement with its version resolved.
 	last ast.Statement
+	// level is the highest of the steps.
+	level model.Level
 }
 
 // plannedPut is a definition with the operation that brings it.
@@ -123,11 +126,11 @@ func (c *Control) replay(d *registry.Domain, stmts []ast.Statement) replayed {
 	binder := binder{domain: d, created: map[ident.Name]bool{}}
 	for i, s := range list {
 		if !s.checked() {
-			if bad, refused := lifecycle(d, s, &running); refused {
-				return replayed{refused: toldList{bad}}
+			if bad := c.replayCommand(d, base, s, &running); len(bad) > 0 {
+				return replayed{refused: bad}
 			}
-			if bad := c.circle(d.Name, base, s.stmts[0]); len(bad) > 0 {
-				return replayed{refused: tellAll(s.first, bad)}
+			if classify(s.stmts[0]) == classReset {
+				out.level = model.LevelEntityPause
 			}
 			continue
 		}
@@ -149,9 +152,9 @@ func (c *Control) replay(d *registry.Domain, stmts []ast.Statement) replayed {
 			return judged
 		}
 		if running && !live(checked) {
-			return replayed{refused: toldList{{s.last, complaintAt(fault.StagePlan, fault.DomainRunning, s.stmts[len(s.stmts)-1].Where(),
-				"domain "+string(d.Name)+" runs at this point, and this change needs it stopped")}}}
+			return out.needingStop(d, s, checked, last)
 		}
+		out.level = max(out.level, levelOf(running, checked))
 		for _, p := range checked.Puts {
 			out.puts = append(out.puts, plannedPut{s.bringing(keyOf(p.Definition)), p.Definition})
 		}
@@ -164,6 +167,35 @@ func (c *Control) replay(d *registry.Domain, stmts []ast.Statement) replayed {
 		}
 	}
 	return out
+}
+
+// needingStop judges a run that a running domain does not take. The last run may still create the processors again that it dropped (G-078).
+func (r replayed) needingStop(d *registry.Domain, s step, k Checked, last bool) replayed {
+	tell := func(why string) toldList {
+		return toldList{{s.last, complaintAt(fault.StagePlan, fault.DomainRunning, s.stmts[len(s.stmts)-1].Where(), "domain "+string(d.Name)+" runs at this point, and "+why)}}
+	}
+	rest := k
+	rest.Drops = slices.DeleteFunc(slices.Clone(k.Drops), func(key registry.Key) bool { return key.Kind == ident.KindWASM })
+	if !last || !live(rest) {
+		return replayed{refused: tell("this change needs it stopped")}
+	}
+	r.incomplete, r.level = tell(k.Drops[0].In("").String()+" is not created again"), model.LevelEntityPause
+	return r
+}
+
+// replayCommand plans a step that changes no definition.
+func (c *Control) replayCommand(d *registry.Domain, base []ast.Definition, s step, running *bool) toldList {
+	if one, resets := s.stmts[0].(*ast.ResetWASM); resets {
+		if one.Domain.Name != d.Name {
+			return toldList{{s.first, complaintAt(fault.StageAdmit, fault.TransactionContent, one.Domain.Span, "the transaction is bound to domain "+string(d.Name))}}
+		}
+		_, bad := checkReset(base, *running, one)
+		return tellAll(s.first, bad)
+	}
+	if bad, refused := lifecycle(d, s, running); refused {
+		return toldList{bad}
+	}
+	return tellAll(s.first, c.circle(d.Name, base, s.stmts[0]))
 }
 
 // lifecycle plans START and STOP.

@@ -48,7 +48,7 @@ type StatementOutcome struct {
 	Number         int // from 1, in written order
 	Disposition    Disposition
 	Text           string
-	JSON           []byte // data of an inspection that asked for JSON
+	JSON           []byte // data of an inspection that asked for JSON, or of a change that has some
 	AlreadyExisted bool
 	// Operation is the operation number that a queued statement got; zero otherwise.
 	Operation   uint32

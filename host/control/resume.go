@@ -9,7 +9,7 @@ import (
 )
 
 // resume continues what an earlier process had committed without its final outcome: steps of COMMITTING transactions, STARTs whose
-// domain was not ready yet, and appends of what already existed.
+// domain was not ready yet, RESETs, and appends of what already existed.
 func (c *Control) resume() {
 	s := c.State()
 	commits := map[ident.Reference]bool{}
@@ -32,6 +32,10 @@ func (c *Control) resume() {
 		c.spawn(func() {
 			if e.Outcome.Position > 0 {
 				c.concludeExisting(e.Reference, e.Domain, e.Outcome)
+				return
+			}
+			if e.Outcome.Data != "" { // a RESET, which completeResets has finished
+				c.mustSettle(&registry.Command{Body: &registry.Conclude{}, Concludes: c.asAdmitted(e.Reference)}, "the outcome of a RESET could not be stored", e.Domain)
 				return
 			}
 			c.resumeStart(e)

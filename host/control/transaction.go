@@ -43,7 +43,7 @@ func (c *Control) enqueue(h head) answer {
 		}
 	}
 	position := t.Count + 1
-	text := fmt.Sprintf("operation %d: %s queued%s%s%s", position, named(h.stmt), existing(outcome), resolved(outcome.at(int(position))), quiesced)
+	text := fmt.Sprintf("operation %d: %s queued%s%s%s", position, named(h.stmt), existing(outcome), resolved(outcome.at(int(position))), quiesced(outcome.level))
 	if len(outcome.incomplete) > 0 {
 		text += "; incomplete: " + outcome.incomplete[0].Message
 	}

@@ -29,10 +29,10 @@ type (
 	rows []record
 	// section is nested facts, one a line; a JSON object.
 	section []pair
-	// spoken is a list of records that text shows in the words of NSPL.
+	// spoken is a record, or rows, that text shows in words of its own.
 	spoken struct {
 		text  string
-		value rows
+		value any
 	}
 	// bare is a truth that text shows as one of two phrases instead of `words: value`; a JSON boolean.
 	bare struct {

@@ -51,6 +51,7 @@ type WASMRows struct{ Given, Acked, Nacked, Failed uint64 }
 // WASMObservation is what the owner of a WASM processor knows.
 type WASMObservation struct {
 	Received, Sent []EdgeObservation
+	Lifetimes      WASMLifetimes
 	// Branches are live branches by fingerprint, at most 128; Omitted counts the others (W-220).
 	Branches []WASMBranch
 	Omitted  uint64
@@ -83,8 +84,8 @@ func WASM(plan *model.WASM, at Placement, seen WASMObservation) Inspection {
 		pair{"flush", "guest-controlled"},
 		pair{"rejected state policy", def.OnRejected.String()},
 		pair{"global error policy", globalPolicy(def.OnGlobal)},
-		pair{"state default generation", uint64(1)},
 	)
+	lines = append(lines, seen.Lifetimes.lines()...)
 	for i, r := range plan.Routes {
 		lines = append(lines, pair{"output " + strconv.Itoa(i), record{
 			{"into", string(r.Relay.Ref.Name)}, {"construction", guestConstruction(def.Routes[i])}, {"branch", branch},

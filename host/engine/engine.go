@@ -4,7 +4,8 @@
 // from top to bottom: read it first.
 //
 // An execution is one generation of one running domain. It is built completely before anything flows, and it ends as a whole; nothing in it
-// is ever attached to a successor. Only the capacity of relays changes while it runs.
+// is ever attached to a successor. While it runs, relays change their capacity, and WASM processors their module, limits, policies and
+// state lifetimes (alter.go, reset.go).
 package engine
 
 import (
@@ -69,6 +70,8 @@ type Engine struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
+	resets resetRequests
+
 	mu struct {
 		sync.Mutex
 		executions map[ident.Domain]*execution
@@ -87,6 +90,7 @@ func New(c Config) *Engine {
 	}
 	e := &Engine{config: c, halts: make(chan control.Halt), budget: budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{})}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
+	e.resets.some = make(chan struct{}, 1)
 	e.mu.executions = make(map[ident.Domain]*execution)
 	e.mu.graphs = make(map[ident.Domain]graphAt)
 	e.mu.failures = make(map[ident.Domain]error)

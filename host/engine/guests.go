@@ -22,7 +22,7 @@ func (x *execution) newProcessor(plan *model.WASM, d *registry.Domain) (*wasmpro
 	return wasmproc.New(wasmproc.Config{
 		Plan: plan, Targets: targets, Modules: e.config.Modules, Checkpoints: e.config.Checkpoints,
 		DomainCreated: uint64(d.Created), Created: uint64(d.Definitions[registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}].Created),
-		Schemas: plan.Schemas(), Lifetimes: d.Lifetimes(plan.Ref.Name),
+		Schemas: plan.Schemas(), Lifetimes: d.Lifetimes(plan.Ref.Name), Resets: guestResets{x},
 		DomainType: d.Pace.String(), Clock: x.clock, Now: x.clock.Now, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc,
 		Random: func(b []byte) { _, _ = rand.Read(b) }, Log: e.config.Log,
 	})
@@ -43,6 +43,7 @@ func (x *execution) guest(name ident.Name) *wasmproc.Processor {
 func (in inspection) guest(plan *model.WASM) describe.WASMObservation {
 	var seen describe.WASMObservation
 	p := in.x.guest(plan.Ref.Name)
+	seen.Lifetimes = lifetimes(in.d.Lifetimes(plan.Ref.Name), p)
 	if p == nil {
 		return seen
 	}

@@ -21,6 +21,10 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 			existed[i], notices[i] = c.create(i, one)
 		case *ast.AlterRelay:
 			c.alterRelay(i, one)
+		case *ast.AlterWASM:
+			c.alterWASM(i, one)
+		case *ast.Rebind:
+			c.rebind(i, one)
 		case *ast.Drop:
 			c.drop(i, one)
 		default:

@@ -25,7 +25,11 @@ func (r *Relay) Key(bindings []ast.Binding, span fault.Span) (*batch.Key, fault.
 	if r.Branch == nil {
 		return nil, fault.Diagnostics{keyFault(span, object(r.Ref)+" is UNBRANCHED: it has no branches to describe", "leave out WHERE")}
 	}
-	schema := r.Branch.Schema
+	return r.Branch.key(bindings, span)
+}
+
+func (b *Branch) key(bindings []ast.Binding, span fault.Span) (*batch.Key, fault.Diagnostics) {
+	schema := b.Schema
 	var faults fault.Diagnostics
 	bound := make([]*ast.Binding, schema.Len())
 	for i := range bindings {
@@ -33,7 +37,7 @@ func (r *Relay) Key(bindings []ast.Binding, span fault.Span) (*batch.Key, fault.
 		column, ok := schema.Index(one.Field.Name)
 		switch {
 		case !ok:
-			faults = append(faults, keyFault(one.Field.Span, "BRANCH "+string(r.Branch.Ref.Name)+" has no key field "+string(one.Field.Name), expr.FieldHint(one.Field.Name, schema)))
+			faults = append(faults, keyFault(one.Field.Span, "BRANCH "+string(b.Ref.Name)+" has no key field "+string(one.Field.Name), expr.FieldHint(one.Field.Name, schema)))
 		case bound[column] != nil:
 			faults = append(faults, keyFault(one.Field.Span, "key field "+string(one.Field.Name)+" is bound twice", ""))
 		default:
@@ -58,7 +62,7 @@ func (r *Relay) Key(bindings []ast.Binding, span fault.Span) (*batch.Key, fault.
 	}
 	record := builder.NewRecordBatch()
 	defer record.Release()
-	form := batch.NewKeyForm(r.Branch.Ref.Name, schema)
+	form := batch.NewKeyForm(b.Ref.Name, schema)
 	return form.Key(string(form.AppendText(nil, record.Columns(), 0)), record.Columns(), 0), nil
 }
 

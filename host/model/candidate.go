@@ -132,6 +132,8 @@ func nameSpan(s ast.Statement) fault.Span {
 		return one.Head().Name.Span
 	case *ast.AlterRelay:
 		return one.Name.Span
+	case *ast.AlterWASM:
+		return one.Name.Span
 	case *ast.Drop:
 		return one.Name.Span
 	default:

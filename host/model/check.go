@@ -32,9 +32,9 @@ type Candidate struct {
 	Drops []ident.Ref
 	// Renewals are the WASM processors that stay and lose their saved state.
 	Renewals []Renewal
-	// CapacityOnly says that the whole difference is capacities of relays and resources, which nothing runs: the only one a running domain
-	// takes (Q54, nspl 2.6). It is also true when there is no difference at all.
-	CapacityOnly bool
+	// Live says that a running domain takes the whole difference: capacities of relays, resources, and what ALTER sets of WASM processors
+	// (Q54, nspl 2.6). It is also true when there is no difference at all.
+	Live bool
 	// Existed tells for each change whether it was a CREATE IF NOT EXISTS whose object exists; Notices what to tell about it, mostly empty.
 	Existed []bool
 	Notices []string
@@ -52,6 +52,8 @@ type Put struct {
 	Dependencies []ident.Ref
 	// CapacityOnly says that the definition differs from the stored one in nothing but the capacity of a relay.
 	CapacityOnly bool
+	// Pauses says that it differs in nothing but the module, limits or policies of a WASM processor, which is paused for that if it runs.
+	Pauses bool
 }
 
 // Level is the quiesce level of the change (nspl 2.6). A stopped domain has nothing to quiesce.
@@ -83,21 +85,22 @@ func Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement, 
 
 // difference compares the candidate with its base.
 func (c *candidate) difference(result *Candidate) {
-	result.CapacityOnly = true
+	result.Live = true
 	for _, e := range c.sorted() {
 		old, existed := c.base[e.ref]
 		if existed && shape(old) == shape(e.def) {
 			continue
 		}
 		capacity := existed && fixedShape(old) == fixedShape(e.def)
-		result.CapacityOnly = result.CapacityOnly && (capacity || e.ref.Kind == ident.KindResource)
+		pauses := alterable(old, e.def)
+		result.Live = result.Live && (capacity || pauses || e.ref.Kind == ident.KindResource)
 		result.level = max(result.level, levelOf(old, e.def))
-		result.Puts = append(result.Puts, Put{Ref: e.ref, Definition: e.def, Dependencies: c.dependencies(e.def), CapacityOnly: capacity})
+		result.Puts = append(result.Puts, Put{Ref: e.ref, Definition: e.def, Dependencies: c.dependencies(e.def), CapacityOnly: capacity, Pauses: pauses})
 	}
 	for ref := range c.base {
 		if c.entries[ref] == nil {
 			result.Drops = append(result.Drops, ref)
-			result.CapacityOnly = result.CapacityOnly && ref.Kind == ident.KindResource
+			result.Live = result.Live && ref.Kind == ident.KindResource
 		}
 	}
 	slices.SortFunc(result.Drops, compareRefs)

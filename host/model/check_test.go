@@ -160,7 +160,7 @@ func showCandidate(c *model.Candidate) string {
 		}
 	}
 	fmt.Fprintf(&b, "quiesce level: %s", c.Level(true))
-	if c.CapacityOnly {
+	if c.Live {
 		b.WriteString("; a running domain takes it")
 	}
 	return b.String() + "\n"

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -91,3 +92,13 @@ func (r *report) add(d fault.Diagnostic) {
 
 // name tells a defect at the definition's name.
 func (r *report) name() fault.Span { return r.e.def.Head().Name.Span }
+
+// suggestion is the hint for a name that does not exist: the nearest of the names there are, in words; empty when nothing is near.
+func suggestion(word string, candidates []string) string {
+	sorted := slices.Clone(candidates)
+	slices.Sort(sorted)
+	if near := expr.Suggest(word, sorted); near != "" {
+		return "did you mean `" + near + "`?"
+	}
+	return ""
+}

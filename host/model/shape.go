@@ -4,6 +4,7 @@ package model
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"reflect"
 	"strconv"
 	"strings"
@@ -105,3 +106,10 @@ func (f *fingerprints) of(e *entry) Fingerprint {
 	f.made[e] = sum
 	return sum
 }
+
+// Fingerprint identifies a plan by its complete inputs: the definition it was made from and all definitions that one depends on, without
+// relay capacities. Equal fingerprints of one reference mean equal plans. It is not stored; another release may compute it differently.
+type Fingerprint [32]byte
+
+// String is the lower-case hexadecimal form.
+func (f Fingerprint) String() string { return hex.EncodeToString(f[:]) }

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/nervix-go/nervix/client"
 )
 
 func TestScripts(t *testing.T) {
@@ -34,6 +36,7 @@ func TestScripts(t *testing.T) {
 			e.Setenv("HOME", filepath.Join(e.WorkDir, "home"))
 			e.Setenv("NERVIX_CONTEXT", shared.context())
 			e.Setenv("SHARED", shared.context())
+			e.Setenv("REFERENCE", client.NewReference())
 			e.Setenv("ROOT", shared.root)
 			e.Values[nodes{}] = map[string]*daemon{}
 			return nil

@@ -71,7 +71,7 @@ func TestHostileGuests(t *testing.T) {
 		}
 		var got []string
 		for _, f := range of(all, bed) {
-			if strings.HasPrefix(f.Message, "wasm processor 'puppet' ") && !shape.MatchString(f.Message) && !strings.Contains(f.Message, " could not reset its state ") {
+			if strings.HasPrefix(f.Message, "wasm processor 'puppet' ") && !shape.MatchString(f.Message) {
 				t.Errorf("%s: no shape: %s", c.name, f.Message)
 			}
 			stage, text := parseDiagnostic(t, f.Message, bed)
@@ -146,7 +146,7 @@ func parseDiagnostic(t *testing.T, text, bed string) (stage, masked string) {
 	}
 	stage, _, ok = strings.Cut(rest, " failed (branch "+fingerprint(bed)+", resource 'modules' version 1 file 'puppet.wasm'")
 	if !ok {
-		return "reset", masked
+		return "?", masked
 	}
 	return stage, masked
 }

@@ -243,17 +243,11 @@ func reasons() []hostile {
 
 // asks has guests that ask for what they may not have.
 func asks() []hostile {
-	inBatch := protocol.StageBatch
 	return []hostile{
 		// -9 is added to the counter where a reset is refused (W-032), the handle -1 where a timeout is (W-233).
 		{name: "reset in init", key: "i(yY0001z)", rows: after(""), counts: []int{-8, -7, -6}},
 		{name: "reset in dump_state", rows: after("d(z)"), counts: []int{1, 2, -6}},
 		{name: "timeout in dump_state", rows: after("d(yA)"), counts: []int{1, 2, 2}},
-		// Taken, and nobody can carry it out: the branch keeps its lifetime, the callback is as if it had not been (gaps 1.7.16).
-		{name: "reset in process_batch", rows: after("p(kz)"), counts: fromCheckpoint, fails: []string{"reset wasm.reset"}},
-		{name: "reset twice and a trap", rows: after("p(kzzx)"), counts: fromCheckpoint, fails: append(fails(inBatch, "wasm.trap"), "reset wasm.reset")},
-		{name: "reset with -3", rows: after("p(kz" + answers(-3) + ")"), counts: fromCheckpoint, fails: append(fails(inBatch, "wasm.result"), "reset wasm.reset")},
-		{name: "reset in on_timeout", rows: after("p(k" + timer(1) + ")t(kz)"), counts: all3, fails: []string{"reset wasm.reset"}},
 		{name: "timeouts of no length", rows: after("p(k" + timer(0) + timer(1<<63) + timer(1<<64-1) + ")t(i)"), counts: []int{1, 2, 6}},
 	}
 }

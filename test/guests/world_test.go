@@ -23,13 +23,13 @@ import (
 
 // world is a node and a session of its administrator. Files below root are those of domains, one folder each.
 type world struct {
-	t    *testing.T
+	t    testing.TB
 	node *nodes.Node
 	root string
 }
 
 // start runs a node.
-func start(t *testing.T, flags ...string) *world {
+func start(t testing.TB, flags ...string) *world {
 	t.Helper()
 	root := t.TempDir()
 	n := nodes.Start(t, nodes.Options{Data: t.TempDir() + "/data", Root: root, Flags: append([]string{"--log-format", "json"}, flags...)})
@@ -61,7 +61,7 @@ func module(t testing.TB, g watguest.Guest) []byte {
 type arena struct {
 	*nodes.Session
 	w      *world
-	t      *testing.T
+	t      testing.TB
 	domain string
 	at     string // folder of its files
 	rows   int
@@ -85,7 +85,7 @@ type arenaOptions struct {
 }
 
 // arena makes a domain without processors.
-func (w *world) arena(t *testing.T, domain string, o arenaOptions) *arena {
+func (w *world) arena(t testing.TB, domain string, o arenaOptions) *arena {
 	t.Helper()
 	a := &arena{Session: w.node.Dial(), w: w, t: t, domain: domain, at: w.root + "/" + domain, unbranched: o.unbranched}
 	nodes.WriteFile(t, a.at+"/in.ndjson", nil)
@@ -150,11 +150,16 @@ func (a *arena) define(texts ...string) {
 // upload makes the resource `modules` with one version.
 func (a *arena) upload(files ...file) {
 	a.t.Helper()
+	a.Do("CREATE RESOURCE modules")
+	a.uploadVersion(files...)
+}
+
+func (a *arena) uploadVersion(files ...file) {
+	a.t.Helper()
 	folder := a.t.TempDir()
 	for _, f := range files {
 		nodes.WriteFile(a.t, folder+"/"+f.name, f.content)
 	}
-	a.Do("CREATE RESOURCE modules")
 	a.uploadFolder(folder)
 }
 
@@ -314,7 +319,7 @@ type failure struct {
 }
 
 // caughtUp waits until the test has read all that the node has logged by now: the log comes over a pipe, and what it is held against over another way.
-func (w *world) caughtUp(t *testing.T) {
+func (w *world) caughtUp(t testing.TB) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()

@@ -71,6 +71,9 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 		return &ast.Upload{Resource: name(t), Directory: ast.Text{Value: strs().Draw(t, "directory")}}
 	},
 	"create wasm processor": createWASM,
+	"alter wasm processor":  alterWASM,
+	"rebind":                rebind,
+	"reset":                 reset,
 	"alter relay": func(t *rapid.T) ast.Statement {
 		a := &ast.AlterRelay{Name: name(t)}
 		for range rapid.IntRange(1, 3).Draw(t, "ops") {
@@ -297,4 +300,26 @@ func messagePolicy(t *rapid.T) ast.MessagePolicy {
 
 func generalPolicy(t *rapid.T) ast.GeneralPolicy {
 	return ast.GeneralPolicy{Policy: ast.Policy(rapid.IntRange(0, 1).Draw(t, "policy"))}
+}
+
+func alterWASM(t *rapid.T) ast.Statement {
+	w := createWASM(t).(*ast.CreateWASM)
+	return &ast.AlterWASM{Name: w.Name, Ops: rapid.SliceOfN(rapid.SampledFrom([]ast.WASMOp{
+		&ast.SetMaxFuel{Fuel: w.MaxFuel}, &ast.SetMaxMemory{Memory: w.MaxMemory}, &ast.SetRejectedState{Policy: w.OnRejected},
+		&ast.SetGlobalError{Policy: w.OnGlobal.Policy}, &ast.SetResource{Resource: w.Resource, Version: w.Version, File: w.File},
+	}), 1, 6).Draw(t, "ops")}
+}
+
+func rebind(t *rapid.T) ast.Statement {
+	s := &ast.Rebind{Resource: name(t), Version: createWASM(t).(*ast.CreateWASM).Version}
+	s.For = append(s.For, rapid.SliceOfNDistinct(names(), 0, 3, func(i ast.Ident) ident.Name { return i.Name }).Draw(t, "for")...)
+	return s
+}
+
+func reset(t *rapid.T) ast.Statement {
+	s := &ast.ResetWASM{Name: name(t), Domain: name(t), Scope: ast.ResetScope(rapid.IntRange(0, 1).Draw(t, "scope"))}
+	if s.Bindings = describe(t).(*ast.Describe).Bindings; s.Bindings != nil {
+		s.Scope = ast.ResetBranch
+	}
+	return s
 }

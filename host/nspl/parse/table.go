@@ -18,6 +18,7 @@ type statementForm struct {
 var statements = []choice[statementForm]{
 	{"ALTER RELAY", statementForm{parseAlterRelay}},
 	{"ALTER USER", statementForm{parseAlterUser}},
+	{"ALTER WASM PROCESSOR", statementForm{parseAlterWASM}},
 	{"ATTACH DOMAIN CLOCK", statementForm{parseAttachClock}},
 	{"BEGIN", statementForm{parseBegin}},
 	{"COMMIT", statementForm{parseCommit}},
@@ -26,6 +27,8 @@ var statements = []choice[statementForm]{
 	{"DETACH DOMAIN CLOCK", statementForm{parseDetachClock}},
 	{"DROP", statementForm{parseDrop}},
 	{"LIST DOMAINS", statementForm{parseListDomains}},
+	{"REBIND RESOURCE", statementForm{parseRebind}},
+	{"RESET WASM PROCESSOR", statementForm{parseReset}},
 	{"REVERT", statementForm{parseRevert}},
 	{"SHOW CREATE", statementForm{parseShowCreate}},
 	{"SHOW INGESTORS", statementForm{parseShowIngestors}},

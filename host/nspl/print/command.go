@@ -26,16 +26,20 @@ func (p *printer) alterRelay(s *ast.AlterRelay) {
 func (p *printer) describe(s *ast.Describe) {
 	line := "DESCRIBE " + s.Kind.String() + " " + name(s.Name)
 	if len(s.Bindings) > 0 {
-		items := make([]string, len(s.Bindings))
-		for i, b := range s.Bindings {
-			items[i] = field(b.Field.Name) + " = " + sign(b.Negative) + literal(b.Value)
-		}
-		line += " WHERE (" + strings.Join(items, ", ") + ")"
+		line += " WHERE (" + bindings(s.Bindings) + ")"
 	}
 	if s.Version != nil {
 		line += " VERSION " + strconv.FormatUint(s.Version.Value, 10)
 	}
 	p.line(0, line+format(s.Format))
+}
+
+func bindings(list []ast.Binding) string {
+	items := make([]string, len(list))
+	for i, b := range list {
+		items[i] = field(b.Field.Name) + " = " + sign(b.Negative) + literal(b.Value)
+	}
+	return strings.Join(items, ", ")
 }
 
 func sign(negative bool) string {

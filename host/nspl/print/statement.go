@@ -55,6 +55,12 @@ func (p *printer) command(stmt ast.Statement) {
 	switch s := stmt.(type) {
 	case *ast.AlterRelay:
 		p.alterRelay(s)
+	case *ast.AlterWASM:
+		p.alterWASM(s)
+	case *ast.Rebind:
+		p.rebind(s)
+	case *ast.ResetWASM:
+		p.reset(s)
 	case *ast.AlterUser:
 		p.line(0, "ALTER USER "+name(s.Name))
 		p.password(s.Password)

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// pauseLimit bounds, in physical time, the wait for processors to stand still; then nothing is applied (nspl 2.6).
+const pauseLimit = 60 * time.Second
+
+// levelOf is the quiesce level of a difference that the domain takes. A stopped domain has nothing to quiesce.
+func levelOf(running bool, k Checked) model.Level {
+	if running && slices.ContainsFunc(k.Puts, func(p CheckedPut) bool { return p.Pauses }) {
+		return model.LevelEntityPause
+	}
+	return model.LevelDynamic
+}
+
+// quiesced ends the text of every change.
+func quiesced(l model.Level) string { return "; quiesce level: " + l.String() }
+
+// pause holds the processors still that a difference changes while they run. resume is called when it is certain whether the change is committed.
+func (c *Control) pause(d *registry.Domain, k Checked) (resume func(), err error) {
+	if levelOf(d.Status == registry.Running, k) == model.LevelDynamic {
+		return func() {}, nil
+	}
+	modules := map[ident.Name]model.Module{}
+	for _, p := range k.Puts {
+		if w, ok := p.Definition.(*ast.CreateWASM); ok {
+			if err := unfinishedReset(d, w.DefName()); err != nil {
+				return nil, err
+			}
+			modules[w.DefName()] = model.Module{Resource: w.Resource.Name, Version: w.Version.Number, File: w.File.Value}
+		}
+	}
+	if !c.caughtUp() {
+		return nil, context.Cause(c.ctx)
+	}
+	ctx, cancel := osclock.WithTimeout(c.ctx, pauseLimit)
+	defer cancel()
+	goOn, err := c.cfg.Guests.Pause(ctx, d.Name, modules)
+	return func() {
+		if c.caughtUp() {
+			goOn()
+		}
+	}, err
+}
+
+// caughtUp waits until what is committed is installed; false when Control closes.
+func (c *Control) caughtUp() bool {
+	return c.done.wait(c.ctx, reached(c.State().Revision)) == nil && c.ctx.Err() == nil
+}
+
+// unfinishedReset refuses a rival of a RESET statement that is published (G-072). Resets that guests cause are waited for instead: a guest that
+// asks all the time must not lock its operator out.
+func unfinishedReset(d *registry.Domain, processor ident.Name) error {
+	if l := d.Lifetimes(processor); l != nil && l.Publishing && l.Reset.Reason == registry.ReasonTransaction {
+		return fault.New(fault.DomainBusy, "control.pause", ident.Ref{Domain: d.Name, Kind: ident.KindWASM, Name: processor},
+			"reset "+l.Reset.Reference+" of its state is not ready yet", nil)
+	}
+	return nil
+}
+
+// proposeToTheEnd proposes a command that paused processors wait for. Its fate stays uncertain only when Control closes.
+func (c *Control) proposeToTheEnd(cmd *registry.Command) (registry.Result, error) {
+	ctx, cancel := c.limited()
+	defer cancel()
+	res, err := c.propose(ctx, cmd)
+	if fault.Has(err, fault.ControlUncertain) {
+		if res, ok := c.mustSettle(cmd, "the change of a paused processor could not be stored", cmd.Domain); ok {
+			return res, nil
+		}
+	}
+	return res, err
+}
+
+// mutate commits the checked difference of one statement, with the processors paused that it changes.
+func (c *Control) mutate(h head, d *registry.Domain, plan planned, reply answer) (a answer, stale bool) {
+	cmd := &registry.Command{Body: c.mutation(d, plan.checked, plan.binds), Text: reply.text, Data: string(reply.json)}
+	if plan.level == model.LevelDynamic {
+		return c.carryOut(h, cmd)
+	}
+	resume, err := c.pause(d, plan.checked)
+	if err != nil {
+		return h.failure(err), false
+	}
+	res, err := c.proposeToTheEnd(h.sign(cmd))
+	resume()
+	switch {
+	case err != nil:
+		return h.failure(err), false
+	case res.Verdict == registry.Stale:
+		return answer{}, true
+	}
+	return c.settled(h, res), false
+}
+
+// failure answers with the error of a port.
+func (h head) failure(err error) answer {
+	return answer{diagnostics: h.locate(fromError(fault.StageApply, fault.NodeFailed, err)), unknown: fault.Has(err, fault.ControlUncertain)}
+}
+
+// locate puts diagnostics at the statement as a whole.
+func (h head) locate(list fault.Diagnostics) fault.Diagnostics {
+	for i := range list {
+		list[i].Located, list[i].Span = true, h.span
+	}
+	return list
+}

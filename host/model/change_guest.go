@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"crypto/sha256"
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// alterWASM replaces the entry by one with the operations applied in written order.
+func (c *candidate) alterWASM(i int, s *ast.AlterWASM) {
+	next, ok := c.processor(i, s.Name)
+	if !ok {
+		return
+	}
+	for _, op := range s.Ops {
+		switch one := op.(type) {
+		case *ast.SetMaxFuel:
+			next.MaxFuel = one.Fuel
+		case *ast.SetMaxMemory:
+			next.MaxMemory = one.Memory
+		case *ast.SetRejectedState:
+			next.OnRejected = one.Policy
+		case *ast.SetGlobalError:
+			next.OnGlobal.Policy = one.Policy
+		case *ast.SetResource:
+			next.Resource, next.Version, next.File = one.Resource, one.Version, one.File
+		}
+	}
+	c.replace(i, &next)
+}
+
+// rebind gives the selected usages of a resource another version (nspl 13.1).
+func (c *candidate) rebind(i int, s *ast.Rebind) {
+	resource := c.ref(ident.KindResource, s.Resource.Name)
+	if c.entries[resource] == nil {
+		c.unknownTarget(i, resource, s.Resource.Span)
+		return
+	}
+	for _, name := range s.For {
+		if p, ok := c.processor(i, name); ok && !s.Selects(&p) {
+			c.atChange(i, fault.At(fault.StageResolve, fault.ObjectUnknown, name.Span,
+				"WASM PROCESSOR "+string(name.Name)+" uses RESOURCE "+string(p.Resource.Name)+", not "+object(resource),
+				"ALTER WASM PROCESSOR .. SET RESOURCE binds another resource"))
+		}
+	}
+	for _, e := range c.ofKind(ident.KindWASM) {
+		if next := *e.def.(*ast.CreateWASM); s.Selects(&next) {
+			next.Version = s.Version
+			c.replace(i, &next)
+		}
+	}
+}
+
+// processor is a copy of the definition that change i names.
+func (c *candidate) processor(i int, name ast.Ident) (ast.CreateWASM, bool) {
+	ref := c.ref(ident.KindWASM, name.Name)
+	if c.entries[ref] == nil {
+		c.unknownTarget(i, ref, name.Span)
+		return ast.CreateWASM{}, false
+	}
+	return *c.entries[ref].def.(*ast.CreateWASM), true
+}
+
+// replace stores what change i made of a processor. Its spans are of several texts, so defects are told at that change as a whole.
+func (c *candidate) replace(i int, def *ast.CreateWASM) {
+	ref := c.ref(ident.KindWASM, def.DefName())
+	c.entries[ref] = &entry{ref: ref, def: def, origin: stored}
+	c.touched[ref] = i
+}
+
+// alterable says that two definitions are of a WASM processor and differ in nothing but what ALTER sets.
+func alterable(old, next ast.Definition) bool {
+	before, ok := old.(*ast.CreateWASM)
+	if !ok {
+		return false
+	}
+	undone := *next.(*ast.CreateWASM)
+	undone.Resource, undone.Version, undone.File = before.Resource, before.Version, before.File
+	undone.MaxFuel, undone.MaxMemory, undone.OnRejected, undone.OnGlobal = before.MaxFuel, before.MaxMemory, before.OnRejected, before.OnGlobal
+	return shape(&undone) == shape(before)
+}
+
+// Schemas identifies what the saved state of a processor was made for: the layouts of its input and of each output, and its branch. It is
+// stored with every checkpoint, so the way it is computed never changes.
+func (p *WASM) Schemas() [32]byte {
+	text := "in " + p.InputSchema.Fingerprint().String()
+	for _, r := range p.Routes {
+		text += "\nout " + r.Relay.Schema.Fingerprint().String()
+	}
+	if p.Branch != nil {
+		text += "\nbranch " + string(p.Branch.Ref.Name) + " " + p.Branch.Schema.Fingerprint().String()
+	}
+	return sha256.Sum256([]byte(text))
+}
+
+// Renewal is a WASM processor whose saved state a change ends: it gets other Schemas, or with Rebound another module (W-139).
+type Renewal struct {
+	Processor ident.Name
+	Rebound   bool
+}
+
+// renewals compares the processors of the candidate with those of its base. A processor need not be touched itself: its schema may be.
+func (c *candidate) renewals(result *Candidate) (list []Renewal) {
+	modifies := func(p Put) bool { return c.base[p.Ref] != nil && !p.CapacityOnly }
+	if len(result.Graph.WASMs) == 0 || !slices.ContainsFunc(result.Puts, modifies) {
+		return nil
+	}
+	before := build(newCandidate(c.domain, slices.Collect(maps.Values(c.base)), nil))
+	for _, now := range result.Graph.WASMs {
+		if old := before.WASM(now.Ref.Name); old != nil && (old.Module != now.Module || old.Schemas() != now.Schemas()) {
+			list = append(list, Renewal{now.Ref.Name, old.Module != now.Module})
+		}
+	}
+	return list
+}
+
+// CheckReset judges a RESET against the definitions of its domain. The key is that of BRANCH VALUES, built as by Relay.Key, and nil for the other scopes.
+func CheckReset(definitions []ast.Definition, s *ast.ResetWASM) (*batch.Key, fault.Diagnostics) {
+	c := newCandidate(s.Domain.Name, definitions, nil)
+	c.changes = []ast.Statement{s}
+	graph := build(c)
+	c.processor(0, s.Name)
+	if bad, _ := c.found.sorted(); len(bad) > 0 {
+		return nil, bad
+	}
+	p := graph.WASM(s.Name.Name)
+	misfit := func(is, hint string) (*batch.Key, fault.Diagnostics) {
+		return nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.WasmScope, s.Name.Span, object(p.Ref)+" is "+is+", so FOR "+s.Scope.String()+" does not fit it", hint)}
+	}
+	switch {
+	case p.Branch == nil && s.Scope != ast.ResetUnbranched:
+		return misfit("UNBRANCHED", "write FOR UNBRANCHED")
+	case p.Branch != nil && s.Scope == ast.ResetUnbranched:
+		return misfit("BRANCHED BY "+string(p.Branch.Ref.Name), "write FOR ALL BRANCHES, or FOR BRANCH VALUES { field = 'value' }")
+	case s.Scope == ast.ResetBranch:
+		return p.Branch.key(s.Bindings, s.Name.Span)
+	}
+	return nil, nil
+}
