@@ -115,10 +115,7 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 			return err
 		}
 		if what == shorter {
-			if fits, _ := s.tail.id.fits(s.file, s.last); !fits || !s.last.checked { // else only what was not delivered is gone
-				s.seen.tell(s.path, ending{id: s.tail.id, shorter: true, head: s.tail.head, since: s.tail.since})
-			}
-			return io.EOF
+			return s.cut()
 		}
 		s.lines.tail = what != complete // what is left of a complete file has no end and will get none
 		s.lines.again()
@@ -126,8 +123,8 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		err = s.fill(&s.lines, b)
 		s.tail.last = s.last.end
 		switch {
-		case errors.Is(err, errRewritten): // the next opening tells by the position whether reading goes on
-			return io.EOF
+		case errors.Is(err, errRewritten): // since the look, or further back than it sees
+			return s.cut()
 		case !errors.Is(err, io.EOF):
 			return err
 		case what == complete:
@@ -144,4 +141,13 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 			return err
 		}
 	}
+}
+
+// cut ends the part of a file that no longer holds what was read. Unless only undelivered bytes are gone, the next opening is told: by then the
+// file may have the same text again.
+func (s *single) cut() error {
+	if fits, _ := s.tail.id.fits(s.file, s.last); !fits || !s.last.checked {
+		s.seen.tell(s.path, ending{id: s.tail.id, shorter: true, head: s.tail.head, since: s.tail.since})
+	}
+	return io.EOF
 }
