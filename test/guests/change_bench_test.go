@@ -10,14 +10,17 @@ import (
 	"time"
 )
 
+// unheard counts and sends nothing on, so that no sink sets the pace.
+var unheard = processor{name: "puppet", file: "puppet.wasm", routes: "TO out WHERE output.n < 0 ON MESSAGE ERROR LOG"}
+
 // BenchmarkReset times RESET of one of 64 branches from a client of a real node, at rest and while all branches take rows as fast as they can.
 // The baseline is ALTER RELAY, which is one entry of the log and pauses nothing. Each round measures the rate of rows in turn without
 // statements, under ALTERs and under RESETs, both without a gap, so that a reset is under way all the time.
 func BenchmarkReset(b *testing.B) {
-	const branches, ahead, span = 64, 640_000, 250 * time.Millisecond
+	const branches, ahead, span = 64, 1_920_000, 500 * time.Millisecond
 	w := start(b)
 	a := w.arena(b, "bench", arenaOptions{follow: true, window: 16384, files: []file{{"puppet.wasm", wat(b, puppet())}}})
-	a.define(processor{name: "puppet", file: "puppet.wasm"}.text(), "START;")
+	a.define(unheard.text(), "START;")
 	rows := make([]item, ahead)
 	for i := range rows {
 		rows[i].bed = strconv.Itoa(i % branches)
@@ -52,9 +55,40 @@ func BenchmarkReset(b *testing.B) {
 		}
 	}
 	delete(samples, "")
+	reportMedians(b, samples)
+}
+
+func reportMedians(b *testing.B, samples map[string][]float64) {
 	for _, name := range slices.Sorted(maps.Keys(samples)) {
 		s := slices.Sorted(slices.Values(samples[name]))
 		b.ReportMetric(s[len(s)/2], name)
 		b.Logf("%s: median %.2f, quartiles %.2f..%.2f, of %d", name, s[len(s)/2], s[len(s)/4], s[len(s)*3/4], len(s))
+	}
+}
+
+// BenchmarkPause times statements that stop every live branch, from a client of a real node.
+func BenchmarkPause(b *testing.B) {
+	for _, branches := range []int{1000, 10_000} {
+		b.Run(strconv.Itoa(branches), func(b *testing.B) {
+			a := start(b).arena(b, "bench", arenaOptions{follow: true, window: 16384, files: []file{{"puppet.wasm", wat(b, puppet())}}})
+			a.define(unheard.text(), "START;")
+			rows := make([]item, branches)
+			for i := range rows {
+				rows[i].bed = strconv.Itoa(i)
+			}
+			samples := map[string][]float64{}
+			measure := func(name, statement string) {
+				a.feed(rows...)
+				a.settled()
+				began := time.Now()
+				a.Do(statement)
+				samples[name] = append(samples[name], time.Since(began).Seconds()*1000)
+			}
+			for b.Loop() {
+				measure("alter-ms", "ALTER WASM PROCESSOR puppet SET MAX FUEL "+strconv.Itoa(30_000_000+a.rows))
+				measure("reset-ms", "RESET WASM PROCESSOR puppet STATE IN DOMAIN bench FOR ALL BRANCHES")
+			}
+			reportMedians(b, samples)
+		})
 	}
 }

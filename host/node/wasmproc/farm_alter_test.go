@@ -97,6 +97,20 @@ func TestAnotherModuleBeginsAnew(t *testing.T) {
 	})
 }
 
+func TestProcessorsInARowPauseUpstreamFirst(t *testing.T) {
+	for _, name := range []string{"before", "zbefore"} {
+		before := strings.NewReplacer("watch", name, "FROM readings", "FROM raw", "TO alarms", "TO copies").Replace(farmWatch)
+		onFarm(t, func(f *farm) {
+			f.flow("a.late", "")
+			f.do("REBIND RESOURCE guests TO VERSION 2")
+			f.flow("a.late", "late1") // counted by the old guest behind, or the next would be the second
+			f.do("REBIND RESOURCE guests TO VERSION 1 FOR WASM PROCESSOR " + name)
+			f.flow("", "late1")
+			f.is("generation", f.lifetimes().Highest, "2")
+		}, "TO readings", "TO raw", "readings", "copies", "START;", "CREATE RELAY raw SCHEMA reading BRANCHED BY by_bed CAPACITY 4;"+before+"; START;")
+	}
+}
+
 func TestASchemaThatReturnsRevivesNoState(t *testing.T) {
 	// req: W-132 half: no former owners and replicas
 	onFarm(t, func(f *farm) {

@@ -133,6 +133,9 @@ func (f *farm) script() script {
 	}
 	s.batch = func(g *guest, in *given) int32 {
 		switch act := in.text(0, 0); {
+		case g.copies():
+			g.kept = append(g.kept, keptRow{token: in.tokens[0]})
+			return 0
 		case act == "ask":
 			g.reset = g.counter > 0
 		case act == "wait":
@@ -147,6 +150,10 @@ func (f *farm) script() script {
 	s.flush = func(g *guest) int32 {
 		f.step()
 		for _, k := range g.kept {
+			if g.copies() {
+				g.emit(envelope().to("copies", "in0", "in1").rows(k.token).message())
+				continue
+			}
 			g.emit(envelope().generated([]string{"flushed"}, []int64{int64(g.counter)}).to("alarms", "gen0", "gen1").rows(k.token).message())
 		}
 		g.kept = nil
@@ -154,6 +161,9 @@ func (f *farm) script() script {
 	}
 	return s
 }
+
+// copies says that the guest writes to the relay copies; on a farm it then holds every row until its flush.
+func (g *guest) copies() bool { return g.init.Outputs[0].Name == "copies" }
 
 func (f *farm) open() {
 	f.starts++
