@@ -68,7 +68,7 @@ func reportMedians(b *testing.B, samples map[string][]float64) {
 
 // BenchmarkPause times statements that stop every live branch, from a client of a real node.
 func BenchmarkPause(b *testing.B) {
-	for _, branches := range []int{1000, 10_000} {
+	for _, branches := range []int{100, 1000} {
 		b.Run(strconv.Itoa(branches), func(b *testing.B) {
 			a := start(b).arena(b, "bench", arenaOptions{follow: true, window: 16384, files: []file{{"puppet.wasm", wat(b, puppet())}}})
 			a.define(unheard.text(), "START;")
