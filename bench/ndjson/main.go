@@ -23,8 +23,8 @@ import (
 
 // bench is what the command line says.
 type bench struct {
-	nervixd, python, peers, dir string
-	lines, rounds               int
+	nervixd, python, peers, dir  string
+	lines, rounds, tenfoldRounds int
 }
 
 func (b bench) input() string  { return filepath.Join(b.dir, "in.ndjson") }
@@ -38,6 +38,7 @@ func main() {
 	flag.StringVar(&b.dir, "dir", "bench-out", "working folder")
 	flag.IntVar(&b.lines, "lines", 1_000_000, "input lines")
 	flag.IntVar(&b.rounds, "rounds", 5, "runs of each")
+	flag.IntVar(&b.tenfoldRounds, "tenfold-rounds", 1, "runs of each with ten times the file")
 	names := flag.String("contenders", "", "some of run,node,duckdb,polars,kernels,loop,benthos (default: all whose program is given)")
 	parts := flag.String("parts", "way,start,tenfold", "some of way,start,tenfold,profile")
 	mode := flag.String("mode", "", "internal: run one contender in this process")
@@ -64,8 +65,8 @@ func (b bench) measure(contenders []contender, parts []string) error {
 			return fmt.Errorf("-parts: %q is unknown: use way, start, tenfold or profile", p)
 		}
 	}
-	if b.lines < 100 || b.rounds < 1 {
-		return fmt.Errorf("-lines is at least 100 and -rounds at least 1")
+	if b.lines < 100 || min(b.rounds, b.tenfoldRounds) < 1 {
+		return fmt.Errorf("-lines is at least 100 and there is at least one round")
 	}
 	load, _ := os.ReadFile("/proc/loadavg")
 	fmt.Printf("machine: %s, %d processors, load %.4s, %s %s/%s\n", processor(), runtime.NumCPU(), load, runtime.Version(), runtime.GOOS, runtime.GOARCH)
@@ -106,7 +107,7 @@ func (b bench) tenfold(contenders []contender, in input, once map[string]results
 	defer os.Remove(b.input())
 	defer os.Remove(b.output())
 	contenders = slices.DeleteFunc(slices.Clone(contenders), func(c contender) bool { return !c.tenfold })
-	ten := b.compare(contenders, in.repeat(b.input(), 10), min(b.rounds, 3))
+	ten := b.compare(contenders, in.repeat(b.input(), 10), b.tenfoldRounds)
 	fmt.Println()
 	for _, c := range contenders {
 		growth := func(f func(result) float64) float64 { return ten[c.name].of(f).median() / once[c.name].of(f).median() }
