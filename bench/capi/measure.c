@@ -64,7 +64,7 @@ static void statements(const char *name, const char *first, const char *second, 
     nx_result_release_(r);
     took[i] = now_ns(CLOCK_MONOTONIC) - began;
   }
-  print_all(name, took, count);
+  if (name) print_all(name, took, count);
 }
 
 static void ticks(void) {
@@ -95,6 +95,7 @@ int main(int argc, char **argv) {
   CHECK(nx_session_open_(SETTINGS("domain", "plant"), PATIENCE, &s, NULL) == NX_OK);
   from_status("threads with one session, main included", "Threads:", 1);
   from_status("resident with one session, MiB", "VmRSS:", 1024);
+  statements(NULL, "LIST DOMAINS", "LIST DOMAINS", STATEMENTS); /* the baseline's heap is in use already; this one is untouched */
   statements("statement that reads", "LIST DOMAINS", "LIST DOMAINS", STATEMENTS);
   statements("statement that writes", "CREATE DOMAIN d", "DROP DOMAIN d", STATEMENTS / 25);
   ticks();
