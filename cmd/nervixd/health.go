@@ -12,6 +12,7 @@ import (
 // readings are the values of all metrics of the node.
 func (n *node) readings() []observe.Reading {
 	out := n.engine.Readings()
+	out = append(out, observe.Reading{Metric: observe.GuestStateBytes, Value: float64(n.store.CheckpointBytes()), Labels: []string{n.engine.NodeName()}})
 	for _, c := range n.plugins.Status() {
 		out = append(out, observe.Reading{
 			Metric: observe.ConnectorRestartsTotal, Value: float64(c.Restarts), Labels: []string{c.Kind, n.engine.NodeName()},

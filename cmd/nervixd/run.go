@@ -218,7 +218,7 @@ func (r *fileRun) watch(ctx context.Context) error {
 		}
 		moved = p
 		switch {
-		case len(r.node.engine.Failures()) > 0:
+		case len(r.node.engine.Failures()) > 0 || r.node.store.Err() != nil:
 			return nil // runFile tells them, with those of the drain
 		case p.Finite > 0 && p.Finished == p.Finite && !p.Busy:
 			return nil

@@ -29,6 +29,7 @@ func (n *node) stoppedIngestor(d *registry.Domain, stmt *ast.Describe) (shown co
 		return shown, false
 	}
 	seen := describe.IngestorObservation{Status: describe.StatusStopped, Quiesce: describe.QuiesceNone}
+	_, seen.Sent = n.engine.PastEdges(graph, d, plan.Ref)
 	if seen.Position, err = keptPosition(n.store, d, plan, n.positionFields(plan.Source.Kind)); err != nil {
 		seen.TransientError = err.Error()
 	}
@@ -55,7 +56,7 @@ func keptPosition(store *state.Store, d *registry.Domain, plan *model.Ingestor, 
 		epoch = max(epoch, uint64(def.Created))
 	}
 	kept, found, err := store.GetPosition(state.PositionKey{Domain: d.Name, Ingestor: plan.Ref.Name, Epoch: state.Epoch(epoch)})
-	if err != nil || !found || len(kept.Bytes) != 8*len(fields) {
+	if err != nil || !found || len(kept.Bytes) < 8*len(fields) {
 		return nil, err
 	}
 	var out []describe.PositionField

@@ -30,6 +30,8 @@ type WASMBranch struct {
 	// Required and Confirmed count replicas; Known is false when a restore cannot tell (W-217).
 	Required, Confirmed uint64
 	Known               bool
+	// Uncaptured says that the newest checkpoint failed before there was a state, so there are no replicas to count.
+	Uncaptured bool
 }
 
 // WASMError is one reported failure. Text is the whole diagnostic (W-246) and holds no payload.
@@ -127,7 +129,9 @@ func branches(all []WASMBranch) rows {
 			name = "unbranched"
 		}
 		var required, confirmed any = "unknown", "unknown"
-		if b.Known {
+		if b.Uncaptured {
+			required, confirmed = nil, nil
+		} else if b.Known {
 			required, confirmed = b.Required, b.Confirmed
 		}
 		list = append(list, record{

@@ -29,7 +29,7 @@ func (x *execution) drain(ctx context.Context) bool {
 	defer x.contain()
 	x.stopIntake(ctx)
 	urgeAt := osclock.Mono().Add(urgeAfter)
-	for rested := false; x.ctx.Err() == nil; {
+	for rested := false; x.ctx.Err() == nil && x.engine.config.Store.Err() == nil; { // nothing settles on a failed store
 		x.flush()
 		rests := x.still() && !x.askGuests()
 		switch now := osclock.Mono(); {

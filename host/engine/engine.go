@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/budget"
+	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/connector"
@@ -41,9 +42,11 @@ type Config struct {
 	Log     *slog.Logger
 	// Clocks is domain time on this node; nil makes a keeper of its own.
 	Clocks *timekeeper.Keeper
-	// Modules gives compiled guest modules; Checkpoints keeps guest state, nil in memory.
+	// Modules gives compiled guest modules; Checkpoints keeps guest state, nil in Store.
 	Modules     wasmproc.Modules
 	Checkpoints wasmproc.Checkpoints
+	// Transient says that Store is thrown away with the node: guest state stays in memory, and totals are not kept.
+	Transient bool
 	// StopGuests interrupts guests that still run when the node closes; nil where there are none.
 	StopGuests func(context.Context) error
 	// PositionFields names the numbers in a position of a connector kind, in order; nil for an unknown kind.
@@ -85,8 +88,12 @@ func New(c Config) *Engine {
 	if c.Clocks == nil {
 		c.Clocks = timekeeper.New(timekeeper.Config{})
 	}
-	if c.Checkpoints == nil {
+	switch {
+	case c.Checkpoints != nil:
+	case c.Transient:
 		c.Checkpoints = wasmproc.NewMemory()
+	default:
+		c.Checkpoints = checkpoints.New(c.Store, c.Log)
 	}
 	e := &Engine{config: c, halts: make(chan control.Halt), budget: budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{})}
 	e.ctx, e.cancel = context.WithCancel(context.Background())

@@ -53,6 +53,7 @@ type execution struct {
 	ingestors []*ingestor.Ingestor
 	junctions []*junction.Junction
 	guests    []*wasmproc.Processor
+	saves     []*guestCheckpoints // one a guest
 	emitters  []*emitter.Emitter
 	history   *history
 
@@ -225,6 +226,7 @@ func (x *execution) end(ctx context.Context) {
 	}
 	x.clock.End()
 	x.work.Wait()
+	x.guarded(x.keepFinalTraffic)
 }
 
 // abandon takes a node off its relays and fails the rows that it has.

@@ -19,8 +19,10 @@ func (x *execution) newProcessor(plan *model.WASM, d *registry.Domain) (*wasmpro
 	for i := range plan.Routes {
 		targets[i] = wasmproc.Target{Relay: x.target(plan.Routes[i].Relay), Error: x.target(plan.Routes[i].Policy.Relay)}
 	}
+	saves := &guestCheckpoints{Checkpoints: e.config.Checkpoints, x: x}
+	x.saves = append(x.saves, saves)
 	return wasmproc.New(wasmproc.Config{
-		Plan: plan, Targets: targets, Modules: e.config.Modules, Checkpoints: e.config.Checkpoints,
+		Plan: plan, Targets: targets, Modules: e.config.Modules, Checkpoints: saves,
 		DomainCreated: uint64(d.Created), Created: uint64(d.Definitions[registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}].Created),
 		Schemas: plan.Schemas(), Lifetimes: d.Lifetimes(plan.Ref.Name), Resets: guestResets{x},
 		DomainType: d.Pace.String(), Clock: x.clock, Now: x.clock.Now, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc,
@@ -45,21 +47,23 @@ func (in inspection) guest(plan *model.WASM) describe.WASMObservation {
 	p := in.x.guest(plan.Ref.Name)
 	seen.Lifetimes = lifetimes(in.d.Lifetimes(plan.Ref.Name), p)
 	if p == nil {
+		seen.Received, seen.Sent = in.e.PastEdges(in.graph, in.d, plan.Ref)
 		return seen
 	}
 	o := p.Observe()
 	seen.Rejected, seen.Restarts, seen.Recycled, seen.Omitted = o.Rejected, o.Lost, o.Recycled, uint64(o.Omitted)
 	seen.Rows = describe.WASMRows{Given: o.Rows.Given, Acked: o.Rows.Acked, Nacked: o.Rows.Nacked, Failed: o.Rows.Failed}
-	for i, input := range plan.Inputs {
-		seen.Received = append(seen.Received, in.edge(edgeKey{plan.Ref, false, i}, input.Relay, o.Received[i].Rows))
+	for i := range plan.Inputs {
+		seen.Received = append(seen.Received, in.edge(edgeKey{plan.Ref, false, i}, o.Received[i].Rows))
 	}
 	for i, sent := range o.Sent {
-		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, plan.Routes[i].Relay, sent.Rows))
+		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, sent.Rows))
 	}
 	for _, b := range o.Details {
 		seen.Branches = append(seen.Branches, describe.WASMBranch{
 			Fingerprint: b.Fingerprint, Generation: ident.Generation(b.Generation), Instance: b.Instance, Callbacks: b.Callbacks,
-			Fuel: b.FuelUsed, Memory: b.MemoryBytes, Held: b.HeldRows, Committed: b.Committed, Latest: b.Latest, Stage: b.Stage.String(), Known: true,
+			Fuel: b.FuelUsed, Memory: b.MemoryBytes, Held: b.HeldRows, Committed: b.Committed, Latest: b.Latest, Stage: b.Stage.String(),
+			Known: b.Stage != wasmproc.StageLocallyDurable, Uncaptured: b.Stage == wasmproc.StageFailed && b.Latest == 0,
 		})
 	}
 	for _, err := range o.Errors {

@@ -26,21 +26,19 @@ type edgeKey struct {
 	i   int
 }
 
-// rates are those of one edge, a second of physical and a second of domain time.
-type rates struct{ wall, domain observe.Rate }
-
 // history is what an execution remembers of its recent past, for DESCRIBE. Sampling reads counters the data plane keeps anyway.
 type history struct {
 	mu     sync.Mutex
 	rounds int
 	at     vtime.Mono // of the last sample
 	now    vtime.Logical
-	rates  map[edgeKey]*rates
+	edges  map[edgeKey]*edgeTraffic
+	unkept int // writes that are due: one for the rows that came, one for the rates at rest
 	depths map[ident.Name]*observe.Window[owner.Depths]
 }
 
 func newHistory() *history {
-	return &history{rates: make(map[edgeKey]*rates), depths: make(map[ident.Name]*observe.Window[owner.Depths])}
+	return &history{depths: make(map[ident.Name]*observe.Window[owner.Depths])}
 }
 
 // sample takes one round of readings, every sampleEvery calls.
@@ -61,6 +59,16 @@ func (x *execution) sample(now vtime.Mono) {
 		}
 		w.Sample(r.Observe().Depths, now)
 	}
+	x.sampleEdgesLocked(wall, domain)
+	if h.unkept > 0 && h.rounds/sampleEvery%keepEvery == 1 {
+		h.unkept--
+		x.keepTrafficLocked()
+	}
+}
+
+// sampleEdgesLocked reads the counter of every edge, this long after the sample before.
+func (x *execution) sampleEdgesLocked(wall, domain time.Duration) {
+	h := x.history
 	for n, i := range x.ingestors {
 		h.take(x.graph.Ingestors[n].Ref, true, i.Observe().Sent, wall, domain)
 	}
@@ -97,33 +105,13 @@ func (h *history) passed(at vtime.Mono, clock *timekeeper.Handle) (wall, domain 
 
 func (h *history) take(ref ident.Ref, out bool, edges []runtime.Passed, wall, domain time.Duration) {
 	for i, e := range edges {
-		key := edgeKey{ref, out, i}
-		r := h.rates[key]
-		if r == nil {
-			r = &rates{}
-			h.rates[key] = r
+		t := h.edges[edgeKey{ref, out, i}]
+		if t.rows != e.Rows {
+			t.rows, h.unkept = e.Rows, 2
 		}
-		r.wall.Sample(e.Rows, wall)
-		r.domain.Sample(e.Rows, domain)
+		t.wall.Sample(e.Rows, wall)
+		t.domain.Sample(e.Rows, domain)
 	}
-}
-
-// edgeRates gives the rates of an edge.
-func (h *history) edgeRates(key edgeKey) describe.EdgeRates {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	r := h.rates[key]
-	if r == nil {
-		return describe.EdgeRates{}
-	}
-	var out describe.EdgeRates
-	if now, m1, m15, ok := r.wall.Rates(); ok {
-		out.Wall, out.Wall1m, out.Wall15m = &now, &m1, &m15
-	}
-	if now, m1, m15, ok := r.domain.Rates(); ok {
-		out.Domain, out.Domain1m, out.Domain15m = &now, &m1, &m15
-	}
-	return out
 }
 
 // percentiles describes how full a relay's buffer was when batches were admitted, over one and fifteen minutes.

@@ -15,7 +15,7 @@ import (
 )
 
 // Inspect answers SHOW INGESTORS, SHOW CLUSTER STATUS and DESCRIBE from the committed state and what runs here. It implements
-// control.Inspector. What does not run is described by its definition alone.
+// control.Inspector. What does not run is described by its definition and its stored totals.
 func (e *Engine) Inspect(_ context.Context, s *registry.State, domain ident.Domain, stmt ast.Statement) (control.Inspection, error) {
 	if show, ok := stmt.(*ast.ShowClusterStatus); ok {
 		return render(describe.Cluster(e.clusterStatus(s)), show.Format), nil
@@ -83,7 +83,7 @@ func (in inspection) describe(stmt *ast.Describe) (control.Inspection, error) {
 		}
 	case ident.KindWASM:
 		if plan := in.graph.WASM(name); plan != nil {
-			return render(describe.WASM(plan, in.placement(plan.Ref), in.guest(plan)), stmt.Format), nil
+			return in.processor(plan, stmt.Format), nil
 		}
 	case ident.KindEmitter:
 		if plan := in.graph.Emitter(name); plan != nil {
@@ -92,6 +92,16 @@ func (in inspection) describe(stmt *ast.Describe) (control.Inspection, error) {
 	}
 	message := stmt.Kind.String() + " " + string(name) + " does not exist in domain " + string(in.d.Name)
 	return control.Inspection{}, fault.Diagnostics{fault.At(fault.StageResolve, fault.ResolveUnknown, stmt.Name.Span, message, "")}
+}
+
+// processor describes a WASM processor. One that the schedule does not name has no state to tell of: its data is null (W-221).
+func (in inspection) processor(plan *model.WASM, format ast.Format) control.Inspection {
+	at := in.placement(plan.Ref)
+	out := render(describe.WASM(plan, at, in.guest(plan)), format)
+	if at.Owner == "" && out.JSON != nil {
+		out.JSON = []byte("null")
+	}
+	return out
 }
 
 func (in inspection) relay(plan *model.Relay, stmt *ast.Describe) (control.Inspection, error) {
@@ -126,6 +136,7 @@ func (in inspection) ingestor(plan *model.Ingestor) describe.IngestorObservation
 	o, _, ok := in.x.ingestor(plan.Ref.Name)
 	if !ok {
 		seen := describe.IngestorObservation{Quiesce: describe.QuiesceNone}
+		_, seen.Sent = in.e.PastEdges(in.graph, in.d, plan.Ref)
 		if err := in.e.Failure(in.d.Name); err != nil {
 			seen.TransientError = err.Error()
 		}
@@ -144,27 +155,24 @@ func (in inspection) ingestor(plan *model.Ingestor) describe.IngestorObservation
 	}
 	in.files(plan, o.BlockedAt, &seen)
 	for i, sent := range o.Sent {
-		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, plan.Routes[i].Relay, sent.Rows))
+		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, sent.Rows))
 	}
 	return seen
-}
-
-func (in inspection) edge(key edgeKey, relay *model.Relay, total uint64) describe.EdgeObservation {
-	return describe.EdgeObservation{Relay: string(relay.Ref.Name), Node: in.e.NodeName(), Total: total, Rates: in.x.history.edgeRates(key)}
 }
 
 func (in inspection) junction(plan *model.Junction) describe.JunctionObservation {
 	var seen describe.JunctionObservation
 	j := in.x.junction(plan.Ref.Name)
 	if j == nil {
+		seen.Received, seen.Sent = in.e.PastEdges(in.graph, in.d, plan.Ref)
 		return seen
 	}
 	o := j.Observe()
-	for i, input := range plan.Inputs {
-		seen.Received = append(seen.Received, in.edge(edgeKey{plan.Ref, false, i}, input.Relay, o.Received[i].Rows))
+	for i := range plan.Inputs {
+		seen.Received = append(seen.Received, in.edge(edgeKey{plan.Ref, false, i}, o.Received[i].Rows))
 	}
 	for i, sent := range o.Sent {
-		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, plan.Routes[i].Relay, sent.Rows))
+		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, sent.Rows))
 	}
 	return seen
 }
@@ -173,14 +181,15 @@ func (in inspection) emitter(plan *model.Emitter) describe.EmitterObservation {
 	var seen describe.EmitterObservation
 	m := in.x.emitter(plan.Ref.Name)
 	if m == nil {
+		seen.Received, _ = in.e.PastEdges(in.graph, in.d, plan.Ref)
 		return seen
 	}
 	o := m.Observe()
 	seen = describe.EmitterObservation{
 		Status: describe.EmitterStatus(o.Status), Detail: o.Detail, TransientError: o.Transient, ReconnectBackoff: o.Backoff, Published: o.Emitted,
 	}
-	for i, input := range plan.Inputs {
-		seen.Received = append(seen.Received, in.edge(edgeKey{plan.Ref, false, i}, input.Relay, o.Inputs[i].Rows))
+	for i := range plan.Inputs {
+		seen.Received = append(seen.Received, in.edge(edgeKey{plan.Ref, false, i}, o.Inputs[i].Rows))
 	}
 	return seen
 }

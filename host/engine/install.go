@@ -34,6 +34,9 @@ func (e *Engine) Install(ctx context.Context, prev, next *registry.State) error 
 			e.stop(ctx, x)
 		}
 	}
+	if prev == nil {
+		e.tellOfEmptyGuests(next)
+	}
 	e.freeGuestState(prev, next)
 	e.config.Clocks.Install(Clocks(next), next.Revision)
 	for _, name := range known(prev, next) {

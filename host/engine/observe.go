@@ -105,6 +105,7 @@ func (x *execution) readings(out []observe.Reading) []observe.Reading {
 		add(observe.BranchInstances, ref, uint64(o.Branches))
 		add(observe.GuestRestartsTotal, ref, o.Lost)
 		add(observe.GuestErrorsTotal, ref, o.ErrorsTotal)
+		out = append(out, x.saves[n].readings(ref, o.Unsaved)...)
 		rejected(ref, o.Rejected)
 	}
 	for n, m := range x.emitters {

@@ -56,9 +56,9 @@ func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 		})
 		return stored
 	}
-	// What is on disk is the same however many rows and acknowledgements are open: the header of the store, and no position yet.
+	// What is on disk is the same however many rows and acknowledgements are open: the header of the store, the totals of edges, and no position yet.
 	few, many := held(1), held(200)
-	if !maps.Equal(few, many) || len(many) != 1 {
+	if !maps.Equal(few, many) || len(many) != 2 {
 		t.Fatalf("one row: %v\n200 rows: %v", few, many)
 	}
 }

@@ -24,6 +24,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 
 	// 1. The clock handle that every unit of work of this generation reads.
 	x.clock = e.config.Clocks.Retain(graph.Domain, d.Generation)
+	x.history.edges = e.recall(graph, d)
 
 	// 2. Relays: each has one owner with one buffer. They come first because every hop ends in one.
 	for _, plan := range graph.Relays {

@@ -27,6 +27,9 @@ const (
 	GuestMemoryBytes
 	RowMemoryBytes
 	RowBudgetBytes
+	CheckpointSeconds
+	CheckpointFailuresTotal
+	GuestStateBytes
 	metricCount
 )
 
@@ -39,19 +42,22 @@ type definition struct {
 }
 
 var definitions = [metricCount]definition{
-	MessagesTotal:          {"nervix_messages_total", "Messages that entered or left a runtime node.", true, append(objectLabels[:4:4], "direction")},
-	BatchesTotal:           {"nervix_batches_total", "Record batches that entered or left a runtime node.", true, append(objectLabels[:4:4], "direction")},
-	RelayBufferLen:         {"nervix_relay_buffer_len", "Batches in a relay's buffer that some consumer has not started.", false, objectLabels},
-	BranchInstances:        {"nervix_branch_instances", "Live concrete branches.", false, objectLabels},
-	BranchEvictionsTotal:   {"nervix_branch_evictions_total", "Concrete branches that ended, by reason (ttl, lru).", true, append(objectLabels[:4:4], "reason")},
-	RejectedTotal:          {"nervix_rejected_total", "Messages that a node rejected, by reason.", true, append(objectLabels[:4:4], "reason")},
-	ConnectorRestartsTotal: {"nervix_connector_restarts_total", "Restarts of a connector process.", true, []string{"kind", "node"}},
-	GuestRestartsTotal:     {"nervix_guest_restarts_total", "Guest instances that were discarded after a failure.", true, objectLabels},
-	GuestErrorsTotal:       {"nervix_guest_errors_total", "Runtime errors of a WASM processor.", true, objectLabels},
-	RowMemoryBytes:         {"nervix_row_memory_bytes", "Columns and payloads that the running domains of a node hold.", false, []string{"node"}},
-	RowBudgetBytes:         {"nervix_row_budget_bytes", "Row memory beyond which a node stops buffering.", false, []string{"node"}},
-	GuestInstances:         {"nervix_guest_instances", "Live guest instances of a node.", false, []string{"node"}},
-	GuestMemoryBytes:       {"nervix_guest_memory_bytes", "Linear memory of all guest instances of a node.", false, []string{"node"}},
+	MessagesTotal:           {"nervix_messages_total", "Messages that entered or left a runtime node.", true, append(objectLabels[:4:4], "direction")},
+	BatchesTotal:            {"nervix_batches_total", "Record batches that entered or left a runtime node.", true, append(objectLabels[:4:4], "direction")},
+	RelayBufferLen:          {"nervix_relay_buffer_len", "Batches in a relay's buffer that some consumer has not started.", false, objectLabels},
+	BranchInstances:         {"nervix_branch_instances", "Live concrete branches.", false, objectLabels},
+	BranchEvictionsTotal:    {"nervix_branch_evictions_total", "Concrete branches that ended, by reason (ttl, lru).", true, append(objectLabels[:4:4], "reason")},
+	RejectedTotal:           {"nervix_rejected_total", "Messages that a node rejected, by reason.", true, append(objectLabels[:4:4], "reason")},
+	ConnectorRestartsTotal:  {"nervix_connector_restarts_total", "Restarts of a connector process.", true, []string{"kind", "node"}},
+	GuestRestartsTotal:      {"nervix_guest_restarts_total", "Guest instances that were discarded after a failure.", true, objectLabels},
+	GuestErrorsTotal:        {"nervix_guest_errors_total", "Runtime errors of a WASM processor.", true, objectLabels},
+	RowMemoryBytes:          {"nervix_row_memory_bytes", "Columns and payloads that the running domains of a node hold.", false, []string{"node"}},
+	RowBudgetBytes:          {"nervix_row_budget_bytes", "Row memory beyond which a node stops buffering.", false, []string{"node"}},
+	GuestInstances:          {"nervix_guest_instances", "Live guest instances of a node.", false, []string{"node"}},
+	CheckpointSeconds:       {"nervix_checkpoint_seconds", "Duration of the completed stages of checkpoints (snapshot, persistence).", false, append(objectLabels[:4:4], "stage")},
+	CheckpointFailuresTotal: {"nervix_checkpoint_failures_total", "Failed checkpoints, by stage (authority, snapshot, persistence).", true, append(objectLabels[:4:4], "stage")},
+	GuestStateBytes:         {"nervix_guest_state_bytes", "Saved guest state in the store of a node, that of evicted branches included.", false, []string{"node"}},
+	GuestMemoryBytes:        {"nervix_guest_memory_bytes", "Linear memory of all guest instances of a node.", false, []string{"node"}},
 }
 
 // Reading is one value of one series. Labels are in the order of the metric's definition.
@@ -59,6 +65,8 @@ type Reading struct {
 	Metric Metric
 	Value  float64
 	Labels []string
+	// Durations stands in place of Value where the metric is a histogram.
+	Durations *Durations
 }
 
 // Collector gives Prometheus the readings of a source at each scrape.
@@ -86,6 +94,11 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	for _, r := range c.read() {
+		if r.Durations != nil {
+			count, seconds, buckets := r.Durations.read()
+			ch <- prometheus.MustNewConstHistogram(c.descs[r.Metric], count, seconds, buckets, r.Labels...)
+			continue
+		}
 		kind := prometheus.GaugeValue
 		if definitions[r.Metric].counter {
 			kind = prometheus.CounterValue

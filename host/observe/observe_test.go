@@ -105,12 +105,13 @@ func TestMetricsAreDeclared(t *testing.T) {
 		"nervix_connector_restarts_total": "kind,node",
 		"nervix_row_memory_bytes":         "node", "nervix_row_budget_bytes": "node",
 		"nervix_guest_restarts_total": "domain,kind,name,node", "nervix_guest_errors_total": "domain,kind,name,node",
-		"nervix_guest_instances": "node", "nervix_guest_memory_bytes": "node",
+		"nervix_guest_instances": "node", "nervix_guest_memory_bytes": "node", "nervix_guest_state_bytes": "node",
+		"nervix_checkpoint_seconds": "domain,kind,name,node,stage", "nervix_checkpoint_failures_total": "domain,kind,name,node,stage",
 	}
 	var readings []Reading
 	for m := range metricCount {
 		labels := slices.Clone(definitions[m].labels)
-		readings = append(readings, Reading{m, 1, labels})
+		readings = append(readings, Reading{m, 1, labels, nil})
 	}
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(NewCollector(func() []Reading { return readings }))

@@ -13,8 +13,14 @@ type Rate struct {
 	total   uint64
 	waited  time.Duration
 	samples int
+	resumed bool
 	now     float64
 	m1, m15 float64
+}
+
+// ResumeRate goes on from the rates of an earlier counter. They hold until the second sample.
+func ResumeRate(now, over1m, over15m float64) Rate {
+	return Rate{resumed: true, now: now, m1: over1m, m15: over15m}
 }
 
 // Sample takes the counter's value, passed after the sample before. Time that did not pass makes no sample of its own.
@@ -25,7 +31,7 @@ func (r *Rate) Sample(total uint64, passed time.Duration) {
 			return
 		}
 		r.now = float64(total-r.total) / passed.Seconds()
-		if r.samples == 1 {
+		if r.samples == 1 && !r.resumed {
 			r.m1, r.m15 = r.now, r.now
 		}
 		r.m1 = blend(r.m1, r.now, passed, time.Minute)
@@ -40,7 +46,7 @@ func blend(old, now float64, passed, window time.Duration) float64 {
 	return old*keep + now*(1-keep)
 }
 
-// Rates gives the rates in messages per second; ok is false before the second sample.
+// Rates gives the rates in messages per second; ok is false before the second sample, unless the rate was resumed.
 func (r *Rate) Rates() (now, over1m, over15m float64, ok bool) {
-	return r.now, r.m1, r.m15, r.samples > 1
+	return r.now, r.m1, r.m15, r.samples > 1 || r.resumed
 }

@@ -144,12 +144,14 @@ func (s *Store) refusalLocked() error {
 		return err
 	}
 	if s.mu.closed {
-		return fault.New(fault.StateClosed, "state", ident.Ref{}, "", nil)
+		return errClosed()
 	}
 	return nil
 }
 
-// Barrier is a ticket for everything accepted so far.
+func errClosed() error { return fault.New(fault.StateClosed, "state", ident.Ref{}, "", nil) }
+
+// Barrier is a ticket for every ticket issued so far.
 func (s *Store) Barrier() Ticket { return s.accept(func(*round) error { return nil }) }
 
 // run is the store's goroutine: it takes the round that has gathered and makes it durable, until the store is closed and nothing is left.

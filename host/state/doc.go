@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package state is the node-local durable store: what a node must remember over a restart and a cluster does not keep for it. Source
-// positions live here now; guest checkpoints, materialized rows and dedup history are further namespaces (architecture page, section
-// 5). The byte format is docs/formats/state.md.
+// positions, the traffic of edges and the checkpoints of guests live here. The byte format is docs/formats/state.md.
 //
 // # Durability
 //
@@ -13,6 +12,9 @@
 // once, and settles every ticket of the round; meanwhile the next round gathers. So one synchronization covers every ticket issued
 // before it, callers never wait for the disk, and only one goroutine is ever inside a Pebble commit: a commit that fails leaves
 // Pebble's pipeline unusable, and nobody else can be caught in it.
+//
+// Checkpoints have a second database with rounds of its own, bounded by bytes, and callbacks in place of tickets. They are read when a
+// branch asks. A large state goes to a file of its own, and its round stores a pointer. Both databases fail as one.
 //
 // # Failure
 //

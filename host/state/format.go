@@ -20,16 +20,32 @@ import (
 )
 
 // FormatVersion is the version of the store as a whole, in its header. Keys and values of a namespace have versions of their own.
-const FormatVersion = 1
+// A store has format 1 until it holds more than positions.
+const FormatVersion = 2
 
 var headerMagic = []byte("NVXSTATE")
 
-// encodeHeader writes the header of docs/formats/state.md.
+// encodeHeader writes the header of a new store (docs/formats/state.md).
 func encodeHeader(o Options) []byte {
 	b := append([]byte(nil), headerMagic...)
-	b = binary.LittleEndian.AppendUint32(b, FormatVersion)
+	b = binary.LittleEndian.AppendUint32(b, 1)
 	b = binary.LittleEndian.AppendUint64(b, uint64(o.Node))
 	return append(b, o.Folder[:]...)
+}
+
+// Format is the version in the store's header.
+func (s *Store) Format() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int(binary.LittleEndian.Uint32(s.mu.header[8:]))
+}
+
+// raiseLocked brings the header to FormatVersion, in the round that writes what format 1 does not know.
+func (s *Store) raiseLocked(r *round) {
+	if version := s.mu.header[8:]; binary.LittleEndian.Uint32(version) < FormatVersion {
+		binary.LittleEndian.PutUint32(version, FormatVersion)
+		r.put(headerKey, s.mu.header)
+	}
 }
 
 // checkHeader says whether this store is ours to open. A header may grow in later versions; the first twelve bytes never change.

@@ -13,9 +13,11 @@ import (
 type space byte
 
 const (
-	spaceMeta      space = 0x01
-	spacePositions space = 0x10
-	// Kept free: 0x11 checkpoints, 0x12 materialized rows, 0x13 dedup history.
+	spaceMeta        space = 0x01
+	spacePositions   space = 0x10
+	spaceCheckpoints space = 0x11 // in a database of their own
+	spaceTraffic     space = 0x14
+	// Kept free: 0x12 materialized rows, 0x13 dedup history.
 )
 
 const positionKeyVersion = 1
@@ -23,10 +25,25 @@ const positionKeyVersion = 1
 // headerKey holds the format version and the owner.
 var headerKey = []byte{byte(spaceMeta), 'h'}
 
+// checkpointsKey is there once the database of checkpoints is.
+var checkpointsKey = []byte{byte(spaceMeta), 'k'}
+
 // appendName writes a name with its length before it, so that no name is the beginning of another.
 func appendName(b []byte, n ident.Name) []byte {
 	b = append(b, byte(len(n)))
 	return append(b, n...)
+}
+
+// cutNames reads what appendName wrote, once for each target.
+func cutNames(b []byte, names ...*ident.Name) (rest []byte, ok bool) {
+	for _, to := range names {
+		if len(b) == 0 || len(b) < 1+int(b[0]) || b[0] == 0 {
+			return nil, false
+		}
+		n := int(b[0])
+		*to, b = ident.Name(b[1:1+n]), b[1+n:]
+	}
+	return b, true
 }
 
 // domainPrefix begins every position key of a domain.
@@ -53,16 +70,7 @@ func parsePositionKey(b []byte) (k PositionKey, ok bool) {
 	if len(b) < 2 || space(b[0]) != spacePositions || b[1] != positionKeyVersion {
 		return k, false
 	}
-	b = b[2:]
-	for _, to := range []*ident.Name{&k.Domain, &k.Ingestor} {
-		if len(b) == 0 || len(b) < 1+int(b[0]) || b[0] == 0 {
-			return k, false
-		}
-		n := int(b[0])
-		*to = ident.Name(b[1 : 1+n])
-		b = b[1+n:]
-	}
-	if len(b) != 12 {
+	if b, ok = cutNames(b[2:], &k.Domain, &k.Ingestor); !ok || len(b) != 12 {
 		return k, false
 	}
 	k.Epoch = Epoch(binary.BigEndian.Uint64(b))

@@ -6,12 +6,13 @@ import (
 	"log/slog"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Options say whose store it is. There is nothing to tune: the sizes below fit every node, since positions are small.
+// Options say whose store it is. There is nothing to tune: the sizes below fit every node.
 type Options struct {
 	// Node and Folder are stored at creation; a store of another node or data folder is refused as foreign.
 	Node   ident.Node
@@ -24,7 +25,7 @@ type Options struct {
 
 // The bounds of Pebble's memory and files on a default node, some 5 MB in all.
 const (
-	// cacheBytes: reads happen at open and for checkpoints later, and the operating system caches files as well.
+	// cacheBytes: reads happen only at open, and the operating system caches files as well.
 	cacheBytes = 1 << 20
 	// memtableBytes: a memtable of positions is mostly overwritten values, so a bigger one only makes replay after a kill longer.
 	memtableBytes = 1 << 20
@@ -36,6 +37,33 @@ const (
 	// upgrade its files by linking a newer library.
 	formatMajor = pebble.FormatWALSyncChunks
 )
+
+// The bounds of checkpoints.
+const (
+	// A round takes no further checkpoint once it has roundBytes or roundRequests, so that no synchronization keeps the disk for long.
+	roundBytes    = 2 << 20
+	roundRequests = 4096
+	// inlineBytes is the largest state inside the database, which writes it about three times. A file is written once, but needs three
+	// synchronizations.
+	inlineBytes = 512 << 10
+	// Memtables grow to this size from 256 KiB, and count against the cache.
+	checkpointMemtableBytes = 8 << 20
+	checkpointCacheBytes    = (memtablesStop + 1) * checkpointMemtableBytes
+	// Checkpoints leave reserveBytes free, or one part in reserveShare of a smaller disk: positions, compactions and the log that commits a
+	// RESET or DROP need room.
+	reserveBytes = 256 << 20
+	reserveShare = 20
+)
+
+// checkpointOptions suit values that are overwritten soon and read seldom: they are compacted late, and not compressed.
+func (o Options) checkpointOptions(hooks *hooks) *pebble.Options {
+	p := o.pebbleOptions(nil, nil, hooks)
+	p.CacheSize, p.MemTableSize = checkpointCacheBytes, checkpointMemtableBytes
+	p.L0CompactionThreshold, p.L0StopWritesThreshold = 16, 32
+	p.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // each new branch asks for a key that is not there
+	p.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
+	return p
+}
 
 func (o Options) ensureDefaults() Options {
 	if o.FS == nil {

@@ -126,13 +126,15 @@ func (s *Store) DeletePositions(domain ident.Domain, ingestor ident.Name) Ticket
 	})
 }
 
-// DeleteDomain forgets everything of a domain in every namespace (DROP DOMAIN).
+// DeleteDomain forgets the positions and the traffic of a domain (DROP DOMAIN). Its checkpoints go with a sweep.
 func (s *Store) DeleteDomain(domain ident.Domain) Ticket {
 	if err := checkName(domain); err != nil {
 		return Ticket{refused: err}
 	}
 	prefix := domainPrefix(domain)
 	return s.accept(func(r *round) error {
+		delete(s.mu.traffic, string(trafficKey(domain)))
+		r.put(trafficKey(domain), nil)
 		for id := range s.mu.positions {
 			if id.domain == domain {
 				delete(s.mu.positions, id)

@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Store is an open store. All methods may be called from any goroutine, and none but Close waits for the disk.
+// Store is an open store. All methods may be called from any goroutine, and none but Close and HasCheckpoint waits for the disk.
 type Store struct {
 	dir   string
 	db    *pebble.DB
@@ -24,6 +24,9 @@ type Store struct {
 	lock  *pebble.Lock
 	hooks *hooks
 	latch *latch
+
+	guests         *checkpointDB
+	hasCheckpoints bool // their database was complete when the store opened
 
 	wake  chan struct{} // holds one value while a round waits to be taken
 	ended chan struct{} // closed when the store's goroutine has ended
@@ -35,6 +38,8 @@ type Store struct {
 		open   *round // the round that gathers; nil if nothing was accepted since the last was taken
 		// positions are all accepted ones. They are few and small: one a source, below 2 KiB.
 		positions map[ingestorID]*progress
+		traffic   map[string][]Traffic // by key
+		header    []byte
 	}
 }
 
@@ -62,10 +67,14 @@ func Open(dir string, o Options) (*Store, error) {
 	s := &Store{dir: dir, lock: lock, latch: l, hooks: &hooks{dir: dir, log: o.Logger, latch: l}, wake: make(chan struct{}, 1), ended: make(chan struct{})}
 	s.cache = pebble.NewCache(cacheBytes)
 	s.mu.positions = make(map[ingestorID]*progress)
-	if err := s.openPebble(o); err != nil {
+	s.mu.traffic, s.mu.header = make(map[string][]Traffic), encodeHeader(o)
+	if s.db, err = openPebble(dir, o.pebbleOptions(s.cache, lock, s.hooks), s.hooks); err != nil {
 		return nil, errors.Join(err, s.release())
 	}
 	if err := s.load(o); err != nil {
+		return nil, errors.Join(err, s.release())
+	}
+	if err := s.openCheckpoints(o); err != nil {
 		return nil, errors.Join(err, s.release())
 	}
 	go s.run()
@@ -94,24 +103,24 @@ func makeFolder(dir string, filesystem vfs.FS) error {
 	return errors.Join(parent.Sync(), parent.Close())
 }
 
-// openPebble guards against panics of Pebble on files it does not expect.
-func (s *Store) openPebble(o Options) (err error) {
+// openPebble guards against panics of Pebble on files it does not expect. A database beside an error is the caller's to close.
+func openPebble(dir string, options *pebble.Options, hooks *hooks) (db *pebble.DB, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = damaged(s.dir, "it cannot be opened", fmt.Errorf("%v", p))
+			err = damaged(dir, "it cannot be opened", fmt.Errorf("%v", p))
 		}
 	}()
-	s.db, err = pebble.Open(s.dir, o.pebbleOptions(s.cache, s.lock, s.hooks))
-	if failed := s.latch.err(); failed != nil {
-		return failed
+	db, err = pebble.Open(dir, options)
+	if failed := hooks.latch.err(); failed != nil {
+		return db, failed
 	}
 	if err != nil {
-		return openError(s.dir, err)
+		return nil, openError(dir, err)
 	}
-	return nil
+	return db, nil
 }
 
-// load checks the header, or writes it into a new store, and reads the positions.
+// load checks the header, or writes it into a new store, and reads positions and traffic.
 func (s *Store) load(o Options) error {
 	it, err := s.db.NewIter(nil)
 	if err != nil {
@@ -121,6 +130,7 @@ func (s *Store) load(o Options) error {
 	header := !fresh && string(it.Key()) == string(headerKey)
 	if header {
 		err = checkHeader(s.dir, it.Value(), o)
+		copy(s.mu.header, it.Value())
 	} else if !fresh {
 		err = damaged(s.dir, "it has entries but no header", nil)
 	}
@@ -141,11 +151,27 @@ func (s *Store) load(o Options) error {
 	return s.latch.err()
 }
 
-// loadEntry takes up one entry. Keys of one ingestor come with rising epochs, so the last epoch wins.
+// loadEntry takes up one entry.
 func (s *Store) loadEntry(key, value []byte) error {
-	if space(key[0]) != spacePositions {
+	switch {
+	case space(key[0]) == spacePositions:
+		return s.loadPosition(key, value)
+	case space(key[0]) == spaceTraffic:
+		all, ok := decodeTraffic(value)
+		if !ok {
+			return damaged(s.dir, "the traffic of a domain is unreadable", nil)
+		}
+		s.mu.traffic[string(key)] = all
+	case string(key) == string(checkpointsKey):
+		s.hasCheckpoints = true
+	default:
 		return damaged(s.dir, fmt.Sprintf("it has an entry of unknown kind %#x", key[0]), nil)
 	}
+	return nil
+}
+
+// loadPosition takes up one position. Keys of one ingestor come with rising epochs, so the last epoch wins.
+func (s *Store) loadPosition(key, value []byte) error {
 	k, ok := parsePositionKey(key)
 	if !ok {
 		return damaged(s.dir, "a position has an unreadable key", nil)
@@ -176,6 +202,7 @@ func (s *Store) Err() error { return s.latch.err() }
 // Close refuses new writes, makes the accepted ones durable, ends the goroutine and closes the files. It returns the failure of the
 // store, if there was one. It waits as long as the disk takes; who cannot wait ends the process, which is safe at any moment. A store that failed in the midst of a commit keeps its files until the process ends.
 func (s *Store) Close() error {
+	s.guests.drain()
 	s.mu.Lock()
 	already := s.mu.closed
 	s.mu.closed = true
@@ -195,7 +222,11 @@ func (s *Store) Close() error {
 
 // release closes what Open opened.
 func (s *Store) release() (err error) {
-	if s.stuck {
+	dbs := []*pebble.DB{s.db}
+	if s.guests != nil {
+		dbs = append(dbs, s.guests.db.Load())
+	}
+	if s.stuck || s.guests != nil && s.guests.stuck.Load() {
 		return nil
 	}
 	defer func() {
@@ -204,11 +235,14 @@ func (s *Store) release() (err error) {
 		}
 	}()
 	failed := s.latch.err() != nil
-	if s.db != nil {
-		if !failed {
-			err = s.db.Flush() // tables are checked block by block; of a log only the records before a later synchronization are
+	for _, db := range dbs {
+		if db == nil {
+			continue
 		}
-		err = errors.Join(err, s.db.Close())
+		if !failed {
+			err = errors.Join(err, db.Flush()) // tables are checked block by block; of a log only the records before a later synchronization are
+		}
+		err = errors.Join(err, db.Close())
 	}
 	s.cache.Unref()
 	err = errors.Join(err, s.lock.Close())

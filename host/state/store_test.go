@@ -200,7 +200,7 @@ func TestOpenRefusals(t *testing.T) {
 			remove("marker.format-version")(fs)
 			write(t, fs, "marker.format-version.000009.999", "")
 		}},
-		{"newer header", fault.DaemonNewer, header(func(b []byte) []byte { b[8]++; return append(b, "more"...) })},
+		{"newer header", fault.DaemonNewer, header(func(b []byte) []byte { b[8] = FormatVersion + 1; return append(b, "more"...) })},
 		{"header of another node", fault.DaemonForeign, header(func(b []byte) []byte { b[12]++; return b })},
 		{"header of another folder", fault.DaemonForeign, header(func(b []byte) []byte { b[35]++; return b })},
 		{"header without magic", fault.DaemonDamaged, header(func(b []byte) []byte { b[0]++; return b })},

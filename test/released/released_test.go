@@ -45,6 +45,7 @@ func TestTheFolderOf10f396b(t *testing.T) {
 	// Unpacking gave the source another inode. The appended line comes out once, and none of the 400 before it comes again.
 	wantOneMore := func(s *nodes.Session) {
 		t.Helper()
+		nodes.Eventually(t, "the position is durable", func() bool { return s.Ingestor("daily").Position.Line > 400 })
 		line := s.Finish("daily").Position.Line
 		added, kept := bytes.CutPrefix(nodes.ReadFile(t, wet), before)
 		if line != 401 || !kept || bytes.Count(added, []byte("\n")) != 1 || !bytes.Contains(added, []byte("Later")) {
@@ -64,6 +65,10 @@ func TestTheFolderOf10f396b(t *testing.T) {
 		t.Errorf("the paced domain does not run:\n%s", domains)
 	}
 	n.Stop()
+	const empty = "guests begin EMPTY"
+	if !strings.Contains(n.Log(), empty) {
+		t.Errorf("the log does not say that %s", empty)
+	}
 
 	n = nodes.Start(t, o)
 	s = n.Dial()
@@ -73,6 +78,9 @@ func TestTheFolderOf10f396b(t *testing.T) {
 		t.Errorf("after a restart the domains are\n%s\nwant\n%s", again, domains)
 	}
 	n.Stop()
+	if strings.Contains(n.Log(), empty) {
+		t.Errorf("%s a second time", empty)
+	}
 }
 
 // TestAFolderThat10f396bLeftAhead was started once with a clock in the year 2196 and once with the right one. That version then refused

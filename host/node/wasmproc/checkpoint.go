@@ -33,13 +33,16 @@ func (s *state) loaded(l *lanes.Lane, saved Saved, err error) event {
 	e := event{kind: evLoaded, now: l.Now()}
 	if err != nil {
 		s.fail(failureOf(err, protocol.StageStateRestore), s.figures.committed.Load())
+		if s.failure.Stage == protocol.StagePersistence { // the store would refuse the checkpoint
+			s.p.unsaved.persistence.Add(1)
+		}
 		e.outcome = faulty
 		return e
 	}
 	s.saved = saved
 	put(&s.figures.committed, saved.Revision)
-	put(&s.figures.latest, saved.Revision)
 	if saved.Revision > 0 && Stage(s.figures.stage.Load()) == StageEmpty {
+		put(&s.figures.latest, saved.Revision)
 		s.figures.stage.Store(uint32(StageLocallyDurable)) // restored, not taken here (gaps 1.7.18)
 	}
 	return e
@@ -48,7 +51,6 @@ func (s *state) loaded(l *lanes.Lane, saved Saved, err error) event {
 // persist hands over what the guest saved and waits until it is durable, no longer than the deadline (W-201).
 func (s *state) persist(l *lanes.Lane) (next event, more bool) {
 	put(&s.figures.latest, s.slot.Capture(s.dump))
-	s.figures.stage.Store(uint32(StageCaptured))
 	if s.stored == nil {
 		s.expect()
 	}
@@ -56,6 +58,7 @@ func (s *state) persist(l *lanes.Lane) (next event, more bool) {
 	if !pending {
 		return s.persisted(err), true
 	}
+	s.figures.stage.Store(uint32(StageCaptured))
 	l.Arm(&s.deadline, storeDeadline, lanes.Func(func(l *lanes.Lane) {
 		late := fault.New(fault.WasmCheckpoint, "wasmproc.persist", s.p.plan.Ref, fmt.Sprintf("the checkpoint was not durable within %s", storeDeadline), nil)
 		s.advance(l, s.persisted(late))
@@ -80,6 +83,7 @@ func (s *state) persisted(err error) event {
 	if err != nil {
 		s.fail(failureOf(err, protocol.StagePersistence), s.figures.latest.Load())
 		s.figures.stage.Store(uint32(StageFailed))
+		s.p.unsaved.persistence.Add(1)
 		return event{kind: evStored, outcome: faulty}
 	}
 	return event{kind: evStored, memory: s.figures.memory.Load(), bound: s.ledger.Live() > 0 || len(s.timeouts.heap) > 0}

@@ -42,12 +42,13 @@ type Checkpoints interface {
 // A call that cannot answer at once gives pending and calls done later, exactly once and from any goroutine; done does not block.
 // Errors that are a *Failure name their stage; others count as `local state persistence`, and those of Load as `state restore`.
 type Slot interface {
-	// Load gives the committed checkpoint.
+	// Load gives the committed checkpoint. It comes before the first Begin, and again after an Abort.
 	Load(done func(Saved, error)) (s Saved, pending bool, err error)
 	// Begin takes the boundary of a checkpoint, before the guest saves: who is the owner now, and which replicas it will wait for (gaps 1.7.5).
 	Begin() error
 	// Capture takes what the guest saved and gives it the next revision (W-191). A revision is never used again. Neither side changes the bytes from
 	// then on: the slot keeps them, and the branch may restore a successor of the instance from them once they are committed.
+	// A state equal to the committed one may keep that revision, if none was handed out since; Persist then has nothing to write.
 	Capture(state []byte) (revision uint64)
 	// Persist makes the capture durable, here and at its replicas.
 	Persist(done func(error)) (pending bool, err error)

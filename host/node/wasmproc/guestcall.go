@@ -277,6 +277,8 @@ func (s *state) save(l *lanes.Lane) event {
 	e := event{kind: evSaved}
 	if err := s.beginCheckpoint(); err != nil {
 		s.fail(failureOf(err, protocol.StageAuthority), 0)
+		s.p.unsaved.authority.Add(1)
+		put(&s.figures.latest, 0)
 		s.figures.stage.Store(uint32(StageFailed))
 		e.outcome = faulty
 		return e
@@ -292,6 +294,7 @@ func (s *state) save(l *lanes.Lane) event {
 	if err != nil {
 		f := failureOf(err, protocol.StageSnapshot)
 		s.fail(f, 0)
+		s.p.unsaved.snapshot.Add(1)
 		put(&s.figures.latest, 0)
 		s.figures.stage.Store(uint32(StageFailed))
 		e.outcome = outcomeOf(f, rejected)

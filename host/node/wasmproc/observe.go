@@ -67,6 +67,9 @@ type Rows struct {
 	Given, Acked, Nacked, Failed uint64
 }
 
+// CheckpointFailures counts checkpoints by the stage at which they failed.
+type CheckpointFailures struct{ Authority, Snapshot, Persistence uint64 }
+
 // Observation is a copy of what a processor knows about itself.
 type Observation struct {
 	// Received counts what each input brought, Sent what each route published.
@@ -74,6 +77,7 @@ type Observation struct {
 	// Rejected counts failed rows by class, as in every node.
 	Rejected map[string]uint64
 	Rows     Rows
+	Unsaved  CheckpointFailures
 	// Branches is the number of live branches, Details describes at most 128 of them, in the order of fingerprints, and Omitted is the rest.
 	Branches int
 	Details  []BranchObservation
@@ -98,6 +102,7 @@ func (p *Processor) Observe() Observation {
 	}
 	o.Rows = Rows{Given: p.rows.given.Load(), Acked: p.rows.acked.Load(), Nacked: p.rows.nacked.Load(), Failed: p.rows.failed.Load()}
 	o.Instances, o.Made, o.Lost, o.Recycled = p.instances.Load(), p.made.Load(), p.lost.Load(), p.recycled.Load()
+	o.Unsaved = CheckpointFailures{p.unsaved.authority.Load(), p.unsaved.snapshot.Load(), p.unsaved.persistence.Load()}
 	o.Errors, o.ErrorsTotal = p.errors.list()
 	p.mu.Lock()
 	o.Rejected = maps.Clone(p.mu.rejected)

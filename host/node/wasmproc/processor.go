@@ -87,6 +87,7 @@ type Processor struct {
 
 	received []runtime.Traffic // one an input
 	rows     struct{ given, acked, nacked, failed atomic.Uint64 }
+	unsaved  struct{ authority, snapshot, persistence atomic.Uint64 }
 
 	instances, made, lost, recycled atomic.Uint64
 

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"strconv"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// MaxStateBytes is the largest state of a guest.
+const MaxStateBytes = 64 << 20
+
+// Place names the checkpoint of one branch. Everything that would make kept state another's is part of it.
+type Place struct {
+	Domain    ident.Domain
+	Processor ident.Name
+	// DomainCreated, Created and Epoch are the committed indexes at which domain, processor and its binding began.
+	DomainCreated, Created, Epoch uint64
+	// Schemas is the fingerprint of the processor's schemas.
+	Schemas [32]byte
+	// Branch is the fingerprint of the branch; empty means unbranched.
+	Branch     string
+	Generation uint64
+}
+
+// Checkpoint is what a guest saved. Revision 0 means that there is none.
+type Checkpoint struct {
+	State    []byte
+	Revision uint64
+}
+
+// PutCheckpoint replaces the checkpoint of a place, and tells done nil once it is durable. c.State must not change until then. The refusals
+// state.disk_full and state.stale (the revision is not beyond the stored one) leave the store as it was.
+//
+// Requests for one place take effect in the order of their calls. Their callbacks run exactly once, from any goroutine, and must not block.
+func (s *Store) PutCheckpoint(p Place, c Checkpoint, done func(error)) {
+	if c.Revision == 0 || len(c.State) > MaxStateBytes {
+		done(misuse("a checkpoint of " + strconv.Itoa(len(c.State)) + " bytes with revision " + strconv.FormatUint(c.Revision, 10)))
+		return
+	}
+	r := &request{queue: &s.guests.rounds, state: c.State, entry: entry{revision: c.Revision, size: uint32(len(c.State))}, done: done}
+	if len(c.State) > inlineBytes {
+		r.queue = &s.guests.files
+	}
+	s.guests.submit(p, r)
+}
+
+// GetCheckpoint tells done the newest durable checkpoint of a place. The state is the receiver's.
+func (s *Store) GetCheckpoint(p Place, done func(Checkpoint, error)) {
+	var c Checkpoint
+	s.guests.submit(p, &request{
+		queue: &s.guests.reads,
+		run:   func(key []byte) (err error) { c, err = s.guests.read(key); return err },
+		done:  func(err error) { done(c, err) },
+	})
+}
+
+// HasCheckpoint says whether a place has a durable checkpoint. It waits for the disk.
+func (s *Store) HasCheckpoint(p Place) (bool, error) {
+	var e entry
+	answer := make(chan error, 1)
+	s.guests.submit(p, &request{
+		queue: &s.guests.reads,
+		run:   func(key []byte) (err error) { e, err = s.guests.entry(key); return err },
+		done:  func(err error) { answer <- err },
+	})
+	err := <-answer
+	return e.revision > 0, err
+}
+
+// CheckWritable waits out the earlier requests for a place, and tells done why a state of this many bytes would be refused; nil if it would not.
+func (s *Store) CheckWritable(p Place, bytes int, done func(error)) {
+	s.guests.submit(p, &request{queue: &s.guests.reads, run: func([]byte) error { return s.guests.room(bytes) }, done: done})
+}
+
+// DeleteCheckpoint frees a place, on a full disk too.
+func (s *Store) DeleteCheckpoint(p Place, done func(error)) {
+	s.guests.submit(p, &request{queue: &s.guests.rounds, done: done})
+}
+
+// SweepCheckpoints frees every place that superseded names, and gives the space back to the file system. superseded is asked later, from
+// another goroutine. Close cuts a sweep short.
+func (s *Store) SweepCheckpoints(superseded func(Place) bool, done func(error)) {
+	s.guests.enter(&request{queue: &s.guests.sweeps, run: func([]byte) error { return s.guests.sweep(superseded) }, done: done})
+}
+
+// CheckpointBytes is the sum of the lengths of all stored states.
+func (s *Store) CheckpointBytes() uint64 { return s.guests.bytes.Load() }

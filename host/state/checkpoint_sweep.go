@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// compactFrom is the bytes of neighbouring deleted checkpoints that are worth a compaction of their own; fewer wait for Pebble's next.
+const compactFrom = 1 << 20
+
+// stretch is a range of entries that are all deleted.
+type stretch struct {
+	first, last []byte
+	bytes       int
+}
+
+// sweep deletes superseded checkpoints. It compacts only where nothing lives, which needs little room on a disk that is nearly full.
+func (g *checkpointDB) sweep(superseded func(Place) bool) error {
+	d := deletions{g: g, answers: make(chan error, roundRequests/4)}
+	dead := func(key []byte) bool {
+		p, ok := parsePlace(key)
+		return ok && superseded(p)
+	}
+	g.mu.Lock()
+	underWay := slices.Collect(maps.Keys(g.mu.last)) // the scan may be too early for these
+	g.mu.Unlock()
+	for _, key := range underWay {
+		if dead([]byte(key)) {
+			d.add([]byte(key))
+		}
+	}
+	var stretches []stretch
+	var open stretch
+	cut := func() {
+		if open.bytes >= compactFrom {
+			stretches = append(stretches, open)
+		}
+		open = stretch{}
+	}
+	err := g.scan(partEntry, func(key, value []byte) error {
+		if !dead(key) {
+			cut()
+			return nil
+		}
+		open.extend(key, value)
+		d.add(open.last)
+		return d.err
+	})
+	cut()
+	d.wait()
+	return cmp.Or(err, d.err, g.compact(stretches))
+}
+
+func (s *stretch) extend(key, value []byte) {
+	s.last = slices.Clone(key)
+	if s.first == nil {
+		s.first = s.last
+	}
+	s.bytes += len(key) + len(value)
+	if e, _ := decodeEntry(value); e.inline() {
+		s.bytes += int(e.size)
+	}
+}
+
+func (g *checkpointDB) compact(stretches []stretch) error {
+	for _, s := range stretches {
+		for _, keys := range [][2][]byte{{stateKey(s.first), stateKey(s.last)}, {s.first, s.last}} {
+			if err := cmp.Or(g.hooks.latch.err(), g.closing.Err()); err != nil {
+				return err
+			}
+			if err := g.db.Load().Compact(g.closing, keys[0], after(keys[1]), false); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scan visits one part of the database in order, until visit fails or the store closes. Key and value are lent.
+func (g *checkpointDB) scan(part byte, visit func(key, value []byte) error) error {
+	db := g.db.Load()
+	if db == nil {
+		return nil
+	}
+	prefix := []byte{byte(spaceCheckpoints), part}
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: after(prefix)})
+	if err != nil {
+		return err
+	}
+	for ok := it.First(); ok && err == nil; ok = it.Next() {
+		err = cmp.Or(visit(it.Key(), it.Value()), g.closing.Err())
+	}
+	return errors.Join(err, it.Close())
+}
+
+// deletions bounds what a sweep has under way, so that checkpoints get their turn in between.
+type deletions struct {
+	g       *checkpointDB
+	answers chan error
+	pending int
+	err     error
+}
+
+func (d *deletions) add(key []byte) {
+	d.g.enter(&request{key: key, queue: &d.g.rounds, done: func(err error) { d.answers <- err }})
+	if d.pending++; d.pending == cap(d.answers) {
+		d.wait()
+	}
+}
+
+func (d *deletions) wait() {
+	for ; d.pending > 0; d.pending-- {
+		d.err = cmp.Or(d.err, <-d.answers)
+	}
+}
