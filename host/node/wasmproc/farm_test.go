@@ -63,6 +63,7 @@ type farm struct {
 	log     *memlog.Log
 	memory  *wasmproc.Memory
 	store   *testStore
+	durable wasmproc.Checkpoints // in place of store
 	disk    *state.Store
 	fakes   *fakes
 	source  *nodetest.Source
@@ -169,7 +170,7 @@ func (f *farm) open() {
 	f.starts++
 	logger := slog.New(slog.NewTextHandler(&f.logs, nil))
 	f.engine = engine.New(engine.Config{
-		Node: 1, Sources: f.source, Sinks: f.sink, Store: f.disk, Log: logger, Lanes: 2, Modules: f.fakes, Checkpoints: mortalStore{f.store, f},
+		Node: 1, Sources: f.source, Sinks: f.sink, Store: f.disk, Log: logger, Lanes: 2, Modules: f.fakes, Checkpoints: mortalStore{cmp.Or[wasmproc.Checkpoints](f.durable, f.store), f},
 	})
 	var err error
 	f.control, err = control.Open(f.t.Context(), control.Config{

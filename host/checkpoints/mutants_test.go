@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package checkpoints
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// mutants break the order save, sync, release. Files are below host.
+var mutants = []struct{ name, file, right, wrong string }{
+	{"release before the save", "node/wasmproc/machine.go", "return doDispatch | doSave", "return doDispatch | doRelease | doSave"},
+	{"release before the write", "node/wasmproc/machine.go", "return doPersist", "return doRelease | doPersist"},
+	{"release after a failed write", "node/wasmproc/checkpoint.go", "kind: evStored, outcome: faulty", "kind: evStored"},
+	{"no wait for the write", "checkpoints/durable.go", "done)\n\treturn true, nil", "done)\n\treturn false, nil"},
+	{"the previous save is written", "checkpoints/durable.go", "state.Checkpoint(s.captured)", "state.Checkpoint{State: s.committed.State, Revision: s.revision}"},
+	{"no sync of the round", "state/checkpoint_round.go", "pebble.Sync", "pebble.NoSync"},
+	{"no sync of a file", "state/checkpoint_file.go", "f.SyncData()", "error(nil)"},
+	{"no sync of its name", "state/checkpoint_file.go", ", folder.Sync()", ""},
+}
+
+// Each mutant must fail the tests of crashes. That takes a build each, so outside a soak it is only checked that they still apply.
+func TestMutantsDie(t *testing.T) {
+	for _, m := range mutants {
+		t.Run(m.name, func(t *testing.T) {
+			path, _ := filepath.Abs("../" + m.file)
+			source, err := os.ReadFile(path)
+			if n := strings.Count(string(source), m.right); n != 1 {
+				t.Fatalf("%s has %q %d times: %v", m.file, m.right, n, err)
+			}
+			if os.Getenv("NERVIX_SOAK") == "" {
+				return
+			}
+			mutant, overlay := t.TempDir()+"/mutant.go", t.TempDir()+"/overlay.json"
+			mapping, err := json.Marshal(map[string]any{"Replace": map[string]string{path: mutant}})
+			source = []byte(strings.Replace(string(source), m.right, m.wrong, 1))
+			if err := errors.Join(err, os.WriteFile(mutant, source, 0o600), os.WriteFile(overlay, mapping, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+			judge := "../node/wasmproc"
+			if strings.HasPrefix(m.file, "state/") {
+				judge = "../state"
+			}
+			test := exec.Command("go", "test", "-vet=off", "-failfast", "-overlay", overlay, "-run", "FiveCrashWindows|TestAFullDisk|OverPowerLoss", judge)
+			if out, _ := test.CombinedOutput(); !strings.Contains(string(out), "--- FAIL") {
+				t.Errorf("no test failed:\n%s", out)
+			}
+		})
+	}
+}
