@@ -25,6 +25,7 @@ type Feed struct {
 	block  *holds
 	turn   int
 	left   int
+	early  bool // done does not wait for the node
 	wait   bool // the branch was not free
 	given  []*batch.Batch
 	done   chan struct{}
@@ -55,7 +56,14 @@ func (f *Feed) Input() arrow.RecordBatch { return f.given[0].Record }
 // Work gives n batches and returns when the last was worked. The batches are given again and again, so each must be through when its turn
 // comes again: guests that hold rows need another feed.
 func (f *Feed) Work(n int) {
-	f.left = n
+	f.give(n, false)
+}
+
+// Give is Work that returns when the last batch was given. Work keeps the lane spinning until the end, which suits no node that waits for a disk.
+func (f *Feed) Give(n int) { f.give(n, true) }
+
+func (f *Feed) give(n int, early bool) {
+	f.left, f.early = n, early
 	f.world.exec.At(0).Post(f)
 	<-f.done
 }
@@ -63,7 +71,7 @@ func (f *Feed) Work(n int) {
 // Run gives the next batch. When the last was given it waits until the node has worked it. It implements lanes.Task.
 func (f *Feed) Run(l *lanes.Lane) {
 	if f.left == 0 {
-		if f.busy() {
+		if !f.early && f.busy() {
 			l.Post(f)
 			return
 		}

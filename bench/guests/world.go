@@ -3,6 +3,7 @@
 package guests
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -20,14 +21,16 @@ import (
 
 // World is what nodes stand in: one lane, the allocator of a node, and the graph. It belongs to one goroutine.
 type World struct {
-	Graph   *model.Graph
-	exec    *lanes.Executor
-	benches runtime.Benches
-	alloc   *recycler.Allocator
-	clock   *timekeeper.Handle
-	log     *slog.Logger
-	random  *rand.ChaCha8
-	logged  logged
+	Graph *model.Graph
+	// Checkpoints is where processors keep state; nil gives each a store in memory.
+	Checkpoints wasmproc.Checkpoints
+	exec        *lanes.Executor
+	benches     runtime.Benches
+	alloc       *recycler.Allocator
+	clock       *timekeeper.Handle
+	log         *slog.Logger
+	random      *rand.ChaCha8
+	logged      logged
 }
 
 // logged counts the lines that nodes write: a measurement in which rows fail measures something else.
@@ -84,8 +87,9 @@ func (w *World) NewProcessor(name string, modules wasmproc.Modules) (*Processor,
 	}
 	sink := &Sink{}
 	p, err := wasmproc.New(wasmproc.Config{
-		Plan: plan, Targets: []wasmproc.Target{{Relay: sink}}, Modules: modules, Checkpoints: wasmproc.NewMemory(), Created: 1, DomainType: "unpaced",
-		Clock: w.clock, Now: w.clock.Now, Lanes: w.exec, Benches: w.benches, Alloc: w.alloc, Random: w.fill, Log: w.log,
+		Plan: plan, Targets: []wasmproc.Target{{Relay: sink}}, Modules: modules, Created: 1, DomainType: "unpaced",
+		Checkpoints: cmp.Or[wasmproc.Checkpoints](w.Checkpoints, wasmproc.NewMemory()),
+		Clock:       w.clock, Now: w.clock.Now, Lanes: w.exec, Benches: w.benches, Alloc: w.alloc, Random: w.fill, Log: w.log,
 	})
 	if err != nil {
 		return nil, err
