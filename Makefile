@@ -18,6 +18,8 @@ build:
 demo: build
 	@./examples/weather/replay.sh
 	@echo
+	@./examples/weather/kill.sh
+	@echo
 	@./examples/weather/demo.sh
 
 # One build with the race detector runs every test; the tag spoils released buffers, so that a read after release shows.
@@ -46,6 +48,7 @@ soak:
 bench: build bench-out/python/ready
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
+	$(GO) run ./bench/checkpoints
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .
 	$(NDJSON) -peers bench-out/peers
 
