@@ -238,6 +238,27 @@ func TestADetachedProcessorHoldsNothingBack(t *testing.T) {
 	}, "CREATE WASM", "CREATE DETACHED WASM")
 }
 
+// Eight branches on two lanes all run their guests while the first write hangs.
+func TestNoLaneWaitsForTheDisk(t *testing.T) {
+	// req: W-156, W-202
+	onDiskFarm(t, func(f *diskFarm) {
+		f.flow("a", "a1")
+		f.stall("sync", 3*time.Second)
+		f.flow("a b c d e f g h", "a2 b1 c1 d1 e1 f1 g1 h1")
+		f.acknowledged(1)
+	})
+}
+
+func TestAGuestClearsItsOwnState(t *testing.T) {
+	// req: W-171
+	onDiskFarm(t, func(f *diskFarm) {
+		f.flow("a a a.clear", "a1 a2 clear0")
+		f.boot(f.synced())
+		f.flow("a", "a1")
+		f.describes(`"state_reset":null..."generation":1,..."committed_revision":4`)
+	})
+}
+
 func TestAFailedSyncIsFinal(t *testing.T) {
 	// req: W-208
 	onDiskFarm(t, func(f *diskFarm) {

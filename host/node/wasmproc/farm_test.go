@@ -139,6 +139,8 @@ func (f *farm) script() script {
 			return 0
 		case act == "ask":
 			g.reset = g.counter > 0
+		case act == "clear":
+			g.counter = -1 // this row makes it 0
 		case act == "wait":
 			g.after(int64(10 * time.Second))
 		case act == "slow":
