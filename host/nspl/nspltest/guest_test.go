@@ -82,6 +82,7 @@ func TestGuestHasNoLimitInTime(t *testing.T) {
 
 // TestRejectedStateIsPrinted: its default too, always between the last route and ON GLOBAL ERROR.
 func TestRejectedStateIsPrinted(t *testing.T) {
+	// req: W-172
 	for written, printed := range map[string]string{"": "PRESERVE", " ON REJECTED STATE PRESERVE": "PRESERVE", " ON REJECTED STATE RESET": "RESET"} {
 		stmt := mustParse(t, guestHead+guestLimits+" UNBRANCHED TO b ON MESSAGE ERROR LOG"+written+" ON GLOBAL ERROR IGNORE")
 		if got, want := print.Statement(stmt), "    ON MESSAGE ERROR LOG\n  ON REJECTED STATE "+printed+"\n  ON GLOBAL ERROR IGNORE"; !strings.HasSuffix(got, want) {
