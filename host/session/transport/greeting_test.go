@@ -165,3 +165,20 @@ func TestAStoppingServerTellsNewClients(t *testing.T) {
 		}
 	}
 }
+
+func TestABurstOfConnectionsIsNotRefused(t *testing.T) {
+	n := serve(t, func(c *transport.Config) { c.HelloTimeout = time.Hour })
+	burst := make([]*peer, 64) // twice the accept queue of quic-go
+	func() {
+		defer n.server.Stall()()
+		for i := range burst {
+			burst[i] = n.connect(t)
+		}
+	}()
+	for i, p := range burst {
+		p.write(lanes.Ordered, wire.ClientFrame{Body: hello(password)})
+		if _, in := p.read(lanes.Ordered).Body.(wire.HelloReply); !in {
+			t.Fatalf("connection %d did not get in", i)
+		}
+	}
+}

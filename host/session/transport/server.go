@@ -79,7 +79,11 @@ func (s *Server) ListenOn(socket net.PacketConn, reset *[32]byte) error {
 	}
 	s.mu.Lock()
 	s.mu.socket, s.mu.quic, s.mu.listener = socket, tr, listener
-	s.accepting.Go(func() { s.accept(listener) })
+	// quic-go refuses a connection when 32 wait to be accepted, which one goroutine cannot prevent while handshakes take the processors. It
+	// hands over to a goroutine that waits already without using that queue, so there is one for each place of the lobby.
+	for range s.config.MaxGreetings {
+		s.accepting.Go(func() { s.accept(listener) })
+	}
 	s.mu.Unlock()
 	return nil
 }
