@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -45,8 +44,9 @@ func listen(n *node, o devOptions) (l *listeners, err error) {
 	}()
 	l.judge = users.NewJudge(passwords{n.control})
 	n.followPassword()
-	// The judge learns the password of the context file before anybody can stand in its way. A wrong one was told above.
-	_ = l.judge.Authenticate(context.Background(), n.admin.Username, n.admin.Password, netip.Addr{}, true)
+	if !n.admin.Chosen {
+		l.judge.Expedite(n.admin.Password, n.control.State().Users[userName(n.admin.Username)].PHC)
+	}
 	if l.renewal, err = newRenewal(n.dir, o.reach.hosts, n.options.log); err != nil {
 		return l, err
 	}

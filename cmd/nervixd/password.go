@@ -23,7 +23,7 @@ func (n *node) followPassword() {
 			if err := n.dir.SetAdminPassword(c.Password); err != nil {
 				n.options.log.Warn("the password in the context file is kept for this start only", "file", path, "error", err)
 			}
-			n.admin.Password = c.Password
+			n.admin.Password, n.admin.Chosen = c.Password, true
 			return
 		}
 	}

@@ -26,6 +26,8 @@ type contextFile struct {
 type Credentials struct {
 	Username string `json:"username"`
 	Password string `json:"password"`
+	// Chosen says that SetAdminPassword has replaced the generated password. Version 10f396b did not note it.
+	Chosen bool `json:"chosen,omitempty"`
 	// LoginKey goes into the context file only; see Certificates.LoginKey.
 	LoginKey string `json:"-"`
 }
@@ -53,7 +55,7 @@ func (d *Dir) Admin(generate func() string) (Credentials, error) {
 
 // SetAdminPassword replaces the password that later contexts carry.
 func (d *Dir) SetAdminPassword(password string) error {
-	return d.writeAdmin(Credentials{Username: AdminUser, Password: password})
+	return d.writeAdmin(Credentials{Username: AdminUser, Password: password, Chosen: true})
 }
 
 func (d *Dir) writeAdmin(c Credentials) error {

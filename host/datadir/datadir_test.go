@@ -271,7 +271,7 @@ func TestContextFile(t *testing.T) {
 	if err := d.SetAdminPassword("other"); err != nil {
 		t.Fatal(err)
 	}
-	if admin, err := d.Admin(generate); err != nil || admin.Password != "other" {
+	if admin, err := d.Admin(generate); err != nil || admin.Password != "other" || !admin.Chosen {
 		t.Fatal(admin, err)
 	}
 	_ = os.WriteFile(filepath.Join(d.Path(), "admin.json"), []byte(`{"username":"a" generated-secret`), 0o600)

@@ -7,6 +7,6 @@
 // . An attempt that gets no turn is "cannot be judged now", not a failure. An unknown user costs the work of a chosen
 // password. After a failed attempt the attempts of that user, and of nobody else, are paced to ten a second until one succeeds.
 //
-// Wrong passwords do not keep the right one out. queue decides whose turn it is, and lets those who failed last wait longest; proven knows
-// a long password that was right before without any turn.
+// Wrong passwords do not keep the right one out. queue decides whose turn it is, and lets those who failed last wait longest. Only the
+// password that the node generated, which nobody can guess, needs no turn (Judge.Expedite).
 package users

@@ -108,7 +108,7 @@ func Verify(phc, password string) (bool, error) {
 
 // GeneratePassword makes a random password of 24 characters, 144 bits.
 func GeneratePassword() string {
-	raw := make([]byte, 18)
+	raw := make([]byte, generatedBytes)
 	_, _ = rand.Read(raw)
 	return base64.RawURLEncoding.EncodeToString(raw)
 }

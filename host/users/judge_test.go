@@ -18,7 +18,7 @@ import (
 
 var here, there = netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2")
 
-const long = "as-long-as-generated-one"
+const long = "hV3-kQ9zXw_1LmT7cRb0YeNs" // as GeneratePassword makes them
 
 // court runs f in virtual time, where figures are exact, with hashes that cost nearly nothing.
 func court(t *testing.T, f func(t *testing.T, j *Judge)) {
@@ -27,6 +27,7 @@ func court(t *testing.T, f func(t *testing.T, j *Judge)) {
 		j := NewJudge(book{hashes: map[string]string{"ann": hashWith("short", 8, 1), "bob": hashWith(long, 8, 1)}})
 		defer j.Close()
 		j.decoy.memory = 8
+		j.Expedite(long, j.store.(book).hashes["bob"])
 		f(t, j)
 	})
 }
@@ -84,13 +85,12 @@ func TestTheRightPasswordPassesAStorm(t *testing.T) {
 		password string
 		within   time.Duration
 	}{
-		"another user":    {"bob", at("ann", here), "short", 0},
-		"another address": {"ann", at("ann", there), "short", paceInterval},
-		"the login key":   {"ann", caller{account{"ann", true}, here}, "short", 0},
-		"a long password": {"bob", at("bob", here), long, 0},
+		"another user":           {"bob", at("ann", here), "short", 0},
+		"another address":        {"ann", at("ann", there), "short", paceInterval},
+		"the login key":          {"ann", caller{account{"ann", true}, here}, "short", 0},
+		"the generated password": {"bob", at("bob", here), long, 0},
 	} {
 		court(t, func(t *testing.T, j *Judge) {
-			login(t, j, at("bob", there), long, "")
 			defer storm(t, j, c.target, 800)()
 			if took := login(t, j, c.who, c.password, ""); took > c.within {
 				t.Errorf("%s: %v", name, took)
@@ -120,9 +120,9 @@ func TestSaturationIsNoFailure(t *testing.T) {
 	court(t, func(t *testing.T, j *Judge) {
 		login(t, j, at("ann", here), "wrong", fault.SessionUnauthenticated)
 		end := storm(t, j, "ann", maxWaiting)
-		login(t, j, at("bob", here), long, fault.SessionCredentialsUnavailable)
+		login(t, j, at("bob", here), "wrong", fault.SessionCredentialsUnavailable)
 		end()
-		if took := login(t, j, at("bob", here), long, ""); took != 0 {
+		if took := login(t, j, at("bob", here), "wrong", fault.SessionUnauthenticated); took != 0 {
 			t.Errorf("an attempt that was not judged is paced by %v", took)
 		}
 		if took := login(t, j, at("ann", here), "short", ""); took > paceInterval {
@@ -153,5 +153,26 @@ func TestTheOldestAreForgottenAtTheBound(t *testing.T) {
 	}
 	if _, kept := r[9]; kept || len(r) != maxRemembered {
 		t.Fatalf("%d are remembered, an old one: %v", len(r), kept)
+	}
+}
+
+// TestAChosenPasswordIsPacedHoweverLong: were the right one answered ahead of its turn, a guesser would not have to wait for any refusal.
+func TestAChosenPasswordIsPacedHoweverLong(t *testing.T) {
+	// req: X-017
+	for _, chosen := range []string{"Correct horse battery staple", "as-long-as-generated-one", long} {
+		court(t, func(t *testing.T, j *Judge) {
+			phc := hashWith(chosen, 8, 1)
+			j.store.(book).hashes["ann"] = phc
+			if chosen != long {
+				j.Expedite(chosen, phc)
+				j.Expedite(long, phc)
+				login(t, j, at("ann", here), long, fault.SessionUnauthenticated)
+			}
+			login(t, j, at("ann", here), chosen, "")
+			login(t, j, at("ann", here), "wrong", fault.SessionUnauthenticated)
+			if took := login(t, j, at("ann", here), chosen, ""); took != paceInterval {
+				t.Errorf("%q was judged after %v", chosen, took)
+			}
+		})
 	}
 }
