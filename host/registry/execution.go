@@ -57,8 +57,11 @@ func (e *Execution) Difference(owner ident.Name, domain ident.Domain, digest Dig
 // Apply asks the same question again, because another command may have come in between.
 func (s *State) Recall(r ident.Reference, owner ident.Name, domain ident.Domain, digest Digest) (res Result, ok bool) {
 	e, known := s.executions.get(r)
-	if s.tooOld(r) || !known && s.forgotten.covers(r.UnixMilli()) {
+	if s.tooOld(r) {
 		return refused(fault.ControlExpired, "execution reference "+r.String()+" is older than the 15 minutes for which outcomes are kept"), true
+	}
+	if !known && s.forgotten.covers(r.UnixMilli()) {
+		return refused(fault.ControlExpired, "execution reference "+r.String()+" is of a time whose outcomes were dropped before the node's clock was set back"), true
 	}
 	if !known {
 		return Result{}, false

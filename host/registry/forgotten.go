@@ -35,8 +35,8 @@ func (f forgotten) with(times []int64, now int64) forgotten {
 	return slices.Compact(next).bounded(now)
 }
 
-// bounded closes gaps until maxForgotten spans are left, first those that are narrowest for their age. The gap that a clock jumped over, in
-// which the right time lies, is wide and young.
+// bounded closes gaps when there are too many spans, first those that are narrowest for their age. The gap that a clock jumped over, in
+// which the right time lies, is wide and young. It makes room for many, or the replay of a log would rank all gaps for each entry.
 func (f forgotten) bounded(now int64) forgotten {
 	if len(f) <= maxForgotten {
 		return f
@@ -53,10 +53,10 @@ func (f forgotten) bounded(now int64) forgotten {
 		return cmp.Or(cmp.Compare(b.age/b.width, a.age/a.width), cmp.Compare(a.width, b.width), cmp.Compare(a.before, b.before))
 	})
 	closed := make([]bool, len(f))
-	for _, g := range gaps[:len(f)-maxForgotten] {
+	for _, g := range gaps[:len(f)-keptForgotten] {
 		closed[g.before] = true
 	}
-	next := make(forgotten, 0, maxForgotten)
+	next := make(forgotten, 0, keptForgotten)
 	for i, s := range f {
 		if closed[i] {
 			next[len(next)-1].last = s.last

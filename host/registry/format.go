@@ -20,6 +20,8 @@ const (
 	DigestBytes = 32
 	// maxForgotten bounds the spans in which the times of dropped outcomes are remembered.
 	maxForgotten = 4096
+	// keptForgotten is how many of them are left after that bound was passed.
+	keptForgotten = 3840
 	// maxOwnLifetimes bounds the branches of all processors together that have a generation or a spent recovery attempt of their own.
 	maxOwnLifetimes = 1 << 18
 	// recoveriesKept is how many recovery attempts of a processor are remembered one by one.

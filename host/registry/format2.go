@@ -12,8 +12,9 @@ const (
 	format2ValidityMilli = 15 * 60_000
 )
 
-// advanceFormat2 is advance for an entry of format 2: time and fence only move forward, and dropped outcomes leave no trace but the fence.
-// What was refused then because a clock had run ahead is refused at each replay.
+// advanceFormat2 is advance for an entry of format 2: time and fence only move forward. What was refused then because a clock had run ahead
+// is refused at each replay. Dropped outcomes lie behind the fence, so remembering them changes no result of this format; it counts once a later
+// one has taken the fence back.
 func (s *State) advanceFormat2(c *Command) *State {
 	next := *s
 	if next.Now.NS() < c.UTC.NS() {
@@ -25,9 +26,7 @@ func (s *State) advanceFormat2(c *Command) *State {
 	if next.sweptMinute == s.sweptMinute {
 		return &next
 	}
-	next.executions = s.executions.without(func(r ident.Reference, e *Execution) bool {
-		return r.UnixMilli() <= next.fenceMilli && !e.Pending
-	})
+	next.forget(func(r ident.Reference) bool { return r.UnixMilli() <= next.fenceMilli })
 	next.transactions = s.transactions.without(func(_ ident.Reference, t *Transaction) bool {
 		return t.State.Finished() && next.Now.NS()-t.Finished.NS() >= int64(next.Limits.Tombstone)
 	})

@@ -60,7 +60,7 @@ func TestFormat2ReplaysAsReleased(t *testing.T) {
 			}
 			state = next
 		}
-		if !bytes.Equal(registry.EncodeSnapshot(state), registry.EncodeSnapshot(restore(t, h.Snapshot))) {
+		if !bytes.Equal(registry.EncodeSnapshot(state.AsFormat2()), registry.EncodeSnapshot(restore(t, h.Snapshot))) {
 			t.Errorf("history %d leads to another state than its snapshot", n)
 		}
 	}

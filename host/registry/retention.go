@@ -29,17 +29,22 @@ func (s *State) advance(c *Command) *State {
 // sweepExecutions drops old outcomes from a state that nobody else sees yet. Those that a wrong clock dated far ahead go only when they
 // leave no room for others.
 func (s *State) sweepExecutions() {
-	now, full := s.Now.UnixMilli(), s.executions.size >= int(s.Limits.References)
+	full := s.executions.size >= int(s.Limits.References)
+	farAhead := s.Now.UnixMilli() + (ReferenceAhead + ReferenceValidity).Milliseconds()
+	s.forget(func(r ident.Reference) bool { return s.tooOld(r) || full && r.UnixMilli() > farAhead })
+}
+
+// forget drops the settled outcomes that are due from a state that nobody else sees yet, and remembers their times.
+func (s *State) forget(due func(ident.Reference) bool) {
 	var dropped []int64
 	s.executions = s.executions.without(func(r ident.Reference, e *Execution) bool {
-		ahead := r.UnixMilli() > now+(ReferenceAhead+ReferenceValidity).Milliseconds()
-		drop := !e.Pending && (s.tooOld(r) || full && ahead)
+		drop := !e.Pending && due(r)
 		if drop {
 			dropped = append(dropped, r.UnixMilli())
 		}
 		return drop
 	})
-	s.forgotten = s.forgotten.with(dropped, now)
+	s.forgotten = s.forgotten.with(dropped, s.Now.UnixMilli())
 }
 
 // sweepTransactions drops old tombstones from a state that nobody else sees yet. What a wrong clock dated ahead counts from now, or it would

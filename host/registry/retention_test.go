@@ -3,6 +3,7 @@
 package registry_test
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -73,5 +74,57 @@ func TestWhatWasDatedAheadTakesNoRoomForLong(t *testing.T) {
 	w.want(&registry.SetTransactionState{Transaction: open, To: registry.TransactionExpired}, "")
 	if _, kept := w.state.Transaction(ended); kept {
 		t.Error("the tombstone outlives its retention")
+	}
+}
+
+// wantNoneAgain sets the clock to the time of each reference, and wants it recognized.
+func (w *world) wantNoneAgain(ran []ident.Reference) {
+	w.t.Helper()
+	for _, r := range ran {
+		then := *w
+		then.milli = r.UnixMilli() - 1000
+		then.do(&registry.ObserveClock{})
+		if _, known := then.state.Recall(r, "ann", "d", registry.Digest{}); !known {
+			w.t.Fatalf("the command of %s would run again", r)
+		}
+	}
+}
+
+func TestNoSettingOfTheClockRunsACommandTwice(t *testing.T) {
+	// req: X-074 half: no second leader
+	limits := registry.DefaultLimits()
+	limits.References = 50
+	w, random := newWorld(t, limits), rand.New(rand.NewPCG(1, 2))
+	var ran []ident.Reference
+	for i := range 8000 { // more than are remembered one by one
+		if w.milli += random.Int64N(2000); i%20 == 0 {
+			w.milli += random.Int64N(8_000_000) - 4_000_000
+		}
+		if res, r := w.do(&registry.Conclude{}); res.Verdict == registry.Applied && i%13 == 0 {
+			ran = append(ran, r)
+		}
+	}
+	if len(ran) < 4096/13 {
+		t.Fatalf("only %d of the sample ran", len(ran))
+	}
+	w.state = restore(t, registry.EncodeSnapshot(w.state))
+	w.wantNoneAgain(ran)
+}
+
+func TestCommandsInALogOfFormat2DoNotRunAgain(t *testing.T) {
+	for _, h := range format2(t) {
+		w := &world{t: t, state: registry.NewState()}
+		var ran []ident.Reference
+		for i, entry := range h.Entries {
+			c, err := registry.DecodeCommand(entry)
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.state, _, _ = registry.Apply(w.state, ident.Revision(i+1), c)
+			if _, kept := w.state.Execution(c.Reference); kept {
+				ran = append(ran, c.Reference)
+			}
+		}
+		w.wantNoneAgain(ran)
 	}
 }
