@@ -17,7 +17,7 @@ var owners = []Owner{
 	{"client", Physical, "context.WithTimeout field:HandshakeIdleTimeout field:KeepAlivePeriod field:MaxIdleTimeout", "bounds of connections, requests and calls of a client"},
 	{"client", UTC, "uuid.NewV7", "execution references are UUIDs of actual UTC"},
 	{"cmd/nervix", Physical, "osclock.Mono osclock.Wait osclock.WithTimeout", "an upload shows its progress now and then; --for, tries to get a lost session back, the last detach"},
-	{"cmd/nervixd", Physical, "osclock.Every osclock.Mono osclock.NewAlarm osclock.Wait osclock.WithTimeout", "bounds of opening, closing and drain; renewal of certificates; a log that is not read; elapsed time of a finished run"},
+	{"cmd/nervixd", Physical, "osclock.AfterFunc osclock.Every osclock.Mono osclock.NewAlarm osclock.Wait osclock.WithTimeout", "bounds of opening, closing and drain; renewal of certificates; a log that is not read; elapsed time of a finished run"},
 	{"cmd/nervixd", UTC, "osclock.UTC", "validity of certificates, times of the data folder"},
 	{"connectors/file/fileconn", Physical, "osclock.After osclock.Mono osclock.Wait", "waits for the lock of a file, looks for growth of a followed one"},
 	{"connectors/file/fileconn", UTC, "osclock.UTC", "age of a file that was renamed, beside the times of the file system"},

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func TestASecondSignalEndsANodeWhoseLogIsNotRead(t *testing.T) {
+	if os.Getenv("NERVIX_TEST_SIGNALS") == "" {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run="+t.Name())
+		child.Env = append(os.Environ(), "NERVIX_TEST_SIGNALS=1")
+		if out, err := child.CombinedOutput(); child.ProcessState.ExitCode() != exitFailure || len(out) > 0 {
+			t.Fatalf("%v: %s", err, out)
+		}
+		return
+	}
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = reader.Close() }()
+	os.Stderr = writer
+	go func() { _, _ = writer.Write(make([]byte, 4<<20)) }()
+	_, _ = reader.Read(make([]byte, 1)) // that write has begun, and never ends
+	ctx, stop := stopSignals()
+	defer stop()
+	_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
+	<-ctx.Done()
+	_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
+	<-time.After(30 * time.Second)
+	t.Fatal("the process goes on")
+}
