@@ -127,7 +127,7 @@ func (s *session) read(stream *quic.Stream) {
 		}
 		f, err := wire.DecodeServer(frame, s.frameLimit)
 		if err != nil {
-			s.fail(failure(ErrProtocol, "the node sent a bad frame", err))
+			s.fail(failure(ErrProtocol, "the node sent a bad frame", err))
 			return
 		}
 		s.route(f)

@@ -39,7 +39,7 @@ func results(name string) map[string]string {
 	return out
 }
 
-// goals prints what issue 3 asks for beside what was measured.
+// goals prints the goals beside what was measured.
 func goals(r map[string]string) {
 	fmt.Println("\n| goal | measured |\n|---|---|")
 	for _, g := range [][2]string{

@@ -24,7 +24,7 @@ type WASMBranch struct {
 	// Fuel is what the last callback used, Memory the linear memory of the instance in bytes, 0 without an instance; Held counts the rows that the
 	// guest has and has not decided.
 	Fuel, Memory, Held uint64
-	// Committed and Latest are revisions of saved state; 0 means that there is none. Stage is the word of W-216, or EMPTY.
+	// Committed and Latest are revisions of saved state; 0 means that there is none. Stage is EMPTY, CAPTURED, LOCALLY_DURABLE, REPLICA_CONFIRMED or FAILED.
 	Committed, Latest uint64
 	Stage             string
 	// Required and Confirmed count replicas; Known is false when a restore cannot tell (W-217).

@@ -58,7 +58,7 @@ func duration(d ast.Duration) time.Duration {
 func (b *builder) relay(r *report, e *entry) {
 	def := e.def.(*ast.CreateRelay)
 	if e.ref.Name == "branch" {
-		r.at(fault.StageCheck, fault.ModelName, r.name(), "branch cannot name a relay: branch.f reads the key of a branch", "")
+		r.at(fault.StageCheck, fault.ModelName, r.name(), "branch cannot name a relay: branch.f reads the key of a branch", "")
 	}
 	if def.Capacity.Value == 0 {
 		r.check(fault.ModelRange, def.Capacity.Span, capacityRange)

@@ -28,7 +28,7 @@ func (c clocks) all() []clock.Lifecycle {
 // The timing of the control plane.
 const (
 	electionPause = 300 * time.Millisecond
-	proposalPause = 200 * time.Millisecond // C-044
+	proposalPause = 200 * time.Millisecond // before a failed proposal is made again (C-044)
 	silence       = 1600 * time.Millisecond
 	heartbeat     = 500 * time.Millisecond
 )

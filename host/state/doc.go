@@ -6,7 +6,7 @@
 // # Durability
 //
 // There is one durability mode: a write is accepted at once and gets a Ticket; when the ticket says done, the write survives kill -9
-// and loss of power. Until then it survives neither for sure (pains D05).
+// and loss of power. Until then it survives neither for sure.
 //
 // Accepted writes gather in a round. One goroutine, owned by the store, takes the round, writes it as one atomic batch, synchronizes
 // once, and settles every ticket of the round; meanwhile the next round gathers. So one synchronization covers every ticket issued

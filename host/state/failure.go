@@ -48,7 +48,7 @@ func (l *latch) err() error {
 }
 
 // hooks is what Pebble calls: its logger and its event listener. Pebble expects Fatalf not to return; ours returns, and the store
-// never enters Pebble again, which comes to the same. req G-007.
+// never enters Pebble again, which comes to the same.
 type hooks struct {
 	dir   string
 	log   *slog.Logger

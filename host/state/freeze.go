@@ -17,7 +17,7 @@ import (
 // repeated, and no log is deleted because a later flush seemed to work. To Pebble it is a disk without errors, which matters because
 // Pebble answers an error in the wrong place (a new log file cannot be made, a full log cannot be closed) by a panic that cannot be
 // recovered: it strikes while a lock is released that a deferred call releases again. Nothing is promised on the strength of those
-// swallowed changes: the latch is looked at after every commit. req G-007, pains D03, D04.
+// swallowed changes: the latch is looked at after every commit.
 type freezer struct {
 	vfs.FS
 	hooks *hooks

@@ -140,7 +140,7 @@ func bindField(w WireField, s types.Field, rfc3339 bool) (f field, text string) 
 	return f, ""
 }
 
-// wireFor is the table of nspl 5.1, column JSON.
+// wireFor gives the JSON type that a column of this type binds to.
 func wireFor(s types.Scalar) (WireType, bool) {
 	switch {
 	case s.Integer():

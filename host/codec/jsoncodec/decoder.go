@@ -52,7 +52,7 @@ func (p *Plan) NewDecoder() codec.Decoder {
 	return d
 }
 
-// Decode implements codec.Decoder. req P-020: a rejected payload drops only its own partial row.
+// Decode implements codec.Decoder. A rejected payload drops only its own partial row (P-020).
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
 	out := codec.Decoded{Rows: slices.Clone(rows)}
 	if rows == nil {

@@ -106,7 +106,7 @@ func run(buf []byte, i int, value uint64) (next, n int, v uint64) {
 }
 
 // integer reads a whole number for a field and returns its bits. `1.0` and `1e3` are whole numbers (Q52); nothing passes through a
-// float, so 64 bits are exact (pains N05).
+// float, so 64 bits are exact.
 func (d *decoder) integer(f *field, index, i int) (v uint64, next int) {
 	buf, begin := d.buf, i
 	minus := buf[i] == '-'

@@ -112,7 +112,7 @@ func (c *checker) inheritAll(in *ast.Inherit) {
 	except := make(map[ident.Name]bool, len(in.Except))
 	for _, e := range in.Except {
 		_, inOutput := c.target.Index(e.Name)
-		if _, inInput := c.input.Index(e.Name); !inOutput && !inInput { // Q12
+		if _, inInput := c.input.Index(e.Name); !inOutput && !inInput {
 			c.report(e.Span, fault.ConstructTarget, "neither the input nor the output has a field `"+string(e.Name)+"`", expr.FieldHint(e.Name, c.target))
 		}
 		except[e.Name] = true

@@ -107,7 +107,7 @@ func (s *scope) read(p *ast.Path, how reading) (expr.Ref, *fault.Diagnostic) {
 	}
 }
 
-// live is rule 4 of nspl 9.2, with Q13 for fields the target does not have.
+// live resolves a bare field: the output's once it is set, else the input's, unless the target declares it with another shape.
 func (s *scope) live(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 	name := p.Field.Name
 	input := s.records[expr.RecordInput]

@@ -99,7 +99,7 @@ func (g *group) run(l *lanes.Lane, in arrow.RecordBatch, from, to int) {
 func (g *group) unreadable(err, why error) {
 	over := errors.Is(err, clock.ErrStopped) || errors.Is(err, clock.ErrStale) || errors.Is(err, clock.ErrMissing)
 	if !over && !g.clockless && g.i.plan.GeneralLog {
-		g.i.config.Log.Warn("the domain clock cannot be read; deliveries wait", "ingestor", g.i.plan.Ref.Name, "domain", g.i.plan.Ref.Domain, "error", err) // C-147
+		g.i.config.Log.Warn("the domain clock cannot be read; deliveries wait", "ingestor", g.i.plan.Ref.Name, "domain", g.i.plan.Ref.Domain, "error", err)
 	}
 	g.clockless = true
 	g.i.stats.setTransient(why.Error())
