@@ -23,7 +23,9 @@ type Client struct {
 		current *session
 		// transaction is the session that holds one open, also after it was lost and replaced; nil for none.
 		transaction *session
-		closed      bool
+		// unanswered is the reference of the last command that was given up inside that transaction.
+		unanswered string
+		closed     bool
 	}
 	// life ends with Close.
 	life context.Context

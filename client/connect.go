@@ -192,6 +192,9 @@ func (w *refusalWatch) stop() {
 
 // greet opens both lanes and waits for HelloReply.
 func (s *session) greet(ctx context.Context, c Config) *Error {
+	if c.User == "" {
+		return failure(ErrAuthentication, "no user is named", nil)
+	}
 	hello := wire.Hello{ProtocolMin: wire.MinSessionProtocol, ProtocolMax: wire.SessionProtocol, User: c.User, Password: c.Password,
 		Domain: c.Domain, Client: c.Program, LoginKey: c.LoginKey}
 	frame, err := wire.EncodeClient(wire.ClientFrame{Body: hello}, s.frameLimit)

@@ -68,15 +68,15 @@ func (x *execution) run(ctx context.Context) (Outcome, *Error) {
 
 // attempt sends the command once. again says that a repetition may bring the result.
 func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, again bool) {
-	if x.client.transactionLost() {
-		return Outcome{}, lostTransaction(), false
+	if lost := x.client.lostTransaction(x.reference); lost != nil {
+		return Outcome{}, lost, false
 	}
 	s, failed := x.client.session(ctx)
 	if failed != nil {
 		return x.noSession(failed)
 	}
-	if x.client.transactionLost() { // between the look above and the session that took its place
-		return Outcome{}, lostTransaction(), false
+	if lost := x.client.lostTransaction(x.reference); lost != nil { // between the look above and the session that took its place
+		return Outcome{}, lost, false
 	}
 	inside := x.client.holdsTransaction(s)
 	got := s.roundTrip(ctx, x.client.config.RequestTimeout, orderedLane, x.body)
@@ -98,6 +98,10 @@ func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, ag
 		x.doubt, got.failed = true, s.reason()
 	}
 	switch {
+	case inside && got.doubt && !s.lostAlready():
+		x.client.leftUnanswered(x.reference)
+		out, failed = x.undecided(got.failed)
+		return out, failed, false
 	case inside && got.doubt:
 		// On a new session the text would run outside the transaction that it was meant for.
 		x.client.forgetTransaction()

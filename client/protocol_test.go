@@ -245,3 +245,13 @@ func TestAFrameAboveTheNodesLimitIsNotSent(t *testing.T) {
 		t.Error("the session was lost")
 	}
 }
+
+// TestEachCallerOfALostSessionGetsAnErrorOfItsOwn: Execute writes its reference into the error that the round trip gave it.
+func TestEachCallerOfALostSessionGetsAnErrorOfItsOwn(t *testing.T) {
+	s := fake(t, (*fakeSession).linger).dial(t, nil).mu.current
+	s.close()
+	first, second := s.ask(t.Context(), wire.StatusRequest{}).failed, s.ask(t.Context(), wire.StatusRequest{}).failed
+	if first.Reference = NewReference(); second.Kind != ErrClosed || second.Reference != "" {
+		t.Errorf("the second caller got %v", second)
+	}
+}

@@ -28,17 +28,23 @@ func (c *Client) forgetTransaction() {
 	c.mu.transaction = nil
 }
 
-// transactionLost says, once, that the session which held an open transaction is over.
-func (c *Client) transactionLost() bool {
+// leftUnanswered notes a command that was given up while its session, and so perhaps its transaction, goes on.
+func (c *Client) leftUnanswered(reference string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.unanswered = reference
+}
+
+// lostTransaction tells one command that the session which held an open transaction is over; else it is nil.
+func (c *Client) lostTransaction(reference string) *Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.transaction == nil || !c.mu.transaction.lostAlready() {
-		return false
+		return nil
 	}
 	c.mu.transaction = nil
-	return true
-}
-
-func lostTransaction() *Error {
+	if reference == c.mu.unanswered { // it may be the COMMIT, and have taken effect
+		return failure(ErrUncertain, "the command may have been admitted, and the session that held the transaction is lost", nil)
+	}
 	return failure(ErrTransactionLost, "the node reverts what was not committed", nil)
 }

@@ -26,7 +26,7 @@ func (c *Client) WaitForDomainTime(ctx context.Context, domain string, generatio
 			return failed
 		case now.Generation != generation:
 			return fault.New(fault.ClockStale, "client.WaitForDomainTime", ident.Ref{Kind: ident.KindDomain, Name: ident.Name(domain)},
-				fmt.Sprintf("generation %d is over, the clock is of generation %d", generation, now.Generation), nil)
+				fmt.Sprintf("the wait is for generation %d, the clock is of generation %d", generation, now.Generation), nil)
 		}
 		wait, err := now.Wait(utc(), target)
 		switch {
