@@ -110,7 +110,7 @@ func apply(c *client.Config, r *Runtime, key, value string) (err error) {
 	case "processors":
 		r.Processors, err = processors(value)
 	case "memory_limit":
-		r.MemoryLimit, err = size(value)
+		r.MemoryLimit, err = memoryLimit(value)
 	}
 	return err
 }
@@ -136,6 +136,9 @@ func unknown(word string) error {
 		return ident.Edits(lower, key)
 	}
 	nearest := slices.MinFunc(keys, func(a, b string) int { return distance(a) - distance(b) })
+	if slices.Contains([]string{"host", "hostname", "port", "address", "addr", "url", "uri"}, strings.ToLower(word)) {
+		nearest = "server" // by its letters, "host" is nearest to "user"
+	}
 	if joined {
 		word += "=..."
 	}

@@ -89,6 +89,15 @@ func size(value string) (int64, error) {
 	return int64(t.Value), nil
 }
 
+// memoryLimit refuses a number whose unit was forgotten: under a limit of 256 bytes the collector never rests.
+func memoryLimit(value string) (int64, error) {
+	n, err := size(value)
+	if err == nil && n < 1e6 {
+		return 0, errors.New("want at least 1MB, such as 256MiB; a number without a unit counts bytes")
+	}
+	return n, err
+}
+
 func processors(value string) (int, error) {
 	n, err := strconv.Atoi(value)
 	if err != nil || n < 1 || n > 1024 {
