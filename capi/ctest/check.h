@@ -17,6 +17,8 @@
 
 /* How long what must happen may take, under valgrind on a loaded machine. */
 #define PATIENCE (90 * NX_SECOND)
+/* A reconnect that meets a node while it stops lasts until its bound, and the next has to succeed within PATIENCE. */
+#define PATIENT "connect_timeout", "30s", "idle_timeout", "90s"
 #define MILLISECOND (NX_SECOND / 1000)
 
 /* Calls under OK, NOTHING and FAILS pass &err. */
@@ -27,7 +29,8 @@ static __thread nx_error *err __attribute__((unused));
 #define OK(call) expect(__FILE__, __LINE__, call, NX_OK, "", "")
 #define NOTHING(call, status) expect(__FILE__, __LINE__, call, status, "", "")
 #define FAILS(call, status, code, words) expect(__FILE__, __LINE__, call, status, code, words)
-#define SETTINGS(...) ((const char *const[]){"connect_timeout", "90s", __VA_ARGS__, NULL})
+#define SETTINGS(...) ((const char *const[]){PATIENT, __VA_ARGS__, NULL})
+#define DEFAULTS ((const char *const[]){PATIENT, NULL})
 #define RUN(s, statement) OK(nx_session_execute(s, NULL, statement, NULL, PATIENCE, NULL, &err))
 
 /* Holds a call to its status, its code and words of its report, and releases the error. "hunter2" is the password of all tests. */
@@ -42,22 +45,31 @@ static inline void expect(const char *file, int line, nx_status got, nx_status w
   err = NULL;
 }
 
-/* The first handshake under valgrind, which translates the code as it goes, may take longer than a node waits. */
+/* A handshake under valgrind, which translates the code as it goes, may take longer than a node waits. */
+static inline nx_status open_patiently(const char *const *settings, nx_session **out, nx_error **error) {
+  nx_status status;
+  for (int left = 5; (status = nx_session_open(settings, PATIENCE, out, error)) == NX_ERR_CONNECT && left; left--) nx_error_release(*error);
+  return status;
+}
+
 static inline nx_session *open_with(const char *const *settings) {
   nx_session *s;
-  nx_status status;
-  for (int left = 3; (status = nx_session_open(settings, PATIENCE, &s, &err)) == NX_ERR_CONNECT && left; left--) nx_error_release(err);
-  OK(status);
+  OK(open_patiently(settings, &s, &err));
   return s;
 }
 
-/* A session that follows the running clock of its domain, plant: an hour, and a tick, in 20 ms. */
-static inline nx_session *open_plant(const char *idle_timeout) {
-  const char *settings[] = {"connect_timeout", "90s", "idle_timeout", idle_timeout, "domain", "plant", NULL};
+/* A session that follows the ticking clock of its domain, plant: an hour, and a tick, in 20 ms. */
+static inline nx_session *open_plant(void) {
+  const char *settings[] = {PATIENT, "domain", "plant", NULL};
   nx_session *s = open_with(settings);
+  nx_clock_event *e;
   RUN(s, "CREATE PACED DOMAIN plant WITH PERIOD 1h SKEW 10m");
   RUN(s, "START AT '1969-01-01T00:00:00Z' TIME RATE 180000");
   OK(nx_session_attach_clock(s, NULL, PATIENCE, &err));
+  for (int32_t kind = 0; kind != NX_CLOCK_EVENT_TICK; nx_clock_event_release(e)) {
+    OK(nx_session_next_clock_event(s, PATIENCE, &e, &err));
+    kind = nx_clock_event_kind(e);
+  }
   return s;
 }
 
@@ -67,7 +79,7 @@ static inline nx_domain_clock *clock_of(nx_session *s, const char *domain) {
   return k;
 }
 
-/* Has something done to the node, and waits until it is; test/capi/stage_test.go has the verbs. */
+/* Has something done to the node, and waits until it is; test/capi/stage_test.go and lockstep_test.go have the verbs. */
 static inline void node(const char *verb) {
   printf("@%s\n", verb);
   fflush(stdout);

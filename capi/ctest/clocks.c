@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * A followed clock of a real node over STOP, START, kill -9, a restart, and its removal. With scripted.c every kind of event is read.
+ * A followed clock of a real node over STOP, START, kill -9, a restart, and its removal. With lockstep.c every kind of event is read.
  * req: C-112, C-103, C-104, C-108, X-192, X-195
  */
 #include "check.h"
@@ -36,6 +36,12 @@ static int32_t after_ticks(nx_session *s) {
   int32_t kind;
   while ((kind = step(s)) == NX_CLOCK_EVENT_TICK) continue;
   return kind;
+}
+
+/* The library may reach a node once more while that stops, and be refused or interrupted again. */
+static void stop_node(nx_session *s) {
+  node("stop");
+  CHECK(step(s) == NX_CLOCK_EVENT_INTERRUPTED);
 }
 
 /* Only states of one generation may come before it ticks: the clock can be uninstalled until it has an authority. */
@@ -110,11 +116,11 @@ static void detached_and_removed(nx_session *s) {
   FAILS(nx_session_domain_clock(s, NULL, &k, &err), NX_ERR_REFUSED, "session.clock_not_attached", "nx_session_attach_clock");
   RUN(s, "STOP");
   RUN(s, "ATTACH DOMAIN CLOCK");
-  node("stop");
-  CHECK(step(s) == NX_CLOCK_EVENT_INTERRUPTED);
+  stop_node(s);
   node("unseen DROP DOMAIN plant");
   node("start");
-  CHECK(step(s) == NX_CLOCK_EVENT_ENDED && !readable(s, 0));
+  while (step(s) != NX_CLOCK_EVENT_ENDED) CHECK(state != NX_CLOCK_PACED);
+  CHECK(!readable(s, 0));
   FAILS(nx_session_wait_logical(s, NULL, 5, 0, 0, &err), NX_ERR_REFUSED, "session.clock_not_attached", "");
 }
 
@@ -123,16 +129,15 @@ static void locked_out(nx_session *s) {
   RUN(s, "CREATE DOMAIN plant");
   OK(nx_session_attach_clock(s, NULL, PATIENCE, &err));
   RUN(s, "ALTER USER admin WITH PASSWORD 'hunter2'");
-  node("stop");
+  stop_node(s);
   node("start");
-  CHECK(step(s) == NX_CLOCK_EVENT_INTERRUPTED);
   FAILS(nx_session_next_clock_event(s, PATIENCE, &e, &err), NX_ERR_AUTHENTICATION, "session.unauthenticated", "");
   CHECK(readable(s, 0));
   FAILS(nx_session_next_clock_event(s, 0, &e, &err), NX_ERR_AUTHENTICATION, "session.unauthenticated", "");
 }
 
 int main(void) {
-  nx_session *s = open_plant("8s");
+  nx_session *s = open_plant();
   running(s);
   stopped_and_started(s);
   killed_and_restarted(s);

@@ -18,7 +18,8 @@ static void use(const char *path, void *other) {
   void *lib = dlopen(path, RTLD_NOW | RTLD_LOCAL);
   nx_session *s;
   CHECK(lib && !dlsym(RTLD_DEFAULT, "nx_version"));
-  CHECK(FROM(lib, nx_session_open)(SETTINGS("idle_timeout", "90s"), PATIENCE, &s, NULL) == NX_OK);
+  for (int left = 5; FROM(lib, nx_session_open)(DEFAULTS, PATIENCE, &s, NULL) == NX_ERR_CONNECT; left--) CHECK(left);
+  CHECK(s);
   for (int i = 0; i < 20; i++) {
     CHECK(FROM(lib, nx_session_execute)(s, NULL, "LIST DOMAINS", NULL, PATIENCE, NULL, NULL) == NX_OK);
     if (other) CHECK(FROM(other, other_work)(i) == 2 * i);

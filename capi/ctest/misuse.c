@@ -72,7 +72,7 @@ static void after_a_panic(void) {
 }
 
 int main(int argc, char **argv) {
-  live = make(open_plant("90s"));
+  live = make(open_plant());
   objects released = make(live.nx_session);
   released.nx_session = open_with(SETTINGS("domain", "plant"));
   release(released);

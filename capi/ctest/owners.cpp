@@ -33,9 +33,9 @@ static void statuses() {
 
 int main() {
   statuses();
-  const char *settings[] = {"connect_timeout", "90s", nullptr};
+  const char *settings[] = {PATIENT, nullptr};
   nervix::session s(open_with(settings));
-  s = nervix::make<nervix::session>(nx_session_open, settings, PATIENCE);
+  s = nervix::make<nervix::session>(open_patiently, settings);
   const auto execute = [&](std::string text) {
     return nervix::make<nervix::result>(nx_session_execute, s, nullptr, text, nullptr, PATIENCE);
   };

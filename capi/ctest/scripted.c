@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What no real node does on demand, against that of test/capi/scripted_test.go: any clock, refused restorations, a broken protocol.
+ * What no real node does on demand, against that of test/capi/scripted_test.go: any clock, a broken protocol.
  * req: C-111, C-112, X-191
- * req: C-106 half: the first two delays; package client shows the others in virtual time
  */
 #include "check.h"
 
@@ -63,27 +62,10 @@ static void states(nx_session *s) {
   nx_domain_clock_release(k);
 }
 
-static void refused_restoration(nx_session *s) {
-  OK(nx_session_attach_clock(s, "reluctant", PATIENCE, &err));
-  FAILS(nx_session_execute(s, NULL, "GARBAGE", NULL, PATIENCE, NULL, &err), NX_ERR_UNCERTAIN, "control.uncertain", "bad frame");
-  nx_clock_event *e = next_event(s);
-  CHECK(nx_clock_event_kind(e) == NX_CLOCK_EVENT_INTERRUPTED);
-  nx_clock_event_release(e);
-  for (int64_t retry_ns = 0; retry_ns != 2 * NX_SECOND; nx_clock_event_release(e)) { /* the second may replace an unread first */
-    e = next_event(s);
-    SAME(nx_clock_event_refusal(e, &retry_ns), "not yet");
-    CHECK(retry_ns == NX_SECOND || retry_ns == 2 * NX_SECOND);
-  }
-  nx_clock_mapping m;
-  CHECK(nx_clock_event_mapping(e = next_event(s), &m));
-  CHECK(m.wall_started_at_ns == 50 && m.logical_start_ns == 100 && m.time_rate == 2 && m.period_ns == 10 && m.skew_ns == 1);
-  nx_clock_event_release(e);
-}
-
 int main(void) {
   nx_session *s;
-  FAILS(nx_session_open(SETTINGS("program", "GARBAGE"), PATIENCE, &s, &err), NX_ERR_PROTOCOL, "session.violated", "");
-  s = open_with(SETTINGS("idle_timeout", "90s"));
+  FAILS(open_patiently(SETTINGS("program", "GARBAGE"), &s, &err), NX_ERR_PROTOCOL, "session.violated", "");
+  s = open_with(DEFAULTS);
   nx_result *r;
   OK(nx_session_execute(s, NULL, "NUL", NULL, PATIENCE, &r, &err));
   SAME(nx_result_text(r), "x\xef\xbf\xbdy");
@@ -91,7 +73,7 @@ int main(void) {
   FAILS(nx_session_execute(s, NULL, "LARGE", NULL, PATIENCE, NULL, &err), NX_ERR_UNCERTAIN, "cli.reply_too_large", "");
   vectors(s);
   states(s);
-  refused_restoration(s);
+  FAILS(nx_session_execute(s, NULL, "GARBAGE", NULL, PATIENCE, NULL, &err), NX_ERR_UNCERTAIN, "control.uncertain", "bad frame");
   nx_session_release(s);
   return 0;
 }

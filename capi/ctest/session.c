@@ -4,7 +4,7 @@
 
 #include <fcntl.h>
 
-#define OPEN(...) nx_session_open(SETTINGS(__VA_ARGS__), PATIENCE, &s, &err)
+#define OPEN(...) open_patiently(SETTINGS(__VA_ARGS__), &s, &err)
 #define EXECUTE(domain, statement, reference) nx_session_execute(s, domain, statement, reference, PATIENCE, &r, &err)
 
 static int descriptors(void) {
@@ -16,6 +16,9 @@ static int descriptors(void) {
 static void opening(void) {
   nx_session *s;
   FAILS(OPEN("pasword", "hunter2"), NX_ERR_ARGUMENT, "setting.unknown", "\"password\"");
+  FAILS(OPEN("host", "node"), NX_ERR_ARGUMENT, "setting.unknown", "\"server\"");
+  FAILS(OPEN("memory_limit", "256"), NX_ERR_ARGUMENT, "setting.invalid", "counts bytes");
+  FAILS(OPEN("user", ""), NX_ERR_AUTHENTICATION, "session.unauthenticated", "no user is named");
   FAILS(OPEN("user"), NX_ERR_ARGUMENT, "setting.invalid", "no value");
   FAILS(OPEN("server", "localhost"), NX_ERR_ARGUMENT, "setting.invalid", "nervix://host:port");
   FAILS(OPEN("context", "missing\xff.json"), NX_ERR_ARGUMENT, "context.missing", "missing\xef\xbf\xbd.json");
@@ -97,7 +100,7 @@ static void silence(nx_session *s) {
 
 int main(void) {
   SAME(nx_version(), NX_VERSION);
-  nx_session *s = open_with(SETTINGS("idle_timeout", "90s"));
+  nx_session *s = open_with(DEFAULTS);
   const int before = descriptors();
   opening();
   CHECK(descriptors() == before);
@@ -106,6 +109,6 @@ int main(void) {
   silence(s);
   nx_session_release(s);
   node("kill");
-  FAILS(nx_session_open(NULL, NX_FOREVER, &s, &err), NX_ERR_CONNECT, "cli.unreachable", "nothing listens");
+  FAILS(nx_session_open(DEFAULTS, NX_FOREVER, &s, &err), NX_ERR_CONNECT, "cli.unreachable", "nothing listens");
   return 0;
 }

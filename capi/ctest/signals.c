@@ -2,6 +2,7 @@
  * The host's signals stay the host's. */
 #include "check.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/time.h>
@@ -36,7 +37,8 @@ static void blocked_after_loading(void) {
 
 int main(void) {
   nx_clock_event *e;
-  s = open_with(SETTINGS("idle_timeout", "90s"));
+  for (int fd = 3; fd < 1024; fd++) fcntl(fd, F_SETFD, FD_CLOEXEC); /* what this process inherited is not the library's */
+  s = open_with(DEFAULTS);
   blocked_after_loading();
 
   handle(SIGPROF, sample);

@@ -51,7 +51,7 @@ static void *outlive(void *session) {
 
 int main(void) {
   pthread_t threads[THREADS];
-  s = open_plant("90s");
+  s = open_plant();
   for (int i = 0; i < 200; i++) { /* an interrupt that is over ends no later call */
     nx_session_interrupt(s, 1);
     nx_session_interrupt(s, 0);

@@ -5,13 +5,15 @@
 package capi
 
 import (
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 )
 
 var (
-	programs = []string{"clocks.c", "scripted.c", "session.c", "threads.c", "misuse.c", "owners.cpp", "signals.c"}
+	programs = []string{"clocks.c", "scripted.c", "lockstep.c", "session.c", "threads.c", "misuse.c", "owners.cpp", "signals.c"}
 	// LeakSanitizer is part of AddressSanitizer.
 	addressSanitizer = []string{"-fsanitize=address,undefined", "-fno-sanitize-recover=all"}
 	valgrind         = []string{"valgrind", "-q", "--fair-sched=yes", "--error-exitcode=9", "--leak-check=full", "--suppressions=" + prefix + "/share/nervix/nervix.supp"}
@@ -22,8 +24,11 @@ func each(t *testing.T, names, flags []string, runner ...string) {
 	for _, name := range names {
 		check(t, name, func(t *testing.T) {
 			open := newStage
-			if name == "scripted.c" {
+			switch name {
+			case "scripted.c":
 				open = scriptedStage
+			case "lockstep.c":
+				open = lockstepStage
 			}
 			s := open(t)
 			writeMisuse(t, s.folder)
@@ -53,21 +58,44 @@ func TestPlain(t *testing.T) {
 	})
 }
 
+// TestLongRestorations waits out the library's own bounds, which no setting shortens: two minutes.
+func TestLongRestorations(t *testing.T) {
+	if os.Getenv("NERVIX_SOAK") == "" {
+		t.Skip("set NERVIX_SOAK=1")
+	}
+	t.Parallel()
+	for _, name := range []string{"refused", "unanswered"} {
+		check(t, name, func(t *testing.T) {
+			s := lockstepStage(t)
+			s.run(compile(t, s.folder, "capi/ctest/lockstep.c", linking(prefix)...), name)
+		})
+	}
+}
+
+// fixedLayout runs a program without address randomisation, where that is allowed. The sanitizers of gcc 12 fail at random on kernels that
+// randomise 32 bits.
+func fixedLayout() []string {
+	if exec.Command("setarch", "-R", "true").Run() != nil {
+		return nil
+	}
+	return []string{"setarch", "-R"}
+}
+
 func TestAddressSanitizer(t *testing.T) {
 	t.Parallel()
-	each(t, programs, append(linking(prefix), addressSanitizer...))
+	each(t, programs, append(linking(prefix), addressSanitizer...), fixedLayout()...)
 }
 
 // TestThreadSanitizer leaves signals out: it holds a handler back while its thread waits in Go.
 func TestThreadSanitizer(t *testing.T) {
 	t.Parallel()
-	each(t, without("signals.c"), append(linking(prefix), "-fsanitize=thread"))
+	each(t, without("signals.c"), append(linking(prefix), "-fsanitize=thread"), fixedLayout()...)
 }
 
 // TestInstrumentedLibrary has AddressSanitizer in the library's own C and Go as well.
 func TestInstrumentedLibrary(t *testing.T) {
 	t.Parallel()
-	each(t, programs, append(linking(variant(t, "-DNERVIX_GO_FLAGS=-asan", "-DNERVIX_EXAMPLES=OFF")), addressSanitizer...))
+	each(t, programs, append(linking(variant(t, "-DNERVIX_GO_FLAGS=-asan", "-DNERVIX_EXAMPLES=OFF")), addressSanitizer...), fixedLayout()...)
 }
 
 func TestValgrind(t *testing.T) {

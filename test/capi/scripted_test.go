@@ -12,7 +12,6 @@ import (
 	"math"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/nervix-go/nervix/client"
@@ -37,17 +36,21 @@ func certificates(t testing.TB) datadir.Certificates {
 	return c
 }
 
-// scriptedNode speaks the session protocol, and does what the name of a domain or the text of a statement says.
-type scriptedNode struct{ reluctant atomic.Int32 }
-
+// scriptedStage has a node that does what the name of a domain or the text of a statement says.
 func scriptedStage(t testing.TB) *stage {
+	s := stageServedBy(t, func(p *peer, request wire.ClientFrame) { p.send(request.RequestID, answer(request.Body)) })
+	nodes.WriteFile(t, s.folder+"/vectors.txt", vectors(t))
+	return s
+}
+
+// stageServedBy has a listener for the session protocol in place of a node.
+func stageServedBy(t testing.TB, handle func(*peer, wire.ClientFrame)) *stage {
 	c := certificates(t)
 	listener, err := quic.ListenAddr("127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{c.Server}, NextProtos: []string{"nervix-session/1"}},
-		&quic.Config{HandshakeIdleTimeout: 90e9})
+		&quic.Config{HandshakeIdleTimeout: 90e9, MaxIdleTimeout: 90e9})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var n scriptedNode
 	var work sync.WaitGroup
 	work.Go(func() {
 		defer func() { _ = listener.Close() }()
@@ -57,41 +60,59 @@ func scriptedStage(t testing.TB) *stage {
 				return
 			}
 			defer func() { _ = conn.CloseWithError(0, "") }()
-			work.Go(func() { n.serve(t, conn) })
+			work.Go(func() { (&peer{t: t, conn: conn}).serve(handle) })
 		}
 	})
 	t.Cleanup(work.Wait)
 	s := &stage{t: t, folder: t.TempDir(), env: []string{"NERVIX_CONTEXT=context.json"}}
 	text, _ := json.Marshal(client.Context{Version: 1, Server: "nervix://" + listener.Addr().String(), CAPEM: string(c.CAPEM), Username: "u", Password: "p"})
 	nodes.WriteFile(t, s.folder+"/context.json", text)
-	nodes.WriteFile(t, s.folder+"/vectors.txt", vectors(t))
 	return s
 }
 
-func (n *scriptedNode) serve(t testing.TB, conn *quic.Conn) {
-	lane, err := conn.AcceptStream(t.Context())
-	if err != nil {
+// peer is one session of a scripted node.
+type peer struct {
+	t    testing.TB
+	conn *quic.Conn
+	lane *quic.Stream
+	mu   sync.Mutex // orders writes
+}
+
+// serve hands the requests of the ordered lane on until the session ends.
+func (p *peer) serve(handle func(*peer, wire.ClientFrame)) {
+	var err error
+	if p.lane, err = p.conn.AcceptStream(p.t.Context()); err != nil {
 		return
 	}
 	for {
-		frame, err := wire.ReadFrame(lane, wire.DefaultFrameLimit)
+		frame, err := wire.ReadFrame(p.lane, wire.DefaultFrameLimit)
 		if err != nil {
 			return
 		}
 		request, err := wire.DecodeClient(frame, wire.DefaultFrameLimit)
-		reply := []byte("no frame of any kind")
-		if body := n.answer(request.Body); body != nil {
-			reply, err = wire.EncodeServer(wire.ServerFrame{RequestID: request.RequestID, Body: body}, wire.DefaultFrameLimit)
-		}
 		if err != nil {
-			t.Error(err)
+			p.t.Error(err)
 		}
-		_, _ = lane.Write(wire.AppendFrame(nil, reply))
+		handle(p, request)
 	}
 }
 
+// send writes garbage for a nil body.
+func (p *peer) send(requestID uint64, body wire.ServerBody) {
+	frame := []byte("no frame of any kind")
+	if body != nil {
+		var err error
+		if frame, err = wire.EncodeServer(wire.ServerFrame{RequestID: requestID, Body: body}, wire.DefaultFrameLimit); err != nil {
+			p.t.Error(err)
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, _ = p.lane.Write(wire.AppendFrame(nil, frame))
+}
+
 // answer is nil for garbage.
-func (n *scriptedNode) answer(request wire.ClientBody) wire.ServerBody {
+func answer(request wire.ClientBody) wire.ServerBody {
 	switch r := request.(type) {
 	case wire.Hello:
 		if r.Client == "program" { // the name of the process, which is the default
@@ -100,14 +121,12 @@ func (n *scriptedNode) answer(request wire.ClientBody) wire.ServerBody {
 	case wire.CommandRequest:
 		return map[string]wire.ServerBody{
 			"NUL":   wire.CommandOutcome{Disposition: wire.DispositionCompleted, Reference: r.Reference, Text: "x\x00y"},
+			"PING":  wire.CommandOutcome{Disposition: wire.DispositionCompleted, Reference: r.Reference},
 			"LARGE": wire.RequestRejected{Kind: wire.RejectReplyTooLarge},
 		}[r.Text]
 	case wire.DetachDomainClockRequest:
 		return wire.DomainClockDetachOutcome{Disposition: wire.ClockDetached, Domain: r.Domain}
 	case wire.AttachDomainClockRequest:
-		if r.Domain == "reluctant" && n.reluctant.Add(1)%3 != 1 {
-			return wire.DomainClockAttachOutcome{Disposition: wire.ClockAttachFailed, Domain: r.Domain, Code: "session.clock_unavailable", Text: "not yet"}
-		}
 		return wire.DomainClockAttachOutcome{Disposition: wire.ClockAttached, Domain: r.Domain, Clock: clockNamed(r.Domain)}
 	}
 	return nil

@@ -8,6 +8,8 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
@@ -26,11 +28,15 @@ type stage struct {
 	options nodes.Options
 	node    *nodes.Node
 	address string
+	// keeper holds the address while the node is down.
+	keeper net.Conn
+	// do does what a program asks for.
+	do func(request string)
 }
 
 func newStage(t testing.TB) *stage {
 	s := &stage{t: t, folder: t.TempDir(), options: nodes.Options{Data: t.TempDir(), Root: t.TempDir()}}
-	s.node = nodes.Start(t, s.options)
+	s.node, s.do = nodes.Start(t, s.options), s.doToNode
 	s.address = strings.TrimPrefix(s.node.Credentials().Server, "nervix://")
 	s.env = []string{"NERVIX_CONTEXT=" + s.options.Data + "/context.json", "FOREIGN_CA=" + string(certificates(t).CAPEM)}
 	return s
@@ -78,21 +84,46 @@ func (s *stage) run(words ...string) string {
 	return got.Stdout
 }
 
-func (s *stage) do(request string) {
+// keepAddress keeps the kernel from giving the port to a socket of another test. The keeper is connected to itself, so all others are
+// still told that nothing listens.
+func (s *stage) keepAddress() {
+	at := net.UDPAddrFromAddrPort(netip.MustParseAddrPort(s.address))
+	nodes.Eventually(s.t, "the port of the node is free", func() bool {
+		var err error
+		s.keeper, err = net.DialUDP("udp", at, at)
+		return err == nil
+	})
+	s.t.Cleanup(func() { _ = s.keeper.Close() })
+}
+
+func (s *stage) restart() {
+	again := s.options
+	again.Flags = []string{"--session-listen", s.address}
+	_ = s.keeper.Close()
+	nodes.Eventually(s.t, "the node starts on its port again", func() bool {
+		var err error
+		if s.node, err = nodes.TryStart(s.t, again); err != nil && !strings.Contains(err.Error(), "in use") {
+			s.t.Fatal(err)
+		}
+		return err == nil
+	})
+}
+
+func (s *stage) doToNode(request string) {
 	switch verb, statements, _ := strings.Cut(request, " "); verb {
 	case "kill":
 		s.node.Kill()
+		s.keepAddress()
 	case "stop":
 		s.node.Stop()
+		s.keepAddress()
 	case "freeze":
 		s.node.Signal(syscall.SIGSTOP)
 		_, _ = syscall.Wait4(s.node.PID(), nil, syscall.WUNTRACED, nil) // returns when all its threads stand
 	case "thaw":
 		s.node.Signal(syscall.SIGCONT)
 	case "start":
-		again := s.options
-		again.Flags = []string{"--session-listen", s.address}
-		s.node = nodes.Start(s.t, again)
+		s.restart()
 	case "unseen": // the node runs for a moment on a port that the program does not know
 		n := nodes.Start(s.t, s.options)
 		n.Dial().Do(strings.ReplaceAll(statements, ";", ";\n"))
