@@ -105,5 +105,8 @@ func TestValgrind(t *testing.T) {
 		s := &stage{t: t, folder: t.TempDir()}
 		got := s.try(append(slices.Clone(valgrind), compile(t, s.folder, "capi/ctest/leak.c", linking(prefix)...))...)
 		wantIn(t, got.Stderr, "definitely lost")
+		if strings.Contains(got.Stderr, "pthread_create") {
+			t.Errorf("a running thread is reported:\n%s", got.Stderr)
+		}
 	})
 }

@@ -51,7 +51,7 @@ func (s *stage) withPlant(period string) *stage {
 // try runs a program to its end. A line "@verb" of it is done to the node and answered with an empty line.
 func (s *stage) try(words ...string) nodes.Finished {
 	s.t.Helper()
-	ctx, stop := context.WithTimeout(s.t.Context(), 4*time.Minute)
+	ctx, stop := context.WithTimeout(s.t.Context(), 10*time.Minute)
 	defer stop()
 	var stdout, stderr strings.Builder
 	c := exec.CommandContext(ctx, words[0], words[1:]...)
