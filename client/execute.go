@@ -132,7 +132,7 @@ func (x *execution) noSession(failed *Error) (Outcome, *Error, bool) {
 
 func (x *execution) outcome(s *session, reply wire.CommandOutcome) (Outcome, *Error, bool) {
 	if reply.Reference != x.reference {
-		s.fail(failure(ErrProtocol, "an outcome names another reference", nil))
+		s.fail(failure(ErrProtocol, "an outcome names another reference", nil))
 		x.doubt = true
 		out, failed := x.undecided(s.reason())
 		return out, failed, false
