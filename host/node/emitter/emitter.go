@@ -135,8 +135,9 @@ func (e *Emitter) Flush() {
 	e.node.ForceFlush()
 }
 
-// Busy says whether rows are held, worked or published.
-func (e *Emitter) Busy() bool { return e.stats.holding() > 0 || e.node.Busy() }
+// Busy says whether rows are held, worked or published. It looks in the order in which rows move, so that none slips between two looks: from
+// the node to the held payloads, and from there, as error records, back to the node's outlets.
+func (e *Emitter) Busy() bool { return e.node.Busy() || e.stats.holding() > 0 || e.node.Busy() }
 
 // Close ends the sink session, bounded by ctx, and fails what is still held: its rows stay unacknowledged at their source.
 func (e *Emitter) Close(ctx context.Context, reason error) error {

@@ -18,6 +18,10 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
+// leastCut is the smallest attempt that bundles are cut into. Each attempt costs the sink a sync, and a tiny MAX BATCH SIZE asks for prompt
+// flushes, not for one sync a row.
+const leastCut = 64 << 10
+
 // payloads is what one collected batch became: encoded rows with consecutive identities, their lineage, and the source rows for error records.
 type payloads struct {
 	record  arrow.RecordBatch // sinkSchema
@@ -114,7 +118,7 @@ func (e *Emitter) portion() []arrow.RecordBatch {
 	pieces := make([]arrow.RecordBatch, 0, len(e.held))
 	room := connector.MaxAttemptBytes
 	if f := e.plan.Flush; e.bundled && !f.Immediate { // no MAX BATCH SIZE upstream bounds a bundle as a whole
-		room = int(min(int64(room), f.MaxBytes))
+		room = int(min(int64(room), max(f.MaxBytes, leastCut)))
 	}
 	for _, p := range e.held {
 		if p.open == 0 {
