@@ -43,3 +43,17 @@ func TestBundlesGiveWhatSingleBatchesGive(t *testing.T) {
 		t.Fatalf("single batches give %v, bundles %v", single, bundled)
 	}
 }
+
+func TestFilterNeitherPassesNorFailsWhatWhereLeftOut(t *testing.T) {
+	for filter, want := range map[string]int{"n != 5": 8, "100 / n != 20": 8, "n = 0": 0, "n < 2": 1} {
+		text := `CREATE JUNCTION watch FROM readings WHERE n != 0 FILTER WHERE ` + filter + ` BRANCHED BY by_bed TO copies INHERIT ALL` + slow + ` ON MESSAGE ERROR LOG;`
+		run(t, 1, text, func(b *bench) {
+			copies := b.Reader("copies")
+			fate := b.PublishBundles("readings", nodetest.ByFirstValue, nodetest.Lines("b|1|%d", 0, 10)...)[0]
+			b.pass(time.Minute)
+			if len(copies.Rows()) != want || !fate.Settled() || len(fate.Failed()) > 0 {
+				b.T.Errorf("%s: passed %v, failed %v", filter, copies.Rows(), fate.Failed())
+			}
+		})
+	}
+}

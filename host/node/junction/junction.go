@@ -144,14 +144,18 @@ func (j *Junction) choose(w *runtime.Workbench, where *expr.Program, operation s
 	if where == nil {
 		return true
 	}
-	in := work.copyOut(w)
+	in := work.in
 	w.Begin(in.Record, in.Groups, now)
 	mask, failed := w.Mask(where)
 	if failures := runtime.FromPredicate(nil, operation, where.Reads(), failed); len(failures) > 0 {
+		if work.rows != nil { // a row that did not pass must not fail
+			work.copyOut(w)
+			return j.choose(w, where, operation, work, now)
+		}
 		policy := runtime.Faults{Node: j.plan.Ref, Policy: &model.Policy{Kind: model.PolicyLog}, Log: j.config.Log, Count: j.reject}
 		policy.Report(nil, w, failures, runtime.Source{}, runtime.LineageAnswers{Lineage: in.Lineage, Failures: failures})
 	}
-	work.rows, _ = runtime.RowsOf(mask, in.Rows())
+	work.rows = w.Among(work.rows, mask)
 	return work.rows == nil || runtime.Dense(in.Record, work.rows) || work.copyOut(w) != nil
 }
 

@@ -3,6 +3,8 @@
 package runtime
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -20,15 +22,23 @@ func (w *Workbench) Kept(passed []uint32) []uint32 {
 	if w.Out.All {
 		return passed
 	}
+	return w.Among(passed, w.Out.Keep)
+}
+
+// Among lists the rows of a selection among those that passed. In both lists nil stands for all rows.
+func (w *Workbench) Among(passed []uint32, mask []byte) []uint32 {
 	if passed == nil {
-		rows, _ := RowsOf(w.Out.Keep, w.Env.Rows)
+		rows, _ := RowsOf(mask, w.Env.Rows)
 		return rows
 	}
-	rows := make([]uint32, 0, min(len(passed), w.Out.Kept))
+	rows := make([]uint32, 0, len(passed))
 	for _, row := range passed {
-		if w.Out.Keep[row>>3]>>(row&7)&1 != 0 {
+		if mask[row>>3]>>(row&7)&1 != 0 {
 			rows = append(rows, row)
 		}
+	}
+	if 2*len(rows) < cap(rows) {
+		return slices.Clone(rows) // the list waits in a route buffer
 	}
 	return rows
 }
