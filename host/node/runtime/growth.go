@@ -25,6 +25,15 @@ func JunctionGrowth(j *model.Junction) float64 {
 	return sum
 }
 
+// WASMGrowth estimates the text that the processor's expressions make, in the unit of expr.Growth, if its guest emits about what it gets.
+func WASMGrowth(p *model.WASM) float64 {
+	sum := inputGrowth(p.Inputs) + p.Filter.Growth().Work
+	for _, r := range p.Routes {
+		sum += routeGrowth(r.Construct, r.Policy.Record)
+	}
+	return sum
+}
+
 // EmitterGrowth estimates the text that the emitter's expressions and its encoder make, in the unit of expr.Growth.
 func EmitterGrowth(e *model.Emitter) float64 {
 	return inputGrowth(e.Inputs) + routeGrowth(e.Construct, e.Policy.Record) + e.Construct.Growth().Result

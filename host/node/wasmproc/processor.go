@@ -132,7 +132,7 @@ func New(c Config) (*Processor, error) {
 	p.mu.rejected = make(map[string]uint64)
 	p.live.set = make(map[string]*state)
 	p.turn = make(chan struct{}, 1)
-	nc := runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Now: c.Now, Alloc: c.Alloc}
+	nc := runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Now: c.Now, Alloc: c.Alloc, Growth: runtime.WASMGrowth(c.Plan)}
 	if c.Plan.Branch != nil {
 		nc.TTL, nc.MaxInstances = c.Plan.Branch.TTL, c.Plan.Branch.MaxInstances
 	}
