@@ -157,10 +157,17 @@ func (l *Ledger) Settle(gone func(first uint64)) {
 	l.batches, l.last = kept, 0
 }
 
-// WriteOff ends every live token: the host has decided over those inputs without the guest.
-func (l *Ledger) WriteOff() {
-	if len(l.batches) > 0 {
-		*l = Ledger{next: l.next, offFrom: cmp.Or(l.offFrom, l.batches[0].first), offTo: l.next}
+// WriteOff ends the live tokens of every batch that is not spared: the host has decided over those inputs without the guest.
+func (l *Ledger) WriteOff(spared func(first uint64) bool) {
+	if len(l.batches) == 0 {
+		return
+	}
+	l.Forget()
+	l.offFrom, l.offTo = cmp.Or(l.offFrom, l.batches[0].first), l.next
+	l.batches = slices.DeleteFunc(l.batches, func(b held) bool { return !spared(b.first) })
+	l.live, l.last = 0, 0
+	for i := range l.batches {
+		l.live += l.batches[i].live
 	}
 }
 

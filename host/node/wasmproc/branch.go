@@ -339,7 +339,7 @@ func (s *state) quiet() bool {
 func (s *state) list() { s.p.kit(s.lane).list(s) }
 
 func (s *state) unlist() {
-	if len(s.inputs) == 0 && len(s.queue) == 0 && s.fresh == nil {
+	if !s.inputs.Undecided() && len(s.queue) == 0 && s.fresh == nil {
 		s.p.kit(s.lane).unlist(s)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/node/wasmproc/held"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
@@ -164,17 +165,36 @@ func (s *state) settle(do effects) {
 			in.Succeed()
 		})
 	}
-	switch {
-	case do&doNackAll != 0:
+	if do&(doNackAll|doHoldAll) != 0 {
+		s.writeOff(do)
+	}
+}
+
+// writeOff ends all inputs of the branch, and all tokens but those of spares.
+func (s *state) writeOff(do effects) {
+	var spares held.Inputs
+	if do&doSpare != 0 {
+		spares = s.inputs.Spares(s.current, s.p.spareRoom())
+	}
+	if do&doNackAll != 0 {
 		s.failAll()
-	case do&doHoldAll != 0:
+	} else {
 		for _, in := range s.inputs {
 			in.Ignore()
 			s.done = append(s.done, in)
 		}
-		s.inputs = nil
-		s.renew()
 	}
+	if s.inputs = spares; s.ledger != nil {
+		s.ledger.WriteOff(func(first uint64) bool { return spares.Find(first) != nil })
+	}
+}
+
+// spareRoom is the bytes of spares that a branch keeps over a further failure: a guest that has forgotten them never names them.
+func (p *Processor) spareRoom() int64 {
+	if runtime.Tight(p.config.Alloc) {
+		return 0
+	}
+	return int64(p.terms.Load().memory)
 }
 
 // endWork ends the inputs of the callback: before they have tokens, or with an instance that goes.
@@ -212,14 +232,6 @@ func (s *state) failAll() {
 	clear(s.inputs)
 	clear(s.done)
 	s.inputs, s.done, s.covers, s.current = s.inputs[:0], s.done[:0], s.covers[:0], nil
-	s.renew()
-}
-
-// renew makes every token unknown that the instance has.
-func (s *state) renew() {
-	if s.ledger != nil {
-		s.ledger.WriteOff()
-	}
 }
 
 // release lets what the committed checkpoint covers succeed.

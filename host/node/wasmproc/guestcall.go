@@ -220,7 +220,7 @@ func (s *state) returned(l *lanes.Lane, kit *laneKit, c *callback) event {
 		if e.emitted {
 			kept = invalid
 		}
-		e.outcome = outcomeOf(f, kept)
+		e.outcome, e.detached = outcomeOf(f, kept), s.inputs.Detached()
 	} else if e.emitted && !e.reset {
 		if f := s.validate(kit, c.messages); f != nil {
 			s.fail(f, 0)

@@ -113,15 +113,16 @@ func (k eventKind) String() string {
 }
 
 type event struct {
-	kind    eventKind
-	work    work
-	outcome outcome
-	emitted bool       // evReturned: some output was read
-	reset   bool       // evReturned: the guest asked for a reset and was told yes. evCreated: ON REJECTED STATE asks for one
-	capture bool       // evReturned: a successor will go on from this state
-	now     vtime.Mono // evWork, evLoaded, evCreated: for the backoff of creations
-	memory  uint64     // evCreated, evStored, evRenewed: linear memory of the instance in bytes
-	bound   bool       // evStored: the guest holds inputs or waits for a timeout, which no successor would have
+	kind     eventKind
+	work     work
+	outcome  outcome
+	emitted  bool       // evReturned: some output was read
+	reset    bool       // evReturned: the guest asked for a reset and was told yes. evCreated: ON REJECTED STATE asks for one
+	detached bool       // evReturned: the guest has inputs that no source would send again
+	capture  bool       // evReturned: a successor will go on from this state
+	now      vtime.Mono // evWork, evLoaded, evCreated: for the backoff of creations
+	memory   uint64     // evCreated, evStored, evRenewed: linear memory of the instance in bytes
+	bound    bool       // evStored: the guest holds inputs or waits for a timeout, which no successor would have
 }
 
 // effects are what has to be done, lowest bit first.
@@ -139,6 +140,8 @@ const (
 	doNackAll
 	// Every input that the branch still has succeeds with the checkpoint.
 	doHoldAll
+	// With one of these two: the guest may still name the inputs of earlier batches.
+	doSpare
 	// The checkpoint becomes the one that the next instance restores; only then do the held inputs succeed (W-195).
 	doCommit
 	doRelease
@@ -159,7 +162,7 @@ const (
 )
 
 var effectNames = [...]string{
-	"report", "dispatch", "nack-work", "accept-work", "nack-all", "hold-all", "commit", "release", "abort", "drop", "finish", "reset",
+	"report", "dispatch", "nack-work", "accept-work", "nack-all", "hold-all", "spare", "commit", "release", "abort", "drop", "finish", "reset",
 	"load", "create", "run", "save", "persist", "renew",
 }
 
@@ -317,6 +320,10 @@ func (m *machine) returned(e event) effects {
 		return m.policy(doNackWork, doAcceptWork) | doFinish
 	case e.outcome == stale:
 		return m.outdated()
+	case e.outcome == rejected && e.detached:
+		// As below, but a guest that kept its entries would have its next output refused, and no nack would bring those rows back.
+		m.phase, m.forgiven = saving, false
+		return m.policy(doNackAll, doHoldAll) | doSpare | doSave
 	default:
 		// Rejected or invalid. Nobody can tell which inputs the guest let go of before it failed, so all that it held follow the policy (W-187).
 		m.phase, m.forgiven = saving, false

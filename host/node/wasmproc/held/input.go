@@ -29,6 +29,8 @@ type Input struct {
 	Decided []uint32
 	Refused int // rows that the running callback acknowledged negatively
 	Dropped int // rows that ON GLOBAL ERROR IGNORE accepts once a checkpoint covers the failed callback
+	// Spare says that the rows have had their outcome already; only their tokens and columns are left.
+	Spare bool
 }
 
 // InputOf takes over a batch whose row 0 has the token first.
@@ -80,6 +82,9 @@ func (in *Input) uncovered() (rows []uint32) {
 
 // Open counts the rows that are neither failed nor covered by a checkpoint.
 func (in *Input) Open() int {
+	if in.Spare {
+		return 0
+	}
 	n := in.Rows - in.Refused
 	for _, done := range in.settled {
 		if done {
@@ -106,12 +111,11 @@ func (in *Input) Fail(reason error) (failed int) {
 	in.Drop()
 	if in.settled == nil {
 		in.Lin.Fail(reason)
-		return in.Rows - in.Refused
+	} else {
+		in.Lin.FailRows(in.uncovered(), reason)
+		in.Lin.Settle()
 	}
-	rows := in.uncovered()
-	in.Lin.FailRows(rows, reason)
-	in.Lin.Settle()
-	return len(rows) - in.Refused
+	return in.Open()
 }
 
 // Inputs are those of one instance that have live tokens, in the order of tokens.
