@@ -112,9 +112,16 @@ func (e *Engine) NodeName() string { return e.config.Node.String() }
 
 // Drain stops intake everywhere and lets admitted work settle until ctx ends. It reports what did not settle, by domain.
 func (e *Engine) Drain(ctx context.Context) []ident.Domain {
+	all := e.all()
+	drained := make([]bool, len(all))
+	var wait sync.WaitGroup
+	for i, x := range all { // side by side: a sink that stands still must not use up the time of other domains
+		wait.Go(func() { drained[i] = x.drain(ctx) })
+	}
+	wait.Wait()
 	var unsettled []ident.Domain
-	for _, x := range e.all() {
-		if !x.drain(ctx) {
+	for i, x := range all {
+		if !drained[i] {
 			unsettled = append(unsettled, x.domain)
 		}
 	}
