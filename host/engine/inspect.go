@@ -31,7 +31,21 @@ func (e *Engine) Inspect(_ context.Context, s *registry.State, domain ident.Doma
 	in := inspection{e: e, d: d, graph: graph}
 	if x := e.execution(domain); x != nil && d.Status == registry.Running && x.generation == d.Generation && x.failed() == nil {
 		in.x = x // not one that still drains while the domain changes
+		var out control.Inspection
+		returned := false
+		x.guarded(func() {
+			out, err = in.answer(stmt)
+			returned = true
+		})
+		if !returned {
+			return out, x.failed()
+		}
+		return out, err
 	}
+	return in.answer(stmt)
+}
+
+func (in inspection) answer(stmt ast.Statement) (control.Inspection, error) {
 	switch stmt := stmt.(type) {
 	case *ast.ShowIngestors:
 		return render(describe.Ingestors(in.ingestors()), stmt.Format), nil

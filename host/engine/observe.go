@@ -51,9 +51,9 @@ func (x *execution) emitter(name ident.Name) *emitter.Emitter {
 // Readings are the values of the metrics now.
 func (e *Engine) Readings() []observe.Reading {
 	var out []observe.Reading
-	for x := range e.sound {
+	e.eachSound(func(x *execution) {
 		out = x.readings(out)
-	}
+	})
 	return out
 }
 

@@ -106,11 +106,11 @@ func (e *Engine) Failures() (all []error) {
 	return all
 }
 
-// sound yields the executions that have not failed.
-func (e *Engine) sound(yield func(*execution) bool) {
+// eachSound visits the executions that have not failed, under contain.
+func (e *Engine) eachSound(visit func(*execution)) {
 	for _, x := range e.all() {
-		if x.failed() == nil && !yield(x) {
-			return
+		if x.failed() == nil {
+			x.guarded(func() { visit(x) })
 		}
 	}
 }

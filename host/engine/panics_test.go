@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -103,4 +104,35 @@ func TestNoPositionMovesAfterAPanic(t *testing.T) {
 		x.newPositions(x.graph.Ingestors[0].Ref, 1<<20).Save([]byte("file"), nodetest.Position(1), func(error) { n.t.Error("the position was stored") })
 		pass(time.Second)
 	})
+}
+
+func TestAPanicUnderALookEndsTheDomainOnly(t *testing.T) {
+	for name, look := range map[string]func(n *node){
+		"Flush":    func(n *node) { n.e.Flush() },
+		"Progress": func(n *node) { n.e.Progress() },
+		"Report":   func(n *node) { n.e.Report() },
+		"Readings": func(n *node) { n.e.Readings() },
+		"DESCRIBE": func(n *node) {
+			if _, err := n.ask("DESCRIBE INGESTOR probes"); !fault.Has(err, fault.DomainPanicked) {
+				n.t.Errorf("DESCRIBE: %v", err)
+			}
+		},
+	} {
+		bubble(t, func(n *node) {
+			n.source("probes")
+			n.define(short)
+			n.must(n.startDomain(false))
+			sound := n.e.execution(nodetest.Domain)
+			put := func(x *execution) {
+				n.e.mu.Lock()
+				defer n.e.mu.Unlock()
+				n.e.mu.executions[x.domain] = x
+			}
+			defer put(sound)
+			put(&execution{engine: n.e, domain: sound.domain, generation: sound.generation, graph: sound.graph, cancel: func() {}, ingestors: []*ingestor.Ingestor{nil}})
+			if look(n); !fault.Has(n.e.Failure(sound.domain), fault.DomainPanicked) {
+				n.t.Errorf("%s did not fail the domain", name)
+			}
+		})
+	}
 }

@@ -52,7 +52,7 @@ func (r Report) Refresh(later Report) Report {
 // Report reads every node that runs.
 func (e *Engine) Report() Report {
 	var r Report
-	for x := range e.sound {
+	e.eachSound(func(x *execution) {
 		for n, i := range x.ingestors {
 			o, plan := i.Observe(), x.graph.Ingestors[n]
 			r.Ingestors = append(r.Ingestors, IngestorReport{
@@ -64,7 +64,7 @@ func (e *Engine) Report() Report {
 			o := m.Observe()
 			r.Emitters = append(r.Emitters, EmitterReport{Domain: x.domain, Name: x.graph.Emitters[n].Ref.Name, Emitted: o.Emitted, Rejected: o.Rejected})
 		}
-	}
+	})
 	slices.SortFunc(r.Ingestors, func(a, b IngestorReport) int {
 		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Name, b.Name))
 	})
@@ -105,7 +105,7 @@ type Progress struct {
 // Progress reads every node that runs. It must not be called on a lane.
 func (e *Engine) Progress() Progress {
 	var p Progress
-	for x := range e.sound {
+	e.eachSound(func(x *execution) {
 		endless := false
 		for n, i := range x.ingestors {
 			if x.graph.Ingestors[n].Source.Endless {
@@ -136,16 +136,16 @@ func (e *Engine) Progress() Progress {
 			p.Failing = x.deadlock()
 		}
 		p.Busy = p.Busy || !endless && !x.quiet()
-	}
+	})
 	return p
 }
 
 // Flush publishes what every route and emitter holds, and once nothing moves asks guests for what they hold.
 func (e *Engine) Flush() {
-	for x := range e.sound {
+	e.eachSound(func(x *execution) {
 		x.flush()
 		if x.still() {
 			x.askGuests()
 		}
-	}
+	})
 }
