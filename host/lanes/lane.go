@@ -15,6 +15,10 @@ import (
 // yieldAfter bounds how long a lane runs without letting other goroutines have its processor: Raft ticks share it (probes.md B3.4).
 const yieldAfter = time.Millisecond
 
+// turnstile bounds the lanes of the process that have yielded and stand in Go's run queue; the others wait here in order. Raft would else queue
+// behind every lane of every busy domain. No task runs with a place in it, so no domain can keep one.
+var turnstile = make(chan struct{}, runtime.GOMAXPROCS(0))
+
 // Lane is one worker with its inbox and timers. At any time one goroutine has the lane; which one may change at the beginning of a task and
 // inside a Section, nowhere else.
 type Lane struct {
@@ -166,7 +170,9 @@ func (l *Lane) yield(now vtime.Mono) (gone bool) {
 	if l.fire() {
 		return true
 	}
+	turnstile <- struct{}{}
 	runtime.Gosched()
+	<-turnstile
 	l.yielded = osclock.Mono()
 	return false
 }
