@@ -56,6 +56,7 @@ func TestCircles(t *testing.T) {
 		{"a star matches no hidden file", "", "*.log>.out.log", false},
 		{"a link that matches", "ln -s out a.log", "*.log>out", true},
 		{"a file with a star in its name", "touch '*.log'", "*.log>out.log", false},
+		{"a folder with a star in its name", "mkdir '*.log'", "*.log>out.log", true},
 		{"only the star is a pattern", "", "?*.log>out.log", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -58,7 +58,7 @@ func (s *source) reads(target file) bool {
 func (s *source) look() {
 	exact := locate(filepath.Join(s.root, s.path))
 	s.files = []file{exact}
-	if exact.info == nil && strings.Contains(s.path, "*") {
+	if (exact.info == nil || exact.info.IsDir()) && strings.Contains(s.path, "*") {
 		s.expand(s.root, strings.Split(filepath.Clean(s.path), "/"))
 	}
 }
