@@ -3,13 +3,36 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/fileroot"
+	"github.com/nervix-go/nervix/plugins/supervise"
 )
+
+// programs are the absolute paths of what the node runs, which no source or sink may touch: its binary, its connectors with their descriptors, and
+// their folder, unless that holds the whole file root.
+func programs(folder string, installed map[string]supervise.Installed, fileRoot string) (paths []string) {
+	if self, err := os.Executable(); err == nil {
+		paths = append(paths, self)
+	}
+	for _, c := range installed {
+		if c.Path != "" {
+			paths = append(paths, c.Path, c.Path+".json")
+		}
+	}
+	if _, err := os.Stat(folder); err != nil {
+		return paths
+	}
+	if folder, err := filepath.Abs(folder); err == nil && fileroot.Check(fileRoot, fileRoot, []string{folder}) == nil {
+		paths = append(paths, folder)
+	}
+	return paths
+}
 
 // checkConfined refuses at CREATE a root, source or sink that leads into the data folder or out of the file root as links stand. It is the early
 // answer only: links change, so connectors check whenever they open a file.

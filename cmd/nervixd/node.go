@@ -200,6 +200,7 @@ func (n *node) openPlugins() error {
 	if err != nil {
 		return err
 	}
+	own := programs(folder, installed, n.options.fileRoot)
 	if n.options.builtIn {
 		installed = withBuiltInFile(installed, folder, n.options.log)
 	}
@@ -208,7 +209,7 @@ func (n *node) openPlugins() error {
 		return err
 	}
 	n.plugins = supervise.New(supervise.Options{
-		Private:    []string{data},
+		Private:    append(own, data),
 		Connectors: installed, FileRoot: n.options.fileRoot, Log: n.options.log, Launcher: supervise.GoPlugin{RunDir: run, Log: n.options.log},
 	})
 	return nil

@@ -3,6 +3,7 @@
 package fileroot
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,7 +11,7 @@ import (
 	"syscall"
 )
 
-// private is the folders that belong to the node. They are known by device and inode, so that a second mount of one is the same folder.
+// private is the folders and files that belong to the node. They are known by device and inode, so that a second mount of one is the same folder.
 type private []privateFolder
 
 type privateFolder struct {
@@ -24,7 +25,9 @@ func findPrivate(folders []string) (all private, err error) {
 		if f.path, err = Real(folder); err != nil {
 			return nil, err
 		}
-		if f.info, err = os.Stat(f.path); err != nil {
+		if f.info, err = os.Stat(f.path); errors.Is(err, fs.ErrNotExist) {
+			continue // a program may be removed while it runs
+		} else if err != nil {
 			return nil, err
 		}
 		all = append(all, f)
@@ -32,10 +35,10 @@ func findPrivate(folders []string) (all private, err error) {
 	return all, nil
 }
 
-// has says whether a file is one of the folders, or a hard link to a file in one.
+// has says whether a file is one of them, or a hard link to a file in one.
 func (p private) has(info fs.FileInfo) bool {
-	if info.IsDir() {
-		return slices.ContainsFunc(p, func(f privateFolder) bool { return os.SameFile(f.info, info) })
+	if same := slices.ContainsFunc(p, func(f privateFolder) bool { return os.SameFile(f.info, info) }); same || info.IsDir() {
+		return same
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); !ok || st.Nlink < 2 {
 		return false

@@ -26,8 +26,8 @@ var (
 	ErrEscapes = errors.New("the path escapes from the root of its client; choose a root that holds the file and the targets of its links")
 	// ErrAbove says that a path leads out of the node's file root.
 	ErrAbove = errors.New("the path escapes from the file root of the node; start the node with a --file-root that holds it and the targets of its links")
-	// ErrPrivate says that a name leads into a folder of the node.
-	ErrPrivate = errors.New("the data folder of the node can be no source and no sink; choose a path outside it")
+	// ErrPrivate says that a name leads to a folder or file of the node.
+	ErrPrivate = errors.New("the data folder, the binary and the connectors of the node can be no source and no sink; choose another path")
 )
 
 // Root is the open root folder of a client. Names are relative to it. Its methods may be called concurrently, except Close.

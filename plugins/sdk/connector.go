@@ -22,7 +22,7 @@ type Connector struct {
 type Environment struct {
 	// FileRoot is the absolute directory below which files may be touched; empty means none.
 	FileRoot string
-	// Private are absolute directories of the node that must not be touched, also below FileRoot. Package fileroot keeps to both.
+	// Private are absolute directories and files of the node that must not be touched, also below FileRoot. Package fileroot keeps to both.
 	Private []string
 	// MaxPayload is the longest payload that can travel, in bytes.
 	MaxPayload int

@@ -25,7 +25,7 @@ type Options struct {
 	Launcher Launcher
 	// FileRoot is the absolute directory below which file connectors stay; empty: no files.
 	FileRoot string
-	// Private are absolute directories that no connector may touch, also below FileRoot: the data folder. They must exist.
+	// Private are absolute directories and files that no connector may touch, also below FileRoot: the node's data and programs.
 	Private []string
 	// MaxBodyBytes bounds a data frame. Zero: wire.DefaultMaxBody.
 	MaxBodyBytes int

@@ -5,6 +5,7 @@ package follow
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -58,4 +59,20 @@ func TestDataFolderBelowTheFileRoot(t *testing.T) {
 	must(t, os.Remove(root+"/out.ndjson"))
 	await(t, s, "the line is written after all", func(d described) bool { return d.Files[0].Line == 2 })
 	n.Stop()
+}
+
+// No emitter writes what the node runs. A file root that is the folder of the connectors stays usable.
+func TestProgramsBelowTheFileRoot(t *testing.T) {
+	root, built := t.TempDir(), nodes.Built()
+	shell(t, root, "rows 1 >in; mkdir connectors; cp '"+built.Daemon+"' .; cp '"+built.File+"'{,.json} connectors; cp connectors/* .")
+	for _, c := range []struct {
+		sink, connectors string
+		refusals         int
+	}{{"nervixd", "", 1}, {"connectors/file", "", 1}, {"connectors/more.json", "", 1}, {"file.json", ".", 1}, {"rows", ".", 0}} {
+		nodes.WriteFile(t, root+"/graph.nspl", []byte(strings.Replace(graphOf(root, "'in'"), "out.ndjson", c.sink, 1)))
+		f := nodes.RunCommand(t, root, exec.Command(root+"/nervixd", "run", "graph.nspl", "--connectors="+c.connectors))
+		if f.Code != c.refusals || strings.Count(f.Stderr, "no source and no sink") != c.refusals {
+			t.Errorf("%+v: exit %d\n%s", c, f.Code, f.Stderr)
+		}
+	}
 }
