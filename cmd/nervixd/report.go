@@ -56,6 +56,16 @@ func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
 	return encoder.Encode(map[string]any{"kind": "run", "seconds": took.Seconds()})
 }
 
+// incomplete is the error of a run whose sources left out files that they should have read.
+func incomplete(r engine.Report) error {
+	for _, i := range r.Ingestors {
+		if i.Incomplete {
+			return fmt.Errorf("INGESTOR %s could not read all its files: mend those that the summary lists as unread, or narrow the pattern", i.Name)
+		}
+	}
+	return nil
+}
+
 func nonNil[V any](m map[string]V) map[string]V {
 	if m == nil {
 		return map[string]V{}

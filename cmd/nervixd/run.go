@@ -50,8 +50,8 @@ func runCommand() *cobra.Command {
 		Short: "Apply a file, run it until its finite sources are finished, print a summary",
 		Long: `run applies a file as "nervix -f" does, runs it until its finite sources are finished, and prints a summary. The file ends with START.
 
-Without --data nothing is kept: each run reads its sources from the beginning. Exits: 0 finished, 1 a statement was refused or a source is blocked,
-2 usage, 3 data folder locked, foreign, newer or damaged.`,
+Without --data nothing is kept: each run reads its sources from the beginning. Exits: 0 finished, 1 a statement was refused, a source is blocked
+or a file could not be read, 2 usage, 3 data folder locked, foreign, newer or damaged.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage("run takes one file")
@@ -134,7 +134,7 @@ func runFile(path string, o runOptions) error {
 	if e := writeReport(os.Stdout, o.format, report, osclock.Mono().Sub(began)); e != nil {
 		err = errors.Join(err, e)
 	}
-	return errors.Join(outcome, err)
+	return errors.Join(outcome, incomplete(report), err)
 }
 
 // endless says why a run will not end by itself; running counts the ingestors, whose sources all have no end.

@@ -30,6 +30,8 @@ type IngestorReport struct {
 	Blocked string
 	// Unread says by name what is neither read nor rejected, and why.
 	Unread map[string]string
+	// Incomplete says that some of that should have been read.
+	Incomplete bool
 }
 
 // EmitterReport is one emitter. Emitted counts payloads the sink confirmed.
@@ -57,7 +59,7 @@ func (e *Engine) Report() Report {
 			o, plan := i.Observe(), x.graph.Ingestors[n]
 			r.Ingestors = append(r.Ingestors, IngestorReport{
 				Domain: x.domain, Name: plan.Ref.Name, Status: string(o.Status), Read: o.Read - o.Redelivered, Filtered: o.Filtered, Skipped: o.Skipped, Rejected: o.Rejected,
-				Blocked: e.blockedText(o, plan.Source.Kind, i.PartitionName(o.BlockedAt)), Unread: i.Unread(),
+				Blocked: e.blockedText(o, plan.Source.Kind, i.PartitionName(o.BlockedAt)), Unread: i.Unread(), Incomplete: i.Incomplete(),
 			})
 		}
 		for n, m := range x.emitters {

@@ -24,7 +24,7 @@ const (
 type Partition struct {
 	// Number is 1 or more, and given once while the source is open. The position of each row ends with it, as a little-endian uint32.
 	Number uint32
-	// Name is for people; it need not be unique.
+	// Name is for people; it need not be unique. A partition without one is not listed: a source can keep a note of its own in it.
 	Name string
 	// Identity is the connector's own. Position is that of the last settled row, empty before the first.
 	Identity, Position []byte
@@ -59,6 +59,10 @@ func (b *Batch) Unread(name, reason string) {
 	}
 	n.Unread[strings.ToValidUTF8(name, "\uFFFD")] = strings.ToValidUTF8(reason, "\uFFFD")
 }
+
+// Incomplete says that a finite source leaves out something that it should have read, such as a file that it may not open; Unread says what.
+// `nervixd run` reads the rest and exits 1.
+func (b *Batch) Incomplete() { b.note().Incomplete = true }
 
 // noticeEntries keeps one notice well below the limit of its frame.
 const noticeEntries = 1024

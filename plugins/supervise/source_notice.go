@@ -53,6 +53,7 @@ func parseNotice(body []byte) (n connector.Notice, err error) {
 		return n, fmt.Errorf("a notice that cannot be read: %w", err)
 	}
 	n = connector.Notice{Skipped: sent.GetSkipped(), Unfinished: sent.GetUnfinished(), Retired: sent.GetRetired(), Unread: make(map[string]string)}
+	n.Incomplete = sent.GetIncomplete()
 	for name, reason := range sent.GetUnread() {
 		n.Unread[printable([]byte(name), maxLogged)] = printable([]byte(reason), maxLogged)
 	}

@@ -42,6 +42,8 @@ type Notice struct {
 	Retired    []uint32
 	// Unread says by name why something is left out; an empty reason takes that back.
 	Unread map[string]string
+	// Incomplete says that a finite source leaves out something that it should have read. It holds for the epoch.
+	Incomplete bool
 }
 
 // NoticeEvents is implemented by SourceEvents that take notices.

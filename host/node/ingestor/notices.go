@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
@@ -18,6 +19,7 @@ import (
 type notices struct {
 	// unfinished says that the last row of the next batch is a delivery only if it is whole. Lane only.
 	unfinished bool
+	incomplete atomic.Bool
 
 	mu     sync.Mutex
 	unread map[string]string
@@ -30,10 +32,14 @@ func (i *Ingestor) Unread() map[string]string {
 	return maps.Clone(i.notices.unread)
 }
 
+// Incomplete says that some of what is unread should have been read: more than half a last line.
+func (i *Ingestor) Incomplete() bool { return i.notices.incomplete.Load() }
+
 // opened begins an epoch: what still holds is said again.
 func (n *notices) opened() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.incomplete.Store(false)
 	n.unfinished, n.unread = false, make(map[string]string)
 }
 
@@ -59,6 +65,9 @@ func (e events) SourceNotice(epoch uint64, n connector.Notice) {
 func (i *Ingestor) notice(n connector.Notice) {
 	i.stats.skipped(n.Skipped)
 	i.notices.unfinished = i.notices.unfinished || n.Unfinished
+	if n.Incomplete {
+		i.notices.incomplete.Store(true)
+	}
 	for name, reason := range n.Unread {
 		i.notices.leaveOut(name, reason)
 		if reason != "" {

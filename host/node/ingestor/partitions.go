@@ -29,7 +29,7 @@ type partitions struct {
 	}
 }
 
-// Partitions gives the durable position of each partition, in order of name; ok is false if the source has one position for all.
+// Partitions gives the durable position of each named partition, in order of name; ok is false if the source has one position for all.
 func (i *Ingestor) Partitions() (all []connector.Partition, ok bool) {
 	shown := &i.partitions.shown
 	shown.Lock()
@@ -37,6 +37,7 @@ func (i *Ingestor) Partitions() (all []connector.Partition, ok bool) {
 		all = slices.Collect(maps.Values(shown.all))
 	}
 	shown.Unlock()
+	all = slices.DeleteFunc(all, func(p connector.Partition) bool { return p.Name == "" })
 	slices.SortFunc(all, func(a, b connector.Partition) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Number, b.Number))
 	})

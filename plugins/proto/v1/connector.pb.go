@@ -35,7 +35,7 @@ type ConfigureRequest struct {
 	// What a source should aim at for one batch.
 	BatchBytes uint64 `protobuf:"varint,3,opt,name=batch_bytes,json=batchBytes,proto3" json:"batch_bytes,omitempty"`
 	BatchRows  uint32 `protobuf:"varint,4,opt,name=batch_rows,json=batchRows,proto3" json:"batch_rows,omitempty"`
-	// Absolute directories of the node, which no connector touches, also below file_root.
+	// Absolute directories and files of the node, which no connector touches, also below file_root.
 	PrivateFolders []string `protobuf:"bytes,10,rep,name=private_folders,json=privateFolders,proto3" json:"private_folders,omitempty"`
 	// The host takes notice frames and keeps partitions.
 	Notices       bool `protobuf:"varint,11,opt,name=notices,proto3" json:"notices,omitempty"`
@@ -490,7 +490,9 @@ type Notice struct {
 	// Partitions to forget; all their rows are acknowledged.
 	Retired []uint32 `protobuf:"varint,4,rep,packed,name=retired,proto3" json:"retired,omitempty"`
 	// Why something is not read, by its name; an empty reason takes that back.
-	Unread        map[string]string `protobuf:"bytes,5,rep,name=unread,proto3" json:"unread,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Unread map[string]string `protobuf:"bytes,5,rep,name=unread,proto3" json:"unread,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// A finite source leaves out something that it should have read. It holds for the epoch.
+	Incomplete    bool `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -558,6 +560,13 @@ func (x *Notice) GetUnread() map[string]string {
 		return x.Unread
 	}
 	return nil
+}
+
+func (x *Notice) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
 }
 
 type OpenSinkRequest struct {
@@ -1043,7 +1052,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x1a\n" +
 	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"\x92\x02\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\xb2\x02\n" +
 	"\x06Notice\x12\x18\n" +
 	"\askipped\x18\x01 \x01(\x04R\askipped\x12\x1e\n" +
 	"\n" +
@@ -1053,7 +1062,10 @@ const file_connector_proto_rawDesc = "" +
 	"partitions\x18\x03 \x03(\v2\x1b.nervix.plugin.v1.PartitionR\n" +
 	"partitions\x12\x18\n" +
 	"\aretired\x18\x04 \x03(\rR\aretired\x12<\n" +
-	"\x06unread\x18\x05 \x03(\v2$.nervix.plugin.v1.Notice.UnreadEntryR\x06unread\x1a9\n" +
+	"\x06unread\x18\x05 \x03(\v2$.nervix.plugin.v1.Notice.UnreadEntryR\x06unread\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x06 \x01(\bR\n" +
+	"incomplete\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x02\n" +
