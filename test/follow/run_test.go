@@ -17,12 +17,12 @@ import (
 )
 
 // run starts `nervixd run` with a file of statements; wait gives its end.
-func run(t *testing.T, root, text string) (c *exec.Cmd, wait func() nodes.Finished) {
+func run(t *testing.T, root, text string, flags ...string) (c *exec.Cmd, wait func() nodes.Finished) {
 	t.Helper()
 	nodes.WriteFile(t, filepath.Join(root, "graph.nspl"), []byte(text))
-	c = exec.Command(nodes.Built().Daemon, "run", "graph.nspl", "--file-root", root)
+	c = exec.Command(nodes.Built().Daemon, append([]string{"run", "graph.nspl", "--file-root", root}, flags...)...)
 	done := make(chan nodes.Finished, 1)
-	var stdout, stderr bytes.Buffer
+	var stdout, stderr nodes.Output
 	c.Dir, c.Stdout, c.Stderr = root, &stdout, &stderr
 	if err := c.Start(); err != nil {
 		t.Fatal(err)

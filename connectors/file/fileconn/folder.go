@@ -141,8 +141,10 @@ func btoi(b bool) int {
 }
 
 // rotated says whether a name is one that rotation gives to the files that had the path before: `app.log.1`, `app.log-20310501`, `app-2031-05-01.log`,
-// `app.log.old`. Compressed files and other streams (`app-errors.log`) are none.
-func (d folder) rotated(name string) bool { return d.counter(name) != "" }
+// `app.log.old`. Compressed files and other streams (`app-errors.log`) are none, nor is what an emitter writes under such a name.
+func (d folder) rotated(name string) bool {
+	return d.counter(name) != "" && !isOutput(d.root.Path(name))
+}
 
 // counter is what rotation added to the name; empty if it did not.
 func (d folder) counter(name string) string {

@@ -22,6 +22,8 @@ type identity struct {
 	hashed   uint32
 	sum      [sha256.Size]byte
 	born     int64
+	// emptied is since when a file without bytes has had none, in ns of UTC; else 0. It is stored in place of the hash, with zeros behind it.
+	emptied int64
 }
 
 const (
@@ -44,7 +46,11 @@ func identityOf(f *os.File, hashed int64) (identity, error) {
 	if err != nil {
 		return id, err
 	}
-	return identity{dev, ino, uint32(hashed), hashOf(head), birth(f)}, nil
+	id = identity{dev: dev, ino: ino, hashed: uint32(hashed), sum: hashOf(head), born: birth(f)}
+	if info.Size() == 0 && hashed == 0 {
+		id.emptied = max(id.born, info.ModTime().UnixNano())
+	}
+	return id, nil
 }
 
 // numbers are device and inode; both are 0 where the system tells none.
@@ -68,6 +74,10 @@ func (id identity) bytes() []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, identityBytes), id.dev)
 	b = binary.LittleEndian.AppendUint64(b, id.ino)
 	b = binary.LittleEndian.AppendUint32(b, id.hashed)
+	if id.emptied != 0 {
+		clear(id.sum[:])
+		binary.LittleEndian.PutUint64(id.sum[:], uint64(id.emptied))
+	}
 	b = append(b, id.sum[:]...)
 	return binary.LittleEndian.AppendUint64(b, uint64(id.born))
 }
@@ -79,6 +89,9 @@ func parseIdentity(b []byte) (id identity, ok bool) {
 	id.dev, id.ino = binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
 	id.hashed = binary.LittleEndian.Uint32(b[16:])
 	copy(id.sum[:], b[20:])
+	if id.hashed == 0 && id.sum != hashOf(nil) {
+		id.emptied, id.sum = int64(binary.LittleEndian.Uint64(b[20:])), hashOf(nil)
+	}
 	if len(b) == identityBytes {
 		id.born = int64(binary.LittleEndian.Uint64(b[birthlessBytes:]))
 	}

@@ -34,6 +34,7 @@ type lines struct {
 	at       int64  // offset of buf[from] in the file
 	number   int64  // of the line before
 	check    uint32 // of a position that ends at `at`
+	written  int64  // offset behind the last byte read that is no NUL
 	eof      bool
 	// tail says that a last line without its end is awaited rather than cut.
 	tail bool
@@ -64,7 +65,7 @@ func (l *lines) seek(f io.ReaderAt, after position) error {
 	if err = unlessShort(err); err != nil {
 		return err
 	}
-	*l = lines{f: f, limit: l.limit, buf: l.buf, from: n, to: n, at: after.end, number: after.line, check: crc32.Checksum(before, castagnoli)}
+	*l = lines{f: f, limit: l.limit, buf: l.buf, from: n, to: n, at: after.end, written: after.end, number: after.line, check: crc32.Checksum(before, castagnoli)}
 	if n < len(before) || after.checked && after.check != l.check {
 		return errRewritten
 	}
@@ -73,6 +74,21 @@ func (l *lines) seek(f io.ReaderAt, after position) error {
 
 // readTo is the offset up to which the file was read.
 func (l *lines) readTo() int64 { return l.at + int64(l.to-l.from) }
+
+// reserve is NUL bytes at the end of a file. Their text may come without a change of size or time: from a writer that maps the file, or over NFS.
+type reserve struct{ start, end int64 }
+
+func (l *lines) reserve() reserve { return reserve{l.written, l.readTo()} }
+
+// used says that text stands at its start.
+func (r reserve) used(f io.ReaderAt) bool {
+	if r.start == r.end {
+		return false
+	}
+	var first [1]byte
+	n, _ := f.ReadAt(first[:], r.start)
+	return n == 1 && first[0] != 0
+}
 
 // advance takes n unread bytes and carries the check on over them.
 func (l *lines) advance(n int) {
@@ -206,6 +222,9 @@ func (l *lines) fill() error {
 	}
 	if err := l.seam(l.buf[l.to+n:]); err != nil {
 		return err
+	}
+	if text := bytes.TrimRight(l.buf[l.to:l.to+n], "\x00"); len(text) > 0 {
+		l.written = l.readTo() + int64(len(text))
 	}
 	l.to += n
 	if l.at == 0 && n > 0 {

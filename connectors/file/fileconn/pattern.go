@@ -38,6 +38,7 @@ type pattern struct {
 	numbered uint32    // the greatest number that was given
 	listed   *scan     // a scan that Open began and left to Read
 	nextScan vtime.Mono
+	scanned  lastScan
 
 	queue   []*member
 	reading *member // the first of the queue, once lines stands in its file
@@ -51,6 +52,8 @@ type pattern struct {
 	retired []uint32
 	// unread says by name why a file is left out; told is what the host knows of that.
 	unread, told map[string]string
+	// incomplete says that a file is left out for good, and not because it belongs to the node.
+	incomplete bool
 }
 
 // run is deliveries in a row of one member, up to an offset.
@@ -66,7 +69,7 @@ func (p *pattern) begin(stored []sdk.Partition) (out sdk.SourceOpened, err error
 	if p.listed, err = p.newScan(); err != nil {
 		return out, err
 	}
-	files := len(p.listed.matching.all) + len(stored)
+	files := len(p.listed.matching.all) + len(p.members)
 	if files == 0 && !p.follow {
 		return out, sdk.Definitive(errors.New("no file matches; * stands for any part of one name, and FOLLOW waits for files"))
 	}
@@ -77,6 +80,13 @@ func (p *pattern) begin(stored []sdk.Partition) (out sdk.SourceOpened, err error
 	out.Partitioned = true
 	for _, m := range p.members {
 		out.Partitions = append(out.Partitions, m.partition())
+	}
+	if p.follow {
+		if p.scanned.partition == 0 {
+			p.numbered++
+			p.scanned.partition = p.numbered
+		}
+		out.Partitions = append(out.Partitions, p.scanned.stored())
 	}
 	return out, nil
 }
@@ -117,6 +127,12 @@ func (p *pattern) tell(b *sdk.Batch) {
 	}
 	for _, m := range p.changed {
 		b.Announce(m.last.partition, m.name, m.partition().Identity)
+	}
+	if p.follow && len(p.changed)+len(p.retired) > 0 {
+		b.Announce(p.scanned.partition, "", p.scanned.stored().Identity)
+	}
+	if p.incomplete {
+		b.Incomplete()
 	}
 	for _, number := range p.retired {
 		b.Retire(number)
@@ -170,6 +186,7 @@ func (p *pattern) deliver(m *member, b *sdk.Batch) error {
 	}
 	before := m.last.end
 	err := m.fill(&p.lines, b)
+	m.reserve = p.lines.reserve()
 	if m.last.end > before {
 		p.runs = append(p.runs, run{m, m.last.end})
 		m.unsettled++

@@ -125,7 +125,9 @@ func (k *keeper) lists(want string) {
 		var names []string
 		k.mu.Lock()
 		for _, p := range k.stored {
-			names = append(names, p.Name)
+			if p.Name != "" {
+				names = append(names, p.Name)
+			}
 		}
 		for name, why := range k.unread {
 			if why != "" {

@@ -3,6 +3,7 @@
 package fileconn
 
 import (
+	"encoding/binary"
 	"errors"
 	"io/fs"
 	"os"
@@ -25,6 +26,8 @@ type member struct {
 	file  *os.File
 	// seen is the state in which it was last found to hold what was read.
 	seen stamp
+	// reserve is what its last turn ended with.
+	reserve reserve
 	// age orders it among rotated files; written is its last change under a matching name. Both are ns of UTC.
 	age, written int64
 
@@ -79,6 +82,9 @@ func (m *member) partition() sdk.Partition {
 // restore makes a member of what the host stored, unless that is of another connector.
 func (p *pattern) restore(stored sdk.Partition) {
 	p.numbered = max(p.numbered, stored.Number)
+	if stored.Name == "" && len(stored.Identity) == lastScanBytes {
+		p.scanned = lastScan{stored.Number, int64(binary.LittleEndian.Uint64(stored.Identity))}
+	}
 	if len(stored.Identity) < identityBytes {
 		return
 	}

@@ -10,9 +10,9 @@ import (
 	"slices"
 )
 
-// neighbours lists the folder in which the file of a member is rotated, once in a scan.
-func (s *scan) neighbours(m *member) listing {
-	dir := filepath.Dir(m.home)
+// neighbours lists the folder in which a file is rotated, once in a scan.
+func (s *scan) neighbours(home string) listing {
+	dir := filepath.Dir(home)
 	l, ok := s.folders[dir]
 	if !ok {
 		names, err := s.root.Names(dir)
@@ -31,7 +31,7 @@ func (s *scan) neighbours(m *member) listing {
 // renamed says whether the file of a member exists under a name that does not match.
 func (s *scan) renamed(m *member) bool {
 	m.found = beside{}
-	if one, ok := s.neighbours(m).byInode[m.inode()]; ok && s.claimRotated(m, one, false) {
+	if one, ok := s.neighbours(m.home).byInode[m.inode()]; ok && s.claimRotated(m, one, false) {
 		return true
 	}
 	return m.linked()
@@ -72,7 +72,7 @@ func (s *scan) depart(m *member) {
 	if m.departure == nil {
 		m.departure = &departure{quiet: s.now()}
 	}
-	d, rotations := m.departure, s.neighbours(m).rotations(folder{s.root, m.home})
+	d, rotations := m.departure, s.neighbours(m.home).rotations(folder{s.root, m.home})
 	if d.calm++; !slices.EqualFunc(d.rotations, rotations, func(a, b beside) bool { return a.name == b.name && a.inode() == b.inode() }) {
 		d.calm = 1
 	}
@@ -140,14 +140,21 @@ func (s *scan) between(m *member) {
 	}
 	slices.SortStableFunc(younger, func(a, b opened) int { return cmp.Compare(a.age, b.age) })
 	for _, o := range younger {
-		next := &member{home: m.home, departure: &departure{}}
-		s.call(next, m.name)
-		if s.admit(next, o.beside) {
-			s.judge(next)
-		} else if s.unread[o.name] == "" {
+		if !s.admitRotated(m.name, m.home, o.beside) && s.unread[o.name] == "" {
 			m.departure.calm = 0
 		}
 	}
+}
+
+// admitRotated makes a departed member of a file that had a name once.
+func (s *scan) admitRotated(name, home string, one beside) bool {
+	m := &member{home: home, departure: &departure{}}
+	s.call(m, name)
+	ok := s.admit(m, one)
+	if ok {
+		s.judge(m)
+	}
+	return ok
 }
 
 // retire forgets the departed members of which everything is read and acknowledged. Those of one name go in their order: an older one would take

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/fileroot"
+	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 // scan is one look at the files of a pattern. A file belongs to one member at most, whatever names it has.
@@ -21,11 +23,16 @@ type scan struct {
 	claimed  map[inode]bool
 	// folders are those that were searched for rotated files.
 	folders map[string]listing
+	// began is ns of UTC; late says that the source was closed or held up before.
+	began     int64
+	late      bool
+	wereEmpty []emptyMember
 }
 
 func (p *pattern) newScan() (s *scan, err error) {
 	p.unread = make(map[string]string)
 	s = &scan{pattern: p, claimed: make(map[inode]bool, len(p.members)), folders: make(map[string]listing)}
+	s.began, s.late = osclock.UTC().NS(), p.told == nil || osclock.Mono().Sub(p.nextScan) > heldUp
 	s.matching, err = matches(p.root, p.name, s.leaveOut)
 	return s, err
 }
@@ -34,6 +41,7 @@ func (p *pattern) newScan() (s *scan, err error) {
 func (s *scan) leaveOut(name string, why error) {
 	if !s.follow || !errors.Is(why, errChanging) {
 		s.unread[name] = withoutPath(why).Error()
+		s.incomplete = s.incomplete || !s.follow && !errors.Is(why, fileroot.ErrPrivate)
 	}
 }
 
@@ -58,6 +66,8 @@ func (s *scan) run() {
 		for _, m := range astray {
 			s.between(m)
 		}
+		s.catchUp(astray)
+		s.scanned.began = s.began
 	}
 	for _, one := range s.matching.all {
 		if s.claimed[one.inode()] {
@@ -83,6 +93,9 @@ func (s *scan) inPlace(m *member) bool {
 	}
 	if !ok || s.claimed[one.inode()] {
 		return false
+	}
+	if m.file != nil && m.reserve.used(m.file) {
+		m.seen = stamp{}
 	}
 	if one.name == m.name && m.departure == nil && stampOf(one.info) == m.seen {
 		s.claimed[one.inode()] = true
@@ -135,6 +148,9 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 		return false, errors.Join(err, f.Close())
 	}
 	if id != m.id {
+		if m.id.emptied != 0 && m.last.end == 0 {
+			s.wereEmpty = append(s.wereEmpty, emptyMember{m, m.id.emptied})
+		}
 		s.changed = append(s.changed, m)
 	}
 	m.id, m.age, m.found, s.claimed[one.inode()] = id, age(id.born, info), one, true
@@ -181,7 +197,7 @@ func (s *scan) admit(m *member, one beside) bool {
 	switch {
 	case len(one.name) > maxName:
 		err = fmt.Errorf("its path below the root is longer than %d bytes; choose a root that is closer to it", maxName)
-	case len(s.members) >= 2*maxMatches:
+	case len(s.members) >= sdk.MaxPartitions-1: // one is lastScan
 		err = errTooMany
 	default:
 		_, err = s.claim(m, one, true)

@@ -91,6 +91,11 @@ func (s *search) run() (beginning, error) {
 		}
 		return s.after(all, s.id, why)
 	}
+	if s.id.emptied != 0 && s.at.end == 0 && which.current {
+		if b, err := s.firstCopy(all, f); err != nil || b.file != nil {
+			return b, errors.Join(err, f.Close())
+		}
+	}
 	size := which.info.Size()
 	if !same || s.at.end > size || s.endKnown && s.ended.shorter {
 		return s.rewritten(all, f, which)
@@ -211,6 +216,24 @@ func (s *search) copied(all []beside, of beside) (best *os.File, id identity, er
 		best, id = f, mine
 	}
 	return best, id, nil
+}
+
+// firstCopy begins the oldest copy that was made of a file since it was seen empty; none if there is none.
+func (s *search) firstCopy(all []beside, of *os.File) (none beginning, err error) {
+	copies, err := s.unseen(all, s.id.emptied, of)
+	if errors.Is(err, errChanging) {
+		return none, err
+	} else if err != nil {
+		s.request.Environment.Log.Warn("a rotated file cannot be read and is left out", "error", err)
+	}
+	if len(copies) == 0 {
+		return none, nil
+	}
+	f, _, err := s.look(copies[0])
+	if err != nil {
+		return none, err
+	}
+	return s.start(f, "", true)
 }
 
 func closed(f *os.File) error {

@@ -56,6 +56,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 	if err := s.lock(ctx); err != nil {
 		return err
 	}
+	markOutput(s.file)
 	s.intent = intentOf(s.root, name, s.file)
 	return s.repair()
 }

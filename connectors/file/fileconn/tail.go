@@ -36,6 +36,8 @@ type tail struct {
 	last  int64  // end of the last line that was delivered
 	safe  int64  // end of the last line that is settled and durable
 	since int64  // when the file was opened, ns of UTC
+	// searched is the state of the empty file in which copies of it were last looked for.
+	searched stamp
 
 	// renamed says that the path named another file at the last look; since then, or since it grew last, the file is quiet.
 	renamed bool
@@ -110,6 +112,7 @@ func (t *tail) look(f *os.File, readTo int64) (fate, error) {
 // follow is Read of a followed file. It waits at the end of it; io.EOF says that the source is to be opened again: at the next file, or at this one.
 func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 	for {
+		empty := len(s.tail.head) == 0
 		what, err := s.tail.look(s.file, s.lines.readTo())
 		if err != nil {
 			return err
@@ -117,7 +120,13 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		if what == shorter {
 			return s.cut()
 		}
-		s.lines.tail = what != complete // what is left of a complete file has no end and will get none
+		if empty && s.tail.missedCopy(s.file) {
+			return io.EOF
+		}
+		if s.lines.reserve().used(s.file) && s.lines.seek(s.file, s.last) != nil {
+			return s.cut()
+		}
+		s.lines.tail = what != complete || s.replaced() // else what is left has no end and will get none
 		s.lines.again()
 		counted := s.counted
 		err = s.fill(&s.lines, b)
@@ -141,6 +150,35 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 			return err
 		}
 	}
+}
+
+// replaced says that the file is gone and the one at the path holds what it did, as after rsync: half a last line goes on there.
+func (s *single) replaced() bool {
+	if n, err := links(s.file); err != nil || n > 0 {
+		return false
+	}
+	f, _, err := s.tail.open(s.tail.name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return continues(f, s.file)
+}
+
+// missedCopy says that a file that was empty has been written, copied and cut between two looks.
+func (t *tail) missedCopy(f *os.File) bool {
+	info, err := f.Stat()
+	if err != nil || t.id.emptied == 0 || stampOf(info) == t.searched {
+		return false
+	}
+	t.searched = stampOf(info)
+	home := t.home()
+	all, err := home.snapshot()
+	if err != nil {
+		return errors.Is(err, errChanging)
+	}
+	copies, err := home.unseen(all, t.id.emptied, f)
+	return len(copies) > 0 || errors.Is(err, errChanging)
 }
 
 // cut ends the part of a file that no longer holds what was read. Unless only undelivered bytes are gone, the next opening is told: by then the

@@ -97,7 +97,7 @@ func TestRotatedNames(t *testing.T) {
 	} {
 		d := folder{name: c.path}
 		for i, name := range c.want {
-			if name != c.path && !d.rotated(name) {
+			if name != c.path && d.counter(name) == "" {
 				t.Errorf("%s is a name of rotation", name)
 			}
 			if i > 0 && d.inOrder(c.want[i-1], name) >= 0 {
