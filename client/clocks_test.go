@@ -105,7 +105,7 @@ func TestTransactionsAndClocks(t *testing.T) {
 func TestAnAwayClientIsToldOnce(t *testing.T) {
 	// req: C-103 half: the order of frames is TestRestorationComesFirst
 	// req: C-104
-	// req: X-105
+	// req: X-105 half: clocks; there are no subscriptions
 	// req: X-187
 	// req: X-108 half: clock events only
 	virtual(t, nil, func(t *testing.T, n *realNode, c *Client) {
@@ -143,6 +143,24 @@ func TestAnAwayClientIsToldOnce(t *testing.T) {
 			t.Errorf("%d watches", n.clocks.Watches())
 		}
 	})
+	virtual(t, nil, onlyHeldClocksAreInterrupted)
+}
+
+func onlyHeldClocksAreInterrupted(t *testing.T, n *realNode, c *Client) {
+	for _, domain := range []string{"one", "two", "ended"} {
+		n.clocks.Publish(ident.Domain(domain), installed(1))
+		if _, err := c.AttachDomainClock(t.Context(), domain); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.clocks.Remove("ended")
+	event(t, c, ClockEnded)
+	n.stop()
+	if a, b := event(t, c, ClockInterrupted).Domain, event(t, c, ClockInterrupted).Domain; min(a, b) != "one" || max(a, b) != "two" {
+		t.Errorf("%s and %s were interrupted", a, b)
+	}
+	quiet(t, c)
+	n.start()
 }
 
 // TestSilenceIsNoticedWithoutARequest: packets vanish, the client has nothing to say, and it is back in less than 20 s after they flow again.

@@ -40,6 +40,14 @@ func TestEveryKindHasAListedCode(t *testing.T) {
 	}
 }
 
+func TestRetryable(t *testing.T) {
+	for kind, want := range map[error]bool{ErrConnect: true, ErrUncertain: true, ErrAuthentication: false, ErrAddress: false, ErrClosed: false} {
+		if got := Retryable(Code(failure(kind, "", nil))); got != want {
+			t.Errorf("%v: retryable %v", kind, got)
+		}
+	}
+}
+
 func TestEveryGoroutineIsGuarded(t *testing.T) {
 	for _, start := range inSources(t, `\tgo .*|\.Go\(.*`) {
 		if !strings.Contains(strings.ToLower(start), "guard.run(") {

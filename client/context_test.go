@@ -59,9 +59,9 @@ func TestFindContext(t *testing.T) {
 
 func TestAnEditedContextGivesAConfig(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "context.json")
-	_ = os.WriteFile(path, []byte("\uFEFF"+`{"version":1,"server":"s","ca_pem":"PEM","username":"u","password":"top-secret"}`+"\r\n"), 0o600)
+	_ = os.WriteFile(path, []byte("\uFEFF"+`{"version":1,"server":"s","ca_pem":"PEM","login_key":"k","username":"u","password":"top-secret"}`+"\r\n"), 0o600)
 	t.Setenv(ContextVariable, path)
-	if c, err := LoadConfig(""); err != nil || c.Server != "s" || string(c.CAPEM) != "PEM" || c.User != "u" || c.Password != "top-secret" {
+	if c, err := LoadConfig(""); err != nil || c.Server != "s" || string(c.CAPEM) != "PEM" || c.LoginKey != "k" || c.User != "u" || c.Password != "top-secret" {
 		t.Fatal(c, err)
 	}
 	c, _ := ReadContext(path)

@@ -41,6 +41,18 @@ func TestAnEventLoopFollowsOverARestart(t *testing.T) {
 	})
 }
 
+func TestAnEventLoopHearsOfARefusedLogin(t *testing.T) {
+	f, pending := newFollowing(), false
+	f.news = func(is bool) { pending = is }
+	f.mu.clocks["history"] = &followed{}
+	if f.loggedIn(failure(ErrAuthentication, "", nil)); !pending || f.wantsSession() || !errors.Is(f.lockedOut(), ErrAuthentication) {
+		t.Errorf("refused: woken %v, tries again %v, tells %v", pending, f.wantsSession(), f.lockedOut())
+	}
+	if f.loggedIn(nil); pending || !f.wantsSession() || f.lockedOut() != nil {
+		t.Errorf("let in: woken %v, restores %v, tells %v", pending, f.wantsSession(), f.lockedOut())
+	}
+}
+
 // TestARestoredClockDoesNotHideALostTransaction: what was meant for the transaction must not run by itself on the next session.
 func TestARestoredClockDoesNotHideALostTransaction(t *testing.T) {
 	virtual(t, nil, func(t *testing.T, n *realNode, c *Client) {
