@@ -73,7 +73,7 @@ func (s *Cluster) checkTransition(before, after clocks) {
 		fence.Fence = next.Fence
 		newer := next.Fence.Revision == l.Fence.Revision+1
 		start := !l.Running && next.Running && next.Generation == l.Generation+1 &&
-			(!l.Paced || newer && !next.Fence.Authority.IsZero() && !next.Mapping.IsZero())
+			(!l.Paced && next.Mapping.IsZero() && next.Fence == l.Fence || l.Paced && newer && !next.Fence.Authority.IsZero() && !next.Mapping.IsZero())
 		stop := l.Running && !next.Running && next.Generation == l.Generation && next.Mapping.IsZero() && next.Fence.Authority.IsZero() && (!l.Paced || newer)
 		switch {
 		case !there && !l.Running, start, stop:

@@ -104,12 +104,24 @@ func TestLogicalDeadlineAtItsRate(t *testing.T) {
 		w.pass(1)
 		w.due(c, time.Second, origin+10e9)
 		w.due(w.wait(t.Context(), 5*time.Second), time.Second, origin+10e9) // over already: a fresh snapshot at once
+
+		ctx, cancel := context.WithCancel(t.Context())
+		c = w.wait(ctx, time.Hour)
+		cancel()
+		synctest.Wait()
+		failed(t, c, fault.ClockCancelled, "")
+
+		past := w.h.Deadline(vtime.LogicalFromNS(origin))
+		w.k.Install(all(paced("farm", 2, 2, self)), 2)
+		if _, err := w.k.Retain("farm", 2).Wait(ctx, past); !fault.Has(err, fault.ClockStale) {
+			t.Fatalf("a deadline of the generation before: %v", err)
+		}
 	})
+	t.Run("steps of UTC", stepsOfUTCWhileWaiting)
 }
 
 // UTC is stepped while somebody waits: back, and it waits on; forward, and the next look finds it due. No wake ends a wait early.
-func TestStepsOfUTCWhileWaiting(t *testing.T) {
-	// req: C-135
+func stepsOfUTCWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWaiting(t, 1)
 		c := w.wait(t.Context(), 10*time.Second)
@@ -159,7 +171,7 @@ func TestWaitsEndWithTheirClock(t *testing.T) {
 			do    func(w *waiting)
 			cause fault.Code
 		}{
-			{"STOP", func(w *waiting) { w.k.Install(all(stopped(w.l)), 2) }, fault.DomainStopped},
+			{"STOP", (*waiting).stopAfterATick, fault.DomainStopped},
 			{"a later START", func(w *waiting) { w.k.Install(all(next), 2) }, fault.ClockStale},
 			{"no authority", func(w *waiting) {
 				l := w.l
@@ -179,6 +191,18 @@ func TestWaitsEndWithTheirClock(t *testing.T) {
 			failed(t, w.wait(t.Context(), time.Hour), fault.ClockUnavailable, c.cause)
 		}
 	})
+}
+
+// stopAfterATick stops the domain and checks that nothing is left of its mapping, authority and progress.
+func (w *waiting) stopAfterATick() {
+	if err := w.k.Receive(self.Node, report(w.l, 1)); err != nil {
+		w.t.Fatal(err)
+	}
+	l := stopped(w.l)
+	w.k.Install(all(l), 2)
+	if kept := w.h.cell.mu.kept; kept != (clock.Progress{}) || !l.Mapping.IsZero() || l.Fence != (clock.Fence{Revision: w.l.Fence.Revision + 1}) {
+		w.t.Errorf("after STOP: %+v, progress %+v", l, kept)
+	}
 }
 
 func TestOtherEndsOfAWait(t *testing.T) {

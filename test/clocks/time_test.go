@@ -166,7 +166,7 @@ func slowTime(t *testing.T, w *world) {
 	// req: C-134 half: backoff, of a source of files
 	// req: C-135 half: a deadline that is not due does not fire
 	s := w.held(t, "slow", "60s", "FLUSH IMMEDIATE", "1ns", "TO later INHERIT ALL UNBRANCHED FLUSH EACH 1ns MAX BATCH SIZE 64KiB ON MESSAGE ERROR LOG", 1)
-	nodes.WriteFile(t, s.at+"/early.ndjson", []byte(`{"sensor":"x","at":"2050-01-01T00:00:00Z"}`+"\n"))
+	nodes.WriteFile(t, s.at+"/early.ndjson", []byte(`{"sensor":"within SKEW","at":"2012-01-01T01:00:00Z"}`+"\n"+`{"sensor":"x","at":"2050-01-01T00:00:00Z"}`+"\n"))
 	s.Do(`CREATE INGESTOR early FROM FILE files PATH 'early.ndjson'
   MODE ACK PARALLEL MAX 1 ACK TIMEOUT 60s RETRY POLICY BACKOFF 100ms MAX 100ms ON QUIESCE SUSPEND
   DECODE USING item_codec TIMESTAMP AT at TO later INHERIT ALL UNBRANCHED FLUSH IMMEDIATE ON MESSAGE ERROR LOG ON GENERAL ERROR LOG`)
@@ -177,6 +177,7 @@ func slowTime(t *testing.T, w *world) {
 		s.describe("INGESTOR early", &d)
 		return d.Status == "blocked" && d.Blocked.Attempt >= 15
 	})
+	nodes.Eventually(t, "SKEW is a whole hour at any rate", func() bool { return len(nodes.ReadFile(t, s.at+"/later.ndjson")) > 0 })
 	if got := s.source(); got.Unresolved != 1 {
 		t.Errorf("%+v", got)
 	}
@@ -184,7 +185,7 @@ func slowTime(t *testing.T, w *world) {
 		t.Errorf("%+v", got)
 	}
 	for _, relay := range []string{"kept", "audit", "later"} {
-		if text := nodes.ReadFile(t, s.at+"/"+relay+".ndjson"); len(text) != 0 {
+		if text := nodes.ReadFile(t, s.at+"/"+relay+".ndjson"); strings.Count(string(text), "\n") != strings.Count(string(text), "within SKEW") {
 			t.Errorf("%s: what is never due came: %s", relay, text)
 		}
 	}
