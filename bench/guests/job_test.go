@@ -131,6 +131,9 @@ func TestGuestMemoryGrowsWithBatchSizeOnly(t *testing.T) {
 		warm := 4 * len(c.sizes)
 		p.Work(warm)
 		at := counted.Counts
+		if at.Memory < uint64(at.Largest) {
+			t.Errorf("%s: a memory of %d bytes is reported to hold a message of %d", c.name, at.Memory, at.Largest)
+		}
 		if at.Grew > at.SizeGrew {
 			t.Errorf("%s: memory grew %d times, the size of messages %d times", c.name, at.Grew, at.SizeGrew)
 		}

@@ -77,6 +77,9 @@ func TestHostileGuests(t *testing.T) {
 			stage, text := parseDiagnostic(t, f.Message, bed)
 			got = append(got, stage+" "+f.Code)
 			a.wantPlace(c.name, stage, f, content, len(c.rows))
+			if len(c.fails) == 1 && slices.Equal(c.rows, after(c.alone)) && protocol.Stage(stage) == protocol.StageBatch && f.FirstRow != 2 {
+				t.Errorf("%s: row 2 failed, and row %d is named", c.name, f.FirstRow)
+			}
 			texts = append(texts, c.name+": "+text)
 		}
 		if d := cmp.Diff(c.fails, got); d != "" {

@@ -224,6 +224,7 @@ func reasons() []hostile {
 		{name: "reason of read_emit", rows: after("m(" + why + answers(-3) + ")"), counts: fromLife, alone: "m(" + why + answers(-3) + ")", fails: fails(inBatch, "wasm.result")},
 		{name: "reason of read_emit with success", rows: after("p(ik)m(" + why + ")"), counts: []int{1, 4}, alone: "p(ik)m(" + why + ")", fails: fails(inBatch, "wasm.result")},
 		{name: "reason of on_timeout", rows: after("p(k" + timer(1) + ")t(" + why + answers(-3) + ")"), counts: all3, fails: fails(protocol.StageTimeout, "wasm.result")},
+		{name: "reason of flush", key: "f(" + why + ")", rows: after(""), counts: all3, fails: fails(protocol.StageFlush, "wasm.result")},
 		{name: "reason of init", key: "i(" + why + answers(-6) + ")", rows: after(""), alone: ".", fails: fails(protocol.StageInitialization, "wasm.result", 3)},
 		{name: "reason of dump_state", rows: after("d(" + why + answers(-3) + ")"), counts: []int{1, 2, 2}, alone: "d(" + why + answers(-3) + ")", fails: fails(protocol.StageSnapshot, "wasm.result")},
 		{name: "reason of load_state", key: "i(y)s(Y0002" + why + answers(-6) + ")", rows: after("p(x)", ""), counts: fromCheckpoint,

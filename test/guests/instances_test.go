@@ -96,9 +96,19 @@ func singles() []single {
 		{name: "dump_of_64_mib", guest: most("nervix_dump_state", protocol.MaxBuffer), memory: "70MiB"},
 		{name: "dump_above_64_mib", guest: most("nervix_dump_state", protocol.MaxBuffer+1), memory: "70MiB", fails: string(protocol.StageSnapshot) + " wasm.buffer"},
 		// Nothing of the clock of the machine is there, and the domain's stands still during an operation (W-024).
+		{name: "clock_stands_between_exports", guest: comparesTimes()},
 		{name: "clock_stands", guest: with("nervix_process_batch", `(local $t i64) (local $n i32) (local.set $t (call $now)) (local.set $n (i32.const 1000))
 		  (loop $l (if (i64.ne (local.get $t) (call $now)) (then unreachable)) (local.set $n (i32.sub (local.get $n) (i32.const 1))) (br_if $l (local.get $n))) i32.const 0`)},
 	}
+}
+
+// comparesTimes traps if the output of a callback is read at another domain time than the callback saw.
+func comparesTimes() watguest.Guest {
+	const notes = "(global.set $seen (call $now)) i32.const 0"
+	return watguest.Guest{Extra: "(global $seen (mut i64) (i64.const 0))", Bodies: map[string]string{
+		"nervix_alloc": growing, "nervix_process_batch": notes, "nervix_flush": notes,
+		"nervix_read_emit": "(if (i64.ne (global.get $seen) (call $now)) (then unreachable)) i32.const 0",
+	}}
 }
 
 // TestSinglePurposeGuests runs a processor for each of them over one relay.

@@ -125,7 +125,7 @@ func TestABI(t *testing.T) {
 		}
 		return strings.NewReplacer("[0]", "i", "[1]", "l", "[0 0]", "ii", "[]", "").Replace(b.String())
 	}
-	if got, want := text(protocol.Imports()), "nervix_domain_time_nanos->l nervix_timeout_after_nanosl->l nervix_request_state_reset->i "; got != want {
+	if got, want := protocol.ImportModule+": "+text(protocol.Imports()), "env: nervix_domain_time_nanos->l nervix_timeout_after_nanosl->l nervix_request_state_reset->i "; got != want {
 		t.Error(got)
 	}
 	want := "nervix_buffer_ptr->i nervix_buffer_len->i nervix_buffer_capacity->i nervix_alloci->i nervix_initii->i nervix_current_domain_time_nanos->l nervix_process_batchii->i " +

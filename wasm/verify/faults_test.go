@@ -179,6 +179,8 @@ func TestModulesThatCannotRun(t *testing.T) {
 		wasm                []byte
 	}{
 		{"WASI", "module.imports", "fd_write", wat(t, watguest.Guest{Imports: watguest.HostImports + `(import "wasi_snapshot_preview1" "fd_write" (func (param i32 i32 i32 i32) (result i32)))`})},
+		{"another namespace", "module.imports", "elsewhere", wat(t, watguest.Guest{Imports: `(import "elsewhere" "nervix_domain_time_nanos" (func (result i64)))`})},
+		{"a fourth function", "module.imports", "wall_time", wat(t, watguest.Guest{Imports: `(import "env" "wall_time" (func (result i64)))`})},
 		{"missing export", "module.exports", "missing required export nervix_flush", wat(t, watguest.Guest{Omit: []string{"nervix_flush"}})},
 		{"half an error channel", "module.exports", "nervix_clear_global_error", wat(t, watguest.Guest{Errors: true, Omit: []string{"nervix_clear_global_error"}})},
 		{"start traps", "module.instantiates", "unreachable", wat(t, watguest.Guest{Extra: `(func $s unreachable) (start $s)`})},

@@ -51,6 +51,7 @@ type fakes struct {
 	acquired int
 	released int
 	pins     []wasmproc.Pin
+	ran      wasmproc.Pin // of the newest guest
 	guests   []*guest
 	live     int
 	trace    []string
@@ -64,7 +65,20 @@ func (f *fakes) Acquire(_ context.Context, pin wasmproc.Pin) (wasmproc.Module, e
 		return nil, f.refuse
 	}
 	f.acquired++
-	return f, nil
+	return pinned{f, pin}, nil
+}
+
+// pinned is the module of one pin.
+type pinned struct {
+	*fakes
+	pin wasmproc.Pin
+}
+
+func (m pinned) Instantiate(limits wasmproc.Limits, now vtime.Logical) (wasmproc.Guest, error) {
+	m.mu.Lock()
+	m.ran = m.pin
+	m.mu.Unlock()
+	return m.fakes.Instantiate(limits, now)
 }
 
 func (f *fakes) Release() {

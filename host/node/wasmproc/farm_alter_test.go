@@ -80,6 +80,7 @@ func TestAnotherModuleBeginsAnew(t *testing.T) {
 		f.is("text", out.Text, "rebound 1 of 1 usage(s) of resource 'guests' to version 2 (latest); quiesce level: ENTITY_PAUSE\n- kind=WASM PROCESSOR name=watch from=1 to=2")
 		f.is("data", string(out.JSON), `{"resource":"guests","version":2,"level":"ENTITY_PAUSE","usages":[{"kind":"WASM PROCESSOR","name":"watch","from":1,"to":2}]}`)
 		f.is("calls", f.calls(), "3:flush 3:close 4:instantiate 4:init")
+		f.is("module of the guest", f.fakes.ran, "{...2 a.wasm}")
 		f.describes(`"state_default_generation":3,"state_reset":null`)
 		f.flow("a", "a1")
 		f.is("again", f.do("REBIND RESOURCE guests TO VERSION 2 FOR WASM PROCESSOR watch").Text, "rebound 0 of 1...DYNAMIC...unchanged")
@@ -92,6 +93,7 @@ func TestAnotherModuleBeginsAnew(t *testing.T) {
 			f.do(change)
 			f.is("places", f.memory.Len(), "0")
 			f.flow("a", "a1")
+			f.is("module of the guest", f.fakes.ran == f.fakes.pins[len(f.fakes.pins)-1], "true")
 		}
 		f.is("modules", f.fakes.pins, "[{...1 a.wasm} {...2 a.wasm} {...2 b.wasm} {...1 b.wasm} {...1 a.wasm}]")
 	})

@@ -181,6 +181,8 @@ func TestAGuestResetsItsBranch(t *testing.T) {
 		f.pass(6 * time.Second)
 		f.flow("", "ask1")
 		f.is("generation", f.lifetimes().Highest, "3")
+		f.flow("c.keep c", "c1")
+		f.flow("c.ask", "keep1 ask...") // what the guest kept of an earlier batch comes again too
 	})
 }
 

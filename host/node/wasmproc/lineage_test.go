@@ -272,20 +272,24 @@ func TestNacksAndMessageErrors(t *testing.T) {
 func TestErrorRecordsOfOutputRows(t *testing.T) {
 	// req: W-089
 	text := `CREATE WASM PROCESSOR watch FROM readings` + module + `TO alarms SET level = 10 / level
-	  ON MESSAGE ERROR SEND TO flaws SET ref = error.reference, code = error.code, op = error.operation, why = error.message, key = branch.bed, bed = input.bed, level = input.n` + logs
+	  ON MESSAGE ERROR SEND TO flaws SET ref = error.reference, code = error.code, op = error.operation, why = error.message, key = branch.bed, bed = input.bed, level = input.n
+  TO copies ON MESSAGE ERROR LOG` + logs
 	run(t, 1, text, script{batch: func(g *guest, in *given) int32 {
 		x := envelope().generated([]string{"p", "q", "r", "s"}, []int64{0, 5, 0, 0}).to("alarms", "gen0", "gen1")
 		x.rows(in.tokens[1], in.tokens[0])
 		x.row(0, in.tokens[2])
 		x.row(in.tokens[2], in.tokens[2])
 		g.emit(x.message())
+		g.emit(copied(envelope()).rows(in.tokens[2], in.tokens[0]).message())
 		return 0
 	}}, func(b *bench) {
 		alarms, flaws := b.Reader("alarms"), b.Reader("flaws")
+		copies := b.Reader("copies")
 		flaws.Keep()
 		f := b.Publish("readings", bedA, []int64{7, 8, 9}, "x|1|1", "y|1|2", "z|1|3")
 		b.pass(time.Millisecond)
 		wantRows(b.T, "alarms", alarms.Rows(), "q|2")
+		wantRows(b.T, "copies", copies.Rows(), "z|1|3", "x|1|1")
 		var got []string
 		for _, r := range flaws.Rows() {
 			parts := strings.Split(r, "|")

@@ -359,6 +359,13 @@ func TestFailuresLatch(t *testing.T) {
 	if b.said() == "" {
 		t.Error("a callback after failures emits nothing")
 	}
+	p.batch = func(c *Call, _ *Batch) error { c.ReportGlobalError("a reason"); panic("worse") }
+	defer func() {
+		if _, trapped := recover().(trapSignal); !trapped || b.fake.reason != "panic: worse" {
+			t.Errorf("a panic while a reason waits: trapped %v with `%s`", trapped, b.fake.reason)
+		}
+	}()
+	b.batch([]any{"a", 1, Epoch})
 }
 
 func TestUnreadOutputIsDropped(t *testing.T) {
