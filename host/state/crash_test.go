@@ -289,8 +289,10 @@ func TestFailedLogRotation(t *testing.T) {
 	// req: D04
 	fs := vfs.NewCrashableMem()
 	var on errorfs.Toggle
+	var struck atomic.Bool
 	on.Injector = errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if strings.HasSuffix(op.Path, ".log") && (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpReuseForWrite) {
+			struck.Store(true)
 			return syscall.EIO
 		}
 		return nil
@@ -306,6 +308,9 @@ func TestFailedLogRotation(t *testing.T) {
 				t.Fatal(err)
 			}
 			break
+		}
+		if struck.Load() {
+			t.Fatalf("write %d is called durable, and there is no log for it", n)
 		}
 		last = n
 	}
@@ -415,4 +420,18 @@ func TestWaitContext(t *testing.T) {
 	close(hold)
 	wait(t, k)
 	mustClose(t, s)
+}
+
+func TestAPanicInACommitFailsTheStore(t *testing.T) {
+	s := mustOpen(t, vfs.NewMem())
+	defer s.db.Close() // a store that met a panic leaves it open
+	s.db = nil
+	r := newRound()
+	r.put([]byte("key"), []byte("value"))
+	if err := s.commit(r); !fault.Has(err, fault.StateFailed) {
+		t.Errorf("the write: %v", err)
+	}
+	if err := s.Close(); !fault.Has(err, fault.StateFailed) {
+		t.Errorf("closing: %v", err)
+	}
 }

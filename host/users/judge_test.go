@@ -134,6 +134,7 @@ func TestSaturationIsNoFailure(t *testing.T) {
 func TestOrderOfTurns(t *testing.T) {
 	q := newQueue()
 	q.judged(at("regular", here), true, vtime.MonoFromNS(1))
+	q.judged(at("failed", here), true, vtime.MonoFromNS(1)) // its failure ends what this earned
 	q.judged(at("failed", here), false, vtime.MonoFromNS(2))
 	want := []caller{{account{"keyed", true}, here}, at("regular", here), at("failed", there), at("new", here), at("failed", here)}
 	for _, c := range slices.Backward(want) {

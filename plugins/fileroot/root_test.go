@@ -75,6 +75,11 @@ func TestWhereNamesMayLead(t *testing.T) {
 			t.Errorf("the data folder as root: %v", err)
 		}
 	}
+	inner := r.Path("data/inner")
+	must(t, os.Mkdir(inner, 0o755))
+	if _, err := Open(inner, inner, []string{r.Path("data")}); !errors.Is(err, ErrPrivate) {
+		t.Errorf("a file root inside the data folder: %v", err)
+	}
 }
 
 // A name that became a link after it was resolved is not followed.
