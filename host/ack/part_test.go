@@ -175,3 +175,25 @@ func TestRunsArriveAsSingleDeliveriesDo(t *testing.T) {
 		}
 	}
 }
+
+func TestASignOfLifeGoesWithACut(t *testing.T) {
+	m := &mail{w: NewWindow(time.Second, 0, 0)}
+	k := m.ingest(2)
+	k.lin.Touch(int64(time.Minute))
+	k.lin.Cutter().Cut(0, 1)
+	k.lin.Settle()
+	m.deliver(rand.New(rand.NewPCG(1, 1)), 0)
+	if n := m.w.Silent(vtime.MonoFromNS(int64(time.Minute)), func(time.Duration) error { return errors.New("silent") }); n != 0 {
+		t.Errorf("%d parts are silent from birth", n)
+	}
+}
+
+func TestRunsArriveWithRejectedDeliveries(t *testing.T) {
+	m := &mail{w: NewWindow(time.Hour, 0, 0)}
+	m.ingest(1).lin.Fail(errors.New("lost"))
+	m.deliver(rand.New(rand.NewPCG(1, 1)), 0)
+	m.w.Due(vtime.MonoFromNS(int64(time.Minute)))
+	if tokens, again := m.w.ArriveRun(nil, nil, make([]int32, 3)); again != 1 || !slices.Equal(tokens, []uint64{tokenOf(0, 1), tokenOf(1, 0)}) {
+		t.Errorf("tokens %v, %d of them came again", tokens, again)
+	}
+}

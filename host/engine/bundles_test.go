@@ -99,3 +99,21 @@ func TestEveryRowKeepsItsBranchAndOrder(t *testing.T) {
 		})
 	}
 }
+
+// Rows are sorted by branch on their way into a bundle. The line that is sent again must be the one that failed, not the one whose place it took.
+func TestEveryRowKeepsItsDelivery(t *testing.T) {
+	bubble(t, func(n *node) {
+		var lines []string
+		for i := 1; i <= 40; i++ {
+			lines = append(lines, item(fmt.Sprint(i%7), i))
+		}
+		src := n.source("probes", lines...)
+		src.Size = len(lines)
+		n.define(short) // fails the row whose n is 13
+		n.must(n.startDomain(false))
+		pass(time.Second)
+		if again := slices.Compact(src.Rejects()); !slices.Equal(again, []int{13}) {
+			n.t.Errorf("lines %v were sent again", again)
+		}
+	})
+}

@@ -94,12 +94,13 @@ func TestPacedAdmission(t *testing.T) {
 		event(8, -99*365*24*time.Hour),
 		event(9, 200*365*24*time.Hour),
 		event(10, 5*time.Second),
+		event(11, time.UnixMilli(origin.Unix()).Sub(origin)), // seconds taken for milliseconds
 	}
 	text := source(wide, "TIMESTAMP AT seen"+toReadings+sendFlaws+" TO copies INHERIT ALL UNBRANCHED FLUSH IMMEDIATE "+ignore+general)
 	var reads *reader
 	runBy(t, func(w *nodetest.World) ingestor.Clock { reads = &reader{Clock: paced(1, skew)(w)}; return reads }, text, lines, func(b *bench) {
 		r, copies, flaws := b.Reader("readings"), b.Reader("copies"), b.Reader("flaws")
-		b.src.Size = 10
+		b.src.Size = len(lines)
 		b.pass(10500 * time.Millisecond)
 		b.start()
 		b.when(150 * time.Millisecond)
@@ -114,7 +115,7 @@ func TestPacedAdmission(t *testing.T) {
 		wantRows(b.T, "the second route", copies.Rows(), r.Rows()...)
 		words := map[string]string{
 			"1": "lies before 2019-12-31T23:59:59.9Z, the earliest instant admitted", "3": "lies between two ticks", "4": "is null", "6": "lies after 2020-01-01T00:00:10.1Z, the latest instant admitted",
-			"8": "lies before", "9": "lies after",
+			"8": "lies before", "9": "lies after", "11": "multiplied by 1,000 it",
 		}
 		for _, row := range flaws.Rows() {
 			f := strings.Split(row, "|")
@@ -127,14 +128,34 @@ func TestPacedAdmission(t *testing.T) {
 		if len(words) != 0 {
 			b.T.Fatalf("no record of %v", words)
 		}
-		b.want(10, 0, ingestor.Running) // every row has its own acknowledgement, refused or not
+		b.want(11, 0, ingestor.Running) // every row has its own acknowledgement, refused or not
 		o := b.in.Observe()
-		want := map[string]uint64{ingestor.ReasonLate: 2, ingestor.ReasonEarly: 2, ingestor.ReasonBetween: 1, ingestor.ReasonTimestamp: 1}
+		want := map[string]uint64{ingestor.ReasonLate: 3, ingestor.ReasonEarly: 2, ingestor.ReasonBetween: 1, ingestor.ReasonTimestamp: 1}
 		if fmt.Sprint(o.Rejected) != fmt.Sprint(want) || o.Filtered != 0 || o.Batches != 1 {
 			b.T.Fatalf("%+v", o)
 		}
 		if reads.windows != 1 {
 			b.T.Fatalf("%d clock reads for one group", reads.windows)
+		}
+	})
+	t.Run("null at the epoch", nullIsNotTheEpoch)
+}
+
+// A zero stands under a null, and a domain that starts in 1970 admits that instant.
+func nullIsNotTheEpoch(t *testing.T) {
+	atEpoch := func(*nodetest.World) ingestor.Clock {
+		k, l := timekeeper.New(timekeeper.Config{}), generation(1, time.Second)
+		l.Mapping.LogicalStart = vtime.LogicalFromNS(0)
+		k.Install([]clock.Lifecycle{l}, 1)
+		return k.Retain(l.Domain, l.Generation)
+	}
+	lines := []string{`{"bed":"a","wet":1}`, `{"bed":"a","seen":"1970-01-01T00:00:00Z","wet":2}`}
+	runBy(t, atEpoch, source(wide, "TIMESTAMP AT seen"+toReadings+sendFlaws+general), lines, func(b *bench) {
+		r, flaws := b.Reader("readings"), b.Reader("flaws")
+		b.start()
+		b.pass(time.Second)
+		if got := wets(r.Rows()); !slices.Equal(got, []int{2}) || len(flaws.Rows()) != 1 {
+			b.T.Fatalf("admitted %v, refused %q", got, flaws.Rows())
 		}
 	})
 }

@@ -420,7 +420,8 @@ func TestBranchKeysByRow(t *testing.T) {
 	// req: R-009
 	// req: R-010 half: the key a record gets; that it keeps it over hops shows in the junction
 	lines := []string{
-		`{"bed":"b","wet":1,"n":1}`, `{"bed":"a","wet":2}`, `{"bed":"b","wet":3}`, `{"bed":"b","wet":4,"n":1}`, `{"bed":"a","wet":5}`, `{"bed":"c","wet":-6}`,
+		`{"bed":"b","wet":1,"n":1}`, `{"bed":"a","wet":2}`, `{"bed":"b","wet":3}`, `{"bed":"b","wet":4,"n":1}`,
+		`{"bed":"c","wet":-6}`, `{"bed":"a","wet":5}`, // a row does not get the key of one that was left out before it
 	}
 	text := source(wide, "TO beds INHERIT ALL WHERE wet > 0.0 BRANCHED BY by_bed SET bed = message.bed FLUSH EACH 1s MAX BATCH SIZE 1MiB"+ignore+
 		"TO numbers INHERIT ALL BRANCHED BY by_n SET n = message.n FLUSH EACH 1s MAX BATCH SIZE 1MiB"+ignore+general)

@@ -77,6 +77,7 @@ func TestSlotsDoNotScaleWithConsumers(t *testing.T) {
 		if want := i == 49; want != (first.fate.settled.Load() == 1) { // consumer 49 is detached
 			t.Fatalf("settled %v after %d consumers", !want, i)
 		}
+		b.want(1, 1) // the producer waits for the last consumer
 		r.work(1)
 	}
 	b.want(1, 0)
