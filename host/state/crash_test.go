@@ -292,8 +292,9 @@ func TestFailedLogRotation(t *testing.T) {
 	var struck atomic.Bool
 	on.Injector = errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if strings.HasSuffix(op.Path, ".log") && (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpReuseForWrite) {
-			struck.Store(true)
-			return syscall.EIO
+			if !struck.Swap(true) { // once, so that no second error hides that the first was overlooked
+				return syscall.EIO
+			}
 		}
 		return nil
 	})
