@@ -305,7 +305,7 @@ func TestFailedLogRotation(t *testing.T) {
 		big := position(n)
 		big.Identity = make([]byte, MaxIdentityBytes)
 		if err := s.PutPosition(key(0, 1, 0), big).Wait(t.Context()); err != nil {
-			if !fault.Has(err, fault.StateFailed) {
+			if !fault.Has(err, fault.StateFailed) || !strings.Contains(err.Error(), syscall.EIO.Error()) {
 				t.Fatal(err)
 			}
 			break
