@@ -16,12 +16,26 @@ import (
 // room refuses bytes that would leave less than the reserve free. Where the file system cannot tell, a full disk shows when a write fails.
 func (g *checkpointDB) room(bytes int) error {
 	usage, err := g.fs.GetDiskUsage(g.hooks.dir)
-	reserve := min(reserveBytes, usage.TotalBytes/reserveShare)
-	if err != nil || usage.TotalBytes == 0 || usage.AvailBytes >= reserve+uint64(bytes) {
+	if err != nil || usage.TotalBytes == 0 || usage.AvailBytes >= reserveBytes+rewriteBytes+uint64(bytes) {
+		return nil
+	}
+	reserve := min(reserveBytes, usage.TotalBytes/reserveShare) + g.rewritable()
+	if usage.AvailBytes >= reserve+uint64(bytes) {
 		return nil
 	}
 	return fault.New(fault.StateDiskFull, "state", ident.Ref{}, fmt.Sprintf(
 		"the disk of %s has %d MiB free and checkpoints must leave %d MiB; free space, or RESET or DROP a WASM processor", g.hooks.dir, usage.AvailBytes>>20, reserve>>20), nil)
+}
+
+// rewritable is the bytes that Pebble may write a second time before it frees them. It begins a flush or a compaction whether or not that fits on
+// the disk, and one that does not fails the store.
+func (g *checkpointDB) rewritable() uint64 {
+	db := g.db.Load()
+	if db == nil {
+		return 0
+	}
+	m := db.Metrics()
+	return min(m.Table.Local.LiveSize+m.WAL.Size, rewriteBytes)
 }
 
 // admit refuses the writes of a round that the disk has no room for, and makes sure of the database for the others.

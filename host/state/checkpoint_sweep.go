@@ -4,7 +4,6 @@ package state
 
 import (
 	"cmp"
-	"errors"
 	"maps"
 	"slices"
 
@@ -58,7 +57,7 @@ func (g *checkpointDB) sweep(superseded func(Place) bool) error {
 }
 
 func (s *stretch) extend(key, value []byte) {
-	s.last = slices.Clone(key)
+	s.last = key
 	if s.first == nil {
 		s.first = s.last
 	}
@@ -82,21 +81,47 @@ func (g *checkpointDB) compact(stretches []stretch) error {
 	return nil
 }
 
-// scan visits one part of the database in order, until visit fails or the store closes. Key and value are lent.
+// scan visits one part of the database in order, until visit fails or the store closes. No iterator is open during a visit: it would keep every
+// table on the disk that compactions replace meanwhile, and a sweep would fill the disk that it is to free.
 func (g *checkpointDB) scan(part byte, visit func(key, value []byte) error) error {
 	db := g.db.Load()
 	if db == nil {
 		return nil
 	}
 	prefix := []byte{byte(spaceCheckpoints), part}
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: after(prefix)})
+	for from := prefix; from != nil; {
+		page, next, err := readPage(db, from, after(prefix))
+		if err != nil {
+			return err
+		}
+		for _, p := range page {
+			if err := cmp.Or(visit(p.key, p.value), g.closing.Err()); err != nil {
+				return err
+			}
+		}
+		from = next
+	}
+	return nil
+}
+
+// pagePairs is how much a scan reads with one iterator.
+const pagePairs = 1024
+
+type pair struct{ key, value []byte }
+
+// readPage copies the first pairs of [from, end). next is the key that follows them, nil if none does.
+func readPage(db *pebble.DB, from, end []byte) (page []pair, next []byte, err error) {
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: end})
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		err = cmp.Or(visit(it.Key(), it.Value()), g.closing.Err())
+	for it.First(); it.Valid() && len(page) < pagePairs; it.Next() {
+		page = append(page, pair{slices.Clone(it.Key()), slices.Clone(it.Value())})
 	}
-	return errors.Join(err, it.Close())
+	if it.Valid() {
+		next = slices.Clone(it.Key())
+	}
+	return page, next, it.Close()
 }
 
 // deletions bounds what a sweep has under way, so that checkpoints get their turn in between.

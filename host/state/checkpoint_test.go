@@ -199,6 +199,37 @@ func TestTheReserveOfTheDisk(t *testing.T) {
 	}
 }
 
+func TestTheReserveHasRoomForACompaction(t *testing.T) {
+	fs := vfs.NewMem()
+	s := mustOpen(t, fs)
+	defer mustClose(t, s)
+	for i := range 8 {
+		must(t, put(s, place(i), saved(1, 512<<10)))
+	}
+	must(t, s.guests.db.Load().Flush())
+	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: (256 + 3) << 20})
+	wantCode(t, put(s, place(0), saved(2, 8)), fault.StateDiskFull)
+	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: (256 + 5) << 20})
+	must(t, put(s, place(0), saved(2, 8)))
+}
+
+// An open iterator keeps replaced tables on the disk.
+func TestASweepHoldsNoTables(t *testing.T) {
+	s := mustOpen(t, vfs.NewMem())
+	defer mustClose(t, s)
+	must(t, put(s, place(0), saved(1, 8)))
+	db := s.guests.db.Load()
+	must(t, db.Flush())
+	must(t, await(func(done func(error)) {
+		s.SweepCheckpoints(func(Place) bool {
+			if n := db.Metrics().TableIters; n > 0 {
+				t.Errorf("%d tables are held", n)
+			}
+			return false
+		}, done)
+	}))
+}
+
 func TestASweepFreesAFullDisk(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)

@@ -49,10 +49,12 @@ const (
 	// Memtables grow to this size from 256 KiB, and count against the cache.
 	checkpointMemtableBytes = 8 << 20
 	checkpointCacheBytes    = (memtablesStop + 1) * checkpointMemtableBytes
-	// Checkpoints leave reserveBytes free, or one part in reserveShare of a smaller disk: positions, compactions and the log that commits a
+	// Checkpoints leave reserveBytes free, or one part in reserveShare of a smaller disk: positions and the log that commits a
 	// RESET or DROP need room.
 	reserveBytes = 256 << 20
 	reserveShare = 20
+	// Beside that they leave room for a compaction. rewriteBytes is the largest expected: level 0 when writes stop, and as much below it.
+	rewriteBytes = 512 << 20
 )
 
 // checkpointOptions suit values that are overwritten soon and read seldom: they are compacted late, and not compressed.
