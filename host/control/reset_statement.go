@@ -75,7 +75,7 @@ func checkReset(definitions []ast.Definition, running bool, s *ast.ResetWASM) (*
 	key, bad := model.CheckReset(definitions, s)
 	if len(bad) == 0 && !running {
 		bad = append(bad, fault.At(fault.StagePlan, fault.DomainStopped, s.Domain.Span,
-			"domain "+string(s.Domain.Name)+" is stopped; a reset needs a running processor", "START the domain, or DROP the processor and CREATE it again"))
+			"domain "+string(s.Domain.Name)+" is stopped; a reset needs a running processor", "START the domain, or DROP the processor and CREATE it again outside a transaction"))
 	}
 	return key, bad
 }
