@@ -107,10 +107,10 @@ func serveHTTP(address, flag string, serve func(net.Listener) *admin.Server) (*a
 
 // drain refuses new sessions and ends each one when its admitted requests have their replies.
 func (l *listeners) drain() {
-	l.draining.Store(true)
 	if l.sessions != nil {
 		l.sessions.Drain()
 	}
+	l.draining.Store(true) // last, so that what /readyz says is true already
 }
 
 func (l *listeners) close() {
