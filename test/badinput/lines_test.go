@@ -134,7 +134,7 @@ func TestPoisonLineInDescribe(t *testing.T) {
 	}
 	nodes.Eventually(t, "the source is blocked with one line unresolved", func() bool {
 		s.Describe("INGESTOR feed", &seen)
-		return seen.Status == "blocked" && seen.Unresolved == 1
+		return seen.Status == "blocked" && seen.Unresolved == 1 && seen.Position.Line >= 40 // it is shown once it is durable
 	})
 	if b := seen.Blocked; b == nil || b.Line != 41 || b.Attempt < 3 || !strings.Contains(b.Reason, "id") || strings.Contains(b.Reason, "sekret") {
 		t.Errorf("blocked: %+v", b)

@@ -65,7 +65,7 @@ func TestRefusedInputsBlockTheirSource(t *testing.T) {
 	})
 	nodes.Eventually(t, "the oldest blocks", func() bool {
 		a.Describe("INGESTOR feed", &seen)
-		return seen.Status == "blocked" && seen.Blocked != nil && seen.Blocked.Line == 2
+		return seen.Status == "blocked" && seen.Blocked != nil && seen.Blocked.Line == 2 && seen.Position.Line > 0
 	})
 	if seen.Position.Line != 1 || seen.Blocked == nil || seen.Blocked.Line != 2 {
 		t.Errorf("blocked: %+v", seen)

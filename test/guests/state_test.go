@@ -38,9 +38,10 @@ func TestEvictedBranchesGoOn(t *testing.T) {
 				t.Errorf("%s: %s", bed, d)
 			}
 		}
-		d := a.describe("puppet")
-		if d.LiveBranches > 2 || len(a.counts("out")) != 5 {
-			t.Errorf("%d branches live, of %d", d.LiveBranches, len(a.counts("out")))
+		// A branch that gave way while it was at work ends at the next scan.
+		nodes.Eventually(t, "at most two branches live", func() bool { return a.describe("puppet").LiveBranches <= 2 })
+		if got := a.counts("out"); len(got) != 5 {
+			t.Errorf("rows of %d branches came out", len(got))
 		}
 		if got := a.failures("puppet"); len(got) > 0 {
 			t.Errorf("a branch was flushed, or worse: %v", got)

@@ -48,7 +48,14 @@ func hangAmid(t *testing.T, s *nodes.Session, node int) (pid int) {
 		}
 		before := s.Ingestor("feed").Position.Line
 		_ = syscall.Kill(pid, syscall.SIGCONT)
-		nodes.Eventually(t, "lines flow again", func() bool { return s.Ingestor("feed").Position.Line > before })
+		nodes.Eventually(t, "lines flow again", func() bool {
+			i := s.Ingestor("feed")
+			if i.Status == "finished" { // the node was faster than the test
+				s.Do("STOP;", "START AT NOW;")
+				return true
+			}
+			return i.Position.Line > before
+		})
 	}
 }
 

@@ -184,7 +184,8 @@ func (s *Session) Revision() uint64 {
 	return uint64(status.Revision)
 }
 
-// Finish waits until an ingestor is finished with nothing unresolved, as long as its position moves.
+// Finish waits until an ingestor is finished with nothing unresolved, as long as its position moves. The position that it gives is the durable
+// one, which may still be behind the end.
 func (s *Session) Finish(name string) Ingestor {
 	s.t.Helper()
 	i := s.Ingestor(name)
