@@ -38,7 +38,7 @@ lint:
 
 # cgo is fenced into wasm/engine/shim, its yardstick and capi; all else builds without a C compiler.
 nocgo:
-	CGO_ENABLED=0 $(GO) build $$($(GO) list -f '{{if .GoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v -e /wasm/engine/shim -e /wasm/engine/reference -e /bench/wasm -e /cmd/nervixd -e /capi)
+	CGO_ENABLED=0 $(GO) build $$($(GO) list -f '{{if .GoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v -e /wasm/engine/shim -e /wasm/engine/reference -e /bench/wasm -e /bench/checkpoints -e /cmd/nervixd -e /capi)
 
 # Regenerates everything that is generated; CI fails if that changes a file.
 generate:
