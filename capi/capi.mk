@@ -3,7 +3,7 @@
 CAPI_VERSION = $(shell sed -n 's/^.define NX_VERSION "\(.*\)"/\1/p' include/nervix/nervix.h)
 CAPI_DIST    = libnervix-$(CAPI_VERSION)-linux-$(shell $(GO) env GOARCH)
 CAPI_SOURCES = $(wildcard capi/*.c capi/objects.h capi/memcheck.h capi/ctest/*.[ch] capi/ctest/*.cpp examples/capi/*.c examples/capi/*.cpp bench/capi/*.c)
-CAPI_WARN    = -fsyntax-only -Wall -Wextra -Wshadow -Werror -Iinclude -isystem $(BIN)/capi-lint
+CAPI_WARN    = -fsyntax-only -Wall -Wextra -Wshadow -Werror -Iinclude -isystem $(BIN)/_capi-lint
 CAPI_TEST    = cd test/capi && NERVIX_PREFIX="$(abspath $(BIN))/capi" NERVIX_PROGRAMS="$(abspath $(BIN))" \
                NERVIX_ARCHIVE="$(CURDIR)/dist/$(CAPI_DIST).tar.gz" "$(abspath $(BIN))/capi.test"
 
@@ -33,11 +33,12 @@ bench-capi: capi-driver
 	@$(CAPI_TEST) -test.run '^$$' -test.bench Library -test.benchtime 1x
 
 # Layout, the warnings of both compilers, and clang's static analyser over what is shipped. misuse.c is whole only inside its test.
+# The underscore keeps what cgo generates out of ./...
 capi-lint:
 	clang-format --dry-run -Werror $(CAPI_SOURCES) include/nervix/nervix.hpp
-	@mkdir -p $(BIN)/capi-lint
-	cd capi && $(GO) tool cgo -objdir "$(abspath $(BIN))/capi-lint" exports.go
+	@mkdir -p $(BIN)/_capi-lint
+	cd capi && $(GO) tool cgo -objdir "$(abspath $(BIN))/_capi-lint" exports.go
 	for cc in gcc clang; do \
 	  $$cc $(CAPI_WARN) -Icapi $(filter-out %/misuse.c,$(filter %.c,$(CAPI_SOURCES))) && $$cc $(CAPI_WARN) -std=c++17 $(filter %.cpp,$(CAPI_SOURCES)) || exit 1; \
 	done
-	clang --analyze --analyzer-output text -Xclang -analyzer-werror -Iinclude -Icapi -I$(BIN)/capi-lint capi/*.c examples/capi/*.c
+	clang --analyze --analyzer-output text -Xclang -analyzer-werror -Iinclude -Icapi -I$(BIN)/_capi-lint capi/*.c examples/capi/*.c
