@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/memlog"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -42,7 +43,6 @@ func TestAlterKeepsTheState(t *testing.T) {
 
 func TestAlterUnderLoadLosesAndRepeatsNothing(t *testing.T) {
 	// req: W-242
-	// req: G-076 half: one node, and only the processor is gated and flushed
 	onFarm(t, func(f *farm) {
 		const rounds, beds = 200, "abcdefgh"
 		var feeding sync.WaitGroup
@@ -67,6 +67,29 @@ func TestAlterUnderLoadLosesAndRepeatsNothing(t *testing.T) {
 		}
 		f.is("rows", len(rows), strconv.Itoa(rounds*len(beds)))
 		f.is("rows that came again", f.source.Rejects(), "[]")
+	})
+}
+
+func TestAPauseGatesFlushesAndWaits(t *testing.T) {
+	// req: G-076 half: one node, and only the processor is gated and flushed
+	onFarm(t, func(f *farm) {
+		f.flow("b.hold", "")
+		f.store.do(func() { f.store.hold = true })
+		f.flow("a a", "a1")
+		answer := f.begin(reference(), "REBIND RESOURCE guests TO VERSION 2")
+		f.pass(time.Millisecond)
+		f.flow("c", "")
+		f.store.let(nil)
+		f.is("answer", (<-answer).Disposition, "completed")
+		f.flow("c", "a2 flushed1 c1 c2") // the old guests finish what was inside the gate, and nothing else
+
+		f.store.do(func() { f.store.hold = true })
+		f.flow("a", "a1")
+		answer = f.begin(reference(), "REBIND RESOURCE guests TO VERSION 1")
+		f.pass(5 * time.Second)
+		f.is("generation while a checkpoint is under way", f.lifetimes().Highest, "2")
+		f.store.let(nil)
+		f.is("answer", (<-answer).Disposition, "completed")
 	})
 }
 
@@ -116,6 +139,8 @@ func TestProcessorsInARowPauseUpstreamFirst(t *testing.T) {
 func TestASchemaThatReturnsRevivesNoState(t *testing.T) {
 	// req: W-132 half: no former owners and replicas
 	onFarm(t, func(f *farm) {
+		f.durable = unsweptStore{f.store}
+		f.restart()
 		f.flow("a", "a1")
 		f.do("STOP")
 		for _, fields := range []string{"(bed STRING, act STRING)", "(act STRING, bed STRING)"} {
@@ -126,6 +151,11 @@ func TestASchemaThatReturnsRevivesNoState(t *testing.T) {
 		f.is("generation", f.lifetimes().Highest, "1")
 	})
 }
+
+// unsweptStore keeps superseded checkpoints, as a store does whose sweep has not come to them yet.
+type unsweptStore struct{ wasmproc.Checkpoints }
+
+func (unsweptStore) Forget(func(wasmproc.Place) bool) {}
 
 func TestDropAndCreateIsOneChange(t *testing.T) {
 	// req: G-078
@@ -171,11 +201,17 @@ func TestAlterationsThatFailChangeNothing(t *testing.T) {
 		f.flow("a.slow", "")
 		late := f.begin(reference(), alter+"SET MAX FUEL 5")
 		f.pass(time.Second)
-		f.refused(alter+"SET MAX FUEL 6", fault.DomainBusy)
+		began := time.Now()
+		for _, rival := range []string{alter + "SET MAX FUEL 6", resetA, "REBIND RESOURCE guests TO VERSION 2", "BEGIN;" + alter + "SET MAX FUEL 6; COMMIT"} {
+			f.refused(rival, fault.DomainBusy)
+		}
+		f.is("rivals waited", time.Since(began), "0s")
 		f.is("a pause that takes too long", (<-late).Code(), string(fault.WasmPause))
 		f.pass(10 * time.Second)
 		f.flow("a", "slow2 a3")
 		f.is("instances", len(f.fakes.all()), "1")
+		f.do(resetA)
+		f.is("module of the next guest", f.fakes.ran, "{...1 a.wasm}")
 	})
 }
 

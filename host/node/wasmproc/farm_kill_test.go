@@ -133,6 +133,9 @@ func TestAGuestResetKilledAtEveryStep(t *testing.T) {
 		f.add("a.ask")
 		f.pass(time.Second)
 		published = f.lifetimes().Highest > 1
+		if published && !f.lifetimes().Publishing {
+			f.is("places of a reset that is ready", f.memory.Len(), "2")
+		}
 	}, func(f *farm) bool {
 		f.flow("a b", "ask1 a2 b3")
 		f.is("generation", f.lifetimes().Highest, "2")

@@ -19,6 +19,8 @@ func TestResetOfOneBranch(t *testing.T) {
 	// req: W-038, W-130, W-133, W-142, W-143, W-145, W-149, W-151, W-210, C-139
 	// req: W-239 half: resets and alterations; moves of ownership and pauses of a domain do not exist
 	onFarm(t, func(f *farm) {
+		plain := f.fakes.script.flush
+		f.fakes.script.flush = func(g *guest) int32 { time.Sleep(time.Second); return plain(g) } // the fresh guest waits for its end
 		f.flow("a b a.wait a.hold", "a1 b1 wait2")
 		f.describes(`"state_default_generation":1,"state_reset":null,"rejected_state_recovery":[]`)
 		f.calls()
@@ -145,6 +147,9 @@ func TestSiblingsDoNotWaitForABranchInReset(t *testing.T) {
 func TestResetLeavesTheClockAlone(t *testing.T) {
 	// req: C-118, C-120, C-138
 	onFarm(t, func(f *farm) {
+		var inits []int64
+		plain := f.fakes.script.init
+		f.fakes.script.init = func(g *guest) int32 { inits = append(inits, g.now.NS()); return plain(g) }
 		f.flow("timed", "timed1")
 		before, ref := f.log.State().Domains["farm"].Clock(), reference()
 		f.store.do(func() { f.store.hold = true })
@@ -158,6 +163,7 @@ func TestResetLeavesTheClockAlone(t *testing.T) {
 		f.pass(9 * time.Second)
 		f.is("calls", f.calls(), "1:flush 2:instantiate 2:init 2:dump_state 2:close 1:close 3:instantiate 3:init 3:load_state")
 		f.is("domain time of the fresh guest", time.Duration(f.fakes.all()[1].now.NS()-before.Mapping.LogicalStart.NS()).Round(time.Second), "10s")
+		f.is("domain time of its init", time.Duration(inits[1]-before.Mapping.LogicalStart.NS()).Round(time.Second), "10s")
 		f.pass(2 * time.Second)
 		f.is("calls", f.calls(), "3:on_timeout 3:dump_state")
 		f.is("clock", f.log.State().Domains["farm"].Clock(), fmt.Sprint(before))
@@ -196,6 +202,13 @@ func TestRejectedStateIsResetOnceALifetime(t *testing.T) {
 	// req: W-174, W-177, W-178, W-179, W-182, W-183, W-214, W-255
 	// req: W-181 half: restarts; a cluster has leaders and owners that change
 	onFarm(t, func(f *farm) {
+		plain, goOn := f.fakes.script.init, make(chan struct{})
+		f.fakes.script.init = func(g *guest) int32 {
+			if f.initCode.Load() != 0 {
+				<-goOn
+			}
+			return plain(g)
+		}
 		f.do(alter + "SET REJECTED STATE RESET")
 		f.flow("a a", "a1 a2")
 		f.refuse(-7)
@@ -204,6 +217,10 @@ func TestRejectedStateIsResetOnceALifetime(t *testing.T) {
 		f.refuse(-8)
 		f.log.Judge(func(*registry.Command) memlog.Fault { f.initCode.Store(-1); return memlog.None }) // once the attempt is recorded
 		f.flow("a", "")
+		during := f.do("DESCRIBE WASM PROCESSOR watch").Text
+		close(goOn)
+		f.is("during the attempt", during, "...generation=2 verdict=application_state outcome=attempted...")
+		f.pass(time.Second)
 		f.describes("rejected-state recovery failed (branch ...initialization failed")
 		f.log.Judge(nil)
 		f.initCode.Store(0)
