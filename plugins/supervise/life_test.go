@@ -256,7 +256,7 @@ func TestHelperThatKeepsDescriptorsHoldsNobodyUp(t *testing.T) {
 	// req: P-008
 	for _, mode := range []string{"daemon_open", "babbler_open"} {
 		t.Run(mode, func(t *testing.T) {
-			h, book := newHost(t)
+			h, book := hostWith(t, supervise.LongGrace)
 			endHelpers := func() {
 				for _, m := range regexp.MustCompile(`line="sleeper (\d+)"`).FindAllStringSubmatch(book.String(), -1) {
 					if pid, err := strconv.Atoi(m[1]); err == nil {
@@ -274,6 +274,7 @@ func TestHelperThatKeepsDescriptorsHoldsNobodyUp(t *testing.T) {
 			until(src, 2, "1000")
 			src.Close()
 			closesWithout(t, h, endHelpers)
+			book.await(t, "connector stopped", "exit status 0") // asking was enough
 		})
 	}
 }

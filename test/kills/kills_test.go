@@ -7,9 +7,12 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/nervix-go/nervix/test/nodes"
 )
@@ -55,6 +58,7 @@ func TestKillsUnderLoad(t *testing.T) {
 			r.killHost(false)
 		}
 	}
+	r.killHostAtAFullDisk()
 	i := r.session.Finish("feed")
 	nodes.Eventually(t, "the position is at the end", func() bool { return r.session.Ingestor("feed").Position.Line == int64(r.lines) })
 	if i.Rejected != 0 {
@@ -156,6 +160,28 @@ func (r *rampage) killConnector() {
 	content := nodes.ReadFile(r.t, r.output())
 	read(r.t, content).holds(r.t, r.seen)
 	nodes.Eventually(r.t, "the host starts another connector", func() bool { return r.restarts() > before })
+}
+
+// killHostAtAFullDisk kills while the sink has rows that it cannot write: a moment that kills at random seldom meet.
+func (r *rampage) killHostAtAFullDisk() {
+	r.t.Helper()
+	r.session.Finish("feed")
+	r.session.Do("STOP")
+	r.session.Do("START") // whatever was killed last, a connector runs
+	r.session.Finish("feed")
+	for _, pid := range nodes.ConnectorsOf(r.host.PID()) {
+		if err := unix.Prlimit(pid, unix.RLIMIT_FSIZE, &unix.Rlimit{}, nil); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	r.grow()
+	nodes.Eventually(r.t, "the emitter fails", func() bool {
+		var seen struct{ Detail string }
+		r.session.Describe("EMITTER out", &seen)
+		return strings.Contains(seen.Detail, "too large")
+	})
+	time.Sleep(200 * time.Millisecond) // for a wrong position to become durable; a right one needs no time
+	r.killHost(true)
 }
 
 func (r *rampage) restarts() uint64 {
