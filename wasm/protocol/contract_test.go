@@ -134,6 +134,10 @@ func bindCases(t *testing.T) []bindCase {
 		{"no generated batch", func(o *nervix_wasm.OutputEnvelopeT) { o.GeneratedArrowIpcBatch = []byte{} }, cols, "has 0 columns"},
 		{"unused generated column", func(o *nervix_wasm.OutputEnvelopeT) { o.Outputs[1].Columns[1] = column(protocol.Uninitialized, 0) }, cols, "generated column 1 is not used"},
 		{"fewer rows than generated", func(o *nervix_wasm.OutputEnvelopeT) { alarms(o).Acks.Rows = alarms(o).Acks.Rows[:2] }, cols, "generated column 0 has 3 rows, but the routed output has 2 rows"},
+		{"more rows than generated", func(o *nervix_wasm.OutputEnvelopeT) {
+			o.GeneratedArrowIpcBatch = stream(t, []arrow.Field{scoreField, marksField}, 2)
+		}, cols, "generated column 0 has 2 rows, but the routed output has 3 rows"},
+		{"uninitialized index", func(o *nervix_wasm.OutputEnvelopeT) { alarms(o).Columns[2].ColumnIndex = 1 }, fault.WasmMessage, "uninitialized"},
 		{"generated type", score(arrow.Field{Type: arrow.PrimitiveTypes.Int32}), cols, "generated column 0 does not have the exact type of field score"},
 		{"generated nullability", score(arrow.Field{Type: arrow.PrimitiveTypes.Int64, Nullable: true}), cols, "exact type"},
 		{"generated element nullability", marks(arrow.Field{Type: arrow.ListOf(arrow.PrimitiveTypes.Float32), Nullable: true}), cols, "exact type"},

@@ -88,7 +88,8 @@ func TestStartFunctions(t *testing.T) {
 		{"start that burns", start(forever), fault.WasmFuel},
 		{"start that traps", start("unreachable"), fault.WasmTrap},
 		{"start that recurses", start("call $begin"), fault.WasmTrap},
-		{"start that grows", start("(drop (memory.grow (i32.const 100)))"), fault.WasmMemory},
+		{"start that grows to the ceiling", start("(drop (memory.grow (i32.const 14)))"), ""},
+		{"start that grows past it", start("(drop (memory.grow (i32.const 15)))"), fault.WasmMemory},
 		{"initialize that burns", reactor(forever), fault.WasmFuel},
 		{"initialize that traps", reactor("unreachable"), fault.WasmTrap},
 		{"start within the budget", start(spin(100)), ""},
@@ -110,6 +111,8 @@ func TestStartFunctions(t *testing.T) {
 			default:
 				if f := want(w, err, c.code); f.Stage != "instantiation" {
 					w.Errorf("%s: stage %q", c.name, f.Stage)
+				} else if c.code == fault.WasmMemory && !strings.Contains(f.Error(), "MAX MEMORY 1048576: it has 2 pages of 64 KiB and asked for 17") {
+					w.Errorf("%s: %v", c.name, f)
 				}
 			}
 		}

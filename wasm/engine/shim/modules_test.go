@@ -54,6 +54,9 @@ func TestRefusedFiles(t *testing.T) {
 	w.refused("version 2", append([]byte("\x00asm\x02\x00\x00\x00"), good[8:]...), fault.WasmModule, "version 2")
 	w.refused("too large", append(slices.Clone(good), make([]byte, 100_000)...), fault.WasmModule, "more than the limit of 100000")
 	w.refused("huge section", append(slices.Clone(good), 0, 0xff, 0xff, 0xff, 0xff, 0x0f), fault.WasmModule, "larger than what is left")
+	for _, name := range []string{`"wasi_snapshot_preview1" "fd_write"`, `"env" "nervix_wall_time"`, `"host" "nervix_domain_time_nanos"`} {
+		w.refused(name, wasm(t, watguest.Guest{Imports: "(import " + name + " (func (result i64)))"}), fault.WasmImport, "the host does not provide")
+	}
 	for n := range good {
 		if m, err := w.Acquire(context.Background(), good[:n]); err == nil {
 			if good[n] != 0 { // a custom section at the end may be missing
