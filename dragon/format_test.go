@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -15,25 +16,33 @@ import (
 	"github.com/nervix-go/nervix/host/wire"
 )
 
-// readAnotherFormat is a child whose log gets an entry of an earlier version.
+// readAnotherFormat is a child whose log gets an entry of another version.
 func readAnotherFormat() {
 	l, err := dragon.Open(dragon.Config{
 		Dir: os.Getenv("NERVIX_TEST_DIR"), Cluster: "c", Node: 7, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 	must(err)
+	format, err := strconv.ParseUint(os.Getenv("NERVIX_TEST_FORMAT"), 10, 32)
+	must(err)
 	ctx := context.Background()
 	must(l.WaitLeader(ctx))
 	_, _ = l.Propose(ctx, wire.EncodeControlCommand(&wire.ControlCommand{
-		Format: 1, Body: &wire.ControlBody{Type: wire.ControlBodyConclude, Value: &wire.ControlConclude{}},
+		Format: uint32(format), Body: &wire.ControlBody{Type: wire.ControlBodyConclude, Value: &wire.ControlConclude{}},
 	}))
 	os.Exit(0)
 }
 
-// TestAFolderOfAnotherFormatIsRefused lets a process meet a command of an earlier format: it ends with one reason that says so.
+// TestAFolderOfAnotherFormatIsRefused lets a process meet a command of an earlier or a later format: it ends with one reason that says so.
 func TestAFolderOfAnotherFormatIsRefused(t *testing.T) {
 	// req: G-014 half: control data; the node's own store is host/state's
+	for _, format := range []string{"1", "4"} {
+		t.Run(format, func(t *testing.T) { refusesFormat(t, format) })
+	}
+}
+
+func refusesFormat(t *testing.T, format string) {
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), childVar+"=format", "NERVIX_TEST_DIR="+t.TempDir())
+	cmd.Env = append(os.Environ(), childVar+"=format", "NERVIX_TEST_DIR="+t.TempDir(), "NERVIX_TEST_FORMAT="+format)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	_ = cmd.Run()
@@ -46,7 +55,7 @@ func TestAFolderOfAnotherFormatIsRefused(t *testing.T) {
 			reasons++
 		}
 	}
-	if reasons != 1 || !strings.Contains(stderr.String(), "code=control.format") || !strings.Contains(stderr.String(), "format 1; this version reads 2 to 3; open the data folder with the version that wrote it") {
+	if reasons != 1 || !strings.Contains(stderr.String(), "code=control.format") || !strings.Contains(stderr.String(), "format "+format+"; this version reads 2 to 3; open the data folder with the version that wrote it") {
 		t.Errorf("%d reasons, want one that names the formats:\n%s", reasons, stderr.String())
 	}
 }

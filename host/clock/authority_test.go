@@ -54,9 +54,15 @@ func TestDomainsSpreadOverVoters(t *testing.T) {
 		for n := range voters {
 			c = append(c, Authority{ident.Node(n + 1), 1})
 		}
+		reversed := slices.Clone(c)
+		slices.Reverse(reversed)
 		owned := map[Authority]int{}
 		for i := range 100 * voters {
-			a, _ := Select(ident.Domain(fmt.Sprintf("domain%d", i)), c)
+			d := ident.Domain(fmt.Sprintf("domain%d", i))
+			a, _ := Select(d, c)
+			if b, _ := Select(d, reversed); a != b {
+				t.Fatalf("%s goes to %s or %s by the order of the voters", d, a, b)
+			}
 			owned[a]++
 		}
 		for _, a := range c {
@@ -103,6 +109,9 @@ func TestReconcileKeepsWhoIsEligible(t *testing.T) {
 			}
 		case !commit || next != Fence{Revision: l.Fence.Revision + 1, Authority: chosen}:
 			t.Fatalf("%v, %v after %v with %v", next, commit, l.Fence, c)
+		}
+		if revoked := Stop(l).Fence; revoked != (Fence{Revision: l.Fence.Revision + 1}) {
+			t.Fatalf("STOP leaves %v after %v", revoked, l.Fence)
 		}
 		for _, idle := range []Lifecycle{{}, Stop(l), {Domain: "d", Running: true, Generation: 1}} {
 			if f, commit := Reconcile(idle, c); commit || f != idle.Fence {

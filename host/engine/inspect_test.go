@@ -43,7 +43,7 @@ func TestInspectRunningAndStopped(t *testing.T) {
 		}
 		n.show("DESCRIBE RELAY outs WHERE (bed = 'a')", "\nexists\n")
 		n.show("DESCRIBE RELAY outs WHERE (bed = 'b')", "\ndoes not exist\n") // dropped by the junction
-		n.show("DESCRIBE RELAY ins WHERE (bed = 'b')", "\nexists\n")
+		n.show("DESCRIBE RELAY ins WHERE (bed = 'b')", "\nexists\n", "physical_node="+self.String(), "buffered=0 capacity=2 branches=2")
 		n.show("DESCRIBE RELAY ins WHERE (bed = 'b') FORMAT JSON", `"exists":true`)
 		n.show("DESCRIBE INGESTOR probes", "status: blocked", "unresolved: 1", "line=2")
 		n.show("DESCRIBE JUNCTION watch", "ins", "outs")

@@ -62,6 +62,7 @@ func TestGenerationsFollowTheirEventsThroughSnapshots(t *testing.T) {
 		{"a reset, twice", func() { r := w.reset("a"); w.want(r, ""); w.want(r, "") }, "2 1 true false 1 false"},
 		{"a rival", func() { w.want(w.reset("b"), fault.DomainBusy); complete() }, "2 1 false false 1 false"},
 		{"a sibling", func() { attempt(); w.want(w.reset("b"), ""); complete() }, "2 3 false true 2 false"},
+		{"limits after resets", func() { w.put() }, "2 3 false true 2 false"},
 		{"schemas, and a reset planned before", func() { r := w.reset(""); w.put(registry.Renewal{Processor: "watch"}); w.do(r) }, "2 3 false false 2 true"},
 		{"all", func() { w.want(w.reset(""), "") }, "4 4 true false 2 false"},
 		{"module", func() { w.put(registry.Renewal{Processor: "watch", Rebound: true}) }, "5 5 false false 0 true"},

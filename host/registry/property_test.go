@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -102,6 +103,9 @@ func TestTransactionsMoveLegally(t *testing.T) {
 		registry.TransactionOpen:       {registry.TransactionCommitting, registry.TransactionReverted, registry.TransactionExpired},
 		registry.TransactionCommitting: {registry.TransactionCommitted, registry.TransactionFailed},
 	}
+	w := newWorld(t, registry.DefaultLimits())
+	id := ident.NewReference(w.state.Now.UnixMilli(), [10]byte{0: 1, 9: 0xff})
+	everyMove(t, legal, later(t, w.state, 0, registry.Command{Reference: id, Domain: "d", Body: &registry.BeginTransaction{}}), id)
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, milli: epoch, state: registry.NewState()}
 		for i := range rapid.IntRange(10, 80).Draw(t, "length") {
@@ -138,6 +142,39 @@ func TestTransactionsMoveLegally(t *testing.T) {
 			g.state = next
 		}
 	})
+}
+
+// later applies a command some time after the last one.
+func later(t *testing.T, s *registry.State, by time.Duration, c registry.Command) *registry.State {
+	t.Helper()
+	c.UTC, c.User = vtime.UTCFromNS(s.Now.NS()+int64(by)), "a"
+	next, _, err := registry.Apply(s, s.Revision+1, &c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return next
+}
+
+// everyMove tries each move from each state that a transaction can reach; random commands seldom get past OPEN.
+func everyMove(t *testing.T, legal map[registry.TransactionState][]registry.TransactionState, s *registry.State, id ident.Reference) {
+	from, _ := s.Transaction(id)
+	wait := s.Limits.Idle
+	if from.State.Finished() {
+		wait = s.Limits.Tombstone - 1
+	}
+	for to := registry.TransactionState(1); to <= 6; to++ {
+		next := later(t, s, wait, registry.Command{Body: &registry.SetTransactionState{Transaction: id, To: to}})
+		want := from.State
+		if slices.Contains(legal[from.State], to) {
+			want = to
+		}
+		if got, kept := next.Transaction(id); !kept || got.State != want {
+			t.Fatalf("from %s to %s: %+v, want %s", from.State, to, got, want)
+		}
+		if want != from.State {
+			everyMove(t, legal, next, id)
+		}
+	}
 }
 
 func checkMove(t *rapid.T, legal map[registry.TransactionState][]registry.TransactionState, before, after *registry.Transaction) {

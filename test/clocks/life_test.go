@@ -53,6 +53,8 @@ func followersSeeALife(t *testing.T, w *world) {
 	if got := entry(t, s, "life"); *got.PeriodNS != 20_000_000 || *got.SkewNS != 5_000_000 || got.Pace != "PACED" || got.Status != "RUNNING" || got.StartVersion != 4 {
 		t.Errorf("%+v", got)
 	}
+	s.Do("STOP;\nSTART AT NOW TIME RATE 2;\n")
+	each("ticks of the fifth generation", ticked(5, 1))
 	s.Do("STOP;\nDROP DOMAIN life;\n")
 	mappings := map[uint64]event{}
 	for _, f := range all {
@@ -76,7 +78,7 @@ func followersSeeALife(t *testing.T, w *world) {
 	for generation, want := range map[uint64]struct {
 		start int64
 		rate  float64
-	}{1: {1_325_376_000_250_000_000, 2.5}, 3: {-1, 3}, 4: {mappings[4].startedAt, 1}} {
+	}{1: {1_325_376_000_250_000_000, 2.5}, 3: {-1, 3}, 4: {mappings[4].startedAt, 1}, 5: {mappings[5].startedAt, 2}} {
 		if got := mappings[generation]; got.logicalStart != want.start || got.rate != want.rate || got.period != 20_000_000 || got.skew != 5_000_000 {
 			t.Errorf("generation %d: %+v", generation, got)
 		}
