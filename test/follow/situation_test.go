@@ -53,7 +53,7 @@ func playAll(t *testing.T, situations []situation) {
 		for j, path := range strings.Fields(c.paths) {
 			t.Run(c.name+"/dev "+path, func(t *testing.T) {
 				t.Parallel()
-				domain, s := fmt.Sprintf("d%d_%d", i, j), n.Dial()
+				domain, s := fmt.Sprintf("d%d_%d", i, j), n.DialFor(t)
 				root := filepath.Join(top, domain)
 				must(t, os.Mkdir(root, 0o700))
 				text := strings.ReplaceAll(c.graph(root, path), " watch;", " "+domain+";")

@@ -55,14 +55,20 @@ type Session struct {
 // Dial opens a session that ends with the test.
 func (n *Node) Dial() *Session {
 	n.t.Helper()
+	return n.DialFor(n.t)
+}
+
+// DialFor is Dial for a subtest that shares the node: the session fails that test, and ends with it.
+func (n *Node) DialFor(t testing.TB) *Session {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	c, err := client.Dial(ctx, n.Config())
 	if err != nil {
-		n.t.Fatalf("dial: %v\n%s", err, n.Log())
+		t.Fatalf("dial: %v\n%s", err, n.Log())
 	}
-	n.t.Cleanup(func() { _ = c.Close() })
-	return &Session{t: n.t, Client: c}
+	t.Cleanup(func() { _ = c.Close() })
+	return &Session{t: t, Client: c}
 }
 
 // Use chooses the domain of later statements.
