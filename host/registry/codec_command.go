@@ -84,7 +84,7 @@ func (r *reader) body(b *wire.ControlBody) Body {
 	case *wire.ControlBootstrap:
 		return &Bootstrap{Cluster: v.Cluster, Limits: r.limits(v.Limits), Users: each(v.Users, r.user)}
 	case *wire.ControlNodeStarted:
-		return &NodeStarted{Node{ident.Node(v.Node), ident.Incarnation(v.Incarnation), v.Logical, v.Session}}
+		return &NodeStarted{Node{ID: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Logical: v.Logical, Session: v.Session}}
 	case *wire.ControlCreateDomain:
 		return &CreateDomain{
 			Name: ident.Name(v.Name), Text: v.Text, Grammar: v.Grammar, Pace: Pace(v.Pace), Placement: Placement(v.Placement),

@@ -147,7 +147,7 @@ func (r *reader) state(w *wire.ControlSnapshot) *State {
 	s.fenceMilli, s.sweptMinute, s.Limits = w.FenceMs, w.SweptMinute, r.limits(w.Limits)
 	s.forgotten = r.forgotten(w.ForgottenMs)
 	for _, n := range w.Nodes {
-		s.Nodes[ident.Node(n.Node)] = Node{ident.Node(n.Node), ident.Incarnation(n.Incarnation), n.Logical, n.Session}
+		s.Nodes[ident.Node(n.Node)] = Node{ID: ident.Node(n.Node), Incarnation: ident.Incarnation(n.Incarnation), Logical: n.Logical, Session: n.Session}
 	}
 	for _, d := range w.Domains {
 		s.Domains[ident.Name(d.Name)] = r.domain(d)

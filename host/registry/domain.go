@@ -117,7 +117,9 @@ type Domain struct {
 	// Committing is the transaction that holds the mutation fence; zero when none does.
 	Committing  ident.Reference
 	Definitions map[Key]*Definition
-	Schedule    map[Key]ident.Node
+	Ownership   Ownership
+	// Schedule places each runtime node; all of them are on the owner.
+	Schedule map[Key]ident.Node
 	// Replicas are the nodes beside the scheduled one that hold the state of a runtime node; no entry for none.
 	Replicas map[Key][]ident.Node
 	// Resources are the versions beside the definitions of kind RESOURCE: one entry for each, created and dropped with it.

@@ -16,7 +16,21 @@ type Node struct {
 	Incarnation ident.Incarnation
 	Logical     string // `n<id>.node`; the transport resolves it
 	Session     string // where clients reach it
+	Link        string // where other nodes reach it; empty without a link
+	Role        Role
+	// Cordoned keeps domains from coming here until it is undone, Terminating until this incarnation ends.
+	Cordoned, Terminating bool
 }
+
+// Role is the part of a node in the log. The numbers are stored.
+type Role uint8
+
+// The roles.
+const (
+	Voter   Role = 0
+	Learner Role = 1
+	Joining Role = 2 // has used its invite and not started yet
+)
 
 // User is somebody who may log in. PHC is the argon2id hash text; the password is nowhere.
 type User struct {

@@ -10,6 +10,8 @@ func Catalogue() []Entry {
 		languageCodes(),
 		modelCodes(),
 		controlCodes(),
+		clusterCodes(),
+		linkCodes(),
 		clockCodes(),
 		timekeeperCodes(),
 		relayCodes(),

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fault
+
+// Codes of host/cluster: membership, ownership, replicated state.
+const (
+	ClusterInvite    Code = "cluster.invite"
+	ClusterNodeAlive Code = "cluster.node_alive"
+)
+
+// clusterCodes is the part of the catalogue that belongs to host/cluster.
+func clusterCodes() []Entry {
+	return []Entry{
+		{ClusterInvite, ClassUser, RetryNever, "The invite is used, expired, forged or of another cluster.", "get another one with INVITE NODE"},
+		{ClusterNodeAlive, ClassUser, RetryNever, "A node that runs cannot be dropped.", "DRAIN it, end its process, then drop it"},
+	}
+}
