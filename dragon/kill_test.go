@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 const base = int64(1_700_000_000_000)
@@ -60,7 +61,7 @@ func defineForever() {
 	for n := next; ; n++ {
 		fmt.Println("try", n)
 		d := l.State().Domains["d"]
-		res, err := l.Propose(ctx, registry.EncodeCommand(command(n, &registry.MutateModels{
+		res, err := l.Propose(ctx, stored.EncodeCommand(command(n, &registry.MutateModels{
 			Domain: "d", Base: d.Model, Puts: []registry.Put{{Key: schema(n), Text: "CREATE SCHEMA x;", Grammar: 1}},
 		})))
 		must(err)
@@ -79,7 +80,7 @@ func setUp(ctx context.Context, l *dragon.Log) {
 		&registry.Bootstrap{Cluster: "c", Limits: registry.DefaultLimits()},
 		&registry.CreateDomain{Name: "d", Text: "CREATE UNPACED DOMAIN d;", Grammar: 1, Pace: registry.Unpaced, Placement: registry.PlacementNeutral},
 	} {
-		_, err := l.Propose(ctx, registry.EncodeCommand(command(1_000_000+n, b)))
+		_, err := l.Propose(ctx, stored.EncodeCommand(command(1_000_000+n, b)))
 		must(err)
 	}
 }

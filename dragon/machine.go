@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // machine is the replicated state machine: registry.Apply behind Dragonboat's interface. Dragonboat calls Update and RecoverFromSnapshot
@@ -36,13 +37,13 @@ func newMachine(fatal func(string, error)) *machine {
 func (m *machine) Update(entries []statemachine.Entry) ([]statemachine.Entry, error) {
 	state := m.state.Load()
 	for i, e := range entries {
-		next, res, err := registry.ApplyBytes(state, ident.Revision(e.Index), e.Cmd)
+		next, res, err := stored.Apply(state, ident.Revision(e.Index), e.Cmd)
 		if err != nil {
 			m.fatal("a committed entry cannot be applied", err)
 			return nil, err
 		}
 		state = next
-		entries[i].Result = statemachine.Result{Value: uint64(res.Verdict), Data: registry.EncodeResult(res)}
+		entries[i].Result = statemachine.Result{Value: uint64(res.Verdict), Data: stored.EncodeResult(res)}
 	}
 	m.publish(state)
 	return entries, nil
@@ -81,7 +82,7 @@ func (m *machine) PrepareSnapshot() (any, error) { return m.state.Load(), nil }
 
 // SaveSnapshot writes the pinned revision.
 func (m *machine) SaveSnapshot(pinned any, w io.Writer, _ statemachine.ISnapshotFileCollection, _ <-chan struct{}) error {
-	_, err := w.Write(registry.EncodeSnapshot(pinned.(*registry.State)))
+	_, err := w.Write(stored.EncodeSnapshot(pinned.(*registry.State)))
 	return err
 }
 
@@ -91,7 +92,7 @@ func (m *machine) RecoverFromSnapshot(r io.Reader, _ []statemachine.SnapshotFile
 	if err != nil {
 		return err
 	}
-	state, err := registry.DecodeSnapshot(b)
+	state, err := stored.DecodeSnapshot(b)
 	if err != nil {
 		m.fatal("the snapshot of the control plane cannot be read", err)
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 func open(t *testing.T, dir, cluster string) *dragon.Log {
@@ -41,7 +42,7 @@ func config(dir, cluster string) dragon.Config {
 func define(t *testing.T, l *dragon.Log, from, to int) {
 	t.Helper()
 	for n := from; n < to; n++ {
-		res, err := l.Propose(t.Context(), registry.EncodeCommand(command(n, &registry.MutateModels{
+		res, err := l.Propose(t.Context(), stored.EncodeCommand(command(n, &registry.MutateModels{
 			Domain: "d", Base: l.State().Domains["d"].Model, Puts: []registry.Put{{Key: schema(n), Text: "CREATE SCHEMA x;", Grammar: 1}},
 		})))
 		if err != nil || res.Outcome.Failed() {
@@ -55,7 +56,7 @@ func TestStateSurvivesSnapshotsAndRestarts(t *testing.T) {
 	l := open(t, dir, "c")
 	setUp(t.Context(), l)
 	define(t, l, 0, 180)
-	want := registry.EncodeSnapshot(l.State())
+	want := stored.EncodeSnapshot(l.State())
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +67,7 @@ func TestStateSurvivesSnapshotsAndRestarts(t *testing.T) {
 		t.Errorf("a closed log answers %v", err)
 	}
 	l = open(t, dir, "c")
-	if string(registry.EncodeSnapshot(l.State())) != string(want) {
+	if string(stored.EncodeSnapshot(l.State())) != string(want) {
 		t.Error("the state after a restart differs")
 	}
 	define(t, l, 180, 185)
@@ -179,7 +180,7 @@ func TestCancelledProposalIsUncertainOrUnavailable(t *testing.T) {
 	setUp(t.Context(), l)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := l.Propose(ctx, registry.EncodeCommand(command(1, &registry.Conclude{})))
+	_, err := l.Propose(ctx, stored.EncodeCommand(command(1, &registry.Conclude{})))
 	if code := fault.CodeOf(err); code != fault.ControlUncertain && code != fault.ControlUnavailable {
 		t.Fatalf("got %v", err)
 	}
@@ -203,7 +204,7 @@ func TestASlowAnswerIsAwaited(t *testing.T) {
 	})()
 	ctx, stop := osclock.WithTimeout(t.Context(), time.Minute)
 	defer stop()
-	res, err := l.Propose(ctx, registry.EncodeCommand(command(1, &registry.Conclude{})))
+	res, err := l.Propose(ctx, stored.EncodeCommand(command(1, &registry.Conclude{})))
 	if err != nil || res.Verdict != registry.Applied || res.Revision != before+1 {
 		t.Fatalf("after revision %d: %+v, %v", before, res, err)
 	}

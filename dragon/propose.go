@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // Propose stores an entry and gives the result of applying it. ctx bounds the wait only; without a deadline it waits for as long as the log
@@ -34,7 +35,7 @@ func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error
 		res, err := l.host.SyncPropose(try, session, entry)
 		cancel()
 		if err == nil {
-			return registry.DecodeResult(res.Data)
+			return stored.DecodeResult(res.Data)
 		}
 		again, stored := judge(err)
 		sent, patience = sent || stored, grown(patience, err)

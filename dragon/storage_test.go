@@ -15,6 +15,7 @@ import (
 
 	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // fillTheDisk is a child whose files may not grow beyond a limit, which fails writes as a full disk does.
@@ -29,7 +30,7 @@ func fillTheDisk() {
 	setUp(ctx, l)
 	must(syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: 300 << 10, Max: 300 << 10}))
 	for n := range 1000 {
-		_, err := l.Propose(ctx, registry.EncodeCommand(command(n, &registry.MutateModels{
+		_, err := l.Propose(ctx, stored.EncodeCommand(command(n, &registry.MutateModels{
 			Domain: "d", Base: l.State().Domains["d"].Model,
 			Puts: []registry.Put{{Key: schema(n), Text: strings.Repeat("x", 16<<10), Grammar: 1}},
 		})))

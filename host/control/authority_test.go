@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // paced opens a Control with settable candidates and a running paced domain d.
@@ -224,7 +225,7 @@ func TestStaleReconciliationHasNoEffect(t *testing.T) {
 	s.elect(self(2, 1))
 	s.wait(func(st *registry.State) bool { return st.Domains["d"].Fence.Authority == self(2, 1) })
 	now := s.fence()
-	res, err := s.log.Propose(t.Context(), registry.EncodeCommand(&registry.Command{Body: old}))
+	res, err := s.log.Propose(t.Context(), stored.EncodeCommand(&registry.Command{Body: old}))
 	if err != nil || res.Verdict != registry.Stale || res.Outcome.Failed() || s.fence() != now {
 		t.Errorf("%+v, %v; the fence is %+v", res, err, s.fence())
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // GrammarVersion is stored with every text; it grows when the grammar reads an old text differently.
@@ -207,8 +208,8 @@ func newReference() ident.Reference {
 // propose completes and stores a command. The entry is decoded before it is proposed, because a replica halts on one it cannot read.
 func (c *Control) propose(ctx context.Context, cmd *registry.Command) (registry.Result, error) {
 	cmd.UTC = osclock.UTC()
-	entry := registry.EncodeCommand(cmd)
-	if _, err := registry.DecodeCommand(entry); err != nil {
+	entry := stored.EncodeCommand(cmd)
+	if _, err := stored.DecodeCommand(entry); err != nil {
 		return registry.Result{}, fault.New(fault.ControlCorrupt, "control.propose", ident.Ref{}, "the command cannot be stored", err)
 	}
 	return c.cfg.Log.Propose(ctx, entry)

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // world opens a Control with a domain d.
@@ -164,25 +165,25 @@ func TestRepetitionsJoinOneExecution(t *testing.T) {
 func TestPasswordsAreNowhere(t *testing.T) {
 	s := world(t)
 	var mu sync.Mutex
-	var stored [][]byte
+	var written [][]byte
 	s.log.Judge(func(c *registry.Command) memlog.Fault {
 		mu.Lock()
 		defer mu.Unlock()
-		stored = append(stored, registry.EncodeCommand(c))
+		written = append(written, stored.EncodeCommand(c))
 		return memlog.None
 	})
 	out := s.must(t, control.Request{User: "ann", Text: "CREATE USER bob WITH PASSWORD 'hunter2'"})
 	s.must(t, control.Request{User: "ann", Text: "ALTER USER bob WITH PASSWORD 'hunter2'"})
-	stored = append(stored, registry.EncodeSnapshot(s.log.State()), []byte(out.Text))
-	for _, b := range stored {
+	written = append(written, stored.EncodeSnapshot(s.log.State()), []byte(out.Text))
+	for _, b := range written {
 		if bytes.Contains(b, []byte("hunter2")) {
-			t.Error("a password is stored")
+			t.Error("a password is written")
 		}
 	}
-	if len(stored) != 4 || !slices.Equal(s.node.hashed, []string{"hunter2", "hunter2"}) {
-		t.Errorf("%d stored forms, %d hashes", len(stored), len(s.node.hashed))
+	if len(written) != 4 || !slices.Equal(s.node.hashed, []string{"hunter2", "hunter2"}) {
+		t.Errorf("%d written forms, %d hashes", len(written), len(s.node.hashed))
 	}
-	// The same reference with another password is the same command: a digest of a password must not be stored.
+	// The same reference with another password is the same command: a digest of a password must not be written.
 	again := control.Request{User: "ann", Text: "CREATE USER eve WITH PASSWORD 'one'", Reference: ident.NewReference(osclock.UTC().UnixMilli(), [10]byte{9: 1})}
 	s.must(t, again)
 	again.Text = "CREATE USER eve WITH PASSWORD 'two'"
@@ -210,7 +211,7 @@ func TestAClockThatIsSetBackWhileTheNodeRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := world(t)
 		ahead := &registry.Command{UTC: vtime.UTCFromNS(osclock.UTC().NS() + int64(2*time.Hour)), Body: &registry.Conclude{}}
-		if _, err := s.log.Propose(t.Context(), registry.EncodeCommand(ahead)); err != nil {
+		if _, err := s.log.Propose(t.Context(), stored.EncodeCommand(ahead)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)

@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // module makes resource m with a completed version.
@@ -173,7 +174,7 @@ func (m *meddler) Schedule(st *registry.State, d ident.Domain, nodes []registry.
 	if !m.done {
 		m.done = true
 		put := registry.Put{Key: registry.Key{Kind: ident.KindSchema, Name: "other"}, Text: "CREATE SCHEMA other (x I64);", Grammar: 1}
-		_, err := m.log.Propose(context.Background(), registry.EncodeCommand(&registry.Command{
+		_, err := m.log.Propose(context.Background(), stored.EncodeCommand(&registry.Command{
 			Body: &registry.MutateModels{Domain: d, Base: st.Domains[d].Model, Puts: []registry.Put{put}},
 		}))
 		if err != nil {

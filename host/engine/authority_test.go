@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // divided is the log as a node sees it that may be cut off from the others: it learns nothing until it is joined again, and then only the newest state.
@@ -124,7 +125,7 @@ func (m *member) back() {
 // elsewhere proposes an entry as another node of the cluster does. It gives whether the entry was accepted.
 func (m *member) elsewhere(b registry.Body) bool {
 	m.t.Helper()
-	res, err := m.log.Propose(context.Background(), registry.EncodeCommand(&registry.Command{UTC: vtime.UTCFromNS(time.Now().UnixNano()), Body: b}))
+	res, err := m.log.Propose(context.Background(), stored.EncodeCommand(&registry.Command{UTC: vtime.UTCFromNS(time.Now().UnixNano()), Body: b}))
 	m.must(err)
 	return res.Verdict == registry.Applied
 }

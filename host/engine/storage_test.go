@@ -17,6 +17,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // A domain stands still at three places with rows in each of them: a sink that does not answer, both relays, and an ingestor with more rows than these
@@ -31,7 +32,7 @@ func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 			src.Size = 1
 			n.define(short)
 			n.must(n.startDomain(false))
-			replicated := registry.EncodeSnapshot(n.state)
+			replicated := stored.EncodeSnapshot(n.state)
 			for i := range rows {
 				src.Add(item(fmt.Sprint(marker, i%2), i+100))
 				pass(time.Millisecond)
@@ -45,7 +46,7 @@ func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 			if rows > 20 && (x.relays["ins"].Observe().Depth != 2 || x.relays["ins"].Observe().Waiting == 0 || x.relays["outs"].Observe().Depth != 2) {
 				t.Fatalf("%+v\n%+v", x.relays["ins"].Observe(), x.relays["outs"].Observe())
 			}
-			if !bytes.Equal(registry.EncodeSnapshot(n.state), replicated) {
+			if !bytes.Equal(stored.EncodeSnapshot(n.state), replicated) {
 				t.Error("rows changed the replicated state")
 			}
 			n.scan("", marker)

@@ -32,23 +32,8 @@ func Apply(s *State, at ident.Revision, c *Command) (*State, Result, error) {
 	return next, res, nil
 }
 
-// ApplyBytes decodes an entry and applies it.
-func ApplyBytes(s *State, at ident.Revision, entry []byte) (*State, Result, error) {
-	c, err := DecodeCommand(entry)
-	if err != nil {
-		return s, Result{}, err
-	}
-	return Apply(s, at, c)
-}
-
 func corrupt(detail string) error {
 	return fault.New(fault.ControlCorrupt, "registry.Apply", ident.Ref{}, detail, nil)
-}
-
-// otherFormat is stored data of another version, which is not damaged.
-func otherFormat(detail string) error {
-	const advice = "; open the data folder with the version that wrote it, or begin with an empty one"
-	return fault.New(fault.ControlFormat, "registry.Apply", ident.Ref{}, detail+advice, nil)
 }
 
 // settleReference answers commands whose reference decides everything.

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // TestClocksMoveLegally watches the clock of every domain over random commands: each step is one of START, STOP, a reconciliation or nothing, and
@@ -84,16 +85,16 @@ func checkClock(t *rapid.T, before, after clock.Lifecycle, c *registry.Command, 
 
 // TestOtherFormatsAreRefusedByName reads what an earlier version wrote.
 func TestOtherFormatsAreRefusedByName(t *testing.T) {
-	entry := registry.EncodeCommand(&registry.Command{UTC: vtime.UTCFromNS(1), Body: &registry.Stop{Domain: "d", Generation: 0x0101}})
+	entry := stored.EncodeCommand(&registry.Command{UTC: vtime.UTCFromNS(1), Body: &registry.Stop{Domain: "d", Generation: 0x0101}})
 	old := bytes.Replace(entry, []byte{byte(registry.CommandFormat), 0, 0, 0}, []byte{1, 0, 0, 0}, 1)
-	if _, err := registry.DecodeCommand(old); fault.CodeOf(err) != fault.ControlFormat {
+	if _, err := stored.DecodeCommand(old); fault.CodeOf(err) != fault.ControlFormat {
 		t.Errorf("a command of format 1: %v", err)
 	}
-	snapshot := registry.EncodeSnapshot(registry.NewState())
+	snapshot := stored.EncodeSnapshot(registry.NewState())
 	for at, what := range map[int]string{4: "format", 8: "mark"} {
 		old := bytes.Clone(snapshot)
 		old[at] ^= 3
-		if _, err := registry.DecodeSnapshot(old); fault.CodeOf(err) != fault.ControlFormat {
+		if _, err := stored.DecodeSnapshot(old); fault.CodeOf(err) != fault.ControlFormat {
 			t.Errorf("a snapshot with another %s: %v", what, err)
 		}
 	}

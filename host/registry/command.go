@@ -22,8 +22,8 @@ type Command struct {
 	Step      *Step
 	Concludes *Conclusion // settled together with the effect
 	Body      Body
-	// olderFormat is the format of an entry that an earlier version stored, whose rules apply to it; zero is CommandFormat.
-	olderFormat uint32
+	// OlderFormat is the format of an entry that an earlier version stored, whose rules apply to it; zero is CommandFormat.
+	OlderFormat uint32
 }
 
 // Step ties an effect to the progress of a committing transaction; both become durable in one write.

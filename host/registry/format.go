@@ -27,6 +27,3 @@ const (
 	// recoveriesKept is how many recovery attempts of a processor are remembered one by one.
 	recoveriesKept = 128
 )
-
-// snapshotMarks has, for each format that is read, what stands in bytes 8 to 16 of a snapshot.
-var snapshotMarks = map[uint16]uint64{format2: format2Mark, SnapshotFormat: 0}

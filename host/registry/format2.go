@@ -6,9 +6,7 @@ import "github.com/nervix-go/nervix/host/kernel/ident"
 
 // Format 2 is what version 10f396b wrote. This file holds the rules in which it differs from later formats, and never changes.
 const (
-	format2 = 2
-	// format2Mark stands in the header of its snapshots: a hash of that version's constants, the number of its command bodies among them.
-	format2Mark          = 0xb082063f41a5bed4
+	format2              = 2
 	format2ValidityMilli = 15 * 60_000
 )
 

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
@@ -42,7 +43,7 @@ func format2(t *testing.T) (all []history) {
 
 func restore(t *testing.T, snapshot []byte) *registry.State {
 	t.Helper()
-	s, err := registry.DecodeSnapshot(snapshot)
+	s, err := stored.DecodeSnapshot(snapshot)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,14 +54,14 @@ func TestFormat2ReplaysAsReleased(t *testing.T) {
 	for n, h := range format2(t) {
 		state := registry.NewState()
 		for i, entry := range h.Entries {
-			next, got, err := registry.ApplyBytes(state, ident.Revision(i+1), entry)
-			want, _ := registry.DecodeResult(h.Results[i])
-			if err != nil || !bytes.Equal(registry.EncodeResult(got), registry.EncodeResult(want)) {
+			next, got, err := stored.Apply(state, ident.Revision(i+1), entry)
+			want, _ := stored.DecodeResult(h.Results[i])
+			if err != nil || !bytes.Equal(stored.EncodeResult(got), stored.EncodeResult(want)) {
 				t.Fatalf("history %d, entry %d: %+v, %v; the release answered %+v", n, i+1, got, err, want)
 			}
 			state = next
 		}
-		if !bytes.Equal(registry.EncodeSnapshot(state.AsFormat2()), registry.EncodeSnapshot(restore(t, h.Snapshot))) {
+		if !bytes.Equal(stored.EncodeSnapshot(state.AsFormat2()), stored.EncodeSnapshot(restore(t, h.Snapshot))) {
 			t.Errorf("history %d leads to another state than its snapshot", n)
 		}
 	}
@@ -71,7 +72,7 @@ func TestOneMoreBodyRefusesNoSnapshot(t *testing.T) {
 	state := restore(t, format2(t)[1].Snapshot)
 	w := &world{t: t, state: state, milli: state.Now.UnixMilli() + time.Hour.Milliseconds()}
 	w.want(&registry.ObserveClock{}, "")
-	written := registry.EncodeSnapshot(w.state)
+	written := stored.EncodeSnapshot(w.state)
 	if want := "NVXS\x03" + strings.Repeat("\x00", 11); string(written[:16]) != want {
 		t.Errorf("the header is %q, want %q", written[:16], want)
 	}
@@ -83,13 +84,13 @@ func TestDataOfALaterVersionIsNotCalledDamaged(t *testing.T) {
 		"format": {Format: registry.CommandFormat + 1, Body: &wire.ControlBody{Type: wire.ControlBodyConclude, Value: &wire.ControlConclude{}}},
 		"body":   {Format: registry.CommandFormat, Body: &wire.ControlBody{Type: 200}},
 	} {
-		if _, err := registry.DecodeCommand(wire.EncodeControlCommand(c)); fault.CodeOf(err) != fault.ControlFormat {
+		if _, err := stored.DecodeCommand(wire.EncodeControlCommand(c)); fault.CodeOf(err) != fault.ControlFormat {
 			t.Errorf("a later %s: %v", name, err)
 		}
 	}
-	snapshot := registry.EncodeSnapshot(registry.NewState())
+	snapshot := stored.EncodeSnapshot(registry.NewState())
 	snapshot[4]++
-	if _, err := registry.DecodeSnapshot(snapshot); fault.CodeOf(err) != fault.ControlFormat {
+	if _, err := stored.DecodeSnapshot(snapshot); fault.CodeOf(err) != fault.ControlFormat {
 		t.Errorf("a later snapshot: %v", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // sample builds a state and the entries that led to it.
@@ -22,7 +23,7 @@ func sample(seed int) (*registry.State, [][]byte) {
 		s := &sampled{}
 		for i := range 60 {
 			c := g.first(i)
-			s.entries = append(s.entries, registry.EncodeCommand(c))
+			s.entries = append(s.entries, stored.EncodeCommand(c))
 			next, _, err := registry.Apply(g.state, ident.Revision(i+1), c)
 			if err != nil {
 				t.Fatal(err)
@@ -47,14 +48,14 @@ func FuzzCommand(f *testing.F) {
 	}
 	state, _ := sample(2)
 	f.Fuzz(func(t *testing.T, entry []byte) {
-		c, err := registry.DecodeCommand(entry)
+		c, err := stored.DecodeCommand(entry)
 		if err != nil {
 			if code := fault.CodeOf(err); code != fault.ControlCorrupt && code != fault.ControlFormat && code != fault.WireInvalid {
 				t.Fatalf("an error without a proper code: %v", err)
 			}
 			return
 		}
-		again, err := registry.DecodeCommand(registry.EncodeCommand(c))
+		again, err := stored.DecodeCommand(stored.EncodeCommand(c))
 		if err != nil {
 			t.Fatalf("what was read cannot be written and read: %v", err)
 		}
@@ -66,7 +67,7 @@ func FuzzCommand(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !bytes.Equal(registry.EncodeSnapshot(one), registry.EncodeSnapshot(two)) {
+		if !bytes.Equal(stored.EncodeSnapshot(one), stored.EncodeSnapshot(two)) {
 			t.Fatal("one entry, two effects")
 		}
 	})
@@ -76,7 +77,7 @@ func FuzzCommand(f *testing.F) {
 func FuzzSnapshot(f *testing.F) {
 	for seed := range 3 {
 		state, _ := sample(seed)
-		b := registry.EncodeSnapshot(state)
+		b := stored.EncodeSnapshot(state)
 		f.Add(b[24:len(b)-8], true)
 		f.Add(b, false)
 	}
@@ -84,22 +85,22 @@ func FuzzSnapshot(f *testing.F) {
 		if framed {
 			b = frame(b)
 		}
-		s, err := registry.DecodeSnapshot(b)
+		s, err := stored.DecodeSnapshot(b)
 		if err != nil {
 			return
 		}
-		again, err := registry.DecodeSnapshot(registry.EncodeSnapshot(s))
+		again, err := stored.DecodeSnapshot(stored.EncodeSnapshot(s))
 		if err != nil {
 			t.Fatalf("what was read cannot be written and read: %v", err)
 		}
-		if !bytes.Equal(registry.EncodeSnapshot(s), registry.EncodeSnapshot(again)) {
+		if !bytes.Equal(stored.EncodeSnapshot(s), stored.EncodeSnapshot(again)) {
 			t.Fatal("the canonical form is not stable")
 		}
 	})
 }
 
 func frame(body []byte) []byte {
-	empty := registry.EncodeSnapshot(registry.NewState())
+	empty := stored.EncodeSnapshot(registry.NewState())
 	b := append([]byte{}, empty[:16]...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(body)))
 	b = append(b, body...)
@@ -109,14 +110,14 @@ func frame(body []byte) []byte {
 // TestDamagedSnapshotIsRefused flips every byte of a snapshot, one at a time, and cuts it everywhere.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
 	state, _ := sample(1)
-	good := registry.EncodeSnapshot(state)
+	good := stored.EncodeSnapshot(state)
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 0x40
-		if _, err := registry.DecodeSnapshot(bad); err == nil {
+		if _, err := stored.DecodeSnapshot(bad); err == nil {
 			t.Fatalf("a flipped bit in byte %d went unnoticed", i)
 		}
-		if _, err := registry.DecodeSnapshot(good[:i]); err == nil {
+		if _, err := stored.DecodeSnapshot(good[:i]); err == nil {
 			t.Fatalf("a snapshot cut to %d bytes was accepted", i)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 var watchKey = registry.Key{Kind: ident.KindWASM, Name: "watch"}
@@ -72,10 +73,10 @@ func TestGenerationsFollowTheirEventsThroughSnapshots(t *testing.T) {
 			w.put()
 		}, "1 1 false false 0 true"},
 	} {
-		before, stored := w.state, registry.EncodeSnapshot(w.state)
+		before, written := w.state, stored.EncodeSnapshot(w.state)
 		step.do()
-		restored := restore(t, registry.EncodeSnapshot(w.state))
-		if !bytes.Equal(stored, registry.EncodeSnapshot(before)) || !reflect.DeepEqual(restored.Domains, w.state.Domains) {
+		restored := restore(t, stored.EncodeSnapshot(w.state))
+		if !bytes.Equal(written, stored.EncodeSnapshot(before)) || !reflect.DeepEqual(restored.Domains, w.state.Domains) {
 			t.Errorf("%s: an earlier revision changed, or the snapshot lost something", step.event)
 		}
 		l := w.lifetimes()
@@ -93,7 +94,7 @@ func TestAnAttemptStaysSpentWhenItsRecordIsOmitted(t *testing.T) {
 			Branch: strings.TrimPrefix(strconv.Itoa(n), "0"), Generation: 1, Rejection: registry.RejectedEnvelope, Outcome: registry.RecoveryAttempted,
 		}}, "")
 	}
-	l := restore(t, registry.EncodeSnapshot(w.state)).Lifetimes("d", "watch")
+	l := restore(t, stored.EncodeSnapshot(w.state)).Lifetimes("d", "watch")
 	if len(l.Recoveries) != 128 || l.Attempts != 130 || !l.Spent("") {
 		t.Errorf("%d records of %d attempts; the first is spent: %v", len(l.Recoveries), l.Attempts, l.Spent(""))
 	}

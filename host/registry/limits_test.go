@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // world applies commands one after another at a settable time.
@@ -33,7 +34,7 @@ func (w *world) do(b registry.Body) (registry.Result, ident.Reference) {
 	index := w.state.Revision + 1
 	ref := ident.NewReference(w.milli, [10]byte{7: byte(index >> 16), 8: byte(index >> 8), 9: byte(index)})
 	c := &registry.Command{UTC: vtime.UTCFromNS(w.milli * 1e6), Reference: ref, User: "ann", Domain: "d", Body: b}
-	next, res, err := registry.ApplyBytes(w.state, index, registry.EncodeCommand(c))
+	next, res, err := stored.Apply(w.state, index, stored.EncodeCommand(c))
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -144,8 +145,8 @@ func TestReferencesAreBounded(t *testing.T) {
 	if w.state.Executions() != 65536 {
 		t.Fatalf("%d are kept", w.state.Executions())
 	}
-	snapshot := registry.EncodeSnapshot(w.state)
-	if _, err := registry.DecodeSnapshot(snapshot); err != nil {
+	snapshot := stored.EncodeSnapshot(w.state)
+	if _, err := stored.DecodeSnapshot(snapshot); err != nil {
 		t.Fatalf("a full state does not load: %v", err)
 	}
 	w.milli += (16 * time.Minute).Milliseconds()

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 var times = cmpopts.EquateComparable(vtime.UTC{}, vtime.Logical{})
@@ -25,20 +26,20 @@ func TestReplicasAgree(t *testing.T) {
 	// req: G-013
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, milli: epoch, state: registry.NewState()}
-		plain, stored, restored := registry.NewState(), registry.NewState(), registry.NewState()
+		plain, written, restored := registry.NewState(), registry.NewState(), registry.NewState()
 		for i := range rapid.IntRange(1, 60).Draw(t, "length") {
 			c, at := g.first(i), ident.Revision(i+1)
-			before := registry.EncodeSnapshot(plain)
-			entry := registry.EncodeCommand(c)
+			before := stored.EncodeSnapshot(plain)
+			entry := stored.EncodeCommand(c)
 			next, want, err := registry.Apply(plain, at, c)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !bytes.Equal(before, registry.EncodeSnapshot(plain)) {
+			if !bytes.Equal(before, stored.EncodeSnapshot(plain)) {
 				t.Fatalf("Apply changed its input by %T", c.Body)
 			}
-			for _, replica := range []**registry.State{&stored, &restored} {
-				after, got, err := registry.ApplyBytes(*replica, at, entry)
+			for _, replica := range []**registry.State{&written, &restored} {
+				after, got, err := stored.Apply(*replica, at, entry)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -49,12 +50,12 @@ func TestReplicasAgree(t *testing.T) {
 			}
 			plain, g.state = next, next
 			if i%5 == 4 {
-				if restored, err = registry.DecodeSnapshot(registry.EncodeSnapshot(restored)); err != nil {
+				if restored, err = stored.DecodeSnapshot(stored.EncodeSnapshot(restored)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			snapshot := registry.EncodeSnapshot(plain)
-			if !bytes.Equal(snapshot, registry.EncodeSnapshot(stored)) || !bytes.Equal(snapshot, registry.EncodeSnapshot(restored)) {
+			snapshot := stored.EncodeSnapshot(plain)
+			if !bytes.Equal(snapshot, stored.EncodeSnapshot(written)) || !bytes.Equal(snapshot, stored.EncodeSnapshot(restored)) {
 				t.Fatalf("states differ after %T", c.Body)
 			}
 		}
@@ -77,7 +78,7 @@ func TestFormsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, milli: epoch, state: registry.NewState()}
 		c := g.command()
-		back, err := registry.DecodeCommand(registry.EncodeCommand(c))
+		back, err := stored.DecodeCommand(stored.EncodeCommand(c))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +86,7 @@ func TestFormsRoundTrip(t *testing.T) {
 			t.Fatal(diff)
 		}
 		res := registry.Result{Verdict: registry.Refused, Revision: 7, Outcome: g.outcome()}
-		again, err := registry.DecodeResult(registry.EncodeResult(res))
+		again, err := stored.DecodeResult(stored.EncodeResult(res))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // TestVersionsAreNeverReusedOrLost watches the versions of every resource over random commands.
@@ -113,9 +114,9 @@ func TestAFullStateOfVersionsLoads(t *testing.T) {
 		}
 	}
 	w.want(&registry.AdmitVersion{Domain: "d", Resource: "m6", Upload: ident.NewReference(epoch, [10]byte{1: 1}), Node: 1}, fault.ResourceVersions)
-	snapshot := registry.EncodeSnapshot(w.state)
+	snapshot := stored.EncodeSnapshot(w.state)
 	t.Logf("%d bytes", len(snapshot))
-	if _, err := registry.DecodeSnapshot(snapshot); err != nil {
+	if _, err := stored.DecodeSnapshot(snapshot); err != nil {
 		t.Fatalf("a full state does not load: %v", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // advance sets the time to the command's, forward or back, and once a minute of carried time drops what is past its retention.
 func (s *State) advance(c *Command) *State {
-	if c.olderFormat == format2 {
+	if c.OlderFormat == format2 {
 		return s.advanceFormat2(c)
 	}
 	next := *s

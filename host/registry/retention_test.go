@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 func (w *world) pass(d time.Duration) { w.milli += d.Milliseconds() }
@@ -37,12 +38,12 @@ func TestAClockThatRanAhead(t *testing.T) {
 		}
 		w.pass(time.Hour)
 		w.want(&registry.Conclude{}, "")
-		w.state, w.milli = restore(t, registry.EncodeSnapshot(w.state)), epoch+1000
+		w.state, w.milli = restore(t, stored.EncodeSnapshot(w.state)), epoch+1000
 		w.want(&registry.Conclude{}, "")
 		for _, r := range append(during, before) {
 			w.wantExpired(r)
 		}
-		if size := len(registry.EncodeSnapshot(w.state)); size > 70<<10 {
+		if size := len(stored.EncodeSnapshot(w.state)); size > 70<<10 {
 			t.Errorf("%d dropped outcomes leave a snapshot of %d bytes", commands, size)
 		}
 		w.milli = during[commands-1].UnixMilli() - 500 // the right time arrives among the commands of the wrong one
@@ -107,7 +108,7 @@ func TestNoSettingOfTheClockRunsACommandTwice(t *testing.T) {
 	if len(ran) < 4096/13 {
 		t.Fatalf("only %d of the sample ran", len(ran))
 	}
-	w.state = restore(t, registry.EncodeSnapshot(w.state))
+	w.state = restore(t, stored.EncodeSnapshot(w.state))
 	w.wantNoneAgain(ran)
 }
 
@@ -116,7 +117,7 @@ func TestCommandsInALogOfFormat2DoNotRunAgain(t *testing.T) {
 		w := &world{t: t, state: registry.NewState()}
 		var ran []ident.Reference
 		for i, entry := range h.Entries {
-			c, err := registry.DecodeCommand(entry)
+			c, err := stored.DecodeCommand(entry)
 			if err != nil {
 				t.Fatal(err)
 			}

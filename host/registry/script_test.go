@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // epoch is the time at which scripts begin.
@@ -54,7 +55,7 @@ func (s *script) run(d *datadriven.TestData) string {
 		s.milli += step.Milliseconds()
 		return "ok"
 	case "cycle":
-		loaded, err := registry.DecodeSnapshot(registry.EncodeSnapshot(s.state))
+		loaded, err := stored.DecodeSnapshot(stored.EncodeSnapshot(s.state))
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -68,20 +69,20 @@ func (s *script) run(d *datadriven.TestData) string {
 
 func (s *script) apply(c *registry.Command) string {
 	s.index++
-	entry := registry.EncodeCommand(c)
+	entry := stored.EncodeCommand(c)
 	next, res, err := registry.Apply(s.state, s.index, c)
 	if err != nil {
 		return err.Error()
 	}
-	replica, again, err := registry.ApplyBytes(s.replica, s.index, entry)
+	replica, again, err := stored.Apply(s.replica, s.index, entry)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if string(registry.EncodeResult(res)) != string(registry.EncodeResult(again)) {
+	if string(stored.EncodeResult(res)) != string(stored.EncodeResult(again)) {
 		s.t.Fatalf("replicas answer differently:\n%+v\n%+v", res, again)
 	}
 	s.state, s.replica = next, replica
-	if string(registry.EncodeSnapshot(next)) != string(registry.EncodeSnapshot(replica)) {
+	if string(stored.EncodeSnapshot(next)) != string(stored.EncodeSnapshot(replica)) {
 		s.t.Fatal("replicas differ")
 	}
 	text := res.Verdict.String()

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 // Fault is what happens to one proposal.
@@ -55,7 +56,7 @@ func (l *Log) Judge(f func(*registry.Command) Fault) {
 
 // Propose applies the entry at once.
 func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error) {
-	cmd, err := registry.DecodeCommand(entry)
+	cmd, err := stored.DecodeCommand(entry)
 	if err != nil {
 		return registry.Result{}, err
 	}
@@ -97,7 +98,7 @@ func (l *Log) apply(cmd *registry.Command) (registry.Result, error) {
 	for _, f := range l.mu.watchers {
 		f(next)
 	}
-	return registry.DecodeResult(registry.EncodeResult(res))
+	return stored.DecodeResult(stored.EncodeResult(res))
 }
 
 // State is the newest state.

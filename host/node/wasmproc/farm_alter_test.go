@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 func TestAlterKeepsTheState(t *testing.T) {
@@ -240,7 +241,7 @@ func TestAnInstanceOfAnEndedLifetimeSavesNothing(t *testing.T) {
 	// req: W-155 half: generations; owners do not change
 	onFarm(t, func(f *farm) {
 		f.flow("a a.slow", "a1")
-		_, err := f.log.Propose(f.t.Context(), registry.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: &registry.PublishReset{
+		_, err := f.log.Propose(f.t.Context(), stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: &registry.PublishReset{
 			Domain: "farm", Processor: "watch", Epoch: f.lifetimes().Epoch(),
 			Reset: registry.Reset{Reference: "elsewhere", Scope: registry.ScopeAll, Reason: registry.ReasonGuest, Generation: 2},
 		}}))

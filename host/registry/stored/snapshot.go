@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package registry
+package stored
 
 import (
 	"encoding/binary"
@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
@@ -23,28 +24,32 @@ const (
 	snapshotTrail  = 8
 )
 
+// snapshotMarks has, for each format that is read, what stands in bytes 8 to 16 of a snapshot. That of format 2 is a hash of the constants of
+// the version that wrote it.
+var snapshotMarks = map[uint16]uint64{2: 0xb082063f41a5bed4, registry.SnapshotFormat: 0}
+
 // EncodeSnapshot gives the stored form of a state. Equal states give equal bytes.
-func EncodeSnapshot(s *State) []byte {
+func EncodeSnapshot(s *registry.State) []byte {
 	body := wire.EncodeControlSnapshot(packState(s))
 	b := make([]byte, 0, snapshotHeader+len(body)+snapshotTrail)
 	b = append(b, snapshotMagic...)
-	b = binary.LittleEndian.AppendUint16(b, SnapshotFormat)
+	b = binary.LittleEndian.AppendUint16(b, registry.SnapshotFormat)
 	b = binary.LittleEndian.AppendUint16(b, 0)
-	b = binary.LittleEndian.AppendUint64(b, snapshotMarks[SnapshotFormat])
+	b = binary.LittleEndian.AppendUint64(b, snapshotMarks[registry.SnapshotFormat])
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(body)))
 	b = append(b, body...)
 	return binary.LittleEndian.AppendUint64(b, xxh3.Hash(b))
 }
 
 // DecodeSnapshot reads it back. Every defect is an error that says what is wrong; there is no partial state (G-014).
-func DecodeSnapshot(b []byte) (*State, error) {
+func DecodeSnapshot(b []byte) (*registry.State, error) {
 	if len(b) < snapshotHeader+snapshotTrail || string(b[:4]) != snapshotMagic {
 		return nil, corrupt("this is no snapshot of the control plane")
 	}
 	format := binary.LittleEndian.Uint16(b[4:])
 	mark, read := snapshotMarks[format]
 	if !read {
-		return nil, otherFormat(fmt.Sprintf("a snapshot of format %d; this version reads %d to %d", format, format2, SnapshotFormat))
+		return nil, otherFormat(fmt.Sprintf("a snapshot of format %d; this version reads %d to %d", format, oldestFormat, registry.SnapshotFormat))
 	}
 	if binary.LittleEndian.Uint64(b[8:]) != mark {
 		return nil, otherFormat(fmt.Sprintf("a snapshot of format %d that no released version wrote", format))
@@ -68,9 +73,10 @@ func DecodeSnapshot(b []byte) (*State, error) {
 	return s, nil
 }
 
-func packState(s *State) *wire.ControlSnapshot {
+func packState(s *registry.State) *wire.ControlSnapshot {
+	ledger := s.Ledger()
 	w := &wire.ControlSnapshot{
-		Cluster: s.Cluster, Revision: uint64(s.Revision), NowNs: s.Now.NS(), FenceMs: s.fenceMilli, SweptMinute: s.sweptMinute,
+		Cluster: s.Cluster, Revision: uint64(s.Revision), NowNs: s.Now.NS(), FenceMs: ledger.FenceMilli, SweptMinute: ledger.SweptMinute,
 		Limits: packLimits(s.Limits),
 	}
 	for _, id := range s.NodeIDs() {
@@ -85,16 +91,11 @@ func packState(s *State) *wire.ControlSnapshot {
 	for _, name := range slices.Sorted(maps.Keys(s.Users)) {
 		w.Users = append(w.Users, packUser(s.Users[name]))
 	}
-	executions := slices.SortedFunc(s.executions.all, func(a, b *Execution) int { return compareReferences(a.Reference, b.Reference) })
-	w.Executions = each(executions, packExecution)
-	w.Transactions = each(s.Transactions(), packTransaction)
-	for _, one := range s.forgotten {
-		w.ForgottenMs = append(w.ForgottenMs, one.first, one.last)
-	}
+	w.Executions, w.Transactions, w.ForgottenMs = each(ledger.Executions, packExecution), each(ledger.Transactions, packTransaction), ledger.Forgotten
 	return w
 }
 
-func packDomain(d *Domain) *wire.ControlStoredDomain {
+func packDomain(d *registry.Domain) *wire.ControlStoredDomain {
 	w := &wire.ControlStoredDomain{
 		Name: string(d.Name), Text: d.Text, Grammar: d.Grammar, Pace: wire.ControlPace(d.Pace), Placement: wire.ControlPlacement(d.Placement),
 		Status: wire.ControlStatus(d.Status), Generation: uint64(d.Generation), PositionEpoch: d.PositionEpoch, Model: uint64(d.Model),
@@ -109,45 +110,44 @@ func packDomain(d *Domain) *wire.ControlStoredDomain {
 			Created: uint64(def.Created), Changed: uint64(def.Changed),
 		})
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(d.Schedule), CompareKeys) {
-		w.Schedule = append(w.Schedule, packAssignment(Assignment{k, d.Schedule[k], d.Replicas[k]}))
+	for _, k := range slices.SortedFunc(maps.Keys(d.Schedule), registry.CompareKeys) {
+		w.Schedule = append(w.Schedule, packAssignment(registry.Assignment{Key: k, Node: d.Schedule[k], Replicas: d.Replicas[k]}))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Resources)) {
 		w.Resources = append(w.Resources, packResource(d.Resources[name]))
 	}
-	for _, name := range slices.Sorted(maps.Keys(d.lifetimes)) {
-		w.Lifetimes = append(w.Lifetimes, packLifetimes(name, d.lifetimes[name]))
+	for _, name := range d.Renewed() {
+		w.Lifetimes = append(w.Lifetimes, packLifetimes(name, d.Lifetimes(name)))
 	}
 	return w
 }
 
-func packExecution(e *Execution) *wire.ControlStoredExecution {
+func packExecution(e *registry.Execution) *wire.ControlStoredExecution {
 	return &wire.ControlStoredExecution{
 		Reference: packReference(e.Reference), Owner: string(e.Owner), Domain: string(e.Domain), Digest: packDigest(e.Digest),
 		Revision: uint64(e.Revision), Pending: e.Pending, Outcome: packOutcome(e.Outcome),
 	}
 }
 
-func packTransaction(t *Transaction) *wire.ControlStoredTransaction {
+func packTransaction(t *registry.Transaction) *wire.ControlStoredTransaction {
 	w := &wire.ControlStoredTransaction{
 		Id: packReference(t.ID), Owner: string(t.Owner), Domain: string(t.Domain), DomainCreated: uint64(t.DomainCreated),
 		State: wire.ControlTransactionState(t.State), Count: t.Count, SourceBytes: t.SourceBytes, Progress: t.Progress,
 		Commit: packReference(t.Commit), FailedOperation: t.FailedOperation, BeganNs: t.Began.NS(), ActiveNs: t.Active.NS(),
 		FinishedNs: t.Finished.NS(), Failure: packOutcome(t.Failure), Frozen: each(t.Frozen, packFrozen),
 	}
-	w.Statements = each(t.Statements, func(s Statement) *wire.ControlStoredStatement {
+	w.Statements = each(t.Statements, func(s registry.Statement) *wire.ControlStoredStatement {
 		return &wire.ControlStoredStatement{Text: s.Text, Grammar: s.Grammar}
 	})
 	return w
 }
 
-func (r *reader) state(w *wire.ControlSnapshot) *State {
-	s := NewState()
+func (r *reader) state(w *wire.ControlSnapshot) *registry.State {
+	s := registry.NewState()
 	s.Cluster, s.Revision, s.Now = w.Cluster, ident.Revision(w.Revision), vtime.UTCFromNS(w.NowNs)
-	s.fenceMilli, s.sweptMinute, s.Limits = w.FenceMs, w.SweptMinute, r.limits(w.Limits)
-	s.forgotten = r.forgotten(w.ForgottenMs)
+	s.Limits = r.limits(w.Limits)
 	for _, n := range w.Nodes {
-		s.Nodes[ident.Node(n.Node)] = Node{ID: ident.Node(n.Node), Incarnation: ident.Incarnation(n.Incarnation), Logical: n.Logical, Session: n.Session}
+		s.Nodes[ident.Node(n.Node)] = registry.Node{ID: ident.Node(n.Node), Incarnation: ident.Incarnation(n.Incarnation), Logical: n.Logical, Session: n.Session}
 	}
 	for _, d := range w.Domains {
 		s.Domains[ident.Name(d.Name)] = r.domain(d)
@@ -155,49 +155,42 @@ func (r *reader) state(w *wire.ControlSnapshot) *State {
 	for _, u := range w.Users {
 		s.Users[ident.Name(u.Name)] = r.user(u)
 	}
-	for _, e := range w.Executions {
-		s.executions.load(r.given(e.Reference), r.execution(e))
-	}
-	for _, t := range w.Transactions {
-		loaded := r.transaction(t)
-		if !loaded.State.Finished() {
-			s.openCount++
-			s.openBytes += loaded.SourceBytes
-		}
-		s.transactions.load(loaded.ID, loaded)
-	}
+	s.RestoreLedger(registry.Ledger{
+		Executions: each(w.Executions, r.execution), Transactions: each(w.Transactions, r.transaction), Forgotten: r.forgotten(w.ForgottenMs),
+		FenceMilli: w.FenceMs, SweptMinute: w.SweptMinute,
+	})
 	return s
 }
 
-func (r *reader) forgotten(ends []int64) (f forgotten) {
+func (r *reader) forgotten(ends []int64) []int64 {
 	before := int64(-1)
 	for pair := range slices.Chunk(ends, 2) {
 		if len(pair) != 2 || pair[0] <= before || pair[1] < pair[0] {
 			r.fail("the times of dropped outcomes are no ascending spans")
 			return nil
 		}
-		f, before = append(f, span{pair[0], pair[1]}), pair[1]
+		before = pair[1]
 	}
-	return f
+	return ends
 }
 
-func (r *reader) domain(w *wire.ControlStoredDomain) *Domain {
-	d := &Domain{
-		Name: ident.Name(w.Name), Text: w.Text, Grammar: w.Grammar, Pace: Pace(w.Pace), Placement: Placement(w.Placement),
-		Status: Status(w.Status), Generation: ident.Generation(w.Generation), PositionEpoch: w.PositionEpoch, Model: ident.Revision(w.Model),
+func (r *reader) domain(w *wire.ControlStoredDomain) *registry.Domain {
+	d := &registry.Domain{
+		Name: ident.Name(w.Name), Text: w.Text, Grammar: w.Grammar, Pace: registry.Pace(w.Pace), Placement: registry.Placement(w.Placement),
+		Status: registry.Status(w.Status), Generation: ident.Generation(w.Generation), PositionEpoch: w.PositionEpoch, Model: ident.Revision(w.Model),
 		Created: ident.Revision(w.Created), Committing: r.reference(w.Committing),
-		Definitions: make(map[Key]*Definition, len(w.Definitions)), Schedule: make(map[Key]ident.Node, len(w.Schedule)),
-		Resources: make(map[ident.Name]*Resource, len(w.Resources)), Pacing: clock.Pace{Period: w.PeriodNs, Skew: w.SkewNs},
-		Replicas: map[Key][]ident.Node{}, lifetimes: map[ident.Name]*Lifetimes{},
-		Mapping: r.mapping(w.WallStartedAtNs, w.LogicalStartNs, w.Rate),
-		Fence:   clock.Fence{Revision: w.Fence, Authority: authority(w.AuthorityNode, w.AuthorityIncarnation)},
+		Definitions: make(map[registry.Key]*registry.Definition, len(w.Definitions)), Schedule: make(map[registry.Key]ident.Node, len(w.Schedule)),
+		Resources: make(map[ident.Name]*registry.Resource, len(w.Resources)), Pacing: clock.Pace{Period: w.PeriodNs, Skew: w.SkewNs},
+		Replicas: map[registry.Key][]ident.Node{},
+		Mapping:  r.mapping(w.WallStartedAtNs, w.LogicalStartNs, w.Rate),
+		Fence:    clock.Fence{Revision: w.Fence, Authority: authority(w.AuthorityNode, w.AuthorityIncarnation)},
 	}
-	if d.Status == Running && d.Pace == Paced && d.Mapping.Rate == 0 {
+	if d.Status == registry.Running && d.Pace == registry.Paced && d.Mapping.Rate == 0 {
 		r.fail("the paced domain %s runs without a mapping", w.Name)
 	}
 	for _, def := range w.Definitions {
 		k := r.key(def.Key)
-		d.Definitions[k] = &Definition{
+		d.Definitions[k] = &registry.Definition{
 			Key: k, Text: def.Text, Grammar: def.Grammar, Dependencies: r.keys(def.Dependencies),
 			Created: ident.Revision(def.Created), Changed: ident.Revision(def.Changed),
 		}
@@ -207,28 +200,30 @@ func (r *reader) domain(w *wire.ControlStoredDomain) *Domain {
 		if _, defined := d.Definitions[one.Key]; !defined {
 			r.fail("the schedule of domain %s places an object that is not defined", w.Name)
 		}
-		d.place(one)
+		d.RestoreAssignment(one)
 	}
 	r.resources(d, w.Resources)
 	r.lifetimes(d, w.Lifetimes)
 	return d
 }
 
-func (r *reader) execution(w *wire.ControlStoredExecution) *Execution {
-	return &Execution{
+func (r *reader) execution(w *wire.ControlStoredExecution) *registry.Execution {
+	return &registry.Execution{
 		Reference: r.given(w.Reference), Owner: ident.Name(w.Owner), Domain: ident.Name(w.Domain), Digest: r.digest(w.Digest),
 		Revision: ident.Revision(w.Revision), Pending: w.Pending, Outcome: r.outcome(w.Outcome),
 	}
 }
 
-func (r *reader) transaction(w *wire.ControlStoredTransaction) *Transaction {
-	t := &Transaction{
+func (r *reader) transaction(w *wire.ControlStoredTransaction) *registry.Transaction {
+	t := &registry.Transaction{
 		ID: r.given(w.Id), Owner: ident.Name(w.Owner), Domain: ident.Name(w.Domain), DomainCreated: ident.Revision(w.DomainCreated),
-		State: TransactionState(w.State), Count: w.Count, SourceBytes: w.SourceBytes, Progress: w.Progress, Commit: r.reference(w.Commit),
+		State: registry.TransactionState(w.State), Count: w.Count, SourceBytes: w.SourceBytes, Progress: w.Progress, Commit: r.reference(w.Commit),
 		FailedOperation: w.FailedOperation, Failure: r.outcome(w.Failure), Began: vtime.UTCFromNS(w.BeganNs), Active: vtime.UTCFromNS(w.ActiveNs),
 		Finished: vtime.UTCFromNS(w.FinishedNs), Frozen: each(w.Frozen, r.frozen),
 	}
-	t.Statements = each(w.Statements, func(s *wire.ControlStoredStatement) Statement { return Statement{s.Text, s.Grammar} })
+	t.Statements = each(w.Statements, func(s *wire.ControlStoredStatement) registry.Statement {
+		return registry.Statement{Text: s.Text, Grammar: s.Grammar}
+	})
 	if !t.State.Finished() && int(t.Count) != len(t.Statements) || t.Progress > t.Count {
 		r.fail("transaction %s has %d statements and counts %d", t.ID, len(t.Statements), t.Count)
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package registry
+package stored
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
@@ -40,7 +41,7 @@ func (r *reader) given(b []byte) ident.Reference {
 	return out
 }
 
-func (r *reader) digest(b []byte) (out Digest) {
+func (r *reader) digest(b []byte) (out registry.Digest) {
 	switch len(b) {
 	case 0:
 	case len(out):
@@ -51,24 +52,24 @@ func (r *reader) digest(b []byte) (out Digest) {
 	return out
 }
 
-func (r *reader) key(k *wire.ControlKey) Key {
+func (r *reader) key(k *wire.ControlKey) registry.Key {
 	if kind := ident.Kind(k.Kind); kind >= ident.KindNode {
 		r.fail("object kind %d", k.Kind)
 	}
-	return Key{ident.Kind(k.Kind), ident.Name(k.Name)}
+	return registry.Key{Kind: ident.Kind(k.Kind), Name: ident.Name(k.Name)}
 }
 
-func (r *reader) keys(list []*wire.ControlKey) []Key { return each(list, r.key) }
+func (r *reader) keys(list []*wire.ControlKey) []registry.Key { return each(list, r.key) }
 
-func (r *reader) assignment(a *wire.ControlAssignment) Assignment {
-	return Assignment{r.key(a.Key), ident.Node(a.Node), each(a.Replicas, func(n uint64) ident.Node { return ident.Node(n) })}
+func (r *reader) assignment(a *wire.ControlAssignment) registry.Assignment {
+	return registry.Assignment{Key: r.key(a.Key), Node: ident.Node(a.Node), Replicas: each(a.Replicas, func(n uint64) ident.Node { return ident.Node(n) })}
 }
 
-func (r *reader) outcome(o *wire.ControlOutcome) Outcome {
+func (r *reader) outcome(o *wire.ControlOutcome) registry.Outcome {
 	if o == nil {
-		return Outcome{}
+		return registry.Outcome{}
 	}
-	return Outcome{
+	return registry.Outcome{
 		Code: fault.Code(o.Code), Text: o.Text, AlreadyExisted: o.AlreadyExisted, Transaction: r.reference(o.Transaction), Position: o.Position,
 		Diagnostics: each(o.Diagnostics, r.diagnostic), Data: o.Data,
 	}
@@ -103,17 +104,17 @@ func packReference(r ident.Reference) []byte {
 	return slices.Clone(r[:])
 }
 
-func packDigest(d Digest) []byte { return slices.Clone(d[:]) }
+func packDigest(d registry.Digest) []byte { return slices.Clone(d[:]) }
 
-func packKey(k Key) *wire.ControlKey {
+func packKey(k registry.Key) *wire.ControlKey {
 	return &wire.ControlKey{Kind: byte(k.Kind), Name: string(k.Name)}
 }
 
-func packAssignment(a Assignment) *wire.ControlAssignment {
+func packAssignment(a registry.Assignment) *wire.ControlAssignment {
 	return &wire.ControlAssignment{Key: packKey(a.Key), Node: uint64(a.Node), Replicas: each(a.Replicas, func(n ident.Node) uint64 { return uint64(n) })}
 }
 
-func packOutcome(o Outcome) *wire.ControlOutcome {
+func packOutcome(o registry.Outcome) *wire.ControlOutcome {
 	return &wire.ControlOutcome{
 		Code: string(o.Code), Text: o.Text, AlreadyExisted: o.AlreadyExisted, Transaction: packReference(o.Transaction), Position: o.Position,
 		Diagnostics: each(o.Diagnostics, packDiagnostic), Data: o.Data,
@@ -130,7 +131,7 @@ func packDiagnostic(d fault.Diagnostic) *wire.ControlDiagnostic {
 	}
 }
 
-func packLimits(l Limits) *wire.ControlLimits {
+func packLimits(l registry.Limits) *wire.ControlLimits {
 	return &wire.ControlLimits{
 		Statements: l.Statements, SourceBytes: l.SourceBytes, Open: l.Open, IdleNs: int64(l.Idle), TombstoneNs: int64(l.Tombstone),
 		References: l.References, OpenSourceBytes: l.OpenSourceBytes, DefinitionBytes: l.DefinitionBytes,
@@ -138,6 +139,6 @@ func packLimits(l Limits) *wire.ControlLimits {
 	}
 }
 
-func packUser(u User) *wire.ControlUser {
+func packUser(u registry.User) *wire.ControlUser {
 	return &wire.ControlUser{Name: string(u.Name), Phc: u.PHC}
 }

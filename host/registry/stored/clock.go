@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package registry
+package stored
 
 import (
 	"math"
@@ -8,6 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
@@ -30,22 +31,22 @@ func authority(node, incarnation uint64) clock.Authority {
 	return clock.Authority{Node: ident.Node(node), Incarnation: ident.Incarnation(incarnation)}
 }
 
-func (r *reader) opening(restart bool, wallNS, logicalNS int64, rate float64, node, incarnation uint64) Opening {
-	return Opening{RestartPositions: restart, Mapping: r.mapping(wallNS, logicalNS, rate), Authority: authority(node, incarnation)}
+func (r *reader) opening(restart bool, wallNS, logicalNS int64, rate float64, node, incarnation uint64) registry.Opening {
+	return registry.Opening{RestartPositions: restart, Mapping: r.mapping(wallNS, logicalNS, rate), Authority: authority(node, incarnation)}
 }
 
-func (r *reader) frozen(w *wire.ControlFrozen) Frozen {
-	f := Frozen{Operation: w.Operation, Resource: ident.Name(w.Resource), Version: w.Version}
+func (r *reader) frozen(w *wire.ControlFrozen) registry.Frozen {
+	f := registry.Frozen{Operation: w.Operation, Resource: ident.Name(w.Resource), Version: w.Version}
 	o := r.opening(w.RestartPositions, w.WallStartedAtNs, w.LogicalStartNs, w.Rate, w.AuthorityNode, w.AuthorityIncarnation)
 	if w.Start {
 		f.Start = &o
-	} else if o != (Opening{}) {
+	} else if o != (registry.Opening{}) {
 		r.fail("operation %d is no START and begins a generation", w.Operation)
 	}
 	return f
 }
 
-func packFrozen(f Frozen) *wire.ControlFrozen {
+func packFrozen(f registry.Frozen) *wire.ControlFrozen {
 	w := &wire.ControlFrozen{Operation: f.Operation, Resource: string(f.Resource), Version: f.Version}
 	if o := f.Start; o != nil {
 		w.Start, w.RestartPositions, w.Rate = true, o.RestartPositions, o.Mapping.Rate
@@ -55,15 +56,15 @@ func packFrozen(f Frozen) *wire.ControlFrozen {
 	return w
 }
 
-func (r *reader) reconcile(w *wire.ControlReconcileAuthority) *ReconcileAuthority {
-	return &ReconcileAuthority{
+func (r *reader) reconcile(w *wire.ControlReconcileAuthority) *registry.ReconcileAuthority {
+	return &registry.ReconcileAuthority{
 		Domain: ident.Name(w.Domain), Generation: ident.Generation(w.Generation),
 		Expected:  clock.Fence{Revision: w.ExpectedRevision, Authority: authority(w.ExpectedNode, w.ExpectedIncarnation)},
 		Authority: authority(w.AuthorityNode, w.AuthorityIncarnation),
 	}
 }
 
-func packReconcile(b *ReconcileAuthority) *wire.ControlReconcileAuthority {
+func packReconcile(b *registry.ReconcileAuthority) *wire.ControlReconcileAuthority {
 	return &wire.ControlReconcileAuthority{
 		Domain: string(b.Domain), Generation: uint64(b.Generation), ExpectedRevision: b.Expected.Revision,
 		ExpectedNode: uint64(b.Expected.Authority.Node), ExpectedIncarnation: uint64(b.Expected.Authority.Incarnation),

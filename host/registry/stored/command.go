@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package registry
+package stored
 
 import (
 	"cmp"
@@ -10,17 +10,18 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
 // EncodeCommand gives the log entry of a command (docs/formats/control.md).
-func EncodeCommand(c *Command) []byte {
+func EncodeCommand(c *registry.Command) []byte {
 	w := &wire.ControlCommand{
-		Format: cmp.Or(c.olderFormat, CommandFormat),
+		Format: cmp.Or(c.OlderFormat, registry.CommandFormat),
 		UtcNs:  c.UTC.NS(), Reference: packReference(c.Reference), User: string(c.User), Domain: string(c.Domain),
 		Text: c.Text, Data: c.Data, Pending: c.Pending, Body: packBody(c.Body),
 	}
-	if c.Digest != (Digest{}) {
+	if c.Digest != (registry.Digest{}) {
 		w.Digest = packDigest(c.Digest)
 	}
 	if c.Step != nil {
@@ -33,27 +34,27 @@ func EncodeCommand(c *Command) []byte {
 }
 
 // DecodeCommand reads a log entry. The error is `control.corrupt`, `control.format` or `wire.invalid`; a decoded command is safe to apply.
-func DecodeCommand(entry []byte) (*Command, error) {
+func DecodeCommand(entry []byte) (*registry.Command, error) {
 	w, err := wire.DecodeControlCommand(entry)
 	if err != nil {
 		return nil, err
 	}
-	if w.Format < format2 || w.Format > CommandFormat {
-		return nil, otherFormat(fmt.Sprintf("a command of format %d; this version reads %d to %d", w.Format, format2, CommandFormat))
+	if w.Format < oldestFormat || w.Format > registry.CommandFormat {
+		return nil, otherFormat(fmt.Sprintf("a command of format %d; this version reads %d to %d", w.Format, oldestFormat, registry.CommandFormat))
 	}
 	var r reader
-	c := &Command{
+	c := &registry.Command{
 		UTC: vtime.UTCFromNS(w.UtcNs), Reference: r.reference(w.Reference), User: ident.Name(w.User), Domain: ident.Name(w.Domain),
 		Digest: r.digest(w.Digest), Text: w.Text, Data: w.Data, Pending: w.Pending, Body: r.body(w.Body),
 	}
-	if w.Format != CommandFormat {
-		c.olderFormat = w.Format
+	if w.Format != registry.CommandFormat {
+		c.OlderFormat = w.Format
 	}
 	if w.Step != nil {
-		c.Step = &Step{r.given(w.Step.Transaction), w.Step.Through}
+		c.Step = &registry.Step{Transaction: r.given(w.Step.Transaction), Through: w.Step.Through}
 	}
 	if w.Concludes != nil {
-		c.Concludes = &Conclusion{r.given(w.Concludes.Reference), r.outcome(w.Concludes.Outcome)}
+		c.Concludes = &registry.Conclusion{Reference: r.given(w.Concludes.Reference), Outcome: r.outcome(w.Concludes.Outcome)}
 	}
 	if r.err != nil {
 		return nil, r.err
@@ -62,38 +63,38 @@ func DecodeCommand(entry []byte) (*Command, error) {
 }
 
 // EncodeResult gives the form in which a result travels to its proposer.
-func EncodeResult(res Result) []byte {
+func EncodeResult(res registry.Result) []byte {
 	return wire.EncodeControlResult(&wire.ControlResult{
 		Verdict: wire.ControlVerdict(res.Verdict), Revision: uint64(res.Revision), Pending: res.Pending, Outcome: packOutcome(res.Outcome),
 	})
 }
 
 // DecodeResult reads it back.
-func DecodeResult(b []byte) (Result, error) {
+func DecodeResult(b []byte) (registry.Result, error) {
 	w, err := wire.DecodeControlResult(b)
 	if err != nil {
-		return Result{}, err
+		return registry.Result{}, err
 	}
 	var r reader
-	res := Result{Verdict: Verdict(w.Verdict), Revision: ident.Revision(w.Revision), Pending: w.Pending, Outcome: r.outcome(w.Outcome)}
+	res := registry.Result{Verdict: registry.Verdict(w.Verdict), Revision: ident.Revision(w.Revision), Pending: w.Pending, Outcome: r.outcome(w.Outcome)}
 	return res, r.err
 }
 
-func (r *reader) body(b *wire.ControlBody) Body {
+func (r *reader) body(b *wire.ControlBody) registry.Body {
 	switch v := b.Value.(type) {
 	case *wire.ControlBootstrap:
-		return &Bootstrap{Cluster: v.Cluster, Limits: r.limits(v.Limits), Users: each(v.Users, r.user)}
+		return &registry.Bootstrap{Cluster: v.Cluster, Limits: r.limits(v.Limits), Users: each(v.Users, r.user)}
 	case *wire.ControlNodeStarted:
-		return &NodeStarted{Node{ID: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Logical: v.Logical, Session: v.Session}}
+		return &registry.NodeStarted{Node: registry.Node{ID: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Logical: v.Logical, Session: v.Session}}
 	case *wire.ControlCreateDomain:
-		return &CreateDomain{
-			Name: ident.Name(v.Name), Text: v.Text, Grammar: v.Grammar, Pace: Pace(v.Pace), Placement: Placement(v.Placement),
+		return &registry.CreateDomain{
+			Name: ident.Name(v.Name), Text: v.Text, Grammar: v.Grammar, Pace: registry.Pace(v.Pace), Placement: registry.Placement(v.Placement),
 			IfNotExists: v.IfNotExists, Pacing: clock.Pace{Period: v.PeriodNs, Skew: v.SkewNs},
 		}
 	case *wire.ControlDropDomain:
-		return &DropDomain{ident.Name(v.Name)}
+		return &registry.DropDomain{Name: ident.Name(v.Name)}
 	case *wire.ControlMutateModels:
-		return &MutateModels{
+		return &registry.MutateModels{
 			Domain: ident.Name(v.Domain), Base: ident.Revision(v.Base), Drops: r.keys(v.Drops), Puts: each(v.Puts, r.put),
 			Assign: each(v.Assign, r.assignment), Binds: each(v.Binds, r.binding), Renew: each(v.Renew, r.renewal),
 		}
@@ -101,24 +102,24 @@ func (r *reader) body(b *wire.ControlBody) Body {
 		o := r.opening(v.RestartPositions, v.WallStartedAtNs, v.LogicalStartNs, v.Rate, v.AuthorityNode, v.AuthorityIncarnation)
 		return o.Start(ident.Name(v.Domain), ident.Revision(v.Base), each(v.Assign, r.assignment))
 	case *wire.ControlStop:
-		return &Stop{ident.Name(v.Domain), ident.Generation(v.Generation)}
+		return &registry.Stop{Domain: ident.Name(v.Domain), Generation: ident.Generation(v.Generation)}
 	case *wire.ControlPutUser:
-		return &PutUser{User: r.user(v.User), Alter: v.Alter, IfNotExists: v.IfNotExists}
+		return &registry.PutUser{User: r.user(v.User), Alter: v.Alter, IfNotExists: v.IfNotExists}
 	case *wire.ControlDropUser:
-		return &DropUser{ident.Name(v.Name)}
+		return &registry.DropUser{Name: ident.Name(v.Name)}
 	case *wire.ControlBeginTransaction:
-		return &BeginTransaction{}
+		return &registry.BeginTransaction{}
 	case *wire.ControlAppendStatement:
-		return &AppendStatement{Transaction: r.given(v.Transaction), Position: v.Position, Text: v.Text, Grammar: v.Grammar}
+		return &registry.AppendStatement{Transaction: r.given(v.Transaction), Position: v.Position, Text: v.Text, Grammar: v.Grammar}
 	case *wire.ControlSetTransactionState:
-		return &SetTransactionState{
-			Transaction: r.given(v.Transaction), To: TransactionState(v.To), FailedOperation: v.FailedOperation, Failure: r.outcome(v.Failure),
+		return &registry.SetTransactionState{
+			Transaction: r.given(v.Transaction), To: registry.TransactionState(v.To), FailedOperation: v.FailedOperation, Failure: r.outcome(v.Failure),
 			Frozen: each(v.Frozen, r.frozen),
 		}
 	case *wire.ControlConclude:
-		return &Conclude{}
+		return &registry.Conclude{}
 	case *wire.ControlObserveClock:
-		return &ObserveClock{}
+		return &registry.ObserveClock{}
 	}
 	if body := cmp.Or(r.resourceBody(b), r.lifetimesBody(b)); body != nil {
 		return body
@@ -127,51 +128,53 @@ func (r *reader) body(b *wire.ControlBody) Body {
 	return nil
 }
 
-func (r *reader) put(p *wire.ControlPut) Put {
-	return Put{Key: r.key(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: r.keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Paused}
+func (r *reader) put(p *wire.ControlPut) registry.Put {
+	return registry.Put{Key: r.key(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: r.keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Paused}
 }
 
-func (r *reader) user(u *wire.ControlUser) User { return User{ident.Name(u.Name), u.Phc} }
+func (r *reader) user(u *wire.ControlUser) registry.User {
+	return registry.User{Name: ident.Name(u.Name), PHC: u.Phc}
+}
 
-func (r *reader) limits(l *wire.ControlLimits) Limits {
-	return Limits{
+func (r *reader) limits(l *wire.ControlLimits) registry.Limits {
+	return registry.Limits{
 		Statements: l.Statements, SourceBytes: l.SourceBytes, Open: l.Open, Idle: time.Duration(l.IdleNs), Tombstone: time.Duration(l.TombstoneNs),
 		References: l.References, OpenSourceBytes: l.OpenSourceBytes, DefinitionBytes: l.DefinitionBytes,
 		ResourceVersions: l.ResourceVersions, Versions: l.Versions,
 	}
 }
 
-func packBody(b Body) *wire.ControlBody {
+func packBody(b registry.Body) *wire.ControlBody {
 	switch v := b.(type) {
-	case *Bootstrap:
+	case *registry.Bootstrap:
 		return &wire.ControlBody{Type: wire.ControlBodyBootstrap, Value: &wire.ControlBootstrap{
 			Cluster: v.Cluster, Limits: packLimits(v.Limits), Users: each(v.Users, packUser),
 		}}
-	case *NodeStarted:
+	case *registry.NodeStarted:
 		return &wire.ControlBody{Type: wire.ControlBodyNodeStarted, Value: &wire.ControlNodeStarted{
 			Node: uint64(v.Node.ID), Incarnation: uint64(v.Node.Incarnation), Logical: v.Node.Logical, Session: v.Node.Session,
 		}}
-	case *CreateDomain:
+	case *registry.CreateDomain:
 		return &wire.ControlBody{Type: wire.ControlBodyCreateDomain, Value: &wire.ControlCreateDomain{
 			Name: string(v.Name), Text: v.Text, Grammar: v.Grammar, Pace: wire.ControlPace(v.Pace),
 			Placement: wire.ControlPlacement(v.Placement), IfNotExists: v.IfNotExists, PeriodNs: v.Pacing.Period, SkewNs: v.Pacing.Skew,
 		}}
-	case *DropDomain:
+	case *registry.DropDomain:
 		return &wire.ControlBody{Type: wire.ControlBodyDropDomain, Value: &wire.ControlDropDomain{Name: string(v.Name)}}
-	case *MutateModels:
+	case *registry.MutateModels:
 		return &wire.ControlBody{Type: wire.ControlBodyMutateModels, Value: &wire.ControlMutateModels{
 			Domain: string(v.Domain), Base: uint64(v.Base), Drops: each(v.Drops, packKey), Puts: each(v.Puts, packPut),
 			Assign: each(v.Assign, packAssignment), Binds: each(v.Binds, packBinding), Renew: each(v.Renew, packRenewal),
 		}}
-	case *Start:
+	case *registry.Start:
 		return &wire.ControlBody{Type: wire.ControlBodyStart, Value: &wire.ControlStart{
 			Domain: string(v.Domain), Base: uint64(v.Base), Assign: each(v.Assign, packAssignment), RestartPositions: v.RestartPositions,
 			WallStartedAtNs: v.Mapping.WallStartedAt.NS(), LogicalStartNs: v.Mapping.LogicalStart.NS(), Rate: v.Mapping.Rate,
 			AuthorityNode: uint64(v.Authority.Node), AuthorityIncarnation: uint64(v.Authority.Incarnation),
 		}}
-	case *Stop:
+	case *registry.Stop:
 		return &wire.ControlBody{Type: wire.ControlBodyStop, Value: &wire.ControlStop{Domain: string(v.Domain), Generation: uint64(v.Generation)}}
-	case *ObserveClock:
+	case *registry.ObserveClock:
 		return &wire.ControlBody{Type: wire.ControlBodyObserveClock, Value: &wire.ControlObserveClock{}}
 	default:
 		return packClientBody(b)
@@ -179,32 +182,32 @@ func packBody(b Body) *wire.ControlBody {
 }
 
 // packClientBody is the part of packBody that concerns users and transactions.
-func packClientBody(b Body) *wire.ControlBody {
+func packClientBody(b registry.Body) *wire.ControlBody {
 	switch v := b.(type) {
-	case *PutUser:
+	case *registry.PutUser:
 		return &wire.ControlBody{Type: wire.ControlBodyPutUser, Value: &wire.ControlPutUser{
 			User: packUser(v.User), Alter: v.Alter, IfNotExists: v.IfNotExists,
 		}}
-	case *DropUser:
+	case *registry.DropUser:
 		return &wire.ControlBody{Type: wire.ControlBodyDropUser, Value: &wire.ControlDropUser{Name: string(v.Name)}}
-	case *BeginTransaction:
+	case *registry.BeginTransaction:
 		return &wire.ControlBody{Type: wire.ControlBodyBeginTransaction, Value: &wire.ControlBeginTransaction{}}
-	case *AppendStatement:
+	case *registry.AppendStatement:
 		return &wire.ControlBody{Type: wire.ControlBodyAppendStatement, Value: &wire.ControlAppendStatement{
 			Transaction: packReference(v.Transaction), Position: v.Position, Text: v.Text, Grammar: v.Grammar,
 		}}
-	case *SetTransactionState:
+	case *registry.SetTransactionState:
 		return &wire.ControlBody{Type: wire.ControlBodySetTransactionState, Value: &wire.ControlSetTransactionState{
 			Transaction: packReference(v.Transaction), To: wire.ControlTransactionState(v.To), FailedOperation: v.FailedOperation,
 			Failure: packOutcome(v.Failure), Frozen: each(v.Frozen, packFrozen),
 		}}
-	case *Conclude:
+	case *registry.Conclude:
 		return &wire.ControlBody{Type: wire.ControlBodyConclude, Value: &wire.ControlConclude{}}
 	}
 	return cmp.Or(packResourceBody(b), packLifetimesBody(b))
 }
 
-func packPut(p Put) *wire.ControlPut {
+func packPut(p registry.Put) *wire.ControlPut {
 	return &wire.ControlPut{
 		Key: packKey(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: each(p.Dependencies, packKey), CapacityOnly: p.CapacityOnly, Paused: p.Paused,
 	}
