@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon"
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 )
 
 // devOptions are the flags of `nervixd dev`.
@@ -18,7 +21,7 @@ type devOptions struct {
 	data, connectors, fileRoot string
 	session, http, admin       string
 	advertise                  []string
-	reach                      reach // follows from session and advertise
+	reach                      reach.Names // follows from session and advertise
 	drain                      time.Duration
 	logFormat                  string
 	guests                     guestOptions
@@ -60,27 +63,28 @@ func dev(o devOptions) error {
 	}
 	ctx, stop := stopSignals()
 	defer stop()
-	n, err := openNode(ctx, nodeOptions{data: o.data, connectors: o.connectors, fileRoot: o.fileRoot, session: o.session, log: log, guests: o.guests})
+	n, err := daemon.Open(ctx, daemon.Options{
+		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
+		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
+	})
 	if err != nil {
 		return err
 	}
-	l, err := listen(n, o)
+	at, err := n.Listen()
 	if err != nil {
-		return errors.Join(err, n.close())
+		return errors.Join(err, n.Close())
 	}
-	fmt.Printf("nervixd ready node=%s session=%s http=%s admin=%s\n", n.engine.NodeName(), l.sessionAddr, l.web.Addr(), l.admin.Addr())
+	fmt.Printf("nervixd ready node=%s session=%s http=%s admin=%s\n", n.Engine().NodeName(), at.Session, at.HTTP, at.Admin)
 	var failure error
 	select {
 	case <-ctx.Done():
 		log.Info("stopping: intake ends, admitted work settles", "timeout", o.drain.String())
-	case <-n.store.Failed():
-		failure = n.store.Err()
+	case <-n.Failed():
+		failure = n.Err()
 		log.Error("the durable store failed; the node stops", "error", failure)
 	}
-	l.drain()
-	n.drain(o.drain)
-	l.close()
-	if err := errors.Join(failure, n.close()); err != nil {
+	n.Drain(o.drain)
+	if err := errors.Join(failure, n.Close()); err != nil {
 		return err
 	}
 	log.Info("stopped")
@@ -102,8 +106,8 @@ func prepare(o *devOptions) (*slog.Logger, error) {
 	if o.drain < 0 {
 		return nil, usage("--drain-timeout is negative")
 	}
-	if o.reach, err = parseReach(o.session, o.advertise); err != nil {
-		return nil, err
+	if o.reach, err = reach.Parse(o.session, o.advertise); err != nil {
+		return nil, usage(err.Error())
 	}
 	if o.fileRoot, err = fileRoot(o.fileRoot); err != nil {
 		return nil, err

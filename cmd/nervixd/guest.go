@@ -3,10 +3,13 @@
 package main
 
 import (
+	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/verify"
@@ -68,4 +71,31 @@ func (unreadable) As(target any) bool {
 	default:
 		return false
 	}
+}
+
+// guestOptions are the flags about guests.
+type guestOptions struct {
+	max     int
+	profile string
+}
+
+func (o *guestOptions) flags(f *pflag.FlagSet) {
+	var lim engine.Limits
+	lim.EnsureDefaults()
+	f.IntVar(&o.max, "max-guests", lim.Stores, "the greatest number of live guest instances, one for each branch of a WASM processor")
+	f.StringVar(&o.profile, "guest-profile", "auto", "layout of guest memory: guard (fastest code), dense (up to 100,000 guests) or auto")
+}
+
+func (o *guestOptions) check() error {
+	if o.max < 1 {
+		return usage("--max-guests is below 1")
+	}
+	if _, err := engine.ParseProfile(o.profile); err != nil {
+		return usage(fmt.Sprintf("--guest-profile %q is unknown: use auto, guard or dense", o.profile))
+	}
+	return nil
+}
+
+func (o *guestOptions) options() daemon.GuestOptions {
+	return daemon.GuestOptions{Max: o.max, Profile: o.profile, Compiler: guestCompiler}
 }

@@ -90,3 +90,11 @@ func noArguments(_ *cobra.Command, args []string) error {
 	}
 	return nil
 }
+
+// logFailed ends the process whose log of the control plane has failed.
+func logFailed(damaged bool) {
+	if damaged {
+		os.Exit(exitData)
+	}
+	os.Exit(exitFailure)
+}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/engine"
@@ -22,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/session/uploads"
 )
 
 // How `nervixd run` watches for its end.
@@ -105,32 +108,35 @@ func runFile(path string, o runOptions) error {
 	}
 	ctx, stop := stopSignals()
 	defer stop()
-	n, err := openNode(ctx, nodeOptions{data: o.data, temporary: temporary, connectors: o.connectors, builtIn: o.connectors == "", fileRoot: o.fileRoot, log: log, guests: o.guests})
+	n, err := daemon.Open(ctx, daemon.Options{
+		Data: o.data, Temporary: temporary, Connectors: o.connectors, BuiltIn: o.connectors == "", FileRoot: o.fileRoot, Guests: o.guests.options(),
+		Log: log, LogFailed: logFailed,
+	})
 	if err != nil {
 		return err
 	}
 	stopProfile, err := startProfile(o.cpuProfile)
 	if err != nil {
-		return errors.Join(err, n.close())
+		return errors.Join(err, n.Close())
 	}
 	defer stopProfile()
 	r := &fileRun{node: n, source: source, log: log}
 	began := osclock.Mono()
 	if err := r.apply(ctx, statements); err != nil {
-		n.drain(o.drain) // what had started before the refused statement
-		return errors.Join(err, n.close())
+		n.Drain(o.drain) // what had started before the refused statement
+		return errors.Join(err, n.Close())
 	}
-	if n.engine.Progress().Finite == 0 {
-		fmt.Fprint(os.Stderr, endless(path, len(n.engine.Report().Ingestors)))
+	if n.Engine().Progress().Finite == 0 {
+		fmt.Fprint(os.Stderr, endless(path, len(n.Engine().Report().Ingestors)))
 	}
 	outcome := r.watch(ctx)
-	report := n.engine.Report() // before the drain, which stops the sources
+	report := n.Engine().Report() // before the drain, which stops the sources
 	if errors.Is(outcome, failed{}) {
 		o.drain = min(o.drain, stuckDrain) // nothing moved for long: the rest has settled, or never will
 	}
-	n.drain(o.drain)
-	report = report.Refresh(n.engine.Report())
-	err = errors.Join(n.close(), errors.Join(n.engine.Failures()...))
+	n.Drain(o.drain)
+	report = report.Refresh(n.Engine().Report())
+	err = errors.Join(n.Close(), errors.Join(n.Engine().Failures()...))
 	if e := writeReport(os.Stdout, o.format, report, osclock.Mono().Sub(began)); e != nil {
 		err = errors.Join(err, e)
 	}
@@ -173,7 +179,7 @@ func tell(source string, diagnostics fault.Diagnostics) {
 
 // fileRun applies one file and watches what it started.
 type fileRun struct {
-	node   *node
+	node   *daemon.Node
 	source string
 	log    *slog.Logger
 }
@@ -190,7 +196,7 @@ func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed) error {
 			}
 			continue
 		}
-		out := r.node.control.Execute(ctx, control.Request{
+		out := r.node.Control().Execute(ctx, control.Request{
 			User: datadir.AdminUser, Domain: domain, Text: r.source[s.Span.Offset:s.Span.End()], Transaction: transaction,
 		})
 		if out.Disposition != control.Completed {
@@ -208,7 +214,7 @@ func (r *fileRun) watch(ctx context.Context) error {
 	var moved engine.Progress
 	movedAt, blockedSince := osclock.Mono(), osclock.Mono()
 	for {
-		p := r.node.engine.Progress()
+		p := r.node.Engine().Progress()
 		now := osclock.Mono()
 		if p.Moved != moved.Moved {
 			movedAt = now
@@ -218,7 +224,7 @@ func (r *fileRun) watch(ctx context.Context) error {
 		}
 		moved = p
 		switch {
-		case len(r.node.engine.Failures()) > 0 || r.node.store.Err() != nil:
+		case len(r.node.Engine().Failures()) > 0 || r.node.Err() != nil:
 			return nil // runFile tells them, with those of the drain
 		case p.Finite > 0 && p.Finished == p.Finite && !p.Busy:
 			return nil
@@ -229,7 +235,7 @@ func (r *fileRun) watch(ctx context.Context) error {
 			return failed{}
 		}
 		if p.Finite > 0 && p.Ended+p.Blocked == p.Finite {
-			r.node.engine.Flush() // no more rows come, so none waits for the end of a FLUSH EACH
+			r.node.Engine().Flush() // no more rows come, so none waits for the end of a FLUSH EACH
 		}
 		if osclock.Wait(ctx, watchEvery) != nil {
 			return nil // a signal: drain and report
@@ -238,10 +244,31 @@ func (r *fileRun) watch(ctx context.Context) error {
 }
 
 func (r *fileRun) blocked() error {
-	for _, i := range r.node.engine.Report().Ingestors {
+	for _, i := range r.node.Engine().Report().Ingestors {
 		if i.Blocked != "" {
 			fmt.Fprintf(os.Stderr, "nervixd: INGESTOR %s is blocked: %s\n", i.Name, i.Blocked)
 		}
 	}
 	return failed{}
+}
+
+// upload executes UPLOAD RESOURCE of the file. The folder is relative to the working directory, as in nervix.
+func (r *fileRun) upload(ctx context.Context, domain ident.Domain, inside bool, s *ast.Upload) *fault.Diagnostic {
+	refuse := func(code fault.Code, text string) *fault.Diagnostic {
+		d := fault.At(fault.StageAdmit, code, s.Span, text, fault.Lookup(code).Hint)
+		return &d
+	}
+	switch {
+	case inside:
+		return refuse(fault.TransactionContent, "UPLOAD RESOURCE cannot be part of a transaction")
+	case domain == "":
+		return refuse(fault.DomainUnselected, "UPLOAD RESOURCE needs a domain")
+	}
+	reference, _ := ident.ParseReference(client.NewReference()) // well-formed
+	stored, err := r.node.UploadFolder(ctx, uploads.Request{Reference: reference, User: datadir.AdminUser, Domain: domain, Resource: s.Resource.Name}, s.Directory.Value)
+	if err != nil {
+		return refuse(fault.CodeOf(err), err.Error())
+	}
+	r.log.Info("uploaded", "domain", domain, "resource", s.Resource.Name, "version", stored.Version, "files", stored.Files, "bytes", stored.Bytes)
+	return nil
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package installation
 
 import (
 	"path/filepath"
@@ -15,7 +15,7 @@ import (
 // checkWriters refuses an emitter whose file an emitter of another domain writes already: one writer a path over all domains (nspl 14.6). The
 // model check does the same inside a domain. Two commands under way in two domains at once may both pass; then the lock of the file
 // keeps the second emitter from writing and its status says so.
-func (c checker) checkWriters(domain ident.Domain, base []ast.Definition, change ast.Statement, changes []ast.Statement) fault.Diagnostics {
+func (c Checker) checkWriters(domain ident.Domain, base []ast.Definition, change ast.Statement, changes []ast.Statement) fault.Diagnostics {
 	e, ok := change.(*ast.CreateEmitter)
 	if !ok {
 		return nil
@@ -26,7 +26,7 @@ func (c checker) checkWriters(domain ident.Domain, base []ast.Definition, change
 	if target == "" {
 		return nil
 	}
-	s := c.state()
+	s := c.State()
 	for _, name := range s.DomainNames() {
 		if name == domain {
 			continue

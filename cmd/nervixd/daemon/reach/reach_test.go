@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package reach
 
 import (
 	"net"
@@ -15,13 +15,13 @@ func TestAdvertisedAddresses(t *testing.T) {
 		"2001:db8::1": "[2001:db8::1]:7", "[2001:db8::1]": "[2001:db8::1]:7", "[2001:db8::1]:9": "[2001:db8::1]:9",
 		"": "", ":9": "", "a:": "", "a:0": "", "a:65536": "", "0.0.0.0": "", "[::]:9": "", "nervix://a:9": "", "a,b": "", "*.a": "", "bücher": "",
 	} {
-		r, err := parseReach("0.0.0.0:0", []string{text, "second"})
+		r, err := Parse("0.0.0.0:0", []string{text, "second"})
 		if want == "" {
-			if exitOf(err) != exitUsage {
+			if err == nil {
 				t.Errorf("%q: %v", text, err)
 			}
-		} else if got := r.server(&net.UDPAddr{Port: 7}); err != nil || got.String() != "nervix://"+want || !slices.Equal(r.hosts()[:2], []string{got.Host, "second"}) {
-			t.Errorf("%q: %v, %v, %v", text, got, r.hosts(), err)
+		} else if got := r.Server(&net.UDPAddr{Port: 7}); err != nil || got.String() != "nervix://"+want || !slices.Equal(r.Hosts()[:2], []string{got.Host, "second"}) {
+			t.Errorf("%q: %v, %v, %v", text, got, r.Hosts(), err)
 		}
 	}
 }
@@ -36,9 +36,9 @@ func TestAWildcardListenerIsCertifiedForTheMachine(t *testing.T) {
 		}
 	}
 	for _, listen := range []string{"0.0.0.0:7", "[::]:7", ":7"} {
-		r, err := parseReach(listen, nil)
-		if err != nil || !slices.Equal(r.hosts(), want) || r.server(&net.UDPAddr{Port: 7}).String() != "nervix://127.0.0.1:7" {
-			t.Errorf("%s: %v, %v; want %v", listen, r.hosts(), err, want)
+		r, err := Parse(listen, nil)
+		if err != nil || !slices.Equal(r.Hosts(), want) || r.Server(&net.UDPAddr{Port: 7}).String() != "nervix://127.0.0.1:7" {
+			t.Errorf("%s: %v, %v; want %v", listen, r.Hosts(), err, want)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package reach
 
 import (
 	"bytes"
@@ -12,14 +12,16 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/datadir"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
 // renewEvery is how often the certificates are held against the clock, their files and the addresses of the machine.
 const renewEvery = time.Minute
 
-// renewal keeps the certificate that the node shows valid for as long as it runs. Sessions that are open are not touched.
-type renewal struct {
+// Renewal keeps the certificate that the node shows valid for as long as it runs. Sessions that are open are not touched.
+type Renewal struct {
 	dir   *datadir.Dir
 	hosts func() []string
 	log   *slog.Logger
@@ -27,22 +29,23 @@ type renewal struct {
 	// failing keeps handshakes from trying again what just failed.
 	failing atomic.Bool
 	files   sync.Mutex // one renewal at a time
-	// stop ends watch and waits for it.
+	// stop ends Watch and waits for it.
 	stop func()
 }
 
-func newRenewal(dir *datadir.Dir, hosts func() []string, log *slog.Logger) (*renewal, error) {
+// NewRenewal reads or makes the certificates of a folder for the hosts.
+func NewRenewal(dir *datadir.Dir, hosts func() []string, log *slog.Logger) (*Renewal, error) {
 	c, err := dir.Certificates(osclock.UTC(), hosts()...)
 	if err != nil {
 		return nil, err
 	}
-	r := &renewal{dir: dir, hosts: hosts, log: log, stop: func() {}}
+	r := &Renewal{dir: dir, hosts: hosts, log: log, stop: func() {}}
 	r.shown.Store(&c)
 	return r, nil
 }
 
-// watch renews until stop. publish is called while the authority's certificate is another than the one that was published last.
-func (r *renewal) watch(published []byte, publish func(authority []byte) error) {
+// Watch renews until Stop. publish is called while the authority's certificate is another than the one that was published last.
+func (r *Renewal) Watch(published []byte, publish func(authority []byte) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watcher sync.WaitGroup
 	r.stop = func() { cancel(); watcher.Wait() }
@@ -63,8 +66,8 @@ func (r *renewal) watch(published []byte, publish func(authority []byte) error) 
 	})
 }
 
-// certificate is tls.Config.GetCertificate. After a step of the clock or a long suspend the first client does not wait for the next round.
-func (r *renewal) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+// Certificate is tls.Config.GetCertificate. After a step of the clock or a long suspend the first client does not wait for the next round.
+func (r *Renewal) Certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	leaf, now := r.shown.Load().Server.Leaf, time.Unix(0, osclock.UTC().NS())
 	if (now.Before(leaf.NotBefore) || now.After(leaf.NotAfter)) && !r.failing.Load() {
 		r.renew()
@@ -72,7 +75,7 @@ func (r *renewal) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return &r.shown.Load().Server, nil
 }
 
-func (r *renewal) renew() {
+func (r *Renewal) renew() {
 	r.files.Lock()
 	defer r.files.Unlock()
 	old := r.shown.Load().Server.Leaf
@@ -89,9 +92,15 @@ func (r *renewal) renew() {
 }
 
 // load never makes another authority, which no client would trust.
-func (r *renewal) load() (datadir.Certificates, error) {
+func (r *Renewal) load() (datadir.Certificates, error) {
 	if lost := r.dir.Lost("tls/ca.pem"); len(lost) > 0 {
-		return datadir.Certificates{}, damage(r.dir.Path(), "has lost "+lost[0], nil)
+		return datadir.Certificates{}, fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{}, "data folder "+r.dir.Path()+" has lost "+lost[0], nil)
 	}
 	return r.dir.Certificates(osclock.UTC(), r.hosts()...)
 }
+
+// Shown gives the certificates in use.
+func (r *Renewal) Shown() *datadir.Certificates { return r.shown.Load() }
+
+// Stop ends Watch and waits for it.
+func (r *Renewal) Stop() { r.stop() }

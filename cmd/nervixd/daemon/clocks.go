@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package daemon
 
 import (
 	"context"
@@ -15,13 +15,13 @@ import (
 )
 
 // openClocks makes the keeper of domain time and the producer of ticks. Nothing is installed yet.
-func (n *node) openClocks(self clock.Authority) {
+func (n *Node) openClocks(self clock.Authority) {
 	n.clocks = timekeeper.New(timekeeper.Config{})
-	n.ticks = timekeeper.Produce(timekeeper.ProductionConfig{Self: self, Keeper: n.clocks, Log: n.options.log})
+	n.ticks = timekeeper.Produce(timekeeper.ProductionConfig{Self: self, Keeper: n.clocks, Log: n.options.Log})
 }
 
 // followFences installs changes of clock authority ahead of the graph of their revision, so that a takeover never waits for a drain (C-049).
-func (n *node) followFences() {
+func (n *Node) followFences() {
 	n.unfence = n.raft.Watch(func(s *registry.State) { n.clocks.InstallFences(engine.Clocks(s), s.Revision) })
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package daemon
 
 import (
 	"encoding/binary"
@@ -16,7 +16,7 @@ import (
 
 // stoppedIngestor describes an ingestor of a domain that does not run: with the position that is kept for it, which a plain START goes on from.
 // ok is false when there is none, so that the engine has the word.
-func (n *node) stoppedIngestor(d *registry.Domain, stmt *ast.Describe) (shown control.Inspection, ok bool) {
+func (n *Node) stoppedIngestor(d *registry.Domain, stmt *ast.Describe) (shown control.Inspection, ok bool) {
 	if d.Status == registry.Running || stmt.Kind != ident.KindIngestor {
 		return shown, false
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package reach
 
 import (
 	"crypto/tls"
@@ -19,7 +19,7 @@ import (
 )
 
 // dated is a renewal whose authority and certificate were made at another time.
-func dated(t *testing.T, ago time.Duration) *renewal {
+func dated(t *testing.T, ago time.Duration) *Renewal {
 	t.Helper()
 	dir, err := datadir.Open(t.TempDir(), osclock.UTC())
 	if err != nil {
@@ -30,7 +30,7 @@ func dated(t *testing.T, ago time.Duration) *renewal {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &renewal{dir: dir, hosts: reach{listen: "node-a"}.hosts, log: slog.New(slog.DiscardHandler)}
+	r := &Renewal{dir: dir, hosts: Names{listen: "node-a"}.Hosts, log: slog.New(slog.DiscardHandler)}
 	r.shown.Store(&c)
 	return r
 }
@@ -50,7 +50,7 @@ func TestAHandshakeNeverShowsACertificateOutOfDate(t *testing.T) {
 	for _, ago := range []time.Duration{366 * day, -2 * time.Hour} {
 		r := dated(t, ago)
 		authority := r.shown.Load().CAPEM
-		c, _ := r.certificate(nil)
+		c, _ := r.Certificate(nil)
 		wantTrusted(t, c, authority)
 	}
 }
@@ -59,7 +59,7 @@ func TestCertificatesAreRenewedWhileTheNodeRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := dated(t, 3640*day)
 		former, published := r.shown.Load().CAPEM, [][]byte{}
-		r.watch(former, func(authority []byte) error {
+		r.Watch(former, func(authority []byte) error {
 			if published = append(published, authority); len(published) == 1 {
 				return syscall.ENOSPC
 			}

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+// Package installation judges definitions by what only one machine knows: its connectors and its files.
+package installation
 
 import (
 	"path/filepath"
@@ -14,15 +15,15 @@ import (
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
-// checker is the model check plus what only this installation knows: which connectors exist and where files may lie (P-004).
-type checker struct {
-	plugins  *supervise.Host
-	fileRoot string
-	state    func() *registry.State // the newest committed state
+// Checker is the model check plus what only this installation knows: which connectors exist and where files may lie (P-004).
+type Checker struct {
+	Plugins  *supervise.Host
+	FileRoot string
+	State    func() *registry.State // the newest committed state
 }
 
 // Check implements control.Checker.
-func (c checker) Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement) (control.Checked, fault.Diagnostics) {
+func (c Checker) Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement) (control.Checked, fault.Diagnostics) {
 	out, diagnostics := control.ModelChecker{}.Check(domain, base, changes)
 	if len(diagnostics) > 0 {
 		return out, diagnostics
@@ -42,11 +43,11 @@ func (c checker) Check(domain ident.Domain, base []ast.Definition, changes []ast
 	return out, diagnostics
 }
 
-func (c checker) installation(change ast.Statement) fault.Diagnostics {
+func (c Checker) installation(change ast.Statement) fault.Diagnostics {
 	var found fault.Diagnostics
 	need := func(kind ast.ClientType, span fault.Span, source, sink bool) {
 		name := strings.ToLower(string(kind))
-		d, ok := c.plugins.Descriptor(name)
+		d, ok := c.Plugins.Descriptor(name)
 		switch {
 		case !ok:
 			found = append(found, fault.At(fault.StageCheck, fault.PluginUnknown, span, "no connector of kind `"+name+"` is installed on this node",
@@ -70,15 +71,15 @@ func (c checker) installation(change ast.Statement) fault.Diagnostics {
 }
 
 // root checks that a FILE client stays below the node's file root.
-func (c checker) root(s *ast.CreateClient) fault.Diagnostics {
+func (c Checker) root(s *ast.CreateClient) fault.Diagnostics {
 	entry := s.Config.Find("root")
 	if entry == nil {
 		return nil
 	}
-	relative, err := filepath.Rel(c.fileRoot, filepath.Clean(entry.Text))
+	relative, err := filepath.Rel(c.FileRoot, filepath.Clean(entry.Text))
 	if err == nil && relative != ".." && !strings.HasPrefix(relative, "../") {
 		return nil
 	}
 	return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelOption, entry.Where(),
-		"root lies outside the file root of this node, "+c.fileRoot, "start the node with a --file-root that holds it, or choose a folder below")}
+		"root lies outside the file root of this node, "+c.FileRoot, "start the node with a --file-root that holds it, or choose a folder below")}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package daemon
 
 import (
 	"github.com/nervix-go/nervix/dragon"
@@ -18,8 +18,8 @@ type controlLog interface {
 
 // openLog opens Raft's log in the data folder. Nobody ever reads the log of a temporary folder again, so that one is kept in memory and needs
 // no election (ADR 0010).
-func (n *node) openLog() (controlLog, error) {
-	if n.options.temporary {
+func (n *Node) openLog() (controlLog, error) {
+	if n.options.Temporary {
 		return temporaryLog{memlog.New()}, nil
 	}
 	path, err := n.dir.Sub("raft")
@@ -27,7 +27,7 @@ func (n *node) openLog() (controlLog, error) {
 		return nil, err
 	}
 	identity := n.dir.Identity()
-	log, err := dragon.Open(dragon.Config{Dir: path, Cluster: identity.Cluster.String(), Node: identity.Node, Logger: n.options.log, Fatal: n.raftFailed})
+	log, err := dragon.Open(dragon.Config{Dir: path, Cluster: identity.Cluster.String(), Node: identity.Node, Logger: n.options.Log, Fatal: n.raftFailed})
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package daemon
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/host/control"
-	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -19,30 +18,30 @@ import (
 )
 
 // openResources opens the store of uploaded versions, without what interrupted uploads left.
-func (n *node) openResources() error {
+func (n *Node) openResources() error {
 	path, err := n.dir.Sub("resources")
 	if err != nil {
 		return err
 	}
-	n.resources, err = resource.Open(path, resource.Options{Log: n.options.log})
+	n.resources, err = resource.Open(path, resource.Options{Log: n.options.Log})
 	return err
 }
 
 // serveUploads compares the store with the committed versions and makes the handler of uploads. Control is open.
-func (n *node) serveUploads() {
+func (n *Node) serveUploads() {
 	for _, v := range completedVersions(n.control.State()) {
 		if err := n.resources.Check(v.Digest); err != nil {
-			n.options.log.Error("a version of a resource cannot be used on this node", "domain", v.resource.Domain, "resource", v.resource.Name, "version", v.Number, "code", fault.CodeOf(err), "error", err)
+			n.options.Log.Error("a version of a resource cannot be used on this node", "domain", v.resource.Domain, "resource", v.resource.Name, "version", v.Number, "code", fault.CodeOf(err), "error", err)
 		}
 	}
 	n.removeUnreferenced()
 	n.uploads = uploads.New(uploads.Config{
-		Control: uploadControl{n.control, &n.failed}, Store: uploadStore{n.resources}, Log: n.options.log, Failed: n.removeUnreferenced,
+		Control: uploadControl{n.control, &n.failed}, Store: uploadStore{n.resources}, Log: n.options.Log, Failed: n.removeUnreferenced,
 	})
 }
 
 // removeUnreferenced removes the files of versions that no domain has: of uploads that were not completed, and of dropped domains.
-func (n *node) removeUnreferenced() {
+func (n *Node) removeUnreferenced() {
 	removed, err := n.resources.Keep(func() map[resource.Digest]bool {
 		keep := map[resource.Digest]bool{}
 		for _, v := range completedVersions(n.control.State()) {
@@ -51,10 +50,10 @@ func (n *node) removeUnreferenced() {
 		return keep
 	})
 	if err != nil {
-		n.options.log.Warn("files of unused resource versions stay until the next start", "error", err)
+		n.options.Log.Warn("files of unused resource versions stay until the next start", "error", err)
 	}
 	if removed > 0 {
-		n.options.log.Info("removed files of unused resource versions", "versions", removed)
+		n.options.Log.Info("removed files of unused resource versions", "versions", removed)
 	}
 }
 
@@ -130,29 +129,8 @@ func (r received) Stored() uploads.Stored {
 	return uploads.Stored{Digest: v.Digest, ArchiveBytes: v.ArchiveBytes, Bytes: v.Bytes, Files: v.Files}
 }
 
-// upload executes UPLOAD RESOURCE of the file. The folder is relative to the working directory, as in nervix.
-func (r *fileRun) upload(ctx context.Context, domain ident.Domain, inside bool, s *ast.Upload) *fault.Diagnostic {
-	refuse := func(code fault.Code, text string) *fault.Diagnostic {
-		d := fault.At(fault.StageAdmit, code, s.Span, text, fault.Lookup(code).Hint)
-		return &d
-	}
-	switch {
-	case inside:
-		return refuse(fault.TransactionContent, "UPLOAD RESOURCE cannot be part of a transaction")
-	case domain == "":
-		return refuse(fault.DomainUnselected, "UPLOAD RESOURCE needs a domain")
-	}
-	reference, _ := ident.ParseReference(client.NewReference()) // well-formed
-	stored, err := r.node.pack(ctx, uploads.Request{Reference: reference, User: datadir.AdminUser, Domain: domain, Resource: s.Resource.Name}, s.Directory.Value)
-	if err != nil {
-		return refuse(fault.CodeOf(err), err.Error())
-	}
-	r.log.Info("uploaded", "domain", domain, "resource", s.Resource.Name, "version", stored.Version, "files", stored.Files, "bytes", stored.Bytes)
-	return nil
-}
-
-// pack uploads a folder of this machine.
-func (n *node) pack(ctx context.Context, r uploads.Request, directory string) (uploads.Stored, error) {
+// UploadFolder uploads a folder of this machine.
+func (n *Node) UploadFolder(ctx context.Context, r uploads.Request, directory string) (uploads.Stored, error) {
 	directory, err := client.ExpandHome(directory)
 	if err != nil {
 		return uploads.Stored{}, err
@@ -164,10 +142,10 @@ func (n *node) pack(ctx context.Context, r uploads.Request, directory string) (u
 	defer f.Close()
 	skipped, more := f.Skipped()
 	for _, one := range skipped {
-		n.options.log.Warn("left out of an upload", "path", one.Path, "is", one.Why)
+		n.options.Log.Warn("left out of an upload", "path", one.Path, "is", one.Why)
 	}
 	if more > 0 {
-		n.options.log.Warn("left out of an upload: others that are not named", "number", more)
+		n.options.Log.Warn("left out of an upload: others that are not named", "number", more)
 	}
 	from, to := io.Pipe()
 	sent := make(chan error, 1)
@@ -185,7 +163,7 @@ func (n *node) pack(ctx context.Context, r uploads.Request, directory string) (u
 }
 
 // inspector answers DESCRIBE RESOURCE and DESCRIBE INGESTOR of what does not run, and leaves the rest to the engine.
-type inspector struct{ n *node }
+type inspector struct{ n *Node }
 
 // Inspect implements control.Inspector.
 func (i inspector) Inspect(ctx context.Context, s *registry.State, domain ident.Domain, stmt ast.Statement) (control.Inspection, error) {
@@ -211,7 +189,7 @@ func (i inspector) Inspect(ctx context.Context, s *registry.State, domain ident.
 }
 
 // observeResource gathers what DESCRIBE RESOURCE shows.
-func (n *node) observeResource(d *registry.Domain, stmt *ast.Describe) (describe.ResourceObservation, error) {
+func (n *Node) observeResource(d *registry.Domain, stmt *ast.Describe) (describe.ResourceObservation, error) {
 	var seen describe.ResourceObservation
 	name := stmt.Name.Name
 	r := d.Resources[name]
@@ -260,7 +238,7 @@ func versionOf(v *registry.Version) describe.ResourceVersion {
 }
 
 // replica tells what this node has of a version.
-func (n *node) replica(v *registry.Version) describe.ResourceReplica {
+func (n *Node) replica(v *registry.Version) describe.ResourceReplica {
 	r := describe.ResourceReplica{Version: v.Number, Node: n.engine.NodeName(), Incarnation: n.dir.Incarnation(), State: "installed"}
 	err := n.resources.Check(v.Digest)
 	switch {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package daemon
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 
 // checkFormed refuses a folder that has lost a part of what it held. It is called before any of the parts is opened, because each of them would be
 // made anew when it is missing. It returns the revision that the log must reach.
-func (n *node) checkFormed() (ident.Revision, error) {
+func (n *Node) checkFormed() (ident.Revision, error) {
 	revision, formed, err := n.dir.Formed()
 	if err != nil || !formed {
 		return 0, err
@@ -32,7 +32,7 @@ func (n *node) checkFormed() (ident.Revision, error) {
 }
 
 // checkReplayed refuses a log that ends before what was applied already.
-func (n *node) checkReplayed(ctx context.Context, reached ident.Revision) error {
+func (n *Node) checkReplayed(ctx context.Context, reached ident.Revision) error {
 	if err := n.raft.WaitLeader(ctx); err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func damage(path, what string, cause error) error {
 // revisionKeeper writes the highest applied revision into the data folder. It writes beside the way of a command: what it holds may be behind, and
 // never ahead.
 type revisionKeeper struct {
-	n      *node
+	n      *Node
 	latest atomic.Uint64
 	wake   chan struct{}
 	stop   func()
@@ -57,7 +57,7 @@ type revisionKeeper struct {
 }
 
 // keepRevision starts the keeper. The first revision is durable when it returns.
-func (n *node) keepRevision() (*revisionKeeper, error) {
+func (n *Node) keepRevision() (*revisionKeeper, error) {
 	if err := n.dir.SetFormed(n.raft.State().Revision); err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (k *revisionKeeper) run() {
 			continue
 		}
 		if err := k.n.dir.SetFormed(ident.Revision(now)); err != nil {
-			k.n.options.log.Warn("the applied revision could not be noted in the data folder", "error", err)
+			k.n.options.Log.Warn("the applied revision could not be noted in the data folder", "error", err)
 			continue
 		}
 		written = now

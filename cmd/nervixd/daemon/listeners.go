@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package daemon
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 	"github.com/nervix-go/nervix/host/edge/admin"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/observe"
@@ -25,7 +26,7 @@ import (
 // listeners are the sockets of a node.
 type listeners struct {
 	judge       *users.Judge
-	renewal     *renewal
+	renewal     *reach.Renewal
 	draining    atomic.Bool
 	sessions    *transport.Server
 	sessionAddr net.Addr
@@ -33,8 +34,21 @@ type listeners struct {
 	admin       *admin.Server
 }
 
-// listen binds everything and writes context.json.
-func listen(n *node, o devOptions) (l *listeners, err error) {
+// Addresses are those that a node has bound.
+type Addresses struct{ Session, HTTP, Admin net.Addr }
+
+// Listen binds the sockets, which Close closes, and writes context.json.
+func (n *Node) Listen() (Addresses, error) {
+	l, err := n.listen()
+	if err != nil {
+		return Addresses{}, err
+	}
+	n.listeners = l
+	return Addresses{Session: l.sessionAddr, HTTP: l.web.Addr(), Admin: l.admin.Addr()}, nil
+}
+
+func (n *Node) listen() (l *listeners, err error) {
+	o := n.options
 	l = &listeners{}
 	defer func() {
 		if err != nil {
@@ -47,14 +61,14 @@ func listen(n *node, o devOptions) (l *listeners, err error) {
 	if !n.admin.Chosen {
 		l.judge.Expedite(n.admin.Password, n.control.State().Users[userName(n.admin.Username)].PHC)
 	}
-	if l.renewal, err = newRenewal(n.dir, o.reach.hosts, n.options.log); err != nil {
+	if l.renewal, err = reach.NewRenewal(n.dir, o.Reach.Hosts, n.options.Log); err != nil {
 		return l, err
 	}
-	certificates := l.renewal.shown.Load()
+	certificates := l.renewal.Shown()
 	n.admin.LoginKey = certificates.LoginKey()
 	l.sessions = transport.NewServer(transport.Config{
 		Node: n.engine.NodeName(), Incarnation: uint64(n.dir.Incarnation()),
-		TLS:          &tls.Config{GetCertificate: l.renewal.certificate},
+		TLS:          &tls.Config{GetCertificate: l.renewal.Certificate},
 		LoginKey:     n.admin.LoginKey,
 		Authenticate: caseless{l.judge},
 		Open: func(s transport.Opened) lanes.Handler {
@@ -62,26 +76,26 @@ func listen(n *node, o devOptions) (l *listeners, err error) {
 		},
 		Clocks:  sessionClocks{n.clocks},
 		Uploads: streamedUploads{n.uploads},
-		Log:     n.options.log,
+		Log:     n.options.Log,
 	})
-	if l.sessionAddr, err = l.sessions.Listen(o.session, &certificates.ResetKey); err != nil {
+	if l.sessionAddr, err = l.sessions.Listen(o.Session, &certificates.ResetKey); err != nil {
 		return l, fmt.Errorf("--session-listen: %w", err)
 	}
-	if l.web, err = serveHTTP(o.http, "--http-listen", func(s net.Listener) *admin.Server {
-		return admin.Serve(s, n.options.log, http.NotFoundHandler())
+	if l.web, err = serveHTTP(o.HTTP, "--http-listen", func(s net.Listener) *admin.Server {
+		return admin.Serve(s, n.options.Log, http.NotFoundHandler())
 	}); err != nil {
 		return l, err
 	}
-	if l.admin, err = serveHTTP(o.admin, "--admin-listen", func(s net.Listener) *admin.Server {
-		return admin.Start(s, n.options.log, observe.NewCollector(n.readings), append(n.checks(), admin.Check{Name: "sessions accepted", Ready: l.accepting}))
+	if l.admin, err = serveHTTP(o.Admin, "--admin-listen", func(s net.Listener) *admin.Server {
+		return admin.Start(s, n.options.Log, observe.NewCollector(n.readings), append(n.checks(), admin.Check{Name: "sessions accepted", Ready: l.accepting}))
 	}); err != nil {
 		return l, err
 	}
-	server := o.reach.server(l.sessionAddr.(*net.UDPAddr)).String()
+	server := o.Reach.Server(l.sessionAddr.(*net.UDPAddr)).String()
 	if _, err = n.dir.WriteContext(server, certificates.CAPEM, n.admin); err != nil {
 		return l, err
 	}
-	l.renewal.watch(certificates.CAPEM, func(authority []byte) error {
+	l.renewal.Watch(certificates.CAPEM, func(authority []byte) error {
 		n.followPassword()
 		_, err := n.dir.WriteContext(server, authority, n.admin)
 		return err
@@ -130,7 +144,7 @@ func (l *listeners) close() {
 		}
 	}
 	if l.renewal != nil {
-		l.renewal.stop()
+		l.renewal.Stop()
 	}
 	if l.judge != nil {
 		l.judge.Close()

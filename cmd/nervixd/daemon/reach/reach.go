@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+// Package reach knows the names by which clients come to a node, and keeps its certificate valid for them.
+package reach
 
 import (
 	"cmp"
@@ -15,17 +16,17 @@ import (
 	"github.com/nervix-go/nervix/client"
 )
 
-// reach is the names and addresses by which clients come to the session listener.
-type reach struct {
+// Names is the names and addresses by which clients come to the session listener.
+type Names struct {
 	listen     string           // the host of --session-listen; empty for all addresses of the machine
 	advertised []client.Address // a port of zero is the listener's
 }
 
-// parseReach judges --session-listen and --session-advertise.
-func parseReach(listen string, advertise []string) (r reach, err error) {
+// Parse judges --session-listen and --session-advertise.
+func Parse(listen string, advertise []string) (r Names, err error) {
 	host, _, err := net.SplitHostPort(listen)
 	if err != nil {
-		return r, usage("--session-listen: " + err.Error())
+		return r, fmt.Errorf("--session-listen: %w", err)
 	}
 	if !net.ParseIP(host).IsUnspecified() {
 		host, _, _ = strings.Cut(host, "%") // a certificate knows no zone
@@ -34,7 +35,7 @@ func parseReach(listen string, advertise []string) (r reach, err error) {
 	for _, text := range advertise {
 		a, err := parseAdvertised(text)
 		if err != nil {
-			return r, usage(fmt.Sprintf("--session-advertise %q: %v; write HOST or HOST:PORT, as clients on other machines would", text, err))
+			return r, fmt.Errorf("--session-advertise %q: %v; write HOST or HOST:PORT, as clients on other machines would", text, err)
 		}
 		r.advertised = append(r.advertised, a)
 	}
@@ -67,8 +68,8 @@ func isHostName(name string) bool {
 	return ok && len(name) <= 253
 }
 
-// hosts are what the certificate needs besides the local names. Those of the machine may change while the node runs.
-func (r reach) hosts() (hosts []string) {
+// Hosts are what the certificate needs besides the local names. Those of the machine may change while the node runs.
+func (r Names) Hosts() (hosts []string) {
 	for _, a := range r.advertised {
 		hosts = append(hosts, a.Host)
 	}
@@ -87,8 +88,8 @@ func (r reach) hosts() (hosts []string) {
 	return hosts
 }
 
-// server is the address for the context file: the first advertised one, else where a client on this machine finds the listener.
-func (r reach) server(bound *net.UDPAddr) client.Address {
+// Server is the address for the context file: the first advertised one, else where a client on this machine finds the listener.
+func (r Names) Server(bound *net.UDPAddr) client.Address {
 	if len(r.advertised) > 0 {
 		return client.Address{Host: r.advertised[0].Host, Port: cmp.Or(r.advertised[0].Port, uint16(bound.Port))}
 	}

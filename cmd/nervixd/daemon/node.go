@@ -1,20 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+// Package daemon is a whole node: it plugs the adapters (Raft, connectors, guests) into the host and binds its sockets. It knows no flags and
+// never ends the process. Start reading at Open.
+package daemon
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/installation"
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/control"
@@ -23,6 +25,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/resource"
 	"github.com/nervix-go/nervix/host/session/uploads"
@@ -40,21 +43,31 @@ const startTimeout = 60 * time.Second
 // closeTimeout bounds each closing step after the drain.
 const closeTimeout = 5 * time.Second
 
-// nodeOptions are what both commands start a node with.
-type nodeOptions struct {
-	data       string
-	temporary  bool // data is removed when the node ends
-	connectors string
-	builtIn    bool // FILE is served in this process, unless the folder of connectors has another program for it
-	fileRoot   string
-	session    string // the address clients are told
-	guests     guestOptions
-	log        *slog.Logger
+// Options are what a node starts with.
+type Options struct {
+	Data       string // the data folder
+	Temporary  bool   // the caller removes Data when the node ends
+	Connectors string // their folder; empty for the one beside the program
+	BuiltIn    bool   // FILE is served in this process, unless the folder of connectors has another program for it
+	FileRoot   string // absolute, without links
+	Guests     GuestOptions
+	Log        *slog.Logger
+
+	// Session, HTTP and Admin are the addresses that Listen binds; Reach is how clients come to the first.
+	Session, HTTP, Admin string
+	Reach                reach.Names
+
+	// LogFailed is called, on a goroutine of Raft, when the log can no longer be stored or applied. The reason is logged already, and the node is
+	// of no more use. damaged tells that the fault lies with the data folder.
+	LogFailed func(damaged bool)
 }
 
-// node is everything a host runs except its listeners.
-type node struct {
-	options   nodeOptions
+// Node is everything that a host runs. Several may run in one process.
+type Node struct {
+	options   Options
+	network   peer.Network  // nil without a link
+	liveness  peer.Liveness // nil without a link
+	listeners *listeners    // nil before Listen
 	dir       *datadir.Dir
 	admin     datadir.Credentials
 	store     *state.Store
@@ -74,18 +87,18 @@ type node struct {
 	opened    atomic.Bool
 }
 
-// openNode opens the data folder and everything above it, in the order in which each part needs the one before.
-func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
-	n = &node{options: o}
+// Open opens the data folder and everything above it, in the order in which each part needs the one before.
+func Open(ctx context.Context, o Options) (n *Node, err error) {
+	n = &Node{options: o}
 	defer func() {
 		if err != nil {
-			n.close()
+			n.Close()
 			n = nil
 		}
 	}()
 
 	// 1. The data folder: lock, identity, incarnation, the first user.
-	if n.dir, err = datadir.Open(o.data, osclock.UTC()); err != nil {
+	if n.dir, err = datadir.Open(o.Data, osclock.UTC()); err != nil {
 		return n, err
 	}
 	reached, err := n.checkFormed()
@@ -103,7 +116,7 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	if err != nil {
 		return n, err
 	}
-	if n.store, err = state.Open(path, state.Options{Node: identity.Node, Folder: identity.Cluster, Logger: o.log}); err != nil {
+	if n.store, err = state.Open(path, state.Options{Node: identity.Node, Folder: identity.Cluster, Logger: o.Log}); err != nil {
 		return n, err
 	}
 	if err = n.openResources(); err != nil {
@@ -119,8 +132,8 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	}
 	n.openClocks(clock.Authority{Node: identity.Node, Incarnation: n.dir.Incarnation()})
 	n.engine = engine.New(engine.Config{
-		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.log, Clocks: n.clocks, Modules: n.modules, StopGuests: n.guests.Stop,
-		PositionFields: n.positionFields, Term: n.term, Transient: o.temporary, RowBudget: budget.LimitProcess(o.log),
+		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.Log, Clocks: n.clocks, Modules: n.modules, StopGuests: n.guests.Stop,
+		PositionFields: n.positionFields, Term: n.term, Transient: o.Temporary, RowBudget: budget.LimitProcess(o.Log),
 	})
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.
@@ -134,19 +147,19 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 	}
 	n.followFences()
 	n.control, err = control.Open(ctx, control.Config{
-		Log: n.raft, Checker: checker{plugins: n.plugins, fileRoot: o.fileRoot, state: n.raft.State}, Installer: n.engine, Halts: n.engine.Halts(),
+		Log: n.raft, Checker: installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot, State: n.raft.State}, Installer: n.engine, Halts: n.engine.Halts(),
 		Inspector: inspector{n}, Hasher: hasher{},
 		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first,
-		Node:   registry.Node{ID: identity.Node, Incarnation: n.dir.Incarnation(), Logical: identity.Node.String() + ".node", Session: o.session},
-		Logger: o.log,
+		Node:   registry.Node{ID: identity.Node, Incarnation: n.dir.Incarnation(), Logical: identity.Node.String() + ".node", Session: o.Session},
+		Logger: o.Log,
 	})
 	if err != nil {
 		return n, err
 	}
 	n.serveUploads()
 	n.opened.Store(true)
-	if !o.temporary {
+	if !o.Temporary {
 		n.keeper, err = n.keepRevision()
 	}
 	return n, err
@@ -154,7 +167,7 @@ func openNode(ctx context.Context, o nodeOptions) (n *node, err error) {
 
 // firstUsers reads or makes the credentials of the first user, and gives the users that an empty state begins with. A folder that has reached a
 // revision has its users, and spends no time on a hash.
-func (n *node) firstUsers(reached ident.Revision) (_ []registry.User, err error) {
+func (n *Node) firstUsers(reached ident.Revision) (_ []registry.User, err error) {
 	var phc string
 	n.admin, err = n.dir.Admin(func() (password string) {
 		password, phc = users.Generate()
@@ -169,22 +182,22 @@ func (n *node) firstUsers(reached ident.Revision) (_ []registry.User, err error)
 	return []registry.User{{Name: datadir.AdminUser, PHC: phc}}, err
 }
 
-// raftFailed ends the process: the log of the control plane can no longer be stored or applied. While the node opens it is the folder that is
+// raftFailed tells that the log of the control plane can no longer be stored or applied. While the node opens it is the folder that is
 // damaged, unless the system refused a call.
-func (n *node) raftFailed(reason string, err error) {
-	code, exit := fault.ControlStorage, exitFailure
+func (n *Node) raftFailed(reason string, err error) {
+	code, damaged := fault.ControlStorage, false
 	if errno := syscall.Errno(0); !n.opened.Load() && !errors.As(err, &errno) {
-		code, exit = fault.DaemonDamaged, exitData
+		code, damaged = fault.DaemonDamaged, true
 		if fault.Has(err, fault.ControlFormat) {
 			code = fault.ControlFormat // the folder is whole, only of another version
 		}
 	}
-	n.options.log.Error(reason, "folder", n.dir.Path(), "code", code, "error", err)
-	os.Exit(exit)
+	n.options.Log.Error(reason, "folder", n.dir.Path(), "code", code, "error", err)
+	n.options.LogFailed(damaged)
 }
 
-func (n *node) openPlugins() error {
-	folder := n.options.connectors
+func (n *Node) openPlugins() error {
+	folder := n.options.Connectors
 	if folder == "" {
 		self, err := os.Executable()
 		if err != nil {
@@ -194,23 +207,23 @@ func (n *node) openPlugins() error {
 	}
 	installed, problems := supervise.Discover(folder)
 	for _, p := range problems {
-		n.options.log.Warn("a connector cannot be used", "folder", folder, "error", p)
+		n.options.Log.Warn("a connector cannot be used", "folder", folder, "error", p)
 	}
 	run, err := n.runFolder()
 	if err != nil {
 		return err
 	}
-	own := programs(folder, installed, n.options.fileRoot)
-	if n.options.builtIn {
-		installed = withBuiltInFile(installed, folder, n.options.log)
+	own := installation.Programs(folder, installed, n.options.FileRoot)
+	if n.options.BuiltIn {
+		installed = withBuiltInFile(installed, folder, n.options.Log)
 	}
-	data, err := filepath.Abs(n.options.data)
+	data, err := filepath.Abs(n.options.Data)
 	if err != nil {
 		return err
 	}
 	n.plugins = supervise.New(supervise.Options{
 		Private:    append(own, data),
-		Connectors: installed, FileRoot: n.options.fileRoot, Log: n.options.log, Launcher: supervise.GoPlugin{RunDir: run, Log: n.options.log},
+		Connectors: installed, FileRoot: n.options.FileRoot, Log: n.options.Log, Launcher: supervise.GoPlugin{RunDir: run, Log: n.options.Log},
 	})
 	return nil
 }
@@ -220,7 +233,7 @@ const maxRunFolder = 60
 
 // runFolder is where the sockets of connectors live. A killed host leaves some there, so it is emptied at each start. A data folder with a long
 // path has them in the system's temporary folder.
-func (n *node) runFolder() (string, error) {
+func (n *Node) runFolder() (string, error) {
 	path := filepath.Join(n.dir.Path(), "run")
 	if len(path) > maxRunFolder {
 		return "", nil
@@ -231,7 +244,7 @@ func (n *node) runFolder() (string, error) {
 	return path, os.Mkdir(path, 0o700)
 }
 
-func (n *node) positionFields(kind string) []string {
+func (n *Node) positionFields(kind string) []string {
 	d, ok := n.plugins.Descriptor(kind)
 	if !ok || d.Source == nil {
 		return nil
@@ -240,29 +253,35 @@ func (n *node) positionFields(kind string) []string {
 }
 
 // term is Raft's term; the log opens after the engine.
-func (n *node) term() uint64 {
+func (n *Node) term() uint64 {
 	if n.raft == nil {
 		return 0
 	}
 	return n.raft.Term()
 }
 
-// drain stops intake and lets admitted work settle. Positions that settled are durable when it returns.
-func (n *node) drain(timeout time.Duration) {
+// Drain refuses new sessions, stops intake and lets admitted work settle. Positions that settled are durable when it returns.
+func (n *Node) Drain(timeout time.Duration) {
+	if n.listeners != nil {
+		n.listeners.drain()
+	}
 	ctx, cancel := osclock.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	for _, domain := range n.engine.Drain(ctx) {
-		n.options.log.Warn("the drain ran out of time; what had not settled is read again after the next start", "domain", domain)
+		n.options.Log.Warn("the drain ran out of time; what had not settled is read again after the next start", "domain", domain)
 	}
 }
 
-// close ends everything in the opposite order.
-func (n *node) close() error {
+// Close ends everything in the opposite order.
+func (n *Node) Close() error {
 	var errs []error
 	bounded := func(f func(context.Context) error) {
 		ctx, cancel := osclock.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
 		errs = append(errs, f(ctx))
+	}
+	if n.listeners != nil {
+		n.listeners.close()
 	}
 	if n.uploads != nil {
 		bounded(n.uploads.Wait)
@@ -300,28 +319,14 @@ func (n *node) close() error {
 	return errors.Join(errs...)
 }
 
-// hasher hashes passwords before they are proposed.
-type hasher struct{}
+// Control gives the control plane of the node.
+func (n *Node) Control() *control.Control { return n.control }
 
-// Hash implements control.PasswordHasher.
-func (hasher) Hash(password string) (string, error) { return users.Hash(password) }
+// Engine gives what runs its domains.
+func (n *Node) Engine() *engine.Engine { return n.engine }
 
-// passwords reads hashes from the committed state.
-type passwords struct{ control *control.Control }
+// Failed is closed when the durable store has failed; the caller then closes the node.
+func (n *Node) Failed() <-chan struct{} { return n.store.Failed() }
 
-// userName is the stored form of a name that a client brings: names are case-insensitive (nspl 1.3).
-func userName(name string) ident.Name { return ident.Name(strings.ToLower(name)) }
-
-// caseless judges users by the stored form of their names, so that pacing counts all spellings of one together.
-type caseless struct{ judge *users.Judge }
-
-// Authenticate implements transport.Authenticator.
-func (c caseless) Authenticate(ctx context.Context, user, password string, from netip.Addr, keyed bool) error {
-	return c.judge.Authenticate(ctx, string(userName(user)), password, from, keyed)
-}
-
-// PasswordHash implements users.Store.
-func (p passwords) PasswordHash(_ context.Context, user string) (string, bool, error) {
-	u, ok := p.control.State().Users[userName(user)]
-	return u.PHC, ok, nil
-}
+// Err is the reason of Failed; nil before.
+func (n *Node) Err() error { return n.store.Err() }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package daemon
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 )
 
 // executor gives sessions the control plane of this node.
-type executor struct{ n *node }
+type executor struct{ n *Node }
 
 // Execute implements commands.Executor.
 func (e executor) Execute(ctx context.Context, r commands.Request) commands.Outcome {
@@ -69,7 +69,7 @@ func (e executor) Revert(ctx context.Context, r commands.RevertRequest) {
 		return
 	}
 	if err := e.n.control.EndSession(ctx, userName(r.User), id, true); err != nil {
-		e.n.options.log.Warn("the open transaction of an ended session stays until it expires", "transaction", id.String(), "error", err)
+		e.n.options.Log.Warn("the open transaction of an ended session stays until it expires", "transaction", id.String(), "error", err)
 	}
 }
 
@@ -126,7 +126,7 @@ func disposition(d control.Disposition) wire.Disposition {
 }
 
 // about tells sessions about this node.
-type about struct{ n *node }
+type about struct{ n *Node }
 
 // Domains implements commands.Node.
 func (a about) Domains(_ context.Context, _ string) ([]wire.DomainEntry, error) {

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"runtime"
-
-	"github.com/spf13/pflag"
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -23,44 +22,33 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// guestOptions are the flags about guests.
-type guestOptions struct {
-	max     int
-	profile string
-}
-
-func (o *guestOptions) flags(f *pflag.FlagSet) {
-	var lim engine.Limits
-	lim.EnsureDefaults()
-	f.IntVar(&o.max, "max-guests", lim.Stores, "the greatest number of live guest instances, one for each branch of a WASM processor")
-	f.StringVar(&o.profile, "guest-profile", "auto", "layout of guest memory: guard (fastest code), dense (up to 100,000 guests) or auto")
-}
-
-func (o *guestOptions) check() error {
-	if o.max < 1 {
-		return usage("--max-guests is below 1")
-	}
-	if _, err := engine.ParseProfile(o.profile); err != nil {
-		return usage(fmt.Sprintf("--guest-profile %q is unknown: use auto, guard or dense", o.profile))
-	}
-	return nil
+// GuestOptions say how guests run.
+type GuestOptions struct {
+	Max     int    // live instances; 0 is the engine's default
+	Profile string // of memory; empty is auto
+	// Compiler makes the compiler for a resolved profile; nil compiles in this process.
+	Compiler func(engine.Profile, engine.Limits) engine.Compiler
 }
 
 // openGuests opens the engine that runs guests. Compiled modules are kept in the data folder.
-func (n *node) openGuests() error {
+func (n *Node) openGuests() error {
 	cache, err := n.dir.Sub("modules")
 	if err != nil {
 		return err
 	}
-	asked, err := engine.ParseProfile(n.options.guests.profile)
+	asked, err := engine.ParseProfile(cmp.Or(n.options.Guests.Profile, "auto"))
 	if err != nil {
 		return err
 	}
-	lim := engine.Limits{Stores: n.options.guests.max}
+	lim := engine.Limits{Stores: n.options.Guests.Max}
 	lim.EnsureDefaults()
 	profile := asked.Resolve(lim.Stores)
+	var compiler engine.Compiler
+	if isolated := n.options.Guests.Compiler; isolated != nil {
+		compiler = isolated(profile, lim)
+	}
 	n.guests, err = engine.New(engine.Config{
-		Profile: profile, Limits: lim, CacheDir: cache, Compiler: guestCompiler(profile, lim), Observe: n.moduleReady,
+		Profile: profile, Limits: lim, CacheDir: cache, Compiler: compiler, Observe: n.moduleReady,
 		Crowding: func() float64 { return float64(lanes.Awaited()) / float64(runtime.GOMAXPROCS(0)) },
 	}, shim.Open)
 	if err != nil {
@@ -71,15 +59,15 @@ func (n *node) openGuests() error {
 }
 
 // moduleReady logs how the code of a module came to be, and once why it could not be taken from the cache (A18).
-func (n *node) moduleReady(e engine.Event) {
+func (n *Node) moduleReady(e engine.Event) {
 	if e.Err != nil {
 		return // whoever asked is told
 	}
-	n.options.log.Info("guest module is ready", "module", e.Module.String(), "cached", e.FromCache, "cache", e.Cause, "took", e.Took.String())
+	n.options.Log.Info("guest module is ready", "module", e.Module.String(), "cached", e.FromCache, "cache", e.Cause, "took", e.Took.String())
 }
 
 // readModule gives the bytes of a pinned file of the newest committed state.
-func (n *node) readModule(_ context.Context, pin wasmproc.Pin) ([]byte, error) {
+func (n *Node) readModule(_ context.Context, pin wasmproc.Pin) ([]byte, error) {
 	ref := ident.Ref{Domain: pin.Domain, Kind: ident.KindResource, Name: pin.Resource}
 	version := committedVersion(n.raft.State(), pin)
 	if version == nil {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package installation
 
 import (
 	"os"
@@ -14,9 +14,9 @@ import (
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
-// programs are the absolute paths of what the node runs, which no source or sink may touch: its binary, its connectors with their descriptors, and
+// Programs are the absolute paths of what the node runs, which no source or sink may touch: its binary, its connectors with their descriptors, and
 // their folder, unless that holds the whole file root.
-func programs(folder string, installed map[string]supervise.Installed, fileRoot string) (paths []string) {
+func Programs(folder string, installed map[string]supervise.Installed, fileRoot string) (paths []string) {
 	if self, err := os.Executable(); err == nil {
 		paths = append(paths, self)
 	}
@@ -36,7 +36,7 @@ func programs(folder string, installed map[string]supervise.Installed, fileRoot 
 
 // checkConfined refuses at CREATE a root, source or sink that leads into the data folder or out of the file root as links stand. It is the early
 // answer only: links change, so connectors check whenever they open a file.
-func (c checker) checkConfined(base []ast.Definition, change ast.Statement, changes []ast.Statement) fault.Diagnostics {
+func (c Checker) checkConfined(base []ast.Definition, change ast.Statement, changes []ast.Statement) fault.Diagnostics {
 	var client *ast.CreateClient
 	path, span := "", change.Where()
 	switch s := change.(type) {
@@ -55,7 +55,7 @@ func (c checker) checkConfined(base []ast.Definition, change ast.Statement, chan
 		return nil
 	}
 	path = filepath.Join(client.Config.Find("root").Text, path)
-	if err := c.plugins.CheckPath(path); err != nil {
+	if err := c.Plugins.CheckPath(path); err != nil {
 		return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelPath, span, path+": "+err.Error(), "")}
 	}
 	return nil

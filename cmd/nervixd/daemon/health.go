@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package daemon
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 )
 
 // readings are the values of all metrics of the node.
-func (n *node) readings() []observe.Reading {
+func (n *Node) readings() []observe.Reading {
 	out := n.engine.Readings()
 	out = append(out, observe.Reading{Metric: observe.GuestStateBytes, Value: float64(n.store.CheckpointBytes()), Labels: []string{n.engine.NodeName()}})
 	for _, c := range n.plugins.Status() {
@@ -28,7 +28,7 @@ func (n *node) readings() []observe.Reading {
 }
 
 // checks are what /readyz asks.
-func (n *node) checks() []admin.Check {
+func (n *Node) checks() []admin.Check {
 	return []admin.Check{
 		{Name: "raft leader", Ready: func() error {
 			if !n.raft.Leader() {
