@@ -16,7 +16,7 @@ const (
 // calls gives the class of everything that is looked for.
 var calls = map[string][]Class{
 	"osclock.UTC": {UTC}, "osclock.Mono": {Physical}, "osclock.Wait": {Physical}, "osclock.WithTimeout": {Physical}, "osclock.NewAlarm": {Physical},
-	"osclock.AfterFunc": {Physical}, "osclock.Every": {Physical}, "osclock.After": {Physical}, "osclock.WaitUntil": {Physical},
+	"osclock.AfterFunc": {Physical}, "osclock.Every": {Physical}, "osclock.After": {Physical}, "osclock.WaitUntil": {Physical}, "osclock.Boot": {Physical},
 	"lanes.Arm": {Physical, Logical},
 
 	"time.Now": {UTC, Physical}, "time.Since": {Physical}, "time.Until": {Physical}, "time.Sleep": {Physical}, "time.After": {Physical},
