@@ -20,7 +20,7 @@ const (
 	classResource        // CREATE RESOURCE: queueable, a step of its own
 	classLifecycle       // START, STOP: queueable, a step of its own
 	classReset           // RESET: queueable, a step of its own
-	classCluster         // CREATE/DROP DOMAIN, users: never in a transaction
+	classCluster         // CREATE/DROP DOMAIN, users, nodes: never in a transaction
 	classBegin
 	classEnd     // COMMIT, REVERT
 	classSession // USE, LIST DOMAINS: alone, without a reference
@@ -31,7 +31,7 @@ const (
 
 func classify(s ast.Statement) class {
 	switch one := s.(type) {
-	case *ast.CreateDomain, *ast.CreateUser, *ast.AlterUser:
+	case *ast.CreateDomain, *ast.CreateUser, *ast.AlterUser, *ast.ChangeNode:
 		return classCluster
 	case *ast.CreateResource:
 		return classResource

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
@@ -28,6 +29,8 @@ type Config struct {
 	Installer Installer
 	Inspector Inspector
 	Hasher    PasswordHasher
+	// Nodes executes the statements about nodes. A verb that is missing is refused, as on a node without a link.
+	Nodes map[ast.NodeVerb]NodeStatement
 	// Halts tells executions that failed; their domains are stopped. Nil tells none.
 	Halts <-chan Halt
 	// Scheduler places runtime nodes. Nil places all of them on Node.

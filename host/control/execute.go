@@ -201,6 +201,8 @@ func (c *Control) statement(h head) answer {
 		return c.putUser(h, s.Name.Name, s.Password, &registry.PutUser{IfNotExists: s.IfNotExists}, "created")
 	case *ast.AlterUser:
 		return c.putUser(h, s.Name.Name, s.Password, &registry.PutUser{Alter: true}, "altered")
+	case *ast.ChangeNode:
+		return c.changeNode(h, s)
 	case *ast.Drop:
 		return c.dropCluster(h, s)
 	}

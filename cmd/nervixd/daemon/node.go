@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/registry"
@@ -64,32 +65,34 @@ type Options struct {
 
 // Node is everything that a host runs. Several may run in one process.
 type Node struct {
-	options   Options
-	network   peer.Network  // nil without a link
-	liveness  peer.Liveness // nil without a link
-	listeners *listeners    // nil before Listen
-	dir       *datadir.Dir
-	admin     datadir.Credentials
-	store     *state.Store
-	resources *resource.Store
-	uploads   *uploads.Uploads
-	failed    failedUploads
-	plugins   *supervise.Host
-	guests    *guestengine.Engine
-	modules   *instances.Modules
-	clocks    *timekeeper.Keeper
-	ticks     *timekeeper.Production
-	unfence   func()
-	engine    *engine.Engine
-	raft      controlLog
-	control   *control.Control
-	keeper    *revisionKeeper
-	opened    atomic.Bool
+	options  Options
+	network  peer.Network  // nil without a link
+	liveness peer.Liveness // nil without a link
+	// statements are filled by the parts of the cluster before the control plane opens.
+	statements map[ast.NodeVerb]control.NodeStatement
+	listeners  *listeners // nil before Listen
+	dir        *datadir.Dir
+	admin      datadir.Credentials
+	store      *state.Store
+	resources  *resource.Store
+	uploads    *uploads.Uploads
+	failed     failedUploads
+	plugins    *supervise.Host
+	guests     *guestengine.Engine
+	modules    *instances.Modules
+	clocks     *timekeeper.Keeper
+	ticks      *timekeeper.Production
+	unfence    func()
+	engine     *engine.Engine
+	raft       controlLog
+	control    *control.Control
+	keeper     *revisionKeeper
+	opened     atomic.Bool
 }
 
 // Open opens the data folder and everything above it, in the order in which each part needs the one before.
 func Open(ctx context.Context, o Options) (n *Node, err error) {
-	n = &Node{options: o}
+	n = &Node{options: o, statements: map[ast.NodeVerb]control.NodeStatement{}}
 	defer func() {
 		if err != nil {
 			n.Close()
@@ -148,7 +151,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n.followFences()
 	n.control, err = control.Open(ctx, control.Config{
 		Log: n.raft, Checker: installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot, State: n.raft.State}, Installer: n.engine, Halts: n.engine.Halts(),
-		Inspector: inspector{n}, Hasher: hasher{},
+		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements,
 		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first,
 		Node:   registry.Node{ID: identity.Node, Incarnation: n.dir.Incarnation(), Logical: identity.Node.String() + ".node", Session: o.Session},

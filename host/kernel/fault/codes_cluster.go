@@ -4,14 +4,18 @@ package fault
 
 // Codes of host/cluster: membership, ownership, replicated state.
 const (
-	ClusterInvite    Code = "cluster.invite"
-	ClusterNodeAlive Code = "cluster.node_alive"
+	ClusterInvite      Code = "cluster.invite"
+	ClusterNodeUnknown Code = "cluster.node_unknown"
+	ClusterNoLink      Code = "cluster.no_link"
+	ClusterNodeAlive   Code = "cluster.node_alive"
 )
 
 // clusterCodes is the part of the catalogue that belongs to host/cluster.
 func clusterCodes() []Entry {
 	return []Entry{
 		{ClusterInvite, ClassUser, RetryNever, "The invite is used, expired, forged or of another cluster.", "get another one with INVITE NODE"},
+		{ClusterNodeUnknown, ClassUser, RetryNever, "The cluster has no node of this name.", "SHOW CLUSTER STATUS lists the nodes"},
+		{ClusterNoLink, ClassUser, RetryNever, "The node runs alone, without a link to other nodes.", "start it with --link-listen HOST:PORT"},
 		{ClusterNodeAlive, ClassUser, RetryNever, "A node that runs cannot be dropped.", "DRAIN it, end its process, then drop it"},
 	}
 }

@@ -32,6 +32,13 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 	"alter user": func(t *rapid.T) ast.Statement {
 		return &ast.AlterUser{Name: name(t), Password: ast.NewSecret(strs().Draw(t, "password"))}
 	},
+	"invite node": func(t *rapid.T) ast.Statement {
+		return &ast.ChangeNode{Verb: ast.InviteNode, Valid: rapid.Ptr(rapid.Custom(duration), true).Draw(t, "valid")}
+	},
+	"change node": func(t *rapid.T) ast.Statement {
+		verbs := []ast.NodeVerb{ast.CordonNode, ast.UncordonNode, ast.DrainNode, ast.DropNode}
+		return &ast.ChangeNode{Verb: rapid.SampledFrom(verbs).Draw(t, "verb"), Name: name(t)}
+	},
 	"create schema": createSchema,
 	"create wire":   createWire,
 	"create codec":  createCodec,

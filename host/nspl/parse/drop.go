@@ -10,6 +10,9 @@ import (
 var droppable = kindTable(append([]ident.Kind{ident.KindUser}, definedKinds...)...)
 
 func parseDrop(p *parser, start int) ast.Statement {
+	if p.accept("NODE") {
+		return changeNode(ast.DropNode)(p, start)
+	}
 	s := &ast.Drop{Kind: choose(p, droppable)}
 	s.Name = p.named(s.Kind)
 	s.Node = p.from(start)

@@ -64,6 +64,8 @@ func (p *printer) command(stmt ast.Statement) {
 	case *ast.AlterUser:
 		p.line(0, "ALTER USER "+name(s.Name))
 		p.password(s.Password)
+	case *ast.ChangeNode:
+		p.line(0, changeNode(s))
 	case *ast.Drop:
 		p.line(0, "DROP "+s.Kind.String()+" "+name(s.Name))
 	case *ast.ShowCreate:
@@ -97,4 +99,14 @@ func (p *printer) command(stmt ast.Statement) {
 	default:
 		panic(fmt.Sprintf("print: no form for %T", stmt))
 	}
+}
+
+func changeNode(s *ast.ChangeNode) string {
+	switch {
+	case s.Verb != ast.InviteNode:
+		return string(s.Verb) + " NODE " + name(s.Name)
+	case s.Valid != nil:
+		return "INVITE NODE VALID " + s.Valid.Text
+	}
+	return "INVITE NODE"
 }
