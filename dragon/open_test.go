@@ -113,7 +113,7 @@ func TestHostNameMayChange(t *testing.T) {
 	}
 	setHostName(t, dir, "another-container")
 	l = open(t, dir, "c")
-	if got := len(l.State().Domains["d"].Definitions); got != 120 {
+	if got := l.State().Domains["d"].Definitions.Len(); got != 120 {
 		t.Fatalf("%d definitions after the host name changed", got)
 	}
 	if _, err := os.Lstat(filepath.Join(dir, "another-container")); !os.IsNotExist(err) {

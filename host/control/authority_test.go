@@ -250,8 +250,8 @@ func TestNoStartWithoutAnAuthority(t *testing.T) {
 		t.Errorf("COMMIT: %s %v", out.Disposition, out.Diagnostics)
 	}
 	d := s.log.State().Domains["d"]
-	if d.Generation != 1 || len(d.Definitions) != 0 {
-		t.Errorf("generation %d, %d definitions", d.Generation, len(d.Definitions))
+	if d.Generation != 1 || d.Definitions.Len() != 0 {
+		t.Errorf("generation %d, %d definitions", d.Generation, d.Definitions.Len())
 	}
 	s.elect(self(1, 1))
 	s.must(t, session)

@@ -148,7 +148,7 @@ func (c *Control) mutation(d *registry.Domain, k Checked, binds []registry.Bindi
 			Key: key, Text: print.Statement(p.Definition), Grammar: GrammarVersion, Dependencies: p.Dependencies, CapacityOnly: p.CapacityOnly,
 			Paused: p.Pauses,
 		})
-		if _, placed := d.Schedule[key]; !placed && key.Kind.Runtime() {
+		if !d.Schedule.Has(key) && key.Kind.Runtime() {
 			place = append(place, key)
 		}
 	}

@@ -80,7 +80,7 @@ func TestEachReferenceTakesEffectOnce(t *testing.T) {
 	}
 	group.Wait()
 	s.log.Judge(nil)
-	if got := len(s.log.State().Domains["d"].Definitions); got != workers*commands {
+	if got := s.log.State().Domains["d"].Definitions.Len(); got != workers*commands {
 		t.Errorf("%d definitions after %d answered commands", got, workers*commands)
 	}
 }

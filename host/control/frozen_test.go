@@ -192,8 +192,8 @@ func TestAReplannedStartSamplesOnce(t *testing.T) {
 	defer s.control.Close()
 	s.must(t, control.Request{User: "ann", Text: "CREATE PACED DOMAIN d WITH PERIOD 1s SKEW 0s"})
 	s.must(t, in("START"))
-	if d := s.log.State().Domains["d"]; len(d.Definitions) != 1 || d.Generation != 1 {
-		t.Fatalf("%d definitions, generation %d: the START was not planned again", len(d.Definitions), d.Generation)
+	if d := s.log.State().Domains["d"]; d.Definitions.Len() != 1 || d.Generation != 1 {
+		t.Fatalf("%d definitions, generation %d: the START was not planned again", d.Definitions.Len(), d.Generation)
 	}
 	if s.node.samples != 1 {
 		t.Errorf("UTC was sampled %d times", s.node.samples)
@@ -257,7 +257,7 @@ func TestCloseEndsAJudgement(t *testing.T) {
 	if got := <-out; got.Code() != fault.ControlClosed && got.Code() != fault.ControlUncertain {
 		t.Errorf("%s %v", got.Disposition, got.Diagnostics)
 	}
-	if got := len(s.log.State().Domains["d"].Definitions); got != 4 {
+	if got := s.log.State().Domains["d"].Definitions.Len(); got != 4 {
 		t.Errorf("%d definitions", got)
 	}
 	if _, err := s.control.AdmitUpload(t.Context(), control.UploadRequest{Reference: ident.NewReference(1, [10]byte{}), User: "ann", Domain: "d", Resource: "m"}); fault.CodeOf(err) != fault.ControlClosed {

@@ -63,7 +63,7 @@ func startedText(d ident.Domain) string { return "domain " + string(d) + " start
 func (c *Control) starting(d *registry.Domain, o registry.Opening) *registry.Start {
 	var place []registry.Key
 	for _, k := range d.Keys() {
-		if _, placed := d.Schedule[k]; !placed && k.Kind.Runtime() {
+		if !d.Schedule.Has(k) && k.Kind.Runtime() {
 			place = append(place, k)
 		}
 	}

@@ -65,7 +65,7 @@ func (c *Control) showCreate(h head, s *ast.ShowCreate) answer {
 		return a
 	}
 	key := registry.Key{Kind: s.Kind, Name: s.Name.Name}
-	def := d.Definitions[key]
+	def := d.Definitions.At(key)
 	if def == nil {
 		return refuse(fault.StageResolve, fault.ObjectUnknown, s.Name.Span, "there is no "+key.In(h.domain).String())
 	}

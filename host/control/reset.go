@@ -110,7 +110,7 @@ func (c *Control) asAdmitted(ref ident.Reference) *registry.Conclusion {
 // branches are stored nowhere. A branch whose first checkpoint is missing is initialised at its next input, which is the same fresh start.
 func (c *Control) completeResets(ctx context.Context) error {
 	for _, d := range c.State().Domains {
-		for key, node := range d.Schedule {
+		for key, node := range d.Schedule.All() {
 			l := d.Lifetimes(key.Name)
 			if key.Kind != ident.KindWASM || node != c.cfg.Node.ID || !l.Publishing {
 				continue

@@ -369,7 +369,7 @@ func (s *script) state() string {
 		fmt.Fprintf(&b, "domain %s %s generation %d%s\n", name, d.Status, d.Generation, pacing(d))
 		for _, k := range d.Keys() {
 			fmt.Fprintf(&b, "  %s", k.In(""))
-			if n := d.Schedule[k]; n != 0 {
+			if n := d.Schedule.At(k); n != 0 {
 				fmt.Fprintf(&b, " on %s", n)
 			}
 			b.WriteString(versions(d, k))

@@ -28,10 +28,10 @@ func (t *texts) base(d *registry.Domain) ([]ast.Definition, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.mu.trees[d.Name]
-	fresh := make(map[*registry.Definition]ast.Definition, len(d.Definitions))
-	list := make([]ast.Definition, 0, len(d.Definitions))
+	fresh := make(map[*registry.Definition]ast.Definition, d.Definitions.Len())
+	list := make([]ast.Definition, 0, d.Definitions.Len())
 	for _, k := range d.Keys() {
-		def := d.Definitions[k]
+		def := d.Definitions.At(k)
 		tree := old[def]
 		if tree == nil {
 			var err error

@@ -261,7 +261,7 @@ func (m *member) change(rng *rand.Rand, domain ident.Domain) {
 		m.mustElsewhere(&registry.DropDomain{Name: domain})
 	case rng.IntN(4) == 0:
 		key := registry.Key{Kind: ident.KindIngestor, Name: ident.Name(domain)}
-		if d.Definitions[key] != nil {
+		if d.Definitions.At(key) != nil {
 			m.mustElsewhere(&registry.MutateModels{Domain: domain, Base: d.Model, Drops: []registry.Key{key}})
 		}
 	default:
@@ -285,7 +285,7 @@ func (m *member) agrees() (running int) {
 		if want {
 			running++
 			sinks++
-			if d.Definitions[registry.Key{Kind: ident.KindIngestor, Name: name}] != nil {
+			if d.Definitions.At(registry.Key{Kind: ident.KindIngestor, Name: name}) != nil {
 				sources = 1
 			}
 			m.same(d, x)
@@ -304,7 +304,7 @@ func (m *member) agrees() (running int) {
 func (m *member) same(d *registry.Domain, x *execution) {
 	m.t.Helper()
 	var placed, executed []string
-	for key := range d.Schedule {
+	for key := range d.Schedule.All() {
 		placed = append(placed, key.In(d.Name).String())
 	}
 	for _, r := range x.relays {

@@ -23,7 +23,7 @@ func (x *execution) newProcessor(plan *model.WASM, d *registry.Domain) (*wasmpro
 	x.saves = append(x.saves, saves)
 	return wasmproc.New(wasmproc.Config{
 		Plan: plan, Targets: targets, Modules: e.config.Modules, Checkpoints: saves,
-		DomainCreated: uint64(d.Created), Created: uint64(d.Definitions[registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}].Created),
+		DomainCreated: uint64(d.Created), Created: uint64(d.Definitions.At(registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}).Created),
 		Schemas: plan.Schemas(), Lifetimes: d.Lifetimes(plan.Ref.Name), Resets: guestResets{x},
 		DomainType: d.Pace.String(), Clock: x.clock, Now: x.clock.Now, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc,
 		Random: func(b []byte) { _, _ = rand.Read(b) }, Log: e.config.Log,

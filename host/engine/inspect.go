@@ -73,7 +73,7 @@ type inspection struct {
 }
 
 func (in inspection) placement(ref ident.Ref) describe.Placement {
-	owner, ok := in.d.Schedule[registry.Key{Kind: ref.Kind, Name: ref.Name}]
+	owner, ok := in.d.Schedule.Get(registry.Key{Kind: ref.Kind, Name: ref.Name})
 	if !ok {
 		return describe.Placement{}
 	}
@@ -271,7 +271,7 @@ func (e *Engine) clusterStatus(s *registry.State) describe.ClusterStatus {
 		d := s.Domains[name]
 		out.Domains = append(out.Domains, domainStatus(d))
 		for _, key := range d.Keys() {
-			if owner, ok := d.Schedule[key]; ok {
+			if owner, ok := d.Schedule.Get(key); ok {
 				out.Scheduled = append(out.Scheduled, describe.Scheduled{Ref: key.In(name), At: describe.Placement{Owner: owner.String()}})
 			}
 		}

@@ -121,8 +121,8 @@ func (e *Engine) installDomain(before, now *registry.Domain, name ident.Domain, 
 // placed says whether the committed schedule names this node for every runtime node of a domain (G-001). A domain is executed as a whole or not
 // at all: relays do not reach over nodes yet, so parts of it would only lose rows.
 func (e *Engine) placed(d *registry.Domain) bool {
-	for key := range d.Definitions {
-		if key.Kind.Runtime() && d.Schedule[key] != e.config.Node {
+	for key := range d.Definitions.All() {
+		if key.Kind.Runtime() && d.Schedule.At(key) != e.config.Node {
 			return false
 		}
 	}
@@ -152,11 +152,11 @@ func (e *Engine) forget(before, now *registry.Domain) {
 		e.config.Store.DeleteDomain(before.Name)
 		return
 	}
-	for key, old := range before.Definitions {
+	for key, old := range before.Definitions.All() {
 		if key.Kind != ident.KindIngestor {
 			continue
 		}
-		if d := now.Definitions[key]; d == nil || d.Created != old.Created {
+		if d := now.Definitions.At(key); d == nil || d.Created != old.Created {
 			e.config.Store.DeletePositions(before.Name, key.Name)
 		}
 	}
@@ -184,9 +184,9 @@ func (e *Engine) Graph(d *registry.Domain) (*model.Graph, error) {
 	if ok && kept.revision == d.Model && kept.created == d.Created {
 		return kept.graph, nil
 	}
-	definitions := make([]ast.Definition, 0, len(d.Definitions))
+	definitions := make([]ast.Definition, 0, d.Definitions.Len())
 	for _, key := range d.Keys() {
-		stmt, diagnostics := parse.Statement(d.Definitions[key].Text)
+		stmt, diagnostics := parse.Statement(d.Definitions.At(key).Text)
 		if len(diagnostics) > 0 {
 			return nil, fault.New(fault.DaemonDamaged, "engine.Graph", key.In(d.Name), "a stored definition cannot be read", diagnostics)
 		}

@@ -26,7 +26,7 @@ func (x *execution) newPositions(ingestor ident.Ref, epoch state.Epoch) *positio
 // depend on what this process saw, so a position outlives no DROP, also when the process died before it could delete it.
 func positionEpoch(d *registry.Domain, ingestor ident.Name) state.Epoch {
 	epoch := d.PositionEpoch
-	if def := d.Definitions[registry.Key{Kind: ident.KindIngestor, Name: ingestor}]; def != nil {
+	if def := d.Definitions.At(registry.Key{Kind: ident.KindIngestor, Name: ingestor}); def != nil {
 		epoch = max(epoch, uint64(def.Created))
 	}
 	return state.Epoch(epoch)

@@ -102,7 +102,7 @@ func TestReplicatedStateHasNoPlaceForRows(t *testing.T) {
 		n.define(short)
 		n.must(n.startDomain(false))
 		var placed []string
-		for key := range n.state.Domains[nodetest.Domain].Schedule {
+		for key := range n.state.Domains[nodetest.Domain].Schedule.All() {
 			placed = append(placed, key.Kind.String()+" "+string(key.Name))
 		}
 		slices.Sort(placed)

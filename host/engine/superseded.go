@@ -16,7 +16,7 @@ func (e *Engine) freeGuestState(prev, next *registry.State) {
 		if before == nil || before == next.Domains[name] {
 			continue
 		}
-		for key := range before.Definitions {
+		for key := range before.Definitions.All() {
 			if key.Kind != ident.KindWASM {
 				continue
 			}

@@ -32,7 +32,7 @@ func (e *Engine) recall(graph *model.Graph, d *registry.Domain) map[edgeKey]*edg
 	edges := make(map[edgeKey]*edgeTraffic)
 	eachEdge(graph, func(key edgeKey, relay *model.Relay) {
 		name := state.Edge{Kind: ident.Name(key.ref.Kind.String()), Node: key.ref.Name, Relay: relay.Ref.Name, Out: key.out, Index: uint32(key.i)}
-		name.Created = uint64(d.Definitions[registry.Key{Kind: key.ref.Kind, Name: key.ref.Name}].Created)
+		name.Created = uint64(d.Definitions.At(registry.Key{Kind: key.ref.Kind, Name: key.ref.Name}).Created)
 		t := stored[name]
 		edges[key] = &edgeTraffic{name: name, before: t.Total, wall: resumed(t.Wall), domain: resumed(t.Domain)}
 	})

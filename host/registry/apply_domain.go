@@ -24,8 +24,7 @@ func (s *State) createDomain(b *CreateDomain) (*State, Result) {
 	d := &Domain{
 		Name: b.Name, Text: b.Text, Grammar: b.Grammar, Pace: b.Pace, Placement: b.Placement, Pacing: b.Pacing, Status: Stopped,
 		PositionEpoch: uint64(s.Revision), Model: s.Revision, Created: s.Revision,
-		Definitions: map[Key]*Definition{}, Schedule: map[Key]ident.Node{}, Resources: map[ident.Name]*Resource{},
-		Replicas: map[Key][]ident.Node{}, lifetimes: map[ident.Name]*Lifetimes{},
+		Resources: map[ident.Name]*Resource{}, lifetimes: map[ident.Name]*Lifetimes{},
 	}
 	if d.Pace == Paced {
 		d.Fence.Revision = uint64(s.Revision)
@@ -82,8 +81,12 @@ func (s *State) mutateModels(c *Command, b *MutateModels) (*State, Result) {
 	}
 	next := *d
 	next.Model = s.Revision
-	next.Definitions, next.Schedule, next.Resources = maps.Clone(d.Definitions), maps.Clone(d.Schedule), cloneOrMake(d.Resources)
-	next.Replicas, next.lifetimes = cloneOrMake(d.Replicas), cloneOrMake(d.lifetimes)
+	if b.drops(ident.KindResource) || slices.ContainsFunc(b.Puts, func(p Put) bool { return p.Key.Kind == ident.KindResource }) {
+		next.Resources = cloneOrMake(d.Resources)
+	}
+	if b.drops(ident.KindWASM) || len(b.Renew) > 0 {
+		next.lifetimes = cloneOrMake(d.lifetimes)
+	}
 	if res, ok := next.change(b, s.Revision); !ok {
 		return s, res
 	}
@@ -103,16 +106,20 @@ func (s *State) mutateModels(c *Command, b *MutateModels) (*State, Result) {
 	return after, applied()
 }
 
+func (b *MutateModels) drops(kind ident.Kind) bool {
+	return slices.ContainsFunc(b.Drops, func(k Key) bool { return k.Kind == kind })
+}
+
 // change applies drops and puts to d, which is the candidate and still private to the caller. A resource is created and dropped with its
 // definition, and is not dropped while a definition depends on it.
 func (d *Domain) change(b *MutateModels, at ident.Revision) (Result, bool) {
 	for _, k := range b.Drops {
-		if _, known := d.Definitions[k]; !known {
+		if !d.Definitions.Has(k) {
 			return refused(fault.ObjectUnknown, "there is no "+k.In(b.Domain).String()), false
 		}
-		delete(d.Definitions, k)
-		delete(d.Schedule, k)
-		delete(d.Replicas, k)
+		d.undefine(k)
+		d.Schedule = d.Schedule.Without(k)
+		d.Replicas = d.Replicas.Without(k)
 		if k.Kind == ident.KindWASM {
 			delete(d.lifetimes, k.Name)
 		}
@@ -122,15 +129,15 @@ func (d *Domain) change(b *MutateModels, at ident.Revision) (Result, bool) {
 	}
 	for _, p := range b.Puts {
 		created := at
-		if old, known := d.Definitions[p.Key]; known {
+		if old, known := d.Definitions.Get(p.Key); known {
 			created = old.Created
 		} else if p.Key.Kind == ident.KindResource {
 			d.Resources[p.Key.Name] = &Resource{Name: p.Key.Name, Created: at}
 		}
-		d.Definitions[p.Key] = &Definition{
+		d.Define(&Definition{
 			Key: p.Key, Text: p.Text, Grammar: p.Grammar, Dependencies: slices.SortedFunc(slices.Values(p.Dependencies), CompareKeys),
 			Created: created, Changed: at,
-		}
+		})
 	}
 	for _, k := range b.Drops {
 		if k.Kind != ident.KindResource || d.Resources[k.Name] != nil {
@@ -149,7 +156,7 @@ func (b *MutateModels) needsStop(d *Domain) string {
 		return "dropping " + k.In("").String() + " needs it stopped"
 	}
 	for _, p := range b.Puts {
-		_, known := d.Definitions[p.Key]
+		known := d.Definitions.Has(p.Key)
 		if !known && p.Key.Kind == ident.KindResource {
 			continue // nothing runs with it yet
 		}
@@ -166,7 +173,7 @@ func (b *MutateModels) needsStop(d *Domain) string {
 // assign places runtime nodes of d, which is the candidate and still private to the caller.
 func (s *State) assign(d *Domain, list []Assignment) (Result, bool) {
 	for _, a := range list {
-		if _, defined := d.Definitions[a.Key]; !defined {
+		if !d.Definitions.Has(a.Key) {
 			return refused(fault.ObjectUnknown, "the schedule places "+a.Key.In(d.Name).String()+", which is not defined"), false
 		}
 		for _, node := range append([]ident.Node{a.Node}, a.Replicas...) {
@@ -181,9 +188,9 @@ func (s *State) assign(d *Domain, list []Assignment) (Result, bool) {
 
 // place enters an assignment in d, which is private to the caller.
 func (d *Domain) place(a Assignment) {
-	d.Schedule[a.Key] = a.Node
-	delete(d.Replicas, a.Key)
+	d.Schedule = d.Schedule.With(a.Key, a.Node)
+	d.Replicas = d.Replicas.Without(a.Key)
 	if len(a.Replicas) > 0 {
-		d.Replicas[a.Key] = a.Replicas
+		d.Replicas = d.Replicas.With(a.Key, a.Replicas)
 	}
 }

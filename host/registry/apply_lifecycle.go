@@ -3,8 +3,6 @@
 package registry
 
 import (
-	"maps"
-
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
@@ -30,7 +28,6 @@ func (s *State) start(c *Command, b *Start) (*State, Result) {
 	if res, ok := next.open(b); !ok {
 		return s, res
 	}
-	next.Schedule, next.Replicas = maps.Clone(d.Schedule), cloneOrMake(d.Replicas)
 	if res, ok := s.assign(&next, b.Assign); !ok {
 		return s, res
 	}

@@ -4,11 +4,13 @@ package registry
 
 import (
 	"cmp"
-	"maps"
+	"iter"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
 )
 
 // Pace says whether a domain has a clock of its own. The numbers are stored.
@@ -76,9 +78,15 @@ type Key struct {
 // In is the key as a reference for diagnostics.
 func (k Key) In(d ident.Domain) ident.Ref { return ident.Ref{Domain: d, Kind: k.Kind, Name: k.Name} }
 
+// Compare is CompareKeys.
+func (k Key) Compare(other Key) int { return CompareKeys(k, other) }
+
 // CompareKeys orders keys by kind, then name.
 func CompareKeys(a, b Key) int {
-	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
+	if a.Kind != b.Kind {
+		return cmp.Compare(a.Kind, b.Kind)
+	}
+	return strings.Compare(string(a.Name), string(b.Name))
 }
 
 // Definition is one stored model. It is immutable.
@@ -116,16 +124,17 @@ type Domain struct {
 	Created ident.Revision
 	// Committing is the transaction that holds the mutation fence; zero when none does.
 	Committing  ident.Reference
-	Definitions map[Key]*Definition
+	Definitions sorted.Map[Key, *Definition]
 	Ownership   Ownership
 	// Schedule places each runtime node; all of them are on the owner.
-	Schedule map[Key]ident.Node
+	Schedule sorted.Map[Key, ident.Node]
 	// Replicas are the nodes beside the scheduled one that hold the state of a runtime node; no entry for none.
-	Replicas map[Key][]ident.Node
+	Replicas sorted.Map[Key, []ident.Node]
 	// Resources are the versions beside the definitions of kind RESOURCE: one entry for each, created and dropped with it.
 	Resources map[ident.Name]*Resource
 
 	lifetimes map[ident.Name]*Lifetimes // of the WASM processors that have left their first
+	textBytes uint64                    // of all definitions
 }
 
 // Clock is what the committed state says about the clock of the domain.
@@ -138,17 +147,41 @@ func (d *Domain) Clock() clock.Lifecycle {
 
 // Keys lists the definitions, ascending by kind and name.
 func (d *Domain) Keys() []Key {
-	return slices.SortedFunc(maps.Keys(d.Definitions), CompareKeys)
+	return slices.Collect(d.Definitions.Keys())
 }
 
 // Referrers lists the definitions that depend on k, ascending.
 func (d *Domain) Referrers(k Key) []Key {
 	var found []Key
-	for key, def := range d.Definitions {
+	for key, def := range d.Definitions.All() {
 		if slices.Contains(def.Dependencies, k) {
 			found = append(found, key)
 		}
 	}
-	slices.SortFunc(found, CompareKeys)
 	return found
+}
+
+// OfKind yields the definitions of one kind, ascending by name, without looking at others.
+func (d *Domain) OfKind(kind ident.Kind) iter.Seq2[Key, *Definition] {
+	return func(yield func(Key, *Definition) bool) {
+		for key, def := range d.Definitions.From(Key{Kind: kind}) {
+			if key.Kind != kind || !yield(key, def) {
+				return
+			}
+		}
+	}
+}
+
+// Define enters a definition in a domain that nobody else sees yet.
+func (d *Domain) Define(def *Definition) {
+	d.undefine(def.Key)
+	d.Definitions = d.Definitions.With(def.Key, def)
+	d.textBytes += uint64(len(def.Text))
+}
+
+func (d *Domain) undefine(k Key) {
+	if old := d.Definitions.At(k); old != nil {
+		d.Definitions = d.Definitions.Without(k)
+		d.textBytes -= uint64(len(old.Text))
+	}
 }

@@ -25,7 +25,7 @@ func (d *Domain) Lifetimes(processor ident.Name) *Lifetimes {
 	if l := d.lifetimes[processor]; l != nil {
 		return l
 	}
-	if def := d.Definitions[Key{ident.KindWASM, processor}]; def != nil {
+	if def := d.Definitions.At(Key{ident.KindWASM, processor}); def != nil {
 		return &Lifetimes{epoch: def.Created, Default: 1, Highest: 1}
 	}
 	return nil

@@ -272,8 +272,8 @@ func (s *script) show() string {
 		fmt.Fprintf(&b, "domain %s %s generation %d epoch %d model %d fenced %v\n", name, d.Status, d.Generation, d.PositionEpoch, d.Model, !d.Committing.IsZero())
 		b.WriteString(showClock(d))
 		for _, k := range d.Keys() {
-			def := d.Definitions[k]
-			fmt.Fprintf(&b, "  %s created %d changed %d on %s: %s\n", k.In(""), def.Created, def.Changed, d.Schedule[k], def.Text)
+			def := d.Definitions.At(k)
+			fmt.Fprintf(&b, "  %s created %d changed %d on %s: %s\n", k.In(""), def.Created, def.Changed, d.Schedule.At(k), def.Text)
 			if r := d.Resources[k.Name]; k.Kind == ident.KindResource {
 				b.WriteString(showVersions(r))
 			}

@@ -115,9 +115,7 @@ func (s *State) NodeIDs() []ident.Node { return slices.Sorted(maps.Keys(s.Nodes)
 func (s *State) definitionBytes() uint64 {
 	total := uint64(0)
 	for _, d := range s.Domains {
-		for _, def := range d.Definitions {
-			total += uint64(len(def.Text))
-		}
+		total += d.textBytes
 	}
 	return total
 }

@@ -37,7 +37,7 @@ func (n *Node) stoppedIngestor(d *registry.Domain, stmt *ast.Describe) (shown co
 		seen.TransientError = err.Error()
 	}
 	at := describe.Placement{}
-	if owner, placed := d.Schedule[registry.Key{Kind: plan.Ref.Kind, Name: plan.Ref.Name}]; placed {
+	if owner, placed := d.Schedule.Get(registry.Key{Kind: plan.Ref.Kind, Name: plan.Ref.Name}); placed {
 		at.Owner = owner.String()
 	}
 	made := describe.Ingestor(plan, at, seen)
@@ -52,7 +52,7 @@ func (n *Node) stoppedIngestor(d *registry.Domain, stmt *ast.Describe) (shown co
 // numbers of a position are little-endian and named by the connector; `start`, where a delivery begins, is the connector's own business.
 func keptPosition(store *state.Store, d *registry.Domain, plan *model.Ingestor, fields []string) ([]describe.PositionField, error) {
 	epoch := d.PositionEpoch
-	if def := d.Definitions[registry.Key{Kind: ident.KindIngestor, Name: plan.Ref.Name}]; def != nil {
+	if def := d.Definitions.At(registry.Key{Kind: ident.KindIngestor, Name: plan.Ref.Name}); def != nil {
 		epoch = max(epoch, uint64(def.Created))
 	}
 	kept, found, err := store.GetPosition(state.PositionKey{Domain: d.Name, Ingestor: plan.Ref.Name, Epoch: state.Epoch(epoch)})

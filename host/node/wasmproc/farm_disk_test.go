@@ -16,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/observe"
@@ -344,7 +345,7 @@ func TestOnlyAnUnscheduledProcessorIsNull(t *testing.T) {
 	onFarm(t, func(f *farm) {
 		f.describes(`"state_default_generation":1`)
 		d := *f.log.State().Domains["farm"]
-		d.Schedule = nil
+		d.Schedule = sorted.Map[registry.Key, ident.Node]{}
 		stmt, _ := parse.Statement("DESCRIBE WASM PROCESSOR watch FORMAT JSON")
 		out, err := f.engine.Inspect(f.t.Context(), &registry.State{Domains: map[ident.Domain]*registry.Domain{"farm": &d}}, "farm", stmt)
 		f.must(err)

@@ -80,12 +80,12 @@ func (r *reader) resources(d *registry.Domain, list []*wire.ControlStoredResourc
 			}
 			before = v.Number
 		}
-		if d.Definitions[registry.Key{Kind: ident.KindResource, Name: x.Name}] == nil {
+		if d.Definitions.At(registry.Key{Kind: ident.KindResource, Name: x.Name}) == nil {
 			r.fail("RESOURCE %s of domain %s has versions and no definition", w.Name, d.Name)
 		}
 		d.Resources[x.Name] = x
 	}
-	for k := range d.Definitions {
+	for k := range d.Definitions.All() {
 		if k.Kind == ident.KindResource && d.Resources[k.Name] == nil {
 			r.fail("RESOURCE %s of domain %s has a definition and no versions", k.Name, d.Name)
 		}

@@ -104,14 +104,14 @@ func packDomain(d *registry.Domain) *wire.ControlStoredDomain {
 		Fence: d.Fence.Revision, AuthorityNode: uint64(d.Fence.Authority.Node), AuthorityIncarnation: uint64(d.Fence.Authority.Incarnation),
 	}
 	for _, k := range d.Keys() {
-		def := d.Definitions[k]
+		def := d.Definitions.At(k)
 		w.Definitions = append(w.Definitions, &wire.ControlStoredDefinition{
 			Key: packKey(k), Text: def.Text, Grammar: def.Grammar, Dependencies: each(def.Dependencies, packKey),
 			Created: uint64(def.Created), Changed: uint64(def.Changed),
 		})
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(d.Schedule), registry.CompareKeys) {
-		w.Schedule = append(w.Schedule, packAssignment(registry.Assignment{Key: k, Node: d.Schedule[k], Replicas: d.Replicas[k]}))
+	for k := range d.Schedule.Keys() {
+		w.Schedule = append(w.Schedule, packAssignment(registry.Assignment{Key: k, Node: d.Schedule.At(k), Replicas: d.Replicas.At(k)}))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Resources)) {
 		w.Resources = append(w.Resources, packResource(d.Resources[name]))
@@ -179,25 +179,23 @@ func (r *reader) domain(w *wire.ControlStoredDomain) *registry.Domain {
 		Name: ident.Name(w.Name), Text: w.Text, Grammar: w.Grammar, Pace: registry.Pace(w.Pace), Placement: registry.Placement(w.Placement),
 		Status: registry.Status(w.Status), Generation: ident.Generation(w.Generation), PositionEpoch: w.PositionEpoch, Model: ident.Revision(w.Model),
 		Created: ident.Revision(w.Created), Committing: r.reference(w.Committing),
-		Definitions: make(map[registry.Key]*registry.Definition, len(w.Definitions)), Schedule: make(map[registry.Key]ident.Node, len(w.Schedule)),
 		Resources: make(map[ident.Name]*registry.Resource, len(w.Resources)), Pacing: clock.Pace{Period: w.PeriodNs, Skew: w.SkewNs},
-		Replicas: map[registry.Key][]ident.Node{},
-		Mapping:  r.mapping(w.WallStartedAtNs, w.LogicalStartNs, w.Rate),
-		Fence:    clock.Fence{Revision: w.Fence, Authority: authority(w.AuthorityNode, w.AuthorityIncarnation)},
+		Mapping: r.mapping(w.WallStartedAtNs, w.LogicalStartNs, w.Rate),
+		Fence:   clock.Fence{Revision: w.Fence, Authority: authority(w.AuthorityNode, w.AuthorityIncarnation)},
 	}
 	if d.Status == registry.Running && d.Pace == registry.Paced && d.Mapping.Rate == 0 {
 		r.fail("the paced domain %s runs without a mapping", w.Name)
 	}
 	for _, def := range w.Definitions {
 		k := r.key(def.Key)
-		d.Definitions[k] = &registry.Definition{
+		d.Define(&registry.Definition{
 			Key: k, Text: def.Text, Grammar: def.Grammar, Dependencies: r.keys(def.Dependencies),
 			Created: ident.Revision(def.Created), Changed: ident.Revision(def.Changed),
-		}
+		})
 	}
 	for _, a := range w.Schedule {
 		one := r.assignment(a)
-		if _, defined := d.Definitions[one.Key]; !defined {
+		if !d.Definitions.Has(one.Key) {
 			r.fail("the schedule of domain %s places an object that is not defined", w.Name)
 		}
 		d.RestoreAssignment(one)

@@ -47,13 +47,13 @@ func writerOf(d *registry.Domain, target string) (ident.Ref, bool) {
 		if key.Kind != ident.KindEmitter {
 			continue
 		}
-		stmt, diagnostics := parse.Statement(d.Definitions[key].Text)
+		stmt, diagnostics := parse.Statement(d.Definitions.At(key).Text)
 		e, ok := stmt.(*ast.CreateEmitter)
 		if len(diagnostics) > 0 || !ok {
 			continue // a stored definition that cannot be read is told where it is installed
 		}
 		found := fileTarget(e, func(client ident.Name) *ast.CreateClient {
-			stored, ok := d.Definitions[registry.Key{Kind: ident.KindClient, Name: client}]
+			stored, ok := d.Definitions.Get(registry.Key{Kind: ident.KindClient, Name: client})
 			if !ok {
 				return nil
 			}
