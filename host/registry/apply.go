@@ -141,6 +141,9 @@ func (s *State) applyBody(c *Command) (*State, Result, error) {
 	case *Conclude, *ObserveClock:
 		return s, applied(), nil
 	}
+	if next, res, known := s.applyMembership(c); known {
+		return next, res, nil
+	}
 	if next, res, known := s.applyLifetimes(c); known {
 		return next, res, nil
 	}

@@ -28,16 +28,20 @@ func (s *State) bootstrap(b *Bootstrap) (*State, Result) {
 
 func (s *State) nodeStarted(b *NodeStarted) (*State, Result) {
 	old, known := s.Nodes[b.Node.ID]
-	if known && old == b.Node {
+	n := old
+	n.ID, n.Incarnation, n.Logical, n.Session, n.Link = b.Node.ID, b.Node.Incarnation, b.Node.Logical, b.Node.Session, b.Node.Link
+	switch {
+	case s.Dropped(n.ID):
+		return s, refused(fault.ClusterRetired, "node "+n.ID.String()+" was dropped")
+	case known && old == n:
 		return s, unchanged()
+	case known && n.Incarnation <= old.Incarnation:
+		return s, refused(fault.ControlIncarnation, "node "+n.ID.String()+" started before with this or a later incarnation; its data folder is an old copy")
+	case n.Role == Joining:
+		n.Role = Learner
 	}
-	if known && b.Node.Incarnation <= old.Incarnation {
-		return s, refused(fault.ControlIncarnation, "node "+b.Node.ID.String()+" started before with this or a later incarnation; its data folder is an old copy")
-	}
-	next := *s
-	next.Nodes = maps.Clone(s.Nodes)
-	next.Nodes[b.Node.ID] = b.Node
-	return next.failUploads(b.Node.ID), applied()
+	n.Terminating = false
+	return s.withMember(n).failUploads(n.ID), applied()
 }
 
 func (s *State) putUser(b *PutUser) (*State, Result) {

@@ -48,6 +48,9 @@ type State struct {
 	Nodes   map[ident.Node]Node
 	Domains map[ident.Domain]*Domain
 	Users   map[ident.Name]User
+	// LastNode is the highest number that a node ever had; 0 until one is admitted or dropped.
+	LastNode ident.Node
+	Invites  map[Digest]Invite
 
 	executions   *byReference[*Execution]
 	transactions *byReference[*Transaction]
@@ -66,6 +69,7 @@ func NewState() *State {
 		Nodes:        map[ident.Node]Node{},
 		Domains:      map[ident.Domain]*Domain{},
 		Users:        map[ident.Name]User{},
+		Invites:      map[Digest]Invite{},
 		executions:   &byReference[*Execution]{},
 		transactions: &byReference[*Transaction]{},
 	}

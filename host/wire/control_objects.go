@@ -17,6 +17,11 @@ type (
 	ControlUser                = controlfb.UserT
 	ControlBootstrap           = controlfb.BootstrapT
 	ControlNodeStarted         = controlfb.NodeStartedT
+	ControlInviteNode          = controlfb.InviteNodeT
+	ControlAdmitNode           = controlfb.AdmitNodeT
+	ControlPromoteNode         = controlfb.PromoteNodeT
+	ControlDropNode            = controlfb.DropNodeT
+	ControlStoredInvite        = controlfb.StoredInviteT
 	ControlCreateDomain        = controlfb.CreateDomainT
 	ControlDropDomain          = controlfb.DropDomainT
 	ControlMutateModels        = controlfb.MutateModelsT
@@ -78,6 +83,10 @@ type (
 const (
 	ControlBodyBootstrap           = controlfb.BodyBootstrap
 	ControlBodyNodeStarted         = controlfb.BodyNodeStarted
+	ControlBodyInviteNode          = controlfb.BodyInviteNode
+	ControlBodyAdmitNode           = controlfb.BodyAdmitNode
+	ControlBodyPromoteNode         = controlfb.BodyPromoteNode
+	ControlBodyDropNode            = controlfb.BodyDropNode
 	ControlBodyCreateDomain        = controlfb.BodyCreateDomain
 	ControlBodyDropDomain          = controlfb.BodyDropDomain
 	ControlBodyMutateModels        = controlfb.BodyMutateModels

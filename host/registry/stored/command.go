@@ -85,7 +85,9 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 	case *wire.ControlBootstrap:
 		return &registry.Bootstrap{Cluster: v.Cluster, Limits: r.limits(v.Limits), Users: each(v.Users, r.user)}
 	case *wire.ControlNodeStarted:
-		return &registry.NodeStarted{Node: registry.Node{ID: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Logical: v.Logical, Session: v.Session}}
+		return &registry.NodeStarted{Node: registry.Node{
+			ID: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Logical: v.Logical, Session: v.Session, Link: v.Link,
+		}}
 	case *wire.ControlCreateDomain:
 		return &registry.CreateDomain{
 			Name: ident.Name(v.Name), Text: v.Text, Grammar: v.Grammar, Pace: registry.Pace(v.Pace), Placement: registry.Placement(v.Placement),
@@ -121,7 +123,7 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 	case *wire.ControlObserveClock:
 		return &registry.ObserveClock{}
 	}
-	if body := cmp.Or(r.resourceBody(b), r.lifetimesBody(b)); body != nil {
+	if body := cmp.Or(r.membershipBody(b), r.resourceBody(b), r.lifetimesBody(b)); body != nil {
 		return body
 	}
 	r.fail("command body %d", b.Type)
@@ -152,7 +154,7 @@ func packBody(b registry.Body) *wire.ControlBody {
 		}}
 	case *registry.NodeStarted:
 		return &wire.ControlBody{Type: wire.ControlBodyNodeStarted, Value: &wire.ControlNodeStarted{
-			Node: uint64(v.Node.ID), Incarnation: uint64(v.Node.Incarnation), Logical: v.Node.Logical, Session: v.Node.Session,
+			Node: uint64(v.Node.ID), Incarnation: uint64(v.Node.Incarnation), Logical: v.Node.Logical, Session: v.Node.Session, Link: v.Node.Link,
 		}}
 	case *registry.CreateDomain:
 		return &wire.ControlBody{Type: wire.ControlBodyCreateDomain, Value: &wire.ControlCreateDomain{
@@ -204,7 +206,7 @@ func packClientBody(b registry.Body) *wire.ControlBody {
 	case *registry.Conclude:
 		return &wire.ControlBody{Type: wire.ControlBodyConclude, Value: &wire.ControlConclude{}}
 	}
-	return cmp.Or(packResourceBody(b), packLifetimesBody(b))
+	return cmp.Or(packMembershipBody(b), packResourceBody(b), packLifetimesBody(b))
 }
 
 func packPut(p registry.Put) *wire.ControlPut {

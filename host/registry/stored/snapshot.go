@@ -79,12 +79,7 @@ func packState(s *registry.State) *wire.ControlSnapshot {
 		Cluster: s.Cluster, Revision: uint64(s.Revision), NowNs: s.Now.NS(), FenceMs: ledger.FenceMilli, SweptMinute: ledger.SweptMinute,
 		Limits: packLimits(s.Limits),
 	}
-	for _, id := range s.NodeIDs() {
-		n := s.Nodes[id]
-		w.Nodes = append(w.Nodes, &wire.ControlStoredNode{
-			Node: uint64(n.ID), Incarnation: uint64(n.Incarnation), Logical: n.Logical, Session: n.Session,
-		})
-	}
+	packMembership(s, w)
 	for _, name := range s.DomainNames() {
 		w.Domains = append(w.Domains, packDomain(s.Domains[name]))
 	}
@@ -146,9 +141,7 @@ func (r *reader) state(w *wire.ControlSnapshot) *registry.State {
 	s := registry.NewState()
 	s.Cluster, s.Revision, s.Now = w.Cluster, ident.Revision(w.Revision), vtime.UTCFromNS(w.NowNs)
 	s.Limits = r.limits(w.Limits)
-	for _, n := range w.Nodes {
-		s.Nodes[ident.Node(n.Node)] = registry.Node{ID: ident.Node(n.Node), Incarnation: ident.Incarnation(n.Incarnation), Logical: n.Logical, Session: n.Session}
-	}
+	r.membership(w, s)
 	for _, d := range w.Domains {
 		s.Domains[ident.Name(d.Name)] = r.domain(d)
 	}

@@ -34,6 +34,10 @@ const (
 	BodyPublishReset        Body = 19
 	BodyCompleteReset       Body = 20
 	BodyRecordRecovery      Body = 21
+	BodyInviteNode          Body = 22
+	BodyAdmitNode           Body = 23
+	BodyPromoteNode         Body = 24
+	BodyDropNode            Body = 25
 )
 
 var EnumNamesBody = map[Body]string{
@@ -59,6 +63,10 @@ var EnumNamesBody = map[Body]string{
 	BodyPublishReset:        "PublishReset",
 	BodyCompleteReset:       "CompleteReset",
 	BodyRecordRecovery:      "RecordRecovery",
+	BodyInviteNode:          "InviteNode",
+	BodyAdmitNode:           "AdmitNode",
+	BodyPromoteNode:         "PromoteNode",
+	BodyDropNode:            "DropNode",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -84,6 +92,10 @@ var EnumValuesBody = map[string]Body{
 	"PublishReset":        BodyPublishReset,
 	"CompleteReset":       BodyCompleteReset,
 	"RecordRecovery":      BodyRecordRecovery,
+	"InviteNode":          BodyInviteNode,
+	"AdmitNode":           BodyAdmitNode,
+	"PromoteNode":         BodyPromoteNode,
+	"DropNode":            BodyDropNode,
 }
 
 func (v Body) String() string {
@@ -145,6 +157,14 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*CompleteResetT).Pack(builder)
 	case BodyRecordRecovery:
 		return t.Value.(*RecordRecoveryT).Pack(builder)
+	case BodyInviteNode:
+		return t.Value.(*InviteNodeT).Pack(builder)
+	case BodyAdmitNode:
+		return t.Value.(*AdmitNodeT).Pack(builder)
+	case BodyPromoteNode:
+		return t.Value.(*PromoteNodeT).Pack(builder)
+	case BodyDropNode:
+		return t.Value.(*DropNodeT).Pack(builder)
 	}
 	return 0
 }
@@ -235,6 +255,22 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x RecordRecovery
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodyRecordRecovery, Value: x.UnPack()}
+	case BodyInviteNode:
+		var x InviteNode
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyInviteNode, Value: x.UnPack()}
+	case BodyAdmitNode:
+		var x AdmitNode
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyAdmitNode, Value: x.UnPack()}
+	case BodyPromoteNode:
+		var x PromoteNode
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyPromoteNode, Value: x.UnPack()}
+	case BodyDropNode:
+		var x DropNode
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyDropNode, Value: x.UnPack()}
 	}
 	return nil
 }

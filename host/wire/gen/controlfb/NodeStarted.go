@@ -13,6 +13,7 @@ type NodeStartedT struct {
 	Node        uint64 `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
 	Session     string `json:"session"`
+	Link        string `json:"link"`
 }
 
 func (t *NodeStartedT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -24,11 +25,16 @@ func (t *NodeStartedT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	if t.Session != "" {
 		sessionOffset = builder.CreateString(t.Session)
 	}
+	linkOffset := flatbuffers.UOffsetT(0)
+	if t.Link != "" {
+		linkOffset = builder.CreateString(t.Link)
+	}
 	NodeStartedStart(builder)
 	NodeStartedAddLogical(builder, logicalOffset)
 	NodeStartedAddNode(builder, t.Node)
 	NodeStartedAddIncarnation(builder, t.Incarnation)
 	NodeStartedAddSession(builder, sessionOffset)
+	NodeStartedAddLink(builder, linkOffset)
 	return NodeStartedEnd(builder)
 }
 
@@ -37,6 +43,7 @@ func (rcv *NodeStarted) UnPackTo(t *NodeStartedT) {
 	t.Node = rcv.Node()
 	t.Incarnation = rcv.Incarnation()
 	t.Session = string(rcv.Session())
+	t.Link = string(rcv.Link())
 }
 
 func (rcv *NodeStarted) UnPack() *NodeStartedT {
@@ -123,8 +130,16 @@ func (rcv *NodeStarted) Session() []byte {
 	return nil
 }
 
+func (rcv *NodeStarted) Link() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func NodeStartedStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func NodeStartedAddLogical(builder *flatbuffers.Builder, logical flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(logical), 0)
@@ -137,6 +152,9 @@ func NodeStartedAddIncarnation(builder *flatbuffers.Builder, incarnation uint64)
 }
 func NodeStartedAddSession(builder *flatbuffers.Builder, session flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(3, flatbuffers.UOffsetT(session), 0)
+}
+func NodeStartedAddLink(builder *flatbuffers.Builder, link flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(4, flatbuffers.UOffsetT(link), 0)
 }
 func NodeStartedEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -21,6 +21,8 @@ type SnapshotT struct {
 	Executions   []*StoredExecutionT   `json:"executions"`
 	Transactions []*StoredTransactionT `json:"transactions"`
 	ForgottenMs  []int64               `json:"forgotten_ms"`
+	LastNode     uint64                `json:"last_node"`
+	Invites      []*StoredInviteT      `json:"invites"`
 }
 
 func (t *SnapshotT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -106,6 +108,19 @@ func (t *SnapshotT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		}
 		forgottenMsOffset = builder.EndVector(forgottenMsLength)
 	}
+	invitesOffset := flatbuffers.UOffsetT(0)
+	if t.Invites != nil {
+		invitesLength := len(t.Invites)
+		invitesOffsets := make([]flatbuffers.UOffsetT, invitesLength)
+		for j := 0; j < invitesLength; j++ {
+			invitesOffsets[j] = t.Invites[j].Pack(builder)
+		}
+		SnapshotStartInvitesVector(builder, invitesLength)
+		for j := invitesLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(invitesOffsets[j])
+		}
+		invitesOffset = builder.EndVector(invitesLength)
+	}
 	SnapshotStart(builder)
 	SnapshotAddLimits(builder, limitsOffset)
 	SnapshotAddCluster(builder, clusterOffset)
@@ -119,6 +134,8 @@ func (t *SnapshotT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	SnapshotAddExecutions(builder, executionsOffset)
 	SnapshotAddTransactions(builder, transactionsOffset)
 	SnapshotAddForgottenMs(builder, forgottenMsOffset)
+	SnapshotAddLastNode(builder, t.LastNode)
+	SnapshotAddInvites(builder, invitesOffset)
 	return SnapshotEnd(builder)
 }
 
@@ -168,6 +185,14 @@ func (rcv *Snapshot) UnPackTo(t *SnapshotT) {
 	t.ForgottenMs = make([]int64, forgottenMsLength)
 	for j := 0; j < forgottenMsLength; j++ {
 		t.ForgottenMs[j] = rcv.ForgottenMs(j)
+	}
+	t.LastNode = rcv.LastNode()
+	invitesLength := rcv.InvitesLength()
+	t.Invites = make([]*StoredInviteT, invitesLength)
+	for j := 0; j < invitesLength; j++ {
+		x := StoredInvite{}
+		rcv.Invites(&x, j)
+		t.Invites[j] = x.UnPack()
 	}
 }
 
@@ -425,8 +450,43 @@ func (rcv *Snapshot) MutateForgottenMs(j int, n int64) bool {
 	return false
 }
 
+func (rcv *Snapshot) LastNode() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(28))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Snapshot) MutateLastNode(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(28, n)
+}
+
+func (rcv *Snapshot) Invites(obj *StoredInvite, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(30))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(StoredInvite)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *Snapshot) InvitesLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(30))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func SnapshotStart(builder *flatbuffers.Builder) {
-	builder.StartObject(12)
+	builder.StartObject(14)
 }
 func SnapshotAddLimits(builder *flatbuffers.Builder, limits flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(limits), 0)
@@ -481,6 +541,15 @@ func SnapshotAddForgottenMs(builder *flatbuffers.Builder, forgottenMs flatbuffer
 }
 func SnapshotStartForgottenMsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(8, numElems, 8)
+}
+func SnapshotAddLastNode(builder *flatbuffers.Builder, lastNode uint64) {
+	builder.PrependUint64Slot(12, lastNode, 0)
+}
+func SnapshotAddInvites(builder *flatbuffers.Builder, invites flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(13, flatbuffers.UOffsetT(invites), 0)
+}
+func SnapshotStartInvitesVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
 }
 func SnapshotEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

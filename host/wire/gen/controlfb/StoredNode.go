@@ -13,6 +13,8 @@ type StoredNodeT struct {
 	Node        uint64 `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
 	Session     string `json:"session"`
+	Link        string `json:"link"`
+	Role        byte   `json:"role"`
 }
 
 func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -24,11 +26,17 @@ func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	if t.Session != "" {
 		sessionOffset = builder.CreateString(t.Session)
 	}
+	linkOffset := flatbuffers.UOffsetT(0)
+	if t.Link != "" {
+		linkOffset = builder.CreateString(t.Link)
+	}
 	StoredNodeStart(builder)
 	StoredNodeAddLogical(builder, logicalOffset)
 	StoredNodeAddNode(builder, t.Node)
 	StoredNodeAddIncarnation(builder, t.Incarnation)
 	StoredNodeAddSession(builder, sessionOffset)
+	StoredNodeAddLink(builder, linkOffset)
+	StoredNodeAddRole(builder, t.Role)
 	return StoredNodeEnd(builder)
 }
 
@@ -37,6 +45,8 @@ func (rcv *StoredNode) UnPackTo(t *StoredNodeT) {
 	t.Node = rcv.Node()
 	t.Incarnation = rcv.Incarnation()
 	t.Session = string(rcv.Session())
+	t.Link = string(rcv.Link())
+	t.Role = rcv.Role()
 }
 
 func (rcv *StoredNode) UnPack() *StoredNodeT {
@@ -123,8 +133,28 @@ func (rcv *StoredNode) Session() []byte {
 	return nil
 }
 
+func (rcv *StoredNode) Link() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *StoredNode) Role() byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		return rcv._tab.GetByte(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StoredNode) MutateRole(n byte) bool {
+	return rcv._tab.MutateByteSlot(14, n)
+}
+
 func StoredNodeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(6)
 }
 func StoredNodeAddLogical(builder *flatbuffers.Builder, logical flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(logical), 0)
@@ -137,6 +167,12 @@ func StoredNodeAddIncarnation(builder *flatbuffers.Builder, incarnation uint64) 
 }
 func StoredNodeAddSession(builder *flatbuffers.Builder, session flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(3, flatbuffers.UOffsetT(session), 0)
+}
+func StoredNodeAddLink(builder *flatbuffers.Builder, link flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(4, flatbuffers.UOffsetT(link), 0)
+}
+func StoredNodeAddRole(builder *flatbuffers.Builder, role byte) {
+	builder.PrependByteSlot(5, role, 0)
 }
 func StoredNodeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -8,11 +8,11 @@ import "github.com/nervix-go/nervix/host/wire/verify"
 
 // The tables of Schema that are roots.
 const (
-	RootCommand          = 6
+	RootCommand          = 7
 	IdentifierOfCommand  = "NXCC"
-	RootResult           = 31
+	RootResult           = 35
 	IdentifierOfResult   = "NXCR"
-	RootSnapshot         = 33
+	RootSnapshot         = 37
 	IdentifierOfSnapshot = "NXCS"
 )
 
@@ -20,35 +20,40 @@ const (
 var Schema = verify.Schema{
 	Name: "controlfb",
 	Tables: []verify.Table{
-		0: {Name: "AdmitVersion", Slots: 4, Cost: 104, Fields: []verify.Field{
+		0: {Name: "AdmitNode", Slots: 3, Cost: 96, Fields: []verify.Field{
+			{Name: "invite", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
+			{Name: "claim", Slot: 1, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
+			{Name: "link", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
+		}},
+		1: {Name: "AdmitVersion", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "domain", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "resource", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "node", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		1: {Name: "AppendStatement", Slots: 4, Cost: 104, Fields: []verify.Field{
+		2: {Name: "AppendStatement", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "position", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "text", Slot: 2, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 3, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		2: {Name: "Assignment", Slots: 3, Cost: 88, Fields: []verify.Field{
-			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 17, Rules: verify.Required},
+		3: {Name: "Assignment", Slots: 3, Cost: 88, Fields: []verify.Field{
+			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 20, Rules: verify.Required},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "replicas", Slot: 2, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 		}},
-		3: {Name: "BeginTransaction", Slots: 0, Cost: 32, Fields: []verify.Field{}},
-		4: {Name: "Binding", Slots: 3, Cost: 80, Fields: []verify.Field{
+		4: {Name: "BeginTransaction", Slots: 0, Cost: 32, Fields: []verify.Field{}},
+		5: {Name: "Binding", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "resource", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "version", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "latest", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		5: {Name: "Bootstrap", Slots: 3, Cost: 88, Fields: []verify.Field{
+		6: {Name: "Bootstrap", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "cluster", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 64},
-			{Name: "limits", Slot: 1, Kind: verify.KindTable, Ref: 18, Rules: verify.Required},
-			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 48},
+			{Name: "limits", Slot: 1, Kind: verify.KindTable, Ref: 21, Rules: verify.Required},
+			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 53},
 		}},
-		6: {Name: "Command", Identifier: IdentifierOfCommand, Slots: 13, Cost: 240, Fields: []verify.Field{
+		7: {Name: "Command", Identifier: IdentifierOfCommand, Slots: 13, Cost: 240, Fields: []verify.Field{
 			{Name: "user", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 255},
 			{Name: "format", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "utc_ns", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -57,17 +62,17 @@ var Schema = verify.Schema{
 			{Name: "digest", Slot: 5, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "text", Slot: 6, Kind: verify.KindString},
 			{Name: "pending", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 36},
-			{Name: "concludes", Slot: 9, Kind: verify.KindTable, Ref: 10},
+			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 40},
+			{Name: "concludes", Slot: 9, Kind: verify.KindTable, Ref: 11},
 			{Name: "body", Slot: 11, Kind: verify.KindUnion, Rules: verify.Required},
 			{Name: "data", Slot: 12, Kind: verify.KindString},
 		}},
-		7: {Name: "CompleteReset", Slots: 3, Cost: 80, Fields: []verify.Field{
+		8: {Name: "CompleteReset", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "processor", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "reference", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		8: {Name: "CompleteVersion", Slots: 8, Cost: 176, Fields: []verify.Field{
+		9: {Name: "CompleteVersion", Slots: 8, Cost: 176, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "domain", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "resource", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
@@ -77,12 +82,12 @@ var Schema = verify.Schema{
 			{Name: "files", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "bytes", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		9: {Name: "Conclude", Slots: 0, Cost: 32, Fields: []verify.Field{}},
-		10: {Name: "Conclusion", Slots: 2, Cost: 72, Fields: []verify.Field{
+		10: {Name: "Conclude", Slots: 0, Cost: 32, Fields: []verify.Field{}},
+		11: {Name: "Conclusion", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
-			{Name: "outcome", Slot: 1, Kind: verify.KindTable, Ref: 22, Rules: verify.Required},
+			{Name: "outcome", Slot: 1, Kind: verify.KindTable, Ref: 25, Rules: verify.Required},
 		}},
-		11: {Name: "CreateDomain", Slots: 8, Cost: 160, Fields: []verify.Field{
+		12: {Name: "CreateDomain", Slots: 8, Cost: 160, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -92,7 +97,7 @@ var Schema = verify.Schema{
 			{Name: "period_ns", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "skew_ns", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		12: {Name: "Diagnostic", Slots: 8, Cost: 168, Fields: []verify.Field{
+		13: {Name: "Diagnostic", Slots: 8, Cost: 168, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "stage", Slot: 1, Kind: verify.KindString},
 			{Name: "message", Slot: 2, Kind: verify.KindString},
@@ -100,21 +105,25 @@ var Schema = verify.Schema{
 			{Name: "located", Slot: 4, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "offset", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "length", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "related", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 29},
+			{Name: "related", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 33},
 		}},
-		13: {Name: "DropDomain", Slots: 1, Cost: 48, Fields: []verify.Field{
+		14: {Name: "DropDomain", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 		}},
-		14: {Name: "DropUser", Slots: 1, Cost: 48, Fields: []verify.Field{
+		15: {Name: "DropNode", Slots: 2, Cost: 64, Fields: []verify.Field{
+			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
+			{Name: "incarnation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+		}},
+		16: {Name: "DropUser", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 		}},
-		15: {Name: "FailVersion", Slots: 4, Cost: 104, Fields: []verify.Field{
+		17: {Name: "FailVersion", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "domain", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "resource", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "version", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		16: {Name: "Frozen", Slots: 10, Cost: 192, Fields: []verify.Field{
+		18: {Name: "Frozen", Slots: 10, Cost: 192, Fields: []verify.Field{
 			{Name: "operation", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "start", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "restart_positions", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -126,11 +135,15 @@ var Schema = verify.Schema{
 			{Name: "resource", Slot: 8, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "version", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		17: {Name: "Key", Slots: 2, Cost: 64, Fields: []verify.Field{
+		19: {Name: "InviteNode", Slots: 2, Cost: 72, Fields: []verify.Field{
+			{Name: "hash", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
+			{Name: "expires_ns", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+		}},
+		20: {Name: "Key", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "kind", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		18: {Name: "Limits", Slots: 10, Cost: 192, Fields: []verify.Field{
+		21: {Name: "Limits", Slots: 10, Cost: 192, Fields: []verify.Field{
 			{Name: "statements", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "source_bytes", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "open", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
@@ -142,51 +155,55 @@ var Schema = verify.Schema{
 			{Name: "resource_versions", Slot: 8, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "versions", Slot: 9, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 		}},
-		19: {Name: "MutateModels", Slots: 7, Cost: 184, Fields: []verify.Field{
+		22: {Name: "MutateModels", Slots: 7, Cost: 184, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "drops", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 17},
-			{Name: "puts", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 24},
-			{Name: "assign", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 2},
-			{Name: "binds", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 4},
-			{Name: "renew", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 30},
+			{Name: "drops", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 20},
+			{Name: "puts", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 28},
+			{Name: "assign", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 3},
+			{Name: "binds", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 5},
+			{Name: "renew", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 34},
 		}},
-		20: {Name: "NodeStarted", Slots: 4, Cost: 96, Fields: []verify.Field{
+		23: {Name: "NodeStarted", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "session", Slot: 3, Kind: verify.KindString, MaxBytes: 255},
+			{Name: "link", Slot: 4, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		21: {Name: "ObserveClock", Slots: 0, Cost: 32, Fields: []verify.Field{}},
-		22: {Name: "Outcome", Slots: 7, Cost: 160, Fields: []verify.Field{
+		24: {Name: "ObserveClock", Slots: 0, Cost: 32, Fields: []verify.Field{}},
+		25: {Name: "Outcome", Slots: 7, Cost: 160, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString},
 			{Name: "already_existed", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "transaction", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "position", Slot: 4, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "diagnostics", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 12},
+			{Name: "diagnostics", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 13},
 			{Name: "data", Slot: 6, Kind: verify.KindString},
 		}},
-		23: {Name: "PublishReset", Slots: 4, Cost: 96, Fields: []verify.Field{
+		26: {Name: "PromoteNode", Slots: 1, Cost: 48, Fields: []verify.Field{
+			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
+		}},
+		27: {Name: "PublishReset", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "processor", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "reset", Slot: 3, Kind: verify.KindTable, Ref: 35, Rules: verify.Required},
+			{Name: "reset", Slot: 3, Kind: verify.KindTable, Ref: 39, Rules: verify.Required},
 		}},
-		24: {Name: "Put", Slots: 6, Cost: 136, Fields: []verify.Field{
-			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 17, Rules: verify.Required},
+		28: {Name: "Put", Slots: 6, Cost: 136, Fields: []verify.Field{
+			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 20, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
-			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 17},
+			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 20},
 			{Name: "capacity_only", Slot: 4, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "paused", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		25: {Name: "PutUser", Slots: 3, Cost: 80, Fields: []verify.Field{
-			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 48, Rules: verify.Required},
+		29: {Name: "PutUser", Slots: 3, Cost: 80, Fields: []verify.Field{
+			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 53, Rules: verify.Required},
 			{Name: "alter", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "if_not_exists", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		26: {Name: "ReconcileAuthority", Slots: 7, Cost: 144, Fields: []verify.Field{
+		30: {Name: "ReconcileAuthority", Slots: 7, Cost: 144, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "expected_revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -195,94 +212,96 @@ var Schema = verify.Schema{
 			{Name: "authority_node", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		27: {Name: "RecordRecovery", Slots: 4, Cost: 96, Fields: []verify.Field{
+		31: {Name: "RecordRecovery", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "processor", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "recovery", Slot: 3, Kind: verify.KindTable, Ref: 28, Rules: verify.Required},
+			{Name: "recovery", Slot: 3, Kind: verify.KindTable, Ref: 32, Rules: verify.Required},
 		}},
-		28: {Name: "Recovery", Slots: 4, Cost: 96, Fields: []verify.Field{
+		32: {Name: "Recovery", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "branch", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 64},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "rejection", Slot: 2, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 3},
 			{Name: "outcome", Slot: 3, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 2},
 		}},
-		29: {Name: "Related", Slots: 3, Cost: 80, Fields: []verify.Field{
+		33: {Name: "Related", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 255},
 			{Name: "kind", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		30: {Name: "Renewal", Slots: 2, Cost: 64, Fields: []verify.Field{
+		34: {Name: "Renewal", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "processor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "rebound", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		31: {Name: "Result", Identifier: IdentifierOfResult, Slots: 4, Cost: 96, Fields: []verify.Field{
-			{Name: "outcome", Slot: 0, Kind: verify.KindTable, Ref: 22, Rules: verify.Required},
+		35: {Name: "Result", Identifier: IdentifierOfResult, Slots: 4, Cost: 96, Fields: []verify.Field{
+			{Name: "outcome", Slot: 0, Kind: verify.KindTable, Ref: 25, Rules: verify.Required},
 			{Name: "verdict", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 8},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "pending", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		32: {Name: "SetTransactionState", Slots: 5, Cost: 128, Fields: []verify.Field{
+		36: {Name: "SetTransactionState", Slots: 5, Cost: 128, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "to", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 7},
 			{Name: "failed_operation", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "failure", Slot: 3, Kind: verify.KindTable, Ref: 22},
-			{Name: "frozen", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 16},
+			{Name: "failure", Slot: 3, Kind: verify.KindTable, Ref: 25},
+			{Name: "frozen", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 18},
 		}},
-		33: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 12, Cost: 272, Fields: []verify.Field{
-			{Name: "limits", Slot: 0, Kind: verify.KindTable, Ref: 18, Rules: verify.Required},
+		37: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 14, Cost: 312, Fields: []verify.Field{
+			{Name: "limits", Slot: 0, Kind: verify.KindTable, Ref: 21, Rules: verify.Required},
 			{Name: "cluster", Slot: 1, Kind: verify.KindString, MaxBytes: 64},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "now_ns", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "fence_ms", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "swept_minute", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 43},
-			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 40},
-			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 48},
-			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 41},
-			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 46},
+			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 48},
+			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 44},
+			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 53},
+			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 45},
+			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 51},
 			{Name: "forgotten_ms", Slot: 11, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
+			{Name: "last_node", Slot: 12, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "invites", Slot: 13, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 46},
 		}},
-		34: {Name: "Start", Slots: 9, Cost: 184, Fields: []verify.Field{
+		38: {Name: "Start", Slots: 9, Cost: 184, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "restart_positions", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "assign", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 2},
+			{Name: "assign", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 3},
 			{Name: "wall_started_at_ns", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "logical_start_ns", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "rate", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_node", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		35: {Name: "StateReset", Slots: 5, Cost: 112, Fields: []verify.Field{
+		39: {Name: "StateReset", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "scope", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 5},
 			{Name: "branch", Slot: 2, Kind: verify.KindString, MaxBytes: 64},
 			{Name: "reason", Slot: 3, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 4},
 			{Name: "generation", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		36: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
+		40: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "through", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		37: {Name: "Stop", Slots: 2, Cost: 64, Fields: []verify.Field{
+		41: {Name: "Stop", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		38: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
+		42: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "branch", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 64},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "spent_epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		39: {Name: "StoredDefinition", Slots: 6, Cost: 136, Fields: []verify.Field{
-			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 17, Rules: verify.Required},
+		43: {Name: "StoredDefinition", Slots: 6, Cost: 136, Fields: []verify.Field{
+			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 20, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
-			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 17},
+			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 20},
 			{Name: "created", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "changed", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		40: {Name: "StoredDomain", Slots: 23, Cost: 440, Fields: []verify.Field{
+		44: {Name: "StoredDomain", Slots: 23, Cost: 440, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -294,8 +313,8 @@ var Schema = verify.Schema{
 			{Name: "model", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "created", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "committing", Slot: 10, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
-			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 39},
-			{Name: "schedule", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 2},
+			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 43},
+			{Name: "schedule", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 3},
 			{Name: "period_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "skew_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "wall_started_at_ns", Slot: 15, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -304,64 +323,72 @@ var Schema = verify.Schema{
 			{Name: "fence", Slot: 18, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_node", Slot: 19, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 20, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 44},
-			{Name: "lifetimes", Slot: 22, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 42},
+			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 49},
+			{Name: "lifetimes", Slot: 22, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 47},
 		}},
-		41: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
+		45: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "digest", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "revision", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "pending", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "outcome", Slot: 6, Kind: verify.KindTable, Ref: 22, Rules: verify.Required},
+			{Name: "outcome", Slot: 6, Kind: verify.KindTable, Ref: 25, Rules: verify.Required},
 		}},
-		42: {Name: "StoredLifetimes", Slots: 9, Cost: 192, Fields: []verify.Field{
+		46: {Name: "StoredInvite", Slots: 4, Cost: 112, Fields: []verify.Field{
+			{Name: "hash", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
+			{Name: "expires_ns", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "node", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "claim", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
+		}},
+		47: {Name: "StoredLifetimes", Slots: 9, Cost: 192, Fields: []verify.Field{
 			{Name: "processor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "epoch", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "default_generation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "highest_generation", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
-			{Name: "branches", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 38},
-			{Name: "reset", Slot: 5, Kind: verify.KindTable, Ref: 35},
+			{Name: "branches", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 42},
+			{Name: "reset", Slot: 5, Kind: verify.KindTable, Ref: 39},
 			{Name: "publishing", Slot: 6, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "recoveries", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 28},
+			{Name: "recoveries", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 32},
 			{Name: "attempts", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		43: {Name: "StoredNode", Slots: 4, Cost: 96, Fields: []verify.Field{
+		48: {Name: "StoredNode", Slots: 6, Cost: 128, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "session", Slot: 3, Kind: verify.KindString, MaxBytes: 255},
+			{Name: "link", Slot: 4, Kind: verify.KindString, MaxBytes: 255},
+			{Name: "role", Slot: 5, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		44: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
+		49: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "created", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "last", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 47},
+			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 52},
 		}},
-		45: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
+		50: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "text", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		46: {Name: "StoredTransaction", Slots: 16, Cost: 320, Fields: []verify.Field{
+		51: {Name: "StoredTransaction", Slots: 16, Cost: 320, Fields: []verify.Field{
 			{Name: "id", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain_created", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "state", Slot: 4, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 7},
-			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 45},
+			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 50},
 			{Name: "count", Slot: 6, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "source_bytes", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "progress", Slot: 8, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "commit", Slot: 9, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "failed_operation", Slot: 10, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "failure", Slot: 11, Kind: verify.KindTable, Ref: 22},
+			{Name: "failure", Slot: 11, Kind: verify.KindTable, Ref: 25},
 			{Name: "began_ns", Slot: 12, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "active_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "finished_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "frozen", Slot: 15, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 16},
+			{Name: "frozen", Slot: 15, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 18},
 		}},
-		47: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
+		52: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "number", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
@@ -374,7 +401,7 @@ var Schema = verify.Schema{
 			{Name: "admitted_ns", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "completed_ns", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		48: {Name: "User", Slots: 2, Cost: 64, Fields: []verify.Field{
+		53: {Name: "User", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "phc", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 512},
 		}},
@@ -392,6 +419,6 @@ var Schema = verify.Schema{
 		9: {Name: "VersionState", Flags: false, Values: []uint64{0x1, 0x2, 0x3}},
 	},
 	Unions: []verify.Union{
-		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 5}, {Type: 2, Table: 20}, {Type: 3, Table: 11}, {Type: 4, Table: 13}, {Type: 5, Table: 19}, {Type: 6, Table: 34}, {Type: 7, Table: 37}, {Type: 8, Table: 25}, {Type: 9, Table: 14}, {Type: 10, Table: 3}, {Type: 11, Table: 1}, {Type: 12, Table: 32}, {Type: 13, Table: 9}, {Type: 14, Table: 0}, {Type: 15, Table: 8}, {Type: 16, Table: 15}, {Type: 17, Table: 26}, {Type: 18, Table: 21}, {Type: 19, Table: 23}, {Type: 20, Table: 7}, {Type: 21, Table: 27}}},
+		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 6}, {Type: 2, Table: 23}, {Type: 3, Table: 12}, {Type: 4, Table: 14}, {Type: 5, Table: 22}, {Type: 6, Table: 38}, {Type: 7, Table: 41}, {Type: 8, Table: 29}, {Type: 9, Table: 16}, {Type: 10, Table: 4}, {Type: 11, Table: 2}, {Type: 12, Table: 36}, {Type: 13, Table: 10}, {Type: 14, Table: 1}, {Type: 15, Table: 9}, {Type: 16, Table: 17}, {Type: 17, Table: 30}, {Type: 18, Table: 24}, {Type: 19, Table: 27}, {Type: 20, Table: 8}, {Type: 21, Table: 31}, {Type: 22, Table: 19}, {Type: 23, Table: 0}, {Type: 24, Table: 26}, {Type: 25, Table: 15}}},
 	},
 }

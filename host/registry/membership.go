@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+)
+
+// maxInvites bounds the invites that are kept: those that have not expired, and those by which the members came.
+const maxInvites = 1024
+
+// Invite is the right of one node to join. The state knows it by the hash of its secret.
+type Invite struct {
+	Expires vtime.UTC
+	// Node has used it; 0 while nobody has. Claim is the hash of a secret of that node, by which it may ask again after a crash.
+	Node  ident.Node
+	Claim Digest
+}
+
+// InviteNode stores an invite.
+type InviteNode struct {
+	Hash    Digest
+	Expires vtime.UTC
+}
+
+// AdmitNode uses an invite: the next number becomes a member that is Joining. With the same Claim it only changes Link, until that node starts.
+type AdmitNode struct {
+	Invite, Claim Digest
+	Link          string
+}
+
+// PromoteNode records that Raft has made a learner a voter.
+type PromoteNode struct{ Node ident.Node }
+
+// DropNode ends a membership, unless the node has started again since Incarnation. What the node owned is left for a takeover.
+type DropNode struct {
+	Node        ident.Node
+	Incarnation ident.Incarnation
+}
+
+func (*InviteNode) body()  {}
+func (*AdmitNode) body()   {}
+func (*PromoteNode) body() {}
+func (*DropNode) body()    {}
+
+// Dropped says that a node was a member and will never be one again.
+func (s *State) Dropped(n ident.Node) bool {
+	_, member := s.Nodes[n]
+	return !member && n <= s.LastNode
+}
+
+func (s *State) applyMembership(c *Command) (next *State, res Result, known bool) {
+	switch b := c.Body.(type) {
+	case *InviteNode:
+		next, res = s.inviteNode(b)
+	case *AdmitNode:
+		next, res = s.admitNode(b)
+	case *PromoteNode:
+		next, res = s.promoteNode(b)
+	case *DropNode:
+		next, res = s.dropNode(b)
+	}
+	return next, res, next != nil
+}
+
+func (s *State) inviteNode(b *InviteNode) (*State, Result) {
+	if _, known := s.Invites[b.Hash]; known {
+		return s, unchanged()
+	}
+	next := *s
+	next.Invites = map[Digest]Invite{b.Hash: {Expires: b.Expires}}
+	for hash, i := range s.Invites {
+		if _, member := s.Nodes[i.Node]; member || s.Now.NS() < i.Expires.NS() {
+			next.Invites[hash] = i
+		}
+	}
+	if len(next.Invites) > maxInvites {
+		return s, refused(fault.ControlStateFull, fmt.Sprintf("there are %d invites; use one, or wait until some expire", maxInvites))
+	}
+	return &next, applied()
+}
+
+func (s *State) admitNode(b *AdmitNode) (*State, Result) {
+	i, known := s.Invites[b.Invite]
+	switch {
+	case !known:
+		return s, refused(fault.ClusterInvite, "the invite is forged: this cluster has not issued it")
+	case i.Node != 0 && (i.Claim != b.Claim || s.Nodes[i.Node].Role != Joining):
+		return s, refused(fault.ClusterInvite, "the invite is used: node "+i.Node.String()+" joined with it")
+	case i.Node == 0 && s.Now.NS() >= i.Expires.NS():
+		return s, refused(fault.ClusterInvite, "the invite has expired")
+	case i.Node == 0:
+		i.Node, i.Claim = s.highestNode()+1, b.Claim
+	}
+	n := s.Nodes[i.Node]
+	n.ID, n.Logical, n.Link, n.Role = i.Node, i.Node.String()+".node", b.Link, Joining
+	next := s.withMember(n)
+	next.LastNode = next.highestNode()
+	next.Invites = maps.Clone(s.Invites)
+	next.Invites[b.Invite] = i
+	return next, applied()
+}
+
+func (s *State) highestNode() ident.Node {
+	highest := s.LastNode
+	for id := range s.Nodes {
+		highest = max(highest, id)
+	}
+	return highest
+}
+
+func (s *State) promoteNode(b *PromoteNode) (*State, Result) {
+	n := s.Nodes[b.Node]
+	if n.Role != Learner {
+		return s, unchanged()
+	}
+	n.Role = Voter
+	return s.withMember(n), applied()
+}
+
+func (s *State) dropNode(b *DropNode) (*State, Result) {
+	switch n, member := s.Nodes[b.Node]; {
+	case !member:
+		return s, refused(fault.ClusterNodeUnknown, "there is no node "+b.Node.String())
+	case n.Incarnation != b.Incarnation, len(s.Nodes) == 1:
+		return s, refused(fault.ClusterNodeAlive, "node "+b.Node.String()+" runs")
+	}
+	next := *s
+	next.LastNode = s.highestNode()
+	next.Nodes = maps.Clone(s.Nodes)
+	delete(next.Nodes, b.Node)
+	return next.failUploads(b.Node), applied()
+}
+
+func (s *State) withMember(n Node) *State {
+	next := *s
+	next.Nodes = maps.Clone(s.Nodes)
+	next.Nodes[n.ID] = n
+	return &next
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/wire"
+)
+
+func packMembershipBody(b registry.Body) *wire.ControlBody {
+	switch v := b.(type) {
+	case *registry.InviteNode:
+		return &wire.ControlBody{Type: wire.ControlBodyInviteNode, Value: &wire.ControlInviteNode{Hash: packDigest(v.Hash), ExpiresNs: v.Expires.NS()}}
+	case *registry.AdmitNode:
+		return &wire.ControlBody{Type: wire.ControlBodyAdmitNode, Value: &wire.ControlAdmitNode{
+			Invite: packDigest(v.Invite), Claim: packDigest(v.Claim), Link: v.Link,
+		}}
+	case *registry.PromoteNode:
+		return &wire.ControlBody{Type: wire.ControlBodyPromoteNode, Value: &wire.ControlPromoteNode{Node: uint32(v.Node)}}
+	case *registry.DropNode:
+		return &wire.ControlBody{Type: wire.ControlBodyDropNode, Value: &wire.ControlDropNode{Node: uint32(v.Node), Incarnation: uint64(v.Incarnation)}}
+	}
+	return nil
+}
+
+func (r *reader) membershipBody(b *wire.ControlBody) registry.Body {
+	switch v := b.Value.(type) {
+	case *wire.ControlInviteNode:
+		return &registry.InviteNode{Hash: r.digest(v.Hash), Expires: vtime.UTCFromNS(v.ExpiresNs)}
+	case *wire.ControlAdmitNode:
+		return &registry.AdmitNode{Invite: r.digest(v.Invite), Claim: r.digest(v.Claim), Link: v.Link}
+	case *wire.ControlPromoteNode:
+		return &registry.PromoteNode{Node: ident.Node(v.Node)}
+	case *wire.ControlDropNode:
+		return &registry.DropNode{Node: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation)}
+	}
+	return nil
+}
+
+func packMembership(s *registry.State, w *wire.ControlSnapshot) {
+	w.LastNode = uint64(s.LastNode)
+	for _, id := range s.NodeIDs() {
+		n := s.Nodes[id]
+		w.Nodes = append(w.Nodes, &wire.ControlStoredNode{
+			Node: uint64(n.ID), Incarnation: max(uint64(n.Incarnation), 1), Logical: n.Logical, Session: n.Session, Link: n.Link, Role: uint8(n.Role),
+		})
+	}
+	for _, hash := range slices.SortedFunc(maps.Keys(s.Invites), func(a, b registry.Digest) int { return bytes.Compare(a[:], b[:]) }) {
+		i := s.Invites[hash]
+		w.Invites = append(w.Invites, &wire.ControlStoredInvite{Hash: packDigest(hash), ExpiresNs: i.Expires.NS(), Node: uint64(i.Node), Claim: packDigest(i.Claim)})
+	}
+}
+
+func (r *reader) membership(w *wire.ControlSnapshot, s *registry.State) {
+	s.LastNode = ident.Node(w.LastNode)
+	for _, v := range w.Nodes {
+		n := registry.Node{
+			ID: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Logical: v.Logical, Session: v.Session, Link: v.Link, Role: registry.Role(v.Role),
+		}
+		if n.Role > registry.Joining {
+			r.fail("role %d", n.Role)
+		}
+		if n.Role == registry.Joining {
+			n.Incarnation = 0
+		}
+		s.Nodes[n.ID] = n
+	}
+	for _, i := range w.Invites {
+		s.Invites[r.digest(i.Hash)] = registry.Invite{Expires: vtime.UTCFromNS(i.ExpiresNs), Node: ident.Node(i.Node), Claim: r.digest(i.Claim)}
+	}
+}
