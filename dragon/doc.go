@@ -4,7 +4,7 @@
 // port of host/control, which never hears of Raft.
 //
 // One NodeHost, one shard (number 1), one replica of it on this node. The state is an immutable value behind an atomic pointer, so reads,
-// observers and snapshots never wait for Apply. With one replica Raft runs over a transport that opens no socket.
+// observers and snapshots never wait for Apply. Raft reaches other replicas through the peer.Network given to Connect.
 //
 // # What an answer means (G-002, G-003)
 //

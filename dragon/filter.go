@@ -19,9 +19,10 @@ func acceptable(batch raftpb.MessageBatch, sender string, deployment uint64) (cl
 	if batch.SourceAddress != sender || batch.DeploymentId != deployment {
 		return raftpb.MessageBatch{}, false
 	}
+	from := uint64(addressed(sender))
 	kept := make([]raftpb.Message, 0, len(batch.Requests))
 	for _, m := range batch.Requests {
-		if m.To != 0 && m.From != 0 && m.ShardID == shardID && remote[m.Type] {
+		if m.To != 0 && m.From == from && m.ShardID == shardID && remote[m.Type] {
 			kept = append(kept, m)
 		}
 	}

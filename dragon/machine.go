@@ -19,6 +19,9 @@ import (
 type machine struct {
 	state atomic.Pointer[registry.State]
 	fatal func(reason string, err error)
+	// bytes counts the entries since the last snapshot; large tells when they are too many.
+	bytes atomic.Int64
+	large chan struct{}
 	mu    struct {
 		sync.Mutex
 		watchers map[int]func(*registry.State)
@@ -27,7 +30,7 @@ type machine struct {
 }
 
 func newMachine(fatal func(string, error)) *machine {
-	m := &machine{fatal: fatal}
+	m := &machine{fatal: fatal, large: make(chan struct{}, 1)}
 	m.state.Store(registry.NewState())
 	m.mu.watchers = map[int]func(*registry.State){}
 	return m
@@ -43,9 +46,16 @@ func (m *machine) Update(entries []statemachine.Entry) ([]statemachine.Entry, er
 			return nil, err
 		}
 		state = next
+		m.bytes.Add(int64(len(e.Cmd)))
 		entries[i].Result = statemachine.Result{Value: uint64(res.Verdict), Data: stored.EncodeResult(res)}
 	}
 	m.publish(state)
+	if m.bytes.Load() >= snapshotBytes {
+		select {
+		case m.large <- struct{}{}:
+		default:
+		}
+	}
 	return entries, nil
 }
 
@@ -78,7 +88,10 @@ func (m *machine) watch(f func(*registry.State)) (stop func()) {
 func (m *machine) Lookup(any) (any, error) { return m.state.Load(), nil }
 
 // PrepareSnapshot pins a revision; it costs nothing, because states are immutable.
-func (m *machine) PrepareSnapshot() (any, error) { return m.state.Load(), nil }
+func (m *machine) PrepareSnapshot() (any, error) {
+	m.bytes.Store(0)
+	return m.state.Load(), nil
+}
 
 // SaveSnapshot writes the pinned revision.
 func (m *machine) SaveSnapshot(pinned any, w io.Writer, _ statemachine.ISnapshotFileCollection, _ <-chan struct{}) error {

@@ -10,15 +10,18 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/lni/dragonboat/v4"
+	"github.com/lni/dragonboat/v4/client"
+	"github.com/lni/dragonboat/v4/config"
+	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/statemachine"
 	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -29,8 +32,10 @@ type Config struct {
 	Dir string
 	// Cluster is the identity of the cluster, not empty. A folder of another cluster is refused.
 	Cluster string
-	// Node is the number of this node, not zero. It gives the logical address `n<id>.node`.
+	// Node is the number of this node, not zero. Node 1 founds the log; every other waits until a leader adds it.
 	Node ident.Node
+	// Incarnation is the number of this start; zero is 1. Peers that have seen it before prove the folder an old copy: `cluster.retired`.
+	Incarnation ident.Incarnation
 	// Logger receives what Raft and its store say. Nil is slog.Default().
 	Logger *slog.Logger
 	// Fatal is called once when the log can no longer be stored or applied; it must end the process. Nil logs one line and exits 1.
@@ -39,14 +44,23 @@ type Config struct {
 	SnapshotEntries uint64
 }
 
-func (c Config) address() string { return c.Node.String() + ".node" }
-
 // Log is an open replicated log with the state it leads to. Its methods may be called concurrently.
 type Log struct {
-	host    *dragonboat.NodeHost
-	machine *machine
-	closed  sync.Once
-	done    chan struct{}
+	self        ident.Node
+	incarnation ident.Incarnation
+	host        *dragonboat.NodeHost
+	reader      dragonboat.ReadonlyLogReader
+	machine     *machine
+	transport   *transport
+	reigns      reigns
+	// termSession marks the entries of ProposeIn.
+	termSession *client.Session
+	// proposed is false while no other node can know of this start.
+	proposed atomic.Bool
+	ctx      context.Context // ends with the log
+	cancel   context.CancelFunc
+	workers  sync.WaitGroup
+	closed   sync.Once
 }
 
 // settings are files that Dragonboat reads from the working directory before main runs. They change what is stored.
@@ -70,26 +84,43 @@ func Open(c Config) (*Log, error) {
 	}
 	fatal := once(c)
 	captureLogs(c.Logger, fatal)
-	host, err := openHost(c)
-	if err != nil {
+	l := &Log{self: c.Node, incarnation: max(c.Incarnation, 1), machine: newMachine(fatal)}
+	l.transport = &transport{log: l, deployment: deployment(c.Cluster)}
+	l.reigns.LeaderUpdated(raftio.LeaderInfo{})
+	var err error
+	if l.host, err = l.openHost(c); err != nil {
 		return nil, err
 	}
-	l := &Log{host: host, machine: newMachine(fatal), done: make(chan struct{})}
-	create := func(uint64, uint64) statemachine.IConcurrentStateMachine { return l.machine }
-	members := map[uint64]dragonboat.Target{replicaID: c.address()}
-	if err := host.StartConcurrentReplica(members, false, create, shardConfig(c.SnapshotEntries)); err != nil {
-		host.Close()
+	if err := l.startReplica(c); err != nil {
+		l.host.Close()
 		return nil, failure("the replica in "+c.Dir+" cannot be started", err)
 	}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	l.workers.Go(l.snapshotLargeLogs)
 	return l, nil
 }
 
+// startReplica starts in the role of the first start, whatever the node has become since: the log replays its promotion.
+func (l *Log) startReplica(c Config) (err error) {
+	l.termSession = l.host.GetNoOPSession(shardID)
+	var founders map[uint64]dragonboat.Target
+	if c.Node == founder {
+		founders = map[uint64]dragonboat.Target{founder: address(founder)}
+	}
+	create := func(uint64, uint64) statemachine.IConcurrentStateMachine { return l.machine }
+	if err := l.host.StartConcurrentReplica(founders, c.Node != founder, create, shardConfig(c)); err != nil {
+		return err
+	}
+	l.reader, err = l.host.GetLogReader(shardID)
+	return err
+}
+
 // openHost prepares the folder and opens or creates what Dragonboat keeps in it.
-func openHost(c Config) (*dragonboat.NodeHost, error) {
+func (l *Log) openHost(c Config) (*dragonboat.NodeHost, error) {
 	if err := detachHostName(c.Dir); err != nil {
 		return nil, unusable("the folder "+c.Dir+" cannot be prepared", err)
 	}
-	host, err := newHost(c)
+	host, err := newHost(l.hostConfig(c))
 	if err != nil {
 		return nil, unusable("the log in "+c.Dir+" cannot be opened", err)
 	}
@@ -101,7 +132,7 @@ func openHost(c Config) (*dragonboat.NodeHost, error) {
 }
 
 // newHost guards the two ways in which NewNodeHost fails without an error: (nil, nil), and a panic that carries one.
-func newHost(c Config) (host *dragonboat.NodeHost, err error) {
+func newHost(c config.NodeHostConfig) (host *dragonboat.NodeHost, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			host = nil
@@ -112,7 +143,7 @@ func newHost(c Config) (host *dragonboat.NodeHost, err error) {
 			}
 		}
 	}()
-	host, err = dragonboat.NewNodeHost(hostConfig(c, c.Dir))
+	host, err = dragonboat.NewNodeHost(c)
 	if err == nil && host == nil {
 		err = errors.New("it ended without a reason; see the log lines before")
 	}
@@ -160,56 +191,21 @@ func (l *Log) State() *registry.State { return l.machine.state.Load() }
 // on the goroutine that applies the log: it must not block and must not call the Log.
 func (l *Log) Watch(f func(*registry.State)) (stop func()) { return l.machine.watch(f) }
 
-// Leader says whether a leader of the shard is known here.
-func (l *Log) Leader() bool {
-	select {
-	case <-l.done:
-		return false
-	default:
-	}
-	_, _, known, err := l.host.GetLeaderID(shardID)
-	return err == nil && known
-}
-
-// Term is Raft's term of the leader that is known here; 0 when none is.
-func (l *Log) Term() uint64 {
-	select {
-	case <-l.done:
-		return 0
-	default:
-	}
-	_, term, known, err := l.host.GetLeaderID(shardID)
-	if err != nil || !known {
-		return 0
-	}
-	return term
-}
-
-// WaitLeader waits until a leader is known and everything stored is applied: a linearizable read succeeds.
-func (l *Log) WaitLeader(ctx context.Context) error {
-	patience := firstPatience
-	for {
-		try, cancel := osclock.WithTimeout(ctx, patience)
-		_, err := l.host.SyncRead(try, shardID, nil)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		if errors.Is(err, dragonboat.ErrClosed) || errors.Is(err, dragonboat.ErrShardClosed) {
-			return closedError()
-		}
-		patience = grown(patience, err)
-		if osclock.Wait(ctx, pause) != nil {
-			return fault.New(fault.ControlUnavailable, "dragon.WaitLeader", ident.Ref{}, "no leader was elected in time", err)
-		}
-	}
+// Stored is the revision of the last entry on this node's disk, committed or not.
+func (l *Log) Stored() ident.Revision {
+	_, last := l.reader.GetRange()
+	return ident.Revision(last)
 }
 
 // Close stops the replica and the host. Everything answered is stored already. It may be called more than once.
 func (l *Log) Close() error {
 	l.closed.Do(func() {
-		close(l.done)
+		l.transport.delivering.Lock()
+		l.cancel()
+		l.transport.delivering.Unlock()
+		l.workers.Wait()
 		l.host.Close()
+		l.reigns.LeaderUpdated(raftio.LeaderInfo{})
 	})
 	return nil
 }

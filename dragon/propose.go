@@ -5,13 +5,13 @@ package dragon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
@@ -20,18 +20,18 @@ import (
 // is open. Errors: `control.unavailable` when nothing was stored, `control.closed` when the log was closed before anything was stored,
 // `control.uncertain` otherwise: the same entry may be proposed again.
 func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error) {
+	l.proposed.Store(true)
 	session := l.host.GetNoOPSession(shardID)
 	sent, patience := false, firstPatience
 	for {
-		select {
-		case <-l.done:
+		if l.ctx.Err() != nil {
 			return registry.Result{}, lost(sent, closedError())
-		default:
 		}
-		if l.leads() {
-			patience = lastPatience // nothing is lost on the way, and a repetition would only wait for the same disk once more
+		r, wait := l.reigns.Load(), patience
+		if r.leader == l.self {
+			wait = lastPatience // nothing is lost on the way, and a repetition would only wait for the same disk once more
 		}
-		try, cancel := osclock.WithTimeout(ctx, patience)
+		try, cancel := r.attempt(ctx, wait)
 		res, err := l.host.SyncPropose(try, session, entry)
 		cancel()
 		if err == nil {
@@ -42,16 +42,27 @@ func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error
 		if !again {
 			return registry.Result{}, lost(sent, err)
 		}
-		if osclock.Wait(ctx, pause) != nil {
+		if r.rest(ctx) != nil {
 			return registry.Result{}, lost(sent, err)
 		}
 	}
 }
 
-// leads says whether this replica is the leader.
-func (l *Log) leads() bool {
-	leader, _, known, err := l.host.GetLeaderID(shardID)
-	return err == nil && known && leader == replicaID
+// ProposeIn is Propose for what a leader has judged: it is tried once, only while this node leads in that term, and is never passed on to
+// another leader. An entry that this node had appended may still be committed by the next one, before all of that one's own.
+func (l *Log) ProposeIn(ctx context.Context, term uint64, entry []byte) (registry.Result, error) {
+	r := l.reigns.Load()
+	if r.leader != l.self || r.term != term {
+		return registry.Result{}, lost(false, fmt.Errorf("this node does not lead in term %d", term))
+	}
+	try, cancel := r.attempt(ctx, lastPatience)
+	defer cancel()
+	res, err := l.host.SyncPropose(try, l.termSession, entry)
+	if err != nil {
+		_, sent := judge(err)
+		return registry.Result{}, lost(sent, err)
+	}
+	return stored.DecodeResult(res.Data)
 }
 
 // grown is the patience after an attempt that ended with err.

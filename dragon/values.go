@@ -9,12 +9,15 @@ import (
 )
 
 const (
-	shardID   = 1
-	replicaID = 1
+	shardID = 1
+	// founder is the node that a cluster begins with. The number of a node is also that of its replica.
+	founder = 1
 	// firstPatience is how long a request may take before it is repeated: one that is lost on its way to the leader has no other end. A
 	// slow disk looks the same, so each timeout doubles the patience, up to lastPatience.
 	firstPatience = 300 * time.Millisecond
 	lastPatience  = 30 * time.Second
+	// readPatience is the last patience of a read, which costs nothing to repeat.
+	readPatience = 5 * time.Second
 	// pause separates attempts that were refused at once: no leader yet, or a full queue.
 	pause = 20 * time.Millisecond
 	// tick is the unit of Raft's timers.
@@ -22,7 +25,7 @@ const (
 )
 
 // hostConfig holds sizes for one small shard: few workers, and buffers of a few MiB. Shard counts are fixed for ever by the first start.
-func hostConfig(c Config, dir string) config.NodeHostConfig {
+func (l *Log) hostConfig(c Config) config.NodeHostConfig {
 	log := config.GetTinyMemLogDBConfig()
 	log.Shards = 1
 	log.KVWriteBufferSize = 1 << 20
@@ -33,22 +36,23 @@ func hostConfig(c Config, dir string) config.NodeHostConfig {
 	log.MaxSaveBufferSize = 8 << 20
 	return config.NodeHostConfig{
 		DeploymentID:        deployment(c.Cluster),
-		NodeHostDir:         dir,
+		NodeHostDir:         c.Dir,
 		RTTMillisecond:      uint64(tick / time.Millisecond),
-		RaftAddress:         c.address(),
+		RaftAddress:         address(c.Node),
+		RaftEventListener:   &l.reigns,
 		MaxSendQueueSize:    64 << 20,
 		MaxReceiveQueueSize: 64 << 20,
 		Expert: config.ExpertConfig{
 			Engine:           config.EngineConfig{ExecShards: 1, CommitShards: 1, ApplyShards: 1, SnapshotShards: 2, CloseShards: 1},
 			LogDB:            log,
-			TransportFactory: loopbackFactory{},
+			TransportFactory: l.transport,
 		},
 	}
 }
 
-func shardConfig(snapshotEntries uint64) config.Config {
+func shardConfig(c Config) config.Config {
 	return config.Config{
-		ReplicaID: replicaID, ShardID: shardID, CheckQuorum: true, PreVote: true, ElectionRTT: 20, HeartbeatRTT: 2,
-		SnapshotEntries: snapshotEntries, CompactionOverhead: snapshotEntries / 5, OrderedConfigChange: true, MaxInMemLogSize: 64 << 20,
+		ReplicaID: uint64(c.Node), IsNonVoting: c.Node != founder, ShardID: shardID, CheckQuorum: true, PreVote: true, ElectionRTT: 20, HeartbeatRTT: 2,
+		SnapshotEntries: c.SnapshotEntries, CompactionOverhead: c.SnapshotEntries / 5, OrderedConfigChange: true, MaxInMemLogSize: 64 << 20,
 	}
 }

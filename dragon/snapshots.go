@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dragon
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/lni/dragonboat/v4"
+	"github.com/lni/dragonboat/v4/raftio"
+	"github.com/lni/dragonboat/v4/raftpb"
+
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/peer"
+)
+
+var snapshotOperation = peer.Operation{Name: "raft.snapshot", Class: peer.Bulk, Slots: 2}
+
+const (
+	// chunkPatience is how long the receiver may take to store a chunk.
+	chunkPatience = 30 * time.Second
+	// snapshotBytes of entries are followed by a snapshot, however few they are.
+	snapshotBytes = 64 << 20
+)
+
+// GetSnapshotConnection begins one transfer. Its failures are told, because only then Raft begins another.
+func (t *transport) GetSnapshotConnection(ctx context.Context, target string) (raftio.ISnapshotConnection, error) {
+	return &transfer{ctx, outgoing{t: t, to: addressed(target), op: snapshotOperation}}, nil
+}
+
+type transfer struct {
+	ctx context.Context
+	out outgoing
+}
+
+func (t *transfer) Close() { t.out.close() }
+
+// SendChunk waits for the receiver's byte: Dragonboat takes the return of the last one for the arrival of the snapshot.
+func (t *transfer) SendChunk(chunk raftpb.Chunk) error {
+	if err := t.out.write(t.ctx, frameOf(&chunk)); err != nil {
+		return err
+	}
+	return t.out.within(chunkPatience, func() error {
+		_, err := io.ReadFull(t.out.stream, make([]byte, 1))
+		return err
+	})
+}
+
+func (t *transport) receiveSnapshot(_ context.Context, from peer.Caller, s peer.Stream) {
+	if !t.greeted(from.Node, s) {
+		return
+	}
+	for {
+		var c raftpb.Chunk
+		if readFrame(s, &c) != nil || c.ShardID != shardID || c.From != uint64(from.Node) || c.ReplicaID != uint64(t.log.self) || c.HasFileInfo {
+			return
+		}
+		if !t.deliver(from.Node, func() bool { return t.chunks(c) }) {
+			return
+		}
+		if _, err := s.Write([]byte{1}); err != nil {
+			return
+		}
+	}
+}
+
+// snapshotLargeLogs adds a bound in bytes to Dragonboat's, which counts entries.
+func (l *Log) snapshotLargeLogs() {
+	for {
+		select {
+		case <-l.ctx.Done():
+			return
+		case <-l.machine.large:
+		}
+		if l.machine.bytes.Load() >= snapshotBytes {
+			ctx, cancel := osclock.WithTimeout(l.ctx, lastPatience)
+			// After a failure the next entry asks again.
+			_, _ = l.host.SyncRequestSnapshot(ctx, shardID, dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: 8})
+			cancel()
+		}
+	}
+}
