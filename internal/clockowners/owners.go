@@ -30,6 +30,8 @@ var owners = []Owner{
 	{"host/edge/admin", Physical, "field:ReadHeaderTimeout", "bound of an HTTP request"},
 	{"host/engine", Physical, "osclock.Every osclock.Mono osclock.Wait osclock.WithTimeout", "reports of life, drain bounds, opening backoff, rates of the last minute, durations of checkpoints"},
 	{"host/lanes", Physical, "osclock.Mono osclock.NewAlarm", "the timers of lanes"},
+	{"host/link", Physical, "field:HandshakeIdleTimeout field:KeepAlivePeriod field:MaxIdleTimeout osclock.After osclock.AfterFunc osclock.Every osclock.NewAlarm osclock.Wait osclock.WithTimeout", "bounds of connections and greetings, pauses between dials and between warnings"},
+	{"host/link", UTC, "osclock.UTC", "validity of certificates"},
 	{"host/node/emitter", Logical, "lanes.Arm", "FLUSH EACH, looked at again with the clock when it fires"},
 	{"host/node/emitter", Physical, "lanes.Arm osclock.Mono", "FLUSH IMMEDIATE, retry backoff of a sink"},
 	{"host/node/ingestor", Physical, "lanes.Arm osclock.Mono osclock.Wait osclock.WithTimeout", "ACK TIMEOUT, retry backoff of deliveries, reopening of a followed source"},
