@@ -147,6 +147,9 @@ func (s *State) applyBody(c *Command) (*State, Result, error) {
 	if next, res, known := s.applyLifetimes(c); known {
 		return next, res, nil
 	}
+	if next, res, known := s.applyOwnership(c); known {
+		return next, res, nil
+	}
 	if next, res, known := s.applyVersion(c); known {
 		return next, res, nil
 	}

@@ -41,7 +41,7 @@ func (s *State) nodeStarted(b *NodeStarted) (*State, Result) {
 		n.Role = Learner
 	}
 	n.Terminating = false
-	return s.withMember(n).failUploads(n.ID), applied()
+	return s.withMember(n).failUploads(n.ID).abandonMoves(n.ID), applied()
 }
 
 func (s *State) putUser(b *PutUser) (*State, Result) {

@@ -26,6 +26,9 @@ func (s *State) createDomain(b *CreateDomain) (*State, Result) {
 		PositionEpoch: uint64(s.Revision), Model: s.Revision, Created: s.Revision,
 		Resources: map[ident.Name]*Resource{}, lifetimes: map[ident.Name]*Lifetimes{},
 	}
+	if b.Owner != 0 {
+		d.Ownership = Ownership{Node: b.Owner, Tenure: s.Revision, Changed: s.Revision}
+	}
 	if d.Pace == Paced {
 		d.Fence.Revision = uint64(s.Revision)
 	}
@@ -175,6 +178,10 @@ func (s *State) assign(d *Domain, list []Assignment) (Result, bool) {
 	for _, a := range list {
 		if !d.Definitions.Has(a.Key) {
 			return refused(fault.ObjectUnknown, "the schedule places "+a.Key.In(d.Name).String()+", which is not defined"), false
+		}
+		if d.Ownership.Node != 0 { // it may have changed since the proposer looked
+			d.place(d.Ownership.assignment(a.Key))
+			continue
 		}
 		for _, node := range append([]ident.Node{a.Node}, a.Replicas...) {
 			if _, member := s.Nodes[node]; !member {

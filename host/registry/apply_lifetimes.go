@@ -123,7 +123,7 @@ func (s *State) recordRecovery(b *RecordRecovery) (*State, Result) {
 	case d.Status != Running:
 		return s, refused(fault.DomainStopped, "domain "+string(b.Domain)+" is stopped")
 	default:
-		next.own = old.own.with(r.Branch, ownLifetime{generation: r.Generation, spentIn: old.epoch})
+		next.own = old.own.with(r.Branch, ownLifetime{generation: old.Origin(r.Branch), spentIn: old.epoch})
 		next.Recoveries = append(slices.Clone(old.Recoveries[max(0, len(old.Recoveries)+1-recoveriesKept):]), r)
 		next.Attempts++
 	}

@@ -63,6 +63,7 @@ type CreateDomain struct {
 	Pacing      clock.Pace
 	Placement   Placement
 	IfNotExists bool
+	Owner       ident.Node // 0 is the first node
 }
 
 // DropDomain removes a stopped domain and everything in it.

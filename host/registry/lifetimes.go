@@ -10,6 +10,8 @@ type Lifetimes struct {
 	epoch ident.Revision
 	// Default is the generation of every branch without one of its own, Highest the greatest that was ever given.
 	Default, Highest uint64
+	// Carried is the generation into which the last forced change of the owner took all branches with their state; 0 without one.
+	Carried uint64
 	// Reset is the latest one, or nil. Publishing says that its generation rules but takes no input yet.
 	Reset      *Reset
 	Publishing bool
@@ -36,7 +38,10 @@ func (d *Domain) Lifetimes(processor ident.Name) *Lifetimes {
 func (l *Lifetimes) Epoch() uint64 { return uint64(l.epoch) }
 
 // Generation is the current lifetime of a branch, from 1. It only grows.
-func (l *Lifetimes) Generation(branch string) uint64 {
+func (l *Lifetimes) Generation(branch string) uint64 { return max(l.Origin(branch), l.Carried) }
+
+// Origin is the generation in which the current state of a branch began. A reset moves it; a forced change of the owner does not.
+func (l *Lifetimes) Origin(branch string) uint64 {
 	return max(l.Default, l.own.get(branch).generation)
 }
 

@@ -59,6 +59,15 @@ type (
 	ControlPublishReset        = controlfb.PublishResetT
 	ControlCompleteReset       = controlfb.CompleteResetT
 	ControlRecordRecovery      = controlfb.RecordRecoveryT
+	ControlReassign            = controlfb.ReassignT
+	ControlCompleteReplica     = controlfb.CompleteReplicaT
+	ControlEndRecovery         = controlfb.EndRecoveryT
+	ControlEndMove             = controlfb.EndMoveT
+	ControlCordon              = controlfb.CordonT
+	ControlTerminate           = controlfb.TerminateT
+	ControlRecovered           = controlfb.RecoveredT
+	ControlStoredReplica       = controlfb.StoredReplicaT
+	ControlStoredOwnership     = controlfb.StoredOwnershipT
 	ControlStoredBranch        = controlfb.StoredBranchT
 	ControlStoredLifetimes     = controlfb.StoredLifetimesT
 	ControlSnapshot            = controlfb.SnapshotT
@@ -106,4 +115,10 @@ const (
 	ControlBodyPublishReset        = controlfb.BodyPublishReset
 	ControlBodyCompleteReset       = controlfb.BodyCompleteReset
 	ControlBodyRecordRecovery      = controlfb.BodyRecordRecovery
+	ControlBodyReassign            = controlfb.BodyReassign
+	ControlBodyCompleteReplica     = controlfb.BodyCompleteReplica
+	ControlBodyEndRecovery         = controlfb.BodyEndRecovery
+	ControlBodyEndMove             = controlfb.BodyEndMove
+	ControlBodyCordon              = controlfb.BodyCordon
+	ControlBodyTerminate           = controlfb.BodyTerminate
 )

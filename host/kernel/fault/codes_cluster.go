@@ -4,6 +4,8 @@ package fault
 
 // Codes of host/cluster: membership, ownership, replicated state.
 const (
+	ClusterMove        Code = "cluster.move"
+	ClusterNoPlace     Code = "cluster.no_place"
 	ClusterInvite      Code = "cluster.invite"
 	ClusterRetired     Code = "cluster.retired"
 	ClusterNodeUnknown Code = "cluster.node_unknown"
@@ -14,6 +16,8 @@ const (
 // clusterCodes is the part of the catalogue that belongs to host/cluster.
 func clusterCodes() []Entry {
 	return []Entry{
+		{ClusterMove, ClassExternal, RetryAfterBackoff, "A planned move was given up; the domain stays where it was.", "repeat DRAIN NODE"},
+		{ClusterNoPlace, ClassUser, RetryNever, "No other node can take the domain.", "start or UNCORDON a node that has its connectors and files"},
 		{ClusterInvite, ClassUser, RetryNever, "The invite is used, expired, forged or of another cluster.", "get another one with INVITE NODE"},
 		{ClusterRetired, ClassUser, RetryNever, "The node was dropped, or its data folder was wiped or is an old copy.", "join as a new node, with an empty folder"},
 		{ClusterNodeUnknown, ClassUser, RetryNever, "The cluster has no node of this name.", "SHOW CLUSTER STATUS lists the nodes"},

@@ -91,7 +91,7 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 	case *wire.ControlCreateDomain:
 		return &registry.CreateDomain{
 			Name: ident.Name(v.Name), Text: v.Text, Grammar: v.Grammar, Pace: registry.Pace(v.Pace), Placement: registry.Placement(v.Placement),
-			IfNotExists: v.IfNotExists, Pacing: clock.Pace{Period: v.PeriodNs, Skew: v.SkewNs},
+			IfNotExists: v.IfNotExists, Pacing: clock.Pace{Period: v.PeriodNs, Skew: v.SkewNs}, Owner: ident.Node(v.Owner),
 		}
 	case *wire.ControlDropDomain:
 		return &registry.DropDomain{Name: ident.Name(v.Name)}
@@ -123,7 +123,7 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 	case *wire.ControlObserveClock:
 		return &registry.ObserveClock{}
 	}
-	if body := cmp.Or(r.membershipBody(b), r.resourceBody(b), r.lifetimesBody(b)); body != nil {
+	if body := cmp.Or(r.membershipBody(b), r.resourceBody(b), r.lifetimesBody(b), r.ownershipBody(b)); body != nil {
 		return body
 	}
 	r.fail("command body %d", b.Type)
@@ -160,6 +160,7 @@ func packBody(b registry.Body) *wire.ControlBody {
 		return &wire.ControlBody{Type: wire.ControlBodyCreateDomain, Value: &wire.ControlCreateDomain{
 			Name: string(v.Name), Text: v.Text, Grammar: v.Grammar, Pace: wire.ControlPace(v.Pace),
 			Placement: wire.ControlPlacement(v.Placement), IfNotExists: v.IfNotExists, PeriodNs: v.Pacing.Period, SkewNs: v.Pacing.Skew,
+			Owner: uint64(v.Owner),
 		}}
 	case *registry.DropDomain:
 		return &wire.ControlBody{Type: wire.ControlBodyDropDomain, Value: &wire.ControlDropDomain{Name: string(v.Name)}}
@@ -206,7 +207,7 @@ func packClientBody(b registry.Body) *wire.ControlBody {
 	case *registry.Conclude:
 		return &wire.ControlBody{Type: wire.ControlBodyConclude, Value: &wire.ControlConclude{}}
 	}
-	return cmp.Or(packMembershipBody(b), packResourceBody(b), packLifetimesBody(b))
+	return cmp.Or(packMembershipBody(b), packResourceBody(b), packLifetimesBody(b), packOwnershipBody(b))
 }
 
 func packPut(p registry.Put) *wire.ControlPut {

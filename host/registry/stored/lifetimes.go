@@ -85,7 +85,7 @@ func (r *reader) lifetimes(d *registry.Domain, list []*wire.ControlStoredLifetim
 		}
 		l := &registry.Lifetimes{
 			Default: w.DefaultGeneration, Highest: w.HighestGeneration, Reset: r.reset(w.Reset),
-			Publishing: w.Publishing, Recoveries: each(w.Recoveries, r.recovery), Attempts: w.Attempts,
+			Publishing: w.Publishing, Recoveries: each(w.Recoveries, r.recovery), Attempts: w.Attempts, Carried: w.CarriedGeneration,
 		}
 		l.Restore(w.Epoch, each(w.Branches, func(b *wire.ControlStoredBranch) registry.BranchLifetime {
 			return registry.BranchLifetime{Branch: b.Branch, Generation: b.Generation, SpentIn: ident.Revision(b.SpentEpoch)}
@@ -98,7 +98,7 @@ func (r *reader) lifetimes(d *registry.Domain, list []*wire.ControlStoredLifetim
 func packLifetimes(processor ident.Name, l *registry.Lifetimes) *wire.ControlStoredLifetimes {
 	return &wire.ControlStoredLifetimes{
 		Processor: string(processor), Epoch: l.Epoch(), DefaultGeneration: l.Default, HighestGeneration: l.Highest, Reset: packReset(l.Reset),
-		Publishing: l.Publishing, Recoveries: each(l.Recoveries, packRecovery), Attempts: l.Attempts,
+		Publishing: l.Publishing, Recoveries: each(l.Recoveries, packRecovery), Attempts: l.Attempts, CarriedGeneration: l.Carried,
 		Branches: each(l.Branches(), func(b registry.BranchLifetime) *wire.ControlStoredBranch {
 			return &wire.ControlStoredBranch{Branch: b.Branch, Generation: b.Generation, SpentEpoch: uint64(b.SpentIn)}
 		}),

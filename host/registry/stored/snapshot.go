@@ -97,6 +97,7 @@ func packDomain(d *registry.Domain) *wire.ControlStoredDomain {
 		Created: uint64(d.Created), Committing: packReference(d.Committing), PeriodNs: d.Pacing.Period, SkewNs: d.Pacing.Skew,
 		WallStartedAtNs: d.Mapping.WallStartedAt.NS(), LogicalStartNs: d.Mapping.LogicalStart.NS(), Rate: d.Mapping.Rate,
 		Fence: d.Fence.Revision, AuthorityNode: uint64(d.Fence.Authority.Node), AuthorityIncarnation: uint64(d.Fence.Authority.Incarnation),
+		Ownership: packOwnership(d.Ownership),
 	}
 	for _, k := range d.Keys() {
 		def := d.Definitions.At(k)
@@ -171,7 +172,7 @@ func (r *reader) domain(w *wire.ControlStoredDomain) *registry.Domain {
 	d := &registry.Domain{
 		Name: ident.Name(w.Name), Text: w.Text, Grammar: w.Grammar, Pace: registry.Pace(w.Pace), Placement: registry.Placement(w.Placement),
 		Status: registry.Status(w.Status), Generation: ident.Generation(w.Generation), PositionEpoch: w.PositionEpoch, Model: ident.Revision(w.Model),
-		Created: ident.Revision(w.Created), Committing: r.reference(w.Committing),
+		Created: ident.Revision(w.Created), Committing: r.reference(w.Committing), Ownership: r.ownership(w.Ownership),
 		Resources: make(map[ident.Name]*registry.Resource, len(w.Resources)), Pacing: clock.Pace{Period: w.PeriodNs, Skew: w.SkewNs},
 		Mapping: r.mapping(w.WallStartedAtNs, w.LogicalStartNs, w.Rate),
 		Fence:   clock.Fence{Revision: w.Fence, Authority: authority(w.AuthorityNode, w.AuthorityIncarnation)},

@@ -38,6 +38,12 @@ const (
 	BodyAdmitNode           Body = 23
 	BodyPromoteNode         Body = 24
 	BodyDropNode            Body = 25
+	BodyReassign            Body = 26
+	BodyCompleteReplica     Body = 27
+	BodyEndRecovery         Body = 28
+	BodyEndMove             Body = 29
+	BodyCordon              Body = 30
+	BodyTerminate           Body = 31
 )
 
 var EnumNamesBody = map[Body]string{
@@ -67,6 +73,12 @@ var EnumNamesBody = map[Body]string{
 	BodyAdmitNode:           "AdmitNode",
 	BodyPromoteNode:         "PromoteNode",
 	BodyDropNode:            "DropNode",
+	BodyReassign:            "Reassign",
+	BodyCompleteReplica:     "CompleteReplica",
+	BodyEndRecovery:         "EndRecovery",
+	BodyEndMove:             "EndMove",
+	BodyCordon:              "Cordon",
+	BodyTerminate:           "Terminate",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -96,6 +108,12 @@ var EnumValuesBody = map[string]Body{
 	"AdmitNode":           BodyAdmitNode,
 	"PromoteNode":         BodyPromoteNode,
 	"DropNode":            BodyDropNode,
+	"Reassign":            BodyReassign,
+	"CompleteReplica":     BodyCompleteReplica,
+	"EndRecovery":         BodyEndRecovery,
+	"EndMove":             BodyEndMove,
+	"Cordon":              BodyCordon,
+	"Terminate":           BodyTerminate,
 }
 
 func (v Body) String() string {
@@ -165,6 +183,18 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*PromoteNodeT).Pack(builder)
 	case BodyDropNode:
 		return t.Value.(*DropNodeT).Pack(builder)
+	case BodyReassign:
+		return t.Value.(*ReassignT).Pack(builder)
+	case BodyCompleteReplica:
+		return t.Value.(*CompleteReplicaT).Pack(builder)
+	case BodyEndRecovery:
+		return t.Value.(*EndRecoveryT).Pack(builder)
+	case BodyEndMove:
+		return t.Value.(*EndMoveT).Pack(builder)
+	case BodyCordon:
+		return t.Value.(*CordonT).Pack(builder)
+	case BodyTerminate:
+		return t.Value.(*TerminateT).Pack(builder)
 	}
 	return 0
 }
@@ -271,6 +301,30 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x DropNode
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodyDropNode, Value: x.UnPack()}
+	case BodyReassign:
+		var x Reassign
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyReassign, Value: x.UnPack()}
+	case BodyCompleteReplica:
+		var x CompleteReplica
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyCompleteReplica, Value: x.UnPack()}
+	case BodyEndRecovery:
+		var x EndRecovery
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyEndRecovery, Value: x.UnPack()}
+	case BodyEndMove:
+		var x EndMove
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyEndMove, Value: x.UnPack()}
+	case BodyCordon:
+		var x Cordon
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyCordon, Value: x.UnPack()}
+	case BodyTerminate:
+		var x Terminate
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyTerminate, Value: x.UnPack()}
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ type CreateDomainT struct {
 	IfNotExists bool      `json:"if_not_exists"`
 	PeriodNs    uint64    `json:"period_ns"`
 	SkewNs      uint64    `json:"skew_ns"`
+	Owner       uint64    `json:"owner"`
 }
 
 func (t *CreateDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -34,6 +35,7 @@ func (t *CreateDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	CreateDomainAddIfNotExists(builder, t.IfNotExists)
 	CreateDomainAddPeriodNs(builder, t.PeriodNs)
 	CreateDomainAddSkewNs(builder, t.SkewNs)
+	CreateDomainAddOwner(builder, t.Owner)
 	return CreateDomainEnd(builder)
 }
 
@@ -46,6 +48,7 @@ func (rcv *CreateDomain) UnPackTo(t *CreateDomainT) {
 	t.IfNotExists = rcv.IfNotExists()
 	t.PeriodNs = rcv.PeriodNs()
 	t.SkewNs = rcv.SkewNs()
+	t.Owner = rcv.Owner()
 }
 
 func (rcv *CreateDomain) UnPack() *CreateDomainT {
@@ -180,8 +183,20 @@ func (rcv *CreateDomain) MutateSkewNs(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(18, n)
 }
 
+func (rcv *CreateDomain) Owner() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *CreateDomain) MutateOwner(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(20, n)
+}
+
 func CreateDomainStart(builder *flatbuffers.Builder) {
-	builder.StartObject(8)
+	builder.StartObject(9)
 }
 func CreateDomainAddName(builder *flatbuffers.Builder, name flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(name), 0)
@@ -206,6 +221,9 @@ func CreateDomainAddPeriodNs(builder *flatbuffers.Builder, periodNs uint64) {
 }
 func CreateDomainAddSkewNs(builder *flatbuffers.Builder, skewNs uint64) {
 	builder.PrependUint64Slot(7, skewNs, 0)
+}
+func CreateDomainAddOwner(builder *flatbuffers.Builder, owner uint64) {
+	builder.PrependUint64Slot(8, owner, 0)
 }
 func CreateDomainEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -32,6 +32,7 @@ type StoredDomainT struct {
 	AuthorityIncarnation uint64               `json:"authority_incarnation"`
 	Resources            []*StoredResourceT   `json:"resources"`
 	Lifetimes            []*StoredLifetimesT  `json:"lifetimes"`
+	Ownership            *StoredOwnershipT    `json:"ownership"`
 }
 
 func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -96,6 +97,7 @@ func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 		}
 		lifetimesOffset = builder.EndVector(lifetimesLength)
 	}
+	ownershipOffset := t.Ownership.Pack(builder)
 	StoredDomainStart(builder)
 	StoredDomainAddName(builder, nameOffset)
 	StoredDomainAddText(builder, textOffset)
@@ -120,6 +122,7 @@ func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	StoredDomainAddAuthorityIncarnation(builder, t.AuthorityIncarnation)
 	StoredDomainAddResources(builder, resourcesOffset)
 	StoredDomainAddLifetimes(builder, lifetimesOffset)
+	StoredDomainAddOwnership(builder, ownershipOffset)
 	return StoredDomainEnd(builder)
 }
 
@@ -171,6 +174,7 @@ func (rcv *StoredDomain) UnPackTo(t *StoredDomainT) {
 		rcv.Lifetimes(&x, j)
 		t.Lifetimes[j] = x.UnPack()
 	}
+	t.Ownership = rcv.Ownership(nil).UnPack()
 }
 
 func (rcv *StoredDomain) UnPack() *StoredDomainT {
@@ -551,8 +555,21 @@ func (rcv *StoredDomain) LifetimesLength() int {
 	return 0
 }
 
+func (rcv *StoredDomain) Ownership(obj *StoredOwnership) *StoredOwnership {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(50))
+	if o != 0 {
+		x := rcv._tab.Indirect(o + rcv._tab.Pos)
+		if obj == nil {
+			obj = new(StoredOwnership)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return obj
+	}
+	return nil
+}
+
 func StoredDomainStart(builder *flatbuffers.Builder) {
-	builder.StartObject(23)
+	builder.StartObject(24)
 }
 func StoredDomainAddName(builder *flatbuffers.Builder, name flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(name), 0)
@@ -637,6 +654,9 @@ func StoredDomainAddLifetimes(builder *flatbuffers.Builder, lifetimes flatbuffer
 }
 func StoredDomainStartLifetimesVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func StoredDomainAddOwnership(builder *flatbuffers.Builder, ownership flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(23, flatbuffers.UOffsetT(ownership), 0)
 }
 func StoredDomainEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

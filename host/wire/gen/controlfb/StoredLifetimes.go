@@ -18,6 +18,7 @@ type StoredLifetimesT struct {
 	Publishing        bool             `json:"publishing"`
 	Recoveries        []*RecoveryT     `json:"recoveries"`
 	Attempts          uint64           `json:"attempts"`
+	CarriedGeneration uint64           `json:"carried_generation"`
 }
 
 func (t *StoredLifetimesT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -62,6 +63,7 @@ func (t *StoredLifetimesT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffse
 	StoredLifetimesAddPublishing(builder, t.Publishing)
 	StoredLifetimesAddRecoveries(builder, recoveriesOffset)
 	StoredLifetimesAddAttempts(builder, t.Attempts)
+	StoredLifetimesAddCarriedGeneration(builder, t.CarriedGeneration)
 	return StoredLifetimesEnd(builder)
 }
 
@@ -87,6 +89,7 @@ func (rcv *StoredLifetimes) UnPackTo(t *StoredLifetimesT) {
 		t.Recoveries[j] = x.UnPack()
 	}
 	t.Attempts = rcv.Attempts()
+	t.CarriedGeneration = rcv.CarriedGeneration()
 }
 
 func (rcv *StoredLifetimes) UnPack() *StoredLifetimesT {
@@ -260,8 +263,20 @@ func (rcv *StoredLifetimes) MutateAttempts(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(20, n)
 }
 
+func (rcv *StoredLifetimes) CarriedGeneration() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StoredLifetimes) MutateCarriedGeneration(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(22, n)
+}
+
 func StoredLifetimesStart(builder *flatbuffers.Builder) {
-	builder.StartObject(9)
+	builder.StartObject(10)
 }
 func StoredLifetimesAddProcessor(builder *flatbuffers.Builder, processor flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(processor), 0)
@@ -295,6 +310,9 @@ func StoredLifetimesStartRecoveriesVector(builder *flatbuffers.Builder, numElems
 }
 func StoredLifetimesAddAttempts(builder *flatbuffers.Builder, attempts uint64) {
 	builder.PrependUint64Slot(8, attempts, 0)
+}
+func StoredLifetimesAddCarriedGeneration(builder *flatbuffers.Builder, carriedGeneration uint64) {
+	builder.PrependUint64Slot(9, carriedGeneration, 0)
 }
 func StoredLifetimesEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

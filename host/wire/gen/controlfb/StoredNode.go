@@ -15,6 +15,8 @@ type StoredNodeT struct {
 	Session     string `json:"session"`
 	Link        string `json:"link"`
 	Role        byte   `json:"role"`
+	Cordoned    bool   `json:"cordoned"`
+	Terminating bool   `json:"terminating"`
 }
 
 func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -37,6 +39,8 @@ func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	StoredNodeAddSession(builder, sessionOffset)
 	StoredNodeAddLink(builder, linkOffset)
 	StoredNodeAddRole(builder, t.Role)
+	StoredNodeAddCordoned(builder, t.Cordoned)
+	StoredNodeAddTerminating(builder, t.Terminating)
 	return StoredNodeEnd(builder)
 }
 
@@ -47,6 +51,8 @@ func (rcv *StoredNode) UnPackTo(t *StoredNodeT) {
 	t.Session = string(rcv.Session())
 	t.Link = string(rcv.Link())
 	t.Role = rcv.Role()
+	t.Cordoned = rcv.Cordoned()
+	t.Terminating = rcv.Terminating()
 }
 
 func (rcv *StoredNode) UnPack() *StoredNodeT {
@@ -153,8 +159,32 @@ func (rcv *StoredNode) MutateRole(n byte) bool {
 	return rcv._tab.MutateByteSlot(14, n)
 }
 
+func (rcv *StoredNode) Cordoned() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StoredNode) MutateCordoned(n bool) bool {
+	return rcv._tab.MutateBoolSlot(16, n)
+}
+
+func (rcv *StoredNode) Terminating() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StoredNode) MutateTerminating(n bool) bool {
+	return rcv._tab.MutateBoolSlot(18, n)
+}
+
 func StoredNodeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(6)
+	builder.StartObject(8)
 }
 func StoredNodeAddLogical(builder *flatbuffers.Builder, logical flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(logical), 0)
@@ -173,6 +203,12 @@ func StoredNodeAddLink(builder *flatbuffers.Builder, link flatbuffers.UOffsetT) 
 }
 func StoredNodeAddRole(builder *flatbuffers.Builder, role byte) {
 	builder.PrependByteSlot(5, role, 0)
+}
+func StoredNodeAddCordoned(builder *flatbuffers.Builder, cordoned bool) {
+	builder.PrependBoolSlot(6, cordoned, false)
+}
+func StoredNodeAddTerminating(builder *flatbuffers.Builder, terminating bool) {
+	builder.PrependBoolSlot(7, terminating, false)
 }
 func StoredNodeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()
