@@ -45,7 +45,7 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 		c.addresses = append(c.addresses, address)
 	}
 	c.life, c.end = context.WithCancel(context.Background())
-	s, failed := c.connect(ctx)
+	s, failed := c.connect(ctx, Address{})
 	if failed != nil {
 		c.end()
 		return nil, failed
@@ -122,7 +122,7 @@ func (c *Client) session(ctx context.Context) (*session, *Error) {
 // replace makes a session in place of a lost one: the followed clocks are attached before it is published to callers (C-103, X-102).
 func (c *Client) replace(old *session) (*session, *Error) {
 	old.close()
-	s, failed := c.connect(c.life)
+	s, failed := c.connect(c.life, old.server)
 	if c.config.RestoreClocks {
 		c.following.loggedIn(failed)
 	}

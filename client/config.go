@@ -22,6 +22,8 @@ type Config struct {
 	Server string
 	// Seeds are further addresses of the cluster, of the same form. Each connection tries all of them and Server, in random order.
 	Seeds []string
+	// ServerFirst tries Server before the seeds, as a context file asks for. A node whose session was just lost is tried last all the same.
+	ServerFirst bool
 	// CAPEM is the certificate authority of the cluster, as context.json holds it. Empty means the system's roots.
 	CAPEM []byte
 	// TLS replaces CAPEM for everything but protocol version and ALPN: own roots, a client certificate. The server name is that of

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,33 +12,58 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/nervix-go/nervix/host/wire"
 	"github.com/quic-go/quic-go"
+
+	"github.com/nervix-go/nervix/host/wire"
 )
 
-// connect makes one session: it tries the servers in random order, each within ConnectTimeout. When all fail the error tells each with its reason
-// . A refused password is not tried elsewhere.
-func (c *Client) connect(ctx context.Context) (*session, *Error) {
+// firstHandshake is how long one of several servers may stay silent before the next is tried.
+const firstHandshake = time.Second
+
+// connect makes one session. Of several servers each gets a short try, so that a frozen one costs little, and then those that were silent get
+// ConnectTimeout. When all fail the error tells each with its reason. A refused password is not tried elsewhere.
+func (c *Client) connect(ctx context.Context, lost Address) (*session, *Error) {
+	if len(c.addresses) == 1 {
+		return c.connectServer(ctx, c.addresses[0], c.config.ConnectTimeout)
+	}
 	var failures []*Error
-	for _, i := range rand.Perm(len(c.addresses)) {
-		s, failed := c.connectServer(ctx, c.addresses[i])
-		if failed == nil {
-			return s, nil
+	line := c.order(lost)
+	for i := 0; i < len(line); i++ {
+		handshake := c.config.ConnectTimeout
+		if i < len(c.addresses) {
+			handshake = min(handshake, firstHandshake)
 		}
-		if len(c.addresses) == 1 || errors.Is(failed, ErrAuthentication) {
-			return nil, failed
-		}
-		failed.Detail = strings.TrimSuffix(c.addresses[i].String()+": "+failed.Detail, ": ")
-		failures = append(failures, failed)
-		if ctx.Err() != nil {
-			break
+		s, failed := c.connectServer(ctx, line[i], handshake)
+		switch {
+		case failed == nil || errors.Is(failed, ErrAuthentication):
+			return s, failed
+		case errors.Is(failed, errSilent) && handshake < c.config.ConnectTimeout:
+			line = append(line, line[i])
+		default:
+			failed.Detail = strings.TrimSuffix(line[i].String()+": "+failed.Detail, ": ")
+			failures = append(failures, failed)
 		}
 	}
 	return nil, noServer(failures)
+}
+
+// order is that in which the servers are tried: by chance, so that the clients of a lost node spread over the others.
+func (c *Client) order(lost Address) []Address {
+	line := slices.Clone(c.addresses)
+	rest := line
+	if c.config.ServerFirst {
+		rest = line[1:]
+	}
+	rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+	if i := slices.Index(line, lost); i >= 0 {
+		line = append(slices.Delete(line, i, i+1), lost)
+	}
+	return line
 }
 
 // noServer is the error after all servers failed. Its kind is ErrConnect, unless all failed for another one.
@@ -56,7 +82,7 @@ func noServer(failures []*Error) *Error {
 
 // connectServer makes one session with one server within ConnectTimeout: look-up, connection, greeting. The addresses of a host name are
 // tried in order, each with its share of the time.
-func (c *Client) connectServer(ctx context.Context, server Address) (*session, *Error) {
+func (c *Client) connectServer(ctx context.Context, server Address, handshake time.Duration) (*session, *Error) {
 	ctx, stop := context.WithTimeout(ctx, c.config.ConnectTimeout)
 	defer stop()
 	tlsConfig, err := c.config.tls(server.Host)
@@ -70,9 +96,10 @@ func (c *Client) connectServer(ctx context.Context, server Address) (*session, *
 	var last *Error
 	for _, ip := range addresses {
 		share, stop := context.WithTimeout(ctx, c.config.ConnectTimeout/time.Duration(len(addresses)))
-		s, failed := c.connectTo(share, netip.AddrPortFrom(ip, server.Port), tlsConfig)
+		s, failed := c.connectTo(share, netip.AddrPortFrom(ip, server.Port), tlsConfig, handshake)
 		stop()
 		if failed == nil {
+			s.server = server
 			return s, nil
 		}
 		last = failed
@@ -99,7 +126,7 @@ func lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 }
 
 // connectTo makes one session with one address.
-func (c *Client) connectTo(ctx context.Context, at netip.AddrPort, tlsConfig *tls.Config) (*session, *Error) {
+func (c *Client) connectTo(ctx context.Context, at netip.AddrPort, tlsConfig *tls.Config, handshake time.Duration) (*session, *Error) {
 	ctx, refuse := context.WithCancelCause(ctx)
 	defer refuse(nil)
 	open := c.config.socket
@@ -113,7 +140,9 @@ func (c *Client) connectTo(ctx context.Context, at netip.AddrPort, tlsConfig *tl
 		return nil, failure(ErrConnect, "opening a socket", err)
 	}
 	tr := &quic.Transport{Conn: socket}
-	conn, err := tr.Dial(ctx, net.UDPAddrFromAddrPort(at), tlsConfig, c.config.quic())
+	dialing, stop := context.WithTimeout(ctx, handshake)
+	defer stop()
+	conn, err := tr.Dial(dialing, net.UDPAddrFromAddrPort(at), tlsConfig, c.config.quic())
 	if err != nil {
 		_ = tr.Close()
 		_ = socket.Close()
@@ -130,6 +159,9 @@ func (c *Client) connectTo(ctx context.Context, at netip.AddrPort, tlsConfig *tl
 		}
 		return nil, failed
 	}
+	if len(c.addresses) > 1 && c.config.socket == nil {
+		s.work.Go(func() { s.guard.run(func() { s.watchPort(at) }) })
+	}
 	return s, nil
 }
 
@@ -139,7 +171,7 @@ func dialError(at netip.AddrPort, err error) *Error {
 		return failure(ErrTLS, at.String(), err)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return failure(ErrConnect, at.String()+": no answer in time", nil)
+		return failure(ErrConnect, at.String(), errSilent)
 	}
 	return failure(ErrConnect, at.String(), err)
 }
@@ -153,7 +185,10 @@ func isTLS(err error) bool {
 		errors.As(err, &authority) || errors.As(err, &name) || errors.As(err, &invalid)
 }
 
-var errRefused = errors.New("connection refused: nothing listens on this port")
+var (
+	errRefused = errors.New("connection refused: nothing listens on this port")
+	errSilent  = errors.New("no answer in time")
+)
 
 // refusalWatch notices that a port is closed. QUIC does not hear of it and would wait for its whole timeout; a connected UDP socket gets
 // the answer of the host's network stack.
@@ -188,6 +223,34 @@ func (w *refusalWatch) stop() {
 		_ = w.conn.Close()
 		<-w.done
 	}
+}
+
+// watchPort ends the session when the process of its node is gone, so that another node is asked long before IdleTimeout. It looks once for each
+// keep-alive, and again and again while replies are awaited.
+func (s *session) watchPort(at netip.AddrPort) {
+	for !s.lostAlready() {
+		idle, stop := context.WithTimeout(context.Background(), cmp.Or(s.keepAlive, time.Hour))
+		select {
+		case <-s.over:
+		case <-idle.Done():
+		case <-s.asked:
+			s.pause(backoffFirst)
+		}
+		look := idle.Err() != nil
+		stop()
+		for (look || s.waiting()) && !s.lostAlready() {
+			watch := watchRefusal(at, func(err error) { s.fail(failure(ErrConnect, at.String(), err)) }, s.guard)
+			s.pause(backoffFirst)
+			watch.stop()
+			look = false
+		}
+	}
+}
+
+func (s *session) waiting() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.mu.waiters) > 0
 }
 
 // greet opens both lanes and waits for HelloReply.

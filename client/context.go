@@ -10,6 +10,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -26,12 +28,30 @@ const (
 
 // Context is the content of a context file, which nervixd writes into its data folder: address, authority, user and password. It is a secret.
 type Context struct {
-	Version  int    `json:"version"`
-	Server   string `json:"server"`
-	CAPEM    string `json:"ca_pem"`
-	Username string `json:"username"`
-	Password string `json:"password"`
-	LoginKey string `json:"login_key,omitempty"`
+	Version  int      `json:"version"`
+	Server   string   `json:"server"`
+	CAPEM    string   `json:"ca_pem"`
+	Username string   `json:"username"`
+	Password string   `json:"password"`
+	LoginKey string   `json:"login_key,omitempty"`
+	Seeds    SeedList `json:"seeds,omitempty"`
+}
+
+// SeedList is the addresses of the nodes of a cluster, separated by spaces, so that contexts can be compared with ==. In JSON it is an array.
+type SeedList string
+
+// Addresses gives them one by one; nil for none.
+func (l SeedList) Addresses() []string { return slices.Collect(strings.FieldsSeq(string(l))) }
+
+// MarshalJSON implements json.Marshaler.
+func (l SeedList) MarshalJSON() ([]byte, error) { return json.Marshal(l.Addresses()) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *SeedList) UnmarshalJSON(array []byte) error {
+	var addresses []string
+	err := json.Unmarshal(array, &addresses)
+	*l = SeedList(strings.Join(addresses, " "))
+	return err
 }
 
 // String leaves the password out, so that a context can be logged.
@@ -42,7 +62,10 @@ func (c Context) GoString() string { return c.String() }
 
 // Config is the configuration that logs in with this context.
 func (c Context) Config() Config {
-	return Config{Server: c.Server, CAPEM: []byte(c.CAPEM), User: c.Username, Password: c.Password, LoginKey: c.LoginKey}
+	return Config{
+		Server: c.Server, Seeds: c.Seeds.Addresses(), ServerFirst: c.Seeds != "",
+		CAPEM: []byte(c.CAPEM), User: c.Username, Password: c.Password, LoginKey: c.LoginKey,
+	}
 }
 
 // LoadConfig is the configuration of a context file. An empty path means the file that `nervix` would use. Errors as in ReadContext.

@@ -5,9 +5,11 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/wire"
 )
@@ -17,7 +19,7 @@ func NewReference() string { return uuid.Must(uuid.NewV7()).String() }
 
 // Execute runs one command and waits for its result. The command is sent again under the same reference, text and domain when its
 // session is lost and when the node does not know the result yet, until CallTimeout or ctx ends (X-064). Then the error is ErrUncertain,
-// or the last outcome of disposition Unknown.
+// or the last outcome of disposition Unknown. A node that reaches no leader ends the call earlier, with `control.unavailable`.
 //
 // When ctx ends, the node is asked to cancel. ErrCancelled then says that the command never takes effect (X-061).
 func (c *Client) Execute(ctx context.Context, command Command) (Outcome, error) {
@@ -139,11 +141,28 @@ func (x *execution) outcome(s *session, reply wire.CommandOutcome) (Outcome, *Er
 	}
 	out := outcomeOf(reply)
 	x.client.setTransaction(s, reply.Transaction)
+	if slices.ContainsFunc(out.Diagnostics, func(d fault.Diagnostic) bool { return d.Code == fault.ControlUnavailable }) {
+		out, failed := x.leaderless(s, out)
+		return out, failed, false
+	}
 	if out.Disposition == Unknown {
 		x.doubt, x.unknown = true, &out
 		return out, failure(ErrUncertain, out.Cause, nil), true
 	}
 	return out, nil, false
+}
+
+// leaderless ends a call whose node has waited for a leader in vain. That node cannot know what became of an attempt at another one. The next call
+// goes elsewhere, unless that would lose a transaction.
+func (x *execution) leaderless(s *session, out Outcome) (Outcome, *Error) {
+	why := failure(ErrConnect, "the node reaches no leader", nil)
+	if len(x.client.addresses) > 1 && !x.client.holdsTransaction(s) {
+		s.fail(why)
+	}
+	if x.doubt && out.Disposition != Unknown {
+		return x.undecided(why)
+	}
+	return out, nil
 }
 
 // undecided ends a call whose time is over: the last unknown outcome, else an error that tells whether there may be an effect (X-060).

@@ -35,6 +35,10 @@ func (s *session) roundTrip(ctx context.Context, bound time.Duration, lane int, 
 	}
 	limit, stop := context.WithTimeout(context.Background(), bound)
 	defer stop()
+	select {
+	case s.asked <- struct{}{}:
+	default:
+	}
 	late := func() { s.fail(failure(ErrConnect, "the node does not answer", nil)) }
 	select { // while the node does not read, nothing is taken from us
 	case s.out[lane] <- frame:

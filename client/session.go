@@ -31,6 +31,7 @@ const endingWait = 250 * time.Millisecond
 // session is one connection. It never comes back: when it is over, the client makes another. Its readers, writers and the closer are
 // awaited by close.
 type session struct {
+	server     Address
 	conn       *quic.Conn
 	transport  *quic.Transport
 	socket     net.PacketConn
@@ -47,6 +48,8 @@ type session struct {
 	lanes [2]*quic.Stream
 	// out hands frames to the writers; nothing waits in it.
 	out [2]chan []byte
+	// asked tells watchPort of a request; it holds at most one token.
+	asked chan struct{}
 
 	// over is closed when the session is lost; mu.why is then set.
 	over chan struct{}
@@ -70,7 +73,7 @@ type listener interface {
 
 func newSession(conn *quic.Conn, tr *quic.Transport, socket net.PacketConn, c Config, clocks listener) *session {
 	s := &session{conn: conn, transport: tr, socket: socket, frameLimit: c.FrameLimit, requestTimeout: c.RequestTimeout, keepAlive: c.KeepAlive, clocks: clocks,
-		cancelWait: c.CancelWait, guard: c.Guard, over: make(chan struct{}),
+		cancelWait: c.CancelWait, guard: c.Guard, over: make(chan struct{}), asked: make(chan struct{}, 1),
 		welcome: make(chan wire.HelloReply, 1), out: [2]chan []byte{make(chan []byte), make(chan []byte)}}
 	s.mu.waiters = make(map[uint64]chan wire.ServerBody)
 	return s
