@@ -24,6 +24,8 @@ const (
 	GuestRestartsTotal
 	GuestErrorsTotal
 	GuestInstances
+	LinkBytesTotal
+	LinkFailuresTotal
 	GuestMemoryBytes
 	RowMemoryBytes
 	RowBudgetBytes
@@ -51,6 +53,8 @@ var definitions = [metricCount]definition{
 	ConnectorRestartsTotal:  {"nervix_connector_restarts_total", "Restarts of a connector process.", true, []string{"kind", "node"}},
 	GuestRestartsTotal:      {"nervix_guest_restarts_total", "Guest instances that were discarded after a failure.", true, objectLabels},
 	GuestErrorsTotal:        {"nervix_guest_errors_total", "Runtime errors of a WASM processor.", true, objectLabels},
+	LinkBytesTotal:          {"nervix_link_bytes_total", "Bytes exchanged with other nodes, by class (ctl, relay, bulk) and direction (sent, received).", true, []string{"class", "direction"}},
+	LinkFailuresTotal:       {"nervix_link_failures_total", "Failures of links to other nodes, by reason (resolution, setup, refused, lost, quota, operation).", true, []string{"class", "reason"}},
 	RowMemoryBytes:          {"nervix_row_memory_bytes", "Columns and payloads that the running domains of a node hold.", false, []string{"node"}},
 	RowBudgetBytes:          {"nervix_row_budget_bytes", "Row memory beyond which a node stops buffering.", false, []string{"node"}},
 	GuestInstances:          {"nervix_guest_instances", "Live guest instances of a node.", false, []string{"node"}},

@@ -77,6 +77,15 @@ func (s *Store) Read(d Digest, path string, limit uint64) ([]byte, error) {
 	return content, nil
 }
 
+// Archive opens the archive of a version, unchecked: who receives it compares the digest. Faults: resource.missing, resource.storage.
+func (s *Store) Archive(d Digest) (io.ReadCloser, error) {
+	f, err := os.Open(filepath.Join(s.folder(d), archiveName))
+	if err != nil {
+		return nil, s.unreadable(d, err)
+	}
+	return f, nil
+}
+
 // Files lists the files of a version in the order of its archive. It needs memory for all their paths.
 func (s *Store) Files(d Digest) ([]FileInfo, error) {
 	var list []FileInfo

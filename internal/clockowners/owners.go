@@ -25,6 +25,8 @@ var owners = []Owner{
 	{"connectors/file/fileconn", Physical, "osclock.After osclock.Mono osclock.Wait", "waits for the lock of a file, looks for growth of a followed one"},
 	{"connectors/file/fileconn", UTC, "osclock.UTC", "age of a file that was renamed, beside the times of the file system"},
 	{"dragon", Physical, "osclock.Wait osclock.WithTimeout", "attempts and pauses of proposals and of the start"},
+	{"host/cluster/mirror", Physical, "osclock.After osclock.AfterFunc osclock.Wait", "stalled transfers of resource files, pauses between attempts"},
+	{"host/cluster/ticks", Physical, "osclock.After osclock.NewAlarm osclock.Wait", "repetition and lapse of advertised clock revisions"},
 	{"host/control", Physical, "osclock.Every osclock.NewAlarm osclock.Wait osclock.WithTimeout", "housekeeping, installation backoff, settling of commands"},
 	{"host/control", UTC, "osclock.UTC", "the one sample of a START, execution references, expiry of transactions and outcomes"},
 	{"host/edge/admin", Physical, "field:ReadHeaderTimeout", "bound of an HTTP request"},

@@ -58,7 +58,8 @@ var edges = []edge{
 	{"host/control", "host/control/circles", "CREATE and START are refused where files would feed themselves"},
 	{"host", "host/osclock", "the only reader of the clock serves every driver"},
 	{"host", "host/peer", "the port to other nodes"},
-	{"host/link", "host/link", "its parts"},
+	{"host/cluster/ticks", "host/timekeeper", "it implements the link of the production and feeds the keeper"},
+	{"host/cluster/mirror", "host/resource", "the store that it fills"},
 	{"host/node", "host/node/runtime", "all kinds stand on the runtime"},
 	{"host/node", "host/node/connector", "the ports to sources and sinks"},
 	{"host/node/wasmproc", "host/node/wasmproc/held", "the inputs that its guests hold"},
@@ -74,6 +75,7 @@ var edges = []edge{
 // kits are packages of test helpers: they may import anything, and only tests and other kits import them.
 var kits = map[string]string{
 	"host/node/nodetest":  "a relay graph for tests of node kinds",
+	"host/link/linktest":  "a simulated packet network under the real link",
 	"host/peer/peertest":  "nodes joined in memory",
 	"host/nspl/nspltest":  "the language's own test language",
 	"plugins/conformance": "one suite for all connectors",

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/nervix-go/nervix/host/clock"
+	"github.com/nervix-go/nervix/host/cluster/ticks"
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -17,12 +18,23 @@ import (
 // openClocks makes the keeper of domain time and the producer of ticks. Nothing is installed yet.
 func (n *Node) openClocks(self clock.Authority) {
 	n.clocks = timekeeper.New(timekeeper.Config{})
-	n.ticks = timekeeper.Produce(timekeeper.ProductionConfig{Self: self, Keeper: n.clocks, Log: n.options.Log})
+	production := timekeeper.ProductionConfig{Self: self, Keeper: n.clocks, Log: n.options.Log}
+	if n.network != nil {
+		production.Link = ticks.Link{Network: n.network}
+	}
+	n.ticks = timekeeper.Produce(production)
 }
 
 // followFences installs changes of clock authority ahead of the graph of their revision, so that a takeover never waits for a drain (C-049).
+// In a cluster it lets ticks flow between the nodes under those fences.
 func (n *Node) followFences() {
 	n.unfence = n.raft.Watch(func(s *registry.State) { n.clocks.InstallFences(engine.Clocks(s), s.Revision) })
+	if n.network == nil {
+		return
+	}
+	unwatch := n.unfence
+	exchange := ticks.Start(ticks.Config{Self: n.dir.Identity().Node, Network: n.network, Keeper: n.clocks, Production: n.ticks, State: n.raft.State})
+	n.unfence = func() { exchange.Close(); unwatch() }
 }
 
 // domainTime reads domain time for a START that continues from it.

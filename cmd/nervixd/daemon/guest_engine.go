@@ -67,13 +67,13 @@ func (n *Node) moduleReady(e engine.Event) {
 }
 
 // readModule gives the bytes of a pinned file of the newest committed state.
-func (n *Node) readModule(_ context.Context, pin wasmproc.Pin) ([]byte, error) {
+func (n *Node) readModule(ctx context.Context, pin wasmproc.Pin) ([]byte, error) {
 	ref := ident.Ref{Domain: pin.Domain, Kind: ident.KindResource, Name: pin.Resource}
 	version := committedVersion(n.raft.State(), pin)
 	if version == nil {
 		return nil, fault.New(fault.ResourceVersionUnknown, "nervixd.readModule", ref, fmt.Sprintf("there is no completed version %d", pin.Version), nil)
 	}
-	file, size, err := n.resources.Open(version.Digest, pin.File)
+	file, size, err := n.openResourceFile(ctx, version.Digest, pin.File)
 	if err != nil {
 		return nil, err
 	}

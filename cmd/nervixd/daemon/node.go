@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/clock"
+	"github.com/nervix-go/nervix/host/cluster/mirror"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/engine"
@@ -75,6 +76,7 @@ type Node struct {
 	admin      datadir.Credentials
 	store      *state.Store
 	resources  *resource.Store
+	mirror     *mirror.Mirror // nil without a link
 	uploads    *uploads.Uploads
 	failed     failedUploads
 	plugins    *supervise.Host
@@ -149,6 +151,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		return n, err
 	}
 	n.followFences()
+	n.mirrorResources()
 	n.control, err = control.Open(ctx, control.Config{
 		Log: n.raft, Checker: installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot, State: n.raft.State}, Installer: n.engine, Halts: n.engine.Halts(),
 		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements,
@@ -285,6 +288,9 @@ func (n *Node) Close() error {
 	}
 	if n.listeners != nil {
 		n.listeners.close()
+	}
+	if n.mirror != nil {
+		n.mirror.Close()
 	}
 	if n.uploads != nil {
 		bounded(n.uploads.Wait)

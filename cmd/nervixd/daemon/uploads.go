@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/host/cluster/mirror"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -30,13 +31,13 @@ func (n *Node) openResources() error {
 // serveUploads compares the store with the committed versions and makes the handler of uploads. Control is open.
 func (n *Node) serveUploads() {
 	for _, v := range completedVersions(n.control.State()) {
-		if err := n.resources.Check(v.Digest); err != nil {
+		if err := n.resources.Check(v.Digest); err != nil && n.mirror == nil { // a mirror fetches it, or says why not
 			n.options.Log.Error("a version of a resource cannot be used on this node", "domain", v.resource.Domain, "resource", v.resource.Name, "version", v.Number, "code", fault.CodeOf(err), "error", err)
 		}
 	}
 	n.removeUnreferenced()
 	n.uploads = uploads.New(uploads.Config{
-		Control: uploadControl{n.control, &n.failed}, Store: uploadStore{n.resources}, Log: n.options.Log, Failed: n.removeUnreferenced,
+		Control: uploadControl{n.control, &n.failed, n.mirror}, Store: uploadStore{n.resources}, Log: n.options.Log, Failed: n.removeUnreferenced,
 	})
 }
 
@@ -44,7 +45,12 @@ func (n *Node) serveUploads() {
 func (n *Node) removeUnreferenced() {
 	removed, err := n.resources.Keep(func() map[resource.Digest]bool {
 		keep := map[resource.Digest]bool{}
-		for _, v := range completedVersions(n.control.State()) {
+		if n.mirror != nil {
+			for _, d := range n.mirror.Offered() {
+				keep[d] = true
+			}
+		}
+		for _, v := range completedVersions(n.raft.State()) {
 			keep[v.Digest] = true
 		}
 		return keep
@@ -82,6 +88,7 @@ func completedVersions(s *registry.State) []completed {
 type uploadControl struct {
 	control *control.Control
 	failed  *failedUploads
+	mirror  *mirror.Mirror // nil without a link
 }
 
 // Admit implements uploads.Control.
@@ -92,6 +99,12 @@ func (c uploadControl) Admit(ctx context.Context, r uploads.Request) (uploads.Ad
 
 // Complete implements uploads.Control.
 func (c uploadControl) Complete(ctx context.Context, r uploads.Request, s uploads.Stored) error {
+	if c.mirror != nil {
+		if err := c.mirror.Spread(mirror.Upload{Domain: r.Domain, Resource: r.Resource, Version: s.Version, Digest: s.Digest}); err != nil {
+			return attemptOf(ctx).saw(err)
+		}
+		ctx = context.WithoutCancel(ctx) // its time was meant for the commit, which has a bound of its own
+	}
 	return attemptOf(ctx).saw(c.control.CompleteUpload(ctx, control.UploadRequest(r), control.UploadedVersion(s)))
 }
 
@@ -176,7 +189,7 @@ func (i inspector) Inspect(ctx context.Context, s *registry.State, domain ident.
 	if !ok || d.Kind != ident.KindResource || s.Domains[domain] == nil {
 		return i.n.engine.Inspect(ctx, s, domain, stmt)
 	}
-	seen, err := i.n.observeResource(s.Domains[domain], d)
+	seen, err := i.n.observeResource(ctx, s.Domains[domain], d)
 	if err != nil {
 		return control.Inspection{}, err
 	}
@@ -189,7 +202,7 @@ func (i inspector) Inspect(ctx context.Context, s *registry.State, domain ident.
 }
 
 // observeResource gathers what DESCRIBE RESOURCE shows.
-func (n *Node) observeResource(d *registry.Domain, stmt *ast.Describe) (describe.ResourceObservation, error) {
+func (n *Node) observeResource(ctx context.Context, d *registry.Domain, stmt *ast.Describe) (describe.ResourceObservation, error) {
 	var seen describe.ResourceObservation
 	name := stmt.Name.Name
 	r := d.Resources[name]
@@ -203,6 +216,7 @@ func (n *Node) observeResource(d *registry.Domain, stmt *ast.Describe) (describe
 	if latest := r.Latest(); latest != nil {
 		seen.Latest = latest.Number
 	}
+	var stored []*registry.Version
 	for _, v := range r.Versions {
 		if wanted(v.Number) {
 			shown := versionOf(v)
@@ -211,13 +225,14 @@ func (n *Node) observeResource(d *registry.Domain, stmt *ast.Describe) (describe
 			}
 			seen.Versions = append(seen.Versions, shown)
 			if v.State == registry.VersionCompleted {
-				seen.Replicas = append(seen.Replicas, n.replica(v))
+				stored = append(stored, v)
 			}
 		}
 	}
 	if len(seen.Versions) == 0 && stmt.Version != nil {
 		return seen, fault.Diagnostics{fault.At(fault.StageResolve, fault.ResourceVersionUnknown, stmt.Version.Span, "RESOURCE "+string(name)+" has no such version, or it failed long ago", fault.Lookup(fault.ResourceVersionUnknown).Hint)}
 	}
+	seen.Replicas = n.resourceReplicas(ctx, stored)
 	graph, err := n.engine.Graph(d)
 	if err != nil {
 		return seen, err
@@ -235,22 +250,4 @@ func versionOf(v *registry.Version) describe.ResourceVersion {
 		Number: v.Number, State: v.State.String(), Owner: v.Owner, Admitted: v.Admitted, Completed: v.Completed, Digest: v.Digest,
 		ArchiveBytes: v.ArchiveBytes, Bytes: v.Bytes, Files: v.Files,
 	}
-}
-
-// replica tells what this node has of a version.
-func (n *Node) replica(v *registry.Version) describe.ResourceReplica {
-	r := describe.ResourceReplica{Version: v.Number, Node: n.engine.NodeName(), Incarnation: n.dir.Incarnation(), State: "installed"}
-	err := n.resources.Check(v.Digest)
-	switch {
-	case err == nil:
-		return r
-	case fault.Has(err, fault.ResourceMissing):
-		r.State = "missing"
-	case fault.Has(err, fault.ResourceDamaged):
-		r.State = "damaged"
-	default:
-		r.State = "unreadable"
-	}
-	r.Problem = err.Error()
-	return r
 }

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/peer"
+	"github.com/nervix-go/nervix/host/resource"
+)
+
+// Copy is what one node has of a version.
+type Copy struct {
+	State   string `json:"state"` // installed, missing, damaged, unreadable; unknown when the node does not answer
+	Problem string `json:"problem,omitempty"`
+}
+
+var copies = peer.Request[[]resource.Digest, []Copy]{
+	Operation: peer.Operation{Name: "resource.copies", Class: peer.Control}, Timeout: 2 * time.Second, MaxBytes: 8 << 20,
+}
+
+// Examine tells what a store has of each version, by lengths and without reading the files.
+func Examine(store *resource.Store, of []resource.Digest) []Copy {
+	found := make([]Copy, len(of))
+	for i, d := range of {
+		switch err := store.Check(d); {
+		case err == nil:
+			found[i] = Copy{State: "installed"}
+		case fault.Has(err, fault.ResourceMissing):
+			found[i] = Copy{"missing", err.Error()}
+		case fault.Has(err, fault.ResourceDamaged):
+			found[i] = Copy{"damaged", err.Error()}
+		default:
+			found[i] = Copy{"unreadable", err.Error()}
+		}
+	}
+	return found
+}
+
+// ExamineAt is Examine of the store of another node.
+func (m *Mirror) ExamineAt(ctx context.Context, node ident.Node, of []resource.Digest) []Copy {
+	found, err := copies.Call(ctx, m.cfg.Network, node, of)
+	if err != nil || len(found) != len(of) {
+		return slices.Repeat([]Copy{{"unknown", "the node does not answer"}}, len(of))
+	}
+	return found
+}

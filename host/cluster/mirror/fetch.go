@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirror
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/peer"
+	"github.com/nervix-go/nervix/host/resource"
+)
+
+// archives asks with a digest. The answer is the archive, or nothing from a node that has none.
+var archives = peer.Operation{Name: "resource.archive", Class: peer.Bulk, Slots: 4}
+
+const (
+	stallTimeout = 5 * time.Second  // without a byte
+	patience     = 10 * time.Second // of Fetch with nodes that are away
+)
+
+var (
+	errStalled = fmt.Errorf("nothing came for %v", stallTimeout)
+	errAway    = errors.New("a node that may have them is away")
+)
+
+// fetch is a transfer under way, for all who need its version.
+type fetch struct {
+	done chan struct{}
+	err  error
+}
+
+// Fetch replaces the missing or damaged files of a version by those of another node. When ctx ends, the transfer goes on for the next who
+// asks. Faults: resource.missing with what each node said, resource.disk_full, resource.storage.
+func (m *Mirror) Fetch(ctx context.Context, d resource.Digest) error {
+	for until := osclock.After(patience); ; {
+		err := m.obtain(ctx, d, m.others(m.cfg.State()))
+		if !errors.Is(err, errAway) || until.Left() <= 0 || osclock.Wait(ctx, lookEvery) != nil {
+			return err
+		}
+	}
+}
+
+// obtain joins the transfer of a version, or begins one.
+func (m *Mirror) obtain(ctx context.Context, d resource.Digest, from []ident.Node) error {
+	m.mu.Lock()
+	f := m.fetches[d]
+	if f == nil && m.ctx.Err() == nil {
+		f = &fetch{done: make(chan struct{})}
+		m.fetches[d] = f
+		m.workers.Go(func() {
+			defer close(f.done)
+			f.err = m.fetchFromAny(d, from)
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			delete(m.fetches, d)
+		})
+	}
+	m.mu.Unlock()
+	if f == nil {
+		return m.ctx.Err()
+	}
+	select {
+	case <-f.done:
+		return f.err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (m *Mirror) fetchFromAny(d resource.Digest, nodes []ident.Node) error {
+	said := []string{"no other node gave the files of version " + d.String()}
+	var cause error
+	for _, node := range nodes {
+		err := m.fetchFrom(node, d)
+		if err == nil || fault.Has(err, fault.ResourceDiskFull) || fault.Has(err, fault.ResourceStorage) {
+			return err
+		}
+		if away(err) {
+			cause = errAway
+		}
+		said = append(said, fmt.Sprintf("%s: %v", node, err))
+	}
+	return fault.New(fault.ResourceMissing, "mirror.Fetch", ident.Ref{}, strings.Join(said, "; "), cause)
+}
+
+// away tells a node that could not be asked from one that failed.
+func away(err error) bool {
+	return fault.Has(err, fault.LinkUnreachable) || fault.Has(err, fault.LinkRefused) || fault.Has(err, fault.LinkBroken)
+}
+
+func (m *Mirror) fetchFrom(node ident.Node, d resource.Digest) error {
+	ctx, cancel := context.WithCancelCause(m.ctx)
+	defer cancel(nil)
+	s, err := m.cfg.Network.Open(ctx, node, archives)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	stall := osclock.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	defer stall.Stop()
+	if _, err := s.Write(d[:]); err != nil {
+		return err
+	}
+	archive := bufio.NewReaderSize(impatient{s, stall}, 64<<10)
+	if _, err := archive.Peek(1); err == io.EOF {
+		return errors.New("it has none")
+	}
+	received, err := m.cfg.Store.Receive(m.ctx, archive)
+	if err != nil {
+		return err
+	}
+	defer received.Release()
+	if received.Version().Digest != d {
+		return errors.New("its copy is damaged")
+	}
+	return received.Publish()
+}
+
+// impatient lets a timer run only while it waits for bytes, so that a slow disk here is not held against the sender.
+type impatient struct {
+	from  io.Reader
+	stall osclock.Timer
+}
+
+func (r impatient) Read(p []byte) (int, error) {
+	r.stall.Reset(stallTimeout)
+	defer r.stall.Stop()
+	return r.from.Read(p)
+}
+
+func (m *Mirror) sendArchive(_ context.Context, _ peer.Caller, s peer.Stream) {
+	var d resource.Digest
+	if _, err := io.ReadFull(s, d[:]); err != nil {
+		return
+	}
+	if archive, err := m.cfg.Store.Archive(d); err == nil {
+		defer archive.Close()
+		_, _ = io.Copy(s, archive) // the receiver notices a short one
+	}
+}
