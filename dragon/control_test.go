@@ -87,3 +87,5 @@ func TestControlOverTheLog(t *testing.T) {
 		do("STOP")
 	})
 }
+
+func (*idle) Installed(context.Context, ident.Domain, ident.Revision) error { return nil }

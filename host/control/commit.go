@@ -141,7 +141,7 @@ func (c *Control) applyStep(t *registry.Transaction, ref ident.Reference, s step
 			c.fail(t, ref, s.first, fault.Diagnostics{complaint(fault.StageApply, res.Outcome.Code, res.Outcome.Text)})
 			return false
 		}
-		if c.done.wait(c.ctx, reached(res.Revision)) != nil {
+		if c.installed(c.ctx, t.Domain, res.Revision) != nil {
 			return false
 		}
 		if _, start := s.stmts[0].(*ast.Start); start {

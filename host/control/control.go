@@ -126,7 +126,7 @@ func Open(ctx context.Context, cfg Config) (*Control, error) {
 	}
 	c.spawn(c.reconcile)
 	c.spawn(c.install)
-	if err := c.done.wait(ctx, reached(c.cfg.Log.State().Revision)); err != nil {
+	if err := c.installedHere(ctx, c.State()); err != nil {
 		c.Close()
 		return nil, fault.New(fault.ControlClosed, "control.Open", ident.Ref{}, "the committed revision could not be installed in time", err)
 	}

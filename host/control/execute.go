@@ -247,7 +247,7 @@ func (c *Control) settled(h head, res registry.Result) answer {
 	}
 	a := h.answer(res.Outcome)
 	a.recovered, a.commit = res.Verdict == registry.Kept, c.report(h, res.Outcome)
-	if !res.Outcome.Failed() && c.done.wait(c.ctx, reached(res.Revision)) != nil {
+	if !res.Outcome.Failed() && c.installed(c.ctx, h.changes(), res.Revision) != nil {
 		return uncertain("the node stopped before the command was usable")
 	}
 	return a

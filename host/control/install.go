@@ -3,8 +3,11 @@
 package control
 
 import (
+	"context"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -15,7 +18,7 @@ const (
 	installPauseMax = 5 * time.Second
 )
 
-// install is the goroutine that owns the Installer: it takes committed revisions in order, each once, and publishes what is installed.
+// install is the goroutine that owns the Installer: it takes committed revisions in order, each once, and publishes what is handed over.
 func (c *Control) install() {
 	var prev *registry.State
 	pause := installPause
@@ -43,4 +46,41 @@ func (c *Control) install() {
 		prev, pause = next, installPause
 		c.done.set(next)
 	}
+}
+
+// installed waits until a revision is usable in one domain; with an empty name, outside of all domains.
+func (c *Control) installed(ctx context.Context, domain ident.Domain, revision ident.Revision) error {
+	if err := c.done.wait(ctx, reached(revision)); err != nil || domain == "" {
+		return err
+	}
+	return c.cfg.Installer.Installed(ctx, domain, revision)
+}
+
+// installedHere waits until a state is usable in every domain that lives on this node.
+func (c *Control) installedHere(ctx context.Context, s *registry.State) error {
+	err := c.installed(ctx, "", s.Revision)
+	for name, d := range s.Domains {
+		if err == nil && d.Owner() == c.cfg.Node.ID {
+			err = c.installed(ctx, name, s.Revision)
+		}
+	}
+	return err
+}
+
+// changes names the domain that the statement acts on, which need not be the selected one.
+func (h head) changes() ident.Domain {
+	switch s := h.stmt.(type) {
+	case *ast.CreateDomain:
+		return s.Name.Name
+	case *ast.CreateUser, *ast.AlterUser:
+		return ""
+	case *ast.Drop:
+		if s.Kind == ident.KindDomain {
+			return s.Name.Name
+		}
+		if s.Kind == ident.KindUser {
+			return ""
+		}
+	}
+	return h.domain
 }

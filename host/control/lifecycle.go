@@ -118,7 +118,10 @@ func (c *Control) ready(name ident.Domain, g ident.Generation) error {
 			cancel(gone)
 		}
 	}()
-	err := c.cfg.Installer.Ready(ctx, name, g)
+	err := c.installed(ctx, name, c.done.get().Revision)
+	if err == nil {
+		err = c.cfg.Installer.Ready(ctx, name, g)
+	}
 	cancel(nil)
 	<-watch
 	if !current(c.State()) {

@@ -43,22 +43,22 @@ func (c *Control) pause(d *registry.Domain, k Checked) (resume func(), err error
 			modules[w.DefName()] = model.Module{Resource: w.Resource.Name, Version: w.Version.Number, File: w.File.Value}
 		}
 	}
-	if !c.caughtUp() {
+	if !c.caughtUp(d.Name) {
 		return nil, context.Cause(c.ctx)
 	}
 	ctx, cancel := osclock.WithTimeout(c.ctx, pauseLimit)
 	defer cancel()
 	goOn, err := c.cfg.Guests.Pause(ctx, d.Name, modules)
 	return func() {
-		if c.caughtUp() {
+		if c.caughtUp(d.Name) {
 			goOn()
 		}
 	}, err
 }
 
 // caughtUp waits until what is committed is installed; false when Control closes.
-func (c *Control) caughtUp() bool {
-	return c.done.wait(c.ctx, reached(c.State().Revision)) == nil && c.ctx.Err() == nil
+func (c *Control) caughtUp(domain ident.Domain) bool {
+	return c.installed(c.ctx, domain, c.State().Revision) == nil && c.ctx.Err() == nil
 }
 
 // unfinishedReset refuses a rival of a RESET statement that is published (G-072). Resets that guests cause are waited for instead: a guest that

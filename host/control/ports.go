@@ -58,8 +58,10 @@ type CheckedPut struct {
 type Installer interface {
 	// Install is called from one goroutine with ascending revisions. prev is the last state that was installed without error, nil for the
 	// first call of the process: domains that run in it resume, and what they lack then is a transient error (Q57). After an error it is
-	// called again with the same prev and the newest state. It must not wait for sources or listeners to become ready.
+	// called again with the same prev and the newest state. It must not wait for any domain.
 	Install(ctx context.Context, prev, next *registry.State) error
+	// Installed waits until a domain has reached a revision: what that ends has ended, and its clock is in place. It waits for no other domain.
+	Installed(ctx context.Context, domain ident.Domain, revision ident.Revision) error
 	// Ready waits until the domain runs in this generation with every listener and source ready, or has failed to. nil is ready. The
 	// generation is installed before the call; ctx ends when it is superseded.
 	Ready(ctx context.Context, domain ident.Domain, generation ident.Generation) error

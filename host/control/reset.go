@@ -34,7 +34,7 @@ type reset struct {
 
 // publish prepares a reset and commits its generation with cmd, which has the identity. ready is closed when the branches have resumed.
 func (c *Control) publish(r reset, cmd *registry.Command) (res registry.Result, ready <-chan struct{}, err error) {
-	if !c.caughtUp() {
+	if !c.caughtUp(r.processor.Domain) {
 		return res, nil, context.Cause(c.ctx)
 	}
 	ctx, cancel := osclock.WithTimeout(c.ctx, pauseLimit)
@@ -63,7 +63,7 @@ func (c *Control) publish(r reset, cmd *registry.Command) (res registry.Result, 
 	c.logReset("a generation of guest state is published", r.processor, r.what)
 	done := make(chan struct{})
 	c.spawn(func() {
-		if c.done.wait(c.ctx, reached(res.Revision)) == nil && c.finishReset(r, prepared, cmd.Reference) {
+		if c.installed(c.ctx, r.processor.Domain, res.Revision) == nil && c.finishReset(r, prepared, cmd.Reference) {
 			close(done)
 		}
 	})

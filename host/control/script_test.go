@@ -109,6 +109,8 @@ func (n *node) Install(_ context.Context, prev, next *registry.State) error {
 	return nil
 }
 
+func (*node) Installed(context.Context, ident.Domain, ident.Revision) error { return nil }
+
 func (n *node) Ready(ctx context.Context, _ ident.Domain, _ ident.Generation) error {
 	n.mu.Lock()
 	gate, err := n.gate, n.notReady

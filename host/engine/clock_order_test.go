@@ -115,14 +115,14 @@ func TestClocksAreInPlaceBeforeTasks(t *testing.T) {
 		// One installation that ends a generation and begins the next.
 		prev := n.commit(&registry.Stop{Domain: nodetest.Domain})
 		n.commit(&registry.Start{Domain: nodetest.Domain, Base: n.state.Domains[nodetest.Domain].Model})
-		n.must(n.e.Install(context.Background(), prev, n.state))
+		n.must(install(n.e, prev, n.state))
 		want("another generation", "clock 3: nothing of it is there", "sink of 3: clock 3, <nil>", "source of 3: clock 3, <nil>")
 		// The process begins with what is committed.
 		n.close()
 		n.open()
 		n.e.config.Sources, n.e.config.Sinks = orderedSources{n.fleet, o}, orderedSinks{n.sink, o}
 		n.e.config.Clocks.Observe(o)
-		n.must(n.e.Install(context.Background(), nil, n.state))
+		n.must(install(n.e, nil, n.state))
 		want("a new process", "clock 3: nothing of it is there", "sink of 3: clock 3, <nil>", "source of 3: clock 3, <nil>")
 	})
 }

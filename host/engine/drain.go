@@ -20,14 +20,21 @@ const (
 	urgeEvery = 100 * time.Millisecond
 )
 
-// drain stops intake and flushes until nothing admitted is left. It returns false when ctx, or the execution, ends before, and when all that is
-// left are rows that guests keep though they were asked for them.
+// drain stops intake for good and settles.
 func (x *execution) drain(ctx context.Context) bool {
+	if x.failed() == nil {
+		x.stopIntake(ctx)
+	}
+	return x.settle(ctx)
+}
+
+// settle flushes until nothing admitted is left. It returns false when ctx, or the execution, ends before, and when all that is
+// left are rows that guests keep though they were asked for them.
+func (x *execution) settle(ctx context.Context) bool {
 	if x.failed() != nil {
 		return false
 	}
 	defer x.contain()
-	x.stopIntake(ctx)
 	urgeAt := osclock.Mono().Add(urgeAfter)
 	for rested := false; x.ctx.Err() == nil && x.engine.config.Store.Err() == nil; { // nothing settles on a failed store
 		x.flush()

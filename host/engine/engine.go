@@ -6,6 +6,9 @@
 // An execution is one generation of one running domain. It is built completely before anything flows, and it ends as a whole; nothing in it
 // is ever attached to a successor. While it runs, relays change their capacity, and WASM processors their module, limits, policies and
 // state lifetimes (alter.go, reset.go).
+//
+// Each domain has a seat, whose goroutine alone begins and ends its executions (seat.go). In a cluster they also need a tenure and a lease
+// (tenure.go), which a planned move gives up (release.go).
 package engine
 
 import (
@@ -21,9 +24,9 @@ import (
 	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
-	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/recycler"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
@@ -57,16 +60,24 @@ type Config struct {
 	Lanes int
 	// RowBudget is the bytes of rows beyond which the node stops buffering; 0 means budget.DefaultRows.
 	RowBudget int64
+	// Leased says that the node has peers: a domain runs only under a lease that Renew keeps.
+	Leased bool
+	// Prepare makes the positions and checkpoints of a domain usable on its owner, and ends Ownership.Recovering. It is called once for a tenure in
+	// each process, for stopped domains too, and again after an error; ctx ends with the tenure. Nil: there is nothing to prepare.
+	Prepare func(ctx context.Context, d *registry.Domain) error
+	// Replicated waits until the replicas have all that is stored of a domain. Nil: there are none.
+	Replicated func(ctx context.Context, d *registry.Domain) error
 }
 
 // sessionsEnd is how long Close waits for connectors to let go; who hangs is killed later, and the lanes still have time to end.
 const sessionsEnd = 3 * time.Second
 
-// Engine runs executions. Install and Ready implement control's installer.
+// Engine runs executions. Install, Installed and Ready implement control's installer.
 type Engine struct {
 	config      Config
 	halts       chan control.Halt
 	supervisors sync.WaitGroup // one an execution
+	installers  sync.WaitGroup // one a seat, and its preparations
 	budget      *budget.Budget
 
 	// starting bounds the life of start attempts.
@@ -80,6 +91,12 @@ type Engine struct {
 		executions map[ident.Domain]*execution
 		graphs     map[ident.Domain]graphAt
 		failures   map[ident.Domain]error
+		seats      map[ident.Domain]*seat
+		handed     ident.Revision  // the newest that Install has brought
+		changed    chan struct{}   // closed when that has moved, or a seat has made a step
+		read       *registry.State // of the newest good read
+		until      vtime.Boot      // the end of the lease that it gave
+		retired    bool            // nothing begins any more
 	}
 }
 
@@ -101,6 +118,8 @@ func New(c Config) *Engine {
 	e.mu.executions = make(map[ident.Domain]*execution)
 	e.mu.graphs = make(map[ident.Domain]graphAt)
 	e.mu.failures = make(map[ident.Domain]error)
+	e.mu.seats = make(map[ident.Domain]*seat)
+	e.mu.changed = make(chan struct{})
 	return e
 }
 
@@ -109,6 +128,16 @@ func (e *Engine) Budget() *budget.Budget { return e.budget }
 
 // NodeName is the name of this node in inspections and metrics.
 func (e *Engine) NodeName() string { return e.config.Node.String() }
+
+// Retire lets no further execution begin, whatever is committed or renewed (D-015). Those that run go on.
+func (e *Engine) Retire() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.mu.retired = true
+}
+
+// Outstanding says where the work of a domain is that a drain has left.
+func (e *Engine) Outstanding(domain ident.Domain) string { return e.execution(domain).outstanding() }
 
 // Drain stops intake everywhere and lets admitted work settle until ctx ends. It reports what did not settle, by domain.
 func (e *Engine) Drain(ctx context.Context) []ident.Domain {
@@ -131,17 +160,12 @@ func (e *Engine) Drain(ctx context.Context) []ident.Domain {
 // Close ends every execution and the lanes. What had not settled fails: it stays unacknowledged at its source.
 func (e *Engine) Close(ctx context.Context) error {
 	e.cancel()
-	ending, cancel := osclock.WithTimeout(ctx, sessionsEnd)
-	defer cancel()
-	for _, x := range e.all() {
-		x.end(ending)
-		e.remove(x)
-	}
+	ended := within(ctx, e.installers.Wait)
 	var guests error
 	if e.config.StopGuests != nil {
 		guests = e.config.StopGuests(ctx) // before the lanes, which wait for calls under way
 	}
-	if err := errors.Join(guests, within(ctx, e.supervisors.Wait)); err != nil {
+	if err := cmp.Or(ended, errors.Join(guests, within(ctx, e.supervisors.Wait))); err != nil {
 		return fmt.Errorf("guests or lanes did not end in time: %w", err)
 	}
 	return nil

@@ -13,14 +13,17 @@ import (
 	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/node/emitter"
 	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/node/junction"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/relay/owner"
 	"github.com/nervix-go/nervix/host/timekeeper"
 )
@@ -42,6 +45,13 @@ type execution struct {
 	generation ident.Generation
 	graph      *model.Graph
 	clock      *timekeeper.Handle
+
+	seat    *seat
+	built   *registry.Domain // as it was then
+	tenure  ident.Revision
+	lease   *connector.Lease       // nil on a node without peers
+	sinksAt osclock.Deadline       // no sink is opened before
+	revoked atomic.Pointer[string] // why
 
 	// Lanes and their working memory are its own, so that a panic leaves nothing half done that another domain uses.
 	exec    *lanes.Executor
@@ -66,17 +76,24 @@ type execution struct {
 	stopOpening context.CancelFunc
 	openers     sync.WaitGroup
 
-	ready    chan struct{} // closed when the start has an outcome
-	startErr error         // written before ready is closed
-	ending   atomic.Bool
-	ended    chan struct{} // closed when end is through
-	removed  chan struct{} // closed when the engine has forgotten it
+	ready       chan struct{} // closed when the start has an outcome
+	startErr    error         // written before ready is closed
+	interrupted atomic.Bool   // the start was cut short, which says nothing about the domain
+	opened      atomic.Bool   // the start succeeded
+	sinksClosed atomic.Bool   // every connector has said so
+	ending      atomic.Bool
+	ended       chan struct{} // closed when end is through
+	removed     chan struct{} // closed when the engine has forgotten it
 }
 
-func newExecution(e *Engine, graph *model.Graph, generation ident.Generation) *execution {
+func newExecution(e *Engine, graph *model.Graph, d *registry.Domain) *execution {
 	x := &execution{
-		engine: e, domain: graph.Domain, generation: generation, graph: graph, relays: make(map[ident.Name]*owner.Owner, len(graph.Relays)),
-		ready: make(chan struct{}), ended: make(chan struct{}), removed: make(chan struct{}),
+		engine: e, domain: graph.Domain, generation: d.Generation, built: d, tenure: d.Ownership.Tenure, graph: graph,
+		relays: make(map[ident.Name]*owner.Owner, len(graph.Relays)),
+		ready:  make(chan struct{}), ended: make(chan struct{}), removed: make(chan struct{}),
+	}
+	if e.config.Leased {
+		x.lease = connector.NewLease(vtime.Boot{})
 	}
 	x.exec = lanes.Recovering(e.config.Lanes, x.panicked)
 	x.alloc = e.budget.Open()
@@ -98,23 +115,33 @@ func (x *execution) start(resume bool) {
 		defer x.contain()
 		if x.failed() == nil {
 			x.startErr = x.open(resume)
+			x.opened.Store(x.startErr == nil)
+			x.interrupted.Store(x.startErr != nil && x.opening.Err() != nil && x.failed() == nil)
 		}
 	})
 }
 
 func (x *execution) open(resume bool) error {
-	for _, m := range x.emitters {
-		if err := x.begin(resume, "sink", m.Start); err != nil {
+	steps := []func() error{
+		func() error { return osclock.WaitUntil(x.opening, x.sinksAt) },
+		func() error { return beginEach(x, resume, "sink", x.emitters) },
+		func() error { return beginEach(x, resume, "guest module", x.guests) },
+		func() error { return beginEach(x, resume, "source", x.ingestors) },
+	}
+	if x.sinksAt.Left() > 0 { // modules are compiled while a former owner may still write
+		steps[0], steps[1], steps[2] = steps[2], steps[0], steps[1]
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
 			return err
 		}
 	}
-	for _, p := range x.guests {
-		if err := x.begin(resume, "guest module", p.Start); err != nil {
-			return err
-		}
-	}
-	for _, i := range x.ingestors {
-		if err := x.begin(resume, "source", i.Start); err != nil {
+	return nil
+}
+
+func beginEach[N interface{ Start(context.Context) error }](x *execution, resume bool, what string, nodes []N) error {
+	for _, n := range nodes {
+		if err := x.begin(resume, what, n.Start); err != nil {
 			return err
 		}
 	}
@@ -124,7 +151,7 @@ func (x *execution) open(resume bool) error {
 // begin opens one source or sink. What is refused when a running domain resumes is no failed start: it is tried until it is there (Q57).
 func (x *execution) begin(resume bool, what string, start func(context.Context) error) error {
 	err := start(x.opening)
-	if err == nil || !resume {
+	if err == nil || !resume || x.opening.Err() != nil {
 		return err
 	}
 	x.engine.config.Log.Warn("a "+what+" is missing and is tried again", "domain", x.domain, "error", err)
@@ -141,6 +168,10 @@ func (x *execution) begin(resume bool, what string, start func(context.Context) 
 
 // upkeep reports waiting rows as alive and releases branches whose TTL is over.
 func (x *execution) upkeep() {
+	if x.lease.Lapsed() {
+		x.revoke("its lease has run out, as no quorum answers in time")
+		return
+	}
 	at := osclock.Mono()
 	now := at.NS()
 	x.sample(at)
@@ -215,12 +246,15 @@ func (x *execution) end(ctx context.Context) {
 			x.engine.config.Log.Warn("a guest did not end in time; it ends with its call", "domain", x.domain, "error", err)
 		}
 	}
+	closed := true
 	for _, m := range x.emitters {
 		x.abandon(m.Node())
 		if err := m.Close(ctx, errStopped); err != nil {
+			closed = false
 			x.engine.config.Log.Warn("a sink did not close in time", "domain", x.domain, "error", err)
 		}
 	}
+	x.sinksClosed.Store(closed)
 	for _, r := range x.relays {
 		x.guarded(r.Close)
 	}

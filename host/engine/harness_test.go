@@ -154,7 +154,7 @@ func (n *node) commit(b registry.Body) (prev *registry.State) {
 func (n *node) apply(b registry.Body) error {
 	n.t.Helper()
 	prev := n.commit(b)
-	return n.e.Install(context.Background(), prev, n.state)
+	return install(n.e, prev, n.state)
 }
 
 // define creates the domain with its definitions, all placed on this node.
@@ -263,4 +263,13 @@ func replace(t *testing.T, text, old, by string) string {
 		t.Fatalf("the text lacks %q", old)
 	}
 	return strings.Replace(text, old, by, 1)
+}
+
+// install hands a revision over and waits for every domain.
+func install(e *Engine, prev, next *registry.State) error {
+	err := e.Install(context.Background(), prev, next)
+	for _, name := range known(prev, next) {
+		err = cmp.Or(err, e.Installed(context.Background(), name, next.Revision))
+	}
+	return err
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
-	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -22,30 +22,64 @@ type graphAt struct {
 	graph             *model.Graph
 }
 
-// Install brings the node to a committed revision. It implements control.Installer: domains that run and are placed here are executed,
-// others are not, and a capacity that changed is applied to the running relay. What of a domain is gone, is forgotten on disk too.
-//
-// Executions that end drain first, because admitted work still reads the clock of its generation; then all clocks are those of the revision;
-// then what it starts finds them in place (C-024, C-050).
-func (e *Engine) Install(ctx context.Context, prev, next *registry.State) error {
-	for _, name := range known(prev, next) {
-		before, now := domainOf(prev, name), domainOf(next, name)
-		if x := e.execution(name); x != nil && !e.continues(x, before, now) {
-			e.stop(ctx, x)
-		}
-	}
+// Install hands a committed revision to the domains that it changes, and waits for none. It implements control.Installer. An execution whose tenure
+// the revision ends is revoked here, whatever its seat is busy with.
+func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 	if prev == nil {
 		e.tellOfEmptyGuests(next)
+		e.tellOfAdmission(next)
+		e.config.Checkpoints.Forget(func(p wasmproc.Place) bool { return superseded(next, p) }) // what a crash left behind
+		e.config.Clocks.Install(Clocks(next), next.Revision)
 	}
-	e.freeGuestState(prev, next)
-	e.config.Clocks.Install(Clocks(next), next.Revision)
+	e.config.Clocks.InstallFences(Clocks(next), next.Revision)
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	for _, name := range known(prev, next) {
 		before, now := domainOf(prev, name), domainOf(next, name)
-		if err := e.installDomain(before, now, name, prev == nil); err != nil {
-			return err
+		s := e.mu.seats[name]
+		if s == nil {
+			s = e.newSeatLocked(name, before)
+		} else if before == now {
+			continue
+		}
+		s.offerLocked(next, prev == nil)
+	}
+	e.mu.handed = next.Revision
+	e.announceLocked()
+	return nil
+}
+
+// Installed waits until a domain has reached a revision on this node. It implements control.Installer. An execution that needs neither lease nor
+// preparation is built by then.
+func (e *Engine) Installed(ctx context.Context, domain ident.Domain, revision ident.Revision) error {
+	return e.await(ctx, func() bool {
+		s := e.mu.seats[domain]
+		return e.mu.handed >= revision && (s == nil || s.pending == nil || s.reached >= revision)
+	})
+}
+
+// await waits until ok, which is called under e.mu.
+func (e *Engine) await(ctx context.Context, ok func() bool) error {
+	for {
+		e.mu.Lock()
+		done, changed := ok(), e.mu.changed
+		e.mu.Unlock()
+		if done {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-e.ctx.Done():
+			return fault.New(fault.ControlClosed, "engine", ident.Ref{}, "", nil)
 		}
 	}
-	return nil
+}
+
+func (e *Engine) announceLocked() {
+	close(e.mu.changed)
+	e.mu.changed = make(chan struct{})
 }
 
 func known(prev, next *registry.State) []ident.Domain {
@@ -70,82 +104,12 @@ func Clocks(s *registry.State) []clock.Lifecycle {
 	return all
 }
 
-// runs says whether a domain is executed on this node.
-func (e *Engine) runs(d *registry.Domain) bool {
-	return d != nil && d.Status == registry.Running && e.placed(d)
-}
-
-// continues says whether an execution goes on unchanged under the next state of its domain.
-func (e *Engine) continues(x *execution, before, now *registry.Domain) bool {
-	return e.runs(now) && x.generation == now.Generation && (before == nil || before.Created == now.Created)
-}
-
-func (e *Engine) installDomain(before, now *registry.Domain, name ident.Domain, resume bool) error {
-	e.forget(before, now)
-	if now == nil {
-		e.mu.Lock()
-		delete(e.mu.graphs, name)
-		delete(e.mu.failures, name)
-		e.mu.Unlock()
-		return nil
-	}
-	if !e.runs(now) {
-		return nil
-	}
-	graph, err := e.Graph(now)
-	if err != nil {
-		return err
-	}
-	if x := e.execution(name); x != nil {
-		x.setCapacities(graph)
-		for _, plan := range graph.WASMs {
-			x.guest(plan.Ref.Name).Follow(plan, now.Lifetimes(plan.Ref.Name))
-		}
-		return nil
-	}
-	e.mu.Lock()
-	delete(e.mu.failures, name)
-	e.mu.Unlock()
-	x, err := e.wire(graph, now)
-	if err != nil {
-		return err
-	}
-	e.mu.Lock()
-	e.mu.executions[name] = x
-	e.mu.Unlock()
-	x.start(resume)
-	e.supervisors.Go(x.supervise)
-	return nil
-}
-
-// placed says whether the committed schedule names this node for every runtime node of a domain (G-001). A domain is executed as a whole or not
-// at all: relays do not reach over nodes yet, so parts of it would only lose rows.
-func (e *Engine) placed(d *registry.Domain) bool {
-	for key := range d.Definitions.All() {
-		if key.Kind.Runtime() && d.Schedule.At(key) != e.config.Node {
-			return false
-		}
-	}
-	return true
-}
-
-// stop ends an execution: intake first, then a bounded drain, then what is left fails and stays unacknowledged.
-func (e *Engine) stop(ctx context.Context, x *execution) {
-	bounded, cancel := osclock.WithTimeout(ctx, stopDrain)
-	defer cancel()
-	if !x.drain(bounded) {
-		e.config.Log.Warn("the domain stopped before everything had settled; those rows are read again after START", "domain", x.domain)
-	}
-	// Also when the node stops meanwhile: connectors are told in order that their sinks and sources end.
-	ending, release := osclock.WithTimeout(context.WithoutCancel(ctx), stopDrain)
-	defer release()
-	x.end(ending)
-	e.remove(x)
-}
+// runs says whether a domain is to be executed on this node.
+func (e *Engine) runs(d *registry.Domain) bool { return e.owns(d) && d.Status == registry.Running }
 
 // forget removes durable state of what a revision dropped.
 func (e *Engine) forget(before, now *registry.Domain) {
-	if before == nil {
+	if !e.owns(before) { // a copy is dropped by whoever keeps it
 		return
 	}
 	if now == nil || now.Created != before.Created {
@@ -162,18 +126,39 @@ func (e *Engine) forget(before, now *registry.Domain) {
 	}
 }
 
-// Ready waits for the outcome of a start. It implements control.Installer.
+// Ready waits for the outcome of a start, through preparation and lapses of the lease. It implements control.Installer.
 func (e *Engine) Ready(ctx context.Context, domain ident.Domain, generation ident.Generation) error {
-	x := e.execution(domain)
-	if x == nil || x.generation != generation {
-		return fault.New(fault.DomainStopped, "engine.Ready", ident.Ref{Kind: ident.KindDomain, Name: domain}, "this generation does not run here", nil)
+	for {
+		var x *execution
+		var refused error
+		err := e.await(ctx, func() bool {
+			x, refused = e.begunLocked(domain, generation)
+			return x != nil || refused != nil
+		})
+		if err := cmp.Or(err, refused); err != nil {
+			return err
+		}
+		select {
+		case <-x.ready:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		if !x.interrupted.Load() {
+			return cmp.Or(x.failed(), x.startErr)
+		}
 	}
-	select {
-	case <-x.ready:
-		return cmp.Or(x.failed(), x.startErr)
-	case <-ctx.Done():
-		return context.Cause(ctx)
+}
+
+// begunLocked gives the execution of a generation, or why there will be none; neither while that is open.
+func (e *Engine) begunLocked(domain ident.Domain, generation ident.Generation) (*execution, error) {
+	s, x := e.mu.seats[domain], e.mu.executions[domain]
+	switch {
+	case s == nil || !e.runs(s.committed) || s.committed.Generation != generation:
+		return nil, fault.New(fault.DomainStopped, "engine.Ready", ident.Ref{Kind: ident.KindDomain, Name: domain}, "this generation does not run here", nil)
+	case s.pending != nil || x != nil && x.interrupted.Load():
+		return nil, nil
 	}
+	return x, s.unbuilt
 }
 
 // Graph gives the checked graph of a committed domain; it is built once for each revision of its model.

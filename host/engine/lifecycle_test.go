@@ -54,7 +54,7 @@ func TestDomainRunsStopsAndResumes(t *testing.T) {
 		n.close()
 		src.Add(item("a", 4))
 		n.open()
-		n.must(n.e.Install(context.Background(), nil, n.state))
+		n.must(install(n.e, nil, n.state))
 		n.must(n.e.Ready(context.Background(), nodetest.Domain, 2))
 		pass(time.Second)
 		n.wantEmitted(item("a", 1), item("a", 2), item("a", 3), item("a", 4))
@@ -83,7 +83,7 @@ func TestInstallSkipsRevisions(t *testing.T) {
 
 		prev := n.commit(&registry.Stop{Domain: nodetest.Domain})
 		n.commit(&registry.Start{Domain: nodetest.Domain, Base: n.state.Domains[nodetest.Domain].Model})
-		n.must(n.e.Install(context.Background(), prev, n.state))
+		n.must(install(n.e, prev, n.state))
 		n.must(n.e.Ready(context.Background(), nodetest.Domain, 2))
 		second := n.e.execution(nodetest.Domain)
 		if second == first || len(src.Plans) != 2 || src.Opened() != 1 || n.sink.Opened() != 1 {
@@ -98,7 +98,7 @@ func TestInstallSkipsRevisions(t *testing.T) {
 
 		// Nothing else about the domain: the execution stays as it is.
 		prev = n.commit(&registry.NodeStarted{Node: registry.Node{ID: 2, Incarnation: 1, Logical: "n2.node"}})
-		n.must(n.e.Install(context.Background(), prev, n.state))
+		n.must(install(n.e, prev, n.state))
 		if n.e.execution(nodetest.Domain) != second {
 			n.t.Fatal("an execution was replaced for nothing")
 		}
@@ -109,7 +109,7 @@ func TestInstallSkipsRevisions(t *testing.T) {
 			n.commit(&registry.CreateDomain{Name: nodetest.Domain, Text: "CREATE UNPACED DOMAIN farm;", Grammar: 1, Pace: registry.Unpaced, Placement: registry.PlacementNeutral})
 			n.commit(n.puts(short, false))
 			n.commit(&registry.Start{Domain: nodetest.Domain, Base: n.state.Domains[nodetest.Domain].Model})
-			n.must(n.e.Install(context.Background(), prev, n.state))
+			n.must(install(n.e, prev, n.state))
 			n.must(n.e.Ready(context.Background(), nodetest.Domain, 1))
 			pass(time.Second)
 			if got := n.emitted(); len(got) != round+2 { // a new domain begins anew
@@ -178,7 +178,7 @@ func TestMissingSource(t *testing.T) {
 		}
 		// A domain that runs when the node starts resumes, and the source is tried until it is there (Q57).
 		n.commit(&registry.Start{Domain: nodetest.Domain, Base: n.state.Domains[nodetest.Domain].Model})
-		n.must(n.e.Install(context.Background(), nil, n.state))
+		n.must(install(n.e, nil, n.state))
 		n.must(n.e.Ready(context.Background(), nodetest.Domain, 2))
 		pass(100 * time.Millisecond)
 		n.show("DESCRIBE INGESTOR probes", "transient error: ", "/data/in.ndjson")
@@ -205,7 +205,7 @@ func TestRefusedSink(t *testing.T) {
 		}
 		n.must(n.apply(&registry.Stop{Domain: nodetest.Domain, Generation: 1}))
 		n.commit(&registry.Start{Domain: nodetest.Domain, Base: n.state.Domains[nodetest.Domain].Model})
-		n.must(n.e.Install(context.Background(), nil, n.state))
+		n.must(install(n.e, nil, n.state))
 		pass(time.Minute)
 		if n.logs.Count("sink is missing", "not installed") != 1 || len(n.emitted()) != 0 {
 			n.t.Fatal(n.logs)
@@ -226,7 +226,7 @@ func TestStopWhileASourceOpens(t *testing.T) {
 		src.Refuse = errors.New("not yet")
 		n.define(short)
 		n.commit(&registry.Start{Domain: nodetest.Domain, Base: n.state.Domains[nodetest.Domain].Model})
-		n.must(n.e.Install(context.Background(), nil, n.state))
+		n.must(install(n.e, nil, n.state))
 		slow := func(ctx context.Context) { // opened, and slow to say so
 			<-ctx.Done()
 			_ = osclock.Wait(context.Background(), 100*time.Millisecond)
@@ -428,7 +428,7 @@ func TestDropBeforeARestartForgetsPositions(t *testing.T) {
 			}
 			n.close()
 			n.open()
-			n.must(n.e.Install(context.Background(), nil, n.state))
+			n.must(install(n.e, nil, n.state))
 			if !before {
 				n.must(n.apply(n.puts(ingestor, false)))
 			}
@@ -441,7 +441,7 @@ func TestDropBeforeARestartForgetsPositions(t *testing.T) {
 			pass(time.Second)
 			n.close()
 			n.open()
-			n.must(n.e.Install(context.Background(), nil, n.state))
+			n.must(install(n.e, nil, n.state))
 			pass(time.Second)
 			n.wantEmitted(item("a", 1), item("a", 1), item("a", 2))
 		})

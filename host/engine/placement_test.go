@@ -47,7 +47,7 @@ func TestRelayExistsOnItsOwnerOnly(t *testing.T) {
 		n.define(short)
 		prev := n.state
 		n.must(n.startDomain(false))
-		n.must(other.Install(context.Background(), prev, n.state))
+		n.must(install(other, prev, n.state))
 		pass(time.Second)
 
 		for _, at := range []struct {
@@ -88,18 +88,14 @@ func TestRelayExistsOnItsOwnerOnly(t *testing.T) {
 	})
 }
 
-// A node executes what the schedule gives it, from the revision on that says so, and ends it with the one that gives it to another.
-func TestScheduleDecidesWhoExecutes(t *testing.T) {
-	// req: G-001 half: leaving and taking over by a schedule; authority of the committed state is in TestNodeRunsExactlyWhatIsCommitted
+// A node executes what it owns, from the revision on that says so, and ends it with the one that gives it to another.
+func TestOwnershipDecidesWhoExecutes(t *testing.T) {
+	// req: G-001 half: leaving and taking over by ownership; authority of the committed state is in TestNodeRunsExactlyWhatIsCommitted
 	bubble(t, func(n *node) {
 		src := n.source("probes", item("a", 1))
 		n.define(short)
 		n.must(n.apply(&registry.NodeStarted{Node: registry.Node{ID: 2, Incarnation: 1, Logical: "n2.node"}}))
-		d := n.state.Domains[nodetest.Domain]
-		away := puts(t, d, short, false, 2)
-		// One of them here, the rest elsewhere: nothing can run here yet.
-		away.Assign[0].Node = self
-		n.must(n.apply(away))
+		n.own(registry.Ownership{Node: 2})
 		if err := n.startDomain(false); err == nil {
 			t.Fatal("a node is ready with what it does not execute")
 		}
@@ -108,14 +104,11 @@ func TestScheduleDecidesWhoExecutes(t *testing.T) {
 			t.Fatalf("%d sources and %d sinks were opened", len(src.Plans), len(n.sink.Plans))
 		}
 		n.stopDomain()
-		n.must(n.apply(puts(t, n.state.Domains[nodetest.Domain], short, false, self)))
+		n.own(registry.Ownership{Node: self})
 		n.must(n.startDomain(false))
 		pass(time.Second)
 		n.wantEmitted(item("a", 1))
-		prev := n.commit(&registry.Stop{Domain: nodetest.Domain})
-		n.commit(puts(t, n.state.Domains[nodetest.Domain], short, false, 2))
-		n.commit(&registry.Start{Domain: nodetest.Domain, Base: n.state.Domains[nodetest.Domain].Model})
-		n.must(n.e.Install(context.Background(), prev, n.state))
+		n.own(registry.Ownership{Node: 2})
 		if src.Opened() != 0 || n.sink.Opened() != 0 || len(n.e.all()) != 0 {
 			t.Fatal("the node goes on with what is another's now")
 		}

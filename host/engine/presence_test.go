@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/observe"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/relay/owner"
 	"github.com/nervix-go/nervix/host/timekeeper"
 )
@@ -116,7 +117,7 @@ func TestScansArePhysicalAndTTLIsDomainTime(t *testing.T) {
 	for _, rate := range []struct{ mul, div time.Duration }{{1, 4}, {1, 1}, {8, 1}, {1000, 1}} {
 		bubble(t, func(n *node) {
 			began := time.Now()
-			x := newExecution(n.e, &model.Graph{Domain: nodetest.Domain}, 1)
+			x := newExecution(n.e, &model.Graph{Domain: nodetest.Domain}, &registry.Domain{Generation: 1})
 			x.clock = timekeeper.Unpaced(nodetest.Domain, 1)
 			domain := func(physical time.Duration) time.Duration { return physical * rate.mul / rate.div }
 			relay := owner.New(owner.Config{Capacity: 1, TTL: ttl, Now: func() (vtime.Logical, bool) {

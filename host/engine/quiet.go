@@ -2,7 +2,14 @@
 
 package engine
 
-import "github.com/nervix-go/nervix/host/node/ingestor"
+import (
+	"fmt"
+
+	"github.com/nervix-go/nervix/host/node/emitter"
+	"github.com/nervix-go/nervix/host/node/ingestor"
+	"github.com/nervix-go/nervix/host/node/junction"
+	"github.com/nervix-go/nervix/host/node/wasmproc"
+)
 
 // quiet says that nothing admitted is left.
 func (x *execution) quiet() bool { return settled(x.places((*ingestor.Ingestor).Busy), x.admissions) }
@@ -51,6 +58,35 @@ func (x *execution) places(busy func(*ingestor.Ingestor) bool) []func() bool {
 func (x *execution) admissions() (n uint64) {
 	for _, r := range x.relays {
 		n += r.Observe().Batches
+	}
+	return n
+}
+
+// outstanding says where the work is that a drain has left (D-031).
+func (x *execution) outstanding() string {
+	if x == nil || x.ctx.Err() != nil {
+		return "the execution has ended"
+	}
+	defer x.contain()
+	if x.quiet() {
+		return "nothing is seen, but no flush has confirmed that"
+	}
+	var buffered, waiting uint64
+	for _, r := range x.relays {
+		o := r.Observe()
+		buffered, waiting = buffered+o.Depth, waiting+uint64(o.Waiting)
+	}
+	return fmt.Sprintf("ingestors_unsettled=%d ingestors_busy=%d relay_batches=%d relay_waiters=%d junctions_busy=%d processors_busy=%d processors_holding=%d emitters_busy=%d",
+		countOf(x.ingestors, (*ingestor.Ingestor).Busy), countOf(x.ingestors, (*ingestor.Ingestor).Moving), buffered, waiting,
+		countOf(x.junctions, func(j *junction.Junction) bool { return j.Node().Busy() }),
+		countOf(x.guests, (*wasmproc.Processor).Busy), countOf(x.guests, (*wasmproc.Processor).Holds), countOf(x.emitters, (*emitter.Emitter).Busy))
+}
+
+func countOf[T any](all []T, is func(T) bool) (n int) {
+	for _, one := range all {
+		if is(one) {
+			n++
+		}
 	}
 	return n
 }

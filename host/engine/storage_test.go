@@ -25,7 +25,7 @@ import (
 func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 	// req: R-035
 	const marker = "sekretmarker"
-	held := func(rows int) (stored map[string]int) {
+	held := func(rows int) (kept map[string]int) {
 		bubble(t, func(n *node) {
 			n.sink.Respond = func(nodetest.Attempt) nodetest.Answer { return nodetest.Answer{None: true} }
 			src := n.source("probes")
@@ -52,10 +52,10 @@ func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 			n.scan("", marker)
 			n.close()
 			n.scan("", marker)
-			stored = n.stored()
+			kept = n.stored()
 			n.open()
 		})
-		return stored
+		return kept
 	}
 	// What is on disk is the same however many rows and acknowledgements are open: the header of the store, the totals of edges, and no position yet.
 	few, many := held(1), held(200)

@@ -8,40 +8,34 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// freeGuestState frees the checkpoints that a revision makes unreachable. The first revision of a process frees what a crash left behind.
-func (e *Engine) freeGuestState(prev, next *registry.State) {
-	sweep := prev == nil
-	for _, name := range known(prev, next) {
-		before := domainOf(prev, name)
-		if before == nil || before == next.Domains[name] {
-			continue
-		}
-		for key := range before.Definitions.All() {
-			if key.Kind != ident.KindWASM {
-				continue
-			}
-			old, now, p := before.Lifetimes(key.Name), next.Lifetimes(name, key.Name), e.execution(name).guest(key.Name)
-			switch {
-			case now == nil || now.Epoch() != old.Epoch():
-				sweep = true
-			case now.Highest == old.Highest:
-			case now.Highest == old.Highest+1 && now.Reset.Scope != registry.ScopeAll && p != nil:
-				place := p.Place(now.Reset.Branch) // a reset of one branch costs the same among any number of them
-				place.Generation = old.Generation(place.Branch)
-				e.config.Checkpoints.Delete(place)
-			default:
-				sweep = true
-			}
+// freeGuestState frees the checkpoints of a domain that a revision makes unreachable.
+func (e *Engine) freeGuestState(before *registry.Domain, next *registry.State) {
+	if before == nil {
+		return
+	}
+	name, sweep := before.Name, before.Ownership.Recovering
+	for key := range before.OfKind(ident.KindWASM) {
+		old, now, p := before.Lifetimes(key.Name), next.Lifetimes(name, key.Name), e.execution(name).guest(key.Name)
+		switch {
+		case now == nil || now.Epoch() != old.Epoch():
+			sweep = true
+		case now.Highest == old.Highest:
+		case p != nil && now.Highest == old.Highest+1 && now.Reset.Scope != registry.ScopeAll:
+			place := p.Place(now.Reset.Branch) // a reset of one branch costs the same among any number of them
+			place.Generation = old.Generation(place.Branch)
+			e.config.Checkpoints.Delete(place)
+		default:
+			sweep = true
 		}
 	}
 	if sweep {
-		e.config.Checkpoints.Forget(func(p wasmproc.Place) bool { return superseded(next, p) })
+		e.config.Checkpoints.Forget(func(p wasmproc.Place) bool { return p.Domain == name && superseded(next, p) })
 	}
 }
 
 // superseded says that neither s nor any later state leads to a place. Places that come to be after s are not superseded.
 func superseded(s *registry.State, p wasmproc.Place) bool {
-	if p.Epoch > uint64(s.Revision) {
+	if d := s.Domains[p.Domain]; p.Epoch > uint64(s.Revision) || d != nil && d.Ownership.Recovering {
 		return false
 	}
 	l := s.Lifetimes(p.Domain, p.Processor)

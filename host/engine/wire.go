@@ -17,9 +17,9 @@ import (
 //
 //	source process -> ingestor -> relay -> junction or WASM processor -> relay -> ... -> emitter -> sink process
 //
-// Nothing flows yet: start opens the sinks first and the sources last.
+// Nothing flows yet: start opens the sinks first and the sources last. After an error the caller ends what there is.
 func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ error) {
-	x = newExecution(e, graph, d.Generation)
+	x = newExecution(e, graph, d)
 	defer x.contain()
 
 	// 1. The clock handle that every unit of work of this generation reads.
@@ -34,7 +34,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 	// 3. Ingestors: payloads of a source process become rows of relays.
 	for _, plan := range graph.Ingestors {
 		x.ingestors = append(x.ingestors, ingestor.New(ingestor.Config{
-			Plan: plan, Targets: x.ingestTargets(plan), Sources: e.config.Sources,
+			Plan: plan, Targets: x.ingestTargets(plan), Sources: e.config.Sources, Lease: x.lease,
 			Positions: x.newPositions(plan.Ref, positionEpoch(d, plan.Ref.Name)),
 			Clock:     x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: e.config.Log,
 		}))
@@ -54,7 +54,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 	for _, plan := range graph.WASMs {
 		p, err := x.newProcessor(plan, d)
 		if err != nil {
-			return nil, err
+			return x, err
 		}
 		x.attach(p.Node(), plan.Inputs, plan.Attached)
 		x.clock.Notify(p.Recheck)
@@ -64,7 +64,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 	// 6. Emitters: rows of relays become payloads of a sink process, whose answers settle them.
 	for _, plan := range graph.Emitters {
 		m := emitter.New(emitter.Config{
-			Plan: plan, Error: x.target(plan.Policy.Relay), Sinks: e.config.Sinks,
+			Plan: plan, Error: x.target(plan.Policy.Relay), Sinks: e.config.Sinks, Lease: x.lease,
 			Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: e.config.Log,
 		})
 		x.attach(m.Node(), plan.Inputs, plan.Attached)

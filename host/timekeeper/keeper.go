@@ -110,6 +110,25 @@ func (k *Keeper) Install(all []clock.Lifecycle, revision ident.Revision) {
 	}
 }
 
+// InstallDomain is Install for one domain, so that none waits for another; a nil lifecycle removes it. InstallFences has brought this revision or
+// a later one, which is advertised once all domains have reached it.
+func (k *Keeper) InstallDomain(name ident.Domain, l *clock.Lifecycle, revision ident.Revision) {
+	k.order.Lock()
+	defer k.order.Unlock()
+	if c := k.mu.cells[name]; c != nil && (l == nil || c.current.Load().lifecycle.Created != l.Created) {
+		k.remove(name, revision)
+	}
+	if l != nil {
+		if f, ok := k.ahead(revision)[name]; ok && l.OnlyFenceDiffers(f) {
+			l, revision = &f, k.followedAt
+		}
+		k.install(*l, revision)
+	}
+	if k.equals(k.followed) {
+		k.advertise(k.followedAt)
+	}
+}
+
 // InstallFences follows a committed revision ahead of its graph installation (C-049). Where an installed clock differs from the committed one in nothing
 // but its fence, the committed fence is installed at once; every other difference waits for Install. Revisions come in ascending order. The keeper keeps
 // all; nobody may write it any more.

@@ -17,6 +17,8 @@ type SinkPlan struct {
 	Kind    string
 	Client  map[string]string
 	Options map[string]string
+	// Lease bounds the work of the session; nil: nothing does.
+	Lease *Lease
 }
 
 // Sinks opens sinks.

@@ -36,6 +36,8 @@ type SourcePlan struct {
 	CreditBytes   int64
 	// CreditRows bounds the deliveries beyond the durable position (PARALLEL MAX n); rows sent again after Reject use none of it.
 	CreditRows int64
+	// Lease bounds the work of the session; nil: nothing does.
+	Lease *Lease
 }
 
 // MetadataColumn is one fact about a delivery that the receiver of a source asks for.

@@ -25,6 +25,7 @@ type Config struct {
 	// Error is the relay of error records, nil unless the policy is SEND TO.
 	Error runtime.Target
 	Sinks connector.Sinks
+	Lease *connector.Lease // nil on a node without peers
 	Clock runtime.Clock
 	Lanes *lanes.Executor
 	// Benches are the workbenches of the lanes.
@@ -89,7 +90,7 @@ func (e *Emitter) Node() *runtime.Node { return e.node }
 // Start opens the sink. A sink that cannot be opened now is reported and tried again (nspl 18.2); an error is a definitive refusal.
 func (e *Emitter) Start(ctx context.Context) error {
 	session, err := e.config.Sinks.OpenSink(ctx, connector.SinkPlan{
-		Emitter: e.plan.Ref, Kind: e.plan.Sink.Kind, Client: e.plan.Client.Config, Options: e.plan.Sink.Options,
+		Emitter: e.plan.Ref, Kind: e.plan.Sink.Kind, Client: e.plan.Client.Config, Options: e.plan.Sink.Options, Lease: e.config.Lease,
 	}, events{e})
 	if err != nil {
 		return fault.New(fault.NodeFailed, "emitter.Start", e.plan.Ref, "the sink cannot be opened", err)

@@ -112,7 +112,7 @@ func (i *Ingestor) schedule(l *lanes.Lane) {
 // work takes up one group and gives the lane back.
 func (i *Ingestor) work(l *lanes.Lane) {
 	i.working = false
-	if i.parked > 0 || len(i.queue) == 0 || i.session == nil || i.closed {
+	if i.held || i.parked > 0 || len(i.queue) == 0 || i.session == nil || i.closed {
 		return
 	}
 	in := &i.queue[0]

@@ -56,6 +56,7 @@ type Config struct {
 	Plan      *model.Ingestor
 	Targets   []Target // one a route
 	Sources   connector.Sources
+	Lease     *connector.Lease // nil on a node without peers
 	Positions Positions
 	Clock     Clock
 	Lanes     *lanes.Executor
@@ -96,6 +97,7 @@ type Ingestor struct {
 	parked   int
 	working  bool // a work task is posted
 	stopping bool // StopIntake came: no session is taken any more
+	held     bool // see Hold
 	closed   bool
 	alive    runtime.Alive
 	routes   []*route
@@ -182,7 +184,7 @@ func (i *Ingestor) sourcePlan(identity, position []byte) connector.SourcePlan {
 	return connector.SourcePlan{
 		Ingestor: i.plan.Ref, Kind: i.plan.Source.Kind, Client: i.plan.Client.Config, Options: i.plan.Source.Options,
 		Identity: identity, Position: position, Partitions: i.resumeAt, Metadata: metadataColumns(i.plan.Source),
-		CreditBatches: creditBatches, CreditBytes: creditBytes, CreditRows: i.rowCredit(),
+		CreditBatches: creditBatches, CreditBytes: creditBytes, CreditRows: i.rowCredit(), Lease: i.config.Lease,
 	}
 }
 
@@ -195,6 +197,14 @@ func (i *Ingestor) rowCredit() int64 {
 
 // onLane runs f on the lane and waits for it. It must not be called on a lane.
 func (i *Ingestor) onLane(f func(*lanes.Lane)) { i.lane.Call(f) }
+
+// Hold stops taking payloads up, or goes on with it. The source stays open, so nothing is read twice. It must not be called on a lane.
+func (i *Ingestor) Hold(on bool) {
+	i.onLane(func(l *lanes.Lane) {
+		i.held = on
+		i.schedule(l)
+	})
+}
 
 // StopIntake ends the source session; what was admitted goes on. Payloads not yet taken up are dropped unjudged: they stay at the source.
 func (i *Ingestor) StopIntake(ctx context.Context) error {

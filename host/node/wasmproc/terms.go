@@ -49,6 +49,9 @@ func (p *Processor) Follow(plan *model.WASM, l Lifetimes) {
 	p.terms.Store(&terms{settings{plan.Module, plan.MaxFuel, plan.MaxMemory, plan.GlobalLog, plan.ResetRejected}, l})
 }
 
+// Paused says that a Pause has the turn of the processor.
+func (p *Processor) Paused() bool { return len(p.turn) > 0 }
+
 // current is the committed lifetime of a branch.
 func (p *Processor) current(branch string) lifetime {
 	l := p.terms.Load().lifetimes
