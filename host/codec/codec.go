@@ -16,14 +16,20 @@ type Decoder interface {
 	Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (Decoded, error)
 }
 
+// GroupRows is the size of a full group of messages. A decoder gives more only for more payloads, or for a single one that unfolds.
+const GroupRows = 1024
+
 // Decoded is a group of messages. The receiver owns it.
 type Decoded struct {
 	// Columns are in schema order, one value a message. Release them with Release, or hand them on.
 	Columns []arrow.Array
 	// Rows says which payload each message came from. It ascends as the given rows do; a payload that unfolds repeats.
 	Rows []int32
-	// Rejects are the payloads that gave no message because they do not fit, in the given order.
+	// Rejects are the payloads, and the elements of those that unfold, that gave no message because they do not fit, in the given order.
 	Rejects []Reject
+	// Left is how many payloads at the end of the given ones were not read, because those before them unfolded into a full group. The first
+	// is always read.
+	Left int
 }
 
 // Len is the number of messages.

@@ -19,11 +19,12 @@ const (
 	UnknownField                 // STRICT: a field the wire schema does not name
 	DuplicateField               // STRICT: a field twice
 	Unwritable                   // encode: a value the format has no form for
+	Size                         // the payload unfolds into more than the limit
 )
 
 var reasonWords = [...]string{
 	Empty: "empty", Truncated: "truncated", Trailing: "trailing", Syntax: "syntax", Text: "text", Depth: "depth", Type: "type", Range: "range",
-	Missing: "missing", UnknownField: "unknown_field", DuplicateField: "duplicate_field", Unwritable: "unwritable",
+	Missing: "missing", UnknownField: "unknown_field", DuplicateField: "duplicate_field", Unwritable: "unwritable", Size: "size",
 }
 
 // String is the word used as a metric label.
@@ -41,6 +42,8 @@ type Reject struct {
 	// Offset is where in the payload, in bytes from 0; 0 when encoding.
 	Offset int
 	Reason Reason
-	// Text says what is wrong and where, with names of fields but never a value (nspl 9.4).
+	// Text says what is wrong and where, with names from the schema but nothing of the payload (nspl 9.4).
 	Text string
+	// Private is Text with the key that the payload should not have; else empty. It is for error records, never for a log.
+	Private string
 }

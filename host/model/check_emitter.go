@@ -69,7 +69,7 @@ func (n *node) encoder(def *ast.CreateEmitter, plan *Emitter) {
 		return
 	}
 	if codec.NewEncoder == nil {
-		n.r.check(fault.ModelDirection, name.Span, object(codec.Ref)+" cannot encode: it has no ON EMITTING", codec.Ref)
+		n.r.check(fault.ModelDirection, name.Span, object(codec.Ref)+" cannot encode: a codec with EACH, or with [n] in a PATH, only decodes; give the emitter a codec without them", codec.Ref)
 		return
 	}
 	plan.Codec = codec

@@ -62,6 +62,9 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 	plan.Source = Source{
 		Kind: strings.ToLower(string(file.SourceKind())), Options: map[string]string{"path": file.Path.Value}, Metadata: n.metadata, MetadataRead: n.metadataRead,
 	}
+	if file.Whole {
+		plan.Source.Options["whole"] = "true"
+	}
 	if file.Follow {
 		plan.Source.Options["follow"], plan.Source.Endless = "true", true
 	}

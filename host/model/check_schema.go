@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/host/codec/jsonpath"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -56,17 +57,22 @@ func (b *builder) wire(r *report, e *entry) {
 		r.check(fault.ModelEmpty, r.name(), "a wire schema needs at least one field")
 	}
 	plan := &Wire{Ref: e.ref, Fingerprint: b.prints.of(e), Strict: def.Mode == ast.WireStrict}
-	seen := make(map[string]bool, len(def.Fields))
+	seen := make(map[string]fault.Span, len(def.Fields))
 	for _, f := range def.Fields {
-		if seen[f.Name] {
+		if _, twice := seen[f.Name]; twice {
 			r.check(fault.ModelDuplicate, f.NameSpan, "field "+f.Name+" is declared twice")
 		}
-		seen[f.Name] = true
+		seen[f.Name] = f.NameSpan
 		kind, ok := jsoncodec.ParseWireType(string(f.Type))
 		if !ok {
 			r.check(fault.ModelCodec, f.TypeSpan, string(f.Type)+" is no type of a JSON wire schema")
 		}
-		plan.fields = append(plan.fields, jsoncodec.WireField{Name: f.Name, Type: kind, Optional: f.Optional})
+		plan.fields = append(plan.fields, jsoncodec.WireField{Name: f.Name, Type: kind, Optional: f.Optional, Path: jsonPath(r, f.Path)})
+	}
+	if !r.failed {
+		for _, m := range jsoncodec.CheckPaths(plan.fields) {
+			r.check(fault.ModelCodec, seen[m.Field], "field "+m.Field+" "+m.Text)
+		}
 	}
 	if !r.failed {
 		b.g.Wires = append(b.g.Wires, plan)
@@ -88,22 +94,44 @@ func (b *builder) codec(r *report, e *entry) {
 	if wire.Strict {
 		mode = jsoncodec.Strict
 	}
-	encodes := make([]ident.Name, len(body.Encode))
+	encodes := make([]jsoncodec.Encoding, len(body.Encode))
 	for i, enc := range body.Encode {
-		encodes[i] = enc.Field.Name
+		encodes[i] = jsoncodec.Encoding{Field: enc.Field.Name, Epoch: epochUnits[enc.Epoch]}
 	}
-	plan, mismatches := jsoncodec.Bind(mode, wire.fields, schema, encodes)
+	plan, mismatches := jsoncodec.Bind(mode, wire.fields, schema, encodes, jsonPath(r, body.Each))
 	for _, m := range mismatches {
 		r.check(fault.ModelCodec, codecSpan(body, m), "field "+m.Field+" "+m.Text, wire.Ref, b.c.ref(ident.KindSchema, schema.Name()))
 	}
 	if r.failed {
 		return
 	}
+	var newEncoder func() codec.Encoder
+	if plan.Encodes() {
+		newEncoder = plan.NewEncoder
+	}
 	b.g.Codecs = append(b.g.Codecs, &Codec{
 		Ref: e.ref, Fingerprint: b.prints.of(e), Schema: schema, Format: "WIRE JSON",
-		NewDecoder: func() codec.Decoder { return plan.NewDecoder() },
-		NewEncoder: func() codec.Encoder { return plan.NewEncoder() },
+		NewDecoder: plan.NewDecoder,
+		NewEncoder: newEncoder,
 	})
+}
+
+var epochUnits = map[ast.EpochUnit]jsoncodec.Unit{
+	ast.EpochSeconds: jsoncodec.Seconds, ast.EpochMilliseconds: jsoncodec.Milliseconds,
+	ast.EpochMicroseconds: jsoncodec.Microseconds, ast.EpochNanoseconds: jsoncodec.Nanoseconds,
+}
+
+// jsonPath reads the text of PATH or EACH; nil if there is none or it is refused.
+func jsonPath(r *report, text *ast.Text) *jsonpath.Path {
+	if text == nil {
+		return nil
+	}
+	path, err := jsonpath.Parse(text.Value)
+	if err != nil {
+		r.check(fault.ModelCodec, text.Span, err.Error())
+		return nil
+	}
+	return &path
 }
 
 // codecSpan is the ENCODE entry of the field if there is one, else the wire schema's name.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/codec/jsonpath"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -23,11 +24,15 @@ const (
 	opBool
 	opString
 	opDatetime
+	// Forms only: their columns are those of opString and opDatetime.
+	opJSON
+	opEpoch
 )
 
-// field is a compiled binding. Fields stand in wire order.
+// field is a compiled binding. Fields stand in wire order, those of one object together.
 type field struct {
-	op       operation
+	op       operation // of its column
+	form     operation // of its text in a payload
 	optional bool
 	signed   bool
 	column   int    // index in the schema
@@ -37,6 +42,10 @@ type field struct {
 	prefix   prefixWords
 	name     string
 	want     string // the wire type for messages
+	path     jsonpath.Path
+	depth    int  // objects and arrays around the value
+	unit     Unit // of opEpoch
+	whole    bool // INTEGER on the wire
 }
 
 // Plan is a checked binding of a wire schema and an internal schema. It is immutable and shared by decoders and encoders.
@@ -47,10 +56,23 @@ type Plan struct {
 	strict bool
 	// longestName bounds what an escaped key can be.
 	longestName int
+	// tree is nil if all fields are members of the payload's own object.
+	tree *tree
+	// envelope and element divide the fields of a plan with EACH; else both are nil.
+	envelope, element *Plan
 }
 
 // Schema is the internal schema.
 func (p *Plan) Schema() *types.Schema { return p.schema }
+
+// Encodes says whether NewEncoder may be called: a plan with EACH or [n] only decodes.
+func (p *Plan) Encodes() bool { return p.element == nil && (p.tree == nil || !p.tree.indexed) }
+
+// Encoding is an entry of ENCODE: how an internal DATETIME field stands on the wire. Without Epoch it is RFC 3339.
+type Encoding struct {
+	Field ident.Name
+	Epoch Unit
+}
 
 // Mismatch is one reason why a codec cannot be created. Field is the wire or internal name it speaks of.
 type Mismatch struct {
@@ -58,24 +80,24 @@ type Mismatch struct {
 	Text  string
 }
 
-// Bind joins a wire schema to an internal one. encodes names the internal fields with ENCODE ... AS RFC3339. Either the plan or all
+// Bind joins a wire schema to an internal one. each is the path of EACH, or nil. Either the plan or all
 // mismatches are returned. Every field must exist on both sides with agreeing type and optionality (nspl 5.1); a wire name binds to
 // the internal field that equals it case-folded (Q51).
-func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []ident.Name) (*Plan, []Mismatch) {
-	p := &Plan{schema: schema, byName: make(map[string]int, len(wire)), strict: mode == Strict}
+func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []Encoding, each *jsonpath.Path) (*Plan, []Mismatch) {
+	p := &Plan{schema: schema, strict: mode == Strict}
 	var bad []Mismatch
 	if len(wire) == 0 {
 		bad = append(bad, Mismatch{"", "the wire schema has no field"})
 	}
-	rfc3339 := make(map[ident.Name]bool, len(encodes))
+	times := make(map[ident.Name]*Encoding, len(encodes))
 	for _, e := range encodes {
-		name := fold(string(e))
-		if rfc3339[name] {
-			bad = append(bad, Mismatch{string(e), "is named twice in ENCODE"})
+		name := fold(string(e.Field))
+		if times[name] != nil {
+			bad = append(bad, Mismatch{string(e.Field), "is named twice in ENCODE"})
 		}
-		rfc3339[name] = true
+		times[name] = &e
 		if _, ok := schema.Index(name); !ok {
-			bad = append(bad, Mismatch{string(e), "is named in ENCODE but is no field of SCHEMA " + string(schema.Name())})
+			bad = append(bad, Mismatch{string(e.Field), "is named in ENCODE but is no field of SCHEMA " + string(schema.Name())})
 		}
 	}
 	boundBy := make(map[int]string, len(wire))
@@ -90,20 +112,21 @@ func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []ident.Nam
 			continue
 		}
 		boundBy[column] = w.Name
-		f, text := bindField(w, schema.Field(column), rfc3339[fold(w.Name)])
+		f, text := bindField(w, schema.Field(column), times[fold(w.Name)])
 		if text != "" {
 			bad = append(bad, Mismatch{w.Name, text})
 			continue
 		}
 		f.column = column
-		p.byName[w.Name] = len(p.fields)
-		p.longestName = max(p.longestName, len(w.Name))
 		p.fields = append(p.fields, f)
 	}
 	for i, f := range schema.Fields() {
 		if _, ok := boundBy[i]; !ok {
 			bad = append(bad, Mismatch{string(f.Name), "is a field of SCHEMA " + string(schema.Name()) + " but not of the wire schema"})
 		}
+	}
+	if len(bad) == 0 {
+		bad = p.arrange(each)
 	}
 	if len(bad) > 0 {
 		return nil, bad
@@ -115,29 +138,49 @@ func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []ident.Nam
 func fold(name string) ident.Name { return ident.Name(strings.ToLower(name)) }
 
 // bindField joins one pair; text says why that is not possible.
-func bindField(w WireField, s types.Field, rfc3339 bool) (f field, text string) {
+func bindField(w WireField, s types.Field, time *Encoding) (f field, text string) {
 	if w.Optional != s.Optional {
 		if w.Optional {
 			return f, "is OPTIONAL in the wire schema but required in the internal schema"
 		}
 		return f, "is required in the wire schema but OPTIONAL in the internal schema"
 	}
-	if rfc3339 && s.Type.Scalar != types.Datetime {
-		return f, "ENCODE AS RFC3339 needs an internal DATETIME, not " + s.Type.String()
+	if text = typeMismatch(w.Type, s, time); text != "" {
+		return f, text
 	}
-	want, ok := wireFor(s.Type.Scalar)
-	if !ok {
-		return f, "has the internal type " + s.Type.String() + ", which a JSON wire schema cannot carry yet"
-	}
-	if w.Type != want {
-		return f, "is " + w.Type.String() + " on the wire and " + s.Type.String() + " inside; " + s.Type.String() + " needs " + want.String()
-	}
-	if s.Type.Scalar == types.Datetime && !rfc3339 {
-		return f, "is STRING on the wire and DATETIME inside: add ENCODE " + string(s.Name) + " AS RFC3339"
-	}
-	f = field{name: w.Name, want: w.Type.String(), optional: w.Optional, key: newKeyWords(w.Name), prefix: newPrefixWords(w.Name)}
+	f = field{name: w.Name, want: w.Type.String(), optional: w.Optional, path: w.path(), whole: w.Type == Integer}
 	f.bindType(s.Type.Scalar)
+	switch f.form = f.op; {
+	case w.Type == JSON:
+		f.form = opJSON
+	case time != nil && time.Epoch != 0:
+		f.form, f.unit, f.want = opEpoch, time.Epoch, w.Type.String()
+	}
 	return f, ""
+}
+
+// typeMismatch says why a wire type cannot carry a field; it is empty if it can.
+func typeMismatch(w WireType, s types.Field, time *Encoding) string {
+	want, ok := wireFor(s.Type.Scalar)
+	datetime, numeric, epoch := s.Type.Scalar == types.Datetime, w == Integer || w == Number, time != nil && time.Epoch != 0
+	sides := "is " + w.String() + " on the wire and " + s.Type.String() + " inside"
+	switch {
+	case epoch && datetime && numeric:
+		return ""
+	case epoch:
+		return sides + "; ENCODE AS EPOCH joins INTEGER or NUMBER with DATETIME"
+	case time != nil && !datetime:
+		return "ENCODE AS RFC3339 needs an internal DATETIME, not " + s.Type.String()
+	case !ok:
+		return "has the internal type " + s.Type.String() + ", which a JSON wire schema cannot carry yet"
+	case datetime && numeric:
+		return sides + ": write ENCODE " + string(s.Name) + " AS EPOCH SECONDS, or MILLISECONDS, MICROSECONDS, NANOSECONDS"
+	case w != want && (w != JSON || s.Type.Scalar != types.String):
+		return sides + "; " + s.Type.String() + " needs " + want.String()
+	case datetime && time == nil:
+		return sides + ": add ENCODE " + string(s.Name) + " AS RFC3339"
+	}
+	return ""
 }
 
 // wireFor gives the JSON type that a column of this type binds to.

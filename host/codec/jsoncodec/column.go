@@ -242,4 +242,35 @@ func (c *column) drop() {
 	*c = column{spans: c.spans}
 }
 
-func makeColumns(n int) []arrow.Array { return make([]arrow.Array, n) }
+// gather opens the column with some rows of another, which may repeat.
+func (c *column) gather(mem memory.Allocator, f *field, from *column, rows []int32) {
+	if c.open(mem, f.op, f.optional, len(rows)); f.optional {
+		takeBits(c.valid, from.valid, rows)
+	}
+	switch f.op {
+	case opString:
+		take(c.spans, from.spans, rows)
+	case opBool:
+		takeBits(c.data, from.data, rows)
+	case opInt8:
+		take(c.data, from.data, rows)
+	case opInt16:
+		take(c.u16, from.u16, rows)
+	case opInt32, opF32:
+		take(c.u32, from.u32, rows)
+	default:
+		take(c.u64, from.u64, rows)
+	}
+}
+
+func take[T any](to, from []T, rows []int32) {
+	for i, r := range rows {
+		to[i] = from[r]
+	}
+}
+
+func takeBits(to, from []byte, rows []int32) {
+	for i, r := range rows {
+		bitutil.SetBitTo(to, i, bitutil.BitIsSet(from, int(r)))
+	}
+}

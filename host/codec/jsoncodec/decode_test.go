@@ -35,7 +35,7 @@ func TestDecodeScripts(t *testing.T) {
 				if d.HasArg("plain") {
 					encodes = nil
 				}
-				p, bad := Bind(mode, wire, schema, encodes)
+				p, bad := Bind(mode, wire, schema, encodes, nil)
 				var b strings.Builder
 				for _, m := range bad {
 					fmt.Fprintf(&b, "%s: %s\n", m.Field, m.Text)

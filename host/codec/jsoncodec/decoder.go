@@ -5,6 +5,7 @@ package jsoncodec
 import (
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
@@ -39,15 +40,28 @@ type decoder struct {
 	days        []day    // by field
 	block, live [blockRows]cursor
 	refused     []int // rows of rejected payloads
+
+	entered  []uint64 // by node of a tree: the attempt in which it was last met
+	repeated uint64   // the last attempt in which a node was met twice
+	list     *list    // nil unless it reads the envelopes of EACH
 }
 
 // NewDecoder makes a decoder for one lane.
 func (p *Plan) NewDecoder() codec.Decoder {
+	if p.element != nil {
+		return p.newUnfolder()
+	}
+	return p.newDecoder()
+}
+
+func (p *Plan) newDecoder() *decoder {
 	d := &decoder{plan: p, cols: make([]column, len(p.fields)), seen: make([]uint64, len(p.fields)), next: make([]int, len(p.fields)+1)}
-	for i := range d.next {
+	for i := range p.fields {
 		d.next[i] = (i + 1) % len(p.fields)
 	}
-	d.next[len(p.fields)] = 0
+	if p.tree != nil {
+		d.entered = make([]uint64, p.tree.nodes)
+	}
 	d.days = make([]day, len(p.fields))
 	return d
 }
@@ -56,37 +70,58 @@ func (p *Plan) NewDecoder() codec.Decoder {
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
 	out := codec.Decoded{Rows: slices.Clone(rows)}
 	if rows == nil {
-		out.Rows = make([]int32, payloads.Len())
-		for r := range out.Rows {
-			out.Rows[r] = int32(r)
+		out.Rows = allRows(payloads)
+	}
+	d.open(mem, payloads, len(out.Rows))
+	defer d.drop()
+	for from := 0; from < len(out.Rows); from += blockRows {
+		for _, c := range d.bySkeletons(d.cursors(payloads, out.Rows, from)) {
+			if !d.general(c) {
+				d.refused = append(d.refused, int(c.Row))
+				out.Rejects = append(out.Rejects, d.reject(out.Rows[c.Row], int(c.At), ""))
+			}
 		}
 	}
-	count := len(out.Rows)
-	d.buf, d.refused = nil, d.refused[:0]
+	out.Rows = d.removeRefused(out.Rows)
+	return finish(mem, out, d)
+}
+
+func allRows(payloads *array.Binary) []int32 {
+	rows := make([]int32, payloads.Len())
+	for r := range rows {
+		rows[r] = int32(r)
+	}
+	return rows
+}
+
+// open begins columns of count rows.
+func (d *decoder) open(mem memory.Allocator, payloads *array.Binary, count int) {
+	d.refused = d.refused[:0]
 	if values := payloads.Data().Buffers()[2]; values != nil {
 		d.buf = values.Bytes()
 	}
 	for i := range d.cols {
 		d.cols[i].open(mem, d.plan.fields[i].op, d.plan.fields[i].optional, count)
 	}
-	for from := 0; from < count; from += blockRows {
-		for _, c := range d.bySkeletons(d.cursors(payloads, out.Rows, from)) {
-			if !d.general(c) {
-				d.refused = append(d.refused, int(c.Row))
-				out.Rejects = append(out.Rejects, d.reject(out.Rows[c.Row], int(c.At)))
-			}
-		}
+}
+
+// drop lets go of the payloads, and of columns that were not handed over.
+func (d *decoder) drop() {
+	d.buf = nil
+	for i := range d.cols {
+		d.cols[i].drop()
 	}
-	if len(d.refused) > 0 {
-		for i := range d.cols {
-			d.cols[i].remove(d.plan.fields[i].op, d.refused, count)
-		}
-		out.Rows = without(out.Rows, d.refused)
+}
+
+// removeRefused takes the refused rows out of the columns and out of rows, which has an entry for each.
+func (d *decoder) removeRefused(rows []int32) []int32 {
+	if len(d.refused) == 0 {
+		return rows
 	}
-	if err := d.finish(mem, &out); err != nil {
-		return codec.Decoded{}, err
+	for i := range d.cols {
+		d.cols[i].remove(d.plan.fields[i].op, d.refused, len(rows))
 	}
-	return out, nil
+	return without(rows, d.refused)
 }
 
 // cursors stand at the beginnings of the block of payloads that starts with rows[from]. A null payload is an empty one.
@@ -110,23 +145,23 @@ func (d *decoder) general(c cursor) bool {
 	return d.payload(int(c.At))
 }
 
-// finish makes the columns, in schema order.
-func (d *decoder) finish(mem memory.Allocator, out *codec.Decoded) error {
-	for i := range d.cols {
-		if d.plan.fields[i].op == opString && !d.cols[i].copyStrings(mem, d.buf, out.Len()) {
-			for j := range d.cols {
-				d.cols[j].drop()
+// finish adds the columns, in schema order, from decoders that have all fields between them.
+func finish(mem memory.Allocator, out codec.Decoded, parts ...*decoder) (codec.Decoded, error) {
+	for _, d := range parts {
+		for i := range d.cols {
+			if d.plan.fields[i].op == opString && !d.cols[i].copyStrings(mem, d.buf, out.Len()) {
+				return codec.Decoded{}, fault.New(fault.CodecSize, "jsoncodec.Decode", ident.Ref{}, "a text column would be beyond 2 GiB", nil)
 			}
-			return fault.New(fault.CodecSize, "jsoncodec.Decode", ident.Ref{}, "a text column would be beyond 2 GiB", nil)
 		}
 	}
-	out.Columns = makeColumns(len(d.cols))
-	for i := range d.cols {
-		f := &d.plan.fields[i]
-		out.Columns[f.column] = d.cols[i].array(d.plan.schema.Field(f.column).Type.Arrow(), f.op, out.Len())
+	out.Columns = make([]arrow.Array, parts[0].plan.schema.Len())
+	for _, d := range parts {
+		for i := range d.cols {
+			f := &d.plan.fields[i]
+			out.Columns[f.column] = d.cols[i].array(d.plan.schema.Field(f.column).Type.Arrow(), f.op, out.Len())
+		}
 	}
-	d.buf = nil
-	return nil
+	return out, nil
 }
 
 // payload reads one payload into its row. If it returns false, d.bad says why.
@@ -134,6 +169,9 @@ func (d *decoder) payload(i int) bool {
 	buf := d.buf
 	if i = d.skipSpace(i); i >= d.end {
 		return d.fail(codec.Empty, i, "the payload is empty")
+	}
+	if d.plan.tree != nil {
+		return d.nested(i)
 	}
 	if buf[i] != '{' {
 		return d.failFound(codec.Syntax, i, noField, "expected one JSON object a line (NDJSON)")
@@ -182,7 +220,7 @@ func (d *decoder) members(i int) int {
 		// 3. The value.
 		begin := i
 		if f < 0 {
-			i = d.skipValue(i)
+			i = d.skipValue(i, 1)
 		} else {
 			if d.seen[f] != attempt {
 				d.seen[f] = attempt
@@ -196,7 +234,7 @@ func (d *decoder) members(i int) int {
 		if i < 0 {
 			return -1
 		}
-		d.trace(f, begin, i)
+		d.traceFlat(f, begin, i)
 		// 4. What follows.
 		if i = d.skipSpace(i); i >= end {
 			return d.failEndAt(i)
@@ -241,7 +279,15 @@ func (d *decoder) value(f *field, c *column, index, i int) int {
 	if c.valid != nil {
 		c.setValid(d.row)
 	}
-	switch f.op {
+	switch f.form {
+	case opJSON:
+		j := d.skipValue(i, f.depth)
+		c.spans[d.row] = newSpan(i, max(i, j), false)
+		return j
+	case opEpoch:
+		v, j := d.epoch(f, index, i)
+		c.u64[d.row] = v
+		return j
 	case opString:
 		if d.buf[i] != '"' {
 			return d.failType(i, index)

@@ -12,5 +12,8 @@
 // (sweep.go, usual.go). A sweep refuses nothing: a value or payload that it doubts goes the general way. The Encoder likewise writes usual
 // values itself (quickwrite.go) and leaves the others to write.go. Both ways give the same bits.
 //
+// With paths the general way follows a tree (tree.go, walk.go); a skeleton does not mind whether the bytes between values nest. With EACH one
+// decoder reads what surrounds the list, and another takes its elements for payloads (each.go).
+//
 // Reading ahead may look into the next payload of the same column; nothing found there is used.
 package jsoncodec

@@ -82,7 +82,7 @@ func TestEncode(t *testing.T) {
 		{Name: "a_name_beyond_sixteen_bytes", Type: types.Of(types.Bool), Optional: true},
 		{Name: "z_last", Type: types.Of(types.F64), Optional: true}, {Name: "at", Type: types.Of(types.Datetime), Optional: true},
 	})
-	p, bad := Bind(Strict, wire, schema, encodes)
+	p, bad := Bind(Strict, wire, schema, encodes, nil)
 	if bad != nil {
 		t.Fatal(bad)
 	}

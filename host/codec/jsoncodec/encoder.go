@@ -39,6 +39,8 @@ type encoder struct {
 	texts int
 	// quickMost is the most texts of a record that quickRow writes: escaped, a row of them stays below the payload limit.
 	quickMost int
+	// checker judges the texts of JSON fields; nil before the first.
+	checker *decoder
 }
 
 // source is a column to be read, by the views its type has.
@@ -61,11 +63,11 @@ type source struct {
 	field    *field
 }
 
-// NewEncoder makes an encoder for one lane.
+// NewEncoder makes an encoder for one lane, of a plan that Encodes.
 func (p *Plan) NewEncoder() codec.Encoder {
 	e := &encoder{plan: p, cols: make([]source, len(p.fields)), rowMost: 2 + slack}
 	for _, f := range p.fields {
-		e.rowMost += len(f.prefix.text) + maxScalar
+		e.rowMost += len(f.prefix.text) + f.depth + maxScalar
 	}
 	e.quickMost = (types.MaxPayload - e.rowMost) / 6
 	return e
@@ -182,24 +184,26 @@ func (e *encoder) row(r int) bool {
 	if e.w+e.rowMost > len(e.out) {
 		e.grow(e.rowMost)
 	}
+	last := noField
 	for i := range e.plan.fields {
 		f, c := &e.plan.fields[i], &e.cols[i]
 		if c.nulls && c.array.IsNull(r) {
 			continue
 		}
-		p := &f.prefix
-		if len(p.text) <= 16 {
-			store(e.out, e.w, p.w0)
-			store(e.out, e.w+8, p.w1)
+		if last != i-1 && e.plan.tree != nil {
+			e.w = e.bridge(e.w, last, i)
 		} else {
-			copy(e.out[e.w:], p.text)
+			e.w += copy(e.out[e.w:], f.prefix.text)
 		}
-		e.w += len(p.text)
-		if !e.value(f, c, i, r) || !e.fits(1, i) {
+		if last = i; !e.value(f, c, i, r) || !e.fits(f.depth, i) {
 			return false
 		}
 	}
-	e.brace()
+	if e.plan.tree != nil {
+		e.unnest(last)
+	} else {
+		e.brace()
+	}
 	return true
 }
 
@@ -219,7 +223,11 @@ func (e *encoder) fits(n, index int) bool {
 }
 
 func (e *encoder) value(f *field, c *source, index, r int) bool {
-	switch f.op {
+	switch f.form {
+	case opJSON:
+		return e.json(c.text[c.offsets[r]:c.offsets[r+1]], index)
+	case opEpoch:
+		e.epoch(f, int64(c.u64[r]))
 	case opString:
 		return e.text(c.text, int(c.offsets[r]), int(c.offsets[r+1]), index)
 	case opF64:

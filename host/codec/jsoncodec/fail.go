@@ -9,8 +9,12 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 )
 
-// noField marks a failure that speaks of no field.
-const noField = -1
+// What stands in place of the index of a field.
+const (
+	noField  = -1 // a failure, value or node without one
+	eachList = -2 // the node of EACH
+	noValue  = -3 // a step of a skeleton that is only a gap
+)
 
 // maxNameShown bounds how much of a foreign field name a message repeats.
 const maxNameShown = 64
@@ -66,6 +70,20 @@ func (d *decoder) failType(at, field int) int {
 	return -1
 }
 
+func (d *decoder) failDepth(at int) int {
+	return d.failNamed(codec.Depth, at, noField, "nested deeper than 128")
+}
+
+// failContainer is for a value that paths cannot go on in.
+func (d *decoder) failContainer(n *node, opener byte, at int) int {
+	reason := codec.Type
+	if kindOf(d.buf[at]) == "" {
+		reason = codec.Syntax
+	}
+	d.failFound(reason, at, noField, n.name()+" must be "+kindOf(opener))
+	return -1
+}
+
 // failWord is for a bare word that is none of true, false, null.
 func (d *decoder) failWord(at int) int {
 	for _, w := range []string{"true", "false", "null"} {
@@ -89,15 +107,12 @@ func (d *decoder) failUnknown(at int, name []byte) int {
 	return -1
 }
 
-// reject puts the message together. It holds names and places, never a value.
-func (d *decoder) reject(row int32, begin int) codec.Reject {
+// reject puts the message together. It holds names and places, never a value. within names the element, if it is one.
+func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
 	b := d.bad
 	text := ""
-	switch {
-	case b.field != noField:
+	if b.field != noField {
 		text = "field " + strconv.Quote(d.plan.fields[b.field].name) + " "
-	case b.reason == codec.UnknownField:
-		text = "field " + strconv.Quote(b.name) + " "
 	}
 	text += b.text
 	if b.found && b.at < d.end {
@@ -106,7 +121,17 @@ func (d *decoder) reject(row int32, begin int) codec.Reject {
 		}
 	}
 	offset := b.at - begin
-	return codec.Reject{Row: row, Offset: offset, Reason: b.reason, Text: text + ", at byte " + strconv.Itoa(offset)}
+	text += ", at byte " + strconv.Itoa(offset)
+	r := codec.Reject{Row: row, Offset: offset, Reason: b.reason, Text: within + text}
+	switch {
+	case b.reason == codec.UnknownField:
+		r.Text, r.Private = within+"a field "+text, within+"field "+strconv.Quote(b.name)+" "+text
+	case d.end-begin == 1 && d.buf[begin]|0x20 == '{': // or '['
+		r.Text += "; a file that is one document is read with PATH '..' WHOLE"
+	case offset == 0 && b.found && d.buf[begin] == '[':
+		r.Text += "; a list of rows is read with EACH '$' in the codec"
+	}
+	return r
 }
 
 // kindOf names the value that begins with c; empty if none does.

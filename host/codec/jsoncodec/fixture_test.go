@@ -16,7 +16,7 @@ import (
 )
 
 // parseBinding reads lines `wireName WIRE_TYPE [OPTIONAL] TYPE`; DATETIME fields are named in ENCODE.
-func parseBinding(text string) (wire []WireField, schema *types.Schema, encodes []ident.Name) {
+func parseBinding(text string) (wire []WireField, schema *types.Schema, encodes []Encoding) {
 	var fields []types.Field
 	for _, line := range strings.Split(strings.TrimSpace(text), "\n") {
 		words := strings.Fields(line)
@@ -27,7 +27,7 @@ func parseBinding(text string) (wire []WireField, schema *types.Schema, encodes 
 		name := ident.Name(strings.ToLower(w.Name))
 		fields = append(fields, types.Field{Name: name, Type: types.Of(s), Optional: w.Optional})
 		if s == types.Datetime {
-			encodes = append(encodes, name)
+			encodes = append(encodes, Encoding{Field: name})
 		}
 		wire = append(wire, w)
 	}
@@ -44,7 +44,7 @@ type tester interface {
 func mustBind(t tester, mode Mode, text string) *Plan {
 	t.Helper()
 	wire, schema, encodes := parseBinding(text)
-	p, bad := Bind(mode, wire, schema, encodes)
+	p, bad := Bind(mode, wire, schema, encodes, nil)
 	if bad != nil {
 		t.Fatalf("bind: %v", bad)
 	}

@@ -20,7 +20,7 @@ func (e *encoder) quickRow(r int) bool {
 	if e.w+e.rowMost > len(e.out) {
 		e.grow(e.rowMost)
 	}
-	w := e.w
+	w, last := e.w, noField
 	for i := range e.cols {
 		c := &e.cols[i]
 		if c.nulls && c.array.IsNull(r) {
@@ -32,9 +32,14 @@ func (e *encoder) quickRow(r int) bool {
 		if len(f.prefix.text) > 16 {
 			copy(e.out[w:], f.prefix.text)
 		}
-		w += len(f.prefix.text)
+		if last != i-1 && e.plan.tree != nil {
+			w = e.bridge(w, last, i)
+		} else {
+			w += len(f.prefix.text)
+		}
+		last = i
 		b, n := (*room)(e.out[w:w+slack]), 0
-		switch f.op {
+		switch f.form {
 		case opString:
 			n = c.putPlain(e.out[w:], r, e.rowMost)
 		case opInt64:
@@ -52,14 +57,18 @@ func (e *encoder) quickRow(r int) bool {
 			if e.w = w; !e.value(f, c, i, r) {
 				return false
 			}
-			if n = e.w - w; f.op == opDatetime {
+			if n = e.w - w; f.form == opDatetime {
 				c.noteDay(b, int64(c.u64[r]))
 			}
 		}
 		w += n
 	}
 	e.w = w
-	e.brace()
+	if e.plan.tree != nil {
+		e.unnest(last)
+	} else {
+		e.brace()
+	}
 	return true
 }
 

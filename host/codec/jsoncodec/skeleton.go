@@ -4,7 +4,6 @@ package jsoncodec
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 )
 
@@ -25,44 +24,62 @@ type skeleton struct {
 	absent []int // optional fields without a step
 }
 
-// step is one member: the bytes before its value, and its field or noField.
+// step is one member: the bytes before its value, and its field, noField or noValue.
 type step struct {
 	gap   gap
 	field int
-	// omissible is never set for the first member, whose gap holds the brace in place of a comma.
+	depth int
+	// omissible is never set for the first member of an object, whose gap holds the brace in place of a comma, nor within an array.
 	omissible bool
 }
 
-// gap is the bytes between two values, the first 16 of them as words with masks.
+// gap is the bytes between two values, the first 32 of them as words with masks.
 type gap struct {
-	w0, m0, w1, m1 uint64
-	text           []byte
+	w, m [4]uint64
+	text []byte
 }
 
 func newGap(text []byte) gap {
-	var head, mask [16]byte
+	var head, mask [32]byte
 	for i := range copy(head[:], text) {
 		mask[i] = 0xff
 	}
-	return gap{load(head[:], 0), load(mask[:], 0), load(head[:], 8), load(mask[:], 8), bytes.Clone(text)}
+	g := gap{text: bytes.Clone(text)}
+	for i := range g.w {
+		g.w[i], g.m[i] = load(head[:], 8*i), load(mask[:], 8*i)
+	}
+	return g
 }
 
-// member is where the general way found a value.
-type member struct{ field, begin, end int }
+// member is where the general way found a value. after is the end of the member before it in its object, or noSibling.
+type member struct{ field, begin, end, after, depth int }
 
-func (d *decoder) trace(field, begin, end int) {
+const noSibling = 0
+
+func (d *decoder) trace(m member) {
 	if d.tracing && len(d.traced) <= maxSteps {
-		d.traced = append(d.traced, member{field, begin, end})
+		d.traced = append(d.traced, m)
+	}
+}
+
+// traceFlat notes a member of a payload that is read without a tree.
+func (d *decoder) traceFlat(field, begin, end int) {
+	if d.tracing {
+		m := member{field, begin, end, noSibling, 1}
+		if n := len(d.traced); n > 0 {
+			m.after = d.traced[n-1].end
+		}
+		d.trace(m)
 	}
 }
 
 // newSkeleton takes the skeleton of the payload that the general way has just accepted; nil if it has none.
 func (d *decoder) newSkeleton(at int) *skeleton {
-	if len(d.traced) == 0 || len(d.traced) > maxSteps {
+	if len(d.traced) == 0 || len(d.traced) > maxSteps || d.repeated == d.attempt {
 		return nil
 	}
 	s, met := &skeleton{}, make([]bool, len(d.cols))
-	for i, m := range d.traced {
+	for _, m := range d.traced {
 		known := m.field != noField
 		if m.begin-at > maxGap || known && met[m.field] {
 			return nil
@@ -70,7 +87,12 @@ func (d *decoder) newSkeleton(at int) *skeleton {
 		if known {
 			met[m.field] = true
 		}
-		s.steps = append(s.steps, step{newGap(d.buf[at:m.begin]), m.field, i > 0 && (!known || d.plan.fields[m.field].optional)})
+		omissible := m.after != noSibling && (!known || d.plan.fields[m.field].optional)
+		if omissible && m.after > at { // the braces that close the member before stay when this one is left out
+			s.steps = append(s.steps, step{gap: newGap(d.buf[at:m.after]), field: noValue})
+			at = m.after
+		}
+		s.steps = append(s.steps, step{newGap(d.buf[at:m.begin]), m.field, m.depth, omissible})
 		at = m.end
 	}
 	if d.end-at > maxGap {
@@ -88,10 +110,13 @@ func (d *decoder) newSkeleton(at int) *skeleton {
 // learn puts a skeleton before the others: of a few payloads that with the most members, because it also fits those that leave some out.
 func (d *decoder) learn(samples []cursor) bool {
 	var s *skeleton
+	most := 0
 	d.tracing = true
 	for _, c := range samples {
-		if d.traced = d.traced[:0]; d.general(c) && (s == nil || len(d.traced) > len(s.steps)) {
-			s = cmp.Or(d.newSkeleton(int(c.At)), s)
+		if d.traced = d.traced[:0]; d.general(c) && len(d.traced) > most {
+			if longer := d.newSkeleton(int(c.At)); longer != nil {
+				s, most = longer, len(d.traced)
+			}
 		}
 	}
 	d.tracing = false

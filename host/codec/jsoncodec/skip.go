@@ -31,28 +31,36 @@ func (d *decoder) colon(i int) int {
 
 // name reads a field name that was not the expected one. f is -1 for a field to be skipped; next is -1 if it failed.
 func (d *decoder) name(i, last int) (f, next int) {
-	if d.buf[i] != '"' {
-		d.failFound(codec.Syntax, i, noField, "expected a field name in quotes")
+	raw, next := d.key(i)
+	if next < 0 {
 		return 0, -1
-	}
-	quote, escaped := d.text(i + 1)
-	if quote < 0 {
-		return 0, -1
-	}
-	raw := d.buf[i+1 : quote]
-	if escaped {
-		raw = d.unescaped(raw)
 	}
 	f, known := d.plan.byName[string(raw)]
 	switch {
 	case known:
 		d.next[last] = f
-		return f, quote + 1
+		return f, next
 	case d.plan.strict:
 		return 0, d.failUnknown(i, raw)
 	default:
-		return noField, quote + 1
+		return noField, next
 	}
+}
+
+// key reads a field name, which is valid until the next one; next is -1 if it failed.
+func (d *decoder) key(i int) (name []byte, next int) {
+	if d.buf[i] != '"' {
+		d.failFound(codec.Syntax, i, noField, "expected a field name in quotes")
+		return nil, -1
+	}
+	quote, escaped := d.text(i + 1)
+	if quote < 0 {
+		return nil, -1
+	}
+	if name = d.buf[i+1 : quote]; escaped {
+		name = d.unescaped(name)
+	}
+	return name, quote + 1
 }
 
 // unescaped is a name without its escapes, in scratch memory that stays small; a name too long to be one of ours stays as it is.
@@ -84,15 +92,14 @@ func (n *nest) push(object bool) {
 
 func (n *nest) object() bool { d := n.depth - 1; return n.bits[d>>6]>>(d&63)&1 == 1 }
 
-// skipValue checks a value that is dropped and returns what is behind it; -1 if it failed. It does not recurse.
-func (d *decoder) skipValue(i int) int {
+// skipValue checks a value that lies within depth objects and arrays and returns what is behind it; -1 if it failed. It does not recurse.
+func (d *decoder) skipValue(i, depth int) int {
 	var open nest
 	for {
 		c := d.buf[i]
 		if c == '{' || c == '[' {
-			if open.depth+1 >= maxDepth { // the payload's own object is one
-				d.fail(codec.Depth, i, "nested deeper than 128")
-				return -1
+			if open.depth+depth >= maxDepth {
+				return d.failDepth(i)
 			}
 			open.push(c == '{')
 			if i = d.skipSpace(i + 1); i >= d.end {

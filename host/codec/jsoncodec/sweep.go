@@ -51,7 +51,9 @@ func (d *decoder) sweep(s *skeleton, open []cursor) []cursor {
 		simd.Prefetch(next[i*part:][:part])
 		st := &s.steps[i]
 		n := st.gap.pass(d.buf, live, 1)
-		d.values(st.field, live[:n])
+		if st.field != noValue {
+			d.values(st.field, st.depth, live[:n])
+		}
 		if !st.omissible {
 			live = live[:n]
 		} else if st.field != noField {
@@ -89,7 +91,7 @@ func (g *gap) pass(buf []byte, live []cursor, more uint32) int {
 
 func (g *gap) passLeading(buf []byte, live []cursor, need uint32) int {
 	u, size := uncheck(buf), uint32(len(g.text))
-	if size > 16 {
+	if size > 32 {
 		for k := range live {
 			c := &live[k]
 			if c.At+need > c.End || string(buf[c.At:c.At+size]) != string(g.text) {
@@ -99,9 +101,20 @@ func (g *gap) passLeading(buf []byte, live []cursor, need uint32) int {
 		}
 		return len(live)
 	}
+	if size > 16 {
+		for k := range live {
+			c := &live[k]
+			i := int(c.At)
+			if c.At+need > c.End || (u.word(i)^g.w[0])|(u.word(i+8)^g.w[1])|(u.word(i+16)^g.w[2])&g.m[2]|(u.word(i+24)^g.w[3])&g.m[3] != 0 {
+				return k
+			}
+			c.At += size
+		}
+		return len(live)
+	}
 	for k := range live {
 		c := &live[k]
-		if c.At+need > c.End || (u.word(int(c.At))^g.w0)&g.m0|(u.word(int(c.At)+8)^g.w1)&g.m1 != 0 {
+		if c.At+need > c.End || (u.word(int(c.At))^g.w[0])&g.m[0]|(u.word(int(c.At)+8)^g.w[1])&g.m[1] != 0 {
 			return k
 		}
 		c.At += size
@@ -117,7 +130,7 @@ func (d *decoder) nulls(index int, live []cursor) {
 
 // values reads one value at each cursor. One that is not usual goes to the function of the general way. If that refuses it, the cursor
 // lands at the end of its payload, where no gap fits.
-func (d *decoder) values(index int, live []cursor) {
+func (d *decoder) values(index, depth int, live []cursor) {
 	if index != noField && d.cols[index].valid != nil {
 		for _, c := range live {
 			d.cols[index].setValid(int(c.Row))
@@ -133,7 +146,7 @@ func (d *decoder) values(index int, live []cursor) {
 		d.end, d.row = int(c.End), int(c.Row)
 		var next int
 		if index == noField {
-			next = d.skipValue(int(c.At))
+			next = d.skipValue(int(c.At), depth)
 		} else {
 			next = d.value(&d.plan.fields[index], &d.cols[index], index, int(c.At))
 		}

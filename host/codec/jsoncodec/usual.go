@@ -13,7 +13,9 @@ import (
 // over the end of a payload; no gap fits such a cursor afterwards.
 func (d *decoder) usual(index int, live []cursor) int {
 	f, c, u := &d.plan.fields[index], &d.cols[index], uncheck(d.buf)
-	switch f.op {
+	switch f.form {
+	case opEpoch:
+		return usualEpochs(d.buf, live, c.u64, f)
 	case opString:
 		return simd.ReadQuoted(d.buf, live, c.spans)
 	case opInt64:

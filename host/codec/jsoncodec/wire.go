@@ -2,7 +2,11 @@
 
 package jsoncodec
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/codec/jsonpath"
+)
 
 // Mode says what happens to a payload field that the wire schema does not name.
 type Mode uint8
@@ -22,11 +26,12 @@ const (
 	Number
 	Boolean
 	String
+	JSON
 	Bytes
 	Array
 )
 
-var wireWords = [...]string{Integer: "INTEGER", Number: "NUMBER", Boolean: "BOOLEAN", String: "STRING", Bytes: "BYTES", Array: "ARRAY"}
+var wireWords = [...]string{Integer: "INTEGER", Number: "NUMBER", Boolean: "BOOLEAN", String: "STRING", JSON: "JSON", Bytes: "BYTES", Array: "ARRAY"}
 
 // String is the canonical upper-case word.
 func (w WireType) String() string {
@@ -50,9 +55,17 @@ func ParseWireType(word string) (WireType, bool) {
 // WireTypeWords lists the words for a diagnostic (Q8).
 func WireTypeWords() []string { return append([]string(nil), wireWords[Integer:]...) }
 
-// WireField is one field of a wire schema. Name has the spelling that payloads use, compared exactly (Q51).
+// WireField is one field of a wire schema. Without a Path, Name has the spelling that payloads use, compared exactly (Q51).
 type WireField struct {
 	Name     string
 	Type     WireType
 	Optional bool
+	Path     *jsonpath.Path
+}
+
+func (w WireField) path() jsonpath.Path {
+	if w.Path != nil {
+		return *w.Path
+	}
+	return jsonpath.Path{Steps: []jsonpath.Step{{Key: w.Name}}}
 }

@@ -83,14 +83,13 @@ func (k *keyWords) at(b []byte, i int) bool {
 	return k.rest == "" || (i+k.n <= len(b) && string(b[i+16:i+k.n]) == k.rest)
 }
 
-// prefixWords is `,"name":`, ready to be written in two steps.
+// prefixWords is what leads to a value from the field before, `,"name":` in one object, ready to be written in two steps.
 type prefixWords struct {
 	w0, w1 uint64
 	text   []byte
 }
 
-func newPrefixWords(name string) prefixWords {
-	text := append(appendQuoted([]byte{','}, name), ':')
+func newPrefixWords(text []byte) prefixWords {
 	var short [16]byte
 	copy(short[:], text)
 	return prefixWords{w0: load(short[:], 0), w1: load(short[:], 8), text: text}

@@ -16,21 +16,36 @@ type CodecBody interface {
 	references() []Reference
 }
 
-// WireCodec is `FROM WIRE format SCHEMA wire TO SCHEMA schema [ENCODE ..]`.
+// WireCodec is `FROM WIRE format SCHEMA wire TO SCHEMA schema [EACH path] [ENCODE ..]`.
 type WireCodec struct {
 	Node
 	// WireKind tells the wire format, for example KindWireJSON.
 	WireKind ident.Kind
 	Wire     Ident
 	Schema   Ident
-	Encode   []FieldEncoding
+	// Each is the path of the list whose elements are the rows; nil if a payload is one row.
+	Each   *Text
+	Encode []FieldEncoding
 }
 
-// FieldEncoding is `field AS RFC3339`, the only encoding of the language.
+// FieldEncoding is `field AS RFC3339` or `field AS EPOCH unit`.
 type FieldEncoding struct {
 	Node
 	Field Ident
+	// Epoch is empty for RFC3339.
+	Epoch EpochUnit
 }
+
+// EpochUnit is the keyword for what a number counts from 1970-01-01 UTC.
+type EpochUnit string
+
+// The units of EPOCH.
+const (
+	EpochSeconds      EpochUnit = "SECONDS"
+	EpochMilliseconds EpochUnit = "MILLISECONDS"
+	EpochMicroseconds EpochUnit = "MICROSECONDS"
+	EpochNanoseconds  EpochUnit = "NANOSECONDS"
+)
 
 func (*WireCodec) codecBody() {}
 

@@ -33,6 +33,8 @@ const (
 	WireNumber  WireType = "NUMBER"
 	WireBoolean WireType = "BOOLEAN"
 	WireString  WireType = "STRING"
+	// WireJSON is any value, held as its text.
+	WireJSON WireType = "JSON"
 )
 
 // CreateWire is `CREATE WIRE format SCHEMA name MODE mode (fields)` for every wire format; Kind tells the format.
@@ -50,6 +52,8 @@ type WireField struct {
 	NameSpan fault.Span
 	Type     WireType
 	TypeSpan fault.Span
+	// Path is where the value stands; nil if Name is its key.
+	Path     *Text
 	Optional bool
 }
 

@@ -12,6 +12,11 @@ var codecForms = []choice[func(*parser, int) ast.CodecBody]{
 	{"WIRE JSON SCHEMA", wireCodec(ident.KindWireJSON)},
 }
 
+var timeEncodings = []choice[ast.EpochUnit]{
+	{"RFC3339", ""}, {"EPOCH SECONDS", ast.EpochSeconds}, {"EPOCH MILLISECONDS", ast.EpochMilliseconds},
+	{"EPOCH MICROSECONDS", ast.EpochMicroseconds}, {"EPOCH NANOSECONDS", ast.EpochNanoseconds},
+}
+
 func parseCreateCodec(p *parser, _ ast.Ident) created {
 	start := p.tok.Span.Offset
 	p.expect("FROM")
@@ -23,6 +28,8 @@ func wireCodec(kind ident.Kind) func(*parser, int) ast.CodecBody {
 		c := &ast.WireCodec{WireKind: kind, Wire: p.named(kind)}
 		p.expect("TO SCHEMA")
 		c.Schema = p.named(ident.KindSchema)
+		p.note("EACH", "EACH stands once, before ENCODE")
+		c.Each = p.textAfter("EACH")
 		if p.accept("ENCODE") {
 			p.list(func() { c.Encode = append(c.Encode, p.fieldEncoding()) })
 		}
@@ -34,7 +41,8 @@ func wireCodec(kind ident.Kind) func(*parser, int) ast.CodecBody {
 func (p *parser) fieldEncoding() ast.FieldEncoding {
 	start := p.tok.Span.Offset
 	e := ast.FieldEncoding{Field: p.field()}
-	p.expect("AS RFC3339")
+	p.expect("AS")
+	e.Epoch = choose(p, timeEncodings)
 	e.Node = p.from(start)
 	return e
 }

@@ -12,6 +12,8 @@ func parseFileSource(p *parser, start int) ast.Source {
 	p.note("FOLLOW", "FOLLOW stands directly after PATH '..'")
 	p.expect("PATH")
 	s.Path = p.text()
+	p.note("WHOLE", "WHOLE stands directly after PATH '..', before FOLLOW")
+	s.Whole = p.accept("WHOLE")
 	s.Follow = p.accept("FOLLOW")
 	p.note("NO_ACK", "a file is read with MODE ACK PARALLEL MAX n")
 	p.note("SEQUENTIAL", "a file is read with MODE ACK PARALLEL MAX n")

@@ -50,6 +50,9 @@ func (p *printer) createWire(s *ast.CreateWire) {
 	items := make([]string, len(s.Fields))
 	for i, f := range s.Fields {
 		items[i] = spelling(f.Name) + " " + string(f.Type)
+		if f.Path != nil {
+			items[i] += " PATH " + text(f.Path.Value)
+		}
 		if f.Optional {
 			items[i] += " OPTIONAL"
 		}
@@ -63,10 +66,16 @@ func (p *printer) createCodec(s *ast.CreateCodec) {
 	switch body := s.Body.(type) {
 	case *ast.WireCodec:
 		p.line(2, "FROM "+body.WireKind.String()+" "+name(body.Wire)+" TO SCHEMA "+name(body.Schema))
+		if body.Each != nil {
+			p.line(2, "EACH "+text(body.Each.Value))
+		}
 		if len(body.Encode) > 0 {
 			items := make([]string, len(body.Encode))
 			for i, e := range body.Encode {
 				items[i] = field(e.Field.Name) + " AS RFC3339"
+				if e.Epoch != "" {
+					items[i] = field(e.Field.Name) + " AS EPOCH " + string(e.Epoch)
+				}
 			}
 			p.list(2, "ENCODE", items)
 		}

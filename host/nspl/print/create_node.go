@@ -35,11 +35,14 @@ func timestamp(t ast.Timestamp) string {
 func (p *printer) source(s ast.Source) {
 	switch source := s.(type) {
 	case *ast.FileSource:
-		follow := ""
-		if source.Follow {
-			follow = " FOLLOW"
+		manner := ""
+		if source.Whole {
+			manner = " WHOLE"
 		}
-		p.line(2, "FROM FILE "+name(source.Client)+" PATH "+text(source.Path.Value)+follow)
+		if source.Follow {
+			manner += " FOLLOW"
+		}
+		p.line(2, "FROM FILE "+name(source.Client)+" PATH "+text(source.Path.Value)+manner)
 		p.line(4, "MODE ACK PARALLEL MAX "+strconv.FormatUint(source.MaxParallel.Value, 10)+" ACK TIMEOUT "+
 			source.Ack.Timeout.Text+" "+retry(source.Ack.Retry))
 		p.line(4, "ON QUIESCE "+source.Quiesce.String())
