@@ -84,7 +84,7 @@ func plan(b *testing.B, mode codec.Mode) *codec.Plan {
 	p, bad := codec.Bind(mode, []codec.WireField{
 		{Name: "station", Type: codec.String}, {Name: "region", Type: codec.String}, {Name: "water_level", Type: codec.Number},
 		{Name: "temperature", Type: codec.Number}, {Name: "sequence", Type: codec.Integer}, {Name: "valid", Type: codec.Boolean},
-	}, schema, nil)
+	}, schema, nil, nil)
 	if bad != nil {
 		b.Fatal(bad)
 	}

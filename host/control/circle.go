@@ -49,7 +49,7 @@ func (c *Control) circleOfRun(domain ident.Domain, definitions []ast.Definition,
 
 // flows are those of the given definitions and of all other domains, running or not.
 func (c *Control) flows(domain ident.Domain, definitions []ast.Definition) *circles.Flows {
-	flows, state := circles.New(), c.State()
+	flows, state := circles.New(c.cfg.FileRoot), c.State()
 	flows.Add(domain, definitions)
 	for _, name := range state.DomainNames() {
 		if name != domain {

@@ -29,6 +29,8 @@ type Config struct {
 	Installer Installer
 	Inspector Inspector
 	Hasher    PasswordHasher
+	// FileRoot is what relative roots of clients count from; the default is the working directory.
+	FileRoot string
 	// Nodes executes the statements about nodes. A verb that is missing is refused, as on a node without a link.
 	Nodes map[ast.NodeVerb]NodeStatement
 	// Halts tells executions that failed; their domains are stopped. Nil tells none.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -22,13 +23,13 @@ type option struct {
 // clientOptions lists the CONFIG keys of the client types (nspl 13.2).
 var clientOptions = map[ast.ClientType][]option{
 	ast.ClientFile: {
-		{key: "root", required: true, problem: absolutePath},
+		{key: "root", required: true, problem: rootFolder},
 		{key: "max_line_bytes", problem: lineBytes},
 	},
 }
 
-// maxLineBytes bounds max_line_bytes: what one payload column can hold with room to spare.
-const maxLineBytes = 1 << 30
+// maxLineBytes is the greatest max_line_bytes: the longest payload that a connector can send, with room in its frame for what goes with it.
+const maxLineBytes = types.MaxPayload - 1<<20
 
 // client checks a client (nspl 13.2).
 func (b *builder) client(r *report, e *entry) {
@@ -44,7 +45,9 @@ func (b *builder) client(r *report, e *entry) {
 			r.check(fault.ModelDuplicate, entry.Key.Span, "CONFIG has the key '"+entry.Key.Value+"' twice")
 		}
 		plan.Config[entry.Key.Value] = literalText(entry.Value)
-		checkOption(r, def.Type, known, entry)
+		if e.origin != stored { // 10f396b stored a max_line_bytes of up to 1 GiB
+			checkOption(r, def.Type, known, entry)
+		}
 	}
 	for _, o := range known {
 		if o.required && def.Config.Find(o.key) == nil {
@@ -82,20 +85,16 @@ func checkOption(r *report, kind ast.ClientType, known []option, entry ast.MapEn
 	r.at(fault.StageCheck, fault.ModelOption, entry.Key.Span, "CONFIG of a "+string(kind)+" client has no key '"+entry.Key.Value+"'", hint)
 }
 
-// absolutePath checks the root of a FILE client. Whether it lies below the node's --file-root is for the node to say.
-func absolutePath(v *ast.Literal) string {
-	switch {
-	case v.Kind != ast.LiteralString:
-		return "must be a string with an absolute path"
-	case !strings.HasPrefix(v.Text, "/"):
-		return "must be an absolute path; it begins with /"
-	default:
-		return pathProblem(v.Text)
+// rootFolder checks the root of a FILE client. Whether it lies below the node's --file-root is for the node to say.
+func rootFolder(v *ast.Literal) string {
+	if v.Kind != ast.LiteralString || v.Text == "" {
+		return "must be a string with a folder: absolute, or from the file root, which is '.'"
 	}
+	return pathProblem(v.Text)
 }
 
 func lineBytes(v *ast.Literal) string {
-	if v.Kind != ast.LiteralInt || v.Int == 0 || v.Int > maxLineBytes {
+	if n, err := strconv.ParseUint(literalText(v), 10, 64); err != nil || n == 0 || n > maxLineBytes {
 		return "must be a whole number of bytes, 1.." + strconv.Itoa(maxLineBytes)
 	}
 	return ""

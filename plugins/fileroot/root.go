@@ -37,12 +37,21 @@ type Root struct {
 	private private
 }
 
-// Open opens root, an absolute folder at or below fileRoot. fileRoot and privateFolders are FileRoot and Private of sdk.Environment. The caller
+// Folder is the path of a client's root: one that is not absolute counts from the node's file root.
+func Folder(root, fileRoot string) string {
+	if filepath.IsAbs(root) {
+		return root
+	}
+	return filepath.Join(fileRoot, root)
+}
+
+// Open opens root, a folder at or below fileRoot, as Folder reads it. fileRoot and privateFolders are FileRoot and Private of sdk.Environment. The caller
 // closes the result.
 func Open(root, fileRoot string, privateFolders []string) (*Root, error) {
-	if !filepath.IsAbs(root) {
-		return nil, fmt.Errorf("root %q is not an absolute path", root)
+	if root == "" {
+		return nil, errors.New("root is empty; '.' is the file root of the node")
 	}
+	root = Folder(root, fileRoot)
 	if fileRoot == "" {
 		return nil, errors.New("this node has no file root; files are not allowed")
 	}

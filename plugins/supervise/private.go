@@ -15,11 +15,11 @@ func (h *Host) CheckPath(path string) error { return fileroot.Check(path, h.o.Fi
 // forbidden says why a source or sink is not offered to its connector: its file lies in a folder of the node. It is empty otherwise. Connectors
 // keep to that themselves, but not those that were built before they were told of such folders.
 func (p *process) forbidden(client, options map[string]string) string {
-	if !filepath.IsAbs(client["root"]) {
+	if client["root"] == "" {
 		return ""
 	}
 	// A connector may take `link/..` as the system does, or clean it away first.
-	written := client["root"] + "/" + options["path"]
+	written := fileroot.Folder(client["root"], p.configure.GetFileRoot()) + "/" + options["path"]
 	for _, path := range []string{written, filepath.Clean(written)} {
 		if err := fileroot.Check(path, p.configure.GetFileRoot(), p.configure.GetPrivateFolders()); errors.Is(err, fileroot.ErrPrivate) {
 			return path + ": " + err.Error()

@@ -156,7 +156,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		Log: n.raft, Checker: installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot, State: n.raft.State}, Installer: n.engine, Halts: n.engine.Halts(),
 		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements,
 		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
-		Cluster: identity.Cluster.String(), Users: first,
+		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,
 		Node:   registry.Node{ID: identity.Node, Incarnation: n.dir.Incarnation(), Logical: identity.Node.String() + ".node", Session: o.Session},
 		Logger: o.Log,
 	})

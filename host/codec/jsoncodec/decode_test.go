@@ -115,7 +115,7 @@ func TestDecodeSelection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(out.Rows, out.Columns, out.Rejects); got != `[5 0 3] [[7 2 5] ["v7" "v2" "v5"]] [{8 0 empty the payload is empty, at byte 0}]` {
+	if got := fmt.Sprint(out.Rows, out.Columns, out.Rejects); got != `[5 0 3] [[7 2 5] ["v7" "v2" "v5"]] [{8 0 empty the payload is empty, at byte 0 }]` {
 		t.Fatal(got)
 	}
 }

@@ -121,15 +121,16 @@ func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
 		}
 	}
 	offset := b.at - begin
+	switch {
+	case d.end-begin == 1 && d.buf[begin]|0x20 == '{': // or '['
+		text += " (a file that is one document is read with PATH '..' WHOLE)"
+	case offset == 0 && b.found && d.buf[begin] == '[':
+		text += " (a list of rows is read with EACH '$' in the codec)"
+	}
 	text += ", at byte " + strconv.Itoa(offset)
 	r := codec.Reject{Row: row, Offset: offset, Reason: b.reason, Text: within + text}
-	switch {
-	case b.reason == codec.UnknownField:
+	if b.reason == codec.UnknownField {
 		r.Text, r.Private = within+"a field "+text, within+"field "+strconv.Quote(b.name)+" "+text
-	case d.end-begin == 1 && d.buf[begin]|0x20 == '{': // or '['
-		r.Text += "; a file that is one document is read with PATH '..' WHOLE"
-	case offset == 0 && b.found && d.buf[begin] == '[':
-		r.Text += "; a list of rows is read with EACH '$' in the codec"
 	}
 	return r
 }

@@ -6,7 +6,12 @@ import "github.com/nervix-go/nervix/host/codec"
 
 // nested is payload for a plan with a tree.
 func (d *decoder) nested(i int) bool {
-	if i = d.walk(d.plan.tree.root, i); i < 0 {
+	column := d.buf
+	if d.plan.tree.root.field >= 0 { // no brace parts a bare number from the digits of the next payload
+		d.buf = column[:d.end]
+	}
+	i = d.walk(d.plan.tree.root, i)
+	if d.buf = column; i < 0 {
 		return false
 	}
 	if rest := d.skipSpace(i); rest < d.end {

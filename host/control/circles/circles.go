@@ -16,18 +16,20 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
 // Flows says where rows go from each node and relay of some domains. It is for one question at one moment, on one goroutine.
 type Flows struct {
-	next    map[ident.Ref][]ident.Ref
-	sinks   map[ident.Ref]string // the file of each emitter
-	sources []*source
+	next     map[ident.Ref][]ident.Ref
+	sinks    map[ident.Ref]string // the file of each emitter
+	sources  []*source
+	fileRoot string
 }
 
-// New makes flows without domains.
-func New() *Flows {
-	return &Flows{next: make(map[ident.Ref][]ident.Ref), sinks: make(map[ident.Ref]string)}
+// New makes flows without domains. Relative roots count from fileRoot.
+func New(fileRoot string) *Flows {
+	return &Flows{fileRoot: fileRoot, next: make(map[ident.Ref][]ident.Ref), sinks: make(map[ident.Ref]string)}
 }
 
 // Add takes up all definitions of a domain. No file is looked at yet.
@@ -35,7 +37,7 @@ func (f *Flows) Add(domain ident.Domain, definitions []ast.Definition) {
 	roots := make(map[ident.Name]string)
 	for _, def := range definitions {
 		if c, ok := def.(*ast.CreateClient); ok && c.Config.Find("root") != nil {
-			roots[c.DefName()] = c.Config.Find("root").Text
+			roots[c.DefName()] = fileroot.Folder(c.Config.Find("root").Text, f.fileRoot)
 		}
 	}
 	for _, def := range definitions {

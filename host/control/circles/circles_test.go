@@ -69,7 +69,7 @@ func TestCircles(t *testing.T) {
 			if out, err := setup.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			flows := New()
+			flows := New("")
 			for i, pair := range strings.Fields(c.copies) {
 				from, to, _ := strings.Cut(pair, ">")
 				flows.Add(ident.Domain(fmt.Sprint("d", i)), copier(t, root, from, to))

@@ -5,6 +5,7 @@ package ingestor
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -22,7 +23,7 @@ import (
 )
 
 // groupRows bounds the messages of one group (nspl 10.5).
-const groupRows = 1024
+const groupRows = codec.GroupRows
 
 // group is the working memory of the present ingest group.
 type group struct {
@@ -49,6 +50,7 @@ type group struct {
 func (g *group) init(i *Ingestor) {
 	g.i = i
 	g.decoder = i.plan.Codec.NewDecoder()
+	g.good = []int32{} // to a decoder nil is all rows
 	g.rejected = make(map[string]uint64)
 }
 
@@ -59,7 +61,6 @@ func (i *Ingestor) reject(class string, rows int) { i.group.rejected[class] += u
 func (g *group) run(l *lanes.Lane, in arrow.RecordBatch, from, to int) {
 	g.batch, g.first, g.again = in, from, 0
 	g.arrive(from, to)
-	filtered := 0
 	snapshot, window, paced, err := g.i.config.Clock.Window()
 	if err != nil {
 		why := g.i.clockFailure(err)
@@ -74,8 +75,7 @@ func (g *group) run(l *lanes.Lane, in arrow.RecordBatch, from, to int) {
 		g.i.stats.setTransient("")
 	}
 	g.now, g.window, g.paced = snapshot.Now, window, paced
-	payloads := in.Column(connector.SourcePayload).(*array.Binary)
-	decoded, err := g.decoder.Decode(g.i.config.Alloc, payloads, g.good)
+	filtered, err := g.decode(l)
 	if err != nil {
 		for _, t := range g.tokens {
 			g.i.window.Fail(t, err, false, l.Now())
@@ -83,16 +83,50 @@ func (g *group) run(l *lanes.Lane, in arrow.RecordBatch, from, to int) {
 		g.i.stats.setTransient(err.Error())
 		return
 	}
-	g.undecodable(l, decoded.Rejects)
-	if rows := decoded.Len(); rows > 0 {
-		filtered = g.messages(l, decoded)
-	} else {
-		decoded.Release()
-	}
 	g.i.window.Seal(g.tokens...)
 	g.i.stats.count(to-from, g.again, filtered, g.rejected)
 	clear(g.rejected)
 	g.batch = nil
+}
+
+// decode works the payloads, in several rounds if they unfold into more than a group. It returns how many rows the filter left out.
+func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
+	payloads := g.batch.Column(connector.SourcePayload).(*array.Binary)
+	rows := g.good
+	for from, end := g.first, g.first+len(g.tokens); from < end; {
+		decoded, err := g.decoder.Decode(g.i.config.Alloc, payloads, rows)
+		if err != nil {
+			return filtered, err
+		}
+		to := end
+		if rows = rows[len(rows)-decoded.Left:]; len(rows) > 0 {
+			to = int(rows[0])
+		}
+		g.undecodable(l, decoded.Rejects, from, to)
+		filtered += g.inGroups(l, decoded)
+		from = to
+	}
+	return filtered, nil
+}
+
+// inGroups is messages for any number of rows. Those of a long list are copied out, so that no batch keeps the memory of all.
+func (g *group) inGroups(l *lanes.Lane, d codec.Decoded) (filtered int) {
+	if d.Len() > 0 && d.Len() <= groupRows {
+		return g.messages(l, d)
+	}
+	defer d.Release()
+	for from := 0; from < d.Len(); from += groupRows {
+		part := codec.Decoded{Rows: d.Rows[from:min(from+groupRows, d.Len())]}
+		picks := make([]int32, part.Len())
+		for n := range picks {
+			picks[n] = int32(from + n)
+		}
+		for _, column := range d.Columns {
+			part.Columns = append(part.Columns, batch.TakeColumn(column, picks, g.i.config.Alloc))
+		}
+		filtered += g.messages(l, part)
+	}
+	return filtered
 }
 
 // unreadable tells that the clock cannot be read: DESCRIBE as long as it lasts, the log once. The end of a generation is no failure.
@@ -123,36 +157,38 @@ func (g *group) arrive(from, to int) {
 	}
 }
 
-// undecodable reports payloads that are no messages to the policy of every route (nspl 9.4, Q50).
-func (g *group) undecodable(l *lanes.Lane, rejects []codec.Reject) {
+// undecodable reports what gave no message, of the rows from..to of the source batch, to the policy of every route (nspl 9.4, Q50).
+func (g *group) undecodable(l *lanes.Lane, rejects []codec.Reject, from, to int) {
 	if len(rejects) == 0 && len(g.good) == len(g.tokens) {
 		return
 	}
 	var failures []runtime.Failure
 	faulty := g.batch.Column(connector.SourceError).(*array.String)
-	next := 0
-	for n := range g.tokens {
-		row := g.first + n
-		switch {
-		case faulty.IsValid(row):
-			failures = append(failures, g.failure(row, strings.Clone(faulty.Value(row)), "source")) // outlives the batch
-		case next < len(rejects) && int(rejects[next].Row) == row:
-			failures = append(failures, g.failure(row, rejects[next].Text, rejects[next].Reason.String()))
-			next++
+	for row := from; row < to; row++ {
+		if faulty.IsValid(row) {
+			failures = append(failures, g.failure(row, strings.Clone(faulty.Value(row)), "", "source")) // outlives the batch
+		}
+		for ; len(rejects) > 0 && int(rejects[0].Row) == row; rejects = rejects[1:] {
+			failures = append(failures, g.failure(row, rejects[0].Text, rejects[0].Private, rejects[0].Reason.String()))
 		}
 	}
 	src := runtime.Source{Metadata: g.metadata(), Now: g.now}
-	g.report(l, failures, src, nil, nil)
+	for part := range slices.Chunk(failures, groupRows) {
+		g.report(l, part, src, nil, nil)
+	}
 }
 
 // failure describes an undecodable row; place is where the source says it stands.
-func (g *group) failure(row int, text, class string) runtime.Failure {
-	text = g.place(row) + text
+func (g *group) failure(row int, text, private, class string) runtime.Failure {
+	where := g.place(row)
 	if name := g.partition(row); name != "" {
-		text = name + ", " + text
+		where = name + ", " + where
+	}
+	if private != "" {
+		private = where + private
 	}
 	return runtime.Failure{
-		Row: uint32(row), Code: runtime.CodeValidation, Operation: runtime.OpDecode, Index: construct.NoIndex, Reason: text, Class: class,
+		Row: uint32(row), Code: runtime.CodeValidation, Operation: runtime.OpDecode, Index: construct.NoIndex, Reason: where + text, Private: private, Class: class,
 	}
 }
 
@@ -283,7 +319,10 @@ func (g *group) pickMetadata(rows []int32) []arrow.Array {
 		return nil
 	}
 	out := make([]arrow.Array, len(columns))
-	contiguous := len(rows) > 0 && int(rows[len(rows)-1]-rows[0])+1 == len(rows)
+	contiguous := len(rows) > 0
+	for n := 1; n < len(rows) && contiguous; n++ { // the ends do not tell: a payload may give no row, and the next one two
+		contiguous = rows[n] == rows[n-1]+1
+	}
 	for c, column := range columns {
 		if contiguous {
 			out[c] = array.NewSlice(column, int64(rows[0]), int64(rows[len(rows)-1])+1)

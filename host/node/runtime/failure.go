@@ -3,6 +3,7 @@
 package runtime
 
 import (
+	"cmp"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -37,13 +38,15 @@ type Failure struct {
 	Index  int
 	Fields []string
 	Reason string
+	// Private stands for Reason in error records, if it is not empty. It may quote a key of the payload, so it goes into no log.
+	Private string
 	// Class groups failures for counters: the kind of an evaluation failure, the reason of a codec.
 	Class string
 }
 
 // Message is error.message: node, operation and reason, which begins with the kind of an evaluation failure (nspl 9.5).
 func (f Failure) Message(node ident.Ref) string {
-	return node.Kind.String() + " " + string(node.Name) + ": " + f.Operation + ": " + f.Reason
+	return node.Kind.String() + " " + string(node.Name) + ": " + f.Operation + ": " + cmp.Or(f.Private, f.Reason)
 }
 
 // Err is the failure as the reason of a negative acknowledgement.

@@ -140,17 +140,26 @@ func createWire(t *rapid.T) ast.Statement {
 	for range rapid.IntRange(1, 12).Draw(t, "fields") {
 		s.Fields = append(s.Fields, ast.WireField{
 			Name:     rapid.StringMatching(`[A-Za-z0-9_~.-]{1,12}`).Draw(t, "name"),
-			Type:     rapid.SampledFrom([]ast.WireType{ast.WireInteger, ast.WireNumber, ast.WireBoolean, ast.WireString}).Draw(t, "type"),
+			Type:     rapid.SampledFrom([]ast.WireType{ast.WireInteger, ast.WireNumber, ast.WireBoolean, ast.WireString, ast.WireJSON}).Draw(t, "type"),
+			Path:     maybePath(t),
 			Optional: rapid.Bool().Draw(t, "optional"),
 		})
 	}
 	return s
 }
 
+func maybePath(t *rapid.T) *ast.Text {
+	if rapid.Bool().Draw(t, "no path") {
+		return nil
+	}
+	return &ast.Text{Value: strs().Draw(t, "path")}
+}
+
 func createCodec(t *rapid.T) ast.Statement {
-	body := &ast.WireCodec{WireKind: ident.KindWireJSON, Wire: name(t), Schema: name(t)}
+	units := []ast.EpochUnit{"", ast.EpochSeconds, ast.EpochMilliseconds, ast.EpochMicroseconds, ast.EpochNanoseconds}
+	body := &ast.WireCodec{WireKind: ident.KindWireJSON, Wire: name(t), Each: maybePath(t), Schema: name(t)}
 	for range rapid.IntRange(0, 8).Draw(t, "encodings") {
-		body.Encode = append(body.Encode, ast.FieldEncoding{Field: name(t)})
+		body.Encode = append(body.Encode, ast.FieldEncoding{Field: name(t), Epoch: rapid.SampledFrom(units).Draw(t, "unit")})
 	}
 	return &ast.CreateCodec{Create: head(t), Body: body}
 }
@@ -172,7 +181,7 @@ func createIngestor(t *rapid.T) ast.Statement {
 	i := &ast.CreateIngestor{Create: head(t), Decode: &codec, Filter: maybeExpr(t), OnGeneral: generalPolicy(t)}
 	i.Source = &ast.FileSource{
 		Client: name(t), Path: ast.Text{Value: strs().Draw(t, "path")}, Follow: rapid.Bool().Draw(t, "follow"), MaxParallel: count(t),
-		Ack: ast.AckTail{Timeout: duration(t), Retry: retry(t)},
+		Whole: rapid.Bool().Draw(t, "whole"), Ack: ast.AckTail{Timeout: duration(t), Retry: retry(t)},
 	}
 	switch rapid.IntRange(0, 2).Draw(t, "timestamp") {
 	case 1:

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
@@ -76,7 +77,7 @@ func (c Checker) root(s *ast.CreateClient) fault.Diagnostics {
 	if entry == nil {
 		return nil
 	}
-	relative, err := filepath.Rel(c.FileRoot, filepath.Clean(entry.Text))
+	relative, err := filepath.Rel(c.FileRoot, fileroot.Folder(entry.Text, c.FileRoot))
 	if err == nil && relative != ".." && !strings.HasPrefix(relative, "../") {
 		return nil
 	}

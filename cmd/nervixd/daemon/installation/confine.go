@@ -54,7 +54,7 @@ func (c Checker) checkConfined(base []ast.Definition, change ast.Statement, chan
 	if client == nil || client.Config.Find("root") == nil || len(c.root(client)) > 0 {
 		return nil
 	}
-	path = filepath.Join(client.Config.Find("root").Text, path)
+	path = filepath.Join(fileroot.Folder(client.Config.Find("root").Text, c.FileRoot), path)
 	if err := c.Plugins.CheckPath(path); err != nil {
 		return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelPath, span, path+": "+err.Error(), "")}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
 // checkWriters refuses an emitter whose file an emitter of another domain writes already: one writer a path over all domains (nspl 14.6). The
@@ -20,7 +21,7 @@ func (c Checker) checkWriters(domain ident.Domain, base []ast.Definition, change
 	if !ok {
 		return nil
 	}
-	target := fileTarget(e, func(client ident.Name) *ast.CreateClient {
+	target := c.fileTarget(e, func(client ident.Name) *ast.CreateClient {
 		return clientOf(client, base, changes)
 	})
 	if target == "" {
@@ -31,7 +32,7 @@ func (c Checker) checkWriters(domain ident.Domain, base []ast.Definition, change
 		if name == domain {
 			continue
 		}
-		if writer, ok := writerOf(s.Domains[name], target); ok {
+		if writer, ok := c.writerOf(s.Domains[name], target); ok {
 			d := fault.At(fault.StagePlan, fault.ModelWriter, e.Sink.Where(), "EMITTER "+string(writer.Name)+" of domain "+string(name)+" writes this file already",
 				"give each emitter its own path")
 			d.Related = []ident.Ref{writer}
@@ -42,7 +43,7 @@ func (c Checker) checkWriters(domain ident.Domain, base []ast.Definition, change
 }
 
 // writerOf finds the emitter of a domain that writes a file.
-func writerOf(d *registry.Domain, target string) (ident.Ref, bool) {
+func (c Checker) writerOf(d *registry.Domain, target string) (ident.Ref, bool) {
 	for _, key := range d.Keys() {
 		if key.Kind != ident.KindEmitter {
 			continue
@@ -52,7 +53,7 @@ func writerOf(d *registry.Domain, target string) (ident.Ref, bool) {
 		if len(diagnostics) > 0 || !ok {
 			continue // a stored definition that cannot be read is told where it is installed
 		}
-		found := fileTarget(e, func(client ident.Name) *ast.CreateClient {
+		found := c.fileTarget(e, func(client ident.Name) *ast.CreateClient {
 			stored, ok := d.Definitions.Get(registry.Key{Kind: ident.KindClient, Name: client})
 			if !ok {
 				return nil
@@ -69,18 +70,18 @@ func writerOf(d *registry.Domain, target string) (ident.Ref, bool) {
 }
 
 // fileTarget is the file that an emitter writes; empty when it writes none.
-func fileTarget(e *ast.CreateEmitter, client func(ident.Name) *ast.CreateClient) string {
+func (c Checker) fileTarget(e *ast.CreateEmitter, client func(ident.Name) *ast.CreateClient) string {
 	sink, ok := e.Sink.(*ast.FileSink)
 	if !ok {
 		return ""
 	}
-	c := client(sink.Client.Name)
-	if c == nil {
+	def := client(sink.Client.Name)
+	if def == nil {
 		return ""
 	}
-	root := c.Config.Find("root")
+	root := def.Config.Find("root")
 	if root == nil {
 		return ""
 	}
-	return filepath.Join(root.Text, sink.Path.Value)
+	return filepath.Join(fileroot.Folder(root.Text, c.FileRoot), sink.Path.Value)
 }
