@@ -13,12 +13,14 @@ import (
 // apply runs the changes over the base in written order. existed tells for each change whether it was an IF NOT EXISTS that found its
 // object, and notices what to tell about it (Q41).
 func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []string) {
-	c.changes = changes
+	first := len(c.changes)
+	c.changes, c.recent = append(c.changes, changes...), nil
 	existed, notices = make([]bool, len(changes)), make([]string, len(changes))
-	for i, s := range changes {
+	for n, s := range changes {
+		i := first + n
 		switch one := s.(type) {
 		case ast.Definition:
-			existed[i], notices[i] = c.create(i, one)
+			existed[n], notices[n] = c.create(i, one)
 		case *ast.AlterRelay:
 			c.alterRelay(i, one)
 		case *ast.AlterWASM:
@@ -41,7 +43,7 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 		return false, ""
 	}
 	ref := c.ref(def.DefKind(), def.DefName())
-	if old := c.entries[ref]; old != nil {
+	if old := c.entry(ref); old != nil {
 		if !head.IfNotExists {
 			d := fault.At(fault.StageResolve, fault.ObjectExists, head.Name.Span, object(ref)+" exists already", fault.Lookup(fault.ObjectExists).Hint)
 			d.Related = []ident.Ref{ref}
@@ -53,8 +55,7 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 		}
 		return true, notice
 	}
-	c.entries[ref] = &entry{ref: ref, def: def, origin: i}
-	c.touched[ref] = i
+	c.put(i, def, i)
 	return false, ""
 }
 
@@ -64,7 +65,7 @@ func (c *candidate) drop(i int, s *ast.Drop) {
 		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span, s.Kind.String()+" belongs to no domain", ""))
 		return
 	}
-	if c.entries[ref] == nil {
+	if c.entry(ref) == nil {
 		c.unknownTarget(i, ref, s.Name.Span)
 		return
 	}
@@ -75,19 +76,19 @@ func (c *candidate) drop(i int, s *ast.Drop) {
 	}
 	delete(c.entries, ref)
 	c.drops[ref] = drop{i, s.Name.Span}
-	c.touched[ref] = i
+	c.now, c.touched[ref], c.recent = c.now.Without(ref), i, append(c.recent, ref)
 }
 
 // unknownTarget tells that an ALTER or DROP names nothing.
 func (c *candidate) unknownTarget(i int, ref ident.Ref, span fault.Span) {
-	hint := suggestion(string(ref.Name), c.names(ref.Kind))
+	hint := c.nearest(ref)
 	c.atChange(i, fault.At(fault.StageResolve, fault.ObjectUnknown, span, "there is no "+object(ref)+" in domain "+string(c.domain), hint))
 }
 
 // alterRelay replaces the entry by one with the operations applied in written order. The definition keeps the spans it had.
 func (c *candidate) alterRelay(i int, s *ast.AlterRelay) {
 	ref := c.ref(ident.KindRelay, s.Name.Name)
-	old := c.entries[ref]
+	old := c.entry(ref)
 	if old == nil {
 		c.unknownTarget(i, ref, s.Name.Span)
 		return
@@ -106,19 +107,20 @@ func (c *candidate) alterRelay(i int, s *ast.AlterRelay) {
 			return
 		}
 	}
-	c.entries[ref] = &entry{ref: ref, def: &next, origin: old.origin}
-	c.touched[ref] = i
+	c.put(i, &next, old.origin)
 }
 
-// names lists the names of a kind.
-func (c *candidate) names(kind ident.Kind) []string {
-	var names []string
-	for ref := range c.entries {
-		if ref.Kind == kind {
-			names = append(names, string(ref.Name))
-		}
+// nearest is the hint for an object that does not exist.
+func (c *candidate) nearest(ref ident.Ref) string {
+	if c.hints == 0 {
+		return ""
 	}
-	return names
+	c.hints--
+	var names []string
+	for def := range c.now.OfKind(ref.Kind) {
+		names = append(names, string(def.DefName()))
+	}
+	return suggestion(string(ref.Name), names)
 }
 
 // modelKind says whether objects of the kind belong to a domain, so that a candidate holds them (nspl 2.1). A resource is no model and

@@ -21,14 +21,15 @@ type builder struct {
 	broken map[ident.Ref]bool
 }
 
-// build checks the candidate and makes its graph. Defects are in c.found; then the graph is incomplete.
-func build(c *candidate) *Graph {
+// build checks some objects of the candidate and makes the graph of their scope. Defects are in c.found; then the graph is incomplete.
+func build(c *candidate, objects []ident.Ref) *Graph {
+	c.focus(objects)
 	b := &builder{
 		c: c, g: &Graph{Domain: c.domain, readers: make(map[ident.Name][]Reader)},
 		prints: fingerprints{c: c, made: make(map[*entry]Fingerprint)}, broken: make(map[ident.Ref]bool),
 	}
 	b.resolve()
-	for _, e := range c.sorted() {
+	for _, e := range c.scope {
 		if !knownKind(e.ref.Kind) {
 			(&report{c: c, e: e}).check(fault.ModelUnsupported, e.def.Head().Name.Span, e.ref.Kind.String()+" is not supported by this version")
 		}
@@ -62,8 +63,8 @@ func knownKind(kind ident.Kind) bool {
 
 // each runs one check over the definitions of a kind by name.
 func (b *builder) each(kind ident.Kind, check func(*report, *entry)) {
-	for _, e := range b.c.ofKind(kind) {
-		if !b.broken[e.ref] {
+	for _, e := range b.c.scope {
+		if e.ref.Kind == kind && !b.broken[e.ref] {
 			check(&report{c: b.c, e: e}, e)
 		}
 	}
@@ -73,11 +74,11 @@ func (b *builder) each(kind ident.Kind, check func(*report, *entry)) {
 // together; everything else where the name stands.
 func (b *builder) resolve() {
 	referrers := make(map[ident.Ref][]ident.Ref)
-	for _, e := range b.c.sorted() {
+	for _, e := range b.c.scope {
 		r := &report{c: b.c, e: e}
 		for _, reference := range e.def.References() {
 			target := b.c.ref(reference.Kind, reference.Name)
-			if b.c.entries[target] != nil {
+			if b.c.entry(target) != nil {
 				continue
 			}
 			b.broken[e.ref] = true
@@ -95,10 +96,13 @@ func (b *builder) resolve() {
 		for _, ref := range by {
 			names = append(names, object(ref))
 		}
+		if len(by) > maxNamed {
+			by, names = by[:maxNamed], append(names[:maxNamed], "and more")
+		}
 		d := fault.At(fault.StageResolve, fault.ObjectReferenced, at.span,
 			object(target)+" is referenced by "+strings.Join(names, ", "), fault.Lookup(fault.ObjectReferenced).Hint)
 		d.Related = by
-		b.c.atChange(at.change, d)
+		b.c.found = append(b.c.found, finding{at.change, target, d})
 	}
 }
 
@@ -109,20 +113,11 @@ func (b *builder) unknown(r *report, reference ast.Reference) {
 		r.at(fault.StageResolve, fault.ResolveUnknown, reference.Span, object(target)+" is dropped by the same request", "", target)
 		return
 	}
-	near := suggestion(string(reference.Name), b.c.names(reference.Kind))
-	if other, ok := b.otherKind(reference); ok {
+	near := b.c.nearest(target)
+	if other, ok := b.c.now.Named(reference.Name); ok {
 		r.at(fault.StageResolve, fault.ResolveKind, reference.Span,
 			"there is no "+object(target)+": a "+reference.Kind.String()+" is needed here, and "+string(reference.Name)+" is a "+other.Kind.String(), near, other)
 		return
 	}
 	r.at(fault.StageResolve, fault.ResolveUnknown, reference.Span, "there is no "+object(target)+" in domain "+string(b.c.domain), near)
-}
-
-func (b *builder) otherKind(reference ast.Reference) (ident.Ref, bool) {
-	for _, e := range b.c.sorted() {
-		if e.ref.Name == reference.Name {
-			return e.ref, true
-		}
-	}
-	return ident.Ref{}, false
 }

@@ -4,10 +4,12 @@ package model
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -30,14 +32,23 @@ type drop struct {
 
 // candidate is the set of definitions that is validated as one.
 type candidate struct {
-	domain  ident.Domain
-	base    map[ident.Ref]ast.Definition
+	domain    ident.Domain
+	base, now catalog.Catalog // before and after the changes
+	// entries has what the changes brought, and what was looked up of the base.
 	entries map[ident.Ref]*entry
+	// scope is what build looks at, by kind and name. It holds all that its members depend on.
+	scope []*entry
+	// whole says that the scope is the domain, and the graph is handed out.
+	whole bool
+	// hints is how many misspelt names may still be compared with all others.
+	hints   int
 	drops   map[ident.Ref]drop
 	changes []ast.Statement
 	// touched maps what the changes created, altered or dropped to the last change that did.
 	touched map[ident.Ref]int
-	found   findings
+	// recent lists what the last apply touched.
+	recent []ident.Ref
+	found  findings
 	// paced says that the domain is paced: its ingestors declare a timestamp.
 	paced bool
 }
@@ -49,18 +60,13 @@ type Option func(*candidate)
 // a domain counts as unpaced.
 func Paced(paced bool) Option { return func(c *candidate) { c.paced = paced } }
 
-func newCandidate(domain ident.Domain, base []ast.Definition, options []Option) *candidate {
+// maxHints bounds the suggestions of one check.
+const maxHints = 32
+
+func newCandidate(base catalog.Catalog, options []Option) *candidate {
 	c := &candidate{
-		domain:  domain,
-		base:    make(map[ident.Ref]ast.Definition, len(base)),
-		entries: make(map[ident.Ref]*entry, len(base)),
-		drops:   make(map[ident.Ref]drop),
-		touched: make(map[ident.Ref]int),
-	}
-	for _, def := range base {
-		ref := c.ref(def.DefKind(), def.DefName())
-		c.base[ref] = def
-		c.entries[ref] = &entry{ref: ref, def: def, origin: stored}
+		domain: base.Domain, base: base, now: base, hints: maxHints,
+		entries: make(map[ident.Ref]*entry), drops: make(map[ident.Ref]drop), touched: make(map[ident.Ref]int),
 	}
 	for _, option := range options {
 		option(c)
@@ -72,19 +78,85 @@ func (c *candidate) ref(kind ident.Kind, name ident.Name) ident.Ref {
 	return ident.Ref{Domain: c.domain, Kind: kind, Name: name}
 }
 
-// sorted lists the entries by kind and name.
-func (c *candidate) sorted() []*entry {
-	list := make([]*entry, 0, len(c.entries))
-	for _, e := range c.entries {
-		list = append(list, e)
+// entry finds a definition as the changes left it; nil if there is none.
+func (c *candidate) entry(ref ident.Ref) *entry {
+	e := c.entries[ref]
+	if e == nil {
+		if def := c.now.Find(ref); def != nil {
+			e = &entry{ref: ref, def: def, origin: stored}
+			c.entries[ref] = e
+		}
 	}
-	slices.SortFunc(list, func(a, b *entry) int { return compareRefs(a.ref, b.ref) })
-	return list
+	return e
 }
 
-// ofKind lists the entries of a kind by name.
-func (c *candidate) ofKind(kind ident.Kind) []*entry {
-	return slices.DeleteFunc(c.sorted(), func(e *entry) bool { return e.ref.Kind != kind })
+// put stores what a change made of a definition.
+func (c *candidate) put(change int, def ast.Definition, origin int) {
+	ref := c.now.Ref(def)
+	c.now, c.entries[ref] = c.now.With(def), &entry{ref: ref, def: def, origin: origin}
+	c.touched[ref], c.recent = change, append(c.recent, ref)
+}
+
+// closure lists the given objects and all that next leads to from them, each once.
+func closure(from []ident.Ref, next func(ref ident.Ref, add func(ident.Ref))) (all []ident.Ref) {
+	seen := make(map[ident.Ref]bool, len(from))
+	add := func(ref ident.Ref) {
+		if !seen[ref] {
+			seen[ref], all = true, append(all, ref)
+		}
+	}
+	for _, ref := range from {
+		add(ref)
+	}
+	for i := 0; i < len(all); i++ {
+		next(all[i], add)
+	}
+	return all
+}
+
+// affected lists what the last apply touched and all that depends on it. Nothing else can have become wrong.
+func (c *candidate) affected() []ident.Ref {
+	return closure(c.recent, func(ref ident.Ref, add func(ident.Ref)) {
+		for by := range c.now.Referrers(ref) {
+			add(by)
+		}
+	})
+}
+
+// focus sets the scope to what it takes to judge some objects: their dependencies, and other writers of their files.
+func (c *candidate) focus(on []ident.Ref) {
+	c.scope = nil
+	files := map[string]bool{"": true}
+	closure(on, func(ref ident.Ref, add func(ident.Ref)) {
+		e := c.entry(ref)
+		if e == nil {
+			return
+		}
+		c.scope = append(c.scope, e)
+		for _, r := range e.def.References() {
+			add(c.ref(r.Kind, r.Name))
+		}
+		if file := c.now.Target(e.def); !files[file] {
+			files[file] = true
+			for _, rival := range few(c.now.Writers(file)) {
+				add(rival)
+			}
+		}
+	})
+	slices.SortFunc(c.scope, func(a, b *entry) int { return compareRefs(a.ref, b.ref) })
+}
+
+// maxNamed bounds the objects that one message lists.
+const maxNamed = 16
+
+// few takes enough objects to fill a message and to know that there are more.
+func few(refs iter.Seq[ident.Ref]) (list []ident.Ref) {
+	for ref := range refs {
+		if list = append(list, ref); len(list) > maxNamed {
+			break
+		}
+	}
+	return list
 }
 
 // cause finds the change that made a stored definition worth looking at: the first one that touched it or something it depends on.
@@ -94,7 +166,7 @@ func (c *candidate) cause(of ident.Ref) (change int, ok bool) {
 		if i, hit := c.touched[queue[0]]; hit && (!ok || i < change) {
 			change, ok = i, true
 		}
-		e := c.entries[queue[0]]
+		e := c.entry(queue[0])
 		if e == nil {
 			continue
 		}

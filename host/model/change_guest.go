@@ -4,12 +4,11 @@ package model
 
 import (
 	"crypto/sha256"
-	"maps"
-	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -39,7 +38,7 @@ func (c *candidate) alterWASM(i int, s *ast.AlterWASM) {
 // rebind gives the selected usages of a resource another version (nspl 13.1).
 func (c *candidate) rebind(i int, s *ast.Rebind) {
 	resource := c.ref(ident.KindResource, s.Resource.Name)
-	if c.entries[resource] == nil {
+	if c.entry(resource) == nil {
 		c.unknownTarget(i, resource, s.Resource.Span)
 		return
 	}
@@ -50,8 +49,9 @@ func (c *candidate) rebind(i int, s *ast.Rebind) {
 				"ALTER WASM PROCESSOR .. SET RESOURCE binds another resource"))
 		}
 	}
-	for _, e := range c.ofKind(ident.KindWASM) {
-		if next := *e.def.(*ast.CreateWASM); s.Selects(&next) {
+	for ref := range c.now.Referrers(resource) {
+		if p, ok := c.now.Find(ref).(*ast.CreateWASM); ok && s.Selects(p) {
+			next := *p
 			next.Version = s.Version
 			c.replace(i, &next)
 		}
@@ -61,18 +61,16 @@ func (c *candidate) rebind(i int, s *ast.Rebind) {
 // processor is a copy of the definition that change i names.
 func (c *candidate) processor(i int, name ast.Ident) (ast.CreateWASM, bool) {
 	ref := c.ref(ident.KindWASM, name.Name)
-	if c.entries[ref] == nil {
+	if c.entry(ref) == nil {
 		c.unknownTarget(i, ref, name.Span)
 		return ast.CreateWASM{}, false
 	}
-	return *c.entries[ref].def.(*ast.CreateWASM), true
+	return *c.entry(ref).def.(*ast.CreateWASM), true
 }
 
 // replace stores what change i made of a processor. Its spans are of several texts, so defects are told at that change as a whole.
 func (c *candidate) replace(i int, def *ast.CreateWASM) {
-	ref := c.ref(ident.KindWASM, def.DefName())
-	c.entries[ref] = &entry{ref: ref, def: def, origin: stored}
-	c.touched[ref] = i
+	c.put(i, def, stored)
 }
 
 // alterable says that two definitions are of a WASM processor and differ in nothing but what ALTER sets.
@@ -107,13 +105,16 @@ type Renewal struct {
 }
 
 // renewals compares the processors of the candidate with those of its base. A processor need not be touched itself: its schema may be.
-func (c *candidate) renewals(result *Candidate) (list []Renewal) {
-	modifies := func(p Put) bool { return c.base[p.Ref] != nil && !p.CapacityOnly }
-	if len(result.Graph.WASMs) == 0 || !slices.ContainsFunc(result.Puts, modifies) {
+func (c *candidate) renewals(graph *Graph) (list []Renewal) {
+	if len(graph.WASMs) == 0 {
 		return nil
 	}
-	before := build(newCandidate(c.domain, slices.Collect(maps.Values(c.base)), nil))
-	for _, now := range result.Graph.WASMs {
+	var processors []ident.Ref
+	for _, p := range graph.WASMs {
+		processors = append(processors, p.Ref)
+	}
+	before := build(newCandidate(c.base, nil), processors)
+	for _, now := range graph.WASMs {
 		if old := before.WASM(now.Ref.Name); old != nil && (old.Module != now.Module || old.Schemas() != now.Schemas()) {
 			list = append(list, Renewal{now.Ref.Name, old.Module != now.Module})
 		}
@@ -122,10 +123,10 @@ func (c *candidate) renewals(result *Candidate) (list []Renewal) {
 }
 
 // CheckReset judges a RESET against the definitions of its domain. The key is that of BRANCH VALUES, built as by Relay.Key, and nil for the other scopes.
-func CheckReset(definitions []ast.Definition, s *ast.ResetWASM) (*batch.Key, fault.Diagnostics) {
-	c := newCandidate(s.Domain.Name, definitions, nil)
+func CheckReset(definitions catalog.Catalog, s *ast.ResetWASM) (*batch.Key, fault.Diagnostics) {
+	c := newCandidate(definitions, nil)
 	c.changes = []ast.Statement{s}
-	graph := build(c)
+	graph := build(c, []ident.Ref{c.ref(ident.KindWASM, s.Name.Name)})
 	c.processor(0, s.Name)
 	if bad, _ := c.found.sorted(); len(bad) > 0 {
 		return nil, bad

@@ -3,29 +3,41 @@
 package model
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // Build makes the graph of a domain from its stored definitions, in any order. Diagnostics are told without a place, because no statement
 // was submitted; then there is no graph.
 func Build(domain ident.Domain, definitions []ast.Definition, options ...Option) (*Graph, fault.Diagnostics) {
-	c := newCandidate(domain, definitions, options)
-	graph := build(c)
-	diagnostics, _ := c.found.sorted()
-	if len(diagnostics) > 0 {
+	c, all := newWhole(domain, definitions, options)
+	graph := build(c, all)
+	if diagnostics, _ := c.found.sorted(); len(diagnostics) > 0 {
 		return nil, diagnostics
 	}
 	return graph, nil
 }
 
+func newWhole(domain ident.Domain, definitions []ast.Definition, options []Option) (c *candidate, all []ident.Ref) {
+	c = newCandidate(catalog.New(domain, definitions), options)
+	c.whole = true
+	for _, def := range definitions {
+		all = append(all, c.base.Ref(def))
+	}
+	return c, all
+}
+
 // Candidate is the outcome of a check. Graph and everything about the difference are set only when nothing was wrong.
 type Candidate struct {
-	// Graph is the candidate as a whole.
+	// Graph is the candidate as a whole; CheckChanges makes none.
 	Graph *Graph
+	// Catalog has the definitions after the changes.
+	Catalog catalog.Catalog
 	// Puts are the definitions that are new or differ from the base, sorted by kind and name; Drops those that are gone. An object that
 	// was dropped and created in one run is one modification and only in Puts; if it did not change it is in neither.
 	Puts  []Put
@@ -68,40 +80,82 @@ func (c *Candidate) Level(running bool) Level {
 // spans of every diagnostic count bytes of the text that the change at Candidate.At was parsed from; a defect of a stored definition is
 // told at the change that caused it, with the stored object in Related. The result is never nil. Statements are only read.
 func Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement, options ...Option) (*Candidate, fault.Diagnostics) {
-	c := newCandidate(domain, base, options)
+	c, all := newWhole(domain, base, options)
+	return c.check(changes, func() []ident.Ref { return append(all, c.recent...) })
+}
+
+// CheckChanges is Check for a base that is known to be sound. It looks only at what the changes concern.
+func CheckChanges(base catalog.Catalog, changes []ast.Statement, options ...Option) (*Candidate, fault.Diagnostics) {
+	c := newCandidate(base, options)
+	return c.check(changes, c.affected)
+}
+
+func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (*Candidate, fault.Diagnostics) {
 	result := &Candidate{}
 	result.Existed, result.Notices = c.apply(changes)
-	graph := build(c)
+	graph := build(c, objects())
 	diagnostics, at := c.found.sorted()
 	if len(diagnostics) > 0 {
 		result.At = at
 		return result, diagnostics
 	}
-	result.Graph = graph
+	if c.whole {
+		result.Graph = graph
+	}
 	c.difference(result)
-	result.Renewals = c.renewals(result)
+	result.Catalog, result.Renewals = c.now, c.renewals(graph)
 	return result, nil
+}
+
+// Effect is what becomes of one object, as a running domain sees it.
+type Effect uint8
+
+// The effects.
+const (
+	Unchanged Effect = iota
+	Resized          // only the capacity of a relay differs
+	Unused           // a resource, with which nothing runs yet
+	Paused           // what ALTER sets of a WASM processor differs
+	Rebuilt          // anything else is new or differs
+	Dropped
+)
+
+func (c *candidate) effect(ref ident.Ref) Effect {
+	switch old, next := c.base.Find(ref), c.now.Find(ref); {
+	case old == next:
+		return Unchanged
+	case next == nil:
+		return Dropped
+	case ref.Kind == ident.KindResource:
+		return Unused
+	case old == nil:
+		return Rebuilt
+	case shape(old) == shape(next):
+		return Unchanged
+	case fixedShape(old) == fixedShape(next):
+		return Resized
+	case alterable(old, next):
+		return Paused
+	}
+	return Rebuilt
 }
 
 // difference compares the candidate with its base.
 func (c *candidate) difference(result *Candidate) {
 	result.Live = true
-	for _, e := range c.sorted() {
-		old, existed := c.base[e.ref]
-		if existed && shape(old) == shape(e.def) {
-			continue
-		}
-		capacity := existed && fixedShape(old) == fixedShape(e.def)
-		pauses := alterable(old, e.def)
-		result.Live = result.Live && (capacity || pauses || e.ref.Kind == ident.KindResource)
-		result.level = max(result.level, levelOf(old, e.def))
-		result.Puts = append(result.Puts, Put{Ref: e.ref, Definition: e.def, Dependencies: c.dependencies(e.def), CapacityOnly: capacity, Pauses: pauses})
-	}
-	for ref := range c.base {
-		if c.entries[ref] == nil {
+	for _, ref := range slices.SortedFunc(maps.Keys(c.touched), compareRefs) {
+		effect := c.effect(ref)
+		result.Live = result.Live && effect < Rebuilt
+		switch effect {
+		case Unchanged:
+		case Dropped:
 			result.Drops = append(result.Drops, ref)
-			result.Live = result.Live && ref.Kind == ident.KindResource
+		default:
+			def := c.entry(ref).def
+			result.level = max(result.level, levelOf(c.base.Find(ref), def))
+			result.Puts = append(result.Puts, Put{
+				Ref: ref, Definition: def, Dependencies: c.dependencies(def), CapacityOnly: effect == Resized, Pauses: effect == Paused,
+			})
 		}
 	}
-	slices.SortFunc(result.Drops, compareRefs)
 }

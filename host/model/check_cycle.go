@@ -8,13 +8,21 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/model/catalog"
 )
 
 // checkCycles refuses graphs in which a record could come back to a relay (Q53), error relays included. It looks at the definitions, so a
 // cycle is told even when its nodes have other defects. Each cycle is told once.
 func (b *builder) checkCycles() {
-	next := b.flows()
+	var between []ident.Ref
+	for _, e := range b.c.scope {
+		if in, out := catalog.RelaysOf(e.def); len(in) > 0 && len(out) > 0 {
+			between = append(between, e.ref)
+		}
+	}
+	region := b.c.now.Around(between)
+	slices.SortFunc(region, compareRefs)
+	next := b.flows(region)
 	const (
 		unseen = iota
 		open
@@ -31,71 +39,33 @@ func (b *builder) checkCycles() {
 			case unseen:
 				visit(to)
 			case open:
-				b.tellCycle(path[indexOf(path, to):])
+				b.tellCycle(path[slices.Index(path, to):])
 			}
 		}
 		path = path[:len(path)-1]
 		state[ref] = closed
 	}
-	for _, e := range b.c.ofKind(ident.KindRelay) {
-		if state[e.ref] == unseen {
-			visit(e.ref)
+	for _, ref := range region {
+		if ref.Kind == ident.KindRelay && state[ref] == unseen && b.c.now.Find(ref) != nil {
+			visit(ref)
 		}
 	}
 }
 
 // flows lists where records go from each relay and node, in written order.
-func (b *builder) flows() map[ident.Ref][]ident.Ref {
+func (b *builder) flows(region []ident.Ref) map[ident.Ref][]ident.Ref {
 	next := make(map[ident.Ref][]ident.Ref)
-	for _, e := range b.c.sorted() {
-		in, out := RelaysOf(e.def)
+	for _, ref := range region {
+		in, out := catalog.RelaysOf(b.c.now.Find(ref))
 		for _, name := range in {
 			from := b.c.ref(ident.KindRelay, name)
-			next[from] = append(next[from], e.ref)
+			next[from] = append(next[from], ref)
 		}
 		for _, name := range out {
-			next[e.ref] = append(next[e.ref], b.c.ref(ident.KindRelay, name))
+			next[ref] = append(next[ref], b.c.ref(ident.KindRelay, name))
 		}
 	}
 	return next
-}
-
-// RelaysOf names the relays that a definition reads and those that it writes, error relays included. Both are empty for what is no node of the graph.
-func RelaysOf(def ast.Definition) (in, out []ident.Name) {
-	switch def := def.(type) {
-	case *ast.CreateIngestor:
-		for _, r := range def.Routes {
-			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
-		}
-	case *ast.CreateJunction:
-		in = inputNames(def.Inputs)
-		for _, r := range def.Routes {
-			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
-		}
-	case *ast.CreateWASM:
-		in = inputNames(def.Inputs)
-		for _, r := range def.Routes {
-			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
-		}
-	case *ast.CreateEmitter:
-		in, out = inputNames(def.Inputs), errorRelay(def.OnError)
-	}
-	return in, out
-}
-
-func inputNames(in ast.Inputs) []ident.Name {
-	names := make([]ident.Name, len(in.From))
-	for i, one := range in.From {
-		names[i] = one.Relay.Name
-	}
-	return names
-}
-
-func errorRelay(p ast.MessagePolicy) []ident.Name {
-	if p.Policy != ast.PolicySendTo {
-		return nil
-	}
-	return []ident.Name{p.To.Name}
 }
 
 // tellCycle tells a cycle at the last change that took part in it.
@@ -104,7 +74,7 @@ func (b *builder) tellCycle(cycle []ident.Ref) {
 	words := make([]string, 0, len(cycle)+1)
 	for _, ref := range cycle {
 		words = append(words, object(ref))
-		e := b.c.entries[ref]
+		e := b.c.entry(ref)
 		if e != nil && ref.Kind != ident.KindRelay && (culprit == nil || e.origin > culprit.origin) {
 			culprit = e
 		}
@@ -112,13 +82,4 @@ func (b *builder) tellCycle(cycle []ident.Ref) {
 	words = append(words, words[0])
 	r := &report{c: b.c, e: culprit}
 	r.at(fault.StagePlan, fault.ModelCycle, r.name(), "records would go in a cycle: "+strings.Join(words, " -> "), "", slices.Clone(cycle)...)
-}
-
-func indexOf(path []ident.Ref, ref ident.Ref) int {
-	for i, one := range path {
-		if one == ref {
-			return i
-		}
-	}
-	return 0
 }

@@ -14,6 +14,8 @@ import (
 // finding is a diagnostic with the change it is told at; stored when there is none.
 type finding struct {
 	change int
+	// subject is the object that has the defect; zero if the change itself has.
+	subject ident.Ref
 	fault.Diagnostic
 }
 
@@ -39,7 +41,7 @@ func (f findings) sorted() (fault.Diagnostics, []int) {
 
 // atChange tells a defect at a place of a change.
 func (c *candidate) atChange(change int, d fault.Diagnostic) {
-	c.found = append(c.found, finding{change, d})
+	c.found = append(c.found, finding{change: change, Diagnostic: d})
 }
 
 // report tells a defect of one definition. A defect of a stored definition has no place in the submitted text: it is told at the change
@@ -76,7 +78,7 @@ func (r *report) all(list fault.Diagnostics) {
 func (r *report) add(d fault.Diagnostic) {
 	r.failed = true
 	if r.e.origin != stored {
-		r.c.atChange(r.e.origin, d)
+		r.c.found = append(r.c.found, finding{r.e.origin, r.e.ref, d})
 		return
 	}
 	d.Message = object(r.e.ref) + ": " + d.Message
@@ -87,7 +89,7 @@ func (r *report) add(d fault.Diagnostic) {
 	} else {
 		d.Located, d.Span = true, nameSpan(r.c.changes[change])
 	}
-	r.c.atChange(change, d)
+	r.c.found = append(r.c.found, finding{change, r.e.ref, d})
 }
 
 // name tells a defect at the definition's name.

@@ -89,7 +89,7 @@ type fingerprints struct {
 }
 
 func (f *fingerprints) of(e *entry) Fingerprint {
-	if done, ok := f.made[e]; ok {
+	if done, ok := f.made[e]; ok || !f.c.whole { // nobody sees the plans of a part
 		return done
 	}
 	h := sha256.New()

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package catalog holds the definitions of a domain with the indexes by which a change finds what it concerns. It judges nothing: a definition
+// may name what does not exist.
+package catalog
+
+import (
+	"cmp"
+	"iter"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Catalog is immutable, and a change costs the logarithm of its size. Questions ignore the domain of a reference. With only Domain set it is empty.
+type Catalog struct {
+	Domain ident.Domain
+
+	definitions sorted.Map[key, ast.Definition]
+	uses        sorted.Map[use, struct{}]
+	writers     sorted.Map[writer, struct{}]
+}
+
+type key struct {
+	kind ident.Kind
+	name ident.Name
+}
+
+func keyOf(ref ident.Ref) key { return key{ref.Kind, ref.Name} }
+
+func (k key) Compare(o key) int {
+	if k.kind != o.kind {
+		return cmp.Compare(k.kind, o.kind)
+	}
+	return strings.Compare(string(k.name), string(o.name))
+}
+
+// role is what a definition does with an object that it names.
+type role uint8
+
+const (
+	needs role = iota
+	reads
+	writes
+)
+
+type use struct {
+	of   key
+	role role
+	by   key
+}
+
+func (u use) Compare(o use) int {
+	if order := u.of.Compare(o.of); order != 0 {
+		return order
+	}
+	return cmp.Or(cmp.Compare(u.role, o.role), u.by.Compare(o.by))
+}
+
+// New makes the catalog of definitions in any order.
+func New(domain ident.Domain, definitions []ast.Definition) Catalog {
+	c := Catalog{Domain: domain}
+	for _, def := range definitions {
+		c = c.With(def)
+	}
+	return c
+}
+
+// Ref names a definition in this domain.
+func (c Catalog) Ref(def ast.Definition) ident.Ref { return c.ref(key{def.DefKind(), def.DefName()}) }
+
+func (c Catalog) ref(k key) ident.Ref { return ident.Ref{Domain: c.Domain, Kind: k.kind, Name: k.name} }
+
+// Find gives a definition; nil if there is none.
+func (c Catalog) Find(ref ident.Ref) ast.Definition { return c.definitions.At(keyOf(ref)) }
+
+// OfKind yields the definitions of a kind by name.
+func (c Catalog) OfKind(kind ident.Kind) iter.Seq[ast.Definition] {
+	return func(yield func(ast.Definition) bool) {
+		for k, def := range c.definitions.From(key{kind: kind}) {
+			if k.kind != kind || !yield(def) {
+				return
+			}
+		}
+	}
+}
+
+// Named finds the first object of any kind that has a name.
+func (c Catalog) Named(name ident.Name) (ident.Ref, bool) {
+	for from, more := (key{}), true; more; {
+		more = false
+		for first := range c.definitions.From(from) {
+			if k := (key{first.kind, name}); c.definitions.Has(k) {
+				return c.ref(k), true
+			}
+			from, more = key{kind: first.kind + 1}, true
+			break
+		}
+	}
+	return ident.Ref{}, false
+}
+
+// Referrers yields the definitions that name an object; twice one that both reads and writes it.
+func (c Catalog) Referrers(ref ident.Ref) iter.Seq[ident.Ref] {
+	return c.users(keyOf(ref), needs, writes)
+}
+
+func (c Catalog) users(of key, first, last role) iter.Seq[ident.Ref] {
+	return func(yield func(ident.Ref) bool) {
+		for u := range c.uses.From(use{of: of, role: first}) {
+			if u.of != of || u.role > last || !yield(c.ref(u.by)) {
+				return
+			}
+		}
+	}
+}
+
+// With adds or replaces a definition.
+func (c Catalog) With(def ast.Definition) Catalog {
+	ref := c.Ref(def)
+	c = c.Without(ref)
+	c.definitions = c.definitions.With(keyOf(ref), def)
+	for _, u := range usesBy(def) {
+		c.uses = c.uses.With(u, struct{}{})
+	}
+	for _, w := range c.writersThrough(def) {
+		c.writers = c.writers.With(w, struct{}{})
+	}
+	return c
+}
+
+// Without removes a definition if it is there.
+func (c Catalog) Without(ref ident.Ref) Catalog {
+	def := c.Find(ref)
+	if def == nil {
+		return c
+	}
+	for _, w := range c.writersThrough(def) {
+		c.writers = c.writers.Without(w)
+	}
+	for _, u := range usesBy(def) {
+		c.uses = c.uses.Without(u)
+	}
+	c.definitions = c.definitions.Without(keyOf(ref))
+	return c
+}
+
+func usesBy(def ast.Definition) (list []use) {
+	by := key{def.DefKind(), def.DefName()}
+	in, out := RelaysOf(def)
+	flows := make(map[key]bool)
+	for how, names := range [...][]ident.Name{reads: in, writes: out} {
+		for _, name := range names {
+			relay := key{ident.KindRelay, name}
+			list, flows[relay] = append(list, use{relay, role(how), by}), true
+		}
+	}
+	for _, r := range def.References() {
+		if of := (key{r.Kind, r.Name}); !flows[of] {
+			list = append(list, use{of, needs, by})
+		}
+	}
+	return list
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"iter"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Downstream yields where rows go next from a relay or node.
+func (c Catalog) Downstream(ref ident.Ref) iter.Seq[ident.Ref] { return c.neighbours(ref, reads) }
+
+// neighbours goes one step in the direction in which a relay has the users of a role.
+func (c Catalog) neighbours(ref ident.Ref, towards role) iter.Seq[ident.Ref] {
+	if ref.Kind == ident.KindRelay {
+		return c.users(keyOf(ref), towards, towards)
+	}
+	relays, out := RelaysOf(c.Find(ref))
+	if towards == reads {
+		relays = out
+	}
+	return func(yield func(ident.Ref) bool) {
+		for _, name := range relays {
+			if !yield(c.ref(key{ident.KindRelay, name})) {
+				return
+			}
+		}
+	}
+}
+
+// Around gives relays and nodes among which every cycle through one of the nodes lies: all downstream or all upstream. It takes the time of the
+// smaller side, so a graph grows as cheaply from its sources as from its sinks.
+func (c Catalog) Around(nodes []ident.Ref) []ident.Ref {
+	for steps := 4 * len(nodes); ; steps *= 2 {
+		for _, towards := range []role{reads, writes} {
+			if reached, all := c.reach(nodes, towards, steps); all {
+				return reached
+			}
+		}
+	}
+}
+
+func (c Catalog) reach(from []ident.Ref, towards role, steps int) (reached []ident.Ref, all bool) {
+	seen := make(map[key]bool, len(from))
+	for _, ref := range from {
+		reached, seen[keyOf(ref)] = append(reached, ref), true
+	}
+	for i := 0; i < len(reached); i++ {
+		for to := range c.neighbours(reached[i], towards) {
+			if steps--; steps < 0 {
+				return nil, false
+			}
+			if !seen[keyOf(to)] {
+				reached, seen[keyOf(to)] = append(reached, to), true
+			}
+		}
+	}
+	return reached, true
+}
+
+// RelaysOf names the relays that a definition reads and those that it writes, error relays included. Both are empty for what is no node of the graph.
+func RelaysOf(def ast.Definition) (in, out []ident.Name) {
+	switch def := def.(type) {
+	case *ast.CreateIngestor:
+		for _, r := range def.Routes {
+			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
+		}
+	case *ast.CreateJunction:
+		in = inputNames(def.Inputs)
+		for _, r := range def.Routes {
+			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
+		}
+	case *ast.CreateWASM:
+		in = inputNames(def.Inputs)
+		for _, r := range def.Routes {
+			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
+		}
+	case *ast.CreateEmitter:
+		in, out = inputNames(def.Inputs), errorRelay(def.OnError)
+	}
+	return in, out
+}
+
+func inputNames(in ast.Inputs) []ident.Name {
+	names := make([]ident.Name, len(in.From))
+	for i, one := range in.From {
+		names[i] = one.Relay.Name
+	}
+	return names
+}
+
+func errorRelay(p ast.MessagePolicy) []ident.Name {
+	if p.Policy != ast.PolicySendTo {
+		return nil
+	}
+	return []ident.Name{p.To.Name}
+}

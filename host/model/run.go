@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Run is a model run that is still being written. Each addition costs what it concerns, however long the run is. It gives early answers;
+// what is stored is decided by CheckChanges over the finished run. It belongs to one goroutine.
+type Run struct {
+	c *candidate
+	// suspects had a defect when they were last looked at, oldest first. Only the first is looked at again.
+	suspects  []ident.Ref
+	suspected map[ident.Ref]bool
+}
+
+// NewRun begins a run over a sound base.
+func NewRun(base catalog.Catalog, options ...Option) *Run {
+	return &Run{c: newCandidate(base, options), suspected: make(map[ident.Ref]bool)}
+}
+
+// Catalog has the definitions after the changes so far.
+func (r *Run) Catalog() catalog.Catalog { return r.c.now }
+
+// Add appends changes and tells the defects that no later change can mend; after one, the run is of no further use. Of the result, only Existed
+// and Notices of these changes are set, and At, which counts from the first change of the run.
+func (r *Run) Add(changes []ast.Statement) (result Candidate, refused fault.Diagnostics) {
+	r.c.found, r.c.hints = nil, maxHints
+	result.Existed, result.Notices = r.c.apply(changes)
+	r.c.hints = 0 // a name that is missing may still come
+	build(r.c, r.c.affected())
+	slices.SortStableFunc(r.c.found, func(a, b finding) int { return cmp.Compare(a.change, b.change) })
+	var final findings
+	for _, f := range r.c.found {
+		if !mendable(f.Diagnostic) {
+			final = append(final, f)
+		} else if !r.suspected[f.subject] {
+			r.suspects, r.suspected[f.subject] = append(r.suspects, f.subject), true
+		}
+	}
+	refused, result.At = final.sorted()
+	return result, refused
+}
+
+// mendable says that a defect involves other objects, so that another statement may end it.
+func mendable(d fault.Diagnostic) bool {
+	return d.Code == fault.ResolveUnknown || d.Code != fault.ObjectExists && len(d.Related) > 0
+}
+
+// Effects yields what the last Add touched, with the effect that the whole run has on it.
+func (r *Run) Effects(yield func(ident.Ref, Effect) bool) {
+	for _, ref := range r.c.recent {
+		if !yield(ref, r.c.effect(ref)) {
+			return
+		}
+	}
+}
+
+// Lack is the message of the oldest defect that is not mended yet; empty if the run is complete.
+func (r *Run) Lack() string {
+	for ; len(r.suspects) > 0; r.suspects = r.suspects[1:] {
+		objects := r.suspects[:1]
+		if r.c.entry(objects[0]) == nil {
+			objects = few(r.c.now.Referrers(objects[0]))
+		}
+		r.c.found = nil
+		build(r.c, objects)
+		if left, _ := r.c.found.sorted(); len(left) > 0 {
+			return left[0].Message
+		}
+		delete(r.suspected, r.suspects[0])
+	}
+	return ""
+}
