@@ -4,8 +4,14 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/planner"
 )
 
 const checkHelp = `check reads a file, or standard input for -, without a node.
@@ -27,7 +33,12 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			// A check has nothing to put in order, so a signal ends the process wherever it is, also while it waits for input.
+			signal.Reset(os.Interrupt, syscall.SIGTERM)
+			if cmd.Context().Err() != nil {
+				return exit(exitFailed, "interrupted")
+			}
 			text, err := readFile(t.in, args[0])
 			if err != nil {
 				return err
@@ -49,4 +60,16 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 			return nil
 		},
 	}
+}
+
+// checkModels plans the statements in the domains that the text creates, and tells how many it could judge.
+func checkModels(list []parse.Parsed) (checked int, defects []defect) {
+	var script planner.Script
+	for _, p := range list {
+		script.Next(p.Stmt)
+	}
+	for _, f := range script.Findings {
+		defects = append(defects, defect{f.Operation, f.Diagnostic})
+	}
+	return script.Checked, defects
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -27,28 +27,27 @@ func (c *Control) change(h head) answer {
 		if !ok {
 			return a
 		}
-		plan, a, ok := c.check(h, d)
-		if !ok {
-			return a
+		plan, bad := c.survey.Change(d, h.stmt)
+		if len(bad) > 0 {
+			return answer{diagnostics: bad}
 		}
-		checked := plan.checked
-		if checked.Existed[0] {
+		if plan.Change.Existed[0] {
 			text := named(h.stmt) + " already exists; nothing changed"
-			if checked.Notices[0] != "" {
-				text = checked.Notices[0]
+			if plan.Change.Notices[0] != "" {
+				text = plan.Change.Notices[0]
 			}
 			return answer{text: text, alreadyExisted: true}
 		}
-		if plan.idle() {
-			return plan.reply()
+		if idle(plan) {
+			return replyTo(plan)
 		}
-		if bad := c.prepareAll(d, checked); len(bad) > 0 {
+		if bad := c.prepareAll(d, plan).In(1); len(bad) > 0 {
 			if _, creates := h.stmt.(ast.Definition); !creates {
 				h.locate(bad) // their places are those of a stored text
 			}
 			return answer{diagnostics: bad}
 		}
-		a, stale := c.mutate(h, d, plan, plan.reply())
+		a, stale := c.mutate(h, d, plan, replyTo(plan))
 		if !stale {
 			return a
 		}
@@ -79,79 +78,50 @@ func (c *Control) selected(h head) (*registry.Domain, answer, bool) {
 	return d, answer{}, true
 }
 
-// planned is one statement outside a transaction, bound and checked.
-type planned struct {
-	checked  Checked
-	binds    []registry.Binding
-	resolved []resolution
-	stmt     ast.Statement // with numbers for LATEST
-	base     []ast.Definition
-	level    model.Level
-}
-
-// check plans one statement against the definitions of d.
-func (c *Control) check(h head, d *registry.Domain) (planned, answer, bool) {
-	base, err := c.parsed.base(d)
-	if err != nil {
-		return planned{}, answer{diagnostics: fromError(fault.StagePlan, fault.ControlCorrupt, err)}, false
+// prepare has the module of a bound definition judged before anything is committed. It may take a minute, so the caller holds at most the
+// alteration lock of the domain. Anything but a WASM processor is nothing to judge.
+func (c *Control) prepare(d *registry.Domain, s ast.Statement) fault.Diagnostics {
+	one, ok := s.(*ast.CreateWASM)
+	if !ok || c.cfg.Modules == nil || one.Version.Latest {
+		return nil
 	}
-	binder := binder{domain: d}
-	stmts, unbound := binder.bind(base, []ast.Statement{h.stmt}, 1)
-	if len(unbound) > 0 {
-		return planned{}, answer{diagnostics: unbound.in(1)}, false
+	r := d.Resources[one.Resource.Name]
+	if r == nil || r.Version(one.Version.Number) == nil {
+		return nil // told already
 	}
-	checked, diagnostics := c.candidate(d, base, stmts)
-	if len(diagnostics) > 0 {
-		return planned{}, answer{diagnostics: diagnostics}, false
+	err := c.cfg.Modules.Prepare(c.ctx, ModuleBinding{
+		Processor: ident.Ref{Domain: d.Name, Kind: ident.KindWASM, Name: one.DefName()}, Resource: one.Resource.Name,
+		Version: one.Version.Number, Digest: r.Version(one.Version.Number).Digest, File: one.File.Value,
+		MaxMemory: one.MaxMemory.Bytes, MaxFuel: one.MaxFuel.Value,
+	})
+	switch {
+	case err == nil:
+		return nil
+	case c.ctx.Err() != nil:
+		return fault.Diagnostics{complaint(fault.StageAdmit, fault.ControlClosed, "the node is stopping")}
 	}
-	if d.Status == registry.Running && !live(checked) {
-		return planned{}, refuse(fault.StagePlan, fault.DomainRunning, h.span, "domain "+string(h.domain)+" runs, and this change needs it stopped"), false
-	}
-	if !checked.Existed[0] {
-		if bad := c.circle(d.Name, after(base, checked), h.stmt); len(bad) > 0 {
-			return planned{}, answer{diagnostics: bad}, false
+	list := fromError(fault.StagePlan, fault.NodeFailed, err)
+	for i := range list {
+		if !list[i].Located {
+			list[i].Located, list[i].Span = true, one.File.Span
 		}
 	}
-	return planned{checked, binder.binds, binder.resolved, stmts[0], base, levelOf(d.Status == registry.Running, checked)}, answer{}, true
+	return list
 }
 
-// candidate asks the Checker, and in a paced domain also for the rules that only paced domains have.
-func (c *Control) candidate(d *registry.Domain, base []ast.Definition, stmts []ast.Statement) (Checked, fault.Diagnostics) {
-	checked, diagnostics := c.cfg.Checker.Check(d.Name, base, stmts)
-	if len(diagnostics) > 0 || d.Pace != registry.Paced {
-		return checked, diagnostics
-	}
-	paced, diagnostics := model.Check(d.Name, base, stmts, model.Paced(true))
-	if len(diagnostics) > 0 {
-		checked.At = paced.At
-	}
-	return checked, diagnostics
-}
-
-// live says whether a running domain takes the change: capacities (Q54), what pauses a WASM processor, and new resources, with which nothing runs yet (nspl 2.6).
-func live(k Checked) bool {
-	for _, p := range k.Puts {
-		if !p.CapacityOnly && !p.Pauses && p.Definition.DefKind() != ident.KindResource {
-			return false
+// prepareAll judges the modules of a planned step.
+func (c *Control) prepareAll(d *registry.Domain, s planner.Step) planner.Findings {
+	for _, p := range s.Change.Puts {
+		if bad := c.prepare(d, p.Definition); len(bad) > 0 {
+			return planner.At(s.Bringing(p.Ref), bad)
 		}
 	}
-	return len(k.Drops) == 0
+	return nil
 }
 
-// mutation is the command body of a checked difference: texts, and places for new runtime nodes.
-func (c *Control) mutation(d *registry.Domain, k Checked, binds []registry.Binding) *registry.MutateModels {
-	m := &registry.MutateModels{Domain: d.Name, Base: d.Model, Drops: k.Drops, Binds: binds, Renew: k.Renew}
-	var place []registry.Key
-	for _, p := range k.Puts {
-		key := registry.Key{Kind: p.Definition.DefKind(), Name: p.Definition.DefName()}
-		m.Puts = append(m.Puts, registry.Put{
-			Key: key, Text: print.Statement(p.Definition), Grammar: GrammarVersion, Dependencies: p.Dependencies, CapacityOnly: p.CapacityOnly,
-			Paused: p.Pauses,
-		})
-		if !d.Schedule.Has(key) && key.Kind.Runtime() {
-			place = append(place, key)
-		}
-	}
+// mutation is the command body of a planned change, with places for new runtime nodes.
+func (c *Control) mutation(d *registry.Domain, s planner.Step) *registry.MutateModels {
+	m, place := s.Mutation(d, GrammarVersion)
 	m.Assign = c.cfg.Scheduler.Schedule(c.State(), d.Name, place)
 	return m
 }

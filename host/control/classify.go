@@ -65,7 +65,7 @@ func classify(s ast.Statement) class {
 
 func (c class) queueable() bool { return c >= classModel && c <= classReset }
 
-// checked says whether the statement changes definitions, so that the Checker judges it.
+// checked says whether the statement changes definitions.
 func (c class) checked() bool { return c == classModel || c == classResource }
 
 // elsewhere says whether somebody else executes the statement; it must then stand alone, and outside transactions.

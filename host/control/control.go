@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock"
+	"github.com/nervix-go/nervix/host/control/survey"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -33,6 +34,8 @@ type Config struct {
 	FileRoot string
 	// Nodes executes the statements about nodes. A verb that is missing is refused, as on a node without a link.
 	Nodes map[ast.NodeVerb]NodeStatement
+	// Feeds tells which sources read which sinks where a domain runs. Nil looks at this machine.
+	Feeds survey.Feeds
 	// Halts tells executions that failed; their domains are stopped. Nil tells none.
 	Halts <-chan Halt
 	// Scheduler places runtime nodes. Nil places all of them on Node.
@@ -72,7 +75,7 @@ type Control struct {
 	group   sync.WaitGroup
 	states  *signal[*registry.State] // committed
 	done    *signal[*registry.State] // installed
-	parsed  texts
+	survey  survey.Surveyor
 	// candidates wakes the reconciliation; it holds at most one token.
 	candidates chan struct{}
 	mu         struct {
@@ -117,6 +120,7 @@ func Open(ctx context.Context, cfg Config) (*Control, error) {
 	c := &Control{
 		cfg: cfg, states: newSignal(registry.NewState()), done: newSignal(registry.NewState()), candidates: make(chan struct{}, 1),
 	}
+	c.survey = survey.Surveyor{Checker: cfg.Checker, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State}
 	c.ctx, c.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	c.mu.running = map[ident.Reference]*execution{}
 	c.mu.busy = map[ident.Domain]bool{}

@@ -101,10 +101,11 @@ func (c *Control) perform(req Request, list []parse.Parsed) Outcome {
 	if !req.Transaction.IsZero() {
 		c.bind(req.Transaction, true)
 	}
-	for i, p := range list {
+	for i := 0; i < len(list); i = len(answers) {
+		p := list[i]
 		h := head{
 			reference: part(req.Reference, i), user: req.User, domain: req.Domain, digest: meaning(req, list, i), span: p.Span, stmt: p.Stmt,
-			transaction: session.Transaction,
+			transaction: session.Transaction, rest: list[i:],
 		}
 		a := c.statement(h)
 		if !a.transaction.IsZero() {
@@ -115,7 +116,7 @@ func (c *Control) perform(req Request, list []parse.Parsed) Outcome {
 			c.bind(session.Transaction, false)
 			session.Transaction = ident.Reference{}
 		}
-		answers = append(answers, a)
+		answers = append(answers, h.spread(a)...)
 		if a.disposition() != Completed {
 			break
 		}
@@ -169,6 +170,7 @@ type head struct {
 	span        fault.Span
 	stmt        ast.Statement
 	transaction ident.Reference // the open transaction of the session
+	rest        []parse.Parsed  // the request from this statement on
 }
 
 func (c *Control) statement(h head) answer {

@@ -41,7 +41,7 @@ func (c *Control) commitStart(h head, s *ast.Start) (registry.Result, ident.Gene
 		}
 		opening, bad := c.decide(d, s, *seen)
 		if len(bad) == 0 {
-			bad = c.circle(d.Name, c.readable(d), s)
+			bad = c.survey.Start(d, s)
 		}
 		if len(bad) > 0 {
 			return registry.Result{}, 0, answer{diagnostics: bad}, false
@@ -152,6 +152,11 @@ func (c *Control) mustSettle(cmd *registry.Command, failure string, name ident.D
 		cancel()
 		if err == nil {
 			return res, true
+		}
+		if fault.Has(err, fault.ControlCorrupt) && cmd.Step != nil { // no repetition makes it smaller
+			return registry.Result{Verdict: registry.Refused, Outcome: registry.Outcome{
+				Code: fault.TransactionSource, Text: "the step does not fit into one entry of the log; divide the transaction: " + err.Error(),
+			}}, true
 		}
 		c.cfg.Logger.Warn(failure+"; it is tried again", "domain", string(name), "error", err)
 	}

@@ -4,7 +4,6 @@ package control
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -12,30 +11,23 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
 // pauseLimit bounds, in physical time, the wait for processors to stand still; then nothing is applied (nspl 2.6).
 const pauseLimit = 60 * time.Second
 
-// levelOf is the quiesce level of a difference that the domain takes. A stopped domain has nothing to quiesce.
-func levelOf(running bool, k Checked) model.Level {
-	if running && slices.ContainsFunc(k.Puts, func(p CheckedPut) bool { return p.Pauses }) {
-		return model.LevelEntityPause
-	}
-	return model.LevelDynamic
-}
-
 // quiesced ends the text of every change.
 func quiesced(l model.Level) string { return "; quiesce level: " + l.String() }
 
 // pause holds the processors still that a difference changes while they run. resume is called when it is certain whether the change is committed.
-func (c *Control) pause(d *registry.Domain, k Checked) (resume func(), err error) {
-	if levelOf(d.Status == registry.Running, k) == model.LevelDynamic {
+func (c *Control) pause(d *registry.Domain, s planner.Step) (resume func(), err error) {
+	if d.Status != registry.Running || s.Level == model.LevelDynamic {
 		return func() {}, nil
 	}
 	modules := map[ident.Name]model.Module{}
-	for _, p := range k.Puts {
+	for _, p := range s.Change.Puts {
 		if w, ok := p.Definition.(*ast.CreateWASM); ok {
 			if err := unfinishedReset(d, w.DefName()); err != nil {
 				return nil, err
@@ -85,12 +77,12 @@ func (c *Control) proposeToTheEnd(cmd *registry.Command) (registry.Result, error
 }
 
 // mutate commits the checked difference of one statement, with the processors paused that it changes.
-func (c *Control) mutate(h head, d *registry.Domain, plan planned, reply answer) (a answer, stale bool) {
-	cmd := &registry.Command{Body: c.mutation(d, plan.checked, plan.binds), Text: reply.text, Data: string(reply.json)}
-	if plan.level == model.LevelDynamic {
+func (c *Control) mutate(h head, d *registry.Domain, plan planner.Step, reply answer) (a answer, stale bool) {
+	cmd := &registry.Command{Body: c.mutation(d, plan), Text: reply.text, Data: string(reply.json)}
+	if plan.Level == model.LevelDynamic {
 		return c.carryOut(h, cmd)
 	}
-	resume, err := c.pause(d, plan.checked)
+	resume, err := c.pause(d, plan)
 	if err != nil {
 		return h.failure(err), false
 	}

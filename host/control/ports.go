@@ -5,12 +5,14 @@ package control
 import (
 	"context"
 
+	"github.com/nervix-go/nervix/host/control/survey"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -27,32 +29,14 @@ type Log interface {
 	WaitLeader(ctx context.Context) error
 }
 
-// Checker judges a model run against a base. host/model is behind ModelChecker. It is pure.
-type Checker interface {
-	// Check applies changes to base in written order and validates the result as one graph. Checked.At has the index of the change each
-	// diagnostic is told at; spans count bytes of the text that change was parsed from.
-	Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement) (Checked, fault.Diagnostics)
-}
+// Checker judges new definitions by the machine that would run them.
+type Checker = survey.Checker
 
-// Checked is the outcome of a check. Puts and Drops are set only when there is no diagnostic.
-type Checked struct {
-	Puts  []CheckedPut
-	Drops []registry.Key
-	// Renew are the WASM processors that stay and lose their saved state.
-	Renew []registry.Renewal
-	// Existed tells for each change whether it was an IF NOT EXISTS that found its object, Notices what to say about it.
-	Existed []bool
-	Notices []string
-	At      []int
-}
+// ModelChecker is a machine that has every connector and allows every file: only the model counts.
+type ModelChecker struct{}
 
-// CheckedPut is a definition to store.
-type CheckedPut struct {
-	Definition   ast.Definition
-	Dependencies []registry.Key
-	CapacityOnly bool
-	Pauses       bool // as in model.Put
-}
+// Check finds nothing.
+func (ModelChecker) Check(ident.Domain, []survey.Use) planner.Findings { return nil }
 
 // Installer brings the node to a committed revision.
 type Installer interface {

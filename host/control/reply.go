@@ -10,32 +10,43 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// reply is what a client is told when a planned statement is applied, or has nothing to change.
-func (p planned) reply() answer {
-	a := answer{text: changed(p.stmt) + resolved(p.resolved) + quiesced(p.level)}
-	if p.idle() {
-		a.text = named(p.stmt) + " is so already; nothing changed" + quiesced(p.level)
+// replyTo is what a client is told when a planned statement is applied, or has nothing to change.
+func replyTo(p planner.Step) answer {
+	a := answer{text: changed(p.Statements[0]) + resolved(p.Resolved) + quiesced(p.Level)}
+	if idle(p) {
+		a.text = named(p.Statements[0]) + " is so already; nothing changed" + quiesced(p.Level)
 	}
-	switch s := p.stmt.(type) {
+	switch s := p.Statements[0].(type) {
 	case *ast.Rebind:
-		return p.rebound(s)
+		return rebound(p, s)
 	case *ast.AlterWASM:
 		a.json = data(struct {
 			Processor ident.Name `json:"processor"`
 			Level     string     `json:"level"`
-		}{s.Name.Name, p.level.String()})
+		}{s.Name.Name, p.Level.String()})
 	}
 	return a
 }
 
+// resolved names once each version that a LATEST stood for, for the end of a text.
+func resolved(list []registry.Frozen) (text string) {
+	for _, f := range list {
+		if one := fmt.Sprintf("; resource '%s' version %d (latest)", f.Resource, f.Version); f.Version > 0 && !strings.Contains(text, one) {
+			text += one
+		}
+	}
+	return text
+}
+
 // idle says that the statement changes nothing.
-func (p planned) idle() bool { return len(p.checked.Puts)+len(p.checked.Drops) == 0 }
+func idle(p planner.Step) bool { return len(p.Change.Puts)+len(p.Change.Drops) == 0 }
 
 // rebound lists the selected usages by name (nspl 13.1).
-func (p planned) rebound(s *ast.Rebind) answer {
+func rebound(p planner.Step, s *ast.Rebind) answer {
 	type usage struct {
 		Kind string     `json:"kind"`
 		Name ident.Name `json:"name"`
@@ -44,7 +55,7 @@ func (p planned) rebound(s *ast.Rebind) answer {
 	}
 	usages := []usage{}
 	var lines strings.Builder
-	for _, def := range p.base {
+	for def := range p.Before.Catalog.OfKind(ident.KindWASM) {
 		if w, ok := def.(*ast.CreateWASM); ok && s.Selects(w) {
 			u := usage{ident.KindWASM.String(), w.DefName(), w.Version.Number, s.Version.Number}
 			usages = append(usages, u)
@@ -54,16 +65,16 @@ func (p planned) rebound(s *ast.Rebind) answer {
 			}
 		}
 	}
-	text := fmt.Sprintf("rebound %d of %d usage(s) of resource '%s' to version %d", len(p.checked.Puts), len(usages), s.Resource.Name, s.Version.Number)
-	if len(p.resolved) > 0 {
+	text := fmt.Sprintf("rebound %d of %d usage(s) of resource '%s' to version %d", len(p.Change.Puts), len(usages), s.Resource.Name, s.Version.Number)
+	if len(p.Resolved) > 0 {
 		text += " (latest)"
 	}
-	return answer{text: text + quiesced(p.level) + lines.String(), json: data(struct {
+	return answer{text: text + quiesced(p.Level) + lines.String(), json: data(struct {
 		Resource ident.Name `json:"resource"`
 		Version  uint64     `json:"version"`
 		Level    string     `json:"level"`
 		Usages   []usage    `json:"usages"`
-	}{s.Resource.Name, s.Version.Number, p.level.String(), usages})}
+	}{s.Resource.Name, s.Version.Number, p.Level.String(), usages})}
 }
 
 // resetReply is what a RESET is told once it is ready.

@@ -9,27 +9,25 @@ import (
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/memlog"
+	"github.com/nervix-go/nervix/host/control/survey"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/planner"
 )
 
 // fickle finds fault with the second and first change of a run when it is asked for the countdown-th time.
 type fickle struct {
-	control.ModelChecker
 	countdown int
 }
 
-func (f *fickle) Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement) (control.Checked, fault.Diagnostics) {
-	f.countdown--
-	if f.countdown != 0 {
-		return f.ModelChecker.Check(domain, base, changes)
+func (f *fickle) Check(_ ident.Domain, uses []survey.Use) planner.Findings {
+	if f.countdown--; f.countdown != 0 {
+		return nil
 	}
 	bad := func(message string) fault.Diagnostic {
 		return fault.At(fault.StageCheck, fault.ResolveUnknown, fault.Span{Offset: 3, Length: 1}, message, "")
 	}
-	return control.Checked{At: []int{1, 0}, Existed: make([]bool, len(changes)), Notices: make([]string, len(changes))},
-		fault.Diagnostics{bad("second"), bad("first")}
+	return planner.Findings{{Operation: uses[1].Operation, Diagnostic: bad("second")}, {Operation: uses[0].Operation, Diagnostic: bad("first")}}
 }
 
 // TestARunThatFailsAtCommit is a whole run that fails in its middle after other steps: nothing of the run stays.
@@ -40,10 +38,11 @@ func TestARunThatFailsAtCommit(t *testing.T) {
 	s.open(t)
 	t.Cleanup(func() { s.control.Close() })
 	s.must(t, control.Request{User: "ann", Text: "CREATE DOMAIN d"})
-	req := in("CREATE SCHEMA a (x I64); CREATE SCHEMA b (x I64); START; STOP; CREATE SCHEMA c (x I64); CREATE SCHEMA e (x I64); CREATE SCHEMA f (x I64)")
+	req := in("CREATE SCHEMA a (x I64); CREATE SCHEMA b (x I64); START; STOP; " +
+		"CREATE CLIENT c TYPE FILE CONFIG {'root' = '/c'}; CREATE CLIENT e TYPE FILE CONFIG {'root' = '/e'}; CREATE SCHEMA f (x I64)")
 	req.Transaction = s.must(t, in("BEGIN")).Transaction
 	s.must(t, req)
-	checker.countdown = 4 // COMMIT plans both runs, then applies the first and plans the second again
+	checker.countdown = 2 // COMMIT asks about the second run, and again when its turn comes
 	req.Text = "COMMIT"
 	out := s.control.Execute(t.Context(), req)
 	why := fault.Diagnostics{

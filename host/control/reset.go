@@ -8,7 +8,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -209,8 +208,10 @@ func (c *Control) recordRecovery(r ResetRequest, outcome registry.RecoveryOutcom
 // mayRecover asks the committed state, because a request may have waited: SET REJECTED STATE PRESERVE saves the branches that are still in line.
 func (c *Control) mayRecover(r ResetRequest) bool {
 	d := c.State().Domains[r.Processor.Domain]
-	return d != nil && slices.ContainsFunc(c.readable(d), func(def ast.Definition) bool {
-		w, ok := def.(*ast.CreateWASM)
-		return ok && w.DefName() == r.Processor.Name && w.OnRejected == ast.RejectedReset && !d.Lifetimes(w.DefName()).Spent(r.Branch)
-	})
+	if d == nil {
+		return false
+	}
+	at, _ := c.survey.Read(d) // what cannot be read does not run
+	w, ok := at.Catalog.Find(r.Processor).(*ast.CreateWASM)
+	return ok && w.OnRejected == ast.RejectedReset && !d.Lifetimes(w.DefName()).Spent(r.Branch)
 }

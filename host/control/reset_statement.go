@@ -6,12 +6,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -49,7 +48,8 @@ func (c *Control) publishStatement(h head, s *ast.ResetWASM, cmd *registry.Comma
 	if !ok {
 		return res, nil, a
 	}
-	key, bad := checkReset(c.readable(d), d.Status == registry.Running, s)
+	at, _ := c.survey.Read(d) // what cannot be read does not run
+	key, bad := at.Reset(s)
 	if len(bad) > 0 {
 		return res, nil, answer{diagnostics: bad}
 	}
@@ -68,16 +68,6 @@ func (c *Control) publishStatement(h head, s *ast.ResetWASM, cmd *registry.Comma
 		return res, nil, h.failure(err)
 	}
 	return res, ready, answer{}
-}
-
-// checkReset finds what can be known against a RESET without asking the processor.
-func checkReset(definitions []ast.Definition, running bool, s *ast.ResetWASM) (*batch.Key, fault.Diagnostics) {
-	key, bad := model.CheckReset(definitions, s)
-	if len(bad) == 0 && !running {
-		bad = append(bad, fault.At(fault.StagePlan, fault.DomainStopped, s.Domain.Span,
-			"domain "+string(s.Domain.Name)+" is stopped; a reset needs a running processor", "START the domain, or DROP the processor and CREATE it again outside a transaction"))
-	}
-	return key, bad
 }
 
 // awaitReset says whether a published reset became usable in time.
@@ -121,6 +111,6 @@ func (c *Control) resetStep(t *registry.Transaction, ref ident.Reference, operat
 		}
 		a.diagnostics = fault.Diagnostics{{Stage: fault.StageActivate, Code: fault.WasmCheckpoint, Message: unusable, Hint: "DESCRIBE WASM PROCESSOR shows the cause"}}
 	}
-	c.fail(t, ref, operation, tellAll(operation, a.diagnostics).of(operation))
+	c.fail(t, ref, operation, planner.At(operation, a.diagnostics).Of(operation))
 	return false
 }

@@ -5,12 +5,9 @@ package control
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -21,80 +18,6 @@ func (c *Control) begin(h head) answer {
 	}
 	a, _ := c.effect(h, &registry.BeginTransaction{}, "transaction "+h.reference.String()+" begun in domain "+string(h.domain))
 	return a
-}
-
-// enqueue checks a statement against the whole prefix and appends it. A refused one changes neither count nor activity time.
-func (c *Control) enqueue(h head) answer {
-	t, d, a, ok := c.open(h)
-	if !ok {
-		return a
-	}
-	prefix, a, ok := readStatements(t)
-	if !ok {
-		return a
-	}
-	outcome := c.replay(d, append(prefix, h.stmt))
-	if len(outcome.refused) > 0 {
-		return answer{diagnostics: outcome.refused.in(int(t.Count) + 1)}
-	}
-	if !outcome.existed {
-		if bad := c.prepare(d, outcome.last); len(bad) > 0 {
-			return answer{diagnostics: bad}
-		}
-	}
-	position := t.Count + 1
-	text := fmt.Sprintf("operation %d: %s queued%s%s%s", position, named(h.stmt), existing(outcome), resolved(outcome.at(int(position))), quiesced(outcome.level))
-	if len(outcome.incomplete) > 0 {
-		text += "; incomplete: " + outcome.incomplete[0].Message
-	}
-	res, failed := c.submit(h, &registry.Command{Text: text, Pending: outcome.existed, Body: &registry.AppendStatement{
-		Transaction: t.ID, Position: position, Text: queuedText(h.stmt), Grammar: GrammarVersion,
-	}})
-	if failed != nil {
-		return *failed
-	}
-	return c.settled(h, res)
-}
-
-// at are the resolutions of one operation.
-func (r replayed) at(operation int) []resolution {
-	var list []resolution
-	for _, one := range r.resolved {
-		if one.operation == operation {
-			list = append(list, one)
-		}
-	}
-	return list
-}
-
-// existing tells that a queued CREATE IF NOT EXISTS found its object; COMMIT judges it again.
-func existing(r replayed) string {
-	switch {
-	case !r.existed:
-		return ""
-	case r.notice != "":
-		return "; " + r.notice
-	default:
-		return "; it already exists"
-	}
-}
-
-// concludeExisting makes the outcome of an appended CREATE IF NOT EXISTS say that its object exists, so that a repetition of the reference is
-// told so too. An append is admitted as pending for nothing but this.
-func (c *Control) concludeExisting(ref ident.Reference, name ident.Domain, appended registry.Outcome) {
-	appended.AlreadyExisted = true
-	c.mustSettle(&registry.Command{
-		Body: &registry.Conclude{}, Concludes: &registry.Conclusion{Reference: ref, Outcome: appended},
-	}, "the outcome of a queued statement could not be stored", name)
-}
-
-// queuedText is the canonical text of an operation with the clause that canonical definitions leave out, because COMMIT reads it again.
-func queuedText(s ast.Statement) string {
-	text := print.Redacted(s)
-	if conditional(s) {
-		return "CREATE IF NOT EXISTS" + strings.TrimPrefix(text, "CREATE")
-	}
-	return text
 }
 
 // open finds the session's transaction in state OPEN, with its domain, for its owner.
@@ -137,6 +60,7 @@ func (c *Control) revertBound(h head) answer {
 	}
 	text := "transaction reverted; " + count(dropped, "statement") + " dropped"
 	a, _ := c.effect(h, &registry.SetTransactionState{Transaction: h.transaction, To: registry.TransactionReverted}, text)
+	c.survey.Sweep()
 	return a
 }
 
@@ -175,6 +99,7 @@ func (c *Control) EndSession(ctx context.Context, user ident.Name, id ident.Refe
 func (c *Control) expireIdle() {
 	osclock.Every(c.ctx, housekeeping, func() {
 		c.followClock()
+		c.survey.Sweep()
 		now := osclock.UTC()
 		for _, t := range c.State().Transactions() {
 			c.mu.Lock()

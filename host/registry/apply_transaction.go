@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
 )
 
 func (s *State) withTransaction(t *Transaction) *State {
@@ -54,7 +55,11 @@ func (s *State) appendStatement(c *Command, b *AppendStatement) (*State, Result)
 	if !ok {
 		return s, res
 	}
-	size := t.SourceBytes + uint64(len(b.Text))
+	texts, added := append([]string{b.Text}, b.More...), uint64(0)
+	for _, text := range texts {
+		added += uint64(len(text))
+	}
+	size := t.SourceBytes + added
 	switch {
 	case t.State != TransactionOpen:
 		return s, refused(fault.TransactionState, "transaction "+t.ID.String()+" is "+t.State.String())
@@ -62,20 +67,24 @@ func (s *State) appendStatement(c *Command, b *AppendStatement) (*State, Result)
 		return s, refused(fault.TransactionContent, "the transaction is bound to domain "+string(t.Domain)+", and domain "+string(c.Domain)+" is selected")
 	case t.Count >= s.Limits.Statements:
 		return s, refused(fault.TransactionStatements, fmt.Sprintf("the transaction has %d statements, which is the limit", t.Count))
+	case int(t.Count)+len(texts) > int(s.Limits.Statements):
+		return s, refused(fault.TransactionStatements, fmt.Sprintf("the transaction would have more than %d statements", s.Limits.Statements))
 	case size > s.Limits.SourceBytes:
 		return s, refused(fault.TransactionSource, fmt.Sprintf("the transaction would have %d bytes of text; the limit is %d", size, s.Limits.SourceBytes))
-	case s.openBytes+uint64(len(b.Text)) > s.Limits.OpenSourceBytes:
+	case s.openBytes+added > s.Limits.OpenSourceBytes:
 		return s, refused(fault.ControlStateFull, fmt.Sprintf("all open transactions together would have more than %d bytes of text", s.Limits.OpenSourceBytes))
 	case b.Position != t.Count+1:
 		return s, refused(fault.TransactionPosition, fmt.Sprintf("the statement was planned as operation %d, and the next one is %d", b.Position, t.Count+1))
 	}
 	next := *t
-	next.Statements = append(slices.Clip(t.Statements), Statement{b.Text, b.Grammar})
-	next.Count++
+	for _, text := range texts {
+		next.Count++
+		next.Statements = next.Statements.With(Operation(next.Count), Statement{text, b.Grammar})
+	}
 	next.SourceBytes = size
 	next.Active = c.UTC
 	after := s.withTransaction(&next)
-	after.openBytes += uint64(len(b.Text))
+	after.openBytes += added
 	return after, Result{Verdict: Applied, Outcome: Outcome{Transaction: t.ID, Position: b.Position}}
 }
 
@@ -125,7 +134,7 @@ func (s *State) commit(c *Command, t *Transaction, frozen []Frozen) (*State, Res
 // finish leaves the tombstone and releases the fence.
 func (s *State) finish(c *Command, t *Transaction, b *SetTransactionState) *State {
 	done := *t
-	done.State, done.Finished, done.Statements = b.To, c.UTC, nil
+	done.State, done.Finished, done.Statements = b.To, c.UTC, sorted.Map[Operation, Statement]{}
 	done.Frozen = nil
 	if b.To == TransactionFailed {
 		done.FailedOperation, done.Failure = b.FailedOperation, b.Failure

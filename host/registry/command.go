@@ -166,6 +166,7 @@ type AppendStatement struct {
 	Transaction ident.Reference
 	Position    uint32
 	Text        string
+	More        []string // the operations behind it; all are queued or none
 	Grammar     uint32
 }
 

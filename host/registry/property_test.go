@@ -182,8 +182,8 @@ func checkMove(t *rapid.T, legal map[registry.TransactionState][]registry.Transa
 	if before.State != after.State && !slices.Contains(legal[before.State], after.State) {
 		t.Fatalf("%s moved from %s to %s", after.ID, before.State, after.State)
 	}
-	if before.State.Finished() && cmp.Diff(before, after, times) != "" {
-		t.Fatalf("tombstone %s changed: %s", after.ID, cmp.Diff(before, after, times))
+	if before.State.Finished() && cmp.Diff(before, after, times, cmpopts.EquateComparable(before.Statements)) != "" {
+		t.Fatalf("tombstone %s changed: %s", after.ID, cmp.Diff(before, after, times, cmpopts.EquateComparable(before.Statements)))
 	}
 	if after.Count != before.Count && (before.State != registry.TransactionOpen || after.Count != before.Count+1) {
 		t.Fatalf("%s went from %d to %d operations while %s", after.ID, before.Count, after.Count, before.State)

@@ -3,7 +3,10 @@
 package registry
 
 import (
+	"cmp"
+
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
@@ -38,6 +41,12 @@ var legalMoves = map[TransactionState][]TransactionState{
 	TransactionCommitting: {TransactionCommitted, TransactionFailed},
 }
 
+// Operation is the number of a statement in its transaction, from 1.
+type Operation uint32
+
+// Compare orders operations as they were queued.
+func (o Operation) Compare(other Operation) int { return cmp.Compare(o, other) }
+
 // Statement is one queued operation: canonical text, redacted by its proposer.
 type Statement struct {
 	Text    string
@@ -63,7 +72,7 @@ type Transaction struct {
 	DomainCreated ident.Revision // tells the bound domain from a later one of the same name
 	State         TransactionState
 	// Statements is emptied when the transaction is finished, so that tombstones are small; Count stays.
-	Statements  []Statement
+	Statements  sorted.Map[Operation, Statement]
 	Count       uint32
 	SourceBytes uint64
 	// Frozen are the decisions of the admitted COMMIT, ascending by operation; emptied like Statements.

@@ -9,7 +9,7 @@ var ring = map[string]int{
 	// Loops over bytes that know nothing of Nervix; the connector SDK uses them too.
 	"internal/simd": 0,
 	"host/nspl":     1, "host/expr": 1, "host/codec": 1, "host/model": 1,
-	"host/schedule": 2, "host/clock": 2, "host/ack": 2, "host/branch": 2, "host/registry": 2,
+	"host/schedule": 2, "host/clock": 2, "host/ack": 2, "host/branch": 2, "host/registry": 2, "host/planner": 2,
 	"host": 3,
 	// The decisions of the timekeeper are pure, so that host/sim drives them with clocks of its own.
 	"host/timekeeper/authority": 2,
@@ -49,7 +49,10 @@ var edges = []edge{
 	{"host/model", "host/nspl/ast", "definitions are checked from the tree"},
 	{"host/model", "host/expr", "expressions of definitions are checked and compiled"},
 	{"host/model", "host/codec", "wire schemas are bound to formats"},
+	{"host/model", "host/model/catalog", "the indexes by which a change finds what it concerns"},
 	// Ring 2.
+	{"host/planner", "host/registry", "plans begin at a committed domain and end in its commands"},
+	{"host/planner", "host/clock", "a START must fit the pace"},
 	{"host/registry", "host/clock", "clock mappings are committed as values"},
 	{"host/registry", "host/registry", "its parts"},
 	{"host/timekeeper/authority", "host/clock", "producers and progress are arithmetic of the clock"},

@@ -153,7 +153,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n.followFences()
 	n.mirrorResources()
 	n.control, err = control.Open(ctx, control.Config{
-		Log: n.raft, Checker: installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot, State: n.raft.State}, Installer: n.engine, Halts: n.engine.Halts(),
+		Log: n.raft, Checker: installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}, Installer: n.engine, Halts: n.engine.Halts(),
 		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements,
 		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,

@@ -7,96 +7,131 @@
 package circles
 
 import (
-	"path/filepath"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
 // Flows says where rows go from each node and relay of some domains. It is for one question at one moment, on one goroutine.
 type Flows struct {
-	next     map[ident.Ref][]ident.Ref
-	sinks    map[ident.Ref]string // the file of each emitter
-	sources  []*source
-	fileRoot string
+	domains map[ident.Domain]catalog.Catalog
+	readers map[ident.Ref][]ident.Ref // the ingestors that read the file of an emitter
+	effort  int                       // how many more edges may be followed
 }
 
-// New makes flows without domains. Relative roots count from fileRoot.
-func New(fileRoot string) *Flows {
-	return &Flows{fileRoot: fileRoot, next: make(map[ident.Ref][]ident.Ref), sinks: make(map[ident.Ref]string)}
-}
+// fileEffort is what a look at a file costs, in edges of a graph.
+const fileEffort = 16
 
-// Add takes up all definitions of a domain. No file is looked at yet.
-func (f *Flows) Add(domain ident.Domain, definitions []ast.Definition) {
-	roots := make(map[ident.Name]string)
-	for _, def := range definitions {
-		if c, ok := def.(*ast.CreateClient); ok && c.Config.Find("root") != nil {
-			roots[c.DefName()] = fileroot.Folder(c.Config.Find("root").Text, f.fileRoot)
-		}
-	}
-	for _, def := range definitions {
-		ref := ident.Ref{Domain: domain, Kind: def.DefKind(), Name: def.DefName()}
-		in, out := model.RelaysOf(def)
-		for _, name := range in {
-			relay := ident.Ref{Domain: domain, Kind: ident.KindRelay, Name: name}
-			f.next[relay] = append(f.next[relay], ref)
-		}
-		for _, name := range out {
-			f.next[ref] = append(f.next[ref], ident.Ref{Domain: domain, Kind: ident.KindRelay, Name: name})
-		}
-		switch def := def.(type) {
-		case *ast.CreateIngestor:
-			if s, ok := def.Source.(*ast.FileSource); ok {
-				f.sources = append(f.sources, &source{ingestor: ref, root: roots[s.Client.Name], path: s.Path.Value})
-			}
-		case *ast.CreateEmitter:
-			if s, ok := def.Sink.(*ast.FileSink); ok {
-				f.sinks[ref] = filepath.Join(roots[s.Client.Name], s.Path.Value)
+// New asks feeds, which is Feeds on the machine in question, how the files of domains hang together. effort bounds the work of all questions, in
+// edges; a circle that takes more is not found.
+func New(domains []catalog.Catalog, effort int, feeds func([]Source, []string) [][]int) *Flows {
+	f := &Flows{domains: map[ident.Domain]catalog.Catalog{}, readers: map[ident.Ref][]ident.Ref{}, effort: effort}
+	var ingestors, emitters []ident.Ref
+	var sources []Source
+	var sinks []string
+	for _, c := range domains {
+		f.domains[c.Domain] = c
+		for _, kind := range []ident.Kind{ident.KindIngestor, ident.KindEmitter} {
+			for def := range c.OfKind(kind) {
+				if effort -= fileEffort; effort < 0 {
+					return f
+				}
+				if file := c.Target(def); file != "" {
+					emitters, sinks = append(emitters, c.Ref(def)), append(sinks, file)
+				} else if in, ok := def.(*ast.CreateIngestor); ok {
+					if s, ok := in.Source.(*ast.FileSource); ok {
+						ingestors, sources = append(ingestors, c.Ref(def)), append(sources, Source{c.Root(def), s.Path.Value})
+					}
+				}
 			}
 		}
 	}
-}
-
-// Through gives the refusal (`model.cycle`, told at span) of the shortest circle that passes a node; none if no row of the node can come back to it.
-func (f *Flows) Through(node ident.Ref, span fault.Span) fault.Diagnostics {
-	before := make(map[ident.Ref]ident.Ref)
-	for queue := []ident.Ref{node}; len(queue) > 0; queue = queue[1:] {
-		for _, to := range f.after(queue[0]) {
-			if _, seen := before[to]; seen {
-				continue
-			}
-			before[to] = queue[0]
-			if to == node {
-				return f.refusal(node, before, span)
-			}
-			queue = append(queue, to)
+	if len(sources) == 0 || len(sinks) == 0 {
+		return f
+	}
+	for sink, readers := range feeds(sources, sinks) {
+		for _, i := range readers {
+			f.readers[emitters[sink]] = append(f.readers[emitters[sink]], ingestors[i])
 		}
 	}
-	return nil
+	return f
+}
+
+// First finds the first of the nodes to which one of its rows can come back, and gives the refusal (`model.cycle`, without a span) that names
+// its shortest circle. The index is -1 if there is none.
+func (f *Flows) First(nodes []ident.Ref) (int, fault.Diagnostic) {
+	if len(f.readers) == 0 {
+		return -1, fault.Diagnostic{}
+	}
+	s := search{Flows: f, low: map[ident.Ref]int{}, circling: map[ident.Ref][]ident.Ref{}}
+	for i, node := range nodes {
+		if s.visit(node); s.circling[node] != nil {
+			return i, f.refusal(node, s.shortest(node))
+		}
+	}
+	return -1, fault.Diagnostic{}
 }
 
 // after lists where rows go from a node or relay; from an emitter also to the ingestors that read its file.
-func (f *Flows) after(ref ident.Ref) []ident.Ref {
-	path, writes := f.sinks[ref]
-	if !writes {
-		return f.next[ref]
-	}
-	next, target := slices.Clone(f.next[ref]), locate(path)
-	for _, s := range f.sources {
-		if s.reads(target) {
-			next = append(next, s.ingestor)
+func (f *Flows) after(ref ident.Ref) (next []ident.Ref) {
+	for to := range f.domains[ref.Domain].Downstream(ref) {
+		if f.effort--; f.effort < 0 {
+			break
 		}
+		next = append(next, to)
 	}
-	return next
+	return append(next, f.readers[ref]...)
 }
 
-func (f *Flows) refusal(node ident.Ref, before map[ident.Ref]ident.Ref, span fault.Span) fault.Diagnostics {
+// search finds strongly connected components after Tarjan, so that many nodes cost one walk.
+type search struct {
+	*Flows
+	stack    []ident.Ref
+	low      map[ident.Ref]int         // the lowest place on the stack that a node leads to
+	circling map[ident.Ref][]ident.Ref // what follows each node that lies on a circle
+}
+
+func (s *search) visit(ref ident.Ref) int {
+	if low, seen := s.low[ref]; seen {
+		return low
+	}
+	place, low, next := len(s.stack), math.MaxInt, s.after(ref)
+	s.stack, s.low[ref] = append(s.stack, ref), place
+	for _, to := range next {
+		low = min(low, s.visit(to))
+	}
+	if s.low[ref] = low; low <= place {
+		s.circling[ref] = next
+	}
+	if low >= place {
+		for _, done := range s.stack[place:] {
+			s.low[done] = math.MaxInt
+		}
+		s.stack = s.stack[:place]
+	}
+	return s.low[ref]
+}
+
+// shortest tells for each node on a circle with this one what stands before it on the shortest way.
+func (s *search) shortest(node ident.Ref) map[ident.Ref]ident.Ref {
+	before := make(map[ident.Ref]ident.Ref)
+	for queue := []ident.Ref{node}; len(queue) > 0; queue = queue[1:] {
+		for _, to := range s.circling[queue[0]] {
+			if _, seen := before[to]; !seen {
+				before[to], queue = queue[0], append(queue, to)
+			}
+		}
+	}
+	return before
+}
+
+func (f *Flows) refusal(node ident.Ref, before map[ident.Ref]ident.Ref) fault.Diagnostic {
 	circle := []ident.Ref{node}
 	for at := before[node]; at != node; at = before[at] {
 		circle = append(circle, at)
@@ -106,7 +141,8 @@ func (f *Flows) refusal(node ident.Ref, before map[ident.Ref]ident.Ref, span fau
 	var words []string
 	for i, ref := range circle {
 		if i > 0 && ref.Kind == ident.KindIngestor {
-			words = append(words, "file "+strconv.Quote(f.sinks[circle[i-1]]))
+			c := f.domains[circle[i-1].Domain]
+			words = append(words, "file "+strconv.Quote(c.Target(c.Find(circle[i-1]))))
 		}
 		word := ref.Kind.String() + " " + string(ref.Name)
 		if ref.Domain != node.Domain {
@@ -114,9 +150,9 @@ func (f *Flows) refusal(node ident.Ref, before map[ident.Ref]ident.Ref, span fau
 		}
 		words = append(words, word)
 	}
-	d := fault.At(fault.StagePlan, fault.ModelCycle, span,
+	d := fault.At(fault.StagePlan, fault.ModelCycle, fault.Span{},
 		"a file is read and written in a circle, and would grow until the disk is full: "+strings.Join(words, " -> "),
 		"let the emitter write a file that no source before it reads, be it by name, by pattern or through a link")
 	d.Related = circle[:len(circle)-1]
-	return fault.Diagnostics{d}
+	return d
 }

@@ -4,14 +4,15 @@ package circles
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
@@ -69,12 +70,13 @@ func TestCircles(t *testing.T) {
 			if out, err := setup.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			flows := New("")
+			feeds := func(sources []Source, sinks []string) [][]int { return Feeds("", sources, sinks) }
+			var domains []catalog.Catalog
 			for i, pair := range strings.Fields(c.copies) {
 				from, to, _ := strings.Cut(pair, ">")
-				flows.Add(ident.Domain(fmt.Sprint("d", i)), copier(t, root, from, to))
+				domains = append(domains, catalog.New(ident.Domain(fmt.Sprint("d", i)), copier(t, root, from, to)))
 			}
-			if got := flows.Through(ident.Ref{Domain: "d0", Kind: ident.KindJunction, Name: "j"}, fault.Span{}); (len(got) > 0) != c.circle {
+			if at, got := New(domains, math.MaxInt, feeds).First([]ident.Ref{{Domain: "d0", Kind: ident.KindJunction, Name: "j"}}); (at == 0) != c.circle {
 				t.Errorf("circle wanted: %v, got %v", c.circle, got)
 			}
 		})

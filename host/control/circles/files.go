@@ -3,13 +3,14 @@
 package circles
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
@@ -24,8 +25,14 @@ func locate(path string) file {
 	return file{path: resolve(path), info: info}
 }
 
-func (f file) is(other file) bool {
-	return f.path == other.path || f.info != nil && other.info != nil && os.SameFile(f.info, other.info)
+// names are equal for two files in at least one exactly if they are the same file.
+func (f file) names() []string {
+	if f.info != nil {
+		if stat, ok := f.info.Sys().(*syscall.Stat_t); ok {
+			return []string{f.path, fmt.Sprint("\x00", stat.Dev, ":", stat.Ino)}
+		}
+	}
+	return []string{f.path}
 }
 
 // resolve follows the links of a path. One with a loop of links stays as it is: it cannot be opened, so it closes no circle.
@@ -36,30 +43,54 @@ func resolve(path string) string {
 	return path
 }
 
-// source is what one ingestor reads.
-type source struct {
-	ingestor   ident.Ref
-	root, path string
+// Source is what one ingestor reads: a name or a pattern below a folder.
+type Source struct{ Root, Path string }
 
-	// Filled by the first question.
+// Feeds gives for each sink the indexes of the sources that read its file, ascending, as the links of this machine stand. Relative
+// paths count from its fileRoot.
+func Feeds(fileRoot string, sources []Source, sinks []string) [][]int {
+	byName, byPattern := map[string][]int{}, map[string][]int{}
+	for i, one := range sources {
+		s := source{Source: Source{fileroot.Folder(one.Root, fileRoot), one.Path}}
+		s.look()
+		for _, f := range s.files {
+			for _, name := range f.names() {
+				byName[name] = append(byName[name], i)
+			}
+		}
+		for _, pattern := range s.patterns {
+			byPattern[pattern] = append(byPattern[pattern], i)
+		}
+	}
+	all := make([][]int, len(sinks))
+	for i, sink := range sinks {
+		target := locate(fileroot.Folder(sink, fileRoot))
+		for _, name := range target.names() {
+			all[i] = append(all[i], byName[name]...)
+		}
+		for pattern, readers := range byPattern {
+			if fileroot.Match(pattern, target.path) {
+				all[i] = append(all[i], readers...)
+			}
+		}
+		slices.Sort(all[i])
+		all[i] = slices.Compact(all[i])
+	}
+	return all
+}
+
+// source is a Source with what it leads to.
+type source struct {
+	Source
 	files    []file
 	patterns []string // for files that are still to come
 }
 
-func (s *source) reads(target file) bool {
-	if s.files == nil {
-		s.look()
-	}
-	return slices.ContainsFunc(s.files, target.is) || slices.ContainsFunc(s.patterns, func(pattern string) bool {
-		return fileroot.Match(pattern, target.path)
-	})
-}
-
 func (s *source) look() {
-	exact := locate(filepath.Join(s.root, s.path))
+	exact := locate(filepath.Join(s.Root, s.Path))
 	s.files = []file{exact}
-	if (exact.info == nil || exact.info.IsDir()) && strings.Contains(s.path, "*") {
-		s.expand(s.root, strings.Split(filepath.Clean(s.path), "/"))
+	if (exact.info == nil || exact.info.IsDir()) && strings.Contains(s.Path, "*") {
+		s.expand(s.Root, strings.Split(filepath.Clean(s.Path), "/"))
 	}
 }
 

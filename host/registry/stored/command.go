@@ -112,7 +112,7 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 	case *wire.ControlBeginTransaction:
 		return &registry.BeginTransaction{}
 	case *wire.ControlAppendStatement:
-		return &registry.AppendStatement{Transaction: r.given(v.Transaction), Position: v.Position, Text: v.Text, Grammar: v.Grammar}
+		return &registry.AppendStatement{Transaction: r.given(v.Transaction), Position: v.Position, Text: v.Text, More: append([]string(nil), v.More...), Grammar: v.Grammar}
 	case *wire.ControlSetTransactionState:
 		return &registry.SetTransactionState{
 			Transaction: r.given(v.Transaction), To: registry.TransactionState(v.To), FailedOperation: v.FailedOperation, Failure: r.outcome(v.Failure),
@@ -197,7 +197,7 @@ func packClientBody(b registry.Body) *wire.ControlBody {
 		return &wire.ControlBody{Type: wire.ControlBodyBeginTransaction, Value: &wire.ControlBeginTransaction{}}
 	case *registry.AppendStatement:
 		return &wire.ControlBody{Type: wire.ControlBodyAppendStatement, Value: &wire.ControlAppendStatement{
-			Transaction: packReference(v.Transaction), Position: v.Position, Text: v.Text, Grammar: v.Grammar,
+			Transaction: packReference(v.Transaction), Position: v.Position, Text: v.Text, More: append([]string(nil), v.More...), Grammar: v.Grammar,
 		}}
 	case *registry.SetTransactionState:
 		return &wire.ControlBody{Type: wire.ControlBodySetTransactionState, Value: &wire.ControlSetTransactionState{

@@ -132,9 +132,9 @@ func packTransaction(t *registry.Transaction) *wire.ControlStoredTransaction {
 		Commit: packReference(t.Commit), FailedOperation: t.FailedOperation, BeganNs: t.Began.NS(), ActiveNs: t.Active.NS(),
 		FinishedNs: t.Finished.NS(), Failure: packOutcome(t.Failure), Frozen: each(t.Frozen, packFrozen),
 	}
-	w.Statements = each(t.Statements, func(s registry.Statement) *wire.ControlStoredStatement {
-		return &wire.ControlStoredStatement{Text: s.Text, Grammar: s.Grammar}
-	})
+	for _, s := range t.Statements.All() {
+		w.Statements = append(w.Statements, &wire.ControlStoredStatement{Text: s.Text, Grammar: s.Grammar})
+	}
 	return w
 }
 
@@ -213,11 +213,11 @@ func (r *reader) transaction(w *wire.ControlStoredTransaction) *registry.Transac
 		FailedOperation: w.FailedOperation, Failure: r.outcome(w.Failure), Began: vtime.UTCFromNS(w.BeganNs), Active: vtime.UTCFromNS(w.ActiveNs),
 		Finished: vtime.UTCFromNS(w.FinishedNs), Frozen: each(w.Frozen, r.frozen),
 	}
-	t.Statements = each(w.Statements, func(s *wire.ControlStoredStatement) registry.Statement {
-		return registry.Statement{Text: s.Text, Grammar: s.Grammar}
-	})
-	if !t.State.Finished() && int(t.Count) != len(t.Statements) || t.Progress > t.Count {
-		r.fail("transaction %s has %d statements and counts %d", t.ID, len(t.Statements), t.Count)
+	for i, s := range w.Statements {
+		t.Statements = t.Statements.With(registry.Operation(i+1), registry.Statement{Text: s.Text, Grammar: s.Grammar})
+	}
+	if !t.State.Finished() && int(t.Count) != t.Statements.Len() || t.Progress > t.Count {
+		r.fail("transaction %s has %d statements and counts %d", t.ID, t.Statements.Len(), t.Count)
 	}
 	return t
 }

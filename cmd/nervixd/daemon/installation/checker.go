@@ -7,41 +7,27 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/control/survey"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
-// Checker is the model check plus what only this installation knows: which connectors exist and where files may lie (P-004).
+// Checker judges by what only this installation knows: which connectors exist and where files may lie (P-004).
 type Checker struct {
 	Plugins  *supervise.Host
 	FileRoot string
-	State    func() *registry.State // the newest committed state
 }
 
 // Check implements control.Checker.
-func (c Checker) Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement) (control.Checked, fault.Diagnostics) {
-	out, diagnostics := control.ModelChecker{}.Check(domain, base, changes)
-	if len(diagnostics) > 0 {
-		return out, diagnostics
+func (c Checker) Check(_ ident.Domain, uses []survey.Use) (found planner.Findings) {
+	for _, u := range uses {
+		found = append(found, planner.At(u.Operation, append(c.installation(u.Definition), c.checkConfined(u.Definition, u.Client)...))...)
 	}
-	var at []int
-	for i, change := range changes {
-		found := append(c.installation(change), c.checkWriters(domain, base, change, changes)...)
-		found = append(found, c.checkConfined(base, change, changes)...)
-		for range found {
-			at = append(at, i)
-		}
-		diagnostics = append(diagnostics, found...)
-	}
-	if len(diagnostics) > 0 {
-		out.At = at
-	}
-	return out, diagnostics
+	return found
 }
 
 func (c Checker) installation(change ast.Statement) fault.Diagnostics {

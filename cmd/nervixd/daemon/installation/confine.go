@@ -5,10 +5,8 @@ package installation
 import (
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/supervise"
@@ -36,7 +34,7 @@ func Programs(folder string, installed map[string]supervise.Installed, fileRoot 
 
 // checkConfined refuses at CREATE a root, source or sink that leads into the data folder or out of the file root as links stand. It is the early
 // answer only: links change, so connectors check whenever they open a file.
-func (c Checker) checkConfined(base []ast.Definition, change ast.Statement, changes []ast.Statement) fault.Diagnostics {
+func (c Checker) checkConfined(change ast.Statement, own *ast.CreateClient) fault.Diagnostics {
 	var client *ast.CreateClient
 	path, span := "", change.Where()
 	switch s := change.(type) {
@@ -44,11 +42,11 @@ func (c Checker) checkConfined(base []ast.Definition, change ast.Statement, chan
 		client = s
 	case *ast.CreateIngestor:
 		if file, ok := s.Source.(*ast.FileSource); ok {
-			client, path, span = clientOf(file.Client.Name, base, changes), file.Path.Value, file.Path.Span
+			client, path, span = own, file.Path.Value, file.Path.Span
 		}
 	case *ast.CreateEmitter:
 		if file, ok := s.Sink.(*ast.FileSink); ok {
-			client, path, span = clientOf(file.Client.Name, base, changes), file.Path.Value, file.Path.Span
+			client, path, span = own, file.Path.Value, file.Path.Span
 		}
 	}
 	if client == nil || client.Config.Find("root") == nil || len(c.root(client)) > 0 {
@@ -57,21 +55,6 @@ func (c Checker) checkConfined(base []ast.Definition, change ast.Statement, chan
 	path = filepath.Join(fileroot.Folder(client.Config.Find("root").Text, c.FileRoot), path)
 	if err := c.Plugins.CheckPath(path); err != nil {
 		return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelPath, span, path+": "+err.Error(), "")}
-	}
-	return nil
-}
-
-// clientOf finds a client among the changes, the latest first, or else among the definitions before them.
-func clientOf(name ident.Name, base []ast.Definition, changes []ast.Statement) *ast.CreateClient {
-	for _, s := range slices.Backward(changes) {
-		if made, ok := s.(*ast.CreateClient); ok && made.DefName() == name {
-			return made
-		}
-	}
-	for _, d := range base {
-		if made, ok := d.(*ast.CreateClient); ok && made.DefName() == name {
-			return made
-		}
 	}
 	return nil
 }

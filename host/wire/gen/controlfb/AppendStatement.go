@@ -9,10 +9,11 @@ import (
 )
 
 type AppendStatementT struct {
-	Transaction []byte `json:"transaction"`
-	Position    uint32 `json:"position"`
-	Text        string `json:"text"`
-	Grammar     uint32 `json:"grammar"`
+	Transaction []byte   `json:"transaction"`
+	Position    uint32   `json:"position"`
+	Text        string   `json:"text"`
+	Grammar     uint32   `json:"grammar"`
+	More        []string `json:"more"`
 }
 
 func (t *AppendStatementT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -24,11 +25,25 @@ func (t *AppendStatementT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffse
 		transactionOffset = builder.CreateByteString(t.Transaction)
 	}
 	textOffset := builder.CreateString(t.Text)
+	moreOffset := flatbuffers.UOffsetT(0)
+	if t.More != nil {
+		moreLength := len(t.More)
+		moreOffsets := make([]flatbuffers.UOffsetT, moreLength)
+		for j := 0; j < moreLength; j++ {
+			moreOffsets[j] = builder.CreateString(t.More[j])
+		}
+		AppendStatementStartMoreVector(builder, moreLength)
+		for j := moreLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(moreOffsets[j])
+		}
+		moreOffset = builder.EndVector(moreLength)
+	}
 	AppendStatementStart(builder)
 	AppendStatementAddTransaction(builder, transactionOffset)
 	AppendStatementAddPosition(builder, t.Position)
 	AppendStatementAddText(builder, textOffset)
 	AppendStatementAddGrammar(builder, t.Grammar)
+	AppendStatementAddMore(builder, moreOffset)
 	return AppendStatementEnd(builder)
 }
 
@@ -37,6 +52,11 @@ func (rcv *AppendStatement) UnPackTo(t *AppendStatementT) {
 	t.Position = rcv.Position()
 	t.Text = string(rcv.Text())
 	t.Grammar = rcv.Grammar()
+	moreLength := rcv.MoreLength()
+	t.More = make([]string, moreLength)
+	for j := 0; j < moreLength; j++ {
+		t.More[j] = string(rcv.More(j))
+	}
 }
 
 func (rcv *AppendStatement) UnPack() *AppendStatementT {
@@ -149,8 +169,25 @@ func (rcv *AppendStatement) MutateGrammar(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(10, n)
 }
 
+func (rcv *AppendStatement) More(j int) []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.ByteVector(a + flatbuffers.UOffsetT(j*4))
+	}
+	return nil
+}
+
+func (rcv *AppendStatement) MoreLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func AppendStatementStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func AppendStatementAddTransaction(builder *flatbuffers.Builder, transaction flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(transaction), 0)
@@ -166,6 +203,12 @@ func AppendStatementAddText(builder *flatbuffers.Builder, text flatbuffers.UOffs
 }
 func AppendStatementAddGrammar(builder *flatbuffers.Builder, grammar uint32) {
 	builder.PrependUint32Slot(3, grammar, 0)
+}
+func AppendStatementAddMore(builder *flatbuffers.Builder, more flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(4, flatbuffers.UOffsetT(more), 0)
+}
+func AppendStatementStartMoreVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
 }
 func AppendStatementEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -31,11 +31,12 @@ var Schema = verify.Schema{
 			{Name: "resource", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "node", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		2: {Name: "AppendStatement", Slots: 4, Cost: 104, Fields: []verify.Field{
+		2: {Name: "AppendStatement", Slots: 5, Cost: 128, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "position", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "text", Slot: 2, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 3, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
+			{Name: "more", Slot: 4, Kind: verify.KindVector, Elem: verify.KindString},
 		}},
 		3: {Name: "Assignment", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 24, Rules: verify.Required},

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// Draft is the plan of an open transaction. It judges a further statement without planning the earlier ones again. It belongs to one goroutine.
+type Draft struct {
+	at    Domain      // before the open run
+	level model.Level // the highest of the steps before it
+	next  int         // the number of the next operation
+	run   *openRun    // nil unless the last operation is a model statement
+}
+
+// openRun is the last step of a draft while later statements may still join and mend it.
+type openRun struct {
+	Step
+	check   *model.Run
+	existed []bool
+	// settled counts the statements up to the last with which the run was complete.
+	settled int
+	// What the run does to a domain that runs.
+	effects map[ident.Ref]model.Effect
+	counts  [model.Dropped + 1]int
+	dropped []ident.Ref // processors; some may have come back
+}
+
+// Queued is what is known of a statement when it is queued. COMMIT judges it again.
+type Queued struct {
+	// Statement has a number for LATEST.
+	Statement ast.Statement
+	Resolved  []registry.Frozen
+	// Existed says that it is an IF NOT EXISTS whose object exists; Notice is what to tell about it, if anything.
+	Existed bool
+	Notice  string
+	// Level is the highest of the transaction so far.
+	Level model.Level
+	// Lack is what a later statement must mend; empty if the transaction could be committed.
+	Lack string
+}
+
+// Draft begins the plan of a transaction with the operations that it has already.
+func (d Domain) Draft(queued []ast.Statement) (*Draft, Findings) {
+	t := &Draft{at: d, next: 1}
+	for _, s := range Cut(queued) {
+		if _, _, bad := t.add(s.Statements); len(bad) > 0 {
+			return nil, bad
+		}
+	}
+	return t, nil
+}
+
+// Follow takes up the uploads of a later revision. False says that the draft is not that of this domain and transaction any more.
+func (t *Draft) Follow(d *registry.Domain, operations int) bool {
+	if old := t.at.Stored; old.Model != d.Model || old.Status != d.Status || operations != t.next-1 {
+		return false
+	}
+	t.at.Stored = d
+	return true
+}
+
+// Add queues statements up to the first that no later one could make valid; after such findings the draft is of no further use. settled are the
+// stretches of steps that have become complete, with First, Statements, After and Change.Existed.
+func (t *Draft) Add(stmts []ast.Statement) (queued []Queued, settled []Step, bad Findings) {
+	for i := range stmts {
+		q, s, bad := t.add(stmts[i : i+1])
+		if len(bad) > 0 {
+			return queued, settled, bad
+		}
+		queued = append(queued, q)
+		switch n := len(settled); {
+		case len(s.Statements) == 0:
+		case n > 0 && ofRun(stmts[i]) && ofRun(settled[n-1].Statements[0]):
+			last := &settled[n-1]
+			last.Statements, last.Change.Existed, last.After = append(last.Statements, s.Statements...), append(last.Change.Existed, s.Change.Existed...), s.After
+		default:
+			settled = append(settled, s)
+		}
+	}
+	return queued, settled, nil
+}
+
+// add takes statements of one step, and tells of the first.
+func (t *Draft) add(stmts []ast.Statement) (q Queued, settled Step, bad Findings) {
+	s := Step{First: t.next, Statements: stmts}
+	t.next += len(stmts)
+	if ofRun(stmts[0]) {
+		return t.extend(s)
+	}
+	if t.run != nil {
+		if _, bad = t.finish(t.run.Step); len(bad) > 0 {
+			return q, settled, bad
+		}
+	}
+	s, bad = t.finish(s)
+	return Queued{Statement: stmts[0], Existed: slices.Contains(s.Change.Existed, true), Level: t.level}, s, bad
+}
+
+func (t *Draft) finish(s Step) (Step, Findings) {
+	s, bad := t.at.Plan(s, nil)
+	t.at, t.level, t.run = s.After, max(t.level, s.Level), nil
+	return s, bad
+}
+
+func (t *Draft) extend(s Step) (q Queued, settled Step, bad Findings) {
+	if t.run == nil {
+		t.run = &openRun{Step: Step{First: s.First}, check: model.NewRun(t.at.Catalog, t.at.pace()), effects: map[ident.Ref]model.Effect{}}
+	}
+	r, now := t.run, t.at
+	now.Catalog = r.check.Catalog()
+	if s, bad = now.bind(s, nil); len(bad) > 0 {
+		return q, settled, bad
+	}
+	added, refused := r.check.Add(s.Statements)
+	r.Statements, r.existed, now.Catalog = append(r.Statements, s.Statements...), append(r.existed, added.Existed...), r.check.Catalog()
+	if len(refused) > 0 {
+		return q, settled, r.locate(refused, added.At)
+	}
+	q = Queued{Statement: s.Statements[0], Resolved: s.Resolved, Existed: added.Existed[0], Notice: added.Notices[0], Level: t.level, Lack: r.check.Lack()}
+	if now.Running {
+		r.countEffects()
+	}
+	switch {
+	case q.Lack != "":
+		return q, settled, nil
+	case r.counts[model.Rebuilt] > 0:
+		return q, settled, now.needsStop(s)
+	case len(r.dropped) > 0: // the run may still create it again (G-078)
+		q.Lack, q.Level = now.misses(r.dropped[0].Name), model.LevelEntityPause
+		return q, settled, nil
+	case r.counts[model.Paused] > 0:
+		q.Level = model.LevelEntityPause
+	}
+	settled = Step{First: r.First + r.settled, Statements: slices.Clip(r.Statements[r.settled:]), After: now}
+	settled.Change.Existed, r.settled = slices.Clip(r.existed[r.settled:]), len(r.Statements)
+	return q, settled, nil
+}
+
+func (r *openRun) countEffects() {
+	for ref, effect := range r.check.Effects {
+		if effect == model.Dropped && ref.Kind == ident.KindWASM {
+			r.dropped = append(r.dropped, ref)
+		} else if effect == model.Dropped {
+			effect = model.Rebuilt
+		}
+		r.counts[r.effects[ref]]--
+		r.counts[effect]++
+		r.effects[ref] = effect
+	}
+	for len(r.dropped) > 0 && r.effects[r.dropped[0]] != model.Dropped {
+		r.dropped = r.dropped[1:]
+	}
+}

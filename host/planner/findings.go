@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"fmt"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+)
+
+// Finding is a diagnostic with the operation, from 1, into whose text its span points.
+type Finding struct {
+	Operation int
+	fault.Diagnostic
+}
+
+// Findings are why a plan is refused.
+type Findings []Finding
+
+// At tells diagnostics at one operation.
+func At(operation int, list fault.Diagnostics) Findings {
+	var all Findings
+	for _, d := range list {
+		all = append(all, Finding{operation, d})
+	}
+	return all
+}
+
+// In gives the diagnostics for the request that brought operation number current: only its spans are places of the submitted text, all
+// others are told by number.
+func (l Findings) In(current int) fault.Diagnostics {
+	var list fault.Diagnostics
+	for _, one := range l {
+		d := one.Diagnostic
+		if one.Operation != current {
+			d.Located, d.Span = false, fault.Span{}
+			d.Message = fmt.Sprintf("operation %d: %s", one.Operation, d.Message)
+		}
+		list = append(list, d)
+	}
+	return list
+}
+
+// Of gives the diagnostics of an operation that failed at COMMIT. None is a place of a submitted text; those told at other operations of the
+// same step say so.
+func (l Findings) Of(operation int) fault.Diagnostics {
+	list := l.In(operation)
+	for i := range list {
+		list[i].Located, list[i].Span = false, fault.Span{}
+	}
+	return list
+}
+
+func refusal(operation int, stage fault.Stage, code fault.Code, span fault.Span, message string) Findings {
+	return Findings{{operation, fault.At(stage, code, span, message, fault.Lookup(code).Hint)}}
+}

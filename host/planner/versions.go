@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// Versions are the versions of resources that statements name.
+type Versions struct {
+	Binds []registry.Binding
+	// Resolved is what each LATEST stands for, ascending by operation.
+	Resolved []registry.Frozen
+}
+
+// binder resolves versions against the resources of a domain.
+type binder struct {
+	Domain
+	Versions
+	frozen []registry.Frozen
+}
+
+// bind gives the step with numbers in place of LATEST. An IF NOT EXISTS whose object exists binds nothing (nspl 2.3).
+func (d Domain) bind(s Step, frozen []registry.Frozen) (_ Step, bad Findings) {
+	if d.offline {
+		return s, nil
+	}
+	b := binder{Domain: d, frozen: frozen}
+	exists := map[ident.Name]bool{} // processors that the step has created or dropped so far
+	s.Statements = slices.Clone(s.Statements)
+	for i, stmt := range s.Statements {
+		switch one := stmt.(type) {
+		case *ast.Drop:
+			if one.Kind == ident.KindWASM {
+				exists[one.Name.Name] = false
+			}
+		case *ast.CreateWASM:
+			bound, noted := *one, b.Versions
+			unbound := b.pin(one.Resource, &bound.Version, s.First+i)
+			if there, touched := exists[one.DefName()]; one.IfNotExists && (there || !touched && d.Catalog.Find(d.Catalog.Ref(one)) != nil) {
+				b.Versions, unbound = noted, nil
+			}
+			bad, s.Statements[i], exists[one.DefName()] = append(bad, unbound...), &bound, true
+		case *ast.Rebind:
+			bound := *one
+			bad, s.Statements[i] = append(bad, b.pin(one.Resource, &bound.Version, s.First+i)...), &bound
+		case *ast.AlterWASM:
+			bound := *one
+			bad, s.Statements[i] = append(bad, b.pinOperations(&bound, s.First+i)...), &bound
+		}
+	}
+	s.Versions = b.Versions
+	return s, bad
+}
+
+// pinOperations gives s operations of its own, with their versions pinned.
+func (b *binder) pinOperations(s *ast.AlterWASM, operation int) (bad Findings) {
+	s.Ops = slices.Clone(s.Ops)
+	for i, op := range s.Ops {
+		if set, binds := op.(*ast.SetResource); binds {
+			bound := *set
+			bad = append(bad, b.pin(set.Resource, &bound.Version, operation)...)
+			s.Ops[i] = &bound
+		}
+	}
+	return bad
+}
+
+// pin makes v the number of a completed version.
+func (b *binder) pin(resource ast.Ident, v *ast.Version, operation int) Findings {
+	number, diagnostic, ok := b.version(resource, *v, operation)
+	if !ok {
+		return Findings{{operation, diagnostic}}
+	}
+	if v.Latest {
+		b.Resolved = append(b.Resolved, registry.Frozen{Operation: uint32(operation), Resource: resource.Name, Version: number})
+	}
+	b.Binds = append(b.Binds, registry.Binding{Resource: resource.Name, Version: number, Latest: v.Latest})
+	v.Latest, v.Number = false, number
+	return nil
+}
+
+func (b *binder) decided(operation int, resource ident.Name) (uint64, bool) {
+	for _, f := range b.frozen {
+		if int(f.Operation) == operation && f.Resource == resource && f.Version > 0 {
+			return f.Version, true
+		}
+	}
+	return 0, false
+}
+
+// version resolves one clause to a completed version.
+func (b *binder) version(name ast.Ident, v ast.Version, operation int) (uint64, fault.Diagnostic, bool) {
+	refuse := func(code fault.Code, span fault.Span, format string, args ...any) (uint64, fault.Diagnostic, bool) {
+		d := fault.At(fault.StageResolve, code, span, fmt.Sprintf(format, args...), fault.Lookup(code).Hint)
+		d.Related = []ident.Ref{{Domain: b.Stored.Name, Kind: ident.KindResource, Name: name.Name}}
+		return 0, d, false
+	}
+	r := b.Stored.Resources[name.Name]
+	switch {
+	case r == nil && b.Catalog.Find(ident.Ref{Kind: ident.KindResource, Name: name.Name}) != nil:
+		return refuse(fault.ResourceNoVersion, v.Span, "RESOURCE %s is created in this transaction and has no completed version", name.Name)
+	case r == nil:
+		return refuse(fault.ResourceUnknown, name.Span, "there is no RESOURCE %s in domain %s", name.Name, b.Stored.Name)
+	}
+	number := v.Number
+	if v.Latest {
+		if frozen, ok := b.decided(operation, name.Name); ok {
+			number = frozen
+		} else if latest := r.Latest(); latest != nil {
+			number = latest.Number
+		} else {
+			return refuse(fault.ResourceNoVersion, v.Span, "RESOURCE %s has no completed version", name.Name)
+		}
+	}
+	found := r.Version(number)
+	switch {
+	case found == nil && (number == 0 || number > r.Last):
+		return refuse(fault.ResourceVersionUnknown, v.Span, "RESOURCE %s has no version %d; %s", name.Name, number, latestOf(r))
+	case found == nil:
+		return refuse(fault.ResourceIncomplete, v.Span, "version %d of RESOURCE %s is failed; %s", number, name.Name, latestOf(r))
+	case found.State != registry.VersionCompleted:
+		return refuse(fault.ResourceIncomplete, v.Span, "version %d of RESOURCE %s is %s; %s", number, name.Name, found.State, latestOf(r))
+	}
+	return number, fault.Diagnostic{}, true
+}
+
+func latestOf(r *registry.Resource) string {
+	if v := r.Latest(); v != nil {
+		return fmt.Sprintf("the latest completed one is %d", v.Number)
+	}
+	return "none is completed"
+}
