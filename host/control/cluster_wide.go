@@ -26,6 +26,9 @@ func (c *Control) createDomain(h head, s *ast.CreateDomain) answer {
 		}
 		body.Pace, body.Pacing = registry.Paced, clock.Pace{Period: s.Period.NS, Skew: s.Skew.NS}
 	}
+	if c.cfg.Placer != nil {
+		body.Owner = c.cfg.Placer.FirstOwner()
+	}
 	a, _ := c.effect(h, body, named(s)+" created")
 	return a
 }

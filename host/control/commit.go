@@ -183,6 +183,7 @@ func (c *Control) stepBody(d *registry.Domain, t *registry.Transaction, s planne
 		if !ok {
 			return nil, s, planner.Findings{{Operation: s.First, Diagnostic: complaint(fault.StageApply, fault.ControlCorrupt, "the COMMIT was admitted without a decision about this START")}}
 		}
+		c.place(d.Name)
 		return c.starting(d, opening), s, nil
 	case *ast.Stop:
 		return &registry.Stop{Domain: d.Name}, s, nil

@@ -40,6 +40,8 @@ type Config struct {
 	Halts <-chan Halt
 	// Scheduler places runtime nodes. Nil places all of them on Node.
 	Scheduler Scheduler
+	// Placer gives domains their owners, whom the runtime nodes then follow. Nil leaves all on the first node.
+	Placer Placer
 	// Modules judges guest modules before they are bound. Nil binds without a check.
 	Modules Modules
 	// Guests pauses and resets running WASM processors. Nil is a node without any.

@@ -29,6 +29,7 @@ func (c *Control) commitStart(h head, s *ast.Start) (registry.Result, ident.Gene
 		return registry.Result{}, 0, a, false
 	}
 	defer c.unlock(h.domain)
+	c.place(h.domain)
 	var seen *captured // once, however often the START is planned
 	for range plans {
 		d, a, ok := c.selected(h)
@@ -55,6 +56,12 @@ func (c *Control) commitStart(h head, s *ast.Start) (registry.Result, ident.Gene
 		}
 	}
 	return registry.Result{}, 0, refuse(fault.StagePlan, fault.ControlPlanning, h.span, "domain "+string(h.domain)+" kept changing"), false
+}
+
+func (c *Control) place(d ident.Domain) {
+	if c.cfg.Placer != nil {
+		c.cfg.Placer.Place(c.ctx, d)
+	}
 }
 
 func startedText(d ident.Domain) string { return "domain " + string(d) + " started" }

@@ -73,6 +73,14 @@ type Scheduler interface {
 	Schedule(state *registry.State, domain ident.Domain, nodes []registry.Key) []registry.Assignment
 }
 
+// Placer chooses the nodes on which domains live.
+type Placer interface {
+	// FirstOwner is the node for a domain that is being created. It does not block.
+	FirstOwner() ident.Node
+	// Place may move a stopped domain to a node that is better equipped for its START.
+	Place(ctx context.Context, domain ident.Domain)
+}
+
 // Modules judges the guest modules that definitions bind, before they are committed.
 type Modules interface {
 	// Prepare finds the file in the installed version and compiles it. It may take a minute. An error refuses the statement and is its

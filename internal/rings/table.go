@@ -54,6 +54,7 @@ var edges = []edge{
 	{"host/planner", "host/registry", "plans begin at a committed domain and end in its commands"},
 	{"host/planner", "host/clock", "a START must fit the pace"},
 	{"host/registry", "host/clock", "clock mappings are committed as values"},
+	{"host/schedule", "host/registry", "it plans on the committed state and answers with commands"},
 	{"host/registry", "host/registry", "its parts"},
 	{"host/timekeeper/authority", "host/clock", "producers and progress are arithmetic of the clock"},
 	// Ring 3.

@@ -19,7 +19,9 @@ import (
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/clock"
+	"github.com/nervix-go/nervix/host/cluster/lease"
 	"github.com/nervix-go/nervix/host/cluster/mirror"
+	"github.com/nervix-go/nervix/host/cluster/owners"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/engine"
@@ -69,6 +71,8 @@ type Node struct {
 	options  Options
 	network  peer.Network  // nil without a link
 	liveness peer.Liveness // nil without a link
+	lease    *lease.Holder
+	steward  *owners.Steward
 	// statements are filled by the parts of the cluster before the control plane opens.
 	statements map[ast.NodeVerb]control.NodeStatement
 	listeners  *listeners // nil before Listen
@@ -138,7 +142,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n.openClocks(clock.Authority{Node: identity.Node, Incarnation: n.dir.Incarnation()})
 	n.engine = engine.New(engine.Config{
 		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.Log, Clocks: n.clocks, Modules: n.modules, StopGuests: n.guests.Stop,
-		PositionFields: n.positionFields, Term: n.term, Transient: o.Temporary, RowBudget: budget.LimitProcess(o.Log),
+		PositionFields: n.positionFields, Term: n.term, Transient: o.Temporary, Leased: n.network != nil, RowBudget: budget.LimitProcess(o.Log),
 	})
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.
@@ -150,11 +154,12 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	if err = n.checkReplayed(ctx, reached); err != nil {
 		return n, err
 	}
+	n.openOwners()
 	n.followFences()
 	n.mirrorResources()
 	n.control, err = control.Open(ctx, control.Config{
 		Log: n.raft, Checker: installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}, Installer: n.engine, Halts: n.engine.Halts(),
-		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements,
+		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
 		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,
 		Node:   registry.Node{ID: identity.Node, Incarnation: n.dir.Incarnation(), Logical: identity.Node.String() + ".node", Session: o.Session},
@@ -298,6 +303,7 @@ func (n *Node) Close() error {
 	if n.control != nil {
 		n.control.Close()
 	}
+	n.closeOwners()
 	if n.unfence != nil {
 		n.unfence()
 	}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package owners
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/schedule"
+)
+
+// lookAgain is the time between two searches for a node that can take a waiting domain.
+const lookAgain = 500 * time.Millisecond
+
+// judge reviews all domains while this node leads with a lease. Each judgement has a goroutine, so none waits for another (G-047).
+func (s *Steward) judge(ctx context.Context) {
+	var settled *registry.State // needed nothing under the standings in before
+	var before []schedule.Standing
+	_ = s.until(ctx, func(state *registry.State) bool {
+		leader, term, _ := s.cfg.Log.Leadership()
+		if leader != s.cfg.Self.Node || !s.cfg.Lease.Good() {
+			return false
+		}
+		var standings []schedule.Standing
+		for _, n := range state.NodeIDs() {
+			standings = append(standings, s.cfg.Lease.Standing(n))
+		}
+		if state != settled || !slices.Equal(standings, before) {
+			if settled, before = nil, standings; s.review(ctx, term, state) {
+				settled = state
+			}
+		}
+		return false
+	})
+}
+
+func (s *Steward) review(ctx context.Context, term uint64, state *registry.State) (settled bool) {
+	plan, settled := s.plan(state), true
+	for name, d := range state.Domains {
+		var act func()
+		if plan.Lost(d.Owner()) {
+			act = func() { s.replace(ctx, term, d) }
+		} else if change := plan.Review(d, nil); change != nil {
+			act = func() { s.publish(ctx, term, d, change) }
+		} else {
+			continue
+		}
+		settled = false
+		if _, busy := s.judging.LoadOrStore(name, nil); !busy {
+			s.workers.Go(func() {
+				defer s.judging.Delete(name)
+				act()
+			})
+		}
+	}
+	return settled
+}
+
+// replace finds another owner. The survey takes time, so the standings are taken again after it.
+func (s *Steward) replace(ctx context.Context, term uint64, d *registry.Domain) {
+	var lacks schedule.Lacks
+	if d.Status == registry.Running {
+		lacks = s.survey(ctx, d, s.plan(s.cfg.Log.State()).Candidates(d))
+	}
+	if change := s.plan(s.cfg.Log.State()).Review(d, lacks); change != nil {
+		s.publish(ctx, term, d, change)
+	} else {
+		_ = osclock.Wait(ctx, lookAgain)
+	}
+}
+
+// publish tries once; what is stale or lost is judged anew by the next review (G-048).
+func (s *Steward) publish(ctx context.Context, term uint64, d *registry.Domain, change *registry.Reassign) {
+	res, err := s.cfg.Log.ProposeIn(ctx, term, entry(change))
+	log := s.cfg.Logger.With("domain", string(d.Name))
+	switch {
+	case err != nil || res.Verdict != registry.Applied:
+	case change.Waiting != "":
+		log.Warn("a domain waits for a node", "reason", change.Waiting)
+	case change.Owner != d.Owner():
+		log.Warn("a domain of a lost node is taken over", "from", d.Owner().String(), "to", change.Owner.String(), "revision", uint64(res.Revision))
+	case d.Generation > 0:
+		log.Info("the replicas of a domain are assigned", "replicas", fmt.Sprint(change.Replicas))
+	}
+}
