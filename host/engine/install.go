@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -116,8 +117,9 @@ func (e *Engine) forget(before, now *registry.Domain) {
 		e.config.Store.DeleteDomain(before.Name)
 		return
 	}
-	for key, old := range before.Definitions.All() {
-		if key.Kind != ident.KindIngestor {
+	for key := range sorted.Changed(before.Definitions, now.Definitions) {
+		old := before.Definitions.At(key)
+		if key.Kind != ident.KindIngestor || old == nil {
 			continue
 		}
 		if d := now.Definitions.At(key); d == nil || d.Created != old.Created {

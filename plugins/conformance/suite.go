@@ -37,6 +37,9 @@ func Run(t *testing.T, start func(t *testing.T) Subject) {
 		"SinkWrites":           sinkWrites,
 		"SinkRejects":          sinkRejects,
 		"SharedProcess":        sharedProcess,
+		"LeaseRunsOut":         leaseRunsOut,
+		"LeaseIsRevoked":       leaseIsRevoked,
+		"SecondWriter":         secondWriter,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, start(t)) })
 	}

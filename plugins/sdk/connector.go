@@ -28,6 +28,8 @@ type Environment struct {
 	MaxPayload int
 	// Log goes to the host's log.
 	Log *slog.Logger
+	// Lease says whether this source or sink may still work; nil on a node without peers.
+	Lease *Lease
 }
 
 // SourceRequest is how a source is to be opened. Client and Options were checked against the descriptor and hold its defaults.

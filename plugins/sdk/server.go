@@ -46,7 +46,8 @@ type Server struct {
 		batchBytes  int
 		batchRows   int
 		channels    map[uint32]channel
-		unavailable bool // no more channels: the data socket is gone
+		leases      map[uint32]*Lease // also of channels that are being opened
+		unavailable bool              // no more channels: the data socket is gone
 	}
 }
 
@@ -63,6 +64,7 @@ func NewServer(c Connector, data net.Conn, log *slog.Logger) *Server {
 	s := &Server{connector: c, conn: wire.New(data, wire.DefaultMaxBody), stopped: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.channels = make(map[uint32]channel)
+	s.mu.leases = make(map[uint32]*Lease)
 	s.mu.env.Log = log
 	return s
 }
@@ -77,9 +79,11 @@ func (s *Server) Run() error {
 			break
 		}
 		s.mu.Lock()
-		c := s.mu.channels[h.Channel]
+		c, lease := s.mu.channels[h.Channel], s.mu.leases[h.Channel]
 		s.mu.Unlock()
 		switch {
+		case h.Kind == wire.KindLease && lease != nil && body == nil:
+			lease.renew(int64(h.Arg))
 		case c != nil:
 			c.frame(h, body)
 		case body != nil:
@@ -134,7 +138,7 @@ func (s *Server) Configure(_ context.Context, r *pluginv1.ConfigureRequest) (*pl
 		s.mu.batchRows = defaultBatchRows
 	}
 	d := s.connector.Descriptor
-	return &pluginv1.ConfigureReply{Kind: d.Kind, Source: d.Source != nil, Sink: d.Sink != nil}, nil
+	return &pluginv1.ConfigureReply{Kind: d.Kind, Source: d.Source != nil, Sink: d.Sink != nil, Leases: true}, nil
 }
 
 func (s *Server) ready() (Environment, error) {
@@ -175,6 +179,9 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 		return &pluginv1.OpenSourceReply{Refusal: refusal(Definitive(fmt.Errorf("%s is no source", s.connector.Descriptor.Kind)))}, nil
 	}
 	src := s.connector.Source()
+	if r.GetLease() != 0 {
+		src = underLease(s.lease(r.GetChannel(), r.GetLease(), src.Close), src)
+	}
 	opened, err := src.Open(ctx, SourceRequest{
 		Client: r.GetClient(), Options: r.GetOptions(), Identity: r.GetIdentity(), Position: r.GetPosition(), Environment: env,
 		Partitions: partitionsFromHost(r.GetPartitions()),
@@ -218,6 +225,9 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 		return &pluginv1.OpenSinkReply{Refusal: refusal(Definitive(fmt.Errorf("%s is no sink", s.connector.Descriptor.Kind)))}, nil
 	}
 	sink := s.connector.Sink()
+	if r.GetLease() != 0 {
+		sink = leasedSink{s.lease(r.GetChannel(), r.GetLease(), sink.Close), sink}
+	}
 	err = sink.Open(ctx, SinkRequest{Client: r.GetClient(), Options: r.GetOptions(), Environment: env})
 	if err == nil {
 		err = ctx.Err() // the host gave up meanwhile

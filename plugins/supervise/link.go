@@ -25,6 +25,9 @@ type link struct {
 	conn    *wire.Conn
 	cut     func(reason string) // ends the incarnation
 
+	leases   bool      // the connector takes lease frames; set before any session has the link
+	unfenced sync.Once // warns that it does not
+
 	done chan struct{} // the reading goroutine ended; no frame follows
 
 	mu struct {

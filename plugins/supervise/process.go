@@ -294,6 +294,7 @@ func (p *process) configureLink(ctx context.Context, l *link) error {
 	if err != nil {
 		return err
 	}
+	l.leases = reply.GetLeases()
 	d := p.kind.Descriptor
 	if reply.GetKind() != d.Kind || reply.GetSource() != (d.Source != nil) || reply.GetSink() != (d.Sink != nil) {
 		return fault.New(fault.PluginDescriptor, "supervise.configure", ident.Ref{}, "connector "+d.Kind+" has other capabilities than its descriptor", nil)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -26,6 +27,7 @@ type session struct {
 	emitting sync.Mutex // held during callbacks; Close takes it to be sure that none follows
 	silent   bool
 
+	renewal  renewal
 	closeErr error // read after done
 
 	// owned
@@ -65,7 +67,8 @@ const (
 	noteClose
 )
 
-func (s *session) init(p *process, self attached) {
+func (s *session) init(p *process, self attached, lease *connector.Lease) {
+	s.renewal.lease = lease
 	s.p, s.self, s.box, s.done, s.alarm = p, self, newMailbox[note](), make(chan struct{}), osclock.NewAlarm(time.Hour)
 	s.alarm.Stop()
 	s.life, s.end = context.WithCancel(context.Background())
@@ -103,6 +106,8 @@ func (s *session) retry() {
 // late is called when the alarm fires while the channel is open.
 func (s *session) loop(handle func(note) (ended bool), open func() (ended bool), late func()) {
 	defer close(s.done)
+	stop := s.renewal.start()
+	defer stop()
 	defer s.p.detach(s.self)
 	defer s.alarm.Stop()
 	var spare []note

@@ -38,7 +38,7 @@ type sinkSession struct {
 
 func newSinkSession(p *process, plan connector.SinkPlan, events connector.SinkEvents) *sinkSession {
 	s := &sinkSession{plan: plan, events: events, body: sinkBody{lines: p.kind.Descriptor.Sink.Lines}}
-	s.init(p, s)
+	s.init(p, s, plan.Lease)
 	return s
 }
 
@@ -109,8 +109,19 @@ func (s *sinkSession) lose(reason string) {
 	s.tell(connector.Lost, reason)
 }
 
+// giveUp closes the channel, if there is one, and opens another later.
+func (s *sinkSession) giveUp(reason string) {
+	_ = s.closeChannel(context.Background())
+	s.lose(reason)
+	s.retry()
+}
+
 // open makes an attempt in the current incarnation. No refusal is final (nspl 18.2).
 func (s *sinkSession) open() (ended bool) {
+	if s.plan.Lease.Lapsed() {
+		s.giveUp(leaseEnded)
+		return false
+	}
 	if why := s.p.forbidden(s.plan.Client, s.plan.Options); why != "" {
 		s.tell(connector.Failed, why)
 		s.retry()
@@ -120,7 +131,8 @@ func (s *sinkSession) open() (ended bool) {
 	defer cancel()
 	l := s.link
 	channel := l.open(&inbound{deliver: s.deliver})
-	reply, err := l.control.OpenSink(ctx, &pluginv1.OpenSinkRequest{Channel: channel, Client: s.plan.Client, Options: s.plan.Options})
+	reply, err := l.control.OpenSink(ctx, &pluginv1.OpenSinkRequest{Channel: channel, Client: s.plan.Client, Options: s.plan.Options, Lease: s.leaseFor(channel)})
+	s.renewal.repeat()
 	switch {
 	case s.life.Err() != nil:
 		s.channel = channel
@@ -178,6 +190,10 @@ func (s *sinkSession) publish(attempt uint64, batches []arrow.RecordBatch) {
 		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "", err))
 		return
 	}
+	if s.plan.Lease.Lapsed() {
+		s.giveUp(leaseEnded)
+		return
+	}
 	s.pending, s.attempt, s.first, s.last = true, attempt, ids[0], ids[len(ids)-1]
 	s.alarm.Reset(publishTimeout)
 	s.armed = true
@@ -196,13 +212,8 @@ func (s *sinkSession) receive(f frame) (ended bool) {
 	case wire.KindAnswer:
 		return s.answered(f)
 	case wire.KindFailed:
-		reason := bodyText(f)
-		_ = s.closeChannel(context.Background())
-		s.lose(reason)
-		if s.closing {
-			return true
-		}
-		s.retry()
+		s.giveUp(bodyText(f))
+		return s.closing
 	default:
 		s.violated(fmt.Errorf("a frame of kind %d", f.h.Kind))
 	}

@@ -27,6 +27,11 @@ func (s *sourceSession) callOpen(ctx context.Context, l *link, channel uint32) (
 			r.Partitions = append(r.Partitions, &pluginv1.Partition{Number: p.Number, Name: []byte(p.Name), Identity: p.Identity, Position: p.Position})
 		}
 	}
+	if s.plan.Lease.Lapsed() {
+		return &pluginv1.OpenSourceReply{Refusal: &pluginv1.Refusal{Message: leaseEnded}}, nil
+	}
+	r.Lease = s.leaseFor(channel)
+	defer s.renewal.repeat()
 	return l.control.OpenSource(ctx, r)
 }
 

@@ -42,7 +42,7 @@ func newSourceSession(p *process, plan connector.SourcePlan, metadata []descript
 		plan.CreditRows = math.MaxInt64 / 8
 	}
 	s := &sourceSession{plan: plan, metadata: metadata, events: events, first: make(chan error, 1), identity: plan.Identity, committed: plan.Position}
-	s.init(p, s)
+	s.init(p, s, plan.Lease)
 	return s
 }
 
@@ -114,7 +114,7 @@ func (s *sourceSession) handle(n note) (ended bool) {
 			return false
 		}
 		s.committed = n.position // also while the epoch is lost: what became durable is not read again
-		if s.channel != 0 {
+		if s.channel != 0 && !s.plan.Lease.Lapsed() {
 			s.written(s.link.conn.Write(wire.Header{Kind: wire.KindAck, Channel: s.channel}, n.position))
 		}
 	case noteReject:

@@ -9,15 +9,16 @@ type Kind uint8
 
 // The frames. S = connector to host for a source, K = host to connector for a sink; numbers are never reused.
 const (
-	KindSchema   Kind = 1 // sender of batches: body = IPC schema message, Count = its index (0..7)
-	KindBatch    Kind = 2 // sender of batches: body = IPC record batch message, Count = schema index, Arg = attempt (sinks) or rows (sources)
-	KindGrant    Kind = 3 // receiver of batches: Count = batches, Arg = bytes, body = rows (i64)
-	KindAck      Kind = 4 // host to source: body = position; everything up to it is settled and durable
-	KindAnswer   Kind = 5 // sink to host: body = answer list, Arg = attempt
-	KindFinished Kind = 6 // source to host: everything was delivered; Arg = payloads skipped in this epoch
-	KindFailed   Kind = 7 // connector to host: body = reason, Flags bit 0 = definitive
-	KindClosed   Kind = 8 // connector to host: the last frame of a channel
-	KindNotice   Kind = 9 // source to a host that asked for them: body = Notice of connector.proto
+	KindSchema   Kind = 1  // sender of batches: body = IPC schema message, Count = its index (0..7)
+	KindBatch    Kind = 2  // sender of batches: body = IPC record batch message, Count = schema index, Arg = attempt (sinks) or rows (sources)
+	KindGrant    Kind = 3  // receiver of batches: Count = batches, Arg = bytes, body = rows (i64)
+	KindAck      Kind = 4  // host to source: body = position; everything up to it is settled and durable
+	KindAnswer   Kind = 5  // sink to host: body = answer list, Arg = attempt
+	KindFinished Kind = 6  // source to host: everything was delivered; Arg = payloads skipped in this epoch
+	KindFailed   Kind = 7  // connector to host: body = reason, Flags bit 0 = definitive
+	KindClosed   Kind = 8  // connector to host: the last frame of a channel
+	KindNotice   Kind = 9  // source to a host that asked for them: body = Notice of connector.proto
+	KindLease    Kind = 10 // host to a connector that asked for them: Arg = the end of the lease, in ns of CLOCK_BOOTTIME
 )
 
 const (
@@ -30,7 +31,7 @@ const (
 	FlagLines = 2
 )
 
-func (k Kind) valid() bool { return k >= KindSchema && k <= KindNotice }
+func (k Kind) valid() bool { return k >= KindSchema && k <= KindLease }
 
 // Header is the fixed part of a frame.
 type Header struct {

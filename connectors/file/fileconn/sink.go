@@ -28,15 +28,18 @@ const (
 
 // sink appends lines to one file. size is the length up to which the file is known to hold whole, synced lines.
 type sink struct {
-	request sdk.SinkRequest
-	log     *slog.Logger
-	root    *fileroot.Root
-	file    *os.File
-	intent  intent
-	path    string // absolute
-	size    int64
-	dirty   bool // bytes beyond size could not be cut off
-	buf     []byte
+	request  sdk.SinkRequest
+	log      *slog.Logger
+	root     *fileroot.Root
+	file     *os.File
+	intent   intent
+	path     string // absolute
+	size     int64
+	fence    func() error // says whether the lease lasts; nil without one
+	unsynced int64        // bytes that the publication under way, or a failed one, wrote beyond size
+	doubted  bool         // a publication was refused for the size of the file
+	dirty    bool         // bytes beyond size could not be cut off
+	buf      []byte
 }
 
 // Open implements sdk.Sink.
@@ -49,6 +52,9 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 		return err
 	}
 	s.request, s.log = r, logOf(r.Environment)
+	if r.Environment.Lease != nil {
+		s.fence = r.Environment.Lease.Check
+	}
 	s.path, s.dirty = s.root.Path(name), false
 	if err := s.create(name); err != nil {
 		return failure(s.path, err)
@@ -124,7 +130,7 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 	if err != nil {
 		return errors.Join(err, s.cutBack())
 	}
-	s.size = end
+	s.size, s.unsynced = end, 0
 	s.intent.clear()
 	if inBlock {
 		a.AllDelivered(p)

@@ -22,7 +22,9 @@ func (s *sink) append(text []byte, offset int64) (int, error) {
 	if offset == s.size && len(text) > 0 {
 		s.intent.set(append(binary.LittleEndian.AppendUint64(nil, uint64(offset)), text[:min(len(text), sampleBytes)]...))
 	}
-	return s.file.Write(text)
+	n, err := s.write(text, offset)
+	s.unsynced += int64(n)
+	return n, err
 }
 
 // repair makes the file end with a line end. Half a line of a killed predecessor is cut off: it was never confirmed, and comes again. Any other
@@ -39,9 +41,9 @@ func (s *sink) repair() error {
 	}
 	if whole < size {
 		if whole >= s.tornFrom(size) {
-			size, err = whole, s.file.Truncate(whole)
+			size, err = whole, s.truncate(whole)
 		} else {
-			_, err = s.file.Write([]byte{newline})
+			_, err = s.write([]byte{newline}, size)
 			size++
 		}
 		if err == nil {
@@ -51,7 +53,7 @@ func (s *sink) repair() error {
 			return s.wrap(err)
 		}
 	}
-	s.size = size
+	s.size, s.unsynced, s.doubted = size, 0, false
 	s.intent.clear()
 	return nil
 }
@@ -86,16 +88,21 @@ func (s *sink) lastLineEnd(end int64) (int64, error) {
 	return 0, nil
 }
 
-// cutBack removes what a failed publication wrote.
+// cutBack removes what a failed publication wrote, unless lines of somebody else would go with it.
 func (s *sink) cutBack() error {
 	info, err := s.file.Stat()
+	if err == nil && info.Size() > s.size+s.unsynced {
+		s.dirty = false
+		return s.repair()
+	}
 	if err == nil {
 		s.size = min(s.size, info.Size()) // a file that was emptied meanwhile must not grow by a gap
-		err = s.file.Truncate(s.size)
+		err = s.truncate(s.size)
 	}
 	if s.dirty = err != nil; s.dirty {
 		return s.wrap(err)
 	}
+	s.unsynced = 0
 	s.intent.clear()
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 // stay makes sure that the path still names the file that is written. People rotate, remove and empty files under a writer; lines that go on into a
 // file that nobody finds would be confirmed and lost. A file that is gone from its path is closed and the path opened anew; one that was emptied
-// or added to is written from its present end.
+// or added to is written from its present end. In a cluster the other writer may be a successor, so a file that has grown fails one attempt first.
 func (s *sink) stay(ctx context.Context) error {
 	if s.file == nil {
 		return s.reopen(ctx)
@@ -28,6 +28,10 @@ func (s *sink) stay(ctx context.Context) error {
 	}
 	if held.Size() < s.size {
 		s.log.Warn("the output file was cut by somebody else; writing goes on at its present end", "path", s.path)
+	}
+	if held.Size() > s.size && s.fence != nil && !s.doubted {
+		s.doubted = true
+		return s.wrap(unexpectedSize(held.Size(), s.size))
 	}
 	if held.Size() != s.size {
 		return s.repair()

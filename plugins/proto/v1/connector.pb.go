@@ -116,10 +116,12 @@ func (x *ConfigureRequest) GetNotices() bool {
 }
 
 type ConfigureReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Source        bool                   `protobuf:"varint,2,opt,name=source,proto3" json:"source,omitempty"`
-	Sink          bool                   `protobuf:"varint,3,opt,name=sink,proto3" json:"sink,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Kind   string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Source bool                   `protobuf:"varint,2,opt,name=source,proto3" json:"source,omitempty"`
+	Sink   bool                   `protobuf:"varint,3,opt,name=sink,proto3" json:"sink,omitempty"`
+	// The connector takes lease frames, and lets go of a source or sink by itself when its lease ends.
+	Leases        bool `protobuf:"varint,10,opt,name=leases,proto3" json:"leases,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,6 +173,13 @@ func (x *ConfigureReply) GetSource() bool {
 func (x *ConfigureReply) GetSink() bool {
 	if x != nil {
 		return x.Sink
+	}
+	return false
+}
+
+func (x *ConfigureReply) GetLeases() bool {
+	if x != nil {
+		return x.Leases
 	}
 	return false
 }
@@ -230,13 +239,15 @@ func (x *Refusal) GetDefinitive() bool {
 }
 
 type OpenSourceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Channel       uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
-	Client        map[string]string      `protobuf:"bytes,2,rep,name=client,proto3" json:"client,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Options       map[string]string      `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Identity      []byte                 `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
-	Position      []byte                 `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
-	Partitions    []*Partition           `protobuf:"bytes,10,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Channel    uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	Client     map[string]string      `protobuf:"bytes,2,rep,name=client,proto3" json:"client,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Options    map[string]string      `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Identity   []byte                 `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
+	Position   []byte                 `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
+	Partitions []*Partition           `protobuf:"bytes,10,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
+	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -311,6 +322,13 @@ func (x *OpenSourceRequest) GetPartitions() []*Partition {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *OpenSourceRequest) GetLease() int64 {
+	if x != nil {
+		return x.Lease
+	}
+	return 0
 }
 
 type OpenSourceReply struct {
@@ -570,10 +588,12 @@ func (x *Notice) GetIncomplete() bool {
 }
 
 type OpenSinkRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Channel       uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
-	Client        map[string]string      `protobuf:"bytes,2,rep,name=client,proto3" json:"client,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Options       map[string]string      `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Channel uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	Client  map[string]string      `protobuf:"bytes,2,rep,name=client,proto3" json:"client,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Options map[string]string      `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
+	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -627,6 +647,13 @@ func (x *OpenSinkRequest) GetOptions() map[string]string {
 		return x.Options
 	}
 	return nil
+}
+
+func (x *OpenSinkRequest) GetLease() int64 {
+	if x != nil {
+		return x.Lease
+	}
+	return 0
 }
 
 type OpenSinkReply struct {
@@ -1008,16 +1035,18 @@ const file_connector_proto_rawDesc = "" +
 	"batch_rows\x18\x04 \x01(\rR\tbatchRows\x12'\n" +
 	"\x0fprivate_folders\x18\n" +
 	" \x03(\tR\x0eprivateFolders\x12\x18\n" +
-	"\anotices\x18\v \x01(\bR\anotices\"P\n" +
+	"\anotices\x18\v \x01(\bR\anotices\"h\n" +
 	"\x0eConfigureReply\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\bR\x06source\x12\x12\n" +
-	"\x04sink\x18\x03 \x01(\bR\x04sink\"C\n" +
+	"\x04sink\x18\x03 \x01(\bR\x04sink\x12\x16\n" +
+	"\x06leases\x18\n" +
+	" \x01(\bR\x06leases\"C\n" +
 	"\aRefusal\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x1e\n" +
 	"\n" +
 	"definitive\x18\x02 \x01(\bR\n" +
-	"definitive\"\xae\x03\n" +
+	"definitive\"\xc4\x03\n" +
 	"\x11OpenSourceRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12G\n" +
 	"\x06client\x18\x02 \x03(\v2/.nervix.plugin.v1.OpenSourceRequest.ClientEntryR\x06client\x12J\n" +
@@ -1027,7 +1056,8 @@ const file_connector_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\n" +
 	" \x03(\v2\x1b.nervix.plugin.v1.PartitionR\n" +
-	"partitions\x1a9\n" +
+	"partitions\x12\x14\n" +
+	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -1068,11 +1098,12 @@ const file_connector_proto_rawDesc = "" +
 	"incomplete\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc9\x02\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12E\n" +
 	"\x06client\x18\x02 \x03(\v2-.nervix.plugin.v1.OpenSinkRequest.ClientEntryR\x06client\x12H\n" +
-	"\aoptions\x18\x03 \x03(\v2..nervix.plugin.v1.OpenSinkRequest.OptionsEntryR\aoptions\x1a9\n" +
+	"\aoptions\x18\x03 \x03(\v2..nervix.plugin.v1.OpenSinkRequest.OptionsEntryR\aoptions\x12\x14\n" +
+	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
