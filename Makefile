@@ -22,6 +22,11 @@ demo: build
 	@echo
 	@./examples/weather/demo.sh
 
+# Three nodes on this machine, until Ctrl-C. Their folders stay for the next time.
+.PHONY: cluster
+cluster: build
+	$(BIN)/nervixd dev --data demo-out/cluster --nodes 3 $(CLUSTER_FLAGS)
+
 # One build with the race detector runs every test; the tag spoils released buffers, so that a read after release shows.
 test:
 	$(GO) test -race -tags invariants -count=1 -timeout 20m ./...

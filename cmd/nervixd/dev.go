@@ -25,18 +25,21 @@ type devOptions struct {
 	drain                      time.Duration
 	logFormat                  string
 	guests                     guestOptions
+	clusterOptions
 }
 
 func devCommand() *cobra.Command {
 	var o devOptions
 	c := &cobra.Command{
 		Use:   "dev --data DIR",
-		Short: "Run one node",
+		Short: "Run one node, or a cluster on this machine",
 		Long: `dev runs one node. It prints a line that begins with "nervixd ready" when it serves, and logs to standard error.
 
 The data folder gets context.json, which tells the nervix command where the node is and how to log in:
 
   NERVIX_CONTEXT=DIR/context.json nervix status
+
+A node with --link-listen can be joined by others: INVITE NODE gives what their --join reads. --nodes 3 does all that on this machine.
 
 SIGINT, SIGTERM and SIGHUP stop intake and let admitted work settle. Exits: 0 drained, 1 failure, 2 usage, 3 data folder locked, foreign, newer or damaged.`,
 		Args: noArguments,
@@ -53,6 +56,7 @@ SIGINT, SIGTERM and SIGHUP stop intake and let admitted work settle. Exits: 0 dr
 	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long admitted work may settle on a stop")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
 	o.guests.flags(f)
+	o.clusterOptions.flags(f)
 	return c
 }
 
@@ -61,12 +65,20 @@ func dev(o devOptions) error {
 	if err != nil {
 		return err
 	}
+	if o.nodes != 1 {
+		return devCluster(o)
+	}
 	ctx, stop := stopSignals()
 	defer stop()
 	n, err := daemon.Open(ctx, daemon.Options{
 		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
 		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
+		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite,
 	})
+	if err != nil && ctx.Err() != nil && o.link != "" {
+		log.Info("stopped before it was ready")
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -74,7 +86,7 @@ func dev(o devOptions) error {
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}
-	fmt.Printf("nervixd ready node=%s session=%s http=%s admin=%s\n", n.Engine().NodeName(), at.Session, at.HTTP, at.Admin)
+	fmt.Printf("nervixd ready node=%s %s\n", n.Engine().NodeName(), at)
 	var failure error
 	select {
 	case <-ctx.Done():
@@ -105,6 +117,14 @@ func prepare(o *devOptions) (*slog.Logger, error) {
 	}
 	if o.drain < 0 {
 		return nil, usage("--drain-timeout is negative")
+	}
+	if o.nodes == 1 {
+		if err := o.prepareCluster(); err != nil {
+			return nil, err
+		}
+	}
+	if o.keepAddresses { // the nodes of one machine share standard error
+		log = log.With("in", filepath.Base(o.data))
 	}
 	if o.reach, err = reach.Parse(o.session, o.advertise); err != nil {
 		return nil, usage(err.Error())

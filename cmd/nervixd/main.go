@@ -4,6 +4,7 @@
 //
 //	nervixd dev   one node for development and production of one host: sessions, admin endpoint, connectors
 //	nervixd guest verify   holds a guest module to the guest contract
+//	nervixd reform   makes a cluster of one from a node whose quorum is lost for good
 //	nervixd run   applies one NSPL file, runs it until its finite sources are finished, and prints a summary
 //
 // Exits: 0 drained, 1 failure, 2 usage, 3 data folder locked, foreign, newer or damaged.
@@ -16,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nervix-go/nervix/cmd/nervixd/local"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
@@ -37,13 +39,15 @@ func run(args []string) int {
 		SilenceUsage:  true,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage(fmt.Sprintf("unknown command %q: use dev, run, guest or version", args[0]))
+				return usage(fmt.Sprintf("unknown command %q: use dev, run, guest, reform or version", args[0]))
 			}
 			return nil
 		},
-		RunE: func(*cobra.Command, []string) error { return usage("name a command: dev, run, guest or version") },
+		RunE: func(*cobra.Command, []string) error {
+			return usage("name a command: dev, run, guest, reform or version")
+		},
 	}
-	root.AddCommand(devCommand(), runCommand(), guestCommand(), versionCommand())
+	root.AddCommand(devCommand(), runCommand(), guestCommand(), reformCommand(), versionCommand())
 	root.Version = version // makes the flag --version
 	root.SetVersionTemplate(versionLine())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage(err.Error()) })
@@ -73,10 +77,14 @@ func (failed) Error() string { return "failed" }
 
 func exitOf(err error) int {
 	var u usageError
+	if e, ok := errors.AsType[local.Exit](err); ok {
+		return e.Code
+	}
 	switch {
 	case errors.As(err, &u):
 		return exitUsage
-	case fault.Has(err, fault.DaemonLocked), fault.Has(err, fault.DaemonForeign), fault.Has(err, fault.DaemonNewer), fault.Has(err, fault.DaemonDamaged):
+	case fault.Has(err, fault.DaemonLocked), fault.Has(err, fault.DaemonForeign), fault.Has(err, fault.DaemonNewer), fault.Has(err, fault.DaemonDamaged),
+		fault.Has(err, fault.ClusterRetired):
 		return exitData
 	default:
 		return exitFailure

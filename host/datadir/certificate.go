@@ -38,17 +38,30 @@ const (
 type Certificates struct {
 	// CAPEM is the private certificate authority of the cluster; clients trust it and nothing else.
 	CAPEM []byte
+	// Authority is that certificate with its key, which also signs the certificates of links.
+	Authority tls.Certificate
 	// Server is the node's certificate with its key, signed by the authority.
 	Server tls.Certificate
 	// ResetKey makes stateless resets of QUIC recognisable over restarts.
 	ResetKey [32]byte
+	// granted is the login key of a node that joined.
+	granted string
 }
 
-// LoginKey is the secret by which the node knows holders of its context file. It follows from ResetKey and tells nothing of it.
+// LoginKey is the secret by which the node knows holders of its context file. It is the same on all nodes,
+// follows from the ResetKey of the first, and tells nothing of that.
 func (c Certificates) LoginKey() string {
+	if c.granted != "" {
+		return c.granted
+	}
 	mac := hmac.New(sha256.New, c.ResetKey[:])
 	mac.Write([]byte("nervix login key"))
 	return hex.EncodeToString(mac.Sum(nil)[:16])
+}
+
+// LinkResetKey is ResetKey for the link. With one key, either socket would give away the resets of the other's connections.
+func (c Certificates) LinkResetKey() [32]byte {
+	return sha256.Sum256(append([]byte("nervix link"), c.ResetKey[:]...))
 }
 
 // Certificates reads or makes the authority, the node's certificate for localhost, 127.0.0.1, ::1 and hosts, and the reset key. The
@@ -67,9 +80,20 @@ func (d *Dir) Certificates(now vtime.UTC, hosts ...string) (Certificates, error)
 	if c.Server, err = d.server(at, authority, append([]string{"localhost", "127.0.0.1", "::1"}, hosts...)); err != nil {
 		return c, err
 	}
+	c.Authority = authority
 	c.CAPEM = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Leaf.Raw})
-	c.ResetKey, err = d.resetKey()
+	err = d.readKeys(&c)
 	return c, err
+}
+
+func (d *Dir) readKeys(c *Certificates) error {
+	granted, err := os.ReadFile(d.join(tlsName, loginKeyName))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	c.granted = string(granted)
+	c.ResetKey, err = d.resetKey()
+	return err
 }
 
 func (d *Dir) authority(at time.Time) (tls.Certificate, error) {

@@ -14,12 +14,13 @@ const contextVersion = 1
 
 // contextFile is what a client needs to get in; client.ReadContext reads it.
 type contextFile struct {
-	Version  int    `json:"version"`
-	Server   string `json:"server"`
-	CAPEM    string `json:"ca_pem"`
-	Username string `json:"username"`
-	Password string `json:"password"`
-	LoginKey string `json:"login_key,omitempty"`
+	Version  int      `json:"version"`
+	Server   string   `json:"server"`
+	CAPEM    string   `json:"ca_pem"`
+	Username string   `json:"username"`
+	Password string   `json:"password"`
+	LoginKey string   `json:"login_key,omitempty"`
+	Seeds    []string `json:"seeds,omitempty"`
 }
 
 // Credentials are the first user of a node.
@@ -58,18 +59,12 @@ func (d *Dir) SetAdminPassword(password string) error {
 	return d.writeAdmin(Credentials{Username: AdminUser, Password: password, Chosen: true})
 }
 
-func (d *Dir) writeAdmin(c Credentials) error {
-	content, err := json.Marshal(c)
-	if err != nil {
-		return err
-	}
-	return replace(d.join(adminName), append(content, '\n'), privateFile)
-}
+func (d *Dir) writeAdmin(c Credentials) error { return d.writeJSON(adminName, c) }
 
-// WriteContext writes DIR/context.json, private and at once, and gives its path.
-func (d *Dir) WriteContext(server string, caPEM []byte, c Credentials) (string, error) {
+// WriteContext writes DIR/context.json, private and at once, and gives its path. seeds are the session addresses of all nodes.
+func (d *Dir) WriteContext(server string, caPEM []byte, c Credentials, seeds ...string) (string, error) {
 	content, err := json.Marshal(contextFile{
-		Version: contextVersion, Server: server, CAPEM: string(caPEM), Username: c.Username, Password: c.Password, LoginKey: c.LoginKey,
+		Version: contextVersion, Server: server, CAPEM: string(caPEM), Username: c.Username, Password: c.Password, LoginKey: c.LoginKey, Seeds: seeds,
 	})
 	if err != nil {
 		return "", err

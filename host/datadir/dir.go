@@ -36,6 +36,22 @@ type Dir struct {
 // Open takes the folder for this process, makes it if it is missing or empty, and counts the start. now dates the identity of a new
 // cluster. Faults, all with exit 3: daemon.locked with the holder's process id, daemon.foreign, daemon.newer, daemon.damaged.
 func Open(path string, now vtime.UTC) (*Dir, error) {
+	d, err := take(path)
+	if err != nil {
+		return nil, err
+	}
+	if err = d.start(now); err == nil {
+		err = os.RemoveAll(d.join(joiningName))
+	}
+	if err != nil {
+		_ = d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// take makes and locks a folder that is not foreign.
+func take(path string) (*Dir, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return nil, err
@@ -50,12 +66,7 @@ func Open(path string, now vtime.UTC) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{path: path, lock: lock}
-	if err := d.start(now); err != nil {
-		_ = lock.Close()
-		return nil, err
-	}
-	return d, nil
+	return &Dir{path: path, lock: lock}, nil
 }
 
 // judgeBefore refuses a foreign folder before anything is written into it.
@@ -69,7 +80,7 @@ func judgeBefore(path string) error {
 	case !info.IsDir():
 		return foreign(path, "it is not a folder")
 	}
-	if _, err := os.Stat(filepath.Join(path, identityName)); err == nil {
+	if HasNode(path) || exists(filepath.Join(path, joiningName)) {
 		return nil
 	}
 	entries, err := os.ReadDir(path)
@@ -78,7 +89,7 @@ func judgeBefore(path string) error {
 	}
 	for _, e := range entries {
 		switch e.Name() {
-		case lockName, identityName + temporarySuffix, "lost+found": // a first start was cut here, or the folder is a mount point
+		case lockName, identityName + temporarySuffix, joiningName + temporarySuffix, "lost+found": // a first start was cut here, or the folder is a mount point
 		case incarnationName, tlsName, adminName:
 			return damaged(path, fmt.Errorf("%s is missing beside %s", identityName, e.Name()))
 		default:
@@ -92,6 +103,8 @@ func judgeBefore(path string) error {
 func (d *Dir) start(now vtime.UTC) error {
 	content, err := readSealed(d.join(identityName))
 	switch {
+	case errors.Is(err, os.ErrNotExist) && exists(d.join(joiningName)):
+		return foreign(d.path, "a join was begun in it; end it with the same --join, or empty the folder")
 	case errors.Is(err, os.ErrNotExist):
 		return d.create(now)
 	case err == nil:
@@ -107,7 +120,7 @@ func (d *Dir) start(now vtime.UTC) error {
 	}
 	content, err = readSealed(d.join(incarnationName))
 	switch {
-	case errors.Is(err, os.ErrNotExist) && d.fresh():
+	case errors.Is(err, os.ErrNotExist) && (d.fresh() || exists(d.join(joiningName))):
 		return d.count(1) // the first start was cut after the identity
 	case err == nil:
 		d.incarnation, err = decodeIncarnation(content)

@@ -6,9 +6,13 @@
 //	DIR/identity       node, cluster, format version; written once (docs/formats/session.md)
 //	DIR/incarnation    count of starts; synced before anything else happens in a start
 //	DIR/lock           held with flock while the node runs; holds the process id
-//	DIR/tls/           ca.pem ca.key server.pem server.key reset.key
+//	DIR/tls/           ca.pem ca.key server.pem server.key reset.key, and login.key in a node that joined
 //	DIR/admin.json     the first user and its generated password
 //	DIR/context.json   what a client needs; written again at each start, because the port may differ
+//	DIR/addresses.json the link, with the port that was bound; in folders made by --nodes every listener
+//	DIR/joining        the claim of a join that is under way
+//	DIR/peers.json     the members when this node joined
+//	DIR/retired        why this folder may not take part in its cluster again
 //	DIR/raft DIR/state folders of other packages, made by Sub
 //
 // Every file is replaced by rename after it was synced, and its folder is synced after that.

@@ -29,6 +29,8 @@ const (
 	GuestMemoryBytes
 	RowMemoryBytes
 	RowBudgetBytes
+	RaftAppliedIndex
+	RaftRole
 	CheckpointSeconds
 	CheckpointFailuresTotal
 	GuestStateBytes
@@ -56,6 +58,8 @@ var definitions = [metricCount]definition{
 	LinkBytesTotal:          {"nervix_link_bytes_total", "Bytes exchanged with other nodes, by class (ctl, relay, bulk) and direction (sent, received).", true, []string{"class", "direction"}},
 	LinkFailuresTotal:       {"nervix_link_failures_total", "Failures of links to other nodes, by reason (resolution, setup, refused, lost, quota, operation).", true, []string{"class", "reason"}},
 	RowMemoryBytes:          {"nervix_row_memory_bytes", "Columns and payloads that the running domains of a node hold.", false, []string{"node"}},
+	RaftAppliedIndex:        {"nervix_raft_applied_index", "Index of the last command of the log that this node has applied.", false, nil},
+	RaftRole:                {"nervix_raft_role", "1 for the role of a node: leader, follower or learner.", false, []string{"node", "role"}},
 	RowBudgetBytes:          {"nervix_row_budget_bytes", "Row memory beyond which a node stops buffering.", false, []string{"node"}},
 	GuestInstances:          {"nervix_guest_instances", "Live guest instances of a node.", false, []string{"node"}},
 	CheckpointSeconds:       {"nervix_checkpoint_seconds", "Duration of the completed stages of checkpoints (snapshot, persistence).", false, append(objectLabels[:4:4], "stage")},

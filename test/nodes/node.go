@@ -27,10 +27,11 @@ type Node struct {
 	cmd  *exec.Cmd
 	log  *Output
 	done chan struct{}
-	// Data is the data folder; Root the file root.
-	Data, Root string
-	// Admin and Session are the addresses of the ready line.
-	Admin, Session string
+	line chan string // the first of standard output
+	// Options are what it was started with.
+	Options
+	// Name, Admin, Session and Link are from the ready line.
+	Name, Admin, Session, Link string
 }
 
 // Output is what a process wrote to standard error, complete once it has ended.
@@ -72,19 +73,29 @@ func Start(t testing.TB, o Options) *Node {
 // TryStart is Start for nodes that may refuse; the error holds what the node said.
 func TryStart(t testing.TB, o Options) (*Node, error) {
 	t.Helper()
+	n := Launch(t, o)
+	if err := n.AwaitReady(); err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+// Launch is Start without the wait, for a node that cannot be ready before others are.
+func Launch(t testing.TB, o Options) *Node {
+	t.Helper()
 	arguments := append([]string{
 		"dev", "--data", o.Data, "--file-root", o.Root,
 		"--session-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
 	}, o.Flags...)
-	n := &Node{t: t, cmd: exec.Command(built.Daemon, arguments...), log: &Output{}, done: make(chan struct{}), Data: o.Data, Root: o.Root}
+	n := &Node{t: t, cmd: exec.Command(built.Daemon, arguments...), log: &Output{}, done: make(chan struct{}), line: make(chan string, 1), Options: o}
 	n.cmd.Stderr = n.log
 	n.cmd.Dir = o.Root
 	out, err := n.cmd.StdoutPipe()
 	if err != nil {
-		return nil, err
+		t.Fatal(err)
 	}
 	if err := n.cmd.Start(); err != nil {
-		return nil, err
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		n.Kill()
@@ -98,21 +109,42 @@ func TryStart(t testing.TB, o Options) (*Node, error) {
 			t.Logf("what node %d (%s) said last:\n%s", n.PID(), n.cmd.ProcessState, text[max(0, len(text)-8000):])
 		}
 	})
-	line, err := bufio.NewReader(out).ReadString('\n')
 	go func() {
+		line, _ := bufio.NewReader(out).ReadString('\n')
+		n.line <- line
 		_, _ = io.Copy(io.Discard, out)
 		_ = n.cmd.Wait()
 		close(n.done)
 	}()
-	if err != nil {
-		<-n.done
-		return nil, fmt.Errorf("exit %d: %s", n.cmd.ProcessState.ExitCode(), n.log)
+	return n
+}
+
+// AwaitReady reads the ready line of a node that was launched. The error holds the exit code and what the node said.
+func (n *Node) AwaitReady() error {
+	var line string
+	select {
+	case line = <-n.line:
+	case <-time.After(2 * patience):
+		return fmt.Errorf("no ready line: %s", n.log)
 	}
-	n.Session, n.Admin = field(line, "session="), field(line, "admin=")
+	if line == "" {
+		return fmt.Errorf("exit %d: %s", n.Exit(), n.log)
+	}
+	n.Name, n.Session, n.Admin, n.Link = field(line, "node="), field(line, "session="), field(line, "admin="), field(line, "link=")
 	if !strings.HasPrefix(line, "nervixd ready node=") || n.Session == "" || n.Admin == "" {
-		return nil, fmt.Errorf("the ready line is %q", line)
+		return fmt.Errorf("the ready line is %q", line)
 	}
-	return n, nil
+	return nil
+}
+
+// Running says that the process has not ended.
+func (n *Node) Running() bool {
+	select {
+	case <-n.done:
+		return false
+	default:
+		return true
+	}
 }
 
 func field(line, name string) string {

@@ -27,7 +27,9 @@ func (n *Node) openLog() (controlLog, error) {
 		return nil, err
 	}
 	identity := n.dir.Identity()
-	log, err := dragon.Open(dragon.Config{Dir: path, Cluster: identity.Cluster.String(), Node: identity.Node, Logger: n.options.Log, Fatal: n.raftFailed})
+	log, err := dragon.Open(dragon.Config{
+		Dir: path, Cluster: identity.Cluster.String(), Node: identity.Node, Incarnation: n.dir.Incarnation(), Logger: n.options.Log, Fatal: n.raftFailed,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
@@ -25,25 +26,39 @@ func (n *Node) checkFormed() (ident.Revision, error) {
 	if len(n.dir.Lost("context.json")) == 0 {
 		names = append(names, "tls") // clients were told of this authority
 	}
+	if len(n.dir.Lost("addresses.json")) == 0 {
+		names = append(names, "tls/ca.pem") // and so were other nodes
+	}
 	if lost := n.dir.Lost(names...); len(lost) > 0 {
-		return 0, damage(n.dir.Path(), "has lost "+strings.Join(lost, ", ")+" (missing or empty)", nil)
+		return 0, n.damage("has lost " + strings.Join(lost, ", ") + " (missing or empty)")
 	}
 	return revision, nil
 }
 
 // checkReplayed refuses a log that ends before what was applied already.
 func (n *Node) checkReplayed(ctx context.Context, reached ident.Revision) error {
-	if err := n.raft.WaitLeader(ctx); err != nil {
+	wait := n.raft.WaitLeader
+	if n.member != nil {
+		wait = n.member.AwaitQuorum
+	}
+	if err := wait(ctx); err != nil {
 		return err
 	}
-	if now := n.raft.State().Revision; now < reached {
-		return damage(n.dir.Path(), fmt.Sprintf("has lost definitions: the log in folder raft ends at revision %d, and %d was applied", now, reached), nil)
+	return n.checkReached(n.raft.State().Revision, reached)
+}
+
+func (n *Node) checkReached(end, reached ident.Revision) error {
+	if end < reached {
+		return n.damage(fmt.Sprintf("has lost definitions: the log in folder raft ends at revision %d, and %d was applied", end, reached))
 	}
 	return nil
 }
 
-func damage(path, what string, cause error) error {
-	return fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{}, "data folder "+path+" "+what, cause)
+func (n *Node) damage(what string) error {
+	if n.linked() {
+		what += ". " + members.Rejoin(n.dir.Identity().Node, n.sockets.Bound.Link)
+	}
+	return fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{}, "data folder "+n.dir.Path()+" "+what, nil)
 }
 
 // revisionKeeper writes the highest applied revision into the data folder. It writes beside the way of a command: what it holds may be behind, and

@@ -3,11 +3,46 @@
 package daemon
 
 import (
+	"context"
 	"errors"
 
+	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/edge/admin"
 	"github.com/nervix-go/nervix/host/observe"
+	"github.com/nervix-go/nervix/host/registry"
 )
+
+// serveHealth answers /livez, /readyz and /metrics from the beginning of a start.
+func (n *Node) serveHealth() {
+	if n.sockets == nil {
+		return
+	}
+	n.health = admin.Start(n.sockets.Admin, n.options.Log, observe.NewCollector(func() []observe.Reading {
+		if !n.serving.Load() {
+			return n.raftReadings()
+		}
+		return append(n.readings(), n.raftReadings()...)
+	}), n.checks())
+}
+
+// closeHealth cuts off requests that outlast ctx, which is no failure of the node.
+func (n *Node) closeHealth(ctx context.Context) error {
+	_ = n.health.Close(ctx)
+	return nil
+}
+
+func (n *Node) raftReadings() []observe.Reading {
+	s, self, role := n.raft.State(), n.dir.Identity().Node, "follower"
+	if raft, durable := n.raft.(*dragon.Log); !durable || raft.LeaderID() == self {
+		role = "leader"
+	} else if node, member := s.Nodes[self]; !member || node.Role != registry.Voter {
+		role = "learner"
+	}
+	return []observe.Reading{
+		{Metric: observe.RaftAppliedIndex, Value: float64(s.Revision)},
+		{Metric: observe.RaftRole, Value: 1, Labels: []string{self.String(), role}},
+	}
+}
 
 // readings are the values of all metrics of the node.
 func (n *Node) readings() []observe.Reading {
@@ -29,8 +64,11 @@ func (n *Node) readings() []observe.Reading {
 
 // checks are what /readyz asks.
 func (n *Node) checks() []admin.Check {
-	return []admin.Check{
+	checks := []admin.Check{
 		{Name: "raft leader", Ready: func() error {
+			if n.member != nil {
+				return n.member.Quorum()
+			}
 			if !n.raft.Leader() {
 				return errors.New("no leader is known")
 			}
@@ -42,6 +80,16 @@ func (n *Node) checks() []admin.Check {
 			}
 			return nil
 		}},
-		{Name: "durable store", Ready: n.store.Err},
+		{Name: "durable store", Ready: func() error { return n.store.Err() }},
+		{Name: "sessions accepted", Ready: func() error { return n.listeners.accepting() }},
 	}
+	for i, c := range checks[1:] { // their parts are there only after the start
+		checks[1+i].Ready = func() error {
+			if !n.serving.Load() {
+				return errors.New("the node starts")
+			}
+			return c.Ready()
+		}
+	}
+	return checks
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 	"github.com/nervix-go/nervix/host/edge/admin"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/session/commands"
 	"github.com/nervix-go/nervix/host/session/lanes"
@@ -25,26 +24,39 @@ import (
 
 // listeners are the sockets of a node.
 type listeners struct {
-	judge       *users.Judge
-	renewal     *reach.Renewal
-	draining    atomic.Bool
-	sessions    *transport.Server
-	sessionAddr net.Addr
-	web         *admin.Server
-	admin       *admin.Server
+	judge    *users.Judge
+	renewal  *reach.Renewal
+	draining atomic.Bool
+	sessions *transport.Server
+	web      *admin.Server
+	context  *contextFile
 }
 
-// Addresses are those that a node has bound.
-type Addresses struct{ Session, HTTP, Admin net.Addr }
+// Addresses are those that a node has bound. Link is nil without one.
+type Addresses struct{ Session, HTTP, Admin, Link net.Addr }
 
-// Listen binds the sockets, which Close closes, and writes context.json.
+// String is the end of the ready line.
+func (a Addresses) String() string {
+	text := fmt.Sprintf("session=%s http=%s admin=%s", a.Session, a.HTTP, a.Admin)
+	if a.Link != nil {
+		text += " link=" + a.Link.String()
+	}
+	return text
+}
+
+// Listen serves sessions until Close, and writes context.json.
 func (n *Node) Listen() (Addresses, error) {
 	l, err := n.listen()
 	if err != nil {
 		return Addresses{}, err
 	}
 	n.listeners = l
-	return Addresses{Session: l.sessionAddr, HTTP: l.web.Addr(), Admin: l.admin.Addr()}, nil
+	n.serving.Store(true)
+	at := Addresses{Session: n.sockets.Session.LocalAddr(), HTTP: l.web.Addr(), Admin: n.health.Addr()}
+	if n.linked() {
+		at.Link = n.sockets.Link.LocalAddr()
+	}
+	return at, nil
 }
 
 func (n *Node) listen() (l *listeners, err error) {
@@ -78,28 +90,14 @@ func (n *Node) listen() (l *listeners, err error) {
 		Uploads: streamedUploads{n.uploads},
 		Log:     n.options.Log,
 	})
-	if l.sessionAddr, err = l.sessions.Listen(o.Session, &certificates.ResetKey); err != nil {
+	if err = l.sessions.ListenOn(n.sockets.Session, &certificates.ResetKey); err != nil {
 		return l, fmt.Errorf("--session-listen: %w", err)
 	}
-	if l.web, err = serveHTTP(o.HTTP, "--http-listen", func(s net.Listener) *admin.Server {
-		return admin.Serve(s, n.options.Log, http.NotFoundHandler())
-	}); err != nil {
+	l.web = admin.Serve(n.sockets.HTTP, o.Log, http.NotFoundHandler())
+	if l.context, err = n.keepContext(certificates.CAPEM); err != nil {
 		return l, err
 	}
-	if l.admin, err = serveHTTP(o.Admin, "--admin-listen", func(s net.Listener) *admin.Server {
-		return admin.Start(s, n.options.Log, observe.NewCollector(n.readings), append(n.checks(), admin.Check{Name: "sessions accepted", Ready: l.accepting}))
-	}); err != nil {
-		return l, err
-	}
-	server := o.Reach.Server(l.sessionAddr.(*net.UDPAddr)).String()
-	if _, err = n.dir.WriteContext(server, certificates.CAPEM, n.admin); err != nil {
-		return l, err
-	}
-	l.renewal.Watch(certificates.CAPEM, func(authority []byte) error {
-		n.followPassword()
-		_, err := n.dir.WriteContext(server, authority, n.admin)
-		return err
-	})
+	l.renewal.Watch(certificates.CAPEM, l.context.renew)
 	return l, nil
 }
 
@@ -109,14 +107,6 @@ func (l *listeners) accepting() error {
 		return errors.New("the node stops")
 	}
 	return nil
-}
-
-func serveHTTP(address, flag string, serve func(net.Listener) *admin.Server) (*admin.Server, error) {
-	socket, err := net.Listen("tcp", address)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", flag, err)
-	}
-	return serve(socket), nil
 }
 
 // drain refuses new sessions and ends each one when its admitted requests have their replies.
@@ -138,10 +128,11 @@ func (l *listeners) close() {
 		}
 		done()
 	}
-	for _, s := range []*admin.Server{l.web, l.admin} {
-		if s != nil {
-			_ = s.Close(ctx)
-		}
+	if l.web != nil {
+		_ = l.web.Close(ctx)
+	}
+	if l.context != nil {
+		l.context.close()
 	}
 	if l.renewal != nil {
 		l.renewal.Stop()

@@ -9,24 +9,30 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/installation"
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/member"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/cluster/lease"
+	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/cluster/mirror"
 	"github.com/nervix-go/nervix/host/cluster/owners"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/datadir"
+	"github.com/nervix-go/nervix/host/edge/admin"
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/link"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
@@ -57,9 +63,17 @@ type Options struct {
 	Guests     GuestOptions
 	Log        *slog.Logger
 
-	// Session, HTTP and Admin are the addresses that Listen binds; Reach is how clients come to the first.
+	// Session, HTTP and Admin are the addresses that Open binds, unless Session is empty; Reach is how clients come to the first.
 	Session, HTTP, Admin string
 	Reach                reach.Names
+	// Link is the address that other nodes call, LinkAdvertise how they come to it. Empty: the node is alone.
+	Link, LinkAdvertise string
+	// LinkSocket stands in for Link, for a network that is simulated.
+	LinkSocket net.PacketConn
+	// KeepAddresses notes all listeners in the data folder, not only the link.
+	KeepAddresses bool
+	// Join makes a folder without a node a member of this invite's cluster; it needs a link.
+	Join *members.Invite
 
 	// LogFailed is called, on a goroutine of Raft, when the log can no longer be stored or applied. The reason is logged already, and the node is
 	// of no more use. damaged tells that the fault lies with the data folder.
@@ -69,10 +83,16 @@ type Options struct {
 // Node is everything that a host runs. Several may run in one process.
 type Node struct {
 	options  Options
-	network  peer.Network  // nil without a link
-	liveness peer.Liveness // nil without a link
 	lease    *lease.Holder
 	steward  *owners.Steward
+	network  peer.Network   // nil without a link
+	liveness peer.Liveness  // nil without a link
+	link     *link.Endpoint // nil without a link
+	member   *member.Member // nil without a link
+	sockets  *reach.Sockets // nil for a node that never listens
+	health   *admin.Server  // answers while the node still waits for a quorum
+	serving  atomic.Bool    // from the end of Listen
+	retired  sync.Once
 	// statements are filled by the parts of the cluster before the control plane opens.
 	statements map[ast.NodeVerb]control.NodeStatement
 	listeners  *listeners // nil before Listen
@@ -106,8 +126,8 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		}
 	}()
 
-	// 1. The data folder: lock, identity, incarnation, the first user.
-	if n.dir, err = datadir.Open(o.Data, osclock.UTC()); err != nil {
+	// 1. The data folder: lock, identity, incarnation, the first user; the log, and the link to the other nodes.
+	if err = n.openFolder(ctx); err != nil {
 		return n, err
 	}
 	reached, err := n.checkFormed()
@@ -118,6 +138,13 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	if err != nil {
 		return n, err
 	}
+	if n.raft, err = n.openLog(); err != nil {
+		return n, err
+	}
+	if err = n.openLink(reached); err != nil {
+		return n, err
+	}
+	n.serveHealth()
 	identity := n.dir.Identity()
 
 	// 2. The node-local store, and the files of uploaded versions.
@@ -146,10 +173,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	})
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.
-	if n.raft, err = n.openLog(); err != nil {
-		return n, err
-	}
-	ctx, cancel := osclock.WithTimeout(ctx, startTimeout) // from here: what came before takes as long as the disk needs
+	ctx, cancel := n.startContext(ctx) // from here: what came before takes as long as the disk needs
 	defer cancel()
 	if err = n.checkReplayed(ctx, reached); err != nil {
 		return n, err
@@ -162,7 +186,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
 		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,
-		Node:   registry.Node{ID: identity.Node, Incarnation: n.dir.Incarnation(), Logical: identity.Node.String() + ".node", Session: o.Session},
+		Node:   n.announced(),
 		Logger: o.Log,
 	})
 	if err != nil {
@@ -170,6 +194,9 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	}
 	n.serveUploads()
 	n.opened.Store(true)
+	if n.member != nil && n.dir.Incarnation() == 1 {
+		n.member.AwaitPromotion(ctx)
+	}
 	if !o.Temporary {
 		n.keeper, err = n.keepRevision()
 	}
@@ -184,7 +211,7 @@ func (n *Node) firstUsers(reached ident.Revision) (_ []registry.User, err error)
 		password, phc = users.Generate()
 		return password
 	})
-	if err != nil || reached > 0 {
+	if err != nil || reached > 0 || n.dir.Identity().Node != 1 {
 		return nil, err
 	}
 	if phc == "" { // the file was there, so somebody may have chosen the password
@@ -196,6 +223,10 @@ func (n *Node) firstUsers(reached ident.Revision) (_ []registry.User, err error)
 // raftFailed tells that the log of the control plane can no longer be stored or applied. While the node opens it is the folder that is
 // damaged, unless the system refused a call.
 func (n *Node) raftFailed(reason string, err error) {
+	if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == fault.ClusterRetired {
+		n.retire(f.Detail)
+		return
+	}
 	code, damaged := fault.ControlStorage, false
 	if errno := syscall.Errno(0); !n.opened.Load() && !errors.As(err, &errno) {
 		code, damaged = fault.DaemonDamaged, true
@@ -297,6 +328,9 @@ func (n *Node) Close() error {
 	if n.mirror != nil {
 		n.mirror.Close()
 	}
+	if n.health != nil {
+		bounded(n.closeHealth)
+	}
 	if n.uploads != nil {
 		bounded(n.uploads.Wait)
 	}
@@ -324,6 +358,12 @@ func (n *Node) Close() error {
 	}
 	if n.raft != nil {
 		errs = append(errs, n.raft.Close())
+	}
+	if n.member != nil {
+		n.member.Close()
+	}
+	if n.sockets != nil {
+		n.sockets.Close()
 	}
 	if n.store != nil {
 		errs = append(errs, n.store.Close())

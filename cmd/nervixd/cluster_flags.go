@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
+	"github.com/nervix-go/nervix/cmd/nervixd/local"
+	"github.com/nervix-go/nervix/host/cluster/members"
+	"github.com/nervix-go/nervix/host/datadir"
+	"github.com/nervix-go/nervix/host/osclock"
+)
+
+// clusterOptions are the flags of `nervixd dev` that make a node one of several.
+type clusterOptions struct {
+	link, linkAdvertise, join string
+	nodes                     int
+	keepAddresses             bool
+	invite                    *members.Invite // follows from join
+	given                     *pflag.FlagSet
+}
+
+func (o *clusterOptions) flags(f *pflag.FlagSet) {
+	o.given = f
+	f.StringVar(&o.link, "link-listen", "", "UDP address `HOST:PORT` for other nodes; kept in the data folder (default: none, the node is alone)")
+	f.StringVar(&o.linkAdvertise, "link-advertise", "", "`HOST[:PORT]` by which other nodes reach the link; kept with --link-listen")
+	f.StringVar(&o.join, "join", "", "`FILE` with the answer of INVITE NODE, - for standard input; ignored once the folder has joined")
+	f.IntVar(&o.nodes, "nodes", 1, "run a cluster of 3 or 5 processes on this machine, in folders below --data")
+	f.BoolVar(&o.keepAddresses, local.KeepFlag, false, "keep the addresses of all listeners in the data folder")
+	_ = f.MarkHidden(local.KeepFlag)
+}
+
+// prepareCluster completes the flags from the data folder and judges them.
+func (o *devOptions) prepareCluster() error {
+	if err := o.recallAddresses(); err != nil {
+		return err
+	}
+	joined := datadir.HasNode(o.data)
+	if o.link == "" && (o.linkAdvertise != "" || o.join != "" && !joined) {
+		return usage("--join and --link-advertise need --link-listen HOST:PORT, where other nodes reach this one")
+	}
+	if o.link != "" {
+		everywhere, err := reach.CheckLink(o.link, o.linkAdvertise)
+		if err != nil {
+			return usage(err.Error())
+		}
+		if everywhere && (o.linkAdvertise == "" || o.advertise == nil && o.given.Changed("link-listen")) {
+			return usage("--link-listen " + o.link + " names no host: tell by --link-advertise and --session-advertise where other nodes and clients reach this one")
+		}
+	}
+	if o.join == "" {
+		return local.CheckAlone(o.data)
+	}
+	invite, err := readInvite(o.join, joined)
+	if err == nil {
+		o.invite = &invite
+	}
+	if joined {
+		return nil // an invite that is still there only has to be of this cluster
+	}
+	return err
+}
+
+// recallAddresses takes a kept address where its flag is missing, or asks for any port of the same host: the others look for the node there.
+func (o *devOptions) recallAddresses() error {
+	kept, err := datadir.ReadAddresses(o.data)
+	recall := func(flag string, value *string, kept string) {
+		host, _, _ := net.SplitHostPort(kept)
+		if kept != "" && (!o.given.Changed(flag) || *value == "" || *value == net.JoinHostPort(host, "0")) {
+			*value = kept
+		}
+	}
+	recall("link-listen", &o.link, kept.Link)
+	recall("session-listen", &o.session, kept.Session)
+	recall("http-listen", &o.http, kept.HTTP)
+	recall("admin-listen", &o.admin, kept.Admin)
+	if o.link == kept.Link {
+		o.linkAdvertise = cmp.Or(o.linkAdvertise, kept.LinkAdvertise)
+	}
+	o.keepAddresses = o.keepAddresses || kept.Session != ""
+	return err
+}
+
+// maxInviteFile is far above an invite with the longest addresses.
+const maxInviteFile = 64 << 10
+
+// readInvite reads a file or standard input. For an invite that is optional it does not wait for somebody to type.
+func readInvite(path string, optional bool) (members.Invite, error) {
+	var in io.ReadCloser = os.Stdin
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return members.Invite{}, usage("--join: " + err.Error())
+		}
+		defer f.Close()
+		in = f
+	} else if optional {
+		r, w := io.Pipe()
+		go func() { // a read of standard input cannot be stopped; it ends with the process
+			_, err := io.Copy(w, os.Stdin)
+			w.CloseWithError(err)
+		}()
+		defer osclock.AfterFunc(time.Second, func() { w.Close() }).Stop()
+		in = r
+	}
+	text, err := io.ReadAll(io.LimitReader(in, maxInviteFile))
+	if err != nil {
+		return members.Invite{}, usage("--join: " + err.Error())
+	}
+	return members.ParseInvite(text)
+}
+
+// devCluster is `nervixd dev --nodes`.
+func devCluster(o devOptions) error {
+	if o.nodes != 3 && o.nodes != 5 {
+		return usage(fmt.Sprintf("--nodes %d: a cluster on one machine has 1, 3 or 5 nodes", o.nodes))
+	}
+	if o.join != "" || o.linkAdvertise != "" || o.advertise != nil {
+		return usage("--nodes makes a cluster of its own on 127.0.0.x, and goes with none of --join, --link-advertise and --session-advertise")
+	}
+	c := local.Cluster{Data: o.data, Nodes: o.nodes, Flags: []string{"--file-root", o.fileRoot}, Out: os.Stdout, Err: os.Stderr}
+	listens := map[string]string{"session-listen": o.session, "http-listen": o.http, "admin-listen": o.admin, "link-listen": cmp.Or(o.link, ":47392")}
+	for flag, address := range listens {
+		host, port, err := net.SplitHostPort(address)
+		if err != nil || host != "" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+			return usage(fmt.Sprintf("--%s %s: with --nodes the hosts are 127.0.0.1, 127.0.0.2 and so on; write 127.0.0.1:PORT", flag, address))
+		}
+		c.Ports = append(c.Ports, local.Port{Flag: flag, Number: port, Given: o.given.Changed(flag)})
+	}
+	o.given.Visit(func(f *pflag.Flag) {
+		if listens[f.Name] == "" && f.Name != "data" && f.Name != "nodes" && f.Name != "file-root" {
+			c.Flags = append(c.Flags, "--"+f.Name+"="+f.Value.String())
+		}
+	})
+	ctx, stop := stopSignals()
+	defer stop()
+	return c.Run(ctx)
+}

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package member joins the data folder, the log and the link of a node to one member of a cluster. It has the ways in and out: the join, the
+// wait for a quorum, the end of a folder that may not take part, and reform.
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nervix-go/nervix/dragon"
+	"github.com/nervix-go/nervix/host/cluster/members"
+	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/datadir"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/link"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/peer"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// Config is what a member is made of.
+type Config struct {
+	Dir          *datadir.Dir
+	Certificates datadir.Certificates
+	Raft         *dragon.Log
+	// Socket passes to the link; Advertise is where the others reach it.
+	Socket    net.PacketConn
+	Advertise string
+	Log       *slog.Logger
+	// Refused is called at most once, when a peer has told that this node may not take part. why goes on from "the data folder".
+	Refused func(why string)
+}
+
+// Member is a node's part in the membership of its cluster.
+type Member struct {
+	// Link reaches the other members.
+	Link    *link.Endpoint
+	cfg     Config
+	self    ident.Node
+	granted map[ident.Node]datadir.Peer
+	steward *members.Steward
+	refused sync.Once
+	unwatch func()
+}
+
+// Start opens the link and connects the log to it. The caller has made sure that the log has lost nothing.
+func Start(cfg Config) (_ *Member, err error) {
+	identity := cfg.Dir.Identity()
+	m := &Member{cfg: cfg, self: identity.Node}
+	if m.granted, err = cfg.Dir.Peers(); err != nil {
+		return nil, err
+	}
+	if m.Link, err = link.Start(link.Config{
+		Socket: cfg.Socket, Cluster: identity.Cluster, Self: peer.Caller{Node: m.self, Incarnation: cfg.Dir.Incarnation()}, Advertise: cfg.Advertise,
+		Authority: cfg.Certificates.Authority, ResetKey: cfg.Certificates.LinkResetKey(), Log: cfg.Log, Admit: m.admit, Denied: m.denied,
+	}); err != nil {
+		return nil, err
+	}
+	cfg.Raft.Connect(m.Link)
+	m.steward = members.Start(m.self, cfg.Raft, m.Link, cfg.Log)
+	m.Link.HandleJoin(m.answerJoin)
+	var seen map[ident.Node]registry.Node
+	m.unwatch = cfg.Raft.Watch(func(s *registry.State) {
+		if seen != nil && maps.Equal(seen, s.Nodes) {
+			return
+		}
+		seen = s.Nodes
+		book := map[ident.Node]string{}
+		for id, p := range m.peers() {
+			book[id] = p.Link
+		}
+		m.Link.SetPeers(book)
+	})
+	return m, nil
+}
+
+// Close ends the link. The node stays a member.
+func (m *Member) Close() {
+	m.steward.Close()
+	m.unwatch()
+	m.Link.Close()
+}
+
+// peers gives the newest known address of each member. While a joined node replays the log, that is the one of its grant.
+func (m *Member) peers() map[ident.Node]datadir.Peer {
+	s, peers := m.cfg.Raft.State(), maps.Clone(m.granted)
+	for id, n := range s.Nodes {
+		if n.Link != "" && n.Incarnation >= peers[id].Incarnation {
+			peers[id] = datadir.Peer{Link: n.Link, Incarnation: n.Incarnation}
+		}
+	}
+	maps.DeleteFunc(peers, func(id ident.Node, _ datadir.Peer) bool { return s.Dropped(id) })
+	return peers
+}
+
+func (m *Member) admit(c peer.Caller) error {
+	s := m.cfg.Raft.State()
+	if s.Dropped(c.Node) {
+		return fmt.Errorf("node %s was dropped", c.Node)
+	}
+	if known := s.Nodes[c.Node].Incarnation; c.Incarnation < known {
+		return fmt.Errorf("node %s runs on an old copy, which counts start %d after start %d", c.Node, c.Incarnation, known)
+	}
+	return nil
+}
+
+func (m *Member) denied(by ident.Node, reason string) {
+	if !m.cfg.Raft.State().Dropped(by) {
+		m.refused.Do(func() { m.cfg.Refused("is refused by " + by.String() + ": " + reason) })
+	}
+}
+
+// Quorum is nil while a leader is known and reached; otherwise it names the nodes that are missing.
+func (m *Member) Quorum() error {
+	leader := m.cfg.Raft.LeaderID()
+	reached := leader == m.self
+	var missing []string
+	for _, l := range m.Link.Links() {
+		if l.State == link.Connected {
+			reached = reached || l.Node == leader
+		} else {
+			missing = append(missing, fmt.Sprintf("%s at %s (%s)", l.Node, l.Address, cmp.Or(l.Reason, l.State)))
+		}
+	}
+	switch {
+	case reached:
+		return nil
+	case missing == nil:
+		return errors.New("no leader is known")
+	}
+	return errors.New("no quorum; missing: " + strings.Join(missing, ", "))
+}
+
+// AwaitQuorum returns when this node has caught up with a leader, however long that takes, and says now and then for whom it waits.
+func (m *Member) AwaitQuorum(ctx context.Context) error {
+	for quiet := 2 * time.Second; ; quiet = min(4*quiet, time.Minute) {
+		try, cancel := osclock.WithTimeout(ctx, quiet)
+		err := m.cfg.Raft.WaitLeader(try)
+		cancel()
+		if ctx.Err() != nil || !fault.Has(err, fault.ControlUnavailable) {
+			return err
+		}
+		m.cfg.Log.Warn("the start waits for a quorum", "why", cmp.Or(m.Quorum(), errors.New("the log has not caught up")))
+	}
+}
+
+// AwaitPromotion gives a promotion that is due a few seconds, so that three ready nodes bear the loss of one.
+func (m *Member) AwaitPromotion(ctx context.Context) {
+	ctx, cancel := osclock.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	changed, stop := members.Changes(m.cfg.Raft)
+	defer stop()
+	for ctx.Err() == nil {
+		if learners, _ := members.Candidates(m.cfg.Raft.State()); learners == nil {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Invite executes INVITE NODE.
+func (m *Member) Invite(_ context.Context, r control.NodeRequest) (control.NodeChange, error) {
+	end := time.Unix(0, osclock.UTC().NS()).Add(r.Valid).UTC()
+	invite, body := members.NewInvite(m.cfg.Raft.State(), m.self, link.PinOf(m.cfg.Certificates.Authority.Leaf), vtime.UTCFromNS(end.UnixNano()))
+	expires := end.Format(time.RFC3339)
+	return control.NodeChange{
+		Body: body, Secret: invite.Reveal(), SecretData: map[string]any{"invite": invite.Reveal(), "expires": expires},
+		Text: "the invite was already issued under this reference, and its secret is not kept; INVITE NODE gives another one",
+		Data: map[string]any{"invite": nil, "expires": expires},
+	}, nil
+}
+
+// Drop executes DROP NODE.
+func (m *Member) Drop(ctx context.Context, id ident.Node, probes peer.Liveness) (control.NodeChange, error) {
+	body, err := m.steward.PlanDrop(ctx, id, probes)
+	if err != nil {
+		return control.NodeChange{}, err
+	}
+	return control.NodeChange{Body: body, Text: "NODE " + id.String() + " dropped"}, nil
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package members
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// maxAddress is the most bytes of an address that the log stores.
+const maxAddress = 255
+
+// Application asks for a membership.
+type Application struct {
+	Ticket Ticket `json:"ticket"`
+	// Claim is a secret that the applicant stored before it asked. With it, a join that was cut off gets the same number again.
+	Claim []byte `json:"claim"`
+	// Link is where the others will reach it.
+	Link string `json:"link"`
+}
+
+// Admit uses the invite of an application, on any node, and gives the number of the applicant. `cluster.invite` and `cluster.retired` are
+// final; after any other error the same application may be made again.
+func Admit(ctx context.Context, log Log, a Application) (ident.Node, error) {
+	if _, _, err := net.SplitHostPort(a.Link); err != nil || len(a.Link) > maxAddress {
+		return 0, Refusal("the application has no address of a link")
+	}
+	s, err := log.Read(ctx)
+	if err != nil {
+		return 0, err
+	}
+	c := &registry.AdmitNode{Invite: a.Ticket.hash(), Claim: sha256.Sum256(a.Claim), Link: a.Link}
+	if err := screen(s, a.Ticket, c); err != nil {
+		return 0, err
+	}
+	res, err := log.Propose(ctx, entry(c))
+	if err != nil {
+		return 0, err
+	}
+	if res.Outcome.Failed() {
+		return 0, Refusal(res.Outcome.Text)
+	}
+	return log.State().Invites[c.Invite].Node, nil
+}
+
+// screen refuses before anything is proposed, so that strangers cannot fill the log.
+func screen(s *registry.State, t Ticket, c *registry.AdmitNode) error {
+	now := osclock.UTC()
+	i, known := s.Invites[c.Invite]
+	switch user := s.Nodes[i.Node]; {
+	case t.Cluster.String() != s.Cluster:
+		return Refusal("the invite is foreign: it is of another cluster")
+	case !known && t.ExpiresNS <= now.NS():
+		return Refusal("the invite has expired")
+	case user.Link == c.Link && user.Role != registry.Joining:
+		return fault.New(fault.ClusterRetired, "join", ident.Ref{}, fmt.Sprintf(
+			"the data folder was wiped: the invite is used, by node %s at this address. %s", user.ID, Rejoin(user.ID, c.Link)), nil)
+	}
+	_, res, err := registry.Apply(s, s.Revision+1, &registry.Command{UTC: now, Body: c})
+	if err == nil && res.Outcome.Failed() {
+		return Refusal(res.Outcome.Text)
+	}
+	return err
+}
+
+// Rejoin tells an operator how a machine comes back whose node cannot. link is its address.
+func Rejoin(n ident.Node, link string) string {
+	return fmt.Sprintf("To rejoin as a new node: `nervix -c 'DROP NODE %s'` if it is still listed, `nervix -c 'INVITE NODE' > new.invite`, "+
+		"then `nervixd dev --data EMPTY_FOLDER --link-listen %s --join new.invite` with its other flags", n, link)
+}

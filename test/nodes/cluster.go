@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nodes
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Cluster is several `nervixd dev` with one file root. Node nK listens on 127.0.0.K and keeps its addresses over restarts.
+type Cluster struct {
+	t testing.TB
+	// Nodes holds the latest process of n1, n2 and so on, whether it runs or not.
+	Nodes []*Node
+	Root  string
+	flags []string
+}
+
+// StartCluster starts n1 and lets the others join; all vote when it returns, but for the last of an even size. o.Data is the folder of n1,
+// o.Root and o.Flags are for all; empty folders are temporary ones.
+func StartCluster(t testing.TB, size int, o Options) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, Root: o.Root, flags: o.Flags}
+	if c.Root == "" {
+		c.Root = t.TempDir()
+	}
+	first := c.Next()
+	if o.Data != "" {
+		first.Data = o.Data
+	}
+	c.Nodes = append(c.Nodes, Start(t, first))
+	for len(c.Nodes) < size {
+		c.Join()
+	}
+	for _, n := range c.Nodes[:size-1+size%2] {
+		n.AwaitVote()
+	}
+	return c
+}
+
+// Next gives the options of the next node: an empty folder, its addresses, and these flags.
+func (c *Cluster) Next(flags ...string) Options {
+	o := Options{Data: filepath.Join(c.t.TempDir(), "data"), Root: c.Root, Flags: []string{"--keep-addresses"}}
+	for _, listener := range []string{"session", "http", "admin", "link"} {
+		o.Flags = append(o.Flags, fmt.Sprintf("--%s-listen=127.0.0.%d:0", listener, len(c.Nodes)+1))
+	}
+	o.Flags = append(append(o.Flags, c.flags...), flags...)
+	return o
+}
+
+// Invite executes INVITE NODE with a clause, which may be empty, and gives the file with the answer.
+func (c *Cluster) Invite(clause string) string {
+	c.t.Helper()
+	s, path := c.Leader().Dial(), filepath.Join(c.t.TempDir(), "invite")
+	defer s.Close()
+	Eventually(c.t, "an answer has the secret", func() bool { // one that an election made the client ask for again has none
+		out := s.Do("INVITE NODE " + clause)
+		WriteFile(c.t, path, []byte(out.Data))
+		return strings.Contains(out.Data, "nervix-invite")
+	})
+	return path
+}
+
+// Join adds a node. Its flags win over those of the cluster.
+func (c *Cluster) Join(flags ...string) *Node {
+	c.t.Helper()
+	n := Start(c.t, c.Next(append(flags, "--join", c.Invite(""))...))
+	c.Nodes = append(c.Nodes, n)
+	return n
+}
+
+// Node finds a node by a name such as n2.
+func (c *Cluster) Node(name string) *Node { return c.Nodes[c.index(name)] }
+
+func (c *Cluster) index(name string) int {
+	k, err := strconv.Atoi(strings.TrimPrefix(name, "n"))
+	if err != nil || k < 1 || k > len(c.Nodes) {
+		c.t.Fatalf("the cluster has no node %q", name)
+	}
+	return k - 1
+}
+
+// Others lists the running nodes but one.
+func (c *Cluster) Others(but *Node) (others []*Node) {
+	for _, n := range c.Nodes {
+		if n != but && n.Running() {
+			others = append(others, n)
+		}
+	}
+	return others
+}
+
+// Restart starts nodes that have ended, all at once, and waits until they are ready. It gives the first of their new processes.
+func (c *Cluster) Restart(ended ...*Node) *Node {
+	c.t.Helper()
+	for _, n := range ended {
+		c.Nodes[c.index(n.Name)] = Launch(c.t, n.Options)
+	}
+	for _, n := range ended {
+		if err := c.Node(n.Name).AwaitReady(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	return c.Node(ended[0].Name)
+}
+
+// Leader waits for a node that says that it leads.
+func (c *Cluster) Leader() (leader *Node) {
+	c.t.Helper()
+	Eventually(c.t, "a node leads", func() bool {
+		for _, leader = range c.Others(nil) {
+			if leader.Role() == "leader" {
+				return true
+			}
+		}
+		return false
+	})
+	return leader
+}
+
+// AwaitVote waits until the node is a voter.
+func (n *Node) AwaitVote() {
+	n.t.Helper()
+	Eventually(n.t, n.Name+" votes", func() bool { role := n.Role(); return role == "leader" || role == "follower" })
+}
+
+var roleMetric = regexp.MustCompile(`nervix_raft_role\{.*role="(\w+)"`)
+
+// Role is leader, follower or learner; empty for a node that does not answer, such as a frozen one.
+func (n *Node) Role() string {
+	_, page := n.TryGet("/metrics")
+	if found := roleMetric.FindStringSubmatch(page); found != nil {
+		return found[1]
+	}
+	return ""
+}
+
+// TryGet reads a page of the admin listener; the status is 0 without an answer in two seconds.
+func (n *Node) TryGet(path string) (status int, page string) {
+	r, err := (&http.Client{Timeout: 2 * time.Second}).Get("http://" + n.Admin + path)
+	if err != nil {
+		return 0, ""
+	}
+	defer r.Body.Close()
+	body, _ := io.ReadAll(r.Body)
+	return r.StatusCode, string(body)
+}
