@@ -64,7 +64,9 @@ func (e *Endpoint) bind(c *connection, g greeting) error {
 			return refuse(notAdmitted, "%v", err)
 		}
 	}
-	return nil
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.remotes[c.from.Node].outranks(c.from)
 }
 
 // greet is the dialer's part.
@@ -100,9 +102,8 @@ func (e *Endpoint) answerGreeting(c *connection) error {
 	}
 	node, life, refused := e.identity.verify(c.ConnectionState().TLS.PeerCertificates)
 	if refused != nil {
-		return refused
+		e.oneStreamOnly(c.Conn)
 	}
-	c.from.Node, c.life = node, life
 	g, err := readGreeting(s)
 	if err != nil {
 		return err
@@ -110,6 +111,10 @@ func (e *Endpoint) answerGreeting(c *connection) error {
 	if g.Refusal != "" {
 		return refuse(badCertificate, "%s", g.Refusal)
 	}
+	if refused != nil {
+		return refused
+	}
+	c.from.Node, c.life = node, life
 	if err := e.bind(c, g); err != nil {
 		return err
 	}
@@ -117,6 +122,14 @@ func (e *Endpoint) answerGreeting(c *connection) error {
 		return nil
 	}
 	return err
+}
+
+// oneStreamOnly closes the connection of a stranger that opens a second stream, so that it can fill no more than one window.
+func (e *Endpoint) oneStreamOnly(conn *quic.Conn) {
+	e.workers.Go(func() {
+		_, _ = conn.AcceptStream(e.ctx)
+		_ = conn.CloseWithError(departed, "")
+	})
 }
 
 func (e *Endpoint) accept(conn *quic.Conn) {

@@ -42,17 +42,13 @@ func (e *Endpoint) HandleJoin(h JoinHandler) {
 func (e *Endpoint) answerJoin(conn *quic.Conn) {
 	hangUp := func() { _ = conn.CloseWithError(departed, "the node did not answer the request to join") }
 	defer hangUp()
-	defer context.AfterFunc(e.ctx, hangUp)()
 	late := osclock.AfterFunc(setupTimeout, hangUp)
 	defer late.Stop()
 	s, err := conn.AcceptStream(e.ctx)
 	if err != nil {
 		return
 	}
-	e.workers.Go(func() { // a stranger gets the window of one stream
-		_, _ = conn.AcceptStream(e.ctx)
-		hangUp()
-	})
+	e.oneStreamOnly(conn)
 	message, err := readJoin(s)
 	e.mu.Lock()
 	answer := e.join

@@ -62,6 +62,14 @@ func (r *remote) best(class peer.Class) (best *connection) {
 	return best
 }
 
+// outranks refuses an earlier run of the node while a later one is connected. r may be nil.
+func (r *remote) outranks(from peer.Caller) error {
+	if r == nil || from.Incarnation >= r.incarnation || len(r.connections) == 0 {
+		return nil
+	}
+	return refuse(badGreeting, "%s calls as incarnation %d while its incarnation %d is connected; stop the process on a copied folder", r.node, from.Incarnation, r.incarnation)
+}
+
 func (r *remote) retire(which func(*connection) bool) {
 	r.connections = slices.DeleteFunc(r.connections, func(c *connection) bool {
 		if !which(c) {
@@ -163,8 +171,8 @@ func (e *Endpoint) adopt(c *connection) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := e.remote(c.from.Node)
-	if c.from.Incarnation < r.incarnation && len(r.connections) > 0 {
-		return refuse(badGreeting, "%s calls as incarnation %d while its incarnation %d is connected; stop the process on a copied folder", r.node, c.from.Incarnation, r.incarnation)
+	if err := r.outranks(c.from); err != nil { // the later run may have come during the greeting
+		return err
 	}
 	r.retire(func(old *connection) bool {
 		return old.from != c.from || old.class == c.class && old.dialed == c.dialed

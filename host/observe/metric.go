@@ -55,7 +55,7 @@ var definitions = [metricCount]definition{
 	ConnectorRestartsTotal:  {"nervix_connector_restarts_total", "Restarts of a connector process.", true, []string{"kind", "node"}},
 	GuestRestartsTotal:      {"nervix_guest_restarts_total", "Guest instances that were discarded after a failure.", true, objectLabels},
 	GuestErrorsTotal:        {"nervix_guest_errors_total", "Runtime errors of a WASM processor.", true, objectLabels},
-	LinkBytesTotal:          {"nervix_link_bytes_total", "Bytes exchanged with other nodes, by class (ctl, relay, bulk) and direction (sent, received).", true, []string{"class", "direction"}},
+	LinkBytesTotal:          {"nervix_link_bytes_total", "Bytes exchanged with other nodes, by class (ctl, relay, bulk) and direction (in, out).", true, []string{"class", "direction"}},
 	LinkFailuresTotal:       {"nervix_link_failures_total", "Failures of links to other nodes, by reason (resolution, setup, refused, lost, quota, operation).", true, []string{"class", "reason"}},
 	RowMemoryBytes:          {"nervix_row_memory_bytes", "Columns and payloads that the running domains of a node hold.", false, []string{"node"}},
 	RaftAppliedIndex:        {"nervix_raft_applied_index", "Index of the last command of the log that this node has applied.", false, nil},

@@ -38,6 +38,7 @@ var owners = []Owner{
 	{"host/lanes", Physical, "osclock.Mono osclock.NewAlarm", "the timers of lanes"},
 	{"host/link", Physical, "field:HandshakeIdleTimeout field:KeepAlivePeriod field:MaxIdleTimeout osclock.After osclock.AfterFunc osclock.Every osclock.NewAlarm osclock.Wait osclock.WithTimeout", "bounds of connections and greetings, pauses between dials and between warnings"},
 	{"host/link", UTC, "osclock.UTC", "validity of certificates"},
+	{"host/link/linktest", Physical, "time.After time.Now", "test kit: delays of packets, deadlines of sockets"},
 	{"host/node/connector", Physical, "osclock.Boot", "the end of a lease"},
 	{"host/node/emitter", Logical, "lanes.Arm", "FLUSH EACH, looked at again with the clock when it fires"},
 	{"host/node/emitter", Physical, "lanes.Arm osclock.Mono", "FLUSH IMMEDIATE, retry backoff of a sink"},

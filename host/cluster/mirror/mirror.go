@@ -7,7 +7,6 @@ package mirror
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -74,7 +73,7 @@ func (m *Mirror) Close() {
 
 // others are the other nodes of a state, by number.
 func (m *Mirror) others(s *registry.State) []ident.Node {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Nodes)), func(n ident.Node) bool { return n == m.cfg.Self })
+	return slices.DeleteFunc(s.NodeIDs(), func(n ident.Node) bool { return n == m.cfg.Self })
 }
 
 // wanted is how far the node is with one committed version.
