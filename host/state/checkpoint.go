@@ -39,20 +39,16 @@ func (s *Store) PutCheckpoint(p Place, c Checkpoint, done func(error)) {
 		done(misuse("a checkpoint of " + strconv.Itoa(len(c.State)) + " bytes with revision " + strconv.FormatUint(c.Revision, 10)))
 		return
 	}
-	r := &request{queue: &s.guests.rounds, state: c.State, entry: entry{revision: c.Revision, size: uint32(len(c.State))}, done: done}
-	if len(c.State) > inlineBytes {
-		r.queue = &s.guests.files
-	}
-	s.guests.submit(p, r)
+	s.guests.submit(p, s.guests.write(Stamp{Revision: c.Revision}, c.State, done))
 }
 
 // GetCheckpoint tells done the newest durable checkpoint of a place. The state is the receiver's.
 func (s *Store) GetCheckpoint(p Place, done func(Checkpoint, error)) {
-	var c Checkpoint
+	var r Record
 	s.guests.submit(p, &request{
 		queue: &s.guests.reads,
-		run:   func(key []byte) (err error) { c, err = s.guests.read(key); return err },
-		done:  func(err error) { done(c, err) },
+		run:   func(key []byte) (err error) { r, err = s.guests.read(key); return err },
+		done:  func(err error) { done(Checkpoint{r.Value, r.Stamp.Revision}, err) },
 	})
 }
 

@@ -92,7 +92,7 @@ func (s *Store) createCheckpoints() error {
 		}
 	}
 	return s.accept(func(r *round) error {
-		s.raiseLocked(r)
+		s.raiseLocked(r, formatGuests)
 		r.put(checkpointsKey, []byte{})
 		return nil
 	}).Wait(context.Background())
@@ -150,10 +150,10 @@ func (g *checkpointDB) entry(key []byte) (entry, error) {
 	return e, nil
 }
 
-func (g *checkpointDB) read(key []byte) (Checkpoint, error) {
+func (g *checkpointDB) read(key []byte) (Record, error) {
 	e, err := g.entry(key)
 	if err != nil {
-		return Checkpoint{}, err
+		return Record{}, err
 	}
 	var state []byte
 	switch {
@@ -163,9 +163,9 @@ func (g *checkpointDB) read(key []byte) (Checkpoint, error) {
 		state, err = g.readFile(e)
 	}
 	if err != nil || len(state) != int(e.size) {
-		return Checkpoint{}, g.unreadable(key, cmp.Or(err, fmt.Errorf("it has %d of %d bytes", len(state), e.size)))
+		return Record{}, g.unreadable(key, cmp.Or(err, fmt.Errorf("it has %d of %d bytes", len(state), e.size)))
 	}
-	return Checkpoint{state, e.revision}, nil
+	return Record{key, e.stamp(), state}, nil
 }
 
 func (g *checkpointDB) unreadable(key []byte, cause error) error {

@@ -64,30 +64,41 @@ type entry struct {
 	revision uint64
 	size     uint32
 	file     uint64 // that holds the state; 0 if the database does
-	checksum uint32 // of the file
+	checksum uint32 // of the state, if it is in a file or has a tenure
+	tenure   uint64 // of the owner that wrote it; 0 outside a cluster
 }
 
 const (
 	entryVersion = 1
 	entryBytes   = 25
+	// An entry of this version ends with a tenure.
+	entryWithTenure = 2
 )
 
 // inline says that the state is a value of the database.
 func (e entry) inline() bool { return e.file == 0 && e.size > 0 }
 
 func (e entry) encode() []byte {
-	b := append(make([]byte, 0, entryBytes), entryVersion)
+	b := append(make([]byte, 0, entryBytes+8), entryVersion)
 	b = binary.LittleEndian.AppendUint64(b, e.revision)
 	b = binary.LittleEndian.AppendUint32(b, e.size)
 	b = binary.LittleEndian.AppendUint64(b, e.file)
-	return binary.LittleEndian.AppendUint32(b, e.checksum)
+	b = binary.LittleEndian.AppendUint32(b, e.checksum)
+	if e.tenure == 0 {
+		return b
+	}
+	b[0] = entryWithTenure
+	return binary.LittleEndian.AppendUint64(b, e.tenure)
 }
 
 func decodeEntry(b []byte) (e entry, ok bool) {
-	if len(b) != entryBytes || b[0] != entryVersion {
+	le := binary.LittleEndian
+	if len(b) == entryBytes+8 && b[0] == entryWithTenure {
+		e.tenure = le.Uint64(b[entryBytes:])
+	}
+	if e.tenure == 0 && (len(b) != entryBytes || b[0] != entryVersion) {
 		return e, false
 	}
-	le := binary.LittleEndian
-	e = entry{le.Uint64(b[1:]), le.Uint32(b[9:]), le.Uint64(b[13:]), le.Uint32(b[21:])}
+	e = entry{le.Uint64(b[1:]), le.Uint32(b[9:]), le.Uint64(b[13:]), le.Uint32(b[21:]), e.tenure}
 	return e, e.revision > 0 && e.size <= MaxStateBytes
 }

@@ -15,6 +15,7 @@ type request struct {
 	run   func(key []byte) error
 	entry entry
 	state []byte
+	force bool // the write also replaces a later revision
 	err   error
 	done  func(error)
 	next  *request // of the same place; it begins when this one has ended

@@ -20,8 +20,13 @@ import (
 )
 
 // FormatVersion is the version of the store as a whole, in its header. Keys and values of a namespace have versions of their own.
-// A store has format 1 until it holds more than positions.
-const FormatVersion = 2
+// A store has format 1 until it holds more than positions, and format 2 until it holds a copy for a cluster.
+const FormatVersion = 3
+
+const (
+	formatGuests = 2
+	formatCopies = 3
+)
 
 var headerMagic = []byte("NVXSTATE")
 
@@ -40,11 +45,11 @@ func (s *Store) Format() int {
 	return int(binary.LittleEndian.Uint32(s.mu.header[8:]))
 }
 
-// raiseLocked brings the header to FormatVersion, in the round that writes what format 1 does not know.
-func (s *Store) raiseLocked(r *round) {
-	if version := s.mu.header[8:]; binary.LittleEndian.Uint32(version) < FormatVersion {
-		binary.LittleEndian.PutUint32(version, FormatVersion)
-		r.put(headerKey, s.mu.header)
+// raiseLocked brings the header to a format, in the round that writes what earlier ones do not know.
+func (s *Store) raiseLocked(r *round, format uint32) {
+	if version := s.mu.header[8:]; binary.LittleEndian.Uint32(version) < format {
+		binary.LittleEndian.PutUint32(version, format)
+		r.put(headerKey, slices.Clone(s.mu.header))
 	}
 }
 

@@ -17,6 +17,7 @@ const (
 	spacePositions   space = 0x10
 	spaceCheckpoints space = 0x11 // in a database of their own
 	spaceTraffic     space = 0x14
+	spaceMarks       space = 0x15
 	// Kept free: 0x12 materialized rows, 0x13 dedup history.
 )
 

@@ -131,18 +131,22 @@ func (s *Store) DeleteDomain(domain ident.Domain) Ticket {
 	if err := checkName(domain); err != nil {
 		return Ticket{refused: err}
 	}
-	prefix := domainPrefix(domain)
 	return s.accept(func(r *round) error {
-		delete(s.mu.traffic, string(trafficKey(domain)))
-		r.put(trafficKey(domain), nil)
-		for id := range s.mu.positions {
-			if id.domain == domain {
-				delete(s.mu.positions, id)
-			}
-		}
-		r.deleteRange(prefix, after(prefix))
+		s.deleteDomainLocked(r, domain)
 		return nil
 	})
+}
+
+func (s *Store) deleteDomainLocked(r *round, domain ident.Domain) {
+	delete(s.mu.traffic, string(trafficKey(domain)))
+	r.put(trafficKey(domain), nil)
+	for id := range s.mu.positions {
+		if id.domain == domain {
+			delete(s.mu.positions, id)
+		}
+	}
+	prefix := domainPrefix(domain)
+	r.deleteRange(prefix, after(prefix))
 }
 
 func stale(k PositionKey, why string) error {

@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Store is an open store. All methods may be called from any goroutine, and none but Close and HasCheckpoint waits for the disk.
+// Store is an open store. All methods may be called from any goroutine, and none but Close, HasCheckpoint and ListRecords waits for the disk.
 type Store struct {
 	dir   string
 	db    *pebble.DB
@@ -39,6 +39,7 @@ type Store struct {
 		// positions are all accepted ones. They are few and small: one a source, below 2 KiB.
 		positions map[ingestorID]*progress
 		traffic   map[string][]Traffic // by key
+		marks     map[ident.Domain]Mark
 		header    []byte
 	}
 }
@@ -67,6 +68,7 @@ func Open(dir string, o Options) (*Store, error) {
 	s := &Store{dir: dir, lock: lock, latch: l, hooks: &hooks{dir: dir, log: o.Logger, latch: l}, wake: make(chan struct{}, 1), ended: make(chan struct{})}
 	s.cache = pebble.NewCache(cacheBytes)
 	s.mu.positions = make(map[ingestorID]*progress)
+	s.mu.marks = make(map[ident.Domain]Mark)
 	s.mu.traffic, s.mu.header = make(map[string][]Traffic), encodeHeader(o)
 	if s.db, err = openPebble(dir, o.pebbleOptions(s.cache, lock, s.hooks), s.hooks); err != nil {
 		return nil, errors.Join(err, s.release())
@@ -162,6 +164,8 @@ func (s *Store) loadEntry(key, value []byte) error {
 			return damaged(s.dir, "the traffic of a domain is unreadable", nil)
 		}
 		s.mu.traffic[string(key)] = all
+	case space(key[0]) == spaceMarks:
+		return s.loadMark(key, value)
 	case string(key) == string(checkpointsKey):
 		s.hasCheckpoints = true
 	default:

@@ -59,7 +59,7 @@ func (s *Store) PutTraffic(domain ident.Domain, all []Traffic) Ticket {
 	}
 	key := trafficKey(domain)
 	return s.accept(func(r *round) error {
-		s.raiseLocked(r)
+		s.raiseLocked(r, formatGuests)
 		s.mu.traffic[string(key)] = slices.Clone(all)
 		r.put(key, value)
 		return nil
