@@ -68,6 +68,8 @@ var edges = []edge{
 	{"host/node", "host/node/connector", "the ports to sources and sinks"},
 	{"host/node/wasmproc", "host/node/wasmproc/held", "the inputs that its guests hold"},
 	{"host/checkpoints", "host/node/wasmproc", "it implements the ports for checkpoints"},
+	{"host/cluster/replica", "host/state", "where it keeps its copies"},
+	{"host/checkpoints", "host/cluster/replica", "in a cluster they count when the replicas have them"},
 	{"host/checkpoints", "host/state", "where it keeps them"},
 	{"host/node", "host/lanes", "branches are worked on lanes"},
 	{"host/relay", "host/relay", "owner, fan-out, tap and materialized state share their ports"},
