@@ -44,7 +44,7 @@ func (d *Durable) Forget(superseded func(wasmproc.Place) bool) {
 }
 
 func (d *Durable) freed(err error) {
-	if err != nil && !errors.Is(err, context.Canceled) && !fault.Has(err, fault.StateClosed) {
+	if err != nil && !errors.Is(err, context.Canceled) && !fault.Has(err, fault.StateClosed) && !fault.Has(err, fault.StateNotOwner) {
 		d.log.Warn("superseded guest state was not freed; the next start tries again", "error", err)
 	}
 }
@@ -85,12 +85,22 @@ func (s *slot) Load(done func(wasmproc.Saved, error)) (wasmproc.Saved, bool, err
 // Begin implements wasmproc.Slot. There are no replicas to wait for.
 func (s *slot) Begin() error { return nil }
 
+// Replicas implements wasmproc.Slot.
+func (s *slot) Replicas() int { return 0 }
+
+// Unconfirmed implements wasmproc.Slot.
+func (s *slot) Unconfirmed() error { return nil }
+
 // Capture implements wasmproc.Slot.
 func (s *slot) Capture(dump []byte) uint64 {
 	if s.revision > 0 && s.revision == s.committed.Revision && bytes.Equal(dump, s.committed.State) {
 		s.captured = s.committed
 		return s.revision
 	}
+	return s.captureAnew(dump)
+}
+
+func (s *slot) captureAnew(dump []byte) uint64 {
 	s.revision++
 	s.captured, s.size = wasmproc.Saved{State: dump, Revision: s.revision}, len(dump)
 	return s.revision

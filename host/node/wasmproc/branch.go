@@ -26,6 +26,7 @@ type state struct {
 	b        *runtime.Branch
 	lane     *lanes.Lane
 	print    string // fingerprint, empty when unbranched
+	keyText  string
 	slot     Slot
 	lifetime lifetime // of slot
 	m        machine

@@ -52,6 +52,7 @@ func (s *state) loaded(l *lanes.Lane, saved Saved, err error) event {
 // persist hands over what the guest saved and waits until it is durable, no longer than the deadline (W-201).
 func (s *state) persist(l *lanes.Lane) (next event, more bool) {
 	put(&s.figures.latest, s.slot.Capture(s.dump))
+	put(&s.figures.replicas, uint64(s.slot.Replicas()))
 	if s.stored == nil {
 		s.expect()
 	}
@@ -61,7 +62,7 @@ func (s *state) persist(l *lanes.Lane) (next event, more bool) {
 	}
 	s.figures.stage.Store(uint32(StageCaptured))
 	l.Arm(&s.deadline, storeDeadline, lanes.Func(func(l *lanes.Lane) {
-		late := fault.New(fault.WasmCheckpoint, "wasmproc.persist", s.p.plan.Ref, fmt.Sprintf("the checkpoint was not durable within %s", storeDeadline), nil)
+		late := fault.New(fault.WasmCheckpoint, "wasmproc.persist", s.p.plan.Ref, fmt.Sprintf("the checkpoint was not durable within %s", storeDeadline), s.slot.Unconfirmed())
 		s.advance(l, s.persisted(late))
 	}))
 	return event{}, false
@@ -82,12 +83,23 @@ func (s *state) expect() {
 
 func (s *state) persisted(err error) event {
 	if err != nil {
-		s.fail(failureOf(err, protocol.StagePersistence), s.figures.latest.Load())
+		s.fail(s.p.notDurable(err), s.figures.latest.Load())
 		s.figures.stage.Store(uint32(StageFailed))
-		s.p.unsaved.persistence.Add(1)
 		return event{kind: evStored, outcome: faulty}
 	}
 	return event{kind: evStored, memory: s.figures.memory.Load(), bound: s.ledger.Live() > 0 || len(s.timeouts.heap) > 0}
+}
+
+// notDurable counts a checkpoint that failed after its capture, and gives the failure its stage.
+func (p *Processor) notDurable(err error) *Failure {
+	stage, count := protocol.StagePersistence, &p.unsaved.persistence
+	if fault.Has(err, fault.StateNotOwner) {
+		stage, count = protocol.StageAuthority, &p.unsaved.authority
+	} else if fault.Has(err, fault.StateReplication) {
+		stage, count = protocol.StageReplication, &p.unsaved.replication
+	}
+	count.Add(1)
+	return failureOf(err, stage)
 }
 
 // abort gives the checkpoint up.

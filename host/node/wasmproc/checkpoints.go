@@ -15,7 +15,7 @@ type Place struct {
 	Schemas [32]byte
 	// Branch is the fingerprint of the branch; empty means unbranched.
 	Branch string
-	// Generation is the lifetime of the state, counted from 1 (W-133).
+	// Generation is the one in which the state began, counted from 1 (W-133). A takeover carries state into a later one and leaves its place.
 	Generation uint64
 }
 
@@ -52,6 +52,9 @@ type Slot interface {
 	Capture(state []byte) (revision uint64)
 	// Persist makes the capture durable, here and at its replicas.
 	Persist(done func(error)) (pending bool, err error)
+	// Replicas is how many the checkpoint was begun for. Unconfirmed names one that a pending Persist waits for; nil while that is the own disk.
+	Replicas() int
+	Unconfirmed() error
 	// Commit makes the capture what the next instance restores. It follows a Persist that succeeded.
 	Commit()
 	// Abort forgets a checkpoint that was begun: the guest could not save, or nobody waits for it any more. A pending Persist may still call done.

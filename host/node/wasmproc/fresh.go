@@ -111,8 +111,7 @@ func (x *Pause) Persist(ctx context.Context) error {
 		for i, first := range part {
 			group.Go(func() {
 				if err := x.p.write(ctx, first); err != nil {
-					x.p.unsaved.persistence.Add(1)
-					errs[i] = x.p.diagnostic(failureOf(err, protocol.StagePersistence), first.branch, 0)
+					errs[i] = x.p.diagnostic(x.p.notDurable(err), first.branch, 0)
 				}
 			})
 		}

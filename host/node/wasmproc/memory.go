@@ -95,6 +95,12 @@ func (s *slot) Capture(state []byte) (revision uint64) {
 // Persist implements Slot.
 func (s *slot) Persist(func(error)) (bool, error) { return false, nil }
 
+// Replicas implements Slot.
+func (s *slot) Replicas() int { return 0 }
+
+// Unconfirmed implements Slot.
+func (s *slot) Unconfirmed() error { return nil }
+
 // Commit implements Slot.
 func (s *slot) Commit() {
 	s.m.mu.Lock()

@@ -33,8 +33,8 @@ func (s Stage) String() string {
 
 // figures are what a branch publishes about itself: its lane writes, anybody reads.
 type figures struct {
-	generation, instance, callbacks, fuel, memory, held, committed, latest atomic.Uint64
-	stage                                                                  atomic.Uint32
+	generation, instance, callbacks, fuel, memory, held, committed, latest, replicas atomic.Uint64
+	stage                                                                            atomic.Uint32
 }
 
 func put(a *atomic.Uint64, v uint64) {
@@ -58,6 +58,7 @@ type BranchObservation struct {
 	// Committed and Latest are revisions; 0 means that there is none.
 	Committed, Latest uint64
 	Stage             Stage
+	Replicas          uint64 // that the latest was captured for
 }
 
 // Rows counts what became of the rows that were handed to guests.
@@ -68,7 +69,7 @@ type Rows struct {
 }
 
 // CheckpointFailures counts checkpoints by the stage at which they failed.
-type CheckpointFailures struct{ Authority, Snapshot, Persistence uint64 }
+type CheckpointFailures struct{ Authority, Snapshot, Persistence, Replication uint64 }
 
 // Observation is a copy of what a processor knows about itself.
 type Observation struct {
@@ -102,7 +103,7 @@ func (p *Processor) Observe() Observation {
 	}
 	o.Rows = Rows{Given: p.rows.given.Load(), Acked: p.rows.acked.Load(), Nacked: p.rows.nacked.Load(), Failed: p.rows.failed.Load()}
 	o.Instances, o.Made, o.Lost, o.Recycled = p.instances.Load(), p.made.Load(), p.lost.Load(), p.recycled.Load()
-	o.Unsaved = CheckpointFailures{p.unsaved.authority.Load(), p.unsaved.snapshot.Load(), p.unsaved.persistence.Load()}
+	o.Unsaved = CheckpointFailures{p.unsaved.authority.Load(), p.unsaved.snapshot.Load(), p.unsaved.persistence.Load(), p.unsaved.replication.Load()}
 	o.Errors, o.ErrorsTotal = p.errors.list()
 	p.mu.Lock()
 	o.Rejected = maps.Clone(p.mu.rejected)
@@ -164,5 +165,6 @@ func (s *state) observe() BranchObservation {
 	return BranchObservation{
 		Fingerprint: s.print, Generation: f.generation.Load(), Instance: f.instance.Load(), Callbacks: f.callbacks.Load(), FuelUsed: f.fuel.Load(),
 		MemoryBytes: f.memory.Load(), HeldRows: f.held.Load(), Committed: f.committed.Load(), Latest: f.latest.Load(), Stage: Stage(f.stage.Load()),
+		Replicas: f.replicas.Load(),
 	}
 }

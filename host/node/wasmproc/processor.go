@@ -87,7 +87,7 @@ type Processor struct {
 
 	received []runtime.Traffic // one an input
 	rows     struct{ given, acked, nacked, failed atomic.Uint64 }
-	unsaved  struct{ authority, snapshot, persistence atomic.Uint64 }
+	unsaved  struct{ authority, snapshot, persistence, replication atomic.Uint64 }
 
 	instances, made, lost, recycled atomic.Uint64
 
@@ -126,7 +126,7 @@ func New(c Config) (*Processor, error) {
 	if c.Resets == nil {
 		c.Resets = NoResets{}
 	}
-	p := &Processor{plan: c.Plan, config: c, received: make([]runtime.Traffic, len(c.Plan.Inputs))}
+	p := &Processor{plan: c.Plan, config: c, init: initOf(c.Plan, c.DomainType), received: make([]runtime.Traffic, len(c.Plan.Inputs))}
 	p.Follow(c.Plan, cmp.Or[Lifetimes](c.Lifetimes, firstLifetimes{}))
 	p.openLines(c.Lanes.Len())
 	p.mu.rejected = make(map[string]uint64)
@@ -137,16 +137,11 @@ func New(c Config) (*Processor, error) {
 		nc.TTL, nc.MaxInstances = c.Plan.Branch.TTL, c.Plan.Branch.MaxInstances
 	}
 	p.node = runtime.NewNode(nc, p)
-	p.init = &protocol.Init{
-		DomainName: string(c.Plan.Ref.Domain), DomainType: c.DomainType,
-		Input: protocol.ShapeOf(c.Plan.InputSchema.Name(), c.Plan.InputSchema),
-	}
 	declared := make([]protocol.Route, len(c.Plan.Routes))
 	for i := range c.Plan.Routes {
 		r := &c.Plan.Routes[i]
 		p.routes = append(p.routes, p.route(r, c.Targets[i]))
 		declared[i] = protocol.Route{Relay: r.Relay.Ref.Name, Schema: r.Relay.Schema}
-		p.init.Outputs = append(p.init.Outputs, protocol.ShapeOf(r.Relay.Ref.Name, r.Relay.Schema))
 	}
 	for range c.Lanes.Len() {
 		kit, err := newKit(p, declared)
@@ -156,6 +151,15 @@ func New(c Config) (*Processor, error) {
 		p.kits = append(p.kits, kit)
 	}
 	return p, nil
+}
+
+// initOf is what all branches of a plan tell nervix_init.
+func initOf(plan *model.WASM, domainType string) *protocol.Init {
+	init := &protocol.Init{DomainName: string(plan.Ref.Domain), DomainType: domainType, Input: protocol.ShapeOf(plan.InputSchema.Name(), plan.InputSchema)}
+	for _, r := range plan.Routes {
+		init.Outputs = append(init.Outputs, protocol.ShapeOf(r.Relay.Ref.Name, r.Relay.Schema))
+	}
+	return init
 }
 
 func (p *Processor) route(r *model.GuestRoute, t Target) *route {
@@ -220,7 +224,9 @@ func (p *Processor) Open(l *lanes.Lane, b *runtime.Branch) {
 	if s.closed {
 		return // the branch was under way to its lane when the processor ended
 	}
-	s.print = Fingerprint(b.Key)
+	if b.Key != nil {
+		s.print, s.keyText = Fingerprint(b.Key), b.Key.Text
+	}
 	s.follow()
 	p.live.add(s)
 	p.kit(l).enlist(s)

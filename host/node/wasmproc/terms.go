@@ -14,8 +14,8 @@ import (
 type Lifetimes interface {
 	// Epoch is that of Place.
 	Epoch() uint64
-	// Generation is the current lifetime of a branch.
-	Generation(branch string) uint64
+	// Origin is the generation in which the current state of a branch began.
+	Origin(branch string) uint64
 	// Spent says that this lifetime has had its one attempt of ON REJECTED STATE RESET.
 	Spent(branch string) bool
 }
@@ -23,9 +23,9 @@ type Lifetimes interface {
 // firstLifetimes are those of a processor that was never reset or bound anew: every branch is in generation 1 (W-133).
 type firstLifetimes struct{}
 
-func (firstLifetimes) Epoch() uint64            { return 0 }
-func (firstLifetimes) Generation(string) uint64 { return 1 }
-func (firstLifetimes) Spent(string) bool        { return false }
+func (firstLifetimes) Epoch() uint64        { return 0 }
+func (firstLifetimes) Origin(string) uint64 { return 1 }
+func (firstLifetimes) Spent(string) bool    { return false }
 
 // settings are the parts of a plan that may change while its processor runs.
 type settings struct {
@@ -55,7 +55,7 @@ func (p *Processor) Paused() bool { return len(p.turn) > 0 }
 // current is the committed lifetime of a branch.
 func (p *Processor) current(branch string) lifetime {
 	l := p.terms.Load().lifetimes
-	return lifetime{l.Epoch(), l.Generation(branch)}
+	return lifetime{l.Epoch(), l.Origin(branch)}
 }
 
 func (p *Processor) placeOf(branch string, in lifetime) Place {

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package checkpoints
+
+import (
+	"sync"
+
+	"github.com/nervix-go/nervix/host/cluster/replica"
+	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/state"
+)
+
+// Replicated implements wasmproc.Checkpoints for one tenure of a domain in a cluster: a checkpoint is complete when the replicas have it too.
+type Replicated struct {
+	*Durable
+	tenure *replica.Tenure
+}
+
+// During gives the checkpoints of a tenure, which writes to the same store.
+func (d *Durable) During(t *replica.Tenure) *Replicated { return &Replicated{d, t} }
+
+// Open implements wasmproc.Checkpoints.
+func (r *Replicated) Open(p wasmproc.Place) wasmproc.Slot {
+	return &replicatedSlot{slot: slot{store: r.store, place: state.Place(p)}, tenure: r.tenure}
+}
+
+// Delete implements wasmproc.Checkpoints.
+func (r *Replicated) Delete(p wasmproc.Place) {
+	r.tenure.Put(state.Place(p), state.Checkpoint{}, 0, r.freed)
+}
+
+type replicatedSlot struct {
+	slot
+	tenure    *replica.Tenure
+	replicas  int
+	confirmed bool // the committed checkpoint was taken here, not read from the disk
+	write     *replica.Write
+
+	mu struct {
+		sync.Mutex
+		writing bool
+		then    func() // a Load that waits for the write
+	}
+}
+
+// Load implements wasmproc.Slot. After a checkpoint that was given up it waits for the replicas as it does for the disk.
+func (s *replicatedSlot) Load(done func(wasmproc.Saved, error)) (wasmproc.Saved, bool, error) {
+	s.mu.Lock()
+	writing := s.mu.writing
+	if writing {
+		s.mu.then = func() { _, _, _ = s.slot.Load(done) } // which is pending, as a revision was handed out and not committed
+	}
+	s.mu.Unlock()
+	if writing {
+		return wasmproc.Saved{}, true, nil
+	}
+	return s.slot.Load(done)
+}
+
+// Begin implements wasmproc.Slot.
+func (s *replicatedSlot) Begin() error {
+	s.replicas = s.tenure.Replicas()
+	return s.tenure.Err()
+}
+
+// Replicas implements wasmproc.Slot.
+func (s *replicatedSlot) Replicas() int { return s.replicas }
+
+// Unconfirmed implements wasmproc.Slot.
+func (s *replicatedSlot) Unconfirmed() error { return s.write.Unconfirmed() }
+
+// Capture implements wasmproc.Slot. What was read from the disk may never have reached a replica, so it is written again even if it is unchanged.
+func (s *replicatedSlot) Capture(dump []byte) uint64 {
+	if s.replicas > 0 && !s.confirmed {
+		return s.captureAnew(dump)
+	}
+	return s.slot.Capture(dump)
+}
+
+// Persist implements wasmproc.Slot.
+func (s *replicatedSlot) Persist(done func(error)) (bool, error) {
+	if s.captured.Revision == s.committed.Revision {
+		return s.slot.Persist(done)
+	}
+	s.setWriting(true)
+	s.write = s.tenure.Put(s.place, state.Checkpoint(s.captured), s.replicas, func(err error) {
+		then := s.setWriting(false)
+		if done(err); then != nil {
+			then()
+		}
+	})
+	return true, nil
+}
+
+func (s *replicatedSlot) setWriting(writing bool) (then func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	then, s.mu.then, s.mu.writing = s.mu.then, nil, writing
+	return then
+}
+
+// Commit implements wasmproc.Slot.
+func (s *replicatedSlot) Commit() {
+	s.confirmed, s.write = s.replicas > 0, nil
+	s.slot.Commit()
+}

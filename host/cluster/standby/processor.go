@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package standby
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/state"
+)
+
+// processor is a WASM processor as one revision has it.
+type processor struct {
+	domain    *registry.Domain
+	plan      *model.WASM
+	lifetimes *registry.Lifetimes
+	places    state.Place // what all its places have in common
+}
+
+// processors builds no graph of a domain that has none.
+func (s *Standby) processors(d *registry.Domain) (all []processor, _ error) {
+	if !hasGuests(d) {
+		return nil, nil
+	}
+	graph, err := s.config.Graph(d)
+	if err != nil {
+		return nil, err
+	}
+	for _, plan := range graph.WASMs {
+		all = append(all, processorOf(d, plan))
+	}
+	return all, nil
+}
+
+func hasGuests(d *registry.Domain) bool {
+	for range d.OfKind(ident.KindWASM) {
+		return true
+	}
+	return false
+}
+
+func processorOf(d *registry.Domain, plan *model.WASM) processor {
+	p := processor{domain: d, plan: plan, lifetimes: d.Lifetimes(plan.Ref.Name)}
+	p.places = state.Place{
+		Domain: d.Name, Processor: plan.Ref.Name, DomainCreated: uint64(d.Created), Created: uint64(d.Definitions.At(p.key()).Created),
+		Epoch: p.lifetimes.Epoch(), Schemas: plan.Schemas(),
+	}
+	return p
+}
+
+func (p processor) key() registry.Key {
+	return registry.Key{Kind: ident.KindWASM, Name: p.plan.Ref.Name}
+}
+
+func (p processor) pin() wasmproc.Pin {
+	m := p.plan.Module
+	return wasmproc.Pin{Domain: p.domain.Name, Resource: m.Resource, Version: m.Version, File: m.File}
+}
+
+// place is where the current state of the branch with this fingerprint lies.
+func (p processor) place(branch string) state.Place {
+	place := p.places
+	place.Branch, place.Generation = branch, p.lifetimes.Origin(branch)
+	return place
+}
+
+// branchKey has as much of a key as names and initialises a guest.
+func (p processor) branchKey(text string) *batch.Key {
+	if p.plan.Branch == nil {
+		return nil
+	}
+	return &batch.Key{Branch: p.plan.Branch.Ref.Name, Text: text}
+}
