@@ -66,6 +66,8 @@ type WASMObservation struct {
 	Restarts uint64
 	// Recycled counts instances that were replaced for their memory (A07).
 	Recycled uint64
+	// TakeoverWarning says that restoring the live branches on another node would need over half its budget; mostly empty.
+	TakeoverWarning string
 }
 
 // WASM describes a WASM processor (nspl 23.3).
@@ -94,6 +96,9 @@ func WASM(plan *model.WASM, at Placement, seen WASMObservation) Inspection {
 		}})
 	}
 	lines = append(lines, pair{"live branches", uint64(len(seen.Branches)) + seen.Omitted})
+	if seen.TakeoverWarning != "" {
+		lines = append(lines, pair{"takeover warning", seen.TakeoverWarning})
+	}
 	return Inspection{append(lines,
 		pair{"branches", branches(seen.Branches)},
 		pair{"branches omitted", seen.Omitted},

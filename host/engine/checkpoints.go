@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"github.com/nervix-go/nervix/host/cluster/standby"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
@@ -16,6 +17,7 @@ type guestCheckpoints struct {
 	wasmproc.Checkpoints
 	x                     *execution
 	snapshot, persistence observe.Durations
+	roster                *standby.Roster // nil without peers
 }
 
 // Open implements wasmproc.Checkpoints.
@@ -61,13 +63,17 @@ func (c *guestCheckpoints) readings(ref ident.Ref, failed wasmproc.CheckpointFai
 	labels := func(stage string) []string {
 		return []string{string(ref.Domain), ref.Kind.String(), string(ref.Name), c.x.engine.NodeName(), stage}
 	}
-	return []observe.Reading{
+	all := []observe.Reading{
 		{Metric: observe.CheckpointSeconds, Durations: &c.snapshot, Labels: labels("snapshot")},
 		{Metric: observe.CheckpointSeconds, Durations: &c.persistence, Labels: labels("persistence")},
 		{Metric: observe.CheckpointFailuresTotal, Value: float64(failed.Authority), Labels: labels("authority")},
 		{Metric: observe.CheckpointFailuresTotal, Value: float64(failed.Snapshot), Labels: labels("snapshot")},
 		{Metric: observe.CheckpointFailuresTotal, Value: float64(failed.Persistence), Labels: labels("persistence")},
 	}
+	if c.roster != nil {
+		all = append(all, observe.Reading{Metric: observe.CheckpointFailuresTotal, Value: float64(failed.Replication), Labels: labels("replication")})
+	}
+	return all
 }
 
 // tellOfEmptyGuests names, at the start of a node, the processors that ran with a store of format 1, which holds no guest state.

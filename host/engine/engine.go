@@ -22,6 +22,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/checkpoints"
+	"github.com/nervix-go/nervix/host/cluster/standby"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -60,6 +61,8 @@ type Config struct {
 	Lanes int
 	// RowBudget is the bytes of rows beyond which the node stops buffering; 0 means budget.DefaultRows.
 	RowBudget int64
+	// Standby replicates what executions store, and is told every revision; nil without peers. Prepare must call its Prepare.
+	Standby *standby.Standby
 	// Leased says that the node has peers: a domain runs only under a lease that Renew keeps.
 	Leased bool
 	// Prepare makes the positions and checkpoints of a domain usable on its owner, and ends Ownership.Recovering. It is called once for a tenure in

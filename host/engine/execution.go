@@ -106,6 +106,7 @@ func newExecution(e *Engine, graph *model.Graph, d *registry.Domain) *execution 
 
 // start opens sinks, then sources, in the background. With resume a source that is missing is tried again until it is there.
 func (x *execution) start(resume bool) {
+	x.keepRosters()
 	x.work.Go(func() {
 		defer x.contain()
 		osclock.Every(x.ctx, upkeepEvery, x.upkeep)

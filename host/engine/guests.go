@@ -19,15 +19,19 @@ func (x *execution) newProcessor(plan *model.WASM, d *registry.Domain) (*wasmpro
 	for i := range plan.Routes {
 		targets[i] = wasmproc.Target{Relay: x.target(plan.Routes[i].Relay), Error: x.target(plan.Routes[i].Policy.Relay)}
 	}
-	saves := &guestCheckpoints{Checkpoints: e.config.Checkpoints, x: x}
+	saves := &guestCheckpoints{Checkpoints: x.checkpoints(), x: x}
 	x.saves = append(x.saves, saves)
-	return wasmproc.New(wasmproc.Config{
+	p, err := wasmproc.New(wasmproc.Config{
 		Plan: plan, Targets: targets, Modules: e.config.Modules, Checkpoints: saves,
 		DomainCreated: uint64(d.Created), Created: uint64(d.Definitions.At(registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}).Created),
 		Schemas: plan.Schemas(), Lifetimes: d.Lifetimes(plan.Ref.Name), Resets: guestResets{x},
 		DomainType: d.Pace.String(), Clock: x.clock, Now: x.clock.Now, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc,
 		Random: func(b []byte) { _, _ = rand.Read(b) }, Log: e.config.Log,
 	})
+	if e.config.Standby != nil {
+		saves.roster = e.config.Standby.Roster(d, plan.Ref, p)
+	}
+	return p, err
 }
 
 func (x *execution) guest(name ident.Name) *wasmproc.Processor {
@@ -59,13 +63,15 @@ func (in inspection) guest(plan *model.WASM) describe.WASMObservation {
 	for i, sent := range o.Sent {
 		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, sent.Rows))
 	}
+	carried := in.d.Lifetimes(plan.Ref.Name).Carried
 	for _, b := range o.Details {
 		seen.Branches = append(seen.Branches, describe.WASMBranch{
-			Fingerprint: b.Fingerprint, Generation: ident.Generation(b.Generation), Instance: b.Instance, Callbacks: b.Callbacks,
+			Fingerprint: b.Fingerprint, Generation: ident.Generation(max(b.Generation, carried)), Instance: b.Instance, Callbacks: b.Callbacks,
 			Fuel: b.FuelUsed, Memory: b.MemoryBytes, Held: b.HeldRows, Committed: b.Committed, Latest: b.Latest, Stage: b.Stage.String(),
-			Known: b.Stage != wasmproc.StageLocallyDurable, Uncaptured: b.Stage == wasmproc.StageFailed && b.Latest == 0,
+			Required: b.Replicas, Known: b.Stage != wasmproc.StageLocallyDurable, Uncaptured: b.Stage == wasmproc.StageFailed && b.Latest == 0,
 		})
 	}
+	in.x.replication(plan.Ref.Name, &seen)
 	for _, err := range o.Errors {
 		seen.Errors = append(seen.Errors, describe.WASMError{At: err.At, Code: err.Code, Text: err.Message, Module: err.Module, FirstRow: err.FirstRow})
 	}

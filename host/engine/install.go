@@ -26,6 +26,9 @@ type graphAt struct {
 // Install hands a committed revision to the domains that it changes, and waits for none. It implements control.Installer. An execution whose tenure
 // the revision ends is revoked here, whatever its seat is busy with.
 func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
+	if e.config.Standby != nil {
+		e.config.Standby.Follow(next) // first, so that no execution knows more than its replication
+	}
 	if prev == nil {
 		e.tellOfEmptyGuests(next)
 		e.tellOfAdmission(next)

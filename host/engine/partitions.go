@@ -22,17 +22,24 @@ func (p *positions) LoadPartitions() (all []connector.Partition, err error) {
 
 // SavePartitions implements ingestor.Positions.
 func (p *positions) SavePartitions(changed []connector.Partition, retired []uint32, durable func(error)) {
-	if p.failed() != nil {
+	if p.x.failed() != nil {
 		return // as in Save
 	}
 	put, deleted := make([]state.Partition, len(changed)), make([]state.Instance, len(retired))
+	var touched state.Selection
+	instance := func(number uint32) state.Instance {
+		key := p.key
+		key.Instance = state.Instance(number)
+		touched.Positions = append(touched.Positions, key)
+		return key.Instance
+	}
 	for i, c := range changed {
-		put[i] = state.Partition{Instance: state.Instance(c.Number), Name: c.Name, Identity: c.Identity, Bytes: c.Position}
+		put[i] = state.Partition{Instance: instance(c.Number), Name: c.Name, Identity: c.Identity, Bytes: c.Position}
 	}
 	for i, number := range retired {
-		deleted[i] = state.Instance(number)
+		deleted[i] = instance(number)
 	}
-	p.store.PutPartitions(p.key, put, deleted).Notify(durable)
+	p.x.save(touched, func() state.Ticket { return p.store.PutPartitions(p.key, put, deleted) }, durable)
 }
 
 // files adds what a running ingestor knows of each file of its source. blockedAt is the position of the delivery that blocks it, if one does.

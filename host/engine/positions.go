@@ -15,11 +15,11 @@ type positions struct {
 	store    *state.Store
 	key      state.PositionKey
 	sequence uint64
-	failed   func() error // of the execution
+	x        *execution
 }
 
 func (x *execution) newPositions(ingestor ident.Ref, epoch state.Epoch) *positions {
-	return &positions{store: x.engine.config.Store, failed: x.failed, key: state.PositionKey{Domain: ingestor.Domain, Ingestor: ingestor.Name, Epoch: epoch}}
+	return &positions{store: x.engine.config.Store, x: x, key: state.PositionKey{Domain: ingestor.Domain, Ingestor: ingestor.Name, Epoch: epoch}}
 }
 
 // positionEpoch is the committed life of an ingestor's positions: it begins when the ingestor is created and anew with START AT NOW. It does not
@@ -44,11 +44,13 @@ func (p *positions) Load() (identity, position []byte, err error) {
 
 // Save implements ingestor.Positions. The ingestor has one write under way at a time.
 func (p *positions) Save(identity, position []byte, durable func(error)) {
-	if p.failed() != nil {
+	if p.x.failed() != nil {
 		return // never durable, so the source is told nothing either
 	}
 	p.sequence++
-	p.store.PutPosition(p.key, state.Position{Sequence: p.sequence, Identity: identity, Bytes: position}).Notify(durable)
+	p.x.save(state.Selection{Positions: []state.PositionKey{p.key}}, func() state.Ticket {
+		return p.store.PutPosition(p.key, state.Position{Sequence: p.sequence, Identity: identity, Bytes: position})
+	}, durable)
 }
 
 // positionNumbers reads the numbers of a position: consecutive little-endian int64 values. What follows them is not shown.

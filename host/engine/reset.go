@@ -78,8 +78,8 @@ func (g guestResets) Request(at wasmproc.Place, verdict protocol.Stage, done fun
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting = append(q.waiting, control.ResetRequest{
-		Processor: ident.Ref{Domain: at.Domain, Kind: ident.KindWASM, Name: at.Processor}, Branch: at.Branch, Epoch: at.Epoch, Generation: at.Generation,
-		Rejection: rejections[verdict], Done: done,
+		Processor: ident.Ref{Domain: at.Domain, Kind: ident.KindWASM, Name: at.Processor}, Branch: at.Branch, Epoch: at.Epoch,
+		Generation: max(at.Generation, g.x.built.Lifetimes(at.Processor).Carried), Rejection: rejections[verdict], Done: done,
 		Prepare: func(ctx context.Context) (control.PreparedReset, error) {
 			return g.x.prepareReset(ctx, at.Processor, wasmproc.Scope{Asked: &at, Rejected: verdict != ""})
 		},
@@ -93,7 +93,7 @@ func (g guestResets) Request(at wasmproc.Place, verdict protocol.Stage, done fun
 
 // lifetimes describes the committed generations of a processor; p is nil when it does not run here.
 func lifetimes(l *registry.Lifetimes, p *wasmproc.Processor) describe.WASMLifetimes {
-	out := describe.WASMLifetimes{Default: l.Default, RecoveriesOmitted: l.Attempts - uint64(len(l.Recoveries))}
+	out := describe.WASMLifetimes{Default: max(l.Default, l.Carried), RecoveriesOmitted: l.Attempts - uint64(len(l.Recoveries))}
 	if r := l.Reset; r != nil {
 		out.Reset = &describe.WASMReset{
 			Publishing: l.Publishing, Confirmed: p != nil && p.Confirmed() == r.Generation, Reason: r.Reason.String(), Scope: r.Scope.String(),

@@ -13,17 +13,18 @@ func (e *Engine) freeGuestState(before *registry.Domain, next *registry.State) {
 	if before == nil {
 		return
 	}
-	name, sweep := before.Name, before.Ownership.Recovering
+	name, x, sweep := before.Name, e.execution(before.Name), before.Ownership.Recovering
 	for key := range before.OfKind(ident.KindWASM) {
-		old, now, p := before.Lifetimes(key.Name), next.Lifetimes(name, key.Name), e.execution(name).guest(key.Name)
+		old, now, p := before.Lifetimes(key.Name), next.Lifetimes(name, key.Name), x.guest(key.Name)
 		switch {
 		case now == nil || now.Epoch() != old.Epoch():
 			sweep = true
 		case now.Highest == old.Highest:
-		case p != nil && now.Highest == old.Highest+1 && now.Reset.Scope != registry.ScopeAll:
+		case resetOfOne(old, now) && !e.owns(before): // the owner has its replicas delete it
+		case resetOfOne(old, now) && p != nil:
 			place := p.Place(now.Reset.Branch) // a reset of one branch costs the same among any number of them
-			place.Generation = old.Generation(place.Branch)
-			e.config.Checkpoints.Delete(place)
+			place.Generation = old.Origin(place.Branch)
+			x.checkpoints().Delete(place)
 		default:
 			sweep = true
 		}
@@ -33,11 +34,17 @@ func (e *Engine) freeGuestState(before *registry.Domain, next *registry.State) {
 	}
 }
 
+// resetOfOne says that nothing but the reset of one branch lies between two lifetimes.
+func resetOfOne(old, now *registry.Lifetimes) bool {
+	r := now.Reset
+	return now.Highest == old.Highest+1 && r != nil && r.Generation == now.Highest && r.Scope != registry.ScopeAll
+}
+
 // superseded says that neither s nor any later state leads to a place. Places that come to be after s are not superseded.
 func superseded(s *registry.State, p wasmproc.Place) bool {
 	if d := s.Domains[p.Domain]; p.Epoch > uint64(s.Revision) || d != nil && d.Ownership.Recovering {
 		return false
 	}
 	l := s.Lifetimes(p.Domain, p.Processor)
-	return l == nil || p.Epoch < l.Epoch() || p.Generation < l.Generation(p.Branch)
+	return l == nil || p.Epoch < l.Epoch() || p.Generation < l.Origin(p.Branch)
 }

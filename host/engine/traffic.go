@@ -88,7 +88,7 @@ func (x *execution) keepTrafficLocked() {
 	for _, t := range x.history.edges {
 		all = append(all, state.Traffic{Edge: t.name, Total: t.before + t.rows, Wall: storedRates(&t.wall), Domain: storedRates(&t.domain)})
 	}
-	x.engine.config.Store.PutTraffic(x.domain, all)
+	x.save(state.Selection{Traffic: true}, func() state.Ticket { return x.engine.config.Store.PutTraffic(x.domain, all) }, func(error) {})
 }
 
 // keepFinalTraffic stores the totals of an execution that has ended, with the rates of its last sample.
