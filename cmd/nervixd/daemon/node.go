@@ -26,6 +26,8 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/cluster/mirror"
 	"github.com/nervix-go/nervix/host/cluster/owners"
+	"github.com/nervix-go/nervix/host/cluster/replica"
+	"github.com/nervix-go/nervix/host/cluster/standby"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/edge/admin"
@@ -99,6 +101,8 @@ type Node struct {
 	dir        *datadir.Dir
 	admin      datadir.Credentials
 	store      *state.Store
+	copies     *replica.Copies // nil without a link, like standby
+	standby    *standby.Standby
 	resources  *resource.Store
 	mirror     *mirror.Mirror // nil without a link
 	uploads    *uploads.Uploads
@@ -167,10 +171,10 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		return n, err
 	}
 	n.openClocks(clock.Authority{Node: identity.Node, Incarnation: n.dir.Incarnation()})
-	n.engine = engine.New(engine.Config{
+	n.engine = engine.New(n.withReplicas(engine.Config{
 		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.Log, Clocks: n.clocks, Modules: n.modules, StopGuests: n.guests.Stop,
 		PositionFields: n.positionFields, Term: n.term, Transient: o.Temporary, Leased: n.network != nil, RowBudget: budget.LimitProcess(o.Log),
-	})
+	}))
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.
 	ctx, cancel := n.startContext(ctx) // from here: what came before takes as long as the disk needs
@@ -347,6 +351,7 @@ func (n *Node) Close() error {
 	if n.engine != nil {
 		bounded(n.engine.Close)
 	}
+	n.closeReplicas()
 	if n.guests != nil {
 		bounded(n.guests.Close)
 	}

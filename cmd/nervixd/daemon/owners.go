@@ -27,7 +27,7 @@ func (n *Node) openOwners() {
 	n.steward = owners.Start(owners.Config{
 		Self: self, Log: log, Lease: n.lease, Network: n.network, Logger: n.options.Log, Release: n.engine.Release,
 		Lacks: installation.Checker{Plugins: n.plugins, FileRoot: n.options.FileRoot}.Lacks,
-		Prove: func(context.Context, *registry.Domain) error { return nil },
+		Prove: n.standby.Prove,
 	})
 	n.statements[ast.CordonNode], n.statements[ast.UncordonNode], n.statements[ast.DrainNode] = cordon(true, "cordoned"), cordon(false, "uncordoned"), n.drainNode
 }

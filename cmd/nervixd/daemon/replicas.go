@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package daemon
+
+import (
+	"context"
+
+	"github.com/nervix-go/nervix/host/cluster/replica"
+	"github.com/nervix-go/nervix/host/cluster/standby"
+	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
+)
+
+// withReplicas opens the copies of state and plugs them into the configuration of the engine. A node without a link has none. They rest until
+// the engine installs its first revision, so engine and log may open after them.
+func (n *Node) withReplicas(c engine.Config) engine.Config {
+	if n.network == nil {
+		return c
+	}
+	n.copies = replica.New(replica.Config{
+		Node: c.Node, Store: n.store, Network: n.network, Log: c.Log,
+		Complete: func(ctx context.Context, d *registry.Domain, r registry.Replica) error {
+			return n.commitFact(ctx, &registry.CompleteReplica{Domain: d.Name, Tenure: d.Ownership.Tenure, Node: r.Node, Since: r.Since})
+		},
+	})
+	n.standby = standby.New(standby.Config{
+		Node: c.Node, Copies: n.copies, Store: n.store, Modules: n.modules, Propose: n.commitFact, Log: c.Log,
+		Graph: func(d *registry.Domain) (*model.Graph, error) { return n.engine.Graph(d) },
+		Now:   func(d *registry.Domain) (vtime.Logical, bool) { return n.clocks.Retain(d.Name, d.Generation).Now() },
+	})
+	c.Standby, c.Prepare = n.standby, n.standby.Prepare
+	c.Replicated = func(ctx context.Context, d *registry.Domain) error { return n.copies.Tenure(d).Flush(ctx) }
+	return c
+}
+
+// commitFact proposes what is void when it is stale, and so may be repeated.
+func (n *Node) commitFact(ctx context.Context, b registry.Body) error {
+	_, err := n.raft.Propose(ctx, stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: b}))
+	return err
+}
+
+// closeReplicas follows the end of the engine, which has interrupted all guests.
+func (n *Node) closeReplicas() {
+	if n.copies != nil {
+		n.standby.Close()
+		n.copies.Close()
+	}
+}
