@@ -80,7 +80,8 @@ func (s *State) record(c *Command, res *Result) *State {
 		return s
 	}
 	next := *s
-	next.executions = s.executions.with(c.Reference, &Execution{
+	next.makeRoom() // an entry of an earlier format has been refused if there is none
+	next.executions = next.executions.with(c.Reference, &Execution{
 		Reference: c.Reference, Owner: c.User, Domain: c.Domain, Digest: c.Digest, Revision: s.Revision, Pending: res.Pending, Outcome: res.Outcome,
 	})
 	return &next

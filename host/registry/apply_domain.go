@@ -103,7 +103,11 @@ func (s *State) mutateModels(c *Command, b *MutateModels) (*State, Result) {
 		return s, res
 	}
 	after := s.withDomain(&next)
-	if len(b.Puts) > 0 && after.definitionBytes() > s.Limits.DefinitionBytes {
+	count, text := after.definitions()
+	if len(b.Puts) > 0 && count > maxDefinitions && !c.beforeFormat4() {
+		return s, refused(fault.ControlStateFull, fmt.Sprintf("all domains together would have more than %d definitions", maxDefinitions))
+	}
+	if len(b.Puts) > 0 && text > s.Limits.DefinitionBytes {
 		return s, refused(fault.ControlStateFull, fmt.Sprintf("all definitions together would have more than %d bytes of text", s.Limits.DefinitionBytes))
 	}
 	return after, applied()

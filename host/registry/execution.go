@@ -61,7 +61,8 @@ func (s *State) Recall(r ident.Reference, owner ident.Name, domain ident.Domain,
 		return refused(fault.ControlExpired, "execution reference "+r.String()+" is older than the 15 minutes for which outcomes are kept"), true
 	}
 	if !known && s.forgotten.covers(r.UnixMilli()) {
-		return refused(fault.ControlExpired, "execution reference "+r.String()+" is of a time whose outcomes were dropped before the node's clock was set back"), true
+		return refused(fault.ControlExpired, "execution reference "+r.String()+
+			" is of a time whose outcomes were dropped, to make room for later ones or before the node's clock was set back"), true
 	}
 	if !known {
 		return Result{}, false
@@ -78,7 +79,7 @@ func (s *State) admitReference(c *Command) (Result, bool) {
 	if c.Reference.UnixMilli() > limit {
 		return refused(fault.ControlReference, "execution reference "+c.Reference.String()+" is more than 5 minutes ahead of the node's clock"), false
 	}
-	if s.executions.size >= int(s.Limits.References) {
+	if c.beforeFormat4() && s.executions.size >= int(s.Limits.References) {
 		return refused(fault.ControlReferencesFull, "no room for another execution reference; the oldest leave after 15 minutes"), false
 	}
 	return Result{}, true

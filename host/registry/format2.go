@@ -30,3 +30,7 @@ func (s *State) advanceFormat2(c *Command) *State {
 	})
 	return &next
 }
+
+// beforeFormat4 marks the rules that format 3 shares with format 2: full outcomes refuse a command, stored limits stay as they are, and only the
+// text of definitions is bounded.
+func (c *Command) beforeFormat4() bool { return c.OlderFormat == format2 || c.OlderFormat == 3 }

@@ -22,10 +22,19 @@ type Limits struct {
 	Versions         uint32
 }
 
-// DefaultLimits are what a new cluster stores; a folder keeps those it began with.
+// DefaultLimits are what a new cluster stores; a folder keeps those it began with, but see raised.
 func DefaultLimits() Limits {
 	return Limits{
-		Statements: 256, SourceBytes: 1 << 20, Open: 1024, Idle: 15 * time.Minute, Tombstone: 15 * time.Minute, References: 65536,
+		Statements: raisedStatements, SourceBytes: raisedSourceBytes,
+		Open: 1024, Idle: 15 * time.Minute, Tombstone: 15 * time.Minute, References: 65536,
 		OpenSourceBytes: 128 << 20, DefinitionBytes: 256 << 20, ResourceVersions: 10_000, Versions: 65_536,
 	}
+}
+
+// raised lifts the limits of a transaction where they are the defaults of formats 2 and 3.
+func (l Limits) raised() Limits {
+	if l.Statements == 256 && l.SourceBytes == 1<<20 {
+		l.Statements, l.SourceBytes = raisedStatements, raisedSourceBytes
+	}
+	return l
 }

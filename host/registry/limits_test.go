@@ -3,6 +3,7 @@
 package registry_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,9 +17,10 @@ import (
 
 // world applies commands one after another at a settable time.
 type world struct {
-	t     *testing.T
-	state *registry.State
-	milli int64
+	t      *testing.T
+	state  *registry.State
+	milli  int64
+	format uint32 // zero for the present one
 }
 
 func newWorld(t *testing.T, limits registry.Limits) *world {
@@ -33,7 +35,7 @@ func (w *world) do(b registry.Body) (registry.Result, ident.Reference) {
 	w.t.Helper()
 	index := w.state.Revision + 1
 	ref := ident.NewReference(w.milli, [10]byte{7: byte(index >> 16), 8: byte(index >> 8), 9: byte(index)})
-	c := &registry.Command{UTC: vtime.UTCFromNS(w.milli * 1e6), Reference: ref, User: "ann", Domain: "d", Body: b}
+	c := &registry.Command{UTC: vtime.UTCFromNS(w.milli * 1e6), Reference: ref, User: "ann", Domain: "d", Body: b, OlderFormat: w.format}
 	next, res, err := stored.Apply(w.state, index, stored.EncodeCommand(c))
 	if err != nil {
 		w.t.Fatal(err)
@@ -49,21 +51,21 @@ func (w *world) want(b registry.Body, code fault.Code) {
 	}
 }
 
-// TestDefaultLimits meets each limit of nspl 25 exactly and then exceeds it by one.
+// TestDefaultLimits meets each limit exactly and then exceeds it by one.
 func TestDefaultLimits(t *testing.T) {
 	// req: G-061
-	t.Run("256 statements", func(t *testing.T) {
+	t.Run("262,144 statements", func(t *testing.T) {
 		w := newWorld(t, registry.DefaultLimits())
 		_, tx := w.do(&registry.BeginTransaction{})
-		for i := range uint32(256) {
-			w.want(&registry.AppendStatement{Transaction: tx, Position: i + 1, Text: "S;", Grammar: 1}, "")
-		}
-		w.want(&registry.AppendStatement{Transaction: tx, Position: 257, Text: "S;", Grammar: 1}, fault.TransactionStatements)
+		more := slices.Repeat([]string{"S;"}, 1<<18)
+		w.want(&registry.AppendStatement{Transaction: tx, Position: 1, Text: "S;", More: more, Grammar: 1}, fault.TransactionStatements)
+		w.want(&registry.AppendStatement{Transaction: tx, Position: 1, Text: "S;", More: more[1:], Grammar: 1}, "")
+		w.want(&registry.AppendStatement{Transaction: tx, Position: 1<<18 + 1, Text: "S;", Grammar: 1}, fault.TransactionStatements)
 	})
-	t.Run("1 MiB of text", func(t *testing.T) {
+	t.Run("32 MiB of text", func(t *testing.T) {
 		w := newWorld(t, registry.DefaultLimits())
 		_, tx := w.do(&registry.BeginTransaction{})
-		w.want(&registry.AppendStatement{Transaction: tx, Position: 1, Text: strings.Repeat("x", 1<<20-1), Grammar: 1}, "")
+		w.want(&registry.AppendStatement{Transaction: tx, Position: 1, Text: strings.Repeat("x", 32<<20-1), Grammar: 1}, "")
 		w.want(&registry.AppendStatement{Transaction: tx, Position: 2, Text: "xx", Grammar: 1}, fault.TransactionSource)
 		w.want(&registry.AppendStatement{Transaction: tx, Position: 2, Text: "x", Grammar: 1}, "")
 	})
@@ -133,6 +135,7 @@ func TestReferencesAreBounded(t *testing.T) {
 	w := newWorld(t, registry.DefaultLimits())
 	kept := w.state.Executions()
 	for i := range 65536 - kept {
+		w.milli++
 		c := &registry.Command{UTC: vtime.UTCFromNS(w.milli * 1e6), User: "ann", Domain: "d", Body: &registry.Conclude{}}
 		c.Reference = ident.NewReference(w.milli, [10]byte{1: 1, 7: byte(i >> 16), 8: byte(i >> 8), 9: byte(i)})
 		next, res, err := registry.Apply(w.state, w.state.Revision+1, c)
@@ -141,6 +144,7 @@ func TestReferencesAreBounded(t *testing.T) {
 		}
 		w.state = next
 	}
+	w.format = 3
 	w.want(&registry.Conclude{}, fault.ControlReferencesFull)
 	if w.state.Executions() != 65536 {
 		t.Fatalf("%d are kept", w.state.Executions())
@@ -149,9 +153,66 @@ func TestReferencesAreBounded(t *testing.T) {
 	if _, err := stored.DecodeSnapshot(snapshot); err != nil {
 		t.Fatalf("a full state does not load: %v", err)
 	}
+	w.format = 0
+	for range 3000 {
+		w.milli++
+		w.want(&registry.Conclude{}, "")
+		if n := w.state.Executions(); n > 65536 || n < 64000 {
+			t.Fatalf("%d are kept", n)
+		}
+	}
 	w.milli += (16 * time.Minute).Milliseconds()
 	w.want(&registry.Conclude{}, "")
 	if w.state.Executions() != 1 {
 		t.Fatalf("%d are kept after their time", w.state.Executions())
+	}
+}
+
+func TestTheOldestSettledOutcomesMakeRoom(t *testing.T) {
+	// req: X-073 half: a full history evicts, where the requirement has it refuse
+	limits := registry.DefaultLimits()
+	limits.References = 8
+	w := newWorld(t, limits)
+	pending := &registry.Command{UTC: w.state.Now, Reference: ident.NewReference(w.milli, [10]byte{1}), Pending: true, Body: &registry.Conclude{}}
+	w.state, _, _ = registry.Apply(w.state, w.state.Revision+1, pending)
+	var ran []ident.Reference
+	for range 40 {
+		w.pass(time.Second)
+		res, ref := w.do(&registry.Conclude{})
+		if ran = append(ran, ref); res.Verdict != registry.Applied || w.state.Executions() > 8 {
+			t.Fatal(res, w.state.Executions())
+		}
+	}
+	w.state = restore(t, stored.EncodeSnapshot(w.state))
+	for _, ref := range ran[:33] {
+		w.wantExpired(ref)
+	}
+	for _, ref := range append(ran[33:], pending.Reference) {
+		if _, kept := w.state.Execution(ref); !kept {
+			t.Errorf("%s is gone", ref)
+		}
+	}
+	for range 20 { // within one millisecond
+		w.want(&registry.Conclude{}, "")
+	}
+	for range 200 {
+		w.milli++
+		if w.want(&registry.Conclude{}, ""); w.state.Executions() > 4*8 {
+			t.Fatalf("%d are kept", w.state.Executions())
+		}
+	}
+}
+
+func TestOldLimitsRiseWithTheFirstNewEntry(t *testing.T) {
+	w := &world{t: t, state: registry.NewState(), milli: epoch, format: 3}
+	old := registry.DefaultLimits()
+	old.Statements, old.SourceBytes = 256, 1<<20
+	w.do(&registry.Bootstrap{Cluster: "c", Limits: old})
+	if w.want(&registry.Conclude{}, ""); w.state.Limits != old {
+		t.Error("an old entry changed the limits")
+	}
+	w.format = 0
+	if w.want(&registry.Conclude{}, ""); w.state.Limits != registry.DefaultLimits() {
+		t.Error(w.state.Limits)
 	}
 }

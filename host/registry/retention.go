@@ -3,6 +3,7 @@
 package registry
 
 import (
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -15,6 +16,9 @@ func (s *State) advance(c *Command) *State {
 	}
 	next := *s
 	next.Now = c.UTC
+	if !c.beforeFormat4() {
+		next.Limits = s.Limits.raised()
+	}
 	now := c.UTC.UnixMilli()
 	// A fence in the future was put there by a wrong clock. It still covers every reference that a right one has made.
 	next.fenceMilli = min(s.fenceMilli, now-1)
@@ -32,6 +36,28 @@ func (s *State) sweepExecutions() {
 	full := s.executions.size >= int(s.Limits.References)
 	farAhead := s.Now.UnixMilli() + (ReferenceAhead + ReferenceValidity).Milliseconds()
 	s.forget(func(r ident.Reference) bool { return s.tooOld(r) || full && r.UnixMilli() > farAhead })
+}
+
+// makeRoom drops the oldest settled outcomes from a full state that nobody else sees yet.
+func (s *State) makeRoom() {
+	limit := int(s.Limits.References)
+	share, over := max(1, limit/evictedShare), s.executions.size-limit
+	if over < 0 || over%share != 0 {
+		return
+	}
+	var times []int64
+	for e := range s.executions.all {
+		at := e.Reference.UnixMilli()
+		if !e.Pending && (at <= s.Now.UnixMilli()-evictionGrace.Milliseconds() || s.executions.size >= maxOverfill*limit) {
+			times = append(times, at)
+		}
+	}
+	if len(times) == 0 {
+		return
+	}
+	slices.Sort(times)
+	last := times[min(over+share, len(times))-1]
+	s.forget(func(r ident.Reference) bool { return r.UnixMilli() <= last })
 }
 
 // forget drops the settled outcomes that are due from a state that nobody else sees yet, and remembers their times.

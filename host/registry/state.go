@@ -115,13 +115,12 @@ func (s *State) DomainNames() []ident.Domain { return slices.Sorted(maps.Keys(s.
 // NodeIDs lists the nodes in ascending order.
 func (s *State) NodeIDs() []ident.Node { return slices.Sorted(maps.Keys(s.Nodes)) }
 
-// definitionBytes is the text of all definitions.
-func (s *State) definitionBytes() uint64 {
-	total := uint64(0)
+// definitions counts those of all domains, and the bytes of their text.
+func (s *State) definitions() (count int, text uint64) {
 	for _, d := range s.Domains {
-		total += d.textBytes
+		count, text = count+d.Definitions.Len(), text+d.textBytes
 	}
-	return total
+	return count, text
 }
 
 // withDomain gives a state in which the domain of d's name is d. The maps of s stay as they are.
