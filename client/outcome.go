@@ -42,7 +42,7 @@ type Outcome struct {
 	// Text is what a person reads; Data is JSON, or empty.
 	Text string
 	Data string
-	// Statements are the results of the statements of a transaction, if there are any.
+	// Statements are the results of the statements of a transaction, if there are any; of more than 1,024, the first 1,023 and the last.
 	Statements  []StatementResult
 	Diagnostics fault.Diagnostics
 	// Domain is the domain the command ran in.
@@ -61,7 +61,7 @@ type Commit struct {
 	Applied int
 	// Failed is the number of the operation that failed, or zero when all were applied.
 	Failed int
-	// Operations has one entry a queued statement, in order.
+	// Operations has one entry a queued statement, in order; of more than 1,024, only the one that failed.
 	Operations []Operation
 }
 

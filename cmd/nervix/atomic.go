@@ -131,7 +131,8 @@ func (b *batch) undo(results []result, cause result, why fault.Diagnostics) {
 // nothing and says false without a report that tells of every statement which one of them failed.
 func divide(src *source, results []result, out client.Outcome) bool {
 	queued, c := operations(results), out.Commit
-	if c == nil || len(out.Diagnostics) == 0 || len(c.Operations) != len(queued) || c.Failed < 1 || c.Failed > len(queued) {
+	if c == nil || len(out.Diagnostics) == 0 || len(c.Operations) != len(queued) && (len(c.Operations) != 1 || c.Operations[0].Fate != client.FateFailed) ||
+		c.Failed < 1 || c.Failed > len(queued) {
 		return false
 	}
 	failed := results[queued[c.Failed-1]].statement
@@ -139,8 +140,8 @@ func divide(src *source, results []result, out client.Outcome) bool {
 	if c.Applied > 0 { // what the whole text would create exists already
 		why[0].Hint = fmt.Sprintf("mend what statement %d names, then send the statements that were not applied", failed)
 	}
-	for i, o := range c.Operations {
-		r := &results[queued[i]]
+	for i := range queued {
+		r, o := &results[queued[i]], operationOf(c, i+1, len(queued))
 		if o.Fate == client.FateApplied {
 			r.text = o.Text
 			continue
@@ -157,6 +158,19 @@ func divide(src *source, results []result, out client.Outcome) bool {
 		*r = next
 	}
 	return true
+}
+
+// operationOf is what became of an operation; the report of a large transaction lists only the one that failed.
+func operationOf(c *client.Commit, number, count int) client.Operation {
+	switch {
+	case len(c.Operations) == count:
+		return c.Operations[number-1]
+	case number == c.Failed:
+		return c.Operations[0]
+	case number <= c.Applied:
+		return client.Operation{Fate: client.FateApplied, Text: fmt.Sprintf("operation %d of %d applied", number, count)}
+	}
+	return client.Operation{Fate: client.FateNotApplied}
 }
 
 // operations gives the index of each operation of the transaction: what only reads takes no number.

@@ -147,6 +147,7 @@ func (c *Control) revert(session Request) {
 func (c *Control) finish(session Request, answers []answer) Outcome {
 	out := Outcome{Reference: session.Reference, Domain: session.Domain, Transaction: session.Transaction, Recovered: len(answers) > 0}
 	for i, a := range answers {
+		out.Statements = out.Statements[:min(i, maxListed-1)]
 		out.Statements = append(out.Statements, StatementOutcome{
 			Number: i + 1, Disposition: a.disposition(), Text: a.text, JSON: a.json, AlreadyExisted: a.alreadyExisted, Operation: a.operation,
 			Diagnostics: a.diagnostics,

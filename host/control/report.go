@@ -41,9 +41,9 @@ type OperationResult struct {
 
 // CommitReport is what an admitted COMMIT came to: a failed one keeps the steps before the one that failed (nspl 2.5 rule 5, G-063).
 type CommitReport struct {
-	Applied    uint32 // operations 1 to Applied stay applied
-	Failed     uint32 // the number of the operation that failed; zero for none
-	Operations []OperationResult
+	Applied    uint32            // operations 1 to Applied stay applied
+	Failed     uint32            // the number of the operation that failed; zero for none
+	Operations []OperationResult // of more than 1,024, only the one that failed
 }
 
 // report tells what the transaction of a settled COMMIT came to, from the tombstone, so that a first and a repeated answer are the same. It
@@ -67,6 +67,9 @@ func reportOf(t *registry.Transaction) *CommitReport {
 		r.Applied = keptOperations(t.Progress, t.FailedOperation)
 	}
 	for n := uint32(1); n <= t.Count; n++ {
+		if t.Count > maxListed && n != r.Failed {
+			continue
+		}
 		one := OperationResult{Number: n, Fate: FateNotApplied}
 		switch {
 		case n <= r.Applied:

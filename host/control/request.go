@@ -56,7 +56,7 @@ type StatementOutcome struct {
 }
 
 // Outcome is the answer to a request. Text, AlreadyExisted and Diagnostics are those of the statement that decided it: the failed one, else
-// the last. Statements holds one entry for each statement that was looked at.
+// the last. Statements holds one entry for each statement that was looked at; of more than 1,024, for the first 1,023 and the last.
 type Outcome struct {
 	Disposition    Disposition
 	Reference      ident.Reference
@@ -73,6 +73,9 @@ type Outcome struct {
 	// Recovered says that the outcome was kept from an earlier execution of the reference.
 	Recovered bool
 }
+
+// maxListed bounds the statements and operations that an outcome lists, so that it fits into a frame.
+const maxListed = 1024
 
 // Code is the code of the first diagnostic; empty for none.
 func (o Outcome) Code() fault.Code {

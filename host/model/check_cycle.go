@@ -46,7 +46,7 @@ func (b *builder) checkCycles() {
 		state[ref] = closed
 	}
 	for _, ref := range region {
-		if ref.Kind == ident.KindRelay && state[ref] == unseen && b.c.now.Find(ref) != nil {
+		if ref.Kind == ident.KindRelay && state[ref] == unseen {
 			visit(ref)
 		}
 	}
@@ -58,8 +58,9 @@ func (b *builder) flows(region []ident.Ref) map[ident.Ref][]ident.Ref {
 	for _, ref := range region {
 		in, out := catalog.RelaysOf(b.c.now.Find(ref))
 		for _, name := range in {
-			from := b.c.ref(ident.KindRelay, name)
-			next[from] = append(next[from], ref)
+			if from := b.c.ref(ident.KindRelay, name); b.c.now.Find(from) != nil {
+				next[from] = append(next[from], ref)
+			}
 		}
 		for _, name := range out {
 			next[ref] = append(next[ref], b.c.ref(ident.KindRelay, name))

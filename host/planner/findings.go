@@ -4,6 +4,7 @@ package planner
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
@@ -26,11 +27,24 @@ func At(operation int, list fault.Diagnostics) Findings {
 	return all
 }
 
+// maxFindings bounds what one refusal tells.
+const maxFindings = 256
+
+// first cuts a long list, and says so in the last that stays.
+func (l Findings) first() Findings {
+	if len(l) <= maxFindings {
+		return l
+	}
+	cut := slices.Clone(l[:maxFindings])
+	cut[maxFindings-1].Message += fmt.Sprintf(" (and %d more defects)", len(l)-maxFindings)
+	return cut
+}
+
 // In gives the diagnostics for the request that brought operation number current: only its spans are places of the submitted text, all
 // others are told by number.
 func (l Findings) In(current int) fault.Diagnostics {
 	var list fault.Diagnostics
-	for _, one := range l {
+	for _, one := range l.first() {
 		d := one.Diagnostic
 		if one.Operation != current {
 			d.Located, d.Span = false, fault.Span{}

@@ -77,7 +77,7 @@ func (t *Script) plan(name ident.Domain) {
 			t.Checked += len(s.Statements)
 		}
 	}
-	for _, f := range bad {
+	for _, f := range bad.first() {
 		t.Findings = append(t.Findings, Finding{numbers[f.Operation-1], f.Diagnostic})
 		delete(t.domains, name)
 	}
