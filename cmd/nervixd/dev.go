@@ -3,6 +3,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,7 +24,7 @@ type devOptions struct {
 	session, http, admin       string
 	advertise                  []string
 	reach                      reach.Names // follows from session and advertise
-	drain                      time.Duration
+	drain, shutdown            time.Duration
 	logFormat                  string
 	guests                     guestOptions
 	clusterOptions
@@ -41,7 +43,7 @@ The data folder gets context.json, which tells the nervix command where the node
 
 A node with --link-listen can be joined by others: INVITE NODE gives what their --join reads. --nodes 3 does all that on this machine.
 
-SIGINT, SIGTERM and SIGHUP stop intake and let admitted work settle. Exits: 0 drained, 1 failure, 2 usage, 3 data folder locked, foreign, newer or damaged.`,
+SIGINT, SIGTERM and SIGHUP hand domains over to other nodes, stop intake and let admitted work settle. Exits: 0 drained, 1 failure, 2 usage, 3 data folder locked, foreign, newer or damaged.`,
 		Args: noArguments,
 		RunE: func(*cobra.Command, []string) error { return dev(o) },
 	}
@@ -54,6 +56,7 @@ SIGINT, SIGTERM and SIGHUP stop intake and let admitted work settle. Exits: 0 dr
 	f.StringVar(&o.admin, "admin-listen", "127.0.0.1:47430", "TCP address of health, metrics and profiles")
 	f.StringVar(&o.fileRoot, "file-root", "", "folder below which files may be read and written (default: the working directory)")
 	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long admitted work may settle on a stop")
+	f.DurationVar(&o.shutdown, "shutdown-timeout", 0, "how long a whole stop may take; then the process exits 1 (default: --drain-timeout and 20s)")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
 	o.guests.flags(f)
 	o.clusterOptions.flags(f)
@@ -68,9 +71,17 @@ func dev(o devOptions) error {
 	if o.nodes != 1 {
 		return devCluster(o)
 	}
-	ctx, stop := stopSignals()
+	signalled, stop := stopSignals()
 	defer stop()
-	n, err := daemon.Open(ctx, daemon.Options{
+	ctx, beginStop := context.WithCancel(signalled)
+	defer beginStop()
+	entering, release := guardStop(ctx, o.shutdown, log)
+	defer release()
+	opening := ctx
+	if o.link == "" { // a start that waits for nobody is finished first (D-002)
+		opening = context.WithoutCancel(ctx)
+	}
+	n, err := daemon.Open(opening, daemon.Options{
 		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
 		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite,
@@ -87,16 +98,10 @@ func dev(o devOptions) error {
 		return errors.Join(err, n.Close())
 	}
 	fmt.Printf("nervixd ready node=%s %s\n", n.Engine().NodeName(), at)
-	var failure error
-	select {
-	case <-ctx.Done():
-		log.Info("stopping: intake ends, admitted work settles", "timeout", o.drain.String())
-	case <-n.Failed():
-		failure = n.Err()
-		log.Error("the durable store failed; the node stops", "error", failure)
-	}
-	n.Drain(o.drain)
-	if err := errors.Join(failure, n.Close()); err != nil {
+	failure := n.Wait(ctx)
+	beginStop()
+	log.Info("stopping: intake ends, admitted work settles", "timeout", o.drain.String())
+	if err := cmp.Or(failure, n.Stop(o.drain, entering)); err != nil {
 		return err
 	}
 	log.Info("stopped")
@@ -117,6 +122,11 @@ func prepare(o *devOptions) (*slog.Logger, error) {
 	}
 	if o.drain < 0 {
 		return nil, usage("--drain-timeout is negative")
+	}
+	if !o.given.Changed("shutdown-timeout") {
+		o.shutdown = max(o.drain, o.drain+teardownTime) // the sum may overflow
+	} else if o.shutdown <= 0 {
+		return nil, usage("--shutdown-timeout must be more than 0, such as 50s")
 	}
 	if o.nodes == 1 {
 		if err := o.prepareCluster(); err != nil {

@@ -8,9 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
-
-	"github.com/nervix-go/nervix/host/osclock"
 )
 
 // stopSignals gives a context that the first SIGTERM, SIGINT or SIGHUP ends; a SIGTERM or SIGINT after that exits at once. From here on the
@@ -35,9 +32,7 @@ func stopSignals() (context.Context, func()) {
 		cancel()
 		select {
 		case <-signals:
-			osclock.AfterFunc(100*time.Millisecond, func() { os.Exit(exitFailure) }) // nobody may be reading standard error
-			fmt.Fprintln(os.Stderr, "nervixd: second signal, exiting at once")
-			os.Exit(exitFailure)
+			exitSaying(func() { fmt.Fprintln(os.Stderr, "nervixd: second signal, exiting at once") })
 		case <-done:
 		}
 	}()

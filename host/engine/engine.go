@@ -137,6 +137,7 @@ func (e *Engine) Retire() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.mu.retired = true
+	e.announceLocked()
 }
 
 // Outstanding says where the work of a domain is that a drain has left.

@@ -160,6 +160,8 @@ func (e *Engine) begunLocked(domain ident.Domain, generation ident.Generation) (
 	switch {
 	case s == nil || !e.runs(s.committed) || s.committed.Generation != generation:
 		return nil, fault.New(fault.DomainStopped, "engine.Ready", ident.Ref{Kind: ident.KindDomain, Name: domain}, "this generation does not run here", nil)
+	case e.mu.retired && (x == nil || x.interrupted.Load()):
+		return nil, fault.New(fault.ControlClosed, "engine.Ready", ident.Ref{Kind: ident.KindDomain, Name: domain}, "its node is stopping", nil)
 	case s.pending != nil || x != nil && x.interrupted.Load():
 		return nil, nil
 	}

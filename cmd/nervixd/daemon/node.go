@@ -306,18 +306,6 @@ func (n *Node) term() uint64 {
 	return n.raft.Term()
 }
 
-// Drain refuses new sessions, stops intake and lets admitted work settle. Positions that settled are durable when it returns.
-func (n *Node) Drain(timeout time.Duration) {
-	if n.listeners != nil {
-		n.listeners.drain()
-	}
-	ctx, cancel := osclock.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	for _, domain := range n.engine.Drain(ctx) {
-		n.options.Log.Warn("the drain ran out of time; what had not settled is read again after the next start", "domain", domain)
-	}
-}
-
 // Close ends everything in the opposite order.
 func (n *Node) Close() error {
 	var errs []error
@@ -385,8 +373,5 @@ func (n *Node) Control() *control.Control { return n.control }
 // Engine gives what runs its domains.
 func (n *Node) Engine() *engine.Engine { return n.engine }
 
-// Failed is closed when the durable store has failed; the caller then closes the node.
-func (n *Node) Failed() <-chan struct{} { return n.store.Failed() }
-
-// Err is the reason of Failed; nil before.
+// Err says why the durable store has failed; nil while it works.
 func (n *Node) Err() error { return n.store.Err() }

@@ -64,6 +64,9 @@ func Serve(listener net.Listener, log *slog.Logger, handler http.Handler) *Serve
 	return s
 }
 
+// Ended is closed when the server serves no more, by Close or because its listener failed.
+func (s *Server) Ended() <-chan struct{} { return s.done }
+
 // Addr is the bound address.
 func (s *Server) Addr() net.Addr { return s.addr }
 

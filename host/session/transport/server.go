@@ -93,11 +93,15 @@ func (s *Server) accept(listener *quic.Listener) {
 	for {
 		conn, err := listener.Accept(context.Background())
 		if err != nil {
-			return // Wait closed the listener
+			s.deafen() // Wait closed the listener, or its socket failed
+			return
 		}
 		s.Serve(conn)
 	}
 }
+
+// Ended is closed when the server greets nobody any more: after Drain or Abort, or because its socket failed.
+func (s *Server) Ended() <-chan struct{} { return s.listening.Done() }
 
 // Serve takes over one accepted connection of this protocol and returns at once. A node whose port carries several protocols calls it
 // for the connections that negotiated ALPN.

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/nervix-go/nervix/host/osclock"
+)
+
+// Wait returns when a node that listens is to be stopped: with nil when ctx ends, else with the failure of its store or of a listener (D-001).
+func (n *Node) Wait(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-n.store.Failed():
+		n.options.Log.Error("the durable store failed; the node stops") // the store has logged why
+		return n.store.Err()
+	case <-n.listeners.sessions.Ended():
+		return errors.New("the socket of --session-listen has failed; start the node again")
+	case <-n.listeners.web.Ended():
+		return errors.New("the socket of --http-listen has failed; start the node again")
+	case <-n.health.Ended():
+		return errors.New("the socket of --admin-listen has failed; start the node again")
+	}
+}
+
+// Stop ends the node in three phases and logs the outcome of each (D-003); entering is told their names. drain bounds the second. Work that it
+// abandons stays at its source and is no error. A bound of the whole is the caller's, who alone can end the process.
+func (n *Node) Stop(drain time.Duration, entering func(phase string)) (err error) {
+	phase := func(name, failure string, run func() (completed bool)) {
+		entering(name)
+		began, outcome := osclock.Mono(), "completed"
+		if !run() {
+			outcome = failure
+		}
+		n.options.Log.Info("a phase of the stop has ended", "phase", name, "outcome", outcome, "took", osclock.Mono().Sub(began).Round(time.Millisecond).String())
+	}
+	phase("admission", "", func() bool {
+		if n.listeners != nil {
+			n.listeners.drain()
+		}
+		return true
+	})
+	// Nothing settles on a failed store, and the others take over only once this node is gone.
+	phase("drain", "abandoned", func() bool { return n.store.Err() == nil && n.Drain(drain) })
+	phase("teardown", "forced", func() bool {
+		err = cmp.Or(n.store.Err(), n.Close()) // what else fails after the store follows from it
+		return err == nil
+	})
+	return err
+}
+
+// Drain hands over the domains that another node can take, stops the intake of the rest, and lets admitted rows and commands settle. It says
+// whether all did in time. Positions that settled are durable when it returns. Clocks, link and replication work throughout (D-024).
+func (n *Node) Drain(timeout time.Duration) (completed bool) {
+	log := n.options.Log
+	ctx, cancel := osclock.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	moving, moved := osclock.WithTimeout(ctx, timeout/3*2) // a move that hangs leaves time for the domains that stay
+	defer moved()
+	if err := n.handOver(moving); err != nil {
+		log.Warn("not every domain was handed over; the rest drains here", "error", err)
+	}
+	n.engine.Retire()
+	unsettled := n.engine.Drain(ctx)
+	for _, domain := range unsettled {
+		log.Warn("the drain ran out of time; what had not settled is read again after the next start", "domain", domain, "outstanding", n.engine.Outstanding(domain))
+	}
+	commands := n.control.AwaitAdmitted(ctx)
+	if commands > 0 {
+		log.Warn("commands are cut off; what they had committed is completed later", "commands", commands)
+	}
+	n.leave(ctx)
+	return len(unsettled) == 0 && commands == 0
+}

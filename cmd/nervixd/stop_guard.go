@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/osclock"
+)
+
+// teardownTime is what the default of --shutdown-timeout adds to --drain-timeout, so that a long drain is not cut short by a flag nobody gave.
+const teardownTime = 20 * time.Second
+
+// guardStop ends the process when a stop takes longer than timeout, counted from the end of stopping (D-004, D-006). It needs no lock of the node,
+// and no reader of the log. entering tells it the phase; release ends the guard.
+func guardStop(stopping context.Context, timeout time.Duration, log *slog.Logger) (entering func(phase string), release func()) {
+	var phase atomic.Value
+	phase.Store("start")
+	guarding, release := context.WithCancel(context.Background())
+	context.AfterFunc(stopping, func() {
+		if osclock.Wait(guarding, timeout) == nil {
+			exitSaying(func() {
+				log.Error("--shutdown-timeout has passed; what had not settled is read again", "phase", phase.Load(), "outcome", "forced", "timeout", timeout.String())
+			})
+		}
+	})
+	return func(name string) { phase.Store(name) }, release
+}
+
+// exitSaying ends the process with its last words, also when nobody reads standard error.
+func exitSaying(say func()) {
+	osclock.AfterFunc(100*time.Millisecond, func() { os.Exit(exitFailure) })
+	say()
+	os.Exit(exitFailure)
+}
