@@ -10,10 +10,11 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/schedule"
 )
 
 // fenceWait is how long a writer may go on whose lease is no longer renewed: the 1.5 s of the lease, and one write.
-const fenceWait = 1750 * time.Millisecond
+const fenceWait = schedule.Fence
 
 // tenure is one uninterrupted time in which this process owns a domain.
 type tenure struct {

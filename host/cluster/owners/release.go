@@ -101,11 +101,16 @@ func (s *Steward) prepare(ctx context.Context, d *registry.Domain, opens vtime.B
 	}) != nil {
 		return failed(fault.ClusterMove, "node "+to.String()+" did not get the state of the domain in time")
 	}
-	if _, err := askProof.Call(ctx, s.cfg.Network, to, aboutDomain(d)); err != nil {
-		f := failureOf(err)
-		return failed(f.Code, "node "+to.String()+" cannot go on with the domain: "+f.Text)
+	for {
+		_, err := askProof.Call(ctx, s.cfg.Network, to, aboutDomain(d))
+		if err == nil {
+			return nil
+		}
+		// A broken link is no verdict: it heals, or the leader calls the move off.
+		if f := failureOf(err); f.Code != fault.LinkBroken && f.Code != fault.LinkUnreachable || osclock.Wait(ctx, glance) != nil {
+			return failed(f.Code, "node "+to.String()+" cannot go on with the domain: "+f.Text)
+		}
 	}
-	return nil
 }
 
 // failureOf is an error as it is stored and shown.

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lease
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/peer"
+	"github.com/nervix-go/nervix/host/peer/peertest"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/schedule"
+)
+
+// slowLog has two nodes and answers reads after a delay.
+type slowLog struct{ delay atomic.Int64 }
+
+func (*slowLog) Term() uint64 { return 1 }
+func (*slowLog) State() *registry.State {
+	return &registry.State{Nodes: map[ident.Node]registry.Node{1: {}, 2: {}}}
+}
+
+func (l *slowLog) Read(ctx context.Context) (*registry.State, error) {
+	return l.State(), osclock.Wait(ctx, time.Duration(l.delay.Load()))
+}
+
+func start(t testing.TB, mesh *peertest.Mesh, n ident.Node, cfg Config) *Holder {
+	cfg.Self, cfg.Network, cfg.Logger = peer.Caller{Node: n, Incarnation: 1}, mesh.Start(n), cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Renewed == nil {
+		cfg.Renewed = func(*registry.State, vtime.Boot) {}
+	}
+	h := Start(cfg)
+	t.Cleanup(h.Close)
+	return h
+}
+
+func TestANodeWhoseReadsAreTooSlowFallsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mesh, slow := peertest.New(t), &slowLog{}
+		slow.delay.Store(int64(time.Second))
+		judge := start(t, mesh, 1, Config{Log: &slowLog{}})
+		owner := start(t, mesh, 2, Config{Log: slow, Renewed: func(_ *registry.State, until vtime.Boot) {
+			if left := until.Sub(osclock.Boot()); left != 500*time.Millisecond {
+				t.Errorf("a read of 1 s leaves %v", left)
+			}
+		}})
+		<-judge.Changed()
+		changed := judge.Changed()
+		if time.Sleep(5 * time.Second); !owner.Good() || !judge.Health(2).Up || changed != judge.Changed() {
+			t.Fatal("overlapping reads do not keep the lease")
+		}
+		slow.delay.Store(int64(2 * time.Second))
+		if <-changed; owner.Good() || judge.Health(2).Up || judge.Standing(2) != schedule.Lost || judge.Health(2).ProbeAge != time.Second {
+			t.Errorf("%+v", judge.Health(2))
+		}
+	})
+}
+
+func TestAStepOfTheSystemClockIsToldAndMovesNoLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ahead atomic.Int64
+		var told strings.Builder
+		mesh := peertest.New(t)
+		one := start(t, mesh, 1, Config{Log: &slowLog{}, Logger: slog.New(slog.NewTextHandler(&told, nil))})
+		two := start(t, mesh, 2, Config{Log: &slowLog{}, UTC: func() vtime.UTC { return vtime.UTCFromNS(osclock.UTC().NS() + ahead.Load()) }})
+		for _, step := range []time.Duration{500 * time.Millisecond, time.Hour} {
+			ahead.Store(int64(step))
+			if time.Sleep(3 * time.Second); one.Health(2).ClockOffset != step || two.Health(1).ClockOffset != -step || !one.Health(2).Up {
+				t.Errorf("%v: %+v", step, one.Health(2))
+			}
+		}
+		if one.Close(); strings.Count(told.String(), "\n") != 1 || !strings.Contains(told.String(), "peer=n2 clock_offset_ms=3600000") {
+			t.Error(told.String())
+		}
+	})
+}
+
+func FuzzDatagrams(f *testing.F) {
+	h := start(f, peertest.New(f), 1, Config{Log: &slowLog{}})
+	for _, size := range []int{0, 7, 8, 15, 16, 17} {
+		f.Add(make([]byte, size))
+	}
+	f.Fuzz(func(_ *testing.T, b []byte) {
+		h.answer(peer.Caller{Node: 2}, b)
+		h.hear(peer.Caller{Node: 2}, b)
+	})
+}

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package owners_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nervix-go/nervix/host/cluster/lease"
+	"github.com/nervix-go/nervix/host/cluster/owners"
+	"github.com/nervix-go/nervix/host/control/memlog"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/peer"
+	"github.com/nervix-go/nervix/host/peer/peertest"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
+)
+
+// cluster is three stewards with their leases on one log in memory. Replicas fill and owners recover within 100 ms.
+type cluster struct {
+	t        *testing.T
+	log      *memlog.Log
+	mesh     *peertest.Mesh
+	stewards [4]*owners.Steward
+	cutOff   [4]atomic.Bool
+	leader   atomic.Uint64 // also its term
+	// hooks has, under words like `prove a n2`, what that call does; trace has the calls of prove and release.
+	hooks sync.Map
+	trace chan string
+}
+
+type nodeLog struct {
+	*memlog.Log
+	c    *cluster
+	self ident.Node
+}
+
+var errCut = errors.New("cut off")
+
+func (l nodeLog) Term() uint64 { return l.c.leader.Load() }
+func (l nodeLog) Leadership() (ident.Node, uint64, <-chan struct{}) {
+	return ident.Node(l.Term()), l.Term(), nil
+}
+
+func (l nodeLog) Resign(_ context.Context, to ident.Node) error {
+	l.c.leader.CompareAndSwap(uint64(l.self), uint64(to))
+	return nil
+}
+
+func (l nodeLog) Read(context.Context) (*registry.State, error) {
+	if l.c.cutOff[l.self].Load() {
+		return nil, errCut
+	}
+	return l.State(), nil
+}
+
+func (l nodeLog) Propose(ctx context.Context, entry []byte) (registry.Result, error) {
+	if _, err := l.Read(ctx); err != nil || ctx.Err() != nil {
+		return registry.Result{}, errCut
+	}
+	return l.Log.Propose(ctx, entry)
+}
+
+func (l nodeLog) ProposeIn(ctx context.Context, _ uint64, entry []byte) (registry.Result, error) {
+	return l.Propose(ctx, entry)
+}
+
+func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &cluster{t: t, log: memlog.New(), mesh: peertest.New(t), trace: make(chan string, 1000)}
+		c.leader.Store(3)
+		c.do(&registry.Bootstrap{Cluster: "c", Limits: registry.DefaultLimits()})
+		for n := range ident.Node(3) {
+			c.start(n + 1)
+		}
+		go osclock.Every(t.Context(), 100*time.Millisecond, c.replicate)
+		time.Sleep(2 * time.Second)
+		test(t, c)
+	})
+}
+
+func (c *cluster) start(n ident.Node) {
+	c.do(&registry.NodeStarted{Node: registry.Node{ID: n, Incarnation: 1, Logical: "n"}})
+	self, log, network, quiet := peer.Caller{Node: n, Incarnation: 1}, nodeLog{c.log, c, n}, c.mesh.Start(n), slog.New(slog.DiscardHandler)
+	held := lease.Start(lease.Config{Self: self, Log: log, Network: network, Logger: quiet, Renewed: func(*registry.State, vtime.Boot) {}})
+	call := func(ctx context.Context, verb string, d ident.Domain) error {
+		words := fmt.Sprintf("%s %s %s", verb, d, n)
+		if verb != "lacks" {
+			c.trace <- words
+		}
+		if hook, ok := c.hooks.Load(words); ok {
+			return hook.(func(context.Context) error)(ctx)
+		}
+		return nil
+	}
+	c.stewards[n] = owners.Start(owners.Config{
+		Self: self, Log: log, Lease: held, Network: network, Logger: quiet,
+		Prove:   func(ctx context.Context, d *registry.Domain) error { return call(ctx, "prove", d.Name) },
+		Release: func(ctx context.Context, d ident.Domain, _ ident.Revision) error { return call(ctx, "release", d) },
+		Lacks: func(d *registry.Domain) []string {
+			if err := call(c.t.Context(), "lacks", d.Name); err != nil {
+				return []string{err.Error()}
+			}
+			return nil
+		},
+	})
+	c.t.Cleanup(held.Close)
+	c.t.Cleanup(c.stewards[n].Close)
+}
+
+func (c *cluster) do(b registry.Body) {
+	if _, err := c.log.Propose(c.t.Context(), stored.EncodeCommand(&registry.Command{Body: b})); err != nil {
+		c.t.Error(err)
+	}
+}
+
+func (c *cluster) replicate() {
+	for name, d := range c.log.State().Domains {
+		o := d.Ownership
+		if o.Recovering {
+			c.do(&registry.EndRecovery{Domain: name, Tenure: o.Tenure})
+		}
+		for _, r := range o.Replicas {
+			if !r.Complete {
+				c.do(&registry.CompleteReplica{Domain: name, Tenure: o.Tenure, Node: r.Node, Since: r.Since})
+			}
+		}
+	}
+}
+
+// run creates domains with one relay on n1, and starts them where Place puts them.
+func (c *cluster) run(names ...ident.Domain) {
+	relay := registry.Key{Kind: ident.KindRelay, Name: "r"}
+	for _, name := range names {
+		c.do(&registry.CreateDomain{Name: name, Text: "D", Grammar: 1, Pace: registry.Unpaced, Placement: 1, Owner: 1})
+		c.do(&registry.MutateModels{Domain: name, Base: c.log.State().Domains[name].Model, Puts: []registry.Put{{Key: relay, Text: "R", Grammar: 1}}})
+		c.stewards[3].Place(c.t.Context(), name)
+		c.do(&registry.Start{Domain: name, Base: c.log.State().Domains[name].Model, Assign: []registry.Assignment{{Key: relay, Node: 1}}})
+		time.Sleep(time.Second)
+	}
+}
+
+func (c *cluster) cut(n ident.Node) {
+	c.cutOff[n].Store(true)
+	c.mesh.Cut(n)
+}
+
+func (c *cluster) fails(call, why string) {
+	c.hooks.Store(call, func(context.Context) error { return errors.New(why) })
+}
+
+func (c *cluster) takes(call string, d time.Duration) {
+	c.hooks.Store(call, func(ctx context.Context) error { return osclock.Wait(ctx, d) })
+}
+
+func (c *cluster) want(name ident.Domain, want string) {
+	c.t.Helper()
+	o := c.log.State().Domains[name].Ownership
+	if got := strings.TrimSpace(fmt.Sprintf("%v %v forced=%v %s", o.Node, o.ReplicaNodes(), o.Forced, o.Waiting)); got != want || o.Successor != 0 {
+		c.t.Fatalf("domain %s, successor %v:\ngot  %s\nwant %s", name, o.Successor, got, want)
+	}
+}
+
+func (c *cluster) drain(n ident.Node) owners.Report {
+	outcomes, err := c.stewards[3].Drain(c.t.Context(), n)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return owners.NewReport(n, outcomes)
+}

@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package schedule_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/schedule"
+)
+
+// The simulation runs Witness, Plan, Opens and registry.Apply on nodes with unrelated clocks. Raft is a list of states that each node follows
+// with a lag of its own. A write lands up to 240 ms after the look at the clock that allowed it.
+
+const tick = 10 * time.Millisecond
+
+// rule is the right one, or a simpler one that the simulation must find out.
+type rule string
+
+const (
+	rightRule     rule = ""
+	noFence       rule = "replace after 2 s without an answer, and write at once"
+	alwaysAnswers rule = "answer probes without a lease"
+	timerFlag     rule = "a timer parks the writer"
+	fromAnswer    rule = "the lease counts from the answer to the read"
+	passesOn      rule = "a planned move does not wait for the fence before it"
+)
+
+type simNode struct {
+	id               ident.Node
+	clock            time.Duration // ahead of the simulation's
+	cut, mute, still bool
+	slow             time.Duration // of reads and of applying
+	inbox            []event
+	process
+}
+
+// process is what a restart loses.
+type process struct {
+	witness      *schedule.Witness
+	applied      *registry.State
+	tenure       ident.Revision
+	opens, until vtime.Boot
+	released     ident.Revision
+	awake        bool
+}
+
+type event struct {
+	at time.Duration
+	do func()
+}
+
+type sim struct {
+	*world
+	rule      rule
+	restless  bool // planned moves all the time, also to slow nodes: no pause is bounded then
+	r         *rand.Rand
+	now       time.Duration
+	nodes     []*simNode
+	leader    *simNode
+	term      uint64
+	outside   []event
+	writer    ident.Revision // the tenure of the last write
+	written   time.Duration
+	tenures   int
+	violation string
+}
+
+func (s *sim) upTo(d time.Duration) time.Duration { return time.Duration(s.r.Int64N(int64(d))) }
+func (s *sim) boot(n *simNode) vtime.Boot         { return vtime.BootFromNS(int64(s.now + n.clock)) }
+func (s *sim) after(d time.Duration, do func())   { s.outside = append(s.outside, event{s.now + d, do}) }
+func (n *simNode) reachable() bool                { return !n.cut && !n.still }
+
+func (s *sim) due(queue *[]event) {
+	for i := 0; i < len(*queue); {
+		if e := (*queue)[i]; e.at <= s.now {
+			*queue = slices.Delete(*queue, i, i+1)
+			e.do()
+		} else {
+			i++
+		}
+	}
+}
+
+func (s *sim) restart(n *simNode) {
+	n.inbox, n.process = nil, process{witness: schedule.NewWitness(n.id), applied: n.applied}
+	n.released = n.applied.Domains["d"].Ownership.Move
+	s.apply(n, n.applied)
+}
+
+func (s *sim) apply(n *simNode, state *registry.State) {
+	if state.Revision < n.applied.Revision {
+		return
+	}
+	n.applied = state
+	if o := state.Domains["d"].Ownership; o.Tenure != n.tenure {
+		n.tenure, n.until, n.awake, n.opens = o.Tenure, vtime.Boot{}, false, schedule.Opens(o, s.boot(n))
+		if s.rule == noFence {
+			n.opens = s.boot(n)
+		}
+	}
+}
+
+// propose commits after a delay, whatever happens to the proposer meanwhile.
+func (s *sim) propose(b registry.Body) { s.after(s.upTo(100*time.Millisecond), func() { s.do(b) }) }
+
+func (s *sim) read(n *simNode) {
+	started, state := s.boot(n), s.state
+	n.inbox = append(n.inbox, event{s.now + n.slow + s.upTo(2*tick), func() {
+		if s.rule == fromAnswer {
+			started = s.boot(n)
+		}
+		s.apply(n, state)
+		if until := n.witness.Read(started, s.boot(n)); state.Domains["d"].Ownership.Tenure == n.tenure && n.until.Before(until) {
+			n.until = until
+		}
+	}})
+}
+
+func (s *sim) round(n *simNode) {
+	now := s.boot(n)
+	n.witness.Term(s.term, now)
+	for _, other := range s.nodes {
+		n.witness.Probed(other.id)
+		if !n.cut && other.reachable() && !other.mute && (s.rule == alwaysAnswers || other.witness.Good(s.boot(other))) {
+			n.witness.Heard(other.id, now)
+		}
+	}
+	if n.cut || !s.leader.reachable() {
+		return
+	}
+	s.read(n)
+	d := n.applied.Domains["d"]
+	if n == s.leader && n.witness.Good(now) {
+		s.lead(n, d)
+	}
+	if o := d.Ownership; o.Node == n.id {
+		for _, b := range facts(d) {
+			s.propose(b)
+		}
+		if o.Successor != 0 && (s.rule == passesOn || !now.Before(n.opens)) {
+			n.released = o.Move
+			s.after(250*time.Millisecond, func() { s.propose(&registry.EndMove{Domain: "d", Move: o.Move}) }) // its writes have landed
+		}
+	}
+}
+
+func (s *sim) lead(n *simNode, d *registry.Domain) {
+	plan := schedule.New(n.applied, func(of ident.Node) schedule.Standing {
+		if age := n.witness.Age(of, s.boot(n)); s.rule == noFence && age > 0 && age < 2*time.Second {
+			return schedule.Up
+		}
+		return n.witness.Standing(of, s.boot(n))
+	})
+	if r := plan.Review(d, equipped); r != nil {
+		s.propose(r)
+	} else if heir, _ := plan.Heir(d, equipped); heir != 0 && d.Ownership.Successor == 0 && s.restless && s.r.IntN(20) == 0 {
+		s.propose(plan.Move(d, heir))
+	}
+}
+
+func (s *sim) write(n *simNode) {
+	o, leased := n.applied.Domains["d"].Ownership, s.boot(n).Before(n.until)
+	if s.rule == timerFlag {
+		leased, n.awake = n.awake, leased
+	}
+	if o.Node != n.id || !leased || s.boot(n).Before(n.opens) || o.Successor != 0 && o.Move == n.released {
+		return
+	}
+	s.after(s.upTo(240*time.Millisecond), func() {
+		if o.Tenure < s.writer {
+			s.violation = fmt.Sprintf("two writers: at %v %v wrote in tenure %d, after tenure %d", s.now, n.id, o.Tenure, s.writer)
+		} else if o.Tenure > s.writer {
+			s.tenures++
+		}
+		s.writer, s.written = o.Tenure, s.now
+	})
+}
+
+func (s *sim) pass(d time.Duration) {
+	for end := s.now + d; s.now < end && s.violation == ""; s.now += tick {
+		s.due(&s.outside)
+		// Heartbeats of a slow leader are late too, so it is voted out like a silent one.
+		if next := s.nodes[s.r.IntN(len(s.nodes))]; (!s.leader.reachable() || s.leader.slow > 0) && next.reachable() && s.r.IntN(20) == 0 {
+			s.leader, s.term = next, s.term+1
+		}
+		for _, n := range s.nodes {
+			if n.still {
+				continue
+			}
+			s.write(n)
+			s.due(&n.inbox)
+			if (s.now+n.clock)%schedule.Round < tick {
+				s.round(n)
+			}
+		}
+		if !s.restless && s.now-s.written > 9*time.Second && s.state.Domains["d"].Ownership.Waiting == "" {
+			s.violation = fmt.Sprintf("no writer: from %v to %v", s.written, s.now)
+		}
+	}
+}
+
+func (s *sim) harm(n *simNode) {
+	switch s.r.IntN(6) {
+	case 0:
+		n.cut = true
+	case 1:
+		n.still = true
+	case 2:
+		s.restart(n)
+		n.still = s.r.IntN(2) == 0
+	case 3:
+		n.slow = schedule.Lease + s.upTo(time.Second)
+	case 4:
+		n.slow = s.upTo(time.Second)
+		fallthrough
+	default:
+		n.mute = true
+		s.after(s.upTo(2*time.Second), func() { n.cut = true })
+	}
+}
+
+func simulate(t *testing.T, seed uint64, rule rule) *sim {
+	voters := 3 + 2*int(seed%2)
+	s := &sim{world: newWorld(t, voters), rule: rule, restless: seed%4 < 2, r: rand.New(rand.NewPCG(seed, 1))}
+	s.run("d")
+	for id := range ident.Node(voters) {
+		s.leader = &simNode{id: id + 1, clock: s.upTo(time.Hour), process: process{applied: s.state}}
+		s.restart(s.leader)
+		s.nodes = append(s.nodes, s.leader)
+	}
+	for range 4 {
+		for _, n := range s.nodes {
+			n.cut, n.mute, n.still, n.slow = false, false, false, 0
+		}
+		s.written = s.now
+		s.pass(4 * time.Second)
+		s.harm(s.nodes[s.state.Domains["d"].Owner()-1])
+		if voters == 5 {
+			s.pass(s.upTo(2 * time.Second))
+			s.harm(s.nodes[s.r.IntN(voters)])
+		}
+		s.pass(2*time.Second + s.upTo(10*time.Second))
+	}
+	return s
+}
+
+func TestOneWriterAtATime(t *testing.T) {
+	// req: H-031, H-035, H-036 half: the rule; test/takeover has the processes
+	seeds, tenures := uint64(60), 0
+	if os.Getenv("NERVIX_SOAK") != "" {
+		seeds = 3000
+	}
+	for seed := range seeds {
+		s := simulate(t, seed, rightRule)
+		if tenures += s.tenures; s.violation != "" {
+			t.Fatalf("seed %d: %s", seed, s.violation)
+		}
+	}
+	if t.Logf("%d tenures wrote", tenures); tenures < 4*int(seeds) {
+		t.Error("too few")
+	}
+}
+
+func TestSimplerRulesBreak(t *testing.T) {
+	for rule, want := range map[rule]string{noFence: "two writers", timerFlag: "two writers", fromAnswer: "two writers", passesOn: "two writers", alwaysAnswers: "no writer"} {
+		t.Run(string(rule), func(t *testing.T) {
+			for seed := range uint64(60) {
+				if s := simulate(t, seed, rule); strings.HasPrefix(s.violation, want) {
+					t.Logf("seed %d: %s", seed, s.violation)
+					return
+				}
+			}
+			t.Error("the simulation did not find it out")
+		})
+	}
+}
