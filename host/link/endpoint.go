@@ -118,6 +118,7 @@ func Start(cfg Config) (*Endpoint, error) {
 		e.Close()
 		return nil, err
 	}
+	warnOfSmallBuffer(cfg.Socket, cfg.Log)
 	e.workers.Go(func() { e.listen(listener) })
 	return e, nil
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +18,7 @@ import (
 )
 
 // req: N-021 N-022 N-028
+// req: N-024 half: quotas hold for each peer, not over the node
 func TestFullSlotsHoldUpOnlyTheirOwn(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
 		a, b := c.Start(1), echoing(c.Start(2))
@@ -40,17 +42,21 @@ func TestFullSlotsHoldUpOnlyTheirOwn(t *testing.T) {
 	})
 }
 
-// More streams than a connection allows at once: one that kept its credit would stop the last ones.
+// The soak opens more streams than a connection allows at once: one that kept its credit would stop the last ones.
 //
 // req: N-025
 func TestSlotsAndStreamsComeBack(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
 		a, r := c.Start(1), peer.Request[int, int]{Operation: peer.Operation{Name: "next", Slots: 50}}
 		r.Serve(c.Start(2), func(_ context.Context, _ peer.Caller, i int) (int, error) { return i + 1, nil })
+		rounds := 10
+		if os.Getenv("NERVIX_SOAK") != "" {
+			rounds = 1000
+		}
 		var callers sync.WaitGroup
 		for range 100 {
 			callers.Go(func() {
-				for i := range 170 {
+				for i := range rounds {
 					if got, err := r.Call(t.Context(), a, 2, i); err != nil || got != i+1 {
 						t.Error(got, err)
 						return
@@ -62,7 +68,8 @@ func TestSlotsAndStreamsComeBack(t *testing.T) {
 	})
 }
 
-// req: N-019 N-033
+// req: N-019
+// req: N-027 N-033 half: a stalled stream is ended by its operation, and windows are not charged to a budget
 func TestUnreadStreamsTakeOneWindowAndHoldUpNobody(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
 		a, b := c.Start(1), echoing(c.Start(2))

@@ -40,7 +40,8 @@ func onBoth(t *testing.T, answer func(context.Context, peer.Caller, string) (str
 	}
 }
 
-// req: N-039 N-040
+// req: N-040
+// req: N-039 half: failures carry the codes of the catalogue, not four classes
 func TestErrorsKeepTextAndCodes(t *testing.T) {
 	inner := fault.New(fault.ResourceMissing, "open", ident.Ref{Domain: "d", Kind: ident.KindResource, Name: "r"}, "no files", errors.New("gone"))
 	sent := map[string]error{
@@ -59,7 +60,7 @@ func TestErrorsKeepTextAndCodes(t *testing.T) {
 	})
 }
 
-// req: N-032
+// req: N-032 half: typed requests only
 func TestSizes(t *testing.T) {
 	onBoth(t, func(_ context.Context, _ peer.Caller, q string) (string, error) { return strings.Trim(q, " "), nil }, func(t *testing.T, call func(string) (string, error)) {
 		for q, want := range map[string]fault.Code{
@@ -92,7 +93,6 @@ func TestTheTimeoutEndsCallAndHandler(t *testing.T) {
 	})
 }
 
-// req: N-034
 func FuzzAnswer(f *testing.F) {
 	for _, seed := range []string{"", `{"answer":"a"}`, `{"answer":1}`, `{"failure":{"code":"x","cause":{"subject":{"Kind":99},"code":"y"}}}`, strings.Repeat("[", 2000)} {
 		f.Add(seed)

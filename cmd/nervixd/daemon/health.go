@@ -5,6 +5,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/edge/admin"
@@ -19,9 +20,9 @@ func (n *Node) serveHealth() {
 	}
 	n.health = admin.Start(n.sockets.Admin, n.options.Log, observe.NewCollector(func() []observe.Reading {
 		if !n.serving.Load() {
-			return n.raftReadings()
+			return append(n.raftReadings(), n.linkReadings()...)
 		}
-		return append(n.readings(), n.raftReadings()...)
+		return slices.Concat(n.readings(), n.raftReadings(), n.linkReadings())
 	}), n.checks())
 }
 
@@ -42,6 +43,22 @@ func (n *Node) raftReadings() []observe.Reading {
 		{Metric: observe.RaftAppliedIndex, Value: float64(s.Revision)},
 		{Metric: observe.RaftRole, Value: 1, Labels: []string{self.String(), role}},
 	}
+}
+
+func (n *Node) linkReadings() (out []observe.Reading) {
+	if n.link == nil {
+		return nil
+	}
+	for _, t := range n.link.Traffic() {
+		class := t.Class.String()
+		out = append(out,
+			observe.Reading{Metric: observe.LinkBytesTotal, Value: float64(t.Received), Labels: []string{class, "in"}},
+			observe.Reading{Metric: observe.LinkBytesTotal, Value: float64(t.Sent), Labels: []string{class, "out"}})
+		for reason, count := range t.Failures {
+			out = append(out, observe.Reading{Metric: observe.LinkFailuresTotal, Value: float64(count), Labels: []string{class, reason}})
+		}
+	}
+	return out
 }
 
 // readings are the values of all metrics of the node.

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package link
+
+import (
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+)
+
+func TestASmallBufferIsToldWithItsSysctl(t *testing.T) {
+	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	socket.SetReadBuffer(64 << 10)
+	var log strings.Builder
+	if warnOfSmallBuffer(socket, slog.New(slog.NewTextHandler(&log, nil))); !strings.Contains(log.String(), "net.core.rmem_max") {
+		t.Errorf("logged %q", &log)
+	}
+}
