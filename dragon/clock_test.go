@@ -100,13 +100,13 @@ func TestClocksAndVersionsOverTheLog(t *testing.T) {
 	first.do("CREATE WASM PROCESSOR p FROM a USING RESOURCE m VERSION LATEST FILE 'f' MAX FUEL 5 MAX MEMORY 64KiB UNBRANCHED TO b ON MESSAGE ERROR LOG ON GLOBAL ERROR LOG")
 	first.do("START AT '1880-01-01T00:00:00Z' TIME RATE 2.5")
 	before := first.log.State().Domains["d"]
-	if before.Fence.Authority != (clock.Authority{Node: 7, Incarnation: 1}) || before.Mapping.Rate != 2.5 {
+	if before.Fence.Authority != (clock.Authority{Node: 1, Incarnation: 1}) || before.Mapping.Rate != 2.5 {
 		t.Fatalf("started as %+v", before.Clock())
 	}
 	first.end()
 
 	second := begin(t, dir, 2)
-	after := second.wait(func(d *registry.Domain) bool { return d.Fence.Authority == clock.Authority{Node: 7, Incarnation: 2} })
+	after := second.wait(func(d *registry.Domain) bool { return d.Fence.Authority == clock.Authority{Node: 1, Incarnation: 2} })
 	if after.Fence.Revision != before.Fence.Revision+1 {
 		t.Errorf("the fence moved from %d to %d", before.Fence.Revision, after.Fence.Revision)
 	}

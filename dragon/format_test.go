@@ -19,7 +19,7 @@ import (
 // readAnotherFormat is a child whose log gets an entry of another version.
 func readAnotherFormat() {
 	l, err := dragon.Open(dragon.Config{
-		Dir: os.Getenv("NERVIX_TEST_DIR"), Cluster: "c", Node: 7, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Dir: os.Getenv("NERVIX_TEST_DIR"), Cluster: "c", Node: 1, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 	must(err)
 	format, err := strconv.ParseUint(os.Getenv("NERVIX_TEST_FORMAT"), 10, 32)

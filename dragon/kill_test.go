@@ -48,7 +48,7 @@ func defineForever() {
 	must(err)
 	fmt.Println("open")
 	l, err := dragon.Open(dragon.Config{
-		Dir: os.Getenv("NERVIX_TEST_DIR"), Cluster: "c", Node: 7, Logger: slog.New(slog.DiscardHandler), SnapshotEntries: 100,
+		Dir: os.Getenv("NERVIX_TEST_DIR"), Cluster: "c", Node: 1, Logger: slog.New(slog.DiscardHandler), SnapshotEntries: 100,
 	})
 	must(err)
 	ctx := context.Background()

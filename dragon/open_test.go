@@ -36,7 +36,7 @@ func open(t *testing.T, dir, cluster string) *dragon.Log {
 }
 
 func config(dir, cluster string) dragon.Config {
-	return dragon.Config{Dir: dir, Cluster: cluster, Node: 7, Logger: slog.New(slog.DiscardHandler), SnapshotEntries: 50}
+	return dragon.Config{Dir: dir, Cluster: cluster, Node: 1, Logger: slog.New(slog.DiscardHandler), SnapshotEntries: 50}
 }
 
 func define(t *testing.T, l *dragon.Log, from, to int) {

@@ -22,7 +22,7 @@ import (
 func fillTheDisk() {
 	signal.Ignore(syscall.SIGXFSZ)
 	l, err := dragon.Open(dragon.Config{
-		Dir: os.Getenv("NERVIX_TEST_DIR"), Cluster: "c", Node: 7, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Dir: os.Getenv("NERVIX_TEST_DIR"), Cluster: "c", Node: 1, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 	must(err)
 	ctx := context.Background()
