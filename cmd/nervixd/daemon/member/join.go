@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"time"
 
@@ -33,8 +34,8 @@ type verdict struct {
 }
 
 // Join makes a folder that has no node the folder of a new member, which the others reach at address. After a crash or an error other than
-// `cluster.invite` and `cluster.retired` the same call goes on where this one ended.
-func Join(ctx context.Context, folder string, invite members.Invite, address string, log *slog.Logger) error {
+// `cluster.invite` and `cluster.retired` the same call goes on where this one ended. socket is that of link.Join.
+func Join(ctx context.Context, folder string, invite members.Invite, socket net.PacketConn, address string, log *slog.Logger) error {
 	applicant, err := datadir.BeginJoin(folder)
 	if err != nil {
 		return err
@@ -42,7 +43,7 @@ func Join(ctx context.Context, folder string, invite members.Invite, address str
 	request, _ := json.Marshal(members.Application{Ticket: invite.Ticket, Claim: applicant.Claim, Link: address})
 	log.Info("asking to join", "links", strings.Join(invite.Links, " "))
 	for patience := osclock.After(joinPatience); ; {
-		grant, err := askAll(ctx, invite, request)
+		grant, err := askAll(ctx, socket, invite, request)
 		switch {
 		case err == nil:
 			return applicant.Complete(invite.Cluster, *grant)
@@ -60,11 +61,11 @@ func final(err error) bool {
 }
 
 // askAll asks one member after another, until one decides.
-func askAll(ctx context.Context, invite members.Invite, request []byte) (*datadir.Grant, error) {
+func askAll(ctx context.Context, socket net.PacketConn, invite members.Invite, request []byte) (*datadir.Grant, error) {
 	var failures []error
 	foreign := true
 	for _, address := range invite.Links {
-		grant, err := ask(ctx, address, invite.Authority, request)
+		grant, err := ask(ctx, socket, address, invite.Authority, request)
 		if err == nil || final(err) {
 			return grant, err
 		}
@@ -76,10 +77,10 @@ func askAll(ctx context.Context, invite members.Invite, request []byte) (*datadi
 	return nil, errors.Join(failures...)
 }
 
-func ask(ctx context.Context, address string, pin [32]byte, request []byte) (*datadir.Grant, error) {
+func ask(ctx context.Context, socket net.PacketConn, address string, pin [32]byte, request []byte) (*datadir.Grant, error) {
 	ctx, cancel := osclock.WithTimeout(ctx, askPatience)
 	defer cancel()
-	answer, err := link.Join(ctx, nil, address, pin, request)
+	answer, err := link.Join(ctx, socket, address, pin, request)
 	if err != nil {
 		return nil, err
 	}
