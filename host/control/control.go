@@ -36,6 +36,8 @@ type Config struct {
 	Nodes map[ast.NodeVerb]NodeStatement
 	// Feeds tells which sources read which sinks where a domain runs. Nil looks at this machine.
 	Feeds survey.Feeds
+	// Others is nil on a node alone, which executes everything itself.
+	Others Cluster
 	// Halts tells executions that failed; their domains are stopped. Nil tells none.
 	Halts <-chan Halt
 	// Scheduler places runtime nodes. Nil places all of them on Node.
@@ -70,14 +72,17 @@ type Config struct {
 
 // Control executes requests. Its methods may be called concurrently.
 type Control struct {
-	cfg     Config
-	ctx     context.Context // the lifetime of everything Control starts
-	cancel  context.CancelCauseFunc
-	unwatch func()
-	group   sync.WaitGroup
-	states  *signal[*registry.State] // committed
-	done    *signal[*registry.State] // installed
-	survey  survey.Surveyor
+	cfg      Config
+	ctx      context.Context // the lifetime of everything Control starts
+	cancel   context.CancelCauseFunc
+	unwatch  func()
+	group    sync.WaitGroup
+	states   *signal[*registry.State] // committed
+	done     *signal[*registry.State] // installed
+	survey   survey.Surveyor
+	term     Term // nil unless Lead made it
+	owner    Owner
+	attended sync.Map // has the ident.Ref of each processor with a prepared reset
 	// candidates wakes the reconciliation; it holds at most one token.
 	candidates chan struct{}
 	mu         struct {
@@ -118,31 +123,43 @@ func (cfg Config) withDefaults() Config {
 // Open brings the node into the cluster state: it waits for a leader, sets up an empty state, announces this start, installs the committed
 // revision (domains that run in it resume), and continues what an earlier process left behind. ctx bounds the opening only.
 func Open(ctx context.Context, cfg Config) (*Control, error) {
-	cfg = cfg.withDefaults()
-	c := &Control{
-		cfg: cfg, states: newSignal(registry.NewState()), done: newSignal(registry.NewState()), candidates: make(chan struct{}, 1),
-	}
-	c.survey = survey.Surveyor{Checker: cfg.Checker, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State}
-	c.ctx, c.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	c.mu.running = map[ident.Reference]*execution{}
-	c.mu.busy = map[ident.Domain]bool{}
-	c.mu.bound = map[ident.Reference]bool{}
-	c.unwatch = cfg.Log.Watch(c.states.set)
+	c := newControl(context.WithoutCancel(ctx), cfg.withDefaults())
 	if err := c.join(ctx); err != nil {
 		c.Close()
 		return nil, err
 	}
-	c.spawn(c.reconcile)
+	alone := cfg.Others == nil // else these duties begin with Lead
+	if alone {
+		c.spawn(c.reconcile)
+	}
 	c.spawn(c.install)
 	if err := c.installedHere(ctx, c.State()); err != nil {
 		c.Close()
 		return nil, fault.New(fault.ControlClosed, "control.Open", ident.Ref{}, "the committed revision could not be installed in time", err)
 	}
-	c.resume()
+	if alone {
+		c.resume()
+		c.spawn(c.expireIdle)
+	} else {
+		c.spawn(c.adoptResets)
+	}
 	c.spawn(c.serveResets)
-	c.spawn(c.expireIdle)
 	c.spawn(c.stopHalted)
 	return c, nil
+}
+
+func newControl(ctx context.Context, cfg Config) *Control {
+	c := &Control{
+		cfg: cfg, states: newSignal(registry.NewState()), done: newSignal(registry.NewState()), candidates: make(chan struct{}, 1),
+	}
+	c.survey = survey.Surveyor{Checker: cfg.Checker, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State}
+	c.ctx, c.cancel = context.WithCancelCause(ctx)
+	c.mu.running = map[ident.Reference]*execution{}
+	c.mu.busy = map[ident.Domain]bool{}
+	c.mu.bound = map[ident.Reference]bool{}
+	c.unwatch = cfg.Log.Watch(c.states.set)
+	c.owner = here{cfg.Installer, cfg.Guests, c}
+	return c
 }
 
 // join makes this start part of the committed state.

@@ -14,6 +14,8 @@
 // "Completed" means stored, applied, and installed on this node (nspl 2.3). A caller that leaves ends only its wait: the execution goes on,
 // and the answer is `control.uncertain` with the reference under which it can be had (G-005).
 //
+// In a cluster the Control of a node answers reads and relays changes; they run in the Control that Lead makes for each term (package remote).
+//
 // # Owners
 //
 // One goroutine calls the Installer, with revisions in ascending order; each execution has a goroutine of its own; one goroutine lets idle

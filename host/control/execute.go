@@ -45,6 +45,9 @@ func (c *Control) Execute(ctx context.Context, req Request) Outcome {
 	if req.Reference.IsZero() {
 		req.Reference = newReference()
 	}
+	if c.cfg.Others != nil {
+		return c.relay(ctx, req)
+	}
 	return c.run(ctx, req, list)
 }
 
@@ -250,7 +253,7 @@ func (c *Control) settled(h head, res registry.Result) answer {
 	}
 	a := h.answer(res.Outcome)
 	a.recovered, a.commit = res.Verdict == registry.Kept, c.report(h, res.Outcome)
-	if !res.Outcome.Failed() && c.installed(c.ctx, h.changes(), res.Revision) != nil {
+	if !res.Outcome.Failed() && !h.drafts() && c.installed(c.ctx, h.changes(), res.Revision) != nil {
 		return uncertain("the node stopped before the command was usable")
 	}
 	return a

@@ -50,6 +50,9 @@ func (c *Control) install() {
 
 // installed waits until a revision is usable in one domain; with an empty name, outside of all domains.
 func (c *Control) installed(ctx context.Context, domain ident.Domain, revision ident.Revision) error {
+	if c.term != nil {
+		return c.term.Installed(ctx, domain, revision)
+	}
 	if err := c.done.wait(ctx, reached(revision)); err != nil || domain == "" {
 		return err
 	}
@@ -72,7 +75,7 @@ func (h head) changes() ident.Domain {
 	switch s := h.stmt.(type) {
 	case *ast.CreateDomain:
 		return s.Name.Name
-	case *ast.CreateUser, *ast.AlterUser:
+	case *ast.CreateUser, *ast.AlterUser, *ast.ChangeNode:
 		return ""
 	case *ast.Drop:
 		if s.Kind == ident.KindDomain {
@@ -83,4 +86,10 @@ func (h head) changes() ident.Domain {
 		}
 	}
 	return h.domain
+}
+
+// drafts says that the statement changes only an open transaction, of which nothing is installed.
+func (h head) drafts() bool {
+	_, commits := h.stmt.(*ast.Commit)
+	return classify(h.stmt) == classBegin || !h.transaction.IsZero() && !commits
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -127,7 +128,7 @@ func (c *Control) ready(name ident.Domain, g ident.Generation) error {
 	}()
 	err := c.installed(ctx, name, c.done.get().Revision)
 	if err == nil {
-		err = c.cfg.Installer.Ready(ctx, name, g)
+		err = c.owner.Ready(ctx, name, g)
 	}
 	cancel(nil)
 	<-watch
@@ -164,6 +165,9 @@ func (c *Control) mustSettle(cmd *registry.Command, failure string, name ident.D
 			return registry.Result{Verdict: registry.Refused, Outcome: registry.Outcome{
 				Code: fault.TransactionSource, Text: "the step does not fit into one entry of the log; divide the transaction: " + err.Error(),
 			}}, true
+		}
+		if osclock.Wait(c.ctx, installPause) != nil {
+			break
 		}
 		c.cfg.Logger.Warn(failure+"; it is tried again", "domain", string(name), "error", err)
 	}

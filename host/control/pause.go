@@ -40,7 +40,7 @@ func (c *Control) pause(d *registry.Domain, s planner.Step) (resume func(), err 
 	}
 	ctx, cancel := osclock.WithTimeout(c.ctx, pauseLimit)
 	defer cancel()
-	goOn, err := c.cfg.Guests.Pause(ctx, d.Name, modules)
+	goOn, err := c.owner.Pause(ctx, d.Name, modules)
 	return func() {
 		if c.caughtUp(d.Name) {
 			goOn()

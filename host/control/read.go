@@ -16,6 +16,9 @@ import (
 
 // read answers what has no effect, from the newest committed state of this node.
 func (c *Control) read(ctx context.Context, req Request, p parse.Parsed) answer {
+	if c.cfg.Others != nil {
+		c.cfg.Others.CatchUp(ctx)
+	}
 	h := head{user: req.User, domain: req.Domain, span: p.Span, stmt: p.Stmt}
 	switch s := p.Stmt.(type) {
 	case *ast.Use:
@@ -37,12 +40,18 @@ func (c *Control) read(ctx context.Context, req Request, p parse.Parsed) answer 
 		if _, a, ok := c.selected(h); !ok {
 			return a
 		}
+		if c.cfg.Others != nil {
+			return inspected(c.cfg.Others.Inspect(ctx, h.domain, req.Text))
+		}
 		return c.inspect(ctx, h)
 	}
 }
 
 func (c *Control) inspect(ctx context.Context, h head) answer {
-	got, err := c.cfg.Inspector.Inspect(ctx, c.State(), h.domain, h.stmt)
+	return inspected(c.cfg.Inspector.Inspect(ctx, c.State(), h.domain, h.stmt))
+}
+
+func inspected(got Inspection, err error) answer {
 	if err != nil {
 		return answer{diagnostics: fromError(fault.StageResolve, fault.RequestUnsupported, err)}
 	}

@@ -42,6 +42,7 @@ func (c *Control) publish(r reset, cmd *registry.Command) (res registry.Result, 
 	if err != nil {
 		return res, nil, err
 	}
+	prepared = c.attend(r.processor, prepared)
 	r.what.Branch, r.what.Generation = prepared.Branch, 1
 	if l := c.State().Lifetimes(r.processor.Domain, r.processor.Name); l != nil {
 		r.what.Generation += l.Highest
@@ -105,22 +106,33 @@ func (c *Control) asAdmitted(ref ident.Reference) *registry.Conclusion {
 	return nil
 }
 
-// completeResets finishes what an earlier process of this node published, before anything runs. Its fresh guests went with it, and the keys of their
+// completeResets finishes what an earlier process or owner published for the domains of this node. Its fresh guests went with it, and the keys of their
 // branches are stored nowhere. A branch whose first checkpoint is missing is initialised at its next input, which is the same fresh start.
 func (c *Control) completeResets(ctx context.Context) error {
-	for _, d := range c.State().Domains {
-		for key, node := range d.Schedule.All() {
-			l := d.Lifetimes(key.Name)
-			if key.Kind != ident.KindWASM || node != c.cfg.Node.ID || !l.Publishing {
-				continue
-			}
-			if _, err := c.propose(ctx, completion(key.In(d.Name), *l.Reset)); err != nil {
-				return err
-			}
-			c.logReset("a reset of guest state is ready", key.In(d.Name), *l.Reset)
+	s := c.State()
+	for processor, r := range unready(s) {
+		if _, attended := c.attended.Load(processor); attended || s.Domains[processor.Domain].Owner() != c.cfg.Node.ID {
+			continue
 		}
+		if _, err := c.propose(ctx, completion(processor, r)); err != nil {
+			return err
+		}
+		c.logReset("a reset of guest state is ready", processor, r)
 	}
 	return nil
+}
+
+// unready gives the resets that are published and not complete, by processor.
+func unready(s *registry.State) map[ident.Ref]registry.Reset {
+	resets := map[ident.Ref]registry.Reset{}
+	for _, d := range s.Domains {
+		for key := range d.OfKind(ident.KindWASM) {
+			if l := d.Lifetimes(key.Name); l.Publishing {
+				resets[key.In(d.Name)] = *l.Reset
+			}
+		}
+	}
+	return resets
 }
 
 func (c *Control) logReset(message string, processor ident.Ref, r registry.Reset) {

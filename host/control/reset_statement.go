@@ -49,8 +49,7 @@ func (c *Control) publishStatement(h head, s *ast.ResetWASM, cmd *registry.Comma
 		return res, nil, a
 	}
 	at, _ := c.survey.Read(d) // what cannot be read does not run
-	key, bad := at.Reset(s)
-	if len(bad) > 0 {
+	if _, bad := at.Reset(s); len(bad) > 0 {
 		return res, nil, answer{diagnostics: bad}
 	}
 	processor, scope := ident.Ref{Domain: d.Name, Kind: ident.KindWASM, Name: s.Name.Name}, resetScopes[s.Scope]
@@ -61,7 +60,7 @@ func (c *Control) publishStatement(h head, s *ast.ResetWASM, cmd *registry.Comma
 		processor: processor, epoch: d.Lifetimes(processor.Name).Epoch(),
 		what: registry.Reset{Reference: h.reference.String(), Scope: scope, Reason: registry.ReasonTransaction},
 		prepare: func(ctx context.Context) (PreparedReset, error) {
-			return c.cfg.Guests.PrepareReset(ctx, processor, scope, key)
+			return c.owner.PrepareReset(ctx, s)
 		},
 	}, cmd)
 	if err != nil {

@@ -5,10 +5,11 @@ package control
 import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// resume continues what an earlier process had committed without its final outcome: steps of COMMITTING transactions, STARTs whose
+// resume continues what an earlier process or leader had committed without its final outcome: steps of COMMITTING transactions, STARTs whose
 // domain was not ready yet, RESETs, and appends of what already existed.
 func (c *Control) resume() {
 	s := c.State()
@@ -21,6 +22,7 @@ func (c *Control) resume() {
 		if c.lock(t.Domain) {
 			c.spawn(func() {
 				defer c.unlock(t.Domain)
+				c.awaitOwner(part(t.Commit, int(t.Progress)))
 				c.apply(t.ID, t.Commit)
 			})
 		}
@@ -34,7 +36,8 @@ func (c *Control) resume() {
 				c.concludeExisting(e.Reference, e.Domain, e.Outcome)
 				return
 			}
-			if e.Outcome.Data != "" { // a RESET, which completeResets has finished
+			if e.Outcome.Data != "" { // a RESET, which the owner finishes
+				c.awaitOwner(e.Reference)
 				c.mustSettle(&registry.Command{Body: &registry.Conclude{}, Concludes: c.asAdmitted(e.Reference)}, "the outcome of a RESET could not be stored", e.Domain)
 				return
 			}
@@ -52,4 +55,15 @@ func (c *Control) resumeStart(e *registry.Execution) {
 	c.mustSettle(&registry.Command{
 		Body: &registry.Conclude{}, Concludes: &registry.Conclusion{Reference: e.Reference, Outcome: startFailure(e.Domain, gone)},
 	}, "the outcome of a START could not be stored", e.Domain)
+}
+
+// awaitOwner waits until the reset of this reference, if there is one, is ready. A transaction keeps STOP out meanwhile, so the wait has an end.
+func (c *Control) awaitOwner(reset ident.Reference) {
+	ctx, cancel := osclock.WithTimeout(c.ctx, resetLimit)
+	defer cancel()
+	for processor, r := range unready(c.State()) {
+		if r.Reference == reset.String() {
+			_ = c.states.wait(ctx, func(s *registry.State) bool { return publishing(s, processor).Reference != r.Reference })
+		}
+	}
 }

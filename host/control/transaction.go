@@ -68,11 +68,21 @@ func (c *Control) revertBound(h head) answer {
 func (c *Control) bind(id ident.Reference, live bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if live {
+	if live && c.term == nil {
 		c.mu.bound[id] = true
 	} else {
 		delete(c.mu.bound, id)
 	}
+}
+
+// Bound says whether a live session holds the transaction: one of this node, or for the Control of a term one of any node.
+func (c *Control) Bound(id ident.Reference) bool {
+	if c.term != nil {
+		return c.term.Bound(c.ctx, id)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.bound[id]
 }
 
 // EndSession tells that the session that held a transaction is gone. clean is an orderly end by the client, which reverts the transaction;
@@ -86,6 +96,8 @@ func (c *Control) EndSession(ctx context.Context, user ident.Name, id ident.Refe
 	if !clean || !known || t.State != registry.TransactionOpen {
 		return nil
 	}
+	ctx, cancel := osclock.WithTimeout(ctx, settleTimeout)
+	defer cancel()
 	res, err := c.propose(ctx, &registry.Command{User: user, Domain: t.Domain, Body: &registry.SetTransactionState{
 		Transaction: id, To: registry.TransactionReverted,
 	}})
@@ -102,10 +114,7 @@ func (c *Control) expireIdle() {
 		c.survey.Sweep()
 		now := osclock.UTC()
 		for _, t := range c.State().Transactions() {
-			c.mu.Lock()
-			bound := c.mu.bound[t.ID]
-			c.mu.Unlock()
-			if bound || t.State != registry.TransactionOpen || now.NS()-t.Active.NS() < int64(c.State().Limits.Idle) {
+			if t.State != registry.TransactionOpen || now.NS()-t.Active.NS() < int64(c.State().Limits.Idle) || c.Bound(t.ID) {
 				continue
 			}
 			ctx, cancel := c.limited()

@@ -33,6 +33,7 @@ var owners = []Owner{
 	{"host/cluster/ticks", Physical, "osclock.After osclock.NewAlarm osclock.Wait", "repetition and lapse of advertised clock revisions"},
 	{"host/control", Physical, "osclock.Every osclock.NewAlarm osclock.Wait osclock.WithTimeout", "housekeeping, installation backoff, settling of commands"},
 	{"host/control", UTC, "osclock.UTC", "the one sample of a START, execution references, expiry of transactions and outcomes"},
+	{"host/control/remote", Physical, "osclock.Mono osclock.Wait osclock.WithTimeout", "patience with leaders and owners"},
 	{"host/edge/admin", Physical, "field:ReadHeaderTimeout", "bound of an HTTP request"},
 	{"host/engine", Physical, "osclock.After osclock.Boot osclock.Every osclock.Mono osclock.NewAlarm osclock.Wait osclock.WaitUntil osclock.WithTimeout", "reports of life, drain bounds, opening backoff, rates of the last minute, durations of checkpoints, leases"},
 	{"host/lanes", Physical, "osclock.Mono osclock.NewAlarm", "the timers of lanes"},

@@ -9,6 +9,7 @@ const (
 	ClusterInvite      Code = "cluster.invite"
 	ClusterRetired     Code = "cluster.retired"
 	ClusterNodeUnknown Code = "cluster.node_unknown"
+	ClusterOwnerAway   Code = "cluster.owner_away"
 	ClusterNoLink      Code = "cluster.no_link"
 	ClusterNodeAlive   Code = "cluster.node_alive"
 )
@@ -21,6 +22,7 @@ func clusterCodes() []Entry {
 		{ClusterInvite, ClassUser, RetryNever, "The invite is used, expired, forged or of another cluster.", "get another one with INVITE NODE"},
 		{ClusterRetired, ClassUser, RetryNever, "The node was dropped, or its data folder was wiped or is an old copy.", "join as a new node, with an empty folder"},
 		{ClusterNodeUnknown, ClassUser, RetryNever, "The cluster has no node of this name.", "SHOW CLUSTER STATUS lists the nodes"},
+		{ClusterOwnerAway, ClassExternal, RetryAfterBackoff, "The node that owns the domain does not answer.", "SHOW CLUSTER STATUS tells which nodes are up, and what the domain waits for"},
 		{ClusterNoLink, ClassUser, RetryNever, "The node runs alone, without a link to other nodes.", "start it with --link-listen HOST:PORT"},
 		{ClusterNodeAlive, ClassUser, RetryNever, "A node that runs cannot be dropped.", "DRAIN it, end its process, then drop it"},
 	}
