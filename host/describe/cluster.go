@@ -4,6 +4,7 @@ package describe
 
 import (
 	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -17,6 +18,7 @@ type ClusterStatus struct {
 	// Cordoned and Unavailable are node names.
 	Cordoned    []string
 	Unavailable []string
+	Nodes       []NodeStatus
 	Links       []LinkStatus
 	Domains     []DomainStatus
 	Scheduled   []Scheduled
@@ -25,15 +27,58 @@ type ClusterStatus struct {
 
 // RaftStatus is the answering node's place in the Raft group.
 type RaftStatus struct {
-	// Role is leader, follower or candidate.
+	// Role is leader, follower or learner.
 	Role    string
 	Term    uint64
 	Index   uint64
 	Applied uint64
 }
 
-// LinkStatus is the link of the answering node to another.
-type LinkStatus struct{ Node, State string }
+// LinkStatus is the link of the answering node to another; Reason says why it is not connected.
+type LinkStatus struct{ Node, State, Reason string }
+
+// The states of a node.
+const (
+	NodeUp          = "up"
+	NodeUnavailable = "unavailable"
+	NodeJoining     = "joining"
+)
+
+// NodeStatus is a member of the cluster as the answering node sees it.
+type NodeStatus struct {
+	Node, State, Link, Session   string
+	Incarnation                  ident.Incarnation
+	Voter, Cordoned, Terminating bool
+	// Probed says that it has ever answered, so that ProbeAge and ClockOffset are known.
+	Probed                bool
+	ProbeAge, ClockOffset time.Duration
+}
+
+func nodeRows(nodes []NodeStatus) (out rows) {
+	for _, n := range nodes {
+		role := "learner"
+		if n.Voter {
+			role = "voter"
+		}
+		var age, offset any
+		if n.Probed {
+			age, offset = n.ProbeAge.Milliseconds(), n.ClockOffset.Milliseconds()
+		}
+		out = append(out, record{
+			{"node", n.Node}, {"role", role}, {"state", n.State}, {"incarnation", uint64(n.Incarnation)}, {"link", optional(n.Link)},
+			{"session", optional(n.Session)}, {"cordoned", n.Cordoned}, {"terminating", n.Terminating}, {"probe_age_ms", age}, {"clock_offset_ms", offset},
+		})
+	}
+	return out
+}
+
+// remarked adds a fact that most records lack.
+func (r record) remarked(words, text string) record {
+	if text == "" {
+		return r
+	}
+	return append(r, pair{words, text})
+}
 
 // Scheduled is one runtime node of the committed schedule.
 type Scheduled struct {
@@ -52,7 +97,7 @@ type Recovery struct {
 func Cluster(s ClusterStatus) Inspection {
 	links := make(rows, 0, len(s.Links))
 	for _, l := range s.Links {
-		links = append(links, record{{"node", l.Node}, {"state", l.State}})
+		links = append(links, record{{"node", l.Node}, {"state", l.State}}.remarked("reason", l.Reason))
 	}
 	domains := make(rows, 0, len(s.Domains))
 	for _, d := range s.Domains {
@@ -63,7 +108,7 @@ func Cluster(s ClusterStatus) Inspection {
 		domains = append(domains, record{
 			{"name", string(d.Name)}, {"status", d.Status}, {"pace", d.Pace}, {"period", optional(period)}, {"skew", optional(skew)},
 			{"generation", uint64(d.Generation)},
-		})
+		}.remarked("waiting", d.Waiting))
 	}
 	scheduled := make(rows, 0, len(s.Scheduled))
 	for _, n := range s.Scheduled {
@@ -83,6 +128,7 @@ func Cluster(s ClusterStatus) Inspection {
 		{"domains", domains},
 		{"scheduled nodes", scheduled},
 		{"state_recovery", recoveries},
+		{"nodes", nodeRows(s.Nodes)},
 	}}
 }
 

@@ -117,6 +117,10 @@ func cluster() describe.Inspection {
 	}
 	return describe.Cluster(describe.ClusterStatus{
 		Leader: "n1", Raft: describe.RaftStatus{Role: "leader", Term: 2, Index: 41, Applied: 41}, Voters: []string{"n1"},
+		Nodes: []describe.NodeStatus{
+			{Node: "n1", Voter: true, State: describe.NodeUp, Incarnation: 3, Link: "10.0.0.1:2", Session: "10.0.0.1:1", Probed: true},
+			{Node: "n2", State: describe.NodeJoining},
+		},
 		Domains:   []describe.DomainStatus{{Name: "garden", Pace: "UNPACED", Status: "RUNNING", Generation: 1}},
 		Scheduled: []describe.Scheduled{scheduled(ident.KindRelay, "readings"), scheduled(ident.KindWASM, "score"), scheduled(ident.KindHashMap, "beds")},
 	})

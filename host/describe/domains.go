@@ -20,6 +20,8 @@ type DomainStatus struct {
 	// Status is STOPPED, RUNNING or PAUSED.
 	Status     string
 	Generation ident.Generation
+	// Waiting says why no node takes the place of a lost owner; mostly empty.
+	Waiting string
 }
 
 // DomainList renders LIST DOMAINS: `name pace=UNPACED status=STOPPED start_version=0`, one domain a line (nspl 11.1).

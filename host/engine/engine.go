@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/cluster/standby"
 	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/connector"
@@ -55,8 +56,8 @@ type Config struct {
 	StopGuests func(context.Context) error
 	// PositionFields names the numbers in a position of a connector kind, in order; nil for an unknown kind.
 	PositionFields func(kind string) []string
-	// Term is Raft's term, for SHOW CLUSTER STATUS; nil where there is none.
-	Term func() uint64
+	// Members adds leader, nodes and links to SHOW CLUSTER STATUS; nil adds nothing.
+	Members func(*registry.State, *describe.ClusterStatus)
 	// Lanes is the number of lanes of each execution; 0 means GOMAXPROCS.
 	Lanes int
 	// RowBudget is the bytes of rows beyond which the node stops buffering; 0 means budget.DefaultRows.

@@ -72,12 +72,18 @@ type inspection struct {
 	x     *execution // nil when the domain does not run here
 }
 
-func (in inspection) placement(ref ident.Ref) describe.Placement {
-	owner, ok := in.d.Schedule.Get(registry.Key{Kind: ref.Kind, Name: ref.Name})
-	if !ok {
-		return describe.Placement{}
+func (in inspection) placement(ref ident.Ref) describe.Placement { return Placement(in.d, ref) }
+
+// Placement is where the schedule has a runtime node; zero for one that it does not name.
+func Placement(d *registry.Domain, ref ident.Ref) (at describe.Placement) {
+	key := registry.Key{Kind: ref.Kind, Name: ref.Name}
+	if owner, ok := d.Schedule.Get(key); ok {
+		at.Owner = owner.String()
 	}
-	return describe.Placement{Owner: owner.String()}
+	for _, node := range d.Replicas.At(key) {
+		at.Replicas = append(at.Replicas, node.String())
+	}
+	return at
 }
 
 func (in inspection) describe(stmt *ast.Describe) (control.Inspection, error) {
@@ -251,29 +257,29 @@ func ListDomains(s *registry.State) control.Inspection {
 }
 
 func domainStatus(d *registry.Domain) describe.DomainStatus {
-	out := describe.DomainStatus{Name: d.Name, Pace: d.Pace.String(), Status: d.Status.String(), Generation: d.Generation}
+	out := describe.DomainStatus{Name: d.Name, Pace: d.Pace.String(), Status: d.Status.String(), Generation: d.Generation, Waiting: d.Ownership.Waiting}
 	if d.Pace == registry.Paced {
 		out.Cadence = &d.Pacing
 	}
 	return out
 }
 
-func (e *Engine) clusterStatus(s *registry.State) describe.ClusterStatus {
-	me := e.NodeName()
-	out := describe.ClusterStatus{Leader: me, Raft: describe.RaftStatus{Role: "leader", Index: uint64(s.Revision), Applied: uint64(s.Revision)}}
-	if e.config.Term != nil {
-		out.Raft.Term = e.config.Term()
-	}
-	for _, id := range s.NodeIDs() {
-		out.Voters = append(out.Voters, id.String())
+func (e *Engine) clusterStatus(s *registry.State) (out describe.ClusterStatus) {
+	if e.config.Members != nil {
+		e.config.Members(s, &out)
 	}
 	for _, name := range s.DomainNames() {
 		d := s.Domains[name]
 		out.Domains = append(out.Domains, domainStatus(d))
-		for _, key := range d.Keys() {
-			if owner, ok := d.Schedule.Get(key); ok {
-				out.Scheduled = append(out.Scheduled, describe.Scheduled{Ref: key.In(name), At: describe.Placement{Owner: owner.String()}})
+		for key := range d.Schedule.All() {
+			out.Scheduled = append(out.Scheduled, describe.Scheduled{Ref: key.In(name), At: Placement(d, key.In(name))})
+		}
+		for _, r := range d.Ownership.Recovered {
+			one := describe.Recovery{Ref: r.Key.In(name), Outcome: "recovered", Resets: r.Resets}
+			if len(r.Resets) > 0 {
+				one.Outcome = "reset"
 			}
+			out.Recoveries = append(out.Recoveries, one)
 		}
 	}
 	return out

@@ -34,6 +34,7 @@ const (
 	CheckpointSeconds
 	CheckpointFailuresTotal
 	GuestStateBytes
+	ClusterNodes
 	metricCount
 )
 
@@ -64,6 +65,7 @@ var definitions = [metricCount]definition{
 	GuestInstances:          {"nervix_guest_instances", "Live guest instances of a node.", false, []string{"node"}},
 	CheckpointSeconds:       {"nervix_checkpoint_seconds", "Duration of the completed stages of checkpoints (snapshot, persistence).", false, append(objectLabels[:4:4], "stage")},
 	CheckpointFailuresTotal: {"nervix_checkpoint_failures_total", "Failed checkpoints, by stage (authority, snapshot, persistence).", true, append(objectLabels[:4:4], "stage")},
+	ClusterNodes:            {"nervix_cluster_nodes", "Nodes of the cluster as this one sees them, by state (up, unavailable, joining).", false, []string{"state"}},
 	GuestStateBytes:         {"nervix_guest_state_bytes", "Saved guest state in the store of a node, that of evicted branches included.", false, []string{"node"}},
 	GuestMemoryBytes:        {"nervix_guest_memory_bytes", "Linear memory of all guest instances of a node.", false, []string{"node"}},
 }

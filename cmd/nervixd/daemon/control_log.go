@@ -3,15 +3,20 @@
 package daemon
 
 import (
+	"context"
+
 	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/memlog"
+	"github.com/nervix-go/nervix/host/control/remote"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
 // controlLog is the log of the control plane as a node uses it.
 type controlLog interface {
 	control.Log
 	Leader() bool
+	LeaderID() ident.Node
 	Term() uint64
 	Close() error
 }
@@ -39,6 +44,19 @@ func (n *Node) openLog() (controlLog, error) {
 // temporaryLog has one replica, which leads for its one term.
 type temporaryLog struct{ *memlog.Log }
 
-func (temporaryLog) Leader() bool { return true }
-func (temporaryLog) Term() uint64 { return 1 }
-func (temporaryLog) Close() error { return nil }
+func (temporaryLog) Leader() bool         { return true }
+func (temporaryLog) LeaderID() ident.Node { return 1 }
+func (temporaryLog) Term() uint64         { return 1 }
+func (temporaryLog) Close() error         { return nil }
+
+// openControl opens the control plane, which with a link is that of a cluster.
+func (n *Node) openControl(ctx context.Context, cfg control.Config) (err error) {
+	if n.network == nil {
+		n.control, err = control.Open(ctx, cfg)
+		return err
+	}
+	if n.remote, err = remote.Open(ctx, remote.Config{Log: n.raft.(*dragon.Log), Network: n.network, Liveness: n.liveness, Control: cfg}); err == nil {
+		n.control = n.remote.Control()
+	}
+	return err
+}

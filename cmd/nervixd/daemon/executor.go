@@ -146,10 +146,7 @@ func (a about) Domains(_ context.Context, _ string) ([]wire.DomainEntry, error) 
 // Status implements commands.Node.
 func (a about) Status(context.Context) (wire.StatusReport, error) {
 	r := wire.StatusReport{
-		Node: a.n.engine.NodeName(), Incarnation: uint64(a.n.dir.Incarnation()), Revision: uint64(a.n.control.State().Revision), Role: "follower",
-	}
-	if a.n.raft.Leader() {
-		r.Role = "leader"
+		Node: a.n.engine.NodeName(), Incarnation: uint64(a.n.dir.Incarnation()), Revision: uint64(a.n.control.State().Revision), Role: a.n.role(),
 	}
 	for _, c := range a.n.plugins.Status() {
 		r.Connectors = append(r.Connectors, wire.ConnectorStatus{Kind: c.Kind, PID: uint64(c.PID), State: stateWords(c), Restarts: uint64(c.Restarts)})

@@ -7,10 +7,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/edge/admin"
 	"github.com/nervix-go/nervix/host/observe"
-	"github.com/nervix-go/nervix/host/registry"
 )
 
 // serveHealth answers /livez, /readyz and /metrics from the beginning of a start.
@@ -33,15 +31,9 @@ func (n *Node) closeHealth(ctx context.Context) error {
 }
 
 func (n *Node) raftReadings() []observe.Reading {
-	s, self, role := n.raft.State(), n.dir.Identity().Node, "follower"
-	if raft, durable := n.raft.(*dragon.Log); !durable || raft.LeaderID() == self {
-		role = "leader"
-	} else if node, member := s.Nodes[self]; !member || node.Role != registry.Voter {
-		role = "learner"
-	}
 	return []observe.Reading{
-		{Metric: observe.RaftAppliedIndex, Value: float64(s.Revision)},
-		{Metric: observe.RaftRole, Value: 1, Labels: []string{self.String(), role}},
+		{Metric: observe.RaftAppliedIndex, Value: float64(n.raft.State().Revision)},
+		{Metric: observe.RaftRole, Value: 1, Labels: []string{n.dir.Identity().Node.String(), n.role()}},
 	}
 }
 
@@ -63,7 +55,7 @@ func (n *Node) linkReadings() (out []observe.Reading) {
 
 // readings are the values of all metrics of the node.
 func (n *Node) readings() []observe.Reading {
-	out := n.engine.Readings()
+	out := append(n.engine.Readings(), n.nodeReadings()...)
 	out = append(out, observe.Reading{Metric: observe.GuestStateBytes, Value: float64(n.store.CheckpointBytes()), Labels: []string{n.engine.NodeName()}})
 	for _, c := range n.plugins.Status() {
 		out = append(out, observe.Reading{

@@ -29,6 +29,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/replica"
 	"github.com/nervix-go/nervix/host/cluster/standby"
 	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/control/remote"
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/edge/admin"
 	"github.com/nervix-go/nervix/host/engine"
@@ -116,6 +117,7 @@ type Node struct {
 	engine     *engine.Engine
 	raft       controlLog
 	control    *control.Control
+	remote     *remote.Node // nil without a link
 	keeper     *revisionKeeper
 	opened     atomic.Bool
 }
@@ -173,7 +175,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n.openClocks(clock.Authority{Node: identity.Node, Incarnation: n.dir.Incarnation()})
 	n.engine = engine.New(n.withReplicas(engine.Config{
 		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.Log, Clocks: n.clocks, Modules: n.modules, StopGuests: n.guests.Stop,
-		PositionFields: n.positionFields, Term: n.term, Transient: o.Temporary, Leased: n.network != nil, RowBudget: budget.LimitProcess(o.Log),
+		PositionFields: n.positionFields, Members: n.describeMembers, Transient: o.Temporary, Leased: n.network != nil, RowBudget: budget.LimitProcess(o.Log),
 	}))
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.
@@ -185,7 +187,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n.openOwners()
 	n.followFences()
 	n.mirrorResources()
-	n.control, err = control.Open(ctx, control.Config{
+	err = n.openControl(ctx, control.Config{
 		Log: n.raft, Checker: installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}, Installer: n.engine, Halts: n.engine.Halts(),
 		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
 		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
@@ -298,14 +300,6 @@ func (n *Node) positionFields(kind string) []string {
 	return d.Source.Position
 }
 
-// term is Raft's term; the log opens after the engine.
-func (n *Node) term() uint64 {
-	if n.raft == nil {
-		return 0
-	}
-	return n.raft.Term()
-}
-
 // Close ends everything in the opposite order.
 func (n *Node) Close() error {
 	var errs []error
@@ -326,7 +320,9 @@ func (n *Node) Close() error {
 	if n.uploads != nil {
 		bounded(n.uploads.Wait)
 	}
-	if n.control != nil {
+	if n.remote != nil {
+		n.remote.Close()
+	} else if n.control != nil {
 		n.control.Close()
 	}
 	n.closeOwners()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -36,11 +37,7 @@ func (n *Node) stoppedIngestor(d *registry.Domain, stmt *ast.Describe) (shown co
 	if err := n.engine.Failure(d.Name); err != nil {
 		seen.TransientError = err.Error()
 	}
-	at := describe.Placement{}
-	if owner, placed := d.Schedule.Get(registry.Key{Kind: plan.Ref.Kind, Name: plan.Ref.Name}); placed {
-		at.Owner = owner.String()
-	}
-	made := describe.Ingestor(plan, at, seen)
+	made := describe.Ingestor(plan, engine.Placement(d, plan.Ref), seen)
 	shown.Text = made.Text()
 	if stmt.Format == ast.FormatJSON {
 		shown.JSON = made.JSON()
