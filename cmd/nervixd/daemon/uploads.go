@@ -220,7 +220,9 @@ func (n *Node) observeResource(ctx context.Context, d *registry.Domain, stmt *as
 	for _, v := range r.Versions {
 		if wanted(v.Number) {
 			shown := versionOf(v)
-			if v.State == registry.VersionFailed {
+			if v.State == registry.VersionFailed && v.Node != n.dir.Identity().Node {
+				shown.Problem = "node " + v.Node.String() + " took the upload; its log has the reason"
+			} else if v.State == registry.VersionFailed {
 				shown.Problem = n.failed.why(failedVersion{d.Name, name, v.Number})
 			}
 			seen.Versions = append(seen.Versions, shown)
