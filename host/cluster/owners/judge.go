@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/schedule"
@@ -22,14 +23,18 @@ func (s *Steward) judge(ctx context.Context) {
 	var before []schedule.Standing
 	_ = s.until(ctx, func(state *registry.State) bool {
 		leader, term, _ := s.cfg.Log.Leadership()
-		if leader != s.cfg.Self.Node || !s.cfg.Lease.Good() {
+		if !s.cfg.Lease.Good() {
 			return false
 		}
 		var standings []schedule.Standing
 		for _, n := range state.NodeIDs() {
 			standings = append(standings, s.cfg.Lease.Standing(n))
 		}
-		if state != settled || !slices.Equal(standings, before) {
+		if leader != s.cfg.Self.Node {
+			if slices.ContainsFunc(standings, func(of schedule.Standing) bool { return of >= schedule.Lost }) {
+				s.bypass(ctx, state)
+			}
+		} else if state != settled || !slices.Equal(standings, before) {
 			if settled, before = nil, standings; s.review(ctx, term, state) {
 				settled = state
 			}
@@ -50,14 +55,37 @@ func (s *Steward) review(ctx context.Context, term uint64, state *registry.State
 			continue
 		}
 		settled = false
-		if _, busy := s.judging.LoadOrStore(name, nil); !busy {
-			s.workers.Go(func() {
-				defer s.judging.Delete(name)
-				act()
+		s.begin(name, act)
+	}
+	return settled
+}
+
+// begin starts a judgement, unless one is under way for the domain.
+func (s *Steward) begin(name ident.Domain, act func()) {
+	if _, busy := s.judging.LoadOrStore(name, nil); !busy {
+		s.workers.Go(func() {
+			defer s.judging.Delete(name)
+			act()
+		})
+	}
+}
+
+// bypass replaces the replicas that this node, their owner, does not reach: the leader may reach both and see no reason. It takes only
+// replacements that the leader has no reason to undo.
+func (s *Steward) bypass(ctx context.Context, state *registry.State) {
+	plan := s.plan(state)
+	for name, d := range state.Domains {
+		if d.Owner() != s.cfg.Self.Node || !slices.ContainsFunc(d.Ownership.ReplicaNodes(), plan.Lost) {
+			continue
+		}
+		if change := plan.Review(d, nil); change != nil && !slices.ContainsFunc(change.Replicas, func(n ident.Node) bool { return !plan.Takes(n) }) {
+			s.begin(name, func() {
+				ctx, cancel := osclock.WithTimeout(ctx, schedule.Silence)
+				defer cancel()
+				_, _ = s.commit(ctx, change) // else it is judged anew
 			})
 		}
 	}
-	return settled
 }
 
 // replace finds another owner. The survey takes time, so the standings are taken again after it.

@@ -33,6 +33,7 @@ type cluster struct {
 	mesh     *peertest.Mesh
 	stewards [4]*owners.Steward
 	cutOff   [4]atomic.Bool
+	apart    atomic.Bool   // no datagram passes between n1 and n2
 	leader   atomic.Uint64 // also its term
 	// hooks has, under words like `prove a n2`, what that call does; trace has the calls of prove and release.
 	hooks sync.Map
@@ -43,6 +44,18 @@ type nodeLog struct {
 	*memlog.Log
 	c    *cluster
 	self ident.Node
+}
+
+type nodeNetwork struct {
+	peer.Network
+	c    *cluster
+	self ident.Node
+}
+
+func (n nodeNetwork) Send(to ident.Node, topic string, payload []byte) {
+	if !n.c.apart.Load() || n.self == 3 || to == 3 {
+		n.Network.Send(to, topic, payload)
+	}
 }
 
 var errCut = errors.New("cut off")
@@ -91,7 +104,7 @@ func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 
 func (c *cluster) start(n ident.Node) {
 	c.do(&registry.NodeStarted{Node: registry.Node{ID: n, Incarnation: 1, Logical: "n"}})
-	self, log, network, quiet := peer.Caller{Node: n, Incarnation: 1}, nodeLog{c.log, c, n}, c.mesh.Start(n), slog.New(slog.DiscardHandler)
+	self, log, network, quiet := peer.Caller{Node: n, Incarnation: 1}, nodeLog{c.log, c, n}, nodeNetwork{c.mesh.Start(n), c, n}, slog.New(slog.DiscardHandler)
 	held := lease.Start(lease.Config{Self: self, Log: log, Network: network, Logger: quiet, Renewed: func(*registry.State, vtime.Boot) {}})
 	call := func(ctx context.Context, verb string, d ident.Domain) error {
 		words := fmt.Sprintf("%s %s %s", verb, d, n)

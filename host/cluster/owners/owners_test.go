@@ -171,3 +171,16 @@ func TestNodesThatStopTogetherWaitForTheLastDrain(t *testing.T) {
 		all.Wait()
 	})
 }
+
+func TestAReplicaThatOnlyItsOwnerCannotReachIsReplaced(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.run("a")
+		c.apart.Store(true)
+		time.Sleep(2 * time.Second)
+		c.want("a", "n1 [n3] forced=false")
+		settled := c.log.State()
+		if time.Sleep(5 * time.Second); c.log.State() != settled {
+			t.Error("owner and leader undo each other's choice")
+		}
+	})
+}
