@@ -60,6 +60,7 @@ bench: build bench-out/python/ready
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
 	$(GO) run ./bench/checkpoints
+	$(GO) test ./test/takeover -run '^$$' -bench Pause -benchtime 20x
 	$(GO) test ./host/link -run '^$$' -bench Bulk -count 5
 	$(GO) test ./bench/definitions -run '^$$' -bench . -benchtime 1x
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .

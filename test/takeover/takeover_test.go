@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package takeover
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/test/nodes"
+)
+
+func rounds(soak int) int {
+	if os.Getenv("NERVIX_SOAK") != "" {
+		return soak
+	}
+	return 1
+}
+
+func TestAKilledOwnerAndAFrozenOne(t *testing.T) {
+	// req: H-030, H-031
+	t.Parallel()
+	c := startCluster(t, 3)
+	f := c.flow("a")
+	for range rounds(10) {
+		killed := c.owner("a")
+		killed.Kill()
+		f.goesOn()
+		c.restart(killed)
+
+		// The second loss comes to a replica that was filled after the first.
+		before, frozen := f.repeated, c.owner("a")
+		frozen.Signal(syscall.SIGSTOP)
+		nodes.Eventually(t, "another node takes over", func() bool {
+			s := c.Others(frozen)[0].Dial()
+			defer s.Close()
+			return !strings.Contains(s.Do("SHOW CLUSTER STATUS").Data, `"owner":"`+frozen.Name)
+		})
+		f.goesOn()
+		frozen.Signal(syscall.SIGCONT)
+		frozen.Dial().Do("SHOW CLUSTER STATUS")
+		if f.goesOn(); f.repeated-before > 600 {
+			t.Fatalf("%d lines came again; only 300 may be read beyond the stored position", f.repeated-before)
+		}
+	}
+}
+
+func TestTwoOfFiveAreKilledAtOnce(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 5)
+	a, b := c.flow("a"), c.flow("b")
+	for _, n := range []*nodes.Node{c.owner("a"), c.owner("b")} {
+		n.Kill()
+	}
+	a.goesOn()
+	b.goesOn()
+}
+
+func TestPlannedMovesLoseAndRepeatNothing(t *testing.T) {
+	// req: D-011, D-021
+	// req: H-013, H-015 half: whole domains
+	t.Parallel()
+	c := startCluster(t, 3)
+	flows := []*flow{c.flow("a"), c.flow("b"), c.flow("c")}
+	for range rounds(10) {
+		c.smoothly("DRAIN", flows, func() {
+			from := c.owner("a")
+			data := c.do("DRAIN NODE " + from.Name)
+			if !strings.Contains(data, `{"domain":"a","kind":"ingestor","name":"feed","from":"`+from.Name) || c.owner("a") == from {
+				t.Fatal(data)
+			}
+			from.Stop()
+			c.restart(from)
+			if status := c.do("SHOW CLUSTER STATUS"); !strings.Contains(status, `"cordoned_nodes":["`+from.Name+`"]`) {
+				t.Fatal(status)
+			}
+			c.do("UNCORDON NODE " + from.Name)
+		})
+		for i := range c.Nodes {
+			c.smoothly("a restart of "+c.Nodes[i].Name, flows, func() {
+				c.Nodes[i].Stop()
+				for _, f := range flows {
+					f.goesOn()
+				}
+				c.restart(c.Nodes[i])
+			})
+		}
+		c.smoothly("a restart of all", flows, func() {
+			for _, n := range c.Nodes {
+				n.Signal(syscall.SIGTERM)
+			}
+			for _, n := range c.Nodes {
+				if code := n.Exit(); code != 0 {
+					t.Fatalf("%s ended with %d", n.Name, code)
+				}
+			}
+			c.restart(slices.Clone(c.Nodes)...)
+		})
+	}
+}
+
+func TestAFileThatOnlyOneNodeHas(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2)
+	root := t.TempDir()
+	third := c.Join("--file-root", root)
+	third.AwaitVote()
+	holds := func(path, text string) {
+		t.Helper()
+		nodes.Eventually(t, path+" has "+text, func() bool { return strings.HasSuffix(string(nodes.ReadFile(t, path)), text) })
+	}
+	const one, two = "{\"id\":1}\n", "{\"id\":2}\n"
+	nodes.WriteFile(t, root+"/a.in", []byte(one))
+	nodes.WriteFile(t, root+"/b.in", []byte(one))
+	c.do(graph("a"))
+	holds(root+"/a.out", one)
+	// A root that the others may not even look into, a pattern, and a START inside a transaction.
+	c.do(strings.NewReplacer("'.'", "'"+root+"'", "'b.in' FOLLOW", "'b.i*'", "USE b;", "USE b;\nBEGIN;").Replace(graph("b")) + "COMMIT;")
+	holds(root+"/b.out", one)
+
+	const lacks = `n1 lacks file \"a.in\"; n2 lacks file \"a.in\"`
+	if out, err := c.Nodes[0].Dial().Try("DRAIN NODE n3"); err != nil || out.Disposition == client.Completed || !strings.Contains(out.Data, lacks) {
+		t.Fatalf("%+v, %v", out, err)
+	}
+	third.Stop()
+	nodes.Eventually(t, "the status names what is missing", func() bool { return strings.Contains(c.do("SHOW CLUSTER STATUS"), lacks) })
+	nodes.WriteFile(t, c.Root+"/a.in", []byte(one+two))
+	if holds(c.Root+"/a.out", two); string(nodes.ReadFile(t, c.Root+"/a.out")) != two {
+		t.Error("the position did not come along")
+	}
+	c.do("USE b;\nSTOP;\nDROP DOMAIN b;")
+}
+
+// BenchmarkPause ends the owner of a domain without guests, and times the way from the signal to the output of a line written after the end of the
+// process. The baseline is the way of a line when nothing happens.
+func BenchmarkPause(b *testing.B) {
+	for _, how := range []struct {
+		name string
+		end  func(*nodes.Node)
+	}{{"baseline", func(*nodes.Node) {}}, {"SIGTERM", (*nodes.Node).Stop}, {"SIGKILL", (*nodes.Node).Kill}} {
+		b.Run(how.name, func(b *testing.B) {
+			c := startCluster(b, 3)
+			f := c.flow("a")
+			var took []float64
+			for b.Loop() {
+				owner, began := c.owner("a"), time.Now()
+				how.end(owner)
+				f.goesOn()
+				if took = append(took, time.Since(began).Seconds()*1000); !owner.Running() {
+					c.restart(owner)
+				}
+			}
+			slices.Sort(took)
+			for unit, v := range map[string]float64{"ns/op": 0, "min-ms": took[0], "p50-ms": took[len(took)/2], "max-ms": took[len(took)-1], "repeated": float64(f.repeated)} {
+				b.ReportMetric(v, unit)
+			}
+		})
+	}
+}
