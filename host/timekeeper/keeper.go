@@ -115,8 +115,15 @@ func (k *Keeper) Install(all []clock.Lifecycle, revision ident.Revision) {
 func (k *Keeper) InstallDomain(name ident.Domain, l *clock.Lifecycle, revision ident.Revision) {
 	k.order.Lock()
 	defer k.order.Unlock()
-	if c := k.mu.cells[name]; c != nil && (l == nil || c.current.Load().lifecycle.Created != l.Created) {
-		k.remove(name, revision)
+	if c := k.mu.cells[name]; c != nil {
+		c.mu.Lock()
+		held, at := c.current.Load().lifecycle, c.mu.revision
+		c.mu.Unlock()
+		if l == nil || held.Created != l.Created {
+			k.remove(name, revision)
+		} else if at >= revision {
+			return // InstallFences has brought all of it; what follows looks at every domain
+		}
 	}
 	if l != nil {
 		if f, ok := k.ahead(revision)[name]; ok && l.OnlyFenceDiffers(f) {
