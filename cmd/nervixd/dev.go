@@ -100,7 +100,9 @@ func dev(o devOptions) error {
 	fmt.Printf("nervixd ready node=%s %s\n", n.Engine().NodeName(), at)
 	failure := n.Wait(ctx)
 	beginStop()
-	log.Info("stopping: intake ends, admitted work settles", "timeout", o.drain.String())
+	if n.Err() == nil {
+		log.Info("stopping: intake ends, admitted work settles", "timeout", o.drain.String())
+	}
 	if err := cmp.Or(failure, n.Stop(o.drain, entering)); err != nil {
 		return err
 	}

@@ -116,7 +116,6 @@ func TestOwnerThatCannotWriteEnds(t *testing.T) {
 	if exit, log := full.Exit(), full.Log(); exit != 1 || !strings.Contains(log, "file too large") || strings.Contains(log, "goroutine ") {
 		t.Fatalf("exit %d\n%s", exit, log)
 	}
-	t.Log(full.Log())
 	c.feed()
 	c.awaitAll()
 }

@@ -240,7 +240,9 @@ func (n *Node) raftFailed(reason string, err error) {
 			code = fault.ControlFormat // the folder is whole, only of another version
 		}
 	}
-	n.options.Log.Error(reason, "folder", n.dir.Path(), "code", code, "error", err)
+	if !n.opened.Load() || n.store.Err() == nil { // else the store has named the disk already
+		n.options.Log.Error(reason, "folder", n.dir.Path(), "code", code, "error", err)
+	}
 	n.options.LogFailed(damaged)
 }
 

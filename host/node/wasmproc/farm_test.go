@@ -71,6 +71,7 @@ type farm struct {
 	logs    nodetest.Logs
 	engine  *engine.Engine
 	control *control.Control
+	leased  bool
 	starts  ident.Incarnation
 	read    int // attempts of the sink
 	traced  int // calls of guests
@@ -172,7 +173,8 @@ func (f *farm) open() {
 	f.starts++
 	logger := slog.New(slog.NewTextHandler(&f.logs, nil))
 	f.engine = engine.New(engine.Config{
-		Node: 1, Sources: f.source, Sinks: f.sink, Store: f.disk, Log: logger, Lanes: 2, Modules: f.fakes, Checkpoints: mortalStore{cmp.Or[wasmproc.Checkpoints](f.durable, f.store), f},
+		Leased: f.leased,
+		Node:   1, Sources: f.source, Sinks: f.sink, Store: f.disk, Log: logger, Lanes: 2, Modules: f.fakes, Checkpoints: mortalStore{cmp.Or[wasmproc.Checkpoints](f.durable, f.store), f},
 	})
 	var err error
 	f.control, err = control.Open(f.t.Context(), control.Config{
