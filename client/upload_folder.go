@@ -203,3 +203,26 @@ func (f *Folder) sendFile(w *archive.Writer, e archive.Entry, seen fs.FileInfo, 
 func unusable(detail string, cause error) error {
 	return fault.New(fault.ResourceFolder, "client.Upload", ident.Ref{}, detail, cause)
 }
+
+// FolderChecksum is the checksum of the version that a folder would become, as DESCRIBE RESOURCE shows it. Unless want is empty, another
+// checksum is an error. Errors have the code resource.folder.
+func FolderChecksum(ctx context.Context, path, want string) (string, error) {
+	path, err := ExpandHome(path)
+	if err != nil {
+		return "", err
+	}
+	f, err := OpenFolder(ctx, path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	digest := archive.NewDigest()
+	if err := f.Send(ctx, digest); err != nil {
+		return "", err
+	}
+	got := fmt.Sprintf("blake3:%x", digest.Sum(nil))
+	if want != "" && got != want {
+		return "", unusable("the folder "+archive.Quote(path)+" has the checksum "+got+", not the one that CHECKSUM names", nil)
+	}
+	return got, nil
+}

@@ -70,7 +70,9 @@ func (p printer) table(src *source, r result) error {
 
 // bringsData says whether a statement has data without being asked for it; people read its text.
 func bringsData(s ast.Statement) bool {
-	switch s.(type) {
+	switch s := s.(type) {
+	case *ast.ListObjects:
+		return !s.Definitions
 	case *ast.ListDomains, *ast.AlterWASM, *ast.Rebind, *ast.ResetWASM, *ast.Commit:
 		return true
 	default:

@@ -170,6 +170,11 @@ func (b *batch) upload(ctx context.Context, statement int, s *ast.Upload) result
 	case b.domain == "":
 		return refuse(fault.DomainUnselected, "UPLOAD RESOURCE needs a domain, and none is selected")
 	}
+	if s.Checksum != nil {
+		if _, err := client.FolderChecksum(ctx, s.Directory.Value, s.Checksum.Value); err != nil {
+			return refuse(fault.ResourceFolder, reasonOf(err))
+		}
+	}
 	u := client.UploadOptions{Domain: b.domain, Resource: string(s.Resource.Name), Directory: s.Directory.Value}
 	out, err := b.print.upload(ctx, b.node, u)
 	switch {

@@ -263,6 +263,10 @@ func (r *fileRun) upload(ctx context.Context, domain ident.Domain, inside bool, 
 		return refuse(fault.TransactionContent, "UPLOAD RESOURCE cannot be part of a transaction")
 	case domain == "":
 		return refuse(fault.DomainUnselected, "UPLOAD RESOURCE needs a domain")
+	case s.Checksum != nil:
+		if _, err := client.FolderChecksum(ctx, s.Directory.Value, s.Checksum.Value); err != nil {
+			return refuse(fault.ResourceFolder, err.Error())
+		}
 	}
 	reference, _ := ident.ParseReference(client.NewReference()) // well-formed
 	stored, err := r.node.UploadFolder(ctx, uploads.Request{Reference: reference, User: datadir.AdminUser, Domain: domain, Resource: s.Resource.Name}, s.Directory.Value)

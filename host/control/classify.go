@@ -52,7 +52,7 @@ func classify(s ast.Statement) class {
 		return classEnd
 	case *ast.Use, *ast.ListDomains:
 		return classSession
-	case *ast.ShowCreate, *ast.ShowIngestors, *ast.ShowClusterStatus, *ast.Describe:
+	case *ast.ListObjects, *ast.ShowCreate, *ast.ShowIngestors, *ast.ShowClusterStatus, *ast.Describe:
 		return classRead
 	case *ast.AttachDomainClock, *ast.DetachDomainClock:
 		return classClock

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/control/listing"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -32,6 +33,8 @@ func (c *Control) read(ctx context.Context, req Request, p parse.Parsed) answer 
 			return answer{text: got.Text, json: got.JSON}
 		}
 		return answer{text: listDomains(c.State())}
+	case *ast.ListObjects:
+		return c.list(h, s)
 	case *ast.ShowCreate:
 		return c.showCreate(h, s)
 	case *ast.ShowClusterStatus:
@@ -52,6 +55,22 @@ func (c *Control) inspect(ctx context.Context, h head) answer {
 }
 
 func inspected(got Inspection, err error) answer {
+	if err != nil {
+		return answer{diagnostics: fromError(fault.StageResolve, fault.RequestUnsupported, err)}
+	}
+	return answer{text: got.Text, json: got.JSON}
+}
+
+func (c *Control) list(h head, s *ast.ListObjects) answer {
+	if s.Kind == ident.KindUser {
+		got := listing.Users(c.State())
+		return answer{text: got.Text, json: got.JSON}
+	}
+	d, a, ok := c.selected(h)
+	if !ok {
+		return a
+	}
+	got, err := listing.Objects(d, s)
 	if err != nil {
 		return answer{diagnostics: fromError(fault.StageResolve, fault.RequestUnsupported, err)}
 	}

@@ -4,6 +4,7 @@ package fault
 
 // Codes of cmd/nervix, which the client libraries share. A client tells them; no node does.
 const (
+	CLIApply           Code = "cli.apply"
 	CLIAtomic          Code = "cli.atomic"
 	CLICancelled       Code = "cli.cancelled"
 	CLINotApplied      Code = "cli.not_applied"
@@ -16,6 +17,7 @@ const (
 // cliCodes is the part of the catalogue that belongs to cmd/nervix.
 func cliCodes() []Entry {
 	return []Entry{
+		{CLIApply, ClassUser, RetryNever, "The file of apply holds what describes no state.", "write each CREATE once, as it should be; --prune drops what the file lacks, and nervix -f executes steps"},
 		{CLIAtomic, ClassUser, RetryNever, "The statement cannot stand in a text that --atomic wraps in a transaction.", "take it out, or run the text without --atomic"},
 		{CLICancelled, ClassUser, RetrySame, "The command was given up before the node admitted it; it has no effect.", ""},
 		{CLINotApplied, ClassUser, RetryNever, "The transaction of the statement did not take effect.", "mend what the other diagnostics name, then run the whole text again"},

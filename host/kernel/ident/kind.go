@@ -57,6 +57,14 @@ func (k Kind) String() string {
 	return "KIND?"
 }
 
+// Plural is the kind as LIST writes it.
+func (k Kind) Plural() string {
+	if k == KindBranch {
+		return "BRANCHES"
+	}
+	return k.String() + "S"
+}
+
 // Runtime says whether objects of the kind are scheduled onto a node and executed (nspl 2.1).
 func (k Kind) Runtime() bool {
 	switch k {

@@ -8,6 +8,8 @@ type Upload struct {
 	Node
 	Resource  Ident
 	Directory Text
+	// Checksum names the files that the directory must hold; nil takes any.
+	Checksum *Text
 }
 
 func (*Upload) statement() {}

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 )
 
 // forms draws a statement of every kind; the key names the kind.
@@ -75,7 +76,18 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 	},
 	"create resource": func(t *rapid.T) ast.Statement { return &ast.CreateResource{Create: head(t)} },
 	"upload": func(t *rapid.T) ast.Statement {
-		return &ast.Upload{Resource: name(t), Directory: ast.Text{Value: strs().Draw(t, "directory")}}
+		s := &ast.Upload{Resource: name(t), Directory: ast.Text{Value: strs().Draw(t, "directory")}}
+		if rapid.Bool().Draw(t, "pinned") {
+			s.Checksum = &ast.Text{Value: strs().Draw(t, "checksum")}
+		}
+		return s
+	},
+	"list": func(t *rapid.T) ast.Statement {
+		s := &ast.ListObjects{Kind: rapid.SampledFrom(parse.DomainKinds()).Draw(t, "kind"), Definitions: rapid.Bool().Draw(t, "whole")}
+		if s.Definitions && rapid.Bool().Draw(t, "paged") {
+			s.After = new(name(t))
+		}
+		return s
 	},
 	"create wasm processor": createWASM,
 	"alter wasm processor":  alterWASM,

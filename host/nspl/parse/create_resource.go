@@ -15,13 +15,16 @@ func parseCreateResource(p *parser, _ ast.Ident) created {
 	return &ast.CreateResource{}
 }
 
-// parseUpload reads UPLOAD RESOURCE name VERSION 'directory'.
+// parseUpload reads UPLOAD RESOURCE name VERSION 'directory' [CHECKSUM 'text'].
 func parseUpload(p *parser, start int) ast.Statement {
 	s := &ast.Upload{Resource: p.named(ident.KindResource)}
 	p.advising("UPLOAD RESOURCE name VERSION 'directory' uploads a new version", func() { p.expect("VERSION") })
 	const directory = "the directory to upload stands here, in quotes; its version gets the next number"
 	p.note("LATEST", directory)
 	p.advising(directory, func() { s.Directory = p.text() })
+	if p.accept("CHECKSUM") {
+		s.Checksum = new(p.text())
+	}
 	s.Node = p.from(start)
 	return s
 }

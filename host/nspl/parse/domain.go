@@ -13,10 +13,6 @@ func parseUse(p *parser, start int) ast.Statement {
 	return s
 }
 
-func parseListDomains(p *parser, start int) ast.Statement {
-	return &ast.ListDomains{Node: p.from(start)}
-}
-
 func parseStop(p *parser, start int) ast.Statement {
 	p.note("DOMAIN", "START and STOP take no name: USE the domain first")
 	return &ast.Stop{Node: p.from(start)}

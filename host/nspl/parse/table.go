@@ -29,7 +29,7 @@ var statements = []choice[statementForm]{
 	{"DRAIN NODE", statementForm{changeNode(ast.DrainNode)}},
 	{"DROP", statementForm{parseDrop}},
 	{"INVITE NODE", statementForm{parseInvite}},
-	{"LIST DOMAINS", statementForm{parseListDomains}},
+	{"LIST", statementForm{parseList}},
 	{"REBIND RESOURCE", statementForm{parseRebind}},
 	{"RESET WASM PROCESSOR", statementForm{parseReset}},
 	{"REVERT", statementForm{parseRevert}},

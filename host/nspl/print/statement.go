@@ -78,6 +78,11 @@ func (p *printer) command(stmt ast.Statement) {
 		p.describe(s)
 	case *ast.Upload:
 		p.line(0, "UPLOAD RESOURCE "+name(s.Resource)+" VERSION "+text(s.Directory.Value))
+		if s.Checksum != nil {
+			p.line(2, "CHECKSUM "+text(s.Checksum.Value))
+		}
+	case *ast.ListObjects:
+		p.listObjects(s)
 	case *ast.Use:
 		p.line(0, "USE "+name(s.Name))
 	case *ast.ListDomains:
@@ -109,4 +114,15 @@ func changeNode(s *ast.ChangeNode) string {
 		return "INVITE NODE VALID " + s.Valid.Text
 	}
 	return "INVITE NODE"
+}
+
+func (p *printer) listObjects(s *ast.ListObjects) {
+	words := "LIST " + s.Kind.Plural()
+	if s.Definitions {
+		words += " WITH DEFINITIONS"
+	}
+	if s.After != nil {
+		words += " AFTER " + name(*s.After)
+	}
+	p.line(0, words)
 }

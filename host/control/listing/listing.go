@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package listing answers LIST from a committed state, for people and as JSON.
+package listing
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+const (
+	// PageBytes ends a page of definitions; a single greater one is a page of its own.
+	PageBytes = 1 << 20
+	// MaxBytes bounds a list that is not paged, so that it fits a frame.
+	MaxBytes = 3 << 20
+)
+
+// Answer has one line of Text and one element of the array JSON for each object, ascending by name.
+type Answer struct {
+	Text string
+	JSON []byte
+}
+
+type entry struct {
+	Name       ident.Name `json:"name"`
+	Uses       []string   `json:"uses,omitempty"`
+	Definition string     `json:"definition,omitempty"`
+}
+
+// Users lists who may log in.
+func Users(s *registry.State) Answer {
+	var p page
+	for _, name := range slices.Sorted(maps.Keys(s.Users)) {
+		p.add(string(name), encode(entry{Name: name}))
+	}
+	return p.answer()
+}
+
+// Objects lists the definitions of one kind. A list above MaxBytes is `request.unsupported`.
+func Objects(d *registry.Domain, s *ast.ListObjects) (Answer, error) {
+	var p page
+	for key, def := range d.OfKind(s.Kind) {
+		if s.After != nil && key.Name <= s.After.Name {
+			continue
+		}
+		line, element := render(def, s.Definitions)
+		size := p.text.Len() + len(p.data) + len(line) + len(element)
+		if s.Definitions && size > PageBytes && len(p.data) > 0 {
+			break
+		}
+		if !s.Definitions && size > MaxBytes {
+			why := fmt.Sprintf("the list has more than %d bytes; read it in pages with LIST %s WITH DEFINITIONS [AFTER name]", MaxBytes, s.Kind.Plural())
+			return Answer{}, fault.New(fault.RequestUnsupported, "", ident.Ref{}, why, nil)
+		}
+		p.add(line, element)
+	}
+	return p.answer(), nil
+}
+
+func render(def *registry.Definition, whole bool) (line string, element []byte) {
+	e := entry{Name: def.Key.Name}
+	for _, k := range def.Dependencies {
+		e.Uses = append(e.Uses, k.Kind.String()+" "+string(k.Name))
+	}
+	if line = string(e.Name); len(e.Uses) > 0 {
+		line += " (" + strings.Join(e.Uses, ", ") + ")"
+	}
+	if whole {
+		e.Definition = def.Text
+	}
+	return line, encode(e)
+}
+
+func encode(v any) []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // strings always encode
+	return bytes.TrimSpace(b.Bytes())
+}
+
+type page struct {
+	text strings.Builder
+	data []byte
+}
+
+func (p *page) add(line string, element []byte) {
+	p.text.WriteString(line + "\n")
+	if len(p.data) > 0 {
+		p.data = append(p.data, ',')
+	}
+	p.data = append(p.data, element...)
+}
+
+func (p *page) answer() Answer {
+	return Answer{p.text.String(), slices.Concat([]byte("["), p.data, []byte("]"))}
+}
