@@ -1,6 +1,6 @@
 module github.com/nervix-go/nervix
 
-go 1.26.0
+go 1.26.5
 
 require (
 	github.com/KimMachineGun/automemlimit v1.0.2
@@ -9,6 +9,7 @@ require (
 	github.com/cockroachdb/datadriven v1.0.3-0.20250407164829-2945557346d5
 	github.com/cockroachdb/pebble v0.0.0-20221207173255-0f086d933dac
 	github.com/cockroachdb/pebble/v2 v2.1.7
+	github.com/d2lang/dagro v0.2.1
 	github.com/google/flatbuffers v25.12.19+incompatible
 	github.com/google/go-cmp v0.7.0
 	github.com/google/uuid v1.6.0

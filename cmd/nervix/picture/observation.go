@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package picture
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// Observation is what a picture takes from the JSON of DESCRIBE, of any kind.
+type Observation struct {
+	Status, Detail string
+	TransientError string `json:"transient_error"`
+	Blocked        *struct {
+		Line   uint64
+		Reason string
+	}
+	Rejected   uint64
+	LastErrors []struct{ Code string } `json:"last_errors"`
+	Metrics    struct {
+		Incoming []traffic                             `json:"incoming_edges"`
+		Outgoing []traffic                             `json:"outgoing_edges"`
+		Buffers  []struct{ Buffered, Capacity uint64 } `json:"relay_buffers"`
+	}
+}
+
+type traffic struct {
+	Relay ident.Name
+	Total uint64
+	Rate  float64 `json:"wall_rate_per_sec"`
+}
+
+// Observe adds what is seen of a relay or node that was drawn: rates, fill, and what blocks.
+func (p *Picture) Observe(ref ident.Ref, seen Observation) {
+	b := p.byRef[ref]
+	b.label(seen.Metrics.Incoming, false)
+	b.label(seen.Metrics.Outgoing, true)
+	for _, buffer := range seen.Metrics.Buffers {
+		fill := fmt.Sprintf("%d of %d batches", buffer.Buffered, buffer.Capacity)
+		if buffer.Buffered >= buffer.Capacity {
+			b.look, fill = lookBlocked, "full: "+fill
+		}
+		b.facts = append(b.facts, fill)
+	}
+	if seen.Status == "finished" || seen.Status == "quiesced" {
+		b.facts = append(b.facts, seen.Status)
+	}
+	if seen.Rejected > 0 {
+		b.facts = append(b.facts, amount(float64(seen.Rejected))+" rejected")
+	}
+	if len(seen.LastErrors) > 0 {
+		b.facts = append(b.facts, "last error "+seen.LastErrors[0].Code)
+	}
+	if why := seen.obstacle(); why != "" {
+		b.look, b.facts = lookBlocked, append(b.facts, wrap(why)...)
+	}
+}
+
+func (o Observation) obstacle() string {
+	switch {
+	case o.Blocked == nil:
+		return cmp.Or(o.Detail, o.TransientError)
+	case o.Blocked.Line > 0:
+		return fmt.Sprintf("blocked at line %d: %s", o.Blocked.Line, o.Blocked.Reason)
+	}
+	return "blocked: " + o.Blocked.Reason
+}
+
+func (b *box) label(edges []traffic, out bool) {
+	sums := map[ident.Name]traffic{}
+	for _, e := range edges {
+		e.Total, e.Rate = e.Total+sums[e.Relay].Total, e.Rate+sums[e.Relay].Rate
+		sums[e.Relay] = e
+		if a := b.arrows[end{e.Relay, out}]; a != nil {
+			a.label = amount(e.Rate) + "/s, " + amount(float64(e.Total)) + " rows"
+		}
+	}
+}
+
+// amount has three digits at most.
+func amount(n float64) string {
+	units := []string{"", "k", "M", "G", "T", "P", "E"}
+	for n >= 999.5 && len(units) > 1 {
+		n, units = n/1000, units[1:]
+	}
+	if n < 0.01 {
+		return "0"
+	}
+	return fmt.Sprintf("%.3g%s", n, units[0])
+}
+
+// maxReasonLines bounds a message in a box; DESCRIBE has the whole.
+const maxReasonLines = 6
+
+func wrap(text string) (lines []string) {
+	for word := range strings.FieldsSeq(text) {
+		switch last := len(lines) - 1; {
+		case last >= 0 && len(lines[last])+len(word) < factWidth:
+			lines[last] += " " + word
+		case len(lines) == maxReasonLines:
+			lines[last] += "…"
+			return lines
+		default:
+			lines = append(lines, tail(word))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package picture draws the graphs of domains as SVG, Mermaid or DOT. It is pure. Each format writes names and messages as text, whatever they hold.
+package picture
+
+import (
+	"strings"
+	"unicode"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Picture is one or more domains. The zero value is empty.
+type Picture struct {
+	domains []ident.Domain
+	boxes   []*box
+	arrows  []*arrow
+	byRef   map[ident.Ref]*box
+}
+
+// box is a relay or a node.
+type box struct {
+	id     int
+	ref    ident.Ref
+	facts  []string
+	look   look
+	arrows map[end]*arrow // of a node
+}
+
+// end names an arrow from the side of its node. Routes into one relay share an arrow.
+type end struct {
+	relay ident.Name
+	out   bool
+}
+
+type arrow struct {
+	from, to *box
+	errors   bool // it carries error records only
+	label    string
+}
+
+// look is what the colour of a box says.
+type look string
+
+const (
+	lookRelay   look = "relay"
+	lookBorder  look = "border" // rows enter or leave the graph
+	lookWork    look = "work"
+	lookBlocked look = "blocked"
+)
+
+// palette has the line of each look, and its fill on light and on dark ground.
+var palette = []struct {
+	look              look
+	line, light, dark string
+}{
+	{lookRelay, "#8a94a0", "#f3f5f7", "#22272e"}, {lookBorder, "#2f9e6e", "#e2f6ec", "#123226"},
+	{lookWork, "#4c86e0", "#e5efff", "#152a4a"}, {lookBlocked, "#e0504a", "#ffe9e7", "#47191a"},
+}
+
+// Add draws the relays and nodes among the definitions of a domain.
+func (p *Picture) Add(domain ident.Domain, definitions []ast.Definition) {
+	if p.byRef == nil {
+		p.byRef = map[ident.Ref]*box{}
+	}
+	before := len(p.boxes)
+	for _, def := range definitions {
+		if !def.DefKind().Runtime() {
+			continue
+		}
+		b := p.box(ident.Ref{Domain: domain, Kind: def.DefKind(), Name: def.DefName()})
+		var errors map[ident.Name]int
+		b.look, b.facts, errors = portray(def)
+		in, out := model.RelaysOf(def)
+		for _, relay := range in {
+			p.connect(b, end{relay, false})
+		}
+		for _, relay := range out {
+			errors[relay]--
+			p.connect(b, end{relay, true}).errors = errors[relay] >= 0
+		}
+	}
+	if len(p.boxes) > before {
+		p.domains = append(p.domains, domain)
+	}
+}
+
+// portray tells what the picture shows of a definition, and counts its policies by the relay that they send errors to.
+func portray(def ast.Definition) (l look, facts []string, errors map[ident.Name]int) {
+	l, errors = lookWork, map[ident.Name]int{}
+	switch d := def.(type) {
+	case *ast.CreateRelay:
+		if l = lookRelay; d.Branch.Branch != nil {
+			facts = []string{"branch " + string(d.Branch.Branch.Name)}
+		}
+	case *ast.CreateIngestor:
+		l = lookBorder
+		if file, ok := d.Source.(*ast.FileSource); ok {
+			facts = []string{tail(file.Path.Value)}
+		}
+		for _, r := range d.Routes {
+			errors[r.OnError.To.Name]++
+		}
+	case *ast.CreateJunction:
+		for _, r := range d.Routes {
+			errors[r.OnError.To.Name]++
+		}
+	case *ast.CreateWASM:
+		facts = []string{tail(d.File.Value)}
+		for _, r := range d.Routes {
+			errors[r.OnError.To.Name]++
+		}
+	case *ast.CreateEmitter:
+		l = lookBorder
+		if file, ok := d.Sink.(*ast.FileSink); ok {
+			facts = []string{tail(file.Path.Value)}
+		}
+		errors[d.OnError.To.Name]++
+	}
+	return l, facts, errors
+}
+
+func (p *Picture) box(ref ident.Ref) *box {
+	if p.byRef[ref] == nil {
+		p.byRef[ref] = &box{id: len(p.boxes), ref: ref, look: lookBlocked, facts: []string{"not defined"}, arrows: map[end]*arrow{}}
+		p.boxes = append(p.boxes, p.byRef[ref])
+	}
+	return p.byRef[ref]
+}
+
+func (p *Picture) connect(node *box, e end) *arrow {
+	if node.arrows[e] == nil {
+		a := &arrow{from: p.box(ident.Ref{Domain: node.ref.Domain, Kind: ident.KindRelay, Name: e.relay}), to: node}
+		if e.out {
+			a.from, a.to = a.to, a.from
+		}
+		node.arrows[e], p.arrows = a, append(p.arrows, a)
+	}
+	return node.arrows[e]
+}
+
+// Len counts the relays and nodes.
+func (p *Picture) Len() int { return len(p.boxes) }
+
+// lines are the kind, the name and the facts of a box, each made safe by escape.
+func (b *box) lines(escape func(string) string) []string {
+	all := append([]string{strings.ToLower(b.ref.Kind.String()), string(b.ref.Name)}, b.facts...)
+	for i, line := range all {
+		all[i] = escape(visible(line))
+	}
+	return all
+}
+
+func visible(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsGraphic(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, text)
+}
+
+// factWidth is the most characters of a line below the name.
+const factWidth = 28
+
+// tail shortens a path from the left, by whole folders where it can.
+func tail(path string) string {
+	r := []rune(path)
+	if len(r) <= factWidth {
+		return path
+	}
+	rest := string(r[len(r)-factWidth+1:])
+	return "…" + rest[max(strings.IndexByte(rest, '/'), 0):]
+}

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package picture
+
+import (
+	"fmt"
+	"html"
+	"math"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/d2lang/dagro"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// MaxLaidOut bounds the boxes and arrows of a domain together in an SVG, because the time of a layout grows faster than they do.
+const MaxLaidOut = 1000
+
+// Measures in pixels. The font has a fixed pitch, so that texts can be measured without it.
+const (
+	margin, heading = 16.0, 26.0
+	lineHeight      = 15.0
+	namePitch       = 8.0
+	smallPitch      = 6.75
+	// A domain that is wider than this from left to right is drawn from top to bottom, if that is narrower.
+	pageWidth = 1200.0
+)
+
+// SVG is a picture that needs nothing else and follows the light or dark scheme of its viewer. A domain above MaxLaidOut is an error.
+func (p *Picture) SVG() (string, error) {
+	var body strings.Builder
+	width, top := 0.0, margin
+	for _, domain := range p.domains {
+		l, err := p.layOut(domain, "LR")
+		if err != nil {
+			return "", err
+		}
+		if l.size("width") > pageWidth {
+			if upright, err := p.layOut(domain, "TB"); err == nil && upright.size("width") < l.size("width") {
+				l = upright
+			}
+		}
+		title := visible(string(domain))
+		fmt.Fprintf(&body, "<text class=\"domain\" x=\"%.0f\" y=\"%.0f\">%s</text>\n", margin, top+12, html.EscapeString(title))
+		fmt.Fprintf(&body, "<g transform=\"translate(%.0f %.0f)\">\n", margin, top+heading)
+		l.draw(&body)
+		body.WriteString("</g>\n")
+		width, top = max(width, l.size("width"), extent(title, namePitch)), top+heading+l.size("height")+margin
+	}
+	var light, dark string
+	for _, c := range palette {
+		light += fmt.Sprintf(".%s{stroke:%s;fill:%s}", c.look, c.line, c.light)
+		dark += fmt.Sprintf(".%s{fill:%s}", c.look, c.dark)
+	}
+	return fmt.Sprintf(document, width+2*margin, top, light, dark, body.String()), nil
+}
+
+const document = `<svg xmlns="http://www.w3.org/2000/svg" width="%.0[1]f" height="%.0[2]f" viewBox="0 0 %.0[1]f %.0[2]f">
+<style>
+text{font-family:Menlo,Consolas,'DejaVu Sans Mono',monospace;font-size:11px;text-anchor:middle;fill:#4d5661}
+.name,.domain{font-size:13px;font-weight:bold;fill:#1b2027}.domain{text-anchor:start}.ground{fill:#fff}
+.flow,.errors{fill:none;stroke:#7d8793;stroke-width:1.4;marker-end:url(#tip)}.errors{stroke-dasharray:5 4}
+%[3]s
+@media (prefers-color-scheme:dark){text{fill:#aab4c0}.name,.domain{fill:#eef2f6}.ground{fill:#0d1117}%[4]s}
+</style>
+<marker id="tip" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="6" markerHeight="6" orient="auto"><path d="M0 0L8 4L0 8z" fill="#7d8793"/></marker>
+<rect class="ground" width="100%%" height="100%%"/>
+%[5]s</svg>
+`
+
+// layout has the places of one domain. The library writes them into the attributes that it was given.
+type layout struct {
+	graph         dagro.Attrs
+	boxes         []*box
+	arrows        []*arrow
+	places, paths []dagro.Attrs
+}
+
+func (l *layout) size(side string) float64 { return number(l.graph, side) }
+
+func number(a dagro.Attrs, name string) float64 {
+	n, _ := a[name].(float64)
+	return n
+}
+
+func extent(text string, pitch float64) float64 { return float64(utf8.RuneCountInString(text)) * pitch }
+
+func (p *Picture) layOut(domain ident.Domain, direction string) (*layout, error) {
+	l := &layout{graph: dagro.Attrs{"rankdir": direction, "nodesep": 18, "edgesep": 12, "ranksep": 40}, boxes: p.boxesOf(domain)}
+	g := dagro.NewGraph(dagro.GraphOptions{Compound: true, Multigraph: true}).SetGraph(l.graph)
+	for _, b := range l.boxes {
+		lines := b.lines(strings.TrimSpace)
+		width := extent(lines[1], namePitch)
+		for _, line := range lines {
+			width = max(width, extent(line, smallPitch))
+		}
+		place := dagro.Attrs{"width": width + 24, "height": float64(len(lines))*lineHeight + 10}
+		g.SetNode(strconv.Itoa(b.id), place)
+		l.places = append(l.places, place)
+	}
+	for i, a := range p.arrows {
+		if a.from.ref.Domain != domain {
+			continue
+		}
+		path := dagro.Attrs{"labelpos": "c"}
+		if a.text() != "" {
+			path["width"], path["height"] = extent(a.text(), smallPitch)+4, lineHeight
+		}
+		g.SetEdge(strconv.Itoa(a.from.id), strconv.Itoa(a.to.id), path, strconv.Itoa(i))
+		l.arrows, l.paths = append(l.arrows, a), append(l.paths, path)
+	}
+	if n := len(l.boxes) + len(l.arrows); n > MaxLaidOut {
+		return nil, fmt.Errorf("domain %s has %d boxes and arrows, and an SVG is laid out for %d at most; use --format dot with Graphviz", domain, n, MaxLaidOut)
+	}
+	if err := dagro.Layout(g); err != nil {
+		return nil, err
+	}
+	for i, a := range l.arrows {
+		points := l.paths[i]["points"].([]dagro.Point)
+		last := len(points) - 1
+		points[0] = port(g.Node(strconv.Itoa(a.from.id)).(dagro.Attrs), points[1], direction)
+		points[last] = port(g.Node(strconv.Itoa(a.to.id)).(dagro.Attrs), points[last-1], direction)
+	}
+	return l, nil
+}
+
+// port is the middle of the side of a box that faces a point. The library aims at corners, which relays do not have.
+func port(place dagro.Attrs, towards dagro.Point, direction string) dagro.Point {
+	p := dagro.Point{X: number(place, "x"), Y: number(place, "y")}
+	if direction == "LR" {
+		p.X += math.Copysign(number(place, "width")/2, towards.X-p.X)
+	} else {
+		p.Y += math.Copysign(number(place, "height")/2, towards.Y-p.Y)
+	}
+	return p
+}
+
+func (l *layout) draw(w *strings.Builder) {
+	for i, a := range l.arrows {
+		class := "flow"
+		if a.errors {
+			class = "errors"
+		}
+		fmt.Fprintf(w, "<path class=%q d=%q/>\n", class, curve(l.paths[i]["points"].([]dagro.Point)))
+	}
+	for i, a := range l.arrows {
+		if a.text() != "" {
+			plate(w, l.paths[i], "ground", 0, []string{a.text()})
+		}
+	}
+	for i, b := range l.boxes {
+		radius := 4
+		if b.ref.Kind == ident.KindRelay {
+			radius = 20
+		}
+		plate(w, l.places[i], string(b.look), radius, b.lines(html.EscapeString))
+	}
+}
+
+// plate draws a rectangle with lines in its middle; the second is a name.
+func plate(w *strings.Builder, at dagro.Attrs, class string, radius int, lines []string) {
+	x, y, width, height := number(at, "x"), number(at, "y"), number(at, "width"), number(at, "height")
+	fmt.Fprintf(w, `<rect class=%q x="%.0f" y="%.0f" width="%.0f" height="%.0f" rx="%d"/>`, class, x-width/2, y-height/2, width, height, radius)
+	for i, line := range lines {
+		style := ""
+		if i == 1 {
+			style = ` class="name"`
+		}
+		fmt.Fprintf(w, `<text%s x="%.0f" y="%.0f">%s</text>`, style, x, y+(float64(i)-float64(len(lines)-1)/2)*lineHeight+4, line)
+	}
+	w.WriteByte('\n')
+}
+
+// curve rounds the corners of a line through points.
+func curve(points []dagro.Point) string {
+	at := func(p dagro.Point) string { return fmt.Sprintf("%.0f %.0f", p.X, p.Y) }
+	between := func(a, b dagro.Point) string { return at(dagro.Point{X: (a.X + b.X) / 2, Y: (a.Y + b.Y) / 2}) }
+	d := "M" + at(points[0]) + "L" + between(points[0], points[1])
+	for i := 1; i < len(points)-1; i++ {
+		d += "Q" + at(points[i]) + " " + between(points[i], points[i+1])
+	}
+	return d + "L" + at(points[len(points)-1])
+}
