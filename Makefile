@@ -50,6 +50,7 @@ generate:
 	./host/wire/generate.sh
 	./host/wire/generate.sh wasm/protocol/fbs wasm/protocol/gen
 	./plugins/proto/v1/generate.sh
+	$(GO) run ./cmd/nervix graph examples/weather/weather.nspl > docs/weather.svg
 
 # The long runs: 200 kills under load, 100 kills while defining, longer fuzzing.
 soak:

@@ -3,6 +3,9 @@
 // Command nervix is the command line client of a Nervix node.
 //
 //	nervix -c TEXT | -f FILE   executes NSPL statements, one request each
+//	nervix apply FILE          makes domains equal to a file
+//	nervix export              prints domains as such a file
+//	nervix graph [FILE]        draws a graph
 //	nervix status              shows the node and its connectors
 //	nervix check FILE          reads a file without a node
 //	nervix domain-clock        follows the clock of a domain
@@ -33,6 +36,7 @@ const (
 	exitUncertain      = 3
 	exitConnect        = 4
 	exitAuthentication = 5
+	exitChanges        = 6 // apply --plan found some
 )
 
 func main() {

@@ -36,14 +36,18 @@ func (r *result) completed() bool { return r.disposition == client.Completed }
 func (s *source) settle(ctx context.Context, statement int, out client.Outcome, err error) result {
 	p := s.statements[statement-1]
 	r := result{statement: statement, parsed: p}
+	r.settle(ctx, out, err)
+	r.diagnostics = s.locate(p, r.diagnostics)
+	return r
+}
+
+func (r *result) settle(ctx context.Context, out client.Outcome, err error) {
 	if err != nil {
 		r.failed(err, ctx.Err() != nil)
 	} else {
 		r.answered(out)
 	}
 	r.final = r.final || ctx.Err() != nil
-	r.diagnostics = s.locate(p, r.diagnostics)
-	return r
 }
 
 func (r *result) answered(out client.Outcome) {
@@ -117,7 +121,7 @@ func complaint(stage fault.Stage, code fault.Code, message string) fault.Diagnos
 // reads says whether a statement has no effect on the node.
 func reads(s ast.Statement) bool {
 	switch s.(type) {
-	case *ast.Use, *ast.ListDomains, *ast.ShowCreate, *ast.ShowIngestors, *ast.ShowClusterStatus, *ast.Describe:
+	case *ast.Use, *ast.ListObjects, *ast.ListDomains, *ast.ShowCreate, *ast.ShowIngestors, *ast.ShowClusterStatus, *ast.Describe:
 		return true
 	default:
 		return false

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
 // The output formats.
@@ -23,6 +25,9 @@ type options struct {
 	atomic                  bool
 	commands, files         []string
 }
+
+// selected is the domain of --domain as it is stored; empty without the flag.
+func (o *options) selected() ident.Domain { return ident.Domain(strings.ToLower(o.domain)) }
 
 const rootHelp = `nervix executes NSPL statements on a node.
 
@@ -47,16 +52,16 @@ const rootExample = `  nervix --context data/context.json -f pipeline.nspl
 func rootCommand(t terminal) *cobra.Command {
 	var o options
 	root := &cobra.Command{
-		Use:               "nervix [flags] (-c TEXT ... | -f FILE | -f -)",
-		Short:             "Nervix command line client",
-		Long:              rootHelp,
-		Example:           rootExample,
-		SilenceErrors:     true,
-		SilenceUsage:      true,
-		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
-		Args:              none("statements come with -c TEXT or -f FILE, and the commands are status, check, domain-clock, upload and version"),
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return checkFormat(o.format, cmd.Name()) },
-		RunE:              func(cmd *cobra.Command, _ []string) error { return statements(cmd.Context(), t, o) },
+		Use:                        "nervix [flags] (-c TEXT ... | -f FILE | -f -)",
+		Short:                      "Nervix command line client",
+		Long:                       rootHelp,
+		Example:                    rootExample,
+		SilenceErrors:              true,
+		SilenceUsage:               true,
+		SuggestionsMinimumDistance: 2,
+		Args:                       unknownCommand,
+		PersistentPreRunE:          func(cmd *cobra.Command, _ []string) error { return checkFormat(o.format, cmd.Name()) },
+		RunE:                       func(cmd *cobra.Command, _ []string) error { return statements(cmd.Context(), t, o) },
 	}
 	shared := root.PersistentFlags()
 	shared.StringVar(&o.context, "context", "", "context file")
@@ -69,6 +74,7 @@ func rootCommand(t terminal) *cobra.Command {
 	own.StringArrayVarP(&o.commands, "command", "c", nil, "statements; may be repeated")
 	own.StringArrayVarP(&o.files, "file", "f", nil, "file of statements, - for standard input")
 	root.AddCommand(statusCommand(t, &o), checkCommand(t, &o), domainClockCommand(t, &o), uploadCommand(t, &o), versionCommand(t, &o))
+	root.AddCommand(applyCommand(t, &o), exportCommand(t, &o), graphCommand(t, &o))
 	root.Version = version // makes the flag --version
 	root.SetVersionTemplate(thisVersion().line())
 	root.SetOut(t.out)
@@ -78,6 +84,21 @@ func rootCommand(t terminal) *cobra.Command {
 		return usage(text)
 	})
 	return root
+}
+
+// unknownCommand refuses what is no command, and names those that it resembles.
+func unknownCommand(root *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	if near := root.SuggestionsFor(args[0]); len(near) > 0 {
+		return usage("unknown command: did you mean " + strings.Join(near, " or ") + "?")
+	}
+	var names []string
+	for _, c := range root.Commands() {
+		names = append(names, c.Name())
+	}
+	return usage("unexpected argument: statements come with -c TEXT or -f FILE, and the commands are " + strings.Join(names, ", "))
 }
 
 // none refuses positional arguments without quoting them.

@@ -3,6 +3,8 @@
 package main
 
 import (
+	"sort"
+
 	"github.com/nervix-go/nervix/client/report"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/lex"
@@ -70,3 +72,30 @@ func (s *source) locate(p parse.Parsed, list fault.Diagnostics) fault.Diagnostic
 
 // render draws a diagnostic whose place counts bytes of the whole input.
 func (s *source) render(d fault.Diagnostic) string { return s.shown.Render(d) }
+
+// numberAt is the statement that a place lies in.
+func (s *source) numberAt(at fault.Span) int {
+	return max(sort.Search(len(s.statements), func(i int) bool { return s.statements[i].Span.Offset > at.Offset }), 1)
+}
+
+// numbered gives diagnostics of a text without syntax errors their statements.
+func (s *source) numbered(list fault.Diagnostics) (defects []defect) {
+	for _, d := range list {
+		defects = append(defects, defect{s.numberAt(d.Span), d})
+	}
+	return defects
+}
+
+// readSource reads and parses a file, and tells its syntax errors.
+func (p printer) readSource(path string) (*source, error) {
+	text, err := readFile(p.in, path)
+	if err != nil {
+		return nil, err
+	}
+	src, defects := parseSource(text)
+	if len(defects) > 0 {
+		p.defects(src, defects)
+		return nil, told(exitUsage)
+	}
+	return src, nil
+}

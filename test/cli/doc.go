@@ -13,4 +13,6 @@
 //	stopnode NAME                  stop it and expect exit 0
 //	password FILE NEW              write another password into a context file
 //	mix FILE FILE NEW              a context with the certificate authority of the second file
+//	edit FILE OLD NEW              replace a text everywhere in a file
+//	until TEXT PROGRAM ARGS...     run a program again and again until its standard output holds the text
 package cli

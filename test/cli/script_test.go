@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -29,6 +30,10 @@ func TestScripts(t *testing.T) {
 			t.Error(err)
 		}
 	})
+	guests, err := filepath.Abs("../../wasm/guest/testdata")
+	if err != nil {
+		t.Fatal(err)
+	}
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
 		Setup: func(e *testscript.Env) error {
@@ -38,11 +43,13 @@ func TestScripts(t *testing.T) {
 			e.Setenv("SHARED", shared.context())
 			e.Setenv("REFERENCE", client.NewReference())
 			e.Setenv("ROOT", shared.root)
+			e.Setenv("GUESTS", guests)
 			e.Values[nodes{}] = map[string]*daemon{}
 			return nil
 		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"exits": exits, "lines": lines, "value": value, "hides": hides, "node": node, "stopnode": stopNode, "password": password, "mix": mix,
+			"edit": edit, "until": until,
 		},
 		RequireUniqueNames: true,
 	})
@@ -235,4 +242,22 @@ func writeContext(ts *testscript.TestScript, path string, c map[string]any) {
 	content, err := json.Marshal(c)
 	ts.Check(err)
 	ts.Check(os.WriteFile(ts.MkAbs(path), content, 0o600))
+}
+
+func edit(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 3 || !strings.Contains(ts.ReadFile(args[0]), args[1]) {
+		ts.Fatalf("usage: edit FILE OLD NEW, with OLD in the file")
+	}
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(strings.ReplaceAll(ts.ReadFile(args[0]), args[1], args[2])), 0o644))
+}
+
+func until(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) < 2 {
+		ts.Fatalf("usage: until TEXT PROGRAM ARGS...")
+	}
+	for end := time.Now().Add(time.Minute); ts.Exec(args[1], args[2:]...) != nil || !strings.Contains(ts.ReadFile("stdout"), args[0]); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(end) {
+			ts.Fatalf("the text did not come")
+		}
+	}
 }

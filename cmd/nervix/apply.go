@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/cmd/nervix/desired"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+const applyHelp = `apply makes the domains that a file names equal to it, and does nothing the second time. FILE is - for standard input.
+
+It creates what is missing and replaces what differs, in one transaction a domain; what is replaced keeps its position. What the file
+lacks stays, unless --prune is given. START and STOP are the wanted state; without them a domain stays as it is. A running domain is
+stopped for a change that needs it, and started again.
+
+Exits: 0 done or nothing to do, 1 refused or failed, 2 usage, syntax, or a step like BEGIN, ALTER or DROP in the file, 3 uncertain
+(run it again), 4 cannot connect, 5 authentication, 6 --plan found changes.`
+
+// application is one run of apply.
+type application struct {
+	batch
+	planOnly, prune bool
+	changes         int
+}
+
+func applyCommand(t terminal, o *options) *cobra.Command {
+	var a application
+	c := &cobra.Command{
+		Use:   "apply FILE",
+		Short: "Make domains equal to a file",
+		Long:  applyHelp,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if len(args) != 1 {
+				return usage("apply takes one file")
+			}
+			a.print = printer{terminal: t, format: o.format}
+			if a.source, err = a.print.readSource(args[0]); err != nil {
+				return err
+			}
+			program, defects := desired.Read(a.source.statements, o.selected())
+			if len(defects) > 0 {
+				a.print.defects(a.source, a.source.numbered(defects))
+				return exit(exitUsage, "nothing was sent")
+			}
+			session, err := connect(cmd.Context(), t, *o)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = session.Close() }()
+			a.node = session
+			return a.apply(cmd.Context(), program)
+		},
+	}
+	c.Flags().BoolVar(&a.planOnly, "plan", false, "print what would be done and change nothing")
+	c.Flags().BoolVar(&a.prune, "prune", false, "drop what the file lacks, in the domains that it names")
+	return c
+}
+
+// apply plans everything before it changes anything.
+func (a *application) apply(ctx context.Context, program *desired.Program) error {
+	users, err := a.planUsers(ctx, program)
+	plans := make([]desired.Plan, len(program.Domains))
+	for i := 0; i < len(plans) && err == nil; i++ {
+		sumFolders(ctx, program.Domains[i].Uploads)
+		plans[i], err = a.plan(ctx, program.Domains[i])
+	}
+	for i := 0; i < len(plans) && err == nil; i++ {
+		err = a.carryOut(ctx, program.Domains[i], plans[i])
+	}
+	if a.domain = ""; err == nil {
+		err = a.each(ctx, users)
+	}
+	switch {
+	case err != nil:
+		return err
+	case a.changes == 0:
+		a.print.end("nothing to do")
+	case a.planOnly:
+		a.print.end(describe(a.changes, "change") + " planned; nothing was changed")
+		return told(exitChanges)
+	default:
+		a.print.end(describe(a.changes, "change") + " applied")
+	}
+	return nil
+}
+
+func (a *application) planUsers(ctx context.Context, program *desired.Program) ([]desired.Step, error) {
+	if len(program.Users) == 0 {
+		return nil, nil
+	}
+	var users []listed
+	_, err := catalog{a.node}.ask(ctx, "", &ast.ListObjects{Kind: ident.KindUser}, &users)
+	var known []ident.Name
+	for _, u := range users {
+		known = append(known, u.Name)
+	}
+	return program.NewUsers(known), err
+}
+
+func sumFolders(ctx context.Context, uploads []*desired.Upload) {
+	for _, u := range uploads {
+		var want string
+		if u.Checksum != nil {
+			want = u.Checksum.Value
+		}
+		var err error
+		if u.Found, err = client.FolderChecksum(ctx, u.Directory.Value, want); err != nil {
+			u.Unusable = reasonOf(err)
+		}
+	}
+}
+
+func (a *application) plan(ctx context.Context, d *desired.Domain) (desired.Plan, error) {
+	var have desired.Actual
+	found, err := catalog{a.node}.domains(ctx, d.Name)
+	if err == nil && len(found) > 0 {
+		have, err = catalog{a.node}.domain(ctx, found[0])
+	}
+	if err != nil {
+		return desired.Plan{}, err
+	}
+	plan, defects := d.Plan(have, a.prune)
+	if len(defects) > 0 {
+		a.print.defects(a.source, a.source.numbered(defects))
+		return plan, a.givenUp(exitFailed)
+	}
+	return plan, nil
+}
+
+func (a *application) givenUp(code int) error {
+	switch {
+	case code == exitUncertain:
+		return exit(code, "run apply again: it does what is left")
+	case a.changes == 0:
+		return exit(code, "nothing was changed")
+	}
+	return exit(code, "what is listed stays applied; mend the cause and run apply again")
+}
+
+func (a *application) carryOut(ctx context.Context, d *desired.Domain, plan desired.Plan) error {
+	a.domain = string(d.Name)
+	err := a.each(ctx, plan.Before)
+	if err == nil && !a.planOnly && slices.ContainsFunc(plan.Before, func(s desired.Step) bool { return s.Action == desired.Send }) {
+		if plan, err = a.plan(ctx, d); err == nil && len(plan.Before) > 0 {
+			err = exit(exitFailed, "a folder or a resource of domain %s changed meanwhile; run apply again", d.Name)
+		}
+	}
+	if err == nil && !a.planOnly && len(plan.Transaction) > 0 {
+		err = a.commit(ctx, plan)
+	}
+	if err != nil {
+		return err
+	}
+	return a.tell(append(plan.Changes, plan.Kept...)...)
+}
+
+// each does steps that are requests of their own.
+func (a *application) each(ctx context.Context, steps []desired.Step) error {
+	for _, s := range steps {
+		if !a.planOnly {
+			if r := a.execute(ctx, a.source.numberAt(s.Origin.Where())); !r.completed() {
+				return a.failed(r)
+			}
+		}
+		if err := a.tell(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *application) failed(r result) error {
+	if err := a.print.result(a.source, r); err != nil {
+		return err
+	}
+	return a.givenUp(r.exit)
+}
+
+// stepReport is a line of `nervix apply --format jsonl`.
+type stepReport struct {
+	Action desired.Action `json:"action"`
+	Domain string         `json:"domain"`
+	Kind   string         `json:"kind"`
+	Name   ident.Name     `json:"name"`
+	Note   string         `json:"note"`
+}
+
+// tell prints and counts steps.
+func (a *application) tell(steps ...desired.Step) error {
+	out := bufio.NewWriter(a.print.out)
+	for _, s := range steps {
+		if s.Action != desired.Keep {
+			a.changes++
+		}
+		if a.print.format == formatJSONL {
+			_ = writeLine(out, stepReport{s.Action, a.domain, s.Kind.String(), s.Name, s.Note}) // Flush tells
+			continue
+		}
+		line := fmt.Sprintf("%s %s %s", s.Action, s.Kind, s.Name)
+		if a.domain != "" {
+			line = a.domain + ": " + line
+		}
+		if s.Note != "" {
+			line += " (" + s.Note + ")"
+		}
+		fmt.Fprintln(out, line)
+	}
+	return out.Flush()
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"sort"
+	"strings"
+
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/cmd/nervix/desired"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/print"
+)
+
+// One request queues many operations. Its answer has a line for each, and must fit a frame too.
+const (
+	requestBytes      = 1 << 20
+	requestOperations = 4000
+)
+
+// commit sends the transaction of a plan. After a refusal the end of the session reverts it.
+func (a *application) commit(ctx context.Context, plan desired.Plan) error {
+	operations := plan.Transaction
+	if out, err := a.send(ctx, "BEGIN"); err != nil || out.Disposition != client.Completed {
+		return a.failed(a.blame(ctx, operations[0], placeless(out), withoutDoubt(err)))
+	}
+	for rest := operations; len(rest) > 0; {
+		text, starts := a.request(rest)
+		if out, err := a.send(ctx, text); err != nil || out.Disposition != client.Completed {
+			at := min(max(len(out.Statements), 1), len(starts)) - 1
+			if len(out.Diagnostics) > 0 && out.Diagnostics[0].Located {
+				at = max(sort.SearchInts(starts, out.Diagnostics[0].Span.Offset+1)-1, 0)
+			}
+			out.Diagnostics = out.Diagnostics.Shift(-starts[at])
+			return a.failed(a.blame(ctx, rest[at], out, withoutDoubt(err)))
+		}
+		rest = rest[len(starts):]
+	}
+	out, err := a.send(ctx, "COMMIT")
+	if err == nil && out.Disposition == client.Completed {
+		return nil
+	}
+	return a.failedCommit(ctx, plan, out, err)
+}
+
+// request writes the first operations as one text, and tells where each begins.
+func (a *application) request(operations []desired.Operation) (text string, starts []int) {
+	var b strings.Builder
+	for _, o := range operations[:min(len(operations), requestOperations)] {
+		var one string
+		if at := o.Statement.Where(); o.Statement == o.Origin {
+			one = a.source.text[at.Offset:at.End()]
+		} else {
+			one = print.Statement(o.Statement)
+		}
+		if b.Len() > 0 && b.Len()+len(one) > requestBytes {
+			break
+		}
+		starts = append(starts, b.Len())
+		b.WriteString(one + ";\n")
+	}
+	return b.String(), starts
+}
+
+// blame tells an outcome at the statement of the file that an operation comes from.
+func (a *application) blame(ctx context.Context, o desired.Operation, out client.Outcome, err error) result {
+	if o.Statement != o.Origin {
+		out = placeless(out)
+	}
+	out.Text = "" // a line for each operation that was queued
+	r := a.source.settle(ctx, a.source.numberAt(cmp.Or(o.Origin, o.Statement).Where()), out, err)
+	for i := 0; o.Origin == nil && i < len(r.diagnostics); i++ {
+		r.diagnostics[i].Located, r.diagnostics[i].Span = false, fault.Span{}
+	}
+	return r
+}
+
+// failedCommit tells what stays applied: STOP, the changes together and START commit one after the other.
+func (a *application) failedCommit(ctx context.Context, plan desired.Plan, out client.Outcome, err error) error {
+	failed := desired.Operation{Statement: plan.Transaction[0].Statement}
+	if c := out.Commit; c != nil && c.Failed > 0 && c.Failed <= min(len(plan.Transaction), len(c.Operations)) {
+		failed = plan.Transaction[c.Failed-1]
+		if why := c.Operations[c.Failed-1].Diagnostics; len(why) > 0 {
+			out.Diagnostics = why
+		}
+		applied := plan.Changes[:min(c.Applied, 1)]
+		if last := len(plan.Changes) - 1; c.Failed == len(plan.Transaction) && plan.Changes[last].Action == desired.Start {
+			applied = plan.Changes[:last]
+		}
+		if err := a.tell(applied...); err != nil {
+			return err
+		}
+	}
+	return a.failed(a.blame(ctx, failed, placeless(out), err))
+}

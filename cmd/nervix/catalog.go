@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/cmd/nervix/desired"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
+)
+
+// catalog reads what a node has. Its errors carry the exit code.
+type catalog struct{ node node }
+
+// listed is an element of the data of a LIST.
+type listed struct {
+	Name       ident.Name `json:"name"`
+	Definition string     `json:"definition"`
+	Status     string     `json:"status"`
+	Starts     uint64     `json:"start_version"`
+}
+
+// ask executes a statement that reads and gives its text; its data goes into target, unless that is nil.
+func (c catalog) ask(ctx context.Context, domain ident.Domain, s ast.Statement, target any) (string, error) {
+	text := print.Statement(s)
+	out, err := c.node.Execute(ctx, client.Command{Text: text, Domain: string(domain), JSON: target != nil})
+	r := result{parsed: parse.Parsed{Stmt: s}}
+	if r.settle(ctx, out, err); !r.completed() {
+		return "", exit(r.exit, "%s: %v", text, r.diagnostics)
+	}
+	if target == nil {
+		return r.text, nil
+	}
+	return r.text, json.Unmarshal([]byte(r.data), target)
+}
+
+// domains lists the domain of that name, or all for an empty one.
+func (c catalog) domains(ctx context.Context, name ident.Domain) (found []listed, err error) {
+	_, err = c.ask(ctx, "", &ast.ListDomains{}, &found)
+	return slices.DeleteFunc(found, func(d listed) bool { return name != "" && d.Name != name }), err
+}
+
+// domain reads a whole domain.
+func (c catalog) domain(ctx context.Context, d listed) (desired.Actual, error) {
+	a := desired.Actual{Running: d.Status != "STOPPED", Started: d.Starts > 0, Versions: map[ident.Name][]desired.Version{}}
+	text, err := c.ask(ctx, "", &ast.ShowCreate{Kind: ident.KindDomain, Name: ast.Ident{Name: d.Name}}, nil)
+	if err != nil {
+		return a, err
+	}
+	if a.Create, err = storedAs[*ast.CreateDomain](d.Name, text); err != nil {
+		return a, err
+	}
+	for _, kind := range parse.DomainKinds() {
+		if a.Definitions, err = c.appendDefinitions(ctx, a.Definitions, d.Name, kind); err != nil {
+			return a, err
+		}
+	}
+	for _, def := range a.Definitions {
+		if def.DefKind() == ident.KindResource && err == nil {
+			a.Versions[def.DefName()], err = c.versions(ctx, d.Name, def.Head().Name)
+		}
+	}
+	return a, err
+}
+
+func (c catalog) appendDefinitions(ctx context.Context, all []ast.Definition, domain ident.Domain, kind ident.Kind) ([]ast.Definition, error) {
+	for s := (&ast.ListObjects{Kind: kind, Definitions: true}); ; {
+		var page []listed
+		if _, err := c.ask(ctx, domain, s, &page); err != nil || len(page) == 0 {
+			return all, err
+		}
+		for _, one := range page {
+			def, err := storedAs[ast.Definition](one.Name, one.Definition)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, def)
+		}
+		s.After = &ast.Ident{Name: page[len(page)-1].Name}
+	}
+}
+
+func (c catalog) versions(ctx context.Context, domain ident.Domain, resource ast.Ident) ([]desired.Version, error) {
+	var seen struct{ Versions []desired.Version }
+	_, err := c.ask(ctx, domain, &ast.Describe{Kind: ident.KindResource, Name: resource, Format: ast.FormatJSON}, &seen)
+	slices.SortFunc(seen.Versions, func(a, b desired.Version) int { return cmp.Compare(a.Number, b.Number) })
+	return slices.DeleteFunc(seen.Versions, func(v desired.Version) bool { return v.Checksum == "" }), err
+}
+
+// storedAs parses the text that a node has stored for an object.
+func storedAs[T ast.Statement](name ident.Name, text string) (T, error) {
+	s, defects := parse.Statement(text)
+	def, ok := s.(T)
+	if len(defects) > 0 || !ok {
+		return def, fmt.Errorf("the node's definition of %s cannot be read: %v\n  hint: use a nervix of the node's version", name, defects)
+	}
+	return def, nil
+}

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package desired
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
+)
+
+// Action is what happens to an object.
+type Action string
+
+// The actions.
+const (
+	Create  Action = "create"
+	Replace Action = "replace"
+	Alter   Action = "alter"
+	Drop    Action = "drop"
+	Send    Action = "upload"
+	Start   Action = "start"
+	Stop    Action = "stop"
+	Keep    Action = "keep"
+	Reset   Action = "reset"
+)
+
+// Step is one line of a plan.
+type Step struct {
+	Action Action
+	Kind   ident.Kind
+	Name   ident.Name
+	Note   string
+	// Origin is the statement of the text that asks for it; nil for a step that only follows from others.
+	Origin ast.Statement
+}
+
+// Operation is a statement of a transaction. When Statement is Origin, it can be sent as it was written.
+type Operation struct{ Statement, Origin ast.Statement }
+
+// Plan leads from what a node has of a domain to what a text wants.
+type Plan struct {
+	// Before are the steps that no transaction takes; each is done by executing its Origin. The numbers of uploaded versions are guesses, so
+	// plan again after an upload.
+	Before []Step
+	// Changes tell what Transaction does.
+	Changes     []Step
+	Transaction []Operation
+	// Kept are objects that stay although the text lacks them.
+	Kept []Step
+}
+
+type planning struct {
+	Plan
+	want    *Domain
+	have    Actual
+	stored  map[key]ast.Definition
+	written map[key]ast.Definition
+	defects fault.Diagnostics
+}
+
+// Plan compares the domain with what the node has; with prune, what the text lacks is dropped. With diagnostics the plan is void.
+func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
+	p := planning{want: d, have: have, stored: byKey(have.Definitions), written: byKey(d.definitions)}
+	p.have.Versions = map[ident.Name][]Version{}
+	maps.Copy(p.have.Versions, have.Versions)
+	p.containers()
+	p.uploads()
+	if len(p.defects) > 0 {
+		return Plan{}, p.defects
+	}
+	changes := append(p.surplus(prune), p.differing()...)
+	if len(p.defects) > 0 {
+		return Plan{}, p.defects
+	}
+	candidate, defects := model.Check(d.Name, have.Definitions, changes, model.Paced(cmp.Or(d.create, have.Create).Pace == ast.Paced))
+	if len(defects) > 0 {
+		return Plan{}, p.blameKept(defects)
+	}
+	p.transaction(candidate)
+	return p.Plan, nil
+}
+
+func byKey(definitions []ast.Definition) map[key]ast.Definition {
+	found := make(map[key]ast.Definition, len(definitions))
+	for _, def := range definitions {
+		found[keyOf(def)] = def
+	}
+	return found
+}
+
+func (p *planning) refuse(code fault.Code, at fault.Span, message, hint string) {
+	p.defects = append(p.defects, fault.At(fault.StagePlan, code, at, message, hint))
+}
+
+// containers plans the domain itself and its resources, which uploads need.
+func (p *planning) containers() {
+	name, want, have := string(p.want.Name), p.want.create, p.have.Create
+	switch {
+	case have == nil && want == nil:
+		p.refuse(fault.DomainUnknown, p.want.named, "there is no domain "+name, "begin the file with CREATE DOMAIN "+name)
+	case have == nil:
+		p.Before = append(p.Before, creation(want))
+	case want != nil && (want.Pace != have.Pace || want.Period.NS != have.Period.NS || want.Skew.NS != have.Skew.NS || want.Placement != have.Placement):
+		p.refuse(fault.DomainExists, want.Span, "domain "+name+" exists with another pace or placement, and those cannot change",
+			"STOP it and DROP DOMAIN "+name+" first, which forgets its positions and guest state; or choose another name")
+	}
+	for _, def := range p.want.definitions {
+		if def.DefKind() == ident.KindResource && p.stored[keyOf(def)] == nil {
+			p.Before = append(p.Before, creation(def))
+		}
+	}
+}
+
+func creation(def ast.Definition) Step {
+	return Step{Action: Create, Kind: def.DefKind(), Name: def.DefName(), Origin: def}
+}
+
+// dropping is a DROP whose defects are told at a place of the text.
+func dropping(k key, at fault.Span) *ast.Drop {
+	return &ast.Drop{Node: ast.Node{Span: at}, Kind: k.kind, Name: ast.Ident{Name: k.name, Span: at}}
+}
+
+// surplus drops or keeps what the text lacks.
+func (p *planning) surplus(prune bool) (drops []ast.Statement) {
+	for _, def := range p.have.Definitions {
+		switch k := keyOf(def); {
+		case p.want.defined[k]:
+		case k.kind == ident.KindResource:
+			p.Kept = append(p.Kept, Step{Action: Keep, Kind: k.kind, Name: k.name, Note: "not in the file; a resource goes only with its domain"})
+		case prune:
+			drops = append(drops, dropping(k, p.want.named))
+		default:
+			p.Kept = append(p.Kept, Step{Action: Keep, Kind: k.kind, Name: k.name, Note: "not in the file; --prune drops it"})
+		}
+	}
+	return drops
+}
+
+// differing defines anew what is written otherwise than it is stored. Whether it also means something else, the model says.
+func (p *planning) differing() (changes []ast.Statement) {
+	for _, def := range p.want.definitions {
+		if processor, ok := def.(*ast.CreateWASM); ok {
+			def = p.bind(processor)
+		}
+		switch old := p.stored[keyOf(def)]; {
+		case old == nil:
+			changes = append(changes, def)
+		case print.Statement(old) != print.Statement(def):
+			changes = append(changes, dropping(keyOf(def), def.Head().Name.Span), def)
+		}
+	}
+	return changes
+}
+
+// blameKept says of defects that involve an object outside the text what to do about it.
+func (p *planning) blameKept(defects fault.Diagnostics) fault.Diagnostics {
+	for i, d := range defects {
+		for _, ref := range d.Related {
+			if k := (key{ref.Kind, ref.Name}); p.stored[k] != nil && !p.want.defined[k] {
+				defects[i].Hint = ref.Kind.String() + " " + string(ref.Name) + " is on the node and not in the file: write it there, or let --prune drop it and what uses it"
+			}
+		}
+	}
+	return defects
+}
+
+// transaction stops the domain where that is needed or wanted, changes it, and starts it.
+func (p *planning) transaction(c *model.Candidate) {
+	start, starts := p.want.lifecycle.(*ast.Start)
+	runs := starts || p.want.lifecycle == nil && p.have.Running
+	stops := p.have.Running && !(runs && c.Live)
+	if stops {
+		p.do(Step{Action: Stop, Kind: ident.KindDomain, Name: p.want.Name}, &ast.Stop{})
+	}
+	for _, ref := range slices.Backward(c.Drops) {
+		p.do(Step{Action: Drop, Kind: ref.Kind, Name: ref.Name}, dropping(key{ref.Kind, ref.Name}, fault.Span{}))
+	}
+	// What is dropped and created in one transaction is one modification, and so keeps its position. All drops come first, so that no
+	// definition is ever judged against one that is about to go.
+	for _, put := range slices.Backward(c.Puts) {
+		if k := keyOf(put.Definition); p.stored[k] != nil && !put.CapacityOnly && !put.Pauses {
+			p.Transaction = append(p.Transaction, Operation{dropping(k, fault.Span{}), p.written[k]})
+		}
+	}
+	for _, put := range c.Puts {
+		p.put(put)
+	}
+	for _, r := range c.Renewals {
+		p.Changes = append(p.Changes, Step{Action: Reset, Kind: ident.KindWASM, Name: r.Processor, Note: "its guests begin anew, because their module or a schema changes"})
+	}
+	if !runs || p.have.Running && !stops {
+		return
+	}
+	step := Step{Action: Start, Kind: ident.KindDomain, Name: p.want.Name, Origin: p.want.lifecycle}
+	if p.have.Started {
+		if starts && (start.AtNow || start.At != nil) {
+			step.Note = "a plain START: AT and TIME RATE count for the first start only"
+		}
+		start = &ast.Start{}
+	}
+	p.do(step, start)
+}
+
+func (p *planning) put(put model.Put) {
+	k := keyOf(put.Definition)
+	step, statement := creation(p.written[k]), ast.Statement(put.Definition)
+	switch {
+	case k.kind == ident.KindResource:
+		return // planned with the containers
+	case put.CapacityOnly:
+		relay := put.Definition.(*ast.CreateRelay)
+		step.Action, statement = Alter, &ast.AlterRelay{Name: relay.Name, Ops: []ast.RelayOp{&ast.SetCapacity{Capacity: relay.Capacity}}}
+	case put.Pauses:
+		step.Action, statement = Alter, alteration(put.Definition.(*ast.CreateWASM))
+	case p.stored[k] != nil:
+		step.Action = Replace
+	}
+	p.do(step, statement)
+}
+
+func (p *planning) do(step Step, s ast.Statement) {
+	p.Changes = append(p.Changes, step)
+	p.Transaction = append(p.Transaction, Operation{s, step.Origin})
+}
+
+// NewUsers plans the users that are not among the known ones; the others keep their passwords.
+func (p *Program) NewUsers(known []ident.Name) (steps []Step) {
+	for _, u := range p.Users {
+		if !slices.Contains(known, u.DefName()) {
+			steps, known = append(steps, Step{Action: Create, Kind: ident.KindUser, Name: u.DefName(), Origin: u}), append(slices.Clip(known), u.DefName())
+		}
+	}
+	return steps
+}

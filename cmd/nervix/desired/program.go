@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package desired reads NSPL as a state that is wanted, not as commands. It finds the steps from what a node has to that state, and writes what
+// a node has as such a text. It is pure: `nervix apply` and `nervix export` do the asking and sending.
+package desired
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+)
+
+// Program is what a text wants.
+type Program struct {
+	Users []*ast.CreateUser
+	// Domains stand in the order in which the text first names them.
+	Domains []*Domain
+}
+
+// Domain is what a text wants of one domain.
+type Domain struct {
+	Name ident.Domain
+	// Uploads stand in written order.
+	Uploads []*Upload
+
+	named       fault.Span // where the text names it first
+	create      *ast.CreateDomain
+	definitions []ast.Definition
+	defined     map[key]bool
+	// follows has, for each processor, the last upload of its resource before it: what VERSION LATEST means there.
+	follows   map[ident.Name]*Upload
+	lifecycle ast.Statement // the last START or STOP
+}
+
+// Upload is one UPLOAD RESOURCE of a text.
+type Upload struct {
+	*ast.Upload
+	// Found is the checksum of the folder, Unusable why it has none. The caller sets one of them before Domain.Plan.
+	Found, Unusable string
+
+	version uint64 // of these files on the node; a guess while it lacks them
+}
+
+type key struct {
+	kind ident.Kind
+	name ident.Name
+}
+
+func keyOf(d ast.Definition) key { return key{d.DefKind(), d.DefName()} }
+
+// Read sorts statements by domain; selected is that of those before a USE, or empty. Statements that only read are passed over. The
+// diagnostics are at statements that describe no state.
+func Read(statements []parse.Parsed, selected ident.Domain) (*Program, fault.Diagnostics) {
+	r := reader{selected: selected, byName: map[ident.Domain]*Domain{}}
+	for _, p := range statements {
+		if r.statement(p.Stmt); len(r.defects) == parse.MaxDiagnostics {
+			break
+		}
+	}
+	return &r.Program, r.defects
+}
+
+type reader struct {
+	Program
+	selected ident.Domain
+	byName   map[ident.Domain]*Domain
+	defects  fault.Diagnostics
+}
+
+func (r *reader) statement(stmt ast.Statement) {
+	switch s := stmt.(type) {
+	case *ast.ListObjects, *ast.ListDomains, *ast.Describe, *ast.ShowCreate, *ast.ShowIngestors, *ast.ShowClusterStatus:
+	case *ast.CreateUser:
+		r.Users = append(r.Users, s)
+	case *ast.CreateDomain:
+		if d := r.domain(s.Name.Name, s); r.first(d, s) {
+			d.create = s
+		}
+	case *ast.Use:
+		r.selected = s.Name.Name
+		r.domain(r.selected, s)
+	case ast.Definition:
+		if d := r.domain(r.selected, s); r.first(d, s) {
+			d.define(s)
+		}
+	case *ast.Upload:
+		d := r.domain(r.selected, s)
+		d.Uploads = append(d.Uploads, &Upload{Upload: s})
+	case *ast.Start, *ast.Stop:
+		r.domain(r.selected, s).lifecycle = s
+	default:
+		r.refuse(fault.CLIApply, s.Where(), "this statement is a step, and the file of apply describes a state")
+	}
+}
+
+func (r *reader) refuse(code fault.Code, at fault.Span, message string) {
+	r.defects = append(r.defects, fault.At(fault.StageAdmit, code, at, message, fault.Lookup(code).Hint))
+}
+
+func (r *reader) domain(name ident.Domain, by ast.Statement) *Domain {
+	if r.byName[name] == nil {
+		if name == "" {
+			r.refuse(fault.DomainUnselected, by.Where(), "this statement needs a domain, and none is selected")
+		}
+		r.byName[name] = &Domain{Name: name, named: by.Where(), defined: map[key]bool{}, follows: map[ident.Name]*Upload{}}
+		r.Domains = append(r.Domains, r.byName[name])
+	}
+	return r.byName[name]
+}
+
+// first says whether the text defines the object for the first time.
+func (r *reader) first(d *Domain, def ast.Definition) bool {
+	again := d.defined[keyOf(def)]
+	if again && !def.Head().IfNotExists {
+		r.refuse(fault.CLIApply, def.Head().Name.Span, "the file defines "+def.DefKind().String()+" "+string(def.DefName())+" twice")
+	}
+	d.defined[keyOf(def)] = true
+	return !again
+}
+
+func (d *Domain) define(def ast.Definition) {
+	d.definitions = append(d.definitions, def)
+	if p, ok := def.(*ast.CreateWASM); ok {
+		d.follows[p.DefName()] = d.lastUpload(p.Resource.Name)
+	}
+}
+
+func (d *Domain) lastUpload(resource ident.Name) (last *Upload) {
+	for _, u := range d.Uploads {
+		if u.Resource.Name == resource {
+			last = u
+		}
+	}
+	return last
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package desired
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// uploads gives each upload its version, and plans those whose files the node lacks.
+func (p *planning) uploads() {
+	for _, u := range p.want.Uploads {
+		name := u.Resource.Name
+		if k := (key{ident.KindResource, name}); !p.want.defined[k] && p.stored[k] == nil {
+			p.refuse(fault.ResourceUnknown, u.Resource.Span, "there is no RESOURCE "+string(name), "write CREATE RESOURCE before it")
+			continue
+		}
+		switch u.version = p.present(u); {
+		case u.version > 0:
+		case u.Unusable != "" && u.Checksum != nil:
+			p.refuse(fault.ResourceFolder, u.Directory.Span, fmt.Sprintf("RESOURCE %s has no version with this checksum, and %s", name, u.Unusable),
+				fmt.Sprintf("put the files of that version into the folder %q, or name their folder here; apply then uploads it", u.Directory.Value))
+		case u.Unusable != "":
+			p.refuse(fault.ResourceFolder, u.Directory.Span, u.Unusable, fault.Lookup(fault.ResourceFolder).Hint)
+		default:
+			u.version = p.have.latest(name).Number + 1
+			p.have.Versions[name] = append(slices.Clip(p.have.Versions[name]), Version{u.version, u.Found})
+			p.Before = append(p.Before, Step{Action: Send, Kind: ident.KindResource, Name: name, Note: fmt.Sprintf("from %q", u.Directory.Value), Origin: u.Upload})
+		}
+	}
+}
+
+// present is the version that makes an upload needless, or 0. The last upload of a resource asks for being the latest, unless it names a checksum.
+func (p *planning) present(u *Upload) uint64 {
+	name, sum := u.Resource.Name, u.Found
+	candidates := p.have.Versions[name]
+	if u.Checksum != nil {
+		sum = u.Checksum.Value
+	} else if u == p.want.lastUpload(name) {
+		candidates = []Version{p.have.latest(name)}
+	}
+	for _, v := range slices.Backward(candidates) {
+		if v.Checksum == sum {
+			return v.Number
+		}
+	}
+	return 0
+}
+
+// bind gives a processor the number of its version.
+func (p *planning) bind(written *ast.CreateWASM) *ast.CreateWASM {
+	bound, name := *written, written.Resource.Name
+	if written.Version.Latest {
+		bound.Version.Latest, bound.Version.Number = false, p.have.latest(name).Number
+		if u := cmp.Or(p.want.follows[written.DefName()], p.want.lastUpload(name)); u != nil {
+			bound.Version.Number = u.version
+		}
+		// Another number for the same files would end the state of its guests for nothing.
+		old, _ := p.stored[keyOf(written)].(*ast.CreateWASM)
+		if old != nil && old.Resource.Name == name && p.have.checksum(name, old.Version.Number) == p.have.checksum(name, bound.Version.Number) {
+			bound.Version.Number = old.Version.Number
+		}
+	}
+	if p.have.checksum(name, bound.Version.Number) == "" {
+		p.refuse(fault.ResourceVersionUnknown, written.Version.Span, "RESOURCE "+string(name)+" has no such version",
+			fmt.Sprintf("upload the folder that holds %q: write UPLOAD RESOURCE %s VERSION 'folder' before this, and VERSION LATEST here", written.File.Value, name))
+	}
+	return &bound
+}
+
+// alteration sets all that ALTER can set of a processor.
+func alteration(p *ast.CreateWASM) *ast.AlterWASM {
+	return &ast.AlterWASM{Name: p.Name, Ops: []ast.WASMOp{
+		&ast.SetResource{Resource: p.Resource, Version: p.Version, File: p.File}, &ast.SetMaxFuel{Fuel: p.MaxFuel},
+		&ast.SetMaxMemory{Memory: p.MaxMemory}, &ast.SetRejectedState{Policy: p.OnRejected}, &ast.SetGlobalError{Policy: p.OnGlobal.Policy},
+	}}
+}

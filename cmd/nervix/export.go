@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nervix-go/nervix/cmd/nervix/desired"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+const exportHelp = `export prints the domain of --domain, or all domains, as a text that apply takes.
+
+Versions of resources are named by their checksums. Their files, users, positions and the state of guests are not part of it.`
+
+func exportCommand(t terminal, o *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "export",
+		Short: "Print domains as a text that apply takes",
+		Long:  exportHelp,
+		Args:  none("export takes none; name a domain with --domain"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := connect(cmd.Context(), t, *o)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = c.Close() }()
+			domains, err := catalog{c}.chosen(cmd.Context(), o.selected())
+			if err != nil {
+				return err
+			}
+			var texts []string
+			for _, d := range domains {
+				texts = append(texts, d.Export())
+			}
+			_, err = io.WriteString(t.out, strings.Join(texts, "\n"))
+			return err
+		},
+	}
+}
+
+// chosen reads the domain of that name, which must exist, or all for an empty one.
+func (c catalog) chosen(ctx context.Context, name ident.Domain) ([]desired.Actual, error) {
+	found, err := c.domains(ctx, name)
+	if err == nil && name != "" && len(found) == 0 {
+		err = exit(exitFailed, "there is no domain %q\n  hint: LIST DOMAINS shows them", name)
+	}
+	all := make([]desired.Actual, len(found))
+	for i := 0; i < len(found) && err == nil; i++ {
+		all[i], err = c.domain(ctx, found[i])
+	}
+	return all, err
+}
