@@ -4,9 +4,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -34,20 +31,13 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// A check has nothing to put in order, so a signal ends the process wherever it is, also while it waits for input.
-			signal.Reset(os.Interrupt, syscall.SIGTERM)
-			if cmd.Context().Err() != nil {
-				return exit(exitFailed, "interrupted")
-			}
-			text, err := readFile(t.in, args[0])
-			if err != nil {
+			if err := endAtSignal(cmd.Context()); err != nil {
 				return err
 			}
 			p := printer{terminal: t, format: o.format}
-			src, defects := parseSource(text)
-			if len(defects) > 0 {
-				p.defects(src, defects)
-				return told(exitUsage)
+			src, err := p.readSource(args[0])
+			if err != nil {
+				return err
 			}
 			checked, defects := checkModels(src.statements)
 			if len(defects) > 0 {

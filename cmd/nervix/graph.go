@@ -35,6 +35,9 @@ func graphCommand(t terminal, o *options) *cobra.Command {
 		Long:    graphHelp,
 		Example: "  nervix graph pipeline.nspl > pipeline.svg\n  nervix graph --domain weather --format mermaid",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if err := endAtSignal(cmd.Context()); err != nil {
+				return err
+			}
 			var p picture.Picture
 			switch {
 			case pictureFormats[format] == nil:

@@ -45,6 +45,15 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], terminal{os.Stdin, os.Stdout, os.Stderr, os.Getenv}))
 }
 
+// endAtSignal lets the first signal end the process wherever it is, for commands that have nothing to put in order.
+func endAtSignal(ctx context.Context) error {
+	signal.Reset(os.Interrupt, syscall.SIGTERM)
+	if ctx.Err() != nil {
+		return exit(exitFailed, "interrupted")
+	}
+	return nil
+}
+
 // terminal is what a run reads from and writes to.
 type terminal struct {
 	in       io.Reader

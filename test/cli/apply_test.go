@@ -128,3 +128,17 @@ func TestApplyRandomPairs(t *testing.T) {
 		before = pipelines
 	}
 }
+
+// So many definitions take several requests to send and several pages to read.
+func TestApplyManyDefinitions(t *testing.T) {
+	t.Parallel()
+	d, text := fresh(t), []byte("CREATE DOMAIN d; USE d;")
+	for i := range 9000 {
+		text = fmt.Appendf(text, "CREATE SCHEMA s%d (a%0100d I64);", i, i)
+	}
+	for _, want := range []string{"\n9001 changes applied\n", "nothing to do\n"} {
+		if out := d.do(t, string(text), "apply", "-"); !strings.HasSuffix(out, want) {
+			t.Fatalf("want %q at the end of %.200s", want, out)
+		}
+	}
+}

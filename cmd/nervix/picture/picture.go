@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -73,7 +73,7 @@ func (p *Picture) Add(domain ident.Domain, definitions []ast.Definition) {
 		b := p.box(ident.Ref{Domain: domain, Kind: def.DefKind(), Name: def.DefName()})
 		var errors map[ident.Name]int
 		b.look, b.facts, errors = portray(def)
-		in, out := model.RelaysOf(def)
+		in, out := catalog.RelaysOf(def)
 		for _, relay := range in {
 			p.connect(b, end{relay, false})
 		}

@@ -15,8 +15,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// MaxLaidOut bounds the boxes and arrows of a domain together in an SVG, because the time of a layout grows faster than they do.
-const MaxLaidOut = 1000
+// MaxLaidOut bounds the parts of a domain in an SVG, because the time of a layout grows faster than they do. A box is one part, an arrow one
+// for each column that it advances.
+const MaxLaidOut = 3000
 
 // Measures in pixels. The font has a fixed pitch, so that texts can be measured without it.
 const (
@@ -105,14 +106,17 @@ func (p *Picture) layOut(domain ident.Domain, direction string) (*layout, error)
 			continue
 		}
 		path := dagro.Attrs{"labelpos": "c"}
+		if !a.errors {
+			path["weight"] = 4 // rows take the short way, errors the long one
+		}
 		if a.text() != "" {
 			path["width"], path["height"] = extent(a.text(), smallPitch)+4, lineHeight
 		}
 		g.SetEdge(strconv.Itoa(a.from.id), strconv.Itoa(a.to.id), path, strconv.Itoa(i))
 		l.arrows, l.paths = append(l.arrows, a), append(l.paths, path)
 	}
-	if n := len(l.boxes) + len(l.arrows); n > MaxLaidOut {
-		return nil, fmt.Errorf("domain %s has %d boxes and arrows, and an SVG is laid out for %d at most; use --format dot with Graphviz", domain, n, MaxLaidOut)
+	if n := l.parts(); n > MaxLaidOut {
+		return nil, fmt.Errorf("domain %s has %d boxes and stretches of arrows, and an SVG is laid out for %d at most; use --format dot with Graphviz", domain, n, MaxLaidOut)
 	}
 	if err := dagro.Layout(g); err != nil {
 		return nil, err
@@ -124,6 +128,28 @@ func (p *Picture) layOut(domain ident.Domain, direction string) (*layout, error)
 		points[last] = port(g.Node(strconv.Itoa(a.to.id)).(dagro.Attrs), points[last-1], direction)
 	}
 	return l, nil
+}
+
+func (l *layout) parts() int {
+	before, columns := map[*box][]*box{}, map[*box]int{}
+	for _, a := range l.arrows {
+		before[a.to] = append(before[a.to], a.from)
+	}
+	var column func(*box) int
+	column = func(b *box) int {
+		if columns[b] == 0 {
+			columns[b] = 1 // a draft may have cycles
+			for _, from := range before[b] {
+				columns[b] = max(columns[b], column(from)+1)
+			}
+		}
+		return columns[b]
+	}
+	n := len(l.boxes)
+	for _, a := range l.arrows {
+		n += max(column(a.to)-column(a.from), column(a.from)-column(a.to), 1)
+	}
+	return n
 }
 
 // port is the middle of the side of a box that faces a point. The library aims at corners, which relays do not have.
