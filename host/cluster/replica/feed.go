@@ -5,7 +5,6 @@ package replica
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/registry"
@@ -19,7 +18,7 @@ type feed struct {
 	cancel  context.CancelFunc
 	wake    chan struct{} // holds one value when the backlog has grown
 	// order is held from reading records to sending them, or the filling could overwrite a confirmed write with what it read before.
-	order sync.Mutex
+	order turn
 
 	// Guarded by the lock of the tenure.
 	confirmed uint64 // the replica has the writes before this number
@@ -80,8 +79,8 @@ func (f *feed) owed(from uint64) (writes []*Write) {
 
 // send sends as many of the writes as fit a frame, and gives the number of the next.
 func (f *feed) send(s *session, writes []*Write) (next uint64, _ error) {
-	f.order.Lock()
-	defer f.order.Unlock()
+	f.order.take()
+	defer f.order.pass()
 	put := frame{kind: kindPut}
 	var changed state.Selection
 	for bytes := 0; len(writes) > 0 && bytes < frameBytes; writes = writes[1:] {
@@ -149,7 +148,7 @@ func (f *feed) fill(s *session) error {
 			return err
 		}
 	}
-	if _, err := f.t.promise(s.ctx); err != nil { // never to acknowledge without this replica while the schedule has it
+	if err := f.t.promise(s.ctx); err != nil { // never to acknowledge without this replica while the schedule has it
 		return err
 	}
 	insist(s.ctx, f.t.log, "that a replica is complete is not committed yet", func() error {
@@ -164,8 +163,8 @@ func (f *feed) fill(s *session) error {
 
 // overwrite sends our records for as many of the differences as fit a frame.
 func (f *feed) overwrite(s *session, found []difference) (rest []difference, _ error) {
-	f.order.Lock()
-	defer f.order.Unlock()
+	f.order.take()
+	defer f.order.pass()
 	put := frame{kind: kindPut}
 	for bytes := 0; len(found) > 0 && bytes < frameBytes; found = found[1:] {
 		r, readable, err := f.t.get(found[0].key)

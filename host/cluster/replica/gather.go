@@ -49,11 +49,7 @@ func (t *Tenure) gather(o registry.Ownership) error {
 // drops a copy before a majority is complete: so every majority has it.
 func (t *Tenure) poll(silent []ident.Node) error {
 	s := t.copies.state()
-	mark, err := t.promise(t.ctx)
-	if err != nil {
-		return err
-	}
-	heard, filled := 0, mark.Filled
+	heard, filled := 0, t.marked().Filled
 	var failures error
 	for _, node := range s.NodeIDs() {
 		if slices.Contains(silent, node) {
@@ -89,9 +85,8 @@ func (t *Tenure) borrow(node ident.Node, replace bool) (filled bool, _ error) {
 		return false, err
 	}
 	filled = s.welcome.kind == kindFilled
-	ours, err := t.promise(t.ctx)
-	if err != nil || !replace && s.welcome.stamp.Compare(ours.Positions) <= 0 {
-		return filled, err
+	if !replace && s.welcome.stamp.Compare(t.marked().Positions) <= 0 {
+		return filled, nil
 	}
 	positions, err := s.ask(frame{kind: kindGetPositions})
 	if err != nil {

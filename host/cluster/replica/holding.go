@@ -95,9 +95,14 @@ func (h *holding) remark(excerpt []state.Record, whole bool, change func(*state.
 }
 
 // promise makes sure that no later run of this node acts on the copy by an older state than the present one.
-func (h *holding) promise(ctx context.Context) (now state.Mark, _ error) {
-	err := h.remark(nil, false, func(m *state.Mark) { now = *m }).Wait(ctx)
-	return now, err
+func (h *holding) promise(ctx context.Context) error {
+	return h.remark(nil, false, func(*state.Mark) {}).Wait(ctx)
+}
+
+func (h *holding) marked() state.Mark {
+	h.marking.Lock()
+	defer h.marking.Unlock()
+	return h.mark
 }
 
 // drop frees the copy. The mark goes last, so that a start after a crash finishes the work.

@@ -60,7 +60,7 @@ func (h *holding) obey(ctx context.Context, s peer.Stream, writable bool) {
 	replier.Go(func() { reply(s, answers, unanswered.Done) })
 	unanswered.Add(1)
 	answers <- func() (frame, error) {
-		mark, err := h.promise(ctx)
+		mark, err := h.marked(), h.promise(ctx)
 		if mark.Filled {
 			return frame{kind: kindFilled, stamp: mark.Positions}, err
 		}

@@ -19,6 +19,12 @@ import (
 // inFlight is how many frames of a session may wait for their answers. What comes meanwhile gathers, and shares a frame and a synchronization.
 const inFlight = 6
 
+// turn is a lock that is held while waiting for the network or the disk, and passes in the order of arrival. Its capacity is 1.
+type turn chan struct{}
+
+func (t turn) take() { t <- struct{}{} }
+func (t turn) pass() { <-t }
+
 // session is the owner's end of a stream. Its first error ends it, and is the cause of ctx.
 type session struct {
 	ctx      context.Context
@@ -28,13 +34,13 @@ type session struct {
 	work     sync.WaitGroup
 	expected chan func(frame)
 
-	writing sync.Mutex
+	writing turn
 	writer  *bufio.Writer
 }
 
 // dial greets a node, which has some time to answer. The caller closes the session.
 func (t *Tenure) dial(ctx context.Context, node ident.Node, greeting kind, since ident.Revision, patience time.Duration) (*session, error) {
-	s := &session{expected: make(chan func(frame), inFlight)}
+	s := &session{expected: make(chan func(frame), inFlight), writing: make(turn, 1)}
 	s.ctx, s.fail = context.WithCancelCause(ctx)
 	defer osclock.AfterFunc(patience, func() { s.fail(errors.New("no answer from " + node.String())) }).Stop()
 	var err error
@@ -77,8 +83,8 @@ func (s *session) listen() error {
 
 // send writes a frame. then gets the answer, unless the session ends first; it must not block.
 func (s *session) send(f frame, then func(frame)) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writing.take()
+	defer s.writing.pass()
 	select {
 	case s.expected <- then:
 		if err := f.writeTo(s.writer); err != nil {

@@ -57,8 +57,13 @@ func (t *Tenure) run() {
 	t.work.Wait()
 }
 
+// prepare gathers once in a tenure: a node that replays the recovery has written since (H-033).
 func (t *Tenure) prepare() error {
-	if o := t.committed().Ownership; o.Recovering {
+	switch o, mark := t.committed().Ownership, t.marked(); {
+	case !o.Recovering:
+	case mark.Positions.Tenure == t.number:
+		t.losses.Unknown = !mark.Filled
+	default:
 		if err := t.gather(o); err != nil {
 			return err
 		}
@@ -69,7 +74,7 @@ func (t *Tenure) prepare() error {
 		}
 		t.sequence.Store(m.Positions.Revision)
 		m.Positions.Revision += stampsPerRun
-		m.Filled = m.Filled || !t.losses.Unknown
+		m.Filled = !t.losses.Unknown
 	}).Wait(t.ctx)
 }
 
@@ -100,7 +105,7 @@ func (t *Tenure) assignLocked() {
 			continue
 		}
 		ctx, cancel := context.WithCancel(t.ctx)
-		f := &feed{t: t, replica: r, cancel: cancel, wake: make(chan struct{}, 1), confirmed: t.mu.backlog.first}
+		f := &feed{t: t, replica: r, cancel: cancel, wake: make(chan struct{}, 1), order: make(turn, 1), confirmed: t.mu.backlog.first}
 		t.mu.feeds = append(t.mu.feeds, f)
 		t.work.Go(func() { f.run(ctx) })
 	}

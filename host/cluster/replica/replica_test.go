@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replica_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/state"
+)
+
+// ends wants a write to have ended with a code within a second; the empty code is success.
+func (c *cluster) ends(done chan error, want fault.Code) {
+	c.t.Helper()
+	if pass(time.Second); len(done) == 0 {
+		c.t.Fatal("the write still waits")
+	}
+	if err := <-done; fault.CodeOf(err) != want || want == "" && err != nil {
+		c.t.Fatalf("the write ended with %v, want %q", err, want)
+	}
+}
+
+func (c *cluster) waits(done chan error) {
+	c.t.Helper()
+	if pass(3 * time.Second); len(done) > 0 {
+		c.t.Fatalf("the write ended with %v", <-done)
+	}
+}
+
+// plant puts a record into a store behind the back of the owner.
+func (c *cluster) plant(id ident.Node, branch string, revision uint64, value string) {
+	done := make(chan error, 1)
+	c.nodes[id].store.CopyRecord(state.NewRecord(place(branch), 1, state.Checkpoint{State: []byte(value), Revision: revision}), func(err error) { done <- err })
+	c.must(<-done)
+}
+
+func TestAWriteEndsWithTheSyncOfItsSlowestReplica(t *testing.T) {
+	// req: W-193, H-039
+	inCluster(t, 5, func(c *cluster) {
+		c.ends(put(c.own(), "a", 1, "creates the databases"), "")
+		owner, began := c.own(), time.Now()
+		c.nodes[3].syncTime.Store(int64(4 * time.Second))
+		done := put(owner, "a", 2, "one")
+		if c.waits(done); owner.Waiting("count")["a"] != 1 {
+			c.t.Errorf("confirmed: %v", owner.Waiting("count"))
+		}
+		if c.must(<-done); time.Since(began) != 4*time.Second {
+			c.t.Errorf("it took %s", time.Since(began))
+		}
+		c.crash(3, 0)
+		c.crash(1, 0)
+		c.heal(3)
+		c.has(3, "a=one")
+	})
+}
+
+func TestTheWaitFollowsTheSchedule(t *testing.T) {
+	// req: W-198, W-199, W-200, H-040
+	inCluster(t, 3, func(c *cluster) {
+		owner := c.own()
+		c.cut(2)
+		done := put(owner, "a", 1, "healed")
+		c.waits(done)
+		c.heal(2)
+		c.ends(done, "")
+
+		c.cut(2)
+		done = put(owner, "a", 2, "replaced")
+		c.waits(done)
+		c.assign(1, 3)
+		c.ends(done, "")
+		c.has(3, "a=replaced")
+
+		c.cut(3)
+		done = put(owner, "a", 3, "fewer")
+		c.assign(1)
+		c.ends(done, fault.StateReplication)
+		c.ends(put(owner, "a", 4, "alone"), "")
+
+		c.assign(1, 3)
+		pass(time.Second)
+		done = put(owner, "a", 5, "deposed")
+		c.assign(2, 3)
+		c.ends(done, fault.StateNotOwner)
+		c.ends(put(owner, "b", 1, "late"), fault.StateNotOwner)
+		c.has(1, "a=deposed")
+	})
+}
+
+func TestWhatAFormerOwnerKeptIsReplaced(t *testing.T) {
+	// req: W-132, H-038
+	for _, returnsAs := range []string{"replica", "owner"} {
+		inCluster(t, 3, func(c *cluster) {
+			former := c.own()
+			c.ends(put(former, "a", 1, "agreed"), "")
+			c.nodes[1].deaf.Store(true)
+			c.assign(2, 3)
+			c.own()
+			c.waits(put(former, "a", 1<<60, "stale"))
+			c.waits(put(former, "b", 1<<60, "stale"))
+			c.has(2, "a=agreed")
+			if c.crash(1, 0); returnsAs == "replica" {
+				c.assign(2, 1)
+				c.heal(1)
+				pass(time.Second)
+			}
+			c.crash(2, 0)
+			c.assign(1, 3)
+			c.heal(1)
+			c.own()
+			c.has(1, "a=agreed")
+		})
+	}
+}
+
+func TestAReplicaThatReplaysItsLogTakesNothingOldAndDropsNothing(t *testing.T) {
+	// req: H-038, H-033
+	inCluster(t, 3, func(c *cluster) {
+		former, old := c.own(), c.state()
+		c.nodes[1].deaf.Store(true)
+		c.assign(3, 2)
+		recovering := c.state()
+		c.ends(put(c.own(), "a", 1, "kept"), "")
+		for _, id := range []ident.Node{2, 3} {
+			c.crash(id, 0)
+			c.start(id, old)
+		}
+		c.waits(put(former, "a", 9, "stale"))
+		c.has(2, "a=kept")
+		c.has(3, "a=kept")
+		c.crash(2, 0)
+		c.crash(3, 0)
+		c.crash(1, 0)
+		c.start(1, recovering)
+		c.start(3, recovering)
+		pass(3 * time.Second)
+		c.has(3, "a=kept")
+	})
+}
+
+func TestRecoveryTakesTheNewestAndNamesConflicts(t *testing.T) {
+	// req: W-224
+	inCluster(t, 5, func(c *cluster) {
+		c.crash(1, 0)
+		for id, states := range map[ident.Node][]string{2: {"old", "newer", "one"}, 3: {"newer", "old", "two"}} {
+			for b, value := range states {
+				c.plant(id, fmt.Sprint(b), uint64(len(value)), value)
+			}
+		}
+		c.assign(2, 3, 4)
+		if lost := c.own().Losses(); lost.Unknown || len(lost.Conflicts) != 1 || lost.Conflicts[0] != place("2") {
+			c.t.Errorf("lost %+v", lost)
+		}
+		pass(time.Second)
+		for _, id := range []ident.Node{2, 3, 4} {
+			c.has(id, "0=newer 1=newer 2=")
+		}
+	})
+}
+
+func TestOneOwnerAfterAnotherIsLostBeforeAReplicaIsFilled(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		c.ends(put(c.own(), "idle", 1, "first"), "")
+		c.ends(put(c.own(), "busy", 7, "first"), "")
+		c.crash(1, 0)
+		c.plant(2, "busy", 0, "") // so that the next tenure can write a smaller revision
+		c.cut(3)
+		c.assign(2, 3)
+		done := put(c.own(), "busy", 1, "second")
+		c.waits(done)
+		c.nodes[2].syncTime.Store(int64(time.Second))
+		c.nodes[3].syncTime.Store(int64(time.Millisecond))
+		c.heal(3)
+		c.must(<-done)
+		c.crash(2, 0)
+		c.plant(3, "idle", 0, "")
+		c.assign(3, 1)
+		c.heal(1)
+		if c.own().Losses().Unknown {
+			c.t.Error("a loss is reported")
+		}
+		c.has(3, "busy=second idle=first")
+	})
+}
+
+func TestAFreshReplicaIsFilledAndThenTheOldCopyGoes(t *testing.T) {
+	// req: H-019, W-192
+	// req: H-041 half: an idle replica gets no request at all; pages have 1,024 keys
+	inCluster(t, 3, func(c *cluster) {
+		owner, store := c.own(), c.nodes[1].store
+		c.ends(put(owner, "large", 1, strings.Repeat("x", 3<<20)), "")
+		c.nodes[2].syncTime.Store(int64(time.Millisecond))
+		for b := range 2500 {
+			put(owner, fmt.Sprint(b), 1, "small")
+		}
+		c.ends(put(owner, "7", 0, ""), "")
+		store.PutTraffic(shop, []state.Traffic{{Edge: state.Edge{Kind: "k", Node: "n", Relay: "r"}, Total: 9}})
+		store.PutPosition(feed, state.Position{Sequence: 4})
+		c.must(owner.Flush(c.t.Context()))
+		if n := c.nodes[2].syncs.Load(); n > 100 {
+			c.t.Errorf("%d synchronizations", n)
+		}
+		want := c.content(1)
+		c.cut(3)
+		c.assign(1, 3)
+		pass(time.Second)
+		c.has(2, want)
+		c.heal(3)
+		pass(time.Second)
+		c.has(3, want)
+		c.has(2, "")
+		for id, has := range map[ident.Node]bool{2: false, 3: true} {
+			_, found, _ := c.nodes[id].store.GetPosition(feed)
+			if traffic := c.nodes[id].store.GetTraffic(shop); found != has || (len(traffic) == 1) != has {
+				c.t.Errorf("%s: position %v, traffic %v", id, found, traffic)
+			}
+		}
+	})
+}
+
+func TestADomainThatWasDroppedMeanwhileLeavesNothing(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		c.ends(put(c.own(), "a", 1, "one"), "")
+		c.crash(2, 0)
+		dropped := &registry.State{Revision: 99}
+		n := c.start(2, dropped)
+		pass(time.Second)
+		if c.has(2, ""); len(n.store.Marks()) > 0 {
+			c.t.Errorf("marks: %v", n.store.Marks())
+		}
+	})
+}
+
+func TestABacklogBeyondItsBoundIsReadFromTheDisk(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		owner := c.own()
+		c.cut(2)
+		var done chan error
+		for revision := range uint64(10) {
+			done = put(owner, "a", revision+1, strings.Repeat(fmt.Sprint(revision), 8<<20))
+			pass(time.Millisecond)
+		}
+		if held := owner.Held(); held != 64<<20 {
+			c.t.Errorf("%d bytes are held", held)
+		}
+		c.heal(2)
+		c.ends(done, "")
+		c.has(2, "a="+strings.Repeat("9", 8<<20))
+	})
+}
