@@ -27,7 +27,7 @@ func begin(t *testing.T, dir string, incarnation ident.Incarnation) life {
 	c, err := control.Open(t.Context(), control.Config{
 		Log: l, Checker: control.ModelChecker{}, Installer: &idle{}, Inspector: &idle{}, Hasher: &idle{}, Cluster: "c",
 		Users:  []registry.User{{Name: "ann", PHC: "$h"}},
-		Node:   registry.Node{ID: 7, Incarnation: incarnation, Logical: "n7.node"},
+		Node:   registry.Node{ID: 1, Incarnation: incarnation, Logical: "n1.node"},
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

@@ -47,7 +47,7 @@ func TestControlOverTheLog(t *testing.T) {
 		c, err := control.Open(t.Context(), control.Config{
 			Log: l, Checker: control.ModelChecker{}, Installer: node, Inspector: node, Hasher: node, Cluster: "c",
 			Users:  []registry.User{{Name: "ann", PHC: "$h"}},
-			Node:   registry.Node{ID: 7, Incarnation: incarnation, Logical: "n7.node"},
+			Node:   registry.Node{ID: 1, Incarnation: incarnation, Logical: "n1.node"},
 			Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {

@@ -35,7 +35,7 @@ func readAnotherFormat() {
 // TestAFolderOfAnotherFormatIsRefused lets a process meet a command of an earlier or a later format: it ends with one reason that says so.
 func TestAFolderOfAnotherFormatIsRefused(t *testing.T) {
 	// req: G-014 half: control data; the node's own store is host/state's
-	for _, format := range []string{"1", "4"} {
+	for _, format := range []string{"1", "5"} {
 		t.Run(format, func(t *testing.T) { refusesFormat(t, format) })
 	}
 }
@@ -55,7 +55,7 @@ func refusesFormat(t *testing.T, format string) {
 			reasons++
 		}
 	}
-	if reasons != 1 || !strings.Contains(stderr.String(), "code=control.format") || !strings.Contains(stderr.String(), "format "+format+"; this version reads 2 to 3; open the data folder with the version that wrote it") {
+	if reasons != 1 || !strings.Contains(stderr.String(), "code=control.format") || !strings.Contains(stderr.String(), "format "+format+"; this version reads 2 to 4; open the data folder with the version that wrote it") {
 		t.Errorf("%d reasons, want one that names the formats:\n%s", reasons, stderr.String())
 	}
 }

@@ -60,7 +60,7 @@ func (l *Log) dictate(ctx context.Context, entries []raftpb.Entry) error {
 		m := raftpb.Message{Type: raftpb.Replicate, ShardID: shardID, From: nobody, To: uint64(l.self), Term: term, LogIndex: last, LogTerm: lastTerm, Commit: last}
 		for _, e := range entries {
 			m.Commit++
-			e.Index, e.Term = m.Commit, term
+			e.Index, e.Term, e.Key = m.Commit, term, nobody
 			m.Entries = append(m.Entries, e)
 		}
 		l.transport.messages(raftpb.MessageBatch{Requests: []raftpb.Message{m}, DeploymentId: l.transport.deployment, BinVer: raftio.TransportBinVersion, SourceAddress: address(nobody)})

@@ -4,7 +4,11 @@ package dragon
 
 import (
 	"context"
+	"errors"
 	"io"
+	"os"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -26,6 +30,9 @@ const (
 
 // GetSnapshotConnection begins one transfer. Its failures are told, because only then Raft begins another.
 func (t *transport) GetSnapshotConnection(ctx context.Context, target string) (raftio.ISnapshotConnection, error) {
+	if t.network.Load() == nil || t.renewing.Load() {
+		return nil, errors.New("no snapshot can be sent yet")
+	}
 	return &transfer{ctx, outgoing{t: t, to: addressed(target), op: snapshotOperation}}, nil
 }
 
@@ -80,4 +87,25 @@ func (l *Log) snapshotLargeLogs() {
 			cancel()
 		}
 	}
+}
+
+// snapshotMoved says that the folder, or the name of the host, has changed since the last snapshot. Dragonboat loads it from where it is, but
+// sends it from where it was written, and panics when nothing is there.
+func (l *Log) snapshotMoved() bool {
+	path := l.reader.Snapshot().Filepath
+	_, err := os.Stat(path)
+	return path != "" && (err != nil || !strings.HasPrefix(path, l.host.NodeHostConfig().NodeHostDir+string(filepath.Separator)))
+}
+
+// renewSnapshot takes one in place of a moved one, as soon as an entry after that is applied.
+func (l *Log) renewSnapshot() {
+	for l.snapshotMoved() {
+		ctx, cancel := osclock.WithTimeout(l.ctx, lastPatience)
+		_, _ = l.host.SyncRequestSnapshot(ctx, shardID, dragonboat.DefaultSnapshotOption)
+		cancel()
+		if osclock.Wait(l.ctx, firstPatience) != nil { // also for transfers that were planned with the old one to be refused
+			return
+		}
+	}
+	l.transport.renewing.Store(false)
 }

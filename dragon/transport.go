@@ -56,6 +56,8 @@ type transport struct {
 	chunks     raftio.ChunkHandler
 	// network is nil until Connect: everything is dropped.
 	network atomic.Pointer[peer.Network]
+	// renewing holds snapshots back; see snapshotMoved.
+	renewing atomic.Bool
 	// told is the highest commit index that left this node.
 	told atomic.Uint64
 	// delivering is held for reading while Dragonboat is called, so that Close can wait for that.
@@ -65,6 +67,10 @@ type transport struct {
 // Connect lets the replica talk to the others; once. Until then it has neither voted nor learned anything.
 func (l *Log) Connect(n peer.Network) {
 	t := l.transport
+	if l.snapshotMoved() {
+		t.renewing.Store(true)
+		l.workers.Go(l.renewSnapshot)
+	}
 	t.network.Store(&n)
 	n.Handle(votesOperation, t.receive)
 	n.Handle(entriesOperation, t.receive)

@@ -31,6 +31,7 @@ const (
 	RowBudgetBytes
 	RaftAppliedIndex
 	RaftRole
+	DomainsUnderreplicated
 	CheckpointSeconds
 	CheckpointFailuresTotal
 	GuestStateBytes
@@ -60,6 +61,7 @@ var definitions = [metricCount]definition{
 	LinkFailuresTotal:       {"nervix_link_failures_total", "Failures of links to other nodes, by reason (resolution, setup, refused, lost, quota, operation).", true, []string{"class", "reason"}},
 	RowMemoryBytes:          {"nervix_row_memory_bytes", "Columns and payloads that the running domains of a node hold.", false, []string{"node"}},
 	RaftAppliedIndex:        {"nervix_raft_applied_index", "Index of the last command of the log that this node has applied.", false, nil},
+	DomainsUnderreplicated:  {"nervix_domains_underreplicated", "Domains with fewer complete replicas than the cluster calls for.", false, nil},
 	RaftRole:                {"nervix_raft_role", "1 for the role of a node: leader, follower or learner.", false, []string{"node", "role"}},
 	RowBudgetBytes:          {"nervix_row_budget_bytes", "Row memory beyond which a node stops buffering.", false, []string{"node"}},
 	GuestInstances:          {"nervix_guest_instances", "Live guest instances of a node.", false, []string{"node"}},

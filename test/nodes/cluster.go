@@ -131,6 +131,12 @@ func (n *Node) AwaitVote() {
 	Eventually(n.t, n.Name+" votes", func() bool { role := n.Role(); return role == "leader" || role == "follower" })
 }
 
+// AwaitReplicas waits until, as far as this node knows, every domain has its complete replicas.
+func (n *Node) AwaitReplicas() {
+	n.t.Helper()
+	Eventually(n.t, "the replicas are complete", func() bool { return strings.Contains(n.Get("/metrics"), "\nnervix_domains_underreplicated 0\n") })
+}
+
 var roleMetric = regexp.MustCompile(`nervix_raft_role\{.*role="(\w+)"`)
 
 // Role is leader, follower or learner; empty for a node that does not answer, such as a frozen one.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/member"
 	"github.com/nervix-go/nervix/host/edge/admin"
 	"github.com/nervix-go/nervix/host/observe"
 )
@@ -33,6 +34,7 @@ func (n *Node) closeHealth(ctx context.Context) error {
 func (n *Node) raftReadings() []observe.Reading {
 	return []observe.Reading{
 		{Metric: observe.RaftAppliedIndex, Value: float64(n.raft.State().Revision)},
+		{Metric: observe.DomainsUnderreplicated, Value: float64(member.Underreplicated(n.raft.State()))},
 		{Metric: observe.RaftRole, Value: 1, Labels: []string{n.dir.Identity().Node.String(), n.role()}},
 	}
 }

@@ -200,8 +200,8 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	}
 	n.serveUploads()
 	n.opened.Store(true)
-	if n.member != nil && n.dir.Incarnation() == 1 {
-		n.member.AwaitPromotion(ctx)
+	if n.member != nil && reached == 0 {
+		n.member.AwaitRedundancy(ctx)
 	}
 	if !o.Temporary {
 		n.keeper, err = n.keepRevision()

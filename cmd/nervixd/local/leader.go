@@ -20,7 +20,7 @@ var roleMetric = regexp.MustCompile(`(?m)^nervix_raft_role\{node="(\w+)",role="(
 
 // leader is empty until every node votes, one leads, and the context of the first knows all.
 func (c *Cluster) leader(ctx context.Context) (leader string) {
-	if file, err := c.context(); err != nil || len(file.Seeds) < c.Nodes {
+	if file, err := c.context(); err != nil || len(file.Seeds.Addresses()) < c.Nodes {
 		return ""
 	}
 	for k := 1; k <= c.Nodes; k++ {

@@ -155,21 +155,32 @@ func (m *Member) AwaitQuorum(ctx context.Context) error {
 	}
 }
 
-// AwaitPromotion gives a promotion that is due a few seconds, so that three ready nodes bear the loss of one.
-func (m *Member) AwaitPromotion(ctx context.Context) {
+// AwaitRedundancy gives the promotions and copies that a join causes a few seconds, so that three ready nodes bear the loss of one.
+func (m *Member) AwaitRedundancy(ctx context.Context) {
 	ctx, cancel := osclock.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	changed, stop := members.Changes(m.cfg.Raft)
-	defer stop()
-	for ctx.Err() == nil {
-		if learners, _ := members.Candidates(m.cfg.Raft.State()); learners == nil {
-			return
+	defer m.cfg.Raft.Watch(func(s *registry.State) {
+		if learners, _ := members.Candidates(s); learners == nil && (s.Nodes[m.self].Role != registry.Voter || Underreplicated(s) == 0) {
+			cancel()
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+	})()
+	<-ctx.Done()
+}
+
+// Underreplicated counts the domains that have fewer complete replicas than the number of voters calls for.
+func Underreplicated(s *registry.State) (domains int) {
+	for _, d := range s.Domains {
+		missing := s.ReplicasWanted()
+		for _, r := range d.Ownership.Replicas {
+			if r.Complete {
+				missing--
+			}
+		}
+		if missing > 0 {
+			domains++
 		}
 	}
+	return domains
 }
 
 // Invite executes INVITE NODE.
