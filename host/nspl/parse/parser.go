@@ -3,6 +3,7 @@
 package parse
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -37,7 +38,7 @@ type parser struct {
 type bailout struct{ defect fault.Diagnostic }
 
 func newParser(src string) *parser {
-	p := &parser{src: src}
+	p := &parser{src: src, offered: map[string]bool{}}
 	p.tok = lex.Next(src, 0)
 	p.begin()
 	return p
@@ -45,7 +46,8 @@ func newParser(src string) *parser {
 
 // begin forgets what belongs to the last statement.
 func (p *parser) begin() {
-	p.offered, p.notes = map[string]bool{}, nil
+	clear(p.offered)
+	clear(p.notes)
 	p.advice, p.listHint, p.name = "", "", ""
 	p.depth, p.nodes = 0, 0
 	p.secret, p.tryCast = false, false
@@ -125,11 +127,11 @@ func (p *parser) atEnd() bool {
 func (p *parser) advance() {
 	p.touched = nil
 	if p.tok.Span.End() == len(p.src) && p.tok.Kind != lex.Sign {
-		p.touched = p.expected
+		p.touched = slices.Clone(p.expected)
 	}
 	p.end = p.tok.Span.End()
 	p.tok = lex.Next(p.src, p.end)
-	p.expected = nil
+	p.expected = p.expected[:0]
 }
 
 // keyword is the current token as a keyword, or empty.
