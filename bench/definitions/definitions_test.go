@@ -44,7 +44,7 @@ func BenchmarkCheck(b *testing.B) {
 // BenchmarkNode times one transaction in requests of 5,000 statements. It then takes the node's processor time for further CREATEs, each a request
 // with its session, log and sync.
 func BenchmarkNode(b *testing.B) {
-	const further = 2000
+	const further = 10_000 // so many entries lie between two snapshots
 	for _, n := range sizes {
 		b.Run(strconv.Itoa(n), func(b *testing.B) {
 			all := Stages(n + further)

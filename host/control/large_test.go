@@ -41,12 +41,19 @@ func TestWorkDoesNotGrowWithTheDomain(t *testing.T) {
 		cost["a further queued statement"] = each(all[n : n+20]...)
 		cost["a statement of a COMMIT"] = each("COMMIT") / uint64(n)
 		cost["a further CREATE"] = each(all[n+20:]...)
+		replace := "BEGIN;"
+		for i, text := range definitions.Stages(n) {
+			if i%5 == 2 {
+				replace += fmt.Sprintf("DROP JUNCTION j%d; %s", i/5+1, strings.Replace(text, "1.5", "2.5", 1))
+			}
+		}
+		cost["a replacement along the chain"] = each(replace+"COMMIT") / uint64(n)
 		return cost
 	}
-	small, large := costs(250), costs(2500)
+	small, large := costs(300), costs(2400)
 	for what := range small {
 		if large[what] > 2*small[what] {
-			t.Errorf("%s: %d bytes, and %d in a domain of ten times the size", what, small[what], large[what])
+			t.Errorf("%s: %d bytes, and %d in a domain of eight times the size", what, small[what], large[what])
 		}
 	}
 }

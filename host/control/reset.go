@@ -126,9 +126,9 @@ func (c *Control) completeResets(ctx context.Context) error {
 func unready(s *registry.State) map[ident.Ref]registry.Reset {
 	resets := map[ident.Ref]registry.Reset{}
 	for _, d := range s.Domains {
-		for key := range d.OfKind(ident.KindWASM) {
-			if l := d.Lifetimes(key.Name); l.Publishing {
-				resets[key.In(d.Name)] = *l.Reset
+		for _, name := range d.Renewed() {
+			if l := d.Lifetimes(name); l.Publishing {
+				resets[ident.Ref{Domain: d.Name, Kind: ident.KindWASM, Name: name}] = *l.Reset
 			}
 		}
 	}

@@ -3,7 +3,6 @@
 package engine
 
 import (
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -14,7 +13,7 @@ func (e *Engine) freeGuestState(before *registry.Domain, next *registry.State) {
 		return
 	}
 	name, x, sweep := before.Name, e.execution(before.Name), before.Ownership.Recovering
-	for key := range before.OfKind(ident.KindWASM) {
+	for _, key := range before.ChangedProcessors(next.Domains[name]) {
 		old, now, p := before.Lifetimes(key.Name), next.Lifetimes(name, key.Name), x.guest(key.Name)
 		switch {
 		case now == nil || now.Epoch() != old.Epoch():

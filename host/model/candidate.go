@@ -40,6 +40,8 @@ type candidate struct {
 	scope []*entry
 	// whole says that the scope is the domain, and the graph is handed out.
 	whole bool
+	// early says that the changes are those of a Run, which is checked again when it is finished.
+	early bool
 	// hints is how many misspelt names may still be compared with all others.
 	hints   int
 	drops   map[ident.Ref]drop

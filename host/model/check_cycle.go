@@ -3,6 +3,7 @@
 package model
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -11,16 +12,24 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 )
 
+// earlyEdges is how far from each node a Run looks for a cycle. Without it, replacing all nodes of a chain would take the square of its length.
+const earlyEdges = 64
+
 // checkCycles refuses graphs in which a record could come back to a relay (Q53), error relays included. It looks at the definitions, so a
 // cycle is told even when its nodes have other defects. Each cycle is told once.
 func (b *builder) checkCycles() {
 	var between []ident.Ref
 	for _, e := range b.c.scope {
-		if in, out := catalog.RelaysOf(e.def); len(in) > 0 && len(out) > 0 {
+		_, touched := b.c.touched[e.ref]
+		if in, out := catalog.RelaysOf(e.def); len(in) > 0 && len(out) > 0 && (touched || b.c.whole || b.c.early) {
 			between = append(between, e.ref)
 		}
 	}
-	region := b.c.now.Around(between)
+	limit := math.MaxInt
+	if b.c.early {
+		limit = earlyEdges * len(between)
+	}
+	region := b.c.now.Around(between, limit)
 	slices.SortFunc(region, compareRefs)
 	next := b.flows(region)
 	const (

@@ -3,10 +3,15 @@
 // Package model turns the definitions of one domain into a checked, immutable graph of plans: what every node of the graph needs, with all
 // names resolved and all expressions compiled. It is pure; equal definitions give equal graphs and equal diagnostics.
 //
-//	Build(domain, definitions) -> *Graph        what a host installs for a committed revision
-//	Check(domain, base, changes) -> *Candidate  what the control plane asks before it proposes a change
+//	Build(domain, definitions) -> *Graph          what a host installs for a committed revision
+//	Check(domain, base, changes) -> *Candidate    a change, and the whole graph after it
+//	CheckChanges(catalog, changes) -> *Candidate  the same verdict from only what the changes concern; the planner asks this
+//	Run                                           early answers while a transaction is written
 //
-// Both run the same checks over one candidate, the whole set of definitions (nspl 24). Build expects definitions that Check accepted
+// All run the same checks (nspl 24), over the domain or a part of it. So a check may read only its own definition and what that names; one
+// that compares strangers, as those of cycles and writers do, needs an index in package catalog.
+//
+// Build expects definitions that Check accepted
 // earlier. Check applies CREATE, ALTER and DROP statements in written order, then validates the result as one graph, so statements of one
 // run may refer to each other in any direction.
 //

@@ -23,7 +23,9 @@ type Run struct {
 
 // NewRun begins a run over a sound base.
 func NewRun(base catalog.Catalog, options ...Option) *Run {
-	return &Run{c: newCandidate(base, options), suspected: make(map[ident.Ref]bool)}
+	c := newCandidate(base, options)
+	c.early = true
+	return &Run{c: c, suspected: make(map[ident.Ref]bool)}
 }
 
 // Catalog has the definitions after the changes so far.

@@ -24,7 +24,7 @@ func (s *State) createDomain(b *CreateDomain) (*State, Result) {
 	d := &Domain{
 		Name: b.Name, Text: b.Text, Grammar: b.Grammar, Pace: b.Pace, Placement: b.Placement, Pacing: b.Pacing, Status: Stopped,
 		PositionEpoch: uint64(s.Revision), Model: s.Revision, Created: s.Revision,
-		Resources: map[ident.Name]*Resource{}, lifetimes: map[ident.Name]*Lifetimes{},
+		Resources: map[ident.Name]*Resource{},
 	}
 	if b.Owner != 0 {
 		d.Ownership = Ownership{Node: b.Owner, Tenure: s.Revision, Changed: s.Revision}
@@ -84,11 +84,9 @@ func (s *State) mutateModels(c *Command, b *MutateModels) (*State, Result) {
 	}
 	next := *d
 	next.Model = s.Revision
-	if b.drops(ident.KindResource) || slices.ContainsFunc(b.Puts, func(p Put) bool { return p.Key.Kind == ident.KindResource }) {
+	if slices.ContainsFunc(b.Drops, func(k Key) bool { return k.Kind == ident.KindResource }) ||
+		slices.ContainsFunc(b.Puts, func(p Put) bool { return p.Key.Kind == ident.KindResource }) {
 		next.Resources = cloneOrMake(d.Resources)
-	}
-	if b.drops(ident.KindWASM) || len(b.Renew) > 0 {
-		next.lifetimes = cloneOrMake(d.lifetimes)
 	}
 	if res, ok := next.change(b, s.Revision); !ok {
 		return s, res
@@ -113,10 +111,6 @@ func (s *State) mutateModels(c *Command, b *MutateModels) (*State, Result) {
 	return after, applied()
 }
 
-func (b *MutateModels) drops(kind ident.Kind) bool {
-	return slices.ContainsFunc(b.Drops, func(k Key) bool { return k.Kind == kind })
-}
-
 // change applies drops and puts to d, which is the candidate and still private to the caller. A resource is created and dropped with its
 // definition, and is not dropped while a definition depends on it.
 func (d *Domain) change(b *MutateModels, at ident.Revision) (Result, bool) {
@@ -127,9 +121,7 @@ func (d *Domain) change(b *MutateModels, at ident.Revision) (Result, bool) {
 		d.undefine(k)
 		d.Schedule = d.Schedule.Without(k)
 		d.Replicas = d.Replicas.Without(k)
-		if k.Kind == ident.KindWASM {
-			delete(d.lifetimes, k.Name)
-		}
+		d.lifetimes = d.lifetimes.Without(k)
 		if k.Kind == ident.KindResource {
 			delete(d.Resources, k.Name)
 		}

@@ -13,8 +13,7 @@ import (
 // withLifetimes gives a state in which the processor of d has l.
 func (s *State) withLifetimes(d *Domain, processor ident.Name, l *Lifetimes) *State {
 	next := *d
-	next.lifetimes = cloneOrMake(d.lifetimes)
-	next.lifetimes[processor] = l
+	next.lifetimes = d.lifetimes.With(Key{ident.KindWASM, processor}, l)
 	return s.withDomain(&next)
 }
 
@@ -31,7 +30,7 @@ func (d *Domain) renew(list []Renewal, at ident.Revision) (Result, bool) {
 			next = Lifetimes{Default: old.Highest + 1, Highest: old.Highest + 1}
 		}
 		next.epoch = at
-		d.lifetimes[r.Processor] = &next
+		d.lifetimes = d.lifetimes.With(Key{ident.KindWASM, r.Processor}, &next)
 	}
 	return Result{}, true
 }
@@ -83,7 +82,7 @@ func (s *State) publishReset(c *Command, b *PublishReset) (*State, Result) {
 func (s *State) ifRoom(next *State) (*State, Result) {
 	total := 0
 	for _, d := range next.Domains {
-		for _, l := range d.lifetimes {
+		for _, l := range d.lifetimes.All() {
 			if l.own != nil {
 				total += l.own.size
 			}

@@ -85,12 +85,11 @@ func (s *State) mayServe(d *Domain, b *Reassign) bool {
 // carried gives d with all guest state in the next generation.
 func (d *Domain) carried() *Domain {
 	next := *d
-	next.lifetimes = cloneOrMake(d.lifetimes)
 	for k := range d.OfKind(ident.KindWASM) {
 		l := *d.Lifetimes(k.Name)
 		l.Highest++
 		l.Carried = l.Highest
-		next.lifetimes[k.Name] = &l
+		next.lifetimes = next.lifetimes.With(k, &l)
 	}
 	return &next
 }

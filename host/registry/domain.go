@@ -133,8 +133,8 @@ type Domain struct {
 	// Resources are the versions beside the definitions of kind RESOURCE: one entry for each, created and dropped with it.
 	Resources map[ident.Name]*Resource
 
-	lifetimes map[ident.Name]*Lifetimes // of the WASM processors that have left their first
-	textBytes uint64                    // of all definitions
+	lifetimes sorted.Map[Key, *Lifetimes] // of the WASM processors that have left their first
+	textBytes uint64                      // of all definitions
 }
 
 // Clock is what the committed state says about the clock of the domain.

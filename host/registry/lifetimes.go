@@ -2,7 +2,13 @@
 
 package registry
 
-import "github.com/nervix-go/nervix/host/kernel/ident"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
+)
 
 // Lifetimes says which saved state of a WASM processor is current (W-130). It is immutable. Branches are named by their fingerprints; the
 // unbranched instance has the empty one.
@@ -24,7 +30,7 @@ type Lifetimes struct {
 
 // Lifetimes gives those of a WASM processor; nil when there is no such processor.
 func (d *Domain) Lifetimes(processor ident.Name) *Lifetimes {
-	if l := d.lifetimes[processor]; l != nil {
+	if l := d.lifetimes.At(Key{ident.KindWASM, processor}); l != nil {
 		return l
 	}
 	if def := d.Definitions.At(Key{ident.KindWASM, processor}); def != nil {
@@ -118,4 +124,13 @@ const (
 
 func (o RecoveryOutcome) String() string {
 	return [...]string{"?", "attempted", "recovered", "failed"}[o&3]
+}
+
+// ChangedProcessors lists the WASM processors of d whose definition or lifetimes differ in a later revision; all when that is nil.
+func (d *Domain) ChangedProcessors(later *Domain) []Key {
+	later = cmp.Or(later, &Domain{})
+	keys := slices.AppendSeq(slices.Collect(sorted.Changed(d.Definitions, later.Definitions)), sorted.Changed(d.lifetimes, later.lifetimes))
+	keys = slices.DeleteFunc(keys, func(k Key) bool { return k.Kind != ident.KindWASM || !d.Definitions.Has(k) })
+	slices.SortFunc(keys, CompareKeys)
+	return slices.Compact(keys)
 }

@@ -3,7 +3,6 @@
 package registry
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -50,10 +49,19 @@ func (s *State) RestoreLedger(l Ledger) {
 }
 
 // Renewed lists the WASM processors that have left their first lifetimes, ascending.
-func (d *Domain) Renewed() []ident.Name { return slices.Sorted(maps.Keys(d.lifetimes)) }
+func (d *Domain) Renewed() (names []ident.Name) {
+	for k := range d.lifetimes.Keys() {
+		names = append(names, k.Name)
+	}
+	return names
+}
 
 // RestoreLifetimes takes over the lifetimes of those processors.
-func (d *Domain) RestoreLifetimes(renewed map[ident.Name]*Lifetimes) { d.lifetimes = renewed }
+func (d *Domain) RestoreLifetimes(renewed map[ident.Name]*Lifetimes) {
+	for name, l := range renewed {
+		d.lifetimes = d.lifetimes.With(Key{ident.KindWASM, name}, l)
+	}
+}
 
 // RestoreAssignment enters one line of the schedule.
 func (d *Domain) RestoreAssignment(a Assignment) { d.place(a) }
