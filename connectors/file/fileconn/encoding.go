@@ -18,8 +18,8 @@ var signatures = []struct{ head, name, cure string }{
 	{"\x00\x00\xfe\xff", "UTF-32", "iconv -f UTF-32 -t UTF-8"},
 	{"\xff\xfe", "UTF-16", "iconv -f UTF-16 -t UTF-8"},
 	{"\xfe\xff", "UTF-16", "iconv -f UTF-16 -t UTF-8"},
-	{"\x1f\x8b\x08", "compressed with gzip", "gunzip"},
-	{"\x28\xb5\x2f\xfd", "compressed with zstd", "unzstd"},
+	{"\x1f\x8b\x08", "compressed with gzip", "gunzip (a source reads it as it is if its name ends in .gz)"},
+	{"\x28\xb5\x2f\xfd", "compressed with zstd", "unzstd (a source reads it as it is if its name ends in .zst)"},
 	{"\xfd7zXZ\x00", "compressed with xz", "unxz"},
 	{"PK\x03\x04", "a zip archive", "unzip"},
 }

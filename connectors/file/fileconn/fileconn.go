@@ -40,12 +40,13 @@ func connectorAt(now func() vtime.Mono, openFiles int64) sdk.Connector {
 			Kind:     Kind,
 			Protocol: descriptor.Range{Min: 1, Max: 1},
 			Client: []descriptor.Option{
-				{Name: "root", Type: descriptor.TypePath, Required: true, Help: "absolute directory at or below the node's file root"},
+				{Name: "root", Type: descriptor.TypePath, Required: true, Help: "directory at or below the node's file root: absolute, or counted from there"},
 				{Name: "max_line_bytes", Type: descriptor.TypeUint, Default: strconv.Itoa(defaultMaxLine), Help: "a longer line is a decode failure"},
 			},
 			Source: &descriptor.Source{
 				Options: []descriptor.Option{
 					path,
+					{Name: "whole", Type: descriptor.TypeBool, Default: "false", Help: "a file is one payload, of at most max_line_bytes"},
 					{Name: "follow", Type: descriptor.TypeBool, Default: "false", Help: "wait for the file to grow, and go on with its successor when it was renamed"},
 				},
 				Metadata: []descriptor.Column{

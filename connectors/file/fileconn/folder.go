@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
@@ -39,7 +40,7 @@ func (d folder) home() folder {
 var errChanging = errors.New("the files beside it keep changing their names")
 
 // open opens a file by name; it must be regular.
-func (d folder) open(name string) (*os.File, fs.FileInfo, error) {
+func (d folder) open(name string) (*input, fs.FileInfo, error) {
 	f, err := d.root.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, nil, err
@@ -51,7 +52,11 @@ func (d folder) open(name string) (*os.File, fs.FileInfo, error) {
 	if err != nil {
 		return nil, nil, errors.Join(err, f.Close())
 	}
-	return f, info, nil
+	in := &input{raw: f}
+	if packedName(name) && (unpack.Recognizes(f) || !fileroot.Match(d.name, name)) { // an emitter writes plain text under any name
+		in.unpacked = unpack.New(f)
+	}
+	return in, info, nil
 }
 
 var errNotRegular = errors.New("it is not a regular file")
@@ -74,7 +79,7 @@ func (d folder) snapshot() ([]beside, error) {
 			return nil, err
 		}
 		if before != nil && slices.EqualFunc(before, now, func(a, b beside) bool { return a.name == b.name && os.SameFile(a.info, b.info) }) {
-			return now, nil
+			return withoutTwins(now), nil
 		}
 		before = now
 	}
@@ -100,7 +105,7 @@ func (d folder) list() ([]beside, error) {
 }
 
 // look opens a file of a snapshot; errChanging if the name has moved on to another.
-func (d folder) look(b beside) (*os.File, fs.FileInfo, error) {
+func (d folder) look(b beside) (*input, fs.FileInfo, error) {
 	f, info, err := d.open(b.name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -133,6 +138,30 @@ func (d folder) inOrder(a, b string) int {
 	return cmp.Compare(x, y)
 }
 
+// oldestFirst sorts rotated files.
+func (d folder) oldestFirst(files []opened) {
+	byName := slices.ContainsFunc(files, func(o opened) bool { return packedName(o.name) })
+	slices.SortStableFunc(files, func(a, b opened) int {
+		if byName || a.age == b.age {
+			return d.inOrder(a.name, b.name)
+		}
+		return cmp.Compare(a.age, b.age)
+	})
+}
+
+// follows says whether a file had the path after another, whose name is empty if it is gone. One that cannot be told from an older one does.
+func (d folder) follows(o opened, name string, age int64) bool {
+	if name != "" && (o.age == age || d.namesDecide(name, o.name)) {
+		return d.inOrder(name, o.name) < 0
+	}
+	return o.age >= age
+}
+
+// namesDecide says that the times of two files do not tell their order, and their names do.
+func (d folder) namesDecide(rotated, other string) bool {
+	return (packedName(rotated) || packedName(other)) && d.counter(rotated) != ""
+}
+
 func btoi(b bool) int {
 	if b {
 		return 1
@@ -141,7 +170,7 @@ func btoi(b bool) int {
 }
 
 // rotated says whether a name is one that rotation gives to the files that had the path before: `app.log.1`, `app.log-20310501`, `app-2031-05-01.log`,
-// `app.log.old`. Compressed files and other streams (`app-errors.log`) are none, nor is what an emitter writes under such a name.
+// `app.log.old`, each also compressed. Other streams (`app-errors.log`) are none, nor is what an emitter writes under such a name.
 func (d folder) rotated(name string) bool {
 	return d.counter(name) != "" && !isOutput(d.root.Path(name))
 }
@@ -152,6 +181,9 @@ func (d folder) counter(name string) string {
 		return ""
 	}
 	base, name := filepath.Base(d.name), filepath.Base(name)
+	if !packedName(base) {
+		name, _ = unpack.PlainName(name)
+	}
 	if rest, ok := strings.CutPrefix(name, base); ok && (counter.MatchString(rest) || rest == ".old") {
 		return rest
 	}

@@ -32,7 +32,7 @@ const (
 	hashedBytes    = 1 << 10
 )
 
-func identityOf(f *os.File, hashed int64) (identity, error) {
+func identityOf(f *input, hashed int64) (identity, error) {
 	var id identity
 	info, err := f.Stat()
 	if err != nil {
@@ -46,7 +46,7 @@ func identityOf(f *os.File, hashed int64) (identity, error) {
 	if err != nil {
 		return id, err
 	}
-	id = identity{dev: dev, ino: ino, hashed: uint32(hashed), sum: hashOf(head), born: birth(f)}
+	id = identity{dev: dev, ino: ino, hashed: uint32(hashed), sum: hashOf(head), born: birth(f.raw)}
 	if info.Size() == 0 && hashed == 0 {
 		id.emptied = max(id.born, info.ModTime().UnixNano())
 	}
@@ -119,12 +119,12 @@ func (id identity) fits(f io.ReaderAt, at position) (bool, error) {
 func (id identity) telling(at position) bool { return at.checked || id.hashed > 0 }
 
 // age orders rotated files: the birth, in ns of UTC, or 0 where it is not known. A file from a backup is born when it is restored, but keeps the
-// time of its last change.
+// time of its last change. The age of a compressed file may lie behind the birth of its successor, so there names decide.
 func age(born int64, info os.FileInfo) int64 { return min(born, info.ModTime().UnixNano()) }
 
 // recognize gives the identity of f and, if the given one and the position fit it, where to resume. why is set when reading begins anew although a
 // position was given.
-func recognize(f *os.File, size int64, given, pos []byte) (id identity, at position, why string, err error) {
+func recognize(f *input, size int64, given, pos []byte) (id identity, at position, why string, err error) {
 	if id, err = identityOf(f, min(size, hashedBytes)); err != nil || len(given) == 0 {
 		return id, position{}, "", err
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
-	"os"
 )
 
 const (
@@ -66,7 +65,7 @@ func (l *lines) seek(f io.ReaderAt, after position) error {
 		return err
 	}
 	*l = lines{f: f, limit: l.limit, buf: l.buf, from: n, to: n, at: after.end, written: after.end, number: after.line, check: crc32.Checksum(before, castagnoli)}
-	if n < len(before) || after.checked && after.check != l.check {
+	if n < len(before) || after.checked && after.check != l.check && !after.coversAll(f) {
 		return errRewritten
 	}
 	return nil
@@ -146,8 +145,8 @@ func (l *lines) passGap() (began bool) {
 	began = l.from == 0 || l.buf[l.from-1] != 0
 	n := l.to - l.from - len(bytes.TrimLeft(l.buf[l.from:l.to], "\x00"))
 	l.advance(n)
-	if f, ok := l.f.(*os.File); ok && n >= history && l.from == l.to { // the history is as true behind a hole as before it
-		l.at = pastHole(f, l.at)
+	if f, ok := l.f.(*input); ok && !f.packed() && n >= history && l.from == l.to { // the history is as true behind a hole as before it
+		l.at = pastHole(f.raw, l.at)
 		l.check = crc32.Checksum(l.buf[l.from-int(l.at-checkedFrom(l.at)):l.from], castagnoli)
 	}
 	return began

@@ -14,3 +14,11 @@ func links(f *os.File) (uint64, error) {
 	err := unix.Fstat(int(f.Fd()), &st)
 	return uint64(st.Nlink), err
 }
+
+// closed closes a file, if there is one.
+func closed(f *os.File) error {
+	if f == nil {
+		return nil
+	}
+	return f.Close()
+}

@@ -32,7 +32,9 @@ type pattern struct {
 	*shared
 	folder // its name is the pattern
 	follow bool
-	log    *slog.Logger
+	// whole says that each file is one payload.
+	whole bool
+	log   *slog.Logger
 
 	members  []*member // in order of their numbers
 	numbered uint32    // the greatest number that was given
@@ -73,7 +75,9 @@ func (p *pattern) begin(stored []sdk.Partition) (out sdk.SourceOpened, err error
 	if files == 0 && !p.follow {
 		return out, sdk.Definitive(errors.New("no file matches; * stands for any part of one name, and FOLLOW waits for files"))
 	}
-	if files <= openedAtOnce {
+	// Comparing a position can take long in a file that is compressed or one payload.
+	slow := len(p.members) > 0 && (p.whole || slices.ContainsFunc(p.listed.matching.all, func(one beside) bool { return packedName(one.name) }))
+	if files <= openedAtOnce && !slow {
 		p.listed.run()
 		p.listed, p.changed, p.retired = nil, nil, nil
 	}
@@ -154,12 +158,13 @@ func (p *pattern) tell(b *sdk.Batch) {
 func (p *pattern) turn(m *member, b *sdk.Batch) error {
 	err := p.deliver(m, b)
 	switch {
-	case err == nil && (!p.follow || m.departure != nil && m.departure.complete || m.last.end < p.turnEnd):
-		return nil // a complete file does not give way, since its successor may be queued behind it
+	case err == nil && (!p.follow || m.file.packed() || m.departure != nil && m.departure.complete || m.last.end < p.turnEnd):
+		return nil // a complete file does not give way, since its successor may be queued behind it; a compressed one would lose its place
 	case err == nil:
 		p.queue = append(p.queue, m)
 	case err == io.EOF:
 		m.due, m.queued = false, false
+		p.tellDamage(m, b)
 	case p.follow && (m.file == nil || errors.Is(err, errRewritten) || errors.Is(err, errEncoding)): // the next scan finds out what became of it
 		m.seen, m.queued = stamp{}, false
 	default:
@@ -170,27 +175,56 @@ func (p *pattern) turn(m *member, b *sdk.Batch) error {
 	return nil
 }
 
+// tellDamage lists a member as unread if its file has ended early.
+func (p *pattern) tellDamage(m *member, b *sdk.Batch) {
+	if m.damage = m.file.damage(); m.damage == nil {
+		return
+	}
+	p.told[m.name] = m.damage.Error()
+	if b.Unread(m.name, p.told[m.name]); !p.follow {
+		b.Incomplete()
+	}
+}
+
 func (p *pattern) deliver(m *member, b *sdk.Batch) error {
+	err := p.reach(m)
+	if err != nil {
+		return err
+	}
+	before := m.last
+	if p.whole {
+		err = cmp.Or(m.whole(m.file, p.lines.limit, b), io.EOF)
+	} else {
+		err = p.deliverLines(m, b)
+	}
+	if m.last.place != before.place {
+		p.runs = append(p.runs, run{m, m.last.end})
+		m.unsettled++
+	}
+	return err
+}
+
+func (p *pattern) deliverLines(m *member, b *sdk.Batch) error {
 	if p.reading != m {
-		if err := p.reach(m); err != nil {
-			return err
-		}
 		if err := p.lines.seek(m.file, m.last); err != nil {
 			return err
 		}
 		p.reading, p.turnEnd = m, m.last.end+turnBytes
 	}
+	if m.file.packed() { // a last line without its end counts only if the file proves sound
+		p.lines.tail = true
+		if err := m.fill(&p.lines, b); err != io.EOF || m.file.damage() != nil {
+			return err
+		}
+		p.lines.tail, m.reserve = false, reserve{}
+		return m.fill(&p.lines, b)
+	}
 	if p.follow {
 		p.lines.tail = m.departure == nil || !m.departure.complete
 		p.lines.again()
 	}
-	before := m.last.end
 	err := m.fill(&p.lines, b)
 	m.reserve = p.lines.reserve()
-	if m.last.end > before {
-		p.runs = append(p.runs, run{m, m.last.end})
-		m.unsettled++
-	}
 	return err
 }
 
@@ -204,6 +238,9 @@ func (p *pattern) repeat(at position, with *lines, b *sdk.Batch) error {
 		return fmt.Errorf("%s: line %d cannot be read again: %w", m.path, at.line, withoutPath(err))
 	}
 	defer p.rest(m)
+	if p.whole {
+		return m.repeatWhole(m.file, at, with.limit, b)
+	}
 	return m.repeat(m.file, at, with, b)
 }
 

@@ -86,12 +86,12 @@ func (l listing) rotations(of folder) (found []beside) {
 		if !strings.HasPrefix(one.name, stem) {
 			break
 		}
-		if (strings.HasPrefix(one.name, of.name) || strings.HasSuffix(one.name, extension)) && of.rotated(one.name) { // the cheap tests first
+		if (strings.HasPrefix(one.name, of.name) || strings.HasSuffix(one.name, extension) || packedName(one.name)) && of.rotated(one.name) { // the cheap tests first
 			found = append(found, one)
 		}
 	}
 	slices.SortFunc(found, func(a, b beside) int { return of.inOrder(a.name, b.name) })
-	return found
+	return withoutTwins(found)
 }
 
 // matches lists the files that a pattern matches. A folder that it names outright must be readable or missing; of those behind a * failed is told.

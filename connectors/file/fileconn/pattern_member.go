@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
-	"os"
 	"strings"
 	"syscall"
 
@@ -23,9 +22,13 @@ type member struct {
 	home string
 	// found is where the last scan saw it; the name is empty if nowhere. A file that is open can be read all the same.
 	found beside
-	file  *os.File
+	file  *input
 	// seen is the state in which it was last found to hold what was read.
 	seen stamp
+	// touched is when that state was first seen.
+	touched vtime.Mono
+	// damage is why its compressed file has ended early.
+	damage error
 	// reserve is what its last turn ended with.
 	reserve reserve
 	// age orders it among rotated files; written is its last change under a matching name. Both are ns of UTC.
@@ -115,7 +118,7 @@ func spareFiles() int64 {
 }
 
 // hold makes f the open file of a member.
-func (p *pattern) hold(m *member, f *os.File) {
+func (p *pattern) hold(m *member, f *input) {
 	p.release(m)
 	m.file = f
 	p.spare.Add(-1)
@@ -140,6 +143,9 @@ func (p *pattern) reach(m *member) error {
 func (p *pattern) rest(m *member) {
 	if m != p.reading && (p.spare.Load() < 0 && m.found.name != "" || !p.follow && !m.due && m.unsettled == 0) {
 		p.release(m)
+	}
+	if m != p.reading && m.unsettled == 0 && m.file != nil && m.file.packed() {
+		m.file.unpacked.Rest()
 	}
 }
 

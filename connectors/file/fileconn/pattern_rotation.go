@@ -3,7 +3,6 @@
 package fileconn
 
 import (
-	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -42,7 +41,7 @@ func (m *member) linked() bool {
 	if m.file == nil {
 		return false
 	}
-	n, err := links(m.file)
+	n, err := links(m.file.raw)
 	return err == nil && n > 0
 }
 
@@ -81,7 +80,7 @@ func (s *scan) depart(m *member) {
 		info, err := m.file.Stat()
 		if fits, _ := m.id.fits(m.file, m.last); err == nil && fits {
 			s.claimed[m.inode()] = true
-			s.note(m, stampOf(info))
+			s.note(m, m.file, stampOf(info))
 		} else {
 			s.overwrite(m)
 		}
@@ -92,7 +91,18 @@ func (s *scan) depart(m *member) {
 			return
 		}
 	}
+	if m.found.name == "" && !m.linked() && s.compressed(m, rotations) && s.matching.has(m.found) {
+		s.matched(m, s.matching.byInode[m.inode()])
+		return
+	}
 	s.judge(m)
+}
+
+// compressed moves a member whose file was removed to a compressed one that holds the same, so that this is not taken for unread.
+func (s *scan) compressed(m *member, rotations []beside) bool {
+	kin := func(one beside) bool { return packedName(one.name) && filepath.Dir(one.name) == filepath.Dir(m.home) }
+	claims := func(one beside) bool { return kin(one) && s.claimRotated(m, one, true) }
+	return slices.ContainsFunc(rotations, claims) || slices.ContainsFunc(s.freePacked, claims)
 }
 
 func (m *member) lost() bool { return m.file == nil && m.found.name == "" }
@@ -107,7 +117,7 @@ func (s *scan) judge(m *member) {
 	}
 	defer s.rest(m)
 	_, succeeded := s.matching.named(m.name)
-	complete := unwritten(m.file) || s.now().Sub(d.quiet) >= lateFor && (succeeded || !m.linked())
+	complete := unwritten(m.file.raw) || s.now().Sub(d.quiet) >= lateFor && (succeeded || !m.linked())
 	if complete && !d.complete {
 		m.due = true // for a last line without its end, and for what came since it was looked at
 	}
@@ -122,9 +132,11 @@ func (s *scan) between(m *member) {
 	if m.departure == nil || m.age == 0 || m.overwritten() {
 		return
 	}
+	home := folder{s.root, m.home}
 	var younger []opened
 	for _, one := range m.departure.rotations {
-		if s.claimed[one.inode()] || s.matching.has(one) || one.info.ModTime().UnixNano() < max(m.age, m.written) {
+		old := one.info.ModTime().UnixNano() < max(m.age, m.written) && !home.namesDecide(m.found.name, one.name)
+		if s.claimed[one.inode()] || s.matching.has(one) || old {
 			continue
 		}
 		f, info, err := s.look(one)
@@ -132,13 +144,13 @@ func (s *scan) between(m *member) {
 			s.missed(m, one, err)
 			continue
 		}
-		o := opened{beside: one, age: age(birth(f), info)}
+		o := opened{beside: one, age: age(birth(f.raw), info)}
 		_ = f.Close()
-		if o.age > m.age || o.age == m.age && (m.found.name == "" || (folder{s.root, m.home}).inOrder(m.found.name, one.name) < 0) {
+		if home.follows(o, m.found.name, m.age) {
 			younger = append(younger, o)
 		}
 	}
-	slices.SortStableFunc(younger, func(a, b opened) int { return cmp.Compare(a.age, b.age) })
+	home.oldestFirst(younger)
 	for _, o := range younger {
 		if !s.admitRotated(m.name, m.home, o.beside) && s.unread[o.name] == "" {
 			m.departure.calm = 0

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -27,6 +28,8 @@ type scan struct {
 	began     int64
 	late      bool
 	wereEmpty []emptyMember
+	// freePacked are the compressed files that match and were no member's before.
+	freePacked []beside
 }
 
 func (p *pattern) newScan() (s *scan, err error) {
@@ -59,6 +62,11 @@ func (s *scan) obscured(name string) bool {
 func (s *scan) run() {
 	astray := slices.DeleteFunc(slices.Clone(s.members), s.inPlace)
 	astray = slices.DeleteFunc(astray, func(m *member) bool { return !s.renamed(m) && s.renumbered(m) })
+	for _, one := range s.matching.all {
+		if packedName(one.name) && !s.claimed[one.inode()] {
+			s.freePacked = append(s.freePacked, one)
+		}
+	}
 	for _, m := range astray {
 		s.depart(m)
 	}
@@ -70,7 +78,7 @@ func (s *scan) run() {
 		s.scanned.began = s.began
 	}
 	for _, one := range s.matching.all {
-		if s.claimed[one.inode()] {
+		if s.claimed[one.inode()] || s.beingPacked(one) {
 			continue
 		}
 		if m := (&member{}); s.admit(m, one) {
@@ -78,8 +86,26 @@ func (s *scan) run() {
 		}
 	}
 	s.retire()
+	for _, m := range s.members {
+		if m.damage != nil {
+			s.leaveOut(m.name, m.damage)
+		}
+	}
 	s.enqueue()
 	s.nextScan = osclock.Mono().Add(pollEvery + time.Duration(len(s.matching.all))*pollPerFile)
+}
+
+// beingPacked leaves out a compressed file while its plain form is followed.
+func (s *scan) beingPacked(one beside) bool {
+	plain, packed := unpack.PlainName(one.name)
+	if !packed || !s.follow {
+		return false
+	}
+	_, twin := s.matching.named(plain)
+	if twin {
+		s.unread[one.name] = "it is taken for a compressed copy of " + plain + " as long as that is there"
+	}
+	return twin
 }
 
 // inPlace says whether the file of a member still matches, under its name or another.
@@ -128,12 +154,15 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 	if err != nil {
 		return false, err
 	}
-	id, err := identityOf(f, min(info.Size(), hashedBytes))
+	id, err := identityOf(f, min(f.size(info), hashedBytes))
 	same := id.inode(m.id)
+	untouched := same && stampOf(info) == m.seen
 	switch {
 	case err != nil:
 		err = cmp.Or(unlessShort(err), errChanging) // it was cut just now
 	case m.last.partition == 0: // it is being admitted
+		ok = true
+	case untouched && f.packed(): // comparing would unpack it up to the position
 		ok = true
 	case same || byContent && m.id.telling(m.last):
 		ok, err = m.id.fits(f, m.last)
@@ -154,8 +183,8 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 		s.changed = append(s.changed, m)
 	}
 	m.id, m.age, m.found, s.claimed[one.inode()] = id, age(id.born, info), one, true
-	s.note(m, stampOf(info))
-	if same && m.file != nil {
+	s.note(m, f, stampOf(info))
+	if same && m.file != nil && (untouched || !m.file.packed() && !f.packed()) {
 		return true, f.Close() // a turn under way goes on with the one that is open
 	}
 	s.hold(m, f)
@@ -164,11 +193,14 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 }
 
 // note makes a member due if its file has changed.
-func (s *scan) note(m *member, now stamp) {
+func (s *scan) note(m *member, f *input, now stamp) {
 	if now == m.seen {
 		return
 	}
-	m.seen, m.due = now, now.size > m.last.end
+	m.seen, m.due, m.damage, m.touched = now, now.size > m.last.end, nil, s.now()
+	if f.packed() {
+		m.due = !endsAt(f, m.last.end) || f.damage() != nil
+	}
 	if m.departure != nil {
 		m.departure.quiet = s.now()
 	}
@@ -212,6 +244,17 @@ func (s *scan) admit(m *member, one beside) bool {
 	return true
 }
 
+// ripe says whether a file may be read. One that is a single payload or compressed is awaited until its writer is done with it.
+func (s *scan) ripe(m *member) bool {
+	if !s.follow || !s.whole && !packedName(m.found.name) || m.departure != nil && m.departure.complete || s.reach(m) != nil {
+		return true
+	}
+	defer s.rest(m)
+	done := unwritten(m.file.raw) || s.now().Sub(m.touched) >= lateFor
+	info, err := m.file.Stat()
+	return err != nil || !s.whole && !m.file.packed() || done && stampOf(info) == m.seen
+}
+
 // enqueue queues the members that are due, in order of name. Of those that had one name after each other, each waits until the one before is complete.
 func (s *scan) enqueue() {
 	from := len(s.queue)
@@ -221,7 +264,7 @@ func (s *scan) enqueue() {
 			if departed != (m.departure != nil) {
 				continue
 			}
-			if m.due && !m.queued && !waiting[m.name] {
+			if m.due && !m.queued && !waiting[m.name] && s.ripe(m) {
 				m.queued = true
 				s.queue = append(s.queue, m)
 			}

@@ -142,7 +142,7 @@ func TestPatternThatMatchesRotatedNames(t *testing.T) {
 		w.write("a.log", "2\n")
 		k.took("2")
 		w.replace("a.log.2.gz", "\x1f\x8b\x08\n")
-		k.lists("!a.log.2.gz a.log a.log.1")
+		k.lists("!a.log.2.gz a.log a.log.1 a.log.2.gz")
 		w.grow("a.log.1", "late\n")
 		k.took("late")
 	})

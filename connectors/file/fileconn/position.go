@@ -76,13 +76,23 @@ func (p *position) standsIn(f io.ReaderAt) (bool, error) {
 		return false, unlessShort(err)
 	}
 	if p.checked {
-		return crc32.Checksum(before, castagnoli) == p.check, nil
+		return crc32.Checksum(before, castagnoli) == p.check || p.coversAll(f), nil
 	}
 	if p.start == 0 || before[len(before)-1] == newline {
 		return true, nil
 	}
 	_, err := f.ReadAt(before[:1], p.start-1)
 	return err == nil && before[0] == newline, unlessShort(err)
+}
+
+// coversAll says whether it is the position of exactly this file as one payload. The check of that is the complement of the CRC-32C of all bytes.
+func (p *position) coversAll(f io.ReaderAt) bool {
+	if p.start != 0 || p.line != 1 {
+		return false
+	}
+	sum := crc32.New(castagnoli)
+	n, err := io.Copy(sum, io.NewSectionReader(f, 0, p.end+1))
+	return err == nil && n == p.end && ^sum.Sum32() == p.check
 }
 
 // unlessShort drops the error of a read that the file is too short for.

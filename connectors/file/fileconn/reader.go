@@ -3,7 +3,9 @@
 package fileconn
 
 import (
+	"bytes"
 	"fmt"
+	"hash/crc32"
 	"io"
 
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -110,5 +112,39 @@ func (r *reader) repeat(f io.ReaderAt, at position, from *lines, b *sdk.Batch) e
 	}
 	again := reader{path: r.path, last: at}
 	again.add(from, l, b)
+	return nil
+}
+
+// whole delivers a file as one payload, unless that was done. Of one above the limit no more is read than proves it.
+func (r *reader) whole(f *input, limit int, b *sdk.Batch) error {
+	text, err := io.ReadAll(io.NewSectionReader(f, 0, int64(limit+len(bom)+1)))
+	at := position{place{0, int64(len(text)), 1}, ^crc32.Checksum(text, castagnoli), true, r.last.partition}
+	if err != nil || f.damage() != nil || len(text) == 0 || at == r.last {
+		return err
+	}
+	switch text = bytes.TrimPrefix(text, bom); {
+	case len(text) > limit:
+		b.AppendError(at.put(&r.encoded), fmt.Sprintf("the file is longer than max_line_bytes (%d), which bounds WHOLE; raise it, or write one document a line", limit))
+	case len(bytes.TrimSpace(text)) == 0:
+		b.Skip(1)
+		return nil
+	default:
+		b.Append(text, at.put(&r.encoded))
+	}
+	r.last = at
+	r.metadata(b)
+	return nil
+}
+
+// repeatWhole is repeat for a file that is one payload.
+func (r *reader) repeatWhole(f *input, at position, limit int, b *sdk.Batch) error {
+	again := reader{path: r.path, last: position{partition: at.partition}}
+	err := again.whole(f, limit, b)
+	if err == nil && again.last != at {
+		err = errRewritten
+	}
+	if err != nil {
+		return fmt.Errorf("%s cannot be read again: %w", r.path, err)
+	}
 	return nil
 }

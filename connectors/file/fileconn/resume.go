@@ -3,7 +3,6 @@
 package fileconn
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +16,7 @@ import (
 
 // beginning is the file that a source goes on with, and where.
 type beginning struct {
-	file *os.File
+	file *input
 	id   identity
 	at   position
 	// anew says that this is another content than that of the position given; why, if nobody could expect it.
@@ -49,7 +48,7 @@ func (d folder) resume(r sdk.SourceRequest, seen *endings, path string) (b begin
 		if err == nil {
 			return b, nil
 		}
-		_ = closed(b.file)
+		_ = b.file.Close()
 		if !errors.Is(err, errChanging) {
 			break
 		}
@@ -96,7 +95,7 @@ func (s *search) run() (beginning, error) {
 			return b, errors.Join(err, f.Close())
 		}
 	}
-	size := which.info.Size()
+	size := f.size(which.info)
 	if !same || s.at.end > size || s.endKnown && s.ended.shorter {
 		return s.rewritten(all, f, which)
 	}
@@ -106,9 +105,10 @@ func (s *search) run() (beginning, error) {
 	if left, err := anythingLeft(f, s.at); err != nil || left {
 		return s.goOnOr(f, size, err)
 	}
-	if complete := s.endKnown && s.ended.size == size; !complete && !unwritten(f) {
+	if complete := f.packed() || s.endKnown && s.ended.size == size; !complete && !unwritten(f.raw) {
 		return s.goOn(f, size)
 	}
+	s.tellDamage(which.name, f)
 	b, err := s.after(all, s.id, "")
 	if errors.Is(err, fs.ErrNotExist) { // the path is missing: it is waited for at the end of this file
 		return s.goOn(f, size)
@@ -117,7 +117,7 @@ func (s *search) run() (beginning, error) {
 }
 
 // find opens the file that was read; same says that it still holds what was read. f is nil when the folder holds it no more.
-func (s *search) find(all []beside) (f *os.File, which beside, same bool, err error) {
+func (s *search) find(all []beside) (f *input, which beside, same bool, err error) {
 	for _, one := range all {
 		if dev, ino := numbers(one.info); dev != s.id.dev || ino != s.id.ino {
 			continue
@@ -136,11 +136,11 @@ func (s *search) find(all []beside) (f *os.File, which beside, same bool, err er
 	return nil, which, false, nil
 }
 
-// renumbered finds the file that was read by what it holds, when no file has its device and inode: at the path, or rotated while nobody looked. The
+// renumbered finds the file that was read by what it holds, when no file has its device and inode: at the path, compressed, or rotated while nobody looked. The
 // search goes on with the identity of that one.
-func (s *search) renumbered(all []beside) (*os.File, beside, error) {
+func (s *search) renumbered(all []beside) (*input, beside, error) {
 	for _, one := range all {
-		if !s.id.telling(s.at) || !one.current && (s.endKnown || !s.rotated(one.name)) {
+		if !s.id.telling(s.at) || !one.current && (s.endKnown && !packedName(one.name) || !s.rotated(one.name)) {
 			continue
 		}
 		f, info, err := s.look(one)
@@ -149,7 +149,7 @@ func (s *search) renumbered(all []beside) (*os.File, beside, error) {
 		} else if err != nil {
 			continue
 		}
-		id, err := identityOf(f, min(info.Size(), hashedBytes))
+		id, err := identityOf(f, min(f.size(info), hashedBytes))
 		if fits, _ := s.id.fits(f, s.at); fits && err == nil {
 			s.id, s.endKnown, one.info = id, false, info
 			return f, one, nil
@@ -160,12 +160,12 @@ func (s *search) renumbered(all []beside) (*os.File, beside, error) {
 }
 
 // goOn reads on in the file that was read. Its identity may cover more bytes now.
-func (s *search) goOn(f *os.File, size int64) (beginning, error) {
+func (s *search) goOn(f *input, size int64) (beginning, error) {
 	id, err := identityOf(f, min(size, hashedBytes))
 	return beginning{file: f, id: id, at: s.at}, err
 }
 
-func (s *search) goOnOr(f *os.File, size int64, err error) (beginning, error) {
+func (s *search) goOnOr(f *input, size int64, err error) (beginning, error) {
 	if err != nil {
 		return beginning{}, errors.Join(err, f.Close())
 	}
@@ -173,10 +173,10 @@ func (s *search) goOnOr(f *os.File, size int64, err error) (beginning, error) {
 }
 
 // rewritten begins anew in a file that was cut or overwritten, unless rotation left a copy that holds the rest of what it held before.
-func (s *search) rewritten(all []beside, f *os.File, which beside) (beginning, error) {
+func (s *search) rewritten(all []beside, f *input, which beside) (beginning, error) {
 	why := errRewritten.Error()
-	if s.at.end > which.info.Size() {
-		why = shorterThan(which.info.Size(), s.at.place)
+	if s.at.end > f.size(which.info) {
+		why = shorterThan(f.size(which.info), s.at.place)
 	}
 	copied, id, err := s.copied(all, which)
 	if err != nil {
@@ -196,30 +196,30 @@ func (s *search) rewritten(all []beside, f *os.File, which beside) (beginning, e
 
 // copied finds the copy that was made of a file before it was cut (copytruncate): it begins as the file did and holds what was read
 // last. Of several the youngest.
-func (s *search) copied(all []beside, of beside) (best *os.File, id identity, err error) {
+func (s *search) copied(all []beside, of beside) (best *input, id identity, err error) {
 	for _, one := range all {
-		if !s.rotated(one.name) || os.SameFile(one.info, of.info) || one.info.Size() < s.at.end {
+		if !s.rotated(one.name) || os.SameFile(one.info, of.info) || one.info.Size() < s.at.end && !packedName(one.name) {
 			continue
 		}
 		f, info, err := s.look(one)
 		if errors.Is(err, errChanging) {
-			return nil, id, errors.Join(err, closed(best))
+			return nil, id, errors.Join(err, best.Close())
 		} else if err != nil {
 			continue
 		}
-		mine, err := identityOf(f, min(info.Size(), hashedBytes))
+		mine, err := identityOf(f, min(f.size(info), hashedBytes))
 		if err != nil || !s.looksCopied(f, mine.born) || best != nil && mine.born < id.born {
 			_ = f.Close()
 			continue
 		}
-		_ = closed(best)
+		_ = best.Close()
 		best, id = f, mine
 	}
 	return best, id, nil
 }
 
 // firstCopy begins the oldest copy that was made of a file since it was seen empty; none if there is none.
-func (s *search) firstCopy(all []beside, of *os.File) (none beginning, err error) {
+func (s *search) firstCopy(all []beside, of *input) (none beginning, err error) {
 	copies, err := s.unseen(all, s.id.emptied, of)
 	if errors.Is(err, errChanging) {
 		return none, err
@@ -236,17 +236,10 @@ func (s *search) firstCopy(all []beside, of *os.File) (none beginning, err error
 	return s.start(f, "", true)
 }
 
-func closed(f *os.File) error {
-	if f == nil {
-		return nil
-	}
-	return f.Close()
-}
-
 // clockGrain is how far the clock of a file system may lie behind that of the process.
 const clockGrain = 20 * time.Millisecond
 
-func (s *search) looksCopied(f *os.File, born int64) bool {
+func (s *search) looksCopied(f *input, born int64) bool {
 	if fits, _ := s.id.fits(f, s.at); !fits {
 		return false
 	}
@@ -274,15 +267,23 @@ func (s *search) after(all []beside, id identity, why string) (beginning, error)
 			}
 			return s.start(one.f, why, true)
 		}
+		s.tellDamage(one.name, one.f)
 		_ = one.f.Close()
 	}
 	return s.current(why, true)
 }
 
+// tellDamage warns when a file is left that has ended early.
+func (s *search) tellDamage(name string, f *input) {
+	if err := f.damage(); err != nil {
+		s.request.Environment.Log.Warn("the rest of a rotated file is left out", "file", name, "error", err)
+	}
+}
+
 // opened is an open file of a snapshot.
 type opened struct {
 	beside
-	f   *os.File
+	f   *input
 	age int64
 }
 
@@ -293,7 +294,7 @@ func closeAll(files []opened) {
 }
 
 // younger opens the files that had the path after the one with an identity, the oldest first. The clock of a file system stands still for some
-// milliseconds; files of one such moment are in the order of their names. One that cannot be told from an older one counts as younger.
+// milliseconds; files of one such moment are in the order of their names.
 func (s *search) younger(all []beside, than identity) (out []opened, err error) {
 	if than.born == 0 {
 		return nil, nil
@@ -312,7 +313,7 @@ func (s *search) younger(all []beside, than identity) (out []opened, err error) 
 			continue
 		}
 		one.info = info
-		born := birth(f)
+		born := birth(f.raw)
 		o := opened{one, f, age(born, info)}
 		if dev, ino := numbers(info); (identity{dev: dev, ino: ino, born: born}).inode(than) {
 			mine, since = one.name, o.age
@@ -322,20 +323,20 @@ func (s *search) younger(all []beside, than identity) (out []opened, err error) 
 		out = append(out, o)
 	}
 	out = slices.DeleteFunc(out, func(o opened) bool {
-		if o.age > since || o.age == since && (mine == "" || s.inOrder(mine, o.name) < 0) {
+		if s.follows(o, mine, since) {
 			return false
 		}
 		_ = o.f.Close()
 		return true
 	})
-	slices.SortFunc(out, func(a, b opened) int { return cmp.Or(cmp.Compare(a.age, b.age), s.inOrder(a.name, b.name)) })
+	s.oldestFirst(out)
 	return out, nil
 }
 
 // worthReading says whether a renamed file may hold lines: it is not blank for good.
 func (o opened) worthReading() (bool, error) {
 	left, err := anythingLeft(o.f, position{})
-	return left || !unwritten(o.f), err
+	return left || !o.f.packed() && !unwritten(o.f.raw), err
 }
 
 // current begins the file that the path names.
@@ -347,12 +348,12 @@ func (s *search) current(why string, anew bool) (beginning, error) {
 	return s.start(f, why, anew)
 }
 
-func (s *search) start(f *os.File, why string, anew bool) (beginning, error) {
+func (s *search) start(f *input, why string, anew bool) (beginning, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return beginning{}, errors.Join(err, f.Close())
 	}
-	id, err := identityOf(f, min(info.Size(), hashedBytes))
+	id, err := identityOf(f, min(f.size(info), hashedBytes))
 	return beginning{file: f, id: id, anew: anew, why: why}, err
 }
 

@@ -5,7 +5,6 @@ package fileconn
 import (
 	"context"
 	"io"
-	"os"
 
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -15,7 +14,7 @@ import (
 type single struct {
 	*shared
 	reader
-	file  *os.File
+	file  *input
 	lines lines
 	tail  *tail // nil unless the file is followed
 }
@@ -78,4 +77,4 @@ func (s *single) settled(at position) {
 	}
 }
 
-func (s *single) close() error { return closed(s.file) }
+func (s *single) close() error { return s.file.Close() }

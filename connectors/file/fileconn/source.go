@@ -64,17 +64,29 @@ func (s *source) Open(_ context.Context, r sdk.SourceRequest) (none sdk.SourceOp
 	return opened, nil
 }
 
-// open takes a path with a * for a pattern, unless a file has exactly that name, or had it before it was rotated.
+// open takes a path with a * for a pattern, unless a file has exactly that name, or had it before it was rotated. A file that is compressed
+// or one payload is a pattern of one name: that awaits its writer, and takes the time that it needs to find a position.
 func (s *source) open(d folder, limit int, r sdk.SourceRequest) (sdk.SourceOpened, error) {
 	follow, starred := r.Options["follow"] == "true", strings.Contains(d.name, "*")
-	if info, err := os.Stat(d.root.Path(d.name)); !starred || err == nil && !info.IsDir() || len(r.Identity) > 0 {
+	whole, packed := r.Options["whole"] == "true", packedName(d.name)
+	if !starred && (whole || packed) {
+		f, _, err := d.open(d.name)
+		if err == nil {
+			packed, err = f.packed(), errors.Join(checkEncoding(f), f.Close())
+		}
+		if err != nil && !(follow && missing(err)) {
+			return sdk.SourceOpened{}, err
+		}
+	}
+	info, err := os.Stat(d.root.Path(d.name))
+	if literal := !starred || err == nil && !info.IsDir() || len(r.Identity) > 0; literal && !whole && !packed {
 		one := &single{shared: s.shared, lines: lines{limit: limit}, reader: reader{name: d.name, path: d.root.Path(d.name), finite: !follow}}
 		s.files = one
 		if opened, err := one.open(d, r); !starred || !errors.Is(err, fs.ErrNotExist) {
 			return opened, err
 		}
 	}
-	all := &pattern{shared: s.shared, folder: d, follow: follow, log: r.Environment.Log, lines: lines{limit: limit}}
+	all := &pattern{shared: s.shared, folder: d, follow: follow, whole: whole, log: r.Environment.Log, lines: lines{limit: limit}}
 	s.files = all
 	return all.begin(r.Partitions)
 }
@@ -103,6 +115,9 @@ func (s *source) Acknowledge(_ context.Context, position []byte) error {
 func (s *source) Close() error {
 	if s.root == nil {
 		return nil
+	}
+	if s.files == nil {
+		return s.root.Close()
 	}
 	return errors.Join(s.files.close(), s.root.Close())
 }

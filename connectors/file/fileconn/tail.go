@@ -44,13 +44,13 @@ type tail struct {
 	quiet   vtime.Mono
 }
 
-func (t *tail) begin(f *os.File, id identity, at place) error {
+func (t *tail) begin(f *input, id identity, at place) error {
 	t.id, t.last, t.safe, t.since = id, at.end, at.end, osclock.UTC().NS()
 	return t.keepHead(f)
 }
 
 // keepHead reads how the file begins, until its first 1 KiB is known.
-func (t *tail) keepHead(f *os.File) error {
+func (t *tail) keepHead(f *input) error {
 	if len(t.head) == hashedBytes {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (t *tail) keepHead(f *os.File) error {
 	if err != nil {
 		return err
 	}
-	head, err := headOf(f, min(info.Size(), hashedBytes))
+	head, err := headOf(f, min(f.size(info), hashedBytes))
 	if err == nil {
 		t.head = head
 	}
@@ -77,17 +77,17 @@ const (
 )
 
 // look tells what has become of the file, of which readTo bytes were read.
-func (t *tail) look(f *os.File, readTo int64) (fate, error) {
+func (t *tail) look(f *input, readTo int64) (fate, error) {
 	mine, err := f.Stat()
 	if err != nil {
 		return unchanged, err
 	}
-	if mine.Size() < readTo || !startsLike(f, t.head) {
+	if f.size(mine) < readTo || !startsLike(f, t.head) {
 		return shorter, nil
 	}
 	there, err := os.Stat(t.root.Path(t.name))
 	switch {
-	case mine.Size() > readTo:
+	case f.size(mine) > readTo:
 		t.quiet = t.now()
 		return grown, t.keepHead(f)
 	case t.id.hashed < hashedBytes && readTo >= hashedBytes && t.safe >= t.last: // else it would have to wait for deliveries that are under way
@@ -98,11 +98,11 @@ func (t *tail) look(f *os.File, readTo int64) (fate, error) {
 	case !t.renamed:
 		t.renamed, t.quiet = true, t.now()
 	}
-	if !t.unwritten(f) && t.now().Sub(t.quiet) < lateFor {
+	if !t.unwritten(f.raw) && t.now().Sub(t.quiet) < lateFor {
 		return unchanged, nil
 	}
 	// The writer may have appended between the first look and the end of its writing.
-	if mine, err = f.Stat(); err != nil || mine.Size() != readTo {
+	if mine, err = f.Stat(); err != nil || f.size(mine) != readTo {
 		t.quiet = t.now()
 		return unchanged, err // the next look tells
 	}
@@ -154,7 +154,7 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 
 // replaced says that the file is gone and the one at the path holds what it did, as after rsync: half a last line goes on there.
 func (s *single) replaced() bool {
-	if n, err := links(s.file); err != nil || n > 0 {
+	if n, err := links(s.file.raw); err != nil || n > 0 {
 		return false
 	}
 	f, _, err := s.tail.open(s.tail.name)
@@ -166,7 +166,7 @@ func (s *single) replaced() bool {
 }
 
 // missedCopy says that a file that was empty has been written, copied and cut between two looks.
-func (t *tail) missedCopy(f *os.File) bool {
+func (t *tail) missedCopy(f *input) bool {
 	info, err := f.Stat()
 	if err != nil || t.id.emptied == 0 || stampOf(info) == t.searched {
 		return false

@@ -4,20 +4,21 @@ package fileconn
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
-	"os"
-	"slices"
 	"strings"
+	"time"
 )
 
 // unseen picks the files that rotation has made of a name since a time (ns of UTC), the oldest first. Nothing is known of their content, so only
 // names that go on behind the whole name count: `app-2.log` may be the log of another worker. present is the file at the name, or nil.
 // The error is that of files that could not be looked into.
-func (d folder) unseen(among []beside, since int64, present *os.File) (found []beside, failed error) {
-	ages := make(map[string]int64)
+func (d folder) unseen(among []beside, since int64, present *input) (found []beside, failed error) {
+	var files []opened
 	for _, one := range among {
 		if one.info.Size() == 0 || one.info.ModTime().UnixNano() <= since || !strings.HasPrefix(one.name, d.name) || !d.rotated(one.name) {
+			continue
+		}
+		if present != nil && packedName(one.name) && precedes(one, present, since) {
 			continue
 		}
 		f, info, err := d.look(one)
@@ -25,28 +26,43 @@ func (d folder) unseen(among []beside, since int64, present *os.File) (found []b
 			failed = errors.Join(failed, err)
 			continue
 		}
-		if ages[one.name] = age(birth(f), info); ages[one.name] > since && (present == nil || succeeds(present, f, ages[one.name])) {
-			found = append(found, one)
+		if o := (opened{beside: one, age: age(birth(f.raw), info)}); o.age > since && (present == nil || succeeds(present, f, o.age)) {
+			files = append(files, o)
 		}
 		_ = f.Close()
 	}
-	slices.SortFunc(found, func(a, b beside) int {
-		return cmp.Or(cmp.Compare(ages[a.name], ages[b.name]), d.inOrder(a.name, b.name))
-	})
+	d.oldestFirst(files)
+	for _, o := range files {
+		found = append(found, o.beside)
+	}
 	return found, failed
 }
 
-// succeeds says whether a file was begun anew after a rotated one of some age: it has changed since, and does not hold the same.
-func succeeds(f, rotated *os.File, age int64) bool {
-	info, err := f.Stat()
-	return err == nil && max(birth(f), info.ModTime().UnixNano()) >= age && !continues(f, rotated)
+// precedes says that a compressed file is the one whose rotation made the present one, which is known to be empty since its birth. A late line
+// or the compression itself gives it a time shortly after that.
+func precedes(packed beside, present *input, since int64) bool {
+	born := birth(present.raw)
+	return born <= since && since-born <= int64(clockGrain) && packed.info.ModTime().UnixNano() < born+int64(packedWithin)
 }
 
-// continues says whether a file has the last bytes of another at the same place: as many as the check of a position covers.
-func continues(f, other *os.File) bool {
+const packedWithin = 10 * time.Second
+
+// succeeds says whether a file was begun anew after a rotated one of some age: it has changed since, and does not hold the same.
+func succeeds(f, rotated *input, age int64) bool {
+	info, err := f.Stat()
+	return err == nil && max(birth(f.raw), info.ModTime().UnixNano()) >= age && !continues(f, rotated)
+}
+
+// continues says whether a file has the last bytes of another at the same place: as many as the check of a position covers. Of a compressed
+// one, whose end is dear to reach, the first bytes count.
+func continues(f, other *input) bool {
 	info, err := other.Stat()
 	if err != nil {
 		return false
+	}
+	if other.packed() {
+		head, err := headOf(other, min(other.size(info), hashedBytes))
+		return err == nil && startsLike(f, head)
 	}
 	from := checkedFrom(info.Size())
 	got, want := make([]byte, info.Size()-from), make([]byte, info.Size()-from)

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
+)
+
+// input is an open file of a source. Offsets count in its content: for a compressed file, in what it unpacks to. So a position stays true when
+// rotation compresses its file.
+type input struct {
+	raw      *os.File
+	unpacked *unpack.Reader // nil for a plain file
+}
+
+func (f *input) packed() bool { return f.unpacked != nil }
+
+// ReadAt reads the content.
+func (f *input) ReadAt(p []byte, offset int64) (int, error) {
+	if f.packed() {
+		return f.unpacked.ReadAt(p, offset)
+	}
+	return f.raw.ReadAt(p, offset)
+}
+
+// Stat describes the file as it lies on disk.
+func (f *input) Stat() (fs.FileInfo, error) { return f.raw.Stat() }
+
+// Close closes the file, if there is one.
+func (f *input) Close() error {
+	if f == nil {
+		return nil
+	}
+	return f.raw.Close()
+}
+
+// size is the length of the content. For a compressed file whose end was not met it is beyond every offset.
+func (f *input) size(info fs.FileInfo) int64 {
+	if f.packed() {
+		return f.unpacked.Size()
+	}
+	return info.Size()
+}
+
+// damage says why the content has ended early; else nil.
+func (f *input) damage() error {
+	if f.packed() {
+		return f.unpacked.Damage()
+	}
+	return nil
+}
+
+// endsAt says whether a content has no byte at an offset.
+func endsAt(f io.ReaderAt, offset int64) bool {
+	n, err := f.ReadAt(make([]byte, 1), offset)
+	return n == 0 && err == io.EOF
+}
+
+func packedName(name string) bool {
+	_, packed := unpack.PlainName(name)
+	return packed
+}
+
+// withoutTwins drops the compressed files whose plain form is among the files too: it is removed only when they are whole.
+func withoutTwins(files []beside) []beside {
+	names := make(map[string]bool, len(files))
+	for _, one := range files {
+		names[one.name] = true
+	}
+	return slices.DeleteFunc(files, func(one beside) bool {
+		plain, packed := unpack.PlainName(one.name)
+		return packed && names[plain] && !one.current
+	})
+}
