@@ -26,3 +26,6 @@ func copyLines(dst, src []byte, offsets, ends []int32, at, longest int) int
 
 //go:noescape
 func prefetch(b []byte)
+
+//go:noescape
+func splitObjects(buf []byte, out []Cursor, at, end, row int) int

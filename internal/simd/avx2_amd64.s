@@ -290,3 +290,75 @@ next:
 	SUBQ       $64, CX
 	JGT        next
 	RET
+
+// BRACES sets a bit of r for each brace of the vector at DX+offset.
+#define BRACES(offset, r) \
+	VMOVDQU   offset(SI)(DX*1), Y2; \
+	VPCMPEQB  Y2, Y0, Y3; \
+	VPCMPEQB  Y2, Y1, Y2; \
+	VPOR      Y2, Y3, Y2; \
+	VPMOVMSKB Y2, r
+
+// func splitObjects(buf []byte, out []Cursor, at, end, row int) int
+TEXT ·splitObjects(SB), NOSPLIT, $0-80
+	MOVQ    buf_base+0(FP), SI
+	MOVQ    buf_len+8(FP), R8
+	MOVQ    out_base+24(FP), DI
+	MOVQ    at+48(FP), R10      // where the object in work begins
+	MOVQ    end+56(FP), R9
+	MOVL    $0x7b, AX
+	SPREAD(X0, Y0)
+	MOVL    $0x7d, AX
+	SPREAD(X1, Y1)
+	SUBQ    $68, R8             // two vectors, and what follows a brace
+	CMPQ    R8, R9
+	CMOVQGT R9, R8
+	LEAQ    -64(R10), DX
+	XORL    R11, R11            // minus the number of open braces
+	XORL    R12, R12
+
+next:
+	ADDQ $64, DX
+	CMPQ DX, R8
+	JGT  out
+	BRACES(0, AX)
+	BRACES(32, BX)
+	SHLQ $32, BX
+	ORQ  BX, AX
+
+brace:
+	TESTQ   AX, AX
+	JZ      next
+	TZCNTQ  AX, BX
+	LEAQ    -1(AX), CX
+	ANDQ    CX, AX
+	ADDQ    DX, BX
+	MOVBLZX (SI)(BX*1), CX
+	SUBQ    $0x7c, CX           // the byte between both braces
+	ADDQ    CX, R11
+	JNZ     brace
+	INCQ    BX
+	CMPQ    BX, R9
+	JGT     out
+	MOVQ    row+64(FP), CX
+	ADDQ    R12, CX
+	MOVL    R10, (DI)
+	MOVL    BX, 4(DI)
+	MOVL    CX, 8(DI)
+	ADDQ    $12, DI
+	INCQ    R12
+	CMPQ    R12, out_len+32(FP)
+	JGE     out
+	MOVL    (SI)(BX*1), CX
+	LEAQ    1(BX), R10
+	CMPW    CX, $0x7b2c         // comma, brace
+	JEQ     brace
+	INCQ    R10
+	ANDL    $0xffffff, CX
+	CMPL    CX, $0x7b202c       // comma, blank, brace
+	JEQ     brace
+
+out:
+	MOVQ R12, ret+72(FP)
+	VZEROUPPER
+	RET

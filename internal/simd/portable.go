@@ -19,3 +19,5 @@ func copySpans(dst, src []byte, spans []Span, offsets []int32, at int) (done, en
 func copyLines(dst, src []byte, offsets, ends []int32, at, longest int) int { return 0 }
 
 func prefetch([]byte) {}
+
+func splitObjects(_ []byte, _ []Cursor, _, _, _ int) int { return 0 }

@@ -71,6 +71,15 @@ func CopyLines(dst, src []byte, offsets, ends []int32, at, longest int) int {
 	return copyLines(dst, src, offsets[:min(len(offsets), len(ends))], ends, at, longest)
 }
 
+// SplitObjects delimits the leading objects of a list by their braces, those in strings counted too. The first begins at from.At, none ends
+// behind from.End, and a comma and at most one blank stand between them. It notes them in out with rows from from.Row on, and returns their number.
+func SplitObjects(buf []byte, from Cursor, out []Cursor) int {
+	if !Enabled || len(out) == 0 {
+		return 0
+	}
+	return splitObjects(buf, out, int(from.At), int(from.End), int(from.Row))
+}
+
 // Prefetch asks for bytes to be brought into the cache, and does not wait for them.
 func Prefetch(b []byte) {
 	if Enabled {

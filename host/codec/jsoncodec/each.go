@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // MaxElements is the length of the longest list that EACH unfolds.
@@ -31,26 +32,42 @@ func (l *list) drop() { l.elements = l.elements[:l.first] }
 
 // elements notes the elements of the list of EACH, from the first to behind `]`.
 func (d *decoder) elements(n *node, i int) int {
-	l, buf := d.list, d.buf[:d.end]
+	l := d.list
 	for more := true; more; {
 		if l.count() == MaxElements {
 			return d.failNamed(codec.Size, i, noField, n.name()+" has more than 65,536 elements, the limit of EACH (divide it, or write one element a line)")
 		}
 		var end int
-		if l.guess && buf[i] == '{' {
-			end = balanced(buf, i)
+		if l.guess && d.buf[i] == '{' {
+			end = l.objects(d.buf, i, d.end)
 		} else {
-			end = d.skipValue(i, n.depth+1)
+			end = l.add(i, d.skipValue(i, n.depth+1))
 		}
 		if end < 0 {
 			return -1
 		}
-		l.elements = append(l.elements, cursor{At: uint32(i), End: uint32(end), Row: uint32(len(l.elements))})
-		if i = end + 1; i >= len(buf) || buf[end] != ',' || buf[i] != '{' {
-			i, more = d.separator(end, ']')
-		}
+		i, more = d.separator(end, ']')
 	}
 	return i
+}
+
+// add notes an element, unless its end is -1, and hands the end through.
+func (l *list) add(at, end int) int {
+	if end >= 0 {
+		l.elements = append(l.elements, cursor{At: uint32(at), End: uint32(end), Row: uint32(len(l.elements))})
+	}
+	return end
+}
+
+// objects guesses one or more elements from the brace at i on, and returns the end of the last; -1 if the payload ends before.
+func (l *list) objects(buf []byte, i, end int) int {
+	have := len(l.elements)
+	room := l.elements[have:min(cap(l.elements), l.first+MaxElements)]
+	if n := simd.SplitObjects(buf, cursor{At: uint32(i), End: uint32(end), Row: uint32(have)}, room); n > 0 {
+		l.elements = l.elements[:have+n]
+		return int(room[n-1].End)
+	}
+	return l.add(i, balanced(buf[:end], i))
 }
 
 // balanced returns what is behind the brace that matches the one at i, those in strings counted too; -1 if there is none.
@@ -139,8 +156,12 @@ func (u *unfolder) read(mem memory.Allocator, payloads *array.Binary, rows []int
 func (u *unfolder) envelopes(payloads *array.Binary, rows []int32, guess bool) (rejects []codec.Reject) {
 	l, text := &u.list, 0
 	l.elements, u.owners, u.begins = l.elements[:0], u.owners[:0], u.begins[:0]
+	var block []cursor
 	for k := range rows {
-		c := u.envelope.cursors(payloads, rows[:k+1], k)[0]
+		if k%blockRows == 0 {
+			block = u.envelope.cursors(payloads, rows, k)
+		}
+		c := block[k%blockRows]
 		l.first = len(l.elements)
 		if !(guess && u.delimit(c, true)) && !u.delimit(c, false) {
 			l.drop()
@@ -151,9 +172,11 @@ func (u *unfolder) envelopes(payloads *array.Binary, rows []int32, guess bool) (
 			break
 		}
 		u.begins = append(u.begins, int(c.At))
+		owners := u.owners
 		for range l.count() {
-			u.owners = append(u.owners, int32(k))
+			owners = append(owners, int32(k))
 		}
+		u.owners = owners
 		if len(l.elements)+l.count() > codec.GroupRows { // another one like it would be read in vain
 			break
 		}

@@ -44,6 +44,12 @@ func (e *encoder) quickRow(r int) bool {
 			n = c.putPlain(e.out[w:], r, e.rowMost)
 		case opInt64:
 			n = putWhole(b, c.u64[r])
+		case opEpoch:
+			if f.whole && int64(c.u64[r]) >= 0 {
+				n = putWhole(b, c.u64[r]/uint64(f.unit))
+			}
+		case opJSON:
+			n = c.putValue(e.out[w:], r, e.rowMost)
 		case opF64:
 			n = putThousandths(b, math.Float64frombits(c.u64[r]))
 		case opBool:
@@ -92,6 +98,15 @@ func (c *source) putPlain(out []byte, r, spare int) int {
 	}
 	out[0], out[n+1] = '"', '"'
 	return n + 2
+}
+
+// putValue writes the text of a JSON field if it is a usual value, and spare bytes of out are left then.
+func (c *source) putValue(out []byte, r, spare int) int {
+	i, end := int(c.offsets[r]), int(c.offsets[r+1])
+	if end+ahead > len(c.text) || end-i+spare > len(out) || uncheck(c.text).passValue(i, end) != end {
+		return 0
+	}
+	return copy(out, c.text[i:end])
 }
 
 // spread gives the eight digits of v < 1e8, one a byte, the first lowest: it divides halves, then quarters, side by side.

@@ -7,12 +7,10 @@ import "github.com/nervix-go/nervix/host/codec"
 // skipSpace returns the first place at or after i that is no JSON space; d.end if there is none. i may be beyond d.end.
 func (d *decoder) skipSpace(i int) int {
 	for i < d.end {
-		switch d.buf[i] {
-		case ' ', '\t', '\n', '\r':
-			i++
-		default:
+		if c := d.buf[i]; c > ' ' || c != ' ' && c != '\t' && c != '\n' && c != '\r' {
 			return i
 		}
+		i++
 	}
 	return d.end
 }

@@ -137,10 +137,13 @@ func (d *decoder) values(index, depth int, live []cursor) {
 		}
 	}
 	for k := 0; k < len(live); k++ {
-		if index != noField {
-			if k += d.usual(index, live[k:]); k == len(live) {
-				return
-			}
+		if index == noField {
+			k += usualValues(uncheck(d.buf), live[k:], nil, depth)
+		} else {
+			k += d.usual(index, live[k:])
+		}
+		if k == len(live) {
+			return
 		}
 		c := &live[k]
 		d.end, d.row = int(c.End), int(c.Row)

@@ -14,6 +14,8 @@ import (
 func (d *decoder) usual(index int, live []cursor) int {
 	f, c, u := &d.plan.fields[index], &d.cols[index], uncheck(d.buf)
 	switch f.form {
+	case opJSON:
+		return usualValues(u, live, c.spans, f.depth)
 	case opEpoch:
 		return usualEpochs(d.buf, live, c.u64, f)
 	case opString:

@@ -66,7 +66,9 @@ func (d *decoder) object(n *node, i int) int {
 		} else if child, i = d.childAt(n, i); i < 0 {
 			return -1
 		}
-		if i = d.colon(i); i < 0 {
+		if i < d.end && d.buf[i] == ':' {
+			i++
+		} else if i = d.colon(i); i < 0 {
 			return -1
 		}
 		if i = d.skipSpace(i); i >= d.end {
