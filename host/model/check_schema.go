@@ -71,7 +71,7 @@ func (b *builder) wire(r *report, e *entry) {
 	}
 	if !r.failed {
 		for _, m := range jsoncodec.CheckPaths(plan.fields) {
-			r.check(fault.ModelCodec, seen[m.Field], "field "+m.Field+" "+m.Text)
+			r.at(fault.StageCheck, fault.ModelCodec, seen[m.Field], "field "+m.Field+" "+m.Text, "change the PATH of one of them")
 		}
 	}
 	if !r.failed {
@@ -128,7 +128,7 @@ func jsonPath(r *report, text *ast.Text) *jsonpath.Path {
 	}
 	path, err := jsonpath.Parse(text.Value)
 	if err != nil {
-		r.check(fault.ModelCodec, text.Span, err.Error())
+		r.at(fault.StageCheck, fault.ModelCodec, text.Span, err.Error(), `for example 'buyer.name', '["@timestamp"]' or '$.points[0]'`)
 		return nil
 	}
 	return &path

@@ -92,3 +92,23 @@ func TestCopyLines(t *testing.T) {
 		t.Errorf("only %d lines were copied", copied)
 	}
 }
+
+func TestSplitObjects(t *testing.T) {
+	page, r, found := fenced(t), rand.New(rand.NewPCG(5, 6)), 0
+	for range 2000 {
+		src, out, end := page[len(page)-r.IntN(400):], make([]Cursor, r.IntN(9)), r.Uint32N(500)
+		var want []Cursor
+		for at := 0; at < len(src); at += copy(src[at:], ", "[:1+r.IntN(2)]) {
+			n := copy(src[at:], "{"+string(bytes.Repeat([]byte("a{{|},{}}"), r.IntN(9)))+"}")
+			want, at = append(want, Cursor{uint32(at), uint32(at + n), uint32(7 + len(want))}), at+n
+		}
+		for i := range SplitObjects(src, Cursor{0, end, 7}, out) {
+			if found++; out[i] != want[i] || out[i].End > end {
+				t.Fatalf("%q up to %d: %v", src, end, out)
+			}
+		}
+	}
+	if Enabled && found < 2000 {
+		t.Errorf("only %d objects were found", found)
+	}
+}

@@ -52,9 +52,6 @@ func ParseWireType(word string) (WireType, bool) {
 	return 0, false
 }
 
-// WireTypeWords lists the words for a diagnostic (Q8).
-func WireTypeWords() []string { return append([]string(nil), wireWords[Integer:]...) }
-
 // WireField is one field of a wire schema. Without a Path, Name has the spelling that payloads use, compared exactly (Q51).
 type WireField struct {
 	Name     string

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ingestor_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/host/node/ingestor"
+)
+
+func unfolding(routes string) string {
+	return strings.NewReplacer("ENCODE seen", "EACH '$' ENCODE seen", "LOOSE", "STRICT").Replace(source(wide, routes+general))
+}
+
+func list(elements ...string) string { return "[" + strings.Join(elements, ",") + "]" }
+
+func TestRowsOfOnePayloadSettleTogether(t *testing.T) {
+	all := goods(2502)
+	run(t, unfolding(toReadings+sendFlaws), []string{"[]", list(all[0]), list(append(goods(2501)[1:], "1", "2")...), "", list(all[2501]), "null"}, func(b *bench) {
+		rows, flaws := b.Reader("readings"), b.Reader("flaws")
+		flaws.Keep()
+		b.src.Size, b.src.End, b.src.Faulty = 6, true, map[int]string{4: "too long"}
+		b.start()
+		b.pass(time.Second)
+		wantRows(b.T, "rows", rows.Rows(), goodRows(2502)...)
+		if got := flaws.Rows(); len(got) != 3 || !strings.Contains(got[1], "element [2501]") || b.at.Line() != 2 {
+			b.T.Errorf("durable line %d while these are held: %q", b.at.Line(), got)
+		}
+		flaws.Let(nil)
+		b.pass(time.Second)
+		b.want(6, 0, ingestor.Finished)
+	})
+}
+
+func TestStrictRefusalKeepsTheKeyOutOfTheLog(t *testing.T) {
+	run(t, unfolding(toReadings+log), []string{list(`{"` + secret + `":1}`)}, func(b *bench) {
+		b.Reader("readings")
+		b.start()
+		b.pass(3 * time.Second)
+		if logs := b.Logs.String(); !strings.Contains(logs, "(MODE STRICT), at byte 2") || strings.Contains(logs, secret) {
+			b.T.Error(logs)
+		}
+	})
+}
