@@ -76,6 +76,8 @@ type farm struct {
 	read    int // attempts of the sink
 	traced  int // calls of guests
 
+	join func(*engine.Config) // makes it a node of a cluster
+
 	// What guests do wrong: the answers of init, and of load for all but a fresh state. trapped makes load trap.
 	initCode, loadCode atomic.Int32
 	// fuse counts down the steps to a kill; dead says that nothing is stored any more.
@@ -172,14 +174,18 @@ func (g *guest) copies() bool { return g.init.Outputs[0].Name == "copies" }
 func (f *farm) open() {
 	f.starts++
 	logger := slog.New(slog.NewTextHandler(&f.logs, nil))
-	f.engine = engine.New(engine.Config{
+	config := engine.Config{
 		Leased: f.leased,
 		Node:   1, Sources: f.source, Sinks: f.sink, Store: f.disk, Log: logger, Lanes: 2, Modules: f.fakes, Checkpoints: mortalStore{cmp.Or[wasmproc.Checkpoints](f.durable, f.store), f},
-	})
+	}
+	if f.join != nil {
+		f.join(&config)
+	}
+	f.engine = engine.New(config)
 	var err error
 	f.control, err = control.Open(f.t.Context(), control.Config{
 		Log: mortalLog{f.log, f}, Checker: control.ModelChecker{}, Installer: f.engine, Inspector: f.engine, Guests: f.engine, Cluster: "c",
-		Node: registry.Node{ID: 1, Incarnation: f.starts, Logical: "n1.node"}, Logger: logger,
+		Node: registry.Node{ID: config.Node, Incarnation: f.starts, Logical: "n1.node"}, Logger: logger,
 	})
 	f.must(err)
 }

@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package wasmproc_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/nervix-go/nervix/host/cluster/replica"
+	"github.com/nervix-go/nervix/host/cluster/standby"
+	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/peer/peertest"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/host/state"
+)
+
+// clusterFarm is three nodes with real stores and replication. Engine and control plane of the farm run on the owner, and the test is the leader.
+type clusterFarm struct {
+	*farm
+	mesh       *peertest.Mesh
+	members    [4]*member // from 1
+	clockReads atomic.Int64
+}
+
+type member struct {
+	store   *state.Store
+	standby *standby.Standby
+	trials  *fakes // the modules of its standby
+}
+
+// onClusterFarm begins with n1 as the owner and no replica.
+func onClusterFarm(t *testing.T, use func(f *clusterFarm), edits ...string) {
+	t.Helper()
+	onFarm(t, func(plain *farm) {
+		f := &clusterFarm{farm: plain, mesh: peertest.New(plain.t)}
+		f.close()
+		for id := ident.Node(1); id <= 3; id++ {
+			f.commit(&registry.NodeStarted{Node: registry.Node{ID: id, Incarnation: 1, Logical: id.String() + ".node"}})
+			f.members[id] = f.newMember(id)
+		}
+		f.join = func(c *engine.Config) {
+			c.Node = f.domain().Owner()
+			m := f.members[c.Node]
+			c.Store, c.Checkpoints, c.Standby, c.Prepare = m.store, nil, m.standby, m.standby.Prepare
+		}
+		f.open()
+		f.pass(time.Second)
+		use(f)
+	}, edits...)
+}
+
+func (f *clusterFarm) newMember(id ident.Node) *member {
+	store, err := state.Open("state", state.Options{Node: id, FS: vfs.NewMem()})
+	f.must(err)
+	m, log := &member{store: store, trials: &fakes{script: f.script()}}, slog.New(slog.NewTextHandler(&f.logs, nil))
+	copies := replica.New(replica.Config{
+		Node: id, Store: store, Network: f.mesh.Start(id), Log: log,
+		Complete: func(ctx context.Context, d *registry.Domain, r registry.Replica) error {
+			return f.propose(ctx, &registry.CompleteReplica{Domain: d.Name, Tenure: d.Ownership.Tenure, Node: r.Node, Since: r.Since})
+		},
+	})
+	m.standby = standby.New(standby.Config{
+		Node: id, Copies: copies, Store: store, Modules: m.trials, Graph: f.engine.Graph, Propose: f.propose, Log: log, Budget: trialBudget,
+		Now: func(*registry.Domain) (vtime.Logical, bool) { return vtime.Logical{}, f.clockReads.Add(1) > 0 },
+	})
+	stop := f.log.Watch(m.standby.Follow)
+	f.t.Cleanup(func() {
+		stop()
+		m.standby.Close()
+		copies.Close()
+		f.must(store.Close())
+		f.is("guests and modules left", m.trials.left()+m.modules(), "0")
+	})
+	return m
+}
+
+const trialBudget = 100 * time.Millisecond
+
+func (m *member) modules() int {
+	m.trials.mu.Lock()
+	defer m.trials.mu.Unlock()
+	return m.trials.acquired - m.trials.released
+}
+
+func (m *member) restores() int { return strings.Count(fmt.Sprint(m.trials.calls()), "load_state") }
+
+func (f *clusterFarm) propose(ctx context.Context, b registry.Body) error {
+	_, err := f.log.Propose(ctx, stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: b}))
+	return err
+}
+
+func (f *clusterFarm) commit(b registry.Body) { f.must(f.propose(f.t.Context(), b)) }
+
+func (f *clusterFarm) domain() *registry.Domain { return f.log.State().Domains["farm"] }
+
+func (f *clusterFarm) assign(owner, successor ident.Node, replicas ...ident.Node) {
+	d := f.domain()
+	f.commit(&registry.Reassign{Domain: d.Name, Base: d.Ownership.Changed, Generation: d.Generation, Owner: owner, Replicas: replicas, Successor: successor})
+	f.pass(time.Second)
+}
+
+// loseOwner lets n2 take the domain from n1, and compares the resets that it records.
+func (f *clusterFarm) loseOwner(resets string) {
+	f.t.Helper()
+	f.mesh.Cut(1)
+	f.close()
+	f.mesh.Heal(2)
+	f.assign(2, 0, 3)
+	f.open()
+	f.pass(3 * time.Second)
+	f.is("recovered", f.domain().Ownership.Recovered, "[{...watch... ["+resets+"] ...}]")
+}
+
+func TestGuestsGoOnWithoutTheirOwner(t *testing.T) {
+	// req: W-006, W-135, W-136, W-138, H-033
+	onClusterFarm(t, func(f *clusterFarm) {
+		f.flow("idle", "idle1")
+		f.pass(6 * time.Minute)
+		f.assign(1, 0, 2)
+		f.flow("a b b", "a1 b1 b2")
+		f.do(resetA)
+		f.flow("a", "a1")
+		f.is("the replica has deleted as the owner has", f.members[2].store.CheckpointBytes() == f.members[1].store.CheckpointBytes(), "true")
+		f.is("compiled modules", []int{f.members[2].modules(), f.members[3].modules()}, "[1 0]")
+		f.loseOwner("")
+		f.is("live branches restored", f.members[2].restores(), "2")
+		f.flow("a b idle", "a2 b3 idle2")
+		f.describes(`"generation":3..."generation":3..."generation":3..."checkpoint":"REPLICA_CONFIRMED","required_replicas":1,"confirmed_replicas":1`)
+		changed := f.domain().Ownership.Changed
+		f.restart()
+		f.pass(2 * time.Second)
+		f.flow("a", "a3")
+		f.is("published again", f.domain().Ownership.Changed != changed, "false")
+		f.flow("b.ask", "ask1")
+		f.describes(`"generation":4`)
+	})
+}
+
+func TestASilentReplica(t *testing.T) {
+	// req: W-198, W-201, W-203, W-217
+	onClusterFarm(t, func(f *clusterFarm) {
+		f.assign(1, 0, 2)
+		f.flow("a", "a1")
+		f.mesh.Cut(2)
+		f.flow("a", "a2")
+		f.pass(8 * time.Second)
+		f.describes(`"committed_revision":1,"latest_revision":2,"checkpoint":"LOCALLY_DURABLE","required_replicas":1,"confirmed_replicas":0`)
+		f.pass(time.Minute)
+		f.describes(`"checkpoint":"FAILED"...state replication...replica n2 has not confirmed it`)
+		f.is("acknowledgements", len(f.source.Acks()), "1")
+		f.flow("", "")
+		f.assign(1, 0, 3)
+		f.flow("", "a2")
+		f.is("acknowledgements", len(f.source.Acks()), "2")
+	})
+}
+
+func TestAnOwnerIsLostBeforeAnyReplicaWasFilled(t *testing.T) {
+	// req: W-136, W-225, H-034
+	onClusterFarm(t, func(f *clusterFarm) {
+		f.flow("a a", "a1 a2")
+		f.loseOwner("wasm_processor:missing_checkpoint")
+		f.came()
+		f.flow("a", "a3") // the source began anew too
+	})
+}
+
+func TestAConflictResetsOneBranch(t *testing.T) {
+	// req: H-034
+	onClusterFarm(t, func(f *clusterFarm) {
+		f.assign(1, 0, 2, 3)
+		f.flow("a b b", "a1 b1 b2")
+		records, err := f.members[3].store.ListRecords("farm", nil)
+		f.must(err)
+		for _, r := range records {
+			if place, _ := r.Place(); r.Stamp.Revision == 2 {
+				f.members[3].store.CopyRecord(state.NewRecord(place, r.Stamp.Tenure, state.Checkpoint{State: []byte("7"), Revision: 2}), f.must)
+			}
+		}
+		f.loseOwner("wasm_processor:conflict")
+		f.flow("a b", "a2 b1")
+	})
+}
+
+// laborious restores with this much processor time.
+func laborious(d time.Duration) func(*guest, []byte) int32 {
+	return func(*guest, []byte) int32 {
+		for spent := osclock.ThreadTime(); spent() < d; {
+		}
+		time.Sleep(time.Second) // the clock of the bubble stood still meanwhile
+		return 0
+	}
+}
+
+func TestAPreparationThatFailsResetsEveryBranch(t *testing.T) {
+	// req: W-137
+	for _, load := range []func(*guest, []byte) int32{func(*guest, []byte) int32 { return -8 }, laborious(2 * trialBudget)} {
+		onClusterFarm(t, func(f *clusterFarm) {
+			f.members[2].trials.script.load = load
+			f.assign(1, 0, 2)
+			f.flow("a b", "a1 b1")
+			f.loseOwner("wasm_processor:missing_checkpoint")
+			f.flow("a b", "a1 b1")
+		})
+	}
+}
+
+func TestAPreparationThatIsHeldUpResetsNothing(t *testing.T) {
+	// req: H-032
+	onClusterFarm(t, func(f *clusterFarm) {
+		trials := f.members[2].trials
+		trials.script.load, trials.refuse = laborious(0), context.DeadlineExceeded
+		f.assign(1, 0, 2)
+		f.flow("a", "a1")
+		time.AfterFunc(1500*time.Millisecond, func() {
+			trials.mu.Lock()
+			defer trials.mu.Unlock()
+			trials.refuse = nil
+		})
+		f.loseOwner("")
+		f.flow("a", "a2")
+	})
+}
+
+func TestTheWarningAboutHalfTheBudget(t *testing.T) {
+	onClusterFarm(t, func(f *clusterFarm) {
+		f.members[1].trials.script.load = laborious(trialBudget * 6 / 10)
+		f.assign(1, 0, 2)
+		f.flow("a", "a1")
+		f.pass(time.Second)
+		f.describes(`"takeover_warning":"restoring 1 live branches takes about`)
+		f.is("log", f.logs.String(), "...over half its budget...")
+		f.pass(6 * time.Minute)
+		f.is("without branches", strings.Contains(f.do("DESCRIBE WASM PROCESSOR watch").Text, "takeover"), "false")
+	})
+}
+
+func TestTheSuccessorProvesThatGuestsRestore(t *testing.T) {
+	// req: H-022, W-134
+	onClusterFarm(t, func(f *clusterFarm) {
+		f.assign(1, 2, 2)
+		f.flow("a", "a1")
+		f.loadCode.Store(-8)
+		f.is("proof", f.members[2].standby.Prove(f.t.Context(), f.domain()), "...watch...restor...")
+		f.loadCode.Store(0)
+		f.must(f.members[2].standby.Prove(f.t.Context(), f.domain()))
+		f.close()
+		f.commit(&registry.EndMove{Domain: "farm", Move: f.domain().Ownership.Move})
+		f.open()
+		f.flow("a", "a2")
+		f.describes(`n2..."generation":1,`)
+	})
+}
+
+func TestAStoppedDomainMovesWithoutGuestOrClock(t *testing.T) {
+	// req: C-077, H-022
+	onClusterFarm(t, func(f *clusterFarm) {
+		f.assign(1, 0, 2)
+		f.flow("a", "a1")
+		f.do("STOP")
+		f.clockReads.Store(0)
+		f.must(f.members[2].standby.Prove(f.t.Context(), f.domain()))
+		f.loseOwner("")
+		f.is("calls and clock reads", fmt.Sprint(f.members[2].trials.calls(), f.clockReads.Load()), "[] 0")
+		f.do("START")
+		f.flow("a", "a2")
+	})
+}
