@@ -53,7 +53,7 @@ type Config struct {
 	// Voters gives the live voter incarnations, out of which the authority of a paced domain is chosen (C-036). It must not block; tell a change
 	// with Control.Reconcile. Nil is the announced incarnation of Node.
 	Voters func() []clock.Authority
-	// Leads says whether this node leads the cluster and so reconciles authorities. It must not block. Nil is always.
+	// Leads says whether this node leads the cluster and so reconciles authorities. It must not block. Nil is whenever it is alone.
 	Leads func() bool
 	// UTC samples the physical anchor, exactly once for a START (C-019). Nil is osclock.UTC.
 	UTC func() vtime.UTC
@@ -109,7 +109,7 @@ func (cfg Config) withDefaults() Config {
 		cfg.Voters = func() []clock.Authority { return self }
 	}
 	if cfg.Leads == nil {
-		cfg.Leads = func() bool { return true }
+		cfg.Leads = func() bool { return cfg.Others == nil }
 	}
 	if cfg.Guests == nil {
 		cfg.Guests = noGuests{}
@@ -128,16 +128,13 @@ func Open(ctx context.Context, cfg Config) (*Control, error) {
 		c.Close()
 		return nil, err
 	}
-	alone := cfg.Others == nil // else these duties begin with Lead
-	if alone {
-		c.spawn(c.reconcile)
-	}
+	c.spawn(c.reconcile)
 	c.spawn(c.install)
 	if err := c.installedHere(ctx, c.State()); err != nil {
 		c.Close()
 		return nil, fault.New(fault.ControlClosed, "control.Open", ident.Ref{}, "the committed revision could not be installed in time", err)
 	}
-	if alone {
+	if cfg.Others == nil { // else these duties begin with Lead
 		c.resume()
 		c.spawn(c.expireIdle)
 	} else {

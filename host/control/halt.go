@@ -18,6 +18,9 @@ func (c *Control) stopHalted() {
 	for {
 		select {
 		case h := <-c.cfg.Halts:
+			if c.cfg.Log.WaitLeader(c.ctx) == nil && !c.owns(c.State(), h.Domain) {
+				continue // it was taken over while this node was cut off, and may run well there
+			}
 			c.mustSettle(&registry.Command{Body: &registry.Stop{Domain: h.Domain, Generation: h.Generation}}, "a failed domain could not be stopped", h.Domain)
 		case <-c.ctx.Done():
 			return

@@ -44,7 +44,12 @@ func (c *Control) publish(r reset, cmd *registry.Command) (res registry.Result, 
 	}
 	prepared = c.attend(r.processor, prepared)
 	r.what.Branch, r.what.Generation = prepared.Branch, 1
-	if l := c.State().Lifetimes(r.processor.Domain, r.processor.Name); l != nil {
+	s := c.State()
+	if c.term == nil && !c.owns(s, r.processor.Domain) { // a takeover after s makes the generation stale
+		prepared.Resume()
+		return res, nil, notApplied(registry.Result{Verdict: registry.Stale})
+	}
+	if l := s.Lifetimes(r.processor.Domain, r.processor.Name); l != nil {
 		r.what.Generation += l.Highest
 	}
 	cmd.Body = &registry.PublishReset{Domain: r.processor.Domain, Processor: r.processor.Name, Epoch: r.epoch, Reset: r.what}
@@ -111,7 +116,7 @@ func (c *Control) asAdmitted(ref ident.Reference) *registry.Conclusion {
 func (c *Control) completeResets(ctx context.Context) error {
 	s := c.State()
 	for processor, r := range unready(s) {
-		if _, attended := c.attended.Load(processor); attended || s.Domains[processor.Domain].Owner() != c.cfg.Node.ID {
+		if _, attended := c.attended.Load(processor); attended || !c.owns(s, processor.Domain) {
 			continue
 		}
 		if _, err := c.propose(ctx, completion(processor, r)); err != nil {

@@ -3,6 +3,8 @@
 package control
 
 import (
+	"context"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
@@ -22,8 +24,7 @@ func (c *Control) resume() {
 		if c.lock(t.Domain) {
 			c.spawn(func() {
 				defer c.unlock(t.Domain)
-				c.awaitOwner(part(t.Commit, int(t.Progress)))
-				c.apply(t.ID, t.Commit)
+				c.resumeCommit(t)
 			})
 		}
 	}
@@ -37,7 +38,7 @@ func (c *Control) resume() {
 				return
 			}
 			if e.Outcome.Data != "" { // a RESET, which the owner finishes
-				c.awaitOwner(e.Reference)
+				c.awaitOwner(c.ctx, e.Reference)
 				c.mustSettle(&registry.Command{Body: &registry.Conclude{}, Concludes: c.asAdmitted(e.Reference)}, "the outcome of a RESET could not be stored", e.Domain)
 				return
 			}
@@ -57,13 +58,23 @@ func (c *Control) resumeStart(e *registry.Execution) {
 	}, "the outcome of a START could not be stored", e.Domain)
 }
 
-// awaitOwner waits until the reset of this reference, if there is one, is ready. A transaction keeps STOP out meanwhile, so the wait has an end.
-func (c *Control) awaitOwner(reset ident.Reference) {
+// resumeCommit treats a RESET that was the last step so far as resetStep does, and goes on.
+func (c *Control) resumeCommit(t *registry.Transaction) {
 	ctx, cancel := osclock.WithTimeout(c.ctx, resetLimit)
 	defer cancel()
+	if c.awaitOwner(ctx, part(t.Commit, int(t.Progress))) {
+		c.apply(t.ID, t.Commit)
+	} else {
+		c.fail(t, t.Commit, int(t.Progress), fault.Diagnostics{complaint(fault.StageActivate, fault.WasmCheckpoint, unusable)})
+	}
+}
+
+// awaitOwner waits until the reset of this reference, if there is one, is ready; false when ctx ends first.
+func (c *Control) awaitOwner(ctx context.Context, reset ident.Reference) bool {
 	for processor, r := range unready(c.State()) {
 		if r.Reference == reset.String() {
-			_ = c.states.wait(ctx, func(s *registry.State) bool { return publishing(s, processor).Reference != r.Reference })
+			return c.states.wait(ctx, func(s *registry.State) bool { return publishing(s, processor).Reference != r.Reference }) == nil
 		}
 	}
+	return true
 }

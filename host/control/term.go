@@ -75,6 +75,7 @@ func (h here) PrepareReset(ctx context.Context, s *ast.ResetWASM) (PreparedReset
 func (c *Control) Lead(ctx context.Context, t Term) *Control {
 	cfg := c.cfg
 	cfg.Others, cfg.Log, cfg.Checker, cfg.Modules, cfg.Feeds, cfg.Voters = nil, t, t, t, t.Feeds, t.Voters
+	cfg.Leads = func() bool { return ctx.Err() == nil }
 	leader := newControl(ctx, cfg)
 	leader.term, leader.owner, leader.done = t, t, c.done
 	leader.spawn(leader.reconcile)
@@ -99,6 +100,11 @@ func (c *Control) relay(ctx context.Context, req Request) Outcome {
 		c.bind(out.Transaction, true)
 	}
 	return out
+}
+
+func (c *Control) owns(s *registry.State, domain ident.Domain) bool {
+	d := s.Domains[domain]
+	return d != nil && d.Owner() == c.cfg.Node.ID
 }
 
 // Applied waits until this node has a revision, and has handed it to its Installer.

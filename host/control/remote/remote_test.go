@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// The leader is lost before and after each of its proposals in turn, and the client never hears of it.
+// req: G-054
+// req: G-082
+// req: G-080
+func TestTheLeaderIsLostAtEveryStep(t *testing.T) {
+	script := []string{"CREATE SCHEMA t (x I64)", "START", alter, reset, "BEGIN; " + reset + "; STOP; CREATE SCHEMA u (x I64); START; COMMIT"}
+	for step, struck := int64(1), true; struck && !t.Failed(); step++ {
+		in(t, func(t *testing.T, w *world) {
+			var steps atomic.Int64
+			w.change(func() {
+				w.proposing = func(bool) {
+					if steps.Add(1) == step {
+						w.lose(leader)
+						w.elect([]ident.Node{owner, asked}[step/2%2])
+					}
+				}
+			})
+			before := w.domain()
+			for _, text := range script {
+				if out := w.try(text); out.Disposition != control.Completed {
+					t.Fatalf("step %d: %s: %v", step, text, out.Diagnostics)
+				}
+				w.pass(time.Second)
+			}
+			d, events := w.domain(), w.taken()
+			l := d.Lifetimes("p")
+			if d.Generation != 2 || d.Definitions.Len() != before.Definitions.Len()+2 || l.Highest != before.Lifetimes("p").Highest+2 || l.Publishing {
+				t.Errorf("step %d: %+v, %+v", step, d, l)
+			}
+			if strings.Count(events, "n2 pause") != strings.Count(events, "n2 resume") || strings.Count(events, "n2 persist") != 2 {
+				t.Errorf("step %d: %s", step, events)
+			}
+			struck = steps.Load() >= step
+		})
+	}
+}
+
+// req: G-081 half: expiry is proved in host/registry
+func TestAReferenceHoldsAtTheNextLeader(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		first := w.do("CREATE SCHEMA t (x I64)")
+		w.elect(owner)
+		if out := w.send(control.Request{Reference: first.Reference, Text: "CREATE SCHEMA t (x I64)"}); !out.Recovered || out.Text != first.Text {
+			t.Errorf("%+v", out)
+		}
+		if out := w.send(control.Request{Reference: first.Reference, Text: "START"}); out.Code() != fault.ControlConflict {
+			t.Errorf("%+v", out)
+		}
+	})
+}
+
+// req: X-090 half: the cause is not told apart here
+func TestWithoutALeader(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.on("n2 ready", func(context.Context) { w.elect(0) })
+		began := osclock.Mono()
+		lost := w.try("START")
+		if lost.Disposition != control.Unknown || osclock.Mono().Sub(began) > 30*time.Second {
+			t.Fatalf("%+v", lost)
+		}
+		again := control.Request{Reference: lost.Reference, Text: "START"}
+		if out := w.send(again); out.Disposition != control.Unknown {
+			t.Errorf("a repetition: %+v", out)
+		}
+		if out := w.try("STOP"); out.Disposition != control.Failed || out.Code() != fault.ControlUnavailable {
+			t.Errorf("%+v", out)
+		}
+		w.do("SHOW CLUSTER STATUS")
+		w.do("SHOW CREATE SCHEMA s")
+		w.elect(owner)
+		if out := w.send(again); out.Disposition != control.Completed || w.domain().Status != registry.Running {
+			t.Errorf("%+v", out)
+		}
+	})
+}
+
+// req: G-066 half: steps have no outcomes of their own
+func TestSuccessWaitsForTheOwnerAndTheLiveNodes(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.do("START")
+		for _, c := range []struct {
+			text, slow string
+			takes      time.Duration
+		}{{"BEGIN; STOP; COMMIT", "n2", time.Minute}, {"CREATE SCHEMA t (x I64)", "n3", time.Second}} {
+			w.on(c.slow+" installed", func(context.Context) { w.pass(c.takes) })
+			began := osclock.Mono()
+			if w.do(c.text); osclock.Mono().Sub(began) < c.takes {
+				t.Errorf("%s did not wait for %s", c.text, c.slow)
+			}
+		}
+	})
+}
+
+// req: N-071
+func TestAPauseEndsOnlyWhenItsFateIsCertain(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.do("START")
+		w.taken()
+		w.on("n2 pause", func(context.Context) { w.elect(0) })
+		w.try(alter)
+		w.pass(2 * time.Minute)
+		w.saw("n2 module, n2 pause")
+		w.elect(asked)
+		w.pass(time.Second)
+		w.saw("n2 resume")
+	})
+}
+
+// req: N-072
+func TestAPauseWhoseAnswerIsLost(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.do("START")
+		w.taken()
+		w.on("n2 pause", func(context.Context) {
+			w.mesh.Cut(owner)
+			w.pass(time.Second)
+			w.mesh.Heal(owner)
+		})
+		w.do(alter)
+		w.saw("n2 module, n2 pause, n2 resume")
+
+		w.on("n2 pause", func(context.Context) {
+			w.mesh.Cut(owner)
+			w.pass(time.Second)
+		})
+		if out := w.try(reset); out.Code() != fault.ClusterOwnerAway {
+			t.Fatalf("%+v", out)
+		}
+		w.mesh.Heal(owner)
+		w.pass(time.Second)
+		w.saw("n2 pause, n2 resume")
+	})
+}
+
+// req: N-070
+func TestAHoldCannotBeWidened(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		e := engagement{place: place{Domain: "d"}, ID: holdID{1, 9}, Modules: map[ident.Name]model.Module{"p": {}}}
+		_, err := engage.here(t.Context(), w.nodes[owner], e)
+		w.check(err)
+		e.Modules = map[ident.Name]model.Module{"p": {}, "q": {}}
+		if _, err := engage.here(t.Context(), w.nodes[owner], e); !fault.Has(err, fault.ControlConflict) {
+			t.Error(err)
+		}
+	})
+}
+
+func TestQuestionsFollowADomain(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		if out := w.do("DESCRIBE RELAY a"); out.Text != "from n2" {
+			t.Error(out.Text)
+		}
+		w.on("n2 ready", func(context.Context) {
+			w.lose(owner)
+			w.pass(2 * time.Second)
+			w.takeOver(leader)
+		})
+		w.do("START")
+		w.saw("n2 ready, n1 ready")
+		w.elect(asked)
+		w.lose(leader)
+		if out := w.try("DESCRIBE RELAY a"); out.Code() != fault.ClusterOwnerAway {
+			t.Errorf("%+v", out)
+		}
+		w.do("STOP") // a domain without an owner can be mended
+		w.do("CREATE CLIENT c TYPE FILE CONFIG { 'root' = '/n3' }")
+	})
+}
+
+func TestTheNextOwnerCompletesAReset(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.do("START")
+		w.on("n2 persist", func(ctx context.Context) {
+			w.pass(5 * time.Second)
+			if !w.domain().Lifetimes("p").Publishing {
+				t.Error("ready before its checkpoints")
+			}
+			w.lose(owner)
+			w.elect(asked)
+			w.takeOver(leader)
+			<-ctx.Done()
+		})
+		if w.do(reset); w.domain().Lifetimes("p").Publishing {
+			t.Error("completed, and not ready")
+		}
+	})
+}
+
+func TestTheOwnersRefusalPointsIntoTheUsersText(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		const text = "-- mine\ncreate client c type file config {'root'='/nowhere'}"
+		bad := w.try(text).Diagnostics
+		if len(bad) != 1 || bad[0].Message != "not on n2" || text[bad[0].Span.Offset:bad[0].Span.End()] != "'/nowhere'" {
+			t.Errorf("%+v", bad)
+		}
+		w.do("CREATE CLIENT c TYPE FILE CONFIG { 'root' = '/n3' }")
+	})
+}
+
+// req: G-057 half: the binding lies with the session's node, so nothing is reported as detached
+func TestATransactionIsBoundWhileItsNodeLives(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		id := w.do("BEGIN").Transaction
+		w.elect(owner)
+		w.pass(20 * time.Minute)
+		if got, _ := w.log.State().Transaction(id); got.State != registry.TransactionOpen {
+			t.Fatal(got.State)
+		}
+		w.lose(asked)
+		w.pass(2 * time.Minute)
+		if got, _ := w.log.State().Transaction(id); got.State != registry.TransactionExpired {
+			t.Fatal(got.State)
+		}
+	})
+}
+
+// req: C-036
+func TestTheAuthorityOfAClockIsALiveVoter(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.do("START")
+		first := w.domain().Fence.Authority.Node
+		w.elect(first%3 + 1)
+		w.pass(time.Second)
+		w.lose(first)
+		w.pass(time.Second)
+		if now := w.domain().Fence.Authority.Node; now == first || now == 0 {
+			t.Errorf("%v after the loss of %v", now, first)
+		}
+	})
+}
+
+func TestNodeStatements(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		first := w.do("INVITE NODE")
+		again := w.send(control.Request{Reference: first.Reference, Text: "INVITE NODE"})
+		if first.Text != "secret for 1h0m0s" || again.Text != "shown before" || w.do("invite node valid 10m").Text != "secret for 10m0s" {
+			t.Error(first.Text, again.Text)
+		}
+		if out := w.try("DRAIN NODE N2"); out.Disposition != control.Failed || string(out.JSON) != "2" {
+			t.Errorf("%+v", out)
+		}
+		for text, want := range map[string]fault.Code{
+			"DRAIN NODE n9": fault.ClusterNodeUnknown, "CORDON NODE n1": fault.ClusterNoLink, "INVITE NODE VALID 400d": fault.ClusterInvite,
+			"BEGIN; DROP NODE n2; COMMIT": fault.TransactionContent, "CREATE SCHEMA node (invite I64, valid I64, drain I64)": "",
+		} {
+			if out := w.try(text); out.Code() != want {
+				t.Errorf("%s: %v", text, out.Diagnostics)
+			}
+		}
+	})
+}
