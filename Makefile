@@ -61,6 +61,8 @@ bench: build bench-out/python/ready
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
 	$(GO) run ./bench/checkpoints
+	$(GO) test ./test/commands -run '^$$' -bench Commands -benchtime 20000x -count 3
+	$(GO) test ./test/commands -run '^$$' -bench LeaderKilled -benchtime 60x
 	$(GO) test ./test/takeover -run '^$$' -bench Pause -benchtime 20x
 	$(GO) test ./host/link -run '^$$' -bench Bulk -count 5
 	$(GO) test ./bench/definitions -run '^$$' -bench . -benchtime 1x

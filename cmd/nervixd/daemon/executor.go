@@ -4,9 +4,11 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -80,6 +82,9 @@ func translate(o control.Outcome) commands.Outcome {
 	}
 	if o.Disposition == control.Unknown {
 		out.UnknownCause = wire.CauseStillApplying
+		if slices.ContainsFunc(o.Diagnostics, func(d fault.Diagnostic) bool { return d.Code == fault.ControlUnavailable }) {
+			out.UnknownCause = wire.CauseLeadershipLost
+		}
 	}
 	if !o.Transaction.IsZero() {
 		out.Transaction = commands.Transaction{State: wire.TransactionOpen, Reference: o.Transaction.String()}
@@ -129,7 +134,10 @@ func disposition(d control.Disposition) wire.Disposition {
 type about struct{ n *Node }
 
 // Domains implements commands.Node.
-func (a about) Domains(_ context.Context, _ string) ([]wire.DomainEntry, error) {
+func (a about) Domains(ctx context.Context, _ string) ([]wire.DomainEntry, error) {
+	if a.n.remote != nil {
+		a.n.remote.CatchUp(ctx)
+	}
 	s := a.n.control.State()
 	var out []wire.DomainEntry
 	for _, name := range s.DomainNames() {
