@@ -52,6 +52,7 @@ var owners = []Owner{
 	{"host/node/wasmproc", UTC, "osclock.UTC", "the time of a runtime error in administrative records"},
 	{"host/osclock", Physical, "context.WithTimeout time.AfterFunc time.NewTicker time.NewTimer time.Now time.Since unix.ClockGettime", "the only source of timers and monotonic instants of a node (C-207)"},
 	{"host/osclock", UTC, "time.Now", "the only reader of UTC of a node"},
+	{"host/peer", Physical, "osclock.WithTimeout", "bound of a request to another node"},
 	{"host/session/lanes", Physical, "osclock.WithTimeout", "grace of a session that ends"},
 	{"host/session/transport", Physical, "field:HandshakeIdleTimeout field:KeepAlivePeriod field:MaxIdleTimeout osclock.AfterFunc osclock.WithTimeout", "bounds of connections and of the greeting"},
 	{"host/session/uploads", Physical, "osclock.NewAlarm osclock.WithTimeout", "silence, turn and settling of uploads"},
