@@ -46,7 +46,12 @@ func (s *State) admitVersion(c *Command, b *AdmitVersion) (*State, Result) {
 	case b.Upload.IsZero():
 		return s, refused(fault.ControlReference, "an upload needs an identity")
 	case r.Upload(c.User, b.Upload) != nil:
-		return s, unchanged()
+		v := *r.Upload(c.User, b.Upload)
+		if v.State != VersionUploading || v.Node == b.Node {
+			return s, unchanged()
+		}
+		v.Node = b.Node // the client has gone on to another node: the next start of the first must not fail its upload
+		return s.withResource(d, r.with(&v)), applied()
 	case len(r.Versions) >= int(s.Limits.ResourceVersions):
 		return s, refused(fault.ResourceVersions, fmt.Sprintf("RESOURCE %s has %d versions, which is the limit", r.Name, len(r.Versions)))
 	case s.versions() >= int(s.Limits.Versions):

@@ -120,3 +120,16 @@ func TestAFullStateOfVersionsLoads(t *testing.T) {
 		t.Fatalf("a full state does not load: %v", err)
 	}
 }
+
+func TestAnUploadRepeatedElsewhereOutlivesItsFirstNode(t *testing.T) {
+	w, upload := newWorld(t, registry.DefaultLimits()), ident.NewReference(epoch, [10]byte{9: 1})
+	k := registry.Key{Kind: ident.KindResource, Name: "m"}
+	w.want(&registry.MutateModels{Domain: "d", Base: w.state.Domains["d"].Model, Puts: []registry.Put{{Key: k, Text: "R", Grammar: 1}}}, "")
+	for _, node := range []ident.Node{1, 2} {
+		w.want(&registry.AdmitVersion{Domain: "d", Resource: "m", Upload: upload, Node: node}, "")
+	}
+	w.want(&registry.NodeStarted{Node: registry.Node{ID: 1, Incarnation: 9, Logical: "n1.node"}}, "")
+	if m := w.state.Domains["d"].Resources["m"]; m.Last != 1 || m.Version(1).State != registry.VersionUploading {
+		t.Fatalf("%d versions, the first is %s", m.Last, m.Version(1).State)
+	}
+}
