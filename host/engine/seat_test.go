@@ -49,6 +49,11 @@ func TestStopOfOneDomainHoldsUpNoOther(t *testing.T) {
 				n.t.Errorf("during the drain: %v", err)
 			}
 		}
+		brief, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		if c.AwaitAdmitted(brief) != 1 || c.AwaitAdmitted(context.Background()) != 0 || n.sink.Opened() > 0 {
+			n.t.Error("a node that stops would not wait for the STOP, or without a bound")
+		}
 		if took := <-stopped; took != stopDrain || n.sink.Opened() > 0 {
 			n.t.Errorf("STOP was answered after %v", took)
 		}

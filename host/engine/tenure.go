@@ -112,11 +112,22 @@ func (s *seat) admitsLocked(d *registry.Domain) bool {
 		return false
 	}
 	if e.config.Leased {
-		read := domainOf(e.mu.read, s.name)
-		t.unleased = !sameTenure(read, d) || !osclock.Boot().Before(e.mu.until) || e.mu.read.Revision > e.mu.handed && !e.runs(read) ||
-			!e.runs(s.committed) || max(read.Generation, s.committed.Generation) > d.Generation
+		t.unleased = !s.confirmedLocked(d)
 	}
 	return !t.unleased
+}
+
+// confirmedLocked says that a good read shows the tenure of d, and that nothing newer than d has ended its generation.
+func (s *seat) confirmedLocked(d *registry.Domain) bool {
+	e, newest := s.engine, s.committed
+	read := domainOf(e.mu.read, s.name)
+	if !sameTenure(read, d) || !osclock.Boot().Before(e.mu.until) {
+		return false
+	}
+	if e.mu.read.Revision > e.mu.handed {
+		newest = read
+	}
+	return e.runs(newest) && sameGeneration(newest, d)
 }
 
 // Renew tells the state that a linearizable read gave, and the end of the lease that follows from the start of that read. The lease is good for the

@@ -47,8 +47,8 @@ func TestReleaseFlushesGuestsAndKeepsTheirState(t *testing.T) {
 		d.Ownership.Successor = 2
 		moving.Domains = maps.Clone(moving.Domains)
 		moving.Domains["farm"] = &d
-		f.must(f.engine.Install(t.Context(), f.log.State(), &moving))
-		f.must(f.engine.Release(t.Context(), "farm", d.Ownership.Tenure))
+		f.must(f.engine.Install(f.t.Context(), f.log.State(), &moving))
+		f.must(f.engine.Release(f.t.Context(), "farm", d.Ownership.Tenure))
 		f.flow("a", "flushed2")
 		f.restartLeased(time.Hour)
 		f.flow("", "a3")
