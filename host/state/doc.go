@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package state is the node-local durable store: what a node must remember over a restart and a cluster does not keep for it. Source
+// Package state is the node-local durable store: what a node must remember over a restart. Source
 // positions, the traffic of edges and the checkpoints of guests live here. The byte format is docs/formats/state.md.
 //
 // # Durability
@@ -15,6 +15,8 @@
 //
 // Checkpoints have a second database with rounds of its own, bounded by bytes, and callbacks in place of tickets. They are read when a
 // branch asks. A large state goes to a file of its own, and its round stores a pointer. Both databases fail as one.
+//
+// In a cluster, host/cluster/replica moves checkpoints as stamped records and positions as excerpts, and keeps a mark for each domain.
 //
 // # Failure
 //

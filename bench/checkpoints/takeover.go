@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/bench/guests"
+	"github.com/nervix-go/nervix/host/cluster/standby"
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/state"
+)
+
+// counters are live branches of the counting guest, each with what it saves after one batch.
+type counters struct {
+	modules wasmproc.Modules
+	plan    *model.WASM
+	keys    []*batch.Key
+	saved   map[*batch.Key]wasmproc.Saved
+}
+
+func (b *bench) newCounters() *counters {
+	w := must(guests.NewWorld())
+	w.Checkpoints = wasmproc.NewMemory()
+	c := &counters{modules: b.modules, saved: make(map[*batch.Key]wasmproc.Saved)}
+	for i := range b.branches {
+		c.keys = append(c.keys, w.Key(i))
+	}
+	for part := range slices.Chunk(c.keys, 1000) { // so that few guests live at once
+		p := must(w.NewProcessor("counting", b.modules))
+		p.Prepare(part, rows)
+		p.Work(len(part))
+		check(p.Close())
+		c.plan = p.Plan
+		for _, key := range part {
+			c.saved[key], _, _ = w.Checkpoints.Open(p.Place(wasmproc.Fingerprint(key))).Load(nil)
+		}
+	}
+	check(w.Close())
+	return c
+}
+
+// Turnover implements standby.Guests.
+func (c *counters) Turnover() uint64 { return 1 }
+
+// Instances implements standby.Guests.
+func (c *counters) Instances() (texts []string) {
+	for _, key := range c.keys {
+		texts = append(texts, key.Text)
+	}
+	return texts
+}
+
+// takeover measures a forced recovery on a complete replica, from the entry to its proposal of the outcome.
+func (b *bench) takeover() {
+	module := must(b.modules.Acquire(context.Background(), wasmproc.Pin{Domain: "bench", Resource: "files", Version: 1, File: "c_counter.wasm"}))
+	defer module.Release()
+	c := b.newCounters()
+	restore := wasmproc.Rehearsal(c.plan, "unpaced", module, vtime.Logical{})
+	var alone, filled, prepared samples
+	for range b.rounds {
+		alone = append(alone, seconds(func() {
+			for _, key := range c.keys {
+				check(restore(key, c.saved[key]))
+			}
+		}))
+		b.inStore(func(first *state.Store, _ string) {
+			b.inStore(func(second *state.Store, _ string) {
+				p := newPair(first, second)
+				defer p.close()
+				filled = append(filled, c.fill(p, first))
+				prepared = append(prepared, c.prepare(p, second))
+			})
+		})
+	}
+	fmt.Printf("| %d live branches of %d bytes | seconds |\n| --- | --- |\n", len(c.keys), len(c.saved[c.keys[0]].State))
+	fmt.Printf("| restoring the guests alone, on one core | %s |\n| preparing their takeover | %s |\n| filling a fresh replica | %s |\n", alone.fine(), prepared.fine(), filled.fine())
+}
+
+func (c *counters) standby(p *pair, node ident.Node, store *state.Store) *standby.Standby {
+	return standby.New(standby.Config{
+		Node: node, Copies: p.copies[node-1], Store: store, Modules: c.modules, Log: quiet,
+		Graph: func(*registry.Domain) (*model.Graph, error) { return &model.Graph{WASMs: []*model.WASM{c.plan}}, nil },
+		Now:   func(*registry.Domain) (vtime.Logical, bool) { return vtime.Logical{}, true },
+		Propose: func(_ context.Context, b registry.Body) error {
+			if resets := b.(*registry.EndRecovery).Recovered[0].Resets; len(resets) > 0 {
+				return fmt.Errorf("the recovery ended with %v", resets)
+			}
+			return nil
+		},
+	})
+}
+
+// fill stores all branches on n1, times their way to n2, and lets the roster follow.
+func (c *counters) fill(p *pair, store *state.Store) (took float64) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	_, d := p.commit(1, registry.Ownership{})
+	tenure := must(p.copies[0].Own(ctx, d))
+	at := state.Place{Domain: d.Name, Processor: c.plan.Ref.Name, DomainCreated: 1, Created: 1, Epoch: 1, Schemas: c.plan.Schemas(), Generation: 1}
+	var work sync.WaitGroup
+	for part := range slices.Chunk(c.keys, 4096) {
+		work.Add(len(part))
+		for _, key := range part {
+			at.Branch = wasmproc.Fingerprint(key)
+			tenure.Put(at, state.Checkpoint(c.saved[key]), 0, func(err error) { check(err); work.Done() })
+		}
+		work.Wait()
+	}
+	s, d := p.commit(2, replicated)
+	took = seconds(func() { <-p.complete })
+	owner, before := c.standby(p, 1, store), store.CheckpointBytes()
+	defer owner.Close()
+	owner.Follow(s)
+	work.Go(func() { owner.Roster(d, c.plan.Ref, c).Keep(ctx) })
+	for store.CheckpointBytes() == before {
+		pause(10 * time.Millisecond)
+	}
+	check(tenure.Flush(ctx))
+	cancel()
+	work.Wait()
+	return took
+}
+
+func (c *counters) prepare(p *pair, store *state.Store) float64 {
+	p.copies[0].Close()
+	made := &counted{Modules: c.modules}
+	successor := (&counters{modules: made, plan: c.plan}).standby(p, 2, store)
+	defer successor.Close()
+	took := seconds(func() {
+		_, d := p.commit(3, registry.Ownership{Node: 2, Tenure: 3, From: 1, Forced: true, Recovering: true, Sources: []ident.Node{1, 2}})
+		check(successor.Prepare(context.Background(), d))
+	})
+	if n := made.guests.Load(); n != int64(len(c.keys)) {
+		log.Fatalf("%d of %d branches were restored", n, len(c.keys))
+	}
+	return took
+}
+
+// counted counts the guests of one module.
+type counted struct {
+	wasmproc.Modules
+	wasmproc.Module
+	guests atomic.Int64
+}
+
+func (c *counted) Acquire(ctx context.Context, pin wasmproc.Pin) (_ wasmproc.Module, err error) {
+	c.Module, err = c.Modules.Acquire(ctx, pin)
+	return c, err
+}
+
+func (c *counted) Instantiate(limits wasmproc.Limits, now vtime.Logical) (wasmproc.Guest, error) {
+	c.guests.Add(1)
+	return c.Module.Instantiate(limits, now)
+}
