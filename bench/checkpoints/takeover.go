@@ -67,7 +67,7 @@ func (b *bench) takeover() {
 	module := must(b.modules.Acquire(context.Background(), wasmproc.Pin{Domain: "bench", Resource: "files", Version: 1, File: "c_counter.wasm"}))
 	defer module.Release()
 	c := b.newCounters()
-	restore := wasmproc.Rehearsal(c.plan, "unpaced", module, vtime.Logical{})
+	restore := wasmproc.Rehearsal(c.plan, "UNPACED", module, vtime.Logical{})
 	var alone, filled, prepared samples
 	for range b.rounds {
 		alone = append(alone, seconds(func() {

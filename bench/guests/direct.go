@@ -49,7 +49,7 @@ func (w *World) File(name string) string {
 
 func initOf(plan *model.WASM) ([]byte, error) {
 	i := &protocol.Init{
-		DomainName: string(domain), DomainType: "unpaced", BranchKey: []byte(`{"station":"station-000000"}`),
+		DomainName: string(domain), DomainType: "UNPACED", BranchKey: []byte(`{"station":"station-000000"}`),
 		Input: protocol.ShapeOf(plan.InputSchema.Name(), plan.InputSchema),
 	}
 	for _, r := range plan.Routes {

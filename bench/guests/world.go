@@ -87,7 +87,7 @@ func (w *World) NewProcessor(name string, modules wasmproc.Modules) (*Processor,
 	}
 	sink := &Sink{}
 	p, err := wasmproc.New(wasmproc.Config{
-		Plan: plan, Targets: []wasmproc.Target{{Relay: sink}}, Modules: modules, Created: 1, DomainType: "unpaced",
+		Plan: plan, Targets: []wasmproc.Target{{Relay: sink}}, Modules: modules, Created: 1, DomainType: "UNPACED",
 		Checkpoints: cmp.Or[wasmproc.Checkpoints](w.Checkpoints, wasmproc.NewMemory()),
 		Clock:       w.clock, Now: w.clock.Now, Lanes: w.exec, Benches: w.benches, Alloc: w.alloc, Random: w.fill, Log: w.log,
 	})
