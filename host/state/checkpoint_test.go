@@ -299,7 +299,7 @@ func TestTrafficLivesWithItsDomain(t *testing.T) {
 
 func FuzzCheckpointsAndTraffic(f *testing.F) {
 	traffic, _ := encodeTraffic([]Traffic{someTraffic})
-	for _, b := range [][]byte{place(1).key(), entry{1, 2, 3, 4, 0}.encode(), traffic} {
+	for _, b := range [][]byte{place(1).key(), entry{1, 2, 3, 4, 0}.encode(), entry{1, 2, 3, 4, 5}.encode(), traffic} {
 		for n := range len(b) + 1 {
 			f.Add(b[:n])
 		}

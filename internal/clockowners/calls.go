@@ -17,7 +17,7 @@ const (
 var calls = map[string][]Class{
 	"osclock.UTC": {UTC}, "osclock.Mono": {Physical}, "osclock.Wait": {Physical}, "osclock.WithTimeout": {Physical}, "osclock.NewAlarm": {Physical},
 	"osclock.AfterFunc": {Physical}, "osclock.Every": {Physical}, "osclock.After": {Physical}, "osclock.WaitUntil": {Physical}, "osclock.Boot": {Physical},
-	"lanes.Arm": {Physical, Logical},
+	"osclock.ThreadTime": {Physical}, "lanes.Arm": {Physical, Logical},
 
 	"time.Now": {UTC, Physical}, "time.Since": {Physical}, "time.Until": {Physical}, "time.Sleep": {Physical}, "time.After": {Physical},
 	"time.AfterFunc": {Physical}, "time.Tick": {Physical}, "time.NewTimer": {Physical}, "time.NewTicker": {Physical},

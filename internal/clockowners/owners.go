@@ -30,6 +30,8 @@ var owners = []Owner{
 	{"host/cluster/mirror", Physical, "osclock.After osclock.AfterFunc osclock.Wait", "stalled transfers of resource files, pauses between attempts"},
 	{"host/cluster/owners", Physical, "osclock.Boot osclock.NewAlarm osclock.Wait osclock.WithTimeout", "the fence of a tenure, bounds of moves"},
 	{"host/cluster/owners", UTC, "osclock.UTC", "the time that every command carries"},
+	{"host/cluster/replica", Physical, "osclock.After osclock.AfterFunc osclock.Wait", "patience with other copies, pauses between attempts and warnings"},
+	{"host/cluster/standby", Physical, "osclock.After osclock.Every osclock.Mono osclock.NewAlarm osclock.ThreadTime osclock.Wait", "the budget of a recovery, the pace of rosters and samples"},
 	{"host/cluster/ticks", Physical, "osclock.After osclock.NewAlarm osclock.Wait", "repetition and lapse of advertised clock revisions"},
 	{"host/control", Physical, "osclock.Every osclock.NewAlarm osclock.Wait osclock.WithTimeout", "housekeeping, installation backoff, settling of commands"},
 	{"host/control", UTC, "osclock.UTC", "the one sample of a START, execution references, expiry of transactions and outcomes"},

@@ -337,7 +337,7 @@ func (n *Node) Close() error {
 	if n.engine != nil {
 		bounded(n.engine.Close)
 	}
-	n.closeReplicas()
+	bounded(n.closeReplicas)
 	if n.guests != nil {
 		bounded(n.guests.Close)
 	}

@@ -4,6 +4,7 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/nervix-go/nervix/host/cluster/replica"
 	"github.com/nervix-go/nervix/host/cluster/standby"
@@ -43,10 +44,21 @@ func (n *Node) commitFact(ctx context.Context, b registry.Body) error {
 	return err
 }
 
-// closeReplicas follows the end of the engine, which has interrupted all guests.
-func (n *Node) closeReplicas() {
-	if n.copies != nil {
-		n.standby.Close()
+// closeReplicas follows the end of the engine, which has interrupted all guests. It gives up with ctx: a failed store may never end a write.
+func (n *Node) closeReplicas(ctx context.Context) error {
+	if n.copies == nil {
+		return nil
+	}
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
 		n.copies.Close()
+		n.standby.Close()
+	}()
+	select {
+	case <-closed:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("the copies of state did not close in time: %w", context.Cause(ctx))
 	}
 }

@@ -163,6 +163,20 @@ func TestRecoveryTakesTheNewestAndNamesConflicts(t *testing.T) {
 	})
 }
 
+func TestACheckpointThatCannotBeReadIsNamed(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		c.ends(put(c.own(), "a", 1, strings.Repeat("x", 1<<20)), "")
+		c.ends(put(c.own(), "b", 1, "kept"), "")
+		c.crash(1, 0)
+		c.must(c.nodes[2].fs.Remove("state/guests.blob/state-0000000000000001.blob"))
+		c.assign(3, 2)
+		if lost := c.own().Losses(); len(lost.Missing) != 1 || lost.Missing[0] != place("a") {
+			c.t.Errorf("lost %+v", lost)
+		}
+		c.has(3, "a= b=kept")
+	})
+}
+
 func TestOneOwnerAfterAnotherIsLostBeforeAReplicaIsFilled(t *testing.T) {
 	inCluster(t, 3, func(c *cluster) {
 		c.ends(put(c.own(), "idle", 1, "first"), "")
