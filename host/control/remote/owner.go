@@ -101,23 +101,48 @@ func (t *term) Installed(ctx context.Context, domain ident.Domain, revision iden
 	n, s, at := t.n, t.State(), place{domain, revision}
 	var all sync.WaitGroup
 	var owner ident.Node
-	if d := s.Domains[domain]; d != nil && (d.Status == registry.Running || d.Generation > 0 && d.Model < revision) { // runs, or may still drain
+	d := s.Domains[domain]
+	if d != nil && (d.Status == registry.Running || d.Generation > 0 && d.Model < revision) { // runs, or may still drain
 		owner = d.Owner()
 		all.Go(func() { _, _ = installed.askOwner(ctx, n, domain, always(at)) })
 	}
+	onlyStored := domain == "" || owner == 0 && d != nil && d.Created < revision // no clock and no execution changes
 	began := osclock.Mono()
 	for id := range s.Nodes {
 		live := func() bool {
 			h := n.cfg.Liveness.Health(id)
 			return h.Up && h.ProbeAge < bystanderSilence && osclock.Mono().Sub(began) < bystanderPatience
 		}
-		if id != owner && id != n.self && live() {
+		switch {
+		case id == owner || id == n.self || !live():
+		case onlyStored:
+			all.Go(func() { t.applied(ctx, id, revision, live) })
+		default:
 			all.Go(func() { _, _ = installed.ask(ctx, n, id, at, live) })
 		}
 	}
 	_, _ = n.installed(ctx, at)
 	all.Wait()
 	return context.Cause(ctx)
+}
+
+// progress is how far another node is known to be. Who has the turn asks for all that wait.
+type progress struct {
+	turn    chan struct{}
+	reached ident.Revision // belongs to the turn
+}
+
+// applied waits until another node has a revision, or is not live.
+func (t *term) applied(ctx context.Context, id ident.Node, revision ident.Revision, live func() bool) {
+	known, _ := t.progress.LoadOrStore(id, &progress{turn: make(chan struct{}, 1)})
+	p := known.(*progress)
+	p.turn <- struct{}{}
+	defer func() { <-p.turn }()
+	if newest := t.State().Revision; p.reached < revision && live() {
+		if _, err := installed.ask(ctx, t.n, id, place{Revision: newest}, live); err == nil {
+			p.reached = newest
+		}
+	}
 }
 
 func (n *Node) installed(ctx context.Context, at place) (nothing, error) {

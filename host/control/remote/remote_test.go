@@ -100,8 +100,8 @@ func TestSuccessWaitsForTheOwnerAndTheLiveNodes(t *testing.T) {
 		for _, c := range []struct {
 			text, slow string
 			takes      time.Duration
-		}{{"BEGIN; STOP; COMMIT", "n2", time.Minute}, {"CREATE SCHEMA t (x I64)", "n3", time.Second}} {
-			w.on(c.slow+" installed", func(context.Context) { w.pass(c.takes) })
+		}{{"BEGIN; STOP; COMMIT", "n2 installed", time.Minute}, {"START", "n3 installed", time.Second}, {"INVITE NODE", "n2 handed", time.Second}} {
+			w.on(c.slow, func(context.Context) { w.pass(c.takes) })
 			began := osclock.Mono()
 			if w.do(c.text); osclock.Mono().Sub(began) < c.takes {
 				t.Errorf("%s did not wait for %s", c.text, c.slow)

@@ -20,13 +20,14 @@ import (
 // term is the time for which this node leads. It is the log and the other ports of the Control that executes changes meanwhile.
 type term struct {
 	control.Log
-	n       *Node
-	number  uint64
-	ctx     context.Context
-	end     context.CancelFunc
-	control *control.Control
-	holds   atomic.Uint64 // counts them
-	wanted  sync.Map      // has each holdID that is not released
+	n        *Node
+	number   uint64
+	ctx      context.Context
+	end      context.CancelFunc
+	control  *control.Control
+	progress sync.Map      // ident.Node to *progress
+	holds    atomic.Uint64 // counts them
+	wanted   sync.Map      // has each holdID that is not released
 }
 
 // lead is the goroutine that serves the terms of this node, one after the other.

@@ -241,9 +241,13 @@ func (m machine) Check(_ ident.Domain, list []survey.Use) planner.Findings {
 	return nil
 }
 
-func (machine) FirstOwner() ident.Node                                          { return owner }
-func (machine) Place(context.Context, ident.Domain)                             {}
-func (machine) Install(context.Context, *registry.State, *registry.State) error { return nil }
+func (machine) FirstOwner() ident.Node              { return owner }
+func (machine) Place(context.Context, ident.Domain) {}
+
+func (m machine) Install(ctx context.Context, _, _ *registry.State) error {
+	m.hook(ctx, "handed")
+	return nil
+}
 
 func (m machine) Installed(ctx context.Context, _ ident.Domain, _ ident.Revision) error {
 	m.hook(ctx, "installed")
