@@ -18,7 +18,7 @@ var owners = []Owner{
 	{"client", UTC, "uuid.NewV7", "execution references are UUIDs of actual UTC"},
 	{"cmd/nervix", Physical, "osclock.Mono osclock.Wait osclock.WithTimeout", "an upload shows its progress now and then; --for, tries to get a lost session back, the last detach"},
 	{"cmd/nervixd", Physical, "osclock.AfterFunc osclock.Mono osclock.NewAlarm osclock.Wait", "a second signal; a log that is not read; elapsed time of a finished run"},
-	{"cmd/nervixd/daemon", Physical, "osclock.Mono osclock.WithTimeout", "bounds of opening, closing and drain"},
+	{"cmd/nervixd/daemon", Physical, "osclock.Mono osclock.Wait osclock.WithTimeout", "bounds of opening, closing and drain"},
 	{"cmd/nervixd/daemon", UTC, "osclock.UTC", "times of the data folder"},
 	{"cmd/nervixd/daemon/reach", Physical, "osclock.Every", "renewal of certificates"},
 	{"cmd/nervixd/daemon/reach", UTC, "osclock.UTC", "validity of certificates"},

@@ -11,9 +11,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
@@ -168,6 +171,37 @@ func TestCommandsThroughEveryNode(t *testing.T) {
 		got := statusOf(t, s)
 		return got.Leader == "" && len(got.Unavailable) == 2
 	})
+}
+
+// The leader is killed while it pauses, resets, stops and starts. No command fails, and the guest works on.
+// req: G-080
+func TestChangesWhileLeadersDie(t *testing.T) {
+	rounds := 1
+	if os.Getenv("NERVIX_SOAK") != "" {
+		rounds = 12
+	}
+	c := nodes.StartCluster(t, 3, nodes.Options{})
+	count := counting(t, c)
+	for round := range rounds {
+		leader := c.Leader()
+		s := roaming(t, c.Nodes[(round+2)%3])
+		var killer sync.WaitGroup
+		for i, text := range []string{
+			fmt.Sprint("ALTER WASM PROCESSOR counter SET MAX FUEL 9000000", round), "RESET WASM PROCESSOR counter STATE IN DOMAIN d FOR ALL BRANCHES",
+			fmt.Sprintf("BEGIN; STOP; CREATE SCHEMA s%d (x I64); START; COMMIT", round), "STOP", "START",
+		} {
+			if i == round%5 {
+				killer.Go(func() {
+					_ = osclock.Wait(t.Context(), time.Duration(3+round*2)*time.Millisecond) // only spreads the moments
+					leader.Kill()
+				})
+			}
+			execute(t, s, text)
+		}
+		killer.Wait()
+		count()
+		c.Restart(leader)
+	}
 }
 
 // wantWhole waits until a node tells of three sound voters in all its ways.

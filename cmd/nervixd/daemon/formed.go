@@ -8,10 +8,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -93,6 +95,9 @@ func (n *Node) keepRevision() (*revisionKeeper, error) {
 	return k, nil
 }
 
+// keepPause leaves the disk to the log, on whose syncs the leases of a cluster depend, while commands pour in.
+const keepPause = 50 * time.Millisecond
+
 func (k *revisionKeeper) run() {
 	written := uint64(0)
 	for range k.wake {
@@ -105,5 +110,8 @@ func (k *revisionKeeper) run() {
 			continue
 		}
 		written = now
+		if k.n.network != nil {
+			_ = osclock.Wait(context.Background(), keepPause)
+		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
 )
 
 // A hold keeps processors still on the owner while the leader commits their change. No timer ends it, because the change could still be committed
@@ -115,6 +116,10 @@ func (n *Node) engage(ctx context.Context, e engagement) (engaged, error) {
 	}
 	if err := await(ctx, h.stands); err != nil {
 		return engaged{}, err
+	}
+	if d := n.cfg.Log.State().Domains[e.Domain]; fault.Has(h.err, fault.DomainStopped) && d != nil && d.Status == registry.Running {
+		// It has just left, or is not built yet after a takeover: the leader asks again.
+		return engaged{}, fault.New(fault.LinkUnreachable, "remote.engage", ident.Ref{}, "", h.err)
 	}
 	return engaged{h.prepared.Branches, h.prepared.Branch}, h.err
 }

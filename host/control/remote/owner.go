@@ -80,7 +80,7 @@ func (q question[Q, A]) askOwner(ctx context.Context, n *Node, domain ident.Doma
 		if now, _ := n.owner(n.cfg.Log.State(), domain); now != owner {
 			heard = osclock.Mono()
 		} else if !hopeful() {
-			text := "its owner " + owner.String() + " does not answer, and no other node has taken it over"
+			text := "its owner " + owner.String() + " does not answer for it, and no other node has taken it over"
 			return a, fault.New(fault.ClusterOwnerAway, q.name, ident.Ref{Kind: ident.KindDomain, Name: domain}, strings.TrimSuffix(text+": "+waiting, ": "), nil)
 		}
 	}

@@ -176,6 +176,9 @@ func TestQuestionsFollowADomain(t *testing.T) {
 		})
 		w.do("START")
 		w.saw("n2 ready, n1 ready")
+		w.unbuilt.Store(true)
+		w.do(reset)
+		w.saw("n1 pause, n1 persist, n1 resume")
 		w.elect(asked)
 		w.lose(leader)
 		if out := w.try("DESCRIBE RELAY a"); out.Code() != fault.ClusterOwnerAway {

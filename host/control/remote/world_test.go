@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,6 +42,8 @@ type world struct {
 	log   *memlog.Log
 	mesh  *peertest.Mesh
 	nodes map[ident.Node]*Node
+	// unbuilt lets the next pause find no execution.
+	unbuilt atomic.Bool
 
 	mu        sync.Mutex
 	leader    ident.Node
@@ -267,6 +270,9 @@ func (m machine) Prepare(ctx context.Context, _ control.ModuleBinding) error {
 }
 
 func (m machine) Pause(ctx context.Context, _ ident.Domain, _ map[ident.Name]model.Module) (func(), error) {
+	if m.w.unbuilt.Swap(false) {
+		return nil, fault.New(fault.DomainStopped, "test", ident.Ref{}, "", nil)
+	}
 	select {
 	case m.turn <- struct{}{}:
 	case <-ctx.Done():
