@@ -16,15 +16,19 @@ import (
 
 // Plan answers for one state and one set of standings. It counts its own answers as load, so that many domains spread.
 type Plan struct {
-	state         *registry.State
-	voters        []ident.Node
-	standings     map[ident.Node]Standing
-	owned, copies map[ident.Node]int
+	state     *registry.State
+	voters    []ident.Node
+	standings map[ident.Node]Standing
+	owned     map[ident.Node]int
+	// copies counts for each owner apart, so that the domains of a lost one go to all others.
+	copies map[pair]int
 }
+
+type pair struct{ owner, replica ident.Node }
 
 // New asks for the standing of each member once.
 func New(s *registry.State, standing func(ident.Node) Standing) *Plan {
-	p := &Plan{state: s, standings: map[ident.Node]Standing{}, owned: map[ident.Node]int{}, copies: map[ident.Node]int{}}
+	p := &Plan{state: s, standings: map[ident.Node]Standing{}, owned: map[ident.Node]int{}, copies: map[pair]int{}}
 	for _, n := range s.NodeIDs() {
 		p.standings[n] = standing(n)
 		if s.Nodes[n].Role == registry.Voter {
@@ -34,7 +38,7 @@ func New(s *registry.State, standing func(ident.Node) Standing) *Plan {
 	for _, d := range s.Domains {
 		p.owned[cmp.Or(d.Ownership.Successor, d.Owner())]++
 		for _, r := range d.Ownership.Replicas {
-			p.copies[r.Node]++
+			p.copies[pair{d.Owner(), r.Node}]++
 		}
 	}
 	return p

@@ -105,7 +105,7 @@ func TestDomainsAndCopiesSpread(t *testing.T) {
 	// req: H-007 half: the count never falls; a quorum always has enough live voters
 	for voters, replicas := range map[int]int{1: 0, 3: 1, 5: 2} {
 		w := newWorld(t, voters)
-		owned, copies := map[ident.Node]int{}, map[ident.Node]int{}
+		owned, copies := map[ident.Node]int{}, map[[2]ident.Node]int{}
 		for i := range 6 * voters {
 			name := ident.Name(fmt.Sprint("d", i))
 			w.run(name)
@@ -114,11 +114,11 @@ func TestDomainsAndCopiesSpread(t *testing.T) {
 				t.Fatalf("%d voters: %+v", voters, o)
 			}
 			for _, r := range o.Replicas {
-				copies[r.Node]++
+				copies[[2]ident.Node{o.Node, r.Node}]++
 			}
 		}
 		for n := range w.state.Nodes {
-			if owned[n] != 6 || copies[n] > 6*replicas+1 {
+			if owned[n] != 6 || n != 1 && copies[[2]ident.Node{1, n}] != 3 {
 				t.Errorf("%d voters: owners %v, copies %v", voters, owned, copies)
 			}
 		}

@@ -16,7 +16,7 @@ func (p *Plan) replicas(d *registry.Domain, owner, successor ident.Node) []ident
 	for _, n := range list {
 		filling = filling || d.Generation > 0 && !o.Replica(n).Complete
 		if o.Replica(n).Node == 0 {
-			p.copies[n]++
+			p.copies[pair{owner, n}]++
 		}
 	}
 	for _, r := range o.Replicas {
@@ -41,7 +41,7 @@ func (p *Plan) wanted(d *registry.Domain, owner ident.Node) []ident.Node {
 		silent := p.Lost(n) || fresh && p.Standing(n) != Up
 		return []int{
 			count(silent), count(!silent && node.Terminating), count(!silent && node.Cordoned), count(fresh), count(!r.Complete), int(r.Since),
-			count(fresh) * p.copies[n], count(n < owner),
+			count(fresh) * p.copies[pair{owner, n}], count(n < owner),
 		}
 	}
 	list := slices.DeleteFunc(slices.Clone(p.voters), func(n ident.Node) bool { return n == owner })

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// movesAtOnce bounds the domains that leave a node at the same time.
-	movesAtOnce = 32
+	// movesAtOnce bounds the domains that leave a node at the same time. A node that has to start too many at once loses its lease.
+	movesAtOnce = 8
 	// quorumPatience is how long a node that stops waits for a lease. Without one none of its domains runs.
 	quorumPatience = time.Second
 )
@@ -60,6 +60,7 @@ func (s *Steward) vacate(ctx context.Context, n ident.Node) (outcomes []Outcome)
 				o.Failure = failureOf(err)
 			} else if d := s.cfg.Log.State().Domains[o.Domain.Name]; d != nil {
 				o.To = d.Owner()
+				s.awaitArrival(ctx, d.Name, n)
 			}
 		})
 	}
@@ -68,6 +69,16 @@ func (s *Steward) vacate(ctx context.Context, n ident.Node) (outcomes []Outcome)
 	outcomes = append(slices.DeleteFunc(outcomes, dropped), s.awaitRelief(ctx, n)...)
 	slices.SortStableFunc(outcomes, func(a, b Outcome) int { return cmp.Compare(a.Domain.Name, b.Domain.Name) })
 	return outcomes
+}
+
+// awaitArrival paces moves by those who receive them: a successor that has filled its own replica has room for the next domain.
+func (s *Steward) awaitArrival(ctx context.Context, name ident.Domain, from ident.Node) {
+	ctx, cancel := osclock.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_ = s.until(ctx, func(state *registry.State) bool {
+		d := state.Domains[name]
+		return d == nil || !s.plan(state).Relieves(d, from)
+	})
 }
 
 // awaitRelief waits until the leader has put the copies of a node elsewhere, so that no checkpoint waits when it is gone.
