@@ -73,7 +73,7 @@ func bringsData(s ast.Statement) bool {
 	switch s := s.(type) {
 	case *ast.ListObjects:
 		return !s.Definitions
-	case *ast.ListDomains, *ast.AlterWASM, *ast.Rebind, *ast.ResetWASM, *ast.Commit:
+	case *ast.ListDomains, *ast.AlterWASM, *ast.ChangeNode, *ast.Rebind, *ast.ResetWASM, *ast.Commit:
 		return true
 	default:
 		return false

@@ -91,6 +91,7 @@ func (c *Control) relay(ctx context.Context, req Request) Outcome {
 	case fault.Has(err, fault.ControlUncertain):
 		a := uncertain("the leader's answer did not arrive")
 		a.diagnostics = append(a.diagnostics, fromError(fault.StageApply, fault.ControlUnavailable, errors.Unwrap(err))...)
+		a.diagnostics[1].Hint = "" // that of a command which had no effect
 		return c.finish(req, []answer{a})
 	case err != nil:
 		return c.finish(req, []answer{{diagnostics: fromError(fault.StageAdmit, fault.ControlUnavailable, err)}})

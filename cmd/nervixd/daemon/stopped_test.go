@@ -25,7 +25,8 @@ func TestKeptPosition(t *testing.T) {
 	fields := []string{"start", "offset", "line"}
 	plan := &model.Ingestor{Ref: ident.Ref{Domain: "d", Kind: ident.KindIngestor, Name: "i"}}
 	key := registry.Key{Kind: ident.KindIngestor, Name: "i"}
-	d := &registry.Domain{Name: "d", PositionEpoch: 3, Definitions: map[registry.Key]*registry.Definition{key: {Created: 5}}}
+	d := &registry.Domain{Name: "d", PositionEpoch: 3}
+	d.Definitions = d.Definitions.With(key, &registry.Definition{Created: 5})
 	check := func(what string, want ...describe.PositionField) {
 		t.Helper()
 		got, err := keptPosition(store, d, plan, fields)

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"testing"
+
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// `nervix -c "INVITE NODE" > file` leaves the one line, not its data.
+func TestAnInviteIsPrintedAsText(t *testing.T) {
+	if !bringsData(&ast.ChangeNode{Verb: ast.InviteNode}) {
+		t.Error("it is printed as JSON")
+	}
+}
