@@ -399,3 +399,20 @@ func TestALearnerCanBeReformed(t *testing.T) {
 	c.reform(2)
 	c.commit(2, domain("d", 1))
 }
+
+func TestALargeEntryReachesAllThroughAFollower(t *testing.T) {
+	size := 4 << 20
+	if os.Getenv("NERVIX_SOAK") == "1" {
+		size = 60 << 20
+	}
+	c := newCluster(t, 3)
+	_, follower, _ := c.roles()
+	before := c.read(follower).Revision
+	at := c.commit(follower, domain("large", size)).Revision
+	for id := range c.logs {
+		if len(c.read(id).Domains["large"].Text) != size {
+			t.Errorf("%s differs", id)
+		}
+	}
+	t.Logf("it took %d entries, until term %d", at-before, c.logs[follower].Term())
+}

@@ -27,11 +27,19 @@ type reign struct {
 
 // attempt bounds one request to this leader. A request that went to a lost one would otherwise end only by its timeout.
 func (r *reign) attempt(ctx context.Context, patience time.Duration) (context.Context, context.CancelFunc) {
-	try, cancel := osclock.WithTimeout(ctx, patience)
+	return r.attemptWith(ctx, patience, 0)
+}
+
+// attemptWith is attempt with more time, also after the leader is lost.
+func (r *reign) attemptWith(ctx context.Context, patience, more time.Duration) (context.Context, context.CancelFunc) {
+	try, cancel := osclock.WithTimeout(ctx, patience+more)
 	if r.leader == 0 {
 		return try, cancel
 	}
-	stop := context.AfterFunc(r.lasts, cancel)
+	stop := context.AfterFunc(r.lasts, func() {
+		_ = osclock.Wait(try, more)
+		cancel()
+	})
 	return try, func() { stop(); cancel() }
 }
 

@@ -31,7 +31,7 @@ func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error
 		if r.leader == l.self {
 			wait = lastPatience // nothing is lost on the way, and a repetition would only wait for the same disk once more
 		}
-		try, cancel := r.attempt(ctx, wait)
+		try, cancel := r.attemptWith(ctx, wait, time.Duration(len(entry)>>20)*patiencePerMiB)
 		res, err := l.host.SyncPropose(try, session, entry)
 		cancel()
 		if err == nil {

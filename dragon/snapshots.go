@@ -92,9 +92,14 @@ func (l *Log) snapshotLargeLogs() {
 // snapshotMoved says that the folder, or the name of the host, has changed since the last snapshot. Dragonboat loads it from where it is, but
 // sends it from where it was written, and panics when nothing is there.
 func (l *Log) snapshotMoved() bool {
-	path := l.reader.Snapshot().Filepath
+	last := l.reader.Snapshot()
+	if raftpb.IsEmptySnapshot(last) {
+		return false
+	}
+	_ = last.Unref() // reading it has pinned its file
+	path := last.Filepath
 	_, err := os.Stat(path)
-	return path != "" && (err != nil || !strings.HasPrefix(path, l.host.NodeHostConfig().NodeHostDir+string(filepath.Separator)))
+	return err != nil || !strings.HasPrefix(path, l.host.NodeHostConfig().NodeHostDir+string(filepath.Separator))
 }
 
 // renewSnapshot takes one in place of a moved one, as soon as an entry after that is applied.

@@ -16,6 +16,8 @@ const (
 	// slow disk looks the same, so each timeout doubles the patience, up to lastPatience.
 	firstPatience = 300 * time.Millisecond
 	lastPatience  = 30 * time.Second
+	// patiencePerMiB is added for a large entry. Storing it may itself cause an election, which it mostly survives; a repetition would cause the next.
+	patiencePerMiB = 100 * time.Millisecond
 	// readPatience is the last patience of a read, which costs nothing to repeat.
 	readPatience = 5 * time.Second
 	// pause separates attempts that were refused at once: no leader yet, or a full queue.

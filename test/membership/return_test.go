@@ -55,6 +55,7 @@ func TestAStartWaitsForAQuorumAndNodesMove(t *testing.T) {
 
 func TestFoldersThatMayNotReturn(t *testing.T) {
 	// req: G-041
+	// req: G-045 half: a stop leaves the membership as it is
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})
 	s, n3 := c.Node("n1").Dial(), c.Node("n3")
