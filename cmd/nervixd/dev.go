@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon"
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/builtin"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 )
 
@@ -49,7 +50,7 @@ SIGINT, SIGTERM and SIGHUP hand domains over to other nodes, stop intake and let
 	}
 	f := c.Flags()
 	f.StringVar(&o.data, "data", "", "data folder, made when it is missing (required)")
-	f.StringVar(&o.connectors, "connectors", "", "folder of connectors (default: connectors beside this binary)")
+	f.StringVar(&o.connectors, "connectors", "", "folder of connectors that add to the built-in ones or replace them (default: connectors beside this binary)")
 	f.StringVar(&o.session, "session-listen", "127.0.0.1:47391", "UDP address of client sessions; port 0 picks a free one")
 	f.StringArrayVar(&o.advertise, "session-advertise", nil, "`HOST[:PORT]` by which clients reach the node; repeatable: all go into the certificate, the first into context.json")
 	f.StringVar(&o.http, "http-listen", "127.0.0.1:47420", "TCP address of the HTTP listener, which serves nothing in this version")
@@ -83,6 +84,7 @@ func dev(o devOptions) error {
 	}
 	n, err := daemon.Open(opening, daemon.Options{
 		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
+		BuiltIn: builtin.Set{Processes: true},
 		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite,
 	})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/builtin"
 	"github.com/nervix-go/nervix/cmd/nervixd/local"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
@@ -29,7 +30,10 @@ const (
 	exitData    = 3
 )
 
-func main() { os.Exit(run(os.Args[1:])) }
+func main() {
+	builtin.Serve()
+	os.Exit(run(os.Args[1:]))
+}
 
 func run(args []string) int {
 	root := &cobra.Command{

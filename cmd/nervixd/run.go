@@ -15,6 +15,7 @@ import (
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon"
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/builtin"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/engine"
@@ -109,8 +110,9 @@ func runFile(path string, o runOptions) error {
 	ctx, stop := stopSignals()
 	defer stop()
 	n, err := daemon.Open(ctx, daemon.Options{
-		Data: o.data, Temporary: temporary, Connectors: o.connectors, BuiltIn: o.connectors == "", FileRoot: o.fileRoot, Guests: o.guests.options(),
+		Data: o.data, Temporary: temporary, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(),
 		Log: log, LogFailed: logFailed,
+		BuiltIn: builtin.Set{Processes: true, FileInside: o.connectors == ""},
 	})
 	if err != nil {
 		return err

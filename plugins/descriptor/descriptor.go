@@ -79,6 +79,9 @@ const (
 	ColumnI64    = "I64"
 )
 
+// Prefix may stand before the kind in the name of a binary and of its descriptor.
+const Prefix = "nervix-connector-"
+
 // MaxBytes is the largest descriptor file that is read.
 const MaxBytes = 1 << 20
 

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sort"
 	"strings"
@@ -24,11 +25,19 @@ type Installed struct {
 	Descriptor descriptor.Descriptor
 	// Path is the absolute path of the binary; empty for connectors without a process.
 	Path string
+	// DescriptorPath is the file that Descriptor was read from, if any.
+	DescriptorPath string
 	// Launcher, unless nil, starts this connector in place of Options.Launcher.
 	Launcher Launcher
+	// Prepare, unless nil, completes the command before each start. Files that it adds stay open.
+	Prepare func(*exec.Cmd)
 }
 
-// Discover reads a connectors directory: <kind> and <kind>.json. A damaged descriptor, a missing binary or a kind that does not match
+// Self is the Path of a connector inside this program. It leads to what runs, also after an upgrade has replaced the file.
+const Self = "/proc/self/exe"
+
+// Discover reads a connectors directory: <kind> and <kind>.json, each with or without descriptor.Prefix.
+// A damaged descriptor, a missing binary or a kind that does not match
 // its file name is a problem of that connector only; the others are returned beside the problems. A missing directory holds nothing.
 func Discover(dir string) (map[string]Installed, []error) {
 	abs, err := filepath.Abs(dir)
@@ -45,11 +54,15 @@ func Discover(dir string) (map[string]Installed, []error) {
 	found := make(map[string]Installed)
 	var problems []error
 	for _, e := range entries {
-		kind, ok := strings.CutSuffix(e.Name(), ".json")
+		name, ok := strings.CutSuffix(e.Name(), ".json")
 		if !ok || e.IsDir() {
 			continue
 		}
-		c, err := load(filepath.Join(abs, e.Name()), filepath.Join(abs, kind), kind)
+		kind := strings.TrimPrefix(name, descriptor.Prefix)
+		c, err := load(filepath.Join(abs, e.Name()), binaryOf(abs, name, kind), kind)
+		if first, twice := found[kind]; twice && err == nil {
+			err = fmt.Errorf("%s is passed over for %s; remove one of them", e.Name(), first.DescriptorPath)
+		}
 		if err != nil {
 			problems = append(problems, fault.New(fault.PluginDescriptor, "supervise.Discover", ident.Ref{}, "connector "+kind, err))
 			continue
@@ -57,6 +70,16 @@ func Discover(dir string) (map[string]Installed, []error) {
 		found[kind] = c
 	}
 	return found, problems
+}
+
+// binaryOf finds the binary of a descriptor, by the same name if there is one.
+func binaryOf(dir, name, kind string) string {
+	for _, one := range []string{name, descriptor.Prefix + kind, kind} {
+		if info, err := os.Stat(filepath.Join(dir, one)); err == nil && !info.IsDir() {
+			return filepath.Join(dir, one)
+		}
+	}
+	return filepath.Join(dir, name)
 }
 
 func load(file, binary, kind string) (Installed, error) {
@@ -83,7 +106,7 @@ func load(file, binary, kind string) (Installed, error) {
 	if !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
 		return Installed{}, fmt.Errorf("binary: %s is not executable", binary)
 	}
-	return Installed{Descriptor: d, Path: binary}, nil
+	return Installed{Descriptor: d, Path: binary, DescriptorPath: file}, nil
 }
 
 // openRegular opens a file and refuses anything else: a pipe would make the node wait, a device might never end.
@@ -104,6 +127,9 @@ func openRegular(path string) (*os.File, error) {
 
 // verify compares the binary with the hash of its descriptor. It runs before each start.
 func (c Installed) verify() error {
+	if c.Path == Self {
+		return nil
+	}
 	f, err := openRegular(c.Path)
 	if err != nil {
 		return fault.New(fault.PluginStart, "supervise.verify", ident.Ref{}, "connector "+c.Descriptor.Kind, err)
@@ -115,7 +141,7 @@ func (c Installed) verify() error {
 	}
 	if hex.EncodeToString(h.Sum(nil)) != c.Descriptor.SHA256 {
 		return fault.New(fault.PluginChecksum, "supervise.verify", ident.Ref{},
-			"the binary "+c.Path+" is not the one that its descriptor "+filepath.Base(c.Path)+".json names", nil)
+			"the binary "+c.Path+" is not the one that its descriptor "+filepath.Base(c.DescriptorPath)+" names", nil)
 	}
 	return nil
 }

@@ -72,6 +72,9 @@ func (g GoPlugin) Launch(ctx context.Context, c Installed) (Running, error) {
 			if err != nil {
 				return nil, err
 			}
+			if c.Prepare != nil {
+				c.Prepare(r.cmd)
+			}
 			p.runner = r
 			if !p.give(r) {
 				r.abort() // its Start refuses and frees what it holds

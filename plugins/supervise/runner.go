@@ -75,7 +75,7 @@ func (r *runner) Start(context.Context) error {
 	}
 	r.cmd.Stdout, r.cmd.Stderr = outW, errW
 	err = r.spawn()
-	for _, f := range append([]*os.File{outW, errW}, r.cmd.ExtraFiles...) {
+	for _, f := range append([]*os.File{outW, errW}, r.cmd.ExtraFiles[:2]...) { // further ones are lent
 		_ = f.Close()
 	}
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/builtin"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/installation"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/member"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
@@ -61,7 +62,7 @@ type Options struct {
 	Data       string // the data folder
 	Temporary  bool   // the caller removes Data when the node ends
 	Connectors string // their folder; empty for the one beside the program
-	BuiltIn    bool   // FILE is served in this process, unless the folder of connectors has another program for it
+	BuiltIn    builtin.Set
 	FileRoot   string // absolute, without links
 	Guests     GuestOptions
 	Log        *slog.Logger
@@ -264,9 +265,7 @@ func (n *Node) openPlugins() error {
 		return err
 	}
 	own := installation.Programs(folder, installed, n.options.FileRoot)
-	if n.options.BuiltIn {
-		installed = withBuiltInFile(installed, folder, n.options.Log)
-	}
+	installed = n.options.BuiltIn.Beside(installed, folder, n.options.Log)
 	data, err := filepath.Abs(n.options.Data)
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@ func Programs(folder string, installed map[string]supervise.Installed, fileRoot 
 	}
 	for _, c := range installed {
 		if c.Path != "" {
-			paths = append(paths, c.Path, c.Path+".json")
+			paths = append(paths, c.Path, c.DescriptorPath)
 		}
 	}
 	if _, err := os.Stat(folder); err != nil {

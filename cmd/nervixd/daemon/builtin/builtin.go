@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package builtin holds the connectors that come inside nervixd, which starts itself as their process (ADR 0010).
+package builtin
+
+import (
+	"debug/buildinfo"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/nervix-go/nervix/connectors/file/fileconn"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/inproc"
+	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/plugins/supervise"
+)
+
+// verb is the first argument of a nervixd that is a connector; the kind follows.
+const verb = "connector"
+
+var connectors = map[string]func() sdk.Connector{fileconn.Kind: fileconn.Connector}
+
+// Serve does not return in a process that was started as a connector. main calls it first.
+func Serve() {
+	if len(os.Args) != 3 || os.Args[1] != verb || connectors[os.Args[2]] == nil {
+		return
+	}
+	_ = os.WriteFile("/proc/self/comm", []byte("nervix-"+os.Args[2]), 0) // else top calls it `exe`
+	signal.Ignore(syscall.SIGXFSZ)                                       // a file size limit shall be an error of the write
+	sdk.Serve(connectors[os.Args[2]]())
+}
+
+// Set says how a node runs the built-in connectors.
+type Set struct {
+	// Processes says that main calls Serve, so that this program can be started as a connector.
+	Processes bool
+	// FileInside serves FILE in this process, also in place of a build of it in the folder.
+	FileInside bool
+}
+
+// Beside adds the built-in connectors to those of a folder. A program there keeps its place even if it cannot be used: ours would read its
+// files in another way.
+func (s *Set) Beside(installed map[string]supervise.Installed, folder string, log *slog.Logger) map[string]supervise.Installed {
+	all := map[string]supervise.Installed{}
+	for kind, connector := range connectors {
+		if s.Processes && !replaced(folder, kind) {
+			all[kind] = supervise.Installed{Descriptor: connector().Descriptor, Path: supervise.Self, Prepare: func(c *exec.Cmd) {
+				c.Args = []string{os.Args[0], verb, kind}
+			}}
+		}
+	}
+	maps.Copy(all, installed)
+	if s.FileInside && !replaced(folder, fileconn.Kind) {
+		signal.Ignore(syscall.SIGXFSZ)
+		file := fileconn.Connector()
+		launcher, _ := inproc.New(log, file)
+		all[fileconn.Kind] = supervise.Installed{Descriptor: file.Descriptor, Launcher: launcher}
+	}
+	return all
+}
+
+// replaced says whether the folder has another program for a kind than a build of ours. A folder, as in a source tree, is no program.
+func replaced(folder, kind string) bool {
+	return slices.ContainsFunc([]string{kind, descriptor.Prefix + kind}, func(name string) bool {
+		file := filepath.Join(folder, name)
+		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+			return errors.Is(err, fs.ErrPermission)
+		}
+		build, err := buildinfo.ReadFile(file)
+		return err != nil || build.Path != "github.com/nervix-go/nervix/connectors/"+kind
+	})
+}
