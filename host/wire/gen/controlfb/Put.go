@@ -15,6 +15,7 @@ type PutT struct {
 	Dependencies []*KeyT `json:"dependencies"`
 	CapacityOnly bool    `json:"capacity_only"`
 	Paused       bool    `json:"paused"`
+	Descriptor   string  `json:"descriptor"`
 }
 
 func (t *PutT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -36,6 +37,10 @@ func (t *PutT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		}
 		dependenciesOffset = builder.EndVector(dependenciesLength)
 	}
+	descriptorOffset := flatbuffers.UOffsetT(0)
+	if t.Descriptor != "" {
+		descriptorOffset = builder.CreateString(t.Descriptor)
+	}
 	PutStart(builder)
 	PutAddKey(builder, keyOffset)
 	PutAddText(builder, textOffset)
@@ -43,6 +48,7 @@ func (t *PutT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	PutAddDependencies(builder, dependenciesOffset)
 	PutAddCapacityOnly(builder, t.CapacityOnly)
 	PutAddPaused(builder, t.Paused)
+	PutAddDescriptor(builder, descriptorOffset)
 	return PutEnd(builder)
 }
 
@@ -59,6 +65,7 @@ func (rcv *Put) UnPackTo(t *PutT) {
 	}
 	t.CapacityOnly = rcv.CapacityOnly()
 	t.Paused = rcv.Paused()
+	t.Descriptor = string(rcv.Descriptor())
 }
 
 func (rcv *Put) UnPack() *PutT {
@@ -185,8 +192,16 @@ func (rcv *Put) MutatePaused(n bool) bool {
 	return rcv._tab.MutateBoolSlot(14, n)
 }
 
+func (rcv *Put) Descriptor() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func PutStart(builder *flatbuffers.Builder) {
-	builder.StartObject(6)
+	builder.StartObject(7)
 }
 func PutAddKey(builder *flatbuffers.Builder, key flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(key), 0)
@@ -208,6 +223,9 @@ func PutAddCapacityOnly(builder *flatbuffers.Builder, capacityOnly bool) {
 }
 func PutAddPaused(builder *flatbuffers.Builder, paused bool) {
 	builder.PrependBoolSlot(5, paused, false)
+}
+func PutAddDescriptor(builder *flatbuffers.Builder, descriptor flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(6, flatbuffers.UOffsetT(descriptor), 0)
 }
 func PutEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

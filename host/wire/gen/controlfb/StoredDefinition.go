@@ -15,6 +15,7 @@ type StoredDefinitionT struct {
 	Dependencies []*KeyT `json:"dependencies"`
 	Created      uint64  `json:"created"`
 	Changed      uint64  `json:"changed"`
+	Descriptor   string  `json:"descriptor"`
 }
 
 func (t *StoredDefinitionT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -36,6 +37,10 @@ func (t *StoredDefinitionT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffs
 		}
 		dependenciesOffset = builder.EndVector(dependenciesLength)
 	}
+	descriptorOffset := flatbuffers.UOffsetT(0)
+	if t.Descriptor != "" {
+		descriptorOffset = builder.CreateString(t.Descriptor)
+	}
 	StoredDefinitionStart(builder)
 	StoredDefinitionAddKey(builder, keyOffset)
 	StoredDefinitionAddText(builder, textOffset)
@@ -43,6 +48,7 @@ func (t *StoredDefinitionT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffs
 	StoredDefinitionAddDependencies(builder, dependenciesOffset)
 	StoredDefinitionAddCreated(builder, t.Created)
 	StoredDefinitionAddChanged(builder, t.Changed)
+	StoredDefinitionAddDescriptor(builder, descriptorOffset)
 	return StoredDefinitionEnd(builder)
 }
 
@@ -59,6 +65,7 @@ func (rcv *StoredDefinition) UnPackTo(t *StoredDefinitionT) {
 	}
 	t.Created = rcv.Created()
 	t.Changed = rcv.Changed()
+	t.Descriptor = string(rcv.Descriptor())
 }
 
 func (rcv *StoredDefinition) UnPack() *StoredDefinitionT {
@@ -185,8 +192,16 @@ func (rcv *StoredDefinition) MutateChanged(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(14, n)
 }
 
+func (rcv *StoredDefinition) Descriptor() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func StoredDefinitionStart(builder *flatbuffers.Builder) {
-	builder.StartObject(6)
+	builder.StartObject(7)
 }
 func StoredDefinitionAddKey(builder *flatbuffers.Builder, key flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(key), 0)
@@ -208,6 +223,9 @@ func StoredDefinitionAddCreated(builder *flatbuffers.Builder, created uint64) {
 }
 func StoredDefinitionAddChanged(builder *flatbuffers.Builder, changed uint64) {
 	builder.PrependUint64Slot(5, changed, 0)
+}
+func StoredDefinitionAddDescriptor(builder *flatbuffers.Builder, descriptor flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(6, flatbuffers.UOffsetT(descriptor), 0)
 }
 func StoredDefinitionEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

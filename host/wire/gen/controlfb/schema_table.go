@@ -213,13 +213,14 @@ var Schema = verify.Schema{
 			{Name: "epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "reset", Slot: 3, Kind: verify.KindTable, Ref: 45, Rules: verify.Required},
 		}},
-		32: {Name: "Put", Slots: 6, Cost: 136, Fields: []verify.Field{
+		32: {Name: "Put", Slots: 7, Cost: 152, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 24, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 24},
 			{Name: "capacity_only", Slot: 4, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "paused", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
+			{Name: "descriptor", Slot: 6, Kind: verify.KindString},
 		}},
 		33: {Name: "PutUser", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 62, Rules: verify.Required},
@@ -330,13 +331,14 @@ var Schema = verify.Schema{
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "spent_epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		49: {Name: "StoredDefinition", Slots: 6, Cost: 136, Fields: []verify.Field{
+		49: {Name: "StoredDefinition", Slots: 7, Cost: 152, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 24, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 24},
 			{Name: "created", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "changed", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "descriptor", Slot: 6, Kind: verify.KindString},
 		}},
 		50: {Name: "StoredDomain", Slots: 24, Cost: 456, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
