@@ -47,7 +47,14 @@ func main() {
 
 // endAtSignal lets the first signal end the process wherever it is, for commands that have nothing to put in order.
 func endAtSignal(ctx context.Context) error {
-	signal.Reset(os.Interrupt, syscall.SIGTERM)
+	// Not signal.Reset: a job in the background of a script would ignore SIGINT again.
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	go func() { // lives as long as the process
+		<-signals
+		fmt.Fprintln(os.Stderr, "nervix: interrupted")
+		os.Exit(exitFailed)
+	}()
 	if ctx.Err() != nil {
 		return exit(exitFailed, "interrupted")
 	}

@@ -130,6 +130,9 @@ func (v *Surveyor) respelt(file string) string {
 // looks at every file of every domain. START always makes that one, and nothing runs before it.
 const createEffort = 1024
 
+// maxEfforts keeps each request of a large transaction from looking at all files again.
+const maxEfforts = 32
+
 // circles refuses the START of a domain that feeds itself over files, and the last CREATE that takes part in such a circle. All else passes, so
 // that a circle that was stored, or that a link closed later, can be taken apart.
 func (v *Surveyor) circles(s planner.Step) planner.Findings {
@@ -140,7 +143,7 @@ func (v *Surveyor) circles(s planner.Step) planner.Findings {
 			nodes = append(nodes, own.Ref(def))
 		}
 	}
-	effort := createEffort * len(nodes)
+	effort := createEffort * min(len(nodes), maxEfforts)
 	if _, start := s.Statements[0].(*ast.Start); start {
 		effort = math.MaxInt
 		for def := range own.OfKind(ident.KindIngestor) {
