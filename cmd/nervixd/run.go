@@ -221,8 +221,8 @@ func (r *fileRun) watch(ctx context.Context) error {
 		if p.Moved != moved.Moved {
 			movedAt = now
 		}
-		if p.Blocked == 0 || p.Moved != moved.Moved {
-			blockedSince = now // retries of the blocked line neither move anything nor end the wait
+		if p.Blocked == 0 || p.Read != moved.Read {
+			blockedSince = now // retries of the blocked line may emit its good rows again, and do not prolong the wait
 		}
 		moved = p
 		switch {

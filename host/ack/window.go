@@ -117,6 +117,12 @@ func (w *Window) delay(attempts int) time.Duration {
 	return min(d, w.maxBackoff)
 }
 
+// FailedAgain says that the attempt is not the first of its delivery, and has failed too.
+func (w *Window) FailedAgain(token uint64) bool {
+	d := w.find(token)
+	return d != nil && d.attempt > 0 && d.state == failed
+}
+
 // find gives the delivery of a token, nil when the token's attempt is over.
 func (w *Window) find(token uint64) *delivery {
 	n := token >> attemptBits

@@ -100,6 +100,8 @@ type Progress struct {
 	Busy bool
 	// Moved grows with everything that is read for the first time or emitted.
 	Moved uint64
+	// Read is the part of that which is read.
+	Read uint64
 	// Failing is the error of a sink that reports one, or says that guests and sources wait for each other; else it is empty.
 	Failing string
 }
@@ -117,6 +119,7 @@ func (e *Engine) Progress() Progress {
 			o := i.Observe()
 			p.Finite++
 			p.Moved += o.Read - o.Redelivered
+			p.Read += o.Read - o.Redelivered
 			switch {
 			case o.Status == ingestor.Finished:
 				p.Ended++

@@ -78,12 +78,16 @@ func (d folder) snapshot() ([]beside, error) {
 		if err != nil {
 			return nil, err
 		}
-		if before != nil && slices.EqualFunc(before, now, func(a, b beside) bool { return a.name == b.name && os.SameFile(a.info, b.info) }) {
+		if before != nil && sameFiles(before, now) {
 			return withoutTwins(now), nil
 		}
 		before = now
 	}
 	return nil, errChanging
+}
+
+func sameFiles(before, now []beside) bool {
+	return slices.EqualFunc(before, now, func(a, b beside) bool { return a.name == b.name && os.SameFile(a.info, b.info) })
 }
 
 func (d folder) list() ([]beside, error) {

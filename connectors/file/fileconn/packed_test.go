@@ -134,6 +134,15 @@ func TestPatternGoesOnInCompressedParts(t *testing.T) {
 				w.rotatePacked(false, "5\n")
 				k.took("5")
 				k.lists(left)
+				if pattern == "*a" { // written and compressed between two looks at an empty file
+					w.write("ba", "")
+					k.lists("a ba")
+					w.grow("ba", "once\n")
+					w.rename("ba", "ba.1")
+					w.compress("ba.1", ".zst")
+					k.took("once")
+					k.lists("a")
+				}
 				w.grow("a", "6\n")
 				k.took("6")
 			})

@@ -100,6 +100,11 @@ func (s *scan) depart(m *member) {
 
 // compressed moves a member whose file was removed to a compressed one that holds the same, so that this is not taken for unread.
 func (s *scan) compressed(m *member, rotations []beside) bool {
+	if m.file != nil && !m.id.telling(m.last) { // it was empty when it had a name
+		if id, err := identityOf(m.file, min(m.seen.size, hashedBytes)); err == nil {
+			m.id = id
+		}
+	}
 	kin := func(one beside) bool { return packedName(one.name) && filepath.Dir(one.name) == filepath.Dir(m.home) }
 	claims := func(one beside) bool { return kin(one) && s.claimRotated(m, one, true) }
 	return slices.ContainsFunc(rotations, claims) || slices.ContainsFunc(s.freePacked, claims)

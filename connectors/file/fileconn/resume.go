@@ -44,7 +44,8 @@ func (d folder) resume(r sdk.SourceRequest, seen *endings, path string) (b begin
 	s.id, s.at = known, at
 	s.ended, s.endKnown = seen.of(path, known)
 	for range attempts {
-		b, err = s.run()
+		attempt := s // it may take on the identity of a file that is gone by the next
+		b, err = attempt.run()
 		if err == nil {
 			return b, nil
 		}
@@ -75,6 +76,20 @@ func (s *search) run() (beginning, error) {
 	if err != nil {
 		return beginning{}, err
 	}
+	b, err := s.among(all)
+	if err != nil || b.at.end > 0 {
+		return b, err
+	}
+	// A file that was copied and cut since the snapshot would be begun without that copy.
+	now, err := s.snapshot()
+	other := func(one beside) bool { return s.counter(one.name) == "" }
+	if err == nil && !sameFiles(slices.DeleteFunc(all, other), slices.DeleteFunc(now, other)) {
+		err = errChanging
+	}
+	return b, err
+}
+
+func (s *search) among(all []beside) (beginning, error) {
 	f, which, same, err := s.find(all)
 	if err == nil && f == nil {
 		f, which, err = s.renumbered(all)

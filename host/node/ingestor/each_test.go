@@ -44,3 +44,13 @@ func TestStrictRefusalKeepsTheKeyOutOfTheLog(t *testing.T) {
 		}
 	})
 }
+
+func TestRetriesOfABadElementDoNotRepeatTheGoodOnes(t *testing.T) {
+	run(t, unfolding(toReadings+log), []string{list(good(1)), list(good(2), "0", good(3))}, func(b *bench) {
+		r := b.Reader("readings")
+		b.start()
+		b.pass(3 * time.Second)
+		wantRows(b.T, "rows", r.Rows(), goodRows(3)...)
+		b.want(1, 1, ingestor.Blocked)
+	})
+}

@@ -276,7 +276,10 @@ func (g *group) messages(l *lanes.Lane, d codec.Decoded) (filtered int) {
 	d.Release()
 	work := message{record: record, rows: d.Rows, metadata: g.pickMetadata(d.Rows)}
 	defer work.release()
-	if g.admit(l, &work); work.record.NumRows() == 0 {
+	if g.admit(l, &work); g.again > 0 {
+		g.dropRepeats(&work)
+	}
+	if work.record.NumRows() == 0 {
 		return 0
 	}
 	filtered = g.filter(l, &work)
@@ -289,6 +292,20 @@ func (g *group) messages(l *lanes.Lane, d codec.Decoded) (filtered int) {
 		w.End()
 	}
 	return filtered
+}
+
+// dropRepeats leaves out the good elements of a payload that has failed again. They went out the first time, and will with the attempt that
+// succeeds; in between they would fill the sink with copies.
+func (g *group) dropRepeats(m *message) {
+	rows := make([]uint32, 0, len(m.rows))
+	for row, source := range m.rows {
+		if !g.i.window.FailedAgain(g.tokens[int(source)-g.first]) {
+			rows = append(rows, uint32(row))
+		}
+	}
+	if len(rows) < len(m.rows) {
+		m.keep(rows, g)
+	}
 }
 
 // message is the decoded rows of the group on their way to the routes. It owns its record and metadata.
