@@ -142,11 +142,11 @@ func (d folder) inOrder(a, b string) int {
 	return cmp.Compare(x, y)
 }
 
-// oldestFirst sorts rotated files.
+// oldestFirst sorts rotated files. The one at the path is last, although under copytruncate it was born first.
 func (d folder) oldestFirst(files []opened) {
 	byName := slices.ContainsFunc(files, func(o opened) bool { return packedName(o.name) })
 	slices.SortStableFunc(files, func(a, b opened) int {
-		if byName || a.age == b.age {
+		if byName || a.current || b.current || a.age == b.age {
 			return d.inOrder(a.name, b.name)
 		}
 		return cmp.Compare(a.age, b.age)

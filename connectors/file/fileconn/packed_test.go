@@ -109,6 +109,13 @@ func TestFollowGoesOnInCompressedParts(t *testing.T) {
 		w.rotatePacked(copied, "7\n")
 		f.quietTurn()
 		f.took("7")
+		f.kill()
+		w.rotatePacked(copied, "8\n")
+		w.write("a.0", "8\n") // the latest part is not compressed yet
+		w.write("a", "9\n")
+		f.open()
+		f.quietTurn("8")
+		f.took("9")
 	}
 }
 

@@ -213,7 +213,7 @@ func (s *search) rewritten(all []beside, f *input, which beside) (beginning, err
 // last. Of several the youngest.
 func (s *search) copied(all []beside, of beside) (best *input, id identity, err error) {
 	for _, one := range all {
-		if !s.rotated(one.name) || os.SameFile(one.info, of.info) || one.info.Size() < s.at.end && !packedName(one.name) {
+		if !s.rotated(one.name) || os.SameFile(one.info, of.info) {
 			continue
 		}
 		f, info, err := s.look(one)

@@ -3,6 +3,7 @@
 package fileconn
 
 import (
+	"bytes"
 	"context"
 	"io"
 
@@ -36,6 +37,9 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 		s.tail = &tail{folder: d, now: s.now, wait: osclock.Wait, unwritten: unwritten}
 		if err := s.tail.begin(b.file, b.id, b.at.place); err != nil {
 			return none, err
+		}
+		if fits, _ := b.id.fits(bytes.NewReader(s.tail.head), position{}); !fits { // the tail would not notice a cut before its first look
+			return none, errRewritten
 		}
 	}
 	out := sdk.SourceOpened{Identity: b.id.bytes(), Constants: map[string]string{"path": s.path}, Restarted: b.anew}
