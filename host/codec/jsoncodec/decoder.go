@@ -234,7 +234,9 @@ func (d *decoder) members(i int) int {
 		if i < 0 {
 			return -1
 		}
-		d.traceFlat(f, begin, i)
+		if d.tracing {
+			d.traceFlat(f, begin, i)
+		}
 		// 4. What follows.
 		if i = d.skipSpace(i); i >= end {
 			return d.failEndAt(i)

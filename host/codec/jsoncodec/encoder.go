@@ -225,7 +225,9 @@ func (e *encoder) fits(n, index int) bool {
 func (e *encoder) value(f *field, c *source, index, r int) bool {
 	switch f.form {
 	case opJSON:
-		return e.json(c.text[c.offsets[r]:c.offsets[r+1]], index)
+		n := c.putValue(e.out[e.w:], r, e.rowMost)
+		e.w += n
+		return n > 0 || e.json(c.text[c.offsets[r]:c.offsets[r+1]], index)
 	case opEpoch:
 		e.epoch(f, int64(c.u64[r]))
 	case opString:

@@ -20,10 +20,14 @@ func (e *encoder) quickRow(r int) bool {
 	if e.w+e.rowMost > len(e.out) {
 		e.grow(e.rowMost)
 	}
-	w, last := e.w, noField
+	w := e.w
 	for i := range e.cols {
 		c := &e.cols[i]
 		if c.nulls && c.array.IsNull(r) {
+			if e.plan.tree != nil { // the prefix of the next field does not fit
+				e.w = e.begin
+				return e.row(r)
+			}
 			continue
 		}
 		f, b := c.field, (*room)(e.out[w:w+slack])
@@ -32,24 +36,13 @@ func (e *encoder) quickRow(r int) bool {
 		if len(f.prefix.text) > 16 {
 			copy(e.out[w:], f.prefix.text)
 		}
-		if last != i-1 && e.plan.tree != nil {
-			w = e.bridge(w, last, i)
-		} else {
-			w += len(f.prefix.text)
-		}
-		last = i
+		w += len(f.prefix.text)
 		b, n := (*room)(e.out[w:w+slack]), 0
 		switch f.form {
 		case opString:
 			n = c.putPlain(e.out[w:], r, e.rowMost)
 		case opInt64:
 			n = putWhole(b, c.u64[r])
-		case opEpoch:
-			if f.whole && int64(c.u64[r]) >= 0 {
-				n = putWhole(b, c.u64[r]/uint64(f.unit))
-			}
-		case opJSON:
-			n = c.putValue(e.out[w:], r, e.rowMost)
 		case opF64:
 			n = putThousandths(b, math.Float64frombits(c.u64[r]))
 		case opBool:
@@ -71,7 +64,7 @@ func (e *encoder) quickRow(r int) bool {
 	}
 	e.w = w
 	if e.plan.tree != nil {
-		e.unnest(last)
+		e.unnest(len(e.cols) - 1)
 	} else {
 		e.brace()
 	}

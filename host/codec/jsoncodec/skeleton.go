@@ -64,13 +64,11 @@ func (d *decoder) trace(m member) {
 
 // traceFlat notes a member of a payload that is read without a tree.
 func (d *decoder) traceFlat(field, begin, end int) {
-	if d.tracing {
-		m := member{field, begin, end, noSibling, 1}
-		if n := len(d.traced); n > 0 {
-			m.after = d.traced[n-1].end
-		}
-		d.trace(m)
+	m := member{field, begin, end, noSibling, 1}
+	if n := len(d.traced); n > 0 {
+		m.after = d.traced[n-1].end
 	}
+	d.trace(m)
 }
 
 // newSkeleton takes the skeleton of the payload that the general way has just accepted; nil if it has none.
