@@ -4,8 +4,10 @@ package guests
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,4 +90,55 @@ func TestOwnersAreKilledWhileGuestsCount(t *testing.T) {
 	if repeated := len(a.came("out")) - a.rows; repeated > ahead/4*kills { // leases may lapse by themselves, but no source begins anew
 		t.Errorf("%d rows were repeated", repeated)
 	}
+}
+
+// A guest that traps in every restore keeps its domain where it runs. Stopped, the domain moves, with the positions of a pattern's files.
+func TestDrainOfGuests(t *testing.T) {
+	// req: H-022, C-077
+	t.Parallel()
+	for range 4 {
+		if drainGuests(t) {
+			return
+		}
+	}
+	t.Fatal("a lease lapsed in every attempt")
+}
+
+// drainGuests is not conclusive if the machine stood still for longer than a lease: the move was not the planned one then.
+func drainGuests(t *testing.T) (conclusive bool) {
+	c := nodes.StartCluster(t, 3, nodes.Options{})
+	w := &world{t: t, node: c.Nodes[0], root: c.Root}
+	a := w.arena(t, "counting", arenaOptions{files: []file{{"puppet.wasm", wat(t, puppet())}}})
+	a.define("DROP INGESTOR feed;", `CREATE INGESTOR feed FROM FILE files PATH 'in*.ndjson' FOLLOW
+  MODE ACK PARALLEL MAX 1 ACK TIMEOUT 60s RETRY POLICY BACKOFF 20ms MAX 200ms ON QUIESCE SUSPEND DECODE USING item_codec
+  TO items INHERIT ALL BRANCHED BY by_bed SET bed = message.bed FLUSH IMMEDIATE ON MESSAGE ERROR LOG ON GENERAL ERROR LOG;`,
+		processor{name: "puppet", file: "puppet.wasm"}.text(), "START;")
+	const refusing = keyMark + inLoad + "(x);"
+	a.feed(item{bed: refusing}, item{bed: "a"})
+	owner := a.owner(c)
+	stored := regexp.MustCompile(fmt.Sprintf(`nervix_guest_state_bytes\S* %d\n`, 2*16+len(refusing+"a")+2*len(`{"bed":""}`+"\n")))
+	lapsed := func() bool {
+		return slices.ContainsFunc(c.Nodes, func(n *nodes.Node) bool { return strings.Contains(n.Log(), "the domain ends on this node") })
+	}
+	nodes.Eventually(t, "a replica has both states and the list of live branches", func() bool {
+		return lapsed() || slices.ContainsFunc(c.Others(owner), func(n *nodes.Node) bool { return stored.MatchString(n.Get("/metrics")) })
+	})
+	out, err := a.Try("DRAIN NODE " + owner.Name)
+	a.Do("STOP")
+	if lapsed() {
+		for _, n := range c.Nodes {
+			n.Kill()
+		}
+		return false
+	}
+	if !strings.Contains(out.Data, "nervix_load_state") || a.owner(c) != owner {
+		t.Fatalf("the drain gave %s, %v", out.Data, err)
+	}
+	a.Do("DRAIN NODE "+owner.Name+";", "START;")
+	a.feed(item{bed: "a"})
+	nodes.Eventually(t, "the next row comes out", func() bool { return len(a.came("out")) > 2 })
+	if next := a.came("out")[2]; next != (seen{ID: 3, N: 2, Bed: "a"}) || a.owner(c) == owner {
+		t.Errorf("after the move came %+v", next)
+	}
+	return true
 }
