@@ -130,9 +130,7 @@ func (c *Control) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 			c.fail(t, ref, s.First, fromError(fault.StageApply, fault.NodeFailed, err))
 			return false
 		}
-		res, ok := c.mustSettle(&registry.Command{
-			User: t.Owner, Domain: t.Domain, Body: body, Step: &registry.Step{Transaction: t.ID, Through: uint32(s.Last())},
-		}, "a step of a transaction could not be stored", t.Domain)
+		res, ok := c.storeStep(t, body, s.Last())
 		resume()
 		switch {
 		case !ok:
@@ -153,6 +151,29 @@ func (c *Control) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 	}
 	c.fail(t, ref, s.First, fault.Diagnostics{complaint(fault.StagePlan, fault.ControlPlanning, "the domain kept changing")})
 	return false
+}
+
+// partBytes bounds an entry of a step. While a leader writes and sends an entry it sends no heartbeat: one of many megabytes would end its
+// term, and that of each leader who tries again.
+const partBytes = 256 << 10
+
+// storeStep proposes the effect of a step, a large one in parts.
+func (c *Control) storeStep(t *registry.Transaction, body registry.Body, through int) (res registry.Result, ok bool) {
+	store := func(body registry.Body) (registry.Result, bool) {
+		return c.mustSettle(&registry.Command{
+			User: t.Owner, Domain: t.Domain, Body: body, Step: &registry.Step{Transaction: t.ID, Through: uint32(through)},
+		}, "a step of a transaction could not be stored", t.Domain)
+	}
+	m, divisible := body.(*registry.MutateModels)
+	if !divisible {
+		return store(body)
+	}
+	for _, part := range m.Divide(partBytes) {
+		if res, ok = store(part); res.Verdict != registry.Applied {
+			break
+		}
+	}
+	return res, ok
 }
 
 // started waits for the generation that a step began; a failed one is stopped and fails the transaction.

@@ -67,7 +67,7 @@ func TestALargeRequestTakesFewEntriesAndIsRepeatable(t *testing.T) {
 		t.Errorf("%d statements are listed, %d applied", n, out.Commit.Applied)
 	}
 	s.control.Close()
-	if entries := s.log.State().Revision - before; entries != 5 {
+	if entries := s.log.State().Revision - before; entries != 6 { // BEGIN, the statements, COMMIT, a step of two parts, the end
 		t.Errorf("%d entries", entries)
 	}
 	s.open(t)

@@ -161,11 +161,6 @@ func (c *Control) mustSettle(cmd *registry.Command, failure string, name ident.D
 		if err == nil {
 			return res, true
 		}
-		if fault.Has(err, fault.ControlCorrupt) && cmd.Step != nil { // no repetition makes it smaller
-			return registry.Result{Verdict: registry.Refused, Outcome: registry.Outcome{
-				Code: fault.TransactionSource, Text: "the step does not fit into one entry of the log; divide the transaction: " + err.Error(),
-			}}, true
-		}
 		if osclock.Wait(c.ctx, installPause) != nil {
 			break
 		}

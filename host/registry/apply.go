@@ -58,6 +58,9 @@ func (s *State) applyStep(c *Command) (*State, Result, error) {
 			return s, res, nil
 		}
 	}
+	if b, ok := c.Body.(*MutateModels); ok && (b.Partial || b.Earlier > 0) {
+		return s.applyPart(c, b)
+	}
 	next, res, err := s.applyBody(c)
 	if err != nil || res.Verdict == Stale || res.Verdict == Refused {
 		return s, res, err

@@ -135,7 +135,7 @@ func (s *State) commit(c *Command, t *Transaction, frozen []Frozen) (*State, Res
 func (s *State) finish(c *Command, t *Transaction, b *SetTransactionState) *State {
 	done := *t
 	done.State, done.Finished, done.Statements = b.To, c.UTC, sorted.Map[Operation, Statement]{}
-	done.Frozen = nil
+	done.Frozen, done.Staged = nil, nil
 	if b.To == TransactionFailed {
 		done.FailedOperation, done.Failure = b.FailedOperation, b.Failure
 	}
@@ -170,6 +170,58 @@ func (s *State) admitStep(step *Step) (Result, bool) {
 func (s *State) advanceTransaction(step *Step) *State {
 	t, _ := s.transactions.get(step.Transaction)
 	next := *t
-	next.Progress = step.Through
+	next.Progress, next.Staged = step.Through, nil
 	return s.withTransaction(&next)
+}
+
+// Divide cuts the mutation of a step into parts of about this many stored bytes, to be proposed in order. All take effect with the last.
+func (b *MutateModels) Divide(bytes int) []*MutateModels {
+	const keyBytes = 48 // a name of usual length in its table
+	parts, size := []*MutateModels{{Domain: b.Domain, Base: b.Base}}, 0
+	room := func(need int) *MutateModels {
+		if size += need; size > bytes {
+			parts[len(parts)-1].Partial = true
+			parts, size = append(parts, &MutateModels{Domain: b.Domain, Base: b.Base, Earlier: uint32(len(parts))}), need
+		}
+		return parts[len(parts)-1]
+	}
+	for _, k := range b.Drops {
+		part := room(keyBytes)
+		part.Drops = append(part.Drops, k)
+	}
+	for _, p := range b.Puts {
+		part := room(len(p.Text) + keyBytes*(1+len(p.Dependencies)))
+		part.Puts = append(part.Puts, p)
+	}
+	for _, a := range b.Assign {
+		part := room(keyBytes)
+		part.Assign = append(part.Assign, a)
+	}
+	last := parts[len(parts)-1]
+	last.Binds, last.Renew = b.Binds, b.Renew
+	return parts
+}
+
+// applyPart stages a part of an admitted step, or applies all with the last. A part replaces those from its place on, so that a repetition adds
+// nothing and another leader can begin again.
+func (s *State) applyPart(c *Command, b *MutateModels) (*State, Result, error) {
+	if c.Step == nil {
+		return s, refused(fault.TransactionState, "only a step of a transaction comes in parts"), nil
+	}
+	t, _ := s.transactions.get(c.Step.Transaction)
+	if int(b.Earlier) > len(t.Staged) {
+		return s, Result{Verdict: Stale}, nil
+	}
+	next := *t
+	next.Staged = append(slices.Clip(t.Staged[:b.Earlier]), b)
+	if b.Partial {
+		return s.withTransaction(&next), applied(), nil
+	}
+	whole := &MutateModels{Domain: b.Domain, Base: b.Base, Binds: b.Binds, Renew: b.Renew}
+	for _, part := range next.Staged {
+		whole.Drops, whole.Puts, whole.Assign = append(whole.Drops, part.Drops...), append(whole.Puts, part.Puts...), append(whole.Assign, part.Assign...)
+	}
+	joined := *c
+	joined.Body = whole
+	return s.applyStep(&joined)
 }

@@ -101,6 +101,9 @@ type MutateModels struct {
 	Assign []Assignment
 	Binds  []Binding
 	Renew  []Renewal
+	// Earlier counts the parts of the same step before this one, and Partial says that more follow; see Divide.
+	Earlier uint32
+	Partial bool
 }
 
 // Renewal says that the saved state of a WASM processor does not outlive a mutation: its schemas or its branch change, or with Rebound its module.

@@ -216,3 +216,30 @@ func TestOldLimitsRiseWithTheFirstNewEntry(t *testing.T) {
 		t.Error(w.state.Limits)
 	}
 }
+
+func TestThePartsOfAStepTakeEffectTogether(t *testing.T) {
+	w := newWorld(t, registry.DefaultLimits())
+	_, tx := w.do(&registry.BeginTransaction{})
+	w.want(&registry.AppendStatement{Transaction: tx, Position: 1, Text: "S;", Grammar: 1}, "")
+	w.want(&registry.SetTransactionState{Transaction: tx, To: registry.TransactionCommitting}, "")
+	whole := &registry.MutateModels{Domain: "d", Base: w.state.Domains["d"].Model}
+	for _, name := range []ident.Name{"a", "b", "c"} {
+		whole.Puts = append(whole.Puts, registry.Put{Key: registry.Key{Kind: ident.KindSchema, Name: name}, Text: "S;", Grammar: 1})
+	}
+	parts := whole.Divide(60)
+	for i, want := range []struct {
+		part    int
+		verdict registry.Verdict
+		defined int
+	}{
+		{0, registry.Applied, 0}, {1, registry.Applied, 0}, {0, registry.Applied, 0}, {2, registry.Stale, 0},
+		{1, registry.Applied, 0}, {1, registry.Applied, 0}, {2, registry.Applied, 3}, {0, registry.Kept, 3},
+	} {
+		c := &registry.Command{UTC: w.state.Now, User: "ann", Domain: "d", Body: parts[want.part], Step: &registry.Step{Transaction: tx, Through: 1}}
+		next, res, err := stored.Apply(w.state, w.state.Revision+1, stored.EncodeCommand(c))
+		if err != nil || res.Verdict != want.verdict || next.Domains["d"].Definitions.Len() != want.defined {
+			t.Fatal(i, res, err)
+		}
+		w.state = restore(t, stored.EncodeSnapshot(next))
+	}
+}

@@ -77,6 +77,8 @@ type Transaction struct {
 	SourceBytes uint64
 	// Frozen are the decisions of the admitted COMMIT, ascending by operation; emptied like Statements.
 	Frozen []Frozen
+	// Staged are the parts of the next step that wait for its last.
+	Staged []*MutateModels
 	// Progress is the number of operations whose effect is committed.
 	Progress uint32
 	Commit   ident.Reference // the COMMIT that moved it to COMMITTING

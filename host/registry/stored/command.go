@@ -96,10 +96,7 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 	case *wire.ControlDropDomain:
 		return &registry.DropDomain{Name: ident.Name(v.Name)}
 	case *wire.ControlMutateModels:
-		return &registry.MutateModels{
-			Domain: ident.Name(v.Domain), Base: ident.Revision(v.Base), Drops: r.keys(v.Drops), Puts: each(v.Puts, r.put),
-			Assign: each(v.Assign, r.assignment), Binds: each(v.Binds, r.binding), Renew: each(v.Renew, r.renewal),
-		}
+		return r.mutation(v)
 	case *wire.ControlStart:
 		o := r.opening(v.RestartPositions, v.WallStartedAtNs, v.LogicalStartNs, v.Rate, v.AuthorityNode, v.AuthorityIncarnation)
 		return o.Start(ident.Name(v.Domain), ident.Revision(v.Base), each(v.Assign, r.assignment))
@@ -165,10 +162,7 @@ func packBody(b registry.Body) *wire.ControlBody {
 	case *registry.DropDomain:
 		return &wire.ControlBody{Type: wire.ControlBodyDropDomain, Value: &wire.ControlDropDomain{Name: string(v.Name)}}
 	case *registry.MutateModels:
-		return &wire.ControlBody{Type: wire.ControlBodyMutateModels, Value: &wire.ControlMutateModels{
-			Domain: string(v.Domain), Base: uint64(v.Base), Drops: each(v.Drops, packKey), Puts: each(v.Puts, packPut),
-			Assign: each(v.Assign, packAssignment), Binds: each(v.Binds, packBinding), Renew: each(v.Renew, packRenewal),
-		}}
+		return &wire.ControlBody{Type: wire.ControlBodyMutateModels, Value: packMutation(v)}
 	case *registry.Start:
 		return &wire.ControlBody{Type: wire.ControlBodyStart, Value: &wire.ControlStart{
 			Domain: string(v.Domain), Base: uint64(v.Base), Assign: each(v.Assign, packAssignment), RestartPositions: v.RestartPositions,
@@ -213,5 +207,21 @@ func packClientBody(b registry.Body) *wire.ControlBody {
 func packPut(p registry.Put) *wire.ControlPut {
 	return &wire.ControlPut{
 		Key: packKey(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: each(p.Dependencies, packKey), CapacityOnly: p.CapacityOnly, Paused: p.Paused,
+	}
+}
+
+func (r *reader) mutation(v *wire.ControlMutateModels) *registry.MutateModels {
+	return &registry.MutateModels{
+		Domain: ident.Name(v.Domain), Base: ident.Revision(v.Base), Drops: r.keys(v.Drops), Puts: each(v.Puts, r.put),
+		Assign: each(v.Assign, r.assignment), Binds: each(v.Binds, r.binding), Renew: each(v.Renew, r.renewal),
+		Earlier: v.Earlier, Partial: v.Partial,
+	}
+}
+
+func packMutation(v *registry.MutateModels) *wire.ControlMutateModels {
+	return &wire.ControlMutateModels{
+		Domain: string(v.Domain), Base: uint64(v.Base), Drops: each(v.Drops, packKey), Puts: each(v.Puts, packPut),
+		Assign: each(v.Assign, packAssignment), Binds: each(v.Binds, packBinding), Renew: each(v.Renew, packRenewal),
+		Earlier: v.Earlier, Partial: v.Partial,
 	}
 }

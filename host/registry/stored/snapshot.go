@@ -130,7 +130,7 @@ func packTransaction(t *registry.Transaction) *wire.ControlStoredTransaction {
 		Id: packReference(t.ID), Owner: string(t.Owner), Domain: string(t.Domain), DomainCreated: uint64(t.DomainCreated),
 		State: wire.ControlTransactionState(t.State), Count: t.Count, SourceBytes: t.SourceBytes, Progress: t.Progress,
 		Commit: packReference(t.Commit), FailedOperation: t.FailedOperation, BeganNs: t.Began.NS(), ActiveNs: t.Active.NS(),
-		FinishedNs: t.Finished.NS(), Failure: packOutcome(t.Failure), Frozen: each(t.Frozen, packFrozen),
+		FinishedNs: t.Finished.NS(), Failure: packOutcome(t.Failure), Frozen: each(t.Frozen, packFrozen), Staged: each(t.Staged, packMutation),
 	}
 	for _, s := range t.Statements.All() {
 		w.Statements = append(w.Statements, &wire.ControlStoredStatement{Text: s.Text, Grammar: s.Grammar})
@@ -211,7 +211,7 @@ func (r *reader) transaction(w *wire.ControlStoredTransaction) *registry.Transac
 		ID: r.given(w.Id), Owner: ident.Name(w.Owner), Domain: ident.Name(w.Domain), DomainCreated: ident.Revision(w.DomainCreated),
 		State: registry.TransactionState(w.State), Count: w.Count, SourceBytes: w.SourceBytes, Progress: w.Progress, Commit: r.reference(w.Commit),
 		FailedOperation: w.FailedOperation, Failure: r.outcome(w.Failure), Began: vtime.UTCFromNS(w.BeganNs), Active: vtime.UTCFromNS(w.ActiveNs),
-		Finished: vtime.UTCFromNS(w.FinishedNs), Frozen: each(w.Frozen, r.frozen),
+		Finished: vtime.UTCFromNS(w.FinishedNs), Frozen: each(w.Frozen, r.frozen), Staged: each(w.Staged, r.mutation),
 	}
 	for i, s := range w.Statements {
 		t.Statements = t.Statements.With(registry.Operation(i+1), registry.Statement{Text: s.Text, Grammar: s.Grammar})

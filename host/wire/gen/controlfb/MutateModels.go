@@ -9,13 +9,15 @@ import (
 )
 
 type MutateModelsT struct {
-	Domain string         `json:"domain"`
-	Base   uint64         `json:"base"`
-	Drops  []*KeyT        `json:"drops"`
-	Puts   []*PutT        `json:"puts"`
-	Assign []*AssignmentT `json:"assign"`
-	Binds  []*BindingT    `json:"binds"`
-	Renew  []*RenewalT    `json:"renew"`
+	Domain  string         `json:"domain"`
+	Base    uint64         `json:"base"`
+	Drops   []*KeyT        `json:"drops"`
+	Puts    []*PutT        `json:"puts"`
+	Assign  []*AssignmentT `json:"assign"`
+	Binds   []*BindingT    `json:"binds"`
+	Renew   []*RenewalT    `json:"renew"`
+	Earlier uint32         `json:"earlier"`
+	Partial bool           `json:"partial"`
 }
 
 func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -96,6 +98,8 @@ func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	MutateModelsAddAssign(builder, assignOffset)
 	MutateModelsAddBinds(builder, bindsOffset)
 	MutateModelsAddRenew(builder, renewOffset)
+	MutateModelsAddEarlier(builder, t.Earlier)
+	MutateModelsAddPartial(builder, t.Partial)
 	return MutateModelsEnd(builder)
 }
 
@@ -137,6 +141,8 @@ func (rcv *MutateModels) UnPackTo(t *MutateModelsT) {
 		rcv.Renew(&x, j)
 		t.Renew[j] = x.UnPack()
 	}
+	t.Earlier = rcv.Earlier()
+	t.Partial = rcv.Partial()
 }
 
 func (rcv *MutateModels) UnPack() *MutateModelsT {
@@ -318,8 +324,32 @@ func (rcv *MutateModels) RenewLength() int {
 	return 0
 }
 
+func (rcv *MutateModels) Earlier() uint32 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		return rcv._tab.GetUint32(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *MutateModels) MutateEarlier(n uint32) bool {
+	return rcv._tab.MutateUint32Slot(18, n)
+}
+
+func (rcv *MutateModels) Partial() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *MutateModels) MutatePartial(n bool) bool {
+	return rcv._tab.MutateBoolSlot(20, n)
+}
+
 func MutateModelsStart(builder *flatbuffers.Builder) {
-	builder.StartObject(7)
+	builder.StartObject(9)
 }
 func MutateModelsAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -356,6 +386,12 @@ func MutateModelsAddRenew(builder *flatbuffers.Builder, renew flatbuffers.UOffse
 }
 func MutateModelsStartRenewVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func MutateModelsAddEarlier(builder *flatbuffers.Builder, earlier uint32) {
+	builder.PrependUint32Slot(7, earlier, 0)
+}
+func MutateModelsAddPartial(builder *flatbuffers.Builder, partial bool) {
+	builder.PrependBoolSlot(8, partial, false)
 }
 func MutateModelsEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

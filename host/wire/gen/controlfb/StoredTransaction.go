@@ -25,6 +25,7 @@ type StoredTransactionT struct {
 	ActiveNs        int64               `json:"active_ns"`
 	FinishedNs      int64               `json:"finished_ns"`
 	Frozen          []*FrozenT          `json:"frozen"`
+	Staged          []*MutateModelsT    `json:"staged"`
 }
 
 func (t *StoredTransactionT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -74,6 +75,19 @@ func (t *StoredTransactionT) Pack(builder *flatbuffers.Builder) flatbuffers.UOff
 		}
 		frozenOffset = builder.EndVector(frozenLength)
 	}
+	stagedOffset := flatbuffers.UOffsetT(0)
+	if t.Staged != nil {
+		stagedLength := len(t.Staged)
+		stagedOffsets := make([]flatbuffers.UOffsetT, stagedLength)
+		for j := 0; j < stagedLength; j++ {
+			stagedOffsets[j] = t.Staged[j].Pack(builder)
+		}
+		StoredTransactionStartStagedVector(builder, stagedLength)
+		for j := stagedLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(stagedOffsets[j])
+		}
+		stagedOffset = builder.EndVector(stagedLength)
+	}
 	StoredTransactionStart(builder)
 	StoredTransactionAddId(builder, idOffset)
 	StoredTransactionAddOwner(builder, ownerOffset)
@@ -91,6 +105,7 @@ func (t *StoredTransactionT) Pack(builder *flatbuffers.Builder) flatbuffers.UOff
 	StoredTransactionAddActiveNs(builder, t.ActiveNs)
 	StoredTransactionAddFinishedNs(builder, t.FinishedNs)
 	StoredTransactionAddFrozen(builder, frozenOffset)
+	StoredTransactionAddStaged(builder, stagedOffset)
 	return StoredTransactionEnd(builder)
 }
 
@@ -122,6 +137,13 @@ func (rcv *StoredTransaction) UnPackTo(t *StoredTransactionT) {
 		x := Frozen{}
 		rcv.Frozen(&x, j)
 		t.Frozen[j] = x.UnPack()
+	}
+	stagedLength := rcv.StagedLength()
+	t.Staged = make([]*MutateModelsT, stagedLength)
+	for j := 0; j < stagedLength; j++ {
+		x := MutateModels{}
+		rcv.Staged(&x, j)
+		t.Staged[j] = x.UnPack()
 	}
 }
 
@@ -420,8 +442,31 @@ func (rcv *StoredTransaction) FrozenLength() int {
 	return 0
 }
 
+func (rcv *StoredTransaction) Staged(obj *MutateModels, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(36))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(MutateModels)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *StoredTransaction) StagedLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(36))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func StoredTransactionStart(builder *flatbuffers.Builder) {
-	builder.StartObject(16)
+	builder.StartObject(17)
 }
 func StoredTransactionAddId(builder *flatbuffers.Builder, id flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(id), 0)
@@ -481,6 +526,12 @@ func StoredTransactionAddFrozen(builder *flatbuffers.Builder, frozen flatbuffers
 	builder.PrependUOffsetTSlot(15, flatbuffers.UOffsetT(frozen), 0)
 }
 func StoredTransactionStartFrozenVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
+}
+func StoredTransactionAddStaged(builder *flatbuffers.Builder, staged flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(16, flatbuffers.UOffsetT(staged), 0)
+}
+func StoredTransactionStartStagedVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
 }
 func StoredTransactionEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {

@@ -178,7 +178,7 @@ var Schema = verify.Schema{
 			{Name: "resource_versions", Slot: 8, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "versions", Slot: 9, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 		}},
-		26: {Name: "MutateModels", Slots: 7, Cost: 184, Fields: []verify.Field{
+		26: {Name: "MutateModels", Slots: 9, Cost: 216, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "drops", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 24},
@@ -186,6 +186,8 @@ var Schema = verify.Schema{
 			{Name: "assign", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 3},
 			{Name: "binds", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 5},
 			{Name: "renew", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 40},
+			{Name: "earlier", Slot: 7, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
+			{Name: "partial", Slot: 8, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
 		27: {Name: "NodeStarted", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
@@ -434,7 +436,7 @@ var Schema = verify.Schema{
 			{Name: "text", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		59: {Name: "StoredTransaction", Slots: 16, Cost: 320, Fields: []verify.Field{
+		59: {Name: "StoredTransaction", Slots: 17, Cost: 344, Fields: []verify.Field{
 			{Name: "id", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
@@ -451,6 +453,7 @@ var Schema = verify.Schema{
 			{Name: "active_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "finished_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "frozen", Slot: 15, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 22},
+			{Name: "staged", Slot: 16, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 26},
 		}},
 		60: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
