@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/junction"
@@ -115,7 +116,7 @@ type Junction struct {
 
 // NewJunction starts one of the junctions of the graph: copy or number.
 func (w *World) NewJunction(name string) *Junction {
-	for _, plan := range w.Graph.Junctions {
+	for _, plan := range w.Graph.OfKind(ident.KindJunction) {
 		if string(plan.Ref.Name) != name {
 			continue
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -29,7 +30,7 @@ func kernels(input, output string) error {
 	if err != nil {
 		return err
 	}
-	codec, route := graph.Codecs[0], graph.Junctions[0].Routes[0].Construct
+	codec, route := graph.Codecs[0], graph.OfKind(ident.KindJunction)[0].Routes[0].Construct
 	decoder, encoder := codec.NewDecoder(), codec.NewEncoder()
 	in, err := os.Open(input)
 	if err != nil {

@@ -77,7 +77,7 @@ func inspections(t *testing.T) map[string]rendering {
 		"ingestor":               describe.Ingestor(g.Ingestor("probes"), here, running),
 		"ingestor blocked":       describe.Ingestor(g.Ingestor("probes"), here, blocked),
 		"ingestor stopped":       describe.Ingestor(g.Ingestor("probes"), here, describe.IngestorObservation{TransientError: "/data/in/probes.ndjson does not exist"}),
-		"junction":               describe.Junction(g.Junction("watch"), here, describe.JunctionObservation{Received: sent, Sent: sent}),
+		"junction":               describe.Processor(g.Node(ident.KindJunction, "watch"), here, describe.Traffic{Received: sent, Sent: sent}),
 		"wasm processor":         describe.WASM(g.WASM("leak_model"), here, guests(sent)),
 		"wasm processor idle":    describe.WASM(g.WASM("leak_model"), here, describe.WASMObservation{}),
 		"emitter":                describe.Emitter(g.Emitter("out"), here, describe.EmitterObservation{Status: describe.EmitterOK, Published: 1190, Received: sent}),

@@ -100,7 +100,7 @@ func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Insp
 		pair{"reconnect backoff", span(seen.ReconnectBackoff)},
 	)
 	for _, r := range plan.Routes {
-		lines = append(lines, output(r.Route, branchWords(r.Branch), plan.Definition.Routes[r.Index].Route))
+		lines = append(lines, output(r, plan.Definition.Routes[r.Index]))
 	}
 	lines = append(lines, files(seen)...)
 	return Inspection{append(lines, pair{"metrics", section{{"outgoing_edges", edges("sent", seen.Sent)}}})}

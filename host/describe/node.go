@@ -13,6 +13,26 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
+// Traffic is what passed the inputs and the routes of a node.
+type Traffic struct{ Received, Sent []EdgeObservation }
+
+// Processor describes a node between relays that has no state to tell of.
+func Processor(plan *model.Node, at Placement, seen Traffic) Inspection {
+	def := ast.ProcessorOf(plan.Definition)
+	lines := append(head(plan.Ref, at),
+		pair{"from", from(def.Inputs)},
+		pair{"filter", expression(def.Filter)},
+		pair{"branch", branchWords(plan.Branch)},
+		pair{"attachment", def.Attachment.String()},
+	)
+	for _, r := range plan.Routes {
+		lines = append(lines, output(r, def.Routes[r.Index]))
+	}
+	return Inspection{append(lines, pair{"metrics", section{
+		{"incoming_edges", edges("received", seen.Received)}, {"outgoing_edges", edges("sent", seen.Sent)},
+	}})}
+}
+
 // from lists the inputs of a node with their predicates.
 func from(in ast.Inputs) spoken {
 	var texts []string
@@ -30,9 +50,9 @@ func from(in ast.Inputs) spoken {
 }
 
 // output is the line of one route: `output 0: into=r construction=present branch=b flush=1s max-batch-size=256KiB`.
-func output(plan model.Route, branch string, written ast.Route) pair {
+func output(plan model.Route, written ast.Route) pair {
 	return pair{"output " + strconv.Itoa(plan.Index), record{
-		{"into", string(plan.Relay.Ref.Name)}, {"construction", construction(written.Construct)}, {"branch", branch},
+		{"into", string(plan.Relay.Ref.Name)}, {"construction", construction(written.Construct)}, {"branch", branchWords(plan.Relay.Branch)},
 		{"flush", flushWord(written.Flush)}, {"max-batch-size", batchSize(written.Flush)},
 	}}
 }

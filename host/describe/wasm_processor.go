@@ -92,7 +92,7 @@ func WASM(plan *model.WASM, at Placement, seen WASMObservation) Inspection {
 	lines = append(lines, seen.Lifetimes.lines()...)
 	for i, r := range plan.Routes {
 		lines = append(lines, pair{"output " + strconv.Itoa(i), record{
-			{"into", string(r.Relay.Ref.Name)}, {"construction", guestConstruction(def.Routes[i])}, {"branch", branch},
+			{"into", string(r.Relay.Ref.Name)}, {"construction", construction(def.Routes[i].Construct)}, {"branch", branch},
 		}})
 	}
 	lines = append(lines, pair{"live branches", uint64(len(seen.Branches)) + seen.Omitted})
@@ -117,13 +117,6 @@ func globalPolicy(p ast.GlobalPolicy) string {
 		return "LOG"
 	}
 	return "IGNORE"
-}
-
-func guestConstruction(r ast.GuestRoute) string {
-	if len(r.Set) == 0 && r.Where == nil {
-		return "absent"
-	}
-	return "present"
 }
 
 func branches(all []WASMBranch) rows {

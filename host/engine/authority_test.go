@@ -313,7 +313,7 @@ func (m *member) same(d *registry.Domain, x *execution) {
 	for _, plan := range x.graph.Ingestors {
 		executed = append(executed, plan.Ref.String())
 	}
-	for _, plan := range x.graph.Junctions {
+	for _, plan := range x.graph.OfKind(ident.KindJunction) {
 		executed = append(executed, plan.Ref.String())
 	}
 	for _, plan := range x.graph.Emitters {
@@ -321,7 +321,7 @@ func (m *member) same(d *registry.Domain, x *execution) {
 	}
 	slices.Sort(placed)
 	slices.Sort(executed)
-	if !slices.Equal(placed, executed) || len(x.ingestors) != len(x.graph.Ingestors) || len(x.junctions) != len(x.graph.Junctions) || len(x.emitters) != len(x.graph.Emitters) {
+	if !slices.Equal(placed, executed) || len(x.ingestors) != len(x.graph.Ingestors) || len(x.junctions) != len(x.graph.OfKind(ident.KindJunction)) || len(x.emitters) != len(x.graph.Emitters) {
 		m.t.Fatalf("domain %s: placed here\n%q\nexecuted\n%q", d.Name, placed, executed)
 	}
 }

@@ -74,8 +74,8 @@ func (x *execution) sampleEdgesLocked(wall, domain time.Duration) {
 	}
 	for n, j := range x.junctions {
 		o := j.Observe()
-		h.take(x.graph.Junctions[n].Ref, false, o.Received, wall, domain)
-		h.take(x.graph.Junctions[n].Ref, true, o.Sent, wall, domain)
+		h.take(x.graph.OfKind(ident.KindJunction)[n].Ref, false, o.Received, wall, domain)
+		h.take(x.graph.OfKind(ident.KindJunction)[n].Ref, true, o.Sent, wall, domain)
 	}
 	for n, p := range x.guests {
 		o := p.Observe()

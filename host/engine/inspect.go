@@ -98,8 +98,8 @@ func (in inspection) describe(stmt *ast.Describe) (control.Inspection, error) {
 			return render(describe.Ingestor(plan, in.placement(plan.Ref), in.ingestor(plan)), stmt.Format), nil
 		}
 	case ident.KindJunction:
-		if plan := in.graph.Junction(name); plan != nil {
-			return render(describe.Junction(plan, in.placement(plan.Ref), in.junction(plan)), stmt.Format), nil
+		if plan := in.graph.Node(ident.KindJunction, name); plan != nil {
+			return render(describe.Processor(plan, in.placement(plan.Ref), in.junction(plan)), stmt.Format), nil
 		}
 	case ident.KindWASM:
 		if plan := in.graph.WASM(name); plan != nil {
@@ -180,8 +180,8 @@ func (in inspection) ingestor(plan *model.Ingestor) describe.IngestorObservation
 	return seen
 }
 
-func (in inspection) junction(plan *model.Junction) describe.JunctionObservation {
-	var seen describe.JunctionObservation
+func (in inspection) junction(plan *model.Node) describe.Traffic {
+	var seen describe.Traffic
 	j := in.x.junction(plan.Ref.Name)
 	if j == nil {
 		seen.Received, seen.Sent = in.e.PastEdges(in.graph, in.d, plan.Ref)

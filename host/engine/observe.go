@@ -28,7 +28,7 @@ func (x *execution) junction(name ident.Name) *junction.Junction {
 	if x == nil {
 		return nil
 	}
-	for n, plan := range x.graph.Junctions {
+	for n, plan := range x.graph.OfKind(ident.KindJunction) {
 		if plan.Ref.Name == name {
 			return x.junctions[n]
 		}
@@ -89,7 +89,7 @@ func (x *execution) readings(out []observe.Reading) []observe.Reading {
 		rejected(ref, o.Rejected)
 	}
 	for n, j := range x.junctions {
-		ref, o := x.graph.Junctions[n].Ref, j.Observe()
+		ref, o := x.graph.OfKind(ident.KindJunction)[n].Ref, j.Observe()
 		rows, batches := sum(o.Received)
 		traffic(ref, "in", rows, batches)
 		rows, batches = sum(o.Sent)

@@ -50,7 +50,7 @@ func eachEdge(graph *model.Graph, visit func(edgeKey, *model.Relay)) {
 			visit(edgeKey{plan.Ref, true, i}, plan.Routes[i].Relay)
 		}
 	}
-	for _, plan := range graph.Junctions {
+	for _, plan := range graph.OfKind(ident.KindJunction) {
 		inputs(plan.Ref, plan.Inputs)
 		for i := range plan.Routes {
 			visit(edgeKey{plan.Ref, true, i}, plan.Routes[i].Relay)

@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/emitter"
 	"github.com/nervix-go/nervix/host/node/ingestor"
@@ -41,7 +42,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 	}
 
 	// 4. Junctions: rows of relays become rows of other relays.
-	for _, plan := range graph.Junctions {
+	for _, plan := range graph.OfKind(ident.KindJunction) {
 		j := junction.New(junction.Config{
 			Plan: plan, Targets: x.junctionTargets(plan),
 			Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: e.config.Log,
@@ -106,7 +107,7 @@ func (x *execution) ingestTargets(plan *model.Ingestor) []ingestor.Target {
 	return targets
 }
 
-func (x *execution) junctionTargets(plan *model.Junction) []junction.Target {
+func (x *execution) junctionTargets(plan *model.Node) []junction.Target {
 	targets := make([]junction.Target, len(plan.Routes))
 	for i := range plan.Routes {
 		targets[i] = junction.Target{Relay: x.target(plan.Routes[i].Relay), Error: x.target(plan.Routes[i].Policy.Relay)}

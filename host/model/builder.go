@@ -41,11 +41,9 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	b.each(ident.KindRelay, b.relay)
 	b.each(ident.KindResource, b.resource)
 	b.each(ident.KindClient, b.client)
-	b.each(ident.KindIngestor, b.ingestor)
-	b.each(ident.KindJunction, b.junction)
-	b.each(ident.KindWASM, b.wasm)
-	b.each(ident.KindEmitter, b.emitter)
-	b.g.sortReaders()
+	for _, k := range ast.Kinds {
+		b.each(k.Kind, b.node)
+	}
 	b.checkCycles()
 	b.checkWriters()
 	return b.g
@@ -53,11 +51,10 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 
 func knownKind(kind ident.Kind) bool {
 	switch kind {
-	case ident.KindSchema, ident.KindWireJSON, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient,
-		ident.KindIngestor, ident.KindJunction, ident.KindWASM, ident.KindEmitter:
+	case ident.KindSchema, ident.KindWireJSON, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient:
 		return true
 	default:
-		return false
+		return ast.KindOf(kind) != nil
 	}
 }
 

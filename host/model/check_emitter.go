@@ -10,14 +10,11 @@ import (
 )
 
 // emitter checks an emitter (nspl 18). Its inputs may have different branches, which end here: success expressions do not see them.
-func (b *builder) emitter(r *report, e *entry) {
-	def := e.def.(*ast.CreateEmitter)
-	plan := &Emitter{Ref: e.ref, Definition: def, Fingerprint: b.prints.of(e), Attached: def.Attachment == ast.Attached, GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Flush: flush(def.Flush)}
-	n := &node{b: b, r: r, e: e}
-	plan.Client = b.clientFor(r, def.Sink.ClientName(), def.Sink.SinkKind())
-	plan.Inputs = n.inputs(def.Inputs, nil, true)
-	n.wheres(def.Inputs, plan.Inputs)
-	plan.InputSchema = n.input
+func (n *node) emitter() {
+	b, def := n.b, n.e.def.(*ast.CreateEmitter)
+	plan := &Emitter{Definition: def, GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Flush: flush(def.Flush)}
+	plan.Client = b.clientFor(n.r, def.Sink.ClientName(), def.Sink.SinkKind())
+	plan.Inputs = n.inputs(def.Inputs)
 	n.sink(def, plan)
 	n.encoder(def, plan)
 	if n.input == nil || plan.Codec == nil {
@@ -25,11 +22,10 @@ func (b *builder) emitter(r *report, e *entry) {
 	}
 	plan.Construct = n.construct(def.Construct, plan.Codec.Schema, def.Sink.Encoder().Span)
 	plan.Policy = n.emitterPolicy(def, plan)
-	if plan.Client == nil || r.failed || (def.OnError.Policy == ast.PolicySendTo && plan.Policy.Relay == nil) {
+	if plan.Client == nil || (def.OnError.Policy == ast.PolicySendTo && plan.Policy.Relay == nil) || !n.add(&plan.Node) {
 		return
 	}
 	b.g.Emitters = append(b.g.Emitters, plan)
-	b.reads(plan.Ref, plan.Attached, plan.Inputs)
 }
 
 // emitterPolicy checks the error policy: the error relay must fit the branch of every input (nspl 18.2). Error records may read it.

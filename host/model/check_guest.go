@@ -17,30 +17,20 @@ func (b *builder) resource(_ *report, e *entry) {
 }
 
 // wasm checks a WASM processor (nspl 15.7): inputs, outputs and error relays have exactly its branch, and routes are set-only.
-func (b *builder) wasm(r *report, e *entry) {
-	def := e.def.(*ast.CreateWASM)
-	branch, ok := b.declared(def.Branch)
-	if !ok {
+func (n *node) wasm() {
+	def := n.e.def.(*ast.CreateWASM)
+	if _, ok := n.b.declared(def.Branch); !ok {
 		return
 	}
-	n := &node{b: b, r: r, e: e, branch: branch}
 	plan := &WASM{
-		Ref: e.ref, Definition: def, Fingerprint: b.prints.of(e), Attached: def.Attachment == ast.Attached, Branch: branch,
-		MaxFuel: def.MaxFuel.Value, MaxMemory: def.MaxMemory.Bytes, ResetRejected: def.OnRejected == ast.RejectedReset, GlobalLog: def.OnGlobal.Policy == ast.PolicyLog,
-	}
-	plan.Inputs = n.inputs(def.Inputs, branch, false)
-	n.wheres(def.Inputs, plan.Inputs)
-	plan.InputSchema = n.input
-	if def.Filter != nil && n.input != nil {
-		plan.Filter = n.predicate(def.Filter)
+		Definition: def, MaxFuel: def.MaxFuel.Value, MaxMemory: def.MaxMemory.Bytes,
+		ResetRejected: def.OnRejected == ast.RejectedReset, GlobalLog: def.OnGlobal.Policy == ast.PolicyLog,
 	}
 	n.module(def, plan)
-	complete := n.guestRoutes(def, plan)
-	if !complete || n.input == nil || r.failed {
-		return
+	n.distinct(def.Routes)
+	if n.processor(&plan.Node) && n.add(&plan.Node) {
+		n.b.g.WASMs = append(n.b.g.WASMs, plan)
 	}
-	b.g.WASMs = append(b.g.WASMs, plan)
-	b.reads(plan.Ref, plan.Attached, plan.Inputs)
 }
 
 // module checks the binding and the limits. VERSION LATEST passes as version 0: whoever stores the definition has resolved it before, and a
@@ -84,34 +74,14 @@ func modulePath(text string) string {
 	return ""
 }
 
-// guestRoutes checks the routes. A guest names the relay of each of its outputs, so that a relay has one route. It is false when something
-// a route needs is defective itself.
-func (n *node) guestRoutes(def *ast.CreateWASM, plan *WASM) (complete bool) {
-	if len(def.Routes) == 0 {
-		n.r.check(fault.ModelEmpty, n.r.name(), n.word()+" needs at least one route")
-	}
-	seen := make(map[ident.Name]bool, len(def.Routes))
-	complete = true
-	for i, route := range def.Routes {
+// distinct demands one route for a relay.
+func (n *node) distinct(routes []ast.Route) {
+	seen := make(map[ident.Name]bool, len(routes))
+	for _, route := range routes {
 		if seen[route.To.Name] {
 			n.r.at(fault.StageCheck, fault.ModelDuplicate, route.To.Span, "RELAY "+string(route.To.Name)+" has two routes, but a guest names a relay to say where rows go",
 				"write one route for each relay, or let a junction split what the guest sends")
 		}
 		seen[route.To.Name] = true
-		made, ok := n.guestRoute(i, route)
-		complete = complete && ok
-		plan.Routes = append(plan.Routes, made)
 	}
-	return complete
-}
-
-func (n *node) guestRoute(index int, route ast.GuestRoute) (GuestRoute, bool) {
-	plan := GuestRoute{Index: index, Relay: n.b.g.Relay(route.To.Name)}
-	if plan.Relay == nil {
-		return plan, false
-	}
-	n.sameBranch(plan.Relay, n.branch, route.To.Span, "")
-	plan.Construct = n.generated(route, plan.Relay.Schema)
-	plan.Policy = n.policy(route.OnError, plan.Relay.Schema, []*Branch{n.branch})
-	return plan, route.OnError.Policy != ast.PolicySendTo || plan.Policy.Relay != nil
 }

@@ -20,27 +20,14 @@ var fileMetadata = types.NewSchema("metadata", []types.Field{
 })
 
 // ingestor checks an ingestor (nspl 14). Its failures happen before a branch exists, so its expressions and error records have none.
-func (b *builder) ingestor(r *report, e *entry) {
-	def := e.def.(*ast.CreateIngestor)
-	plan := &Ingestor{Ref: e.ref, Definition: def, Fingerprint: b.prints.of(e), GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Timestamp: Timestamp{At: -1}}
-	n := &node{b: b, r: r, e: e}
-	plan.Client = b.clientFor(r, def.Source.ClientName(), def.Source.SourceKind())
+func (n *node) ingestor() {
+	b, def := n.b, n.e.def.(*ast.CreateIngestor)
+	plan := &Ingestor{Definition: def, GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Timestamp: Timestamp{At: -1}}
+	plan.Client = b.clientFor(n.r, def.Source.ClientName(), def.Source.SourceKind())
 	n.source(def, plan)
 	n.decoder(def, plan)
 	n.timestamp(def, plan)
-	if def.Filter != nil && n.input != nil {
-		plan.Filter = n.predicate(def.Filter)
-	}
-	if len(def.Routes) == 0 {
-		r.check(fault.ModelEmpty, r.name(), n.word()+" needs at least one route")
-	}
-	complete := plan.Client != nil && n.input != nil
-	for i, route := range def.Routes {
-		made, ok := n.ingestRoute(i, route)
-		complete = complete && ok
-		plan.Routes = append(plan.Routes, made)
-	}
-	if complete && !r.failed {
+	if n.routes(&plan.Node, def.Filter, def.Routes) && plan.Client != nil && n.add(&plan.Node) {
 		b.g.Ingestors = append(b.g.Ingestors, plan)
 	}
 }
@@ -114,32 +101,4 @@ func (n *node) timestamp(def *ast.CreateIngestor, plan *Ingestor) {
 		return
 	}
 	plan.Timestamp.At = column
-}
-
-// ingestRoute checks one route with its branch key (nspl 14.2).
-func (n *node) ingestRoute(index int, route ast.BoundRoute) (IngestRoute, bool) {
-	plan := IngestRoute{Route: Route{Index: index, Relay: n.b.g.Relay(route.To.Name), Flush: flush(route.Flush)}}
-	branch, ok := n.b.declared(route.Branch.BranchDecl)
-	plan.Branch = branch
-	if plan.Relay == nil {
-		return plan, false
-	}
-	ok = ok && n.routeBranch(plan.Relay, branch, route)
-	if n.input != nil {
-		plan.Construct = n.construct(route.Construct, plan.Relay.Schema, route.To.Span)
-		if ok && branch != nil {
-			plan.Key = n.branchKey(route.Branch, branch, plan.Relay.Schema)
-		}
-	}
-	plan.Policy = n.policy(route.OnError, plan.Relay.Schema, []*Branch{nil})
-	return plan, ok
-}
-
-// routeBranch demands that the route declares exactly the branch of its relay.
-func (n *node) routeBranch(relay *Relay, branch *Branch, route ast.BoundRoute) bool {
-	span := route.Branch.Span
-	if route.Branch.Branch != nil {
-		span = route.Branch.Branch.Span
-	}
-	return n.sameBranch(relay, branch, span, "a route declares the branch of its relay")
 }

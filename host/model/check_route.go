@@ -5,28 +5,12 @@ package model
 import (
 	"math"
 
+	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
-
-// node is what the checks of one runtime node have in common.
-type node struct {
-	b *builder
-	r *report
-	e *entry
-	// input is the schema of the rows the node works on; nil when it could not be found.
-	input *types.Schema
-	// metadata has the source facts of an ingestor.
-	metadata *types.Schema
-	// metadataRead says, by field of metadata, whether an expression checked so far reads it.
-	metadataRead []bool
-	// branch is what the node's expressions can read as `branch`; nil in unbranched execution.
-	branch *Branch
-}
-
-func (n *node) word() string { return object(n.e.ref) }
 
 // flush turns a FLUSH clause into its plan.
 func flush(f ast.Flush) Flush {
@@ -36,9 +20,9 @@ func flush(f ast.Flush) Flush {
 	return Flush{Each: duration(f.Each), MaxBytes: int64(min(f.MaxBatch.Bytes, math.MaxInt64))}
 }
 
-// inputs checks the FROM clause: no relay twice, one schema by name (nspl 10.1). branch demands the branch of every relay; with
-// anyBranch each may have its own (emitters). It also finds the input schema; nil when the inputs do not agree.
-func (n *node) inputs(from ast.Inputs, branch *Branch, anyBranch bool) []Input {
+// inputs checks the FROM clause: no relay twice, one schema by name (nspl 10.1). Branches follow the rule of the kind.
+// It also finds the input schema; nil when the inputs do not agree.
+func (n *node) inputs(from ast.Inputs) []Input {
 	if len(from.From) == 0 {
 		n.r.check(fault.ModelEmpty, n.r.name(), n.word()+" needs at least one input")
 		return nil
@@ -62,8 +46,11 @@ func (n *node) inputs(from ast.Inputs, branch *Branch, anyBranch bool) []Input {
 				" has SCHEMA "+string(first.Schema.Name()), relay.Ref, first.Ref)
 			agree = false
 		}
-		if !anyBranch {
-			n.sameBranch(relay, branch, in.Relay.Span, "")
+		switch n.kind.Inputs {
+		case ast.OwnBranch:
+			n.sameBranch(relay, n.branch, in.Relay.Span, "")
+		case ast.OneBranch:
+			n.sameBranch(relay, n.branch, in.Relay.Span, "all inputs have the branch of the first; write one "+n.kind.Noun()+" for each branch")
 		}
 		inputs = append(inputs, Input{Relay: relay})
 	}
@@ -71,16 +58,12 @@ func (n *node) inputs(from ast.Inputs, branch *Branch, anyBranch bool) []Input {
 		return nil
 	}
 	n.input = inputs[0].Relay.Schema
-	return inputs
-}
-
-// wheres compiles the source predicates of inputs that were found. In an emitter a predicate has the branch of its own relay.
-func (n *node) wheres(from ast.Inputs, inputs []Input) {
 	for i := range inputs {
 		if from.From[i].Where != nil {
 			inputs[i].Where = n.predicate(from.From[i].Where)
 		}
 	}
+	return inputs
 }
 
 // sameBranch demands that a relay has exactly the branch of the node that uses it; the text names both (nspl 10.3). An empty hint takes that
@@ -100,18 +83,59 @@ func (n *node) sameBranch(relay *Relay, branch *Branch, span fault.Span, hint st
 	return false
 }
 
-// route checks one output of a node that keeps the branch. It is false when something the route needs is defective itself.
+// routes checks FILTER WHERE and the routes. It is false when something they need is defective itself.
+func (n *node) routes(plan *Node, filter ast.Expr, routes []ast.Route) (complete bool) {
+	if complete = n.input != nil; complete && filter != nil {
+		plan.Filter = n.predicate(filter)
+	}
+	if len(routes) == 0 {
+		n.r.check(fault.ModelEmpty, n.r.name(), n.word()+" needs at least one route")
+	}
+	for i, route := range routes {
+		made, ok := n.route(i, route)
+		complete = complete && ok
+		plan.Routes = append(plan.Routes, made)
+	}
+	return complete
+}
+
 func (n *node) route(index int, route ast.Route) (Route, bool) {
 	plan := Route{Index: index, Relay: n.b.g.Relay(route.To.Name), Flush: flush(route.Flush)}
 	if plan.Relay == nil {
 		return plan, false
 	}
-	n.sameBranch(plan.Relay, n.branch, route.To.Span, "")
-	if n.input != nil {
+	ok := true
+	if n.kind.Routes == ast.BoundRoutes {
+		plan.Key, ok = n.routeBranch(route.Branch, plan.Relay)
+	} else {
+		n.sameBranch(plan.Relay, n.branch, route.To.Span, "")
+	}
+	if n.kind.Routes == ast.GuestRoutes {
+		plan.Construct, plan.Flush.Immediate = n.generated(route, plan.Relay.Schema), true
+	} else if n.input != nil {
 		plan.Construct = n.construct(route.Construct, plan.Relay.Schema, route.To.Span)
 	}
 	plan.Policy = n.policy(route.OnError, plan.Relay.Schema, []*Branch{n.branch})
-	return plan, route.OnError.Policy != ast.PolicySendTo || plan.Policy.Relay != nil
+	return plan, ok && (route.OnError.Policy != ast.PolicySendTo || plan.Policy.Relay != nil)
+}
+
+// routeBranch demands that a bound route declares exactly the branch of its relay, and compiles the key unless the rows have it already.
+func (n *node) routeBranch(clause ast.RouteBranch, relay *Relay) (key *construct.Plan, ok bool) {
+	span := clause.Span
+	if clause.Branch != nil {
+		span = clause.Branch.Span
+	}
+	branch, ok := n.b.declared(clause.BranchDecl)
+	ok = ok && n.sameBranch(relay, branch, span, "a route declares the branch of its relay")
+	switch {
+	case !ok || branch == nil || n.input == nil:
+	case !branch.same(n.branch):
+		key = n.branchKey(clause, branch, relay.Schema)
+	case len(clause.Set) > 0:
+		n.r.at(fault.StageCheck, fault.ModelBranch, clause.Set[0].Span, "the rows are "+branch.declaration()+" already and keep their key",
+			"leave SET out, or create another branch for the other key", branch.Ref)
+	}
+	return key, ok
 }
 
 // policy checks a message-error policy. Error records go to a relay with exactly the branch of the failing operation, given by each of
@@ -139,10 +163,12 @@ func (n *node) policy(p ast.MessagePolicy, output *types.Schema, at []*Branch) P
 
 // errorHint explains the branch that an error relay needs.
 func (n *node) errorHint() string {
-	switch n.e.ref.Kind {
-	case ident.KindIngestor:
+	switch n.kind.Inputs {
+	case ast.NoRelays:
 		return "rows fail before they have a branch: the error relay of an ingestor is UNBRANCHED"
-	case ident.KindEmitter:
+	case ast.OneBranch:
+		return "rows fail before they change their branch: the error relay has the branch of the inputs"
+	case ast.AnyBranches:
 		return "the error relay of an emitter has the branch of every input"
 	default:
 		return "the error relay has the branch of the node"

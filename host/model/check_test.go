@@ -191,7 +191,7 @@ func outline(t *testing.T, defs []ast.Definition) string {
 	for _, i := range g.Ingestors {
 		fmt.Fprintln(&b, i.Ref, i.Fingerprint)
 	}
-	for _, j := range g.Junctions {
+	for _, j := range g.OfKind(ident.KindJunction) {
 		fmt.Fprintln(&b, j.Ref, j.Fingerprint)
 	}
 	for _, w := range g.WASMs {

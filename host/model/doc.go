@@ -19,5 +19,5 @@
 // fingerprint in the next revision keeps what runs (data-plane page, section 2). The capacity of a relay is left out of every
 // fingerprint, because it is applied to the live buffer.
 //
-// One file a concept: the plan types have the names of the kinds; what checks and builds them is in the check_*.go files.
+// One file a concept: the plan types have the names of the kinds, or are Node; what checks and builds them is in the check_*.go files.
 package model

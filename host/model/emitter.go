@@ -4,25 +4,17 @@ package model
 
 import (
 	"github.com/nervix-go/nervix/host/expr/construct"
-	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // Emitter is the plan of an emitter (nspl 18).
 type Emitter struct {
-	Ref         ident.Ref
-	Fingerprint Fingerprint
-	// Definition is what the plan was made from; only renderings read it.
+	Node
+	// Definition is that of Node, with its type.
 	Definition *ast.CreateEmitter
-	Attached   bool
-	// Inputs may have different branches.
-	Inputs []Input
-	// InputSchema is the one schema of all inputs.
-	InputSchema *types.Schema
-	Client      *Client
-	Sink        Sink
-	Retry       Retry
+	Client     *Client
+	Sink       Sink
+	Retry      Retry
 	// Codec encodes the constructed rows; its schema is the schema of Construct.
 	Codec     *Codec
 	Construct *construct.Plan

@@ -3,8 +3,6 @@
 package model
 
 import (
-	"strings"
-
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -15,19 +13,11 @@ import (
 
 // records is what the expressions of the node can read (nspl 6.3). It is called after the input schema was found.
 func (n *node) records() construct.Records {
-	rec := construct.Records{Place: n.place(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead}
+	rec := construct.Records{Place: n.kind.Noun(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead}
 	if n.branch != nil {
 		rec.Branch = n.branch.Schema
 	}
 	return rec
-}
-
-// place is the node kind as messages about scopes name it.
-func (n *node) place() string {
-	if n.e.ref.Kind == ident.KindWASM {
-		return "WASM processor"
-	}
-	return strings.ToLower(n.e.ref.Kind.String())
 }
 
 func (n *node) emits() bool { return n.e.ref.Kind == ident.KindEmitter }
@@ -51,12 +41,10 @@ func (n *node) construct(c ast.Construct, output *types.Schema, span fault.Span)
 }
 
 // generated compiles SET and WHERE of a route whose rows a guest builds: set-only, over columns of the output schema (nspl 15.7).
-func (n *node) generated(route ast.GuestRoute, output *types.Schema) *construct.Plan {
+func (n *node) generated(route ast.Route, output *types.Schema) *construct.Plan {
 	rec := n.records()
 	rec.Input = nil
-	plan, faults := construct.CheckGenerated(construct.Route{
-		Construct: ast.Construct{Set: route.Set, Where: route.Where}, Records: rec, Output: output, Span: route.To.Span,
-	})
+	plan, faults := construct.CheckGenerated(construct.Route{Construct: route.Construct, Records: rec, Output: output, Span: route.To.Span})
 	n.r.all(faults)
 	return plan
 }
@@ -71,7 +59,7 @@ func (n *node) branchKey(clause ast.RouteBranch, branch *Branch, output *types.S
 // errorRecord compiles ON MESSAGE ERROR SEND TO .. SET. The rows of an ingestor may have failed in decoding (nspl 9.4), and a guest
 // may make rows without a source (Q39); their input is null then.
 func (n *node) errorRecord(p ast.MessagePolicy, relay *Relay, output *types.Schema) *construct.Plan {
-	rec := construct.ErrorRecords{Records: n.records(), Output: output, OptionalInput: n.e.ref.Kind == ident.KindIngestor || n.e.ref.Kind == ident.KindWASM}
+	rec := construct.ErrorRecords{Records: n.records(), Output: output, OptionalInput: n.kind.Inputs == ast.NoRelays || n.kind.Routes == ast.GuestRoutes}
 	plan, faults := construct.CheckErrorRecord(p.Set, rec, relay.Schema, p.To.Span)
 	n.r.all(faults)
 	return plan

@@ -8,6 +8,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // Graph is the checked graph of one domain. The slices are sorted by name; neither they nor what they point to may be changed.
@@ -20,8 +22,9 @@ type Graph struct {
 	Clients   []*Client
 	Resources []*Resource
 	Relays    []*Relay
+	// Nodes has the nodes of all kinds, by kind and name. The lists below have the whole plans of the kinds that embed Node.
+	Nodes     []*Node
 	Ingestors []*Ingestor
-	Junctions []*Junction
 	WASMs     []*WASM
 	Emitters  []*Emitter
 
@@ -75,9 +78,17 @@ func (g *Graph) Ingestor(name ident.Name) *Ingestor {
 	return find(g.Ingestors, name, func(i *Ingestor) ident.Name { return i.Ref.Name })
 }
 
-// Junction finds a junction.
-func (g *Graph) Junction(name ident.Name) *Junction {
-	return find(g.Junctions, name, func(j *Junction) ident.Name { return j.Ref.Name })
+// Node finds a node of any kind.
+func (g *Graph) Node(kind ident.Kind, name ident.Name) *Node {
+	return find(g.OfKind(kind), name, func(n *Node) ident.Name { return n.Ref.Name })
+}
+
+// OfKind lists the nodes of one kind.
+func (g *Graph) OfKind(kind ident.Kind) []*Node {
+	byKind := func(n *Node, want ident.Kind) int { return cmp.Compare(n.Ref.Kind, want) }
+	from, _ := slices.BinarySearchFunc(g.Nodes, kind, byKind)
+	to, _ := slices.BinarySearchFunc(g.Nodes, kind+1, byKind)
+	return g.Nodes[from:to]
 }
 
 // Resource finds a resource.
@@ -118,13 +129,13 @@ func (g *Graph) Runtime() []ident.Ref {
 
 // downstreamFirst orders the nodes between relays so that one stands before the nodes that feed it. The graph has no cycle (Q53).
 func (g *Graph) downstreamFirst() []ident.Ref {
-	outputs := make(map[ident.Ref][]ident.Name, len(g.Junctions)+len(g.WASMs))
+	outputs := make(map[ident.Ref][]ident.Name, len(g.Nodes))
 	var all, order []ident.Ref
-	for _, j := range g.Junctions {
-		outputs[j.Ref], all = j.outputs(), append(all, j.Ref)
-	}
-	for _, p := range g.WASMs {
-		outputs[p.Ref], all = p.outputs(), append(all, p.Ref)
+	for _, n := range g.Nodes {
+		if ast.ProcessorOf(n.Definition) != nil {
+			_, outputs[n.Ref] = catalog.RelaysOf(n.Definition)
+			all = append(all, n.Ref)
+		}
 	}
 	done := make(map[ident.Ref]bool, len(all))
 	var visit func(ref ident.Ref)
@@ -153,11 +164,4 @@ func find[T any](sorted []*T, name ident.Name, nameOf func(*T) ident.Name) *T {
 		return nil
 	}
 	return sorted[i]
-}
-
-// sortReaders puts the readers of each relay in order.
-func (g *Graph) sortReaders() {
-	for _, list := range g.readers {
-		slices.SortFunc(list, func(a, b Reader) int { return compareRefs(a.Ref, b.Ref) })
-	}
 }

@@ -49,13 +49,13 @@ func TestPlansHoldWhatWasDeclared(t *testing.T) {
 	if i.Timestamp != (model.Timestamp{Declared: true, At: 1}) || !i.GeneralLog || i.Source.Options["path"] != "in/probes.ndjson" || i.Client.Config["root"] != "/data/farm" {
 		t.Errorf("ingestor %+v", i)
 	}
-	if route.Branch != b || route.Key.Target() != b.Schema || route.Construct.Target() != g.Schema("reading") || route.Flush != (model.Flush{Each: time.Second, MaxBytes: 256 << 10}) {
+	if route.Relay.Branch != b || route.Key.Target() != b.Schema || route.Construct.Target() != g.Schema("reading") || route.Flush != (model.Flush{Each: time.Second, MaxBytes: 256 << 10}) {
 		t.Errorf("route %+v", route)
 	}
 	if route.Policy.Kind != model.PolicySendTo || route.Policy.Relay != g.Relay("flaws") || route.Policy.Record.Target() != g.Schema("flaw") {
 		t.Errorf("policy %+v", route.Policy)
 	}
-	j := g.Junction("watch")
+	j := g.Node(ident.KindJunction, "watch")
 	if !j.Attached || j.Branch != b || j.Inputs[0].Where == nil || j.Filter != nil || !j.Routes[0].Flush.Immediate || j.InputSchema != g.Schema("reading") {
 		t.Errorf("junction %+v", j)
 	}
@@ -101,7 +101,7 @@ func prints(g *model.Graph) map[ident.Name]model.Fingerprint {
 	for _, i := range g.Ingestors {
 		m[i.Ref.Name] = i.Fingerprint
 	}
-	for _, j := range g.Junctions {
+	for _, j := range g.OfKind(ident.KindJunction) {
 		m[j.Ref.Name] = j.Fingerprint
 	}
 	for _, w := range g.WASMs {

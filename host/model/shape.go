@@ -19,9 +19,9 @@ var (
 	createType = reflect.TypeFor[ast.Create]()
 )
 
-// shape writes a definition so that two definitions with the same meaning give the same text: everything but the spans and IF NOT EXISTS
+// shape writes a definition, or a part of one, so that two with the same meaning give the same text: everything but the spans and IF NOT EXISTS
 // (package ast). It covers new statement kinds without further code.
-func shape(def ast.Definition) string {
+func shape(def any) string {
 	var b strings.Builder
 	writeShape(&b, reflect.ValueOf(def))
 	return b.String()

@@ -64,7 +64,7 @@ func TestTreesTheParserRefuses(t *testing.T) {
 			&ast.CreateSchema{Create: named("s"), Fields: []ast.FieldDecl{field("a", text)}},
 			&ast.CreateBranch{Create: named("b"), Schema: ast.Ident{Name: "s"}, TTL: ast.Duration{NS: 1}, MaxInstances: &ast.Uint{}},
 		}, fault.ModelRange, "at least 1"},
-		{"no input", []ast.Statement{&ast.CreateJunction{Create: named("j")}}, fault.ModelEmpty, "at least one input"},
+		{"no input", []ast.Statement{&ast.CreateProcessor{Kind: ident.KindJunction, Create: named("j")}}, fault.ModelEmpty, "at least one input"},
 		{"no decoder", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: ast.ClientFile, Config: root()},
 			&ast.CreateIngestor{Create: named("i"), Source: &ast.FileSource{Client: ast.Ident{Name: "c"}, Path: ast.Text{Value: "p"}}},

@@ -8,7 +8,6 @@ import (
 	"unicode"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -71,15 +70,12 @@ func (p *Picture) Add(domain ident.Domain, definitions []ast.Definition) {
 			continue
 		}
 		b := p.box(ident.Ref{Domain: domain, Kind: def.DefKind(), Name: def.DefName()})
-		var errors map[ident.Name]int
-		b.look, b.facts, errors = portray(def)
-		in, out := catalog.RelaysOf(def)
-		for _, relay := range in {
-			p.connect(b, end{relay, false})
-		}
-		for _, relay := range out {
-			errors[relay]--
-			p.connect(b, end{relay, true}).errors = errors[relay] >= 0
+		b.look, b.facts = portray(def)
+		for _, r := range def.References() {
+			if e := (end{r.Name, r.Flow != ast.Reads}); r.Flow != 0 {
+				onlyErrors := r.Flow == ast.WritesErrors && (b.arrows[e] == nil || b.arrows[e].errors)
+				p.connect(b, e).errors = onlyErrors
+			}
 		}
 	}
 	if len(p.boxes) > before {
@@ -87,9 +83,9 @@ func (p *Picture) Add(domain ident.Domain, definitions []ast.Definition) {
 	}
 }
 
-// portray tells what the picture shows of a definition, and counts its policies by the relay that they send errors to.
-func portray(def ast.Definition) (l look, facts []string, errors map[ident.Name]int) {
-	l, errors = lookWork, map[ident.Name]int{}
+// portray tells what the picture shows of a definition.
+func portray(def ast.Definition) (l look, facts []string) {
+	l = lookWork
 	switch d := def.(type) {
 	case *ast.CreateRelay:
 		if l = lookRelay; d.Branch.Branch != nil {
@@ -100,26 +96,15 @@ func portray(def ast.Definition) (l look, facts []string, errors map[ident.Name]
 		if file, ok := d.Source.(*ast.FileSource); ok {
 			facts = []string{tail(file.Path.Value)}
 		}
-		for _, r := range d.Routes {
-			errors[r.OnError.To.Name]++
-		}
-	case *ast.CreateJunction:
-		for _, r := range d.Routes {
-			errors[r.OnError.To.Name]++
-		}
 	case *ast.CreateWASM:
 		facts = []string{tail(d.File.Value)}
-		for _, r := range d.Routes {
-			errors[r.OnError.To.Name]++
-		}
 	case *ast.CreateEmitter:
 		l = lookBorder
 		if file, ok := d.Sink.(*ast.FileSink); ok {
 			facts = []string{tail(file.Path.Value)}
 		}
-		errors[d.OnError.To.Name]++
 	}
-	return l, facts, errors
+	return l, facts
 }
 
 func (p *Picture) box(ref ident.Ref) *box {

@@ -23,7 +23,7 @@ func TestKeptPosition(t *testing.T) {
 	}
 	defer store.Close()
 	fields := []string{"start", "offset", "line"}
-	plan := &model.Ingestor{Ref: ident.Ref{Domain: "d", Kind: ident.KindIngestor, Name: "i"}}
+	plan := &model.Ingestor{Node: model.Node{Ref: ident.Ref{Domain: "d", Kind: ident.KindIngestor, Name: "i"}}}
 	key := registry.Key{Kind: ident.KindIngestor, Name: "i"}
 	d := &registry.Domain{Name: "d", PositionEpoch: 3}
 	d.Definitions = d.Definitions.With(key, &registry.Definition{Created: 5})

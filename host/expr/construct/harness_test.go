@@ -45,7 +45,7 @@ func route(t testing.TB, src string) (ast.Construct, string) {
 	if len(faults) > 0 {
 		t.Fatalf("%s: %v", src, faults)
 	}
-	return stmt.(*ast.CreateJunction).Routes[0].Construct, text
+	return stmt.(*ast.CreateProcessor).Routes[0].Construct, text
 }
 
 // set reads the assignments of an error record or a key.

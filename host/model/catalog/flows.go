@@ -63,38 +63,16 @@ func (c Catalog) reach(from []ident.Ref, towards role, steps int) (reached []ide
 
 // RelaysOf names the relays that a definition reads and those that it writes, error relays included. Both are empty for what is no node of the graph.
 func RelaysOf(def ast.Definition) (in, out []ident.Name) {
-	switch def := def.(type) {
-	case *ast.CreateIngestor:
-		for _, r := range def.Routes {
-			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
+	if def == nil || ast.KindOf(def.DefKind()) == nil {
+		return nil, nil
+	}
+	for _, r := range def.References() {
+		switch r.Flow {
+		case ast.Reads:
+			in = append(in, r.Name)
+		case ast.Writes, ast.WritesErrors:
+			out = append(out, r.Name)
 		}
-	case *ast.CreateJunction:
-		in = inputNames(def.Inputs)
-		for _, r := range def.Routes {
-			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
-		}
-	case *ast.CreateWASM:
-		in = inputNames(def.Inputs)
-		for _, r := range def.Routes {
-			out = append(append(out, r.To.Name), errorRelay(r.OnError)...)
-		}
-	case *ast.CreateEmitter:
-		in, out = inputNames(def.Inputs), errorRelay(def.OnError)
 	}
 	return in, out
-}
-
-func inputNames(in ast.Inputs) []ident.Name {
-	names := make([]ident.Name, len(in.From))
-	for i, one := range in.From {
-		names[i] = one.Relay.Name
-	}
-	return names
-}
-
-func errorRelay(p ast.MessagePolicy) []ident.Name {
-	if p.Policy != ast.PolicySendTo {
-		return nil
-	}
-	return []ident.Name{p.To.Name}
 }

@@ -94,11 +94,11 @@ func (g *group) route(l *lanes.Lane, w *runtime.Workbench, r *route, m *message)
 	}
 	n := int(m.record.NumRows())
 	rows := w.Kept(m.passed)
-	if r.plan.Branch != nil {
+	if r.plan.Key != nil {
 		rows = g.keys(l, w, r, m, rows)
 	}
 	piece := batch.Piece{Record: array.NewRecordBatch(r.shared.Schema, w.Out.Columns, int64(n)), Rows: rows, Low: m.marks, High: m.marks}
-	if tokens := g.expect(m, rows); r.plan.Branch != nil {
+	if tokens := g.expect(m, rows); r.plan.Key != nil {
 		r.outlet.AddKeyed(l, piece, w.Key.Columns, tokens, g.now)
 	} else {
 		r.outlet.AddDeliveries(l, piece, tokens, g.now)

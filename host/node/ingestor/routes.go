@@ -12,7 +12,7 @@ import (
 
 // route is one way out of the ingestor.
 type route struct {
-	plan   *model.IngestRoute
+	plan   *model.Route
 	shared *runtime.Route
 	faults *runtime.Faults
 	outlet *runtime.Outlet
@@ -30,10 +30,10 @@ func (i *Ingestor) openRoutes() {
 			errors := i.sharedRoute(p.Policy.Relay, i.config.Targets[n].Error, p.Flush)
 			r.faults.Outlet = runtime.NewOutlet(errors, i.lane, i, &i.alive)
 		}
-		if p.Branch == nil {
+		if p.Relay.Branch == nil {
 			r.outlet = runtime.NewOutlet(r.shared, i.lane, i, &i.alive)
 		} else {
-			form := batch.NewKeyForm(p.Branch.Ref.Name, p.Branch.Schema)
+			form := batch.NewKeyForm(p.Relay.Branch.Ref.Name, p.Relay.Branch.Schema)
 			r.outlet = runtime.NewKeyedOutlet(r.shared, form, i.config.Lanes, i.lane, i, &i.alive)
 		}
 		i.routes = append(i.routes, r)

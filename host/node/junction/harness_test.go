@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/junction"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 )
@@ -47,7 +48,7 @@ func run(t *testing.T, lanes int, text string, use func(b *bench)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := nodetest.New(t, base+text, lanes)
-		plan := w.Graph.Junctions[0]
+		plan := w.Graph.OfKind(ident.KindJunction)[0]
 		targets := make([]junction.Target, len(plan.Routes))
 		for i, r := range plan.Routes {
 			targets[i] = junction.Target{Relay: w.Target(r.Relay), Error: w.Target(r.Policy.Relay)}

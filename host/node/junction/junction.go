@@ -29,7 +29,7 @@ type Target struct {
 
 // Config is what a junction is built from. Nothing in it changes while it runs.
 type Config struct {
-	Plan    *model.Junction
+	Plan    *model.Node
 	Targets []Target // one a route
 	Clock   runtime.Clock
 	Lanes   *lanes.Executor
@@ -40,7 +40,7 @@ type Config struct {
 
 // Junction is a running junction.
 type Junction struct {
-	plan   *model.Junction
+	plan   *model.Node
 	config Config
 	node   *runtime.Node
 	routes []*runtime.Route

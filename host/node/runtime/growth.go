@@ -17,7 +17,7 @@ func IngestorGrowth(i *model.Ingestor) float64 {
 }
 
 // JunctionGrowth estimates the text that the junction's expressions make, in the unit of expr.Growth.
-func JunctionGrowth(j *model.Junction) float64 {
+func JunctionGrowth(j *model.Node) float64 {
 	sum := inputGrowth(j.Inputs) + j.Filter.Growth().Work
 	for _, r := range j.Routes {
 		sum += routeGrowth(r.Construct, r.Policy.Record)

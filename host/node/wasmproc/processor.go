@@ -57,7 +57,7 @@ type Config struct {
 
 // route is one way out, shared by all branches.
 type route struct {
-	plan     *model.GuestRoute
+	plan     *model.Route
 	relay    *runtime.Route
 	errors   *runtime.Route // nil unless SEND TO
 	schema   *arrow.Schema
@@ -162,7 +162,7 @@ func initOf(plan *model.WASM, domainType string) *protocol.Init {
 	return init
 }
 
-func (p *Processor) route(r *model.GuestRoute, t Target) *route {
+func (p *Processor) route(r *model.Route, t Target) *route {
 	way := func(relay *model.Relay, target runtime.Target) *runtime.Route {
 		return &runtime.Route{
 			Relay: relay.Ref, Target: target, Schema: relay.Schema.Arrow(), Flush: runtime.Flush{Immediate: true}, Clock: p.config.Clock, Alloc: p.config.Alloc,

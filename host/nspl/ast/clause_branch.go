@@ -17,7 +17,7 @@ func (b BranchDecl) references() []Reference {
 	return []Reference{refer(ident.KindBranch, *b.Branch)}
 }
 
-// RouteBranch is the branch clause of an ingestor's route, which also builds the key.
+// RouteBranch is the branch clause of a bound route, which also builds the key.
 type RouteBranch struct {
 	BranchDecl
 	Set []Assignment

@@ -2,8 +2,6 @@
 
 package ast
 
-import "github.com/nervix-go/nervix/host/kernel/ident"
-
 // Inputs is the FROM clause of a relay-consuming node (nspl 10.1). It holds at least one relay.
 type Inputs struct {
 	Node
@@ -20,7 +18,7 @@ type Input struct {
 func (in Inputs) references() []Reference {
 	var refs []Reference
 	for _, one := range in.From {
-		refs = append(refs, refer(ident.KindRelay, one.Relay))
+		refs = append(refs, Reads.relay(one.Relay))
 	}
 	return refs
 }

@@ -2,8 +2,6 @@
 
 package ast
 
-import "github.com/nervix-go/nervix/host/kernel/ident"
-
 // Policy says what happens to an error.
 type Policy uint8
 
@@ -26,7 +24,7 @@ func (m MessagePolicy) references() []Reference {
 	if m.Policy != PolicySendTo {
 		return nil
 	}
-	return []Reference{refer(ident.KindRelay, m.To)}
+	return []Reference{WritesErrors.relay(m.To)}
 }
 
 // GeneralPolicy is `ON GENERAL ERROR (IGNORE | LOG)`.

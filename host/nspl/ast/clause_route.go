@@ -2,28 +2,16 @@
 
 package ast
 
-import "github.com/nervix-go/nervix/host/kernel/ident"
-
-// Route is one output of a node: `TO relay construct flush policy` (nspl 10).
+// Route is one output of a node: `TO relay construct branch flush policy` (nspl 10). What its RouteFamily lacks is zero.
 type Route struct {
 	Node
 	To        Ident
 	Construct Construct
+	Branch    RouteBranch
 	Flush     Flush
 	OnError   MessagePolicy
 }
 
 func (r Route) references() []Reference {
-	return append([]Reference{refer(ident.KindRelay, r.To)}, r.OnError.references()...)
-}
-
-// BoundRoute is a route of an ingestor: it declares the branch and builds its key.
-type BoundRoute struct {
-	Route
-	Branch RouteBranch
-}
-
-func (r BoundRoute) references() []Reference {
-	refs := append([]Reference{refer(ident.KindRelay, r.To)}, r.Branch.references()...)
-	return append(refs, r.OnError.references()...)
+	return append(append([]Reference{Writes.relay(r.To)}, r.Branch.references()...), r.OnError.references()...)
 }

@@ -20,7 +20,7 @@ var (
 	_ ast.Definition = (*ast.CreateRelay)(nil)
 	_ ast.Definition = (*ast.CreateClient)(nil)
 	_ ast.Definition = (*ast.CreateIngestor)(nil)
-	_ ast.Definition = (*ast.CreateJunction)(nil)
+	_ ast.Definition = (*ast.CreateProcessor)(nil)
 	_ ast.Definition = (*ast.CreateResource)(nil)
 	_ ast.Definition = (*ast.CreateWASM)(nil)
 	_ ast.Definition = (*ast.CreateEmitter)(nil)

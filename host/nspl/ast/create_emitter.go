@@ -35,10 +35,4 @@ type Sink interface {
 func (*CreateEmitter) DefKind() ident.Kind { return ident.KindEmitter }
 
 // References names the input relays, the client, the codec and the error relay.
-func (c *CreateEmitter) References() []Reference {
-	refs := append(c.Inputs.references(), refer(ident.KindClient, c.Sink.ClientName()))
-	if codec := c.Sink.Encoder(); codec != nil {
-		refs = append(refs, refer(ident.KindCodec, *codec))
-	}
-	return append(refs, c.OnError.references()...)
-}
+func (c *CreateEmitter) References() []Reference { return nodeReferences(c) }

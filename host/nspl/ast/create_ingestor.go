@@ -16,7 +16,7 @@ type CreateIngestor struct {
 	Decode    *Ident
 	Timestamp *Timestamp
 	Filter    Expr
-	Routes    []BoundRoute
+	Routes    []Route
 	OnGeneral GeneralPolicy
 }
 
@@ -40,13 +40,4 @@ type Timestamp struct {
 func (*CreateIngestor) DefKind() ident.Kind { return ident.KindIngestor }
 
 // References names the client, the codec, and the relays and branches of the routes.
-func (c *CreateIngestor) References() []Reference {
-	refs := []Reference{refer(ident.KindClient, c.Source.ClientName())}
-	if c.Decode != nil {
-		refs = append(refs, refer(ident.KindCodec, *c.Decode))
-	}
-	for _, r := range c.Routes {
-		refs = append(refs, r.references()...)
-	}
-	return refs
-}
+func (c *CreateIngestor) References() []Reference { return nodeReferences(c) }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package ast is the syntax tree of NSPL: one file per statement kind, expressions in expr.go, the clauses that several kinds share in
-// the clause_*.go files.
+// the clause_*.go files, the table of node kinds in kinds.go.
 //
 // A tree is made by host/nspl/parse and printed by host/nspl/print; it is never changed afterwards. It holds what was written, lower-cased
 // where the language says so, with a span for every name, clause and expression, and nothing that had to be looked up: no types of

@@ -29,8 +29,23 @@ type Definition interface {
 // Reference is a place where a definition names another object.
 type Reference struct {
 	Kind ident.Kind
+	Flow Flow // zero unless a node names a relay
 	Name ident.Name
 	Span fault.Span
+}
+
+// Flow says what a node does with a relay.
+type Flow uint8
+
+// The flows.
+const (
+	Reads Flow = iota + 1
+	Writes
+	WritesErrors
+)
+
+func (f Flow) relay(name Ident) Reference {
+	return Reference{Kind: ident.KindRelay, Flow: f, Name: name.Name, Span: name.Span}
 }
 
 func refer(kind ident.Kind, name Ident) Reference {

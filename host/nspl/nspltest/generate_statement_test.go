@@ -5,6 +5,7 @@ package nspltest
 import (
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"pgregory.net/rapid"
@@ -59,21 +60,6 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 		return r
 	},
 	"create client":   createClient,
-	"create ingestor": createIngestor,
-	"create junction": func(t *rapid.T) ast.Statement {
-		j := &ast.CreateJunction{Create: head(t), Attachment: attachment(t), Inputs: inputs(t), Filter: maybeExpr(t), Branch: branchDecl(t)}
-		for range rapid.IntRange(1, 3).Draw(t, "routes") {
-			j.Routes = append(j.Routes, route(t))
-		}
-		return j
-	},
-	"create emitter": func(t *rapid.T) ast.Statement {
-		return &ast.CreateEmitter{
-			Create: head(t), Attachment: attachment(t), Inputs: inputs(t),
-			Sink:      &ast.FileSink{Client: name(t), Path: ast.Text{Value: strs().Draw(t, "path")}, Retry: retry(t), Encode: name(t)},
-			Construct: construct(t), Flush: flush(t), OnError: messagePolicy(t), OnGeneral: generalPolicy(t),
-		}
-	},
 	"create resource": func(t *rapid.T) ast.Statement { return &ast.CreateResource{Create: head(t)} },
 	"upload": func(t *rapid.T) ast.Statement {
 		s := &ast.Upload{Resource: name(t), Directory: ast.Text{Value: strs().Draw(t, "directory")}}
@@ -89,10 +75,9 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 		}
 		return s
 	},
-	"create wasm processor": createWASM,
-	"alter wasm processor":  alterWASM,
-	"rebind":                rebind,
-	"reset":                 reset,
+	"alter wasm processor": alterWASM,
+	"rebind":               rebind,
+	"reset":                reset,
 	"alter relay": func(t *rapid.T) ast.Statement {
 		a := &ast.AlterRelay{Name: name(t)}
 		for range rapid.IntRange(1, 3).Draw(t, "ops") {
@@ -125,10 +110,7 @@ func name(t *rapid.T) ast.Ident { return names().Draw(t, "name") }
 func head(t *rapid.T) ast.Create { return ast.Create{Name: name(t)} }
 
 func kind(t *rapid.T, extra ident.Kind) ident.Kind {
-	return rapid.SampledFrom([]ident.Kind{
-		ident.KindDomain, ident.KindSchema, ident.KindWireJSON, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindClient,
-		ident.KindIngestor, ident.KindJunction, ident.KindEmitter, ident.KindResource, ident.KindWASM, extra,
-	}).Draw(t, "kind")
+	return rapid.SampledFrom(append(parse.DomainKinds(), ident.KindDomain, extra)).Draw(t, "kind")
 }
 
 func format(t *rapid.T) ast.Format { return ast.Format(rapid.IntRange(0, 1).Draw(t, "format")) }
@@ -188,43 +170,76 @@ func createClient(t *rapid.T) ast.Statement {
 	return c
 }
 
-func createIngestor(t *rapid.T) ast.Statement {
-	codec := name(t)
-	i := &ast.CreateIngestor{Create: head(t), Decode: &codec, Filter: maybeExpr(t), OnGeneral: generalPolicy(t)}
-	i.Source = &ast.FileSource{
+func init() {
+	for _, k := range ast.Kinds {
+		forms["create "+strings.ToLower(k.String())] = func(t *rapid.T) ast.Statement { return createNode(t, k) }
+	}
+}
+
+func createNode(t *rapid.T, k *ast.Kind) ast.Statement {
+	def := k.New(attachment(t))
+	*def.Head() = head(t)
+	for _, c := range k.Clauses {
+		if !c.Optional || rapid.Bool().Draw(t, c.Words) {
+			clause(t, k, c.In(def))
+		}
+	}
+	if len(def.References()) == 0 {
+		t.Fatal("a node names nothing")
+	}
+	return def
+}
+
+func clause(t *rapid.T, k *ast.Kind, value any) {
+	switch v := value.(type) {
+	case *ast.Ident:
+		*v = name(t)
+	case **ast.Ident:
+		*v = new(name(t))
+	case *ast.Text:
+		*v = ast.Text{Value: strs().Draw(t, "text")}
+	case *ast.Uint:
+		*v = count(t)
+	case *ast.Size:
+		*v = size(t)
+	case *ast.Expr:
+		*v = expr(t, 2)
+	case *ast.Version:
+		*v = rapid.SampledFrom([]ast.Version{{Latest: true}, {Number: count(t).Value}}).Draw(t, "version")
+	case *ast.Inputs:
+		*v = inputs(t)
+	case *ast.BranchDecl:
+		*v = branchDecl(t)
+	case *ast.Source:
+		*v = source(t)
+	case *ast.Sink:
+		*v = &ast.FileSink{Client: name(t), Path: ast.Text{Value: strs().Draw(t, "path")}, Retry: retry(t), Encode: name(t)}
+	case **ast.Timestamp:
+		*v = rapid.SampledFrom([]*ast.Timestamp{nil, {}, {At: new(name(t))}}).Draw(t, "timestamp")
+	case *ast.Construct:
+		*v = construct(t)
+	case *ast.Flush:
+		*v = flush(t)
+	case *ast.MessagePolicy:
+		*v = messagePolicy(t)
+	case *ast.GeneralPolicy:
+		*v = generalPolicy(t)
+	case *ast.GuestPolicies:
+		v.OnRejected, v.OnGlobal.Policy = ast.RejectedPolicy(rapid.IntRange(0, 1).Draw(t, "rejected")), generalPolicy(t).Policy
+	case *[]ast.Route:
+		for range rapid.IntRange(1, 3).Draw(t, "routes") {
+			*v = append(*v, route(t, k.Routes))
+		}
+	default:
+		t.Fatalf("no way to draw a %T", v)
+	}
+}
+
+func source(t *rapid.T) ast.Source {
+	return &ast.FileSource{
 		Client: name(t), Path: ast.Text{Value: strs().Draw(t, "path")}, Follow: rapid.Bool().Draw(t, "follow"), MaxParallel: count(t),
 		Whole: rapid.Bool().Draw(t, "whole"), Ack: ast.AckTail{Timeout: duration(t), Retry: retry(t)},
 	}
-	switch rapid.IntRange(0, 2).Draw(t, "timestamp") {
-	case 1:
-		i.Timestamp = &ast.Timestamp{}
-	case 2:
-		field := name(t)
-		i.Timestamp = &ast.Timestamp{At: &field}
-	}
-	for range rapid.IntRange(1, 3).Draw(t, "routes") {
-		r := ast.BoundRoute{Route: route(t), Branch: ast.RouteBranch{BranchDecl: branchDecl(t)}}
-		if r.Branch.Branch != nil {
-			r.Branch.Set = assignments(t, 0)
-		}
-		i.Routes = append(i.Routes, r)
-	}
-	return i
-}
-
-func createWASM(t *rapid.T) ast.Statement {
-	w := &ast.CreateWASM{
-		Create: head(t), Attachment: attachment(t), Inputs: inputs(t), Filter: maybeExpr(t), Resource: name(t), File: ast.Text{Value: strs().Draw(t, "file")},
-		MaxFuel: count(t), MaxMemory: size(t), Branch: branchDecl(t), OnRejected: ast.RejectedPolicy(rapid.IntRange(0, 1).Draw(t, "rejected")),
-		OnGlobal: ast.GlobalPolicy{Policy: ast.Policy(rapid.IntRange(0, 1).Draw(t, "policy"))},
-	}
-	if w.Version.Latest = rapid.Bool().Draw(t, "latest"); !w.Version.Latest {
-		w.Version.Number = count(t).Value
-	}
-	for range rapid.IntRange(1, 3).Draw(t, "routes") {
-		w.Routes = append(w.Routes, ast.GuestRoute{To: name(t), Set: assignments(t, 0), Where: maybeExpr(t), OnError: messagePolicy(t)})
-	}
-	return w
 }
 
 func start(t *rapid.T) ast.Statement {
@@ -249,7 +264,7 @@ func start(t *rapid.T) ast.Statement {
 func describe(t *rapid.T) ast.Statement {
 	d := &ast.Describe{
 		Kind: rapid.SampledFrom([]ident.Kind{
-			ident.KindRelay, ident.KindIngestor, ident.KindJunction, ident.KindEmitter, ident.KindResource, ident.KindWASM,
+			ident.KindRelay, ident.KindResource, rapid.SampledFrom(ast.Kinds).Draw(t, "node").Kind,
 		}).Draw(t, "kind"),
 		Name: name(t), Format: format(t),
 	}
@@ -284,8 +299,17 @@ func inputs(t *rapid.T) ast.Inputs {
 	return in
 }
 
-func route(t *rapid.T) ast.Route {
-	return ast.Route{To: name(t), Construct: construct(t), Flush: flush(t), OnError: messagePolicy(t)}
+func route(t *rapid.T, family ast.RouteFamily) ast.Route {
+	r := ast.Route{To: name(t), Construct: construct(t), Flush: flush(t), OnError: messagePolicy(t)}
+	switch family {
+	case ast.GuestRoutes:
+		r.Construct.Inherit, r.Flush = nil, ast.Flush{}
+	case ast.BoundRoutes:
+		if r.Branch.BranchDecl = branchDecl(t); r.Branch.Branch != nil {
+			r.Branch.Set = assignments(t, 0)
+		}
+	}
+	return r
 }
 
 func construct(t *rapid.T) ast.Construct {
@@ -331,7 +355,7 @@ func generalPolicy(t *rapid.T) ast.GeneralPolicy {
 }
 
 func alterWASM(t *rapid.T) ast.Statement {
-	w := createWASM(t).(*ast.CreateWASM)
+	w := createNode(t, ast.KindOf(ident.KindWASM)).(*ast.CreateWASM)
 	return &ast.AlterWASM{Name: w.Name, Ops: rapid.SliceOfN(rapid.SampledFrom([]ast.WASMOp{
 		&ast.SetMaxFuel{Fuel: w.MaxFuel}, &ast.SetMaxMemory{Memory: w.MaxMemory}, &ast.SetRejectedState{Policy: w.OnRejected},
 		&ast.SetGlobalError{Policy: w.OnGlobal.Policy}, &ast.SetResource{Resource: w.Resource, Version: w.Version, File: w.File},
@@ -339,7 +363,7 @@ func alterWASM(t *rapid.T) ast.Statement {
 }
 
 func rebind(t *rapid.T) ast.Statement {
-	s := &ast.Rebind{Resource: name(t), Version: createWASM(t).(*ast.CreateWASM).Version}
+	s := &ast.Rebind{Resource: name(t), Version: createNode(t, ast.KindOf(ident.KindWASM)).(*ast.CreateWASM).Version}
 	s.For = append(s.For, rapid.SliceOfNDistinct(names(), 0, 3, func(i ast.Ident) ident.Name { return i.Name }).Draw(t, "for")...)
 	return s
 }

@@ -18,10 +18,10 @@ func (p *parser) branchDecl(advice string) ast.BranchDecl {
 	return ast.BranchDecl{Node: p.from(start)}
 }
 
-// routeBranch reads the branch clause of an ingestor's route.
-func (p *parser) routeBranch() ast.RouteBranch {
+// routeBranch reads the branch clause of a bound route.
+func (p *parser) routeBranch(k *ast.Kind) ast.RouteBranch {
 	start := p.tok.Span.Offset
-	r := ast.RouteBranch{BranchDecl: p.branchDecl("a route of an ingestor says BRANCHED BY branch or UNBRANCHED before its FLUSH")}
+	r := ast.RouteBranch{BranchDecl: p.branchDecl("a route of " + withArticle(k.Noun()) + " says BRANCHED BY branch or UNBRANCHED before its FLUSH")}
 	if r.Branch != nil && p.accept("SET") {
 		r.Set = p.assignments()
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // routes reads one or more routes of a node.
-func (p *parser) routes() []ast.Route {
+func (p *parser) routes(k *ast.Kind) []ast.Route {
 	var list []ast.Route
 	for {
 		start := p.tok.Span.Offset
@@ -19,31 +19,21 @@ func (p *parser) routes() []ast.Route {
 			p.expect("TO")
 		}
 		p.offered = map[string]bool{}
-		p.note("BRANCHED", "the branch of a junction is declared once, before its first TO")
-		p.note("UNBRANCHED", "the branch of a junction is declared once, before its first TO")
-		r := ast.Route{To: p.named(ident.KindRelay), Construct: p.construct()}
-		r.Flush = p.flush()
-		r.OnError = p.messagePolicy()
-		r.Node = p.from(start)
-		list = append(list, r)
-	}
-}
-
-// boundRoutes reads one or more routes of an ingestor.
-func (p *parser) boundRoutes() []ast.BoundRoute {
-	var list []ast.BoundRoute
-	for {
-		start := p.tok.Span.Offset
-		if len(list) > 0 && !p.accept("TO") {
-			return list
+		r := ast.Route{To: p.named(ident.KindRelay)}
+		switch k.Routes {
+		case ast.PlainRoutes:
+			p.noteAll(notes{"BRANCHED UNBRANCHED": "the branch of " + withArticle(k.Noun()) + " is declared once, before its first TO"})
+			r.Construct, r.Flush = p.construct(), p.flush()
+		case ast.BoundRoutes:
+			r.Construct, r.Branch, r.Flush = p.construct(), p.routeBranch(k), p.flush()
+		case ast.GuestRoutes:
+			if p.accept("SET") {
+				r.Construct.Set = p.assignments()
+			}
+			if p.accept("WHERE") {
+				r.Construct.Where = p.expr()
+			}
 		}
-		if len(list) == 0 {
-			p.expect("TO")
-		}
-		p.offered = map[string]bool{}
-		r := ast.BoundRoute{Route: ast.Route{To: p.named(ident.KindRelay), Construct: p.construct()}}
-		r.Branch = p.routeBranch()
-		r.Flush = p.flush()
 		r.OnError = p.messagePolicy()
 		r.Node = p.from(start)
 		list = append(list, r)

@@ -29,8 +29,3 @@ func parseCreate(p *parser, start int) ast.Statement {
 	*stmt.Head() = head
 	return stmt
 }
-
-// attached makes the body of a node kind that has an attachment.
-func attached(body func(*parser, ast.Attachment) created, a ast.Attachment) func(*parser, ast.Ident) created {
-	return func(p *parser, _ ast.Ident) created { return body(p, a) }
-}

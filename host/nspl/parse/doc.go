@@ -8,7 +8,7 @@
 // that every statement of a text is judged.
 //
 // Adding a statement is one file and one line in table.go; adding a source, a sink, a codec body, a relay operation or an object kind is one
-// file and one line in the table of its clause.
+// file and one line in the table of its clause. Node kinds are read by their rows in ast.Kinds.
 //
 // Diagnostics never quote the content of a string, and no word of a statement that holds a password.
 //

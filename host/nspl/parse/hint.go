@@ -3,15 +3,28 @@
 package parse
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
 
 // planned are words of NSPL whose clauses and statements are not part of this version of the language.
-var planned = wordSet(`ARRAY BACKUP BATCH BYTES CBOR AVRO COLLECT CORRELATOR DEDUPLICATOR DELETE ENDPOINT EXPLAIN GENERATOR
-	HASH INFERENCER INSTANCES INVOKE JSON_EXISTS JSON_VALUE KAFKA LOOKUP MOUNT MQTT NATS PLUGIN POOL REINGESTOR RELOCATE REORDERER
-	RESTORE SIGNALING SUBSCRIPTION TRANSACTION TRANSACTIONS TRY_JSON_VALUE UDF VEC VHOST WINDOW`)
+var planned = wordSet(`ARRAY BACKUP BATCH BYTES CBOR AVRO COLLECT DELETE ENDPOINT EXPLAIN
+	HASH INSTANCES INVOKE JSON_EXISTS JSON_VALUE KAFKA LOOKUP MOUNT MQTT NATS PLUGIN POOL RELOCATE
+	RESTORE SIGNALING SUBSCRIPTION TRANSACTION TRANSACTIONS TRY_JSON_VALUE UDF VEC VHOST` + plannedKinds())
+
+// plannedKinds are the first words of the node kinds that have a number and no row.
+func plannedKinds() (words string) {
+	for k := ident.KindRelay + 1; k < ident.KindNode; k++ {
+		if k.Runtime() && ast.KindOf(k) == nil {
+			words += " " + strings.Fields(k.String())[0]
+		}
+	}
+	return words
+}
 
 // notMaterialized is the hint where materialized state could stand in later versions of the language.
 const notMaterialized = "materialized state is not part of this version of the language"
@@ -130,6 +143,8 @@ func (p *parser) hintForForeign(word string) string {
 		return foreignStatements[word]
 	case p.expected.hasClass("CLUSTER STATUS") && notShown[word] != "":
 		return notShown[word]
+	case p.expected.hasClass("CLUSTER STATUS") && slices.ContainsFunc(ast.Kinds, func(k *ast.Kind) bool { return k.Plural() == word }):
+		return listed
 	case planned[word]:
 		return "`" + word + "` is not part of this version of the language"
 	}

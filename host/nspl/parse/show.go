@@ -8,8 +8,7 @@ var showable = kindTable(definedKinds...)
 
 // notShown are plurals that people ask SHOW for, with what there is instead.
 var notShown = map[string]string{
-	"DOMAINS": "domains are listed with LIST DOMAINS", "NODES": allNodes, "RELAYS": listed, "JUNCTIONS": listed, "EMITTERS": listed,
-	"SCHEMAS": listed, "USERS": listed,
+	"DOMAINS": "domains are listed with LIST DOMAINS", "NODES": allNodes, "RELAYS": listed, "SCHEMAS": listed, "USERS": listed,
 }
 
 const listed = "write LIST in place of SHOW"

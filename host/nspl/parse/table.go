@@ -44,7 +44,7 @@ var statements = []choice[statementForm]{
 }
 
 // creations lists the objects that can be created: one line a kind, further lines for the words that may stand before it.
-var creations = []choice[creation]{
+var creations = append([]choice[creation]{
 	{"DOMAIN", creation{ident.KindDomain, parseCreateDomain}},
 	{"UNPACED DOMAIN", creation{ident.KindDomain, parseCreateDomain}},
 	{"PACED DOMAIN", creation{ident.KindDomain, parseCreatePacedDomain}},
@@ -56,28 +56,16 @@ var creations = []choice[creation]{
 	{"RELAY", creation{ident.KindRelay, parseCreateRelay}},
 	{"RESOURCE", creation{ident.KindResource, parseCreateResource}},
 	{"CLIENT", creation{ident.KindClient, parseCreateClient}},
-	{"INGESTOR", creation{ident.KindIngestor, parseCreateIngestor}},
-	{"JUNCTION", creation{ident.KindJunction, attached(parseCreateJunction, ast.Attached)}},
-	{"ATTACHED JUNCTION", creation{ident.KindJunction, attached(parseCreateJunction, ast.Attached)}},
-	{"DETACHED JUNCTION", creation{ident.KindJunction, attached(parseCreateJunction, ast.Detached)}},
-	{"WASM PROCESSOR", creation{ident.KindWASM, attached(parseCreateWASM, ast.Attached)}},
-	{"ATTACHED WASM PROCESSOR", creation{ident.KindWASM, attached(parseCreateWASM, ast.Attached)}},
-	{"DETACHED WASM PROCESSOR", creation{ident.KindWASM, attached(parseCreateWASM, ast.Detached)}},
-	{"EMITTER", creation{ident.KindEmitter, attached(parseCreateEmitter, ast.Attached)}},
-	{"ATTACHED EMITTER", creation{ident.KindEmitter, attached(parseCreateEmitter, ast.Attached)}},
-	{"DETACHED EMITTER", creation{ident.KindEmitter, attached(parseCreateEmitter, ast.Detached)}},
-}
+}, nodeCreations()...)
 
 // definedKinds are the kinds that SHOW CREATE knows; DROP knows USER beside them.
-var definedKinds = []ident.Kind{
+var definedKinds = withNodes(
 	ident.KindDomain, ident.KindSchema, ident.KindWireJSON, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource,
-	ident.KindClient, ident.KindIngestor, ident.KindJunction, ident.KindWASM, ident.KindEmitter,
-}
+	ident.KindClient,
+)
 
 // describedKinds are the kinds that DESCRIBE knows.
-var describedKinds = []ident.Kind{
-	ident.KindRelay, ident.KindResource, ident.KindIngestor, ident.KindJunction, ident.KindWASM, ident.KindEmitter,
-}
+var describedKinds = withNodes(ident.KindRelay, ident.KindResource)
 
 func kindTable(kinds ...ident.Kind) []choice[ident.Kind] {
 	table := make([]choice[ident.Kind], len(kinds))

@@ -3,6 +3,8 @@
 package print
 
 import (
+	"strconv"
+
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -15,12 +17,6 @@ func (p *printer) inputs(in ast.Inputs) {
 		}
 	}
 	p.list(2, "FROM", items)
-}
-
-func (p *printer) filter(x ast.Expr) {
-	if x != nil {
-		p.line(2, "FILTER WHERE "+Expr(x))
-	}
 }
 
 func branch(b ast.BranchDecl) string {
@@ -85,10 +81,6 @@ func (p *printer) messagePolicy(indent int, m ast.MessagePolicy) {
 	}
 }
 
-func (p *printer) generalPolicy(g ast.GeneralPolicy) {
-	p.line(2, "ON GENERAL ERROR "+policy(g.Policy))
-}
-
 func policy(x ast.Policy) string {
 	if x == ast.PolicyLog {
 		return "LOG"
@@ -100,15 +92,17 @@ func retry(r ast.Retry) string {
 	return "RETRY POLICY BACKOFF " + r.Backoff.Text + " MAX " + r.Max.Text
 }
 
-func (p *printer) route(r ast.Route, bound *ast.RouteBranch) {
+func (p *printer) route(r ast.Route, family ast.RouteFamily) {
 	p.line(2, "TO "+name(r.To))
 	p.construct(4, r.Construct)
-	if bound != nil && len(bound.Set) > 0 {
-		p.tail(4, branch(bound.BranchDecl), assignments(bound.Set))
-	} else if bound != nil {
-		p.line(4, branch(bound.BranchDecl))
+	if len(r.Branch.Set) > 0 {
+		p.tail(4, branch(r.Branch.BranchDecl), assignments(r.Branch.Set))
+	} else if family == ast.BoundRoutes {
+		p.line(4, branch(r.Branch.BranchDecl))
 	}
-	p.flush(4, r.Flush)
+	if family != ast.GuestRoutes {
+		p.flush(4, r.Flush)
+	}
 	p.messagePolicy(4, r.OnError)
 }
 
@@ -135,4 +129,12 @@ func format(f ast.Format) string {
 		return " FORMAT JSON"
 	}
 	return ""
+}
+
+// version prints LATEST only for a definition that was not stored (nspl 1.11).
+func version(v ast.Version) string {
+	if v.Latest {
+		return "VERSION LATEST"
+	}
+	return "VERSION " + strconv.FormatUint(v.Number, 10)
 }

@@ -9,20 +9,69 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-func (p *printer) createIngestor(s *ast.CreateIngestor) {
-	p.line(0, "CREATE INGESTOR "+name(s.Name))
-	p.source(s.Source)
-	if s.Decode != nil {
-		p.line(2, "DECODE USING "+name(*s.Decode))
+// createNode prints a node by its row in ast.Kinds.
+func (p *printer) createNode(k *ast.Kind, def ast.Definition) {
+	head := "CREATE "
+	if a := ast.AttachmentOf(def); a != nil {
+		head += a.String() + " "
 	}
-	if s.Timestamp != nil {
-		p.line(2, timestamp(*s.Timestamp))
+	p.line(0, head+k.String()+" "+name(def.Head().Name))
+	for _, c := range k.Clauses {
+		p.clause(k, c.Words+" ", c.In(def))
 	}
-	p.filter(s.Filter)
-	for i := range s.Routes {
-		p.route(s.Routes[i].Route, &s.Routes[i].Branch)
+}
+
+// clause prints a clause by its shape; nothing for one that was left out.
+func (p *printer) clause(k *ast.Kind, words string, value any) {
+	switch v := value.(type) {
+	case *ast.Ident:
+		p.line(2, words+name(*v))
+	case **ast.Ident:
+		if *v != nil {
+			p.line(2, words+name(**v))
+		}
+	case *ast.Text:
+		p.line(2, words+text(v.Value))
+	case *ast.Uint:
+		p.line(2, words+strconv.FormatUint(v.Value, 10))
+	case *ast.Size:
+		p.line(2, words+v.Text)
+	case *ast.Expr:
+		if *v != nil {
+			p.line(2, words+Expr(*v))
+		}
+	case *ast.Version:
+		p.b.WriteString(" " + version(*v))
+	case *ast.Inputs:
+		p.inputs(*v)
+	case *ast.BranchDecl:
+		p.line(2, branch(*v))
+	case *[]ast.Route:
+		for _, r := range *v {
+			p.route(r, k.Routes)
+		}
+	case *ast.Source:
+		p.source(*v)
+	case *ast.Sink:
+		p.sink(*v)
+	case **ast.Timestamp:
+		if *v != nil {
+			p.line(2, timestamp(**v))
+		}
+	case *ast.Construct:
+		p.construct(2, *v)
+	case *ast.Flush:
+		p.flush(2, *v)
+	case *ast.MessagePolicy:
+		p.messagePolicy(2, *v)
+	case *ast.GeneralPolicy:
+		p.line(2, "ON GENERAL ERROR "+policy(v.Policy))
+	case *ast.GuestPolicies:
+		p.line(2, "ON REJECTED STATE "+v.OnRejected.String())
+		p.line(2, "ON GLOBAL ERROR "+policy(v.OnGlobal.Policy))
+	default:
+		panic(fmt.Sprintf("print: no form for %T", v))
 	}
-	p.generalPolicy(s.OnGeneral)
 }
 
 func timestamp(t ast.Timestamp) string {
@@ -49,26 +98,6 @@ func (p *printer) source(s ast.Source) {
 	default:
 		panic(fmt.Sprintf("print: no form for %T", s))
 	}
-}
-
-func (p *printer) createJunction(s *ast.CreateJunction) {
-	p.line(0, "CREATE "+s.Attachment.String()+" JUNCTION "+name(s.Name))
-	p.inputs(s.Inputs)
-	p.filter(s.Filter)
-	p.line(2, branch(s.Branch))
-	for _, r := range s.Routes {
-		p.route(r, nil)
-	}
-}
-
-func (p *printer) createEmitter(s *ast.CreateEmitter) {
-	p.line(0, "CREATE "+s.Attachment.String()+" EMITTER "+name(s.Name))
-	p.inputs(s.Inputs)
-	p.sink(s.Sink)
-	p.construct(2, s.Construct)
-	p.flush(2, s.Flush)
-	p.messagePolicy(2, s.OnError)
-	p.generalPolicy(s.OnGeneral)
 }
 
 func (p *printer) sink(s ast.Sink) {

@@ -36,14 +36,8 @@ func write(stmt ast.Statement, redact bool) string {
 		p.line(0, "CREATE RESOURCE "+name(s.Name))
 	case *ast.CreateClient:
 		p.createClient(s)
-	case *ast.CreateIngestor:
-		p.createIngestor(s)
-	case *ast.CreateJunction:
-		p.createJunction(s)
-	case *ast.CreateWASM:
-		p.createWASM(s)
-	case *ast.CreateEmitter:
-		p.createEmitter(s)
+	case ast.Definition:
+		p.createNode(ast.KindOf(s.DefKind()), s)
 	default:
 		p.command(stmt)
 	}

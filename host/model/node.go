@@ -7,7 +7,27 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
+
+// Node is the plan of a node. Kinds that need more embed it.
+type Node struct {
+	Ref         ident.Ref
+	Fingerprint Fingerprint
+	// Definition is what the plan was made from.
+	Definition ast.Definition
+	Attached   bool
+	Inputs     []Input
+	// InputSchema is that of the rows it works on: the one schema of all inputs, or what is decoded.
+	InputSchema *types.Schema
+	// Filter is nil when every row is taken.
+	Filter *expr.Program
+	// Branch is that of all inputs and error relays; nil when they are unbranched or may differ.
+	Branch *Branch
+	Routes []Route
+}
 
 // Input is one relay a node reads, with its source predicate.
 type Input struct {
@@ -50,14 +70,7 @@ type Route struct {
 	Construct *construct.Plan
 	Flush     Flush
 	Policy    Policy
-}
-
-// IngestRoute is a route of an ingestor, which also builds the branch key of its rows.
-type IngestRoute struct {
-	Route
-	// Branch is the branch of the relay, nil when unbranched.
-	Branch *Branch
-	// Key builds the key record of Branch; nil when unbranched.
+	// Key builds the key of the relay's branch; nil where rows keep their key, or the relay is unbranched.
 	Key *construct.Plan
 }
 

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// ownChecks are the kinds that have more to check than their row in ast.Kinds says.
+var ownChecks = map[ident.Kind]func(*node){ident.KindIngestor: (*node).ingestor, ident.KindWASM: (*node).wasm, ident.KindEmitter: (*node).emitter}
+
+// node is what the checks of one runtime node have in common.
+type node struct {
+	b    *builder
+	r    *report
+	e    *entry
+	kind *ast.Kind
+	// input is the schema of the rows the node works on; nil when it could not be found.
+	input *types.Schema
+	// metadata has the source facts of an ingestor.
+	metadata *types.Schema
+	// metadataRead says, by field of metadata, whether an expression checked so far reads it.
+	metadataRead []bool
+	// branch is what the node's expressions can read as `branch`; nil in unbranched execution.
+	branch *Branch
+}
+
+func (n *node) word() string { return object(n.e.ref) }
+
+// node checks a node of any kind.
+func (b *builder) node(r *report, e *entry) {
+	n := &node{b: b, r: r, e: e, kind: ast.KindOf(e.ref.Kind)}
+	if check := ownChecks[e.ref.Kind]; check != nil {
+		check(n)
+	} else if plan := new(Node); n.processor(plan) {
+		n.add(plan)
+	}
+}
+
+// processor checks what all nodes between relays have. It is false when something they need is defective itself.
+func (n *node) processor(plan *Node) (complete bool) {
+	def := ast.ProcessorOf(n.e.def)
+	if n.branch, complete = n.b.declared(def.Branch); !complete {
+		return false
+	}
+	if n.kind.Inputs == ast.OneBranch && len(def.Inputs.From) > 0 {
+		first := n.b.g.Relay(def.Inputs.From[0].Relay.Name)
+		if first == nil {
+			return false
+		}
+		n.branch = first.Branch
+	}
+	plan.Inputs = n.inputs(def.Inputs)
+	return n.routes(plan, def.Filter, def.Routes)
+}
+
+// add completes a plan and puts it into the graph, unless a defect was told.
+func (n *node) add(plan *Node) bool {
+	if n.r.failed {
+		return false
+	}
+	g, attachment := n.b.g, ast.AttachmentOf(n.e.def)
+	plan.Ref, plan.Definition, plan.Fingerprint = n.e.ref, n.e.def, n.b.prints.of(n.e)
+	plan.InputSchema, plan.Branch, plan.Attached = n.input, n.branch, attachment != nil && *attachment == ast.Attached
+	g.Nodes = append(g.Nodes, plan)
+	for _, in := range plan.Inputs {
+		name := in.Relay.Ref.Name
+		g.readers[name] = append(g.readers[name], Reader{Ref: plan.Ref, Attached: plan.Attached})
+	}
+	return true
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parse
+
+import (
+	"fmt"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// nodeCreations are the lines that ast.Kinds adds to the table of CREATE.
+func nodeCreations() (table []choice[creation]) {
+	for _, k := range ast.Kinds {
+		add := func(prefix string, a ast.Attachment) {
+			body := func(p *parser, _ ast.Ident) created { return p.clauses(k, k.New(a)) }
+			table = append(table, choice[creation]{prefix + k.String(), creation{k.Kind, body}})
+		}
+		add("", ast.Attached)
+		if k.Inputs != ast.NoRelays {
+			add("ATTACHED ", ast.Attached)
+			add("DETACHED ", ast.Detached)
+		}
+	}
+	return table
+}
+
+// withNodes appends the node kinds.
+func withNodes(kinds ...ident.Kind) []ident.Kind {
+	for _, k := range ast.Kinds {
+		kinds = append(kinds, k.Kind)
+	}
+	return kinds
+}
+
+// clauses reads what follows the name of a node into def.
+func (p *parser) clauses(k *ast.Kind, def ast.Definition) ast.Definition {
+	hints := hintsOf(k)
+	for _, c := range k.Clauses {
+		hint := hints[c.Field]
+		p.noteAll(hint.misplaced)
+		if c.Optional && !p.accept(c.Words) {
+			continue
+		}
+		if !c.Optional && c.Words != "" {
+			p.advising(hint.missing, func() { p.expect(c.Words) })
+		}
+		p.advising(hint.value, func() { p.clause(k, c, def, hint.missing) })
+	}
+	p.noteAll(hints[atEnd].misplaced)
+	return def
+}
+
+// clause reads the value of a clause by its shape.
+func (p *parser) clause(k *ast.Kind, c ast.Clause, def ast.Definition, missing string) {
+	switch v := c.In(def).(type) {
+	case *ast.Ident:
+		*v = p.named(c.Names)
+	case **ast.Ident:
+		*v = new(p.named(c.Names))
+	case *ast.Text:
+		*v = p.text()
+	case *ast.Uint:
+		*v = p.count(c.Words)
+	case *ast.Size:
+		*v = p.size()
+	case *ast.Expr:
+		*v = p.expr()
+	case *ast.Version:
+		*v = p.version()
+	case *ast.Inputs:
+		*v = p.inputs()
+	case *ast.BranchDecl:
+		*v = p.branchDecl(missing)
+	case *[]ast.Route:
+		*v = p.routes(k)
+	case *ast.Source:
+		*v = p.source()
+	case *ast.Sink:
+		*v = p.sink()
+	case **ast.Timestamp:
+		*v = p.timestamp()
+	case *ast.Construct:
+		*v = p.construct()
+	case *ast.Flush:
+		*v = p.flush()
+	case *ast.MessagePolicy:
+		*v = p.messagePolicy()
+	case *ast.GeneralPolicy:
+		*v = p.generalPolicy()
+	case *ast.GuestPolicies:
+		p.guestPolicies(v)
+	default:
+		panic(fmt.Sprintf("parse: no form for %T", v))
+	}
+}
