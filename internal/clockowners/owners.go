@@ -20,7 +20,7 @@ var owners = []Owner{
 	{"cmd/nervixd", Physical, "osclock.AfterFunc osclock.Mono osclock.NewAlarm osclock.Wait", "a second signal; a log that is not read; elapsed time of a finished run"},
 	{"cmd/nervixd/daemon", Physical, "osclock.Mono osclock.Wait osclock.WithTimeout", "bounds of opening, closing and drain"},
 	{"cmd/nervixd/daemon", UTC, "osclock.UTC", "times of the data folder"},
-	{"cmd/nervixd/daemon/member", Physical, "osclock.After osclock.Wait osclock.WithTimeout", "attempts of a join, waits of a start"},
+	{"cmd/nervixd/daemon/member", Physical, "osclock.After osclock.Every osclock.Wait osclock.WithTimeout", "attempts of a join, waits of a start"},
 	{"cmd/nervixd/daemon/member", UTC, "osclock.UTC", "expiry of invites, opening the data folder"},
 	{"cmd/nervixd/daemon/reach", Physical, "osclock.Every", "renewal of certificates"},
 	{"cmd/nervixd/daemon/reach", UTC, "osclock.UTC", "validity of certificates"},

@@ -41,7 +41,12 @@ func TestAStartWaitsForAQuorumAndNodesMove(t *testing.T) {
 
 	n2.Options = with(n2.Options, "--link-listen=127.0.0.12:0", "--session-listen=127.0.0.12:0")
 	n3.Options = with(n3.Options, "--link-listen=127.0.0.13:0")
-	c.Restart(n1, n2, n3)
+	c.Restart(n1, n2)
+	for c.Leader().Name != "n2" { // so n3 has to find a leader that does not know its address either
+		c.Node("n1").Kill()
+		c.Restart(c.Node("n1"))
+	}
+	c.Restart(n3)
 	n1, n2, n3 = c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	nodes.Eventually(t, "the seeds have the address that n2 bound", func() bool {
 		file, err := client.ReadContext(filepath.Join(n3.Data, "context.json"))

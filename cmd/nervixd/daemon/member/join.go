@@ -118,5 +118,5 @@ func (m *Member) grant(ctx context.Context, request []byte) (datadir.Grant, erro
 	if err != nil {
 		return datadir.Grant{}, err
 	}
-	return m.cfg.Dir.Grant(id, m.peers())
+	return m.cfg.Dir.Grant(id, m.book.peers())
 }

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"strings"
 	"sync"
@@ -48,17 +47,19 @@ type Member struct {
 	Link    *link.Endpoint
 	cfg     Config
 	self    ident.Node
-	granted map[ident.Node]datadir.Peer
+	book    book
 	steward *members.Steward
 	refused sync.Once
 	unwatch func()
+	cancel  context.CancelFunc
+	seeker  sync.WaitGroup
 }
 
 // Start opens the link and connects the log to it. The caller has made sure that the log has lost nothing.
 func Start(cfg Config) (_ *Member, err error) {
 	identity := cfg.Dir.Identity()
 	m := &Member{cfg: cfg, self: identity.Node}
-	if m.granted, err = cfg.Dir.Peers(); err != nil {
+	if m.book.known, err = cfg.Dir.Peers(); err != nil {
 		return nil, err
 	}
 	if m.Link, err = link.Start(link.Config{
@@ -69,39 +70,29 @@ func Start(cfg Config) (_ *Member, err error) {
 	}
 	cfg.Raft.Connect(m.Link)
 	m.steward = members.Start(m.self, cfg.Raft, m.Link, cfg.Log)
+	m.book.link = m.Link
+	m.unwatch = cfg.Raft.Watch(m.book.follow)
+	peersRequest.Serve(m.Link, func(context.Context, peer.Caller, struct{}) (peers, error) { return m.book.peers(), nil })
 	m.Link.HandleJoin(m.answerJoin)
-	var seen map[ident.Node]registry.Node
-	m.unwatch = cfg.Raft.Watch(func(s *registry.State) {
-		if seen != nil && maps.Equal(seen, s.Nodes) {
-			return
-		}
-		seen = s.Nodes
-		book := map[ident.Node]string{}
-		for id, p := range m.peers() {
-			book[id] = p.Link
-		}
-		m.Link.SetPeers(book)
+	ctx, cancel := context.WithCancel(context.Background())
+	m.cancel = cancel
+	m.seeker.Go(func() {
+		osclock.Every(ctx, time.Second, func() {
+			if m.Quorum() != nil {
+				m.book.askAround(ctx)
+			}
+		})
 	})
 	return m, nil
 }
 
 // Close ends the link. The node stays a member.
 func (m *Member) Close() {
+	m.cancel()
+	m.seeker.Wait()
 	m.steward.Close()
 	m.unwatch()
 	m.Link.Close()
-}
-
-// peers gives the newest known address of each member. While a joined node replays the log, that is the one of its grant.
-func (m *Member) peers() map[ident.Node]datadir.Peer {
-	s, peers := m.cfg.Raft.State(), maps.Clone(m.granted)
-	for id, n := range s.Nodes {
-		if n.Link != "" && n.Incarnation >= peers[id].Incarnation {
-			peers[id] = datadir.Peer{Link: n.Link, Incarnation: n.Incarnation}
-		}
-	}
-	maps.DeleteFunc(peers, func(id ident.Node, _ datadir.Peer) bool { return s.Dropped(id) })
-	return peers
 }
 
 func (m *Member) admit(c peer.Caller) error {
