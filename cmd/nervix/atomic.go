@@ -119,7 +119,7 @@ func (b *batch) queue(ctx context.Context, statement int) result {
 // undo gives the queued statements the fate of the transaction they were part of. What only read keeps its answer.
 func (b *batch) undo(results []result, cause result, why fault.Diagnostics) {
 	for i, r := range results {
-		if i == cause.statement-1 || reads(r.parsed.Stmt) {
+		if i == cause.statement-1 || ast.TraitsOf(r.parsed.Stmt).Reads() {
 			continue
 		}
 		results[i] = result{statement: r.statement, parsed: r.parsed, reference: r.reference, disposition: cause.disposition, exit: cause.exit,
@@ -176,7 +176,7 @@ func operationOf(c *client.Commit, number, count int) client.Operation {
 // operations gives the index of each operation of the transaction: what only reads takes no number.
 func operations(results []result) (queued []int) {
 	for i, r := range results {
-		if !reads(r.parsed.Stmt) {
+		if !ast.TraitsOf(r.parsed.Stmt).Reads() {
 			queued = append(queued, i)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 // `nervix -c "INVITE NODE" > file` leaves the one line, not its data.
 func TestAnInviteIsPrintedAsText(t *testing.T) {
-	if !bringsData(&ast.ChangeNode{Verb: ast.InviteNode}) {
+	if !ast.TraitsOf(&ast.ChangeNode{Verb: ast.InviteNode}).Data {
 		t.Error("it is printed as JSON")
 	}
 }

@@ -54,7 +54,7 @@ func (p printer) table(src *source, r result) error {
 	if _, show := r.parsed.Stmt.(*ast.ShowCreate); show {
 		text += ";"
 	}
-	if r.data != "" && !bringsData(r.parsed.Stmt) {
+	if r.data != "" && !ast.TraitsOf(r.parsed.Stmt).Data {
 		var pretty bytes.Buffer
 		if err := json.Indent(&pretty, []byte(r.data), "", "  "); err != nil {
 			return err
@@ -66,18 +66,6 @@ func (p printer) table(src *source, r result) error {
 	}
 	_, err := io.WriteString(p.out, strings.TrimSuffix(text, "\n")+"\n")
 	return err
-}
-
-// bringsData says whether a statement has data without being asked for it; people read its text.
-func bringsData(s ast.Statement) bool {
-	switch s := s.(type) {
-	case *ast.ListObjects:
-		return !s.Definitions
-	case *ast.ListDomains, *ast.AlterWASM, *ast.ChangeNode, *ast.Rebind, *ast.ResetWASM, *ast.Commit:
-		return true
-	default:
-		return false
-	}
 }
 
 // end shows the text of the COMMIT that --atomic sent.

@@ -77,7 +77,7 @@ func (r *result) failed(err error, interrupted bool) {
 	tell := func(code fault.Code) {
 		r.diagnostics = fault.Diagnostics{complaint(fault.StageAdmit, code, err.Error())}
 	}
-	reading := reads(r.parsed.Stmt)
+	reading := ast.TraitsOf(r.parsed.Stmt).Reads()
 	switch {
 	case errors.Is(err, client.ErrReplyTooLarge):
 		tell(fault.CLIReplyTooLarge)
@@ -116,16 +116,6 @@ func (r *result) uncertain(why string) {
 
 func complaint(stage fault.Stage, code fault.Code, message string) fault.Diagnostic {
 	return fault.Diagnostic{Stage: stage, Code: code, Message: message, Hint: fault.Lookup(code).Hint}
-}
-
-// reads says whether a statement has no effect on the node.
-func reads(s ast.Statement) bool {
-	switch s.(type) {
-	case *ast.Use, *ast.ListObjects, *ast.ListDomains, *ast.ShowCreate, *ast.ShowIngestors, *ast.ShowClusterStatus, *ast.Describe:
-		return true
-	default:
-		return false
-	}
 }
 
 // worse gives the exit code that tells more: doubt about an effect, then why nothing could be sent, then a failure.

@@ -39,7 +39,7 @@ func (c *Control) Execute(ctx context.Context, req Request) Outcome {
 	if len(diagnostics) > 0 {
 		return c.finish(req, []answer{{diagnostics: diagnostics}})
 	}
-	if len(list) == 1 && !classify(list[0].Stmt).persistent() {
+	if len(list) == 1 && ast.TraitsOf(list[0].Stmt).Reads() {
 		return c.finish(req, []answer{c.read(ctx, req, list[0])})
 	}
 	if req.Reference.IsZero() {
@@ -181,13 +181,13 @@ func (c *Control) statement(h head) answer {
 	if a, settled := c.recall(h); settled {
 		return a
 	}
-	k := classify(h.stmt)
+	k := ast.TraitsOf(h.stmt).Class
 	switch {
-	case k == classBegin:
+	case k == ast.ClassBegin:
 		return c.begin(h)
-	case k.queueable() && !h.transaction.IsZero():
+	case k.Queueable() && !h.transaction.IsZero():
 		return c.enqueue(h)
-	case k.checked():
+	case k.Defines():
 		return c.change(h)
 	}
 	switch s := h.stmt.(type) {
@@ -225,7 +225,7 @@ func (c *Control) recall(h head) (answer, bool) {
 	if res.Verdict == registry.Refused {
 		return h.answer(res.Outcome), true
 	}
-	if classify(h.stmt) == classReset {
+	if ast.TraitsOf(h.stmt).Class == ast.ClassReset {
 		return c.joinReset(h, res), true
 	}
 	return c.settled(h, res), true
@@ -253,7 +253,7 @@ func (c *Control) settled(h head, res registry.Result) answer {
 	}
 	a := h.answer(res.Outcome)
 	a.recovered, a.commit = res.Verdict == registry.Kept, c.report(h, res.Outcome)
-	if !res.Outcome.Failed() && !h.drafts() && c.installed(c.ctx, h.changes(), res.Revision) != nil {
+	if !res.Outcome.Failed() && !h.drafts() && c.installed(c.ctx, ast.TraitsOf(h.stmt).In(h.domain), res.Revision) != nil {
 		return uncertain("the node stopped before the command was usable")
 	}
 	return a
@@ -339,8 +339,8 @@ func uncertain(why string) answer {
 // meaning is the digest of what a statement means: its canonical text for an ordinary statement, the exact text, the place and the bound
 // transaction for a request of a transaction. A password is not part of it: a digest is stored, and passwords are guessable.
 func meaning(req Request, list []parse.Parsed, i int) registry.Digest {
-	k := classify(list[i].Stmt)
-	if len(list) == 1 && req.Transaction.IsZero() && k != classBegin {
+	k := ast.TraitsOf(list[i].Stmt).Class
+	if len(list) == 1 && req.Transaction.IsZero() && k != ast.ClassBegin {
 		text := print.Redacted(list[i].Stmt)
 		if conditional(list[i].Stmt) {
 			text += " IF NOT EXISTS"

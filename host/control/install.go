@@ -70,26 +70,8 @@ func (c *Control) installedHere(ctx context.Context, s *registry.State) error {
 	return err
 }
 
-// changes names the domain that the statement acts on, which need not be the selected one.
-func (h head) changes() ident.Domain {
-	switch s := h.stmt.(type) {
-	case *ast.CreateDomain:
-		return s.Name.Name
-	case *ast.CreateUser, *ast.AlterUser, *ast.ChangeNode:
-		return ""
-	case *ast.Drop:
-		if s.Kind == ident.KindDomain {
-			return s.Name.Name
-		}
-		if s.Kind == ident.KindUser {
-			return ""
-		}
-	}
-	return h.domain
-}
-
 // drafts says that the statement changes only an open transaction, of which nothing is installed.
 func (h head) drafts() bool {
 	_, commits := h.stmt.(*ast.Commit)
-	return classify(h.stmt) == classBegin || !h.transaction.IsZero() && !commits
+	return ast.TraitsOf(h.stmt).Class == ast.ClassBegin || !h.transaction.IsZero() && !commits
 }

@@ -60,7 +60,7 @@ func fitting(list []parse.Parsed, t *registry.Transaction, limits registry.Limit
 	for i, p := range list {
 		text := queuedText(p.Stmt)
 		size += uint64(len(text))
-		if i > 0 && (!classify(p.Stmt).queueable() || size > limits.SourceBytes || t.Count+uint32(i) >= limits.Statements) {
+		if i > 0 && (!ast.TraitsOf(p.Stmt).Queueable() || size > limits.SourceBytes || t.Count+uint32(i) >= limits.Statements) {
 			break
 		}
 		stmts, texts = append(stmts, p.Stmt), append(texts, text)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -35,7 +36,7 @@ func (c *Control) open(h head) (*registry.Transaction, *registry.Domain, answer,
 		return end(fault.TransactionOwner, "transaction "+t.ID.String()+" belongs to another user")
 	case t.State != registry.TransactionOpen:
 		return end(fault.TransactionState, "transaction "+t.ID.String()+" is "+t.State.String())
-	case t.Domain != h.domain && classify(h.stmt).queueable():
+	case t.Domain != h.domain && ast.TraitsOf(h.stmt).Queueable():
 		return end(fault.TransactionContent, fmt.Sprintf("the transaction is bound to domain %s, and domain %s is selected", t.Domain, orNone(h.domain)))
 	}
 	d := c.State().Domains[t.Domain]

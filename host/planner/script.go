@@ -45,14 +45,10 @@ func (t *Script) Next(stmt ast.Statement) {
 	case *ast.Drop:
 		if s.Kind == ident.KindDomain {
 			delete(t.domains, s.Name.Name)
-		} else if s.Kind != ident.KindUser {
-			t.send(t.selected, s)
 		}
-	case *ast.CreateUser:
-	case *ast.ResetWASM:
-		t.send(s.Domain.Name, s)
-	case ast.Definition, *ast.AlterRelay, *ast.AlterWASM, *ast.Rebind, *ast.Start, *ast.Stop:
-		t.send(t.selected, s)
+	}
+	if is := ast.TraitsOf(stmt); is.Queueable() {
+		t.send(is.In(t.selected), stmt)
 	}
 }
 

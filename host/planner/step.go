@@ -40,13 +40,7 @@ func (s Step) Bringing(ref ident.Ref) int {
 }
 
 // ofRun says whether a statement commits together with its like. CREATE RESOURCE does not (nspl 2.2).
-func ofRun(s ast.Statement) bool {
-	switch s.(type) {
-	case *ast.Start, *ast.Stop, *ast.ResetWASM, *ast.CreateResource:
-		return false
-	}
-	return true
-}
+func ofRun(s ast.Statement) bool { return ast.TraitsOf(s).Class == ast.ClassModel }
 
 // Cut divides statements that a transaction may hold into steps, and plans none.
 func Cut(stmts []ast.Statement) (steps []Step) {

@@ -70,7 +70,6 @@ type reader struct {
 
 func (r *reader) statement(stmt ast.Statement) {
 	switch s := stmt.(type) {
-	case *ast.ListObjects, *ast.ListDomains, *ast.Describe, *ast.ShowCreate, *ast.ShowIngestors, *ast.ShowClusterStatus:
 	case *ast.CreateUser:
 		r.Users = append(r.Users, s)
 	case *ast.CreateDomain:
@@ -90,7 +89,9 @@ func (r *reader) statement(stmt ast.Statement) {
 	case *ast.Start, *ast.Stop:
 		r.domain(r.selected, s).lifecycle = s
 	default:
-		r.refuse(fault.CLIApply, s.Where(), "this statement is a step, and the file of apply describes a state")
+		if !ast.TraitsOf(s).Reads() {
+			r.refuse(fault.CLIApply, s.Where(), "this statement is a step, and the file of apply describes a state")
+		}
 	}
 }
 

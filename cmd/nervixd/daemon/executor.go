@@ -43,18 +43,10 @@ func askingData(text string) string {
 	if len(statements) != 1 || len(diagnostics) > 0 {
 		return text
 	}
-	asked := ast.FormatJSON
-	switch s := statements[0].Stmt.(type) {
-	case *ast.Describe:
-		asked = s.Format
-	case *ast.ShowIngestors:
-		asked = s.Format
-	case *ast.ShowClusterStatus:
-		asked = s.Format
-	}
+	asked := ast.TraitsOf(statements[0].Stmt).Format
 	end := statements[0].Span.End()
 	words := strings.Fields(strings.ToUpper(text[:end]))
-	if asked != ast.FormatText || len(words) > 2 && words[len(words)-2] == "FORMAT" && words[len(words)-1] == "TEXT" {
+	if asked == nil || *asked != ast.FormatText || len(words) > 2 && words[len(words)-2] == "FORMAT" && words[len(words)-1] == "TEXT" {
 		return text
 	}
 	asking := text[:end] + " FORMAT JSON" + text[end:]

@@ -12,8 +12,3 @@ func parseUse(p *parser, start int) ast.Statement {
 	s.Node = p.from(start)
 	return s
 }
-
-func parseStop(p *parser, start int) ast.Statement {
-	p.note("DOMAIN", "START and STOP take no name: USE the domain first")
-	return &ast.Stop{Node: p.from(start)}
-}

@@ -31,18 +31,6 @@ func parseShowCreate(p *parser, start int) ast.Statement {
 	return s
 }
 
-func parseShowIngestors(p *parser, start int) ast.Statement {
-	s := &ast.ShowIngestors{Format: p.format()}
-	s.Node = p.from(start)
-	return s
-}
-
-func parseShowClusterStatus(p *parser, start int) ast.Statement {
-	s := &ast.ShowClusterStatus{Format: p.format()}
-	s.Node = p.from(start)
-	return s
-}
-
 var formats = []choice[ast.Format]{{"TEXT", ast.FormatText}, {"JSON", ast.FormatJSON}}
 
 // format reads [FORMAT (TEXT|JSON)].

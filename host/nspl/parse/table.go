@@ -14,34 +14,26 @@ type statementForm struct {
 	parse func(p *parser, start int) ast.Statement
 }
 
-// statements is the language: one line a statement. CREATE has a table of its own.
-var statements = []choice[statementForm]{
+// statements is the language: one line a statement that has more than keywords. CREATE has a table of its own.
+var statements = withKeywordStatements([]choice[statementForm]{
 	{"ALTER RELAY", statementForm{parseAlterRelay}},
 	{"ALTER USER", statementForm{parseAlterUser}},
 	{"ALTER WASM PROCESSOR", statementForm{parseAlterWASM}},
-	{"ATTACH DOMAIN CLOCK", statementForm{parseAttachClock}},
-	{"BEGIN", statementForm{parseBegin}},
-	{"COMMIT", statementForm{parseCommit}},
 	{"CORDON NODE", statementForm{changeNode(ast.CordonNode)}},
 	{"CREATE", statementForm{parseCreate}},
 	{"DESCRIBE", statementForm{parseDescribe}},
-	{"DETACH DOMAIN CLOCK", statementForm{parseDetachClock}},
 	{"DRAIN NODE", statementForm{changeNode(ast.DrainNode)}},
 	{"DROP", statementForm{parseDrop}},
 	{"INVITE NODE", statementForm{parseInvite}},
 	{"LIST", statementForm{parseList}},
 	{"REBIND RESOURCE", statementForm{parseRebind}},
 	{"RESET WASM PROCESSOR", statementForm{parseReset}},
-	{"REVERT", statementForm{parseRevert}},
 	{"SHOW CREATE", statementForm{parseShowCreate}},
-	{"SHOW INGESTORS", statementForm{parseShowIngestors}},
-	{"SHOW CLUSTER STATUS", statementForm{parseShowClusterStatus}},
 	{"START", statementForm{parseStart}},
-	{"STOP", statementForm{parseStop}},
 	{"UNCORDON NODE", statementForm{changeNode(ast.UncordonNode)}},
 	{"UPLOAD RESOURCE", statementForm{parseUpload}},
 	{"USE", statementForm{parseUse}},
-}
+})
 
 // creations lists the objects that can be created: one line a kind, further lines for the words that may stand before it.
 var creations = append([]choice[creation]{

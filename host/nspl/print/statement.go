@@ -64,10 +64,6 @@ func (p *printer) command(stmt ast.Statement) {
 		p.line(0, "DROP "+s.Kind.String()+" "+name(s.Name))
 	case *ast.ShowCreate:
 		p.line(0, "SHOW CREATE "+s.Kind.String()+" "+name(s.Name))
-	case *ast.ShowIngestors:
-		p.line(0, "SHOW INGESTORS"+format(s.Format))
-	case *ast.ShowClusterStatus:
-		p.line(0, "SHOW CLUSTER STATUS"+format(s.Format))
 	case *ast.Describe:
 		p.describe(s)
 	case *ast.Upload:
@@ -83,20 +79,15 @@ func (p *printer) command(stmt ast.Statement) {
 		p.line(0, "LIST DOMAINS")
 	case *ast.Start:
 		p.start(s)
-	case *ast.AttachDomainClock:
-		p.line(0, "ATTACH DOMAIN CLOCK")
-	case *ast.DetachDomainClock:
-		p.line(0, "DETACH DOMAIN CLOCK")
-	case *ast.Stop:
-		p.line(0, "STOP")
-	case *ast.Begin:
-		p.line(0, "BEGIN")
-	case *ast.Commit:
-		p.line(0, "COMMIT")
-	case *ast.Revert:
-		p.line(0, "REVERT")
 	default:
-		panic(fmt.Sprintf("print: no form for %T", stmt))
+		t := ast.TraitsOf(stmt)
+		if t.Words == "" {
+			panic(fmt.Sprintf("print: no form for %T", stmt))
+		}
+		if t.Format != nil {
+			t.Words += format(*t.Format)
+		}
+		p.line(0, t.Words)
 	}
 }
 

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ident
+
+// Right is what a user may do. Each includes those with lower numbers. The numbers are stored, and are bits so that grants form a set.
+type Right uint8
+
+// The rights. RightLogin is that of every user; READ and WRITE are held on a domain.
+const (
+	RightLogin Right = 0
+	RightRead  Right = 1
+	RightWrite Right = 2
+	RightAdmin Right = 4
+)
+
+// String is the keyword of the highest right in r.
+func (r Right) String() string {
+	switch {
+	case r >= RightAdmin:
+		return "ADMIN"
+	case r >= RightWrite:
+		return "WRITE"
+	case r == RightRead:
+		return "READ"
+	}
+	return "LOGIN"
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+import (
+	"cmp"
+	"reflect"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+const login, read, write, admin = ident.RightLogin, ident.RightRead, ident.RightWrite, ident.RightAdmin
+
+// Rows has the traits of every statement. A Definition needs a row only if it is no ordinary object of a domain. For a statement of keywords
+// alone, the row is also its parser and printer.
+var Rows = []Row{
+	row(ClassCluster, admin, func(s *CreateDomain, t *Traits) { t.Domain = s.Name.Name }),
+	row(ClassCluster, admin, global[CreateUser]),
+	row(ClassCluster, admin, global[AlterUser]),
+	row(ClassCluster, admin, global[ChangeNode], data),
+	row[CreateClient](ClassModel, admin), // it opens files and commands
+	row[CreateResource](ClassResource, write),
+	row[AlterRelay](ClassModel, write),
+	row(ClassModel, write, data[AlterWASM]),
+	row(ClassModel, write, data[Rebind]),
+	row(ClassModel, write, (*Drop).byKind),
+	row(ClassReset, write, data, func(s *ResetWASM, t *Traits) { t.Domain = s.Domain.Name }),
+	row[Start](ClassLifecycle, write),
+	row[Stop](ClassLifecycle, write).words("STOP"),
+	row[Begin](ClassBegin, write).words("BEGIN"),
+	row(ClassEnd, write, data[Commit]).words("COMMIT"),
+	row[Revert](ClassEnd, login).words("REVERT"),
+	row[Upload](ClassClient, write),
+	row[AttachDomainClock](ClassClock, read).words("ATTACH DOMAIN CLOCK"),
+	row[DetachDomainClock](ClassClock, login).words("DETACH DOMAIN CLOCK"),
+	row(ClassSession, read, func(s *Use, t *Traits) { t.Domain = s.Name.Name }),
+	row(ClassSession, login, global[ListDomains], data),
+	row(ClassRead, read, (*ListObjects).byKind),
+	row(ClassRead, read, (*ShowCreate).byKind),
+	row(ClassRead, read, func(s *Describe, t *Traits) { t.Format = &s.Format }),
+	row(ClassRead, read, func(s *ShowIngestors, t *Traits) { t.Format = &s.Format }).words("SHOW INGESTORS"),
+	row(ClassRead, read, global, func(s *ShowClusterStatus, t *Traits) { t.Format = &s.Format }).words("SHOW CLUSTER STATUS"),
+}
+
+func global[S any](_ *S, t *Traits) { t.Global = true }
+func data[S any](_ *S, t *Traits)   { t.Data = true }
+
+func (s *Drop) byKind(t *Traits) {
+	switch s.Kind {
+	case ident.KindDomain:
+		*t = Traits{Class: ClassCluster, Right: admin, Domain: s.Name.Name}
+	case ident.KindUser:
+		*t = Traits{Class: ClassCluster, Right: admin, Global: true}
+	}
+}
+
+func (s *ListObjects) byKind(t *Traits) {
+	if t.Data = !s.Definitions; s.Kind == ident.KindUser {
+		t.Right, t.Global = admin, true
+	}
+}
+
+func (s *ShowCreate) byKind(t *Traits) {
+	if s.Kind == ident.KindDomain {
+		t.Domain = s.Name.Name
+	}
+}
+
+// Traits are what nodes and clients know of a statement without knowing its work.
+type Traits struct {
+	Class
+	// Right is what its user needs, on the domain that In gives.
+	Right ident.Right
+	// Domain is one that it names in place of the selected one; Global says that it concerns none.
+	Domain ident.Domain
+	Global bool
+	// Format is its FORMAT clause; nil if it takes none.
+	Format *Format
+	// Data says that its answer has data without being asked for it; people read the text.
+	Data bool
+	// Words are its whole form but for FORMAT; empty if it has more than keywords.
+	Words string
+}
+
+// In is the domain that the statement acts on; empty for none.
+func (t Traits) In(selected ident.Domain) ident.Domain {
+	if t.Global {
+		return ""
+	}
+	return cmp.Or(t.Domain, selected)
+}
+
+// TraitsOf looks a statement up. One without a row is of ClassOther, which no node executes.
+func TraitsOf(s Statement) Traits {
+	for i, kind := 0, reflect.TypeOf(s); i < len(Rows); i++ {
+		if r := &Rows[i]; r.kind == kind {
+			return r.refined(s, r.Traits)
+		}
+	}
+	if _, defines := s.(Definition); defines {
+		return Traits{Class: ClassModel, Right: write}
+	}
+	return Traits{Right: admin}
+}
+
+// Row describes one type of statement; its Traits are those that all of the type share.
+type Row struct {
+	Traits
+	kind    reflect.Type
+	refined func(Statement, Traits) Traits
+}
+
+// New makes an empty statement of the row's type, and gives the place for its span.
+func (r Row) New() (Statement, *Node) {
+	v := reflect.New(r.kind.Elem())
+	return v.Interface().(Statement), v.Elem().FieldByName("Node").Addr().Interface().(*Node)
+}
+
+func row[S any](c Class, r ident.Right, more ...func(*S, *Traits)) Row {
+	return Row{Traits{Class: c, Right: r}, reflect.TypeFor[*S](), func(s Statement, t Traits) Traits {
+		for _, f := range more {
+			f(any(s).(*S), &t)
+		}
+		return t
+	}}
+}
+
+func (r Row) words(form string) Row {
+	r.Words = form
+	return r
+}
+
+// Class groups statements by who executes them, whether they are stored, and whether a transaction may hold them.
+type Class uint8
+
+// The classes.
+const (
+	ClassOther    Class = iota
+	ClassModel          // commits together with its like
+	ClassResource       // this and the next two are steps of their own in a transaction
+	ClassLifecycle
+	ClassReset
+	ClassCluster // never in a transaction
+	ClassBegin
+	ClassEnd
+	ClassSession // reads, alone in its request
+	ClassRead
+	ClassClock  // a request of the session
+	ClassClient // executed by the client
+)
+
+// Queueable says whether a transaction may hold the statement.
+func (c Class) Queueable() bool { return c >= ClassModel && c <= ClassReset }
+
+// Defines says whether it changes definitions.
+func (c Class) Defines() bool { return c == ClassModel || c == ClassResource }
+
+// Reads says that it has no effect on the node, and so needs no execution reference.
+func (c Class) Reads() bool { return c == ClassSession || c == ClassRead }
+
+// Elsewhere says that the control plane does not execute it; it must then stand alone, and outside transactions.
+func (c Class) Elsewhere() bool { return c == ClassClock || c == ClassClient }
