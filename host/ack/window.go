@@ -21,6 +21,9 @@ const BlockedAfter = 3
 // within ACK TIMEOUT; then it is due for redelivery after its backoff. Positions advance over the contiguous prefix of succeeded
 // deliveries only (K02). A token names one attempt at one delivery, so nothing of an earlier attempt or epoch can resolve a later one.
 type Window struct {
+	// NoAck makes a delivery succeed when it is sealed, whatever becomes of its rows.
+	NoAck bool
+
 	timeout    time.Duration
 	backoff    time.Duration
 	maxBackoff time.Duration
@@ -77,7 +80,7 @@ func Attempt(token uint64) int { return int(token & (1<<attemptBits - 1)) }
 func tokenOf(n uint64, attempt uint16) uint64 { return n<<attemptBits | uint64(attempt) }
 
 func (w *Window) settleIfDone(d *delivery, n uint64) {
-	if d.pending != 0 || d.state != sealed {
+	if d.pending != 0 && !w.NoAck || d.state != sealed {
 		return
 	}
 	d.state = settled
@@ -91,6 +94,10 @@ func (w *Window) settleIfDone(d *delivery, n uint64) {
 func (w *Window) Fail(token uint64, reason error, rowError bool, now vtime.Mono) {
 	d := w.find(token)
 	if d == nil || (d.state != filling && d.state != sealed) {
+		return
+	}
+	if w.NoAck {
+		w.Seal(token)
 		return
 	}
 	d.state = failed

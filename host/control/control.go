@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
@@ -44,6 +45,8 @@ type Config struct {
 	Scheduler Scheduler
 	// Placer gives domains their owners, whom the runtime nodes then follow. Nil leaves all on the first node.
 	Placer Placer
+	// Connectors gives what a domain could run with. Nil knows only the kinds with a short form.
+	Connectors func(ident.Domain) planner.Connectors
 	// Modules judges guest modules before they are bound. Nil binds without a check.
 	Modules Modules
 	// Guests pauses and resets running WASM processors. Nil is a node without any.
@@ -149,7 +152,7 @@ func newControl(ctx context.Context, cfg Config) *Control {
 	c := &Control{
 		cfg: cfg, states: newSignal(registry.NewState()), done: newSignal(registry.NewState()), candidates: make(chan struct{}, 1),
 	}
-	c.survey = survey.Surveyor{Checker: cfg.Checker, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State}
+	c.survey = survey.Surveyor{Checker: cfg.Checker, Connectors: cfg.Connectors, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	c.mu.running = map[ident.Reference]*execution{}
 	c.mu.busy = map[ident.Domain]bool{}

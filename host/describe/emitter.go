@@ -47,7 +47,7 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		pair{"batch", nil},
 		pair{"flush", flushWord(def.Flush)},
 		pair{"max batch size", batchSize(def.Flush)},
-		pair{"publishing mode", "ACK"},
+		pair{"publishing mode", string(plan.Sink.Mode)},
 		pair{"status", optional(string(seen.Status))},
 		pair{"detail", optional(seen.Detail)},
 		pair{"transient error", optional(seen.TransientError)},

@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -178,11 +178,12 @@ func (e *Engine) Graph(d *registry.Domain) (*model.Graph, error) {
 	}
 	definitions := make([]ast.Definition, 0, d.Definitions.Len())
 	for _, key := range d.Keys() {
-		stmt, diagnostics := parse.Statement(d.Definitions.At(key).Text)
-		if len(diagnostics) > 0 {
-			return nil, fault.New(fault.DaemonDamaged, "engine.Graph", key.In(d.Name), "a stored definition cannot be read", diagnostics)
+		stored := d.Definitions.At(key)
+		def, err := planner.Parse(stored.Text, stored.Descriptor)
+		if err != nil {
+			return nil, fault.New(fault.DaemonDamaged, "engine.Graph", key.In(d.Name), "a stored definition cannot be read", err)
 		}
-		definitions = append(definitions, stmt.(ast.Definition))
+		definitions = append(definitions, def)
 	}
 	graph, diagnostics := model.Build(d.Name, definitions)
 	if len(diagnostics) > 0 {

@@ -128,7 +128,7 @@ func (c *candidate) effect(ref ident.Ref) Effect {
 		return Dropped
 	case ref.Kind == ident.KindResource:
 		return Unused
-	case old == nil:
+	case old == nil, ref.Kind == ident.KindClient && c.base.Client(old).Terms().Stored() != c.now.Client(next).Terms().Stored():
 		return Rebuilt
 	case shape(old) == shape(next):
 		return Unchanged

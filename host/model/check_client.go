@@ -3,109 +3,108 @@
 package model
 
 import (
+	"cmp"
+	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// option is one known CONFIG key of a client type.
-type option struct {
-	key      string
-	required bool
-	// problem says what is wrong with a value, empty when it is good. It repeats no value.
-	problem func(*ast.Literal) string
-}
-
-// clientOptions lists the CONFIG keys of the client types (nspl 13.2).
-var clientOptions = map[ast.ClientType][]option{
-	ast.ClientFile: {
-		{key: "root", required: true, problem: rootFolder},
-		{key: "max_line_bytes", problem: lineBytes},
-	},
-}
-
-// maxLineBytes is the greatest max_line_bytes: the longest payload that a connector can send, with room in its frame for what goes with it.
-const maxLineBytes = types.MaxPayload - 1<<20
-
-// client checks a client (nspl 13.2).
+// client checks a client (nspl 13.2). Away from a node its descriptor may be unknown; then all options pass.
 func (b *builder) client(r *report, e *entry) {
 	def := e.def.(*ast.CreateClient)
-	known, ok := clientOptions[def.Type]
-	if !ok {
-		r.check(fault.ModelUnsupported, r.name(), "clients of type "+string(def.Type)+" are not supported by this version")
-		return
-	}
-	plan := &Client{Ref: e.ref, Fingerprint: b.prints.of(e), Kind: strings.ToLower(string(def.Type)), Config: make(map[string]string, len(def.Config.Entries))}
-	for _, entry := range def.Config.Entries {
-		if _, twice := plan.Config[entry.Key.Value]; twice {
-			r.check(fault.ModelDuplicate, entry.Key.Span, "CONFIG has the key '"+entry.Key.Value+"' twice")
-		}
-		plan.Config[entry.Key.Value] = literalText(entry.Value)
-		if e.origin != stored { // 10f396b stored a max_line_bytes of up to 1 GiB
-			checkOption(r, def.Type, known, entry)
-		}
-	}
-	for _, o := range known {
-		if o.required && def.Config.Find(o.key) == nil {
-			r.at(fault.StageCheck, fault.ModelOption, configSpan(def), "CONFIG of a "+string(def.Type)+" client needs the key '"+o.key+"'", "")
-		}
+	if d := def.Terms(); d != nil && e.origin != stored { // 10f396b stored a max_line_bytes of up to 1 GiB
+		checkOptions(r, "CONFIG", "a "+string(def.Type)+" client", def.Config, d.Client, func(o descriptor.Option, given ast.MapEntry) string {
+			if o.Name == descriptor.Root && d.Rooted() {
+				return rootFolder(given.Value)
+			}
+			return valueProblem(o, given)
+		})
 	}
 	if !r.failed {
-		b.g.Clients = append(b.g.Clients, plan)
+		b.g.Clients = append(b.g.Clients, &Client{Ref: e.ref, Fingerprint: b.prints.of(e), Kind: def.Type.Kind(), Config: def.Config.Texts()})
 	}
 }
 
-func configSpan(def *ast.CreateClient) fault.Span {
-	if def.Config.Span.Length > 0 {
-		return def.Config.Span
+// connection checks what a source and a sink have in common. Each result is nil if it is unknown or of no use.
+func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
+	c, sink := ast.ConnectionOf(n.e.def)
+	client, def := n.b.g.Client(c.Client.Name), n.b.c.now.Client(n.e.def)
+	d := def.Terms()
+	side, has := d.Side(sink)
+	switch ref := n.b.c.now.Ref(def); {
+	case c.Form != "" && c.Form != def.Type:
+		n.r.check(fault.ModelClient, c.Client.Span, object(ref)+" is of type "+string(def.Type)+"; a client of type "+string(c.Form)+" is needed here", ref)
+		return nil, nil
+	case d != nil && !has:
+		n.r.check(fault.PluginUnknown, c.Span, "the connector `"+d.Kind+"` is no "+word, ref)
+		return nil, nil
+	case d == nil, n.e.origin == stored && n.b.c.entry(ref).origin == stored:
+		return client, d
 	}
-	return def.Name.Span
-}
-
-func checkOption(r *report, kind ast.ClientType, known []option, entry ast.MapEntry) {
-	names := make([]string, len(known))
-	for i, o := range known {
-		names[i] = o.key
-		if o.key != entry.Key.Value {
-			continue
+	owner := "a " + string(def.Type) + " " + word
+	checkOptions(n.r, "OPTIONS", owner, c.Options, side.Options, func(o descriptor.Option, given ast.MapEntry) string {
+		if problem := relativePath(given.Text()); problem != "" && side.File && o.Name == descriptor.Path {
+			n.r.check(fault.ModelPath, given.Value.Span, "the path of "+owner+" "+problem)
+			return ""
 		}
-		if problem := o.problem(entry.Value); problem != "" {
-			r.check(fault.ModelOption, entry.Value.Span, "'"+o.key+"' "+problem)
-		}
-		return
+		return valueProblem(o, given)
+	})
+	if !slices.Contains(side.Modes, c.Mode) {
+		n.r.at(fault.StageCheck, fault.ModelOption, c.Span, owner+" has no MODE "+string(c.Mode), fmt.Sprintf("its modes are %q", side.Modes))
 	}
-	hint := suggestion(entry.Key.Value, names)
-	if hint == "" {
-		hint = "its keys are " + strings.Join(names, ", ")
-	}
-	r.at(fault.StageCheck, fault.ModelOption, entry.Key.Span, "CONFIG of a "+string(kind)+" client has no key '"+entry.Key.Value+"'", hint)
+	return client, d
 }
 
-// rootFolder checks the root of a FILE client. Whether it lies below the node's --file-root is for the node to say.
+// checkOptions holds a map to the options of its owner. problem is valueProblem or stricter.
+func checkOptions(r *report, word, owner string, m ast.Map, known []descriptor.Option, problem func(descriptor.Option, ast.MapEntry) string) {
+	var names []string
+	for _, o := range known {
+		if names = append(names, o.Name); o.Required && m.Find(o.Name) == nil {
+			r.at(fault.StageCheck, fault.ModelOption, cmp.Or(m.Span, r.name()), word+" of "+owner+" needs the key '"+o.Name+"'", "")
+		}
+	}
+	seen := map[string]bool{}
+	for _, given := range m.Entries {
+		key := given.Key.Value
+		if seen[key] {
+			r.check(fault.ModelDuplicate, given.Key.Span, word+" has the key '"+key+"' twice")
+		}
+		seen[key] = true
+		if o := descriptor.Find(known, key); o == nil {
+			hint := cmp.Or(suggestion(key, names), "its keys are "+cmp.Or(strings.Join(names, ", "), "none"))
+			r.at(fault.StageCheck, fault.ModelOption, given.Key.Span, word+" of "+owner+" has no key '"+key+"'", hint)
+		} else if text := problem(*o, given); text != "" {
+			r.check(fault.ModelOption, given.Value.Span, "'"+key+"' "+text)
+		}
+	}
+}
+
+// valueProblem says what is wrong with a value, empty when it is good. It repeats no value.
+func valueProblem(o descriptor.Option, given ast.MapEntry) string {
+	text, most := given.Text(), cmp.Or(o.Max, 1<<63-1)
+	switch n, err := strconv.ParseUint(text, 10, 63); {
+	case o.Type == descriptor.TypeUint && (err != nil || n < o.Min || n > most):
+		return fmt.Sprintf("%s, %d..%d", strings.TrimSuffix("must be a whole number of "+o.Unit, " of "), o.Min, most)
+	case o.Type == descriptor.TypeBool && text != "true" && text != "false":
+		return "must be TRUE or FALSE"
+	case o.Type == descriptor.TypePath && (given.Value.Kind != ast.LiteralString || text == "" || strings.ContainsRune(text, 0)):
+		return "must be a string with a path"
+	}
+	return ""
+}
+
+// rootFolder checks the root of a client. Whether it lies below the node's --file-root is for the node to say.
 func rootFolder(v *ast.Literal) string {
 	if v.Kind != ast.LiteralString || v.Text == "" {
 		return "must be a string with a folder: absolute, or from the file root, which is '.'"
 	}
 	return pathProblem(v.Text)
-}
-
-func lineBytes(v *ast.Literal) string {
-	if n, err := strconv.ParseUint(literalText(v), 10, 64); err != nil || n == 0 || n > maxLineBytes {
-		return "must be a whole number of bytes, 1.." + strconv.Itoa(maxLineBytes)
-	}
-	return ""
-}
-
-// literalText is a CONFIG value as connectors get it.
-func literalText(v *ast.Literal) string {
-	if v.Kind == ast.LiteralBool {
-		return strconv.FormatBool(v.Bool)
-	}
-	return v.Text
 }
 
 // relativePath says what is wrong with the PATH of a file below a client's root; empty when it is good.
@@ -134,20 +133,6 @@ func pathProblem(text string) string {
 	return ""
 }
 
-// clientFor finds the client of a source or sink and checks its type.
-func (b *builder) clientFor(r *report, name ast.Ident, kind ast.ClientType) *Client {
-	client := b.g.Client(name.Name)
-	if client == nil {
-		return nil
-	}
-	if client.Kind != strings.ToLower(string(kind)) {
-		r.check(fault.ModelClient, name.Span,
-			object(client.Ref)+" is of type "+strings.ToUpper(client.Kind)+"; a client of type "+string(kind)+" is needed here", client.Ref)
-		return nil
-	}
-	return client
-}
-
 // checkRetry checks that the backoff can grow (nspl 14.2).
 func checkRetry(r *report, retry ast.Retry) Retry {
 	if retry.Max.NS < retry.Backoff.NS {
@@ -160,10 +145,10 @@ func checkRetry(r *report, retry ast.Retry) Retry {
 func (b *builder) checkWriters() {
 	first := make(map[string]*Emitter, len(b.g.Emitters))
 	for _, e := range b.g.Emitters {
-		if e.Sink.Kind != "file" {
+		target := b.c.now.Target(b.c.now.Find(e.Ref))
+		if target == "" {
 			continue
 		}
-		target := path.Join(e.Client.Config["root"], e.Sink.Options["path"])
 		other := first[target]
 		if other == nil {
 			first[target] = e
@@ -179,7 +164,11 @@ func (b *builder) tellWriters(one, two *Emitter) {
 	if a.origin > z.origin {
 		a, z = z, a
 	}
-	sink := z.def.(*ast.CreateEmitter).Sink.(*ast.FileSink)
+	c, _ := ast.ConnectionOf(z.def)
+	at, what := c.Span, "to this target"
+	if file := ast.FileOf(z.def, b.c.now.Client(z.def).Terms()); file != nil {
+		at, what = file.Span, "this file"
+	}
 	r := &report{c: b.c, e: z}
-	r.at(fault.StagePlan, fault.ModelWriter, sink.Path.Span, object(a.ref)+" writes this file already", "", a.ref)
+	r.at(fault.StagePlan, fault.ModelWriter, at, object(a.ref)+" writes "+what+" already", "", a.ref)
 }

@@ -3,8 +3,6 @@
 package model
 
 import (
-	"strings"
-
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -13,14 +11,13 @@ import (
 func (n *node) emitter() {
 	b, def := n.b, n.e.def.(*ast.CreateEmitter)
 	plan := &Emitter{Definition: def, GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Flush: flush(def.Flush)}
-	plan.Client = b.clientFor(n.r, def.Sink.ClientName(), def.Sink.SinkKind())
 	plan.Inputs = n.inputs(def.Inputs)
 	n.sink(def, plan)
 	n.encoder(def, plan)
 	if n.input == nil || plan.Codec == nil {
 		return
 	}
-	plan.Construct = n.construct(def.Construct, plan.Codec.Schema, def.Sink.Encoder().Span)
+	plan.Construct = n.construct(def.Construct, plan.Codec.Schema, def.Sink.Encode.Span)
 	plan.Policy = n.emitterPolicy(def, plan)
 	if plan.Client == nil || (def.OnError.Policy == ast.PolicySendTo && plan.Policy.Relay == nil) || !n.add(&plan.Node) {
 		return
@@ -41,25 +38,14 @@ func (n *node) emitterPolicy(def *ast.CreateEmitter, plan *Emitter) Policy {
 
 // sink checks the TO clause.
 func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) {
-	file, ok := def.Sink.(*ast.FileSink)
-	if !ok {
-		n.r.check(fault.ModelUnsupported, def.Sink.Where(), "sinks of type "+string(def.Sink.SinkKind())+" are not supported by this version")
-		return
-	}
-	if problem := relativePath(file.Path.Value); problem != "" {
-		n.r.check(fault.ModelPath, file.Path.Span, "the path of a FILE sink "+problem)
-	}
-	plan.Sink = Sink{Kind: strings.ToLower(string(file.SinkKind())), Options: map[string]string{"path": file.Path.Value}}
-	plan.Retry = checkRetry(n.r, file.Retry)
+	plan.Client, _ = n.connection("sink")
+	plan.Sink = Sink{Kind: n.b.c.now.Client(def).Type.Kind(), Options: def.Sink.Options.Texts(), Mode: def.Sink.Mode}
+	plan.Retry = checkRetry(n.r, def.Sink.Retry)
 }
 
 // encoder finds the codec, which must encode (nspl 5.2).
 func (n *node) encoder(def *ast.CreateEmitter, plan *Emitter) {
-	name := def.Sink.Encoder()
-	if name == nil {
-		n.r.check(fault.ModelEmpty, def.Sink.Where(), n.word()+" needs ENCODE USING")
-		return
-	}
+	name := def.Sink.Encode
 	codec := n.b.g.Codec(name.Name)
 	if codec == nil {
 		return

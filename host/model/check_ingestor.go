@@ -3,60 +3,61 @@
 package model
 
 import (
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
-
-// fileMetadata is the scope `metadata` of a FILE source (nspl 6.3).
-var fileMetadata = types.NewSchema("metadata", []types.Field{
-	{Name: "path", Type: types.Of(types.String)},
-	{Name: "line", Type: types.Of(types.I64)},
-	{Name: "offset", Type: types.Of(types.I64)},
-})
 
 // ingestor checks an ingestor (nspl 14). Its failures happen before a branch exists, so its expressions and error records have none.
 func (n *node) ingestor() {
 	b, def := n.b, n.e.def.(*ast.CreateIngestor)
 	plan := &Ingestor{Definition: def, GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Timestamp: Timestamp{At: -1}}
-	plan.Client = b.clientFor(n.r, def.Source.ClientName(), def.Source.SourceKind())
 	n.source(def, plan)
 	n.decoder(def, plan)
 	n.timestamp(def, plan)
+	if n.metadata == nil && strings.Contains(shape(def), "Scope:"+strconv.Quote(string(ast.ScopeMetadata))) {
+		n.input = nil // its expressions read columns that are unknown here
+	}
 	if n.routes(&plan.Node, def.Filter, def.Routes) && plan.Client != nil && n.add(&plan.Node) {
 		b.g.Ingestors = append(b.g.Ingestors, plan)
 	}
 }
 
-// source checks the FROM clause.
+// unacknowledged bounds the deliveries beyond the durable position under NO_ACK, which names no bound.
+const unacknowledged = 1 << 16
+
+// source checks the FROM clause. No delivery waits for others to form a group, so every BATCH TIMEOUT is kept.
 func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
-	file, ok := def.Source.(*ast.FileSource)
-	if !ok {
-		n.r.check(fault.ModelUnsupported, def.Source.Where(), "sources of type "+string(def.Source.SourceKind())+" are not supported by this version")
+	s := def.Source
+	plan.Mode = SourceMode{Ack: true, Parallel: true, Max: s.MaxParallel.Value, AckTimeout: duration(s.Ack.Timeout), Retry: checkRetry(n.r, s.Ack.Retry)}
+	switch {
+	case s.Mode == descriptor.AckSequential:
+		plan.Mode.Parallel, plan.Mode.Max = false, 1
+	case s.Mode == descriptor.NoAckParallel:
+		plan.Mode = SourceMode{Parallel: true, Max: unacknowledged, AckTimeout: time.Minute}
+	case s.MaxParallel.Value == 0:
+		n.r.check(fault.ModelRange, s.MaxParallel.Span, "PARALLEL MAX is at least 1")
+	}
+	client, d := n.connection("source")
+	if plan.Client = client; d == nil {
 		return
 	}
-	if problem := relativePath(file.Path.Value); problem != "" {
-		n.r.check(fault.ModelPath, file.Path.Span, "the path of a FILE source "+problem)
+	fields := make([]types.Field, len(d.Source.Metadata))
+	for i, c := range d.Source.Metadata {
+		if fields[i] = (types.Field{Name: ident.Name(c.Name), Type: types.Of(types.String)}); c.Type == descriptor.ColumnI64 {
+			fields[i].Type = types.Of(types.I64)
+		}
 	}
-	if file.MaxParallel.Value == 0 {
-		n.r.check(fault.ModelRange, file.MaxParallel.Span, "PARALLEL MAX is at least 1")
-	}
-	n.metadata, n.metadataRead = fileMetadata, make([]bool, fileMetadata.Len())
-	plan.Source = Source{
-		Kind: strings.ToLower(string(file.SourceKind())), Options: map[string]string{"path": file.Path.Value}, Metadata: n.metadata, MetadataRead: n.metadataRead,
-	}
-	if file.Whole {
-		plan.Source.Options["whole"] = "true"
-	}
-	if file.Follow {
-		plan.Source.Options["follow"], plan.Source.Endless = "true", true
-	}
-	plan.Mode = SourceMode{Ack: true, Parallel: true, Max: file.MaxParallel.Value, AckTimeout: duration(file.Ack.Timeout), Retry: checkRetry(n.r, file.Ack.Retry)}
-	plan.Quiesce = QuiesceSuspend
+	n.metadata, n.metadataRead = types.NewSchema("metadata", fields), make([]bool, len(fields))
+	plan.Source = Source{Kind: d.Kind, Options: s.Options.Texts(), Metadata: n.metadata, MetadataRead: n.metadataRead}
+	plan.Source.Endless = !d.Source.Finite || descriptor.Value(d.Source.Options, plan.Source.Options, descriptor.Follow) == "true"
 }
 
 // decoder finds the codec, which must decode (nspl 5.2).

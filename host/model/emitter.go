@@ -5,6 +5,7 @@ package model
 import (
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Emitter is the plan of an emitter (nspl 18).
@@ -28,6 +29,7 @@ type Emitter struct {
 type Sink struct {
 	// Kind is the connector kind, lower-case, for example `file`.
 	Kind string
-	// Options are the options of the connector; for `file`: path, relative to the client's root.
+	// Options are the options of the connector.
 	Options map[string]string
+	Mode    descriptor.Mode
 }

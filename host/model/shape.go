@@ -11,15 +11,17 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 var (
 	spanType   = reflect.TypeFor[fault.Span]()
 	nodeType   = reflect.TypeFor[ast.Node]()
+	termsType  = reflect.TypeFor[*descriptor.Descriptor]()
 	createType = reflect.TypeFor[ast.Create]()
 )
 
-// shape writes a definition, or a part of one, so that two with the same meaning give the same text: everything but the spans and IF NOT EXISTS
+// shape writes a definition, or a part of one, so that two with the same meaning give the same text: everything but spans, descriptors and IF NOT EXISTS
 // (package ast). It covers new statement kinds without further code.
 func shape(def any) string {
 	var b strings.Builder
@@ -62,7 +64,7 @@ func writeStruct(b *strings.Builder, v reflect.Value) {
 	b.WriteString(t.Name() + "{")
 	for i := range t.NumField() {
 		f := t.Field(i)
-		if f.Type == spanType || f.Type == nodeType || (t == createType && f.Name == "IfNotExists") {
+		if f.Type == spanType || f.Type == nodeType || f.Type == termsType || (t == createType && f.Name == "IfNotExists") {
 			continue
 		}
 		b.WriteString(f.Name + ":")

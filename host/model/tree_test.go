@@ -67,15 +67,16 @@ func TestTreesTheParserRefuses(t *testing.T) {
 		{"no input", []ast.Statement{&ast.CreateProcessor{Kind: ident.KindJunction, Create: named("j")}}, fault.ModelEmpty, "at least one input"},
 		{"no decoder", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: ast.ClientFile, Config: root()},
-			&ast.CreateIngestor{Create: named("i"), Source: &ast.FileSource{Client: ast.Ident{Name: "c"}, Path: ast.Text{Value: "p"}}},
+			&ast.CreateIngestor{Create: named("i"), Source: ast.Source{Connection: ast.Connection{Client: ast.Ident{Name: "c"}}}},
 		}, fault.ModelEmpty, "needs DECODE USING"},
 		{"no window", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: ast.ClientFile, Config: root()},
-			&ast.CreateIngestor{Create: named("i"), Source: &ast.FileSource{Client: ast.Ident{Name: "c"}, Path: ast.Text{Value: "p"}}},
+			&ast.CreateIngestor{Create: named("i"), Source: ast.Source{Connection: ast.Connection{Client: ast.Ident{Name: "c"}}}},
 		}, fault.ModelRange, "PARALLEL MAX is at least 1"},
 		{"client of another type", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: "KAFKA"},
-		}, fault.ModelUnsupported, "type KAFKA"},
+			&ast.CreateIngestor{Create: named("i"), Source: ast.Source{Connection: ast.Connection{Form: ast.ClientFile, Client: ast.Ident{Name: "c"}}}},
+		}, fault.ModelClient, "type KAFKA"},
 		{"ALTER to 0", []ast.Statement{
 			&ast.CreateSchema{Create: named("s"), Fields: []ast.FieldDecl{field("a", text)}},
 			&ast.CreateRelay{Create: named("r"), Schema: ast.Ident{Name: "s"}, Capacity: ast.Uint{Value: 1}},
@@ -83,7 +84,7 @@ func TestTreesTheParserRefuses(t *testing.T) {
 		}, fault.ModelRange, "1..18446744073709551615 batches"},
 		{"empty path", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: ast.ClientFile, Config: root()},
-			&ast.CreateEmitter{Create: named("e"), Inputs: ast.Inputs{From: []ast.Input{{Relay: ast.Ident{Name: none}}}}, Sink: &ast.FileSink{Client: ast.Ident{Name: "c"}}},
+			&ast.CreateEmitter{Create: named("e"), Inputs: ast.Inputs{From: []ast.Input{{Relay: ast.Ident{Name: none}}}}, Sink: ast.Sink{Connection: ast.Connection{Client: ast.Ident{Name: "c"}}}},
 		}, fault.ResolveUnknown, "there is no RELAY none"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

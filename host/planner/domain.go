@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Domain is a domain at one point of a plan. It is immutable.
@@ -25,6 +26,8 @@ type Domain struct {
 	Stored  *registry.Domain
 	Catalog catalog.Catalog
 	Running bool
+	// Connectors are what new clients take their descriptors from; nil if that is unknown.
+	Connectors func() Connectors
 	// offline says that uploads are unknown, so versions stay as they are written.
 	offline bool
 }
@@ -49,15 +52,27 @@ func Read(d *registry.Domain, known Domain) (Domain, fault.Diagnostics) {
 			c = c.Without(key.In(d.Name))
 			continue
 		}
-		stmt, bad := parse.Statement(def.Text)
-		tree, ok := stmt.(ast.Definition)
-		if !ok || len(bad) > 0 {
+		tree, bad := Parse(def.Text, def.Descriptor)
+		if bad != nil {
 			why := fmt.Sprintf("%s: its stored text of grammar version %d cannot be read: %v", key.In(d.Name), def.Grammar, bad)
 			return Domain{}, refusal(0, fault.StagePlan, fault.ControlCorrupt, fault.Span{}, why).Of(0)
 		}
 		c = c.With(tree)
 	}
 	return Domain{Stored: d, Catalog: c, Running: d.Status == registry.Running}, nil
+}
+
+// Parse reads a stored definition.
+func Parse(text, terms string) (def ast.Definition, err error) {
+	stmt, bad := parse.Statement(text)
+	def, ok := stmt.(ast.Definition)
+	if !ok || len(bad) > 0 {
+		return nil, bad
+	}
+	if client, ok := def.(*ast.CreateClient); ok {
+		client.Descriptor, err = descriptor.FromStored(terms)
+	}
+	return def, err
 }
 
 // Operations parses what a transaction has queued.

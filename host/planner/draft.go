@@ -121,7 +121,7 @@ func (t *Draft) extend(s Step) (q Queued, settled Step, bad Findings) {
 	added, refused := r.check.Add(s.Statements)
 	r.Statements, r.existed, now.Catalog = append(r.Statements, s.Statements...), append(r.existed, added.Existed...), r.check.Catalog()
 	if len(refused) > 0 {
-		return q, settled, r.locate(refused, added.At)
+		return q, settled, now.outdated(r.Step, r.locate(refused, added.At))
 	}
 	q = Queued{Statement: s.Statements[0], Resolved: s.Resolved, Existed: added.Existed[0], Notice: added.Notices[0], Level: t.level, Lack: r.check.Lack()}
 	if now.Running {

@@ -14,6 +14,8 @@ type Script struct {
 	Findings Findings
 	// Checked counts the statements that were judged, without START and STOP.
 	Checked int
+	// Connectors may be set before the first statement. Options and metadata of other kinds than these and FILE are not judged.
+	Connectors Connectors
 
 	domains  map[ident.Domain]Domain
 	selected ident.Domain
@@ -66,6 +68,7 @@ func (t *Script) plan(name ident.Domain) {
 	if !known {
 		return
 	}
+	d.Connectors = func() Connectors { return t.Connectors }
 	steps, bad := d.Batch(stmts)
 	for _, s := range steps {
 		t.domains[name] = s.After

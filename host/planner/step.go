@@ -96,7 +96,7 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 	}
 	change, diagnostics := model.CheckChanges(d.Catalog, s.Statements, d.pace())
 	if len(diagnostics) > 0 {
-		return s, s.locate(diagnostics, change.At)
+		return s, d.outdated(s, s.locate(diagnostics, change.At))
 	}
 	s.Change, s.After.Catalog = *change, change.Catalog
 	if d.Running && !change.Live {
@@ -146,6 +146,9 @@ func (s Step) Mutation(d *registry.Domain, grammar uint32) (m *registry.MutateMo
 		m.Puts = append(m.Puts, registry.Put{
 			Key: key, Text: print.Statement(p.Definition), Grammar: grammar, Dependencies: keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Pauses,
 		})
+		if client, ok := p.Definition.(*ast.CreateClient); ok {
+			m.Puts[len(m.Puts)-1].Descriptor = client.Terms().Stored()
+		}
 		if key.Kind.Runtime() && !d.Schedule.Has(key) {
 			unplaced = append(unplaced, key)
 		}

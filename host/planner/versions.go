@@ -26,14 +26,20 @@ type binder struct {
 	frozen []registry.Frozen
 }
 
-// bind gives the step with numbers in place of LATEST. An IF NOT EXISTS whose object exists binds nothing (nspl 2.3).
+// bind gives the step with descriptors for its clients and numbers in place of LATEST. An IF NOT EXISTS whose object exists binds nothing (nspl 2.3).
 func (d Domain) bind(s Step, frozen []registry.Frozen) (_ Step, bad Findings) {
+	s.Statements = slices.Clone(s.Statements)
+	for i, stmt := range s.Statements {
+		if client, ok := stmt.(*ast.CreateClient); ok {
+			bound, unknown := d.describe(client)
+			bad, s.Statements[i] = append(bad, At(s.First+i, unknown)...), bound
+		}
+	}
 	if d.offline {
 		return s, nil
 	}
 	b := binder{Domain: d, frozen: frozen}
 	exists := map[ident.Name]bool{} // processors that the step has created or dropped so far
-	s.Statements = slices.Clone(s.Statements)
 	for i, stmt := range s.Statements {
 		switch one := stmt.(type) {
 		case *ast.Drop:

@@ -135,7 +135,7 @@ func (d *Domain) change(b *MutateModels, at ident.Revision) (Result, bool) {
 		}
 		d.Define(&Definition{
 			Key: p.Key, Text: p.Text, Grammar: p.Grammar, Dependencies: slices.SortedFunc(slices.Values(p.Dependencies), CompareKeys),
-			Created: created, Changed: at,
+			Created: created, Changed: at, Descriptor: p.Descriptor,
 		})
 	}
 	for _, k := range b.Drops {

@@ -190,7 +190,7 @@ func (b *MutateModels) Divide(bytes int) []*MutateModels {
 		part.Drops = append(part.Drops, k)
 	}
 	for _, p := range b.Puts {
-		part := room(len(p.Text) + keyBytes*(1+len(p.Dependencies)))
+		part := room(len(p.Text) + len(p.Descriptor) + keyBytes*(1+len(p.Dependencies)))
 		part.Puts = append(part.Puts, p)
 	}
 	for _, a := range b.Assign {

@@ -80,6 +80,8 @@ type Put struct {
 	CapacityOnly bool
 	// Paused says that only module, limits or policies of a WASM processor differ, and that the proposer holds it still if it runs.
 	Paused bool
+	// Descriptor is that of Definition.
+	Descriptor string
 }
 
 // Assignment places one runtime node.

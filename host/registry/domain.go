@@ -95,6 +95,7 @@ type Definition struct {
 	Text         string // canonical NSPL; SHOW CREATE prints exactly this
 	Grammar      uint32 // version of the grammar that printed it
 	Dependencies []Key  // what it references in its domain, ascending
+	Descriptor   string // of a client: the terms of its connector when it was created, as JSON; empty in 10f396b
 	Created      ident.Revision
 	Changed      ident.Revision
 }
@@ -176,12 +177,12 @@ func (d *Domain) OfKind(kind ident.Kind) iter.Seq2[Key, *Definition] {
 func (d *Domain) Define(def *Definition) {
 	d.undefine(def.Key)
 	d.Definitions = d.Definitions.With(def.Key, def)
-	d.textBytes += uint64(len(def.Text))
+	d.textBytes += uint64(len(def.Text) + len(def.Descriptor))
 }
 
 func (d *Domain) undefine(k Key) {
 	if old := d.Definitions.At(k); old != nil {
 		d.Definitions = d.Definitions.Without(k)
-		d.textBytes -= uint64(len(old.Text))
+		d.textBytes -= uint64(len(old.Text) + len(old.Descriptor))
 	}
 }

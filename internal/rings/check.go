@@ -139,7 +139,8 @@ func ringOf(path string) int {
 }
 
 func isAdapter(path string) bool {
-	return !below(path, "wasm/protocol") && !below(path, "plugins/fileroot") && slices.ContainsFunc(adapters, func(a string) bool { return below(path, a) })
+	return !below(path, "wasm/protocol") && !below(path, "plugins/fileroot") && !below(path, "plugins/descriptor") &&
+		slices.ContainsFunc(adapters, func(a string) bool { return below(path, a) })
 }
 
 func isKit(path string) bool { return kitReason(path) != "" }

@@ -15,6 +15,8 @@ var ring = map[string]int{
 	"host/timekeeper/authority": 2,
 	// Host and connectors must agree on what a path and a pattern mean.
 	"plugins/fileroot": 3,
+	// Statements are checked against descriptors, which are plain data.
+	"plugins/descriptor": 0,
 	// The guest contract is as pure as host/wire; who runs guests must speak it (ADR 0005).
 	"wasm/protocol": 1,
 	"host/engine":   4, "host/sim": 4,
@@ -98,7 +100,7 @@ var kits = map[string]string{
 var adapters = []string{"dragon", "wasm", "plugins", "connectors"}
 
 // clientMay is what the client library is built from, so that it stays small and free of the host.
-var clientMay = []string{"client", "host/kernel", "host/wire", "host/clock", "host/nspl"}
+var clientMay = []string{"client", "host/kernel", "host/wire", "host/clock", "host/nspl", "plugins/descriptor"}
 
 // impure are imports that a package of rings 0 to 2 must not have, with the reason.
 var impure = map[string]string{

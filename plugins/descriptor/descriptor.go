@@ -9,7 +9,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -20,13 +22,13 @@ const Protocol = 1
 // Descriptor describes one connector kind.
 type Descriptor struct {
 	Kind     string `json:"kind"`
-	Protocol Range  `json:"protocol"`
+	Protocol Range  `json:"protocol,omitzero"`
 	// Client is the schema of the CONFIG of a client of this kind, for source and sink alike.
 	Client []Option `json:"client"`
 	Source *Source  `json:"source,omitempty"`
 	Sink   *Sink    `json:"sink,omitempty"`
 	// SHA256 of the binary, lower-case hex.
-	SHA256 string `json:"sha256"`
+	SHA256 string `json:"sha256,omitempty"`
 }
 
 // Range is the protocol versions a connector speaks.
@@ -41,8 +43,10 @@ type Source struct {
 	Metadata []Column `json:"metadata"`
 	// Position names the fields of a position: consecutive little-endian int64 values.
 	Position []string `json:"position"`
-	// Finite says that the source ends by itself.
+	// Finite says that the source ends by itself, unless its option Follow is set.
 	Finite bool `json:"finite"`
+	// Modes are those that an ingestor may ask for. None: AckParallel and AckSequential.
+	Modes []Mode `json:"modes,omitempty"`
 }
 
 // Sink is the sink side of a connector.
@@ -50,6 +54,10 @@ type Sink struct {
 	Options []Option `json:"options"`
 	// Lines asks for the payloads of an attempt as one block of lines (sdk.Payloads.Lines).
 	Lines bool `json:"lines,omitempty"`
+	// Modes are those that an emitter may ask for. None: Ack.
+	Modes []Mode `json:"modes,omitempty"`
+	// Target names the keys of CONFIG and OPTIONS that together say where the sink writes, if each such place takes one writer only.
+	Target []string `json:"target,omitempty"`
 }
 
 // Option is one key of CONFIG or OPTIONS.
@@ -60,6 +68,10 @@ type Option struct {
 	Default  string `json:"default,omitempty"`
 	Secret   bool   `json:"secret,omitempty"`
 	Help     string `json:"help,omitempty"`
+	// Min and Max bound a uint at CREATE; Max 0 is no bound. Unit is what it counts, for messages.
+	Min  uint64 `json:"min,omitempty"`
+	Max  uint64 `json:"max,omitempty"`
+	Unit string `json:"unit,omitempty"`
 }
 
 // Column is one metadata column.
@@ -87,6 +99,9 @@ const MaxBytes = 1 << 20
 
 var kindForm = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
 
+// ValidKind says whether a text can name a kind.
+func ValidKind(kind string) bool { return kindForm.MatchString(kind) }
+
 // Parse reads a descriptor file and checks it. Unknown fields are ignored: they may belong to a newer version.
 func Parse(b []byte) (Descriptor, error) {
 	var d Descriptor
@@ -108,7 +123,7 @@ func Parse(b []byte) (Descriptor, error) {
 // Check verifies everything but the hash.
 func (d Descriptor) Check() error {
 	switch {
-	case !kindForm.MatchString(d.Kind):
+	case !ValidKind(d.Kind):
 		return fmt.Errorf("kind %q is not a lower-case name", d.Kind)
 	case d.Protocol.Min < 0 || d.Protocol.Max < d.Protocol.Min:
 		return fmt.Errorf("the protocol range %d..%d of %q is empty", d.Protocol.Min, d.Protocol.Max, d.Kind)
@@ -118,7 +133,10 @@ func (d Descriptor) Check() error {
 	lists := [][]Option{d.Client}
 	if d.Source != nil {
 		lists = append(lists, d.Source.Options)
-		for _, c := range d.Source.Metadata {
+		for i, c := range d.Source.Metadata {
+			if slices.ContainsFunc(d.Source.Metadata[:i], func(o Column) bool { return o.Name == c.Name }) {
+				return fmt.Errorf("%q has the metadata column %q twice", d.Kind, c.Name)
+			}
 			if c.Type != ColumnString && c.Type != ColumnI64 {
 				return fmt.Errorf("metadata column %q of %q has type %q", c.Name, d.Kind, c.Type)
 			}
@@ -126,6 +144,11 @@ func (d Descriptor) Check() error {
 	}
 	if d.Sink != nil {
 		lists = append(lists, d.Sink.Options)
+		for _, key := range d.Sink.Target {
+			if Find(d.Client, key) == nil && Find(d.Sink.Options, key) == nil {
+				return fmt.Errorf("the target of %q names %q, which is no option of its client or sink", d.Kind, key)
+			}
+		}
 	}
 	for _, list := range lists {
 		for _, o := range list {
@@ -161,7 +184,7 @@ func CheckOptions(schema []Option, given map[string]string) (map[string]string, 
 		}
 		out[o.Name] = v
 	}
-	for k := range given {
+	for _, k := range slices.Sorted(maps.Keys(given)) {
 		if _, ok := out[k]; !ok {
 			return nil, fmt.Errorf("%s is not known, expected one of: %s", k, strings.Join(known, ", "))
 		}

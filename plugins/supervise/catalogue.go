@@ -106,6 +106,7 @@ func load(file, binary, kind string) (Installed, error) {
 	if !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
 		return Installed{}, fmt.Errorf("binary: %s is not executable", binary)
 	}
+	d.InheritFile()
 	return Installed{Descriptor: d, Path: binary, DescriptorPath: file}, nil
 }
 

@@ -99,6 +99,15 @@ func (h *Host) Descriptor(kind string) (descriptor.Descriptor, bool) {
 	return c.Descriptor, ok
 }
 
+// Descriptors gives those of all installed kinds, to be read only.
+func (h *Host) Descriptors() map[string]*descriptor.Descriptor {
+	all := make(map[string]*descriptor.Descriptor)
+	for kind, c := range h.o.Connectors {
+		all[kind] = &c.Descriptor
+	}
+	return all
+}
+
 // Status lists the installed connectors by kind.
 func (h *Host) Status() []Status {
 	out := make([]Status, 0, len(h.o.Connectors))

@@ -22,7 +22,7 @@ func TestFirstConnector(t *testing.T) {
 	compare(t, run(t, "tour/first.nspl", "tour/orders.ndjson", "--connectors", folder), map[string][]string{
 		"first.ndjson": {`{"order":1,"customer":"shop","amount":9.5}`, `{"order":2,`, `{"order":3,`, `{"order":4,`, `{"order":5,`},
 	})
-	if done := runWith(t, nodes.Built().Daemon, "ingestor", "--connectors", folder); done.Code != 1 || !strings.Contains(done.Stderr, "it reads metadata.line") {
+	if done := runWith(t, nodes.Built().Daemon, "ingestor", "--connectors", folder); done.Code != 1 || !strings.Contains(done.Stderr, "metadata.line") {
 		t.Errorf("a program that reads metadata: exit %d\n%s", done.Code, done.Stderr)
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Picture is one or more domains. The zero value is empty.
@@ -93,15 +94,15 @@ func portray(def ast.Definition) (l look, facts []string) {
 		}
 	case *ast.CreateIngestor:
 		l = lookBorder
-		if file, ok := d.Source.(*ast.FileSource); ok {
-			facts = []string{tail(file.Path.Value)}
+		if file := d.Source.Options.Find(descriptor.Path); file != nil {
+			facts = []string{tail(file.Text)}
 		}
 	case *ast.CreateWASM:
 		facts = []string{tail(d.File.Value)}
 	case *ast.CreateEmitter:
 		l = lookBorder
-		if file, ok := d.Sink.(*ast.FileSink); ok {
-			facts = []string{tail(file.Path.Value)}
+		if file := d.Sink.Options.Find(descriptor.Path); file != nil {
+			facts = []string{tail(file.Text)}
 		}
 	}
 	return l, facts

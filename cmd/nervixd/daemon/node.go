@@ -188,8 +188,9 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n.openOwners()
 	n.followFences()
 	n.mirrorResources()
+	machine := installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}
 	err = n.openControl(ctx, control.Config{
-		Log: n.raft, Checker: installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}, Installer: n.engine, Halts: n.engine.Halts(),
+		Log: n.raft, Checker: machine, Connectors: machine.Connectors, Installer: n.engine, Halts: n.engine.Halts(),
 		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
 		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,

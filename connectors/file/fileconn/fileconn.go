@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -24,43 +23,17 @@ import (
 // Kind is the connector kind.
 const Kind = "file"
 
-// defaultMaxLine is the default of max_line_bytes.
-const defaultMaxLine = 16 << 20
-
 // Connector describes and makes the FILE connector.
 func Connector() sdk.Connector { return connectorAt(osclock.Mono, spareFiles()) }
 
 // connectorAt takes the clock that tells when a renamed file has been quiet for long, and how many files all patterns together may keep open.
 func connectorAt(now func() vtime.Mono, openFiles int64) sdk.Connector {
-	path := descriptor.Option{Name: "path", Type: descriptor.TypePath, Required: true, Help: "relative to the client's root"}
 	common := &shared{now: now}
 	common.spare.Store(openFiles)
 	return sdk.Connector{
-		Descriptor: descriptor.Descriptor{
-			Kind:     Kind,
-			Protocol: descriptor.Range{Min: 1, Max: 1},
-			Client: []descriptor.Option{
-				{Name: "root", Type: descriptor.TypePath, Required: true, Help: "directory at or below the node's file root: absolute, or counted from there"},
-				{Name: "max_line_bytes", Type: descriptor.TypeUint, Default: strconv.Itoa(defaultMaxLine), Help: "a longer line is a decode failure"},
-			},
-			Source: &descriptor.Source{
-				Options: []descriptor.Option{
-					path,
-					{Name: "whole", Type: descriptor.TypeBool, Default: "false", Help: "a file is one payload, of at most max_line_bytes"},
-					{Name: "follow", Type: descriptor.TypeBool, Default: "false", Help: "wait for the file to grow, and go on with its successor when it was renamed"},
-				},
-				Metadata: []descriptor.Column{
-					{Name: "path", Type: descriptor.ColumnString},
-					{Name: "line", Type: descriptor.ColumnI64},
-					{Name: "offset", Type: descriptor.ColumnI64},
-				},
-				Position: []string{"start", "offset", "line"},
-				Finite:   true,
-			},
-			Sink: &descriptor.Sink{Options: []descriptor.Option{path}, Lines: true},
-		},
-		Source: func() sdk.Source { return &source{shared: common} },
-		Sink:   func() sdk.Sink { return &sink{} },
+		Descriptor: descriptor.File(),
+		Source:     func() sdk.Source { return &source{shared: common} },
+		Sink:       func() sdk.Sink { return &sink{} },
 	}
 }
 

@@ -8,6 +8,7 @@ package circles
 
 import (
 	"math"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,12 +43,11 @@ func New(domains []catalog.Catalog, effort int, feeds func([]Source, []string) [
 				if effort -= fileEffort; effort < 0 {
 					return f
 				}
-				if file := c.Target(def); file != "" {
-					emitters, sinks = append(emitters, c.Ref(def)), append(sinks, file)
-				} else if in, ok := def.(*ast.CreateIngestor); ok {
-					if s, ok := in.Source.(*ast.FileSource); ok {
-						ingestors, sources = append(ingestors, c.Ref(def)), append(sources, Source{c.Root(def), s.Path.Value})
-					}
+				root, file := c.File(def)
+				if _, sink := ast.ConnectionOf(def); file != "" && sink {
+					emitters, sinks = append(emitters, c.Ref(def)), append(sinks, path.Join(root, file))
+				} else if file != "" {
+					ingestors, sources = append(ingestors, c.Ref(def)), append(sources, Source{root, file})
 				}
 			}
 		}
@@ -142,7 +142,7 @@ func (f *Flows) refusal(node ident.Ref, before map[ident.Ref]ident.Ref) fault.Di
 	for i, ref := range circle {
 		if i > 0 && ref.Kind == ident.KindIngestor {
 			c := f.domains[circle[i-1].Domain]
-			words = append(words, "file "+strconv.Quote(c.Target(c.Find(circle[i-1]))))
+			words = append(words, "file "+strconv.Quote(path.Join(c.File(c.Find(circle[i-1])))))
 		}
 		word := ref.Kind.String() + " " + string(ref.Name)
 		if ref.Domain != node.Domain {

@@ -4,6 +4,7 @@ package remote
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/control"
@@ -21,7 +22,10 @@ import (
 // definitions can be mended.
 
 var (
-	check         = question[uses, []defect]{"check", (*Node).check}
+	check   = question[uses, []defect]{"check", (*Node).check}
+	offered = question[ident.Domain, planner.Connectors]{"connectors", func(n *Node, _ context.Context, d ident.Domain) (planner.Connectors, error) {
+		return n.cfg.Control.Connectors(d), nil
+	}}
 	feeds         = question[files, [][]int]{"feeds", (*Node).feeds}
 	prepareModule = question[module, nothing]{"module", func(n *Node, ctx context.Context, m module) (nothing, error) {
 		if err := n.control.Applied(ctx, m.Revision); err != nil {
@@ -43,6 +47,23 @@ func (t *term) Prepare(ctx context.Context, m control.ModuleBinding) error {
 		return t.n.cfg.Control.Modules.Prepare(ctx, m)
 	}
 	return err
+}
+
+// connectors gives those of all live nodes. Where they differ, the owner's descriptor counts, and then that of the lowest number.
+func (n *Node) connectors(domain ident.Domain) planner.Connectors {
+	s, all := n.cfg.Log.State(), planner.Connectors{}
+	owner, _ := n.owner(s, domain)
+	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
+		if up := func() bool { return id == n.self || n.cfg.Liveness.Health(id).Up }; up() {
+			its, _ := offered.ask(n.ctx, n, id, domain, up) // who does not answer offers none
+			for kind, d := range its {
+				if all[kind] == nil || id == owner {
+					all[kind] = d
+				}
+			}
+		}
+	}
+	return all
 }
 
 type files struct {
@@ -80,21 +101,14 @@ type defect struct {
 // landmarks are the places of a definition at which a machine finds fault; the first is the whole.
 func landmarks(def ast.Definition) []fault.Span {
 	spans := []fault.Span{def.Where()}
-	switch s := def.(type) {
-	case *ast.CreateClient:
-		if root := s.Config.Find("root"); root != nil {
-			spans = append(spans, root.Where())
-		}
-	case *ast.CreateIngestor:
-		spans = append(spans, s.Source.Where())
-		if file, ok := s.Source.(*ast.FileSource); ok {
-			spans = append(spans, file.Path.Span)
-		}
-	case *ast.CreateEmitter:
-		spans = append(spans, s.Sink.Where())
-		if file, ok := s.Sink.(*ast.FileSink); ok {
-			spans = append(spans, file.Path.Span)
-		}
+	var options ast.Map
+	if c, _ := ast.ConnectionOf(def); c != nil {
+		spans, options = append(spans, c.Span), c.Options
+	} else if client, ok := def.(*ast.CreateClient); ok {
+		options = client.Config
+	}
+	for _, e := range options.Entries {
+		spans = append(spans, e.Value.Span)
 	}
 	return spans
 }

@@ -66,12 +66,15 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.ctx, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	own := cfg.Control
 	own.Others = n
+	if own.Connectors != nil {
+		own.Connectors = n.connectors
+	}
 	if n.control, err = control.Open(ctx, own); err != nil {
 		n.cancel()
 		return nil, err
 	}
 	for _, q := range []interface{ serveOn(*Node) }{
-		execute, bound, installed, ready, inspect, check, feeds, prepareModule, engage, persist, release, wanted,
+		execute, bound, installed, ready, inspect, check, offered, feeds, prepareModule, engage, persist, release, wanted,
 	} {
 		q.serveOn(n)
 	}

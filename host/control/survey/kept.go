@@ -3,6 +3,8 @@
 package survey
 
 import (
+	"sync"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -17,6 +19,9 @@ func (v *Surveyor) Read(d *registry.Domain) (planner.Domain, fault.Diagnostics) 
 	now, bad := planner.Read(d, known)
 	if len(bad) == 0 {
 		v.domains.Store(d.Name, now)
+	}
+	if v.Connectors != nil {
+		now.Connectors = sync.OnceValue(func() planner.Connectors { return v.Connectors(d.Name) })
 	}
 	return now, bad
 }

@@ -39,6 +39,8 @@ type Feeds func(domain ident.Domain, sources []circles.Source, sinks []string) [
 // Surveyor may be used concurrently.
 type Surveyor struct {
 	Checker Checker
+	// Connectors gives what a domain could run with. Nil knows only the kinds with a short form.
+	Connectors func(ident.Domain) planner.Connectors
 	// Feeds is nil for this machine.
 	Feeds Feeds
 	// FileRoot is what relative roots count from on this machine.
@@ -100,7 +102,10 @@ func (v *Surveyor) writers(s planner.Step) (bad planner.Findings) {
 			continue
 		}
 		file := s.After.Catalog.Target(e)
-		alias := v.respelt(file)
+		alias, what := "", "to this target"
+		if _, name := s.After.Catalog.File(e); name != "" {
+			alias, what = v.respelt(file), "this file"
+		}
 		rivals := slices.Collect(s.After.Catalog.Writers(alias))
 		for _, other := range others() {
 			rivals = slices.AppendSeq(slices.AppendSeq(rivals, other.Writers(file)), other.Writers(alias))
@@ -108,7 +113,7 @@ func (v *Surveyor) writers(s planner.Step) (bad planner.Findings) {
 		for _, writer := range rivals {
 			if writer != s.After.Catalog.Ref(e) {
 				d := fault.At(fault.StagePlan, fault.ModelWriter, e.Sink.Where(),
-					"EMITTER "+string(writer.Name)+" of domain "+string(writer.Domain)+" writes this file already", "give each emitter its own path")
+					"EMITTER "+string(writer.Name)+" of domain "+string(writer.Domain)+" writes "+what+" already", "give each emitter its own path")
 				d.Related = []ident.Ref{writer}
 				bad = append(bad, planner.Finding{Operation: s.First + i, Diagnostic: d})
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 type writer struct {
@@ -23,32 +24,39 @@ func (w writer) Compare(o writer) int {
 
 // Client is the client of an ingestor or emitter, and of a client itself; nil without one.
 func (c Catalog) Client(def ast.Definition) *ast.CreateClient {
-	switch one := def.(type) {
-	case *ast.CreateIngestor:
-		def = c.definitions.At(key{ident.KindClient, one.Source.ClientName().Name})
-	case *ast.CreateEmitter:
-		def = c.definitions.At(key{ident.KindClient, one.Sink.ClientName().Name})
+	if to, _ := ast.ConnectionOf(def); to != nil {
+		def = c.definitions.At(key{ident.KindClient, to.Client.Name})
 	}
 	client, _ := def.(*ast.CreateClient)
 	return client
 }
 
-// Root is the folder of the client of a definition; empty without one.
-func (c Catalog) Root(def ast.Definition) string {
-	if client := c.Client(def); client != nil && client.Config.Find("root") != nil {
-		return client.Config.Find("root").Text
+// File gives the file that a definition reads or writes, and the root that it counts from; both are empty if there is none.
+func (c Catalog) File(def ast.Definition) (root, name string) {
+	client := c.Client(def)
+	if file := ast.FileOf(def, client.Terms()); file != nil {
+		return descriptor.Value(client.Terms().Client, client.Config.Texts(), descriptor.Root), file.Text
 	}
-	return ""
+	return "", ""
 }
 
-// Target is the file that a definition writes, by its name alone; empty if it writes none.
+// Target names the place that a definition must be the only one to write; empty if there is none. A file goes by its name alone, whichever
+// connector writes it.
 func (c Catalog) Target(def ast.Definition) string {
-	if e, emits := def.(*ast.CreateEmitter); emits && c.Client(e) != nil {
-		if sink, ok := e.Sink.(*ast.FileSink); ok {
-			return path.Join(c.Root(e), sink.Path.Value)
-		}
+	to, sink := ast.ConnectionOf(def)
+	client := c.Client(def)
+	d := client.Terms()
+	if !sink || d == nil || d.Sink == nil || len(d.Sink.Target) == 0 {
+		return ""
 	}
-	return ""
+	if root, name := c.File(def); name != "" {
+		return path.Join(root, name)
+	}
+	target := d.Kind
+	for _, key := range d.Sink.Target {
+		target += "\x00" + cmp.Or(descriptor.Value(d.Sink.Options, to.Options.Texts(), key), descriptor.Value(d.Client, client.Config.Texts(), key))
+	}
+	return target
 }
 
 // Writers yields the emitters that have a Target, by name.

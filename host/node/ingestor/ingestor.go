@@ -126,6 +126,7 @@ func New(c Config) *Ingestor {
 		lane:   c.Lanes.For(xxh3.HashString(c.Plan.Ref.String())),
 		window: ack.NewWindow(max(mode.AckTimeout, leastSilence), mode.Retry.Backoff, mode.Retry.MaxBackoff),
 	}
+	i.window.NoAck = !mode.Ack
 	i.stats.init()
 	i.openRoutes()
 	i.group.init(i)

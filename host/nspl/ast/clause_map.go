@@ -2,6 +2,8 @@
 
 package ast
 
+import "strconv"
+
 // Map is a string-keyed map such as CONFIG {..}, in written order.
 type Map struct {
 	Node
@@ -22,4 +24,21 @@ func (m Map) Find(key string) *Literal {
 		}
 	}
 	return nil
+}
+
+// Texts gives the values as connectors get them: strings as they are, numbers as they were written, TRUE and FALSE in lower case.
+func (m Map) Texts() map[string]string {
+	texts := make(map[string]string, len(m.Entries))
+	for _, e := range m.Entries {
+		texts[e.Key.Value] = e.Text()
+	}
+	return texts
+}
+
+// Text is the value as in Map.Texts.
+func (e MapEntry) Text() string {
+	if e.Value.Kind == LiteralBool {
+		return strconv.FormatBool(e.Value.Bool)
+	}
+	return e.Value.Text
 }

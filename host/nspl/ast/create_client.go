@@ -2,21 +2,35 @@
 
 package ast
 
-import "github.com/nervix-go/nervix/host/kernel/ident"
+import (
+	"cmp"
+	"strings"
 
-// ClientType is the TYPE word of a client, upper-case.
-type ClientType string
-
-// The client types.
-const (
-	ClientFile ClientType = "FILE"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// CreateClient is `CREATE CLIENT name TYPE type CONFIG map` (nspl 13.2).
+// ClientType is the kind of the connector of a client, upper-case.
+type ClientType string
+
+// Kind is the type as connectors spell it.
+func (t ClientType) Kind() string { return strings.ToLower(string(t)) }
+
+// CreateClient is `CREATE CLIENT name TYPE (FILE | PLUGIN 'kind') CONFIG map` (nspl 13.2).
 type CreateClient struct {
 	Create
 	Type   ClientType
 	Config Map
+	// Descriptor is no part of the text: it is what the connector said of itself when the client was created. Nil while that is unknown.
+	Descriptor *descriptor.Descriptor
+}
+
+// Terms is the descriptor that the client and its users are judged by; nil if none is known, or c is nil.
+func (c *CreateClient) Terms() *descriptor.Descriptor {
+	if c == nil {
+		return nil
+	}
+	return cmp.Or(c.Descriptor, c.Type.Short().Descriptor)
 }
 
 // DefKind is KindClient.

@@ -2,10 +2,7 @@
 
 package ast
 
-import (
-	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
-)
+import "github.com/nervix-go/nervix/host/kernel/ident"
 
 // CreateIngestor is `CREATE INGESTOR name FROM source [DECODE USING codec] [TIMESTAMP ..] [FILTER WHERE ..] routes ON GENERAL ERROR ..`
 // (nspl 14.1).
@@ -18,16 +15,6 @@ type CreateIngestor struct {
 	Filter    Expr
 	Routes    []Route
 	OnGeneral GeneralPolicy
-}
-
-// Source is the body of a FROM clause of an ingestor: one file per kind of source.
-type Source interface {
-	Where() fault.Span
-	// SourceKind is the first word of the body, for example FILE; it is also the client type the source needs.
-	SourceKind() ClientType
-	// ClientName is the client the source uses.
-	ClientName() Ident
-	source()
 }
 
 // Timestamp is `TIMESTAMP AT At` or, with At nil, `TIMESTAMP NOW`.

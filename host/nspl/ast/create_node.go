@@ -107,12 +107,9 @@ func (c Clause) References(refs []Reference, def Definition) []Reference {
 			refs = append(refs, r.references()...)
 		}
 	case *Source:
-		refs = append(refs, refer(ident.KindClient, (*v).ClientName()))
+		refs = append(refs, refer(ident.KindClient, v.Client))
 	case *Sink:
-		refs = append(refs, refer(ident.KindClient, (*v).ClientName()))
-		if codec := (*v).Encoder(); codec != nil {
-			refs = append(refs, refer(ident.KindCodec, *codec))
-		}
+		refs = append(refs, refer(ident.KindClient, v.Client), refer(ident.KindCodec, v.Encode))
 	}
 	return refs
 }

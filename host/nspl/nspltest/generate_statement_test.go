@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // forms draws a statement of every kind; the key names the kind.
@@ -159,13 +160,16 @@ func createCodec(t *rapid.T) ast.Statement {
 }
 
 func createClient(t *rapid.T) ast.Statement {
-	c := &ast.CreateClient{Create: head(t), Type: ast.ClientFile}
+	return &ast.CreateClient{Create: head(t), Type: rapid.SampledFrom([]ast.ClientType{ast.ClientFile, "CSV", "PLUGIN"}).Draw(t, "type"), Config: options(t)}
+}
+
+func options(t *rapid.T) (c ast.Map) {
 	for range rapid.IntRange(0, 3).Draw(t, "entries") {
 		value := literal(t, 18446744073709551615)
 		if value.Kind == ast.LiteralNull {
 			value = integer(t, 18446744073709551615)
 		}
-		c.Config.Entries = append(c.Config.Entries, ast.MapEntry{Key: ast.Text{Value: strs().Draw(t, "key")}, Value: value})
+		c.Entries = append(c.Entries, ast.MapEntry{Key: ast.Text{Value: strs().Draw(t, "key")}, Value: value})
 	}
 	return c
 }
@@ -213,7 +217,7 @@ func clause(t *rapid.T, k *ast.Kind, value any) {
 	case *ast.Source:
 		*v = source(t)
 	case *ast.Sink:
-		*v = &ast.FileSink{Client: name(t), Path: ast.Text{Value: strs().Draw(t, "path")}, Retry: retry(t), Encode: name(t)}
+		*v = ast.Sink{Connection: connection(t, ast.ClientFile.Short().Sink, descriptor.Ack, descriptor.NoAck), Retry: retry(t), Encode: name(t)}
 	case **ast.Timestamp:
 		*v = rapid.SampledFrom([]*ast.Timestamp{nil, {}, {At: new(name(t))}}).Draw(t, "timestamp")
 	case *ast.Construct:
@@ -235,11 +239,36 @@ func clause(t *rapid.T, k *ast.Kind, value any) {
 	}
 }
 
-func source(t *rapid.T) ast.Source {
-	return &ast.FileSource{
-		Client: name(t), Path: ast.Text{Value: strs().Draw(t, "path")}, Follow: rapid.Bool().Draw(t, "follow"), MaxParallel: count(t),
-		Whole: rapid.Bool().Draw(t, "whole"), Ack: ast.AckTail{Timeout: duration(t), Retry: retry(t)},
+func source(t *rapid.T) (s ast.Source) {
+	s.Connection = connection(t, ast.ClientFile.Short().Source, descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckParallel)
+	if s.Mode == descriptor.AckParallel {
+		if s.MaxParallel = count(t); s.Form == "" && rapid.Bool().Draw(t, "batch") {
+			s.BatchTimeout = new(duration(t))
+		}
 	}
+	if s.Mode != descriptor.NoAckParallel {
+		s.Ack = ast.AckTail{Timeout: duration(t), Retry: retry(t)}
+	}
+	return s
+}
+
+func connection(t *rapid.T, short ast.ShortSide, modes ...descriptor.Mode) ast.Connection {
+	if rapid.Bool().Draw(t, "plugin") {
+		return ast.Connection{Client: name(t), Options: options(t), Mode: rapid.SampledFrom(modes).Draw(t, "mode")}
+	}
+	c := ast.Connection{Form: ast.ClientFile, Client: name(t), Mode: short.Mode}
+	set := func(word string, value ast.Literal) {
+		c.Options.Entries = append(c.Options.Entries, ast.MapEntry{Key: ast.Text{Value: strings.ToLower(word)}, Value: &value})
+	}
+	for _, word := range short.Texts {
+		set(word, ast.Literal{Kind: ast.LiteralString, Text: strs().Draw(t, word)})
+	}
+	for _, word := range short.Flags {
+		if rapid.Bool().Draw(t, word) {
+			set(word, ast.Literal{Kind: ast.LiteralBool, Bool: true})
+		}
+	}
+	return c
 }
 
 func start(t *rapid.T) ast.Statement {

@@ -2,15 +2,23 @@
 
 package parse
 
-import "github.com/nervix-go/nervix/host/nspl/ast"
+import (
+	"strings"
 
-// clientTypes are the client types of this version of the language.
-var clientTypes = []choice[ast.ClientType]{{"FILE", ast.ClientFile}}
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
 
 func parseCreateClient(p *parser, _ ast.Ident) created {
 	s := &ast.CreateClient{}
 	p.expect("TYPE")
-	s.Type = choose(p, clientTypes)
+	if s.Type = choose(p, connectorForms).Type; s.Type == "" {
+		kind := p.text()
+		if s.Type = ast.ClientType(strings.ToUpper(kind.Value)); !descriptor.ValidKind(s.Type.Kind()) {
+			p.refuse(fault.SyntaxUnexpected, kind.Span, "this is no kind of a connector", "a kind is a letter and up to 62 letters, digits and _, for example 'csv'")
+		}
+	}
 	p.expect("CONFIG")
 	s.Config = p.configMap()
 	return s

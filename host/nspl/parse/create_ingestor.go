@@ -4,13 +4,6 @@ package parse
 
 import "github.com/nervix-go/nervix/host/nspl/ast"
 
-func (p *parser) source() ast.Source {
-	start := p.tok.Span.Offset
-	return choose(p, sources)(p, start)
-}
-
-var sources = []choice[func(p *parser, start int) ast.Source]{{"FILE", parseFileSource}}
-
 func (p *parser) timestamp() *ast.Timestamp {
 	start := p.tok.Span.Offset
 	if !p.accept("TIMESTAMP") {

@@ -13,7 +13,7 @@ import (
 
 // planned are words of NSPL whose clauses and statements are not part of this version of the language.
 var planned = wordSet(`ARRAY BACKUP BATCH BYTES CBOR AVRO COLLECT DELETE ENDPOINT EXPLAIN
-	HASH INSTANCES INVOKE JSON_EXISTS JSON_VALUE KAFKA LOOKUP MOUNT MQTT NATS PLUGIN POOL RELOCATE
+	HASH INSTANCES INVOKE JSON_EXISTS JSON_VALUE KAFKA LOOKUP MOUNT MQTT NATS POOL RELOCATE
 	RESTORE SIGNALING SUBSCRIPTION TRANSACTION TRANSACTIONS TRY_JSON_VALUE UDF VEC VHOST` + plannedKinds())
 
 // plannedKinds are the first words of the node kinds that have a number and no row.

@@ -97,8 +97,3 @@ func (p *printer) createRelay(s *ast.CreateRelay) {
 	p.line(2, branch(s.Branch))
 	p.line(2, "CAPACITY "+strconv.FormatUint(s.Capacity.Value, 10))
 }
-
-func (p *printer) createClient(s *ast.CreateClient) {
-	p.line(0, "CREATE CLIENT "+name(s.Name)+" TYPE "+string(s.Type))
-	p.configMap(2, "CONFIG", s.Config)
-}

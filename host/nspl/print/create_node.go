@@ -80,33 +80,3 @@ func timestamp(t ast.Timestamp) string {
 	}
 	return "TIMESTAMP AT " + field(t.At.Name)
 }
-
-func (p *printer) source(s ast.Source) {
-	switch source := s.(type) {
-	case *ast.FileSource:
-		manner := ""
-		if source.Whole {
-			manner = " WHOLE"
-		}
-		if source.Follow {
-			manner += " FOLLOW"
-		}
-		p.line(2, "FROM FILE "+name(source.Client)+" PATH "+text(source.Path.Value)+manner)
-		p.line(4, "MODE ACK PARALLEL MAX "+strconv.FormatUint(source.MaxParallel.Value, 10)+" ACK TIMEOUT "+
-			source.Ack.Timeout.Text+" "+retry(source.Ack.Retry))
-		p.line(4, "ON QUIESCE "+source.Quiesce.String())
-	default:
-		panic(fmt.Sprintf("print: no form for %T", s))
-	}
-}
-
-func (p *printer) sink(s ast.Sink) {
-	switch sink := s.(type) {
-	case *ast.FileSink:
-		p.line(2, "TO FILE "+name(sink.Client)+" PATH "+text(sink.Path.Value))
-		p.line(4, "MODE ACK "+retry(sink.Retry))
-		p.line(4, "ENCODE USING "+name(sink.Encode))
-	default:
-		panic(fmt.Sprintf("print: no form for %T", s))
-	}
-}

@@ -128,7 +128,7 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 }
 
 func (r *reader) put(p *wire.ControlPut) registry.Put {
-	return registry.Put{Key: r.key(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: r.keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Paused}
+	return registry.Put{Key: r.key(p.Key), Text: p.Text, Descriptor: p.Descriptor, Grammar: p.Grammar, Dependencies: r.keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Paused}
 }
 
 func (r *reader) user(u *wire.ControlUser) registry.User {
@@ -206,7 +206,7 @@ func packClientBody(b registry.Body) *wire.ControlBody {
 
 func packPut(p registry.Put) *wire.ControlPut {
 	return &wire.ControlPut{
-		Key: packKey(p.Key), Text: p.Text, Grammar: p.Grammar, Dependencies: each(p.Dependencies, packKey), CapacityOnly: p.CapacityOnly, Paused: p.Paused,
+		Key: packKey(p.Key), Text: p.Text, Descriptor: p.Descriptor, Grammar: p.Grammar, Dependencies: each(p.Dependencies, packKey), CapacityOnly: p.CapacityOnly, Paused: p.Paused,
 	}
 }
 

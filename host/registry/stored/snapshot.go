@@ -102,7 +102,7 @@ func packDomain(d *registry.Domain) *wire.ControlStoredDomain {
 	for _, k := range d.Keys() {
 		def := d.Definitions.At(k)
 		w.Definitions = append(w.Definitions, &wire.ControlStoredDefinition{
-			Key: packKey(k), Text: def.Text, Grammar: def.Grammar, Dependencies: each(def.Dependencies, packKey),
+			Key: packKey(k), Text: def.Text, Descriptor: def.Descriptor, Grammar: def.Grammar, Dependencies: each(def.Dependencies, packKey),
 			Created: uint64(def.Created), Changed: uint64(def.Changed),
 		})
 	}
@@ -183,7 +183,7 @@ func (r *reader) domain(w *wire.ControlStoredDomain) *registry.Domain {
 	for _, def := range w.Definitions {
 		k := r.key(def.Key)
 		d.Define(&registry.Definition{
-			Key: k, Text: def.Text, Grammar: def.Grammar, Dependencies: r.keys(def.Dependencies),
+			Key: k, Text: def.Text, Descriptor: def.Descriptor, Grammar: def.Grammar, Dependencies: r.keys(def.Dependencies),
 			Created: ident.Revision(def.Created), Changed: ident.Revision(def.Changed),
 		})
 	}

@@ -4,15 +4,15 @@
 package installation
 
 import (
-	"path/filepath"
-	"strings"
+	"errors"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/control/survey"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/planner"
-	"github.com/nervix-go/nervix/plugins/fileroot"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
@@ -22,51 +22,40 @@ type Checker struct {
 	FileRoot string
 }
 
+// Connectors is control.Config.Connectors.
+func (c Checker) Connectors(ident.Domain) planner.Connectors { return c.Plugins.Descriptors() }
+
 // Check implements control.Checker.
-func (c Checker) Check(_ ident.Domain, uses []survey.Use) (found planner.Findings) {
+func (c Checker) Check(domain ident.Domain, uses []survey.Use) (found planner.Findings) {
+	installed := c.Connectors(domain)
 	for _, u := range uses {
-		found = append(found, planner.At(u.Operation, append(c.installation(u.Definition), c.checkConfined(u.Definition, u.Client)...))...)
-	}
-	return found
-}
-
-func (c Checker) installation(change ast.Statement) fault.Diagnostics {
-	var found fault.Diagnostics
-	need := func(kind ast.ClientType, span fault.Span, source, sink bool) {
-		name := strings.ToLower(string(kind))
-		d, ok := c.Plugins.Descriptor(name)
-		switch {
-		case !ok:
-			found = append(found, fault.At(fault.StageCheck, fault.PluginUnknown, span, "no connector of kind `"+name+"` is installed on this node",
-				"put its binary and its descriptor into the connectors folder and restart"))
-		case source && d.Source == nil:
-			found = append(found, fault.At(fault.StageCheck, fault.PluginUnknown, span, "the connector `"+name+"` is no source", ""))
-		case sink && d.Sink == nil:
-			found = append(found, fault.At(fault.StageCheck, fault.PluginUnknown, span, "the connector `"+name+"` is no sink", ""))
+		if u.Client == nil {
+			continue
 		}
-	}
-	switch s := change.(type) {
-	case *ast.CreateClient:
-		need(s.Type, s.Where(), false, false)
-		found = append(found, c.root(s)...)
-	case *ast.CreateIngestor:
-		need(s.Source.SourceKind(), s.Source.Where(), true, false)
-	case *ast.CreateEmitter:
-		need(s.Sink.SinkKind(), s.Sink.Where(), false, true)
+		client, bad := installed.Describe(u.Client)
+		if bad != nil {
+			bad[0].Span = u.Definition.Where()
+		} else if err := c.fit(u.Definition, client); err != nil {
+			bad = fault.Diagnostics{fault.At(fault.StageCheck, fault.PluginOption, u.Definition.Where(), "connector "+client.Type.Kind()+" of this node: "+err.Error(), "")}
+		} else {
+			bad = c.confined(u.Definition, client)
+		}
+		found = append(found, planner.At(u.Operation, bad)...)
 	}
 	return found
 }
 
-// root checks that a FILE client stays below the node's file root.
-func (c Checker) root(s *ast.CreateClient) fault.Diagnostics {
-	entry := s.Config.Find("root")
-	if entry == nil {
-		return nil
+// fit says why the connector here would refuse a definition that another descriptor has let pass. client has the descriptor of here.
+func (c Checker) fit(def ast.Definition, client *ast.CreateClient) error {
+	_, err := descriptor.CheckOptions(client.Descriptor.Client, client.Config.Texts())
+	to, sink := ast.ConnectionOf(def)
+	if err != nil || to == nil {
+		return err
 	}
-	relative, err := filepath.Rel(c.FileRoot, fileroot.Folder(entry.Text, c.FileRoot))
-	if err == nil && relative != ".." && !strings.HasPrefix(relative, "../") {
-		return nil
+	side, _ := client.Descriptor.Side(sink)
+	if !slices.Contains(side.Modes, to.Mode) {
+		return errors.New("it has no MODE " + string(to.Mode))
 	}
-	return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelOption, entry.Where(),
-		"root lies outside the file root of this node, "+c.FileRoot, "start the node with a --file-root that holds it, or choose a folder below")}
+	_, err = descriptor.CheckOptions(side.Options, to.Options.Texts())
+	return err
 }

@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
@@ -32,28 +34,25 @@ func Programs(folder string, installed map[string]supervise.Installed, fileRoot 
 	return paths
 }
 
-// checkConfined refuses at CREATE a root, source or sink that leads into the data folder or out of the file root as links stand. It is the early
+// confined refuses at CREATE a root, source or sink that leads into the data folder or out of the file root as links stand. It is the early
 // answer only: links change, so connectors check whenever they open a file.
-func (c Checker) checkConfined(change ast.Statement, own *ast.CreateClient) fault.Diagnostics {
-	var client *ast.CreateClient
-	path, span := "", change.Where()
-	switch s := change.(type) {
-	case *ast.CreateClient:
-		client = s
-	case *ast.CreateIngestor:
-		if file, ok := s.Source.(*ast.FileSource); ok {
-			client, path, span = own, file.Path.Value, file.Path.Span
-		}
-	case *ast.CreateEmitter:
-		if file, ok := s.Sink.(*ast.FileSink); ok {
-			client, path, span = own, file.Path.Value, file.Path.Span
-		}
-	}
-	if client == nil || client.Config.Find("root") == nil || len(c.root(client)) > 0 {
+func (c Checker) confined(def ast.Definition, client *ast.CreateClient) fault.Diagnostics {
+	root := client.Config.Find(descriptor.Root)
+	if root == nil || !client.Descriptor.Rooted() {
 		return nil
 	}
-	path = filepath.Join(fileroot.Folder(client.Config.Find("root").Text, c.FileRoot), path)
-	if err := c.Plugins.CheckPath(path); err != nil {
+	path, span := fileroot.Folder(root.Text, c.FileRoot), def.Where()
+	if relative, err := filepath.Rel(c.FileRoot, path); err != nil || !filepath.IsLocal(relative) {
+		if def.DefKind() != ident.KindClient {
+			return nil
+		}
+		return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelOption, root.Span,
+			"root lies outside the file root of this node, "+c.FileRoot, "start the node with a --file-root that holds it, or choose a folder below")}
+	}
+	if file := ast.FileOf(def, client.Descriptor); file != nil {
+		path, span = filepath.Join(path, file.Text), file.Span
+	}
+	if err := c.Plugins.CheckPath(filepath.Clean(path)); err != nil {
 		return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelPath, span, path+": "+err.Error(), "")}
 	}
 	return nil

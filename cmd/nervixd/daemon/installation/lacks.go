@@ -3,6 +3,7 @@
 package installation
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,8 +12,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
@@ -20,46 +22,53 @@ import (
 // so that the lists of two nodes compare.
 func (c Checker) Lacks(d *registry.Domain) []string {
 	var missing []string
+	installed := c.Connectors(d.Name)
 	for _, kind := range []ident.Kind{ident.KindIngestor, ident.KindEmitter} {
 		for _, def := range d.OfKind(kind) {
-			switch stmt, _ := parse.Statement(def.Text); s := stmt.(type) {
-			case *ast.CreateIngestor:
-				missing = append(missing, c.lacksConnector(s.Source.SourceKind())...)
-				if file, ok := s.Source.(*ast.FileSource); ok {
-					missing = append(missing, c.lacksFile(d, file.Client.Name, file.Path.Value)...)
-				}
-			case *ast.CreateEmitter:
-				missing = append(missing, c.lacksConnector(s.Sink.SinkKind())...)
-				if file, ok := s.Sink.(*ast.FileSink); ok {
-					missing = append(missing, c.lacksFile(d, file.Client.Name, "")...)
-				}
-			}
+			missing = append(missing, c.lacks(d, def.Text, installed)...)
 		}
 	}
 	slices.Sort(missing)
 	return slices.Compact(missing)
 }
 
-func (c Checker) lacksConnector(kind ast.ClientType) []string {
-	name := strings.ToLower(string(kind))
-	if _, ok := c.Plugins.Descriptor(name); !ok {
-		return []string{"connector " + name}
+// lacks is Lacks for one ingestor or emitter. What cannot be read is told where it is installed.
+func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connectors) (missing []string) {
+	def, err := planner.Parse(text, "")
+	if err != nil {
+		return nil
 	}
-	return nil
+	to, sink := ast.ConnectionOf(def)
+	stored := cmp.Or(d.Definitions.At(registry.Key{Kind: ident.KindClient, Name: to.Client.Name}), &registry.Definition{})
+	tree, err := planner.Parse(stored.Text, stored.Descriptor)
+	if err != nil {
+		return nil
+	}
+	client := tree.(*ast.CreateClient)
+	name := "connector " + client.Type.Kind()
+	if here, unknown := installed.Describe(client); unknown != nil {
+		missing = []string{name}
+	} else if err := c.fit(def, here); err != nil {
+		missing = []string{name + " (" + err.Error() + ")"}
+	} else if !sink {
+		for _, column := range client.Descriptor.Source.Metadata {
+			if read := "metadata." + column.Name; strings.Contains(text, read) && !slices.Contains(here.Descriptor.Source.Metadata, column) {
+				missing = append(missing, read+" of "+name)
+			}
+		}
+	}
+	if root := client.Config.Find(descriptor.Root); root != nil && client.Descriptor.Rooted() {
+		var read string
+		if file := ast.FileOf(def, client.Descriptor); file != nil && !sink {
+			read = file.Text
+		}
+		missing = append(missing, c.lacksFile(root.Text, read)...)
+	}
+	return missing
 }
 
-// lacksFile looks for the root of a client and, unless path is empty, for a file below it.
-func (c Checker) lacksFile(d *registry.Domain, client ident.Name, path string) (missing []string) {
-	def, ok := d.Definitions.Get(registry.Key{Kind: ident.KindClient, Name: client})
-	if !ok {
-		return nil
-	}
-	stmt, _ := parse.Statement(def.Text)
-	made, ok := stmt.(*ast.CreateClient)
-	if !ok || made.Config.Find("root") == nil {
-		return nil
-	}
-	root := made.Config.Find("root").Text
+// lacksFile looks for a root and, unless path is empty, for a file below it.
+func (c Checker) lacksFile(root, path string) (missing []string) {
 	folder := fileroot.Folder(root, c.FileRoot)
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() || c.Plugins.CheckPath(folder) != nil {
 		missing = append(missing, "root "+strconv.Quote(root))
