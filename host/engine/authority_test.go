@@ -321,7 +321,7 @@ func (m *member) same(d *registry.Domain, x *execution) {
 	}
 	slices.Sort(placed)
 	slices.Sort(executed)
-	if !slices.Equal(placed, executed) || len(x.ingestors) != len(x.graph.Ingestors) || len(x.junctions) != len(x.graph.OfKind(ident.KindJunction)) || len(x.emitters) != len(x.graph.Emitters) {
+	if !slices.Equal(placed, executed) || len(x.components) != len(x.graph.Nodes) {
 		m.t.Fatalf("domain %s: placed here\n%q\nexecuted\n%q", d.Name, placed, executed)
 	}
 }

@@ -42,11 +42,11 @@ func (x *execution) settle(ctx context.Context) bool {
 		switch now := osclock.Mono(); {
 		case rests && x.quiet():
 			return true
-		case rests && rested && slices.ContainsFunc(x.guests, (*wasmproc.Processor).Holds):
+		case rests && rested && slices.ContainsFunc(x.guests(), (*wasmproc.Processor).Holds):
 			return false // at the second look, so that the position of what settled during the first is stored
 		case urgeAt.Before(now):
 			urgeAt = now.Add(urgeEvery)
-			for _, p := range x.guests {
+			for _, p := range x.guests() {
 				p.Quiesce()
 			}
 		}
@@ -71,12 +71,12 @@ func (x *execution) askGuests() bool {
 
 // deadlock says that guests wait for more rows while the sources wait for the rows that those guests hold; it is empty when they do not.
 func (x *execution) deadlock() string {
-	at := slices.IndexFunc(x.guests, (*wasmproc.Processor).Holds)
-	if at < 0 || slices.ContainsFunc(x.guests, (*wasmproc.Processor).Timed) || !x.still() || x.quiet() {
+	at := slices.IndexFunc(x.guests(), (*wasmproc.Processor).Holds)
+	if at < 0 || slices.ContainsFunc(x.guests(), (*wasmproc.Processor).Timed) || !x.still() || x.quiet() {
 		return ""
 	}
 	why := "its guests keep rows after nervix_flush; emit or decide every held row there"
-	for n, i := range x.ingestors {
+	for n, i := range x.ingestors() {
 		if i.Observe().Status == ingestor.Finished {
 			continue
 		}

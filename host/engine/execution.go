@@ -17,11 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/connector"
-	"github.com/nervix-go/nervix/host/node/emitter"
-	"github.com/nervix-go/nervix/host/node/ingestor"
-	"github.com/nervix-go/nervix/host/node/junction"
 	"github.com/nervix-go/nervix/host/node/runtime"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/relay/owner"
@@ -59,13 +55,10 @@ type execution struct {
 	alloc   *budget.Account
 	failure atomic.Pointer[fault.Error]
 
-	relays    map[ident.Name]*owner.Owner
-	ingestors []*ingestor.Ingestor
-	junctions []*junction.Junction
-	guests    []*wasmproc.Processor
-	saves     []*guestCheckpoints // one a guest
-	emitters  []*emitter.Emitter
-	history   *history
+	relays     map[ident.Name]*owner.Owner
+	components []placed            // in the order of graph.Nodes
+	saves      []*guestCheckpoints // one a guest
+	history    *history
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -125,9 +118,9 @@ func (x *execution) start(resume bool) {
 func (x *execution) open(resume bool) error {
 	steps := []func() error{
 		func() error { return osclock.WaitUntil(x.opening, x.sinksAt) },
-		func() error { return beginEach(x, resume, "sink", x.emitters) },
-		func() error { return beginEach(x, resume, "guest module", x.guests) },
-		func() error { return beginEach(x, resume, "source", x.ingestors) },
+		func() error { return x.beginEach(resume, hasSink) },
+		func() error { return x.beginEach(resume, hasModule) },
+		func() error { return x.beginEach(resume, hasSource) },
 	}
 	if x.sinksAt.Left() > 0 { // modules are compiled while a former owner may still write
 		steps[0], steps[1], steps[2] = steps[2], steps[0], steps[1]
@@ -140,9 +133,12 @@ func (x *execution) open(resume bool) error {
 	return nil
 }
 
-func beginEach[N interface{ Start(context.Context) error }](x *execution, resume bool, what string, nodes []N) error {
-	for _, n := range nodes {
-		if err := x.begin(resume, what, n.Start); err != nil {
+func (x *execution) beginEach(resume bool, r role) error {
+	for _, m := range x.components {
+		if m.role() != r {
+			continue
+		}
+		if err := x.begin(resume, string(r), m.Start); err != nil {
 			return err
 		}
 	}
@@ -180,15 +176,11 @@ func (x *execution) upkeep() {
 		r.Touch(now)
 		r.Scan()
 	}
-	for _, j := range x.junctions {
-		j.Node().Touch(now)
-	}
-	for _, p := range x.guests {
-		p.Touch(now)
-		p.Node().Scan()
-	}
-	for _, m := range x.emitters {
+	for _, m := range x.components {
 		m.Touch(now)
+		if r, ok := m.component.(reader); ok {
+			r.Node().Scan()
+		}
 	}
 }
 
@@ -197,7 +189,7 @@ func (x *execution) stopIntake(ctx context.Context) {
 	x.stopOpening()
 	x.openers.Wait()
 	var wait sync.WaitGroup
-	for _, i := range x.ingestors {
+	for _, i := range x.ingestors() {
 		wait.Go(func() {
 			defer x.contain()
 			if err := i.StopIntake(ctx); err != nil {
@@ -210,13 +202,7 @@ func (x *execution) stopIntake(ctx context.Context) {
 
 // flush publishes what routes and emitters hold, without waiting for their size or deadline.
 func (x *execution) flush() {
-	for _, i := range x.ingestors {
-		i.Flush()
-	}
-	for _, j := range x.junctions {
-		j.Node().ForceFlush()
-	}
-	for _, m := range x.emitters {
+	for _, m := range x.components {
 		m.Flush()
 	}
 }
@@ -235,24 +221,15 @@ func (x *execution) end(ctx context.Context) {
 	defer x.alloc.Close()
 	x.cancel()
 	x.stopIntake(ctx)
-	for _, i := range x.ingestors {
-		x.guarded(i.Close)
-	}
-	for _, j := range x.junctions {
-		x.abandon(j.Node())
-	}
-	for _, p := range x.guests {
-		x.abandon(p.Node())
-		if err := p.End(ctx, errStopped); err != nil {
-			x.engine.config.Log.Warn("a guest did not end in time; it ends with its call", "domain", x.domain, "error", err)
-		}
-	}
 	closed := true
-	for _, m := range x.emitters {
-		x.abandon(m.Node())
-		if err := m.Close(ctx, errStopped); err != nil {
-			closed = false
-			x.engine.config.Log.Warn("a sink did not close in time", "domain", x.domain, "error", err)
+	for _, m := range x.components {
+		if r, ok := m.component.(reader); ok {
+			x.abandon(r.Node())
+		}
+		err := errStopped // stays after a panic
+		if x.guarded(func() { err = m.End(ctx, errStopped) }); err != nil {
+			closed = closed && m.role() != hasSink
+			x.engine.config.Log.Warn("a "+string(m.role())+" did not close in time", "domain", x.domain, "error", err)
 		}
 	}
 	x.sinksClosed.Store(closed)

@@ -68,22 +68,10 @@ func (x *execution) sample(now vtime.Mono) {
 
 // sampleEdgesLocked reads the counter of every edge, this long after the sample before.
 func (x *execution) sampleEdgesLocked(wall, domain time.Duration) {
-	h := x.history
-	for n, i := range x.ingestors {
-		h.take(x.graph.Ingestors[n].Ref, true, i.Observe().Sent, wall, domain)
-	}
-	for n, j := range x.junctions {
-		o := j.Observe()
-		h.take(x.graph.OfKind(ident.KindJunction)[n].Ref, false, o.Received, wall, domain)
-		h.take(x.graph.OfKind(ident.KindJunction)[n].Ref, true, o.Sent, wall, domain)
-	}
-	for n, p := range x.guests {
-		o := p.Observe()
-		h.take(x.graph.WASMs[n].Ref, false, o.Received, wall, domain)
-		h.take(x.graph.WASMs[n].Ref, true, o.Sent, wall, domain)
-	}
-	for n, m := range x.emitters {
-		h.take(x.graph.Emitters[n].Ref, false, m.Observe().Inputs, wall, domain)
+	for _, m := range x.components {
+		c := m.Counts()
+		x.history.take(m.plan.Ref, false, c.Received[:len(m.plan.Inputs)], wall, domain)
+		x.history.take(m.plan.Ref, true, c.Sent[:len(m.plan.Routes)], wall, domain)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/emitter"
+	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -88,35 +90,19 @@ func Placement(d *registry.Domain, ref ident.Ref) (at describe.Placement) {
 
 func (in inspection) describe(stmt *ast.Describe) (control.Inspection, error) {
 	name := stmt.Name.Name
-	switch stmt.Kind {
-	case ident.KindRelay:
-		if plan := in.graph.Relay(name); plan != nil {
-			return in.relay(plan, stmt)
-		}
-	case ident.KindIngestor:
-		if plan := in.graph.Ingestor(name); plan != nil {
-			return render(describe.Ingestor(plan, in.placement(plan.Ref), in.ingestor(plan)), stmt.Format), nil
-		}
-	case ident.KindJunction:
-		if plan := in.graph.Node(ident.KindJunction, name); plan != nil {
-			return render(describe.Processor(plan, in.placement(plan.Ref), in.junction(plan)), stmt.Format), nil
-		}
-	case ident.KindWASM:
-		if plan := in.graph.WASM(name); plan != nil {
-			return in.processor(plan, stmt.Format), nil
-		}
-	case ident.KindEmitter:
-		if plan := in.graph.Emitter(name); plan != nil {
-			return render(describe.Emitter(plan, in.placement(plan.Ref), in.emitter(plan)), stmt.Format), nil
-		}
+	if plan := in.graph.Relay(name); plan != nil && stmt.Kind == ident.KindRelay {
+		return in.relay(plan, stmt)
+	}
+	if plan := in.graph.Node(stmt.Kind, name); plan != nil {
+		return kinds[stmt.Kind].describe(in, plan, stmt.Format), nil
 	}
 	message := stmt.Kind.String() + " " + string(name) + " does not exist in domain " + string(in.d.Name)
 	return control.Inspection{}, fault.Diagnostics{fault.At(fault.StageResolve, fault.ResolveUnknown, stmt.Name.Span, message, "")}
 }
 
-// processor describes a WASM processor. One that the schedule does not name has no state to tell of: its data is null (W-221).
-func (in inspection) processor(plan *model.WASM, format ast.Format) control.Inspection {
-	at := in.placement(plan.Ref)
+// describeGuest describes a WASM processor. One that the schedule does not name has no state to tell of: its data is null (W-221).
+func (in inspection) describeGuest(node *model.Node, format ast.Format) control.Inspection {
+	plan, at := in.graph.WASM(node.Ref.Name), in.placement(node.Ref)
 	out := render(describe.WASM(plan, at, in.guest(plan)), format)
 	if at.Owner == "" && out.JSON != nil {
 		out.JSON = []byte("null")
@@ -153,15 +139,15 @@ func (in inspection) relayObservation(plan *model.Relay) *describe.RelayObservat
 }
 
 func (in inspection) ingestor(plan *model.Ingestor) describe.IngestorObservation {
-	o, _, ok := in.x.ingestor(plan.Ref.Name)
-	if !ok {
+	i := running[*ingestor.Ingestor](in.x, plan.Ref)
+	if i == nil {
 		seen := describe.IngestorObservation{Quiesce: describe.QuiesceNone}
-		_, seen.Sent = in.e.PastEdges(in.graph, in.d, plan.Ref)
 		if err := in.e.Failure(in.d.Name); err != nil {
 			seen.TransientError = err.Error()
 		}
 		return seen
 	}
+	o := i.Observe()
 	fields := in.e.positionFields(plan.Source.Kind)
 	seen := describe.IngestorObservation{
 		Status: describe.IngestorStatus(o.Status), Ready: o.Ready, Position: in.e.position(o.Position, plan.Source.Kind),
@@ -174,51 +160,39 @@ func (in inspection) ingestor(plan *model.Ingestor) describe.IngestorObservation
 		}
 	}
 	in.files(plan, o.BlockedAt, &seen)
-	for i, sent := range o.Sent {
-		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, sent.Rows))
-	}
 	return seen
 }
 
-func (in inspection) junction(plan *model.Node) describe.Traffic {
-	var seen describe.Traffic
-	j := in.x.junction(plan.Ref.Name)
-	if j == nil {
-		seen.Received, seen.Sent = in.e.PastEdges(in.graph, in.d, plan.Ref)
-		return seen
-	}
-	o := j.Observe()
-	for i := range plan.Inputs {
-		seen.Received = append(seen.Received, in.edge(edgeKey{plan.Ref, false, i}, o.Received[i].Rows))
-	}
-	for i, sent := range o.Sent {
-		seen.Sent = append(seen.Sent, in.edge(edgeKey{plan.Ref, true, i}, sent.Rows))
-	}
-	return seen
+func (in inspection) describeIngestor(node *model.Node, format ast.Format) control.Inspection {
+	plan := in.graph.Ingestor(node.Ref.Name)
+	seen := in.ingestor(plan)
+	_, seen.Sent = in.edges(node)
+	return render(describe.Ingestor(plan, in.placement(node.Ref), seen), format)
 }
 
-func (in inspection) emitter(plan *model.Emitter) describe.EmitterObservation {
+func (in inspection) describeProcessor(node *model.Node, format ast.Format) control.Inspection {
+	received, sent := in.edges(node)
+	return render(describe.Processor(node, in.placement(node.Ref), describe.Traffic{Received: received, Sent: sent}), format)
+}
+
+func (in inspection) describeEmitter(node *model.Node, format ast.Format) control.Inspection {
 	var seen describe.EmitterObservation
-	m := in.x.emitter(plan.Ref.Name)
-	if m == nil {
-		seen.Received, _ = in.e.PastEdges(in.graph, in.d, plan.Ref)
-		return seen
+	if m := running[*emitter.Emitter](in.x, node.Ref); m != nil {
+		o := m.Observe()
+		seen = describe.EmitterObservation{
+			Status: describe.EmitterStatus(o.Status), Detail: o.Detail, TransientError: o.Transient, ReconnectBackoff: o.Backoff, Published: o.Emitted,
+		}
 	}
-	o := m.Observe()
-	seen = describe.EmitterObservation{
-		Status: describe.EmitterStatus(o.Status), Detail: o.Detail, TransientError: o.Transient, ReconnectBackoff: o.Backoff, Published: o.Emitted,
-	}
-	for i := range plan.Inputs {
-		seen.Received = append(seen.Received, in.edge(edgeKey{plan.Ref, false, i}, o.Inputs[i].Rows))
-	}
-	return seen
+	seen.Received, _ = in.edges(node)
+	return render(describe.Emitter(in.graph.Emitter(node.Ref.Name), in.placement(node.Ref), seen), format)
 }
 
 func (in inspection) ingestors() []describe.IngestorEntry {
 	out := make([]describe.IngestorEntry, 0, len(in.graph.Ingestors))
 	for _, plan := range in.graph.Ingestors {
 		entry := describe.IngestorEntry{Name: plan.Ref.Name, Owner: in.placement(plan.Ref).Owner}
-		if o, _, ok := in.x.ingestor(plan.Ref.Name); ok {
+		if i := running[*ingestor.Ingestor](in.x, plan.Ref); i != nil {
+			o := i.Observe()
 			entry.Status, entry.Unresolved = describe.IngestorStatus(o.Status), uint64(o.Unresolved)
 		}
 		out = append(out, entry)

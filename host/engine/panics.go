@@ -80,7 +80,7 @@ func (x *execution) supervise() {
 		}
 	}
 	<-x.removed
-	for _, p := range x.guests {
+	for _, p := range x.guests() {
 		x.guarded(func() { _ = p.End(e.ctx, errStopped) })
 	}
 	_ = x.exec.Close(context.Background())

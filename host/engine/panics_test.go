@@ -129,7 +129,7 @@ func TestAPanicUnderALookEndsTheDomainOnly(t *testing.T) {
 				n.e.mu.executions[x.domain] = x
 			}
 			defer put(sound)
-			put(&execution{engine: n.e, domain: sound.domain, generation: sound.generation, graph: sound.graph, cancel: func() {}, ingestors: []*ingestor.Ingestor{nil}})
+			put(&execution{engine: n.e, domain: sound.domain, generation: sound.generation, graph: sound.graph, cancel: func() {}, components: []placed{{component: (*ingestor.Ingestor)(nil)}}})
 			if look(n); !fault.Has(n.e.Failure(sound.domain), fault.DomainPanicked) {
 				n.t.Errorf("%s did not fail the domain", name)
 			}

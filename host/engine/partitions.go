@@ -3,11 +3,10 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/state"
 )
 
@@ -44,7 +43,7 @@ func (p *positions) SavePartitions(changed []connector.Partition, retired []uint
 
 // files adds what a running ingestor knows of each file of its source. blockedAt is the position of the delivery that blocks it, if one does.
 func (in inspection) files(plan *model.Ingestor, blockedAt []byte, seen *describe.IngestorObservation) {
-	i := in.x.ingestors[slices.IndexFunc(in.x.graph.Ingestors, func(p *model.Ingestor) bool { return p.Ref == plan.Ref })]
+	i := running[*ingestor.Ingestor](in.x, plan.Ref)
 	seen.Unread = i.Unread()
 	all, ok := i.Partitions()
 	if !ok {

@@ -4,11 +4,12 @@ package engine
 
 import (
 	"fmt"
+	"strings"
 
-	"github.com/nervix-go/nervix/host/node/emitter"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/ingestor"
-	"github.com/nervix-go/nervix/host/node/junction"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // quiet says that nothing admitted is left.
@@ -30,10 +31,10 @@ func settled(places []func() (busy bool), admissions func() uint64) bool {
 	return before == admissions()
 }
 
-// places are where rows may be: ingestors, relays, junctions, WASM processors, emitters. busy is what ingestors are asked.
+// places are where rows may be: ingestors, relays, the other nodes. busy is what ingestors are asked.
 func (x *execution) places(busy func(*ingestor.Ingestor) bool) []func() bool {
 	var all []func() bool
-	for _, i := range x.ingestors {
+	for _, i := range x.ingestors() {
 		all = append(all, func() bool { return busy(i) })
 	}
 	for _, r := range x.relays {
@@ -42,14 +43,10 @@ func (x *execution) places(busy func(*ingestor.Ingestor) bool) []func() bool {
 			return o.Depth > 0 || o.Waiting > 0
 		})
 	}
-	for _, j := range x.junctions {
-		all = append(all, j.Node().Busy)
-	}
-	for _, p := range x.guests {
-		all = append(all, p.Busy)
-	}
-	for _, m := range x.emitters {
-		all = append(all, m.Busy)
+	for _, m := range x.components {
+		if _, ok := m.component.(*ingestor.Ingestor); !ok {
+			all = append(all, m.Busy)
+		}
 	}
 	return all
 }
@@ -76,10 +73,15 @@ func (x *execution) outstanding() string {
 		o := r.Observe()
 		buffered, waiting = buffered+o.Depth, waiting+uint64(o.Waiting)
 	}
-	return fmt.Sprintf("ingestors_unsettled=%d ingestors_busy=%d relay_batches=%d relay_waiters=%d junctions_busy=%d processors_busy=%d processors_holding=%d emitters_busy=%d",
-		countOf(x.ingestors, (*ingestor.Ingestor).Busy), countOf(x.ingestors, (*ingestor.Ingestor).Moving), buffered, waiting,
-		countOf(x.junctions, func(j *junction.Junction) bool { return j.Node().Busy() }),
-		countOf(x.guests, (*wasmproc.Processor).Busy), countOf(x.guests, (*wasmproc.Processor).Holds), countOf(x.emitters, (*emitter.Emitter).Busy))
+	text := fmt.Sprintf("ingestors_unsettled=%d ingestors_busy=%d relay_batches=%d relay_waiters=%d",
+		countOf(x.ingestors(), (*ingestor.Ingestor).Busy), countOf(x.ingestors(), (*ingestor.Ingestor).Moving), buffered, waiting)
+	for _, k := range ast.Kinds {
+		if k.Kind != ident.KindIngestor {
+			busy := countOf(x.components, func(m placed) bool { return m.plan.Ref.Kind == k.Kind && m.Busy() })
+			text += fmt.Sprintf(" %ss_busy=%d", strings.TrimPrefix(k.Noun(), "WASM "), busy)
+		}
+	}
+	return text + fmt.Sprintf(" processors_holding=%d", countOf(x.guests(), (*wasmproc.Processor).Holds))
 }
 
 func countOf[T any](all []T, is func(T) bool) (n int) {

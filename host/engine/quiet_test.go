@@ -115,14 +115,14 @@ func TestQuietIsExact(t *testing.T) {
 			sent++
 			src.Add(item(string(rune('a'+r.IntN(5))), int(sent)))
 		}
-		for x.ingestors[0].Observe().Read < sent {
+		for x.ingestors()[0].Observe().Read < sent {
 			runtime.Gosched()
 		}
 		x.flush() // the ingestor's window is 100 µs
 		for !x.quiet() {
 			runtime.Gosched()
 		}
-		if got := x.emitters[0].Observe().Emitted; got != sent {
+		if got := x.emitters()[0].Observe().Emitted; got != sent {
 			t.Fatalf("quiet with %d of %d rows at the sink", got, sent)
 		}
 	}

@@ -106,7 +106,7 @@ var errCalledOff = errors.New("the move was called off")
 // hold keeps all ingestors from taking payloads up, or lets them.
 func (x *execution) hold(on bool) {
 	defer x.contain()
-	for _, i := range x.ingestors {
+	for _, i := range x.ingestors() {
 		if x.ctx.Err() == nil {
 			i.Hold(on)
 		}

@@ -55,14 +55,14 @@ func (r Report) Refresh(later Report) Report {
 func (e *Engine) Report() Report {
 	var r Report
 	e.eachSound(func(x *execution) {
-		for n, i := range x.ingestors {
+		for n, i := range x.ingestors() {
 			o, plan := i.Observe(), x.graph.Ingestors[n]
 			r.Ingestors = append(r.Ingestors, IngestorReport{
 				Domain: x.domain, Name: plan.Ref.Name, Status: string(o.Status), Read: o.Read - o.Redelivered, Filtered: o.Filtered, Skipped: o.Skipped, Rejected: o.Rejected,
 				Blocked: e.blockedText(o, plan.Source.Kind, i.PartitionName(o.BlockedAt)), Unread: i.Unread(), Incomplete: i.Incomplete(),
 			})
 		}
-		for n, m := range x.emitters {
+		for n, m := range x.emitters() {
 			o := m.Observe()
 			r.Emitters = append(r.Emitters, EmitterReport{Domain: x.domain, Name: x.graph.Emitters[n].Ref.Name, Emitted: o.Emitted, Rejected: o.Rejected})
 		}
@@ -111,7 +111,7 @@ func (e *Engine) Progress() Progress {
 	var p Progress
 	e.eachSound(func(x *execution) {
 		endless := false
-		for n, i := range x.ingestors {
+		for n, i := range x.ingestors() {
 			if x.graph.Ingestors[n].Source.Endless {
 				endless = true
 				continue
@@ -130,7 +130,7 @@ func (e *Engine) Progress() Progress {
 				p.Blocked++
 			}
 		}
-		for n, m := range x.emitters {
+		for n, m := range x.emitters() {
 			o := m.Observe()
 			p.Moved += o.Emitted
 			if o.Status != "OK" {

@@ -228,11 +228,11 @@ func (x *execution) missedPause(before, now *registry.Domain) bool {
 	if x.lease == nil || x.failed() != nil {
 		return false
 	}
-	for n, plan := range x.graph.WASMs {
+	for _, plan := range x.graph.WASMs {
 		key := registry.Key{Kind: ident.KindWASM, Name: plan.Ref.Name}
 		old, l := before.Lifetimes(key.Name), now.Lifetimes(key.Name)
 		same := before.Definitions.At(key).Text == now.Definitions.At(key).Text && old.Epoch() == l.Epoch() && old.Highest == l.Highest
-		if !same && !x.guests[n].Paused() {
+		if !same && !x.guest(key.Name).Paused() {
 			return true
 		}
 	}

@@ -40,7 +40,7 @@ func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 			src.Add("?") // and one that failed
 			pass(time.Second)
 			x := n.e.execution(nodetest.Domain)
-			if o := x.ingestors[0].Observe(); o.Unresolved < min(rows+1, 7) || len(src.Acks()) != 0 {
+			if o := x.ingestors()[0].Observe(); o.Unresolved < min(rows+1, 7) || len(src.Acks()) != 0 {
 				t.Fatalf("%d rows are unresolved, acknowledged %v", o.Unresolved, src.Acks())
 			}
 			if rows > 20 && (x.relays["ins"].Observe().Depth != 2 || x.relays["ins"].Observe().Waiting == 0 || x.relays["outs"].Observe().Depth != 2) {

@@ -40,30 +40,13 @@ func (e *Engine) recall(graph *model.Graph, d *registry.Domain) map[edgeKey]*edg
 }
 
 func eachEdge(graph *model.Graph, visit func(edgeKey, *model.Relay)) {
-	inputs := func(ref ident.Ref, all []model.Input) {
-		for i := range all {
-			visit(edgeKey{ref, false, i}, all[i].Relay)
+	for _, plan := range graph.Nodes {
+		for i, in := range plan.Inputs {
+			visit(edgeKey{plan.Ref, false, i}, in.Relay)
 		}
-	}
-	for _, plan := range graph.Ingestors {
-		for i := range plan.Routes {
-			visit(edgeKey{plan.Ref, true, i}, plan.Routes[i].Relay)
+		for i, r := range plan.Routes {
+			visit(edgeKey{plan.Ref, true, i}, r.Relay)
 		}
-	}
-	for _, plan := range graph.OfKind(ident.KindJunction) {
-		inputs(plan.Ref, plan.Inputs)
-		for i := range plan.Routes {
-			visit(edgeKey{plan.Ref, true, i}, plan.Routes[i].Relay)
-		}
-	}
-	for _, plan := range graph.WASMs {
-		inputs(plan.Ref, plan.Inputs)
-		for i := range plan.Routes {
-			visit(edgeKey{plan.Ref, true, i}, plan.Routes[i].Relay)
-		}
-	}
-	for _, plan := range graph.Emitters {
-		inputs(plan.Ref, plan.Inputs)
 	}
 }
 
@@ -114,12 +97,22 @@ func (t *edgeTraffic) observation(node string, rows uint64) describe.EdgeObserva
 	return o
 }
 
-// edge describes an edge of a node that runs.
-func (in inspection) edge(key edgeKey, rows uint64) describe.EdgeObservation {
-	h := in.x.history
+// edges describes the inputs and routes of a node, whether it runs or not.
+func (in inspection) edges(plan *model.Node) (received, sent []describe.EdgeObservation) {
+	node := running[component](in.x, plan.Ref)
+	if node == nil {
+		return in.e.PastEdges(in.graph, in.d, plan.Ref)
+	}
+	c, h := node.Counts(), in.x.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.edges[key].observation(in.e.NodeName(), rows)
+	for i := range plan.Inputs {
+		received = append(received, h.edges[edgeKey{plan.Ref, false, i}].observation(in.e.NodeName(), c.Received[i].Rows))
+	}
+	for i := range plan.Routes {
+		sent = append(sent, h.edges[edgeKey{plan.Ref, true, i}].observation(in.e.NodeName(), c.Sent[i].Rows))
+	}
+	return received, sent
 }
 
 // PastEdges describes the edges of a node that does not run; none if no row ever passed it.

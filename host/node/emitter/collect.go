@@ -3,8 +3,6 @@
 package emitter
 
 import (
-	"time"
-
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
@@ -17,11 +15,6 @@ import (
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
-const immediateWindow = runtime.ImmediateWindow
-
-// clockRetry is the pause before a flush deadline is tried again while the domain clock cannot be read.
-const clockRetry = 50 * time.Millisecond
-
 // Handle implements runtime.Handler: it collects one batch. Construction and encoding happen now, under this batch's snapshot; only the
 // publishing waits for the flush.
 func (e *Emitter) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch.Batch) {
@@ -29,47 +22,27 @@ func (e *Emitter) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch.
 		in.Fail(errEnded)
 		return
 	}
-	snapshot, err := e.config.Clock.Snapshot()
-	if err != nil {
-		in.Fail(err)
+	now, ok := e.Receive(input, in)
+	if !ok {
 		return
 	}
-	received := in.Rows()
-	e.inputs[input].Count(received)
-	w := e.config.Benches.At(l)
-	w.Begin(in.Record, nil, snapshot.Now)
+	w := e.Benches.At(l)
 	defer w.End()
-	in = e.source(l, w, input, in)
-	if in == nil {
+	work, received := runtime.Passing{In: in, Now: now}, in.Rows()
+	report := func(in *batch.Batch, failures []runtime.Failure) {
+		e.report(l, w, failures, e.origin(w, in, now, false), runtime.LineageAnswers{Lineage: in.Lineage, Failures: failures})
+	}
+	if !work.Choose(w, e.plan.Inputs[input].Where, runtime.OpSourceWhere, report) {
 		e.stats.collected(received, 0)
 		return
 	}
-	if in.Rows() < received {
-		w.Begin(in.Record, nil, snapshot.Now)
-	}
+	in = work.CopyOut(w)
+	w.Begin(in.Record, nil, now)
 	e.plan.Construct.Run(&w.Env, &w.Out)
-	e.report(l, w, runtime.FromConstruct(nil, w.Out.Failures), e.origin(w, in, snapshot.Now, true),
+	e.report(l, w, runtime.FromConstruct(nil, w.Out.Failures), e.origin(w, in, now, true),
 		runtime.LineageAnswers{Lineage: in.Lineage, Failures: runtime.FromConstruct(nil, w.Out.Failures)})
-	kept := e.encode(l, w, in, snapshot.Now)
+	kept := e.encode(l, w, in, now)
 	e.stats.collected(received, kept)
-}
-
-// source applies the source WHERE; nil means that no row is left and the batch has ended.
-func (e *Emitter) source(l *lanes.Lane, w *runtime.Workbench, input int, in *batch.Batch) *batch.Batch {
-	where := e.plan.Inputs[input].Where
-	if where == nil {
-		return in
-	}
-	mask, failed := w.Mask(where)
-	failures := runtime.FromPredicate(nil, runtime.OpSourceWhere, where.Reads(), failed)
-	if len(failures) > 0 {
-		e.report(l, w, failures, e.origin(w, in, w.Env.Now, false), runtime.LineageAnswers{Lineage: in.Lineage, Failures: failures})
-	}
-	rows, all := runtime.RowsOf(mask, in.Rows())
-	if all {
-		return in
-	}
-	return in.Select(rows, w.Alloc())
 }
 
 // origin is where rows of an input batch came from, for the error policy.
@@ -100,7 +73,7 @@ func (e *Emitter) encode(l *lanes.Lane, w *runtime.Workbench, in *batch.Batch, n
 	encoded, err := e.encoder.Encode(w.Alloc(), record, wanted)
 	if err != nil {
 		e.config.Log.Error("a batch could not be encoded", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain, "error", err)
-		e.stats.reject("encode", in.Rows())
+		e.Reject("encode", in.Rows())
 		in.Fail(err)
 		return 0
 	}
@@ -151,7 +124,7 @@ func (e *Emitter) hold(l *lanes.Lane, in *batch.Batch, encoded codec.Encoded, no
 		p.lineage = in.Lineage.Select(p.origin)
 	}
 	if len(e.held) == 0 {
-		e.arm(l, now)
+		e.deadline.Arm(l, e.plan.Flush, e.Clock, now)
 	}
 	if e.plan.Policy.Kind != model.PolicySendTo {
 		p.source = nil
@@ -161,7 +134,6 @@ func (e *Emitter) hold(l *lanes.Lane, in *batch.Batch, encoded codec.Encoded, no
 	e.bundled = e.bundled || len(in.Groups) > 1
 	e.bytes += batch.Piece{Record: p.record}.Bytes()
 	if f := e.plan.Flush; !f.Immediate && e.bytes >= f.MaxBytes || runtime.Tight(e.config.Alloc) {
-		e.due = true
-		e.publish(l)
+		e.flush(l)
 	}
 }

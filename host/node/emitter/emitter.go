@@ -38,28 +38,26 @@ var errEnded = errors.New("the emitter has ended")
 
 // Emitter is a running emitter.
 type Emitter struct {
+	*runtime.Base
 	plan    *model.Emitter
 	config  Config
-	node    *runtime.Node
 	session connector.SinkSession
 	stats   stats
-	inputs  []runtime.Traffic
 
 	// Lane only.
-	branch  *runtime.Branch
-	encoder codec.Encoder
-	faults  *runtime.Faults
-	errors  *runtime.Route    // of error records, nil unless the policy is SEND TO
-	outlets []*runtime.Outlet // of error records, by partition of keys
-	held    []*payloads       // collected and not completely answered, in order
-	bytes   int64
-	bundled bool // something held had several branches
-	nextID  uint64
-	due     bool // the held payloads are to be published
-	dueAt   vtime.Logical
-	timer   lanes.Timer // flush deadline
-	sink    sinkState
-	closed  bool
+	branch   *runtime.Branch
+	encoder  codec.Encoder
+	faults   *runtime.Faults
+	errors   *runtime.Route    // of error records, nil unless the policy is SEND TO
+	outlets  []*runtime.Outlet // of error records, by partition of keys
+	held     []*payloads       // collected and not completely answered, in order
+	bytes    int64
+	bundled  bool // something held had several branches
+	nextID   uint64
+	due      bool // the held payloads are to be published
+	deadline runtime.Deadline
+	sink     sinkState
+	closed   bool
 }
 
 // sinkState is where the sink and the attempt on it stand.
@@ -77,15 +75,14 @@ type sinkState struct {
 
 // New builds an emitter that takes nothing yet.
 func New(c Config) *Emitter {
-	e := &Emitter{plan: c.Plan, config: c, inputs: make([]runtime.Traffic, len(c.Plan.Inputs))}
-	e.node = runtime.NewNode(runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Merged: true, Growth: runtime.EmitterGrowth(c.Plan)}, e)
+	e := &Emitter{plan: c.Plan, config: c}
+	setup := runtime.Setup{Plan: &c.Plan.Node, Clock: c.Clock, Lanes: c.Lanes, Benches: c.Benches, Alloc: c.Alloc, Log: c.Log}
+	growth := runtime.RouteGrowth(c.Plan.Construct, c.Plan.Policy.Record) + c.Plan.Construct.Growth().Result // the last is the encoder's
+	e.Base = runtime.NewBase(setup, runtime.Config{Merged: true, Growth: growth}, e)
 	e.encoder = c.Plan.Codec.NewEncoder()
-	e.stats.init()
+	e.stats.o.Status, e.deadline.Reached = "OK", e.flush
 	return e
 }
-
-// Node is the part that relays and upkeep talk to.
-func (e *Emitter) Node() *runtime.Node { return e.node }
 
 // Start opens the sink. A sink that cannot be opened now is reported and tried again (nspl 18.2); an error is a definitive refusal.
 func (e *Emitter) Start(ctx context.Context) error {
@@ -95,16 +92,12 @@ func (e *Emitter) Start(ctx context.Context) error {
 	if err != nil {
 		return fault.New(fault.NodeFailed, "emitter.Start", e.plan.Ref, "the sink cannot be opened", err)
 	}
-	e.onLane(func(l *lanes.Lane) {
+	e.Node().Home().Call(func(l *lanes.Lane) {
 		e.session = session
 		e.publish(l)
 	})
 	return nil
 }
-
-func (e *Emitter) home() *lanes.Lane { return e.node.Home() }
-
-func (e *Emitter) onLane(f func(*lanes.Lane)) { e.home().Call(f) }
 
 // Open implements runtime.Handler.
 func (e *Emitter) Open(_ *lanes.Lane, b *runtime.Branch) {
@@ -112,41 +105,33 @@ func (e *Emitter) Open(_ *lanes.Lane, b *runtime.Branch) {
 	e.faults = e.newFaults()
 }
 
-// Quiet implements runtime.Handler; the one branch of an emitter stays as long as the emitter.
-func (e *Emitter) Quiet(*runtime.Branch) bool { return false }
-
 // Touch reports everything held as alive.
 func (e *Emitter) Touch(monoNS int64) {
-	e.home().Post(lanes.Func(func(*lanes.Lane) {
+	e.Node().PostHome(func(*lanes.Lane) {
 		for _, p := range e.held {
 			p.lineage.Touch(monoNS)
 		}
-	}))
-	e.node.Touch(monoNS)
+	})
+	e.Node().Touch(monoNS)
 }
 
 // Flush publishes what is held without waiting for size or deadline.
 func (e *Emitter) Flush() {
-	e.home().Post(lanes.Func(func(l *lanes.Lane) {
-		if len(e.held) > 0 {
-			e.due = true
-			e.publish(l)
-		}
-	}))
-	e.node.ForceFlush()
+	e.Node().PostHome(e.flush)
+	e.Node().ForceFlush()
 }
 
 // Busy says whether rows are held, worked or published. It looks in the order in which rows move, so that none slips between two looks: from
 // the node to the held payloads, and from there, as error records, back to the node's outlets.
-func (e *Emitter) Busy() bool { return e.node.Busy() || e.stats.holding() > 0 || e.node.Busy() }
+func (e *Emitter) Busy() bool { return e.Node().Busy() || e.stats.holding() > 0 || e.Node().Busy() }
 
 // Close ends the sink session, bounded by ctx, and fails what is still held: its rows stay unacknowledged at their source.
 func (e *Emitter) Close(ctx context.Context, reason error) error {
 	var session connector.SinkSession
-	e.onLane(func(l *lanes.Lane) {
+	e.Node().Home().Call(func(l *lanes.Lane) {
 		e.closed = true
 		session, e.session = e.session, nil
-		l.Disarm(&e.timer)
+		e.deadline.Disarm(l)
 		l.Disarm(&e.sink.retry)
 		for _, p := range e.held {
 			p.record.Release()
@@ -161,6 +146,9 @@ func (e *Emitter) Close(ctx context.Context, reason error) error {
 	}
 	return session.Close(ctx)
 }
+
+// End is Close, as the engine calls it of every kind.
+func (e *Emitter) End(ctx context.Context, reason error) error { return e.Close(ctx, reason) }
 
 // backoff is the pause after n failed attempts in a row.
 func (e *Emitter) backoff(n int) time.Duration {

@@ -12,12 +12,12 @@ type events struct{ e *Emitter }
 
 // SinkAnswered implements connector.SinkEvents.
 func (v events) SinkAnswered(attempt uint64, answers []connector.SinkAnswer, failure error) {
-	v.e.home().Post(lanes.Func(func(l *lanes.Lane) { v.e.attemptEnded(l, attempt, answers, failure) }))
+	v.e.Node().PostHome(func(l *lanes.Lane) { v.e.attemptEnded(l, attempt, answers, failure) })
 }
 
 // SinkState implements connector.SinkEvents.
 func (v events) SinkState(s connector.SinkStatus) {
-	v.e.home().Post(lanes.Func(func(l *lanes.Lane) { v.e.sinkState(l, s) }))
+	v.e.Node().PostHome(func(l *lanes.Lane) { v.e.sinkState(l, s) })
 }
 
 func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {

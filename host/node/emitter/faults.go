@@ -56,7 +56,7 @@ func (e *Emitter) report(l *lanes.Lane, w *runtime.Workbench, failures []runtime
 
 func (e *Emitter) errorOutlet(l *lanes.Lane, partition int) *runtime.Outlet {
 	if e.outlets[partition] == nil {
-		e.outlets[partition] = runtime.NewOutlet(e.errors, l, e.branch, e.node.Alive(l))
+		e.outlets[partition] = runtime.NewOutlet(e.errors, l, e.branch, e.Node().Alive(l))
 	}
 	return e.outlets[partition]
 }
@@ -65,12 +65,9 @@ func (e *Emitter) errorOutlet(l *lanes.Lane, partition int) *runtime.Outlet {
 func (e *Emitter) newFaults() *runtime.Faults {
 	if e.config.Error != nil {
 		e.outlets = make([]*runtime.Outlet, runtime.Partitions(e.config.Lanes))
-		e.errors = &runtime.Route{
-			Relay: e.plan.Policy.Relay.Ref, Target: e.config.Error, Schema: e.plan.Policy.Relay.Schema.Arrow(),
-			Flush: runtime.Flush(e.plan.Flush), Clock: e.config.Clock, Alloc: e.config.Alloc,
-		}
+		e.errors = e.NewRoute(e.plan.Policy.Relay, e.config.Error, e.plan.Flush)
 	}
 	return &runtime.Faults{
-		Node: e.plan.Ref, Policy: &e.plan.Policy, Log: e.config.Log, Input: e.plan.InputSchema, Output: e.plan.Codec.Schema, Count: e.stats.reject,
+		Node: e.plan.Ref, Policy: &e.plan.Policy, Log: e.config.Log, Input: e.plan.InputSchema, Output: e.plan.Codec.Schema, Count: e.Reject,
 	}
 }

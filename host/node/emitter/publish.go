@@ -55,39 +55,12 @@ func (p *payloads) releaseSource() {
 
 func (p *payloads) answered(row int) bool { return p.answer != nil && p.answer[row] }
 
-// arm sets the flush deadline of the first collected row.
-func (e *Emitter) arm(l *lanes.Lane, now vtime.Logical) {
-	f := e.plan.Flush
-	if f.Immediate {
-		l.Arm(&e.timer, immediateWindow, lanes.Func(e.expired))
-		return
+// flush makes what is held due.
+func (e *Emitter) flush(l *lanes.Lane) {
+	if len(e.held) > 0 {
+		e.due = true
+		e.publish(l)
 	}
-	due, err := now.Add(f.Each)
-	if err != nil {
-		due = vtime.LogicalFromNS(1<<63 - 1)
-	}
-	e.dueAt = due
-	l.Arm(&e.timer, e.untilDue(), lanes.Func(e.expired)) // domain time may run faster or slower than the timer (C-143)
-}
-
-func (e *Emitter) expired(l *lanes.Lane) {
-	if !e.plan.Flush.Immediate {
-		if left := e.untilDue(); left > 0 {
-			l.Arm(&e.timer, left, lanes.Func(e.expired))
-			return
-		}
-	}
-	e.due = true
-	e.publish(l)
-}
-
-// untilDue is the physical time until the flush deadline.
-func (e *Emitter) untilDue() time.Duration {
-	left, err := e.config.Clock.Until(e.dueAt)
-	if err != nil {
-		return clockRetry
-	}
-	return left
 }
 
 // publish offers the unanswered payloads, as many as one attempt holds. From here until all are answered the relays are held back.
@@ -95,7 +68,7 @@ func (e *Emitter) publish(l *lanes.Lane) {
 	if !e.due || len(e.held) == 0 || e.closed {
 		return
 	}
-	l.Disarm(&e.timer)
+	e.deadline.Disarm(l)
 	if !e.sink.parked {
 		e.sink.parked = true
 		e.branch.Park()

@@ -3,7 +3,6 @@
 package emitter
 
 import (
-	"maps"
 	"sync"
 	"time"
 
@@ -33,21 +32,19 @@ type stats struct {
 	o  Observation
 }
 
-func (s *stats) init() {
-	s.o.Status = "OK"
-	s.o.Rejected = make(map[string]uint64)
-}
-
 // Observe copies the state.
 func (e *Emitter) Observe() Observation {
 	e.stats.mu.Lock()
 	defer e.stats.mu.Unlock()
-	o := e.stats.o
-	o.Rejected = maps.Clone(o.Rejected)
-	for i := range e.inputs {
-		o.Inputs = append(o.Inputs, e.inputs[i].Passed())
-	}
+	o, c := e.stats.o, e.Base.Counts()
+	o.Inputs, o.Rejected = c.Received, c.Rejected
 	return o
+}
+
+// Counts has what the sink confirmed as its one output.
+func (e *Emitter) Counts() runtime.Counts {
+	o := e.Observe()
+	return runtime.Counts{Received: o.Inputs, Sent: []runtime.Passed{{Rows: o.Emitted, Batches: o.Flushes}}, Rejected: o.Rejected}
 }
 
 func (s *stats) holding() uint64 {
@@ -66,12 +63,6 @@ func (s *stats) collected(rows, kept int) {
 	s.mu.Lock()
 	s.o.Held += uint64(kept)
 	s.o.Filtered += uint64(rows - kept)
-	s.mu.Unlock()
-}
-
-func (s *stats) reject(reason string, n int) {
-	s.mu.Lock()
-	s.o.Rejected[reason] += uint64(n)
 	s.mu.Unlock()
 }
 

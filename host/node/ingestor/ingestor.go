@@ -45,11 +45,8 @@ type Positions interface {
 	SavePartitions(changed []connector.Partition, retired []uint32, durable func(error))
 }
 
-// Target is where one route leads: its relay, and the relay of its error records (nil unless the policy is SEND TO).
-type Target struct {
-	Relay runtime.Target
-	Error runtime.Target
-}
+// Target is where one route leads.
+type Target = runtime.Targets
 
 // Config is what an ingestor is built from. Nothing in it changes while it runs (P-003).
 type Config struct {
@@ -122,7 +119,7 @@ func New(c Config) *Ingestor {
 	i := &Ingestor{
 		plan:   c.Plan,
 		config: c,
-		growth: runtime.IngestorGrowth(c.Plan),
+		growth: runtime.Growth(&c.Plan.Node),
 		lane:   c.Lanes.For(xxh3.HashString(c.Plan.Ref.String())),
 		window: ack.NewWindow(max(mode.AckTimeout, leastSilence), mode.Retry.Backoff, mode.Retry.MaxBackoff),
 	}
@@ -332,4 +329,13 @@ func (i *Ingestor) armCheck(l *lanes.Lane) {
 		}
 		i.armCheck(l)
 	}))
+}
+
+// Touch has nothing to do: the ingestor keeps the time of its own rows.
+func (i *Ingestor) Touch(int64) {}
+
+// End is Close, as the engine calls it of every kind.
+func (i *Ingestor) End(context.Context, error) error {
+	i.Close()
+	return nil
 }

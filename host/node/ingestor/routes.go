@@ -42,7 +42,7 @@ func (i *Ingestor) openRoutes() {
 
 func (i *Ingestor) sharedRoute(relay *model.Relay, target runtime.Target, flush model.Flush) *runtime.Route {
 	return &runtime.Route{
-		Relay: relay.Ref, Target: target, Schema: relay.Schema.Arrow(), Flush: runtime.Flush(flush), Clock: i.config.Clock, Alloc: i.config.Alloc, Track: i.track,
+		Relay: relay.Ref, Target: target, Schema: relay.Schema.Arrow(), Flush: flush, Clock: i.config.Clock, Alloc: i.config.Alloc, Track: i.track,
 	}
 }
 

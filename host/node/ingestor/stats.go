@@ -206,3 +206,9 @@ func (i *Ingestor) Busy() bool {
 	})
 	return busy
 }
+
+// Counts has what the source brought as its one input.
+func (i *Ingestor) Counts() runtime.Counts {
+	o := i.Observe()
+	return runtime.Counts{Received: []runtime.Passed{{Rows: o.Read, Batches: o.Batches}}, Sent: o.Sent, Rejected: o.Rejected}
+}

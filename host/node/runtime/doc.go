@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package runtime is what all runtime nodes share: inputs that take batches from relays, branches that are worked on lanes, outlets that
-// build, buffer and publish the batches of routes, and the message-error policies. Node kinds stand on top of it (host/node/<kind>);
+// build, buffer and publish the batches of routes, and the message-error policies. Node kinds embed Base (host/node/<kind>);
 // relays, clocks and connectors are ports that the engine connects.
 //
 // A bundle has the keys of one partition (Partition). A node kind without state works bundles as they are, in one unit of work a partition. For a

@@ -188,6 +188,16 @@ func (n *Node) comeLocked(key *batch.Key) *Branch {
 // Home is the lane of unbranched work; it differs between nodes so that unbranched graphs use more than one lane.
 func (n *Node) Home() *lanes.Lane { return n.exec.For(n.seed) }
 
+// PostHome runs f on the home lane, later.
+func (n *Node) PostHome(f lanes.Func) { n.Home().Post(f) }
+
+// PostAll runs f once on every lane, later.
+func (n *Node) PostAll(f lanes.Func) {
+	for i := range n.exec.Len() {
+		n.exec.At(i).Post(f)
+	}
+}
+
 func (n *Node) laneOf(key *batch.Key) *lanes.Lane {
 	if key == nil {
 		return n.Home()

@@ -4,16 +4,12 @@ package runtime
 
 import (
 	"slices"
-	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
 )
-
-// clockRetry is the pause before a flush deadline is tried again while the domain clock cannot be read.
-const clockRetry = 50 * time.Millisecond
 
 // Holder is what stands still while a publication waits for a place: the branch of a node, or an ingestor.
 type Holder interface {
@@ -42,8 +38,7 @@ type Outlet struct {
 	rows       int
 	scale      scale
 
-	due     vtime.Logical
-	timer   lanes.Timer
+	due     Deadline
 	pubs    []batch.Publication // one for each batch that a flush can make
 	waiting int                 // those that wait for a place
 	again   bool                // a flush came meanwhile
@@ -54,6 +49,7 @@ type Outlet struct {
 // NewOutlet makes the empty buffer of a route. alive lists it while it holds rows.
 func NewOutlet(route *Route, lane *lanes.Lane, holder Holder, alive *Alive) *Outlet {
 	o := &Outlet{route: route, lane: lane, holder: holder, alive: alive}
+	o.due.Reached = o.Flush
 	o.pubs = []batch.Publication{{Admitted: func() { lane.Post(lanes.Func(o.admitted)) }}}
 	return o
 }
@@ -87,41 +83,8 @@ func (o *Outlet) add(l *lanes.Lane, p batch.Piece, now vtime.Logical) {
 	if o.scale.full(o) || Tight(o.route.Alloc) {
 		o.Flush(l)
 	} else if len(o.pieces) == 1 {
-		o.arm(l, now)
+		o.due.Arm(l, o.route.Flush, o.route.Clock, now)
 	}
-}
-
-// arm sets the deadline of the first row. Domain time may run at another rate than the timer, and now may be some time ago.
-func (o *Outlet) arm(l *lanes.Lane, now vtime.Logical) {
-	if o.route.Flush.Immediate {
-		l.Arm(&o.timer, ImmediateWindow, lanes.Func(o.expired))
-		return
-	}
-	due, err := now.Add(o.route.Flush.Each)
-	if err != nil {
-		due = vtime.LogicalFromNS(1<<63 - 1)
-	}
-	o.due = due
-	left, err := o.route.Clock.Until(due)
-	if err != nil {
-		left = o.route.Flush.Each // expired will ask again
-	}
-	l.Arm(&o.timer, max(0, left), lanes.Func(o.expired))
-}
-
-// expired flushes if domain time has really come to the deadline; timers only guess at it.
-func (o *Outlet) expired(l *lanes.Lane) {
-	if !o.route.Flush.Immediate {
-		left, err := o.route.Clock.Until(o.due)
-		if err != nil {
-			left = clockRetry
-		}
-		if left > 0 {
-			l.Arm(&o.timer, left, lanes.Func(o.expired))
-			return
-		}
-	}
-	o.Flush(l)
 }
 
 // Flush publishes what is buffered. If the relay has no place, the holder is parked until it has.
@@ -168,7 +131,7 @@ func (o *Outlet) publish(b *batch.Batch) {
 
 // reset empties the buffer; its pieces and lineage have ended or moved on.
 func (o *Outlet) reset(l *lanes.Lane) {
-	l.Disarm(&o.timer)
+	o.due.Disarm(l)
 	clear(o.pieces)
 	o.pieces, o.deliveries, o.rows = o.pieces[:0], o.deliveries[:0], 0
 	o.scale.reset()

@@ -6,9 +6,90 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/lanes"
 )
+
+// Passing is a batch in work on a workbench.
+type Passing struct {
+	In *batch.Batch
+	// Rows passed the predicates so far; nil stands for all.
+	Rows []uint32
+	Now  vtime.Logical
+}
+
+// CopyOut makes a batch of the rows that passed; it is nil, and has ended, if there are none.
+func (p *Passing) CopyOut(w *Workbench) *batch.Batch {
+	if p.Rows != nil {
+		p.In, p.Rows = p.In.Select(p.Rows, w.Alloc()), nil
+	}
+	return p.In
+}
+
+// Begin lets programs read the batch.
+func (p *Passing) Begin(w *Workbench) { w.Begin(p.In.Record, p.In.Groups, p.Now) }
+
+// Choose applies a predicate, if there is one, and says whether a row is left; if not, the batch has ended.
+func (p *Passing) Choose(w *Workbench, where *expr.Program, operation string, report func(*batch.Batch, []Failure)) bool {
+	if where == nil {
+		return true
+	}
+	p.Begin(w)
+	mask, failed := w.Mask(where)
+	if failures := FromPredicate(nil, operation, where.Reads(), failed); len(failures) > 0 {
+		if p.Rows != nil { // a row that did not pass must not fail
+			p.CopyOut(w)
+			return p.Choose(w, where, operation, report)
+		}
+		report(p.In, failures)
+	}
+	p.Rows = w.Among(p.Rows, mask)
+	return p.Rows == nil || Dense(p.In.Record, p.Rows) || p.CopyOut(w) != nil
+}
+
+// Sift receives a batch and applies the WHERE of its input and FILTER WHERE. If no row is left, the batch has ended and ok is false.
+func (b *Base) Sift(w *Workbench, input int, in *batch.Batch) (p Passing, ok bool) {
+	p.In = in
+	p.Now, ok = b.Receive(input, in)
+	ok = ok && p.Choose(w, b.Plan.Inputs[input].Where, OpSourceWhere, b.Refuse) && p.Choose(w, b.Plan.Filter, OpFilterWhere, b.Refuse)
+	return p, ok
+}
+
+// Construct makes the record of a route in w.Out, after Begin, and says whether it keeps a row.
+func (p *Passing) Construct(l *lanes.Lane, w *Workbench, plan *construct.Plan, faults *Faults) bool {
+	plan.Run(&w.Env, &w.Out)
+	if len(w.Out.Failures) > 0 && p.Rows != nil {
+		p.CopyOut(w)
+		p.Begin(w)
+		plan.Run(&w.Env, &w.Out)
+	}
+	if in := p.In; len(w.Out.Failures) > 0 {
+		failures := FromConstruct(nil, w.Out.Failures)
+		src := Source{
+			Input: in.Record.Columns(), Groups: in.Groups, Now: p.Now, Low: in.Low, High: in.High,
+			Partial: func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) },
+		}
+		faults.Report(l, w, failures, src, LineageAnswers{Lineage: in.Lineage, Failures: failures})
+	}
+	return w.Out.Kept > 0
+}
+
+// Piece gives some rows (nil: all) of what Construct made, without branches, and a lineage of their own. The caller owns both.
+func (p *Passing) Piece(w *Workbench, route *Route, rows []uint32) (batch.Piece, lineage.Lineage) {
+	lin := p.In.Lineage
+	lin.Share(1)
+	if rows != nil {
+		lin = lin.Select(rows)
+	}
+	record := array.NewRecordBatch(route.Schema, w.Out.Columns, int64(p.In.Rows()))
+	return batch.Piece{Record: record, Rows: rows, Low: p.In.Low, High: p.In.High}, lin
+}
 
 // Dense says that the rows which passed a filter are most of their record. Routes are then run over all of it, which is cheaper than to copy
 // them out now and again at the flush. A route that fails for any row is run again over a copy: a row that did not pass must not fail.

@@ -9,7 +9,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/model"
 )
 
 // portionBytes is about the most text that a node makes of several rows before it looks whether its consumers keep up.
@@ -90,4 +92,25 @@ func rowsOf(whole *batch.Batch, from, to int) *batch.Batch {
 	}
 	return batch.NewBundle(whole.Record.NewSlice(int64(from), int64(to)), batch.SelectGroups(whole.Groups, rows),
 		whole.Lineage.Cutter().Cut(uint32(from), uint32(to)), whole.Low[from:to], whole.High[from:to])
+}
+
+// Growth estimates the text that the expressions of a node make, in the unit of expr.Growth, if it emits about as many rows as it gets.
+func Growth(n *model.Node) (sum float64) {
+	for _, in := range n.Inputs {
+		sum = max(sum, in.Where.Growth().Work)
+	}
+
+	for _, r := range n.Routes {
+		sum += RouteGrowth(r.Construct, r.Key, r.Policy.Record)
+	}
+	return sum + n.Filter.Growth().Work
+}
+
+// RouteGrowth is the work of a record and of the plans that may read it: its key, its error record.
+func RouteGrowth(record *construct.Plan, readers ...*construct.Plan) float64 {
+	g := record.Growth()
+	for _, p := range readers {
+		g.Work += g.Result * p.Growth().Work
+	}
+	return g.Work
 }

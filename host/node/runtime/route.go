@@ -4,7 +4,6 @@ package runtime
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -12,16 +11,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 )
-
-// ImmediateWindow is the physical window of FLUSH IMMEDIATE (nspl 10.5).
-const ImmediateWindow = 100 * time.Microsecond
-
-// Flush says when buffered rows leave: at a size or at a deadline of domain time; or, for FLUSH IMMEDIATE, after a physical window.
-type Flush struct {
-	Immediate bool
-	Each      time.Duration
-	MaxBytes  int64
-}
 
 // Route is one way out of a node, shared by all its branches; it does not change while the node runs.
 type Route struct {

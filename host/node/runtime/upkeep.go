@@ -150,8 +150,5 @@ func (n *Node) Abandon(reason error) {
 		a.batch.Fail(reason)
 	}
 	// Last, and on every lane: a batch that is being worked now may still reach an outlet.
-	for i := range n.alive {
-		a := &n.alive[i]
-		n.exec.At(i).Post(lanes.Func(func(l *lanes.Lane) { a.Each(func(o *Outlet) { o.Drop(l, reason, nil) }) }))
-	}
+	n.PostAll(func(l *lanes.Lane) { n.Alive(l).Each(func(o *Outlet) { o.Drop(l, reason, nil) }) })
 }

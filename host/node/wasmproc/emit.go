@@ -15,7 +15,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/node/wasmproc/held"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -24,35 +23,18 @@ import (
 // opWASM is error.operation of a guest's message errors (W-093).
 const opWASM = "wasm"
 
-// sift applies source WHERE and FILTER. A row they fail for is logged and not acknowledged (nspl 9.4); nil means that no row is left.
-func (p *Processor) sift(l *lanes.Lane, input int, in *batch.Batch, now vtime.Logical) *batch.Batch {
+// sift gives the rows that pass source WHERE and FILTER; nil if there are none.
+func (p *Processor) sift(l *lanes.Lane, input int, in *batch.Batch) *batch.Batch {
 	if in.Rows() == 0 {
 		in.Settle()
 		return nil
 	}
-	if in = p.where(l, p.plan.Inputs[input].Where, runtime.OpSourceWhere, in, now); in == nil {
-		return nil
-	}
-	return p.where(l, p.plan.Filter, runtime.OpFilterWhere, in, now)
-}
-
-func (p *Processor) where(l *lanes.Lane, where *expr.Program, operation string, in *batch.Batch, now vtime.Logical) *batch.Batch {
-	if where == nil {
-		return in
-	}
-	w := p.config.Benches.At(l)
+	w := p.Benches.At(l)
 	defer w.End()
-	w.Begin(in.Record, in.Groups, now)
-	mask, failed := w.Mask(where)
-	if failures := runtime.FromPredicate(nil, operation, where.Reads(), failed); len(failures) > 0 {
-		policy := runtime.Faults{Node: p.plan.Ref, Policy: &model.Policy{Kind: model.PolicyLog}, Log: p.config.Log, Count: p.reject}
-		policy.Report(nil, w, failures, runtime.Source{}, runtime.LineageAnswers{Lineage: in.Lineage, Failures: failures})
+	if work, ok := p.Sift(w, input, in); ok {
+		return work.CopyOut(w)
 	}
-	rows, all := runtime.RowsOf(mask, in.Rows())
-	if all {
-		return in
-	}
-	return in.Select(rows, w.Alloc())
+	return nil
 }
 
 // dispatch sends the rows of the callback's output, carries out nacks and message errors, and takes the inputs it decided out of the guest's hands.
@@ -85,13 +67,13 @@ func (s *state) emit(l *lanes.Lane, w *runtime.Workbench, g *protocol.Group, out
 	if n == 0 {
 		return
 	}
-	r := s.p.routes[out.Route]
+	r := &s.p.plan.Routes[out.Route]
 	from := s.inputs.Provenance(sel, &out.Acks, s.ledger, s.now)
 	kit := s.p.kit(l)
 	kit.columns = s.inputs.Columns(kit.columns, g, out, sel, w.Alloc())
 	w.BeginRows(n, s.b.Key, s.now)
 	defer w.End()
-	r.plan.Construct.RunOver(&w.Env, kit.columns, &w.Out)
+	r.Construct.RunOver(&w.Env, kit.columns, &w.Out)
 	held.Release(kit.columns)
 	clear(kit.columns)
 	if len(w.Out.Failures) > 0 {
@@ -101,28 +83,28 @@ func (s *state) emit(l *lanes.Lane, w *runtime.Workbench, g *protocol.Group, out
 		from.Lin.Settle()
 		return
 	}
-	record := array.NewRecordBatch(r.schema, w.Out.Columns, int64(n))
+	record := array.NewRecordBatch(r.Relay.Schema.Arrow(), w.Out.Columns, int64(n))
 	if !w.Out.All {
 		rows, _ := runtime.RowsOf(w.Out.Keep, n)
 		from.Lin = from.Lin.Select(rows)
-		record, from.Low, from.High = batch.Gather(r.schema, []batch.Piece{{Record: record, Rows: rows, Low: from.Low, High: from.High}}, w.Alloc())
+		record, from.Low, from.High = batch.Gather(r.Relay.Schema.Arrow(), []batch.Piece{{Record: record, Rows: rows, Low: from.Low, High: from.High}}, w.Alloc())
 	}
 	s.sender(out.Route).send(batch.New(record, s.b.Key, from.Lin, from.Low, from.High))
 }
 
 func (s *state) sender(route int) *sender {
 	if s.senders == nil {
-		s.senders = make([]*sender, len(s.p.routes))
+		s.senders = make([]*sender, len(s.p.Routes))
 	}
 	if s.senders[route] == nil {
-		s.senders[route] = newSender(s, s.p.routes[route])
+		s.senders[route] = newSender(s, s.p.Routes[route])
 	}
 	return s.senders[route]
 }
 
 // failRows applies the route's policy to rows that its SET, WHERE or schema failed for.
 func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound, from *held.Provenance) {
-	r := s.p.routes[out.Route]
+	r := &s.p.plan.Routes[out.Route]
 	failures := runtime.FromConstruct(nil, w.Out.Failures)
 	src := runtime.Source{Groups: batch.OneGroup(s.b.Key, len(failures)), Now: s.now}
 	a := outputAnswers{lin: from.Lin, rows: make([]uint32, len(failures))}
@@ -131,8 +113,8 @@ func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Boun
 		src.Low, src.High = append(src.Low, from.Low[a.rows[i]]), append(src.High, from.High[a.rows[i]])
 		failures[i].Row = uint32(i)
 	}
-	if r.errors != nil {
-		plan := r.plan.Construct
+	if r.Policy.Relay != nil {
+		plan := r.Construct
 		src.Input = s.sources(&out.Acks, a.rows, w)
 		defer held.Release(src.Input)
 		src.Partial = func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) }
@@ -172,20 +154,12 @@ func (s *state) tell(l *lanes.Lane, w *runtime.Workbench, route int, failures []
 
 func (s *state) policy(l *lanes.Lane, route int) *runtime.Faults {
 	if s.faults == nil {
-		s.faults = make([]*runtime.Faults, len(s.p.routes))
+		s.faults = make([]*runtime.Faults, len(s.p.Routes))
 	}
-	if f := s.faults[route]; f != nil {
-		return f
+	if s.faults[route] == nil {
+		s.faults[route] = s.p.NewFaults(route, l, s)
 	}
-	p, r := s.p, s.p.routes[route]
-	f := &runtime.Faults{
-		Node: p.plan.Ref, Policy: &r.plan.Policy, Log: p.config.Log, Input: p.plan.InputSchema, Output: r.plan.Relay.Schema, Count: p.reject,
-	}
-	if r.errors != nil {
-		f.Outlet = runtime.NewOutlet(r.errors, l, s, p.node.Alive(l))
-	}
-	s.faults[route] = f
-	return f
+	return s.faults[route]
 }
 
 // outputAnswers settles failed rows of an output: failure i is about its row rows[i].

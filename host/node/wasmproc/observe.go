@@ -4,7 +4,6 @@ package wasmproc
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -73,12 +72,9 @@ type CheckpointFailures struct{ Authority, Snapshot, Persistence, Replication ui
 
 // Observation is a copy of what a processor knows about itself.
 type Observation struct {
-	// Received counts what each input brought, Sent what each route published.
-	Received, Sent []runtime.Passed
-	// Rejected counts failed rows by class, as in every node.
-	Rejected map[string]uint64
-	Rows     Rows
-	Unsaved  CheckpointFailures
+	runtime.Counts
+	Rows    Rows
+	Unsaved CheckpointFailures
 	// Branches is the number of live branches, Details describes at most 128 of them, in the order of fingerprints, and Omitted is the rest.
 	Branches int
 	Details  []BranchObservation
@@ -94,20 +90,11 @@ type Observation struct {
 
 // Observe copies the state. It may be called from anywhere and makes no guest call (W-209).
 func (p *Processor) Observe() Observation {
-	o := Observation{LongCalls: p.lines[regular].gate.Away() + p.lines[runaway].gate.Away()}
-	for i := range p.received {
-		o.Received = append(o.Received, p.received[i].Passed())
-	}
-	for _, r := range p.routes {
-		o.Sent = append(o.Sent, r.relay.Sent.Passed())
-	}
+	o := Observation{Counts: p.Counts(), LongCalls: p.lines[regular].gate.Away() + p.lines[runaway].gate.Away()}
 	o.Rows = Rows{Given: p.rows.given.Load(), Acked: p.rows.acked.Load(), Nacked: p.rows.nacked.Load(), Failed: p.rows.failed.Load()}
 	o.Instances, o.Made, o.Lost, o.Recycled = p.instances.Load(), p.made.Load(), p.lost.Load(), p.recycled.Load()
 	o.Unsaved = CheckpointFailures{p.unsaved.authority.Load(), p.unsaved.snapshot.Load(), p.unsaved.persistence.Load(), p.unsaved.replication.Load()}
 	o.Errors, o.ErrorsTotal = p.errors.list()
-	p.mu.Lock()
-	o.Rejected = maps.Clone(p.mu.rejected)
-	p.mu.Unlock()
 	first, total := p.live.first(maxDetails)
 	for _, s := range first {
 		o.Details = append(o.Details, s.observe())

@@ -74,7 +74,7 @@ func (x *Pause) stop(ctx context.Context) error {
 	p := x.p
 	if x.all {
 		bounded, cancel := osclock.WithTimeout(ctx, gateDrain)
-		p.node.Gate(bounded)
+		p.Node().Gate(bounded)
 		cancel()
 	}
 	x.moving.Store(1)
@@ -110,20 +110,18 @@ func (x *Pause) each(ctx context.Context, visit func(*lanes.Lane, *state)) error
 	var left atomic.Int64
 	left.Store(int64(len(x.p.kits)))
 	done := make(chan struct{})
-	for i, kit := range x.p.kits {
-		x.p.config.Lanes.At(i).Post(lanes.Func(func(l *lanes.Lane) {
-			if x.all {
-				for _, s := range kit.all {
-					visit(l, s)
-				}
-			} else if s := x.p.live.find(x.branch); s != nil && s.lane == l {
+	x.p.Node().PostAll(func(l *lanes.Lane) {
+		if x.all {
+			for _, s := range x.p.kit(l).all {
 				visit(l, s)
 			}
-			if left.Add(-1) == 0 {
-				close(done)
-			}
-		}))
-	}
+		} else if s := x.p.live.find(x.branch); s != nil && s.lane == l {
+			visit(l, s)
+		}
+		if left.Add(-1) == 0 {
+			close(done)
+		}
+	})
 	return wait(ctx, done)
 }
 
@@ -143,7 +141,7 @@ func (x *Pause) Resume(ctx context.Context) {
 		unused.Release()
 	}
 	if x.all {
-		p.node.Ungate()
+		p.Node().Ungate()
 	}
 	<-p.turn
 }

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -22,11 +21,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Target is where one route leads: its relay, and the relay of its error records (nil unless the policy is SEND TO).
-type Target struct {
-	Relay runtime.Target
-	Error runtime.Target
-}
+// Target is where one route leads.
+type Target = runtime.Targets
 
 // Config is what a processor is built from. What of Plan and Lifetimes changes while it runs comes with Follow.
 type Config struct {
@@ -55,23 +51,14 @@ type Config struct {
 	Log    *slog.Logger
 }
 
-// route is one way out, shared by all branches.
-type route struct {
-	plan     *model.Route
-	relay    *runtime.Route
-	errors   *runtime.Route // nil unless SEND TO
-	schema   *arrow.Schema
-	rowBytes int64
-}
-
 // Processor is a running WASM processor.
 type Processor struct {
-	plan   *model.WASM
-	config Config
-	node   *runtime.Node
-	routes []*route
-	kits   []*laneKit // one a lane
-	init   *protocol.Init
+	*runtime.Base
+	plan     *model.WASM
+	config   Config
+	rowBytes []int64    // by route
+	kits     []*laneKit // one a lane
+	init     *protocol.Init
 
 	terms     atomic.Pointer[terms]
 	module    atomic.Pointer[heldModule] // nil until Start
@@ -85,9 +72,8 @@ type Processor struct {
 	timeouts  atomic.Int64 // that guests wait for
 	handles   atomic.Int64 // handles up to here were used by branches that were evicted (W-234)
 
-	received []runtime.Traffic // one an input
-	rows     struct{ given, acked, nacked, failed atomic.Uint64 }
-	unsaved  struct{ authority, snapshot, persistence, replication atomic.Uint64 }
+	rows    struct{ given, acked, nacked, failed atomic.Uint64 }
+	unsaved struct{ authority, snapshot, persistence, replication atomic.Uint64 }
 
 	instances, made, lost, recycled atomic.Uint64
 
@@ -96,10 +82,9 @@ type Processor struct {
 
 	mu struct {
 		sync.Mutex
-		rejected map[string]uint64
-		ending   error
-		left     int           // branches that have not ended yet, and lanes that have not looked
-		over     chan struct{} // closed when none is left after End
+		ending error
+		left   int           // branches that have not ended yet, and lanes that have not looked
+		over   chan struct{} // closed when none is left after End
 	}
 }
 
@@ -126,21 +111,21 @@ func New(c Config) (*Processor, error) {
 	if c.Resets == nil {
 		c.Resets = NoResets{}
 	}
-	p := &Processor{plan: c.Plan, config: c, init: initOf(c.Plan, c.DomainType), received: make([]runtime.Traffic, len(c.Plan.Inputs))}
+	p := &Processor{plan: c.Plan, config: c, init: initOf(c.Plan, c.DomainType)}
 	p.Follow(c.Plan, cmp.Or[Lifetimes](c.Lifetimes, firstLifetimes{}))
 	p.openLines(c.Lanes.Len())
-	p.mu.rejected = make(map[string]uint64)
 	p.live.set = make(map[string]*state)
 	p.turn = make(chan struct{}, 1)
-	nc := runtime.Config{Ref: c.Plan.Ref, Lanes: c.Lanes, Inputs: len(c.Plan.Inputs), Now: c.Now, Alloc: c.Alloc, Growth: runtime.WASMGrowth(c.Plan)}
+	nc := runtime.Config{Now: c.Now}
 	if c.Plan.Branch != nil {
 		nc.TTL, nc.MaxInstances = c.Plan.Branch.TTL, c.Plan.Branch.MaxInstances
 	}
-	p.node = runtime.NewNode(nc, p)
+	setup := runtime.Setup{Plan: &c.Plan.Node, Targets: c.Targets, Clock: c.Clock, Lanes: c.Lanes, Benches: c.Benches, Alloc: c.Alloc, Log: c.Log}
+	p.Base = runtime.NewBase(setup, nc, p)
 	declared := make([]protocol.Route, len(c.Plan.Routes))
 	for i := range c.Plan.Routes {
 		r := &c.Plan.Routes[i]
-		p.routes = append(p.routes, p.route(r, c.Targets[i]))
+		p.rowBytes = append(p.rowBytes, rowBytes(r.Relay.Schema.Arrow()))
 		declared[i] = protocol.Route{Relay: r.Relay.Ref.Name, Schema: r.Relay.Schema}
 	}
 	for range c.Lanes.Len() {
@@ -162,27 +147,11 @@ func initOf(plan *model.WASM, domainType string) *protocol.Init {
 	return init
 }
 
-func (p *Processor) route(r *model.Route, t Target) *route {
-	way := func(relay *model.Relay, target runtime.Target) *runtime.Route {
-		return &runtime.Route{
-			Relay: relay.Ref, Target: target, Schema: relay.Schema.Arrow(), Flush: runtime.Flush{Immediate: true}, Clock: p.config.Clock, Alloc: p.config.Alloc,
-		}
-	}
-	x := &route{plan: r, relay: way(r.Relay, t.Relay), schema: r.Relay.Schema.Arrow(), rowBytes: rowBytes(r.Relay.Schema.Arrow())}
-	if r.Policy.Relay != nil {
-		x.errors = way(r.Policy.Relay, t.Error)
-	}
-	return x
-}
-
 // messageLimit is the size above which a batch of several rows is split: well below what the guest may have in all, because it needs room for
 // its answer too (A08). A single row may take all of it.
 func messageLimit(maxMemory uint64) int {
 	return int(min(protocol.MaxBuffer, max(64<<10, maxMemory/4)))
 }
-
-// Node is the part that relays and upkeep talk to.
-func (p *Processor) Node() *runtime.Node { return p.node }
 
 // Start acquires the module; it may take seconds. Batches that come before wait in their branches. The error is a *protocol.Failure of
 // stage `module compilation`, and was reported; Start may be called again then.
@@ -255,18 +224,12 @@ func (p *Processor) Evicted(l *lanes.Lane, b *runtime.Branch) {
 
 // Handle implements runtime.Handler.
 func (p *Processor) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch.Batch) {
-	p.received[input].Count(in.Rows())
 	s := b.State.(*state)
 	if s.closed {
 		in.Fail(s.reason)
 		return
 	}
-	snapshot, err := p.config.Clock.Snapshot()
-	if err != nil {
-		in.Fail(err)
-		return
-	}
-	if in = p.sift(l, input, in, snapshot.Now); in == nil {
+	if in = p.sift(l, input, in); in == nil {
 		return
 	}
 	p.rows.given.Add(uint64(in.Rows()))
@@ -277,12 +240,6 @@ func (p *Processor) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batc
 
 // kit is the working memory of a lane.
 func (p *Processor) kit(l *lanes.Lane) *laneKit { return p.kits[l.Index()] }
-
-func (p *Processor) reject(class string, rows int) {
-	p.mu.Lock()
-	p.mu.rejected[class] += uint64(rows)
-	p.mu.Unlock()
-}
 
 // storeDeadline bounds a checkpoint from the save to the last replica (W-201). It is physical.
 const storeDeadline = 10 * time.Second

@@ -12,7 +12,7 @@ import (
 // Touch reports every input that a branch has as alive: in its guest, held back for a checkpoint, or waiting for its callback (W-190). The engine calls
 // it on a physical interval, as it does for every node.
 func (p *Processor) Touch(monoNS int64) {
-	p.node.Touch(monoNS)
+	p.Node().Touch(monoNS)
 	for i, kit := range p.kits {
 		if kit.holding.Load() == 0 {
 			continue
@@ -47,7 +47,7 @@ func (s *state) touch(monoNS int64) {
 
 // Busy says whether the processor works: a batch waits or is worked, a callback or a checkpoint is on its way, a publication waits. What guests hold
 // is no work; Quiesce asks them for it. Counts are raised before the work moves on, so a false answer is never too early.
-func (p *Processor) Busy() bool { return p.node.Busy() || p.active.Load() > 0 }
+func (p *Processor) Busy() bool { return p.Node().Busy() || p.active.Load() > 0 }
 
 // Holds says whether some branch has inputs. While the processor is not Busy, its guests have them.
 func (p *Processor) Holds() bool {
@@ -65,31 +65,27 @@ func (p *Processor) Quiesce() (asked bool) {
 		return false
 	}
 	p.active.Add(int64(len(p.kits)))
-	for i, kit := range p.kits {
-		p.config.Lanes.At(i).Post(lanes.Func(func(l *lanes.Lane) {
-			for _, s := range kit.all {
-				if s.dirty && !s.closed {
-					s.flush = true
-					s.turn(l)
-				}
+	p.Node().PostAll(func(l *lanes.Lane) {
+		for _, s := range p.kit(l).all {
+			if s.dirty && !s.closed {
+				s.flush = true
+				s.turn(l)
 			}
-			p.active.Add(-1)
-		}))
-	}
+		}
+		p.active.Add(-1)
+	})
 	return true
 }
 
 // Recheck looks at all deadlines again: the domain clock was installed anew, paused or resumed.
 func (p *Processor) Recheck() {
-	for i, kit := range p.kits {
-		p.config.Lanes.At(i).Post(lanes.Func(func(l *lanes.Lane) {
-			for _, s := range slices.Clone(kit.all) {
-				if len(s.timeouts.heap) > 0 {
-					(*alarm)(s).Run(l)
-				}
+	p.Node().PostAll(func(l *lanes.Lane) {
+		for _, s := range slices.Clone(p.kit(l).all) {
+			if len(s.timeouts.heap) > 0 {
+				(*alarm)(s).Run(l)
 			}
-		}))
-	}
+		}
+	})
 }
 
 // End ends every branch and fails what they hold; a guest in a call ends when the call returns. The node must be closed and abandoned before. It waits
@@ -109,14 +105,12 @@ func (p *Processor) End(ctx context.Context, reason error) error {
 	p.mu.left += len(p.kits)
 	over := p.mu.over
 	p.mu.Unlock()
-	for i, kit := range p.kits {
-		p.config.Lanes.At(i).Post(lanes.Func(func(l *lanes.Lane) {
-			for _, s := range slices.Clone(kit.all) {
-				s.end(l, reason)
-			}
-			p.leave()
-		}))
-	}
+	p.Node().PostAll(func(l *lanes.Lane) {
+		for _, s := range slices.Clone(p.kit(l).all) {
+			s.end(l, reason)
+		}
+		p.leave()
+	})
 	return wait(ctx, over)
 }
 

@@ -5,19 +5,20 @@ package wasmproc
 import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
 // sender publishes the batches of one route of one branch, at once and in order (nspl 10.5: WASM routes have no flush). While one waits for a place
 // in the relay the branch stands still, so what queues behind it is the rest of one callback's output.
 type sender struct {
 	s       *state
-	route   *route
+	route   *runtime.Route
 	pub     batch.Publication
 	queue   []*batch.Batch
 	waiting bool
 }
 
-func newSender(s *state, r *route) *sender {
+func newSender(s *state, r *runtime.Route) *sender {
 	x := &sender{s: s, route: r}
 	x.pub.Admitted = func() { s.lane.Post(lanes.Func(x.admitted)) }
 	return x
@@ -25,7 +26,7 @@ func newSender(s *state, r *route) *sender {
 
 // send publishes b, which passes to the relay, or queues it.
 func (x *sender) send(b *batch.Batch) {
-	x.route.relay.Sent.Count(b.Rows())
+	x.route.Sent.Count(b.Rows())
 	if x.waiting {
 		x.queue = append(x.queue, b)
 		return
@@ -38,7 +39,7 @@ func (x *sender) send(b *batch.Batch) {
 
 func (x *sender) publish(b *batch.Batch) bool {
 	x.pub.Batch = b
-	if !x.route.relay.Target.Publish(&x.pub) {
+	if !x.route.Target.Publish(&x.pub) {
 		return false
 	}
 	x.pub.Batch = nil

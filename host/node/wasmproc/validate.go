@@ -70,7 +70,7 @@ func (s *state) checkSizes(out *output) error {
 	for i, g := range out.groups {
 		for k := range g.Outputs {
 			sel, bound := &out.selections[i][k], &g.Outputs[k]
-			total += int64(sel.Count) * s.p.routes[bound.Route].rowBytes
+			total += int64(sel.Count) * s.p.rowBytes[bound.Route]
 			if sel.Class == protocol.SelectRows || sel.Class == protocol.SelectAcross {
 				total += s.inputs.CopiedBytes(sel, bound.Columns, maxCopiedBytes-total)
 			}

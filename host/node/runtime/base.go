@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/model"
+)
+
+// Targets are where one route leads: its relay, and the relay of its error records (nil unless the policy is SEND TO).
+type Targets struct{ Relay, Error Target }
+
+// Setup is what every node is built from. Nothing in it changes while the node runs.
+type Setup struct {
+	Plan    *model.Node
+	Targets []Targets // one a route
+	Clock   Clock
+	Lanes   *lanes.Executor
+	Benches Benches
+	Alloc   memory.Allocator
+	Log     *slog.Logger
+}
+
+// NewRoute makes a way to a relay; nil without a relay.
+func (s *Setup) NewRoute(relay *model.Relay, target Target, flush model.Flush) *Route {
+	if relay == nil {
+		return nil
+	}
+	return &Route{Relay: relay.Ref, Target: target, Schema: relay.Schema.Arrow(), Flush: flush, Clock: s.Clock, Alloc: s.Alloc}
+}
+
+// Base is embedded by the kinds that read relays. It has their routes and counters, and is all that the engine asks of a kind whose rows
+// wait nowhere but in outlets.
+type Base struct {
+	Setup
+	// Routes and ErrorRoutes have one entry for each route of the plan; the latter nil unless its policy is SEND TO.
+	Routes, ErrorRoutes []*Route
+
+	node     *Node
+	received []Traffic // one an input
+	mu       sync.Mutex
+	rejected map[string]uint64
+}
+
+// NewBase builds a node without inputs attached. c says how its work is divided; what s tells of it is filled in, and added to Growth.
+func NewBase(s Setup, c Config, handler Handler) *Base {
+	c.Ref, c.Lanes, c.Alloc, c.Inputs = s.Plan.Ref, s.Lanes, s.Alloc, len(s.Plan.Inputs)
+	c.Growth += Growth(s.Plan)
+	b := &Base{Setup: s, node: NewNode(c, handler), received: make([]Traffic, c.Inputs), rejected: make(map[string]uint64)}
+	for i, r := range s.Plan.Routes {
+		b.Routes = append(b.Routes, s.NewRoute(r.Relay, s.Targets[i].Relay, r.Flush))
+		b.ErrorRoutes = append(b.ErrorRoutes, s.NewRoute(r.Policy.Relay, s.Targets[i].Error, r.Flush))
+	}
+	return b
+}
+
+// Node is the part that relays talk to.
+func (b *Base) Node() *Node { return b.node }
+
+// Start has nothing to open.
+func (b *Base) Start(context.Context) error { return nil }
+
+// Touch is Node.Touch.
+func (b *Base) Touch(monoNS int64) { b.node.Touch(monoNS) }
+
+// Flush is Node.ForceFlush.
+func (b *Base) Flush() { b.node.ForceFlush() }
+
+// Busy is Node.Busy.
+func (b *Base) Busy() bool { return b.node.Busy() }
+
+// End has nothing to let go of after Node.Abandon.
+func (b *Base) End(context.Context, error) error { return nil }
+
+// Quiet implements Handler for units of work that stay as long as the node.
+func (b *Base) Quiet(*Branch) bool { return false }
+
+// Receive counts a batch and reads the time of its work. If the clock cannot be read, the batch has failed and ok is false.
+func (b *Base) Receive(input int, in *batch.Batch) (now vtime.Logical, ok bool) {
+	b.received[input].Count(in.Rows())
+	snapshot, err := b.Clock.Snapshot()
+	if err != nil {
+		in.Fail(err)
+	}
+	return snapshot.Now, err == nil
+}
+
+// NewFaults makes the policy of a route for one unit of work.
+func (b *Base) NewFaults(route int, l *lanes.Lane, holder Holder) *Faults {
+	r := &b.Plan.Routes[route]
+	f := &Faults{Node: b.Plan.Ref, Policy: &r.Policy, Log: b.Log, Input: b.Plan.InputSchema, Output: r.Relay.Schema, Count: b.Reject}
+	if b.ErrorRoutes[route] != nil {
+		f.Outlet = NewOutlet(b.ErrorRoutes[route], l, holder, b.node.Alive(l))
+	}
+	return f
+}
+
+// Refuse logs rows that failed where no policy applies, and does not acknowledge them (nspl 9.4).
+func (b *Base) Refuse(in *batch.Batch, failures []Failure) {
+	policy := Faults{Node: b.Plan.Ref, Policy: &model.Policy{Kind: model.PolicyLog}, Log: b.Log, Count: b.Reject}
+	policy.Report(nil, nil, failures, Source{}, LineageAnswers{Lineage: in.Lineage, Failures: failures})
+}
+
+// Reject counts failed rows.
+func (b *Base) Reject(class string, rows int) {
+	b.mu.Lock()
+	b.rejected[class] += uint64(rows)
+	b.mu.Unlock()
+}
+
+// Counts is a copy of the counters that every node has.
+type Counts struct {
+	// Received counts what each input, or the source, brought; Sent what each route published, or the sink confirmed.
+	Received, Sent []Passed
+	// Rejected counts failed rows by class.
+	Rejected map[string]uint64
+}
+
+// Counts may be called from anywhere.
+func (b *Base) Counts() (c Counts) {
+	for i := range b.received {
+		c.Received = append(c.Received, b.received[i].Passed())
+	}
+	for _, r := range b.Routes {
+		c.Sent = append(c.Sent, r.Sent.Passed())
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	c.Rejected = maps.Clone(b.rejected)
+	return c
+}
