@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// FirstToken is the first token of prepared messages. Nothing else in a message has a value near it.
+// FirstToken is the first token of prepared messages.
 const FirstToken = 0x1d2c_3b4a_5968_0000
 
 var snapshot = vtime.LogicalFromNS(1_700_000_000_000_000_000)
@@ -38,15 +38,6 @@ func Messages(w *World, name string, n int) (init, input []byte, err error) {
 	return init, input, encoder.WriteTo(input)
 }
 
-// File is the module of a processor of the graph.
-func (w *World) File(name string) string {
-	plan, err := processor(w.Graph, name)
-	if err != nil {
-		panic(err)
-	}
-	return plan.Module.File
-}
-
 func initOf(plan *model.WASM) ([]byte, error) {
 	i := &protocol.Init{
 		DomainName: string(domain), DomainType: "UNPACED", BranchKey: []byte(`{"station":"station-000000"}`),
@@ -63,9 +54,6 @@ type Direct struct {
 	module wasmproc.Module
 	guest  wasmproc.Guest
 	input  protocol.Message // an interface already, so that no call makes one
-	// Output is the newest output of the guest, Fuel what the newest batch used.
-	Output []byte
-	Fuel   uint64
 }
 
 // NewDirect makes an instance of the guest of a processor and a batch of n rows.
@@ -105,18 +93,10 @@ func (d *Direct) Work(n int) {
 		d.guest.Begin(wasmproc.OpBatch, snapshot)
 		a, err := d.guest.Send(d.input)
 		for err == nil && len(a.Output) > 0 {
-			d.Output = a.Output
 			a, err = d.guest.ReadEmit()
 		}
 		if err != nil {
 			panic(fmt.Sprintf("a guest failed: %v", err))
 		}
-		d.Fuel = a.FuelUsed
 	}
-}
-
-// Close ends the instance.
-func (d *Direct) Close() {
-	d.guest.Close()
-	d.module.Release()
 }

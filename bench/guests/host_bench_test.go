@@ -5,16 +5,16 @@ package guests
 import (
 	"context"
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 )
 
-// BenchmarkProcessor is for profiles: the whole processor over the real guest, and over its recorded answers, which leaves the host's work.
+// BenchmarkProcessor measures the whole processor over a real guest, beside a junction that does the same job.
 func BenchmarkProcessor(b *testing.B) {
 	e, err := engine.New(engine.Config{Profile: engine.ProfileGuard}, shim.Open)
 	if err != nil {
@@ -28,19 +28,21 @@ func BenchmarkProcessor(b *testing.B) {
 	defer func() { _ = w.Close() }()
 	for _, plan := range []string{"copying", "numbering"} {
 		for _, n := range []int{1, 64, 1024, 8192} {
-			for _, kind := range []string{"guest", "recorded"} {
-				var modules wasmproc.Modules = Modules(e, dir)
-				if kind == "recorded" {
-					if modules, err = Record(w, modules, plan, n); err != nil {
-						b.Fatal(err)
-					}
-				}
+			for _, kind := range []string{"guest", "junction"} {
 				b.Run(fmt.Sprintf("%s/rows=%d/%s", plan, n, kind), func(b *testing.B) {
-					p, err := w.NewProcessor(plan, modules)
-					if err != nil {
-						b.Fatal(err)
+					var p *Feed
+					if kind == "junction" {
+						j := w.NewJunction(strings.TrimSuffix(plan, "ing"))
+						defer func() { _ = j.Close() }()
+						p = j.Feed
+					} else {
+						g, err := w.NewProcessor(plan, Modules(e, dir))
+						if err != nil {
+							b.Fatal(err)
+						}
+						defer func() { _ = g.Close() }()
+						p = g.Feed
 					}
-					defer func() { _ = p.Close() }()
 					p.Prepare([]*batch.Key{w.Key(0)}, n)
 					p.Work(10)
 					b.ReportAllocs()

@@ -44,20 +44,9 @@ func world(t *testing.T) (*World, wasmproc.Modules) {
 func TestFormsDoTheSameJob(t *testing.T) {
 	w, modules := world(t)
 	const n = 100
-	recorded, err := Record(w, modules, "numbering", n)
-	if err != nil {
-		t.Fatal(err)
-	}
 	forms := map[string]func() (*Feed, func() error){
 		"guest": func() (*Feed, func() error) {
 			p, err := w.NewProcessor("numbering", modules)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return p.Feed, p.Close
-		},
-		"recorded": func() (*Feed, func() error) {
-			p, err := w.NewProcessor("numbering", recorded)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -96,13 +85,6 @@ func TestFormsDoTheSameJob(t *testing.T) {
 				t.Error(err)
 			}
 		})
-	}
-	p, err := NewPlain(w, "numbering", n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if out := p.once(); out.Column(4).(*array.Int64).Value(n-1) != n-1 || !Same(out.Column(0), p.in.Column(0)) {
-		t.Error("the loop in Go does another job")
 	}
 }
 

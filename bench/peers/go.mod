@@ -2,10 +2,7 @@ module github.com/nervix-go/nervix/bench/peers
 
 go 1.26.5
 
-require (
-	github.com/redpanda-data/benthos/v4 v4.60.0
-	github.com/tetratelabs/wazero v1.12.0
-)
+require github.com/redpanda-data/benthos/v4 v4.60.0
 
 require (
 	cuelang.org/go v0.13.2 // indirect

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/bench/guests"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -76,14 +77,14 @@ func pricedWork() (all []priced, shut func()) {
 	fail(err)
 	var floors []floor
 	for _, m := range meters {
-		floors = append(floors, openFloor(m.profile, m.o, 100))
+		floors = append(floors, openFloor(m.profile, m.o))
 	}
 	for _, g := range [][2]string{{"numbering", "numbering, 1,024 rows"}, {"counting", "running mean, 1,024 rows"}, {"heating", "filter and convert, 1,024 rows"}} {
 		p := priced{name: g[1]}
 		for k, m := range meters {
 			d, err := guests.NewDirect(w, floors[k], g[0], 1024)
 			fail(err)
-			p.ways = append(p.ways, here(m.name, d.Work))
+			p.ways = append(p.ways, contender{m.name, d.Work})
 		}
 		all = append(all, p)
 	}
@@ -92,8 +93,8 @@ func pricedWork() (all []priced, shut func()) {
 		g.Memory = "20"
 		p := priced{name: load.name}
 		for k, m := range meters {
-			i := instance(module(floors[k].engine, g))
-			p.ways = append(p.ways, here(m.name, func(n int) { flush(i, n) }))
+			i := instance(floors[k].engine, g)
+			p.ways = append(p.ways, contender{m.name, func(n int) { flush(i, n) }})
 		}
 		all = append(all, p)
 	}
@@ -121,16 +122,25 @@ func metering() {
 	}
 	fmt.Println(head + "\n|---|" + strings.Repeat("---|", len(meters)))
 	all, shut := pricedWork()
-	var prices []string
 	for _, p := range all {
 		figures := compare(21, p.ways)
-		prices = append(prices, fmt.Sprintf("%s %.2f / %.2f", p.name, figures[3].times(figures[0]), figures[5].times(figures[4])))
-		row := "| " + p.name + " | " + us(figures[0].ns) + " us |"
+		row := "| " + p.name + " | " + fmt.Sprintf("%.1f", figures[0].ns/1000) + " us |"
 		for _, f := range figures[1:] {
 			row += fmt.Sprintf(" %.2f |", f.times(figures[0]))
 		}
 		fmt.Println(row)
 	}
-	note("metering", "%s", strings.Join(prices[:3], "; "))
 	shut()
+}
+
+var snapshot = vtime.LogicalFromNS(1_700_000_000_000_000_000)
+
+func instance(e *engine.Engine, g watguest.Guest) *engine.Instance {
+	b, err := shim.ModuleText(g.Text())
+	fail(err)
+	m, err := e.Acquire(context.Background(), b)
+	fail(err)
+	i, err := m.Instantiate(engine.Spec{Fuel: 1 << 60, Memory: 64 << 20}, snapshot)
+	fail(err)
+	return i
 }

@@ -3,8 +3,6 @@
 package main
 
 import (
-	"fmt"
-	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -15,37 +13,21 @@ import (
 // contender is one way to do what is compared.
 type contender struct {
 	name string
-	// work does it n times. Where that happens in another process it tells what that needed, else nil.
-	work func(n int) *spent
+	work func(n int) // does it n times
 }
 
-// spent is what a process has used so far, or used for something: nanoseconds of processor time, allocations, and bytes allocated.
-type spent struct{ ns, allocs, bytes int64 }
-
-// used is what this process has used so far. Processor time, because on a machine that others use too the time that passes says little; it holds the collector's
-// work, and there is one core for all.
-func used() spent {
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
+// used is the processor time of this process so far, in nanoseconds: on a machine that others use too, the time that passes says little.
+func used() int64 {
 	var r syscall.Rusage
 	fail(syscall.Getrusage(syscall.RUSAGE_SELF, &r))
-	return spent{r.Utime.Nano() + r.Stime.Nano(), int64(m.Mallocs), int64(m.TotalAlloc)}
-}
-
-// here is a contender in this process.
-func here(name string, work func(n int)) contender {
-	return contender{name, func(n int) *spent {
-		work(n)
-		return nil
-	}}
+	return r.Utime.Nano() + r.Stime.Nano()
 }
 
 // figure is what one contender needs for one piece of work; times are of processors.
 type figure struct {
-	name          string
-	ns, low, high float64   // median, tenth and ninetieth percentile
-	all           []float64 // by round
-	allocs, bytes float64
+	name    string
+	ns, low float64   // median and tenth percentile
+	all     []float64 // by round
 }
 
 // take is how long one contender works in one round.
@@ -62,18 +44,12 @@ func compare(rounds int, contenders []contender) []figure {
 	for range rounds {
 		for k, c := range contenders {
 			before := used()
-			s := c.work(counts[k])
-			if s == nil {
-				after := used()
-				s = &spent{after.ns - before.ns, after.allocs - before.allocs, after.bytes - before.bytes}
-			}
-			f, n := &out[k], float64(counts[k])
-			f.all = append(f.all, float64(s.ns)/n)
-			f.allocs, f.bytes = float64(s.allocs)/n, float64(s.bytes)/n
+			c.work(counts[k])
+			out[k].all = append(out[k].all, float64(used()-before)/float64(counts[k]))
 		}
 	}
 	for k := range out {
-		out[k].ns, out[k].low, out[k].high = quantiles(out[k].all)
+		out[k].ns, out[k].low = quantiles(out[k].all)
 	}
 	return out
 }
@@ -89,10 +65,10 @@ func calibrate(c contender) int {
 	}
 }
 
-func quantiles(all []float64) (median, low, high float64) {
+func quantiles(all []float64) (median, low float64) {
 	s := slices.Clone(all)
 	slices.Sort(s)
-	return s[len(s)/2], s[len(s)/10], s[len(s)*9/10]
+	return s[len(s)/2], s[len(s)/10]
 }
 
 // times is the median over the rounds of how many times another's work a figure takes.
@@ -101,24 +77,6 @@ func (f figure) times(o figure) float64 {
 	for i := range ratios {
 		ratios[i] = f.all[i] / o.all[i]
 	}
-	median, _, _ := quantiles(ratios)
+	median, _ := quantiles(ratios)
 	return median
-}
-
-// us prints nanoseconds as microseconds with three figures.
-func us(ns float64) string {
-	switch v := ns / 1000; {
-	case v < 10:
-		return fmt.Sprintf("%.2f", v)
-	case v < 100:
-		return fmt.Sprintf("%.1f", v)
-	default:
-		return fmt.Sprintf("%.0f", v)
-	}
-}
-
-// percentiles gives the p50 and p99 of times in microseconds.
-func percentiles(all []float64) (p50, p99 float64) {
-	slices.Sort(all)
-	return all[len(all)/2], all[len(all)*99/100]
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
+	"runtime/debug"
 
 	"github.com/nervix-go/nervix/bench/guests"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -23,7 +25,7 @@ func soak() {
 		tenth   = million / 10
 	)
 	sizes := []int{55, 144, 21, 1, 8, 34}
-	f := openFloor(engine.ProfileGuard, shim.Options{}, 100)
+	f := openFloor(engine.ProfileGuard, shim.Options{})
 	w, err := guests.NewWorld()
 	fail(err)
 	var keys []*batch.Key
@@ -47,14 +49,12 @@ func soak() {
 		}
 		took := osclock.Mono().Sub(began)
 		linear[k] = int64(f.engine.Usage().LinearBytes)
-		resident[k], _ = memory()
+		resident[k] = residentBytes()
 		fmt.Printf("| %d | %d KiB | %d | %d | %.1f MiB | %.1f MiB | %.1f |\n", k*tenth, linear[k]>>10, counts[0].Grew+counts[1].Grew, counts[0].Messages+counts[1].Messages,
 			float64(resident[k])/(1<<20), float64(heap())/(1<<20), took.Seconds()*1e6/tenth)
 	}
 	grew, foreseen := counts[0].Grew+counts[1].Grew, counts[0].SizeGrew+counts[1].SizeGrew
 	fmt.Printf("\nGuests grew %d times; their messages reached a new size %d times. The largest message had %d bytes.\n", grew, foreseen, max(counts[0].Largest, counts[1].Largest))
-	note("soak", "linear memory %d KiB after a tenth and %d KiB at the end, RSS %.1f and %.1f MiB", linear[1]>>10, linear[10]>>10, float64(resident[1])/(1<<20), float64(resident[10])/(1<<20))
-	note("growths", "%d growths of linear memory, %d growths of a guest's batches, in 1,000,000 batches", grew, foreseen)
 	if linear[10] > linear[1] || grew > foreseen || resident[10] > resident[1]+resident[1]/20 {
 		fmt.Fprintln(os.Stderr, "memory is not flat")
 		os.Exit(1)
@@ -64,4 +64,22 @@ func soak() {
 	}
 	fail(w.Close())
 	fail(f.engine.Close(context.Background()))
+}
+
+// heap is what lives on Go's heap.
+func heap() int64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+// residentBytes is the resident memory of the process.
+func residentBytes() int64 {
+	debug.FreeOSMemory()
+	statm, err := os.ReadFile("/proc/self/statm")
+	fail(err)
+	var virtual, resident int64
+	_, err = fmt.Sscan(string(statm), &virtual, &resident)
+	fail(err)
+	return resident * int64(os.Getpagesize())
 }

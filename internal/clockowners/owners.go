@@ -7,7 +7,6 @@ var owners = []Owner{
 	{"bench/checkpoints", Physical, "osclock.After osclock.Mono osclock.Wait", "benchmark: measures elapsed time"},
 	{"bench/clock/ticks", Physical, "osclock.Mono osclock.Wait osclock.WithTimeout", "benchmark: measures elapsed time"},
 	{"bench/clock/ticks", UTC, "osclock.UTC", "benchmark: compares receipt of a tick with its authority's UTC"},
-	{"bench/datapath", Physical, "osclock.Mono", "benchmark: measures elapsed time"},
 	{"bench/ndjson", Physical, "osclock.Wait osclock.WithTimeout time.Now time.Since", "benchmark: measures elapsed time, waits for a node"},
 	{"bench/wasm", Physical, "osclock.Mono", "benchmark: measures elapsed time"},
 	{"capi", Physical, "clock_gettime context.WithTimeoutCause", "timeouts of calls, the age of a tick, the bound of loading"},
