@@ -28,6 +28,7 @@ type devOptions struct {
 	drain, shutdown            time.Duration
 	logFormat                  string
 	guests                     guestOptions
+	allowExec                  bool
 	clusterOptions
 }
 
@@ -59,6 +60,7 @@ SIGINT, SIGTERM and SIGHUP hand domains over to other nodes, stop intake and let
 	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long admitted work may settle on a stop")
 	f.DurationVar(&o.shutdown, "shutdown-timeout", 0, "how long a whole stop may take; then the process exits 1 (default: --drain-timeout and 20s)")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
+	f.BoolVar(&o.allowExec, "allow-exec", false, "let clients of the connector pipe run programs, as the user of this process")
 	o.guests.flags(f)
 	o.clusterOptions.flags(f)
 	return c
@@ -84,7 +86,7 @@ func dev(o devOptions) error {
 	}
 	n, err := daemon.Open(opening, daemon.Options{
 		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
-		BuiltIn: builtin.Set{Processes: true},
+		BuiltIn: builtin.Set{Processes: true, AllowExec: o.allowExec},
 		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite,
 	})

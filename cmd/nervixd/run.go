@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"runtime/pprof"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -45,10 +46,20 @@ type runOptions struct {
 	drain                      time.Duration
 	cpuProfile                 string
 	guests                     guestOptions
+	allowExec                  bool
+	piped                      *atomic.Bool // standard output belongs to the rows
+}
+
+// summary is where the summary goes.
+func (o runOptions) summary() *os.File {
+	if o.piped.Load() {
+		return os.Stderr
+	}
+	return os.Stdout
 }
 
 func runCommand() *cobra.Command {
-	var o runOptions
+	o := runOptions{piped: new(atomic.Bool)}
 	c := &cobra.Command{
 		Use:   "run FILE.nspl",
 		Short: "Apply a file, run it until its finite sources are finished, print a summary",
@@ -71,6 +82,7 @@ or a file could not be read, 2 usage, 3 data folder locked, foreign, newer or da
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
 	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long admitted work may settle on a stop")
+	f.BoolVar(&o.allowExec, "allow-exec", false, "let clients of the connector pipe run programs, as the user of this process")
 	o.guests.flags(f)
 	f.StringVar(&o.cpuProfile, "cpu-profile", "", "write a CPU profile of the daemon to this file")
 	return c
@@ -112,7 +124,7 @@ func runFile(path string, o runOptions) error {
 	n, err := daemon.Open(ctx, daemon.Options{
 		Data: o.data, Temporary: temporary, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(),
 		Log: log, LogFailed: logFailed,
-		BuiltIn: builtin.Set{Processes: true, FileInside: o.connectors == ""},
+		BuiltIn: builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
 	})
 	if err != nil {
 		return err
@@ -139,7 +151,7 @@ func runFile(path string, o runOptions) error {
 	n.Drain(o.drain)
 	report = report.Refresh(n.Engine().Report())
 	err = errors.Join(n.Close(), errors.Join(n.Engine().Failures()...))
-	if e := writeReport(os.Stdout, o.format, report, osclock.Mono().Sub(began)); e != nil {
+	if e := writeReport(o.summary(), o.format, report, osclock.Mono().Sub(began)); e != nil {
 		err = errors.Join(err, e)
 	}
 	return errors.Join(outcome, incomplete(report), err)

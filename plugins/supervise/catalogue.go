@@ -31,6 +31,10 @@ type Installed struct {
 	Launcher Launcher
 	// Prepare, unless nil, completes the command before each start. Files that it adds stay open.
 	Prepare func(*exec.Cmd)
+	// Admit, unless nil, says why this node does not serve a client with such a CONFIG.
+	Admit func(client map[string]string) error
+	// Unlisted keeps a connector that admits nobody out of the status.
+	Unlisted bool
 }
 
 // Self is the Path of a connector inside this program. It leads to what runs, also after an upgrade has replaced the file.

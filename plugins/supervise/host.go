@@ -108,15 +108,23 @@ func (h *Host) Descriptors() map[string]*descriptor.Descriptor {
 	return all
 }
 
+// Admit asks Installed.Admit of a kind.
+func (h *Host) Admit(kind string, client map[string]string) error {
+	if admit := h.o.Connectors[kind].Admit; admit != nil {
+		return admit(client)
+	}
+	return nil
+}
+
 // Status lists the installed connectors by kind.
 func (h *Host) Status() []Status {
 	out := make([]Status, 0, len(h.o.Connectors))
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for kind := range h.o.Connectors {
+	for kind, c := range h.o.Connectors {
 		if p := h.mu.processes[kind]; p != nil {
 			out = append(out, p.status())
-		} else {
+		} else if !c.Unlisted {
 			out = append(out, Status{Kind: kind, State: idle.String()})
 		}
 	}
@@ -151,10 +159,13 @@ func (h *Host) Close(ctx context.Context) error {
 }
 
 // process gives the running supervision of a kind.
-func (h *Host) process(kind string, subject ident.Ref) (*process, error) {
+func (h *Host) process(kind string, client map[string]string, subject ident.Ref) (*process, error) {
 	c, ok := h.o.Connectors[kind]
 	if !ok {
 		return nil, fault.New(fault.PluginUnknown, "supervise.Open", subject, "connector "+kind+" is not installed (installed: "+kindsOf(h.o.Connectors)+")", nil)
+	}
+	if err := h.Admit(kind, client); err != nil {
+		return nil, fault.New(fault.PluginOption, "supervise.Open", subject, "", err)
 	}
 	if !c.Descriptor.Speaks() {
 		return nil, fault.New(fault.PluginProtocol, "supervise.Open", subject, protocolText(c.Descriptor), nil)
@@ -187,7 +198,7 @@ func checked(subject ident.Ref, schemaClient, schemaOptions []descriptor.Option,
 // refusal, a process that could not be started (plugin.checksum, plugin.protocol, plugin.descriptor, plugin.start), one that ended in each
 // of openAttempts attempts, or the end of ctx.
 func (h *Host) OpenSource(ctx context.Context, plan connector.SourcePlan, events connector.SourceEvents) (connector.SourceSession, error) {
-	p, err := h.process(plan.Kind, plan.Ingestor)
+	p, err := h.process(plan.Kind, plan.Client, plan.Ingestor)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +230,7 @@ func (h *Host) OpenSource(ctx context.Context, plan connector.SourcePlan, events
 
 // OpenSink implements connector.Sinks.
 func (h *Host) OpenSink(_ context.Context, plan connector.SinkPlan, events connector.SinkEvents) (connector.SinkSession, error) {
-	p, err := h.process(plan.Kind, plan.Emitter)
+	p, err := h.process(plan.Kind, plan.Client, plan.Emitter)
 	if err != nil {
 		return nil, err
 	}

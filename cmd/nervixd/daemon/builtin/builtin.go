@@ -14,9 +14,11 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn"
+	"github.com/nervix-go/nervix/connectors/pipe"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -26,7 +28,7 @@ import (
 // verb is the first argument of a nervixd that is a connector; the kind follows.
 const verb = "connector"
 
-var connectors = map[string]func() sdk.Connector{fileconn.Kind: fileconn.Connector}
+var connectors = map[string]func() sdk.Connector{fileconn.Kind: fileconn.Connector, pipe.Kind: pipeConnector}
 
 // Serve does not return in a process that was started as a connector. main calls it first.
 func Serve() {
@@ -44,6 +46,10 @@ type Set struct {
 	Processes bool
 	// FileInside serves FILE in this process, also in place of a build of it in the folder.
 	FileInside bool
+	// AllowExec lets clients of pipe name a command.
+	AllowExec bool
+	// Streams, unless nil, lends standard input and output to pipe. It is set once a client wants them.
+	Streams *atomic.Bool
 }
 
 // Beside adds the built-in connectors to those of a folder. A program there keeps its place even if it cannot be used: ours would read its
@@ -58,6 +64,9 @@ func (s *Set) Beside(installed map[string]supervise.Installed, folder string, lo
 		}
 	}
 	maps.Copy(all, installed)
+	if c, ok := all[pipe.Kind]; ok {
+		all[pipe.Kind] = s.equip(c)
+	}
 	if s.FileInside && !replaced(folder, fileconn.Kind) {
 		signal.Ignore(syscall.SIGXFSZ)
 		file := fileconn.Connector()

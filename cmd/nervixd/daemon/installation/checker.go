@@ -4,6 +4,7 @@
 package installation
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -48,6 +49,7 @@ func (c Checker) Check(domain ident.Domain, uses []survey.Use) (found planner.Fi
 // fit says why the connector here would refuse a definition that another descriptor has let pass. client has the descriptor of here.
 func (c Checker) fit(def ast.Definition, client *ast.CreateClient) error {
 	_, err := descriptor.CheckOptions(client.Descriptor.Client, client.Config.Texts())
+	err = cmp.Or(err, c.Plugins.Admit(client.Type.Kind(), client.Config.Texts()))
 	to, sink := ast.ConnectionOf(def)
 	if err != nil || to == nil {
 		return err

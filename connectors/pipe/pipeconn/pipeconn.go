@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package pipeconn is the source and the sink of the connector that package pipe describes. A pipe cannot be read twice, so the source keeps
+// each line until it is acknowledged.
+package pipeconn
+
+import (
+	"io"
+	"os"
+	"sync"
+
+	"github.com/nervix-go/nervix/connectors/pipe"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// Streams are standard input and output of the host.
+type Streams struct {
+	In io.Reader
+	// Out takes one whole Write at a time, which keeps the lines of several sinks apart.
+	Out *os.File
+	// Torn says that an earlier process had them, and took what it had read along.
+	Torn bool
+}
+
+// shared outlives sources and sinks.
+type shared struct {
+	Streams
+
+	mu    sync.Mutex
+	input *backlog // of In, whose reader ends with it or with the process
+	taken bool     // a source has input
+	// left is what the last programs wrote and nobody has settled, for the source that comes back with its identity.
+	left []*backlog
+}
+
+// maxLeft bounds shared.left: a source that was dropped never comes back.
+const maxLeft = 16
+
+// Connector describes and makes the connector. The host decides who may use the streams or run a command.
+func Connector(streams Streams) sdk.Connector {
+	s := &shared{Streams: streams}
+	return sdk.Connector{
+		Descriptor: pipe.Descriptor(),
+		Source:     func() sdk.Source { return &source{shared: s} },
+		Sink:       func() sdk.Sink { return &sink{shared: s} },
+	}
+}

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pipeconn
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/nervix-go/nervix/connectors/pipe"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	// restartPause lies between two runs of a command that is followed.
+	restartPause = time.Second
+	// sourceGrace lies between TERM and KILL.
+	sourceGrace = time.Second
+)
+
+type source struct {
+	*shared
+	kept    *backlog
+	sent    uint64   // the number of the last line
+	program *program // nil for standard input
+	closing atomic.Bool
+	follow  bool
+	longest int
+	env     sdk.Environment
+}
+
+// Open goes on after the position if its lines are still kept.
+func (s *source) Open(_ context.Context, r sdk.SourceRequest) (opened sdk.SourceOpened, err error) {
+	longest, _ := strconv.Atoi(r.Client[descriptor.MaxLineBytes.Name]) // the host has checked it
+	s.env, s.longest, s.follow = r.Environment, min(longest, r.Environment.MaxPayload), r.Options[descriptor.Follow] == "true"
+	if command, runs := r.Client[pipe.Command]; runs {
+		err = s.run(command, string(r.Identity))
+	} else {
+		err = s.takeInput()
+	}
+	if err != nil {
+		return opened, err
+	}
+	if s.kept.identity == string(r.Identity) {
+		s.kept.settle(r.Position)
+	} else {
+		opened.Restarted = len(r.Identity) > 0
+	}
+	s.sent, opened.Identity = s.kept.settled, []byte(s.kept.identity)
+	return opened, nil
+}
+
+func (s *source) run(command, identity string) (err error) {
+	if s.program, err = start(command, s.env, false); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.kept = newBacklog()
+	if i := slices.IndexFunc(s.left, func(b *backlog) bool { return b.identity == identity }); i >= 0 {
+		s.kept = s.left[i]
+		s.left = slices.Delete(s.left, i, i+1)
+	}
+	s.kept.feed(s.program.pipe, s.longest, func() bool { return !s.closing.Load() })
+	return nil
+}
+
+func (s *source) takeInput() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.follow:
+		return sdk.Definitive(errors.New("'follow' starts a command again; standard input is read until it ends without it"))
+	case s.taken:
+		return sdk.Definitive(errors.New("another ingestor reads standard input already; give that one several routes"))
+	case s.input == nil:
+		s.input = newBacklog()
+		s.input.feed(s.In, s.longest, func() bool { return true })
+	}
+	s.kept, s.taken = s.input, true
+	return nil
+}
+
+// Read waits for the first line only.
+func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
+	for !b.Full() {
+		if s.sent < s.kept.last() {
+			s.sent++
+			s.add(b, s.sent)
+			continue
+		}
+		if b.Rows() > 0 && len(s.kept.more) == 0 {
+			break
+		}
+		select {
+		case lines, open := <-s.kept.more:
+			if !open {
+				return s.ended(ctx, b)
+			}
+			s.kept.lines = append(s.kept.lines, lines...)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+// ended tells what went wrong, if anything, after the last line.
+func (s *source) ended(ctx context.Context, b *sdk.Batch) error {
+	name, failure := "standard input", s.kept.failure
+	if s.program != nil {
+		select {
+		case <-s.program.exited:
+		case <-ctx.Done():
+			return nil
+		}
+		name, failure = "its output", cmp.Or(s.program.failure, failure)
+	} else if s.Torn {
+		failure = errors.New("the connector was started again, and the lines that it held are lost")
+	}
+	if s.follow && osclock.Wait(ctx, restartPause) != nil {
+		return nil
+	}
+	if failure != io.EOF {
+		if b.Unread(name, failure.Error()); !s.follow {
+			b.Incomplete()
+		}
+	}
+	return io.EOF
+}
+
+func (s *source) add(b *sdk.Batch, n uint64) {
+	position := binary.LittleEndian.AppendUint64(make([]byte, 0, 8), n)
+	switch l := s.kept.lines[n-s.kept.settled-1]; {
+	case l.long:
+		b.AppendError(position, fmt.Sprintf("the line is longer than max_line_bytes, %d", s.longest))
+	case len(bytes.TrimSpace(l.text)) > 0:
+		b.Append(l.text, position)
+	default:
+		if b.Skip(1); n == s.kept.settled+1 { // nobody acknowledges a blank line
+			s.kept.settle(position)
+		}
+		return
+	}
+	b.SetInt64(0, int64(n))
+}
+
+// Reject implements sdk.Source.
+func (s *source) Reject(_ context.Context, position []byte, b *sdk.Batch) error {
+	n, kept := s.kept.number(position)
+	if !kept {
+		return errors.New("the rejected line is not kept")
+	}
+	s.add(b, n)
+	return nil
+}
+
+// Acknowledge implements sdk.Acknowledger.
+func (s *source) Acknowledge(_ context.Context, position []byte) error {
+	s.kept.settle(position)
+	s.sent = max(s.sent, s.kept.settled)
+	return nil
+}
+
+// Close ends the program, and keeps the whole lines that it has written.
+func (s *source) Close() error {
+	if p := s.program; p != nil {
+		s.closing.Store(p.running())
+		p.signal(syscall.SIGTERM)
+		p.end(sourceGrace, s.env.Lease)
+		ctx, cancel := osclock.WithTimeout(context.Background(), sourceGrace) // who has left the group may hold the pipe open
+		defer cancel()
+		context.AfterFunc(ctx, func() { _ = p.pipe.Close() })
+		for lines := range s.kept.more {
+			s.kept.lines = append(s.kept.lines, lines...)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.kept == nil:
+	case s.program == nil:
+		s.taken = false
+	case len(s.kept.lines) > 0:
+		s.left = append(slices.Delete(s.left, 0, len(s.left)/maxLeft), s.kept)
+	}
+	return nil
+}
