@@ -121,9 +121,14 @@ func sumFolders(ctx context.Context, uploads []*desired.Upload) {
 
 func (a *application) plan(ctx context.Context, d *desired.Domain) (desired.Plan, error) {
 	var have desired.Actual
+	var existing ident.Domain
 	found, err := catalog{a.node}.domains(ctx, d.Name)
 	if err == nil && len(found) > 0 {
 		have, err = catalog{a.node}.domain(ctx, found[0])
+		existing = d.Name
+	}
+	if err == nil {
+		have.Connectors, err = catalog{a.node}.connectors(ctx, existing)
 	}
 	if err != nil {
 		return desired.Plan{}, err

@@ -15,6 +15,8 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/planner"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // catalog reads what a node has. Its errors carry the exit code.
@@ -22,10 +24,11 @@ type catalog struct{ node node }
 
 // listed is an element of the data of a LIST.
 type listed struct {
-	Name       ident.Name `json:"name"`
-	Definition string     `json:"definition"`
-	Status     string     `json:"status"`
-	Starts     uint64     `json:"start_version"`
+	Name       ident.Name      `json:"name"`
+	Definition string          `json:"definition"`
+	Descriptor json.RawMessage `json:"descriptor"`
+	Status     string          `json:"status"`
+	Starts     uint64          `json:"start_version"`
 }
 
 // ask executes a statement that reads and gives its text; its data goes into target, unless that is nil.
@@ -79,6 +82,9 @@ func (c catalog) appendDefinitions(ctx context.Context, all []ast.Definition, do
 		}
 		for _, one := range page {
 			def, err := storedAs[ast.Definition](one.Name, one.Definition)
+			if c, ok := def.(*ast.CreateClient); ok && err == nil {
+				c.Descriptor, err = descriptor.FromStored(string(one.Descriptor))
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -86,6 +92,17 @@ func (c catalog) appendDefinitions(ctx context.Context, all []ast.Definition, do
 		}
 		s.After = &ast.Ident{Name: page[len(page)-1].Name}
 	}
+}
+
+// connectors gives what a new client of the domain, which may be empty, would take its descriptor from.
+func (c catalog) connectors(ctx context.Context, domain ident.Domain) (planner.Connectors, error) {
+	var list []struct{ Descriptor descriptor.Descriptor }
+	_, err := c.ask(ctx, domain, &ast.ListObjects{Kind: ident.KindConnector}, &list)
+	all := planner.Connectors{}
+	for _, one := range list {
+		all[one.Descriptor.Kind] = &one.Descriptor
+	}
+	return all, err
 }
 
 func (c catalog) versions(ctx context.Context, domain ident.Domain, resource ast.Ident) ([]desired.Version, error) {

@@ -4,9 +4,12 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
+	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/nervix-go/nervix/cmd/nervix/desired"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/planner"
 )
@@ -15,12 +18,13 @@ const checkHelp = `check reads a file, or standard input for -, without a node.
 
 The text is parsed. Then the statements of each domain that the text itself creates with CREATE DOMAIN are checked as a node would check
 them, up to the first that would be refused: names, types, routes, cycles, and changes of a running domain. What only a node knows is not
-checked: statements in other domains, the connectors that are installed, the file root.
+checked: statements in other domains, the file root, and without --connectors the options and metadata of connectors that are not built in.
 
 Exits: 0 no defects, 1 a statement would be refused, 2 usage or syntax.`
 
 func checkCommand(t terminal, o *options) *cobra.Command {
-	return &cobra.Command{
+	var folder string
+	c := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Read a file without a node",
 		Long:  checkHelp,
@@ -39,7 +43,15 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			checked, defects := checkModels(src.statements)
+			var installed fs.FS
+			if folder != "" {
+				installed = os.DirFS(folder)
+			}
+			connectors, err := desired.Connectors(installed)
+			if err != nil {
+				return usage(fmt.Sprintf("--connectors %s: %v", folder, err))
+			}
+			checked, defects := checkModels(src.statements, connectors)
 			if len(defects) > 0 {
 				p.defects(src, defects)
 				return told(exitFailed)
@@ -50,11 +62,13 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 			return nil
 		},
 	}
+	c.Flags().StringVar(&folder, "connectors", "", "folder of connectors, whose descriptors judge options and metadata")
+	return c
 }
 
 // checkModels plans the statements in the domains that the text creates, and tells how many it could judge.
-func checkModels(list []parse.Parsed) (checked int, defects []defect) {
-	var script planner.Script
+func checkModels(list []parse.Parsed, connectors planner.Connectors) (checked int, defects []defect) {
+	script := planner.Script{Connectors: connectors}
 	for _, p := range list {
 		script.Next(p.Stmt)
 	}

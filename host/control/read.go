@@ -62,6 +62,10 @@ func inspected(got Inspection, err error) answer {
 }
 
 func (c *Control) list(h head, s *ast.ListObjects) answer {
+	if s.Kind == ident.KindConnector && c.cfg.Connectors != nil {
+		got := listing.Connectors(c.cfg.Connectors(h.domain))
+		return answer{text: got.Text, json: got.JSON}
+	}
 	if s.Kind == ident.KindUser {
 		got := listing.Users(c.State())
 		return answer{text: got.Text, json: got.JSON}

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/planner"
 )
 
 // Actual is a domain as a node has it. The zero value is one that does not exist.
@@ -22,6 +23,8 @@ type Actual struct {
 	Definitions []ast.Definition
 	// Versions are the completed ones of each resource, ascending.
 	Versions map[ident.Name][]Version
+	// Connectors are what the node has installed; nil if that is unknown.
+	Connectors planner.Connectors
 }
 
 // Version is one completed upload.

@@ -62,6 +62,8 @@ type planning struct {
 	stored  map[key]ast.Definition
 	written map[key]ast.Definition
 	defects fault.Diagnostics
+	// outdated creates anew the clients that differ in their descriptors alone. That is done only for a text that needs it.
+	outdated []ast.Statement
 }
 
 // Plan compares the domain with what the node has; with prune, what the text lacks is dropped. With diagnostics the plan is void.
@@ -78,7 +80,11 @@ func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 	if len(p.defects) > 0 {
 		return Plan{}, p.defects
 	}
-	candidate, defects := model.Check(d.Name, have.Definitions, changes, model.Paced(cmp.Or(d.create, have.Create).Pace == ast.Paced))
+	pace := model.Paced(cmp.Or(d.create, have.Create).Pace == ast.Paced)
+	candidate, defects := model.Check(d.Name, have.Definitions, changes, pace)
+	if len(defects) > 0 && len(p.outdated) > 0 {
+		candidate, defects = model.Check(d.Name, have.Definitions, append(p.outdated, changes...), pace)
+	}
 	if len(defects) > 0 {
 		return Plan{}, p.blameKept(defects)
 	}
@@ -148,6 +154,9 @@ func (p *planning) differing() (changes []ast.Statement) {
 		if processor, ok := def.(*ast.CreateWASM); ok {
 			def = p.bind(processor)
 		}
+		if client, ok := def.(*ast.CreateClient); ok && p.have.Connectors != nil {
+			p.describe(client)
+		}
 		switch old := p.stored[keyOf(def)]; {
 		case old == nil:
 			changes = append(changes, def)
@@ -156,6 +165,18 @@ func (p *planning) differing() (changes []ast.Statement) {
 		}
 	}
 	return changes
+}
+
+// describe gives a client of the text the descriptor that the node would.
+func (p *planning) describe(client *ast.CreateClient) {
+	bound, unknown := p.have.Connectors.Describe(client)
+	client.Descriptor = bound.Descriptor
+	switch old, _ := p.stored[keyOf(client)].(*ast.CreateClient); {
+	case old == nil || print.Statement(old) != print.Statement(client):
+		p.defects = append(p.defects, unknown...)
+	case unknown == nil && old.Terms().Stored() != client.Terms().Stored():
+		p.outdated = append(p.outdated, dropping(keyOf(client), client.Name.Span), client)
+	}
 }
 
 // blameKept says of defects that involve an object outside the text what to do about it.

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 const (
@@ -31,9 +32,10 @@ type Answer struct {
 }
 
 type entry struct {
-	Name       ident.Name `json:"name"`
-	Uses       []string   `json:"uses,omitempty"`
-	Definition string     `json:"definition,omitempty"`
+	Name       ident.Name      `json:"name"`
+	Uses       []string        `json:"uses,omitempty"`
+	Definition string          `json:"definition,omitempty"`
+	Descriptor json.RawMessage `json:"descriptor,omitempty"`
 }
 
 // Users lists who may log in.
@@ -43,6 +45,31 @@ func Users(s *registry.State) Answer {
 		p.add(string(name), encode(entry{Name: name}))
 	}
 	return p.answer()
+}
+
+// Connectors lists kinds with their keys, and in JSON with their whole descriptors.
+func Connectors(all map[string]*descriptor.Descriptor) Answer {
+	var p page
+	for _, kind := range slices.Sorted(maps.Keys(all)) {
+		d := all[kind]
+		line := kind + " client" + keys(d.Client)
+		if d.Source != nil {
+			line += " source" + keys(d.Source.Options)
+		}
+		if d.Sink != nil {
+			line += " sink" + keys(d.Sink.Options)
+		}
+		p.add(line, encode(entry{Name: ident.Name(kind), Descriptor: encode(d)}))
+	}
+	return p.answer()
+}
+
+func keys(options []descriptor.Option) string {
+	names := make([]string, len(options))
+	for i, o := range options {
+		names[i] = o.Name
+	}
+	return "(" + strings.Join(names, ", ") + ")"
 }
 
 // Objects lists the definitions of one kind. A list above MaxBytes is `request.unsupported`.
@@ -75,7 +102,7 @@ func render(def *registry.Definition, whole bool) (line string, element []byte) 
 		line += " (" + strings.Join(e.Uses, ", ") + ")"
 	}
 	if whole {
-		e.Definition = def.Text
+		e.Definition, e.Descriptor = def.Text, []byte(def.Descriptor)
 	}
 	return line, encode(e)
 }

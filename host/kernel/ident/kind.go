@@ -37,6 +37,7 @@ const (
 	KindGenerator    Kind = 27
 	KindEmitter      Kind = 28
 	KindNode         Kind = 29 // a cluster node, for SHOW and faults; not a definition
+	KindConnector    Kind = 30 // for LIST; not a definition
 )
 
 var kindWords = [...]string{
@@ -46,7 +47,7 @@ var kindWords = [...]string{
 	KindHashMap: "HASH MAP", KindUDF: "UDF", KindPlacement: "PLACEMENT", KindIngestor: "INGESTOR", KindJunction: "JUNCTION",
 	KindDeduplicator: "DEDUPLICATOR", KindReorderer: "REORDERER", KindWindow: "WINDOW PROCESSOR", KindCorrelator: "CORRELATOR",
 	KindInferencer: "INFERENCER", KindWASM: "WASM PROCESSOR", KindReingestor: "REINGESTOR", KindGenerator: "GENERATOR",
-	KindEmitter: "EMITTER", KindNode: "NODE",
+	KindEmitter: "EMITTER", KindNode: "NODE", KindConnector: "CONNECTOR",
 }
 
 // String is the kind as NSPL writes it, for example `WIRE JSON SCHEMA`.

@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-var listable = plurals(append([]ident.Kind{ident.KindUser}, definedKinds...))
+var listable = plurals(append([]ident.Kind{ident.KindUser, ident.KindConnector}, definedKinds...))
 
 // DomainKinds lists the kinds of definitions that a domain can hold, each after those that it may name.
 func DomainKinds() []ident.Kind {
@@ -29,7 +29,7 @@ func parseList(p *parser, start int) ast.Statement {
 	if s.Kind == ident.KindDomain {
 		return &ast.ListDomains{Node: p.from(start)}
 	}
-	if s.Kind != ident.KindUser && p.accept("WITH") {
+	if s.Kind != ident.KindUser && s.Kind != ident.KindConnector && p.accept("WITH") {
 		p.expect("DEFINITIONS")
 		s.Definitions = true
 		if p.accept("AFTER") {
