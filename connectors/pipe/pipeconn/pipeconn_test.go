@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pipeconn
+
+import (
+	"context"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/conformance"
+	"github.com/nervix-go/nervix/plugins/inproc"
+	"github.com/nervix-go/nervix/plugins/supervise"
+)
+
+func host(t *testing.T, streams Streams) (*supervise.Host, string) {
+	root := t.TempDir()
+	launcher, installed := inproc.New(nil, Connector(streams))
+	h := supervise.New(supervise.Options{Connectors: installed, Launcher: launcher, FileRoot: root})
+	t.Cleanup(func() { _ = h.Close(context.Background()) })
+	return h, root
+}
+
+func open(t *testing.T, h *supervise.Host, plan connector.SourcePlan) *conformance.Source {
+	src, err := conformance.OpenSource(t, h, plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return src
+}
+
+func TestUnsettledLinesComeAgain(t *testing.T) {
+	for _, client := range []map[string]string{nil, {"command": `printf 'a\nb\nc\n'; sleep 60`}} {
+		h, _ := host(t, Streams{In: strings.NewReader("a\nb\nc\n")})
+		plan := connector.SourcePlan{Kind: "pipe", Client: client}
+		src := open(t, h, plan)
+		plan.Identity = src.State(connector.Open).Identity
+		rows := src.Take(3)
+		src.Session.Reject(rows[1].Epoch, []byte(rows[1].Position))
+		if again := src.Take(1)[0]; again != rows[1] {
+			t.Errorf("%+v came again as %+v", rows[1], again)
+		}
+		src.Close()
+		plan.Position = []byte(rows[0].Position)
+		src = open(t, h, plan)
+		if rest := src.Take(2); rest[0].Payload != "b" || rest[1].Payload != "c" {
+			t.Errorf("after a: %+v", rest)
+		}
+		src.Close()
+	}
+}
+
+// The command holds a named pipe open, whose end tells that all of it is gone.
+func TestCommandEndsWithTheLease(t *testing.T) {
+	h, root := host(t, Streams{})
+	if err := syscall.Mkfifo(root+"/out", 0o600); err != nil {
+		t.Fatal(err)
+	}
+	lease := connector.NewLease(osclock.Boot().Add(time.Hour))
+	sink := conformance.OpenSink(t, h, connector.SinkPlan{Kind: "pipe", Client: map[string]string{"command": "(cat; echo late) >out"}, Lease: lease})
+	defer sink.Close()
+	sink.State(connector.Open)
+	out, err := os.Open(root + "/out")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	sink.Write("a")
+	if _, err := io.ReadFull(out, make([]byte, 2)); err != nil {
+		t.Fatal(err)
+	}
+	lease.Revoke()
+	if rest, _ := io.ReadAll(out); len(rest) > 0 {
+		t.Errorf("past the lease: %q", rest)
+	}
+}
+
+// Lines do not depend on how the input is cut.
+func FuzzSplit(f *testing.F) {
+	f.Add("\ufeffabcd\r\n\nabcde\nfar too long for it\nx\nrest", uint8(0))
+	f.Fuzz(func(t *testing.T, text string, size uint8) {
+		s := splitter{longest: 4}
+		var got []line
+		for piece := range slices.Chunk([]byte(text), int(size)+1) {
+			got = append(got, s.split(piece)...)
+		}
+		want := strings.Split(strings.TrimPrefix(text, byteOrderMark), "\n")
+		if !slices.EqualFunc(got, want[:len(want)-1], func(l line, w string) bool {
+			w = strings.TrimSuffix(w, "\r")
+			return l.long == (len(w) > 4) && (l.long || string(l.text) == w)
+		}) {
+			t.Errorf("%v, want %q", got, want)
+		}
+	})
+}
