@@ -50,14 +50,6 @@ type runOptions struct {
 	piped                      *atomic.Bool // standard output belongs to the rows
 }
 
-// summary is where the summary goes.
-func (o runOptions) summary() *os.File {
-	if o.piped.Load() {
-		return os.Stderr
-	}
-	return os.Stdout
-}
-
 func runCommand() *cobra.Command {
 	o := runOptions{piped: new(atomic.Bool)}
 	c := &cobra.Command{
@@ -150,7 +142,7 @@ func runFile(path string, o runOptions) error {
 	}
 	n.Drain(o.drain)
 	report = report.Refresh(n.Engine().Report())
-	err = errors.Join(n.Close(), errors.Join(n.Engine().Failures()...))
+	err = errors.Join(n.Close(), errors.Join(n.Engine().Failures()...), unclosed(n.Engine()))
 	if e := writeReport(o.summary(), o.format, report, osclock.Mono().Sub(began)); e != nil {
 		err = errors.Join(err, e)
 	}
@@ -244,7 +236,7 @@ func (r *fileRun) watch(ctx context.Context) error {
 			return nil
 		case p.Finite > 0 && p.Blocked > 0 && p.Finished+p.Blocked == p.Finite && !p.Busy && now.Sub(blockedSince) >= blockedAfter:
 			return r.blocked()
-		case p.Failing != "" && now.Sub(movedAt) >= stuckAfter:
+		case p.Failing != "" && (now.Sub(movedAt) >= stuckAfter || outputGone()):
 			fmt.Fprintln(os.Stderr, "nervixd: a node failed and nothing moves any more:", p.Failing)
 			return failed{}
 		}

@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/host/budget"
@@ -89,6 +90,8 @@ type Engine struct {
 	cancel context.CancelFunc
 
 	resets resetRequests
+
+	unclosed atomic.Bool // see SinkUnclosed
 
 	mu struct {
 		sync.Mutex

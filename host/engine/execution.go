@@ -228,7 +228,10 @@ func (x *execution) end(ctx context.Context) {
 		}
 		err := errStopped // stays after a panic
 		if x.guarded(func() { err = m.End(ctx, errStopped) }); err != nil {
-			closed = closed && m.role() != hasSink
+			if m.role() == hasSink {
+				closed = false
+				x.engine.unclosed.Store(true)
+			}
 			x.engine.config.Log.Warn("a "+string(m.role())+" did not close in time", "domain", x.domain, "error", err)
 		}
 	}

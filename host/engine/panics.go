@@ -106,6 +106,9 @@ func (e *Engine) Failures() (all []error) {
 	return all
 }
 
+// SinkUnclosed says whether a sink has ever failed to close, so that its output may be unfinished. The log says why.
+func (e *Engine) SinkUnclosed() bool { return e.unclosed.Load() }
+
 // eachSound visits the executions that have not failed, under contain.
 func (e *Engine) eachSound(visit func(*execution)) {
 	for _, x := range e.all() {

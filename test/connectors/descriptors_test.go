@@ -75,6 +75,10 @@ func TestDomainGoesWhereItsCommandMayRun(t *testing.T) {
 	do(s, "LIST CONNECTORS", head)
 	says(t, s.Refused(command("p", "cat in")), "--allow-exec")
 	c.Join("--allow-exec").AwaitVote()
-	do(s, command("p", "cat in"), ingestor("PLUGIN p OPTIONS {}"+acked), emitter("FILE files PATH 'out'"), "START")
+	nodes.Eventually(t, "the third node counts", func() bool {
+		out, err := s.Try(command("p", "cat in"))
+		return err == nil && len(out.Diagnostics) == 0
+	})
+	do(s, ingestor("PLUGIN p OPTIONS {}"+acked), emitter("FILE files PATH 'out'"), "START")
 	await(t, root+"/out", rows(3))
 }

@@ -3,7 +3,10 @@
 package connectors
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,13 +55,19 @@ func TestCommandsOfANode(t *testing.T) {
 	says(t, s.Refused("CREATE CLIENT std TYPE PLUGIN 'pipe' CONFIG {}"), "only `nervixd run`")
 	do(s, ingestor("PLUGIN p OPTIONS {'follow' = TRUE}"+acked), emitter("PLUGIN q OPTIONS {}"), "START")
 	await(t, o.Root+"/out", rows(2)+rows(2))
-	if len(nodes.Writers(o.Root+"/out")) == 0 {
+	if len(printing(o.Root+"/out")) == 0 {
 		t.Fatal("no command runs")
 	}
 	n.Kill()
-	nodes.Within(t, 30*time.Second, "the commands end with their node", func() bool { return len(nodes.Writers(o.Root+"/out")) == 0 })
+	nodes.Within(t, 30*time.Second, "the commands end with their node", func() bool { return len(printing(o.Root+"/out")) == 0 })
 
 	o.Flags = nil
 	n = nodes.Start(t, o)
 	nodes.Eventually(t, "a stored command is refused without the flag", func() bool { return strings.Contains(n.Log(), "--allow-exec") })
+}
+
+// printing lists the processes whose standard output is a file.
+func printing(file string) []string {
+	all, _ := filepath.Glob("/proc/[0-9]*/fd/1")
+	return slices.DeleteFunc(all, func(fd string) bool { to, _ := os.Readlink(fd); return to != file })
 }

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"errors"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/nervix-go/nervix/host/engine"
+)
+
+// summary is where the summary goes.
+func (o runOptions) summary() *os.File {
+	if o.piped.Load() {
+		return os.Stderr
+	}
+	return os.Stdout
+}
+
+// outputGone says that standard output is a pipe whose reader has left, as head does.
+func outputGone() bool {
+	out := []unix.PollFd{{Fd: int32(unix.Stdout)}}
+	_, _ = unix.Poll(out, 0) // a failure sets no event
+	return out[0].Revents&unix.POLLERR != 0
+}
+
+// unclosed fails a run whose sink took all rows and failed afterwards, as a program can.
+func unclosed(e *engine.Engine) error {
+	if e.SinkUnclosed() {
+		return errors.New("a sink failed at its end, so its output may be unfinished; the warning above says why")
+	}
+	return nil
+}
