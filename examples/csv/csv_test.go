@@ -20,7 +20,9 @@ const table = "order,customer,amount\n1,ann,12.5\n2,\"bob\nthe second\",3\n3,cia
 func host(t *testing.T) conformance.Subject {
 	t.Helper()
 	root := t.TempDir()
-	launcher, installed := inproc.New(nil, describe())
+	c := describe()
+	c.Descriptor.Kind = "file" // which the plans of a Subject name
+	launcher, installed := inproc.New(nil, c)
 	h := supervise.New(supervise.Options{Connectors: installed, Launcher: launcher, FileRoot: root})
 	t.Cleanup(func() {
 		if err := h.Close(t.Context()); err != nil && t.Context().Err() == nil {
@@ -170,5 +172,19 @@ func TestRefusals(t *testing.T) {
 		if _, err := conformance.OpenSource(t, s.Host, s.SourcePlan(path)); err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("%s: %v, want %q", path, err, part)
 		}
+	}
+}
+
+func TestOptions(t *testing.T) {
+	s := host(t)
+	if err := os.WriteFile(filepath.Join(s.Root, "in.csv"), []byte("a,b:c\n1,5:n/a\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	plan := s.SourcePlan("in.csv")
+	plan.Options["separator"], plan.Options["null"] = ":", "n/a"
+	src := open(t, s, plan)
+	defer src.Close()
+	if row := src.Take(1)[0]; row.Payload != `{"a,b":"1,5"}` {
+		t.Errorf("%+v", row)
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // readHeader finds out how the file was saved, and reads the names of its columns. Spreadsheets put a byte order mark first, and in many countries
 // a semicolon between cells.
-func (s *source) readHeader() (at place, err error) {
+func (s *source) readHeader(separator []rune) (at place, err error) {
 	head := make([]byte, 4096)
 	n, err := s.file.ReadAt(head, 0)
 	if err != nil && err != io.EOF {
@@ -34,6 +34,9 @@ func (s *source) readHeader() (at place, err error) {
 	s.comma = ','
 	if i := bytes.IndexAny(line, ";\t|"); i >= 0 && bytes.IndexByte(line, ',') < 0 {
 		s.comma = rune(line[i])
+	}
+	if len(separator) > 0 {
+		s.comma = separator[0]
 	}
 	first := s.rowsAt(int64(n-len(text)), 1)
 	if s.header, at, err = first.next(); err == nil && s.header[0] == "sep=" { // a line for Excel that only names the separator

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command csv is a whole connector: rows of CSV files in, lines out. docs/connectors.md has the rules that it follows.
-//
-// It calls itself `file`, so that a pipeline reaches it with TYPE FILE when it lies in the folder of connectors; the language of this version
-// knows no other type.
 package main
 
 import (
@@ -18,13 +15,16 @@ func describe() sdk.Connector {
 	path := []descriptor.Option{{Name: "path", Type: descriptor.TypePath, Required: true, Help: "relative to the client's root"}}
 	return sdk.Connector{
 		Descriptor: descriptor.Descriptor{
-			Kind:     "file",
+			Kind:     "csv",
 			Protocol: descriptor.Range{Min: descriptor.Protocol, Max: descriptor.Protocol},
 			Client: []descriptor.Option{
-				{Name: "root", Type: descriptor.TypePath, Required: true, Help: "absolute directory at or below the node's file root"},
+				{Name: "root", Type: descriptor.TypePath, Required: true, Help: "directory at or below the node's file root"},
 			},
 			Source: &descriptor.Source{
-				Options: path,
+				Options: append(path,
+					descriptor.Option{Name: "separator", Type: descriptor.TypeString, Help: "one character between cells; without it the header tells"},
+					descriptor.Option{Name: "null", Type: descriptor.TypeString, Help: "a cell with this text counts as empty"},
+				),
 				Metadata: []descriptor.Column{ // metadata.path, metadata.line and metadata.offset of an ingestor
 					{Name: "path", Type: descriptor.ColumnString},
 					{Name: "line", Type: descriptor.ColumnI64},
@@ -33,7 +33,7 @@ func describe() sdk.Connector {
 				Position: []string{"start", "offset", "line"},
 				Finite:   true,
 			},
-			Sink: &descriptor.Sink{Options: path},
+			Sink: &descriptor.Sink{Options: path, Target: []string{"root", "path"}},
 		},
 		Source: func() sdk.Source { return &source{} },
 		Sink:   func() sdk.Sink { return &sink{} },

@@ -8,8 +8,8 @@ cd "$(dirname "$0")/../.."
 root=$PWD/csv-out
 rm -rf "$root"
 mkdir -p "$root/connectors"
-CGO_ENABLED=0 go build -o "$root/connectors/file" ./examples/csv
-"$root/connectors/file" --descriptor >"$root/connectors/file.json"
+CGO_ENABLED=0 go build -o "$root/connectors/nervix-connector-csv" ./examples/csv
+"$root/connectors/nervix-connector-csv" --descriptor >"$root/connectors/nervix-connector-csv.json"
 cp examples/csv/orders.csv "$root/"
 sed "s#@ROOT@#$root#" examples/csv/csv.nspl >"$root/csv.nspl"
 bin/nervixd run "$root/csv.nspl" --connectors "$root/connectors" --file-root "$root"

@@ -22,6 +22,7 @@ import (
 type source struct {
 	file   *os.File
 	comma  rune
+	null   string
 	header []string
 	rows   *rows
 }
@@ -63,8 +64,12 @@ func (s *source) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened,
 	if err != nil {
 		return none, err
 	}
-	s.file = f
-	after, err := s.readHeader()
+	s.file, s.null = f, r.Options["null"]
+	separator := []rune(r.Options["separator"])
+	if len(separator) > 1 {
+		return none, sdk.Definitive(errors.New("'separator' must be one character"))
+	}
+	after, err := s.readHeader(separator)
 	if err != nil {
 		return none, sdk.Definitive(fmt.Errorf("%s has no readable header: %w", abs, err))
 	}
@@ -132,7 +137,7 @@ func (s *source) add(b *sdk.Batch, cells []string, at place, err error) {
 func (s *source) object(cells []string) []byte {
 	o := make(map[string]string, len(cells))
 	for i, name := range s.header {
-		if cells[i] != "" {
+		if cells[i] != "" && cells[i] != s.null {
 			o[name] = cells[i]
 		}
 	}

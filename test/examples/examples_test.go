@@ -87,11 +87,11 @@ func TestTour(t *testing.T) {
 	}
 }
 
-// install builds an example as the connector `file` of a folder of connectors.
-func install(t *testing.T, example string) string {
+// install builds an example into a folder of connectors.
+func install(t *testing.T, example, name string) string {
 	t.Helper()
 	folder := t.TempDir()
-	binary := filepath.Join(folder, "file")
+	binary := filepath.Join(folder, name)
 	build := exec.Command("go", "build", "-o", binary, "github.com/nervix-go/nervix/examples/"+example)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -107,7 +107,7 @@ func install(t *testing.T, example string) string {
 
 // TestConnector installs the CSV connector and runs its pipeline.
 func TestConnector(t *testing.T) {
-	compare(t, run(t, "csv/csv.nspl", "csv/orders.csv", "--connectors", install(t, "csv")), map[string][]string{
+	compare(t, run(t, "csv/csv.nspl", "csv/orders.csv", "--connectors", install(t, "csv", "nervix-connector-csv")), map[string][]string{
 		"purchases.ndjson": {
 			`{"order":1,"customer":"ann","amount":12.5}`, `{"order":2,"customer":"bob","amount":250}`, `{"order":3,"customer":"cia","amount":99.9}`,
 			`{"order":5,"customer":"eve","amount":1000.01}`, `{"order":7,"customer":"gil","amount":0}`,

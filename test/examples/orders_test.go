@@ -18,7 +18,7 @@ func TestFirstConnector(t *testing.T) {
 	if code == "" || !strings.Contains(string(nodes.ReadFile(t, "../../docs/connectors.md")), code) {
 		t.Error("docs/connectors.md does not show examples/orders as it is")
 	}
-	folder := install(t, "orders")
+	folder := install(t, "orders", "file")
 	compare(t, run(t, "tour/first.nspl", "tour/orders.ndjson", "--connectors", folder), map[string][]string{
 		"first.ndjson": {`{"order":1,"customer":"shop","amount":9.5}`, `{"order":2,`, `{"order":3,`, `{"order":4,`, `{"order":5,`},
 	})
