@@ -133,7 +133,7 @@ func (e *Engine) Progress() Progress {
 		for n, m := range x.emitters() {
 			o := m.Observe()
 			p.Moved += o.Emitted
-			if o.Status != "OK" {
+			if o.Failing() {
 				p.Failing = x.graph.Emitters[n].Ref.String() + ": " + o.Detail
 			}
 		}

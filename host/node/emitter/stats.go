@@ -81,10 +81,15 @@ func (s *stats) completed(rows int) {
 	s.mu.Unlock()
 }
 
+const unanswered = "the sink did not answer for every payload"
+
+// Failing says that the sink reports an error. One that only leaves payloads unanswered waits for its destination.
+func (o Observation) Failing() bool { return o.Status != "OK" && o.Detail != unanswered }
+
 func (s *stats) failed(cause error, wait time.Duration) {
 	s.mu.Lock()
 	s.o.Status, s.o.Backoff = "ERROR", wait
-	s.o.Detail = "the sink did not answer for every payload"
+	s.o.Detail = unanswered
 	if cause != nil {
 		s.o.Detail = cause.Error()
 	}

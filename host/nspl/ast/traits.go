@@ -57,6 +57,8 @@ func (s *Drop) byKind(t *Traits) {
 func (s *ListObjects) byKind(t *Traits) {
 	if t.Data = !s.Definitions; s.Kind == ident.KindUser {
 		t.Right, t.Global = admin, true
+	} else if s.Kind == ident.KindConnector {
+		t.Right, t.Global = login, true
 	}
 }
 
