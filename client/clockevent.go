@@ -25,7 +25,7 @@ const (
 	ClockEnded ClockEventKind = "ended"
 )
 
-// EndDomainRemoved is the reason of an attachment that ended because its domain is gone.
+// EndDomainRemoved is the reason of an attachment that ended because its domain is gone, or the user may read it no longer.
 const EndDomainRemoved = "domain removed"
 
 // ClockEvent is news of a followed clock.

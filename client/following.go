@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
@@ -155,7 +156,7 @@ func (f *following) attachedLocked(s carrier, b wire.DomainClockAttachOutcome) {
 		f.dropLocked(b.Domain) // news of an earlier attachment
 	case b.Disposition == wire.ClockAlreadyAttached && a.restore && one != nil && one.holder != s:
 		f.restoredLocked(s, one, one.clock.Observed) // this session holds it
-	case b.Disposition == wire.ClockDomainNotFound && a.restore && one != nil:
+	case (b.Disposition == wire.ClockDomainNotFound || b.Code == string(fault.UserDenied)) && a.restore && one != nil:
 		f.endLocked(b.Domain)
 	}
 }

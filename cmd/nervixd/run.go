@@ -18,7 +18,6 @@ import (
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/builtin"
 	"github.com/nervix-go/nervix/host/control"
-	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -203,7 +202,7 @@ func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed) error {
 			continue
 		}
 		out := r.node.Control().Execute(ctx, control.Request{
-			User: datadir.AdminUser, Domain: domain, Text: r.source[s.Span.Offset:s.Span.End()], Transaction: transaction,
+			User: r.node.Operator(), Domain: domain, Text: r.source[s.Span.Offset:s.Span.End()], Transaction: transaction,
 		})
 		if out.Disposition != control.Completed {
 			tell(r.source, out.Diagnostics.Shift(s.Span.Offset))
@@ -275,7 +274,7 @@ func (r *fileRun) upload(ctx context.Context, domain ident.Domain, inside bool, 
 		}
 	}
 	reference, _ := ident.ParseReference(client.NewReference()) // well-formed
-	stored, err := r.node.UploadFolder(ctx, uploads.Request{Reference: reference, User: datadir.AdminUser, Domain: domain, Resource: s.Resource.Name}, s.Directory.Value)
+	stored, err := r.node.UploadFolder(ctx, uploads.Request{Reference: reference, User: r.node.Operator(), Domain: domain, Resource: s.Resource.Name}, s.Directory.Value)
 	if err != nil {
 		return refuse(fault.CodeOf(err), err.Error())
 	}

@@ -63,17 +63,6 @@ func (c *Control) dropCluster(h head, s *ast.Drop) answer {
 	return a
 }
 
-// putUser hashes the password here, once, so that no command, log or snapshot ever holds it.
-func (c *Control) putUser(h head, name ident.Name, password ast.Secret, body *registry.PutUser, verb string) answer {
-	phc, err := c.cfg.Hasher.Hash(password.Reveal())
-	if err != nil {
-		return answer{diagnostics: fromError(fault.StageApply, fault.ControlUnavailable, err)}
-	}
-	body.User = registry.User{Name: name, PHC: phc}
-	a, _ := c.effect(h, body, object(ident.KindUser, name)+" "+verb)
-	return a
-}
-
 // NodeStatement executes INVITE, CORDON, UNCORDON, DRAIN or DROP NODE on the leader. ctx ends with its term; the next leader is then asked
 // again. An error fails the statement, which shows Text and Data all the same, and commits nothing.
 type NodeStatement func(ctx context.Context, r NodeRequest) (NodeChange, error)

@@ -29,6 +29,9 @@ func (c *Control) commit(h head) answer {
 		list := fault.Diagnostics{complaintAt(fault.StagePlan, fault.TransactionIncomplete, h.span, "the transaction cannot be committed; nothing was applied, and it stays open")}
 		return answer{diagnostics: append(list, refused...)}
 	}
+	if a, denied := c.deniedOperation(h, steps); denied {
+		return a
+	}
 	frozen, level, bad := c.freeze(d, steps)
 	if len(bad) > 0 {
 		return answer{diagnostics: bad.In(0)}

@@ -6,7 +6,7 @@
 // # The way of a request
 //
 //  1. parse the whole text; a defect refuses all of it
-//  2. judge it as a request: which statements must stand alone, and which a transaction may hold
+//  2. judge it as a request: which statements must stand alone, and which a transaction may hold; and by the rights of its user (ast.Rows, access.go)
 //  3. reads are answered from the newest committed revision
 //  4. everything else runs once under its execution reference: a kept outcome is returned, a running execution is joined, else it is planned
 //     against a revision of its domain, proposed, planned again when the revision is stale, installed, and answered

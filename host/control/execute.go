@@ -48,6 +48,12 @@ func (c *Control) Execute(ctx context.Context, req Request) Outcome {
 	if c.cfg.Others != nil {
 		return c.relay(ctx, req)
 	}
+	for _, p := range list {
+		h := head{reference: req.Reference, user: req.User, domain: req.Domain, span: p.Span, stmt: p.Stmt, transaction: req.Transaction}
+		if a, denied := c.denied(h); denied {
+			return c.finish(req, []answer{a})
+		}
+	}
 	return c.run(ctx, req, list)
 }
 
@@ -204,9 +210,11 @@ func (c *Control) statement(h head) answer {
 	case *ast.CreateDomain:
 		return c.createDomain(h, s)
 	case *ast.CreateUser:
-		return c.putUser(h, s.Name.Name, s.Password, &registry.PutUser{IfNotExists: s.IfNotExists}, "created")
+		return c.createUser(h, s)
+	case *ast.Grant:
+		return c.grant(h, s)
 	case *ast.AlterUser:
-		return c.putUser(h, s.Name.Name, s.Password, &registry.PutUser{Alter: true}, "altered")
+		return c.putUser(h, s.Password, &registry.PutUser{User: registry.User{Name: s.Name.Name}, Alter: true}, "altered")
 	case *ast.ChangeNode:
 		return c.changeNode(h, s)
 	case *ast.Drop:
@@ -278,6 +286,9 @@ func (c *Control) carryOut(h head, cmd *registry.Command) (a answer, stale bool)
 
 // submit proposes a command under the identity of the statement. failed is set when there is no result.
 func (c *Control) submit(h head, cmd *registry.Command) (res registry.Result, failed *answer) {
+	if a, denied := c.denied(h); denied { // again, as planning may have taken a minute
+		return res, &a
+	}
 	ctx, cancel := c.limited()
 	defer cancel()
 	res, err := c.propose(ctx, h.sign(cmd))

@@ -5,6 +5,8 @@ package control
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/control/listing"
@@ -21,6 +23,9 @@ func (c *Control) read(ctx context.Context, req Request, p parse.Parsed) answer 
 		c.cfg.Others.CatchUp(ctx)
 	}
 	h := head{user: req.User, domain: req.Domain, span: p.Span, stmt: p.Stmt}
+	if a, denied := c.denied(h); denied {
+		return a
+	}
 	switch s := p.Stmt.(type) {
 	case *ast.Use:
 		if c.State().Domains[s.Name.Name] == nil {
@@ -29,10 +34,10 @@ func (c *Control) read(ctx context.Context, req Request, p parse.Parsed) answer 
 		return answer{text: "domain " + string(s.Name.Name) + " selected", domain: s.Name.Name}
 	case *ast.ListDomains:
 		if c.cfg.ListDomains != nil {
-			got := c.cfg.ListDomains(c.State())
+			got := c.cfg.ListDomains(c.State().SeenBy(h.user))
 			return answer{text: got.Text, json: got.JSON}
 		}
-		return answer{text: listDomains(c.State())}
+		return answer{text: listDomains(c.State().SeenBy(h.user))}
 	case *ast.ListObjects:
 		return c.list(h, s)
 	case *ast.ShowCreate:
@@ -51,7 +56,7 @@ func (c *Control) read(ctx context.Context, req Request, p parse.Parsed) answer 
 }
 
 func (c *Control) inspect(ctx context.Context, h head) answer {
-	return inspected(c.cfg.Inspector.Inspect(ctx, c.State(), h.domain, h.stmt))
+	return inspected(c.cfg.Inspector.Inspect(ctx, c.State().SeenBy(h.user), h.domain, h.stmt))
 }
 
 func inspected(got Inspection, err error) answer {
@@ -67,7 +72,7 @@ func (c *Control) list(h head, s *ast.ListObjects) answer {
 		return answer{text: got.Text, json: got.JSON}
 	}
 	if s.Kind == ident.KindUser {
-		got := listing.Users(c.State())
+		got := listing.Users(c.State(), slices.Sorted(maps.Keys(c.State().Users))...)
 		return answer{text: got.Text, json: got.JSON}
 	}
 	d, a, ok := c.selected(h)

@@ -40,10 +40,13 @@ type UploadedVersion struct {
 // AdmitUpload gives the upload its version number, which is never given again: it is completed, or failed and a gap. It may be called while the
 // domain runs and while a transaction is open or committing, and changes nothing that runs (nspl 13.1). ctx bounds the wait; after
 // `control.uncertain` the same call may be repeated. Errors: `domain.unknown`, `resource.unknown`, `resource.version_limit`,
-// `control.reference`, `control.closed`, and those of the log.
+// `user.denied`, `control.reference`, `control.closed`, and those of the log.
 func (c *Control) AdmitUpload(ctx context.Context, u UploadRequest) (Upload, error) {
 	if u.Reference.IsZero() {
 		return Upload{}, u.fault(fault.ControlReference, "an upload needs an identity")
+	}
+	if err := c.Permit(ctx, u.User, ident.RightWrite, u.Domain); err != nil {
+		return Upload{}, err
 	}
 	if err := c.version(ctx, u, &registry.AdmitVersion{Domain: u.Domain, Resource: u.Resource, Upload: u.Reference, Node: c.cfg.Node.ID}); err != nil {
 		return Upload{}, err
@@ -63,6 +66,9 @@ func (c *Control) AdmitUpload(ctx context.Context, u UploadRequest) (Upload, err
 // it changes nothing. Errors: those of AdmitUpload, `resource.version_unknown`, and `resource.version_conflict` when the version failed, was
 // completed with another digest, or belongs to another upload.
 func (c *Control) CompleteUpload(ctx context.Context, u UploadRequest, done UploadedVersion) error {
+	if err := c.Permit(ctx, u.User, ident.RightWrite, u.Domain); err != nil {
+		return err
+	}
 	return c.version(ctx, u, &registry.CompleteVersion{
 		Domain: u.Domain, Resource: u.Resource, Upload: u.Reference, Version: done.Version,
 		Content: registry.Content{Digest: done.Digest, ArchiveBytes: done.ArchiveBytes, Files: done.Files, Bytes: done.Bytes},

@@ -124,11 +124,8 @@ func (s *State) applyBody(c *Command) (*State, Result, error) {
 	case *Stop:
 		next, res := s.stop(c, b)
 		return next, res, nil
-	case *PutUser:
-		next, res := s.putUser(b)
-		return next, res, nil
-	case *DropUser:
-		next, res := s.dropUser(c, b)
+	case *PutUser, *DropUser, *SetRight:
+		next, res := s.applyUsers(c)
 		return next, res, nil
 	case *BeginTransaction:
 		next, res := s.beginTransaction(c)

@@ -3,8 +3,6 @@
 package registry
 
 import (
-	"maps"
-
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -42,38 +40,6 @@ func (s *State) nodeStarted(b *NodeStarted) (*State, Result) {
 	}
 	n.Terminating = false
 	return s.withMember(n).failUploads(n.ID).abandonMoves(n.ID), applied()
-}
-
-func (s *State) putUser(b *PutUser) (*State, Result) {
-	_, known := s.Users[b.User.Name]
-	switch {
-	case b.Alter && !known:
-		return s, refused(fault.UserUnknown, "there is no user "+string(b.User.Name))
-	case !b.Alter && known && b.IfNotExists:
-		return s, alreadyExisted("USER " + string(b.User.Name))
-	case !b.Alter && known:
-		return s, refused(fault.UserExists, "user "+string(b.User.Name)+" exists")
-	}
-	next := *s
-	next.Users = maps.Clone(s.Users)
-	next.Users[b.User.Name] = b.User
-	return &next, applied()
-}
-
-func (s *State) dropUser(c *Command, b *DropUser) (*State, Result) {
-	_, known := s.Users[b.Name]
-	switch {
-	case !known:
-		return s, refused(fault.UserUnknown, "there is no user "+string(b.Name))
-	case c.User == b.Name:
-		return s, refused(fault.UserSelf, "user "+string(b.Name)+" cannot drop itself")
-	case len(s.Users) == 1:
-		return s, refused(fault.UserLast, "user "+string(b.Name)+" is the last one")
-	}
-	next := *s
-	next.Users = maps.Clone(s.Users)
-	delete(next.Users, b.Name)
-	return &next, applied()
 }
 
 // alreadyExisted is the answer of CREATE IF NOT EXISTS that found the name taken (nspl 2.3).

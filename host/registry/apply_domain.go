@@ -63,6 +63,7 @@ func (s *State) dropDomain(b *DropDomain) (*State, Result) {
 	next := *s
 	next.Domains = maps.Clone(s.Domains)
 	delete(next.Domains, b.Name)
+	next.Users = s.usersWithout(b.Name)
 	return &next, applied()
 }
 

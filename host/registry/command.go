@@ -160,8 +160,16 @@ type PutUser struct {
 	IfNotExists bool
 }
 
-// DropUser removes a user; not the one who asks, and not the last.
+// DropUser removes a user; not the one who asks, and not the last administrator.
 type DropUser struct{ Name ident.Name }
+
+// SetRight grants or revokes READ or WRITE on a domain, or ADMIN without one. Repeated it changes nothing.
+type SetRight struct {
+	User   ident.Name
+	Right  ident.Right
+	Domain ident.Domain
+	Revoke bool
+}
 
 // BeginTransaction opens a transaction bound to the command's domain. Its id is the command's reference.
 type BeginTransaction struct{}
@@ -255,6 +263,7 @@ func (*MutateModels) body()        {}
 func (*Start) body()               {}
 func (*Stop) body()                {}
 func (*PutUser) body()             {}
+func (*SetRight) body()            {}
 func (*DropUser) body()            {}
 func (*BeginTransaction) body()    {}
 func (*AppendStatement) body()     {}

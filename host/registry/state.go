@@ -32,12 +32,6 @@ const (
 	Joining Role = 2 // has used its invite and not started yet
 )
 
-// User is somebody who may log in. PHC is the argon2id hash text; the password is nowhere.
-type User struct {
-	Name ident.Name
-	PHC  string
-}
-
 // State is one committed revision of the control plane. It is immutable: readers may not change what its maps hold.
 type State struct {
 	Cluster  string // empty until Bootstrap

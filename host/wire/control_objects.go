@@ -29,6 +29,8 @@ type (
 	ControlStop                = controlfb.StopT
 	ControlPutUser             = controlfb.PutUserT
 	ControlDropUser            = controlfb.DropUserT
+	ControlGrant               = controlfb.GrantT
+	ControlSetRight            = controlfb.SetRightT
 	ControlBeginTransaction    = controlfb.BeginTransactionT
 	ControlAppendStatement     = controlfb.AppendStatementT
 	ControlSetTransactionState = controlfb.SetTransactionStateT
@@ -103,6 +105,7 @@ const (
 	ControlBodyStop                = controlfb.BodyStop
 	ControlBodyPutUser             = controlfb.BodyPutUser
 	ControlBodyDropUser            = controlfb.BodyDropUser
+	ControlBodySetRight            = controlfb.BodySetRight
 	ControlBodyBeginTransaction    = controlfb.BodyBeginTransaction
 	ControlBodyAppendStatement     = controlfb.BodyAppendStatement
 	ControlBodySetTransactionState = controlfb.BodySetTransactionState

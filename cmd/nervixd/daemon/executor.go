@@ -122,15 +122,18 @@ func disposition(d control.Disposition) wire.Disposition {
 	}
 }
 
-// about tells sessions about this node.
-type about struct{ n *Node }
+// about tells the user of a session about this node.
+type about struct {
+	n    *Node
+	user ident.Name
+}
 
 // Domains implements commands.Node.
 func (a about) Domains(ctx context.Context, _ string) ([]wire.DomainEntry, error) {
 	if a.n.remote != nil {
 		a.n.remote.CatchUp(ctx)
 	}
-	s := a.n.control.State()
+	s := a.n.control.State().SeenBy(a.user)
 	var out []wire.DomainEntry
 	for _, name := range s.DomainNames() {
 		d := s.Domains[name]
@@ -144,11 +147,20 @@ func (a about) Domains(ctx context.Context, _ string) ([]wire.DomainEntry, error
 }
 
 // Status implements commands.Node.
-func (a about) Status(context.Context) (wire.StatusReport, error) {
+func (a about) Status(ctx context.Context) (wire.StatusReport, error) {
+	admin := a.n.control.State().May(a.user, ident.RightAdmin, "")
+	if !admin { // an administrator looks into a node without a quorum at once
+		if err := a.n.control.Permit(ctx, a.user, ident.RightRead, ""); err != nil {
+			return wire.StatusReport{}, err
+		}
+	}
 	r := wire.StatusReport{
 		Node: a.n.engine.NodeName(), Incarnation: uint64(a.n.dir.Incarnation()), Revision: uint64(a.n.control.State().Revision), Role: a.n.role(),
 	}
 	for _, c := range a.n.plugins.Status() {
+		if !admin {
+			c.Reason = "" // it may speak of any domain
+		}
 		r.Connectors = append(r.Connectors, wire.ConnectorStatus{Kind: c.Kind, PID: uint64(c.PID), State: stateWords(c), Restarts: uint64(c.Restarts)})
 	}
 	return r, nil

@@ -82,9 +82,10 @@ func (n *Node) listen() (l *listeners, err error) {
 		Node: n.engine.NodeName(), Incarnation: uint64(n.dir.Incarnation()),
 		TLS:          &tls.Config{GetCertificate: l.renewal.Certificate},
 		LoginKey:     n.admin.LoginKey,
-		Authenticate: caseless{l.judge},
+		Authenticate: access{n, l.judge},
+		Access:       access{n, l.judge},
 		Open: func(s transport.Opened) lanes.Handler {
-			return commands.New(executor{n}, about{n}, s.User, ident.Domain(s.Domain))
+			return commands.New(executor{n}, about{n, userName(s.User)}, s.User, ident.Domain(s.Domain))
 		},
 		Clocks:  sessionClocks{n.clocks},
 		Uploads: streamedUploads{n.uploads},

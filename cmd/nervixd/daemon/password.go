@@ -4,7 +4,6 @@ package daemon
 
 import (
 	"context"
-	"net/netip"
 	"path/filepath"
 	"strings"
 
@@ -46,14 +45,6 @@ type passwords struct{ control *control.Control }
 
 // userName is the stored form of a name that a client brings: names are case-insensitive (nspl 1.3).
 func userName(name string) ident.Name { return ident.Name(strings.ToLower(name)) }
-
-// caseless judges users by the stored form of their names, so that pacing counts all spellings of one together.
-type caseless struct{ judge *users.Judge }
-
-// Authenticate implements transport.Authenticator.
-func (c caseless) Authenticate(ctx context.Context, user, password string, from netip.Addr, keyed bool) error {
-	return c.judge.Authenticate(ctx, string(userName(user)), password, from, keyed)
-}
 
 // PasswordHash implements users.Store.
 func (p passwords) PasswordHash(_ context.Context, user string) (string, bool, error) {

@@ -5,6 +5,7 @@ package listing
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -38,11 +39,34 @@ type entry struct {
 	Descriptor json.RawMessage `json:"descriptor,omitempty"`
 }
 
-// Users lists who may log in.
-func Users(s *registry.State) Answer {
+type user struct {
+	Name   ident.Name `json:"name"`
+	Admin  bool       `json:"admin"`
+	Grants []grant    `json:"grants"`
+}
+
+type grant struct {
+	Right  string       `json:"right"`
+	Domain ident.Domain `json:"domain"`
+}
+
+// Users lists the named users with their rights as they were granted.
+func Users(s *registry.State, names ...ident.Name) Answer {
 	var p page
-	for _, name := range slices.Sorted(maps.Keys(s.Users)) {
-		p.add(string(name), encode(entry{Name: name}))
+	for _, name := range names {
+		u, held := user{name, s.May(name, ident.RightAdmin, ""), []grant{}}, s.Users[name].Grants
+		var words []string
+		if u.Admin {
+			words = append(words, "ADMIN")
+		}
+		for _, domain := range slices.Sorted(maps.Keys(held)) {
+			for _, r := range []ident.Right{ident.RightRead, ident.RightWrite} {
+				if held[domain]&r != 0 {
+					u.Grants, words = append(u.Grants, grant{r.String(), domain}), append(words, r.On(domain))
+				}
+			}
+		}
+		p.add(string(name)+" ("+cmp.Or(strings.Join(words, ", "), "no rights")+")", encode(u))
 	}
 	return p.answer()
 }

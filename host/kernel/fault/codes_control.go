@@ -48,6 +48,7 @@ const (
 	ResourceVersions       Code = "resource.version_limit"
 	ResourceVersionUnknown Code = "resource.version_unknown"
 
+	UserDenied  Code = "user.denied"
 	UserExists  Code = "user.exists"
 	UserLast    Code = "user.last"
 	UserSelf    Code = "user.self"
@@ -111,8 +112,9 @@ func objectCodes() []Entry {
 		{ObjectExists, ClassUser, RetryNever, "An object of this kind and name exists.", "use CREATE IF NOT EXISTS, or another name"},
 		{ObjectReferenced, ClassUser, RetryNever, "Other objects reference this one.", "drop the objects named in the message first"},
 		{ObjectUnknown, ClassUser, RetryNever, "There is no object of this kind and name.", ""},
+		{UserDenied, ClassUser, RetryNever, "The user lacks the right.", "an administrator gives rights with GRANT"},
 		{UserExists, ClassUser, RetryNever, "A user of this name exists.", "use ALTER USER to change the password"},
-		{UserLast, ClassUser, RetryNever, "The last user cannot be dropped.", "create another user first"},
+		{UserLast, ClassUser, RetryNever, "The last administrator cannot go.", "GRANT ADMIN to another user first"},
 		{UserSelf, ClassUser, RetryNever, "A user cannot drop itself.", "log in as another user"},
 		{UserUnknown, ClassUser, RetryNever, "There is no user of this name.", ""},
 	}

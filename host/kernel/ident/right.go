@@ -25,3 +25,19 @@ func (r Right) String() string {
 	}
 	return "LOGIN"
 }
+
+// Changed is the set r after a GRANT or REVOKE. Nobody writes without reading, so WRITE goes with READ.
+func (r Right) Changed(right Right, revoke bool) Right {
+	if revoke {
+		return r & (right - 1)
+	}
+	return r | right
+}
+
+// On names the right as GRANT does; domain is empty for ADMIN.
+func (r Right) On(domain Domain) string {
+	if domain == "" {
+		return r.String()
+	}
+	return r.String() + " ON DOMAIN " + string(domain)
+}

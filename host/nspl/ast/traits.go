@@ -17,6 +17,7 @@ var Rows = []Row{
 	row(ClassCluster, admin, func(s *CreateDomain, t *Traits) { t.Domain = s.Name.Name }),
 	row(ClassCluster, admin, global[CreateUser]),
 	row(ClassCluster, admin, global[AlterUser]),
+	row(ClassCluster, admin, global[Grant]),
 	row(ClassCluster, admin, global[ChangeNode], data),
 	row[CreateClient](ClassModel, admin), // it opens files and commands
 	row[CreateResource](ClassResource, write),

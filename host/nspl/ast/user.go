@@ -2,10 +2,14 @@
 
 package ast
 
-// CreateUser is `CREATE USER name WITH PASSWORD string` (nspl 21.1). It is no Definition: its text is never stored or shown.
+import "github.com/nervix-go/nervix/host/kernel/ident"
+
+// CreateUser is `CREATE USER name WITH PASSWORD string [RESTRICTED]` (nspl 21.1). It is no Definition: its text is never stored or shown.
 type CreateUser struct {
 	Create
 	Password Secret
+	// Restricted makes a user without rights in place of an administrator.
+	Restricted bool
 }
 
 // AlterUser is `ALTER USER name WITH PASSWORD string`.
@@ -16,3 +20,13 @@ type AlterUser struct {
 }
 
 func (*AlterUser) statement() {}
+
+// Grant is `GRANT right TO user` or `REVOKE right FROM user`. A right is `READ|WRITE ON DOMAIN name`, or `ADMIN` with a zero Domain.
+type Grant struct {
+	Node
+	Revoke       bool
+	Right        ident.Right
+	Domain, User Ident
+}
+
+func (*Grant) statement() {}

@@ -30,7 +30,14 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 		return d
 	},
 	"create user": func(t *rapid.T) ast.Statement {
-		return &ast.CreateUser{Create: head(t), Password: ast.NewSecret(strs().Draw(t, "password"))}
+		return &ast.CreateUser{Create: head(t), Password: ast.NewSecret(strs().Draw(t, "password")), Restricted: rapid.Bool().Draw(t, "restricted")}
+	},
+	"grant": func(t *rapid.T) ast.Statement {
+		s := &ast.Grant{Revoke: rapid.Bool().Draw(t, "revoke"), Right: 1 << rapid.IntRange(0, 2).Draw(t, "right"), User: name(t)}
+		if s.Right != ident.RightAdmin {
+			s.Domain = name(t)
+		}
+		return s
 	},
 	"alter user": func(t *rapid.T) ast.Statement {
 		return &ast.AlterUser{Name: name(t), Password: ast.NewSecret(strs().Draw(t, "password"))}

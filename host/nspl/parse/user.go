@@ -8,7 +8,7 @@ import (
 )
 
 func parseCreateUser(p *parser, _ ast.Ident) created {
-	return &ast.CreateUser{Password: p.password()}
+	return &ast.CreateUser{Password: p.password(), Restricted: p.accept("RESTRICTED")}
 }
 
 func parseAlterUser(p *parser, start int) ast.Statement {
@@ -23,4 +23,20 @@ func (p *parser) password() ast.Secret {
 	p.secret = true
 	p.expect("WITH PASSWORD")
 	return ast.NewSecret(p.text().Value)
+}
+
+var rights = []choice[ident.Right]{{"READ ON DOMAIN", ident.RightRead}, {"WRITE ON DOMAIN", ident.RightWrite}, {"ADMIN", ident.RightAdmin}}
+
+// grant reads what follows GRANT or REVOKE, which differ in the word before the user.
+func grant(preposition string) func(*parser, int) ast.Statement {
+	return func(p *parser, start int) ast.Statement {
+		s := &ast.Grant{Revoke: preposition == "FROM", Right: choose(p, rights)}
+		if s.Right != ident.RightAdmin {
+			s.Domain = p.named(ident.KindDomain)
+		}
+		p.expect(preposition)
+		s.User = p.named(ident.KindUser)
+		s.Node = p.from(start)
+		return s
+	}
 }

@@ -22,6 +22,20 @@ func (p *printer) createDomain(s *ast.CreateDomain) {
 func (p *printer) createUser(s *ast.CreateUser) {
 	p.line(0, "CREATE USER "+name(s.Name))
 	p.password(s.Password)
+	if s.Restricted {
+		p.line(2, "RESTRICTED")
+	}
+}
+
+func grant(s *ast.Grant) string {
+	right := s.Right.String()
+	if s.Domain.Name != "" {
+		right += " ON DOMAIN " + name(s.Domain)
+	}
+	if s.Revoke {
+		return "REVOKE " + right + " FROM " + name(s.User)
+	}
+	return "GRANT " + right + " TO " + name(s.User)
 }
 
 func (p *printer) password(s ast.Secret) {

@@ -58,6 +58,8 @@ func (p *printer) command(stmt ast.Statement) {
 	case *ast.AlterUser:
 		p.line(0, "ALTER USER "+name(s.Name))
 		p.password(s.Password)
+	case *ast.Grant:
+		p.line(0, grant(s))
 	case *ast.ChangeNode:
 		p.line(0, changeNode(s))
 	case *ast.Drop:

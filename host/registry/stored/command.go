@@ -104,6 +104,8 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 		return &registry.Stop{Domain: ident.Name(v.Domain), Generation: ident.Generation(v.Generation)}
 	case *wire.ControlPutUser:
 		return &registry.PutUser{User: r.user(v.User), Alter: v.Alter, IfNotExists: v.IfNotExists}
+	case *wire.ControlSetRight:
+		return r.setRight(v)
 	case *wire.ControlDropUser:
 		return &registry.DropUser{Name: ident.Name(v.Name)}
 	case *wire.ControlBeginTransaction:
@@ -129,10 +131,6 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 
 func (r *reader) put(p *wire.ControlPut) registry.Put {
 	return registry.Put{Key: r.key(p.Key), Text: p.Text, Descriptor: p.Descriptor, Grammar: p.Grammar, Dependencies: r.keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Paused}
-}
-
-func (r *reader) user(u *wire.ControlUser) registry.User {
-	return registry.User{Name: ident.Name(u.Name), PHC: u.Phc}
 }
 
 func (r *reader) limits(l *wire.ControlLimits) registry.Limits {
@@ -184,6 +182,10 @@ func packClientBody(b registry.Body) *wire.ControlBody {
 	case *registry.PutUser:
 		return &wire.ControlBody{Type: wire.ControlBodyPutUser, Value: &wire.ControlPutUser{
 			User: packUser(v.User), Alter: v.Alter, IfNotExists: v.IfNotExists,
+		}}
+	case *registry.SetRight:
+		return &wire.ControlBody{Type: wire.ControlBodySetRight, Value: &wire.ControlSetRight{
+			User: string(v.User), Domain: string(v.Domain), Right: byte(v.Right), Revoke: v.Revoke,
 		}}
 	case *registry.DropUser:
 		return &wire.ControlBody{Type: wire.ControlBodyDropUser, Value: &wire.ControlDropUser{Name: string(v.Name)}}

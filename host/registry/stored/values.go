@@ -138,7 +138,3 @@ func packLimits(l registry.Limits) *wire.ControlLimits {
 		ResourceVersions: l.ResourceVersions, Versions: l.Versions,
 	}
 }
-
-func packUser(u registry.User) *wire.ControlUser {
-	return &wire.ControlUser{Name: string(u.Name), Phc: u.PHC}
-}

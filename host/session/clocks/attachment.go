@@ -20,6 +20,9 @@ type attachment struct {
 	slot     Slot
 	delivery *delivery
 	log      *slog.Logger
+	// lost and release are those of its Permit.
+	lost    <-chan struct{}
+	release func()
 	// turn is held by whoever queues a frame that says whether the attachment exists: the task for the end frame, the ordered lane for the
 	// reply that the domain is attached already. So that reply never comes behind the end frame (C-100).
 	turn chan struct{}
@@ -47,6 +50,7 @@ func (a *attachment) start(ctx context.Context) {
 	go func() {
 		defer close(a.done)
 		defer a.watch.Close()
+		defer a.release()
 		a.run(ctx)
 	}()
 }
@@ -84,6 +88,7 @@ func (a *attachment) run(ctx context.Context) {
 			// 3. Nothing to say: wait for a change.
 			select {
 			case <-changed:
+			case <-a.lost:
 			case <-ctx.Done():
 				return
 			}
@@ -92,6 +97,11 @@ func (a *attachment) run(ctx context.Context) {
 }
 
 func (a *attachment) read() (r reading) {
+	select {
+	case <-a.lost: // for this user the domain is gone
+		return r
+	default:
+	}
 	r.observed, r.there = a.watch.Observed()
 	r.tick, r.ticked = a.watch.Tick()
 	return r

@@ -14,6 +14,8 @@ import (
 
 // Attachments are the clocks that one session follows. Attach, Detach and End are called by one goroutine, that of the ordered lane.
 type Attachments struct {
+	// Permit may be replaced before the first Attach; that of New allows all.
+	Permit Permit
 	clocks Clocks
 	lane   Lane
 	log    *slog.Logger
@@ -25,7 +27,8 @@ func New(c Clocks, lane Lane, log *slog.Logger) *Attachments {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Attachments{clocks: c, lane: lane, log: log, held: make(map[ident.Domain]*attachment)}
+	all := func(context.Context, ident.Domain) (<-chan struct{}, func(), error) { return nil, func() {}, nil }
+	return &Attachments{Permit: all, clocks: c, lane: lane, log: log, held: make(map[ident.Domain]*attachment)}
 }
 
 // Reply is what an attach or detach came to. The caller queues the reply it makes of it and then calls Queued.
@@ -62,11 +65,20 @@ func (a *Attachments) Attach(waiting, life context.Context, domain ident.Domain,
 	if err := a.clocks.Installed(waiting); err != nil {
 		return r.refuse(fault.SessionOver, nil)
 	}
+	lost, release, err := a.Permit(waiting, domain)
+	if err != nil {
+		return r.refuse(fault.UserDenied, err)
+	}
+	defer func() {
+		if r.fresh == nil {
+			release()
+		}
+	}()
 	watch, err := a.clocks.Watch(domain)
 	if err == nil {
 		if observed, there := watch.Observed(); there {
 			r.fresh = &attachment{domain: domain, watch: watch, lane: a.lane, slot: a.lane.NewSlot(), delivery: newDelivery(observed), log: a.log,
-				turn: make(chan struct{}, 1), done: make(chan struct{})}
+				lost: lost, release: release, turn: make(chan struct{}, 1), done: make(chan struct{})}
 			r.Attached, r.Observed = true, observed
 			return r
 		}
@@ -131,6 +143,7 @@ func (r *Reply) Queued(queued bool) {
 	}
 	if !queued {
 		r.fresh.watch.Close()
+		r.fresh.release()
 		return
 	}
 	var ctx context.Context

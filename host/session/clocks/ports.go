@@ -42,3 +42,7 @@ type ClockWatch interface {
 	// Close ends the watch. It may be called twice.
 	Close()
 }
+
+// Permit judges whether the session may follow the clock of a domain; its error is `user.denied`. lost is closed when it no longer may. The
+// caller calls release when it has stopped following.
+type Permit func(ctx context.Context, domain ident.Domain) (lost <-chan struct{}, release func(), err error)

@@ -79,6 +79,8 @@ func (r *Reply) text() string {
 		return "the session does not follow the clock of domain " + name
 	case fault.SessionInTransaction:
 		return "the clock of domain " + name + " can be neither attached nor detached while a transaction is open"
+	case fault.UserDenied:
+		return "the user lacks the right READ ON DOMAIN " + name
 	case fault.SessionOver:
 		return "the node stops"
 	}

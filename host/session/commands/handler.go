@@ -85,10 +85,13 @@ func (h *Handler) End(ctx context.Context) {
 	}
 }
 
-// failed turns the failure of an inspection into a reply: cancelled if the request was given up, else busy, which is safe to repeat.
+// failed turns the failure of an inspection into a reply: cancelled if the request was given up, final if it is denied, else busy, which is safe to repeat.
 func failed(ctx context.Context, err error) wire.ServerBody {
 	if ctx.Err() != nil {
 		return wire.RequestCancelled{}
+	}
+	if fault.Has(err, fault.UserDenied) {
+		return wire.RequestRejected{Kind: wire.RejectUnsupportedRequest, Text: err.Error()}
 	}
 	return wire.RequestRejected{Kind: wire.RejectServerBusy, Text: string(fault.CodeOf(err)) + ": " + err.Error()}
 }

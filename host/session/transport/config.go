@@ -27,6 +27,14 @@ type Authenticator interface {
 	Authenticate(ctx context.Context, user, password string, from netip.Addr, keyed bool) error
 }
 
+// Access follows what the user of a session may do while it lasts. Commands and uploads are judged where they are executed.
+type Access interface {
+	// Dropped gives a channel that is closed when the user is gone. The caller calls release once.
+	Dropped(user string) (gone <-chan struct{}, release func())
+	// Clocks judges the attachments of a user.
+	Clocks(user string) clocks.Permit
+}
+
 // Opened describes a session that passed authentication.
 type Opened struct {
 	User   string
@@ -64,6 +72,8 @@ type Config struct {
 	TLS          *tls.Config
 	Authenticate Authenticator
 	Open         Opener
+	// Access may be nil where users never go and all may follow every clock.
+	Access Access
 	// LoginKey is a secret that tells holders of a context file from strangers before their password is judged; empty is none.
 	LoginKey string
 	// Uploads serves upload streams; nil refuses them: the session lacks the feature FeatureUploads, and no third stream can be opened.

@@ -41,6 +41,12 @@ func (s *session) run(ordered *quic.Stream) {
 	for i := range s.queues {
 		s.queues[i] = newOutbox()
 	}
+	var dropped <-chan struct{}
+	if access := s.server.config.Access; access != nil {
+		var release func()
+		dropped, release = access.Dropped(s.opened.User)
+		defer release()
+	}
 	if refusal := s.welcome(); refusal != nil {
 		s.server.refuse(s.conn, ordered, *refusal)
 		return
@@ -54,6 +60,8 @@ func (s *session) run(ordered *quic.Stream) {
 	var why ending
 	select {
 	case why = <-s.over:
+	case <-dropped:
+		why = ending{wire.EndingUnauthenticated, "the user was dropped"}
 	case <-s.conn.Context().Done():
 	case <-s.lanes.Idle(): // the server drains, and everything admitted has its reply
 		why = ending{wire.EndingShuttingDown, "the node stops"}
@@ -73,6 +81,9 @@ func (s *session) welcome() *ending {
 	options := lanes.Options{InFlight: c.InFlight, Domain: ident.Domain(s.opened.Domain)}
 	if c.Clocks != nil && s.protocol >= 2 {
 		options.Clocks = clocks.New(c.Clocks, clockLane{s}, c.Log.With("remote", s.opened.Remote))
+		if c.Access != nil {
+			options.Clocks.Permit = c.Access.Clocks(s.opened.User)
+		}
 	}
 	s.lanes = lanes.New(s.server.ctx, c.Open(s.opened), s, options)
 	if refusal := s.server.enter(s); refusal != nil {

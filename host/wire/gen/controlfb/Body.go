@@ -44,6 +44,7 @@ const (
 	BodyEndMove             Body = 29
 	BodyCordon              Body = 30
 	BodyTerminate           Body = 31
+	BodySetRight            Body = 32
 )
 
 var EnumNamesBody = map[Body]string{
@@ -79,6 +80,7 @@ var EnumNamesBody = map[Body]string{
 	BodyEndMove:             "EndMove",
 	BodyCordon:              "Cordon",
 	BodyTerminate:           "Terminate",
+	BodySetRight:            "SetRight",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -114,6 +116,7 @@ var EnumValuesBody = map[string]Body{
 	"EndMove":             BodyEndMove,
 	"Cordon":              BodyCordon,
 	"Terminate":           BodyTerminate,
+	"SetRight":            BodySetRight,
 }
 
 func (v Body) String() string {
@@ -195,6 +198,8 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*CordonT).Pack(builder)
 	case BodyTerminate:
 		return t.Value.(*TerminateT).Pack(builder)
+	case BodySetRight:
+		return t.Value.(*SetRightT).Pack(builder)
 	}
 	return 0
 }
@@ -325,6 +330,10 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x Terminate
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodyTerminate, Value: x.UnPack()}
+	case BodySetRight:
+		var x SetRight
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodySetRight, Value: x.UnPack()}
 	}
 	return nil
 }

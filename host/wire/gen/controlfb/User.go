@@ -9,8 +9,11 @@ import (
 )
 
 type UserT struct {
-	Name string `json:"name"`
-	Phc  string `json:"phc"`
+	Name       string    `json:"name"`
+	Phc        string    `json:"phc"`
+	Restricted bool      `json:"restricted"`
+	Grants     []*GrantT `json:"grants"`
+	Serial     uint64    `json:"serial"`
 }
 
 func (t *UserT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -19,15 +22,40 @@ func (t *UserT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	}
 	nameOffset := builder.CreateString(t.Name)
 	phcOffset := builder.CreateString(t.Phc)
+	grantsOffset := flatbuffers.UOffsetT(0)
+	if t.Grants != nil {
+		grantsLength := len(t.Grants)
+		grantsOffsets := make([]flatbuffers.UOffsetT, grantsLength)
+		for j := 0; j < grantsLength; j++ {
+			grantsOffsets[j] = t.Grants[j].Pack(builder)
+		}
+		UserStartGrantsVector(builder, grantsLength)
+		for j := grantsLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(grantsOffsets[j])
+		}
+		grantsOffset = builder.EndVector(grantsLength)
+	}
 	UserStart(builder)
 	UserAddName(builder, nameOffset)
 	UserAddPhc(builder, phcOffset)
+	UserAddRestricted(builder, t.Restricted)
+	UserAddGrants(builder, grantsOffset)
+	UserAddSerial(builder, t.Serial)
 	return UserEnd(builder)
 }
 
 func (rcv *User) UnPackTo(t *UserT) {
 	t.Name = string(rcv.Name())
 	t.Phc = string(rcv.Phc())
+	t.Restricted = rcv.Restricted()
+	grantsLength := rcv.GrantsLength()
+	t.Grants = make([]*GrantT, grantsLength)
+	for j := 0; j < grantsLength; j++ {
+		x := Grant{}
+		rcv.Grants(&x, j)
+		t.Grants[j] = x.UnPack()
+	}
+	t.Serial = rcv.Serial()
 }
 
 func (rcv *User) UnPack() *UserT {
@@ -90,14 +118,73 @@ func (rcv *User) Phc() []byte {
 	return nil
 }
 
+func (rcv *User) Restricted() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *User) MutateRestricted(n bool) bool {
+	return rcv._tab.MutateBoolSlot(8, n)
+}
+
+func (rcv *User) Grants(obj *Grant, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(Grant)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *User) GrantsLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *User) Serial() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *User) MutateSerial(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(12, n)
+}
+
 func UserStart(builder *flatbuffers.Builder) {
-	builder.StartObject(2)
+	builder.StartObject(5)
 }
 func UserAddName(builder *flatbuffers.Builder, name flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(name), 0)
 }
 func UserAddPhc(builder *flatbuffers.Builder, phc flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(1, flatbuffers.UOffsetT(phc), 0)
+}
+func UserAddRestricted(builder *flatbuffers.Builder, restricted bool) {
+	builder.PrependBoolSlot(2, restricted, false)
+}
+func UserAddGrants(builder *flatbuffers.Builder, grants flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(3, flatbuffers.UOffsetT(grants), 0)
+}
+func UserStartGrantsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
+}
+func UserAddSerial(builder *flatbuffers.Builder, serial uint64) {
+	builder.PrependUint64Slot(4, serial, 0)
 }
 func UserEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

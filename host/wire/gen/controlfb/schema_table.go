@@ -10,9 +10,9 @@ import "github.com/nervix-go/nervix/host/wire/verify"
 const (
 	RootCommand          = 7
 	IdentifierOfCommand  = "NXCC"
-	RootResult           = 41
+	RootResult           = 42
 	IdentifierOfResult   = "NXCR"
-	RootSnapshot         = 43
+	RootSnapshot         = 45
 	IdentifierOfSnapshot = "NXCS"
 )
 
@@ -39,7 +39,7 @@ var Schema = verify.Schema{
 			{Name: "more", Slot: 4, Kind: verify.KindVector, Elem: verify.KindString},
 		}},
 		3: {Name: "Assignment", Slots: 3, Cost: 88, Fields: []verify.Field{
-			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 24, Rules: verify.Required},
+			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 25, Rules: verify.Required},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "replicas", Slot: 2, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 		}},
@@ -51,8 +51,8 @@ var Schema = verify.Schema{
 		}},
 		6: {Name: "Bootstrap", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "cluster", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 64},
-			{Name: "limits", Slot: 1, Kind: verify.KindTable, Ref: 25, Rules: verify.Required},
-			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 62},
+			{Name: "limits", Slot: 1, Kind: verify.KindTable, Ref: 26, Rules: verify.Required},
+			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 64},
 		}},
 		7: {Name: "Command", Identifier: IdentifierOfCommand, Slots: 13, Cost: 240, Fields: []verify.Field{
 			{Name: "user", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 255},
@@ -63,7 +63,7 @@ var Schema = verify.Schema{
 			{Name: "digest", Slot: 5, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "text", Slot: 6, Kind: verify.KindString},
 			{Name: "pending", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 46},
+			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 48},
 			{Name: "concludes", Slot: 9, Kind: verify.KindTable, Ref: 12},
 			{Name: "body", Slot: 11, Kind: verify.KindUnion, Rules: verify.Required},
 			{Name: "data", Slot: 12, Kind: verify.KindString},
@@ -92,7 +92,7 @@ var Schema = verify.Schema{
 		11: {Name: "Conclude", Slots: 0, Cost: 32, Fields: []verify.Field{}},
 		12: {Name: "Conclusion", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
-			{Name: "outcome", Slot: 1, Kind: verify.KindTable, Ref: 29, Rules: verify.Required},
+			{Name: "outcome", Slot: 1, Kind: verify.KindTable, Ref: 30, Rules: verify.Required},
 		}},
 		13: {Name: "Cordon", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -117,7 +117,7 @@ var Schema = verify.Schema{
 			{Name: "located", Slot: 4, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "offset", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "length", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "related", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 39},
+			{Name: "related", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 40},
 		}},
 		16: {Name: "DropDomain", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
@@ -138,7 +138,7 @@ var Schema = verify.Schema{
 		20: {Name: "EndRecovery", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "tenure", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "recovered", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 37},
+			{Name: "recovered", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 38},
 		}},
 		21: {Name: "FailVersion", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
@@ -158,15 +158,19 @@ var Schema = verify.Schema{
 			{Name: "resource", Slot: 8, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "version", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		23: {Name: "InviteNode", Slots: 2, Cost: 72, Fields: []verify.Field{
+		23: {Name: "Grant", Slots: 2, Cost: 64, Fields: []verify.Field{
+			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
+			{Name: "rights", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Nonzero, ZeroDefault: true},
+		}},
+		24: {Name: "InviteNode", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "hash", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "expires_ns", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		24: {Name: "Key", Slots: 2, Cost: 64, Fields: []verify.Field{
+		25: {Name: "Key", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "kind", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		25: {Name: "Limits", Slots: 10, Cost: 192, Fields: []verify.Field{
+		26: {Name: "Limits", Slots: 10, Cost: 192, Fields: []verify.Field{
 			{Name: "statements", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "source_bytes", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "open", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
@@ -178,26 +182,26 @@ var Schema = verify.Schema{
 			{Name: "resource_versions", Slot: 8, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "versions", Slot: 9, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 		}},
-		26: {Name: "MutateModels", Slots: 9, Cost: 216, Fields: []verify.Field{
+		27: {Name: "MutateModels", Slots: 9, Cost: 216, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "drops", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 24},
-			{Name: "puts", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 32},
+			{Name: "drops", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 25},
+			{Name: "puts", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 33},
 			{Name: "assign", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 3},
 			{Name: "binds", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 5},
-			{Name: "renew", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 40},
+			{Name: "renew", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 41},
 			{Name: "earlier", Slot: 7, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "partial", Slot: 8, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		27: {Name: "NodeStarted", Slots: 5, Cost: 112, Fields: []verify.Field{
+		28: {Name: "NodeStarted", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "session", Slot: 3, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "link", Slot: 4, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		28: {Name: "ObserveClock", Slots: 0, Cost: 32, Fields: []verify.Field{}},
-		29: {Name: "Outcome", Slots: 7, Cost: 160, Fields: []verify.Field{
+		29: {Name: "ObserveClock", Slots: 0, Cost: 32, Fields: []verify.Field{}},
+		30: {Name: "Outcome", Slots: 7, Cost: 160, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString},
 			{Name: "already_existed", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -206,30 +210,30 @@ var Schema = verify.Schema{
 			{Name: "diagnostics", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 15},
 			{Name: "data", Slot: 6, Kind: verify.KindString},
 		}},
-		30: {Name: "PromoteNode", Slots: 1, Cost: 48, Fields: []verify.Field{
+		31: {Name: "PromoteNode", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		31: {Name: "PublishReset", Slots: 4, Cost: 96, Fields: []verify.Field{
+		32: {Name: "PublishReset", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "processor", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "reset", Slot: 3, Kind: verify.KindTable, Ref: 45, Rules: verify.Required},
+			{Name: "reset", Slot: 3, Kind: verify.KindTable, Ref: 47, Rules: verify.Required},
 		}},
-		32: {Name: "Put", Slots: 7, Cost: 152, Fields: []verify.Field{
-			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 24, Rules: verify.Required},
+		33: {Name: "Put", Slots: 7, Cost: 152, Fields: []verify.Field{
+			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 25, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
-			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 24},
+			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 25},
 			{Name: "capacity_only", Slot: 4, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "paused", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "descriptor", Slot: 6, Kind: verify.KindString},
 		}},
-		33: {Name: "PutUser", Slots: 3, Cost: 80, Fields: []verify.Field{
-			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 62, Rules: verify.Required},
+		34: {Name: "PutUser", Slots: 3, Cost: 80, Fields: []verify.Field{
+			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 64, Rules: verify.Required},
 			{Name: "alter", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "if_not_exists", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		34: {Name: "Reassign", Slots: 7, Cost: 152, Fields: []verify.Field{
+		35: {Name: "Reassign", Slots: 7, Cost: 152, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "generation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -238,7 +242,7 @@ var Schema = verify.Schema{
 			{Name: "successor", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "waiting", Slot: 6, Kind: verify.KindString},
 		}},
-		35: {Name: "ReconcileAuthority", Slots: 7, Cost: 144, Fields: []verify.Field{
+		36: {Name: "ReconcileAuthority", Slots: 7, Cost: 144, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "expected_revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -247,62 +251,68 @@ var Schema = verify.Schema{
 			{Name: "authority_node", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		36: {Name: "RecordRecovery", Slots: 4, Cost: 96, Fields: []verify.Field{
+		37: {Name: "RecordRecovery", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "processor", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "recovery", Slot: 3, Kind: verify.KindTable, Ref: 38, Rules: verify.Required},
+			{Name: "recovery", Slot: 3, Kind: verify.KindTable, Ref: 39, Rules: verify.Required},
 		}},
-		37: {Name: "Recovered", Slots: 3, Cost: 88, Fields: []verify.Field{
-			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 24, Rules: verify.Required},
+		38: {Name: "Recovered", Slots: 3, Cost: 88, Fields: []verify.Field{
+			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 25, Rules: verify.Required},
 			{Name: "resets", Slot: 1, Kind: verify.KindVector, Elem: verify.KindString},
 			{Name: "all", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		38: {Name: "Recovery", Slots: 4, Cost: 96, Fields: []verify.Field{
+		39: {Name: "Recovery", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "branch", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 64},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "rejection", Slot: 2, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 3},
 			{Name: "outcome", Slot: 3, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 2},
 		}},
-		39: {Name: "Related", Slots: 3, Cost: 80, Fields: []verify.Field{
+		40: {Name: "Related", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 255},
 			{Name: "kind", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		40: {Name: "Renewal", Slots: 2, Cost: 64, Fields: []verify.Field{
+		41: {Name: "Renewal", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "processor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "rebound", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		41: {Name: "Result", Identifier: IdentifierOfResult, Slots: 4, Cost: 96, Fields: []verify.Field{
-			{Name: "outcome", Slot: 0, Kind: verify.KindTable, Ref: 29, Rules: verify.Required},
+		42: {Name: "Result", Identifier: IdentifierOfResult, Slots: 4, Cost: 96, Fields: []verify.Field{
+			{Name: "outcome", Slot: 0, Kind: verify.KindTable, Ref: 30, Rules: verify.Required},
 			{Name: "verdict", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 8},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "pending", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		42: {Name: "SetTransactionState", Slots: 5, Cost: 128, Fields: []verify.Field{
+		43: {Name: "SetRight", Slots: 4, Cost: 96, Fields: []verify.Field{
+			{Name: "user", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
+			{Name: "domain", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
+			{Name: "right", Slot: 2, Kind: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Nonzero, ZeroDefault: true},
+			{Name: "revoke", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
+		}},
+		44: {Name: "SetTransactionState", Slots: 5, Cost: 128, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "to", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 7},
 			{Name: "failed_operation", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "failure", Slot: 3, Kind: verify.KindTable, Ref: 29},
+			{Name: "failure", Slot: 3, Kind: verify.KindTable, Ref: 30},
 			{Name: "frozen", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 22},
 		}},
-		43: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 14, Cost: 312, Fields: []verify.Field{
-			{Name: "limits", Slot: 0, Kind: verify.KindTable, Ref: 25, Rules: verify.Required},
+		45: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 14, Cost: 312, Fields: []verify.Field{
+			{Name: "limits", Slot: 0, Kind: verify.KindTable, Ref: 26, Rules: verify.Required},
 			{Name: "cluster", Slot: 1, Kind: verify.KindString, MaxBytes: 64},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "now_ns", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "fence_ms", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "swept_minute", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 54},
-			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 50},
-			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 62},
-			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 51},
-			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 59},
+			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 56},
+			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 52},
+			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 64},
+			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 53},
+			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 61},
 			{Name: "forgotten_ms", Slot: 11, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "last_node", Slot: 12, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "invites", Slot: 13, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 52},
+			{Name: "invites", Slot: 13, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 54},
 		}},
-		44: {Name: "Start", Slots: 9, Cost: 184, Fields: []verify.Field{
+		46: {Name: "Start", Slots: 9, Cost: 184, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "restart_positions", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -313,36 +323,36 @@ var Schema = verify.Schema{
 			{Name: "authority_node", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		45: {Name: "StateReset", Slots: 5, Cost: 112, Fields: []verify.Field{
+		47: {Name: "StateReset", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "scope", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 5},
 			{Name: "branch", Slot: 2, Kind: verify.KindString, MaxBytes: 64},
 			{Name: "reason", Slot: 3, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 4},
 			{Name: "generation", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		46: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
+		48: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "through", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		47: {Name: "Stop", Slots: 2, Cost: 64, Fields: []verify.Field{
+		49: {Name: "Stop", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		48: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
+		50: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "branch", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 64},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "spent_epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		49: {Name: "StoredDefinition", Slots: 7, Cost: 152, Fields: []verify.Field{
-			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 24, Rules: verify.Required},
+		51: {Name: "StoredDefinition", Slots: 7, Cost: 152, Fields: []verify.Field{
+			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 25, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
-			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 24},
+			{Name: "dependencies", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 25},
 			{Name: "created", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "changed", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "descriptor", Slot: 6, Kind: verify.KindString},
 		}},
-		50: {Name: "StoredDomain", Slots: 24, Cost: 456, Fields: []verify.Field{
+		52: {Name: "StoredDomain", Slots: 24, Cost: 456, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -354,7 +364,7 @@ var Schema = verify.Schema{
 			{Name: "model", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "created", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "committing", Slot: 10, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
-			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 49},
+			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 51},
 			{Name: "schedule", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 3},
 			{Name: "period_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "skew_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -364,38 +374,38 @@ var Schema = verify.Schema{
 			{Name: "fence", Slot: 18, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_node", Slot: 19, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 20, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 57},
-			{Name: "lifetimes", Slot: 22, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 53},
-			{Name: "ownership", Slot: 23, Kind: verify.KindTable, Ref: 55},
+			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 59},
+			{Name: "lifetimes", Slot: 22, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 55},
+			{Name: "ownership", Slot: 23, Kind: verify.KindTable, Ref: 57},
 		}},
-		51: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
+		53: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "digest", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "revision", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "pending", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "outcome", Slot: 6, Kind: verify.KindTable, Ref: 29, Rules: verify.Required},
+			{Name: "outcome", Slot: 6, Kind: verify.KindTable, Ref: 30, Rules: verify.Required},
 		}},
-		52: {Name: "StoredInvite", Slots: 4, Cost: 112, Fields: []verify.Field{
+		54: {Name: "StoredInvite", Slots: 4, Cost: 112, Fields: []verify.Field{
 			{Name: "hash", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "expires_ns", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "node", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "claim", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		53: {Name: "StoredLifetimes", Slots: 10, Cost: 208, Fields: []verify.Field{
+		55: {Name: "StoredLifetimes", Slots: 10, Cost: 208, Fields: []verify.Field{
 			{Name: "processor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "epoch", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "default_generation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "highest_generation", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
-			{Name: "branches", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 48},
-			{Name: "reset", Slot: 5, Kind: verify.KindTable, Ref: 45},
+			{Name: "branches", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 50},
+			{Name: "reset", Slot: 5, Kind: verify.KindTable, Ref: 47},
 			{Name: "publishing", Slot: 6, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "recoveries", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 38},
+			{Name: "recoveries", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 39},
 			{Name: "attempts", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "carried_generation", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		54: {Name: "StoredNode", Slots: 8, Cost: 160, Fields: []verify.Field{
+		56: {Name: "StoredNode", Slots: 8, Cost: 160, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
@@ -405,7 +415,7 @@ var Schema = verify.Schema{
 			{Name: "cordoned", Slot: 6, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "terminating", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		55: {Name: "StoredOwnership", Slots: 14, Cost: 280, Fields: []verify.Field{
+		57: {Name: "StoredOwnership", Slots: 14, Cost: 280, Fields: []verify.Field{
 			{Name: "waiting", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "tenure", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -414,48 +424,48 @@ var Schema = verify.Schema{
 			{Name: "forced", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "sources", Slot: 6, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "recovering", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "recovered", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 37},
-			{Name: "replicas", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 56},
+			{Name: "recovered", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 38},
+			{Name: "replicas", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 58},
 			{Name: "successor", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "move", Slot: 11, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "failure_code", Slot: 12, Kind: verify.KindString},
 			{Name: "failure_text", Slot: 13, Kind: verify.KindString},
 		}},
-		56: {Name: "StoredReplica", Slots: 3, Cost: 80, Fields: []verify.Field{
+		58: {Name: "StoredReplica", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "since", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "complete", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		57: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
+		59: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "created", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "last", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 60},
+			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 62},
 		}},
-		58: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
+		60: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "text", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		59: {Name: "StoredTransaction", Slots: 17, Cost: 344, Fields: []verify.Field{
+		61: {Name: "StoredTransaction", Slots: 17, Cost: 344, Fields: []verify.Field{
 			{Name: "id", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain_created", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "state", Slot: 4, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 7},
-			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 58},
+			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 60},
 			{Name: "count", Slot: 6, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "source_bytes", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "progress", Slot: 8, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "commit", Slot: 9, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "failed_operation", Slot: 10, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "failure", Slot: 11, Kind: verify.KindTable, Ref: 29},
+			{Name: "failure", Slot: 11, Kind: verify.KindTable, Ref: 30},
 			{Name: "began_ns", Slot: 12, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "active_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "finished_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "frozen", Slot: 15, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 22},
-			{Name: "staged", Slot: 16, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 26},
+			{Name: "staged", Slot: 16, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 27},
 		}},
-		60: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
+		62: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "number", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
@@ -468,13 +478,16 @@ var Schema = verify.Schema{
 			{Name: "admitted_ns", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "completed_ns", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		61: {Name: "Terminate", Slots: 2, Cost: 64, Fields: []verify.Field{
+		63: {Name: "Terminate", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		62: {Name: "User", Slots: 2, Cost: 64, Fields: []verify.Field{
+		64: {Name: "User", Slots: 5, Cost: 120, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "phc", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 512},
+			{Name: "restricted", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
+			{Name: "grants", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 23},
+			{Name: "serial", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
 	},
 	Enums: []verify.Enum{
@@ -490,6 +503,6 @@ var Schema = verify.Schema{
 		9: {Name: "VersionState", Flags: false, Values: []uint64{0x1, 0x2, 0x3}},
 	},
 	Unions: []verify.Union{
-		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 6}, {Type: 2, Table: 27}, {Type: 3, Table: 14}, {Type: 4, Table: 16}, {Type: 5, Table: 26}, {Type: 6, Table: 44}, {Type: 7, Table: 47}, {Type: 8, Table: 33}, {Type: 9, Table: 18}, {Type: 10, Table: 4}, {Type: 11, Table: 2}, {Type: 12, Table: 42}, {Type: 13, Table: 11}, {Type: 14, Table: 1}, {Type: 15, Table: 10}, {Type: 16, Table: 21}, {Type: 17, Table: 35}, {Type: 18, Table: 28}, {Type: 19, Table: 31}, {Type: 20, Table: 9}, {Type: 21, Table: 36}, {Type: 22, Table: 23}, {Type: 23, Table: 0}, {Type: 24, Table: 30}, {Type: 25, Table: 17}, {Type: 26, Table: 34}, {Type: 27, Table: 8}, {Type: 28, Table: 20}, {Type: 29, Table: 19}, {Type: 30, Table: 13}, {Type: 31, Table: 61}}},
+		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 6}, {Type: 2, Table: 28}, {Type: 3, Table: 14}, {Type: 4, Table: 16}, {Type: 5, Table: 27}, {Type: 6, Table: 46}, {Type: 7, Table: 49}, {Type: 8, Table: 34}, {Type: 9, Table: 18}, {Type: 10, Table: 4}, {Type: 11, Table: 2}, {Type: 12, Table: 44}, {Type: 13, Table: 11}, {Type: 14, Table: 1}, {Type: 15, Table: 10}, {Type: 16, Table: 21}, {Type: 17, Table: 36}, {Type: 18, Table: 29}, {Type: 19, Table: 32}, {Type: 20, Table: 9}, {Type: 21, Table: 37}, {Type: 22, Table: 24}, {Type: 23, Table: 0}, {Type: 24, Table: 31}, {Type: 25, Table: 17}, {Type: 26, Table: 35}, {Type: 27, Table: 8}, {Type: 28, Table: 20}, {Type: 29, Table: 19}, {Type: 30, Table: 13}, {Type: 31, Table: 63}, {Type: 32, Table: 43}}},
 	},
 }

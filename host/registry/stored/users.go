@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/wire"
+)
+
+func packUser(u registry.User) *wire.ControlUser {
+	w := &wire.ControlUser{Name: string(u.Name), Phc: u.PHC, Restricted: u.Restricted, Serial: u.Serial}
+	for _, domain := range slices.Sorted(maps.Keys(u.Grants)) {
+		w.Grants = append(w.Grants, &wire.ControlGrant{Domain: string(domain), Rights: byte(u.Grants[domain])})
+	}
+	return w
+}
+
+func (r *reader) user(w *wire.ControlUser) registry.User {
+	u := registry.User{Name: ident.Name(w.Name), PHC: w.Phc, Restricted: w.Restricted, Serial: w.Serial}
+	if len(w.Grants) > 0 {
+		u.Grants = map[ident.Domain]ident.Right{}
+	}
+	for _, g := range w.Grants {
+		if ident.Right(g.Rights) >= ident.RightAdmin {
+			r.fail("rights %d on a domain", g.Rights)
+		}
+		u.Grants[ident.Domain(g.Domain)] = ident.Right(g.Rights)
+	}
+	return u
+}
+
+func (r *reader) setRight(w *wire.ControlSetRight) *registry.SetRight {
+	right := ident.Right(w.Right)
+	if right != ident.RightRead && right != ident.RightWrite && right != ident.RightAdmin {
+		r.fail("right %d", w.Right)
+	}
+	return &registry.SetRight{User: ident.Name(w.User), Right: right, Domain: ident.Domain(w.Domain), Revoke: w.Revoke}
+}

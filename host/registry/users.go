@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// User is somebody who may log in. PHC is the argon2id hash text; the password is nowhere.
+type User struct {
+	Name ident.Name
+	PHC  string
+	// Restricted is false for an administrator, whose Grants rest.
+	Restricted bool
+	// Grants has the set of rights for each domain with any.
+	Grants map[ident.Domain]ident.Right
+	// Serial tells the user from an earlier one of the name. The proposer of CREATE USER draws it.
+	Serial uint64
+}
+
+// May says whether a user exists and has a right on a domain; for an empty domain, on any.
+func (s *State) May(user ident.Name, right ident.Right, domain ident.Domain) bool {
+	u, known := s.Users[user]
+	held := u.Grants[domain]
+	if domain == "" {
+		for _, rights := range u.Grants {
+			held |= rights
+		}
+	}
+	return known && (!u.Restricted || held >= right)
+}
+
+// SeenBy is the state without the domains that a user may not read. It is for showing only.
+func (s *State) SeenBy(user ident.Name) *State {
+	seen := *s
+	seen.Domains = maps.Clone(s.Domains)
+	maps.DeleteFunc(seen.Domains, func(name ident.Domain, _ *Domain) bool { return !s.May(user, ident.RightRead, name) })
+	return &seen
+}
+
+// Administrators lists them in ascending order.
+func (s *State) Administrators() []ident.Name {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Users)), func(name ident.Name) bool { return s.Users[name].Restricted })
+}
+
+// applyUsers judges the asker once more, so that an entry which was under way cannot undo a REVOKE ADMIN.
+func (s *State) applyUsers(c *Command) (*State, Result) {
+	if s.Users[c.User].Restricted {
+		return s, refused(fault.UserDenied, "user "+string(c.User)+" lacks the right ADMIN")
+	}
+	switch b := c.Body.(type) {
+	case *PutUser:
+		return s.putUser(b)
+	case *DropUser:
+		return s.dropUser(c, b)
+	}
+	return s.setRight(c.Body.(*SetRight))
+}
+
+func (s *State) putUser(b *PutUser) (*State, Result) {
+	u, known := s.Users[b.User.Name]
+	switch {
+	case b.Alter && !known:
+		return s, refused(fault.UserUnknown, "there is no user "+string(b.User.Name))
+	case b.Alter:
+		u.PHC = b.User.PHC
+		return s.withUser(u), applied()
+	case known && b.IfNotExists:
+		return s, alreadyExisted("USER " + string(b.User.Name))
+	case known:
+		return s, refused(fault.UserExists, "user "+string(b.User.Name)+" exists")
+	}
+	return s.withUser(b.User), applied()
+}
+
+func (s *State) dropUser(c *Command, b *DropUser) (*State, Result) {
+	u, known := s.Users[b.Name]
+	switch {
+	case !known:
+		return s, refused(fault.UserUnknown, "there is no user "+string(b.Name))
+	case c.User == b.Name:
+		return s, refused(fault.UserSelf, "user "+string(b.Name)+" cannot drop itself")
+	case len(s.Users) == 1:
+		return s, refused(fault.UserLast, "user "+string(b.Name)+" is the last one")
+	case !u.Restricted && len(s.Administrators()) == 1:
+		return s, refused(fault.UserLast, "user "+string(b.Name)+" is the last administrator")
+	}
+	next := *s
+	next.Users = maps.Clone(s.Users)
+	delete(next.Users, b.Name)
+	return &next, applied()
+}
+
+func (s *State) setRight(b *SetRight) (*State, Result) {
+	u, known := s.Users[b.User]
+	switch admin := b.Right == ident.RightAdmin; {
+	case !known:
+		return s, refused(fault.UserUnknown, "there is no user "+string(b.User))
+	case admin && b.Revoke && !u.Restricted && len(s.Administrators()) == 1:
+		return s, refused(fault.UserLast, "user "+string(b.User)+" is the last administrator")
+	case admin:
+		u.Restricted = b.Revoke
+	case s.Domains[b.Domain] == nil:
+		return s, refused(fault.DomainUnknown, "there is no domain "+string(b.Domain))
+	default:
+		u = u.holding(b.Domain, u.Grants[b.Domain].Changed(b.Right, b.Revoke))
+	}
+	return s.withUser(u), applied()
+}
+
+func (s *State) withUser(u User) *State {
+	next := *s
+	next.Users = maps.Clone(s.Users)
+	next.Users[u.Name] = u
+	return &next
+}
+
+// usersWithout takes the grants on a domain away, so that none passes to a later one of its name.
+func (s *State) usersWithout(domain ident.Domain) map[ident.Name]User {
+	all := maps.Clone(s.Users)
+	for name, u := range s.Users {
+		if u.Grants[domain] != 0 {
+			all[name] = u.holding(domain, 0)
+		}
+	}
+	return all
+}
+
+func (u User) holding(domain ident.Domain, rights ident.Right) User {
+	grants := map[ident.Domain]ident.Right{}
+	maps.Copy(grants, u.Grants)
+	if grants[domain] = rights; rights == 0 {
+		delete(grants, domain)
+	}
+	if u.Grants = grants; len(grants) == 0 {
+		u.Grants = nil // as a snapshot gives it
+	}
+	return u
+}
