@@ -40,6 +40,8 @@ func (c *Control) read(ctx context.Context, req Request, p parse.Parsed) answer 
 		return answer{text: listDomains(c.State().SeenBy(h.user))}
 	case *ast.ListObjects:
 		return c.list(h, s)
+	case *ast.ShowGrants:
+		return inspected(Inspection(listing.Users(c.State(), h.user)), nil)
 	case *ast.ShowCreate:
 		return c.showCreate(h, s)
 	case *ast.ShowClusterStatus:

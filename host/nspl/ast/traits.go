@@ -41,6 +41,7 @@ var Rows = []Row{
 	row(ClassRead, read, func(s *Describe, t *Traits) { t.Format = &s.Format }),
 	row(ClassRead, read, func(s *ShowIngestors, t *Traits) { t.Format = &s.Format }).words("SHOW INGESTORS"),
 	row(ClassRead, read, global, func(s *ShowClusterStatus, t *Traits) { t.Format = &s.Format }).words("SHOW CLUSTER STATUS"),
+	row(ClassRead, login, global[ShowGrants], data).words("SHOW GRANTS"),
 }
 
 func global[S any](_ *S, t *Traits) { t.Global = true }

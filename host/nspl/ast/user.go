@@ -30,3 +30,8 @@ type Grant struct {
 }
 
 func (*Grant) statement() {}
+
+// ShowGrants is `SHOW GRANTS`: the rights of the user who asks.
+type ShowGrants struct{ Node }
+
+func (*ShowGrants) statement() {}
