@@ -54,6 +54,27 @@ func (c Cutter) Cut(from, to uint32) Lineage {
 	return Lineage{runs: out}
 }
 
+// Pick gives a live lineage of some rows in the given order, which may be any.
+func (c Cutter) Pick(rows []uint64) Lineage {
+	if c.runs == nil {
+		return Lineage{}
+	}
+	var out []Run
+	members, from := make([]uint32, len(rows)), 0
+	for n, row := range rows {
+		i, _ := slices.BinarySearch(c.ends, uint32(row)+1)
+		run := &c.runs[i]
+		members[n] = run.Members.At(int(row) - int(c.ends[i]) + run.Members.Len())
+		if n == 0 || out[len(out)-1].Block != run.Block {
+			out, from = append(out, Run{Block: run.Block}), n
+		}
+		out[len(out)-1].Members.List = members[from : n+1 : n+1]
+	}
+	picked := Lineage{runs: out}
+	picked.Share(1)
+	return picked
+}
+
 // Narrow gives a lineage of the same rows that holds back no other row, and ends l. It allocates nothing, and changed is false, if l was such a one.
 func (l Lineage) Narrow() (narrow Lineage, changed bool) {
 	narrow = l

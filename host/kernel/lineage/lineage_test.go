@@ -145,7 +145,7 @@ func (w *world) step(t *rapid.T) {
 		w.source(t)
 		return
 	}
-	switch rapid.SampledFrom([]string{"source", "share", "select", "split", "append", "append", "failrows", "settle", "fail"}).Draw(t, "op") {
+	switch rapid.SampledFrom([]string{"source", "share", "select", "pick", "split", "append", "append", "failrows", "settle", "fail"}).Draw(t, "op") {
 	case "source":
 		w.source(t)
 	case "share":
@@ -162,6 +162,14 @@ func (w *world) step(t *rapid.T) {
 			kept = append(kept, l.rows[r])
 		}
 		w.add(live{l.lin.Select(keep), kept})
+	case "pick":
+		l := w.look(t)
+		var order []uint64
+		var picked []row
+		for _, r := range rapid.Permutation(subset(t, len(l.rows))).Draw(t, "order") {
+			order, picked = append(order, uint64(r)), append(picked, l.rows[r])
+		}
+		w.add(live{l.lin.Cutter().Pick(order), picked})
 	case "split":
 		l := w.take(t)
 		at := rapid.IntRange(0, len(l.rows)).Draw(t, "at")

@@ -3,13 +3,10 @@
 package ingestor
 
 import (
-	"slices"
-
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/expr"
-	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/lanes"
@@ -95,7 +92,10 @@ func (g *group) route(l *lanes.Lane, w *runtime.Workbench, r *route, m *message)
 	n := int(m.record.NumRows())
 	rows := w.Kept(m.passed)
 	if r.plan.Key != nil {
-		rows = g.keys(l, w, r, m, rows)
+		var failures []runtime.Failure
+		if rows, failures = w.Keys(r.plan.Key, rows); len(failures) > 0 {
+			g.report(l, failures, g.source(m, nil), r, m.rows)
+		}
 	}
 	piece := batch.Piece{Record: array.NewRecordBatch(r.shared.Schema, w.Out.Columns, int64(n)), Rows: rows, Low: m.marks, High: m.marks}
 	if tokens := g.expect(m, rows); r.plan.Key != nil {
@@ -103,35 +103,6 @@ func (g *group) route(l *lanes.Lane, w *runtime.Workbench, r *route, m *message)
 	} else {
 		r.outlet.AddDeliveries(l, piece, tokens, g.now)
 	}
-}
-
-// keys builds the key columns, reports the kept rows (nil: all) whose key could not be built, and returns the others.
-func (g *group) keys(l *lanes.Lane, w *runtime.Workbench, r *route, m *message, rows []uint32) []uint32 {
-	w.Env.Columns[expr.RecordOutput] = w.Out.Columns
-	r.plan.Key.Run(&w.Env, &w.Key)
-	w.Env.Columns[expr.RecordOutput] = nil
-	if len(w.Key.Failures) == 0 {
-		return rows
-	}
-	kept := slices.Repeat([]bool{rows == nil}, w.Env.Rows)
-	for _, row := range rows {
-		kept[row] = true
-	}
-	var failures []construct.Failure
-	for _, f := range w.Key.Failures {
-		if kept[f.Row] {
-			kept[f.Row] = false
-			failures = append(failures, f)
-		}
-	}
-	g.report(l, runtime.FromConstruct(nil, failures), g.source(m, nil), r, m.rows)
-	rows = make([]uint32, 0, len(kept))
-	for row, good := range kept {
-		if good {
-			rows = append(rows, uint32(row))
-		}
-	}
-	return rows
 }
 
 // expect makes the deliveries of some rows of the message (nil: all) wait for them, and lends their tokens until the next call.

@@ -27,7 +27,7 @@ func (b *Branch) Unpark(l *lanes.Lane) { b.unpark(l) }
 // It lives on one lane.
 type Outlet struct {
 	route  *Route
-	sorter *sorter // nil unless it is a branched ingest route
+	sorter *sorter // nil unless the route builds keys
 	lane   *lanes.Lane
 	holder Holder
 	alive  *Alive

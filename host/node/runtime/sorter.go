@@ -8,12 +8,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// sorter makes the bundles of a flush of an ingest route: one a partition, its rows grouped by branch, branches in the order of their first rows.
-// Rows are sorted only here, before they have a block; further on they are selected and joined, so lineage is never permuted.
+// sorter makes the bundles of a flush of a route that builds keys: one a partition, its rows grouped by branch, branches in the order of their first rows.
+// Rows are sorted only here; further on they are selected and joined.
 type sorter struct {
 	keys      *batch.Keys
 	laneCount int
@@ -31,7 +32,7 @@ type share struct {
 	from, rows uint32
 }
 
-// NewKeyedOutlet makes the empty buffer of a branched ingest route, which takes rows by AddKeyed.
+// NewKeyedOutlet makes the empty buffer of a route that builds keys, which takes rows by AddKeyed or AddRekeyed.
 func NewKeyedOutlet(route *Route, form *batch.KeyForm, exec *lanes.Executor, lane *lanes.Lane, holder Holder, alive *Alive) *Outlet {
 	o := NewOutlet(route, lane, holder, alive)
 	o.sorter = &sorter{keys: batch.NewKeys(form), laneCount: exec.Len()}
@@ -47,18 +48,35 @@ func (o *Outlet) AddKeyed(l *lanes.Lane, p batch.Piece, keys []arrow.Array, deli
 	o.AddDeliveries(l, p, deliveries, now)
 }
 
+// AddRekeyed is AddKeyed for rows that have a lineage already. Their places in the buffer are sorted in place of deliveries.
+func (o *Outlet) AddRekeyed(l *lanes.Lane, p batch.Piece, keys []arrow.Array, lin lineage.Lineage, now vtime.Logical) {
+	if p.Len() > 0 {
+		o.sorter.numbers = o.sorter.keys.Number(o.sorter.numbers, keys, p.Rows)
+	}
+	for i := range p.Len() {
+		o.deliveries = append(o.deliveries, uint64(o.rows+i))
+	}
+	o.Add(l, p, lin, now)
+}
+
 // publishSorted copies each buffered row once, to its place in its bundle, and releases the pieces.
 func (o *Outlet) publishSorted() {
 	s := o.sorter
 	shares := s.layOut()
 	deliveries := s.place(o.pieces, o.deliveries)
+	track := o.route.Track
+	if track == nil {
+		whole := o.lineage.Take()
+		defer whole.Settle()
+		track = whole.Cutter().Pick
+	}
 	for _, x := range shares {
 		if x.rows == 0 {
 			continue
 		}
 		to := x.from + x.rows
 		record, low, high := batch.Interleave(o.route.Schema, o.pieces, s.picks[x.from:to], o.route.Alloc)
-		o.publish(batch.NewBundle(record, x.groups, o.route.Track(deliveries[x.from:to:to]), low, high))
+		o.publish(batch.NewBundle(record, x.groups, track(deliveries[x.from:to:to]), low, high))
 	}
 	for _, p := range o.pieces {
 		p.Release()

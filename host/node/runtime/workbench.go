@@ -4,6 +4,7 @@ package runtime
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -90,4 +91,32 @@ func RowsOf(mask []byte, n int) (rows []uint32, all bool) {
 		}
 	}
 	return rows, false
+}
+
+// Keys builds the key columns of w.Out in w.Key. Of the kept rows (nil: all) it returns those that have a key, and the failures of the others.
+func (w *Workbench) Keys(key *construct.Plan, rows []uint32) ([]uint32, []Failure) {
+	w.Env.Columns[expr.RecordOutput] = w.Out.Columns
+	key.Run(&w.Env, &w.Key)
+	w.Env.Columns[expr.RecordOutput] = nil
+	if len(w.Key.Failures) == 0 {
+		return rows, nil
+	}
+	kept := slices.Repeat([]bool{rows == nil}, w.Env.Rows)
+	for _, row := range rows {
+		kept[row] = true
+	}
+	var failures []construct.Failure
+	for _, f := range w.Key.Failures {
+		if kept[f.Row] {
+			kept[f.Row] = false
+			failures = append(failures, f)
+		}
+	}
+	rows = make([]uint32, 0, len(kept))
+	for row, good := range kept {
+		if good {
+			rows = append(rows, uint32(row))
+		}
+	}
+	return rows, FromConstruct(nil, failures)
 }
