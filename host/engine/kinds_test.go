@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"testing"
+
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+func TestEveryKindOfTheLanguageRuns(t *testing.T) {
+	for i, k := range ast.Kinds {
+		if row := kinds[k.Kind]; row.build == nil || row.describe == nil {
+			t.Errorf("%s has no line in kinds.go", k)
+		}
+		if i > 0 && ast.Kinds[i-1].Kind >= k.Kind {
+			t.Errorf("%s stands out of order in ast.Kinds; nodes are searched by the number of their kind", k)
+		}
+	}
+}
