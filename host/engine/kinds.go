@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/node/emitter"
 	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/node/junction"
+	"github.com/nervix-go/nervix/host/node/reingestor"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -24,6 +25,8 @@ var kinds = map[ident.Kind]kind{
 	ident.KindJunction: {build: plain(junction.New), describe: inspection.describeProcessor},
 	ident.KindWASM:     {build: (*execution).newProcessor, describe: inspection.describeGuest},
 	ident.KindEmitter:  {build: (*execution).newEmitter, describe: inspection.describeEmitter},
+
+	ident.KindReingestor: {build: plain(reingestor.New), describe: inspection.describeProcessor},
 }
 
 type kind struct {

@@ -22,6 +22,7 @@ var Kinds = indexed([]*Kind{
 		branch, routes,
 		{Field: "GuestPolicies", Level: EntityPause},
 	}},
+	{Kind: ident.KindReingestor, Inputs: OneBranch, Routes: BoundRoutes, Least: EntityPause, Clauses: []Clause{from, filter, routes}},
 	{Kind: ident.KindEmitter, Tree: &CreateEmitter{}, Inputs: AnyBranches, Clauses: []Clause{
 		{Field: "Inputs", Level: EntityPause, Rewired: DomainPause},
 		{Words: "TO", Field: "Sink", Level: EntityPause},
