@@ -17,8 +17,8 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// tables may name every kind: the stored numbers, the language, the engine.
-var tables = []string{"host/kernel/ident/kind.go", "host/nspl/ast/kinds.go", "host/engine/kinds.go"}
+// tables may name every kind: the stored numbers, the language, checks of their own, the engine.
+var tables = []string{"host/kernel/ident/kind.go", "host/nspl/ast/kinds.go", "host/model/check_node.go", "host/engine/kinds.go"}
 
 // outside are no part of the product.
 var outside = []string{"bench/", "test/", "internal/", "examples/", "plugins/conformance/"}

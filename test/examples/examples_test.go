@@ -78,6 +78,7 @@ func TestTour(t *testing.T) {
 			"receipts.ndjson": {`{"order":1,"text":"thank you, ann (with a note)","each":80}`, `{"order":2,"text":"thank you, bob","each":4}`, `{"order":5,"text":"thank you, eve (with a note)","each":0.9999`},
 			"problems.ndjson": {`{"order":7,"why":"JUNCTION split: set: `},
 		},
+		"reingestor": {"sized.ndjson": {`{"order":1,`, `{"order":2,`, `{"order":3,`, `{"order":5,`, `{"order":7,`}},
 		"emitter": {
 			"totals.ndjson":   {`{"order":1,"total":"12.5 SEK"}`, `{"order":2,"total":"250 EUR"}`, `{"order":3,"total":"99.9 SEK"}`, `{"order":5,"total":"1000.01 EUR"}`},
 			"observed.ndjson": {`{"order":1,`, `{"order":3,`, `{"order":7,`},
@@ -124,7 +125,7 @@ func TestPages(t *testing.T) {
 		t.Error("docs/nspl-tour.md does not show examples/tour/first.nspl as it is")
 	}
 	var programs strings.Builder
-	for _, name := range []string{"first", "ingestor", "junction", "emitter"} {
+	for _, name := range []string{"first", "ingestor", "junction", "reingestor", "emitter"} {
 		programs.Write(nodes.ReadFile(t, examples+"tour/"+name+".nspl"))
 	}
 	quoted(t, tour, "```sql", programs.String())
