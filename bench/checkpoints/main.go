@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/bench/guests"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/state"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // bench is what all measurements share.
@@ -29,7 +29,7 @@ type bench struct {
 	span     time.Duration
 	rounds   int
 	branches int
-	modules  wasmproc.Modules
+	modules  protocol.Modules
 }
 
 func main() {
@@ -53,7 +53,7 @@ func main() {
 	check(err)
 	b.modules = guests.Modules(e, "wasm/guest/testdata")
 	// Held throughout, so that it is compiled once.
-	module, err := b.modules.Acquire(context.Background(), wasmproc.Pin{Domain: "bench", Resource: "files", Version: 1, File: "c_passthrough.wasm"})
+	module, err := b.modules.Acquire(context.Background(), protocol.Pin{Domain: "bench", Resource: "files", Version: 1, File: "c_passthrough.wasm"})
 	check(err)
 	for name := range strings.SplitSeq(*parts, ",") {
 		part := map[string]func(){"idle": b.idle, "rates": b.rates, "positions": b.positions, "stateless": b.stateless, "replica": b.replica, "takeover": b.takeover}[name]

@@ -17,34 +17,34 @@ import (
 	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/state"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // padded are real guests whose dumps are replaced by a state of a given size that differs each time. It is copied once, as one out of a guest is.
 type padded struct {
-	wasmproc.Modules
-	wasmproc.Module
+	protocol.Modules
+	protocol.Module
 	state []byte
 }
 
-func (p padded) Acquire(ctx context.Context, pin wasmproc.Pin) (_ wasmproc.Module, err error) {
+func (p padded) Acquire(ctx context.Context, pin protocol.Pin) (_ protocol.Module, err error) {
 	p.Module, err = p.Modules.Acquire(ctx, pin)
 	return p, err
 }
 
-func (p padded) Instantiate(limits wasmproc.Limits, now vtime.Logical) (wasmproc.Guest, error) {
+func (p padded) Instantiate(limits protocol.Limits, now vtime.Logical) (protocol.Guest, error) {
 	g, err := p.Module.Instantiate(limits, now)
 	return &paddedGuest{Guest: g, state: p.state}, err
 }
 
 type paddedGuest struct {
-	wasmproc.Guest
+	protocol.Guest
 	state []byte
 	dumps uint64
 }
 
-func (g *paddedGuest) Dump() (wasmproc.Answer, error) {
+func (g *paddedGuest) Dump() (protocol.Answer, error) {
 	a, err := g.Guest.Dump()
 	g.dumps++
 	if a.Output = bytes.Clone(g.state); len(a.Output) > 0 {

@@ -20,11 +20,12 @@ import (
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // counters are live branches of the counting guest, each with what it saves after one batch.
 type counters struct {
-	modules wasmproc.Modules
+	modules protocol.Modules
 	plan    *model.WASM
 	keys    []*batch.Key
 	saved   map[*batch.Key]wasmproc.Saved
@@ -64,7 +65,7 @@ func (c *counters) Instances() (texts []string) {
 
 // takeover measures a forced recovery on a complete replica, from the entry to its proposal of the outcome.
 func (b *bench) takeover() {
-	module := must(b.modules.Acquire(context.Background(), wasmproc.Pin{Domain: "bench", Resource: "files", Version: 1, File: "c_counter.wasm"}))
+	module := must(b.modules.Acquire(context.Background(), protocol.Pin{Domain: "bench", Resource: "files", Version: 1, File: "c_counter.wasm"}))
 	defer module.Release()
 	c := b.newCounters()
 	restore := wasmproc.Rehearsal(c.plan, "UNPACED", module, vtime.Logical{})
@@ -150,17 +151,17 @@ func (c *counters) prepare(p *pair, store *state.Store) float64 {
 
 // counted counts the guests of one module.
 type counted struct {
-	wasmproc.Modules
-	wasmproc.Module
+	protocol.Modules
+	protocol.Module
 	guests atomic.Int64
 }
 
-func (c *counted) Acquire(ctx context.Context, pin wasmproc.Pin) (_ wasmproc.Module, err error) {
+func (c *counted) Acquire(ctx context.Context, pin protocol.Pin) (_ protocol.Module, err error) {
 	c.Module, err = c.Modules.Acquire(ctx, pin)
 	return c, err
 }
 
-func (c *counted) Instantiate(limits wasmproc.Limits, now vtime.Logical) (wasmproc.Guest, error) {
+func (c *counted) Instantiate(limits protocol.Limits, now vtime.Logical) (protocol.Guest, error) {
 	c.guests.Add(1)
 	return c.Module.Instantiate(limits, now)
 }

@@ -6,13 +6,12 @@ import (
 	"context"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // Counted counts what passes between a node and its guests. It belongs to one lane.
 type Counted struct {
-	wasmproc.Modules
+	protocol.Modules
 	Counts
 	// Last is the newest output.
 	Last []byte
@@ -31,8 +30,8 @@ type Counts struct {
 	Memory uint64
 }
 
-// Acquire implements wasmproc.Modules.
-func (c *Counted) Acquire(ctx context.Context, pin wasmproc.Pin) (wasmproc.Module, error) {
+// Acquire implements protocol.Modules.
+func (c *Counted) Acquire(ctx context.Context, pin protocol.Pin) (protocol.Module, error) {
 	m, err := c.Modules.Acquire(ctx, pin)
 	if err != nil {
 		return nil, err
@@ -41,12 +40,12 @@ func (c *Counted) Acquire(ctx context.Context, pin wasmproc.Pin) (wasmproc.Modul
 }
 
 type countedModule struct {
-	wasmproc.Module
+	protocol.Module
 	c *Counted
 }
 
-// Instantiate implements wasmproc.Module.
-func (m countedModule) Instantiate(l wasmproc.Limits, now vtime.Logical) (wasmproc.Guest, error) {
+// Instantiate implements protocol.Module.
+func (m countedModule) Instantiate(l protocol.Limits, now vtime.Logical) (protocol.Guest, error) {
 	g, err := m.Module.Instantiate(l, now)
 	if err != nil {
 		return nil, err
@@ -55,13 +54,13 @@ func (m countedModule) Instantiate(l wasmproc.Limits, now vtime.Logical) (wasmpr
 }
 
 type countedGuest struct {
-	wasmproc.Guest
+	protocol.Guest
 	c       *Counted
 	memory  uint64
 	largest int
 }
 
-func (g *countedGuest) note(a wasmproc.Answer) {
+func (g *countedGuest) note(a protocol.Answer) {
 	g.c.Memory = a.Memory
 	if g.memory != 0 && a.Memory > g.memory {
 		g.c.Grew++
@@ -74,14 +73,14 @@ func (g *countedGuest) note(a wasmproc.Answer) {
 	}
 }
 
-// Begin implements wasmproc.Guest.
-func (g *countedGuest) Begin(op wasmproc.Op, now vtime.Logical) {
+// Begin implements protocol.Guest.
+func (g *countedGuest) Begin(op protocol.Op, now vtime.Logical) {
 	g.c.Operations++
 	g.Guest.Begin(op, now)
 }
 
-// Send implements wasmproc.Guest.
-func (g *countedGuest) Send(m protocol.Message) (wasmproc.Answer, error) {
+// Send implements protocol.Guest.
+func (g *countedGuest) Send(m protocol.Message) (protocol.Answer, error) {
 	size := m.Size()
 	g.c.Messages++
 	g.c.In += int64(size)
@@ -95,16 +94,16 @@ func (g *countedGuest) Send(m protocol.Message) (wasmproc.Answer, error) {
 	return a, err
 }
 
-// ReadEmit implements wasmproc.Guest.
-func (g *countedGuest) ReadEmit() (wasmproc.Answer, error) {
+// ReadEmit implements protocol.Guest.
+func (g *countedGuest) ReadEmit() (protocol.Answer, error) {
 	g.c.Emits++
 	a, err := g.Guest.ReadEmit()
 	g.note(a)
 	return a, err
 }
 
-// Dump implements wasmproc.Guest.
-func (g *countedGuest) Dump() (wasmproc.Answer, error) {
+// Dump implements protocol.Guest.
+func (g *countedGuest) Dump() (protocol.Answer, error) {
 	g.c.Dumps++
 	a, err := g.Guest.Dump()
 	g.c.Saved += int64(len(a.Output))

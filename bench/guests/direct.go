@@ -8,7 +8,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -51,13 +50,13 @@ func initOf(plan *model.WASM) ([]byte, error) {
 
 // Direct is a guest without a node: the calls of a batch with a message that is ready, and nothing is judged.
 type Direct struct {
-	module wasmproc.Module
-	guest  wasmproc.Guest
+	module protocol.Module
+	guest  protocol.Guest
 	input  protocol.Message // an interface already, so that no call makes one
 }
 
 // NewDirect makes an instance of the guest of a processor and a batch of n rows.
-func NewDirect(w *World, modules wasmproc.Modules, name string, n int) (*Direct, error) {
+func NewDirect(w *World, modules protocol.Modules, name string, n int) (*Direct, error) {
 	init, input, err := Messages(w, name, n)
 	if err != nil {
 		return nil, err
@@ -67,7 +66,7 @@ func NewDirect(w *World, modules wasmproc.Modules, name string, n int) (*Direct,
 		return nil, err
 	}
 	d := &Direct{input: protocol.Bytes(input)}
-	if d.module, err = modules.Acquire(context.Background(), wasmproc.Pin{File: plan.Module.File}); err != nil {
+	if d.module, err = modules.Acquire(context.Background(), protocol.Pin{File: plan.Module.File}); err != nil {
 		return nil, err
 	}
 	d.guest, err = Instance(d.module, init)
@@ -75,12 +74,12 @@ func NewDirect(w *World, modules wasmproc.Modules, name string, n int) (*Direct,
 }
 
 // Instance makes an instance and initialises it.
-func Instance(m wasmproc.Module, init []byte) (wasmproc.Guest, error) {
-	g, err := m.Instantiate(wasmproc.Limits{Fuel: 1 << 60, Memory: 1 << 30, FirstHandle: 1}, snapshot)
+func Instance(m protocol.Module, init []byte) (protocol.Guest, error) {
+	g, err := m.Instantiate(protocol.Limits{Fuel: 1 << 60, Memory: 1 << 30, FirstHandle: 1}, snapshot)
 	if err != nil {
 		return nil, err
 	}
-	g.Begin(wasmproc.OpInit, snapshot)
+	g.Begin(protocol.OpInit, snapshot)
 	if _, err := g.Send(protocol.Bytes(init)); err != nil {
 		return nil, err
 	}
@@ -90,7 +89,7 @@ func Instance(m wasmproc.Module, init []byte) (wasmproc.Guest, error) {
 // Work works the batch n times: the message is copied into the guest, and each output out of it.
 func (d *Direct) Work(n int) {
 	for range n {
-		d.guest.Begin(wasmproc.OpBatch, snapshot)
+		d.guest.Begin(protocol.OpBatch, snapshot)
 		a, err := d.guest.Send(d.input)
 		for err == nil && len(a.Output) > 0 {
 			a, err = d.guest.ReadEmit()

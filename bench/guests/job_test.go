@@ -10,16 +10,16 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const dir = "../../wasm/guest/testdata"
 
-func world(t *testing.T) (*World, wasmproc.Modules) {
+func world(t *testing.T) (*World, protocol.Modules) {
 	t.Helper()
 	e, err := engine.New(engine.Config{Profile: engine.ProfileDense}, shim.Open)
 	if err != nil {

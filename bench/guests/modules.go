@@ -7,14 +7,13 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/wasm/engine"
-	"github.com/nervix-go/nervix/wasm/instances"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // Modules are the built guests of a folder, run by an engine.
-func Modules(e *engine.Engine, dir string) wasmproc.Modules {
-	return instances.New(e, func(_ context.Context, pin wasmproc.Pin) ([]byte, error) {
+func Modules(e *engine.Engine, dir string) protocol.Modules {
+	return engine.NewModules(e, func(_ context.Context, pin protocol.Pin) ([]byte, error) {
 		return os.ReadFile(filepath.Join(dir, filepath.Base(pin.File)))
 	})
 }

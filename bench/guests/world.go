@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/recycler"
 	"github.com/nervix-go/nervix/host/timekeeper"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // World is what nodes stand in: one lane, the allocator of a node, and the graph. It belongs to one goroutine.
@@ -81,7 +82,7 @@ type Processor struct {
 }
 
 // NewProcessor starts one of the processors of the graph over modules: copying, numbering, counting or heating.
-func (w *World) NewProcessor(name string, modules wasmproc.Modules) (*Processor, error) {
+func (w *World) NewProcessor(name string, modules protocol.Modules) (*Processor, error) {
 	plan, err := processor(w.Graph, name)
 	if err != nil {
 		return nil, err

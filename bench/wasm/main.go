@@ -15,9 +15,9 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/bench/guests"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 var parts = map[string]func(){"metering": metering, "gate": gate, "prices": printPrices, "soak": soak}
@@ -37,7 +37,7 @@ const modules = "wasm/guest/testdata"
 // floor is an engine with the guests it can run.
 type floor struct {
 	engine *engine.Engine
-	wasmproc.Modules
+	protocol.Modules
 }
 
 func openFloor(profile engine.Profile, o shim.Options) floor {

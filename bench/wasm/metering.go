@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // The workloads stand for tight guest loops: sequential reads, dependent reads and writes at random places, and a sort.
@@ -108,7 +109,7 @@ func pricedWork() (all []priced, shut func()) {
 
 func flush(i *engine.Instance, n int) {
 	for range n {
-		i.Begin(engine.OpFlush, snapshot)
+		i.Begin(protocol.OpFlush, snapshot)
 		_, err := i.Flush()
 		fail(err)
 	}
@@ -140,7 +141,7 @@ func instance(e *engine.Engine, g watguest.Guest) *engine.Instance {
 	fail(err)
 	m, err := e.Acquire(context.Background(), b)
 	fail(err)
-	i, err := m.Instantiate(engine.Spec{Fuel: 1 << 60, Memory: 64 << 20}, snapshot)
+	i, err := m.Instantiate(protocol.Limits{Fuel: 1 << 60, Memory: 64 << 20}, snapshot)
 	fail(err)
 	return i
 }

@@ -72,7 +72,7 @@ func (s *slot) Load(done func(wasmproc.Saved, error)) (wasmproc.Saved, bool, err
 	case s.revision != committed.Revision:
 		s.store.CheckWritable(s.place, s.size, func(err error) {
 			if err != nil {
-				err = &wasmproc.Failure{Stage: protocol.StagePersistence, Cause: err}
+				err = &protocol.Failure{Stage: protocol.StagePersistence, Cause: err}
 			}
 			done(committed, err)
 		})

@@ -34,6 +34,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 	"github.com/nervix-go/nervix/host/timekeeper"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // stopDrain is how long STOP lets admitted work settle before it fails the rest; failed rows stay unacknowledged at their source.
@@ -49,7 +50,7 @@ type Config struct {
 	// Clocks is domain time on this node; nil makes a keeper of its own.
 	Clocks *timekeeper.Keeper
 	// Modules gives compiled guest modules; Checkpoints keeps guest state, nil in Store.
-	Modules     wasmproc.Modules
+	Modules     protocol.Modules
 	Checkpoints wasmproc.Checkpoints
 	// Transient says that Store is thrown away with the node: guest state stays in memory, and totals are not kept.
 	Transient bool

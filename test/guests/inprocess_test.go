@@ -23,14 +23,14 @@ import (
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
-	"github.com/nervix-go/nervix/wasm/instances"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // inside is a node's guest engine in the process of the test, for what takes thousands of turns.
 type inside struct {
 	t       *testing.T
 	engine  *engine.Engine
-	modules *instances.Modules
+	modules *engine.Modules
 	file    []byte // of every pin
 	store   *wasmproc.Memory
 }
@@ -54,7 +54,7 @@ func within(t *testing.T, profile engine.Profile) *inside {
 		t.Fatal(err)
 	}
 	in := &inside{t: t, engine: e, store: wasmproc.NewMemory()}
-	in.modules = instances.New(e, func(context.Context, wasmproc.Pin) ([]byte, error) { return in.file, nil })
+	in.modules = engine.NewModules(e, func(context.Context, protocol.Pin) ([]byte, error) { return in.file, nil })
 	t.Cleanup(func() {
 		if u := e.Usage(); u.Stores != 0 || u.LinearBytes != 0 || e.Modules() != 0 {
 			t.Errorf("left: %+v, %d modules", u, e.Modules())
@@ -322,7 +322,7 @@ func TestMutatedGuests(t *testing.T) {
 	n := soak(300, 10_000)
 	for k := range n {
 		in.file = mutate(random, seed)
-		if in.modules.Prepare(context.Background(), wasmproc.Pin{Domain: ident.Domain("d"), File: "m"}, 8<<20) != nil {
+		if in.modules.Prepare(context.Background(), protocol.Pin{Domain: ident.Domain("d"), File: "m"}, 8<<20) != nil {
 			continue
 		}
 		ran++

@@ -56,33 +56,17 @@ func (e Export) String() string {
 // Signature is the export's type. e is not NoExport.
 func (e Export) Signature() protocol.Function { return exportTable[e] }
 
-// Op is the kind of a logical operation. It decides what the guest may ask the host for: a reset only in a callback, no timeout
+// opTable has the export that takes the message of an operation, and what the guest may ask the host for: a reset only in a callback, no timeout
 // during a save or restore (W-162, W-233).
-type Op uint8
-
-// The operations. OpInstantiate is begun by the engine itself.
-const (
-	OpInstantiate Op = iota
-	OpInit
-	OpBatch
-	OpTimeout
-	OpFlush
-	OpSave
-	OpRestore
-)
-
 var opTable = [...]struct {
-	stage protocol.Stage
+	entry Export
 	allow uint8
 }{
-	OpInstantiate: {protocol.StageInstantiation, 0},
-	OpInit:        {protocol.StageInitialization, AllowTimeout},
-	OpBatch:       {protocol.StageBatch, AllowTimeout | AllowReset},
-	OpTimeout:     {protocol.StageTimeout, AllowTimeout | AllowReset},
-	OpFlush:       {protocol.StageFlush, AllowTimeout | AllowReset},
-	OpSave:        {protocol.StageSnapshot, 0},
-	OpRestore:     {protocol.StageStateRestore, 0},
+	protocol.OpInstantiate: {NoExport, 0},
+	protocol.OpInit:        {Init, AllowTimeout},
+	protocol.OpRestore:     {LoadState, 0},
+	protocol.OpBatch:       {ProcessBatch, AllowTimeout | AllowReset},
+	protocol.OpTimeout:     {NoExport, AllowTimeout | AllowReset},
+	protocol.OpFlush:       {NoExport, AllowTimeout | AllowReset},
+	protocol.OpSave:        {NoExport, 0},
 }
-
-// Stage is the stage that a failure of the operation is reported under, unless a verdict on saved state says otherwise.
-func (o Op) Stage() protocol.Stage { return opTable[o].stage }

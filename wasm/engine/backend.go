@@ -2,6 +2,8 @@
 
 package engine
 
+import "github.com/nervix-go/nervix/wasm/protocol"
+
 // Backend compiles and runs modules of one profile. Engine gives it only modules that Inspect has accepted and calls it as documented
 // below; everything that both implementations have in common lives in Engine.
 type Backend interface {
@@ -96,14 +98,11 @@ type Result struct {
 
 	Reset      bool
 	NextHandle int64
-	Timeouts   []Timeout
+	Timeouts   []protocol.Timeout
 	FuelLeft   uint64
 	Memory     uint64 // bytes of linear memory
 	Wanted     uint64 // bytes the refused growth would have led to
 }
-
-// Timeout is one accepted nervix_timeout_after_nanos. Delay is domain time from the operation's snapshot, as the guest gave it.
-type Timeout struct{ Handle, Delay int64 }
 
 // Usage is what the stores of an engine hold. The reference backend knows no maps.
 type Usage struct {

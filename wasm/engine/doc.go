@@ -11,20 +11,16 @@
 // domain time and what the guest may ask for; the first call of the operation refills the fuel and arms the epoch deadline. All calls of
 // the operation share both.
 //
-//	inst.Begin(engine.OpBatch, now)
-//	grant, err := inst.Alloc(capacity)                  // guest memory to write into
-//	n := build(grant.Bytes())
-//	answer, err := inst.Send(engine.ProcessBatch, grant.At()+uint32(k), n)
-//	for answer.Output.Len() > 0 {                       // lent until the next guest call
-//	    keep(answer.Output.Bytes())
+//	inst.Begin(protocol.OpBatch, now)
+//	answer, err := inst.Send(message)
+//	for err == nil && len(answer.Output) > 0 {
+//	    keep(answer.Output)
 //	    answer, err = inst.ReadEmit()
 //	}
 //
-// Deliver does Alloc, the copy and Send in one crossing into C.
-//
 // # Failures
 //
-// Every failure of a guest is a *Failure: stage, export, a coded cause, and whether the instance is gone. After a trap, exhausted fuel,
+// Every failure of a guest is a *protocol.Failure: stage, export, a coded cause, and whether the instance is gone. After a trap, exhausted fuel,
 // exceeded memory or the time limit the instance answers nothing any more and must be closed; a negative answer or a lie about a range
 // leaves it usable (W-100).
 //

@@ -172,10 +172,10 @@ func (e *Engine) admit(i *Instance) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.stopping.Load() {
-		return &Failure{Stage: protocol.StageInstantiation, Export: NoExport, Gone: true, Cause: errStopping}
+		return &protocol.Failure{Stage: protocol.StageInstantiation, Gone: true, Cause: errStopping}
 	}
 	if e.mu.stores >= e.lim.Stores {
-		return &Failure{Stage: protocol.StageInstantiation, Export: NoExport, Gone: true,
+		return &protocol.Failure{Stage: protocol.StageInstantiation, Gone: true,
 			Cause: coded(fault.WasmBudget, nil, "the node runs %d guest instances, as many as it may", e.mu.stores)}
 	}
 	e.mu.stores++
@@ -208,7 +208,7 @@ func (e *Engine) forget(i *Instance) {
 }
 
 // Instantiate makes a guest. now is the snapshot a start function sees. The failure's stage is `instantiation`.
-func (m *Module) Instantiate(spec Spec, now vtime.Logical) (*Instance, error) {
+func (m *Module) Instantiate(spec protocol.Limits, now vtime.Logical) (*Instance, error) {
 	if err := m.Inspection.CheckMemory(spec.Memory); err != nil {
 		return nil, err
 	}

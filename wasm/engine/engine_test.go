@@ -84,7 +84,7 @@ func stop(t *testing.T, e *Engine) {
 	}
 }
 
-var spec = Spec{Fuel: 100, Memory: 1 << 20}
+var spec = protocol.Limits{Fuel: 100, Memory: 1 << 20}
 
 // guestModule is the smallest module that Inspect accepts: types, functions, one memory, exports, bodies.
 func guestModule() []byte {
@@ -188,12 +188,12 @@ func TestCloseOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i.Begin(OpFlush, vtime.LogicalFromNS(2))
-	var failure *Failure
+	i.Begin(protocol.OpFlush, vtime.LogicalFromNS(2))
+	var failure *protocol.Failure
 	if _, err = i.Flush(); !errors.As(err, &failure) || !failure.Gone || failure.Stage != protocol.StageFlush {
 		t.Errorf("got %v", err)
 	}
-	i.Begin(OpSave, vtime.LogicalFromNS(3))
+	i.Begin(protocol.OpSave, vtime.LogicalFromNS(3))
 	if _, err = i.Dump(); fault.CodeOf(err) != fault.WasmMisuse {
 		t.Errorf("a trapped instance answers: %v", err)
 	}
@@ -225,18 +225,18 @@ func TestRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Release()
-	i, err := m.Instantiate(Spec{Fuel: 100, Memory: 1 << 20, FirstHandle: 9}, vtime.LogicalFromNS(1))
+	i, err := m.Instantiate(protocol.Limits{Fuel: 100, Memory: 1 << 20, FirstHandle: 9}, vtime.LogicalFromNS(1))
 	if err != nil {
 		t.Fatal(err)
 	}
-	i.Begin(OpBatch, vtime.LogicalFromNS(5))
+	i.Begin(protocol.OpBatch, vtime.LogicalFromNS(5))
 	if _, err := i.Deliver(ProcessBatch, []byte("abc")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := i.ReadEmit(); err != nil {
 		t.Fatal(err)
 	}
-	i.Begin(OpSave, vtime.LogicalFromNS(6))
+	i.Begin(protocol.OpSave, vtime.LogicalFromNS(6))
 	if _, err := i.Dump(); err != nil {
 		t.Fatal(err)
 	}

@@ -12,36 +12,12 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Failure is one failed step of a guest, with what a diagnostic needs to name it (W-246).
-type Failure struct {
-	Stage protocol.Stage
-	// Export is the export whose call failed; NoExport for compilation and instantiation.
-	Export Export
-	// Gone says that the instance answers nothing any more and is to be closed.
-	Gone bool
-	// Reason is the guest's own text, if it gave one. It is the end of Cause's text too.
-	Reason string
-	// Cause carries the code.
-	Cause error
-}
-
-// Error is stage, export and cause.
-func (f *Failure) Error() string {
-	if f.Export == NoExport {
-		return string(f.Stage) + " failed: " + f.Cause.Error()
-	}
-	return string(f.Stage) + " failed (export '" + f.Export.String() + "'): " + f.Cause.Error()
-}
-
-// Unwrap gives the coded cause.
-func (f *Failure) Unwrap() error { return f.Cause }
-
 func coded(code fault.Code, cause error, format string, args ...any) *fault.Error {
 	return fault.New(code, "wasm.engine", ident.Ref{}, fmt.Sprintf(format, args...), cause)
 }
 
-func compileFailure(code fault.Code, format string, args ...any) *Failure {
-	return &Failure{Stage: protocol.StageCompilation, Export: NoExport, Cause: coded(code, nil, format, args...)}
+func compileFailure(code fault.Code, format string, args ...any) *protocol.Failure {
+	return &protocol.Failure{Stage: protocol.StageCompilation, Cause: coded(code, nil, format, args...)}
 }
 
 var trapTexts = map[int]string{
@@ -51,16 +27,16 @@ var trapTexts = map[int]string{
 }
 
 // classify turns a failed result into a Failure. lim and spec supply the figures of the messages.
-func classify(op Op, res *Result, spec *Spec, lim *Limits, stopping bool) *Failure {
+func classify(op protocol.Op, res *Result, spec *protocol.Limits, lim *Limits, stopping bool) *protocol.Failure {
 	cause, gone := cause(res, spec, lim, stopping)
-	f := &Failure{Stage: op.Stage(), Export: res.At, Gone: gone, Cause: cause}
-	if op == OpInstantiate && res.At != Initialize {
-		f.Export = NoExport
+	f := &protocol.Failure{Stage: op.Stage(), Export: res.At.String(), Gone: gone, Cause: cause}
+	if op == protocol.OpInstantiate && res.At != Initialize {
+		f.Export = ""
 	}
-	return f.because(res)
+	return because(f, res)
 }
 
-func cause(res *Result, spec *Spec, lim *Limits, stopping bool) (err error, gone bool) {
+func cause(res *Result, spec *protocol.Limits, lim *Limits, stopping bool) (err error, gone bool) {
 	switch res.Status {
 	case StatusTrap:
 		text, known := trapTexts[res.Trap]
@@ -97,7 +73,7 @@ func cause(res *Result, spec *Spec, lim *Limits, stopping bool) (err error, gone
 var errStopping = coded(fault.WasmStopped, nil, "the node stops its guests")
 
 // because adds the guest's reason.
-func (f *Failure) because(res *Result) *Failure {
+func because(f *protocol.Failure, res *Result) *protocol.Failure {
 	if len(res.Reason) == 0 {
 		return f
 	}
@@ -116,7 +92,7 @@ func (f *Failure) because(res *Result) *Failure {
 }
 
 // judge turns an answer of the guest into a failure: a negative code, one the ABI does not have, or a reason beside success (W-097).
-func judge(op Op, entry Export, res *Result) *Failure {
+func judge(op protocol.Op, entry Export, res *Result) *protocol.Failure {
 	stage, code := op.Stage(), int32(res.Code)
 	var err error
 	switch {
@@ -136,8 +112,8 @@ func judge(op Op, entry Export, res *Result) *Failure {
 	if err == nil {
 		err = coded(fault.WasmResult, nil, "wasm guest reported a global error")
 	}
-	f := &Failure{Stage: stage, Export: res.At, Cause: err}
-	return f.because(res)
+	f := &protocol.Failure{Stage: stage, Export: res.At.String(), Cause: err}
+	return because(f, res)
 }
 
 // cutRune drops the started last rune of a text that was cut at a byte.

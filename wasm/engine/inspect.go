@@ -36,7 +36,7 @@ func (i *Inspection) CheckMemory(max uint64) error {
 	if i.MemoryBytes <= max {
 		return nil
 	}
-	return &Failure{Stage: protocol.StageInstantiation, Export: NoExport, Gone: true,
+	return &protocol.Failure{Stage: protocol.StageInstantiation, Gone: true,
 		Cause: coded(fault.WasmMemory, nil, "wasm guest exceeded MAX MEMORY %d: its memories start with %d pages of 64 KiB", max, i.MemoryBytes/pageBytes)}
 }
 
@@ -93,7 +93,7 @@ func Inspect(wasm []byte, lim *Limits) (*Inspection, error) {
 }
 
 // checkHead names what the file is, if it is not a module.
-func checkHead(wasm []byte, lim *Limits) *Failure {
+func checkHead(wasm []byte, lim *Limits) *protocol.Failure {
 	switch {
 	case len(wasm) == 0:
 		return compileFailure(fault.WasmModule, "the file is empty")
@@ -113,7 +113,7 @@ func checkHead(wasm []byte, lim *Limits) *Failure {
 	return nil
 }
 
-func (m *module) readSection(id byte, r *reader, lim *Limits) *Failure {
+func (m *module) readSection(id byte, r *reader, lim *Limits) *protocol.Failure {
 	if id != 0 {
 		if m.seen[id] {
 			return compileFailure(fault.WasmModule, "section %d of the module occurs twice", id)
@@ -169,7 +169,7 @@ func (m *module) readTypes(r *reader) {
 	}
 }
 
-func (m *module) readImports(r *reader) *Failure {
+func (m *module) readImports(r *reader) *protocol.Failure {
 	for range r.count() {
 		from, name, kind := r.name(), r.name(), r.byte()
 		if r.err != nil {
@@ -210,7 +210,7 @@ func sameValues(have []byte, want []protocol.ValueType) bool {
 	return true
 }
 
-func (m *module) readMemory(r *reader) *Failure {
+func (m *module) readMemory(r *reader) *protocol.Failure {
 	flags := r.byte()
 	if r.err == nil && flags > 1 {
 		return compileFailure(fault.WasmModule, "a memory of the module is shared, 64-bit or has other pages than 64 KiB")
@@ -231,7 +231,7 @@ const (
 )
 
 // readTables refuses tables that no store may have. A form it does not know is the compiler's to name.
-func readTables(r *reader) *Failure {
+func readTables(r *reader) *protocol.Failure {
 	n := r.count()
 	if n > maxTables {
 		return compileFailure(fault.WasmModule, "the module has %d tables, more than the limit of %d", n, maxTables)
@@ -249,7 +249,7 @@ func readTables(r *reader) *Failure {
 	return nil
 }
 
-func (m *module) readExports(r *reader) *Failure {
+func (m *module) readExports(r *reader) *protocol.Failure {
 	for range r.count() {
 		name, kind, index := r.name(), r.byte(), r.u32()
 		if r.err != nil {
@@ -274,7 +274,7 @@ func (m *module) readExports(r *reader) *Failure {
 	return nil
 }
 
-func (m *module) readBodies(r *reader, lim *Limits) *Failure {
+func (m *module) readBodies(r *reader, lim *Limits) *protocol.Failure {
 	for k := range r.count() {
 		n := r.u32()
 		r.bytes(n)
@@ -286,7 +286,7 @@ func (m *module) readBodies(r *reader, lim *Limits) *Failure {
 	return nil
 }
 
-func (m *module) checkExports() *Failure {
+func (m *module) checkExports() *protocol.Failure {
 	for k := range requiredExports {
 		if !m.have[k] {
 			return compileFailure(fault.WasmExport, "missing required export %s", Export(k))

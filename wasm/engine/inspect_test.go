@@ -95,7 +95,7 @@ func FuzzInspect(f *testing.F) {
 	f.Add([]byte("\x7fELF"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		ins, err := Inspect(b, limits())
-		var failure *Failure
+		var failure *protocol.Failure
 		switch {
 		case err == nil && ins.Functions == 0:
 			t.Error("a guest without functions")

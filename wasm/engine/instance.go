@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -11,49 +12,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Guest is what a processor needs of an instance; *Instance implements it. One caller at a time. Every error is a *Failure.
-type Guest interface {
-	// Begin opens a logical operation: the calls up to the next Begin share one fuel budget, one time limit and the snapshot now. No
-	// guest code runs.
-	Begin(op Op, now vtime.Logical)
-	// Alloc calls nervix_alloc(size) and lends the range to write into. The buffer may have moved since the last call.
-	Alloc(size uint32) (View, error)
-	// Send calls Init, ProcessBatch or LoadState with a range inside the last grant. After ProcessBatch that answered 0 the first emit
-	// is read too.
-	Send(entry Export, at, size uint32) (Answer, error)
-	// Deliver is Alloc, a copy of payload and Send in one crossing.
-	Deliver(entry Export, payload []byte) (Answer, error)
-	// OnTimeout delivers a due handle and reads the first emit.
-	OnTimeout(handle int64) (Answer, error)
-	// Flush calls nervix_flush and reads the first emit.
-	Flush() (Answer, error)
-	// ReadEmit reads the next emit; no output means that there is none.
-	ReadEmit() (Answer, error)
-	// Dump calls nervix_dump_state; no output means that the guest has no state.
-	Dump() (Answer, error)
-	// MemoryBytes is the linear memory the instance holds.
-	MemoryBytes() uint64
-	// NextHandle is the handle of the next timeout; a successor of this instance starts there (W-234).
-	NextHandle() int64
-	// Close frees the instance. Idempotent. It is wasm.misuse while a call runs.
-	Close() error
-}
-
-var _ Guest = (*Instance)(nil)
-
-// Answer is what a call brought. With an error it still tells what the guest had asked for before it failed (W-168).
-type Answer struct {
-	// Code is the guest's answer: of the export called, or of the emit read after it.
-	Code int32
-	// Output is the message or snapshot the guest announced; empty if none.
-	Output View
-	// Reset says that the guest asked for a reset of its state during the operation and was told yes.
-	Reset bool
-	// Timeouts are all timeouts of the operation so far; lent until the next call.
-	Timeouts []Timeout
-	// FuelUsed is what the operation has used so far.
-	FuelUsed uint64
-}
+var _ protocol.Guest = (*Instance)(nil)
 
 const (
 	idle uint32 = iota
@@ -66,11 +25,11 @@ const (
 type Instance struct {
 	mod        *Module
 	store      Store
-	spec       Spec
+	spec       protocol.Limits
 	state      atomic.Uint32
 	prev, next *Instance // of the engine's list
 
-	op       Op
+	op       protocol.Op
 	begun    bool // the operation's first call is made
 	now      int64
 	turn     uint64
@@ -79,6 +38,7 @@ type Instance struct {
 	grantAt  uint32
 	grantLen uint32
 	loans    loans
+	timeouts []protocol.Timeout // lent with an answer; a copy, as those of the store die with it
 }
 
 // crossing is the scratch of one call; 100,000 idle instances need none of it.
@@ -101,12 +61,12 @@ func (c *crossing) done() {
 	crossings.Put(c)
 }
 
-// Begin implements Guest.
-func (i *Instance) Begin(op Op, now vtime.Logical) {
+// Begin implements protocol.Guest.
+func (i *Instance) Begin(op protocol.Op, now vtime.Logical) {
 	i.op, i.begun, i.now = op, false, now.NS()
 }
 
-// Alloc implements Guest.
+// Alloc calls nervix_alloc(size) and lends the range to write into. The buffer may have moved since the last call.
 func (i *Instance) Alloc(size uint32) (View, error) {
 	if size > i.mod.engine.lim.MaxBuffer {
 		return View{}, i.tooLarge(uint64(size))
@@ -117,26 +77,41 @@ func (i *Instance) Alloc(size uint32) (View, error) {
 		return View{}, err
 	}
 	i.grantAt, i.grantLen = c.res.GrantPtr, size
-	return i.view(c.res.GrantPtr, c.res.Grant, true), nil
+	return i.view(c.res.GrantPtr, c.res.Grant), nil
 }
 
 func (i *Instance) tooLarge(size uint64) error {
-	return &Failure{Stage: i.op.Stage(), Export: Alloc,
+	return &protocol.Failure{Stage: i.op.Stage(), Export: protocol.ExportAlloc,
 		Cause: coded(fault.WasmBuffer, nil, "guest buffer size %d exceeds configured limit %d", size, i.mod.engine.lim.MaxBuffer)}
 }
 
-// Send implements Guest.
-func (i *Instance) Send(entry Export, at, size uint32) (Answer, error) {
+// Send implements protocol.Guest. The message is written where it stays: its size is exact, so there is no second copy (W-040).
+func (i *Instance) Send(m protocol.Message) (protocol.Answer, error) {
+	size := uint32(m.Size())
+	grant, err := i.Alloc(size)
+	if err != nil {
+		return i.answer(), err
+	}
+	if size > 0 {
+		if err := m.WriteTo(grant.Bytes()); err != nil {
+			return i.answer(), &protocol.Failure{Stage: i.op.Stage(), Export: protocol.ExportAlloc, Cause: err}
+		}
+	}
+	return i.SendGranted(opTable[i.op].entry, grant.At(), size)
+}
+
+// SendGranted calls Init, ProcessBatch or LoadState with a range inside the last grant. After an accepted batch the first emit is read too.
+func (i *Instance) SendGranted(entry Export, at, size uint32) (protocol.Answer, error) {
 	if uint64(at) < uint64(i.grantAt) || uint64(at)+uint64(size) > uint64(i.grantAt)+uint64(i.grantLen) {
-		return Answer{}, i.misuse("a message of %d bytes at %d lies outside the granted range", size, at)
+		return i.answer(), i.misuse("a message of %d bytes at %d lies outside the granted range", size, at)
 	}
 	return i.call(Request{Entry: entry, A: int64(at), B: int64(size)})
 }
 
-// Deliver implements Guest.
-func (i *Instance) Deliver(entry Export, payload []byte) (Answer, error) {
+// Deliver is Alloc, a copy of payload and SendGranted in one crossing.
+func (i *Instance) Deliver(entry Export, payload []byte) (protocol.Answer, error) {
 	if uint64(len(payload)) > uint64(i.mod.engine.lim.MaxBuffer) {
-		return Answer{}, i.tooLarge(uint64(len(payload)))
+		return i.answer(), i.tooLarge(uint64(len(payload)))
 	}
 	if payload == nil {
 		payload = []byte{}
@@ -145,42 +120,56 @@ func (i *Instance) Deliver(entry Export, payload []byte) (Answer, error) {
 	return i.call(Request{Ask: true, Size: uint32(len(payload)), Payload: payload, Entry: entry})
 }
 
-// OnTimeout implements Guest.
-func (i *Instance) OnTimeout(handle int64) (Answer, error) {
+// OnTimeout implements protocol.Guest.
+func (i *Instance) OnTimeout(handle int64) (protocol.Answer, error) {
 	return i.call(Request{Entry: OnTimeout, A: handle})
 }
 
-// Flush implements Guest.
-func (i *Instance) Flush() (Answer, error) { return i.call(Request{Entry: Flush}) }
+// Flush implements protocol.Guest.
+func (i *Instance) Flush() (protocol.Answer, error) { return i.call(Request{Entry: Flush}) }
 
-// ReadEmit implements Guest.
-func (i *Instance) ReadEmit() (Answer, error) { return i.call(Request{Entry: ReadEmit}) }
+// ReadEmit implements protocol.Guest.
+func (i *Instance) ReadEmit() (protocol.Answer, error) { return i.call(Request{Entry: ReadEmit}) }
 
-// Dump implements Guest.
-func (i *Instance) Dump() (Answer, error) { return i.call(Request{Entry: DumpState}) }
+// Dump implements protocol.Guest.
+func (i *Instance) Dump() (protocol.Answer, error) { return i.call(Request{Entry: DumpState}) }
 
-// MemoryBytes implements Guest.
+// MemoryBytes is the linear memory that the instance holds.
 func (i *Instance) MemoryBytes() uint64 { return i.memory }
 
-// NextHandle implements Guest.
+// NextHandle is the handle of the next timeout; a successor of this instance starts there (W-234).
 func (i *Instance) NextHandle() int64 { return i.handle }
 
-func (i *Instance) call(req Request) (Answer, error) {
+// answer is what the instance tells whether or not a call ran.
+func (i *Instance) answer() protocol.Answer {
+	return protocol.Answer{Memory: i.memory, NextHandle: i.handle}
+}
+
+func (i *Instance) call(req Request) (protocol.Answer, error) {
 	c := prepare(req)
 	defer c.done()
 	err := i.run(c)
 	if err != nil && c.res.Status == StatusOK {
-		return Answer{}, err // nothing ran
+		return i.answer(), err // nothing ran
 	}
 	res := &c.res
-	a := Answer{Code: int32(res.Code), Reset: res.Reset, Timeouts: res.Timeouts, FuelUsed: i.spec.Fuel - res.FuelLeft}
+	i.timeouts = append(i.timeouts[:0], res.Timeouts...)
+	a := i.answer()
+	a.Code, a.Reset, a.Timeouts, a.FuelUsed = int32(res.Code), res.Reset, i.timeouts, i.spec.Fuel-res.FuelLeft
 	if err != nil {
 		return a, err
 	}
 	if f := judge(i.op, req.Entry, res); f != nil {
 		return a, f
 	}
-	a.Output = i.view(res.OutputPtr, res.Output, false)
+	switch {
+	case len(res.Output) == 0:
+	case i.spec.Alloc == nil || i.op == protocol.OpSave: // a state is kept
+		a.Output = slices.Clone(res.Output)
+	default:
+		a.Alloc, a.Output = i.spec.Alloc, i.spec.Alloc.Allocate(len(res.Output))
+		copy(a.Output, res.Output)
+	}
 	return a, nil
 }
 
@@ -221,7 +210,7 @@ func (i *Instance) enter(entry Export) error {
 	}
 	if i.mod.engine.stopping.Load() {
 		i.state.Store(idle)
-		return &Failure{Stage: i.op.Stage(), Export: entry, Gone: true, Cause: errStopping}
+		return &protocol.Failure{Stage: i.op.Stage(), Export: entry.String(), Gone: true, Cause: errStopping}
 	}
 	return nil
 }
@@ -244,11 +233,11 @@ func (i *Instance) leave(c *crossing) error {
 	return f
 }
 
-func (i *Instance) misuse(format string, args ...any) *Failure {
-	return &Failure{Stage: i.op.Stage(), Export: NoExport, Gone: i.state.Load() >= gone, Cause: coded(fault.WasmMisuse, nil, format, args...)}
+func (i *Instance) misuse(format string, args ...any) *protocol.Failure {
+	return &protocol.Failure{Stage: i.op.Stage(), Gone: i.state.Load() >= gone, Cause: coded(fault.WasmMisuse, nil, format, args...)}
 }
 
-// Close implements Guest.
+// Close implements protocol.Guest.
 func (i *Instance) Close() error {
 	if i.state.CompareAndSwap(idle, closed) || i.state.CompareAndSwap(gone, closed) {
 		i.turn++
@@ -268,7 +257,7 @@ func (i *Instance) Close() error {
 func (i *Instance) start(now vtime.Logical) error {
 	e := i.mod.engine
 	if e.stopping.Load() {
-		return &Failure{Stage: protocol.StageInstantiation, Export: NoExport, Gone: true, Cause: errStopping}
+		return &protocol.Failure{Stage: protocol.StageInstantiation, Gone: true, Cause: errStopping}
 	}
 	c := prepare(Request{Entry: NoExport})
 	defer c.done()
@@ -277,7 +266,7 @@ func (i *Instance) start(now vtime.Logical) error {
 	i.store = i.mod.code.Instantiate(&c.req, &c.res)
 	i.memory = c.res.Memory
 	if c.res.Status != StatusOK {
-		return classify(OpInstantiate, &c.res, &i.spec, &e.lim, e.stopping.Load())
+		return classify(protocol.OpInstantiate, &c.res, &i.spec, &e.lim, e.stopping.Load())
 	}
 	i.begun = true
 	i.state.Store(idle)

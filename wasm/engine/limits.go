@@ -119,11 +119,3 @@ func (l *Limits) Validate() error {
 func (l *Limits) ticks() uint64 {
 	return uint64((l.OperationTime+l.EpochPeriod-1)/l.EpochPeriod) + 1
 }
-
-// Spec is what a processor declares for each of its stores.
-type Spec struct {
-	Fuel   uint64 // MAX FUEL: of each logical operation, and of instantiation
-	Memory uint64 // MAX MEMORY in bytes
-	// FirstHandle is the handle of the instance's first timeout: one more than the last of the branch's previous instance (W-234).
-	FirstHandle int64
-}

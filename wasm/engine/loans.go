@@ -7,6 +7,6 @@ package engine
 // loans lends guest memory itself; the invariants build lends copies.
 type loans struct{}
 
-func (loans) lend(data []byte, _ bool) []byte { return data }
+func (loans) lend(data []byte) []byte { return data }
 
 func (loans) settle() {}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // Module is the compiled code of one pinned file. It is held by those who acquired it and by its instances; the last one frees it
@@ -55,7 +56,7 @@ func (e *Engine) Acquire(ctx context.Context, wasm []byte) (*Module, error) {
 	return m, nil
 }
 
-func compileFailureFrom(err error) *Failure {
+func compileFailureFrom(err error) *protocol.Failure {
 	f := compileFailure(fault.WasmStopped, "")
 	f.Cause = err
 	return f

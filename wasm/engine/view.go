@@ -26,9 +26,9 @@ func (v View) Bytes() []byte {
 	return v.data
 }
 
-func (i *Instance) view(at uint32, data []byte, writable bool) View {
+func (i *Instance) view(at uint32, data []byte) View {
 	if len(data) == 0 {
 		return View{at: at}
 	}
-	return View{inst: i, turn: i.turn, at: at, data: i.loans.lend(data, writable)}
+	return View{inst: i, turn: i.turn, at: at, data: i.loans.lend(data)}
 }

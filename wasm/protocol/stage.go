@@ -60,9 +60,9 @@ func (s Stage) Export() string {
 	}
 }
 
-// Failure is one failure of a module or of a branch instance in its one printed shape (W-246). It never holds a key value, a payload or
+// Diagnostic is one failure of a module or of a branch instance in its one printed shape (W-246). It never holds a key value, a payload or
 // saved bytes: Cause is a chain of faults and ends with the guest's reason if it gave one.
-type Failure struct {
+type Diagnostic struct {
 	Processor string
 	Stage     Stage
 	// Branch is the lower-case hexadecimal fingerprint of the branch; empty means unbranched.
@@ -76,7 +76,7 @@ type Failure struct {
 }
 
 // Error is the diagnostic.
-func (f *Failure) Error() string {
+func (f *Diagnostic) Error() string {
 	var b strings.Builder
 	b.WriteString("wasm processor '" + f.Processor + "' " + string(f.Stage) + " failed (")
 	if f.Stage != StageCompilation {
@@ -98,7 +98,7 @@ func (f *Failure) Error() string {
 }
 
 // Unwrap gives the cause, which has the code.
-func (f *Failure) Unwrap() error { return f.Cause }
+func (f *Diagnostic) Unwrap() error { return f.Cause }
 
 // Plain prints a chain of faults without their codes, as a diagnostic shows it (W-250).
 func Plain(err error) string {

@@ -32,22 +32,22 @@ func TestFailureHasOneShape(t *testing.T) {
 	// req: W-246, W-247, W-249, W-250, W-251 half: the shape and its parts; that every failure takes it is the node's part
 	// req: W-309 half: the text; not yet from a guest
 	_, rejected := protocol.JudgeRestore(protocol.CodeStateRejected)
-	failure := protocol.Failure{Processor: "sessionizer", Stage: protocol.StageStateRestoration, Resource: "sessionizer", Version: 3, File: "sessionizer.wasm", Revision: 12,
+	failure := protocol.Diagnostic{Processor: "sessionizer", Stage: protocol.StageStateRestoration, Resource: "sessionizer", Version: 3, File: "sessionizer.wasm", Revision: 12,
 		Branch: "40238306d5ebf339fe640ae723e4705c5bb1743e39d0ec207ed8de19fead54b1", Cause: protocol.Because(rejected, "counters header is truncated")}
 	for _, c := range []struct {
-		change func(*protocol.Failure)
+		change func(*protocol.Diagnostic)
 		want   string
 	}{
-		{func(*protocol.Failure) {}, "wasm processor 'sessionizer' application state restoration failed (branch 40238306d5ebf339fe640ae723e4705c5bb1743e39d0ec207ed8de19fead54b1, resource 'sessionizer' version 3 " +
+		{func(*protocol.Diagnostic) {}, "wasm processor 'sessionizer' application state restoration failed (branch 40238306d5ebf339fe640ae723e4705c5bb1743e39d0ec207ed8de19fead54b1, resource 'sessionizer' version 3 " +
 			"file 'sessionizer.wasm', export 'nervix_load_state', saved state revision 12): wasm guest rejected the application state in its saved snapshot: counters header is truncated"},
-		{func(f *protocol.Failure) { f.Branch, f.Revision, f.Stage = "", 0, protocol.StageBatch }, "wasm processor 'sessionizer' batch processing failed (unbranched, resource 'sessionizer' version 3 file 'sessionizer.wasm', " +
+		{func(f *protocol.Diagnostic) { f.Branch, f.Revision, f.Stage = "", 0, protocol.StageBatch }, "wasm processor 'sessionizer' batch processing failed (unbranched, resource 'sessionizer' version 3 file 'sessionizer.wasm', " +
 			"export 'nervix_process_batch'): wasm guest rejected the application state in its saved snapshot: counters header is truncated"},
-		{func(f *protocol.Failure) {
+		{func(f *protocol.Diagnostic) {
 			f.Revision, f.Stage = 0, protocol.StageCompilation
 			f.Cause = fmt.Errorf("reading: %w", fault.New(fault.WasmMessage, "op", ident.Ref{}, "no module", errors.New("magic is missing")))
 		},
 			"wasm processor 'sessionizer' module compilation failed (resource 'sessionizer' version 3 file 'sessionizer.wasm'): reading: no module: magic is missing"},
-		{func(f *protocol.Failure) { f.Branch, f.Stage = "", protocol.StagePersistence }, "wasm processor 'sessionizer' local state persistence failed (unbranched, resource 'sessionizer' version 3 file 'sessionizer.wasm', " +
+		{func(f *protocol.Diagnostic) { f.Branch, f.Stage = "", protocol.StagePersistence }, "wasm processor 'sessionizer' local state persistence failed (unbranched, resource 'sessionizer' version 3 file 'sessionizer.wasm', " +
 			"saved state revision 12): wasm guest rejected the application state in its saved snapshot: counters header is truncated"},
 	} {
 		f := failure

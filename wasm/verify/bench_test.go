@@ -42,7 +42,7 @@ func BenchmarkGuest(b *testing.B) {
 }
 
 func benchmark(b *testing.B, wasm []byte, s *Schemas, rows int) {
-	k := &kit{ctx: context.Background(), tap: &tap{}, spec: engine.Spec{Fuel: 1e10, Memory: 1 << 30}}
+	k := &kit{ctx: context.Background(), tap: &tap{}, spec: protocol.Limits{Fuel: 1e10, Memory: 1 << 30}}
 	e, err := engine.New(engine.Config{Profile: engine.ProfileGuard}, k.tap.open(shim.Open))
 	if err != nil {
 		b.Fatal(err)
@@ -62,9 +62,9 @@ func benchmark(b *testing.B, wasm []byte, s *Schemas, rows int) {
 	var fuel uint64
 	b.ResetTimer()
 	for range b.N {
-		g.Begin(engine.OpBatch, vtime.LogicalFromNS(begin))
+		g.Begin(protocol.OpBatch, vtime.LogicalFromNS(begin))
 		a, err := g.Deliver(engine.ProcessBatch, message)
-		for err == nil && a.Output.Len() > 0 {
+		for err == nil && len(a.Output) > 0 {
 			a, err = g.ReadEmit()
 		}
 		if err != nil {

@@ -5,7 +5,6 @@ package verify
 import (
 	"fmt"
 
-	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -93,7 +92,7 @@ func settled(err error, what string) error {
 		return fail("%s is accepted", what)
 	case !ok:
 		return fail("%s does not lead to an answer: %w", what, err)
-	case f.Export == engine.Alloc:
+	case f.Export == protocol.ExportAlloc:
 		return fail("%s: %w", what, err)
 	}
 	return nil

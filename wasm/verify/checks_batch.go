@@ -156,7 +156,7 @@ func batchDamaged(k *kit) error {
 		return err
 	}
 	for _, name := range sorted(bad) {
-		g.begin(engine.OpBatch)
+		g.begin(protocol.OpBatch)
 		_, err := g.Deliver(engine.ProcessBatch, bad[name])
 		if err := settled(err, name); err != nil {
 			return err
@@ -189,8 +189,8 @@ func batchDrained(k *kit) error {
 		if err != nil {
 			return fail("a read more: %w", err)
 		}
-		if a.Output.Len() > 0 {
-			return fail("after an answer of 0 the next read gives %d bytes", a.Output.Len())
+		if len(a.Output) > 0 {
+			return fail("after an answer of 0 the next read gives %d bytes", len(a.Output))
 		}
 	}
 	return nil
@@ -241,7 +241,7 @@ func tokensWhole(k *kit) error {
 		entries = append(entries, &nervix_wasm.OutputRowT{Tokens: []uint64{first + i, first + rows + i}, SourceToken: &source})
 	}
 	g.inputs[first] = batch
-	g.begin(engine.OpBatch)
+	g.begin(protocol.OpBatch)
 	a, err := g.Deliver(engine.ProcessBatch, packedInput(input.Arrow, entries))
 	said, err := g.finish(a, err)
 	if err != nil {

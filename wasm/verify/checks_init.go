@@ -29,7 +29,7 @@ func initAccepted(k *kit) error {
 			k.accepted = append(k.accepted, c)
 			continue
 		}
-		if f, ok := refused(err); !ok || f.Export != engine.Init {
+		if f, ok := refused(err); !ok || f.Export != protocol.ExportInit {
 			return fail("schemas `%s`: %w", c.name, err)
 		}
 		if last == nil {
@@ -220,7 +220,7 @@ func initDamaged(k *kit) error {
 		if err != nil {
 			return err
 		}
-		g.begin(engine.OpInit)
+		g.begin(protocol.OpInit)
 		_, err = g.Deliver(engine.Init, bad[name])
 		if err := settled(err, name); err != nil {
 			return err
@@ -261,7 +261,7 @@ func initFirst(k *kit) error {
 	}
 	calls := []call{
 		{"a batch", true, func(g *guest) error {
-			g.begin(engine.OpBatch)
+			g.begin(protocol.OpBatch)
 			_, err := g.Deliver(engine.ProcessBatch, message)
 			return err
 		}},

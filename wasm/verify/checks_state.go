@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -265,7 +264,7 @@ func stateForeign(k *kit) error {
 			return err
 		}
 		if err := g.init(); err != nil {
-			var f *engine.Failure
+			var f *protocol.Failure
 			if !errors.As(err, &f) {
 				return err
 			}

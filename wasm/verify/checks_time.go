@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/nervix-go/nervix/wasm/engine"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 func atoi(s string) int {
@@ -57,7 +57,7 @@ func timeoutUnknown(k *kit) error {
 			continue
 		}
 		if _, err := g.timeout(handle, g.now); err != nil {
-			if f, ok := refused(err); !ok || f.Export != engine.OnTimeout {
+			if f, ok := refused(err); !ok || f.Export != protocol.ExportOnTimeout {
 				return fail("handle %d: %w", handle, err)
 			}
 		}

@@ -3,7 +3,6 @@
 package verify
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -42,7 +41,7 @@ type guest struct {
 // bare makes an instance without init.
 func (k *kit) bare(m *engine.Module, c scenario) (*guest, error) { return k.instance(m, c, k.spec) }
 
-func (k *kit) instance(m *engine.Module, c scenario, spec engine.Spec) (*guest, error) {
+func (k *kit) instance(m *engine.Module, c scenario, spec protocol.Limits) (*guest, error) {
 	now := int64(begin)
 	i, err := m.Instantiate(spec, vtime.LogicalFromNS(now))
 	if err != nil {
@@ -82,10 +81,10 @@ func (k *kit) restored(from *guest, c scenario, state []byte) (*guest, error) {
 	return g, g.load(state)
 }
 
-func (g *guest) begin(op engine.Op) { g.Begin(op, vtime.LogicalFromNS(g.now)) }
+func (g *guest) begin(op protocol.Op) { g.Begin(op, vtime.LogicalFromNS(g.now)) }
 
 // ended notes what an operation cost and which timeouts it asked for.
-func (g *guest) ended(a engine.Answer) {
+func (g *guest) ended(a protocol.Answer) {
 	g.fuel = append(g.fuel, a.FuelUsed)
 	for _, t := range a.Timeouts {
 		due := g.now + max(t.Delay, 0)
@@ -101,7 +100,7 @@ func (g *guest) init() error {
 	if err != nil {
 		return err
 	}
-	g.begin(engine.OpInit)
+	g.begin(protocol.OpInit)
 	a, err := g.Deliver(engine.Init, message)
 	g.ended(a)
 	return err
@@ -116,7 +115,7 @@ func (g *guest) batch(rows arrow.RecordBatch) (string, error) {
 		return "", err
 	}
 	g.inputs[first] = rows
-	g.begin(engine.OpBatch)
+	g.begin(protocol.OpBatch)
 	a, err := g.Deliver(engine.ProcessBatch, message)
 	said, err := g.finish(a, err)
 	if err != nil {
@@ -135,7 +134,7 @@ func (g *guest) encoded(rows arrow.RecordBatch, first uint64) ([]byte, error) {
 
 func (g *guest) flush() (string, error) {
 	g.now += 1000
-	g.begin(engine.OpFlush)
+	g.begin(protocol.OpFlush)
 	return g.finish(g.Flush())
 }
 
@@ -143,7 +142,7 @@ func (g *guest) flush() (string, error) {
 func (g *guest) timeout(handle, at int64) (string, error) {
 	g.now = max(g.now, at)
 	delete(g.timers, handle)
-	g.begin(engine.OpTimeout)
+	g.begin(protocol.OpTimeout)
 	return g.finish(g.OnTimeout(handle))
 }
 
@@ -159,25 +158,25 @@ func (g *guest) due() (handle, at int64, ok bool) {
 
 // dump gives the saved state, a copy.
 func (g *guest) dump() ([]byte, error) {
-	g.begin(engine.OpSave)
+	g.begin(protocol.OpSave)
 	a, err := g.Dump()
-	state := bytes.Clone(a.Output.Bytes())
+	state := a.Output
 	g.ended(a)
 	return state, err
 }
 
 func (g *guest) load(state []byte) error {
-	g.begin(engine.OpRestore)
+	g.begin(protocol.OpRestore)
 	a, err := g.Deliver(engine.LoadState, state)
 	g.ended(a)
 	return err
 }
 
 // finish reads all envelopes of a callback, judges them together as the host does, and applies them.
-func (g *guest) finish(a engine.Answer, err error) (string, error) {
+func (g *guest) finish(a protocol.Answer, err error) (string, error) {
 	var envelopes [][]byte
-	for err == nil && a.Output.Len() > 0 {
-		if envelopes = append(envelopes, bytes.Clone(a.Output.Bytes())); len(envelopes) > maxEmits {
+	for err == nil && len(a.Output) > 0 {
+		if envelopes = append(envelopes, a.Output); len(envelopes) > maxEmits {
 			return "", fmt.Errorf("nervix_read_emit never answers 0")
 		}
 		a, err = g.ReadEmit()
@@ -241,8 +240,8 @@ func pack(kind nervix_wasm.MessagePayload, value any) []byte {
 }
 
 // refused is the engine's failure if a guest refused something by an answer below 0. A trap and an exhausted limit are no refusal.
-func refused(err error) (*engine.Failure, bool) {
-	var f *engine.Failure
+func refused(err error) (*protocol.Failure, bool) {
+	var f *protocol.Failure
 	return f, errors.As(err, &f) && !f.Gone
 }
 

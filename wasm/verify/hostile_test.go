@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/wasm/engine"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // gives delivers bytes to an export of a new instance and fails if the guest traps.
@@ -19,10 +20,10 @@ func (k *kit) gives(t *testing.T, c scenario, entry engine.Export, message []byt
 	if err != nil {
 		t.Fatal(err)
 	}
-	op := map[engine.Export]engine.Op{engine.Init: engine.OpInit, engine.ProcessBatch: engine.OpBatch, engine.LoadState: engine.OpRestore}[entry]
+	op := map[engine.Export]protocol.Op{engine.Init: protocol.OpInit, engine.ProcessBatch: protocol.OpBatch, engine.LoadState: protocol.OpRestore}[entry]
 	g.begin(op)
 	a, err := g.Deliver(entry, message)
-	for err == nil && a.Output.Len() > 0 {
+	for err == nil && len(a.Output) > 0 {
 		a, err = g.ReadEmit()
 	}
 	if _, ok := refused(err); err != nil && !ok {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/wasm/engine"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // Options say how a module is run.
@@ -58,7 +59,7 @@ type kit struct {
 	wasm     []byte
 	engine   *engine.Engine
 	tap      *tap
-	spec     engine.Spec
+	spec     protocol.Limits
 	module   *engine.Module
 	swapped  *engine.Module
 	offered  []scenario
@@ -107,7 +108,7 @@ func newKit(ctx context.Context, wasm []byte, o Options) (*kit, error) {
 	if o.Memory == 0 {
 		o.Memory = 1 << 30
 	}
-	k := &kit{ctx: ctx, wasm: wasm, tap: &tap{}, spec: engine.Spec{Fuel: o.Fuel, Memory: o.Memory}, offered: scenarios(o.Schemas)}
+	k := &kit{ctx: ctx, wasm: wasm, tap: &tap{}, spec: protocol.Limits{Fuel: o.Fuel, Memory: o.Memory}, offered: scenarios(o.Schemas)}
 	var err error
 	k.engine, err = engine.New(engine.Config{Profile: o.Profile, Limits: *o.limits(), Compiler: o.Compiler}, k.tap.open(o.Open))
 	if err != nil {

@@ -81,7 +81,7 @@ func (g *guest) paired(batch arrow.RecordBatch) (string, error) {
 		entries = append(entries, &nervix_wasm.OutputRowT{Tokens: []uint64{source, first + uint64(rows) + i}, SourceToken: &source})
 	}
 	g.inputs[first] = batch
-	g.begin(engine.OpBatch)
+	g.begin(protocol.OpBatch)
 	a, err := g.Deliver(engine.ProcessBatch, packedInput(input.Arrow, entries))
 	return g.finish(a, err)
 }
@@ -212,8 +212,8 @@ func TestPanicsHaveTheirText(t *testing.T) {
 		} {
 			g := k.must(t, probeScenario)
 			_, err := g.batch(texts(mode, 3))
-			var f *engine.Failure
-			if !errors.As(err, &f) || !f.Gone || f.Export != engine.ProcessBatch || f.Reason != reason || fault.CodeOf(err) != fault.WasmTrap {
+			var f *protocol.Failure
+			if !errors.As(err, &f) || !f.Gone || f.Export != protocol.ExportProcessBatch || f.Reason != reason || fault.CodeOf(err) != fault.WasmTrap {
 				t.Errorf("%s: %v", mode, err)
 			}
 		}
@@ -251,7 +251,7 @@ func TestMemoryOfTheGuest(t *testing.T) {
 			t.Errorf("the memory is %d bytes after cycles of the same batches", after)
 		}
 		_, err := g.batch(texts("grow", 1))
-		var f *engine.Failure
+		var f *protocol.Failure
 		if !errors.As(err, &f) || !f.Gone || fault.CodeOf(err) != fault.WasmMemory {
 			t.Errorf("40 MB below a limit of 32 MiB: %v", err)
 		}
@@ -392,14 +392,14 @@ func TestUnchangedColumnsAreNotSerialized(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g.begin(engine.OpBatch)
+		g.begin(protocol.OpBatch)
 		a, err := g.Deliver(engine.ProcessBatch, message)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := protocol.DecodeOutput(a.Output.Bytes())
-		if err != nil || len(out.Generated) != 0 || a.Output.Len() > 1000 {
-			t.Errorf("%d bytes, %v", a.Output.Len(), err)
+		out, err := protocol.DecodeOutput(a.Output)
+		if err != nil || len(out.Generated) != 0 || len(a.Output) > 1000 {
+			t.Errorf("%d bytes, %v", len(a.Output), err)
 		}
 	})
 }

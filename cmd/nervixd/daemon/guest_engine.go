@@ -14,11 +14,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/lanes"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
-	"github.com/nervix-go/nervix/wasm/instances"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -54,7 +52,7 @@ func (n *Node) openGuests() error {
 	if err != nil {
 		return err
 	}
-	n.modules = instances.New(n.guests, n.readModule)
+	n.modules = engine.NewModules(n.guests, n.readModule)
 	return nil
 }
 
@@ -67,7 +65,7 @@ func (n *Node) moduleReady(e engine.Event) {
 }
 
 // readModule gives the bytes of a pinned file of the newest committed state.
-func (n *Node) readModule(ctx context.Context, pin wasmproc.Pin) ([]byte, error) {
+func (n *Node) readModule(ctx context.Context, pin protocol.Pin) ([]byte, error) {
 	ref := ident.Ref{Domain: pin.Domain, Kind: ident.KindResource, Name: pin.Resource}
 	version := committedVersion(n.raft.State(), pin)
 	if version == nil {
@@ -84,7 +82,7 @@ func (n *Node) readModule(ctx context.Context, pin wasmproc.Pin) ([]byte, error)
 	return io.ReadAll(io.LimitReader(file, min(int64(size), int64(lim.ModuleBytes)+1)))
 }
 
-func committedVersion(s *registry.State, pin wasmproc.Pin) *registry.Version {
+func committedVersion(s *registry.State, pin protocol.Pin) *registry.Version {
 	d := s.Domains[pin.Domain]
 	if d == nil || d.Resources[pin.Resource] == nil {
 		return nil
@@ -97,19 +95,19 @@ func committedVersion(s *registry.State, pin wasmproc.Pin) *registry.Version {
 }
 
 // moduleJudge judges modules for the control plane.
-type moduleJudge struct{ modules *instances.Modules }
+type moduleJudge struct{ modules *engine.Modules }
 
 // Prepare implements control.Modules. The error has the shape of every failure of a guest (W-251).
 func (j moduleJudge) Prepare(ctx context.Context, m control.ModuleBinding) error {
-	pin := wasmproc.Pin{Domain: m.Processor.Domain, Resource: m.Resource, Version: m.Version, File: m.File}
+	pin := protocol.Pin{Domain: m.Processor.Domain, Resource: m.Resource, Version: m.Version, File: m.File}
 	err := j.modules.Prepare(ctx, pin, m.MaxMemory)
 	if err == nil {
 		return nil
 	}
-	if f := (*wasmproc.Failure)(nil); errors.As(err, &f) {
+	if f := (*protocol.Failure)(nil); errors.As(err, &f) {
 		err = f.Cause
 	}
-	return &protocol.Failure{
+	return &protocol.Diagnostic{
 		Processor: string(m.Processor.Name), Stage: protocol.StageCompilation, Resource: string(m.Resource), Version: m.Version, File: m.File, Cause: err,
 	}
 }

@@ -48,7 +48,6 @@ import (
 	"github.com/nervix-go/nervix/host/users"
 	"github.com/nervix-go/nervix/plugins/supervise"
 	guestengine "github.com/nervix-go/nervix/wasm/engine"
-	"github.com/nervix-go/nervix/wasm/instances"
 )
 
 // startTimeout bounds the opening of a node: leader, replay, installation of the committed revision.
@@ -111,7 +110,7 @@ type Node struct {
 	failed     failedUploads
 	plugins    *supervise.Host
 	guests     *guestengine.Engine
-	modules    *instances.Modules
+	modules    *guestengine.Modules
 	clocks     *timekeeper.Keeper
 	ticks      *timekeeper.Production
 	unfence    func()

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // compileAgain is the pause after a module could not be had, as when its file has not reached this node.
@@ -17,13 +17,13 @@ const compileAgain = 2 * time.Second
 
 // binding is a pin that a later domain of the same name does not share.
 type binding struct {
-	wasmproc.Pin
+	protocol.Pin
 	created ident.Revision
 }
 
 // keepCompiled holds the modules of the running domains that are assigned to this node, so that a takeover waits for no compiler (W-006).
 func (s *Standby) keepCompiled(ctx context.Context) {
-	held := make(map[binding]wasmproc.Module)
+	held := make(map[binding]protocol.Module)
 	defer s.hold(ctx, held, nil)
 	retry := osclock.NewAlarm(time.Hour)
 	retry.Stop()
@@ -56,7 +56,7 @@ func (s *Standby) assigned() map[binding]bool {
 }
 
 // hold brings held to what is wanted, and says whether it has all of it.
-func (s *Standby) hold(ctx context.Context, held map[binding]wasmproc.Module, wanted map[binding]bool) bool {
+func (s *Standby) hold(ctx context.Context, held map[binding]protocol.Module, wanted map[binding]bool) bool {
 	for b, module := range held {
 		if !wanted[b] {
 			module.Release()

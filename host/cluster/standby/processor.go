@@ -6,9 +6,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // processor is a WASM processor as one revision has it.
@@ -54,9 +54,9 @@ func (p processor) key() registry.Key {
 	return registry.Key{Kind: ident.KindWASM, Name: p.plan.Ref.Name}
 }
 
-func (p processor) pin() wasmproc.Pin {
+func (p processor) pin() protocol.Pin {
 	m := p.plan.Module
-	return wasmproc.Pin{Domain: p.domain.Name, Resource: m.Resource, Version: m.Version, File: m.File}
+	return protocol.Pin{Domain: p.domain.Name, Resource: m.Resource, Version: m.Version, File: m.File}
 }
 
 // place is where the current state of the branch with this fingerprint lies.

@@ -20,9 +20,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // DefaultBudget is what a forced recovery may spend on restoring the guests of one processor, on each core. It is processor time: a machine
@@ -40,7 +40,7 @@ type Config struct {
 	Node    ident.Node
 	Copies  *replica.Copies
 	Store   *state.Store
-	Modules wasmproc.Modules
+	Modules protocol.Modules
 	Graph   func(*registry.Domain) (*model.Graph, error)
 	// Now reads the clock of a running domain.
 	Now func(*registry.Domain) (now vtime.Logical, readable bool)

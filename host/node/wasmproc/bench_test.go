@@ -60,33 +60,33 @@ func (g *rote) answer(first uint64) []byte {
 	return out
 }
 
-func (g *rote) Acquire(context.Context, wasmproc.Pin) (wasmproc.Module, error) { return g, nil }
+func (g *rote) Acquire(context.Context, protocol.Pin) (protocol.Module, error) { return g, nil }
 func (g *rote) Release()                                                       {}
-func (g *rote) Instantiate(wasmproc.Limits, vtime.Logical) (wasmproc.Guest, error) {
+func (g *rote) Instantiate(protocol.Limits, vtime.Logical) (protocol.Guest, error) {
 	return g, nil
 }
-func (g *rote) Begin(wasmproc.Op, vtime.Logical) {}
+func (g *rote) Begin(protocol.Op, vtime.Logical) {}
 
-func (g *rote) Send(m protocol.Message) (wasmproc.Answer, error) {
+func (g *rote) Send(m protocol.Message) (protocol.Answer, error) {
 	if len(g.buffer) < m.Size() {
 		g.buffer = make([]byte, m.Size())
 	}
 	if err := m.WriteTo(g.buffer); err != nil {
-		return wasmproc.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	if _, init := m.(protocol.Bytes); init {
-		return wasmproc.Answer{}, nil
+		return protocol.Answer{}, nil
 	}
 	// The first token stands behind the fixed part of an input message, 108 bytes, and an offset for each row.
 	rows := len(g.places) / g.each
 	first := binary.LittleEndian.Uint64(g.buffer[(108+4*rows+7)&^7+8:])
-	return wasmproc.Answer{Output: g.answer(first)}, nil
+	return protocol.Answer{Output: g.answer(first)}, nil
 }
-func (g *rote) OnTimeout(int64) (wasmproc.Answer, error) { return wasmproc.Answer{}, nil }
-func (g *rote) Flush() (wasmproc.Answer, error)          { return wasmproc.Answer{}, nil }
-func (g *rote) ReadEmit() (wasmproc.Answer, error)       { return wasmproc.Answer{}, nil }
-func (g *rote) Dump() (wasmproc.Answer, error)           { return wasmproc.Answer{}, nil }
-func (g *rote) Close()                                   {}
+func (g *rote) OnTimeout(int64) (protocol.Answer, error) { return protocol.Answer{}, nil }
+func (g *rote) Flush() (protocol.Answer, error)          { return protocol.Answer{}, nil }
+func (g *rote) ReadEmit() (protocol.Answer, error)       { return protocol.Answer{}, nil }
+func (g *rote) Dump() (protocol.Answer, error)           { return protocol.Answer{}, nil }
+func (g *rote) Close() error                             { return nil }
 
 // feed offers one batch again and again from inside of the lane, so that no goroutine waits for another.
 type feed struct {

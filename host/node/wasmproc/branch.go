@@ -46,20 +46,20 @@ type state struct {
 	// The work at hand.
 	now      vtime.Logical
 	finished bool
-	fresh    *batch.Batch   // the input before it has tokens
-	taken    uint64         // rows that were taken into work so far, redelivered ones again
-	first    uint64         // which of them, from 1, is the first row of the input; 0 without one
-	current  *held.Input    // the input of the callback
-	failure  *Failure       // the newest; it stays until an instance works again
-	revision uint64         // of the saved state that failure is about
-	unreset  error          // a reset that failed
-	reason   error          // of negative acknowledgements without a failure: the end of the branch, a reset
-	verdict  protocol.Stage // of the refusal that a reset was asked for; empty when the guest asked
+	fresh    *batch.Batch      // the input before it has tokens
+	taken    uint64            // rows that were taken into work so far, redelivered ones again
+	first    uint64            // which of them, from 1, is the first row of the input; 0 without one
+	current  *held.Input       // the input of the callback
+	failure  *protocol.Failure // the newest; it stays until an instance works again
+	revision uint64            // of the saved state that failure is about
+	unreset  error             // a reset that failed
+	reason   error             // of negative acknowledgements without a failure: the end of the branch, a reset
+	verdict  protocol.Stage    // of the refusal that a reset was asked for; empty when the guest asked
 	saved    Saved
 	dump     []byte
 
 	// The instance.
-	guest    Guest
+	guest    protocol.Guest
 	ledger   *protocol.Ledger
 	token    uint64 // where the next ledger begins
 	handle   int64  // of the next timeout
@@ -247,7 +247,7 @@ func (s *state) report() {
 }
 
 // fail notes a failure for reports and negative acknowledgements. revision is that of the saved state concerned, or 0.
-func (s *state) fail(f *Failure, revision uint64) { s.failure, s.revision = f, revision }
+func (s *state) fail(f *protocol.Failure, revision uint64) { s.failure, s.revision = f, revision }
 
 // why is the reason of negative acknowledgements.
 func (s *state) why() error {

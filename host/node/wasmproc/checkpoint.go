@@ -91,7 +91,7 @@ func (s *state) persisted(err error) event {
 }
 
 // notDurable counts a checkpoint that failed after its capture, and gives the failure its stage.
-func (p *Processor) notDurable(err error) *Failure {
+func (p *Processor) notDurable(err error) *protocol.Failure {
 	stage, count := protocol.StagePersistence, &p.unsaved.persistence
 	if fault.Has(err, fault.StateNotOwner) {
 		stage, count = protocol.StageAuthority, &p.unsaved.authority
@@ -133,7 +133,7 @@ func (s *state) wasReset(err error) event {
 		return event{kind: evReset}
 	}
 	if s.verdict != "" {
-		s.unreset = s.p.diagnostic(&Failure{Stage: protocol.StageRecovery, Cause: err}, s.print, 0)
+		s.unreset = s.p.diagnostic(&protocol.Failure{Stage: protocol.StageRecovery, Cause: err}, s.print, 0)
 		return event{kind: evReset, outcome: faulty}
 	}
 	branch := "unbranched"

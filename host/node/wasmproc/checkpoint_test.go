@@ -224,7 +224,7 @@ func TestCheckpointFailures(t *testing.T) {
 		return func(b *bench) { b.store.do(func() { change(b.store) }) }
 	}
 	staged := func(stage protocol.Stage) error {
-		return &wasmproc.Failure{Stage: stage, Cause: fault.New(fault.StateFailed, "test", ident.Ref{}, "it is so", nil)}
+		return &protocol.Failure{Stage: stage, Cause: fault.New(fault.StateFailed, "test", ident.Ref{}, "it is so", nil)}
 	}
 	for _, policy := range []string{logs, quiet} {
 		for name, c := range map[string]struct {

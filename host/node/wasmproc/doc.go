@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package wasmproc runs WASM processors: each concrete branch has one guest instance, whose callbacks are worked one after the other
-// (docs/adr/0006-guest-calls.md). The guest engine, the store of checkpoints and the coordinator of resets are ports; the adapter
-// of the engine is wasm/instances.
+// (docs/adr/0006-guest-calls.md). The guest engine, the store of checkpoints and the coordinator of resets are ports; that of the
+// engine stands in wasm/protocol.
 //
 // The way of one callback (W-186): run, read all output, validate it as a whole, dispatch rows and hold back the success of what was decided,
 // save, persist, commit, release, next. machine.go decides what follows what and what a failure means; it is pure. The rest carries out

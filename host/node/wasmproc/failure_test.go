@@ -104,7 +104,7 @@ func TestInstancesThatCannotBeMade(t *testing.T) {
 		want string
 	}{
 		"instantiation": {script{instantiate: func(*guest) error {
-			return &wasmproc.Failure{Stage: protocol.StageInstantiation, Gone: true, Cause: trapped}
+			return &protocol.Failure{Stage: protocol.StageInstantiation, Gone: true, Cause: trapped}
 		}}, "instantiation failed (branch ...file 'guests/leak.wasm'): wasm guest exhausted MAX FUEL 1000"},
 		"initialization": {script{init: func(g *guest) int32 { g.why = "I want other columns"; return -2 }},
 			"initialization failed (branch ..., export 'nervix_init'): wasm guest rejected the call of nervix_init with code -2: I want other columns"},
@@ -276,7 +276,7 @@ func TestTheExportThatFailedIsNamed(t *testing.T) {
 		b.wantErrors(marker + "initialization failed (branch ..., export 'nervix_init'): wasm guest trapped: out of bounds memory access")
 	})
 	alloc := script{instantiate: func(*guest) error {
-		return &wasmproc.Failure{Stage: protocol.StageInitialization, Export: protocol.ExportAlloc, Gone: true, Cause: &fault.Error{Code: fault.WasmTrap, Detail: "wasm guest trapped: unreachable executed"}}
+		return &protocol.Failure{Stage: protocol.StageInitialization, Export: protocol.ExportAlloc, Gone: true, Cause: &fault.Error{Code: fault.WasmTrap, Detail: "wasm guest trapped: unreachable executed"}}
 	}}
 	run(t, 1, watch+logs, alloc, func(b *bench) {
 		b.say("x")

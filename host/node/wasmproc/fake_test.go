@@ -18,7 +18,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
@@ -43,21 +42,21 @@ type given struct {
 
 func (in *given) text(column, row int) string { return in.record.Column(column).ValueStr(row) }
 
-// fakes implements wasmproc.Modules.
+// fakes implements protocol.Modules.
 type fakes struct {
 	mu       sync.Mutex
 	script   script
 	refuse   error
 	acquired int
 	released int
-	pins     []wasmproc.Pin
-	ran      wasmproc.Pin // of the newest guest
+	pins     []protocol.Pin
+	ran      protocol.Pin // of the newest guest
 	guests   []*guest
 	live     int
 	trace    []string
 }
 
-func (f *fakes) Acquire(_ context.Context, pin wasmproc.Pin) (wasmproc.Module, error) {
+func (f *fakes) Acquire(_ context.Context, pin protocol.Pin) (protocol.Module, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.pins = append(f.pins, pin)
@@ -71,10 +70,10 @@ func (f *fakes) Acquire(_ context.Context, pin wasmproc.Pin) (wasmproc.Module, e
 // pinned is the module of one pin.
 type pinned struct {
 	*fakes
-	pin wasmproc.Pin
+	pin protocol.Pin
 }
 
-func (m pinned) Instantiate(limits wasmproc.Limits, now vtime.Logical) (wasmproc.Guest, error) {
+func (m pinned) Instantiate(limits protocol.Limits, now vtime.Logical) (protocol.Guest, error) {
 	m.mu.Lock()
 	m.ran = m.pin
 	m.mu.Unlock()
@@ -90,10 +89,10 @@ func (f *fakes) Release() {
 // content is what the fakes are told to be made of.
 const content = "0123456789abcdef0123456789abcdeffedcba9876543210fedcba9876543210"
 
-// Identity implements wasmproc.Identified.
+// Identity implements protocol.Identified.
 func (f *fakes) Identity() string { return content }
 
-func (f *fakes) Instantiate(limits wasmproc.Limits, now vtime.Logical) (wasmproc.Guest, error) {
+func (f *fakes) Instantiate(limits protocol.Limits, now vtime.Logical) (protocol.Guest, error) {
 	g := &guest{f: f, next: limits.FirstHandle, limits: limits, now: now}
 	f.mu.Lock()
 	f.guests = append(f.guests, g)
@@ -130,19 +129,19 @@ func (f *fakes) left() int {
 	return f.live
 }
 
-// guest implements wasmproc.Guest as the adapter of the engine does.
+// guest implements protocol.Guest as the engine does.
 type guest struct {
 	f      *fakes
 	number int
-	limits wasmproc.Limits
+	limits protocol.Limits
 	init   *protocol.Init
-	op     wasmproc.Op
+	op     protocol.Op
 	now    vtime.Logical
 
 	emits   [][]byte
 	why     string // on the error channel
 	reset   bool
-	asked   []wasmproc.Timeout
+	asked   []protocol.Timeout
 	next    int64
 	gone    bool
 	closed  bool
@@ -174,7 +173,7 @@ func (g *guest) emit(message []byte) { g.emits = append(g.emits, message) }
 func (g *guest) after(delay int64) int64 {
 	h := g.next
 	g.next++
-	g.asked = append(g.asked, wasmproc.Timeout{Handle: h, Delay: delay})
+	g.asked = append(g.asked, protocol.Timeout{Handle: h, Delay: delay})
 	return h
 }
 
@@ -190,17 +189,17 @@ func (g *guest) die(code fault.Code, text string) {
 	panic(lost{fault.New(code, "test", ident.Ref{}, text, nil)})
 }
 
-var stages = map[wasmproc.Op]protocol.Stage{
-	wasmproc.OpInit: protocol.StageInitialization, wasmproc.OpRestore: protocol.StageStateRestore, wasmproc.OpBatch: protocol.StageBatch,
-	wasmproc.OpTimeout: protocol.StageTimeout, wasmproc.OpFlush: protocol.StageFlush, wasmproc.OpSave: protocol.StageSnapshot,
+var stages = map[protocol.Op]protocol.Stage{
+	protocol.OpInit: protocol.StageInitialization, protocol.OpRestore: protocol.StageStateRestore, protocol.OpBatch: protocol.StageBatch,
+	protocol.OpTimeout: protocol.StageTimeout, protocol.OpFlush: protocol.StageFlush, protocol.OpSave: protocol.StageSnapshot,
 }
 
-func (g *guest) Begin(op wasmproc.Op, now vtime.Logical) {
+func (g *guest) Begin(op protocol.Op, now vtime.Logical) {
 	g.op, g.now, g.reset, g.asked = op, now, false, nil
 }
 
 // call runs f as a guest call with all that the ABI wants around it.
-func (g *guest) call(name string, f func() int32, judge func(int32) (protocol.Stage, error)) (a wasmproc.Answer, err error) {
+func (g *guest) call(name string, f func() int32, judge func(int32) (protocol.Stage, error)) (a protocol.Answer, err error) {
 	if g.busy || g.closed || g.gone {
 		panic(fmt.Sprintf("guest %d: %s while busy %v, closed %v, gone %v", g.number, name, g.busy, g.closed, g.gone))
 	}
@@ -209,7 +208,7 @@ func (g *guest) call(name string, f func() int32, judge func(int32) (protocol.St
 	g.why = ""
 	code, cause := g.protected(f)
 	g.busy = false
-	a = wasmproc.Answer{Reset: g.reset, Timeouts: g.asked, FuelUsed: 7, Memory: 65536 + g.memory, NextHandle: g.next}
+	a = protocol.Answer{Reset: g.reset, Timeouts: g.asked, FuelUsed: 7, Memory: 65536 + g.memory, NextHandle: g.next}
 	stage := stages[g.op]
 	if cause == nil {
 		var verdict protocol.Stage
@@ -224,7 +223,7 @@ func (g *guest) call(name string, f func() int32, judge func(int32) (protocol.St
 		cause = fault.New(fault.WasmResult, "test", ident.Ref{}, "wasm guest reported a global error", nil)
 	}
 	if cause != nil {
-		return a, &wasmproc.Failure{Stage: stage, Export: name, Gone: g.gone, Reason: g.why, Cause: protocol.Because(cause, g.why)}
+		return a, &protocol.Failure{Stage: stage, Export: name, Gone: g.gone, Reason: g.why, Cause: protocol.Because(cause, g.why)}
 	}
 	return a, nil
 }
@@ -248,14 +247,14 @@ func status(name string) func(int32) (protocol.Stage, error) {
 	return func(code int32) (protocol.Stage, error) { return "", protocol.JudgeStatus(name, code) }
 }
 
-func (g *guest) Send(m protocol.Message) (wasmproc.Answer, error) {
+func (g *guest) Send(m protocol.Message) (protocol.Answer, error) {
 	buffer := make([]byte, m.Size())
 	if err := m.WriteTo(buffer); err != nil {
 		panic(err)
 	}
 	s := g.f.script
 	switch g.op {
-	case wasmproc.OpInit:
+	case protocol.OpInit:
 		var err error
 		if g.init, err = protocol.DecodeInit(buffer); err != nil {
 			panic(err)
@@ -266,14 +265,14 @@ func (g *guest) Send(m protocol.Message) (wasmproc.Answer, error) {
 			}
 			return s.init(g)
 		}, status(protocol.ExportInit))
-	case wasmproc.OpRestore:
+	case protocol.OpRestore:
 		return g.call(protocol.ExportLoadState, func() int32 {
 			if s.load == nil {
 				return 0
 			}
 			return s.load(g, buffer)
 		}, protocol.JudgeRestore)
-	case wasmproc.OpBatch:
+	case protocol.OpBatch:
 		in := readInput(buffer)
 		a, err := g.call(protocol.ExportProcessBatch, func() int32 {
 			if s.batch == nil {
@@ -287,14 +286,14 @@ func (g *guest) Send(m protocol.Message) (wasmproc.Answer, error) {
 	}
 }
 
-func (g *guest) first(a wasmproc.Answer, err error) (wasmproc.Answer, error) {
+func (g *guest) first(a protocol.Answer, err error) (protocol.Answer, error) {
 	if err != nil {
 		return a, err
 	}
 	return g.ReadEmit()
 }
 
-func (g *guest) OnTimeout(handle int64) (wasmproc.Answer, error) {
+func (g *guest) OnTimeout(handle int64) (protocol.Answer, error) {
 	return g.first(g.call(protocol.ExportOnTimeout, func() int32 {
 		if g.f.script.timeout == nil {
 			return 0
@@ -303,7 +302,7 @@ func (g *guest) OnTimeout(handle int64) (wasmproc.Answer, error) {
 	}, status(protocol.ExportOnTimeout)))
 }
 
-func (g *guest) Flush() (wasmproc.Answer, error) {
+func (g *guest) Flush() (protocol.Answer, error) {
 	return g.first(g.call(protocol.ExportFlush, func() int32 {
 		if g.f.script.flush == nil {
 			return 0
@@ -312,8 +311,8 @@ func (g *guest) Flush() (wasmproc.Answer, error) {
 	}, status(protocol.ExportFlush)))
 }
 
-func (g *guest) ReadEmit() (wasmproc.Answer, error) {
-	a := wasmproc.Answer{Reset: g.reset, Timeouts: g.asked, FuelUsed: 8, Memory: 65536 + g.memory, NextHandle: g.next}
+func (g *guest) ReadEmit() (protocol.Answer, error) {
+	a := protocol.Answer{Reset: g.reset, Timeouts: g.asked, FuelUsed: 8, Memory: 65536 + g.memory, NextHandle: g.next}
 	if len(g.emits) > 0 {
 		a.Output = g.emits[0]
 		g.emits = g.emits[1:]
@@ -321,7 +320,7 @@ func (g *guest) ReadEmit() (wasmproc.Answer, error) {
 	return a, nil
 }
 
-func (g *guest) Dump() (wasmproc.Answer, error) {
+func (g *guest) Dump() (protocol.Answer, error) {
 	var state []byte
 	a, err := g.call(protocol.ExportDumpState, func() int32 {
 		if g.f.script.dump == nil {
@@ -342,7 +341,7 @@ func (g *guest) Dump() (wasmproc.Answer, error) {
 	return a, err
 }
 
-func (g *guest) Close() {
+func (g *guest) Close() error {
 	if g.busy || g.closed {
 		panic(fmt.Sprintf("guest %d is closed while busy %v, closed %v", g.number, g.busy, g.closed))
 	}
@@ -351,6 +350,7 @@ func (g *guest) Close() {
 	g.f.mu.Lock()
 	g.f.live--
 	g.f.mu.Unlock()
+	return nil
 }
 
 func readInput(message []byte) *given {

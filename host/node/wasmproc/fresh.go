@@ -94,7 +94,7 @@ func (p *Processor) freshState(key *batch.Key) ([]byte, error) {
 		return nil, p.diagnostic(failureOf(err, protocol.StageInstantiation), Fingerprint(key), 0)
 	}
 	defer guest.Close()
-	guest.Begin(OpSave, snapshot.Now)
+	guest.Begin(protocol.OpSave, snapshot.Now)
 	answer, err := guest.Dump()
 	if err != nil {
 		return nil, p.diagnostic(failureOf(err, protocol.StageSnapshot), Fingerprint(key), 0)

@@ -36,17 +36,17 @@ func (s *state) create(l *lanes.Lane) event {
 
 // instance makes an instance that is restored from saved and arms what it asked for. memory is what it begins with, in bytes. out says why there is
 // none, and the failure is noted.
-func (s *state) instance(l *lanes.Lane, saved Saved) (guest Guest, memory uint64, out outcome) {
+func (s *state) instance(l *lanes.Lane, saved Saved) (guest protocol.Guest, memory uint64, out outcome) {
 	p := s.p
 	message, err := p.initMessage(s.b.Key)
 	if err != nil {
-		s.fail(&Failure{Stage: protocol.StageInitialization, Cause: err}, 0)
+		s.fail(&protocol.Failure{Stage: protocol.StageInitialization, Cause: err}, 0)
 		return nil, 0, faulty
 	}
 	limits := p.limits(s.handle)
 	now, module := s.now, p.module.Load()
-	var answer Answer
-	var asked []Timeout
+	var answer protocol.Answer
+	var asked []protocol.Timeout
 	s.outside(l, func() { guest, answer, asked, err = instantiate(module, limits, now, message, saved) })
 	s.handle = max(s.handle, answer.NextHandle)
 	if err != nil {
@@ -66,17 +66,17 @@ func (s *state) instance(l *lanes.Lane, saved Saved) (guest Guest, memory uint64
 	return guest, answer.Memory, fine
 }
 
-func instantiate(module Module, limits Limits, now vtime.Logical, init protocol.Message, saved Saved) (g Guest, a Answer, asked []Timeout, err error) {
+func instantiate(module protocol.Module, limits protocol.Limits, now vtime.Logical, init protocol.Message, saved Saved) (g protocol.Guest, a protocol.Answer, asked []protocol.Timeout, err error) {
 	g, err = module.Instantiate(limits, now)
 	if err != nil {
 		return nil, a, nil, err
 	}
-	g.Begin(OpInit, now)
+	g.Begin(protocol.OpInit, now)
 	a, err = g.Send(init)
 	if err == nil {
 		asked = append(asked, a.Timeouts...)
 		if len(saved.State) > 0 {
-			g.Begin(OpRestore, now)
+			g.Begin(protocol.OpRestore, now)
 			a, err = g.Send(protocol.Bytes(saved.State))
 		}
 	}
@@ -88,9 +88,9 @@ func instantiate(module Module, limits Limits, now vtime.Logical, init protocol.
 }
 
 // limits are those of an instance that is made now.
-func (p *Processor) limits(firstHandle int64) Limits {
+func (p *Processor) limits(firstHandle int64) protocol.Limits {
 	t := p.terms.Load()
-	return Limits{Fuel: t.fuel, Memory: t.memory, FirstHandle: firstHandle, Alloc: p.config.Alloc}
+	return protocol.Limits{Fuel: t.fuel, Memory: t.memory, FirstHandle: firstHandle, Alloc: p.config.Alloc}
 }
 
 // initMessage is what nervix_init gets.
@@ -156,12 +156,12 @@ func (s *state) clean() {
 // callback is one guest callback and what it brought.
 type callback struct {
 	work     work
-	guest    Guest
+	guest    protocol.Guest
 	now      vtime.Logical
 	encoder  *protocol.InputEncoder
 	handle   int64
 	messages []*memory.Buffer
-	answer   Answer
+	answer   protocol.Answer
 	failure  error
 }
 
@@ -170,20 +170,20 @@ func (c *callback) run() {
 	g := c.guest
 	switch c.work {
 	case workInput:
-		g.Begin(OpBatch, c.now)
+		g.Begin(protocol.OpBatch, c.now)
 		c.answer, c.failure = g.Send(c.encoder)
 	case workTimeout:
-		g.Begin(OpTimeout, c.now)
+		g.Begin(protocol.OpTimeout, c.now)
 		c.answer, c.failure = g.OnTimeout(c.handle)
 	case workFlush:
-		g.Begin(OpFlush, c.now)
+		g.Begin(protocol.OpFlush, c.now)
 		c.answer, c.failure = g.Flush()
 	}
 	total := 0
 	for c.failure == nil && len(c.answer.Output) > 0 {
-		c.messages = append(c.messages, c.answer.message())
+		c.messages = append(c.messages, emitted(&c.answer))
 		if total += len(c.answer.Output); total > maxOutputBytes || len(c.messages) > maxGroups {
-			c.failure = &Failure{Stage: protocol.StageOutput, Export: protocol.ExportReadEmit, Gone: true, Cause: fault.New(fault.WasmOutput, "wasmproc.run",
+			c.failure = &protocol.Failure{Stage: protocol.StageOutput, Export: protocol.ExportReadEmit, Gone: true, Cause: fault.New(fault.WasmOutput, "wasmproc.run",
 				ident.Ref{}, fmt.Sprintf("the guest emitted more than %d messages or %d bytes in one callback", maxGroups, maxOutputBytes), nil)}
 			return
 		}
@@ -191,8 +191,8 @@ func (c *callback) run() {
 	}
 }
 
-// message is the output with the place it goes back to.
-func (a *Answer) message() *memory.Buffer {
+// emitted is the output with the place it goes back to.
+func emitted(a *protocol.Answer) *memory.Buffer {
 	if a.Alloc == nil {
 		return memory.NewBufferBytes(a.Output)
 	}
@@ -243,11 +243,11 @@ func (s *state) asked(c *callback) error {
 		return nil
 	}
 	stage := [...]protocol.Stage{protocol.StageBatch, protocol.StageTimeout, protocol.StageFlush}[c.work]
-	return &Failure{Stage: stage, Export: stage.Export(), Gone: true, Cause: err}
+	return &protocol.Failure{Stage: stage, Export: stage.Export(), Gone: true, Cause: err}
 }
 
 // sized tells the size of the input where a guest had no room for it (A08).
-func sized(f *Failure, in *held.Input, message protocol.Message) *Failure {
+func sized(f *protocol.Failure, in *held.Input, message protocol.Message) *protocol.Failure {
 	switch fault.CodeOf(f.Cause) {
 	case fault.WasmMemory, fault.WasmRange, fault.WasmBuffer:
 		with := *f
@@ -259,7 +259,7 @@ func sized(f *Failure, in *held.Input, message protocol.Message) *Failure {
 }
 
 // outcomeOf judges a failure; kept is what it means if the instance lives on.
-func outcomeOf(f *Failure, kept outcome) outcome {
+func outcomeOf(f *protocol.Failure, kept outcome) outcome {
 	switch code := fault.CodeOf(f.Cause); {
 	case code == fault.WasmStopped:
 		return stopped
@@ -284,10 +284,10 @@ func (s *state) save(l *lanes.Lane) event {
 		return e
 	}
 	guest, now := s.guest, s.now
-	var answer Answer
+	var answer protocol.Answer
 	var err error
 	s.outside(l, func() {
-		guest.Begin(OpSave, now)
+		guest.Begin(protocol.OpSave, now)
 		answer, err = guest.Dump()
 	})
 	put(&s.figures.memory, answer.Memory)
@@ -332,7 +332,7 @@ func (s *state) give(kit *laneKit) *protocol.InputEncoder {
 			if fault.CodeOf(err) == fault.WasmBuffer {
 				err = within(fmt.Sprintf("an input message of %d bytes for 1 row", size), err)
 			}
-			s.fail(&Failure{Stage: protocol.StageBatch, Export: protocol.ExportProcessBatch, Cause: err}, 0)
+			s.fail(&protocol.Failure{Stage: protocol.StageBatch, Export: protocol.ExportProcessBatch, Cause: err}, 0)
 			return nil
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // Calls of some milliseconds run about one a core: more at a time would finish no sooner. A call that is not back after overdue may loop, and
@@ -33,7 +34,7 @@ const (
 )
 
 // standingAfter judges a piece of work by its failure, which may be nil.
-func standingAfter(f *Failure) standing {
+func standingAfter(f *protocol.Failure) standing {
 	if f != nil {
 		if code := fault.CodeOf(f.Cause); code == fault.WasmFuel || code == fault.WasmTime {
 			return runaway

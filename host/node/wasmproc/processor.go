@@ -28,7 +28,7 @@ type Target = runtime.Targets
 type Config struct {
 	Plan    *model.WASM
 	Targets []Target // one a route
-	Modules Modules
+	Modules protocol.Modules
 	// Checkpoints keeps the state of branches. DomainCreated, Created and Schemas are those of every Place of this processor.
 	Checkpoints            Checkpoints
 	DomainCreated, Created uint64
@@ -90,7 +90,7 @@ type Processor struct {
 
 // heldModule makes an atomic pointer of an interface. content is for diagnostics.
 type heldModule struct {
-	Module
+	protocol.Module
 	content string
 }
 
@@ -98,8 +98,8 @@ type heldModule struct {
 const contentDigits = 32
 
 // contentOf names the module in diagnostics.
-func contentOf(m Module) string {
-	if x, ok := m.(Identified); ok {
+func contentOf(m protocol.Module) string {
+	if x, ok := m.(protocol.Identified); ok {
 		id := x.Identity()
 		return id[:min(len(id), contentDigits)]
 	}
@@ -153,7 +153,7 @@ func messageLimit(maxMemory uint64) int {
 	return int(min(protocol.MaxBuffer, max(64<<10, maxMemory/4)))
 }
 
-// Start acquires the module; it may take seconds. Batches that come before wait in their branches. The error is a *protocol.Failure of
+// Start acquires the module; it may take seconds. Batches that come before wait in their branches. The error is a *protocol.Diagnostic of
 // stage `module compilation`, and was reported; Start may be called again then.
 func (p *Processor) Start(ctx context.Context) error {
 	if p.module.Load() != nil {
@@ -169,7 +169,7 @@ func (p *Processor) Start(ctx context.Context) error {
 
 // acquire puts a module into a place that is still empty then.
 func (p *Processor) acquire(ctx context.Context, m model.Module, into *atomic.Pointer[heldModule]) error {
-	module, err := p.config.Modules.Acquire(ctx, Pin{Domain: p.plan.Ref.Domain, Resource: m.Resource, Version: m.Version, File: m.File})
+	module, err := p.config.Modules.Acquire(ctx, protocol.Pin{Domain: p.plan.Ref.Domain, Resource: m.Resource, Version: m.Version, File: m.File})
 	if err != nil {
 		failure := p.diagnostic(failureOf(err, protocol.StageCompilation), "", 0)
 		failure.Resource, failure.Version, failure.File = string(m.Resource), m.Version, m.File

@@ -60,10 +60,10 @@ func TestInitPayload(t *testing.T) {
 		if d := cmp.Diff(want, g.init); d != "" {
 			b.T.Fatal(d)
 		}
-		if g.limits != (wasmproc.Limits{Fuel: 1000, Memory: 2 << 20, FirstHandle: 1, Alloc: b.Heap}) {
+		if g.limits != (protocol.Limits{Fuel: 1000, Memory: 2 << 20, FirstHandle: 1, Alloc: b.Heap}) {
 			b.T.Fatalf("%+v", g.limits)
 		}
-		if pin := (wasmproc.Pin{Domain: "farm", Resource: "leak_guest", Version: 3, File: "guests/leak.wasm"}); !slices.Equal(b.fakes.pins, []wasmproc.Pin{pin}) {
+		if pin := (protocol.Pin{Domain: "farm", Resource: "leak_guest", Version: 3, File: "guests/leak.wasm"}); !slices.Equal(b.fakes.pins, []protocol.Pin{pin}) {
 			b.T.Fatalf("%+v", b.fakes.pins)
 		}
 	})
@@ -167,7 +167,7 @@ func TestWithoutItsModuleTheProcessorWaits(t *testing.T) {
 	// req: W-251 half: the text; the session is elsewhere
 	cause := fault.New(fault.WasmModule, "test", ident.Ref{}, "the file is text", nil)
 	refuse := func(_ *wasmproc.Config, b *bench) {
-		b.fakes.refuse = &wasmproc.Failure{Stage: protocol.StageCompilation, Cause: cause}
+		b.fakes.refuse = &protocol.Failure{Stage: protocol.StageCompilation, Cause: cause}
 	}
 	run(t, 1, watch+logs, script{batch: through}, func(b *bench) {
 		copies := b.Reader("copies")

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // growing is counting, with a row `grow` that leaves the instance large: a MiB more, for good.
@@ -244,7 +245,7 @@ func TestNoRoomForASuccessor(t *testing.T) {
 			if g.number != 2 {
 				return nil
 			}
-			return &wasmproc.Failure{Stage: "instantiation", Gone: true, Cause: fault.New(code, "test", ident.Ref{}, "no room", nil)}
+			return &protocol.Failure{Stage: "instantiation", Gone: true, Cause: fault.New(code, "test", ident.Ref{}, "no room", nil)}
 		}
 		run(t, 1, watch+logs, s, func(b *bench) {
 			alarms := b.Reader("alarms")

@@ -10,12 +10,12 @@ import (
 )
 
 // Rehearsal gives what restores a checkpoint into a guest as a processor of this plan would, and closes the guest again. That runs guest code and
-// may be called concurrently; its error is a *protocol.Failure.
-func Rehearsal(plan *model.WASM, domainType string, module Module, now vtime.Logical) func(*batch.Key, Saved) error {
+// may be called concurrently; its error is a *protocol.Diagnostic.
+func Rehearsal(plan *model.WASM, domainType string, module protocol.Module, now vtime.Logical) func(*batch.Key, Saved) error {
 	p := &Processor{plan: plan, init: initOf(plan, domainType)}
 	p.Follow(plan, firstLifetimes{})
 	return func(key *batch.Key, saved Saved) error {
-		var guest Guest
+		var guest protocol.Guest
 		message, err := p.initMessage(key)
 		if err == nil {
 			guest, _, _, err = instantiate(module, p.limits(1), now, message, saved)

@@ -77,7 +77,7 @@ func (p *Processor) report(err error, firstRow uint64) {
 }
 
 func messageOf(err error) string {
-	var f *protocol.Failure
+	var f *protocol.Diagnostic
 	if errors.As(err, &f) {
 		return f.Error()
 	}
@@ -86,13 +86,13 @@ func messageOf(err error) string {
 
 // diagnostic is a failure in its printed shape (W-246). branch is a fingerprint, empty for unbranched; revision 0 means that no saved state is
 // involved.
-func (p *Processor) diagnostic(f *Failure, branch string, revision uint64) *protocol.Failure {
+func (p *Processor) diagnostic(f *protocol.Failure, branch string, revision uint64) *protocol.Diagnostic {
 	cause := f.Cause
 	if f.Export != "" && f.Export != f.Stage.Export() { // another export than the one that names the operation
 		cause = within("the call of "+f.Export, cause)
 	}
 	m := p.terms.Load().module
-	return &protocol.Failure{
+	return &protocol.Diagnostic{
 		Processor: string(p.plan.Ref.Name), Stage: f.Stage, Branch: branch, Resource: string(m.Resource), Version: m.Version, File: m.File,
 		Revision: revision, Cause: cause,
 	}
@@ -104,13 +104,13 @@ func within(clause string, err error) error {
 }
 
 // failureOf gives an error of a port its stage.
-func failureOf(err error, stage protocol.Stage) *Failure {
-	var f *Failure
+func failureOf(err error, stage protocol.Stage) *protocol.Failure {
+	var f *protocol.Failure
 	if errors.As(err, &f) {
 		return f
 	}
 	if fault.CodeOf(err) == "" {
 		err = &fault.Error{Code: fault.WasmCheckpoint, Op: "wasmproc", Detail: err.Error()}
 	}
-	return &Failure{Stage: stage, Cause: err}
+	return &protocol.Failure{Stage: stage, Cause: err}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // clockRetry is the pause before a deadline is looked at again while the domain clock cannot be read.
@@ -44,7 +45,7 @@ func (d *deadlines) Pop() any {
 }
 
 // ask takes up what the guest asked for in an operation at now. A delay that is not positive is due at once, one beyond the end of time never ends.
-func (s *state) ask(now vtime.Logical, asked []Timeout) error {
+func (s *state) ask(now vtime.Logical, asked []protocol.Timeout) error {
 	if len(s.timeouts.heap)+len(asked) > maxTimeouts {
 		return fault.New(fault.WasmOutput, "wasmproc.ask", ident.Ref{}, fmt.Sprintf("the guest waits for more than %d timeouts", maxTimeouts), nil)
 	}

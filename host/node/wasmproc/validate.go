@@ -36,12 +36,12 @@ func (o *output) release() {
 	o.groups, o.selections = o.groups[:0], nil
 }
 
-func (s *state) outputFailure(err error) *Failure {
-	return &Failure{Stage: protocol.StageOutput, Export: protocol.ExportReadEmit, Cause: err}
+func (s *state) outputFailure(err error) *protocol.Failure {
+	return &protocol.Failure{Stage: protocol.StageOutput, Export: protocol.ExportReadEmit, Cause: err}
 }
 
 // validate judges all messages of a callback as a whole (W-109). After an error nothing of it is used.
-func (s *state) validate(l *laneKit, messages []*memory.Buffer) *Failure {
+func (s *state) validate(l *laneKit, messages []*memory.Buffer) *protocol.Failure {
 	out := &l.out
 	for _, message := range messages {
 		group, err := l.contract.Decode(message)

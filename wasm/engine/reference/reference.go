@@ -153,7 +153,7 @@ func (s *store) define(l *wasmtime.Linker) error {
 		if s.allow&engine.AllowTimeout == 0 || len(s.timeouts) == maxTimeouts {
 			return -1
 		}
-		s.timeouts = append(s.timeouts, engine.Timeout{Handle: s.handle, Delay: delay})
+		s.timeouts = append(s.timeouts, protocol.Timeout{Handle: s.handle, Delay: delay})
 		s.handle++
 		return s.handle - 1
 	}

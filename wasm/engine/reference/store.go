@@ -8,6 +8,7 @@ import (
 	"github.com/bytecodealliance/wasmtime-go/v44"
 
 	"github.com/nervix-go/nervix/wasm/engine"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 type store struct {
@@ -24,7 +25,7 @@ type store struct {
 	handle   int64
 	allow    uint8
 	reset    bool
-	timeouts []engine.Timeout
+	timeouts []protocol.Timeout
 }
 
 func (s *store) resolve() {

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // A start function and the first call take two thirds of MAX FUEL each. Both fit; with half of that budget the start does not.
@@ -22,9 +23,9 @@ func TestFirstCallHasABudgetOfItsOwn(t *testing.T) {
 	work := spin(10_000)
 	each(t, engine.Limits{}, func(w world) {
 		g := watguest.With("nervix_init", work+"i32.const 0")
-		first := func(spec engine.Spec) uint64 {
+		first := func(spec protocol.Limits) uint64 {
 			i := w.instance(g, spec)
-			i.Begin(engine.OpInit, now)
+			i.Begin(protocol.OpInit, now)
 			a, err := i.Deliver(engine.Init, []byte("x"))
 			if err != nil {
 				w.Fatalf("after %q: %v", g.Extra, err)
@@ -33,7 +34,7 @@ func TestFirstCallHasABudgetOfItsOwn(t *testing.T) {
 		}
 		alone := first(plain)
 		for _, g.Extra = range []string{"(func $begin " + work + ") (start $begin)", `(func (export "_initialize") ` + work + ")"} {
-			spec := engine.Spec{Fuel: alone * 3 / 2, Memory: plain.Memory}
+			spec := protocol.Limits{Fuel: alone * 3 / 2, Memory: plain.Memory}
 			if used := first(spec); used != alone {
 				w.Errorf("the first call took %d units after a start, %d without", used, alone)
 			}
@@ -54,7 +55,7 @@ func TestTimePassesSlowerInACrowd(t *testing.T) {
 			return 8
 		},
 	}, shim.Open)
-	_, err := w.batch(w.instance(watguest.With("nervix_process_batch", forever), engine.Spec{Fuel: 1 << 60, Memory: plain.Memory}), "x")
+	_, err := w.batch(w.instance(watguest.With("nervix_process_batch", forever), protocol.Limits{Fuel: 1 << 60, Memory: plain.Memory}), "x")
 	want(t, err, fault.WasmTime)
 	if n := periods.Load(); n < 8*20 {
 		t.Errorf("interrupted after %d periods", n)

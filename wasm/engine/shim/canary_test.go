@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // A guest whose code writes nothing into its memory, which is full of one byte but for a reason: whatever else is in it afterwards was written by the host,
@@ -32,12 +33,12 @@ func TestHostLeavesTheRestOfMemoryAlone(t *testing.T) {
 		copy(want[errorAt:], reason)
 		whole := func(after string) {
 			w.Helper()
-			i.Begin(engine.OpSave, now)
+			i.Begin(protocol.OpSave, now)
 			a, err := i.Dump()
 			if err != nil {
 				w.Fatal(err)
 			}
-			got := a.Output.Bytes()
+			got := a.Output
 			for k := range got {
 				if got[k] != want[k] {
 					w.Fatalf("after %s: byte %d of guest memory is %#x, want %#x", after, k, got[k], want[k])
@@ -55,7 +56,7 @@ func TestHostLeavesTheRestOfMemoryAlone(t *testing.T) {
 				w.Fatalf("%d bytes: got %d, %v", n, len(out), err)
 			}
 			whole("a batch in one crossing")
-			i.Begin(engine.OpInit, now)
+			i.Begin(protocol.OpInit, now)
 			v, err := i.Alloc(uint32(n))
 			if err != nil || v.Len() != n {
 				w.Fatalf("%d bytes: got %d, %v", n, v.Len(), err)
@@ -64,17 +65,17 @@ func TestHostLeavesTheRestOfMemoryAlone(t *testing.T) {
 				copy(v.Bytes(), strings.Repeat("z", 2*n)) // what does not fit has no place to go
 				copy(want[bufferAt:], strings.Repeat("z", n))
 			}
-			if _, err := i.Send(engine.Init, v.At(), uint32(n)); err != nil {
+			if _, err := i.SendGranted(engine.Init, v.At(), uint32(n)); err != nil {
 				w.Fatal(err)
 			}
 			whole("an initialisation in two")
 		}
 		for _, f := range []struct {
-			op  engine.Op
-			run func() (engine.Answer, error)
+			op  protocol.Op
+			run func() (protocol.Answer, error)
 		}{
-			{engine.OpTimeout, func() (engine.Answer, error) { return i.OnTimeout(1) }},
-			{engine.OpRestore, func() (engine.Answer, error) { return i.Deliver(engine.LoadState, []byte("zz")) }},
+			{protocol.OpTimeout, func() (protocol.Answer, error) { return i.OnTimeout(1) }},
+			{protocol.OpRestore, func() (protocol.Answer, error) { return i.Deliver(engine.LoadState, []byte("zz")) }},
 		} {
 			i.Begin(f.op, now)
 			_, err := f.run()
@@ -83,10 +84,10 @@ func TestHostLeavesTheRestOfMemoryAlone(t *testing.T) {
 			}
 			whole("a refusal")
 		}
-		i.Begin(engine.OpFlush, now)
+		i.Begin(protocol.OpFlush, now)
 		a, err := i.Flush()
-		if err != nil || string(a.Output.Bytes()) != strings.Repeat("z", 40) {
-			w.Fatalf("%q, %v", a.Output.Bytes(), err)
+		if err != nil || string(a.Output) != strings.Repeat("z", 40) {
+			w.Fatalf("%q, %v", a.Output, err)
 		}
 		whole("a flush")
 	})

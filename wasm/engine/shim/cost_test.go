@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // What a branch costs is its linear memory, whatever the size of the code, of which there is one copy for all.
@@ -47,7 +48,7 @@ func TestBranchesShareTheCode(t *testing.T) {
 				}
 				c := cost{linear: u.LinearBytes / branches, maps: u.Maps} // the dense profile has one for many
 				i := live[0]
-				i.Begin(engine.OpFlush, now)
+				i.Begin(protocol.OpFlush, now)
 				if _, err := i.Flush(); err != nil {
 					t.Fatal(err)
 				}
@@ -91,7 +92,7 @@ func TestUntouchedPagesCostNothing(t *testing.T) {
 			m := w.module(watguest.Guest{Memory: "256"})
 			before := resident()
 			for range branches {
-				i, err := m.Instantiate(engine.Spec{Fuel: 1e6, Memory: declared}, now)
+				i, err := m.Instantiate(protocol.Limits{Fuel: 1e6, Memory: declared}, now)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -15,10 +15,11 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // life runs a guest through all operations, with a new instance after each loss, and writes down everything the port shows.
-func (w world) life(m *engine.Module, spec engine.Spec) []string {
+func (w world) life(m *engine.Module, spec protocol.Limits) []string {
 	var log []string
 	var i *engine.Instance
 	fresh := func() bool {
@@ -35,29 +36,29 @@ func (w world) life(m *engine.Module, spec engine.Spec) []string {
 		return log
 	}
 	steps := []struct {
-		op  engine.Op
-		run func() (engine.Answer, error)
+		op  protocol.Op
+		run func() (protocol.Answer, error)
 	}{
-		{engine.OpInit, func() (engine.Answer, error) { return i.Deliver(engine.Init, []byte("init")) }},
-		{engine.OpBatch, func() (engine.Answer, error) { return i.Deliver(engine.ProcessBatch, []byte("first message")) }},
-		{engine.OpBatch, w.sent(&i, "second message")},
-		{engine.OpBatch, func() (engine.Answer, error) { return i.Deliver(engine.ProcessBatch, nil) }},
-		{engine.OpTimeout, func() (engine.Answer, error) { return i.OnTimeout(77) }},
-		{engine.OpFlush, func() (engine.Answer, error) { return i.Flush() }},
-		{engine.OpSave, func() (engine.Answer, error) { return i.Dump() }},
-		{engine.OpRestore, func() (engine.Answer, error) { return i.Deliver(engine.LoadState, []byte("saved")) }},
+		{protocol.OpInit, func() (protocol.Answer, error) { return i.Deliver(engine.Init, []byte("init")) }},
+		{protocol.OpBatch, func() (protocol.Answer, error) { return i.Deliver(engine.ProcessBatch, []byte("first message")) }},
+		{protocol.OpBatch, w.sent(&i, "second message")},
+		{protocol.OpBatch, func() (protocol.Answer, error) { return i.Deliver(engine.ProcessBatch, nil) }},
+		{protocol.OpTimeout, func() (protocol.Answer, error) { return i.OnTimeout(77) }},
+		{protocol.OpFlush, func() (protocol.Answer, error) { return i.Flush() }},
+		{protocol.OpSave, func() (protocol.Answer, error) { return i.Dump() }},
+		{protocol.OpRestore, func() (protocol.Answer, error) { return i.Deliver(engine.LoadState, []byte("saved")) }},
 	}
 	for _, s := range steps {
 		i.Begin(s.op, now)
 		a, err := s.run()
 		for k := 0; ; k++ {
-			log = append(log, fmt.Sprintf("%s: code %d, %q, reset %v, %v, fuel %d, %s", s.op.Stage(), a.Code, clip(a.Output.Bytes()), a.Reset, a.Timeouts, a.FuelUsed, outcome(err)))
-			if err != nil || a.Output.Len() == 0 || s.op == engine.OpSave || k == 3 {
+			log = append(log, fmt.Sprintf("%s: code %d, %q, reset %v, %v, fuel %d, %s", s.op.Stage(), a.Code, clip(a.Output), a.Reset, a.Timeouts, a.FuelUsed, outcome(err)))
+			if err != nil || len(a.Output) == 0 || s.op == protocol.OpSave || k == 3 {
 				break
 			}
 			a, err = i.ReadEmit()
 		}
-		var f *engine.Failure
+		var f *protocol.Failure
 		if errors.As(err, &f) && f.Gone {
 			if i.Close() != nil || !fresh() {
 				return log
@@ -71,14 +72,14 @@ func (w world) life(m *engine.Module, spec engine.Spec) []string {
 	return log
 }
 
-func (w world) sent(i **engine.Instance, text string) func() (engine.Answer, error) {
-	return func() (engine.Answer, error) {
+func (w world) sent(i **engine.Instance, text string) func() (protocol.Answer, error) {
+	return func() (protocol.Answer, error) {
 		v, err := (*i).Alloc(uint32(len(text)))
 		if err != nil {
-			return engine.Answer{}, err
+			return protocol.Answer{}, err
 		}
 		copy(v.Bytes(), text)
-		return (*i).Send(engine.ProcessBatch, v.At(), uint32(len(text)))
+		return (*i).SendGranted(engine.ProcessBatch, v.At(), uint32(len(text)))
 	}
 }
 
@@ -90,7 +91,7 @@ func clip(b []byte) string {
 }
 
 func outcome(err error) string {
-	var f *engine.Failure
+	var f *protocol.Failure
 	if !errors.As(err, &f) {
 		return fmt.Sprint(err)
 	}
@@ -174,7 +175,7 @@ func TestDifferential(t *testing.T) {
 	for _, v := range variants {
 		t.Run(v.name, func(t *testing.T) {
 			w := open(t, engine.Config{Profile: v.profile}, v.open)
-			spec := engine.Spec{Fuel: 300_000, Memory: 32 << 20}
+			spec := protocol.Limits{Fuel: 300_000, Memory: 32 << 20}
 			logs := map[string][]string{}
 			healthy := w.instance(watguest.Guest{}, plain)
 			for name, g := range guests {
@@ -262,21 +263,21 @@ func TestGlobalErrors(t *testing.T) {
 		}
 		// A panic leaves its text and traps.
 		panics := w.instance(watguest.Guest{Errors: true, Extra: data, Bodies: map[string]string{"nervix_flush": text + "unreachable"}}, plain)
-		panics.Begin(engine.OpFlush, now)
+		panics.Begin(protocol.OpFlush, now)
 		_, err := panics.Flush()
 		if f := want(w, err, fault.WasmTrap); f.Reason != "out of luck" || !strings.Contains(f.Error(), "(export 'nervix_flush'): wasm guest trapped: unreachable executed: out of luck") {
 			w.Error(f)
 		}
 		bad := w.instance(watguest.Guest{Errors: true, Extra: `(data (i32.const 128) "\ff\fe")`,
 			Bodies: map[string]string{"nervix_flush": "(global.set $errlen (i32.const 2)) i32.const -1"}}, plain)
-		bad.Begin(engine.OpFlush, now)
+		bad.Begin(protocol.OpFlush, now)
 		_, err = bad.Flush()
 		if f := want(w, err, fault.WasmResult); !strings.Contains(f.Error(), "not UTF-8") || f.Reason != "" {
 			w.Error(f)
 		}
 		long := w.instance(watguest.Guest{Errors: true, Bodies: map[string]string{
 			"nervix_flush": "(memory.fill (i32.const 128) (i32.const 0x41) (i32.const 50000)) (i32.store8 (i32.const 4223) (i32.const 0xc3)) (global.set $errlen (i32.const 50000)) i32.const -1"}}, plain)
-		long.Begin(engine.OpFlush, now)
+		long.Begin(protocol.OpFlush, now)
 		_, err = long.Flush()
 		if f := want(w, err, fault.WasmResult); f.Reason != strings.Repeat("A", 4095) {
 			w.Errorf("a long reason came as %d bytes", len(f.Reason))

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // One operation of a guest uses the same fuel in every store, engine, profile and backend, and MAX FUEL is counted in the library's units: a budget of what
@@ -36,7 +37,7 @@ func TestFuelIsTheLibrarysAndTheSameEverywhere(t *testing.T) {
 				m := w.module(g)
 				try := func(budget uint64) (uint64, error) {
 					w.Helper()
-					i, err := m.Instantiate(engine.Spec{Fuel: budget, Memory: 1 << 20}, now)
+					i, err := m.Instantiate(protocol.Limits{Fuel: budget, Memory: 1 << 20}, now)
 					if err != nil {
 						w.Fatal(err)
 					}
@@ -45,7 +46,7 @@ func TestFuelIsTheLibrarysAndTheSameEverywhere(t *testing.T) {
 							w.Error(err)
 						}
 					}()
-					i.Begin(engine.OpBatch, now)
+					i.Begin(protocol.OpBatch, now)
 					a, err := i.Deliver(engine.ProcessBatch, []byte(message))
 					return a.FuelUsed, err
 				}

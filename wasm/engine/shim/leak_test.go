@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // footprint is what a cycle may leave behind.
@@ -86,7 +87,7 @@ func TestTrapAndRecreateIsFlat(t *testing.T) {
 	// req: W-020 half: the checkpoint the replacement starts from
 	// req: A04, A12 half: timeouts and tokens of the old instance are the processor's, A13
 	leakVariants(t, func(w world) {
-		spec := engine.Spec{Fuel: 20_000, Memory: 4 << 20}
+		spec := protocol.Limits{Fuel: 20_000, Memory: 4 << 20}
 		kinds := []struct {
 			m    *engine.Module
 			code fault.Code
@@ -243,11 +244,11 @@ func TestMemoryIsZeroed(t *testing.T) {
 		d, c := w.module(dirty), w.module(clean)
 		for range 50 {
 			for _, m := range []*engine.Module{d, c} {
-				i, err := m.Instantiate(engine.Spec{Fuel: 1e7, Memory: 1 << 20}, now)
+				i, err := m.Instantiate(protocol.Limits{Fuel: 1e7, Memory: 1 << 20}, now)
 				if err != nil {
 					w.Fatal(err)
 				}
-				i.Begin(engine.OpBatch, now)
+				i.Begin(protocol.OpBatch, now)
 				if _, err := i.Deliver(engine.ProcessBatch, nil); err != nil {
 					w.Fatal(err)
 				}
@@ -269,10 +270,10 @@ func TestGrowthKeepsContents(t *testing.T) {
 	  (loop $m (i32.store offset=8 (i32.shl (local.get $p) (i32.const 16)) (local.get $p))
 	    (local.set $p (i32.add (local.get $p) (i32.const 1))) (br_if $m (i32.lt_u (local.get $p) (memory.size)))) i32.const 0`}}
 	leakVariants(t, func(w world) {
-		a, b := w.instance(g, engine.Spec{Fuel: 1e9, Memory: 512 << 20}), w.instance(g, engine.Spec{Fuel: 1e9, Memory: 512 << 20})
+		a, b := w.instance(g, protocol.Limits{Fuel: 1e9, Memory: 512 << 20}), w.instance(g, protocol.Limits{Fuel: 1e9, Memory: 512 << 20})
 		for k := range 13 { // 1 page to 512 MiB
 			for _, i := range []*engine.Instance{a, b} {
-				i.Begin(engine.OpBatch, now)
+				i.Begin(protocol.OpBatch, now)
 				if _, err := i.Deliver(engine.ProcessBatch, nil); err != nil {
 					w.Fatalf("step %d: %v", k, err)
 				}

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // spin burns about n rounds of fuel.
@@ -34,18 +35,18 @@ func TestFuelIsPerOperation(t *testing.T) {
 		for _, name := range []string{"nervix_init", "nervix_process_batch", "nervix_on_timeout", "nervix_load_state"} {
 			bodies[name] = sixty + "i32.const 0"
 		}
-		i := w.instance(watguest.Guest{Bodies: bodies}, engine.Spec{Fuel: budget, Memory: 1 << 20})
+		i := w.instance(watguest.Guest{Bodies: bodies}, protocol.Limits{Fuel: budget, Memory: 1 << 20})
 		for range 10 {
 			steps := []struct {
-				op  engine.Op
-				run func() (engine.Answer, error)
+				op  protocol.Op
+				run func() (protocol.Answer, error)
 			}{
-				{engine.OpInit, func() (engine.Answer, error) { return i.Deliver(engine.Init, []byte("x")) }},
-				{engine.OpRestore, func() (engine.Answer, error) { return i.Deliver(engine.LoadState, []byte("x")) }},
-				{engine.OpBatch, func() (engine.Answer, error) { return i.Deliver(engine.ProcessBatch, []byte("x")) }},
-				{engine.OpTimeout, func() (engine.Answer, error) { return i.OnTimeout(1) }},
-				{engine.OpFlush, i.Flush},
-				{engine.OpSave, i.Dump},
+				{protocol.OpInit, func() (protocol.Answer, error) { return i.Deliver(engine.Init, []byte("x")) }},
+				{protocol.OpRestore, func() (protocol.Answer, error) { return i.Deliver(engine.LoadState, []byte("x")) }},
+				{protocol.OpBatch, func() (protocol.Answer, error) { return i.Deliver(engine.ProcessBatch, []byte("x")) }},
+				{protocol.OpTimeout, func() (protocol.Answer, error) { return i.OnTimeout(1) }},
+				{protocol.OpFlush, i.Flush},
+				{protocol.OpSave, i.Dump},
 			}
 			for _, s := range steps {
 				i.Begin(s.op, now)
@@ -60,11 +61,11 @@ func TestFuelIsPerOperation(t *testing.T) {
 		}
 		forty := spin(40_000 / 5)
 		shared := w.instance(watguest.Guest{Bodies: map[string]string{"nervix_alloc": forty + "i32.const 1024",
-			"nervix_process_batch": forty + "i32.const 0", "nervix_read_emit": forty + "i32.const 0"}}, engine.Spec{Fuel: budget, Memory: 1 << 20})
-		shared.Begin(engine.OpBatch, now)
+			"nervix_process_batch": forty + "i32.const 0", "nervix_read_emit": forty + "i32.const 0"}}, protocol.Limits{Fuel: budget, Memory: 1 << 20})
+		shared.Begin(protocol.OpBatch, now)
 		_, err := shared.Deliver(engine.ProcessBatch, []byte("x"))
 		f := want(w, err, fault.WasmFuel)
-		if f.Export != engine.ReadEmit || !f.Gone || !strings.Contains(f.Error(), "wasm guest exhausted MAX FUEL 100000") {
+		if f.Export != protocol.ExportReadEmit || !f.Gone || !strings.Contains(f.Error(), "wasm guest exhausted MAX FUEL 100000") {
 			w.Errorf("got %v", f)
 		}
 	})
@@ -99,7 +100,7 @@ func TestStartFunctions(t *testing.T) {
 	each(t, engine.Limits{}, func(w world) {
 		for _, c := range cases {
 			m := w.module(c.g)
-			i, err := m.Instantiate(engine.Spec{Fuel: 1_000_000, Memory: 1 << 20}, now)
+			i, err := m.Instantiate(protocol.Limits{Fuel: 1_000_000, Memory: 1 << 20}, now)
 			switch {
 			case c.code == "" && err != nil:
 				w.Errorf("%s: %v", c.name, err)
@@ -131,16 +132,16 @@ func TestTimeLimit(t *testing.T) {
 			g := watguest.With("nervix_process_batch", body)
 			g.Memory = "1000"
 			for try := 0; ; try++ {
-				i := w.instance(g, engine.Spec{Fuel: 1 << 62, Memory: 64 << 20})
+				i := w.instance(g, protocol.Limits{Fuel: 1 << 62, Memory: 64 << 20})
 				_, err := w.batch(i, "x")
 				f := want(w, err, fault.WasmTime)
 				if err := i.Close(); err != nil {
 					w.Error(err)
 				}
-				if f.Export == engine.Alloc && try < 100 {
+				if f.Export == protocol.ExportAlloc && try < 100 {
 					continue // the time of this thread was over before the burner began
 				}
-				if !f.Gone || f.Export != engine.ProcessBatch {
+				if !f.Gone || f.Export != protocol.ExportProcessBatch {
 					w.Errorf("%s: %v", name, f)
 				}
 				break
@@ -161,7 +162,7 @@ func TestMemoryCeiling(t *testing.T) {
 	for _, v := range variants[:2] {
 		t.Run(v.name, func(t *testing.T) {
 			w := open(t, engine.Config{Profile: v.profile}, v.open)
-			ceiling := engine.Spec{Fuel: 1e6, Memory: 10 << 16}
+			ceiling := protocol.Limits{Fuel: 1e6, Memory: 10 << 16}
 			for _, memory := range []string{"$m", "$second"} {
 				m := w.module(grow(memory, 3))
 				i, err := m.Instantiate(ceiling, now)
@@ -186,7 +187,7 @@ func TestMemoryCeiling(t *testing.T) {
 					t.Error("the store beside:", err)
 				}
 			}
-			_, err := w.module(grow("$m", 1)).Instantiate(engine.Spec{Fuel: 1e6, Memory: 4 << 16}, now)
+			_, err := w.module(grow("$m", 1)).Instantiate(protocol.Limits{Fuel: 1e6, Memory: 4 << 16}, now)
 			if f := want(t, err, fault.WasmMemory); f.Stage != "instantiation" || !strings.Contains(f.Error(), "wasm guest exceeded MAX MEMORY") {
 				t.Errorf("got %v", f)
 			}
@@ -198,7 +199,7 @@ func TestMemoryCeiling(t *testing.T) {
 func TestCeilingCountsGuestPages(t *testing.T) {
 	// req: W-018
 	each(t, engine.Limits{}, func(w world) {
-		i := w.instance(watguest.Guest{}, engine.Spec{Fuel: 1e6, Memory: 2 << 16})
+		i := w.instance(watguest.Guest{}, protocol.Limits{Fuel: 1e6, Memory: 2 << 16})
 		in := strings.Repeat("y", 130_000)
 		for range 3 {
 			if out, err := w.batch(i, in); err != nil || out != in {
@@ -296,7 +297,7 @@ func TestShutdownStopsSpinningGuests(t *testing.T) {
 				t.Fatal(err)
 			}
 			var running, done sync.WaitGroup
-			spec := engine.Spec{Fuel: 1 << 62, Memory: 1 << 20}
+			spec := protocol.Limits{Fuel: 1 << 62, Memory: 1 << 20}
 			run := func(f func() error) {
 				running.Add(1)
 				done.Add(1)
@@ -315,7 +316,7 @@ func TestShutdownStopsSpinningGuests(t *testing.T) {
 					t.Fatal(err)
 				}
 				run(func() error {
-					i.Begin(engine.OpBatch, now)
+					i.Begin(protocol.OpBatch, now)
 					_, err := i.Deliver(engine.ProcessBatch, nil)
 					return err
 				})
@@ -345,8 +346,8 @@ func TestShutdownStopsSpinningGuests(t *testing.T) {
 // One instance is for one caller at a time; a second one is refused, not run, while the first goes on.
 func TestTwoCallers(t *testing.T) {
 	w := open(t, engine.Config{Limits: engine.Limits{OperationTime: 10 * time.Minute}}, shim.Open)
-	i := w.instance(watguest.With("nervix_flush", forever), engine.Spec{Fuel: 1 << 62, Memory: 1 << 20})
-	i.Begin(engine.OpFlush, now)
+	i := w.instance(watguest.With("nervix_flush", forever), protocol.Limits{Fuel: 1 << 62, Memory: 1 << 20})
+	i.Begin(protocol.OpFlush, now)
 	ended := make(chan error, 2)
 	for range 2 {
 		go func() {

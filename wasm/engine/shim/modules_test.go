@@ -32,7 +32,7 @@ func (w world) refused(name string, module []byte, code fault.Code, part string)
 		w.Errorf("%s: got in", name)
 		return
 	}
-	if f := want(w, err, code); f.Stage != protocol.StageCompilation || f.Export != engine.NoExport || !strings.Contains(f.Error(), part) {
+	if f := want(w, err, code); f.Stage != protocol.StageCompilation || f.Export != "" || !strings.Contains(f.Error(), part) {
 		w.Errorf("%s: %v", name, f)
 	}
 }
@@ -206,10 +206,10 @@ func TestMutatedModules(t *testing.T) {
 					}
 					continue
 				}
-				if log := w.life(m, engine.Spec{Fuel: 100_000, Memory: 8 << 20}); len(log) == 0 {
+				if log := w.life(m, protocol.Limits{Fuel: 100_000, Memory: 8 << 20}); len(log) == 0 {
 					t.Fatal("no life")
 				}
-				if i, err := m.Instantiate(engine.Spec{Fuel: 100_000, Memory: 1 << 40}, now); err == nil {
+				if i, err := m.Instantiate(protocol.Limits{Fuel: 100_000, Memory: 1 << 40}, now); err == nil {
 					if i.MemoryBytes() < ins.MemoryBytes {
 						t.Errorf("mutation %d: %d bytes of memory, Inspect saw %d", k, i.MemoryBytes(), ins.MemoryBytes)
 					}
@@ -313,8 +313,8 @@ func TestCache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		i.Begin(engine.OpBatch, now)
-		if a, err := i.Deliver(engine.ProcessBatch, []byte("ping")); err != nil || string(a.Output.Bytes()) != "ping" {
+		i.Begin(protocol.OpBatch, now)
+		if a, err := i.Deliver(engine.ProcessBatch, []byte("ping")); err != nil || string(a.Output) != "ping" {
 			t.Fatal(err)
 		}
 		if err := e.Close(context.Background()); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 func TestEcho(t *testing.T) {
@@ -41,15 +42,15 @@ func TestBufferThatMoves(t *testing.T) {
 		i := w.instance(move, plain)
 		for k := range 20 {
 			in := fmt.Sprint("message ", k)
-			i.Begin(engine.OpBatch, now)
+			i.Begin(protocol.OpBatch, now)
 			v, err := i.Alloc(64)
 			if err != nil {
 				w.Fatal(err)
 			}
 			copy(v.Bytes()[10:], in)
-			a, err := i.Send(engine.ProcessBatch, v.At()+10, uint32(len(in)))
-			if err != nil || string(a.Output.Bytes()) != in {
-				w.Fatalf("got %q, %v", a.Output.Bytes(), err)
+			a, err := i.SendGranted(engine.ProcessBatch, v.At()+10, uint32(len(in)))
+			if err != nil || string(a.Output) != in {
+				w.Fatalf("got %q, %v", a.Output, err)
 			}
 		}
 	})
@@ -62,27 +63,27 @@ func TestLargestBuffer(t *testing.T) {
 	large := watguest.Guest{Memory: "1030", Bodies: map[string]string{
 		"nervix_dump_state": "(global.set $ptr (i32.const 65536)) i32.const 67108864", "nervix_flush": "(global.set $emit (i32.const 67108865)) i32.const 0"}}
 	each(t, engine.Limits{}, func(w world) {
-		i := w.instance(large, engine.Spec{Fuel: 1e6, Memory: 128 << 20})
-		i.Begin(engine.OpBatch, now)
+		i := w.instance(large, protocol.Limits{Fuel: 1e6, Memory: 128 << 20})
+		i.Begin(protocol.OpBatch, now)
 		a, err := i.Deliver(engine.ProcessBatch, make([]byte, most))
-		if err != nil || a.Output.Len() != most {
-			w.Errorf("%d bytes, %v", a.Output.Len(), err)
+		if err != nil || len(a.Output) != most {
+			w.Errorf("%d bytes, %v", len(a.Output), err)
 		}
-		i.Begin(engine.OpSave, now)
-		if a, err = i.Dump(); err != nil || a.Output.Len() != most {
-			w.Errorf("%d bytes, %v", a.Output.Len(), err)
+		i.Begin(protocol.OpSave, now)
+		if a, err = i.Dump(); err != nil || len(a.Output) != most {
+			w.Errorf("%d bytes, %v", len(a.Output), err)
 		}
-		i.Begin(engine.OpFlush, now)
+		i.Begin(protocol.OpFlush, now)
 		_, err = i.Flush()
 		if f := want(w, err, fault.WasmBuffer); f.Gone || !strings.Contains(f.Error(), "guest buffer size 67108865 exceeds configured limit 67108864") {
 			w.Error(f)
 		}
-		i.Begin(engine.OpBatch, now)
+		i.Begin(protocol.OpBatch, now)
 		_, err = i.Alloc(most + 1)
 		want(w, err, fault.WasmBuffer)
 		if v, err := i.Alloc(0); err != nil || v.Len() != 0 {
 			w.Error(err)
-		} else if _, err := i.Send(engine.ProcessBatch, v.At(), 0); err != nil {
+		} else if _, err := i.SendGranted(engine.ProcessBatch, v.At(), 0); err != nil {
 			w.Error(err)
 		}
 	})
@@ -93,16 +94,16 @@ func TestViewsAndGrants(t *testing.T) {
 	// req: W-040 half: the writer of the messages is not here, W-043
 	each(t, engine.Limits{}, func(w world) {
 		i := w.instance(watguest.Guest{}, plain)
-		i.Begin(engine.OpBatch, now)
+		i.Begin(protocol.OpBatch, now)
 		v, err := i.Alloc(100)
 		if err != nil {
 			w.Fatal(err)
 		}
-		_, err = i.Send(engine.ProcessBatch, v.At()+1, 100)
+		_, err = i.SendGranted(engine.ProcessBatch, v.At()+1, 100)
 		want(w, err, fault.WasmMisuse)
-		_, err = i.Send(engine.ProcessBatch, v.At()-1, 10)
+		_, err = i.SendGranted(engine.ProcessBatch, v.At()-1, 10)
 		want(w, err, fault.WasmMisuse)
-		if _, err = i.Send(engine.ProcessBatch, v.At(), 100); err != nil {
+		if _, err = i.SendGranted(engine.ProcessBatch, v.At(), 100); err != nil {
 			w.Fatal(err)
 		}
 		defer func() {
@@ -124,7 +125,7 @@ func TestGrowthWithinACall(t *testing.T) {
 		"nervix_alloc": "i32.const 1024",
 	}}
 	each(t, engine.Limits{}, func(w world) {
-		spec := engine.Spec{Fuel: 1e9, Memory: 64 << 20}
+		spec := protocol.Limits{Fuel: 1e9, Memory: 64 << 20}
 		i, idle := w.instance(grow, spec), w.instance(grow, spec)
 		for k := range 100 {
 			in := fmt.Sprintf("%0100d", k)
@@ -154,12 +155,12 @@ func TestDomainTime(t *testing.T) {
 	each(t, engine.Limits{}, func(w world) {
 		i := w.instance(clock, plain)
 		for _, at := range []int64{5, -7, 1 << 62} {
-			i.Begin(engine.OpBatch, vtime.LogicalFromNS(at))
+			i.Begin(protocol.OpBatch, vtime.LogicalFromNS(at))
 			a, err := i.Deliver(engine.ProcessBatch, nil)
 			if err != nil {
 				w.Fatal(err)
 			}
-			out := a.Output.Bytes()
+			out := a.Output
 			for k := 0; k < len(out); k += 8 {
 				if got := int64(binary.LittleEndian.Uint64(out[k:])); got != at {
 					w.Fatalf("reading %d is %d, want %d", k/8, got, at)
@@ -184,42 +185,42 @@ func TestTimeoutsAndResets(t *testing.T) {
 		bodies[name] = ask + "(global.set $emit (i32.const 12)) i32.const 0"
 	}
 	each(t, engine.Limits{}, func(w world) {
-		i := w.instance(watguest.Guest{Bodies: bodies}, engine.Spec{Fuel: 1e6, Memory: 1 << 20, FirstHandle: 5})
-		check := func(name string, a engine.Answer, err error, handle int64, reset int32, read bool) {
+		i := w.instance(watguest.Guest{Bodies: bodies}, protocol.Limits{Fuel: 1e6, Memory: 1 << 20, FirstHandle: 5})
+		check := func(name string, a protocol.Answer, err error, handle int64, reset int32, read bool) {
 			w.Helper()
 			if err != nil {
 				w.Fatal(name, err)
 			}
 			if read {
-				out := a.Output.Bytes()
+				out := a.Output
 				if h, r := int64(binary.LittleEndian.Uint64(out)), int32(binary.LittleEndian.Uint32(out[8:])); h != handle || r != reset {
 					w.Errorf("%s: the guest got handle %d and %d", name, h, r)
 				}
 			}
-			var armed []engine.Timeout
+			var armed []protocol.Timeout
 			if handle > 0 {
-				armed = []engine.Timeout{{Handle: handle, Delay: 11}}
+				armed = []protocol.Timeout{{Handle: handle, Delay: 11}}
 			}
 			if fmt.Sprint(a.Timeouts) != fmt.Sprint(armed) || a.Reset != (reset == 0) {
 				w.Errorf("%s: armed %v, reset %v", name, a.Timeouts, a.Reset)
 			}
 		}
-		i.Begin(engine.OpInit, now)
+		i.Begin(protocol.OpInit, now)
 		a, err := i.Deliver(engine.Init, []byte("x"))
 		check("init", a, err, 5, -9, false)
-		i.Begin(engine.OpRestore, now)
+		i.Begin(protocol.OpRestore, now)
 		a, err = i.Deliver(engine.LoadState, []byte("x"))
 		check("load", a, err, -1, -9, false)
-		i.Begin(engine.OpBatch, now)
+		i.Begin(protocol.OpBatch, now)
 		a, err = i.Deliver(engine.ProcessBatch, []byte("x"))
 		check("batch", a, err, 6, 0, true)
-		i.Begin(engine.OpTimeout, now)
+		i.Begin(protocol.OpTimeout, now)
 		a, err = i.OnTimeout(6)
 		check("timeout", a, err, 7, 0, true)
-		i.Begin(engine.OpFlush, now)
+		i.Begin(protocol.OpFlush, now)
 		a, err = i.Flush()
 		check("flush", a, err, 8, 0, true)
-		i.Begin(engine.OpSave, now)
+		i.Begin(protocol.OpSave, now)
 		a, err = i.Dump()
 		check("dump", a, err, -1, -9, true)
 		if i.NextHandle() != 9 {
@@ -233,7 +234,7 @@ func TestRequestsSurviveAFailure(t *testing.T) {
 	g := watguest.With("nervix_process_batch", "(drop (call $reset)) (drop (call $after (i64.const 3))) unreachable")
 	each(t, engine.Limits{}, func(w world) {
 		i := w.instance(g, plain)
-		i.Begin(engine.OpBatch, now)
+		i.Begin(protocol.OpBatch, now)
 		a, err := i.Deliver(engine.ProcessBatch, []byte("x"))
 		if f := want(w, err, fault.WasmTrap); !f.Gone {
 			w.Error("a trap kept the instance")
@@ -249,9 +250,9 @@ func TestTimeoutFlood(t *testing.T) {
 	g := watguest.With("nervix_process_batch", `(local $k i32) (loop $l (drop (call $after (i64.const 1)))
 	  (local.set $k (i32.add (local.get $k) (i32.const 1))) (br_if $l (i32.lt_u (local.get $k) (i32.const 70000)))) i32.const 0`)
 	each(t, engine.Limits{}, func(w world) {
-		i := w.instance(g, engine.Spec{Fuel: 1e9, Memory: 1 << 20})
+		i := w.instance(g, protocol.Limits{Fuel: 1e9, Memory: 1 << 20})
 		for range 2 {
-			i.Begin(engine.OpBatch, now)
+			i.Begin(protocol.OpBatch, now)
 			a, err := i.Deliver(engine.ProcessBatch, nil)
 			if err != nil || len(a.Timeouts) != 65536 {
 				w.Fatalf("armed %d, %v", len(a.Timeouts), err)

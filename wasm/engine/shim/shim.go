@@ -33,6 +33,7 @@ import (
 	"github.com/bytecodealliance/wasmtime-go/v44" // brings the library
 
 	"github.com/nervix-go/nervix/wasm/engine"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // LibraryVersion is the version of libwasmtime that wasmtime_abi.h declares; a test compares it with the module that is linked.
@@ -185,7 +186,7 @@ func result(q *engine.Request, res *C.nv_res, r *engine.Result) {
 	r.Grant = lent[byte](&res.grant, q.Size)
 	r.Output = lent[byte](&res.out, uint32(res.out_len))
 	r.Reason = lent[byte](&res.reason, uint32(res.reason_len))
-	r.Timeouts = lent[engine.Timeout](&res.timeouts, uint32(res.ntimeouts))
+	r.Timeouts = lent[protocol.Timeout](&res.timeouts, uint32(res.ntimeouts))
 	if res.message != 0 {
 		text := *(*unsafe.Pointer)(unsafe.Pointer(&res.message))
 		r.Message = C.GoString((*C.char)(text))

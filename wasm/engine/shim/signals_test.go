@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // Traps arrive as signals on whatever thread runs the guest, between migrations and the profiler's own signals.
@@ -147,7 +148,7 @@ func crash(_ engine.Profile, m *engine.Module) {
 	if err != nil {
 		panic(err)
 	}
-	i.Begin(engine.OpBatch, now)
+	i.Begin(protocol.OpBatch, now)
 	_, err = i.Deliver(engine.ProcessBatch, nil)
 	os.Stderr.WriteString("guest: " + string(fault.CodeOf(err)) + "\n")
 	func() { // a Go panic from a signal is still one

@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine/reference"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 func TestMain(m *testing.M) {
@@ -40,7 +41,7 @@ func soak(normal, long int) int {
 
 var now = vtime.LogicalFromNS(1_700_000_000_000_000_007)
 
-var plain = engine.Spec{Fuel: 10_000_000, Memory: 4 << 20}
+var plain = protocol.Limits{Fuel: 10_000_000, Memory: 4 << 20}
 
 // world is an engine and what a test opened in it.
 
@@ -105,7 +106,7 @@ func (w world) module(g watguest.Guest) *engine.Module {
 	return m
 }
 
-func (w world) instance(g watguest.Guest, spec engine.Spec) *engine.Instance {
+func (w world) instance(g watguest.Guest, spec protocol.Limits) *engine.Instance {
 	w.Helper()
 	i, err := w.module(g).Instantiate(spec, now)
 	if err != nil {
@@ -115,9 +116,9 @@ func (w world) instance(g watguest.Guest, spec engine.Spec) *engine.Instance {
 }
 
 // want fails unless err is a *Failure with code, and gives it.
-func want(t testing.TB, err error, code fault.Code) *engine.Failure {
+func want(t testing.TB, err error, code fault.Code) *protocol.Failure {
 	t.Helper()
-	var f *engine.Failure
+	var f *protocol.Failure
 	if !errors.As(err, &f) || fault.CodeOf(err) != code {
 		t.Fatalf("got error %v, want code %s", err, code)
 	}
@@ -125,7 +126,7 @@ func want(t testing.TB, err error, code fault.Code) *engine.Failure {
 }
 
 func (w world) batch(i *engine.Instance, payload string) (string, error) {
-	i.Begin(engine.OpBatch, now)
+	i.Begin(protocol.OpBatch, now)
 	a, err := i.Deliver(engine.ProcessBatch, []byte(payload))
-	return string(a.Output.Bytes()), err
+	return string(a.Output), err
 }

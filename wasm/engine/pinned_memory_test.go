@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package instances_test
+package engine_test
 
 import (
 	"bytes"
@@ -13,11 +13,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/nodetest"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/reference"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
-	"github.com/nervix-go/nervix/wasm/instances"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -195,7 +193,7 @@ func counterParts(t *testing.T) (init []byte, batch func(first uint64, rows ...s
 }
 
 // watched makes a module over a watch.
-func watched(t *testing.T, module []byte) (*watch, wasmproc.Module) {
+func watched(t *testing.T, module []byte) (*watch, protocol.Module) {
 	t.Helper()
 	w := &watch{t: t}
 	e, err := engine.New(engine.Config{}, w.open)
@@ -203,7 +201,7 @@ func watched(t *testing.T, module []byte) (*watch, wasmproc.Module) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { shut(t, e) })
-	m, err := instances.New(e, files{"g": module}.read).Acquire(context.Background(), wasmproc.Pin{File: "g"})
+	m, err := engine.NewModules(e, files{"g": module}.read).Acquire(context.Background(), protocol.Pin{File: "g"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,14 +219,14 @@ func TestHostStaysInTheBuffer(t *testing.T) {
 	}
 	init, batch := counterParts(t)
 	w, m := watched(t, counter)
-	roomy := wasmproc.Limits{Fuel: 1_000_000_000, Memory: 16 << 20, FirstHandle: 1}
-	made := func() wasmproc.Guest {
+	roomy := protocol.Limits{Fuel: 1_000_000_000, Memory: 16 << 20, FirstHandle: 1}
+	made := func() protocol.Guest {
 		t.Helper()
 		g, err := m.Instantiate(roomy, now)
 		if err != nil {
 			t.Fatal(err)
 		}
-		g.Begin(wasmproc.OpInit, now)
+		g.Begin(protocol.OpInit, now)
 		if _, err := g.Send(protocol.Bytes(init)); err != nil {
 			t.Fatal(err)
 		}
@@ -247,42 +245,42 @@ func TestHostStaysInTheBuffer(t *testing.T) {
 		for i := range rows {
 			rows[i] = day("oslo", 1+i%28, float64(i%50))
 		}
-		g.Begin(wasmproc.OpBatch, now)
+		g.Begin(protocol.OpBatch, now)
 		a, err := g.Send(protocol.Bytes(batch(next, rows...)))
 		if err != nil || len(a.Output) == 0 {
 			t.Fatalf("%d rows: %d bytes, %v", size, len(a.Output), err)
 		}
 		next += uint64(size)
 		keep(a.Output)
-		g.Begin(wasmproc.OpFlush, now)
+		g.Begin(protocol.OpFlush, now)
 		if _, err := g.Flush(); err != nil {
 			t.Fatal(err)
 		}
-		g.Begin(wasmproc.OpTimeout, now)
+		g.Begin(protocol.OpTimeout, now)
 		if _, err := g.OnTimeout(1); err != nil {
 			t.Fatal(err)
 		}
 	}
-	g.Begin(wasmproc.OpSave, now)
+	g.Begin(protocol.OpSave, now)
 	a, err := g.Dump()
 	if err != nil || len(a.Output) == 0 {
 		t.Fatalf("%d bytes of state, %v", len(a.Output), err)
 	}
 	state := keep(a.Output)
 	other := made()
-	other.Begin(wasmproc.OpRestore, now)
+	other.Begin(protocol.OpRestore, now)
 	if _, err := other.Send(protocol.Bytes(state)); err != nil {
 		t.Fatal(err)
 	}
-	other.Begin(wasmproc.OpSave, now)
+	other.Begin(protocol.OpSave, now)
 	if a, err = other.Dump(); err != nil || !bytes.Equal(a.Output, state) {
 		t.Fatalf("the restored guest saves %d other bytes, %v", len(a.Output), err)
 	}
 	other.Close()
 	// A refusal, with its reason.
 	bad := made()
-	bad.Begin(wasmproc.OpRestore, now)
-	var f *wasmproc.Failure
+	bad.Begin(protocol.OpRestore, now)
+	var f *protocol.Failure
 	if _, err = bad.Send(protocol.Bytes("this is no state")); !errors.As(err, &f) || f.Reason == "" {
 		t.Fatalf("%v", err)
 	}
@@ -316,13 +314,13 @@ func TestAllocFindsNoViewInUse(t *testing.T) {
 	var outputs []kept
 	for k := range 30 {
 		in := bytes.Repeat([]byte{byte(k)}, 100+k)
-		g.Begin(wasmproc.OpBatch, now)
+		g.Begin(protocol.OpBatch, now)
 		a, err := g.Send(protocol.Bytes(in))
 		if err != nil || !bytes.Equal(a.Output, in) {
 			t.Fatalf("message %d: %d bytes, %v", k, len(a.Output), err)
 		}
 		outputs = append(outputs, kept{in, a.Output})
-		g.Begin(wasmproc.OpSave, now)
+		g.Begin(protocol.OpSave, now)
 		if a, err = g.Dump(); err != nil || !bytes.Equal(a.Output, in[:100]) {
 			t.Fatalf("state %d: %v", k, err)
 		}
@@ -353,17 +351,17 @@ func TestOperationsHaveTheirSnapshots(t *testing.T) {
 	at := func(k int64) vtime.Logical { return vtime.LogicalFromNS(now.NS() + 1_000_000*k) }
 	for round := range int64(2) {
 		base := 10 * round
-		var a wasmproc.Answer
+		var a protocol.Answer
 		for _, step := range []struct {
-			op  wasmproc.Op
-			run func() (wasmproc.Answer, error)
+			op  protocol.Op
+			run func() (protocol.Answer, error)
 		}{
-			{wasmproc.OpInit, func() (wasmproc.Answer, error) { return g.Send(protocol.Bytes("x")) }},
-			{wasmproc.OpRestore, func() (wasmproc.Answer, error) { return g.Send(protocol.Bytes("x")) }},
-			{wasmproc.OpBatch, func() (wasmproc.Answer, error) { return g.Send(protocol.Bytes("x")) }},
-			{wasmproc.OpTimeout, func() (wasmproc.Answer, error) { return g.OnTimeout(1) }},
-			{wasmproc.OpFlush, g.Flush},
-			{wasmproc.OpSave, g.Dump},
+			{protocol.OpInit, func() (protocol.Answer, error) { return g.Send(protocol.Bytes("x")) }},
+			{protocol.OpRestore, func() (protocol.Answer, error) { return g.Send(protocol.Bytes("x")) }},
+			{protocol.OpBatch, func() (protocol.Answer, error) { return g.Send(protocol.Bytes("x")) }},
+			{protocol.OpTimeout, func() (protocol.Answer, error) { return g.OnTimeout(1) }},
+			{protocol.OpFlush, g.Flush},
+			{protocol.OpSave, g.Dump},
 		} {
 			base++
 			g.Begin(step.op, at(base))

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package wasmproc
+package protocol
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // Pin names the file that a processor is bound to.
@@ -58,13 +57,22 @@ type Op uint8
 
 // The operations.
 const (
-	OpInit Op = iota
+	OpInstantiate Op = iota // begun by Module.Instantiate itself
+	OpInit
 	OpRestore
 	OpBatch
 	OpTimeout
 	OpFlush
 	OpSave
 )
+
+// Stage is the stage that a failure of the operation is reported under, unless a verdict on saved state says otherwise.
+func (o Op) Stage() Stage {
+	return [...]Stage{
+		OpInstantiate: StageInstantiation, OpInit: StageInitialization, OpRestore: StageStateRestore,
+		OpBatch: StageBatch, OpTimeout: StageTimeout, OpFlush: StageFlush, OpSave: StageSnapshot,
+	}[o]
+}
 
 // Guest is one live instance. It has one caller at a time, from any goroutine. Every error is a *Failure, and the answer beside an error still
 // tells what the guest asked for before it failed.
@@ -73,7 +81,7 @@ type Guest interface {
 	Begin(op Op, now vtime.Logical)
 	// Send asks the guest for a buffer, writes the message straight into it and calls the export of the operation: nervix_init,
 	// nervix_load_state or nervix_process_batch. After an accepted batch the first emit is read too.
-	Send(m protocol.Message) (Answer, error)
+	Send(m Message) (Answer, error)
 	// OnTimeout delivers a due handle and reads the first emit.
 	OnTimeout(handle int64) (Answer, error)
 	// Flush calls nervix_flush and reads the first emit.
@@ -82,12 +90,14 @@ type Guest interface {
 	ReadEmit() (Answer, error)
 	// Dump calls nervix_dump_state; no output means that the guest has no state.
 	Dump() (Answer, error)
-	// Close frees the instance. It is not called while another call runs.
-	Close()
+	// Close frees the instance. It may be repeated, and fails only while another call runs.
+	Close() error
 }
 
 // Answer is what a call brought.
 type Answer struct {
+	// Code is the guest's answer: of the export called, or of the emit read after it.
+	Code int32
 	// Output was copied out of guest memory once and belongs to the caller (W-304).
 	Output []byte
 	// Alloc is where Output came from and goes back to; nil means Go's heap.
@@ -109,7 +119,7 @@ type Timeout struct{ Handle, Delay int64 }
 
 // Failure is one failed step of a guest, a module or a checkpoint.
 type Failure struct {
-	Stage protocol.Stage
+	Stage Stage
 	// Export is the guest export whose call failed; empty where none is concerned.
 	Export string
 	// Gone says that the instance answers nothing any more and is to be closed (W-100).

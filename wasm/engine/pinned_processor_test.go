@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package instances_test
+package engine_test
 
 import (
 	"context"
@@ -16,7 +16,6 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
-	"github.com/nervix-go/nervix/wasm/instances"
 )
 
 const graph = `
@@ -50,7 +49,7 @@ func start(t testing.TB) *bench {
 		t.Fatal(err)
 	}
 	b := &bench{World: nodetest.New(t, graph, 1), e: open(t, engine.Limits{OperationTime: 10 * time.Minute})}
-	modules := instances.New(b.e, files{
+	modules := engine.NewModules(b.e, files{
 		"counter": counter, "loop": wat(t, watguest.With("nervix_process_batch", "(loop $l (br $l)) unreachable")),
 	}.read)
 	for _, plan := range b.Graph.WASMs {
@@ -176,7 +175,7 @@ func TestTrapAndRecreate(t *testing.T) {
 	trap := watguest.With("nervix_process_batch", "unreachable")
 	b := start(t)
 	defer b.end()
-	modules := instances.New(b.e, files{"counter": wat(t, trap)}.read)
+	modules := engine.NewModules(b.e, files{"counter": wat(t, trap)}.read)
 	plan := b.Graph.WASMs[0]
 	p, err := wasmproc.New(wasmproc.Config{
 		Plan: plan, Targets: []wasmproc.Target{{Relay: b.Target(plan.Routes[0].Relay)}}, Modules: modules, Checkpoints: wasmproc.NewMemory(), Created: 2,

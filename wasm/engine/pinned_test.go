@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package instances_test
+package engine_test
 
 import (
 	"context"
@@ -8,22 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
-	"github.com/nervix-go/nervix/wasm/instances"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
-
-func TestMain(m *testing.M) {
-	// The library sets a signal stack up for each thread and never ends; nothing of it is a goroutine.
-	goleak.VerifyTestMain(m)
-}
 
 var now = vtime.LogicalFromNS(1_700_000_000_000_000_007)
 
@@ -32,7 +23,7 @@ type files map[string][]byte
 
 var errNoFile = errors.New("there is no such file in the version")
 
-func (f files) read(_ context.Context, pin wasmproc.Pin) ([]byte, error) {
+func (f files) read(_ context.Context, pin protocol.Pin) ([]byte, error) {
 	if b, ok := f[pin.File]; ok {
 		return b, nil
 	}
@@ -67,11 +58,11 @@ func wat(t testing.TB, g watguest.Guest) []byte {
 }
 
 // guestOf makes an instance of a guest in an engine of its own.
-func guestOf(t testing.TB, w watguest.Guest, limits wasmproc.Limits) wasmproc.Guest {
+func guestOf(t testing.TB, w watguest.Guest, limits protocol.Limits) protocol.Guest {
 	t.Helper()
 	e := open(t, engine.Limits{})
 	t.Cleanup(func() { shut(t, e) })
-	m, err := instances.New(e, files{"g": wat(t, w)}.read).Acquire(context.Background(), wasmproc.Pin{File: "g"})
+	m, err := engine.NewModules(e, files{"g": wat(t, w)}.read).Acquire(context.Background(), protocol.Pin{File: "g"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,13 +71,13 @@ func guestOf(t testing.TB, w watguest.Guest, limits wasmproc.Limits) wasmproc.Gu
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(g.Close)
+	t.Cleanup(func() { _ = g.Close() })
 	return g
 }
 
-func wantFailure(t testing.TB, err error, want wasmproc.Failure, cause string) {
+func wantFailure(t testing.TB, err error, want protocol.Failure, cause string) {
 	t.Helper()
-	var f *wasmproc.Failure
+	var f *protocol.Failure
 	if !errors.As(err, &f) {
 		t.Fatalf("%v is no failure", err)
 	}

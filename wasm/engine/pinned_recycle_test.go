@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package instances_test
+package engine_test
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
-	"github.com/nervix-go/nervix/wasm/instances"
+	"github.com/nervix-go/nervix/wasm/engine"
 )
 
 // third runs another processor over the relay `third`, with a module of its own.
@@ -19,7 +19,7 @@ func (b *bench) third(module []byte, r wasmproc.Recycling, use func(p *wasmproc.
 	b.T.Helper()
 	plan := b.Graph.WASMs[0]
 	p, err := wasmproc.New(wasmproc.Config{
-		Plan: plan, Targets: []wasmproc.Target{{Relay: b.Target(plan.Routes[0].Relay)}}, Modules: instances.New(b.e, files{"counter": module}.read),
+		Plan: plan, Targets: []wasmproc.Target{{Relay: b.Target(plan.Routes[0].Relay)}}, Modules: engine.NewModules(b.e, files{"counter": module}.read),
 		Checkpoints: wasmproc.NewMemory(), Created: 2, DomainType: "unpaced", Clock: b.Clock, Now: b.Clock.Now, Lanes: b.Exec, Benches: b.Benches, Alloc: b.Heap,
 		Log: b.Log, Random: func(p []byte) { clear(p) }, Recycling: r,
 	})
