@@ -13,42 +13,35 @@ import (
 
 // EncodeClient builds a frame, or refuses with wire.unencodable or wire.too_large what a server with the same limit would refuse.
 func EncodeClient(f ClientFrame, limit int) ([]byte, error) {
-	t := sessionfb.ClientFrameT{RequestId: f.RequestID, Body: &sessionfb.ClientBodyT{}}
+	var t sessionfb.ClientBodyT
 	size := 0
 	switch b := f.Body.(type) {
 	case Hello:
 		size = len(b.User) + len(b.Password) + len(b.Domain) + len(b.Client) + len(b.LoginKey)
-		t.Body.Type = sessionfb.ClientBodyHello
-		t.Body.Value = &sessionfb.HelloT{ProtocolMin: b.ProtocolMin, ProtocolMax: b.ProtocolMax, User: b.User, Password: b.Password,
-			Domain: b.Domain, Client: b.Client, LoginKey: b.LoginKey}
+		t.Type, t.Value = sessionfb.ClientBodyHello, (*sessionfb.HelloT)(&b)
 	case CommandRequest:
 		size = len(b.Reference) + len(b.Domain) + len(b.Text)
-		format := sessionfb.Format(b.Format)
-		t.Body.Type = sessionfb.ClientBodyCommandRequest
-		t.Body.Value = &sessionfb.CommandRequestT{Reference: b.Reference, Domain: b.Domain, Text: b.Text, Format: &format}
+		t.Type = sessionfb.ClientBodyCommandRequest
+		t.Value = &sessionfb.CommandRequestT{Reference: b.Reference, Domain: b.Domain, Text: b.Text, Format: new(sessionfb.Format(b.Format))}
 	case ListDomainsRequest:
-		t.Body.Type, t.Body.Value = sessionfb.ClientBodyListDomainsRequest, &sessionfb.ListDomainsRequestT{}
+		t.Type, t.Value = sessionfb.ClientBodyListDomainsRequest, (*sessionfb.ListDomainsRequestT)(&b)
 	case StatusRequest:
-		t.Body.Type, t.Body.Value = sessionfb.ClientBodyStatusRequest, &sessionfb.StatusRequestT{}
+		t.Type, t.Value = sessionfb.ClientBodyStatusRequest, (*sessionfb.StatusRequestT)(&b)
 	case CancelRequest:
-		t.Body.Type, t.Body.Value = sessionfb.ClientBodyCancelRequest, &sessionfb.CancelRequestT{Target: b.Target}
+		t.Type, t.Value = sessionfb.ClientBodyCancelRequest, (*sessionfb.CancelRequestT)(&b)
 	case Keepalive:
-		t.Body.Type, t.Body.Value = sessionfb.ClientBodyKeepalive, &sessionfb.KeepaliveT{}
+		t.Type, t.Value = sessionfb.ClientBodyKeepalive, (*sessionfb.KeepaliveT)(&b)
 	case AttachDomainClockRequest:
-		size = len(b.Domain)
-		t.Body.Type = sessionfb.ClientBodyAttachDomainClockRequest
-		t.Body.Value = &sessionfb.AttachDomainClockRequestT{Domain: b.Domain}
+		size, t.Type, t.Value = len(b.Domain), sessionfb.ClientBodyAttachDomainClockRequest, (*sessionfb.AttachDomainClockRequestT)(&b)
 	case DetachDomainClockRequest:
-		size = len(b.Domain)
-		t.Body.Type = sessionfb.ClientBodyDetachDomainClockRequest
-		t.Body.Value = &sessionfb.DetachDomainClockRequestT{Domain: b.Domain}
+		size, t.Type, t.Value = len(b.Domain), sessionfb.ClientBodyDetachDomainClockRequest, (*sessionfb.DetachDomainClockRequestT)(&b)
 	default:
 		return nil, unencodable("client frame without body", nil)
 	}
 	if err := clientIdentity(f); err != nil {
 		return nil, err
 	}
-	return finish(sessionfb.RootClientFrame, size, limit, t.Pack)
+	return finish(sessionfb.RootClientFrame, size, limit, (&sessionfb.ClientFrameT{RequestId: f.RequestID, Body: &t}).Pack)
 }
 
 // DecodeClient verifies a frame and reads it. The result shares no memory with the frame. Faults: wire.too_large, wire.invalid, and
@@ -57,44 +50,30 @@ func DecodeClient(frame []byte, limit int) (ClientFrame, error) {
 	if err := verifySession(sessionfb.RootClientFrame, frame, limit); err != nil {
 		return ClientFrame{}, err
 	}
-	root := sessionfb.GetRootAsClientFrame(frame, 0)
-	var tab flatbuffers.Table
-	root.Body(&tab)
-	f := ClientFrame{RequestID: root.RequestId(), Body: clientBody(root.BodyType(), tab)}
+	t := sessionfb.GetRootAsClientFrame(frame, 0).UnPack()
+	f := ClientFrame{RequestID: t.RequestId, Body: clientBody(t.Body.Value)}
 	if err := clientIdentity(f); err != nil {
 		return ClientFrame{}, err
 	}
 	return f, nil
 }
 
-func clientBody(kind sessionfb.ClientBody, tab flatbuffers.Table) ClientBody {
-	switch kind {
-	case sessionfb.ClientBodyHello:
-		var x sessionfb.Hello
-		x.Init(tab.Bytes, tab.Pos)
-		return Hello{ProtocolMin: x.ProtocolMin(), ProtocolMax: x.ProtocolMax(), User: string(x.User()), Password: string(x.Password()),
-			Domain: string(x.Domain()), Client: string(x.Client()), LoginKey: string(x.LoginKey())}
-	case sessionfb.ClientBodyCommandRequest:
-		var x sessionfb.CommandRequest
-		x.Init(tab.Bytes, tab.Pos)
-		return CommandRequest{Reference: string(x.Reference()), Domain: string(x.Domain()), Text: string(x.Text()),
-			Format: Format(*x.Format())}
-	case sessionfb.ClientBodyListDomainsRequest:
-		return ListDomainsRequest{}
-	case sessionfb.ClientBodyStatusRequest:
-		return StatusRequest{}
-	case sessionfb.ClientBodyCancelRequest:
-		var x sessionfb.CancelRequest
-		x.Init(tab.Bytes, tab.Pos)
-		return CancelRequest{Target: x.Target()}
-	case sessionfb.ClientBodyAttachDomainClockRequest:
-		var x sessionfb.AttachDomainClockRequest
-		x.Init(tab.Bytes, tab.Pos)
-		return AttachDomainClockRequest{Domain: string(x.Domain())}
-	case sessionfb.ClientBodyDetachDomainClockRequest:
-		var x sessionfb.DetachDomainClockRequest
-		x.Init(tab.Bytes, tab.Pos)
-		return DetachDomainClockRequest{Domain: string(x.Domain())}
+func clientBody(object any) ClientBody {
+	switch t := object.(type) {
+	case *sessionfb.CommandRequestT:
+		return CommandRequest{Reference: t.Reference, Domain: t.Domain, Text: t.Text, Format: Format(*t.Format)}
+	case *sessionfb.HelloT:
+		return Hello(*t)
+	case *sessionfb.ListDomainsRequestT:
+		return ListDomainsRequest(*t)
+	case *sessionfb.StatusRequestT:
+		return StatusRequest(*t)
+	case *sessionfb.CancelRequestT:
+		return CancelRequest(*t)
+	case *sessionfb.AttachDomainClockRequestT:
+		return AttachDomainClockRequest(*t)
+	case *sessionfb.DetachDomainClockRequestT:
+		return DetachDomainClockRequest(*t)
 	default: // the verifier lets no other type pass
 		return Keepalive{}
 	}

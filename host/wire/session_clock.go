@@ -5,10 +5,6 @@ package wire
 import (
 	"math"
 
-	flatbuffers "github.com/google/flatbuffers/go"
-
-	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/wire/gen/sessionfb"
 )
 
@@ -147,25 +143,21 @@ func (c ObservedClock) check() bool {
 	return c.PeriodNS > 0 && c.TimeRate > 0 && !math.IsInf(c.TimeRate, 0)
 }
 
-func observed(x *sessionfb.ObservedClock) (ObservedClock, error) {
-	c := ObservedClock{State: ClockState(*x.State()), Generation: x.Generation()}
-	period, skew, rate := x.PeriodNs(), x.SkewNs(), x.TimeRate()
-	logical, wall := x.LogicalStartNs(), x.WallStartedAtNs()
-	bad := func(detail string) (ObservedClock, error) {
-		return ObservedClock{}, fault.New(fault.WireInvalid, "wire.DecodeServer", ident.Ref{}, detail, nil)
-	}
+func observed(t *sessionfb.ObservedClockT) (ObservedClock, error) {
+	c := ObservedClock{State: ClockState(*t.State), Generation: t.Generation}
+	period, skew, rate, logical, wall := t.PeriodNs, t.SkewNs, t.TimeRate, t.LogicalStartNs, t.WallStartedAtNs
 	if c.State != ClockPaced {
 		if period != nil || skew != nil || rate != nil || logical != nil || wall != nil {
-			return bad("an observed clock that is not paced has a mapping")
+			return c, invalid("an observed clock that is not paced has a mapping")
 		}
 		return c, nil
 	}
 	if period == nil || skew == nil || rate == nil || logical == nil || wall == nil {
-		return bad("a paced clock lacks a part of its mapping")
+		return c, invalid("a paced clock lacks a part of its mapping")
 	}
 	c.PeriodNS, c.SkewNS, c.TimeRate, c.LogicalStartNS, c.WallStartedAtNS = *period, *skew, *rate, *logical, *wall
 	if !c.check() {
-		return bad("a paced clock has a period or rate out of range")
+		return c, invalid("a paced clock has a period or rate out of range")
 	}
 	return c, nil
 }
@@ -180,37 +172,6 @@ func attachOutcomeT(b DomainClockAttachOutcome) (*sessionfb.DomainClockAttachOut
 	return t, b.Clock.check()
 }
 
-func attachOutcome(x *sessionfb.DomainClockAttachOutcome) (ServerBody, error) {
-	o := DomainClockAttachOutcome{Disposition: AttachDisposition(*x.Disposition()), Domain: string(x.Domain()), Code: string(x.Code()),
-		Text: string(x.Text()), Hint: string(x.Hint())}
-	var c sessionfb.ObservedClock
-	clock := x.Clock(&c)
-	if (clock != nil) != (o.Disposition == ClockAttached) {
-		return nil, fault.New(fault.WireInvalid, "wire.DecodeServer", ident.Ref{}, "an attach outcome has a clock exactly when it attached", nil)
-	}
-	if clock == nil {
-		return o, nil
-	}
-	var err error
-	o.Clock, err = observed(clock)
-	return o, err
-}
-
-func detachOutcomeT(b DomainClockDetachOutcome) *sessionfb.DomainClockDetachOutcomeT {
-	disposition := sessionfb.DetachDisposition(b.Disposition)
-	return &sessionfb.DomainClockDetachOutcomeT{Disposition: &disposition, Domain: b.Domain, Code: b.Code, Text: clean(b.Text), Hint: clean(b.Hint)}
-}
-
-func tickedT(b DomainClockTicked) *sessionfb.DomainClockTickedT {
-	return &sessionfb.DomainClockTickedT{Domain: b.Domain, Generation: b.Generation, Id: b.ID, BoundaryNs: &b.BoundaryNS,
-		AuthorityUtcNs: &b.AuthorityUTCNS, NodeLogicalNs: &b.NodeLogicalNS}
-}
-
-func ticked(x *sessionfb.DomainClockTicked) DomainClockTicked {
-	return DomainClockTicked{Domain: string(x.Domain()), Generation: x.Generation(), ID: x.Id(), BoundaryNS: *x.BoundaryNs(),
-		AuthorityUTCNS: *x.AuthorityUtcNs(), NodeLogicalNS: *x.NodeLogicalNs()}
-}
-
 // clockBodyT puts a body about clocks into t; false means that it is none, or that it contradicts itself.
 func clockBodyT(body ServerBody, t *sessionfb.ServerBodyT) (size int, good bool) {
 	switch b := body.(type) {
@@ -219,14 +180,16 @@ func clockBodyT(body ServerBody, t *sessionfb.ServerBodyT) (size int, good bool)
 		t.Value, good = attachOutcomeT(b)
 		return len(b.Domain) + len(b.Code) + len(b.Text) + len(b.Hint), good
 	case DomainClockDetachOutcome:
-		t.Type, t.Value = sessionfb.ServerBodyDomainClockDetachOutcome, detachOutcomeT(b)
+		t.Type, t.Value = sessionfb.ServerBodyDomainClockDetachOutcome, &sessionfb.DomainClockDetachOutcomeT{
+			Disposition: new(sessionfb.DetachDisposition(b.Disposition)), Domain: b.Domain, Code: b.Code, Text: clean(b.Text), Hint: clean(b.Hint)}
 		return len(b.Domain) + len(b.Code) + len(b.Text) + len(b.Hint), true
 	case DomainClockObserved:
 		t.Type = sessionfb.ServerBodyDomainClockObserved
 		t.Value = &sessionfb.DomainClockObservedT{Domain: b.Domain, Clock: observedT(b.Clock)}
 		return len(b.Domain), b.Clock.check()
 	case DomainClockTicked:
-		t.Type, t.Value = sessionfb.ServerBodyDomainClockTicked, tickedT(b)
+		t.Type, t.Value = sessionfb.ServerBodyDomainClockTicked, &sessionfb.DomainClockTickedT{Domain: b.Domain, Generation: b.Generation, Id: b.ID,
+			BoundaryNs: &b.BoundaryNS, AuthorityUtcNs: &b.AuthorityUTCNS, NodeLogicalNs: &b.NodeLogicalNS}
 		return len(b.Domain), true
 	case DomainClockAttachmentEnded:
 		reason := sessionfb.AttachmentEnd(b.Reason)
@@ -237,30 +200,28 @@ func clockBodyT(body ServerBody, t *sessionfb.ServerBodyT) (size int, good bool)
 	return 0, false
 }
 
-// clockBody reads a body about clocks; the verifier lets no other type pass.
-func clockBody(kind sessionfb.ServerBody, tab flatbuffers.Table) (ServerBody, error) {
-	switch kind {
-	case sessionfb.ServerBodyDomainClockAttachOutcome:
-		var x sessionfb.DomainClockAttachOutcome
-		x.Init(tab.Bytes, tab.Pos)
-		return attachOutcome(&x)
-	case sessionfb.ServerBodyDomainClockDetachOutcome:
-		var x sessionfb.DomainClockDetachOutcome
-		x.Init(tab.Bytes, tab.Pos)
-		return DomainClockDetachOutcome{Disposition: DetachDisposition(*x.Disposition()), Domain: string(x.Domain()), Code: string(x.Code()),
-			Text: string(x.Text()), Hint: string(x.Hint())}, nil
-	case sessionfb.ServerBodyDomainClockObserved:
-		var x sessionfb.DomainClockObserved
-		x.Init(tab.Bytes, tab.Pos)
-		clock, err := observed(x.Clock(nil))
-		return DomainClockObserved{Domain: string(x.Domain()), Clock: clock}, err
-	case sessionfb.ServerBodyDomainClockTicked:
-		var x sessionfb.DomainClockTicked
-		x.Init(tab.Bytes, tab.Pos)
-		return ticked(&x), nil
-	default:
-		var x sessionfb.DomainClockAttachmentEnded
-		x.Init(tab.Bytes, tab.Pos)
-		return DomainClockAttachmentEnded{Domain: string(x.Domain()), Reason: AttachmentEnd(*x.Reason())}, nil
+// clockBody converts an object about clocks.
+func clockBody(object any) (_ ServerBody, err error) {
+	switch t := object.(type) {
+	case *sessionfb.DomainClockAttachOutcomeT:
+		o := DomainClockAttachOutcome{Disposition: AttachDisposition(*t.Disposition), Domain: t.Domain, Code: t.Code, Text: t.Text, Hint: t.Hint}
+		if (t.Clock != nil) != (o.Disposition == ClockAttached) {
+			return nil, invalid("an attach outcome has a clock exactly when it attached")
+		}
+		if t.Clock != nil {
+			o.Clock, err = observed(t.Clock)
+		}
+		return o, err
+	case *sessionfb.DomainClockDetachOutcomeT:
+		return DomainClockDetachOutcome{Disposition: DetachDisposition(*t.Disposition), Domain: t.Domain, Code: t.Code, Text: t.Text, Hint: t.Hint}, nil
+	case *sessionfb.DomainClockObservedT:
+		clock, err := observed(t.Clock)
+		return DomainClockObserved{Domain: t.Domain, Clock: clock}, err
+	case *sessionfb.DomainClockTickedT:
+		return DomainClockTicked{Domain: t.Domain, Generation: t.Generation, ID: t.Id, BoundaryNS: *t.BoundaryNs,
+			AuthorityUTCNS: *t.AuthorityUtcNs, NodeLogicalNS: *t.NodeLogicalNs}, nil
+	case *sessionfb.DomainClockAttachmentEndedT:
+		return DomainClockAttachmentEnded{Domain: t.Domain, Reason: AttachmentEnd(*t.Reason)}, nil
 	}
+	return nil, invalid("a body of an unknown kind")
 }

@@ -3,7 +3,9 @@
 package wire
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -40,57 +42,35 @@ func diagnosticsSize(list fault.Diagnostics) (size int) {
 }
 
 func outcomeT(o *CommandOutcome) *sessionfb.CommandOutcomeT {
-	disposition := sessionfb.Disposition(o.Disposition)
-	t := &sessionfb.CommandOutcomeT{Disposition: &disposition, Reference: o.Reference, AlreadyExisted: o.AlreadyExisted,
-		Recovered: o.Recovered, Text: clean(o.Text), Data: o.Data, Domain: o.Domain, UnknownCause: sessionfb.UnknownCause(o.UnknownCause)}
-	for i := range o.Statements {
-		s := &o.Statements[i]
-		one := sessionfb.Disposition(s.Disposition)
-		t.Statements = append(t.Statements, &sessionfb.StatementResultT{Index: s.Index, Disposition: &one, Text: clean(s.Text),
-			AlreadyExisted: s.AlreadyExisted, Data: s.Data})
+	t := &sessionfb.CommandOutcomeT{Disposition: new(sessionfb.Disposition(o.Disposition)), Reference: o.Reference, AlreadyExisted: o.AlreadyExisted,
+		Recovered: o.Recovered, Text: clean(o.Text), Data: o.Data, Domain: o.Domain, UnknownCause: sessionfb.UnknownCause(o.UnknownCause),
+		Statements: packed(o.Statements, statementT), Diagnostics: packed(o.Diagnostics, diagnosticT)}
+	if c := o.Commit; c != nil {
+		t.Commit = &sessionfb.CommitReportT{Applied: c.Applied, Failed: c.Failed, Operations: packed(c.Operations, operationT)}
 	}
-	t.Diagnostics, t.Commit = diagnosticsT(o.Diagnostics), commitT(o.Commit)
 	if o.Transaction != (Transaction{}) {
 		t.Transaction = &sessionfb.TransactionT{State: sessionfb.TransactionState(o.Transaction.State), Reference: o.Transaction.Reference}
 	}
 	return t
 }
 
-func commitT(c *CommitReport) *sessionfb.CommitReportT {
-	if c == nil {
-		return nil
-	}
-	t := &sessionfb.CommitReportT{Applied: c.Applied, Failed: c.Failed}
-	for i := range c.Operations {
-		o := &c.Operations[i]
-		fate := sessionfb.Fate(o.Fate)
-		t.Operations = append(t.Operations, &sessionfb.OperationResultT{Number: o.Number, Fate: &fate, Text: clean(o.Text),
-			Diagnostics: diagnosticsT(o.Diagnostics)})
-	}
-	return t
+func statementT(s StatementResult) *sessionfb.StatementResultT {
+	return &sessionfb.StatementResultT{Index: s.Index, Disposition: new(sessionfb.Disposition(s.Disposition)), Text: clean(s.Text),
+		AlreadyExisted: s.AlreadyExisted, Data: s.Data}
 }
 
-func diagnosticsT(list fault.Diagnostics) (t []*sessionfb.DiagnosticT) {
-	for i := range list {
-		t = append(t, diagnosticT(&list[i]))
-	}
-	return t
+func operationT(o OperationResult) *sessionfb.OperationResultT {
+	return &sessionfb.OperationResultT{Number: o.Number, Fate: new(sessionfb.Fate(o.Fate)), Text: clean(o.Text),
+		Diagnostics: packed(o.Diagnostics, diagnosticT)}
 }
 
-func diagnosticT(d *fault.Diagnostic) *sessionfb.DiagnosticT {
-	t := &sessionfb.DiagnosticT{Code: string(d.Code), Message: clean(d.Message), Hint: clean(d.Hint)}
-	for number, stage := range stages {
-		if number > 0 && stage == d.Stage {
-			s := sessionfb.Stage(number)
-			t.Stage = &s
-		}
+func diagnosticT(d fault.Diagnostic) *sessionfb.DiagnosticT {
+	t := &sessionfb.DiagnosticT{Code: string(d.Code), Message: clean(d.Message), Hint: clean(d.Hint), Expected: packed(d.Expected, clean)}
+	if number := slices.Index(stages[:], d.Stage); number > 0 {
+		t.Stage = new(sessionfb.Stage(number))
 	}
 	if d.Located {
-		offset, length := clamp(d.Span.Offset), clamp(d.Span.Length)
-		t.Offset, t.Length = &offset, &length
-	}
-	for _, word := range d.Expected {
-		t.Expected = append(t.Expected, clean(word))
+		t.Offset, t.Length = new(clamp(d.Span.Offset)), new(clamp(d.Span.Length))
 	}
 	for _, r := range d.Related {
 		t.Related = append(t.Related, &sessionfb.RelatedT{Domain: string(r.Domain), Kind: uint16(r.Kind), Name: string(r.Name)})
@@ -100,88 +80,48 @@ func diagnosticT(d *fault.Diagnostic) *sessionfb.DiagnosticT {
 
 func clamp(n int) uint32 { return uint32(max(0, min(n, math.MaxInt32))) }
 
+// outcomeReader reads the parts of an outcome and keeps the first rule that they break.
+type outcomeReader struct{ broken string }
+
 func outcome(x *sessionfb.CommandOutcome) (CommandOutcome, error) {
+	var r outcomeReader
 	o := CommandOutcome{Disposition: Disposition(*x.Disposition()), Reference: string(x.Reference()), AlreadyExisted: x.AlreadyExisted(),
-		Recovered: x.Recovered(), Text: string(x.Text()), Data: string(x.Data()), Domain: string(x.Domain()),
-		UnknownCause: UnknownCause(x.UnknownCause())}
-	var s sessionfb.StatementResult
-	if n := x.StatementsLength(); n > 0 {
-		o.Statements = make([]StatementResult, n)
-		for i := range n {
-			x.Statements(&s, i)
-			o.Statements[i] = StatementResult{Index: s.Index(), Disposition: Disposition(*s.Disposition()), Text: string(s.Text()),
-				AlreadyExisted: s.AlreadyExisted(), Data: string(s.Data())}
-		}
+		Recovered: x.Recovered(), Text: string(x.Text()), Data: string(x.Data()), Domain: string(x.Domain()), UnknownCause: UnknownCause(x.UnknownCause()),
+		Statements: listed(x.StatementsLength(), x.Statements, statement), Diagnostics: listed(x.DiagnosticsLength(), x.Diagnostics, r.diagnostic)}
+	if c := x.Commit(nil); c != nil {
+		o.Commit = &CommitReport{Applied: c.Applied(), Failed: c.Failed(), Operations: listed(c.OperationsLength(), c.Operations, r.operation)}
 	}
-	var err error
-	if o.Diagnostics, err = diagnostics(x); err != nil {
-		return o, err
-	}
-	var c sessionfb.CommitReport
-	if x.Commit(&c) != nil {
-		if o.Commit, err = commit(&c); err != nil {
-			return o, err
-		}
-	}
-	var t sessionfb.Transaction
-	if x.Transaction(&t) != nil {
+	if t := x.Transaction(nil); t != nil {
 		o.Transaction = Transaction{State: TransactionState(t.State()), Reference: string(t.Reference())}
+	}
+	if r.broken != "" {
+		return o, invalid(r.broken)
 	}
 	return o, nil
 }
 
-func commit(x *sessionfb.CommitReport) (*CommitReport, error) {
-	c := &CommitReport{Applied: x.Applied(), Failed: x.Failed()}
-	var o sessionfb.OperationResult
-	if n := x.OperationsLength(); n > 0 {
-		c.Operations = make([]OperationResult, n)
-		for i := range n {
-			x.Operations(&o, i)
-			list, err := diagnostics(&o)
-			if err != nil {
-				return nil, err
-			}
-			c.Operations[i] = OperationResult{Number: o.Number(), Fate: Fate(*o.Fate()), Text: string(o.Text()), Diagnostics: list}
-		}
-	}
-	return c, nil
+func statement(x *sessionfb.StatementResult) StatementResult {
+	return StatementResult{Index: x.Index(), Disposition: Disposition(*x.Disposition()), Text: string(x.Text()),
+		AlreadyExisted: x.AlreadyExisted(), Data: string(x.Data())}
 }
 
-// diagnosed is a table with diagnostics.
-type diagnosed interface {
-	DiagnosticsLength() int
-	Diagnostics(d *sessionfb.Diagnostic, i int) bool
+func (r *outcomeReader) operation(x *sessionfb.OperationResult) OperationResult {
+	return OperationResult{Number: x.Number(), Fate: Fate(*x.Fate()), Text: string(x.Text()),
+		Diagnostics: listed(x.DiagnosticsLength(), x.Diagnostics, r.diagnostic)}
 }
 
-func diagnostics(x diagnosed) (fault.Diagnostics, error) {
-	n := x.DiagnosticsLength()
-	if n == 0 {
-		return nil, nil
-	}
-	var d sessionfb.Diagnostic
-	list := make(fault.Diagnostics, n)
-	for i := range n {
-		x.Diagnostics(&d, i)
-		if err := diagnostic(&d, &list[i]); err != nil {
-			return nil, err
-		}
-	}
-	return list, nil
-}
-
-func diagnostic(x *sessionfb.Diagnostic, d *fault.Diagnostic) error {
-	d.Code, d.Message, d.Hint = fault.Code(x.Code()), string(x.Message()), string(x.Hint())
+func (r *outcomeReader) diagnostic(x *sessionfb.Diagnostic) fault.Diagnostic {
+	d := fault.Diagnostic{Code: fault.Code(x.Code()), Message: string(x.Message()), Hint: string(x.Hint())}
 	if stage := x.Stage(); stage != nil {
 		d.Stage = stages[*stage]
 	}
-	offset, length := x.Offset(), x.Length()
-	if (offset == nil) != (length == nil) {
-		return fault.New(fault.WireInvalid, "wire.DecodeServer", ident.Ref{}, "a diagnostic has half a span", nil)
-	}
-	if offset != nil {
-		if *offset > math.MaxInt32 || *length > math.MaxInt32 {
-			return fault.New(fault.WireInvalid, "wire.DecodeServer", ident.Ref{}, "a diagnostic's span is out of range", nil)
-		}
+	switch offset, length := x.Offset(), x.Length(); {
+	case offset == nil && length == nil:
+	case offset == nil || length == nil:
+		r.broken = cmp.Or(r.broken, "a diagnostic has half a span")
+	case max(*offset, *length) > math.MaxInt32:
+		r.broken = cmp.Or(r.broken, "a diagnostic's span is out of range")
+	default:
 		d.Located, d.Span = true, fault.Span{Offset: int(*offset), Length: int(*length)}
 	}
 	if n := x.ExpectedLength(); n > 0 {
@@ -190,16 +130,13 @@ func diagnostic(x *sessionfb.Diagnostic, d *fault.Diagnostic) error {
 			d.Expected[i] = string(x.Expected(i))
 		}
 	}
-	var r sessionfb.Related
-	if n := x.RelatedLength(); n > 0 {
-		d.Related = make([]ident.Ref, n)
-		for i := range n {
-			x.Related(&r, i)
-			if r.Kind() > math.MaxUint8 {
-				return fault.New(fault.WireInvalid, "wire.DecodeServer", ident.Ref{}, "a diagnostic names an object kind out of range", nil)
-			}
-			d.Related[i] = ident.Ref{Domain: ident.Domain(r.Domain()), Kind: ident.Kind(r.Kind()), Name: ident.Name(r.Name())}
-		}
+	d.Related = listed(x.RelatedLength(), x.Related, r.related)
+	return d
+}
+
+func (r *outcomeReader) related(x *sessionfb.Related) ident.Ref {
+	if x.Kind() > math.MaxUint8 {
+		r.broken = cmp.Or(r.broken, "a diagnostic names an object kind out of range")
 	}
-	return nil
+	return ident.Ref{Domain: ident.Domain(x.Domain()), Kind: ident.Kind(x.Kind()), Name: ident.Name(x.Name())}
 }

@@ -15,47 +15,47 @@ import (
 // EncodeServer builds a frame. Texts for people are made valid UTF-8; everything else that a client with the same limit would refuse is
 // refused with wire.unencodable or wire.too_large.
 func EncodeServer(f ServerFrame, limit int) ([]byte, error) {
-	t := sessionfb.ServerFrameT{RequestId: f.RequestID, Body: &sessionfb.ServerBodyT{}}
-	size := 0
-	switch b := f.Body.(type) {
-	case HelloReply:
-		t.Body.Type = sessionfb.ServerBodyHelloReply
-		t.Body.Value = &sessionfb.HelloReplyT{Node: b.Node, Incarnation: b.Incarnation, ProtocolMin: b.ProtocolMin,
-			ProtocolMax: b.ProtocolMax, Protocol: b.Protocol, Features: b.Features, FrameLimit: b.FrameLimit}
-	case CommandOutcome:
-		size = outcomeSize(&b)
-		if size <= limit {
-			t.Body.Type, t.Body.Value = sessionfb.ServerBodyCommandOutcome, outcomeT(&b)
-		}
-	case DomainList:
-		t.Body.Type, t.Body.Value = sessionfb.ServerBodyDomainList, domainListT(b)
-	case StatusReport:
-		t.Body.Type, t.Body.Value = sessionfb.ServerBodyStatusReport, statusT(b)
-	case CancelOutcome:
-		result := sessionfb.CancelResult(b.Result)
-		t.Body.Type, t.Body.Value = sessionfb.ServerBodyCancelOutcome, &sessionfb.CancelOutcomeT{Result: &result}
-	case RequestRejected:
-		kind := sessionfb.RejectKind(b.Kind)
-		t.Body.Type = sessionfb.ServerBodyRequestRejected
-		t.Body.Value = &sessionfb.RequestRejectedT{Kind: &kind, Field: b.Field, Text: clean(b.Text)}
-	case RequestCancelled:
-		t.Body.Type, t.Body.Value = sessionfb.ServerBodyRequestCancelled, &sessionfb.RequestCancelledT{}
-	case SessionEnding:
-		reason := sessionfb.EndingReason(b.Reason)
-		t.Body.Type = sessionfb.ServerBodySessionEnding
-		t.Body.Value = &sessionfb.SessionEndingT{Reason: &reason, Text: clean(b.Text), TimeLeftMs: b.TimeLeftMillis}
-	case Keepalive:
-		t.Body.Type, t.Body.Value = sessionfb.ServerBodyKeepalive, &sessionfb.KeepaliveT{}
-	default:
-		var good bool
-		if size, good = clockBodyT(f.Body, t.Body); !good {
-			return nil, unencodable("server frame without body, or with a clock that does not exist", nil)
-		}
+	t, size, good := serverObject(f.Body, limit)
+	if !good {
+		return nil, unencodable("server frame without body, or with a clock that does not exist", nil)
 	}
 	if err := serverIdentity(f); err != nil {
 		return nil, err
 	}
-	return finish(sessionfb.RootServerFrame, size, limit, t.Pack)
+	return finish(sessionfb.RootServerFrame, size, limit, (&sessionfb.ServerFrameT{RequestId: f.RequestID, Body: &t}).Pack)
+}
+
+// serverObject gives the generated object of a body and the sum of its long strings. A body that contradicts itself is not good.
+func serverObject(body ServerBody, limit int) (t sessionfb.ServerBodyT, size int, good bool) {
+	good = true
+	switch b := body.(type) {
+	case HelloReply:
+		t.Type, t.Value = sessionfb.ServerBodyHelloReply, (*sessionfb.HelloReplyT)(&b)
+	case CommandOutcome:
+		if size = outcomeSize(&b); size <= limit {
+			t.Type, t.Value = sessionfb.ServerBodyCommandOutcome, outcomeT(&b)
+		}
+	case DomainList:
+		t.Type, t.Value = sessionfb.ServerBodyDomainList, &sessionfb.DomainListT{Domains: packed(b.Domains, domainT)}
+	case StatusReport:
+		t.Type, t.Value = sessionfb.ServerBodyStatusReport, &sessionfb.StatusReportT{Node: b.Node, Incarnation: b.Incarnation,
+			Revision: b.Revision, Role: b.Role, Connectors: packed(b.Connectors, connectorT)}
+	case CancelOutcome:
+		t.Type, t.Value = sessionfb.ServerBodyCancelOutcome, &sessionfb.CancelOutcomeT{Result: new(sessionfb.CancelResult(b.Result))}
+	case RequestRejected:
+		t.Type = sessionfb.ServerBodyRequestRejected
+		t.Value = &sessionfb.RequestRejectedT{Kind: new(sessionfb.RejectKind(b.Kind)), Field: b.Field, Text: clean(b.Text)}
+	case RequestCancelled:
+		t.Type, t.Value = sessionfb.ServerBodyRequestCancelled, &sessionfb.RequestCancelledT{}
+	case SessionEnding:
+		t.Type = sessionfb.ServerBodySessionEnding
+		t.Value = &sessionfb.SessionEndingT{Reason: new(sessionfb.EndingReason(b.Reason)), Text: clean(b.Text), TimeLeftMs: b.TimeLeftMillis}
+	case Keepalive:
+		t.Type, t.Value = sessionfb.ServerBodyKeepalive, &sessionfb.KeepaliveT{}
+	default:
+		size, good = clockBodyT(body, &t)
+	}
+	return t, size, good
 }
 
 // DecodeServer verifies a frame and reads it. The result shares no memory with the frame. Faults as in DecodeClient.
@@ -77,12 +77,10 @@ func DecodeServer(frame []byte, limit int) (ServerFrame, error) {
 	return f, nil
 }
 
+// serverBody unpacks a body. Those with lists of tables are read in place: the verifier's bound on memory counts one decoded form of
+// a frame, and a list of objects beside ours would be a second.
 func serverBody(kind sessionfb.ServerBody, tab flatbuffers.Table) (ServerBody, error) {
 	switch kind {
-	case sessionfb.ServerBodyHelloReply:
-		var x sessionfb.HelloReply
-		x.Init(tab.Bytes, tab.Pos)
-		return helloReply(&x), nil
 	case sessionfb.ServerBodyCommandOutcome:
 		var x sessionfb.CommandOutcome
 		x.Init(tab.Bytes, tab.Pos)
@@ -90,29 +88,31 @@ func serverBody(kind sessionfb.ServerBody, tab flatbuffers.Table) (ServerBody, e
 	case sessionfb.ServerBodyDomainList:
 		var x sessionfb.DomainList
 		x.Init(tab.Bytes, tab.Pos)
-		return domainList(&x), nil
+		return DomainList{Domains: listed(x.DomainsLength(), x.Domains, domain)}, nil
 	case sessionfb.ServerBodyStatusReport:
 		var x sessionfb.StatusReport
 		x.Init(tab.Bytes, tab.Pos)
-		return status(&x), nil
-	case sessionfb.ServerBodyCancelOutcome:
-		var x sessionfb.CancelOutcome
-		x.Init(tab.Bytes, tab.Pos)
-		return CancelOutcome{Result: CancelResult(*x.Result())}, nil
-	case sessionfb.ServerBodyRequestRejected:
-		var x sessionfb.RequestRejected
-		x.Init(tab.Bytes, tab.Pos)
-		return RequestRejected{Kind: RejectKind(*x.Kind()), Field: string(x.Field()), Text: string(x.Text())}, nil
-	case sessionfb.ServerBodyRequestCancelled:
+		return StatusReport{Node: string(x.Node()), Incarnation: x.Incarnation(), Revision: x.Revision(), Role: string(x.Role()),
+			Connectors: listed(x.ConnectorsLength(), x.Connectors, connector)}, nil
+	}
+	switch t := kind.UnPack(tab).Value.(type) {
+	case *sessionfb.HelloReplyT:
+		if len(t.Features) == 0 {
+			t.Features = nil
+		}
+		return HelloReply(*t), nil
+	case *sessionfb.CancelOutcomeT:
+		return CancelOutcome{Result: CancelResult(*t.Result)}, nil
+	case *sessionfb.RequestRejectedT:
+		return RequestRejected{Kind: RejectKind(*t.Kind), Field: t.Field, Text: t.Text}, nil
+	case *sessionfb.RequestCancelledT:
 		return RequestCancelled{}, nil
-	case sessionfb.ServerBodySessionEnding:
-		var x sessionfb.SessionEnding
-		x.Init(tab.Bytes, tab.Pos)
-		return SessionEnding{Reason: EndingReason(*x.Reason()), Text: string(x.Text()), TimeLeftMillis: x.TimeLeftMs()}, nil
-	case sessionfb.ServerBodyKeepalive:
+	case *sessionfb.SessionEndingT:
+		return SessionEnding{Reason: EndingReason(*t.Reason), Text: t.Text, TimeLeftMillis: t.TimeLeftMs}, nil
+	case *sessionfb.KeepaliveT:
 		return Keepalive{}, nil
 	default:
-		return clockBody(kind, tab)
+		return clockBody(t)
 	}
 }
 
@@ -129,60 +129,48 @@ func serverIdentity(f ServerFrame) error {
 	return nil
 }
 
-func helloReply(x *sessionfb.HelloReply) HelloReply {
-	r := HelloReply{Node: string(x.Node()), Incarnation: x.Incarnation(), ProtocolMin: x.ProtocolMin(), ProtocolMax: x.ProtocolMax(),
-		Protocol: x.Protocol(), FrameLimit: x.FrameLimit()}
-	if n := x.FeaturesLength(); n > 0 {
-		r.Features = make([]string, n)
-		for i := range n {
-			r.Features[i] = string(x.Features(i))
-		}
+// packed converts each entry of a list. An empty list gives nil, which is left out of the frame.
+func packed[V, T any](list []V, convert func(V) T) (objects []T) {
+	for _, v := range list {
+		objects = append(objects, convert(v))
 	}
-	return r
+	return objects
 }
 
-func domainListT(b DomainList) *sessionfb.DomainListT {
-	t := &sessionfb.DomainListT{}
-	for _, d := range b.Domains {
-		t.Domains = append(t.Domains, &sessionfb.DomainEntryT{Name: d.Name, Status: d.Status, Pace: sessionfb.Pace(d.Pace),
-			PeriodNs: d.PeriodNS, SkewNs: d.SkewNS, StartVersion: d.StartVersion})
+// listed reads a vector of n tables; an empty one gives nil.
+func listed[X, V any](n int, at func(*X, int) bool, read func(*X) V) []V {
+	if n == 0 {
+		return nil
 	}
-	return t
-}
-
-func domainList(x *sessionfb.DomainList) DomainList {
-	var list DomainList
-	var one sessionfb.DomainEntry
-	if n := x.DomainsLength(); n > 0 {
-		list.Domains = make([]DomainEntry, n)
-		for i := range n {
-			x.Domains(&one, i)
-			list.Domains[i] = DomainEntry{Name: string(one.Name()), Status: string(one.Status()), Pace: DomainPace(one.Pace()),
-				PeriodNS: one.PeriodNs(), SkewNS: one.SkewNs(), StartVersion: one.StartVersion()}
-		}
+	list, x := make([]V, n), new(X)
+	for i := range list {
+		at(x, i)
+		list[i] = read(x)
 	}
 	return list
 }
 
-func statusT(b StatusReport) *sessionfb.StatusReportT {
-	t := &sessionfb.StatusReportT{Node: b.Node, Incarnation: b.Incarnation, Revision: b.Revision, Role: b.Role}
-	for _, c := range b.Connectors {
-		t.Connectors = append(t.Connectors, &sessionfb.ConnectorStatusT{Kind: c.Kind, Pid: c.PID, State: c.State, Restarts: c.Restarts})
-	}
-	return t
+func domainT(d DomainEntry) *sessionfb.DomainEntryT {
+	return &sessionfb.DomainEntryT{Name: d.Name, Status: d.Status, Pace: sessionfb.Pace(d.Pace),
+		PeriodNs: d.PeriodNS, SkewNs: d.SkewNS, StartVersion: d.StartVersion}
 }
 
-func status(x *sessionfb.StatusReport) StatusReport {
-	r := StatusReport{Node: string(x.Node()), Incarnation: x.Incarnation(), Revision: x.Revision(), Role: string(x.Role())}
-	var one sessionfb.ConnectorStatus
-	if n := x.ConnectorsLength(); n > 0 {
-		r.Connectors = make([]ConnectorStatus, n)
-		for i := range n {
-			x.Connectors(&one, i)
-			r.Connectors[i] = ConnectorStatus{Kind: string(one.Kind()), PID: one.Pid(), State: string(one.State()), Restarts: one.Restarts()}
-		}
-	}
-	return r
+func domain(x *sessionfb.DomainEntry) DomainEntry {
+	return DomainEntry{Name: string(x.Name()), Status: string(x.Status()), Pace: DomainPace(x.Pace()),
+		PeriodNS: x.PeriodNs(), SkewNS: x.SkewNs(), StartVersion: x.StartVersion()}
+}
+
+func connectorT(c ConnectorStatus) *sessionfb.ConnectorStatusT {
+	return &sessionfb.ConnectorStatusT{Kind: c.Kind, Pid: c.PID, State: c.State, Restarts: c.Restarts}
+}
+
+func connector(x *sessionfb.ConnectorStatus) ConnectorStatus {
+	return ConnectorStatus{Kind: string(x.Kind()), PID: x.Pid(), State: string(x.State()), Restarts: x.Restarts()}
+}
+
+// invalid refuses a server frame by a rule that the schema cannot state.
+func invalid(detail string) error {
+	return fault.New(fault.WireInvalid, "wire.DecodeServer", ident.Ref{}, detail, nil)
 }
 
 // clean makes a text for people encodable.

@@ -5,8 +5,6 @@ package wire
 import (
 	"strconv"
 
-	flatbuffers "github.com/google/flatbuffers/go"
-
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/wire/gen/sessionfb"
@@ -61,15 +59,13 @@ func EncodeUploadClient(body UploadClientBody) ([]byte, error) {
 	switch b := body.(type) {
 	case UploadOpen:
 		size = len(b.Reference) + len(b.Domain) + len(b.Resource)
-		t.Body.Type = sessionfb.UploadClientBodyUploadOpen
-		t.Body.Value = &sessionfb.UploadOpenT{Reference: b.Reference, Domain: b.Domain, Resource: b.Resource}
+		t.Body.Type, t.Body.Value = sessionfb.UploadClientBodyUploadOpen, (*sessionfb.UploadOpenT)(&b)
 	case UploadChunk:
 		if len(b.Bytes) > MaxUploadChunk {
 			return nil, fault.New(fault.WireTooLarge, "wire.Encode", ident.Ref{}, "chunk of "+strconv.Itoa(len(b.Bytes))+" bytes", nil)
 		}
 		size = len(b.Bytes)
-		t.Body.Type = sessionfb.UploadClientBodyUploadChunk
-		t.Body.Value = &sessionfb.UploadChunkT{Bytes: b.Bytes}
+		t.Body.Type, t.Body.Value = sessionfb.UploadClientBodyUploadChunk, (*sessionfb.UploadChunkT)(&b)
 	case UploadEnd:
 		t.Body.Type = sessionfb.UploadClientBodyUploadEnd
 		t.Body.Value = &sessionfb.UploadEndT{Digest: b.Digest[:], ArchiveBytes: b.ArchiveBytes}
@@ -84,30 +80,19 @@ func DecodeUploadClient(frame []byte) (UploadClientBody, error) {
 	if err := verifySession(sessionfb.RootUploadClientFrame, frame, UploadFrameLimit); err != nil {
 		return nil, err
 	}
-	root := sessionfb.GetRootAsUploadClientFrame(frame, 0)
-	var tab flatbuffers.Table
-	root.Body(&tab)
-	switch root.BodyType() {
-	case sessionfb.UploadClientBodyUploadOpen:
-		var x sessionfb.UploadOpen
-		x.Init(tab.Bytes, tab.Pos)
-		return UploadOpen{Reference: string(x.Reference()), Domain: string(x.Domain()), Resource: string(x.Resource())}, nil
-	case sessionfb.UploadClientBodyUploadChunk:
-		var x sessionfb.UploadChunk
-		x.Init(tab.Bytes, tab.Pos)
-		if n := x.BytesLength(); n > MaxUploadChunk {
-			return nil, fault.New(fault.WireTooLarge, "wire.Decode", ident.Ref{}, "chunk of "+strconv.Itoa(n)+" bytes", nil)
+	switch t := sessionfb.GetRootAsUploadClientFrame(frame, 0).UnPack().Body.Value.(type) {
+	case *sessionfb.UploadChunkT:
+		if len(t.Bytes) > MaxUploadChunk {
+			return nil, fault.New(fault.WireTooLarge, "wire.Decode", ident.Ref{}, "chunk of "+strconv.Itoa(len(t.Bytes))+" bytes", nil)
 		}
-		return UploadChunk{Bytes: x.BytesBytes()}, nil
+		return UploadChunk(*t), nil
+	case *sessionfb.UploadEndT:
+		if len(t.Digest) != UploadDigestSize {
+			return nil, fault.New(fault.WireInvalid, "wire.Decode", ident.Ref{}, "a digest of "+strconv.Itoa(len(t.Digest))+" bytes", nil)
+		}
+		return UploadEnd{ArchiveBytes: t.ArchiveBytes, Digest: [UploadDigestSize]byte(t.Digest)}, nil
 	default: // the verifier lets no other type pass
-		var x sessionfb.UploadEnd
-		x.Init(tab.Bytes, tab.Pos)
-		end := UploadEnd{ArchiveBytes: x.ArchiveBytes()}
-		if x.DigestLength() != UploadDigestSize {
-			return nil, fault.New(fault.WireInvalid, "wire.Decode", ident.Ref{}, "a digest of "+strconv.Itoa(x.DigestLength())+" bytes", nil)
-		}
-		copy(end.Digest[:], x.DigestBytes())
-		return end, nil
+		return UploadOpen(*t.(*sessionfb.UploadOpenT)), nil
 	}
 }
 
@@ -134,16 +119,9 @@ func DecodeUploadServer(frame []byte) (UploadServerBody, error) {
 	if err := verifySession(sessionfb.RootUploadServerFrame, frame, UploadFrameLimit); err != nil {
 		return nil, err
 	}
-	root := sessionfb.GetRootAsUploadServerFrame(frame, 0)
-	var tab flatbuffers.Table
-	root.Body(&tab)
-	if root.BodyType() == sessionfb.UploadServerBodyUploadAccepted {
-		var x sessionfb.UploadAccepted
-		x.Init(tab.Bytes, tab.Pos)
-		return UploadAccepted{Version: x.Version()}, nil
+	object := sessionfb.GetRootAsUploadServerFrame(frame, 0).UnPack().Body.Value
+	if t, ok := object.(*sessionfb.UploadResultT); ok {
+		return UploadResult{Disposition: Disposition(*t.Disposition), Version: t.Version, Code: t.Code, Text: t.Text, Hint: t.Hint}, nil
 	}
-	var x sessionfb.UploadResult
-	x.Init(tab.Bytes, tab.Pos)
-	return UploadResult{Disposition: Disposition(*x.Disposition()), Version: x.Version(), Code: string(x.Code()), Text: string(x.Text()),
-		Hint: string(x.Hint())}, nil
+	return UploadAccepted(*object.(*sessionfb.UploadAcceptedT)), nil
 }
