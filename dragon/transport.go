@@ -59,7 +59,8 @@ type transport struct {
 	// renewing holds snapshots back; see snapshotMoved.
 	renewing atomic.Bool
 	// told is the highest commit index that left this node.
-	told atomic.Uint64
+	told    atomic.Uint64
+	reached reached
 	// delivering is held for reading while Dragonboat is called, so that Close can wait for that.
 	delivering sync.RWMutex
 }
@@ -75,6 +76,8 @@ func (l *Log) Connect(n peer.Network) {
 	n.Handle(votesOperation, t.receive)
 	n.Handle(entriesOperation, t.receive)
 	n.Handle(snapshotOperation, t.receiveSnapshot)
+	n.Receive(reachedTopic, t.reached.hear)
+	l.workers.Go(func() { l.tellReached(n) })
 }
 
 // Create is called once by a NodeHost.
@@ -126,10 +129,10 @@ func (t *transport) greeted(from ident.Node, r io.Reader) bool {
 	return true
 }
 
-// step hands a batch to Raft. A heartbeat commits only what this node has confirmed, so one beyond the log proves that entries were lost.
+// step hands a batch to Raft. A heartbeat or reminder names only what this node has confirmed, so one beyond the log proves that entries were lost.
 func (t *transport) step(batch raftpb.MessageBatch) bool {
 	for i := range batch.Requests {
-		if m := &batch.Requests[i]; m.Type == raftpb.Heartbeat && m.Commit > uint64(t.log.Stored()) {
+		if m := &batch.Requests[i]; (m.Type == raftpb.Heartbeat || m.Type == raftpb.NoOP) && m.Commit > uint64(t.log.Stored()) {
 			t.oldCopy(fmt.Sprintf("its log ends at revision %d, and it had confirmed %d to %s", t.log.Stored(), m.Commit, ident.Node(m.From)))
 			return false
 		}
@@ -168,6 +171,9 @@ func (c *connection) Close() {
 }
 
 func (c *connection) SendMessageBatch(batch raftpb.MessageBatch) error {
+	if c.t.network.Load() == nil { // the log may still be opening
+		return nil
+	}
 	votes, entries := batch, batch
 	votes.Requests, entries.Requests = nil, nil
 	for _, m := range batch.Requests {
@@ -189,7 +195,14 @@ func (t *transport) amend(m *raftpb.Message) {
 	switch m.Type {
 	case raftpb.Propose: // what ProposeIn gave to a leader must not reach its successor
 		m.Entries = slices.DeleteFunc(slices.Clone(m.Entries), func(e raftpb.Entry) bool { return e.ClientID == t.log.termSession.ClientID })
-	case raftpb.Replicate, raftpb.Heartbeat:
+	case raftpb.Replicate:
+		// Dragonboat sends entries before it has stored them, and a sole voter counts them as committed by then. A learner would apply what
+		// a crash of the voter takes back. The next heartbeat tells the rest.
+		if m.Commit > uint64(t.log.State().Revision) {
+			m.Commit = min(m.Commit, uint64(t.log.Stored()))
+		}
+		fallthrough
+	case raftpb.Heartbeat:
 		for told := t.told.Load(); m.Commit > told && !t.told.CompareAndSwap(told, m.Commit); {
 			told = t.told.Load()
 		}
@@ -273,7 +286,10 @@ func (o *outgoing) open(ctx context.Context) error {
 		return err
 	}
 	o.stream = s
-	return binary.Write(s, binary.LittleEndian, o.t.log.State().Nodes[o.to].Incarnation)
+	if err := binary.Write(s, binary.LittleEndian, o.t.log.State().Nodes[o.to].Incarnation); err != nil || o.op == snapshotOperation {
+		return err
+	}
+	return o.t.remind(o.to, s)
 }
 
 // within gives the stream up when f fails or takes too long.
