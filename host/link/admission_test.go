@@ -138,3 +138,38 @@ func TestJoin(t *testing.T) {
 		}
 	})
 }
+
+func TestCallersWithoutACertificateKeepNoMemberOut(t *testing.T) {
+	simulate(t, func(t *testing.T, c *linktest.Cluster) {
+		a := echoing(c.Start(1))
+		a.SetPeers(nil) // so n2 has to be accepted
+		var waiting atomic.Int32
+		a.HandleJoin(func(ctx context.Context, _ []byte) []byte { waiting.Add(1); <-ctx.Done(); return nil })
+		for i := range ident.Node(66) {
+			go link.Join(t.Context(), c.Listen(at(10+i)), at(1), link.PinOf(c.Authority.Leaf), nil)
+			time.Sleep(time.Millisecond)
+		}
+		if reaches(t, c.Start(2), 1); waiting.Load() != 64 {
+			t.Errorf("%d joiners wait", waiting.Load())
+		}
+	})
+}
+
+func TestAnAddressTellsWhoIsSoughtThere(t *testing.T) {
+	for away := time.Duration(0); away < 5*time.Second; away += 400 * time.Millisecond {
+		simulate(t, func(t *testing.T, c *linktest.Cluster) {
+			echoing(c.Start(1))
+			reaches(t, c.Start(2), 1)
+			lasts(t, time.Second, 1500*time.Millisecond, func() {
+				if s := must(link.Sought(t.Context(), c.Listen(at(9)))); s != nil {
+					t.Errorf("at a free address: %v", s)
+				}
+			})
+			c.Kill(1)
+			time.Sleep(away)
+			if s := must(link.Sought(t.Context(), c.Listen(at(1)))); s == nil || s.For != 1 || s.From.String() != at(2) {
+				t.Errorf("after %v: %v", away, s)
+			}
+		})
+	}
+}

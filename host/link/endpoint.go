@@ -28,7 +28,7 @@ const Contract = "1"
 const (
 	idleTimeout  = 3 * time.Second // of silence, after which a connection ends with its streams
 	setupTimeout = 5 * time.Second // for name, handshake and greeting together
-	maxGreetings = 64              // accepted connections that are not admitted yet, joiners included
+	maxStrangers = 64              // accepted connections without a member's certificate, joiners included
 
 	streamWindow = 256 << 10 // what a stream takes before anybody reads; it grows with the reader's pace
 	// Unread streams use up the window of their connection, so it is that of many.
@@ -42,6 +42,7 @@ func quicConfig() *quic.Config {
 		MaxIdleTimeout:                 idleTimeout,
 		KeepAlivePeriod:                idleTimeout / 6,
 		InitialPacketSize:              1200, // passes tunnels whose MTU is 1280
+		DisablePathMTUDiscovery:        true, // quic-go never lowers the size: on a path that narrows, pings would pass for ever and nothing else
 		InitialStreamReceiveWindow:     streamWindow,
 		MaxStreamReceiveWindow:         maxStreamWindow,
 		InitialConnectionReceiveWindow: connectionWindow,
@@ -135,8 +136,8 @@ func (e *Endpoint) Close() {
 
 func (e *Endpoint) listen(listener *quic.Listener) {
 	defer listener.Close()
-	greeting := make(slots, maxGreetings)
-	for greeting.take(e.ctx, nil) {
+	strangers := make(slots, maxStrangers)
+	for {
 		conn, err := listener.Accept(e.ctx)
 		if err != nil {
 			if e.ctx.Err() == nil {
@@ -144,13 +145,24 @@ func (e *Endpoint) listen(listener *quic.Listener) {
 			}
 			return
 		}
-		e.workers.Go(func() {
-			defer greeting.release()
-			if conn.ConnectionState().TLS.NegotiatedProtocol == joinProtocol {
-				e.answerJoin(conn)
-			} else {
-				e.accept(conn)
-			}
-		})
+		e.workers.Go(func() { e.receive(conn, strangers) })
+	}
+}
+
+// receive turns a stranger away when there are too many, so that a member never waits behind them.
+func (e *Endpoint) receive(conn *quic.Conn, strangers slots) {
+	handshake := conn.ConnectionState().TLS
+	if _, _, refused := e.identity.verify(handshake.PeerCertificates); refused != nil {
+		if !strangers.try() {
+			e.count(peer.Control).failures[overQuota].Add(1)
+			_ = conn.CloseWithError(departed, "too many callers without a certificate")
+			return
+		}
+		defer strangers.release()
+	}
+	if handshake.NegotiatedProtocol == joinProtocol {
+		e.answerJoin(conn)
+	} else {
+		e.accept(conn)
 	}
 }

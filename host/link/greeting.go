@@ -26,6 +26,8 @@ type greeting struct {
 	Address     string     `json:"address,omitempty"`
 	// Refusal stands for the rest when the dialer rejects the certificate. A close so early in a connection would lose its reason.
 	Refusal string `json:"refusal,omitempty"`
+	// Seeks goes with it: the node that the dialer expected.
+	Seeks uint64 `json:"seeks,omitempty"`
 }
 
 func (e *Endpoint) greeting(class peer.Class) greeting {
@@ -80,7 +82,7 @@ func (e *Endpoint) greet(c *connection, want ident.Node) error {
 		refused = refuse(badCertificate, "certificate of another node: %s looks for %s at %s and finds %s; check --link-advertise", e.cfg.Self.Node, want, c.RemoteAddr(), node)
 	}
 	if refused != nil {
-		_, _ = greeting{Refusal: refused.text}.exchange(s) // ends when the other side has read it and closes
+		_, _ = greeting{Refusal: refused.text, Seeks: uint64(want)}.exchange(s) // ends when the other side has read it and closes
 		return refused
 	}
 	c.from.Node, c.life = node, life

@@ -17,10 +17,8 @@ type slots chan struct{}
 
 // take waits for a slot until ctx ends or lost is closed. A free slot is taken in any case.
 func (s slots) take(ctx context.Context, lost <-chan struct{}) bool {
-	select {
-	case s <- struct{}{}:
+	if s.try() {
 		return true
-	default:
 	}
 	select {
 	case s <- struct{}{}:
@@ -29,6 +27,15 @@ func (s slots) take(ctx context.Context, lost <-chan struct{}) bool {
 	case <-lost:
 	}
 	return false
+}
+
+func (s slots) try() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
+	}
 }
 
 func (s slots) release() { <-s }
