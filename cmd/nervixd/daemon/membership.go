@@ -10,10 +10,12 @@ import (
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/member"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 	"github.com/nervix-go/nervix/dragon"
+	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/link"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
@@ -30,6 +32,9 @@ func (n *Node) openFolder(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := n.refuseWiped(ctx); err != nil {
+		return err
+	}
 	if n.dir, err = datadir.Open(o.Data, osclock.UTC()); err != nil {
 		return err
 	}
@@ -45,6 +50,25 @@ func (n *Node) openFolder(ctx context.Context) (err error) {
 		return n.damage("is of a node that joined a cluster, and does not know its link: give --link-listen")
 	}
 	return err
+}
+
+// refuseWiped founds no cluster at an address where one misses a member. Nobody knows a port that is yet to be picked, and nodes that share a
+// machine are judged by the folder above them.
+func (n *Node) refuseWiped(ctx context.Context) error {
+	o := n.options
+	if _, port, _ := net.SplitHostPort(o.Link); port == "" || port == "0" || o.KeepAddresses || datadir.HasNode(o.Data) {
+		return nil
+	}
+	if err := n.bind(); err != nil || !n.linked() {
+		return err
+	}
+	search, err := link.Sought(ctx, n.sockets.Link)
+	if search == nil {
+		return err
+	}
+	return fault.New(fault.ClusterRetired, "nervixd", ident.Ref{}, fmt.Sprintf(
+		"data folder %s was wiped, or is the wrong one: it has no node, and the cluster at %s looks for its node %s here. %s. Another cluster needs another --link-listen",
+		o.Data, search.From, search.For, members.Rejoin(search.For, o.Link)), nil)
 }
 
 func (n *Node) bind() (err error) {
