@@ -52,6 +52,7 @@ type node struct {
 
 	deaf     atomic.Bool  // it neither learns nor proposes entries
 	syncTime atomic.Int64 // of its disk
+	readTime atomic.Int64
 	syncs    atomic.Int64
 }
 
@@ -254,6 +255,6 @@ type slowStore struct {
 
 func (s slowStore) GetRecord(key []byte, done func(state.Record, error)) {
 	s.Store.GetRecord(key, func(r state.Record, err error) {
-		time.AfterFunc(3*time.Duration(s.n.syncTime.Load()), func() { done(r, err) })
+		time.AfterFunc(time.Duration(3*s.n.syncTime.Load()+s.n.readTime.Load()), func() { done(r, err) })
 	})
 }

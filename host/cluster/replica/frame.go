@@ -12,8 +12,9 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// operation is a stream from the owner of a domain to a node with a copy. Each frame of the owner gets one answer, in order.
-var operation = peer.Operation{Name: "state.copy", Class: peer.Bulk, Slots: 1024}
+// operation is a stream from the owner of a domain to a node with a copy. Each frame of the owner gets one answer, in order. A domain holds its
+// slot for as long as it has that replica.
+var operation = peer.Operation{Name: "state.copy", Class: peer.Bulk, Slots: 16_000}
 
 // kind says what a frame means (docs/formats/state.md). The numbers are on the wire.
 type kind uint8

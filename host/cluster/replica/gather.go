@@ -13,8 +13,12 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// lendWithin is how long a recovery waits for the first answer of a node before it asks the next.
-const lendWithin = time.Second
+const (
+	// lendWithin is how long a recovery waits for the first answer of a node that it can do without.
+	lendWithin = time.Second
+	// lendStall is how long it waits for any other answer. The link tells sooner of a node that is gone, but not of one whose disk hangs.
+	lendStall = 30 * time.Second
+)
 
 // Losses are what a forced recovery could not carry on.
 type Losses struct {
@@ -76,11 +80,16 @@ func (t *Tenure) poll(silent []ident.Node) error {
 
 // borrow takes from the copy of a node what is newer than ours; with replace it makes ours equal to it.
 func (t *Tenure) borrow(node ident.Node, replace bool) (filled bool, _ error) {
-	s, err := t.dial(t.ctx, node, kindBorrow, 0, lendWithin)
+	patience := lendWithin
+	if replace { // voters that have joined since may make a majority that has nothing
+		patience = lendStall
+	}
+	s, err := t.dial(t.ctx, node, kindBorrow, 0, patience)
 	if err != nil {
 		return false, err
 	}
 	defer s.close()
+	s.patience = lendStall
 	if err := t.compare(s, func(found []difference) error { return t.adopt(s, found, replace) }); err != nil {
 		return false, err
 	}

@@ -267,3 +267,27 @@ func TestABacklogBeyondItsBoundIsReadFromTheDisk(t *testing.T) {
 		c.has(2, "a="+strings.Repeat("9", 8<<20))
 	})
 }
+
+func TestARecoveryWaitsForTheOnlyCopyThoughItIsSlow(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		c.assign(1)
+		pass(time.Second)
+		c.plant(1, "a", 1, "kept")
+		c.nodes[1].syncTime.Store(int64(2 * time.Second))
+		c.assign(3, 2)
+		pass(time.Minute)
+		c.has(3, "a=kept")
+	})
+}
+
+func TestARecoveryGoesOnWithoutACopyWhoseDiskHangs(t *testing.T) {
+	inCluster(t, 5, func(c *cluster) {
+		c.crash(1, 0)
+		c.plant(2, "a", 1, "acknowledged")
+		c.plant(3, "a", 2, "newer")
+		c.nodes[3].readTime.Store(int64(2 * time.Minute))
+		c.assign(2, 4, 5)
+		pass(time.Minute)
+		c.has(4, "a=acknowledged")
+	})
+}

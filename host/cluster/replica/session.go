@@ -30,6 +30,7 @@ type session struct {
 	ctx      context.Context
 	fail     context.CancelCauseFunc
 	stream   peer.Stream
+	patience time.Duration // of ask; 0 is endless
 	welcome  frame
 	work     sync.WaitGroup
 	expected chan func(frame)
@@ -99,6 +100,9 @@ func unheeded(frame) {}
 
 // ask waits for the answer, and so for all before it.
 func (s *session) ask(f frame) (frame, error) {
+	if s.patience > 0 {
+		defer osclock.AfterFunc(s.patience, func() { s.fail(errors.New("the copy has stopped answering")) }).Stop()
+	}
 	answer := make(chan frame, 1)
 	_ = s.send(f, func(a frame) { answer <- a })
 	select {
