@@ -33,7 +33,15 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 		Graph: func(d *registry.Domain) (*model.Graph, error) { return n.engine.Graph(d) },
 		Now:   func(d *registry.Domain) (vtime.Logical, bool) { return n.clocks.Retain(d.Name, d.Generation).Now() },
 	})
-	c.Standby, c.Prepare = n.standby, n.standby.Prepare
+	c.Standby = n.standby
+	c.Prepare = func(ctx context.Context, d *registry.Domain) error {
+		if d.Status == registry.Running {
+			if err := n.lease.CatchUp(ctx, d.Name, d.Ownership.From); err != nil {
+				return err
+			}
+		}
+		return n.standby.Prepare(ctx, d)
+	}
 	c.Replicated = func(ctx context.Context, d *registry.Domain) error { return n.copies.Tenure(d).Flush(ctx) }
 	return c
 }

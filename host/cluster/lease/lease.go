@@ -22,6 +22,8 @@ type Log interface {
 	Read(ctx context.Context) (*registry.State, error)
 	State() *registry.State
 	Term() uint64
+	// Resign passes the lead on, if this node has it.
+	Resign(ctx context.Context, to ident.Node) error
 }
 
 // Config is what a Holder works with.
@@ -62,6 +64,7 @@ func Start(cfg Config) *Holder {
 	cfg.Network.Receive(answerTopic, h.hear)
 	h.workers.Go(func() { h.run(ctx) })
 	h.workers.Go(func() { h.report(ctx) })
+	h.workers.Go(func() { h.yieldLead(ctx) })
 	return h
 }
 

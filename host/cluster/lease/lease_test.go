@@ -21,12 +21,14 @@ import (
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// slowLog has two nodes and answers reads after a delay.
-type slowLog struct{ delay atomic.Int64 }
+// slowLog has three nodes and answers reads after a delay.
+type slowLog struct{ delay, heir atomic.Int64 }
+
+func (l *slowLog) Resign(_ context.Context, to ident.Node) error { l.heir.Store(int64(to)); return nil }
 
 func (*slowLog) Term() uint64 { return 1 }
 func (*slowLog) State() *registry.State {
-	return &registry.State{Nodes: map[ident.Node]registry.Node{1: {}, 2: {}}}
+	return &registry.State{Nodes: map[ident.Node]registry.Node{1: {}, 2: {}, 3: {}}}
 }
 
 func (l *slowLog) Read(ctx context.Context) (*registry.State, error) {
@@ -82,6 +84,39 @@ func TestAStepOfTheSystemClockIsToldAndMovesNoLease(t *testing.T) {
 			t.Error(told.String())
 		}
 	})
+}
+
+func TestClocksThatDiffer(t *testing.T) {
+	for _, one := range []struct {
+		ahead  [3]time.Duration
+		waits  time.Duration // n2 for a domain of n1
+		yields bool          // n1
+	}{
+		{ahead: [3]time.Duration{3 * time.Second}, waits: 3 * time.Second},
+		{ahead: [3]time.Duration{-3 * time.Second}},
+		{ahead: [3]time.Duration{time.Hour}, yields: true},
+		{ahead: [3]time.Duration{-time.Hour}, yields: true},
+		{ahead: [3]time.Duration{0, time.Hour, 2 * time.Hour}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var logs [3]slowLog
+			var nodes [3]*Holder
+			mesh := peertest.New(t)
+			for i, by := range one.ahead {
+				nodes[i] = start(t, mesh, ident.Node(i+1), Config{Log: &logs[i], UTC: func() vtime.UTC { return vtime.UTCFromNS(osclock.UTC().NS() + int64(by)) }})
+			}
+			time.Sleep(3 * time.Second)
+			if logs[0].heir.Load() > 1 != one.yields || logs[1].heir.Load()+logs[2].heir.Load() != 0 {
+				t.Errorf("%v: the wrong nodes yield the lead", one.ahead)
+			}
+			mesh.Cut(1)
+			time.Sleep(2 * time.Second)
+			began := time.Now()
+			if err := nodes[1].CatchUp(t.Context(), "d", 1); err != nil || time.Since(began) != one.waits {
+				t.Errorf("%v: waited %v, %v", one.ahead, time.Since(began), err)
+			}
+		})
+	}
 }
 
 func FuzzDatagrams(f *testing.F) {
