@@ -11,8 +11,7 @@ mkdir -p "$root/connectors"
 CGO_ENABLED=0 go build -o "$root/connectors/nervix-connector-csv" ./examples/csv
 "$root/connectors/nervix-connector-csv" --descriptor >"$root/connectors/nervix-connector-csv.json"
 cp examples/csv/orders.csv "$root/"
-sed "s#@ROOT@#$root#" examples/csv/csv.nspl >"$root/csv.nspl"
-bin/nervixd run "$root/csv.nspl" --connectors "$root/connectors" --file-root "$root"
+bin/nervixd run examples/csv/csv.nspl --connectors "$root/connectors" --file-root "$root"
 for file in "$root"/out/*; do
   echo "-- out/${file##*/}"
   cat "$file"

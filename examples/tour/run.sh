@@ -13,9 +13,8 @@ for name in "$@"; do
   rm -rf "$root"
   mkdir -p "$root"
   cp examples/tour/orders.ndjson "$root/"
-  sed "s#@ROOT@#$root#" "$program" >"$root/$name.nspl" # a client needs an absolute root
   echo "== $program"
-  bin/nervixd run "$root/$name.nspl" --file-root "$root" 2>"$root/nervixd.log" || {
+  bin/nervixd run "$program" --file-root "$root" 2>"$root/nervixd.log" || {
     cat "$root/nervixd.log" >&2
     exit 1
   }

@@ -7,10 +7,9 @@ out=demo-out
 mkdir -p "$out/guest"
 rm -f "$out"/*.ndjson "$out"/*.jsonl "$out"/*.log
 cp wasm/guest/testdata/c_counter.wasm "$out/guest/counter.wasm"
-sed "s#@ROOT@#$PWD#" examples/weather/weather.nspl >"$out/weather.nspl"
 echo "Running examples/weather/weather.nspl: 2,927 lines of daily weather, five of them damaged."
 echo
-bin/nervixd run "$out/weather.nspl" --file-root "$PWD" --format jsonl >"$out/summary.jsonl" 2>"$out/nervixd.log" || {
+bin/nervixd run examples/weather/weather.nspl --format jsonl >"$out/summary.jsonl" 2>"$out/nervixd.log" || {
   echo "nervixd run failed:" >&2
   tail -n 20 "$out/nervixd.log" >&2
   exit 1

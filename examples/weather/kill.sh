@@ -9,7 +9,7 @@ mkdir -p "$out/guest"
 cp wasm/guest/testdata/c_counter.wasm "$out/guest/counter.wasm"
 : >"$out/feed.ndjson"
 # The same graph, but it follows a file that grows, and the guest tells its count for every day of rain.
-sed "s#demo-out/#$out/#; s#'examples/weather/data/daily.ndjson'#'$out/feed.ndjson' FOLLOW#; s#output.days % 50 = 0#branch.weather = 'rain'#; s#@ROOT@#$PWD#" \
+sed "s#demo-out/#$out/#; s#'examples/weather/data/daily.ndjson'#'$out/feed.ndjson' FOLLOW#; s#output.days % 50 = 0#branch.weather = 'rain'#" \
   examples/weather/weather.nspl >"$out/weather.nspl"
 export NERVIX_CONTEXT="$PWD/$out/data/context.json"
 

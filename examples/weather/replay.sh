@@ -7,7 +7,7 @@ out=demo-out/replay
 rm -rf "$out"
 mkdir -p "$out"
 : >"$out/feed.ndjson"
-sed "s#@ROOT@#$PWD#; /^START /d" examples/weather/replay.nspl >"$out/replay.nspl" # START comes when its ticks are followed
+grep -v '^START ' examples/weather/replay.nspl >"$out/replay.nspl" # START comes when its ticks are followed
 start=$(grep '^START ' examples/weather/replay.nspl)
 
 node=

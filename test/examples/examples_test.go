@@ -19,13 +19,13 @@ func TestMain(m *testing.M) { nodes.Main(m) }
 
 const examples = "../../examples/"
 
-// run puts the root into a program, runs it beside its data and gives the sorted lines of each file it wrote.
+// run runs a program beside its data and gives the sorted lines of each file it wrote.
 func run(t *testing.T, program, data string, flags ...string) map[string][]string {
 	t.Helper()
 	root := t.TempDir()
 	nodes.WriteFile(t, filepath.Join(root, filepath.Base(data)), nodes.ReadFile(t, examples+data))
 	file := filepath.Join(root, "program.nspl")
-	nodes.WriteFile(t, file, []byte(strings.ReplaceAll(string(nodes.ReadFile(t, examples+program)), "@ROOT@", root)))
+	nodes.WriteFile(t, file, nodes.ReadFile(t, examples+program))
 	done := nodes.Run(t, root, append([]string{"run", file, "--file-root", root}, flags...)...)
 	if done.Code != 0 {
 		t.Fatalf("exit %d\n%s%s", done.Code, done.Stdout, done.Stderr)
