@@ -3,6 +3,7 @@
 package protocol
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 	"strings"
@@ -65,6 +66,8 @@ func (s Stage) Export() string {
 type Diagnostic struct {
 	Processor string
 	Stage     Stage
+	// Export is the one whose call failed; empty for that of the stage.
+	Export string
 	// Branch is the lower-case hexadecimal fingerprint of the branch; empty means unbranched.
 	Branch   string
 	Resource string
@@ -87,7 +90,7 @@ func (f *Diagnostic) Error() string {
 		}
 	}
 	b.WriteString("resource '" + f.Resource + "' version " + strconv.FormatUint(f.Version, 10) + " file '" + f.File + "'")
-	if export := f.Stage.Export(); export != "" {
+	if export := cmp.Or(f.Export, f.Stage.Export()); export != "" {
 		b.WriteString(", export '" + export + "'")
 	}
 	if f.Revision != 0 {

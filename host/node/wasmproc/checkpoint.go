@@ -173,7 +173,7 @@ func (s *state) settle(do effects) {
 		s.endWork(func(in *held.Input) { s.p.rows.nacked.Add(uint64(in.Fail(s.why()))) })
 	case do&doAcceptWork != 0:
 		s.endWork(func(in *held.Input) {
-			s.p.Reject(classCallback, in.Open())
+			s.ignored(in.Open())
 			in.Succeed()
 		})
 	}
@@ -251,7 +251,7 @@ func (s *state) release() {
 	kit := s.p.kit(s.lane)
 	for i, in := range s.done {
 		if in.Dropped > 0 {
-			s.p.Reject(classCallback, in.Dropped)
+			s.ignored(in.Dropped)
 		}
 		in.Succeed()
 		s.done[i] = nil

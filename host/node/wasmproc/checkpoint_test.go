@@ -422,13 +422,13 @@ func TestRestoreFailures(t *testing.T) {
 				wantRows(b.T, "alarms", alarms.Rows(), "x|1", "w|2")
 			})
 			broken = false
-			run(t, 1, watch+quiet, s, func(b *bench) { // IGNORE accepts the input and is silent
+			run(t, 1, watch+quiet, s, func(b *bench) { // IGNORE accepts the input
 				b.Reader("alarms")
 				b.wantEnd(b.say("x"), true)
 				b.pass(61 * time.Second)
 				broken = true
 				b.wantEnd(b.say("y"), true)
-				b.wantErrors()
+				b.wantErrors(dropping)
 			})
 		})
 	}

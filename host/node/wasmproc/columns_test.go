@@ -182,10 +182,10 @@ func TestLargeInputs(t *testing.T) {
 			b.T.Fatalf("%d bytes", last)
 		}
 	})
-	run(t, 1, watch+quiet, s, func(b *bench) { // IGNORE accepts the row and is silent
+	run(t, 1, watch+quiet, s, func(b *bench) { // IGNORE accepts the row
 		b.Reader("copies")
 		b.wantEnd(b.say(text(3<<20)), true)
-		b.wantErrors()
+		b.wantErrors(dropping)
 		if n := b.branchOf(0).Callbacks; n != 0 {
 			b.T.Fatalf("%d callbacks", n)
 		}

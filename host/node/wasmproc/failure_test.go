@@ -44,7 +44,7 @@ func TestFailedCallbacks(t *testing.T) {
 					failed, heldFails, dropped := c.log, c.held, uint64(0)
 					if policy == quiet {
 						failed, heldFails, dropped = c.ignore, c.ignoredHeld, c.dropped
-						b.wantErrors()
+						b.wantErrors(marker + c.report + dropping)
 					} else {
 						b.wantErrors(marker + c.report)
 					}
@@ -133,7 +133,12 @@ func TestInstancesThatCannotBeMade(t *testing.T) {
 				for range 5 {
 					b.wantEnd(b.say("x"), true)
 				}
-				b.wantErrors()
+				b.pass(59 * time.Second)
+				b.wantEnd(b.say("x"), true)
+				b.wantErrors(marker + c.want + dropping)
+				b.pass(time.Second)
+				b.wantEnd(b.say("x"), true)
+				b.wantErrors(dropping, "...drops rows, 7 so far...")
 			})
 		})
 	}
@@ -175,7 +180,7 @@ func TestGlobalErrorBesideSuccess(t *testing.T) {
 	})
 	run(t, 1, watch+quiet, s, func(b *bench) {
 		b.wantEnd(b.say("x"), true)
-		b.wantErrors()
+		b.wantErrors(dropping)
 	})
 }
 
@@ -280,7 +285,7 @@ func TestTheExportThatFailedIsNamed(t *testing.T) {
 	}}
 	run(t, 1, watch+logs, alloc, func(b *bench) {
 		b.say("x")
-		b.wantErrors(marker + "initialization failed (branch ..., export 'nervix_init'): the call of nervix_alloc: wasm guest trapped: unreachable executed")
+		b.wantErrors(marker + "initialization failed (branch ..., export 'nervix_alloc'): wasm guest trapped: unreachable executed")
 	})
 }
 
@@ -368,7 +373,7 @@ func TestTokensEndWithTheirDecision(t *testing.T) {
 					b.T.Fatal("a token was accepted that the host had decided over")
 				}
 				b.wantEnd(b.say("x"), true)
-				b.wantErrors()
+				b.wantErrors(dropping)
 			})
 		})
 	}

@@ -35,7 +35,7 @@ func TestAlterKeepsTheState(t *testing.T) {
 		f.do(alter + "SET GLOBAL ERROR IGNORE, SET REJECTED STATE RESET")
 		f.flow("", "flushed2 keep3")
 		f.flow("a.trap a", "a4")
-		f.describes("restarts: 1...last errors: -")
+		f.describes("restarts: 1...IGNORE drops rows, 1 so far")
 		f.is("again", f.do(alter+"SET MAX FUEL 7").Text, "...nothing changed; quiesce level: DYNAMIC")
 		f.is("definition", f.do("SHOW CREATE WASM PROCESSOR watch").Text, "...MAX FUEL 7...MAX MEMORY 3MiB...STATE RESET...GLOBAL ERROR IGNORE")
 		f.is("generation", f.lifetimes().Highest, "1")

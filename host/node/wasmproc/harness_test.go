@@ -36,12 +36,13 @@ CREATE RESOURCE leak_guest;
 `
 
 const (
-	module = ` USING RESOURCE leak_guest VERSION 3 FILE 'guests/leak.wasm' MAX FUEL 1000 MAX MEMORY 2MiB BRANCHED BY by_bed `
-	toBoth = ` TO copies ON MESSAGE ERROR LOG TO alarms ON MESSAGE ERROR LOG `
-	logs   = ` ON GLOBAL ERROR LOG;`
-	quiet  = ` ON GLOBAL ERROR IGNORE;`
-	watch  = `CREATE WASM PROCESSOR watch FROM readings` + module + toBoth
-	marker = "wasm processor 'watch' "
+	module   = ` USING RESOURCE leak_guest VERSION 3 FILE 'guests/leak.wasm' MAX FUEL 1000 MAX MEMORY 2MiB BRANCHED BY by_bed `
+	toBoth   = ` TO copies ON MESSAGE ERROR LOG TO alarms ON MESSAGE ERROR LOG `
+	logs     = ` ON GLOBAL ERROR LOG;`
+	quiet    = ` ON GLOBAL ERROR IGNORE;`
+	dropping = "...; ON GLOBAL ERROR IGNORE drops rows, ... so far (told once a minute)"
+	watch    = `CREATE WASM PROCESSOR watch FROM readings` + module + toBoth
+	marker   = "wasm processor 'watch' "
 )
 
 // bench is one running processor.

@@ -3,8 +3,12 @@
 package wasmproc
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -14,6 +18,9 @@ import (
 
 // errorsKept is how many runtime errors a processor remembers.
 const errorsKept = 16
+
+// dropsToldEvery is how often a processor says that ON GLOBAL ERROR IGNORE drops rows.
+const dropsToldEvery = time.Minute
 
 // RuntimeError is one reported failure. Message names processor, stage, branch, module and cause in a fixed shape (W-246) where a guest, its
 // module or its checkpoint failed; that shape has no place for
@@ -34,6 +41,9 @@ type reporter struct {
 	mu     sync.Mutex
 	newest []RuntimeError // oldest first
 	total  uint64
+	// dropped counts the rows that IGNORE took; toldAt is when that was last said.
+	dropped uint64
+	toldAt  vtime.Mono
 }
 
 func (r *reporter) add(e RuntimeError) {
@@ -45,6 +55,17 @@ func (r *reporter) add(e RuntimeError) {
 		r.newest = r.newest[:errorsKept-1]
 	}
 	r.newest = append(r.newest, e)
+}
+
+// drop counts rows, and says whether it is time to tell of them.
+func (r *reporter) drop(rows int, now vtime.Mono) (total uint64, due bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if due = rows > 0 && (r.dropped == 0 || now.Sub(r.toldAt) >= dropsToldEvery); due {
+		r.toldAt = now
+	}
+	r.dropped += uint64(rows)
+	return r.dropped, due
 }
 
 // list is newest first.
@@ -59,7 +80,21 @@ func (r *reporter) list() (newest []RuntimeError, total uint64) {
 
 // report makes a runtime error of err. firstRow is that of RuntimeError.
 func (p *Processor) report(err error, firstRow uint64) {
-	e := RuntimeError{At: osclock.UTC(), Code: fault.CodeOf(err), Message: messageOf(err), FirstRow: firstRow}
+	p.record(slog.LevelError, "a WASM processor failed", RuntimeError{Code: fault.CodeOf(err), Message: messageOf(err), FirstRow: firstRow})
+}
+
+// ignored counts rows that ON GLOBAL ERROR IGNORE has dropped for the present failure.
+func (s *state) ignored(rows int) {
+	s.p.Reject(classCallback, rows)
+	if total, due := s.p.errors.drop(rows, osclock.Mono()); due {
+		cause := s.why()
+		text := fmt.Sprintf("%s; ON GLOBAL ERROR IGNORE drops rows, %d so far (told once a minute)", messageOf(cause), total)
+		s.p.record(slog.LevelWarn, "a WASM processor drops rows", RuntimeError{Code: fault.CodeOf(cause), Message: text, FirstRow: s.first})
+	}
+}
+
+func (p *Processor) record(level slog.Level, headline string, e RuntimeError) {
+	e.At = osclock.UTC()
 	if m := p.module.Load(); m != nil {
 		e.Module = m.content
 	}
@@ -73,7 +108,7 @@ func (p *Processor) report(err error, firstRow uint64) {
 	if e.FirstRow > 0 {
 		args = append(args, "first_row", e.FirstRow)
 	}
-	p.config.Log.Error("a WASM processor failed", args...)
+	p.config.Log.Log(context.Background(), level, headline, args...)
 }
 
 func messageOf(err error) string {
@@ -87,14 +122,10 @@ func messageOf(err error) string {
 // diagnostic is a failure in its printed shape (W-246). branch is a fingerprint, empty for unbranched; revision 0 means that no saved state is
 // involved.
 func (p *Processor) diagnostic(f *protocol.Failure, branch string, revision uint64) *protocol.Diagnostic {
-	cause := f.Cause
-	if f.Export != "" && f.Export != f.Stage.Export() { // another export than the one that names the operation
-		cause = within("the call of "+f.Export, cause)
-	}
 	m := p.terms.Load().module
 	return &protocol.Diagnostic{
 		Processor: string(p.plan.Ref.Name), Stage: f.Stage, Branch: branch, Resource: string(m.Resource), Version: m.Version, File: m.File,
-		Revision: revision, Cause: cause,
+		Revision: revision, Export: f.Export, Cause: f.Cause,
 	}
 }
 
