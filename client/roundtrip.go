@@ -4,6 +4,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -26,9 +27,14 @@ type result struct {
 func (s *session) roundTrip(ctx context.Context, bound time.Duration, lane int, body wire.ClientBody) result {
 	id, waiter := s.register()
 	defer s.forget(id)
-	frame, err := wire.EncodeClient(wire.ClientFrame{RequestID: id, Body: body}, min(s.frameLimit, int(s.node.FrameLimit)))
+	frameLimit := min(s.frameLimit, int(s.node.FrameLimit))
+	frame, err := wire.EncodeClient(wire.ClientFrame{RequestID: id, Body: body}, frameLimit)
 	if err != nil {
-		return result{failed: failure(ErrRejected, "the request does not fit a frame", err).coded(fault.SessionRequestInvalid)}
+		why := "the request does not fit a frame"
+		if c, ok := body.(wire.CommandRequest); ok && fault.Has(err, fault.WireTooLarge) {
+			why += fmt.Sprintf(": its text has %d bytes, and the frame limit is %d", len(c.Text), frameLimit)
+		}
+		return result{failed: failure(ErrRejected, why, err).coded(fault.SessionRequestInvalid)}
 	}
 	if ctx.Err() != nil {
 		return result{failed: failure(ErrCancelled, "", context.Cause(ctx))}

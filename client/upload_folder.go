@@ -24,6 +24,7 @@ const MaxSkipped = 100
 // Folder is a folder that can be uploaded. It was looked through once, so that its size is known; it is read while it is sent.
 type Folder struct {
 	root  *os.Root
+	dirs  uint64
 	files uint64
 	bytes uint64
 	// space is the length of its archive.
@@ -32,7 +33,7 @@ type Folder struct {
 	skippedMore int
 }
 
-// OpenFolder looks a folder through. Errors have the code resource.folder. Client.Upload does it by itself.
+// OpenFolder looks a folder through. Errors have the code resource.folder, or resource.limit for one that no node takes. Client.Upload does it by itself.
 func OpenFolder(ctx context.Context, path string) (*Folder, error) {
 	if path == "" {
 		return nil, unusable("no folder is named", nil)
@@ -44,11 +45,13 @@ func OpenFolder(ctx context.Context, path string) (*Folder, error) {
 	f := &Folder{root: root, space: archive.EndSpace}
 	err = f.walk(ctx, ".", func(e archive.Entry, _ fs.FileInfo) error {
 		f.space += e.Space()
-		if !e.Dir {
+		if e.Dir {
+			f.dirs++
+		} else {
 			f.files++
 			f.bytes += e.Size
 		}
-		return nil
+		return f.within(archive.DefaultLimits, e.Path)
 	}, f.skip)
 	if err == nil && f.files == 0 {
 		err = unusable("the folder "+path+" holds no regular file", nil)
@@ -58,6 +61,20 @@ func OpenFolder(ctx context.Context, path string) (*Folder, error) {
 		return nil, err
 	}
 	return f, nil
+}
+
+// within refuses a folder that has outgrown the limits with the entry at a path.
+func (f *Folder) within(l archive.Limits, path string) error {
+	var why string
+	switch {
+	case f.space > l.Archive:
+		why = fmt.Sprintf("with %s the archive of the folder has %d bytes, and a version may have %d", archive.Quote(path), f.space, l.Archive)
+	case max(f.files, f.dirs) > l.Files:
+		why = fmt.Sprintf("the folder has more than %d files or directories", l.Files)
+	default:
+		return nil
+	}
+	return fault.New(fault.ResourceLimit, "client.Upload", ident.Ref{}, why, nil)
 }
 
 // ExpandHome gives a path that begins with `~/`, or is `~`, its place in the home folder of the user; others stay as they are.

@@ -105,7 +105,7 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 	if d.Running && slices.ContainsFunc(change.Puts, func(p model.Put) bool { return p.Pauses }) {
 		s.Level = model.LevelEntityPause
 	}
-	return s, nil
+	return s, s.oversized()
 }
 
 // locate tells the diagnostics of the model at their operations; one that no change caused at the last.

@@ -435,3 +435,17 @@ func FuzzManifest(f *testing.F) {
 		}
 	})
 }
+
+func TestRoom(t *testing.T) {
+	free := uint64(256 << 20)
+	s, err := open(t.TempDir(), Options{}, &faulty{space: func() uint64 { return free }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Room(); err != nil {
+		t.Error(err)
+	}
+	if free--; s.Room() == nil {
+		t.Error("one byte below the reserve is not told")
+	}
+}

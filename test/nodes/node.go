@@ -58,6 +58,8 @@ func (o *Output) String() string {
 type Options struct {
 	Data, Root string
 	Flags      []string
+	// MemoryCap is `ulimit -d` in bytes, for the node and each of its children; 0 for none. The race detector cannot live under one.
+	MemoryCap int
 }
 
 // Start runs `nervixd dev` and waits for its ready line. The node is killed when the test ends, if it still runs.
@@ -88,6 +90,9 @@ func Launch(t testing.TB, o Options) *Node {
 		"--session-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
 	}, o.Flags...)
 	n := &Node{t: t, cmd: exec.Command(built.Daemon, arguments...), log: &Output{}, done: make(chan struct{}), line: make(chan string, 1), Options: o}
+	if o.MemoryCap > 0 && os.Getenv("NERVIX_RACE") != "1" {
+		n.cmd = exec.Command("sh", append([]string{"-c", fmt.Sprintf(`ulimit -d %d && exec "$@"`, o.MemoryCap>>10), "sh"}, n.cmd.Args...)...)
+	}
 	n.cmd.Stderr = n.log
 	n.cmd.Dir = o.Root
 	out, err := n.cmd.StdoutPipe()

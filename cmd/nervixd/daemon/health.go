@@ -92,6 +92,7 @@ func (n *Node) checks() []admin.Check {
 			return nil
 		}},
 		{Name: "durable store", Ready: func() error { return n.store.Err() }},
+		{Name: "disk space", Ready: func() error { return n.resources.Room() }},
 		{Name: "sessions accepted", Ready: func() error { return n.listeners.accepting() }},
 	}
 	for i, c := range checks[1:] { // their parts are there only after the start

@@ -30,7 +30,7 @@ func resourceFileCodes() []Entry {
 		{ResourceFileUnknown, ClassUser, RetryNever, "A resource version has no file of this path.", "paths are relative to the folder that was uploaded, with / between names"},
 		{ResourceFolder, ClassUser, RetryNever, "The folder of an upload cannot be read or packed.", "mend what the message names, then upload again"},
 		{ResourceInterrupted, ClassExternal, RetrySame, "An upload ended before its end; nothing was stored.", "upload again, under the same reference"},
-		{ResourceLimit, ClassUser, RetryNever, "A resource version is larger than the limits allow.", "upload less: 4 GiB of archive, 16 GiB of files and 1,000,000 files are the defaults"},
+		{ResourceLimit, ClassUser, RetryNever, "A resource version is larger than the limits allow.", "upload less: a version holds 4 GiB of archive and 1,000,000 files"},
 		{ResourceMissing, ClassExternal, RetryNever, "This node has no files of a resource version.", "upload the same files again; if the data folder was restored, restore its folder resources too"},
 		{ResourceStorage, ClassExternal, RetryAfterBackoff, "The files of a resource version cannot be stored or read.", "check permissions and state of the disk that the message names"},
 		{ResourceStream, ClassExternal, RetryNever, "The stream of an upload broke the protocol.", "use a client of this version"},

@@ -127,17 +127,32 @@ func (d Diagnostic) renderSource(b *strings.Builder, text string) {
 	if i := strings.IndexByte(text[offset:], '\n'); i >= 0 {
 		end = offset + i
 	}
-	source := strings.TrimRight(text[start:end], "\r")
+	before, rest, more := shorten(text[start:offset], text[offset:end])
+	source := strings.TrimRight(before+rest, "\r") + more
 	number := strconv.Itoa(line)
 	pad := strings.Repeat(" ", len(number))
 	b.WriteString(pad + " --> line " + number + ", column " + strconv.Itoa(column) + "\n")
 	b.WriteString(number + " | " + source + "\n")
-	marked := min(d.Span.End(), end)
+	marked := min(d.Span.End(), offset+len(rest))
 	carets := 1
 	if marked > offset {
 		carets = max(1, cells(text[offset:marked]))
 	}
-	b.WriteString(pad + " | " + caretIndent(text[start:offset]) + strings.Repeat("^", carets) + "\n")
+	b.WriteString(pad + " | " + caretIndent(before) + strings.Repeat("^", carets) + "\n")
+}
+
+// quotedBytes is how much of a line is quoted on either side of the place.
+const quotedBytes = 400
+
+// shorten cuts the outer ends of a long line between characters; more is the mark for what follows the tail.
+func shorten(before, rest string) (head, tail, more string) {
+	if len(before) > quotedBytes {
+		before = "…" + strings.ToValidUTF8(before[len(before)-quotedBytes:], "")
+	}
+	if len(rest) > quotedBytes {
+		rest, more = strings.ToValidUTF8(rest[:quotedBytes], ""), "…"
+	}
+	return before, rest, more
 }
 
 // caretIndent is as wide as the text before the caret. It keeps tabs, so that the caret stands below its character whatever the tab width.

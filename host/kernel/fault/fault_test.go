@@ -57,3 +57,13 @@ func TestCaretBelowWideAndCombiningCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestLongLinesAreQuotedInPart(t *testing.T) {
+	side := strings.Repeat("€", 1<<20)
+	d := fault.At(fault.StageParse, fault.SyntaxLimit, fault.Span{Offset: len(side), Length: len(side)}, "long", "")
+	lines := strings.Split(d.Render(side+"xy"+side), "\n")
+	quoted, carets := []rune(lines[2]), lines[3]
+	if len(quoted) > 300 || len(carets) > 300 || quoted[strings.Index(carets, "^")] != 'x' || strings.Count(lines[2], "…") != 2 {
+		t.Errorf("%.400s\n%.400s", lines[2], carets)
+	}
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/print"
+)
+
+// MaxDefinitionBytes bounds a definition as LIST .. WITH DEFINITIONS shows it. An answer carries that twice, for the request and for its
+// statement, and has to fit a frame of 4 MiB.
+const MaxDefinitionBytes = 2_090_000
+
+// oversized refuses a definition that could be stored and never shown.
+func (s Step) oversized() Findings {
+	for _, p := range s.Change.Puts {
+		if size := shownBytes(p); size > MaxDefinitionBytes {
+			operation := s.Bringing(p.Ref)
+			why := fmt.Sprintf("%s takes %d bytes when it is shown, and a definition may take %d", p.Ref, size, MaxDefinitionBytes)
+			return At(operation, fault.Diagnostics{fault.At(fault.StagePlan, fault.SyntaxLimit, s.Statements[operation-s.First].Where(), why,
+				"divide it into several definitions; long tables of values belong into a guest")})
+		}
+	}
+	return nil
+}
+
+// shownBytes counts the canonical text as a JSON string, and what it uses both as a line and as data.
+func shownBytes(p model.Put) int {
+	var quoted bytes.Buffer
+	e := json.NewEncoder(&quoted)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(print.Statement(p.Definition)) // strings always encode
+	size := quoted.Len()
+	for _, used := range p.Dependencies {
+		size += 2 * (len(used.Kind.String()) + len(used.Name) + len(`" ",`))
+	}
+	return size
+}

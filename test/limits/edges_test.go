@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package limits
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/host/kernel/archive"
+	"github.com/nervix-go/nervix/test/nodes"
+)
+
+// edge tries one limit of the page, first with its value and then with one more.
+type edge struct {
+	what string
+	// says is part of the refusal, beside the code that the page names.
+	says string
+	try  func(p *probe, n int) error
+}
+
+var repeat = strings.Repeat
+
+var edges = []edge{
+	{"a name", "256 bytes", func(p *probe, n int) error { return p.try("CREATE SCHEMA " + repeat("a", n) + " (n I64)") }},
+	{"levels of an expression", "200", func(p *probe, n int) error { return p.junction(repeat("trim(", n-1) + "input.text" + repeat(")", n-1)) }},
+	{"terms of a statement", "65536", func(p *probe, n int) error { return p.junction("concat(input.text" + repeat(", 'a'", n-2) + ")") }},
+	{"a definition", "2090000", (*probe).definition},
+	{"a frame", "frame limit is 4194304", func(p *probe, n int) error {
+		if !p.beyond {
+			n -= 256 // for the rest of the request
+		}
+		return p.try("LIST RELAYS" + repeat(" ", n-len("LIST RELAYS")))
+	}},
+	{"a password", "password", func(p *probe, n int) error {
+		return p.try(fmt.Sprintf("CREATE USER u%d WITH PASSWORD '%s'", n, repeat("p", n)))
+	}},
+	{"steps of a `PATH`", "64 steps", func(p *probe, n int) error {
+		return p.try("CREATE WIRE JSON SCHEMA deep MODE LOOSE (n INTEGER PATH 'a" + repeat(".a", n-1) + "')")
+	}},
+	{"a line, unless `max_line_bytes` is set", "16777216", func(p *probe, n int) error { return p.flow(flow{line: lineOf(n)}) }},
+	{"`max_line_bytes`", "66060288", func(p *probe, n int) error {
+		return p.flow(flow{line: lineOf(n), config: fmt.Sprint(", 'max_line_bytes' = ", n)})
+	}},
+	{"text of a row, or an encoded payload", "64 MiB", func(p *probe, n int) error {
+		return p.flow(flow{line: `{"text":"` + repeat("a", n/64) + `"}`, filter: "FILTER WHERE concat(" + repeat("input.text, ", 64) + "'" + repeat("a", n%64) + "') != ''"})
+	}},
+	{"levels of a JSON payload", "128", func(p *probe, n int) error {
+		return p.flow(flow{line: `{"text":"","more":` + repeat("[", n-1) + repeat("]", n-1) + "}"})
+	}},
+	{"elements of `EACH`", "65,536", func(p *probe, n int) error {
+		return p.flow(flow{line: "[" + repeat(`{"text":""},`, n-1) + `{"text":""}]`, each: "EACH '$'"})
+	}},
+	{"archive of a version", "4294967296", (*probe).archive},
+	{"a path in a version", "1024", func(p *probe, n int) error {
+		return p.upload(repeat(repeat("a", 99)+"/", n/100)+repeat("a", n%100), nil)
+	}},
+	{"levels of a path in a version", "64", func(p *probe, n int) error { return p.upload(repeat("a/", n-1)+"a", nil) }},
+	{"a module", "33554432", (*probe).module},
+	{"validity of an invite", "365d", func(p *probe, n int) error { return p.try(fmt.Sprintf("INVITE NODE VALID %dns", n)) }},
+}
+
+// slowEdges fill a node, so each has its own.
+var slowEdges = []edge{
+	{"invites", "1024", func(p *probe, n int) error { return p.upTo(n, func() error { return p.try("INVITE NODE") }) }},
+	{"statements of a transaction", "262144", func(p *probe, n int) error {
+		p.Do("BEGIN")
+		defer p.Do("REVERT")
+		for i := 0; i < n; {
+			var text strings.Builder
+			for end := min(n, i+4096); i < end; i++ {
+				fmt.Fprintf(&text, "CREATE SCHEMA s%d (n I64);", i)
+			}
+			if err := p.try(text.String()); err != nil {
+				return err
+			}
+		}
+		return nil
+	}},
+	{"files that match a pattern", "50000", func(p *probe, n int) error {
+		for i := range n - 1 {
+			nodes.WriteFile(p.t, fmt.Sprintf("%s/%d.in", p.folder, i), nil)
+		}
+		return p.flow(flow{line: lineOf(20), path: "*.in"})
+	}},
+}
+
+func TestEdges(t *testing.T) { tryEdges(t, edges...) }
+
+func TestSlowEdges(t *testing.T) {
+	if os.Getenv("NERVIX_SOAK") == "" {
+		t.Skip("NERVIX_SOAK=1 runs it")
+	}
+	for _, e := range slowEdges {
+		tryEdges(t, e)
+	}
+}
+
+func tryEdges(t *testing.T, list ...edge) {
+	limits := page(t)
+	node := nodes.Start(t, nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir(), MemoryCap: 1 << 30, Flags: []string{"--link-listen", "127.0.0.1:0"}})
+	for i, e := range list {
+		t.Run(e.what, func(t *testing.T) {
+			l, p := limits[e.what], &probe{t: t, node: node, Session: node.DialFor(t)}
+			for more := range 2 {
+				p.begin(fmt.Sprintf("d%d_%d", i, more), more > 0)
+				err := e.try(p, int(l.value)+more)
+				told := fmt.Sprint(err)
+				t.Logf("%d: %s, %.300s", int(l.value)+more, time.Since(p.asked).Round(time.Millisecond), told)
+				if (err != nil) != p.beyond || p.beyond && (!strings.Contains(told, e.says) || !strings.Contains(told, l.code()) || len(told) > 2000) {
+					t.Errorf("want success at the limit, and beyond it a short refusal with %q and %q", e.says, l.code())
+				}
+			}
+		})
+	}
+	node.Stop()
+}
+
+// probe has a fresh domain and folder for each attempt.
+type probe struct {
+	*nodes.Session
+	t              *testing.T
+	node           *nodes.Node
+	domain, folder string
+	beyond         bool
+	asked          time.Time // when the deciding request was sent
+	done           int       // calls of upTo
+}
+
+func (p *probe) begin(domain string, beyond bool) {
+	p.domain, p.folder, p.beyond = domain, p.node.Root+"/"+domain, beyond
+	p.Do("CREATE DOMAIN " + domain)
+	p.Use(domain)
+	p.Do("CREATE SCHEMA s (text STRING)", "CREATE RELAY a SCHEMA s UNBRANCHED", "CREATE RELAY b SCHEMA s UNBRANCHED", "CREATE RESOURCE r")
+}
+
+func (p *probe) try(text string) error {
+	p.asked = time.Now()
+	out, err := p.Try(text)
+	return errors.Join(err, out.Diagnostics.Err())
+}
+
+func (p *probe) upTo(n int, do func() error) (err error) {
+	for ; p.done < n && err == nil; p.done++ {
+		err = do()
+	}
+	return err
+}
+
+// junction creates one, and sees that what is accepted can be shown and read again.
+func (p *probe) junction(value string) error {
+	err := p.try("CREATE JUNCTION j FROM a UNBRANCHED TO b SET text = " + value + " FLUSH IMMEDIATE ON MESSAGE ERROR LOG")
+	if err == nil {
+		p.Do("LIST JUNCTIONS WITH DEFINITIONS", "DROP JUNCTION j", p.Do("SHOW CREATE JUNCTION j").Text)
+	}
+	return err
+}
+
+// definition uses a character that JSON doubles. A refusal tells what the rest of the statement takes.
+func (p *probe) definition(n int) error {
+	literal := func(shown int) string { return "'" + repeat(`"`, shown/2) + repeat("a", shown%2) + "'" }
+	_, told, _ := strings.Cut(fmt.Sprint(p.junction(literal(n))), "takes ")
+	var size int
+	if _, err := fmt.Sscan(told, &size); err != nil {
+		p.t.Fatalf("no size is told: %v", err)
+	}
+	return p.junction(literal(n - (size - n)))
+}
+
+func lineOf(n int) string { return `{"text":"` + repeat("a", n-len(`{"text":""}`)) + `"}` }
+
+// flow is one line, and clauses of the program that copies it.
+type flow struct{ line, path, config, each, filter string }
+
+// flow gives the refusal of a statement, or the message error of the line.
+func (p *probe) flow(f flow) error {
+	nodes.WriteFile(p.t, p.folder+"/line.in", []byte(f.line+"\n"))
+	const retry, rest = "RETRY POLICY BACKOFF 100ms MAX 5s", "INHERIT ALL FLUSH IMMEDIATE ON MESSAGE ERROR LOG ON GENERAL ERROR LOG"
+	for _, text := range []string{
+		"CREATE WIRE JSON SCHEMA w MODE LOOSE (text STRING)",
+		"CREATE CODEC reading FROM WIRE JSON SCHEMA w TO SCHEMA s " + f.each,
+		"CREATE CODEC writing FROM WIRE JSON SCHEMA w TO SCHEMA s",
+		"CREATE CLIENT files TYPE FILE CONFIG { 'root' = '" + p.domain + "'" + f.config + " }",
+		"CREATE INGESTOR i FROM FILE files PATH '" + cmp.Or(f.path, "line.in") + "' MODE ACK PARALLEL MAX 10 ACK TIMEOUT 60s " + retry + " ON QUIESCE SUSPEND DECODE USING reading " +
+			f.filter + " TO a INHERIT ALL UNBRANCHED FLUSH IMMEDIATE ON MESSAGE ERROR SEND TO b SET text = error.message ON GENERAL ERROR LOG",
+		"CREATE EMITTER good FROM a TO FILE files PATH 'good' MODE ACK " + retry + " ENCODE USING writing " + rest,
+		"CREATE EMITTER bad FROM b TO FILE files PATH 'bad' MODE ACK " + retry + " ENCODE USING writing " + rest,
+		"START",
+	} {
+		if err := p.try(text); err != nil {
+			return err
+		}
+	}
+	p.Finish("i")
+	p.Do("STOP")
+	if bad := nodes.ReadFile(p.t, p.folder+"/bad"); len(bad) > 0 || len(nodes.ReadFile(p.t, p.folder+"/good")) == 0 {
+		return fmt.Errorf("the line did not pass: %s", bad)
+	}
+	return nil
+}
+
+func (p *probe) upload(name string, content []byte) error {
+	nodes.WriteFile(p.t, p.folder+"/"+name, content)
+	p.asked = time.Now()
+	_, err := p.Client.Upload(p.t.Context(), client.UploadOptions{Domain: p.domain, Resource: "r", Directory: p.folder})
+	return err
+}
+
+// archive ends where an upload begins to send: the file is a hole, and the node would write it out.
+func (p *probe) archive(n int) error {
+	nodes.WriteFile(p.t, p.folder+"/hole", nil)
+	if err := os.Truncate(p.folder+"/hole", int64(n)-int64(archive.Entry{Path: "hole"}.Space()+archive.EndSpace)); err != nil {
+		p.t.Fatal(err)
+	}
+	p.asked = time.Now()
+	f, err := client.OpenFolder(p.t.Context(), p.folder)
+	if err == nil {
+		f.Close()
+	}
+	return err
+}
+
+// module fills a guest up with a nameless custom section, whose header takes five bytes.
+func (p *probe) module(n int) error {
+	module := nodes.ReadFile(p.t, "../../wasm/guest/testdata/c_passthrough.wasm")
+	fill := n - len(module) - 5
+	if err := p.upload("m.wasm", append(binary.AppendUvarint(append(module, 0), uint64(fill)), make([]byte, fill)...)); err != nil {
+		p.t.Fatal(err)
+	}
+	return p.try("CREATE WASM PROCESSOR p FROM a USING RESOURCE r VERSION LATEST FILE 'm.wasm' MAX FUEL 1000000 MAX MEMORY 16MiB UNBRANCHED " +
+		"TO b ON MESSAGE ERROR LOG ON GLOBAL ERROR LOG")
+}
