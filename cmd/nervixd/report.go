@@ -14,26 +14,45 @@ import (
 	"github.com/nervix-go/nervix/host/engine"
 )
 
-// writeReport prints one summary per ingestor and emitter.
+// writeReport prints one summary per node.
 func writeReport(w io.Writer, format string, r engine.Report, took time.Duration) error {
 	if format == "jsonl" {
 		return writeJSON(w, r, took)
 	}
 	for _, i := range r.Ingestors {
 		fmt.Fprintf(w, "ingestor %s.%s: status=%s read=%d rejected=%d%s", i.Domain, i.Name, i.Status, i.Read, total(i.Rejected), reasons(i.Rejected))
-		if i.Skipped > 0 {
-			fmt.Fprintf(w, " skipped=%d", i.Skipped)
-		}
-		fmt.Fprintln(w)
+		fmt.Fprintln(w, ifAny("skipped", i.Skipped)+ifAny("filtered", i.Filtered))
+		writeRoutes(w, i.Routes)
 		for _, name := range slices.Sorted(maps.Keys(i.Unread)) {
 			fmt.Fprintf(w, "  unread %q: %s\n", name, i.Unread[name])
 		}
 	}
+	for _, p := range r.Processors {
+		fmt.Fprintf(w, "%s %s.%s: received=%d rejected=%d%s%s\n", strings.ToLower(p.Kind.String()), p.Domain, p.Name, p.Received,
+			total(p.Rejected), reasons(p.Rejected), ifAny("filtered", p.Filtered))
+		writeRoutes(w, p.Routes)
+	}
 	for _, e := range r.Emitters {
-		fmt.Fprintf(w, "emitter %s.%s: emitted=%d rejected=%d%s\n", e.Domain, e.Name, e.Emitted, total(e.Rejected), reasons(e.Rejected))
+		fmt.Fprintf(w, "emitter %s.%s: emitted=%d rejected=%d%s%s\n", e.Domain, e.Name, e.Emitted, total(e.Rejected), reasons(e.Rejected), ifAny("filtered", e.Filtered))
 	}
 	fmt.Fprintf(w, "seconds=%.3f\n", took.Seconds())
 	return nil
+}
+
+// writeRoutes names the routes that left rows out.
+func writeRoutes(w io.Writer, routes []engine.RouteReport) {
+	for _, r := range routes {
+		if r.Filtered > 0 {
+			fmt.Fprintf(w, "  to %s: sent=%d filtered=%d\n", r.Relay, r.Sent, r.Filtered)
+		}
+	}
+}
+
+func ifAny(name string, n uint64) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" %s=%d", name, n)
 }
 
 func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
@@ -41,14 +60,23 @@ func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
 	for _, i := range r.Ingestors {
 		if err := encoder.Encode(map[string]any{
 			"kind": "ingestor", "domain": i.Domain, "name": i.Name, "status": i.Status, "read": i.Read, "filtered": i.Filtered, "skipped": i.Skipped,
-			"rejected": total(i.Rejected), "reasons": nonNil(i.Rejected), "unread": nonNil(i.Unread),
+			"rejected": total(i.Rejected), "reasons": nonNil(i.Rejected), "unread": nonNil(i.Unread), "routes": i.Routes,
+		}); err != nil {
+			return err
+		}
+	}
+	for _, p := range r.Processors {
+		if err := encoder.Encode(map[string]any{
+			"kind": strings.ToLower(p.Kind.String()), "domain": p.Domain, "name": p.Name, "received": p.Received, "filtered": p.Filtered,
+			"rejected": total(p.Rejected), "reasons": nonNil(p.Rejected), "routes": p.Routes,
 		}); err != nil {
 			return err
 		}
 	}
 	for _, e := range r.Emitters {
 		if err := encoder.Encode(map[string]any{
-			"kind": "emitter", "domain": e.Domain, "name": e.Name, "emitted": e.Emitted, "rejected": total(e.Rejected), "reasons": nonNil(e.Rejected),
+			"kind": "emitter", "domain": e.Domain, "name": e.Name, "emitted": e.Emitted, "filtered": e.Filtered,
+			"rejected": total(e.Rejected), "reasons": nonNil(e.Rejected),
 		}); err != nil {
 			return err
 		}

@@ -14,8 +14,36 @@ import (
 
 // Report is what the running executions did so far, by name.
 type Report struct {
-	Ingestors []IngestorReport
-	Emitters  []EmitterReport
+	Ingestors  []IngestorReport
+	Processors []ProcessorReport
+	Emitters   []EmitterReport
+}
+
+// ProcessorReport is one node between relays. Filtered counts the rows that reached none of its routes because of a WHERE before them.
+type ProcessorReport struct {
+	ident.Ref
+	Received, Filtered uint64
+	Rejected           map[string]uint64
+	Routes             []RouteReport
+}
+
+// RouteReport counts the rows that a route published, and those that its WHERE left out.
+type RouteReport struct {
+	Relay    ident.Name `json:"relay"`
+	Sent     uint64     `json:"sent"`
+	Filtered uint64     `json:"filtered"`
+}
+
+func (m placed) report() ProcessorReport {
+	c := m.Counts()
+	r := ProcessorReport{Ref: m.plan.Ref, Filtered: c.Filtered, Rejected: c.Rejected}
+	for _, input := range c.Received {
+		r.Received += input.Rows
+	}
+	for i, route := range m.plan.Routes {
+		r.Routes = append(r.Routes, RouteReport{route.Relay.Ref.Name, c.Sent[i].Rows, c.RouteFiltered[i]})
+	}
+	return r
 }
 
 // IngestorReport is one ingestor. Read counts payloads, redeliveries left out.
@@ -32,13 +60,14 @@ type IngestorReport struct {
 	Unread map[string]string
 	// Incomplete says that some of that should have been read.
 	Incomplete bool
+	Routes     []RouteReport
 }
 
 // EmitterReport is one emitter. Emitted counts payloads the sink confirmed.
 type EmitterReport struct {
-	Domain, Name ident.Name
-	Emitted      uint64
-	Rejected     map[string]uint64
+	Domain, Name      ident.Name
+	Emitted, Filtered uint64
+	Rejected          map[string]uint64
 }
 
 // Refresh takes the counters of a later report and keeps the status of this one: a drain stops every source.
@@ -60,16 +89,23 @@ func (e *Engine) Report() Report {
 			r.Ingestors = append(r.Ingestors, IngestorReport{
 				Domain: x.domain, Name: plan.Ref.Name, Status: string(o.Status), Read: o.Read - o.Redelivered, Filtered: o.Filtered, Skipped: o.Skipped, Rejected: o.Rejected,
 				Blocked: e.blockedText(o, plan.Source.Kind, i.PartitionName(o.BlockedAt)), Unread: i.Unread(), Incomplete: i.Incomplete(),
+				Routes: placed{i, &plan.Node}.report().Routes,
 			})
+		}
+		for _, m := range x.components {
+			if len(m.plan.Inputs) > 0 && len(m.plan.Routes) > 0 {
+				r.Processors = append(r.Processors, m.report())
+			}
 		}
 		for n, m := range x.emitters() {
 			o := m.Observe()
-			r.Emitters = append(r.Emitters, EmitterReport{Domain: x.domain, Name: x.graph.Emitters[n].Ref.Name, Emitted: o.Emitted, Rejected: o.Rejected})
+			r.Emitters = append(r.Emitters, EmitterReport{Domain: x.domain, Name: x.graph.Emitters[n].Ref.Name, Emitted: o.Emitted, Filtered: o.Filtered, Rejected: o.Rejected})
 		}
 	})
 	slices.SortFunc(r.Ingestors, func(a, b IngestorReport) int {
 		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Name, b.Name))
 	})
+	slices.SortStableFunc(r.Processors, func(a, b ProcessorReport) int { return cmp.Compare(a.Domain, b.Domain) })
 	slices.SortFunc(r.Emitters, func(a, b EmitterReport) int {
 		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Name, b.Name))
 	})

@@ -28,21 +28,22 @@ func (e *Emitter) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch.
 	}
 	w := e.Benches.At(l)
 	defer w.End()
-	work, received := runtime.Passing{In: in, Now: now}, in.Rows()
+	work := runtime.Passing{In: in, Now: now}
 	report := func(in *batch.Batch, failures []runtime.Failure) {
 		e.report(l, w, failures, e.origin(w, in, now, false), runtime.LineageAnswers{Lineage: in.Lineage, Failures: failures})
 	}
 	if !work.Choose(w, e.plan.Inputs[input].Where, runtime.OpSourceWhere, report) {
-		e.stats.collected(received, 0)
+		e.stats.collected(work.Filtered, 0)
 		return
 	}
 	in = work.CopyOut(w)
 	w.Begin(in.Record, nil, now)
 	e.plan.Construct.Run(&w.Env, &w.Out)
+	work.Filtered += w.Filtered(nil)
 	e.report(l, w, runtime.FromConstruct(nil, w.Out.Failures), e.origin(w, in, now, true),
 		runtime.LineageAnswers{Lineage: in.Lineage, Failures: runtime.FromConstruct(nil, w.Out.Failures)})
 	kept := e.encode(l, w, in, now)
-	e.stats.collected(received, kept)
+	e.stats.collected(work.Filtered, kept)
 }
 
 // origin is where rows of an input batch came from, for the error policy.

@@ -44,7 +44,7 @@ func (e *Emitter) Observe() Observation {
 // Counts has what the sink confirmed as its one output.
 func (e *Emitter) Counts() runtime.Counts {
 	o := e.Observe()
-	return runtime.Counts{Received: o.Inputs, Sent: []runtime.Passed{{Rows: o.Emitted, Batches: o.Flushes}}, Rejected: o.Rejected}
+	return runtime.Counts{Received: o.Inputs, Sent: []runtime.Passed{{Rows: o.Emitted, Batches: o.Flushes}}, Filtered: o.Filtered, Rejected: o.Rejected}
 }
 
 func (s *stats) holding() uint64 {
@@ -59,10 +59,10 @@ func (s *stats) hold(n uint64) {
 	s.mu.Unlock()
 }
 
-func (s *stats) collected(rows, kept int) {
+func (s *stats) collected(filtered, kept int) {
 	s.mu.Lock()
 	s.o.Held += uint64(kept)
-	s.o.Filtered += uint64(rows - kept)
+	s.o.Filtered += uint64(filtered)
 	s.mu.Unlock()
 }
 

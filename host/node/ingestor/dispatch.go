@@ -82,6 +82,7 @@ func (g *group) route(l *lanes.Lane, w *runtime.Workbench, r *route, m *message)
 		g.begin(w, m)
 		plan.Run(&w.Env, &w.Out)
 	}
+	r.shared.CountFiltered(w, m.passed)
 	if len(w.Out.Failures) > 0 {
 		partial := func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) }
 		g.report(l, runtime.FromConstruct(nil, w.Out.Failures), g.source(m, partial), r, m.rows)

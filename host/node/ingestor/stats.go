@@ -210,5 +210,9 @@ func (i *Ingestor) Busy() bool {
 // Counts has what the source brought as its one input.
 func (i *Ingestor) Counts() runtime.Counts {
 	o := i.Observe()
-	return runtime.Counts{Received: []runtime.Passed{{Rows: o.Read, Batches: o.Batches}}, Sent: o.Sent, Rejected: o.Rejected}
+	c := runtime.Counts{Received: []runtime.Passed{{Rows: o.Read, Batches: o.Batches}}, Sent: o.Sent, Filtered: o.Filtered, Rejected: o.Rejected}
+	for _, r := range i.routes {
+		c.RouteFiltered = append(c.RouteFiltered, r.shared.Filtered.Load())
+	}
+	return c
 }

@@ -51,7 +51,7 @@ func (j *Junction) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch
 	}
 	work.Begin(w)
 	for i, x := range b.State.([]exit) {
-		if work.Construct(l, w, j.Plan.Routes[i].Construct, x.faults) {
+		if work.Construct(l, w, j.Plan.Routes[i].Construct, j.Routes[i], x.faults) {
 			piece, lin := work.Piece(w, j.Routes[i], w.Kept(work.Rows))
 			piece.Groups = batch.SelectGroups(work.In.Groups, piece.Rows)
 			x.outlet.Add(l, piece, lin, work.Now)

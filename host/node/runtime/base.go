@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
@@ -47,6 +48,7 @@ type Base struct {
 
 	node     *Node
 	received []Traffic // one an input
+	filtered atomic.Uint64
 	mu       sync.Mutex
 	rejected map[string]uint64
 }
@@ -121,6 +123,9 @@ func (b *Base) Reject(class string, rows int) {
 type Counts struct {
 	// Received counts what each input, or the source, brought; Sent what each route published, or the sink confirmed.
 	Received, Sent []Passed
+	// Filtered counts the rows that WHERE left out before the routes, RouteFiltered those that each route left out.
+	Filtered      uint64
+	RouteFiltered []uint64
 	// Rejected counts failed rows by class.
 	Rejected map[string]uint64
 }
@@ -131,8 +136,9 @@ func (b *Base) Counts() (c Counts) {
 		c.Received = append(c.Received, b.received[i].Passed())
 	}
 	for _, r := range b.Routes {
-		c.Sent = append(c.Sent, r.Sent.Passed())
+		c.Sent, c.RouteFiltered = append(c.Sent, r.Sent.Passed()), append(c.RouteFiltered, r.Filtered.Load())
 	}
+	c.Filtered = b.filtered.Load()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c.Rejected = maps.Clone(b.rejected)

@@ -22,6 +22,8 @@ type Passing struct {
 	// Rows passed the predicates so far; nil stands for all.
 	Rows []uint32
 	Now  vtime.Logical
+	// Filtered counts the rows that predicates left out; those that failed are not among them.
+	Filtered int
 }
 
 // CopyOut makes a batch of the rows that passed; it is nil, and has ended, if there are none.
@@ -31,6 +33,8 @@ func (p *Passing) CopyOut(w *Workbench) *batch.Batch {
 	}
 	return p.In
 }
+
+func (p *Passing) left() int { return (&batch.Piece{Record: p.In.Record, Rows: p.Rows}).Len() }
 
 // Begin lets programs read the batch.
 func (p *Passing) Begin(w *Workbench) { w.Begin(p.In.Record, p.In.Groups, p.Now) }
@@ -47,9 +51,12 @@ func (p *Passing) Choose(w *Workbench, where *expr.Program, operation string, re
 			p.CopyOut(w)
 			return p.Choose(w, where, operation, report)
 		}
+		p.Filtered -= len(failures)
 		report(p.In, failures)
 	}
+	before := p.left()
 	p.Rows = w.Among(p.Rows, mask)
+	p.Filtered += before - p.left()
 	return p.Rows == nil || Dense(p.In.Record, p.Rows) || p.CopyOut(w) != nil
 }
 
@@ -58,17 +65,21 @@ func (b *Base) Sift(w *Workbench, input int, in *batch.Batch) (p Passing, ok boo
 	p.In = in
 	p.Now, ok = b.Receive(input, in)
 	ok = ok && p.Choose(w, b.Plan.Inputs[input].Where, OpSourceWhere, b.Refuse) && p.Choose(w, b.Plan.Filter, OpFilterWhere, b.Refuse)
+	if p.Filtered > 0 {
+		b.filtered.Add(uint64(p.Filtered))
+	}
 	return p, ok
 }
 
 // Construct makes the record of a route in w.Out, after Begin, and says whether it keeps a row.
-func (p *Passing) Construct(l *lanes.Lane, w *Workbench, plan *construct.Plan, faults *Faults) bool {
+func (p *Passing) Construct(l *lanes.Lane, w *Workbench, plan *construct.Plan, route *Route, faults *Faults) bool {
 	plan.Run(&w.Env, &w.Out)
 	if len(w.Out.Failures) > 0 && p.Rows != nil {
 		p.CopyOut(w)
 		p.Begin(w)
 		plan.Run(&w.Env, &w.Out)
 	}
+	route.CountFiltered(w, p.Rows)
 	if in := p.In; len(w.Out.Failures) > 0 {
 		failures := FromConstruct(nil, w.Out.Failures)
 		src := Source{
@@ -104,6 +115,21 @@ func (w *Workbench) Kept(passed []uint32) []uint32 {
 		return passed
 	}
 	return w.Among(passed, w.Out.Keep)
+}
+
+// Filtered counts the rows that the present route neither keeps nor fails among those that passed. With failures, passed is nil: see Dense.
+func (w *Workbench) Filtered(passed []uint32) int {
+	switch {
+	case w.Out.All:
+		return 0
+	case passed == nil:
+		return w.Env.Rows - w.Out.Kept - len(w.Out.Failures)
+	}
+	n := len(passed)
+	for _, row := range passed {
+		n -= int(w.Out.Keep[row>>3] >> (row & 7) & 1)
+	}
+	return n
 }
 
 // Among lists the rows of a selection among those that passed. In both lists nil stands for all rows.

@@ -25,6 +25,15 @@ type Route struct {
 	Track func(deliveries []uint64) lineage.Lineage
 
 	Sent Traffic
+	// Filtered counts the rows that the WHERE of the route left out.
+	Filtered atomic.Uint64
+}
+
+// CountFiltered adds what the construction in w.Out left out of the rows that passed (nil: all).
+func (r *Route) CountFiltered(w *Workbench, passed []uint32) {
+	if n := w.Filtered(passed); n > 0 {
+		r.Filtered.Add(uint64(n))
+	}
 }
 
 // Traffic counts what passed an edge.

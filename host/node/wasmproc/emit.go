@@ -74,6 +74,7 @@ func (s *state) emit(l *lanes.Lane, w *runtime.Workbench, g *protocol.Group, out
 	w.BeginRows(n, s.b.Key, s.now)
 	defer w.End()
 	r.Construct.RunOver(&w.Env, kit.columns, &w.Out)
+	s.p.Routes[out.Route].CountFiltered(w, nil)
 	held.Release(kit.columns)
 	clear(kit.columns)
 	if len(w.Out.Failures) > 0 {
