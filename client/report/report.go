@@ -29,3 +29,8 @@ func (s Source) Render(d fault.Diagnostic) string {
 	head, rest, _ := strings.Cut(d.Render(s.text), "\n")
 	return fmt.Sprintf("%s\n --> line %d, column %d (not shown, it may hold a password)\n%s", head, line, column, rest)
 }
+
+// Warning is Render for what refuses nothing.
+func (s Source) Warning(d fault.Diagnostic) string {
+	return "warning" + strings.TrimPrefix(s.Render(d), "error")
+}

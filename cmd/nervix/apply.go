@@ -210,12 +210,9 @@ func (a *application) tell(steps ...desired.Step) error {
 			_ = writeLine(out, stepReport{s.Action, a.domain, s.Kind.String(), s.Name, s.Note}) // Flush tells
 			continue
 		}
-		line := fmt.Sprintf("%s %s %s", s.Action, s.Kind, s.Name)
+		line := s.String()
 		if a.domain != "" {
 			line = a.domain + ": " + line
-		}
-		if s.Note != "" {
-			line += " (" + s.Note + ")"
 		}
 		fmt.Fprintln(out, line)
 	}

@@ -5,8 +5,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/cmd/nervix/desired"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
@@ -57,6 +61,10 @@ func (b *batch) stopped(at int) {
 	if left := len(b.source.statements) - at; left > 0 {
 		b.print.notef("stopped at statement %d of %d; the statements after it were not sent", at, at+left)
 	}
+	program, steps := desired.Read(b.source.statements, "")
+	if len(steps) == 0 && len(b.source.statements) > 1 && slices.ContainsFunc(program.Domains, (*desired.Domain).Creates) {
+		b.print.notef("`nervix apply FILE` does only what is left of a file, and can be repeated")
+	}
 }
 
 // execute sends one statement.
@@ -77,6 +85,11 @@ func (b *batch) execute(ctx context.Context, statement int) result {
 		if r.completed() {
 			b.altered = append(b.altered, s)
 		}
+	case *ast.Stop:
+		// Who clears a domain away need not know how far its file came.
+		if len(r.diagnostics) == 1 && r.diagnostics[0].Code == fault.DomainStopped && !inside && b.dropsDomain(statement+1) {
+			r.answered(client.Outcome{Disposition: client.Completed, Reference: r.reference, Text: "domain " + b.domain + " is stopped already"})
+		}
 	case *ast.Begin:
 		// What follows was meant for the transaction and must not take effect on its own.
 		r.final = r.final || !r.completed() && !b.open
@@ -85,6 +98,15 @@ func (b *batch) execute(ctx context.Context, statement int) result {
 		r.final = true // the session that held the transaction may be gone
 	}
 	return r
+}
+
+// dropsDomain says whether the text has a statement of that number which drops the selected domain.
+func (b *batch) dropsDomain(statement int) bool {
+	if statement > len(b.source.statements) {
+		return false
+	}
+	drop, ok := b.source.statements[statement-1].Stmt.(*ast.Drop)
+	return ok && drop.Kind == ident.KindDomain && string(drop.Name.Name) == b.domain
 }
 
 // command is the request of a statement. jsonl asks for the data of what is read, in whatever format the text would show it.

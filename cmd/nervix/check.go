@@ -19,6 +19,7 @@ const checkHelp = `check reads a file, or standard input for -, without a node.
 The text is parsed. Then the statements of each domain that the text itself creates with CREATE DOMAIN are checked as a node would check
 them, up to the first that would be refused: names, types, routes, cycles, and changes of a running domain. What only a node knows is not
 checked: statements in other domains, the file root, and without --connectors the options and metadata of connectors that are not built in.
+A relay that nobody reads is a warning.
 
 Exits: 0 no defects, 1 a statement would be refused, 2 usage or syntax.`
 
@@ -51,13 +52,16 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 			if err != nil {
 				return usage(fmt.Sprintf("--connectors %s: %v", folder, err))
 			}
-			checked, defects := checkModels(src.statements, connectors)
+			script, defects := checkModels(src.statements, connectors)
 			if len(defects) > 0 {
 				p.defects(src, defects)
 				return told(exitFailed)
 			}
+			for _, w := range script.Unread() {
+				fmt.Fprint(t.err, src.shown.Warning(w))
+			}
 			if o.format == formatTable {
-				fmt.Fprintf(t.out, "%s parsed, %d of them definitions that were checked as a whole; no defects\n", describe(len(src.statements), "statement"), checked)
+				fmt.Fprintf(t.out, "%s parsed, %d of them definitions that were checked as a whole; no defects\n", describe(len(src.statements), "statement"), script.Checked)
 			}
 			return nil
 		},
@@ -66,14 +70,14 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 	return c
 }
 
-// checkModels plans the statements in the domains that the text creates, and tells how many it could judge.
-func checkModels(list []parse.Parsed, connectors planner.Connectors) (checked int, defects []defect) {
-	script := planner.Script{Connectors: connectors}
+// checkModels plans the statements in the domains that the text creates.
+func checkModels(list []parse.Parsed, connectors planner.Connectors) (script planner.Script, defects []defect) {
+	script.Connectors = connectors
 	for _, p := range list {
 		script.Next(p.Stmt)
 	}
 	for _, f := range script.Findings {
 		defects = append(defects, defect{f.Operation, f.Diagnostic})
 	}
-	return script.Checked, defects
+	return script, defects
 }

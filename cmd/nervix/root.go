@@ -79,7 +79,10 @@ func rootCommand(t terminal) *cobra.Command {
 	root.SetVersionTemplate(thisVersion().line())
 	root.SetOut(t.out)
 	root.SetErr(t.err)
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if words := c.Flags().Args(); c == root && len(words) > 0 {
+			return unknownCommand(root, words) // the flag is one of the command that was meant
+		}
 		text, _, _ := strings.Cut(err.Error(), " in -") // what follows quotes the whole argument
 		return usage(text)
 	})

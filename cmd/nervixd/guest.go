@@ -20,8 +20,7 @@ func guestCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "guest",
 		Short: "Check guest modules of WASM processors",
-		Args:  noArguments,
-		RunE:  func(*cobra.Command, []string) error { return usage("name a command of guest: verify") },
+		RunE:  noCommand,
 	}
 	cmd.AddCommand(guestVerifyCommand(), guestCompileCommand())
 	return cmd

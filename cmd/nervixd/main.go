@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -41,20 +42,18 @@ func run(args []string) int {
 		Short:         "Nervix host daemon",
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage(fmt.Sprintf("unknown command %q: use dev, run, guest, reform or version", args[0]))
-			}
-			return nil
-		},
-		RunE: func(*cobra.Command, []string) error {
-			return usage("name a command: dev, run, guest, reform or version")
-		},
+		Args:          cobra.ArbitraryArgs,
+		RunE:          noCommand,
 	}
 	root.AddCommand(devCommand(), runCommand(), guestCommand(), reformCommand(), versionCommand())
 	root.Version = version // makes the flag --version
 	root.SetVersionTemplate(versionLine())
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage(err.Error()) })
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if words := c.Flags().Args(); c.HasSubCommands() && len(words) > 0 {
+			return noCommand(c, words) // the flag is one of the command that was meant
+		}
+		return usage(err.Error())
+	})
 	root.SetArgs(args)
 	err := root.Execute()
 	if err == nil {
@@ -65,6 +64,24 @@ func run(args []string) int {
 		fmt.Fprintln(os.Stderr, "nervixd:", err)
 	}
 	return exitOf(err)
+}
+
+// noCommand refuses a missing or unknown subcommand, and names those that it resembles, or all.
+func noCommand(c *cobra.Command, args []string) error {
+	var names []string
+	for _, sub := range c.Commands() {
+		if sub.IsAvailableCommand() {
+			names = append(names, sub.Name())
+		}
+	}
+	if len(args) == 0 {
+		return usage("name a command of " + c.Name() + ": " + strings.Join(names, ", "))
+	}
+	c.SuggestionsMinimumDistance = 2
+	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
+		return usage(fmt.Sprintf("unknown command %q: did you mean %s?", args[0], strings.Join(near, " or ")))
+	}
+	return usage(fmt.Sprintf("unknown command %q: the commands are %s", args[0], strings.Join(names, ", ")))
 }
 
 // usageError is a wrong command line.
@@ -85,7 +102,7 @@ func exitOf(err error) int {
 		return e.Code
 	}
 	switch {
-	case errors.As(err, &u):
+	case errors.As(err, &u), errors.Is(err, errIdle):
 		return exitUsage
 	case fault.Has(err, fault.DaemonLocked), fault.Has(err, fault.DaemonForeign), fault.Has(err, fault.DaemonNewer), fault.Has(err, fault.DaemonDamaged),
 		fault.Has(err, fault.ClusterRetired):

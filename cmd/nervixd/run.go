@@ -9,12 +9,14 @@ import (
 	"log/slog"
 	"os"
 	"runtime/pprof"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/client/report"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/builtin"
 	"github.com/nervix-go/nervix/host/control"
@@ -25,6 +27,8 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/planner"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/session/uploads"
 )
 
@@ -42,6 +46,7 @@ const (
 type runOptions struct {
 	data, connectors, fileRoot string
 	format, logFormat          string
+	prune, verbose             bool
 	drain                      time.Duration
 	cpuProfile                 string
 	guests                     guestOptions
@@ -56,8 +61,11 @@ func runCommand() *cobra.Command {
 		Short: "Apply a file, run it until its finite sources are finished, print a summary",
 		Long: `run applies a file as "nervix -f" does, runs it until its finite sources are finished, and prints a summary. The file ends with START.
 
-Without --data nothing is kept: each run reads its sources from the beginning. Exits: 0 finished, 1 a statement was refused, a source is blocked
-or a file could not be read, 2 usage, 3 data folder locked, foreign, newer or damaged.`,
+Without --data nothing is kept: each run reads its sources from the beginning. With it the next run goes on where this one ended,
+after it has applied what changed in the file, as "nervix apply" does.
+
+Exits: 0 finished, 1 a statement was refused, a source is blocked or a file could not be read, 2 usage, or nothing runs after the last
+statement, 3 data folder locked, foreign, newer or damaged.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage("run takes one file")
@@ -68,6 +76,8 @@ or a file could not be read, 2 usage, 3 data folder locked, foreign, newer or da
 	}
 	f := c.Flags()
 	f.StringVar(&o.data, "data", "", "data folder (default: a temporary one, removed afterwards)")
+	f.BoolVar(&o.prune, "prune", false, "with --data: drop what the file no longer defines")
+	f.BoolVar(&o.verbose, "verbose", false, "log the routine of the node too, as --log-format json does")
 	f.StringVar(&o.connectors, "connectors", "", "folder of connectors, each run as a process (default: FILE is built in, others are in connectors beside this binary)")
 	f.StringVar(&o.fileRoot, "file-root", "", "folder below which files may be read and written (default: the working directory)")
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
@@ -97,12 +107,17 @@ func runFile(path string, o runOptions) error {
 	if err != nil {
 		return err
 	}
-	source := string(text)
-	statements, diagnostics := parse.Text(source)
+	r := &fileRun{source: string(text), log: log}
+	statements, diagnostics := parse.Text(r.source)
 	if len(diagnostics) > 0 {
-		tell(source, diagnostics)
-		return failed{} // nothing was applied
+		return r.refuse(diagnostics) // nothing was applied
 	}
+	return r.run(path, statements, o)
+}
+
+// run opens a node, takes it through the file and closes it.
+func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err error) {
+	again := newRerun(statements, o.prune)
 	temporary := o.data == ""
 	if temporary {
 		if o.data, err = os.MkdirTemp("", "nervix-run-"); err != nil {
@@ -114,7 +129,7 @@ func runFile(path string, o runOptions) error {
 	defer stop()
 	n, err := daemon.Open(ctx, daemon.Options{
 		Data: o.data, Temporary: temporary, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(),
-		Log: log, LogFailed: logFailed,
+		Log: o.nodeLog(r.log), LogFailed: logFailed, Outdated: func(d *registry.Domain) bool { return again.outdated(ctx, d) },
 		BuiltIn: builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
 	})
 	if err != nil {
@@ -125,14 +140,14 @@ func runFile(path string, o runOptions) error {
 		return errors.Join(err, n.Close())
 	}
 	defer stopProfile()
-	r := &fileRun{node: n, source: source, log: log}
+	r.node = n
 	began := osclock.Mono()
-	if err := r.apply(ctx, statements); err != nil {
+	if err = r.apply(ctx, statements, again); err == nil {
+		err = r.survey(path)
+	}
+	if err != nil {
 		n.Drain(o.drain) // what had started before the refused statement
 		return errors.Join(err, n.Close())
-	}
-	if n.Engine().Progress().Finite == 0 {
-		fmt.Fprint(os.Stderr, endless(path, len(n.Engine().Report().Ingestors)))
 	}
 	outcome := r.watch(ctx)
 	report := n.Engine().Report() // before the drain, which stops the sources
@@ -146,15 +161,6 @@ func runFile(path string, o runOptions) error {
 		err = errors.Join(err, e)
 	}
 	return errors.Join(outcome, incomplete(report), err)
-}
-
-// endless says why a run will not end by itself; running counts the ingestors, whose sources all have no end.
-func endless(path string, running int) string {
-	text := fmt.Sprintf("nervixd: no finite source runs after the last statement of %s, so this run ends with an interrupt (Ctrl-C)\n", path)
-	if running == 0 {
-		return text + "  hint: a file that is to read something ends with START;\n"
-	}
-	return text + "  hint: the sources that run wait for more (FOLLOW); without FOLLOW a file is read to its end and the run ends by itself\n"
 }
 
 // startProfile begins a CPU profile; an empty path does nothing.
@@ -175,40 +181,91 @@ func startProfile(path string) (stop func(), err error) {
 	}, nil
 }
 
-// tell shows diagnostics with their source lines.
-func tell(source string, diagnostics fault.Diagnostics) {
-	for _, d := range diagnostics {
-		fmt.Fprint(os.Stderr, d.Render(source))
-	}
-}
-
 // fileRun applies one file and watches what it started.
 type fileRun struct {
 	node   *daemon.Node
 	source string
 	log    *slog.Logger
+	// domain and transaction are those of the next statement.
+	domain      ident.Domain
+	transaction ident.Reference
 }
 
-// apply executes the statements one request each, as `nervix -f` does.
-func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed) error {
-	var domain ident.Domain
-	var transaction ident.Reference
+// refuse shows diagnostics with their source lines.
+func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
+	shown := report.NewSource(r.source)
+	for _, d := range diagnostics {
+		fmt.Fprint(os.Stderr, shown.Render(d))
+	}
+	return failed{}
+}
+
+// apply executes the statements one request each, as `nervix -f` does, unless the folder has seen the file before.
+func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *rerun) error {
+	if again.due(r.node.Control().State()) {
+		return again.apply(ctx, r)
+	}
 	for _, s := range statements {
-		if up, ok := s.Stmt.(*ast.Upload); ok {
-			if err := r.upload(ctx, domain, !transaction.IsZero(), up); err != nil {
-				tell(r.source, fault.Diagnostics{*err})
-				return failed{}
+		if err := r.written(ctx, s.Stmt); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// written executes a statement of the file.
+func (r *fileRun) written(ctx context.Context, s ast.Statement) error {
+	if up, ok := s.(*ast.Upload); ok {
+		if d := r.upload(ctx, r.domain, !r.transaction.IsZero(), up); d != nil {
+			return r.refuse(fault.Diagnostics{*d})
+		}
+		return nil
+	}
+	at := s.Where()
+	defects := r.execute(ctx, r.source[at.Offset:at.End()]).Shift(at.Offset)
+	if len(defects) == 0 {
+		return nil
+	}
+	if defects[0].Code == fault.DomainExists {
+		defects[0].Hint = "a run goes on where the last one ended only if its file defines everything once, without steps like BEGIN, ALTER or DROP"
+	}
+	return r.refuse(defects)
+}
+
+// execute sends one request. Only one that completed has no diagnostics.
+func (r *fileRun) execute(ctx context.Context, text string) fault.Diagnostics {
+	out := r.node.Control().Execute(ctx, control.Request{User: r.node.Operator(), Domain: r.domain, Text: text, Transaction: r.transaction})
+	switch {
+	case out.Disposition == control.Completed:
+		r.domain, r.transaction = out.Domain, out.Transaction
+		return nil
+	case len(out.Diagnostics) == 0:
+		return fault.Diagnostics{{Code: fault.ControlUncertain, Message: "it is not known whether the statement took effect"}}
+	}
+	return out.Diagnostics
+}
+
+// errIdle ends a run that would wait for nothing.
+var errIdle = errors.New("nothing runs")
+
+// survey looks at what runs after the last statement, and says what its author may not expect.
+func (r *fileRun) survey(path string) error {
+	state, sources := r.node.Control().State(), 0
+	for _, name := range state.DomainNames() {
+		if d, _ := planner.Read(state.Domains[name], planner.Domain{}); d.Running {
+			sources += len(slices.Collect(d.Catalog.OfKind(ident.KindIngestor)))
+			for _, w := range d.Unread() {
+				fmt.Fprint(os.Stderr, report.Source{}.Warning(w))
 			}
-			continue
 		}
-		out := r.node.Control().Execute(ctx, control.Request{
-			User: r.node.Operator(), Domain: domain, Text: r.source[s.Span.Offset:s.Span.End()], Transaction: transaction,
-		})
-		if out.Disposition != control.Completed {
-			tell(r.source, out.Diagnostics.Shift(s.Span.Offset))
-			return failed{}
-		}
-		domain, transaction = out.Domain, out.Transaction
+	}
+	switch {
+	case len(r.node.Engine().Failures()) > 0: // they end the run
+	case sources == 0:
+		return fmt.Errorf("%w after the last statement of %s\n  hint: a file that is to read something has an INGESTOR and ends with START;", errIdle, path)
+	case r.node.Engine().Progress().Finite == 0:
+		fmt.Fprintf(os.Stderr, "nervixd: no finite source runs after the last statement of %s, so this run ends with an interrupt (Ctrl-C)\n"+
+			"  hint: the sources that run wait for more (FOLLOW); without FOLLOW a file is read to its end and the run ends by itself\n", path)
 	}
 	return nil
 }

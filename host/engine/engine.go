@@ -54,6 +54,8 @@ type Config struct {
 	Checkpoints wasmproc.Checkpoints
 	// Transient says that Store is thrown away with the node: guest state stays in memory, and totals are not kept.
 	Transient bool
+	// Outdated, if set, is asked once of each domain that runs in the first revision. True keeps it from resuming: it waits for a STOP.
+	Outdated func(*registry.Domain) bool
 	// StopGuests interrupts guests that still run when the node closes; nil where there are none.
 	StopGuests func(context.Context) error
 	// PositionFields names the numbers in a position of a connector kind, in order; nil for an unknown kind.
@@ -81,6 +83,7 @@ const sessionsEnd = 3 * time.Second
 // Engine runs executions. Install, Installed and Ready implement control's installer.
 type Engine struct {
 	config      Config
+	outdated    []*registry.Domain // written before there is a seat
 	halts       chan control.Halt
 	supervisors sync.WaitGroup // one an execution
 	installers  sync.WaitGroup // one a seat, and its preparations

@@ -70,6 +70,7 @@ type execution struct {
 	openers     sync.WaitGroup
 
 	ready       chan struct{} // closed when the start has an outcome
+	missing     error         // what a resumed execution could not open at first; written before ready is closed
 	startErr    error         // written before ready is closed
 	interrupted atomic.Bool   // the start was cut short, which says nothing about the domain
 	opened      atomic.Bool   // the start succeeded
@@ -151,6 +152,7 @@ func (x *execution) begin(resume bool, what string, start func(context.Context) 
 	if err == nil || !resume || x.opening.Err() != nil {
 		return err
 	}
+	x.missing = errors.Join(x.missing, err)
 	x.engine.config.Log.Warn("a "+what+" is missing and is tried again", "domain", x.domain, "error", err)
 	x.openers.Go(func() {
 		defer x.contain()

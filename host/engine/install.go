@@ -5,6 +5,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -30,6 +31,11 @@ func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 		e.config.Standby.Follow(next) // first, so that no execution knows more than its replication
 	}
 	if prev == nil {
+		for _, d := range next.Domains {
+			if e.config.Outdated != nil && e.runs(d) && e.config.Outdated(d) {
+				e.outdated = append(e.outdated, d)
+			}
+		}
 		e.tellOfEmptyGuests(next)
 		e.tellOfAdmission(next)
 		e.config.Checkpoints.Forget(func(p wasmproc.Place) bool { return superseded(next, p) }) // what a crash left behind
@@ -109,7 +115,9 @@ func Clocks(s *registry.State) []clock.Lifecycle {
 }
 
 // runs says whether a domain is to be executed on this node.
-func (e *Engine) runs(d *registry.Domain) bool { return e.owns(d) && d.Status == registry.Running }
+func (e *Engine) runs(d *registry.Domain) bool {
+	return e.owns(d) && d.Status == registry.Running && !slices.ContainsFunc(e.outdated, func(old *registry.Domain) bool { return sameGeneration(old, d) })
+}
 
 // forget removes durable state of what a revision dropped.
 func (e *Engine) forget(before, now *registry.Domain) {
@@ -152,6 +160,19 @@ func (e *Engine) Ready(ctx context.Context, domain ident.Domain, generation iden
 			return cmp.Or(x.failed(), x.startErr)
 		}
 	}
+}
+
+// Opened is Ready for a node without a lease that does not want to wait for what a resumed domain misses: that is an error too.
+func (e *Engine) Opened(ctx context.Context, domain ident.Domain, generation ident.Generation) error {
+	if err := e.Ready(ctx, domain, generation); err != nil {
+		return err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if x := e.mu.executions[domain]; x != nil && x.opened.Load() {
+		return x.missing
+	}
+	return nil
 }
 
 // begunLocked gives the execution of a generation, or why there will be none; neither while that is open.

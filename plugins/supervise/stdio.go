@@ -18,6 +18,9 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
+// OutputMessage is the message under which the lines that a connector prints are logged.
+const OutputMessage = "connector output"
+
 // Bounds of what a connector may say (P-009): more is dropped and counted, and nothing it says slows the data path.
 const (
 	maxLine       = 64 << 10  // bytes of a line that are kept
@@ -127,7 +130,7 @@ func (s *scribe) emit(b []byte, text string) {
 		s.log.Log(context.Background(), rec.Level, "connector: "+printable([]byte(rec.Msg), maxLogged), "line", text)
 		return
 	}
-	s.log.Info("connector output", "line", text)
+	s.log.Info(OutputMessage, "line", text)
 }
 
 // finish is called once all output was read: a panic is logged whole, once, at ERROR.

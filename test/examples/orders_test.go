@@ -51,5 +51,5 @@ func runWith(t *testing.T, daemon, program string, flags ...string) nodes.Finish
 	root := t.TempDir()
 	nodes.WriteFile(t, root+"/orders.ndjson", nodes.ReadFile(t, examples+"tour/orders.ndjson"))
 	nodes.WriteFile(t, root+"/p.nspl", nodes.ReadFile(t, examples+"tour/"+program+".nspl"))
-	return nodes.RunCommand(t, root, exec.Command(daemon, append([]string{"run", "p.nspl", "--file-root", root}, flags...)...))
+	return nodes.RunCommand(t, root, exec.Command(daemon, append([]string{"run", "p.nspl", "--verbose", "--file-root", root}, flags...)...))
 }

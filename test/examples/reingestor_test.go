@@ -20,7 +20,7 @@ func TestReingestorHoldsAcknowledgementsAndDrains(t *testing.T) {
 	s := n.Dial()
 	s.Do("CREATE DOMAIN d")
 	s.Use("d")
-	for _, statement := range nodes.Statements(strings.NewReplacer("@ROOT@", o.Root, "EACH 10ms", "EACH 1h").Replace(program)) {
+	for _, statement := range nodes.Statements(strings.ReplaceAll(program, "EACH 10ms", "EACH 1h")) {
 		s.Do(statement)
 	}
 	awaitRows := func() {

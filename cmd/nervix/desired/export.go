@@ -19,6 +19,8 @@ type Actual struct {
 	Create *ast.CreateDomain
 	// Started says that it has run before, or runs.
 	Running, Started bool
+	// Halted says that it counts as running, and only a STOP and a START will make it move.
+	Halted bool
 	// Definitions stand after what they name.
 	Definitions []ast.Definition
 	// Versions are the completed ones of each resource, ascending.

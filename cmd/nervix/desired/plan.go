@@ -40,6 +40,15 @@ type Step struct {
 	Origin ast.Statement
 }
 
+// String is the step for people, without its domain.
+func (s Step) String() string {
+	line := string(s.Action) + " " + s.Kind.String() + " " + string(s.Name)
+	if s.Note != "" {
+		line += " (" + s.Note + ")"
+	}
+	return line
+}
+
 // Operation is a statement of a transaction. When Statement is Origin, it can be sent as it was written.
 type Operation struct{ Statement, Origin ast.Statement }
 
@@ -195,7 +204,7 @@ func (p *planning) blameKept(defects fault.Diagnostics) fault.Diagnostics {
 func (p *planning) transaction(c *model.Candidate) {
 	start, starts := p.want.lifecycle.(*ast.Start)
 	runs := starts || p.want.lifecycle == nil && p.have.Running
-	stops := p.have.Running && !(runs && c.Live)
+	stops := p.have.Running && (p.have.Halted || !runs || !c.Live)
 	if stops {
 		p.do(Step{Action: Stop, Kind: ident.KindDomain, Name: p.want.Name}, &ast.Stop{})
 	}

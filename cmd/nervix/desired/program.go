@@ -33,6 +33,9 @@ type Domain struct {
 	lifecycle ast.Statement // the last START or STOP
 }
 
+// Creates says that the text, executed statement by statement, would fail if the domain existed.
+func (d *Domain) Creates() bool { return d.create != nil && !d.create.IfNotExists }
+
 // Upload is one UPLOAD RESOURCE of a text.
 type Upload struct {
 	*ast.Upload

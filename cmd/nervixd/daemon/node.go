@@ -65,6 +65,7 @@ type Options struct {
 	FileRoot   string // absolute, without links
 	Guests     GuestOptions
 	Log        *slog.Logger
+	Outdated   func(*registry.Domain) bool // see engine.Config
 
 	// Session, HTTP and Admin are the addresses that Open binds, unless Session is empty; Reach is how clients come to the first.
 	Session, HTTP, Admin string
@@ -176,6 +177,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n.engine = engine.New(n.withReplicas(engine.Config{
 		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.Log, Clocks: n.clocks, Modules: n.modules, StopGuests: n.guests.Stop,
 		PositionFields: n.positionFields, Members: n.describeMembers, Transient: o.Temporary, Leased: n.network != nil, RowBudget: budget.LimitProcess(o.Log),
+		Outdated: o.Outdated,
 	}))
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.

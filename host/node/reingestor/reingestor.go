@@ -50,7 +50,7 @@ func (r *Reingestor) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *bat
 	}
 	work.Begin(w)
 	for i, x := range b.State.([]exit) {
-		if work.Construct(l, w, r.Plan.Routes[i].Construct, x.faults) {
+		if work.Construct(l, w, r.Plan.Routes[i].Construct, r.Routes[i], x.faults) {
 			r.send(l, w, &work, i, x.outlet)
 		}
 	}

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/cmd/nervix/desired"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/planner"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// rerun takes a file as `nervix apply` does, for a data folder that has a domain which the file creates.
+type rerun struct {
+	program *desired.Program
+	prune   bool
+	// halted are the domains that did not resume, so that no row passes definitions which the file has changed.
+	halted map[ident.Domain]bool
+}
+
+// newRerun reads a file. One with steps like ALTER describes no state, and is never due.
+func newRerun(statements []parse.Parsed, prune bool) *rerun {
+	program, steps := desired.Read(statements, "")
+	if len(steps) > 0 {
+		program = &desired.Program{}
+	}
+	return &rerun{program: program, prune: prune, halted: map[ident.Domain]bool{}}
+}
+
+func (a *rerun) due(s *registry.State) bool {
+	for _, d := range a.program.Domains {
+		if d.Creates() && s.Domains[d.Name] != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// outdated says, while the node opens, whether the file wants a running domain otherwise.
+func (a *rerun) outdated(ctx context.Context, stored *registry.Domain) bool {
+	for _, d := range a.program.Domains {
+		if d.Name == stored.Name && d.Creates() {
+			plan, defects := a.plan(ctx, d, stored)
+			a.halted[d.Name] = len(defects)+len(plan.Before)+len(plan.Transaction) > 0
+		}
+	}
+	return a.halted[stored.Name]
+}
+
+func (a *rerun) plan(ctx context.Context, d *desired.Domain, stored *registry.Domain) (desired.Plan, fault.Diagnostics) {
+	for _, u := range d.Uploads {
+		if u.Found != "" {
+			continue
+		}
+		var want string
+		if u.Checksum != nil {
+			want = u.Checksum.Value
+		}
+		var err error
+		if u.Found, err = client.FolderChecksum(ctx, u.Directory.Value, want); err != nil {
+			u.Unusable = err.Error()
+		}
+	}
+	have, defects := actual(stored)
+	if len(defects) > 0 {
+		return desired.Plan{}, defects
+	}
+	have.Halted = a.halted[d.Name]
+	return d.Plan(have, a.prune)
+}
+
+// actual reads a committed domain, which may be nil.
+func actual(d *registry.Domain) (a desired.Actual, defects fault.Diagnostics) {
+	if d == nil {
+		return a, nil
+	}
+	read, defects := planner.Read(d, planner.Domain{})
+	create, unreadable := parse.Statement(d.Text)
+	a = desired.Actual{Running: read.Running, Started: d.Generation > 0, Versions: map[ident.Name][]desired.Version{}}
+	a.Create, _ = create.(*ast.CreateDomain)
+	for _, kind := range parse.DomainKinds() {
+		a.Definitions = slices.AppendSeq(a.Definitions, read.Catalog.OfKind(kind))
+	}
+	for name, r := range d.Resources {
+		for _, v := range r.Versions {
+			if v.State == registry.VersionCompleted {
+				a.Versions[name] = append(a.Versions[name], desired.Version{Number: v.Number, Checksum: fmt.Sprintf("blake3:%x", v.Digest[:])})
+			}
+		}
+	}
+	return a, append(defects, unreadable...)
+}
+
+// apply plans all domains before it changes one.
+func (a *rerun) apply(ctx context.Context, r *fileRun) error {
+	state := r.node.Control().State
+	var before [][]desired.Step
+	for _, d := range a.program.Domains {
+		plan, defects := a.plan(ctx, d, state().Domains[d.Name])
+		if len(defects) > 0 {
+			return r.refuse(defects)
+		}
+		before = append(before, plan.Before)
+	}
+	for i, d := range a.program.Domains {
+		r.domain = d.Name
+		if err := r.steps(ctx, before[i]); err != nil {
+			return err
+		}
+		plan, defects := a.plan(ctx, d, state().Domains[d.Name]) // with the numbers that the uploads got
+		if len(defects) > 0 {
+			return r.refuse(defects)
+		}
+		if err := r.commit(ctx, plan.Transaction); err != nil {
+			return err
+		}
+		r.tellSteps(append(plan.Changes, plan.Kept...)...)
+		// A node waits for the files of a domain that resumes; a run ends, as at its first START.
+		if now := state().Domains[d.Name]; now.Status == registry.Running {
+			if err := r.node.Engine().Opened(ctx, d.Name, now.Generation); err != nil {
+				return err
+			}
+		}
+	}
+	return r.steps(ctx, a.program.NewUsers(slices.Collect(maps.Keys(state().Users))))
+}
+
+func (r *fileRun) steps(ctx context.Context, steps []desired.Step) error {
+	for _, s := range steps {
+		if err := r.written(ctx, s.Origin); err != nil {
+			return err
+		}
+		r.tellSteps(s)
+	}
+	return nil
+}
+
+func (r *fileRun) tellSteps(steps ...desired.Step) {
+	for _, s := range steps {
+		fmt.Fprintf(os.Stderr, "%s: %s\n", r.domain, s)
+	}
+}
+
+func (r *fileRun) commit(ctx context.Context, operations []desired.Operation) error {
+	if len(operations) == 0 {
+		return nil
+	}
+	for _, o := range slices.Concat([]desired.Operation{{Statement: &ast.Begin{}}}, operations, []desired.Operation{{Statement: &ast.Commit{}}}) {
+		defects := r.execute(ctx, print.Statement(o.Statement))
+		for i := range defects {
+			if defects[i].Located = o.Origin != nil; defects[i].Located {
+				defects[i].Span = o.Origin.Where()
+			}
+		}
+		if len(defects) > 0 {
+			r.execute(ctx, "REVERT") // refused if the transaction has ended
+			return r.refuse(defects)
+		}
+	}
+	return nil
+}

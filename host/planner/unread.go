@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+)
+
+// Unread warns of the relays that no node reads, up to parse.MaxDiagnostics. They are no defect: a later statement may bring the reader.
+func (d Domain) Unread() (warnings fault.Diagnostics) {
+	for relay := range d.Catalog.OfKind(ident.KindRelay) {
+		ref := d.Catalog.Ref(relay)
+		if len(slices.Collect(d.Catalog.Downstream(ref))) > 0 {
+			continue
+		}
+		w := fault.At(fault.StagePlan, fault.RelayNoConsumer, relay.Head().Name.Span,
+			"nobody reads RELAY "+string(ref.Name)+" of domain "+string(ref.Domain)+": a row that is sent to it fails",
+			"name it in the FROM of an emitter or junction, or remove it and the routes to it")
+		w.Located = d.offline // stored definitions have no place in a text
+		if warnings = append(warnings, w); len(warnings) == parse.MaxDiagnostics {
+			break
+		}
+	}
+	return warnings
+}
+
+// Unread is Domain.Unread for the domains that the text has created so far.
+func (t *Script) Unread() (warnings fault.Diagnostics) {
+	for _, name := range slices.Sorted(maps.Keys(t.domains)) {
+		warnings = append(warnings, t.domains[name].Unread()...)
+	}
+	return warnings[:min(len(warnings), parse.MaxDiagnostics)]
+}
