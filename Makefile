@@ -1,13 +1,16 @@
 # Nervix. `make demo` shows it, `make test` proves it.
 GO       ?= go
 BIN      := bin
+DIST     := dist
+VERSION  :=
+STAMP     = $(if $(VERSION),-ldflags '-X main.version=$(VERSION)')
 CONNECTORS := file
 
 .PHONY: build demo test lint nocgo generate soak bench licenses clean
 
 build:
-	$(GO) build -o $(BIN)/nervixd ./cmd/nervixd
-	CGO_ENABLED=0 $(GO) build -o $(BIN)/nervix ./cmd/nervix
+	$(GO) build $(STAMP) -o $(BIN)/nervixd ./cmd/nervixd
+	CGO_ENABLED=0 $(GO) build $(STAMP) -o $(BIN)/nervix ./cmd/nervix
 	@mkdir -p $(BIN)/connectors
 	@for kind in $(CONNECTORS); do \
 	  CGO_ENABLED=0 $(GO) build -o $(BIN)/connectors/$$kind ./connectors/$$kind && \
@@ -81,7 +84,13 @@ bench-out/python/ready: bench/ndjson/requirements.txt
 	bench-out/python/bin/pip install --quiet -r $<
 	@touch $@
 
-# The C library: capi, dist, capi-test, capi-lint, bench-capi.
+# The archives of a release; VERSION=1.2.0 names that of the programs.
+.PHONY: dist dist-programs
+dist: dist-programs dist-capi
+dist-programs: build
+	@GO=$(GO) packaging/archive.sh $(BIN) $(DIST)
+
+# The C library: capi, dist-capi, capi-test, capi-lint, bench-capi.
 include capi/capi.mk
 
 licenses:

@@ -9,7 +9,7 @@ CAPI_TEST    = cd test/capi && NERVIX_PREFIX="$(abspath $(BIN))/capi" NERVIX_PRO
 
 MAKEFLAGS += --no-print-directory
 
-.PHONY: capi dist capi-driver capi-test capi-lint bench-capi
+.PHONY: capi dist-capi capi-driver capi-test capi-lint bench-capi
 
 # A prefix that may be moved. CMake's cache holds absolute paths, so that of a tree that was moved or copied is dropped.
 capi:
@@ -18,7 +18,7 @@ capi:
 	cmake --build $(BIN)/capi-build
 	cmake --install $(BIN)/capi-build --prefix "$(abspath $(BIN))/capi"
 
-dist: capi
+dist-capi: capi
 	@mkdir -p dist
 	tar -C $(BIN) --owner=0 --group=0 --sort=name --transform 's,^capi,$(CAPI_DIST),' -czf dist/$(CAPI_DIST).tar.gz capi
 
@@ -26,7 +26,7 @@ capi-driver: build capi
 	$(GO) test -c -vet=off -tags capi -o $(BIN)/capi.test ./test/capi
 
 # CAPI_FLAGS goes to the test binary, for example CAPI_FLAGS='-test.run Valgrind/clocks -test.v'.
-capi-test: capi-driver dist
+capi-test: capi-driver dist-capi
 	@$(CAPI_TEST) -test.timeout 15m $(CAPI_FLAGS)
 
 bench-capi: capi-driver

@@ -1,0 +1,32 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Packs what `make build` put into BIN as DIST/nervix-VERSION-linux-ARCH.tar.gz. Usage, at the top of the checkout: packaging/archive.sh BIN DIST
+set -eu
+bin=$1 dist=$2
+version=$("$bin/nervixd" version)
+name=nervix-$(echo "$version" | awk '{ sub("^v", "", $2); sub("/", "-", $4); print $2 "-" $4 }')
+stage=$(mktemp -d)
+trap 'rm -rf "$stage"' EXIT
+top=$stage/$name
+mkdir -p "$top/bin" "$top/completion" "$top/systemd" "$dist"
+
+cp -R "$bin/nervixd" "$bin/nervix" "$bin/connectors" "$top/bin/"
+cp packaging/nervixd.service "$top/systemd/"
+for program in nervix nervixd; do
+  "$bin/$program" completion bash >"$top/completion/$program.bash"
+  "$bin/$program" completion zsh >"$top/completion/_$program"
+  "$bin/$program" completion fish >"$top/completion/$program.fish"
+done
+
+# At their places in the checkout, so that the scripts of the examples run.
+cp -R --parents README.md LICENSE NOTICE docs examples wasm/guest/c/nervix_guest.h wasm/guest/testdata/c_counter.wasm "$top/"
+rm -rf "$top/examples/tour/out"
+
+"${GO:-go}" list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}' ./cmd/... ./connectors/... >"$stage/modules"
+sort -u "$stage/modules" | while read -r module folder; do
+  mkdir -p "$top/licenses/$module"
+  find "$folder" -maxdepth 1 -type f \( -iname 'licen[cs]e*' -o -iname 'copying*' -o -iname 'notice*' \) -exec cp -t "$top/licenses/$module" {} +
+done
+
+tar -C "$stage" --owner=0 --group=0 --mode=u+w,go=rX --sort=name -czf "$dist/$name.tar.gz" "$name"
+echo "$dist/$name.tar.gz"
