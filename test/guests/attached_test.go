@@ -118,7 +118,7 @@ func tail(text, from string) string {
 	return text
 }
 
-// TestIgnoredFailuresAccept has an attached processor that ignores: everything a guest fails is accepted, and nothing is reported.
+// TestIgnoredFailuresAccept has an attached processor that ignores: everything a guest fails is accepted, and only that is said.
 func TestIgnoredFailuresAccept(t *testing.T) {
 	t.Parallel()
 	// req: W-019
@@ -137,8 +137,9 @@ func TestIgnoredFailuresAccept(t *testing.T) {
 		t.Errorf("the good branch: %s", d)
 	}
 	a.Do("STOP")
-	if got := a.failures("puppet"); len(got) > 0 {
-		t.Errorf("%d reports: %v", len(got), got[0])
+	got := a.failures("puppet")
+	if len(got) == 0 || slices.ContainsFunc(got, func(f failure) bool { return !strings.Contains(f.Message, "IGNORE drops rows") }) {
+		t.Errorf("reports: %v", got)
 	}
 	w.node.Stop()
 }

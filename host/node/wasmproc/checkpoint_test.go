@@ -181,7 +181,11 @@ func TestHeldSuccess(t *testing.T) {
 				b.store.let(nil)
 				b.pass(0)
 				wantFate(b.T, f, true, c.now...)
-				b.wantErrors()
+				if c.dropped == nil {
+					b.wantErrors()
+				} else {
+					b.wantErrors(dropping)
+				}
 				if got, want := b.p.Observe().Rejected["callback"], uint64(len(c.dropped)); got != want {
 					b.T.Fatalf("%d rows are counted as dropped, want %d", got, want)
 				}
