@@ -24,6 +24,8 @@ import (
 type rerun struct {
 	program *desired.Program
 	prune   bool
+	// connectors are nil while the node opens; whether a file has changed does not depend on them.
+	connectors planner.Connectors
 	// halted are the domains that did not resume, so that no row passes definitions which the file has changed.
 	halted map[ident.Domain]bool
 }
@@ -75,7 +77,7 @@ func (a *rerun) plan(ctx context.Context, d *desired.Domain, stored *registry.Do
 	if len(defects) > 0 {
 		return desired.Plan{}, defects
 	}
-	have.Halted = a.halted[d.Name]
+	have.Halted, have.Connectors = a.halted[d.Name], a.connectors
 	return d.Plan(have, a.prune)
 }
 
@@ -104,6 +106,7 @@ func actual(d *registry.Domain) (a desired.Actual, defects fault.Diagnostics) {
 // apply plans all domains before it changes one.
 func (a *rerun) apply(ctx context.Context, r *fileRun) error {
 	state := r.node.Control().State
+	a.connectors = r.node.Connectors()
 	var before [][]desired.Step
 	for _, d := range a.program.Domains {
 		plan, defects := a.plan(ctx, d, state().Domains[d.Name])

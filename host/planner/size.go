@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
@@ -29,13 +30,16 @@ func (s Step) oversized() Findings {
 	return nil
 }
 
-// shownBytes counts the canonical text as a JSON string, and what it uses both as a line and as data.
+// shownBytes counts the canonical text as a JSON string, the descriptor of a client, and what it uses both as a line and as data.
 func shownBytes(p model.Put) int {
 	var quoted bytes.Buffer
 	e := json.NewEncoder(&quoted)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(print.Statement(p.Definition)) // strings always encode
 	size := quoted.Len()
+	if client, ok := p.Definition.(*ast.CreateClient); ok && client.Terms() != nil {
+		size += len(client.Terms().Stored())
+	}
 	for _, used := range p.Dependencies {
 		size += 2 * (len(used.Kind.String()) + len(used.Name) + len(`" ",`))
 	}

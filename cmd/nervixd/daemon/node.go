@@ -40,6 +40,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/resource"
 	"github.com/nervix-go/nervix/host/session/uploads"
@@ -371,6 +372,9 @@ func (n *Node) Control() *control.Control { return n.control }
 
 // Engine gives what runs its domains.
 func (n *Node) Engine() *engine.Engine { return n.engine }
+
+// Connectors are those that this node has.
+func (n *Node) Connectors() planner.Connectors { return n.plugins.Descriptors() }
 
 // Err says why the durable store has failed; nil while it works.
 func (n *Node) Err() error { return n.store.Err() }
