@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/bits"
 
+	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -79,31 +80,6 @@ func (x *arith[T]) report(r *run, sel []byte, out *column, a, b []T, by bool) {
 		if k := x.exact(a[i], v); k != 0 {
 			r.reject(out, sel, i, k, x.texts[k])
 		}
-	}
-}
-
-func newArith(op arithOp, kind types.Scalar, a, b node) node {
-	switch kind {
-	case types.U8:
-		return intArith[uint8](op, kind, a, b)
-	case types.I8:
-		return intArith[int8](op, kind, a, b)
-	case types.U16:
-		return intArith[uint16](op, kind, a, b)
-	case types.I16:
-		return intArith[int16](op, kind, a, b)
-	case types.U32:
-		return intArith[uint32](op, kind, a, b)
-	case types.I32:
-		return intArith[int32](op, kind, a, b)
-	case types.U64:
-		return intArith[uint64](op, kind, a, b)
-	case types.I64:
-		return intArith[int64](op, kind, a, b)
-	case types.F32:
-		return floatArith[float32](op, kind, a, b)
-	default:
-		return floatArith[float64](op, kind, a, b)
 	}
 }
 
@@ -246,32 +222,20 @@ func floatOp[T loop.Float](op arithOp) func(a, b T) T {
 	}
 }
 
-// The float loops note a result that is NaN or infinite: only those differ from themselves minus themselves being zero.
-
-// negate is unary minus: signed integers are checked, floats never fail.
+// negate is unary minus, or abs, of a signed type. The lowest value of an integer type overflows; floats never fail.
 type negate[T loop.Number] struct {
-	a       node
-	kind    types.Scalar
-	checked bool
-	lowest  T
+	a      node
+	kind   types.Scalar
+	abs    bool
+	lowest T
 	place
 }
 
-func newNegate(kind types.Scalar, a node) node {
-	switch kind {
-	case types.I8:
-		return &negate[int8]{a: a, kind: kind, checked: true, lowest: math.MinInt8}
-	case types.I16:
-		return &negate[int16]{a: a, kind: kind, checked: true, lowest: math.MinInt16}
-	case types.I32:
-		return &negate[int32]{a: a, kind: kind, checked: true, lowest: math.MinInt32}
-	case types.I64:
-		return &negate[int64]{a: a, kind: kind, checked: true, lowest: math.MinInt64}
-	case types.F32:
-		return &negate[float32]{a: a, kind: kind}
-	default:
-		return &negate[float64]{a: a, kind: kind}
+func newAbs(s site) node {
+	if !s.first.Signed() {
+		return s.args[0]
 	}
+	return numbers[s.first].negate(s.first, s.args[0], true)
 }
 
 func (x *negate[T]) eval(r *run, sel []byte) column {
@@ -279,17 +243,16 @@ func (x *negate[T]) eval(r *run, sel []byte) column {
 	out := r.newFixed(x.kind, a.n, a.konst, x.root)
 	out.valid = a.valid
 	src, dst := loop.View[T](a.fixed), loop.View[T](out.fixed)
-	bad := false
-	for i, v := range src {
-		dst[i] = -v
-		bad = bad || v == x.lowest
+	name, apply := "`-`: ", loop.Negate[T]
+	if x.abs {
+		name, apply = "abs: ", loop.Abs[T]
 	}
-	if !bad || !x.checked {
+	if !apply(dst, src, x.lowest) || x.kind.Float() {
 		return out
 	}
 	for i, v := range src {
 		if v == x.lowest && validAt(a.valid, i) {
-			r.reject(&out, sel, i, Overflow, "`-`: result is outside the range of the type")
+			r.reject(&out, sel, i, Overflow, name+builtin.OutOfRange.Text)
 		}
 	}
 	return out

@@ -5,6 +5,7 @@ package expr
 import (
 	"math/bits"
 
+	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -127,7 +128,7 @@ func (r *run) blendText(kind types.Scalar, arms []arm, sel, valid []byte, root b
 			} else {
 				clearBit(valid, row)
 				if sel == nil || bitAt(sel, row) {
-					r.fail(row, Overflow, textTooLong)
+					r.fail(row, Overflow, builtin.NoRoom.Text)
 				}
 			}
 		}

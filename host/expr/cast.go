@@ -2,7 +2,10 @@
 
 package expr
 
-import "github.com/nervix-go/nervix/host/kernel/types"
+import (
+	"github.com/nervix-go/nervix/host/expr/builtin"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
 
 // cast is `x AS T` and TRY_CAST between two different scalar types (nspl 6.2, conversions). Null converts to null.
 type cast struct {
@@ -110,7 +113,7 @@ func (x *cast) print(r *run, sel []byte, a *column) column {
 			r.growText(&out, at+bound)
 			end := len(write(out.text[:at], a, i))
 			if end > limit {
-				r.reject(&out, sel, i, Overflow, textTooLong)
+				r.reject(&out, sel, i, Overflow, builtin.NoRoom.Text)
 			} else {
 				at = end
 			}

@@ -16,29 +16,13 @@ type (
 
 // convert gives the conversion between two scalar types neither of which is text. DATETIME is I64 nanoseconds.
 func convert(from, to types.Scalar) (fillFunc, fineFunc) {
-	switch from {
-	case types.Bool:
-		return convertBool(to)
-	case types.U8:
-		return convertFrom[uint8](from, to)
-	case types.I8:
-		return convertFrom[int8](from, to)
-	case types.U16:
-		return convertFrom[uint16](from, to)
-	case types.I16:
-		return convertFrom[int16](from, to)
-	case types.U32:
-		return convertFrom[uint32](from, to)
-	case types.I32:
-		return convertFrom[int32](from, to)
-	case types.U64:
-		return convertFrom[uint64](from, to)
-	case types.F32:
-		return convertFrom[float32](from, to)
-	case types.F64:
-		return convertFrom[float64](from, to)
+	switch {
+	case from != types.Bool:
+		return numbers[from].convert(from, to)
+	case to == types.Datetime:
+		return never, neverFine
 	default:
-		return convertFrom[int64](from, to)
+		return numbers[to].fromBool, alwaysFine
 	}
 }
 
@@ -88,25 +72,6 @@ func numbersToBool[F loop.Number](dst, src *column) bool {
 	return false
 }
 
-func convertBool(to types.Scalar) (fillFunc, fineFunc) {
-	switch to {
-	case types.U8, types.I8:
-		return boolTo[uint8], alwaysFine
-	case types.U16, types.I16:
-		return boolTo[uint16], alwaysFine
-	case types.U32, types.I32:
-		return boolTo[uint32], alwaysFine
-	case types.U64, types.I64:
-		return boolTo[uint64], alwaysFine
-	case types.F32:
-		return boolTo[float32], alwaysFine
-	case types.F64:
-		return boolTo[float64], alwaysFine
-	default:
-		return never, neverFine
-	}
-}
-
 func boolTo[T loop.Number](dst, src *column) bool {
 	out := loop.View[T](dst.fixed)
 	for i := range out {
@@ -120,7 +85,7 @@ func convertTo[F, T loop.Number](from, to types.Scalar) (fillFunc, fineFunc) {
 	case from == types.F64 && to == types.F32:
 		return narrowFloats, narrowFits
 	case to.Float():
-		return numbersToFloat[F, T], alwaysFine
+		return copyNumbers[F, T], alwaysFine
 	case whole(from):
 		return wholesToWhole[F, T], wholeFits[F, T]
 	default:
@@ -151,8 +116,8 @@ func narrowFits(src *column, i int) bool {
 	return math.IsInf(v, 0) || !math.IsInf(float64(float32(v)), 0)
 }
 
-// numbersToFloat rounds to the nearest value, where every value has a finite one.
-func numbersToFloat[F, T loop.Number](dst, src *column) bool {
+// copyNumbers converts without a check: to the nearest float, or to the bits of an integer.
+func copyNumbers[F, T loop.Number](dst, src *column) bool {
 	out := loop.View[T](dst.fixed)
 	for i, v := range loop.View[F](src.fixed) {
 		out[i] = T(v)

@@ -3,6 +3,7 @@
 package expr
 
 import (
+	"bytes"
 	"math"
 	"strconv"
 
@@ -17,30 +18,12 @@ type putFunc func(out *column, i int, s []byte) bool
 // parser reads text as a type.
 func parser(to types.Scalar) putFunc {
 	switch to {
-	case types.U8:
-		return putWhole[uint8](0, math.MaxUint8)
-	case types.I8:
-		return putWhole[int8](1<<7, math.MaxInt8)
-	case types.U16:
-		return putWhole[uint16](0, math.MaxUint16)
-	case types.I16:
-		return putWhole[int16](1<<15, math.MaxInt16)
-	case types.U32:
-		return putWhole[uint32](0, math.MaxUint32)
-	case types.I32:
-		return putWhole[int32](1<<31, math.MaxInt32)
-	case types.U64:
-		return putWhole[uint64](0, math.MaxUint64)
-	case types.I64:
-		return putWhole[int64](1<<63, math.MaxInt64)
-	case types.F32:
-		return putFloat[float32](32)
-	case types.F64:
-		return putFloat[float64](64)
 	case types.Bool:
 		return putBool
-	default:
+	case types.Datetime:
 		return putDatetime
+	default:
+		return numbers[to].parse
 	}
 }
 
@@ -79,7 +62,7 @@ func putFloat[T loop.Float](bits int) putFunc {
 }
 
 func putBool(out *column, i int, s []byte) bool {
-	v, ok := scan.Bool(trimSpace(s))
+	v, ok := scan.Bool(bytes.TrimSpace(s))
 	if v {
 		setBit(out.bits, i)
 	}
@@ -104,32 +87,16 @@ type writeFunc func(dst []byte, c *column, i int) []byte
 // printer writes a type as text; bound is the most bytes of one value.
 func printer(from types.Scalar) (bound int, write writeFunc) {
 	switch from {
-	case types.U8:
-		return 20, writeUnsigned[uint8]
-	case types.I8:
-		return 20, writeSigned[int8]
-	case types.U16:
-		return 20, writeUnsigned[uint16]
-	case types.I16:
-		return 20, writeSigned[int16]
-	case types.U32:
-		return 20, writeUnsigned[uint32]
-	case types.I32:
-		return 20, writeSigned[int32]
-	case types.U64:
-		return 20, writeUnsigned[uint64]
-	case types.I64:
-		return 20, writeSigned[int64]
-	case types.F32:
-		return maxFloatText, writeFloat[float32]
-	case types.F64:
-		return maxFloatText, writeFloat[float64]
+	case types.F32, types.F64:
+		return maxFloatText, numbers[from].print
 	case types.Bool:
 		return 5, func(dst []byte, c *column, i int) []byte { return strconv.AppendBool(dst, bitAt(c.bits, i)) }
-	default:
+	case types.Datetime:
 		return 35, func(dst []byte, c *column, i int) []byte {
 			return scan.AppendDatetime(dst, loop.View[int64](c.fixed)[i])
 		}
+	default:
+		return 20, numbers[from].print
 	}
 }
 

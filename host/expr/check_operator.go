@@ -24,7 +24,7 @@ func (c *checker) unary(e *ast.Unary) operand {
 	if !x.typ.Scalar.Signed() {
 		return c.report(x.span, fault.ExprType, "unary `-` needs a signed number, not "+x.typ.String(), "")
 	}
-	return c.derived(x.typ, newNegate(x.typ.Scalar, x.node), x)
+	return c.derived(x.typ, numbers[x.typ.Scalar].negate(x.typ.Scalar, x.node, false), x)
 }
 
 var cmpOps = map[ast.Op]cmpOp{ast.OpEq: opEQ, ast.OpNe: opNE, ast.OpLt: opLT, ast.OpLe: opLE, ast.OpGt: opGT, ast.OpGe: opGE}
@@ -93,7 +93,7 @@ func (c *checker) arithmetic(e *ast.Binary, x, y operand) operand {
 	if !c.same(sign, e.OpSpan, x, y) {
 		return bad(e.Where())
 	}
-	return c.derived(x.typ, newArith(arithOps[e.Op], x.typ.Scalar, x.node, y.node), x, y)
+	return c.derived(x.typ, numbers[x.typ.Scalar].arith(arithOps[e.Op], x.typ.Scalar, x.node, y.node), x, y)
 }
 
 func (c *checker) cast(e ast.Expr, to types.Scalar, toSpan fault.Span, try bool) operand {

@@ -11,6 +11,8 @@ type coalesce struct {
 	place
 }
 
+func newCoalesce(s site) node { return &coalesce{kind: s.first, args: s.args} }
+
 func (x *coalesce) eval(r *run, sel []byte) column {
 	var room [8]column
 	cols := room[:0]
@@ -55,6 +57,8 @@ type nullif struct {
 	a, b node
 	place
 }
+
+func newNullif(s site) node { return &nullif{kind: s.first, a: s.args[0], b: s.args[1]} }
 
 func (x *nullif) eval(r *run, sel []byte) column {
 	a, b := x.a.eval(r, sel), x.b.eval(r, sel)

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -36,6 +37,8 @@ func (c *column) null() bool { return c.konst && !validAt(c.valid, 0) }
 
 // span is the text of value i.
 func (c *column) span(i int) []byte { return c.text[c.offs[i]:c.offs[i+1]] }
+
+func (c *column) texts() builtin.Texts { return builtin.Texts{Offsets: c.offs, Data: c.text} }
 
 // at is the index of row i: 0 for a constant.
 func (c *column) at(i int) int {

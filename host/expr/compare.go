@@ -59,7 +59,7 @@ func (r *run) compare(op cmpOp, a, b *column, root bool) column {
 	case textual(a.kind):
 		compareText(out.bits, op, a, b, n)
 	default:
-		compareFixed(out.bits, op, a, b)
+		numbers[a.kind].compare(out.bits, op, a.fixed, b.fixed)
 	}
 	return out
 }
@@ -137,36 +137,11 @@ func textHolds(op cmpOp, a, b []byte) bool {
 	}
 }
 
-func compareFixed(dst []byte, op cmpOp, a, b *column) {
-	switch a.kind {
-	case types.U8:
-		compareNumbers[uint8](dst, op, a, b)
-	case types.I8:
-		compareNumbers[int8](dst, op, a, b)
-	case types.U16:
-		compareNumbers[uint16](dst, op, a, b)
-	case types.I16:
-		compareNumbers[int16](dst, op, a, b)
-	case types.U32:
-		compareNumbers[uint32](dst, op, a, b)
-	case types.I32:
-		compareNumbers[int32](dst, op, a, b)
-	case types.U64:
-		compareNumbers[uint64](dst, op, a, b)
-	case types.I64, types.Datetime:
-		compareNumbers[int64](dst, op, a, b)
-	case types.F32:
-		compareNumbers[float32](dst, op, a, b)
-	default:
-		compareNumbers[float64](dst, op, a, b)
-	}
-}
-
 // compareNumbers packs eight results into a byte at a time. != is the complement of =, which is right for NaN too; the orders are not
 // complements of each other for NaN, so each has its loop.
-func compareNumbers[T loop.Number](dst []byte, op cmpOp, a, b *column) {
-	va, vb := loop.View[T](a.fixed), loop.View[T](b.fixed)
-	if b.konst && !a.konst {
+func compareNumbers[T loop.Number](dst []byte, op cmpOp, a, b []byte) {
+	va, vb := loop.View[T](a), loop.View[T](b)
+	if len(vb) == 1 {
 		v := vb[0]
 		switch op {
 		case opEQ, opNE:

@@ -12,6 +12,8 @@
 // live in a Scratch that belongs to one lane and is reused; only the result is taken from Env.Alloc. The column of a bare field
 // is the input column itself, retained.
 //
+// A builtin function is a row of the table in functions.go.
+//
 // Rules every node keeps, so that batch size, folding and vectorisation never show in a result (nspl 6.2):
 //
 //   - A node is evaluated under a selection of rows (nil: all). It may compute other rows, but reports failures of selected rows only.

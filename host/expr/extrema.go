@@ -17,6 +17,10 @@ type extrema struct {
 	place
 }
 
+func extreme(least bool) kernel {
+	return func(s site) node { return &extrema{kind: s.first, args: s.args, least: least} }
+}
+
 func (x *extrema) eval(r *run, sel []byte) column {
 	best := x.args[0].eval(r, sel)
 	for i, a := range x.args[1:] {
@@ -57,7 +61,7 @@ func (r *run) better(a, b *column, x *extrema, sel []byte, root bool) column {
 			}
 		}
 	default:
-		winFixed(wins, a, b, n, least)
+		numbers[kind].wins(wins, a.fixed, b.fixed, n, least)
 	}
 	if konst {
 		if bitAt(wins, 0) {
@@ -75,35 +79,12 @@ func (r *run) better(a, b *column, x *extrema, sel []byte, root bool) column {
 	return r.blend(kind, []arm{{*a, left}, {*b, right}}, sel, root)
 }
 
-func winFixed(wins []byte, a, b *column, n int, least bool) {
-	switch a.kind {
-	case types.U8:
-		winValues[uint8](wins, a, b, n, least)
-	case types.I8:
-		winValues[int8](wins, a, b, n, least)
-	case types.U16:
-		winValues[uint16](wins, a, b, n, least)
-	case types.I16:
-		winValues[int16](wins, a, b, n, least)
-	case types.U32:
-		winValues[uint32](wins, a, b, n, least)
-	case types.I32:
-		winValues[int32](wins, a, b, n, least)
-	case types.U64:
-		winValues[uint64](wins, a, b, n, least)
-	case types.I64, types.Datetime:
-		winValues[int64](wins, a, b, n, least)
-	case types.F32:
-		winValues[float32](wins, a, b, n, least)
-	default:
-		winValues[float64](wins, a, b, n, least)
-	}
-}
-
-func winValues[T loop.Number](wins []byte, a, b *column, n int, least bool) {
-	va, vb := loop.View[T](a.fixed), loop.View[T](b.fixed)
+// winValues compares n pairs; a side with one value stands for all rows.
+func winValues[T loop.Number](wins, a, b []byte, n int, least bool) {
+	va, vb := loop.View[T](a), loop.View[T](b)
+	maskA, maskB := -int(loop.Bit(len(va) > 1)), -int(loop.Bit(len(vb) > 1))
 	for i := range n {
-		p, q := va[a.at(i)], vb[b.at(i)]
+		p, q := va[i&maskA], vb[i&maskB]
 		above := q > p || (q != q && p == p)
 		below := q < p || (p != p && q == q)
 		if least && below || !least && above {

@@ -70,6 +70,9 @@ type run struct {
 	transient bool
 	// made is the text of the columns finished so far.
 	made int
+	// stack holds the arguments of the calls that have begun.
+	stack []column
+	frame frame
 }
 
 func (r *run) start(env *Env, mem *Scratch) {

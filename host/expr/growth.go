@@ -11,11 +11,6 @@ const RowFloor = 64
 // it is evaluated alone.
 const maxWork = 4 * types.MaxPayload
 
-const (
-	textTooLong  = "the expression makes more than 256 MiB of text at once, intermediate results included; shorten its input"
-	valueTooLong = "the result would be " + types.BeyondMaxPayload
-)
-
 // Growth estimates from above the text that a program makes, as multiples of the longest text column that it reads plus RowFloor a row.
 type Growth struct {
 	// Result is the size of its value, Work that of everything that it computes.

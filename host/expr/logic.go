@@ -89,6 +89,8 @@ type isNull struct {
 	place
 }
 
+func newIsNull(s site) node { return &isNull{a: s.args[0]} }
+
 func (x *isNull) eval(r *run, sel []byte) column {
 	a := x.a.eval(r, sel)
 	out := r.newBits(a.n, a.konst, x.root)

@@ -19,7 +19,8 @@ type memberFixed[T loop.Number] struct {
 	place
 }
 
-func newMember[T loop.Number](a node, list []T, not bool) node {
+func newMember[T loop.Number](a node, set []column, not bool) node {
+	list := firsts[T](set)
 	x := &memberFixed[T]{a: a, list: list, not: not}
 	if len(list) > linearSet {
 		x.set = make(map[T]struct{}, len(list))
@@ -159,26 +160,8 @@ func buildMember(kind types.Scalar, a node, set []column, not bool) node {
 			list[i] = string(set[i].span(0))
 		}
 		return newMemberText(a, list, not)
-	case types.U8:
-		return newMember(a, firsts[uint8](set), not)
-	case types.I8:
-		return newMember(a, firsts[int8](set), not)
-	case types.U16:
-		return newMember(a, firsts[uint16](set), not)
-	case types.I16:
-		return newMember(a, firsts[int16](set), not)
-	case types.U32:
-		return newMember(a, firsts[uint32](set), not)
-	case types.I32:
-		return newMember(a, firsts[int32](set), not)
-	case types.U64:
-		return newMember(a, firsts[uint64](set), not)
-	case types.I64, types.Datetime:
-		return newMember(a, firsts[int64](set), not)
-	case types.F32:
-		return newMember(a, firsts[float32](set), not)
 	default:
-		return newMember(a, firsts[float64](set), not)
+		return numbers[kind].member(a, set, not)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -124,7 +125,7 @@ func (r *run) spreadRoot(c *column) column {
 			out.offs[i+1] = int32(min(i+1, fit) * len(one))
 		}
 		for i := fit; i < n; i++ {
-			r.reject(&out, nil, i, Overflow, textTooLong)
+			r.reject(&out, nil, i, Overflow, builtin.NoRoom.Text)
 		}
 	default:
 		out = r.newFixed(c.kind, n, false, true)

@@ -2,10 +2,7 @@
 
 package expr
 
-import (
-	"golang.org/x/text/cases"
-	"golang.org/x/text/language"
-)
+import "github.com/nervix-go/nervix/host/expr/builtin"
 
 const (
 	slabBytes = 64 << 10
@@ -21,8 +18,7 @@ type Scratch struct {
 	used  int
 	total int
 	run   run
-	upper *cases.Caser
-	lower *cases.Caser
+	row   builtin.Row
 }
 
 // NewScratch makes the working memory of one lane.
@@ -60,24 +56,7 @@ func (s *Scratch) zeros(n int) []byte {
 // reset ends all slices given so far.
 func (s *Scratch) reset() {
 	s.slab, s.used = 0, 0
-	if s.total > keepBytes {
-		s.slabs, s.total = nil, 0
+	if s.total+cap(s.row.Text) > keepBytes {
+		s.slabs, s.total, s.row.Text = nil, 0, nil
 	}
-}
-
-// upperCaser and lowerCaser belong to the lane because a Caser keeps state.
-func (s *Scratch) upperCaser() *cases.Caser {
-	if s.upper == nil {
-		c := cases.Upper(language.Und)
-		s.upper = &c
-	}
-	return s.upper
-}
-
-func (s *Scratch) lowerCaser() *cases.Caser {
-	if s.lower == nil {
-		c := cases.Lower(language.Und)
-		s.lower = &c
-	}
-	return s.lower
 }

@@ -6,12 +6,15 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 
+	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // now is the execution snapshot: one value per unit of work (nspl 11.5).
 type now struct{}
+
+func newNow(site) node { return now{} }
 
 func (now) eval(r *run, _ []byte) column {
 	c := column{kind: types.Datetime, n: 1, konst: true, fixed: r.mem.bytes(8)}
@@ -26,6 +29,8 @@ const (
 	uuidText   = 36
 	uuidRandom = 10
 )
+
+func newUUID(site) node { return &uuidV7{} }
 
 func (x *uuidV7) eval(r *run, sel []byte) column {
 	ns := r.env.Now.NS()
@@ -50,7 +55,7 @@ func (x *uuidV7) eval(r *run, sel []byte) column {
 	var id [16]byte
 	for i := range r.n {
 		if i >= n {
-			r.reject(&out, sel, i, Overflow, "uuid_v7: "+textTooLong)
+			r.reject(&out, sel, i, Overflow, "uuid_v7: "+builtin.NoRoom.Text)
 			out.offs[i+1] = out.offs[i]
 			continue
 		}

@@ -3,6 +3,7 @@
 package expr
 
 import (
+	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -13,6 +14,8 @@ type concat struct {
 	args []node
 	place
 }
+
+func newConcat(s site) node { return &concat{args: s.args} }
 
 func (x *concat) eval(r *run, sel []byte) column {
 	var room [8]column
@@ -25,7 +28,7 @@ func (x *concat) eval(r *run, sel []byte) column {
 		konst = konst && c.konst
 		cols = append(cols, c)
 		if addSizes(sizes, &c) > types.MaxPayload {
-			return r.exhausted(sel, "concat: "+valueTooLong)
+			return r.exhausted(sel, "concat: "+builtin.TooLong.Text)
 		}
 	}
 	n := r.n
@@ -43,9 +46,9 @@ func (x *concat) eval(r *run, sel []byte) column {
 	for i, size := range sizes[:n] {
 		switch {
 		case size > types.MaxPayload:
-			r.reject(&out, sel, i, Overflow, "concat: "+valueTooLong)
+			r.reject(&out, sel, i, Overflow, "concat: "+builtin.TooLong.Text)
 		case at+int(size) > len(out.text):
-			r.reject(&out, sel, i, Overflow, "concat: "+textTooLong)
+			r.reject(&out, sel, i, Overflow, "concat: "+builtin.NoRoom.Text)
 		default:
 			for j := range cols {
 				if c := &cols[j]; validAt(c.valid, c.at(i)) {

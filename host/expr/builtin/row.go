@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package builtin holds the Go functions behind the builtins of NSPL. Each sees one row or one slice of values, never a null, and changes
+// no argument. Text is valid UTF-8; positions count characters from 1. The table in package expr names them and says what they mean.
+package builtin
+
+import (
+	"golang.org/x/text/cases"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// Defect is why a row has no value. Its text holds nothing of the row.
+type Defect struct {
+	// Overflow says that the result has no room; otherwise an argument is invalid.
+	Overflow bool
+	Text     string
+}
+
+// The defects that many functions share.
+var (
+	OutOfRange = &Defect{true, "result is outside the range of the type"}
+	NotFinite  = &Defect{false, "the argument or the result is NaN or infinite"}
+	TooLong    = &Defect{true, "the result would be " + types.BeyondMaxPayload}
+	NoRoom     = &Defect{true, "the expression makes more than 256 MiB of text at once, intermediate results included; shorten its input"}
+)
+
+// Row is given to functions that can fail or that make text. It belongs to one lane; the zero value is ready.
+type Row struct {
+	// Type is that of the first argument.
+	Type types.Scalar
+	// Defect is set by the function to fail the row.
+	Defect *Defect
+	// Text is the result, to which the function appends, and Room the bytes that its column has left.
+	Text []byte
+	Room int
+
+	upper, lower *cases.Caser
+}
+
+// Fits says whether the row is sound and may have n more bytes of text, and fails it if not. A function whose result can be many times its
+// arguments asks before it writes.
+func (r *Row) Fits(n int) bool {
+	switch n += len(r.Text); {
+	case r.Defect != nil:
+	case n > types.MaxPayload:
+		r.Defect = TooLong
+	case n > r.Room:
+		r.Defect = NoRoom
+	}
+	return r.Defect == nil
+}
+
+// Texts is a slice of texts as Arrow lays it out: Offsets has one entry more than there are texts, and indexes Data.
+type Texts struct {
+	Offsets []int32
+	Data    []byte
+}
+
+// Len is the number of texts.
+func (t *Texts) Len() int { return len(t.Offsets) - 1 }
+
+// At is text i; a single text stands for every i.
+func (t *Texts) At(i int) []byte {
+	if len(t.Offsets) == 2 {
+		i = 0
+	}
+	return t.Data[t.Offsets[i]:t.Offsets[i+1]]
+}
+
+// All is the texts one after the other.
+func (t Texts) All() []byte { return t.Data[t.Offsets[0]:t.Offsets[t.Len()]] }

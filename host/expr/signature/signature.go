@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package signature reads how a builtin function is declared:
+//
+//	name|alias(parameter TYPE, ...) TYPE RULE
+//
+// TYPE is a scalar type, a class such as INTEGER, or `LIKE p` for the exact type of the first parameter p. A last `...` stands for any number
+// of further arguments of the type of the first. Without a Rule the result is optional and sensitive where an argument is.
+package signature
+
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// Rule is how a function departs from the defaults.
+type Rule string
+
+// The rules.
+const (
+	Optional      Rule = "OPTIONAL"        // may be null whatever the arguments are
+	Required      Rule = "REQUIRED"        // is never null
+	OptionalIfAll Rule = "OPTIONAL IF ALL" // is optional only if every argument is
+	NotSensitive  Rule = "NOT SENSITIVE"   // is not sensitive whatever the arguments are
+	Volatile      Rule = "VOLATILE"        // is not decided by the row alone
+)
+
+// Class is the types that a parameter takes.
+type Class struct {
+	// Words name it in messages.
+	Words string
+	Has   func(types.Type) bool
+}
+
+var classes = map[string]Class{
+	"INTEGER": {"an integer", func(t types.Type) bool { return t.Scalar.Integer() }},
+	"NUMBER":  {"a number", func(t types.Type) bool { return t.Scalar.Numeric() }},
+	"SCALAR":  {"a scalar", types.Type.IsScalar},
+	"ANY":     {"a value", func(types.Type) bool { return true }},
+}
+
+// Parameter is one place of a call.
+type Parameter struct {
+	Name string
+	Class
+	// LikeFirst demands the exact type of the first argument.
+	LikeFirst bool
+}
+
+// Signature is one form of a function.
+type Signature struct {
+	Name       string
+	Aliases    []string
+	Parameters []Parameter
+	Variadic   bool
+	// Result is the zero Type where it is that of the first argument.
+	Result types.Type
+	Rule   Rule
+	// Text is the declaration without aliases.
+	Text string
+}
+
+// MustParse reads a declaration of the program's own, and panics if it is none.
+func MustParse(text string) Signature {
+	head, rest, _ := strings.Cut(text, "(")
+	names := strings.Split(head, "|")
+	s := Signature{Name: names[0], Aliases: names[1:], Text: names[0] + "(" + rest}
+	list, result, _ := strings.Cut(rest, ") ")
+	list, s.Variadic = strings.CutSuffix(list, ", ...")
+	for p := range strings.SplitSeq(list, ", ") {
+		if p != "" {
+			s.Parameters = append(s.Parameters, s.parameter(p))
+		}
+	}
+	for _, rule := range []Rule{Optional, Required, OptionalIfAll, NotSensitive, Volatile} {
+		if before, ok := strings.CutSuffix(result, " "+string(rule)); ok {
+			result, s.Rule = before, rule
+		}
+	}
+	if !s.likeFirst(result) {
+		s.Result = s.exact(result)
+	}
+	return s
+}
+
+func (s *Signature) parameter(text string) Parameter {
+	name, word, _ := strings.Cut(text, " ")
+	if s.likeFirst(word) {
+		return Parameter{name, s.Parameters[0].Class, true}
+	}
+	class, ok := classes[word]
+	if !ok {
+		class = Class{word, s.exact(word).Equal}
+	}
+	return Parameter{name, class, false}
+}
+
+func (s *Signature) likeFirst(word string) bool {
+	return len(s.Parameters) > 0 && word == "LIKE "+s.Parameters[0].Name
+}
+
+func (s *Signature) exact(word string) types.Type {
+	scalar, ok := types.ParseScalar(word)
+	if !ok {
+		panic("signature " + s.Text + ": no type `" + word + "`")
+	}
+	return types.Of(scalar)
+}
+
+// Takes says whether a call may have n arguments.
+func (s *Signature) Takes(n int) bool {
+	return n == len(s.Parameters) || s.Variadic && n > len(s.Parameters)
+}
+
+// At is the parameter for argument i of a call that the signature takes.
+func (s *Signature) At(i int) Parameter {
+	p := s.Parameters[min(i, len(s.Parameters)-1)]
+	p.LikeFirst = p.LikeFirst || i >= len(s.Parameters)
+	return p
+}
