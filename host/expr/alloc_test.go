@@ -17,6 +17,7 @@ func TestAllocationsDoNotGrowWithRows(t *testing.T) {
 	for _, src := range []string{
 		"upper(s)", "lower(concat(s, '-', s))", "contains(s, 'ell') AND n > 5", "n * 2 + 1", "IF n % 2 = 0 THEN s ELSE trim(s) END", "n AS STRING", "f AS STRING", "TRY_CAST(s AS I64)",
 		"s IN ('a', 'b')", "coalesce(o, n)", "round(f, 2)", "substr(s, 2, 3)", "uuid_v7()", "length(s) BETWEEN 1 AND 9", "upper('ß' AS STRING)", "greatest(n, o)", "upper(u)",
+		"strpos(u, '1')", "like(s, '%l_o%')", "replace(s, 'll', 'l')", "translate(u, 'ß', 's')", "initcap(u)", "pow(n, 2)", "shift_left(n, 1 AS U8)", "clamp(o, 1, 9)", "concat_ws('-', s, u)",
 	} {
 		small, large := allocations(t, src, 64), allocations(t, src, 4096)
 		if large > small {

@@ -75,6 +75,7 @@ func BenchmarkPrograms(b *testing.B) {
 		"upper(s)", "contains(s, 'error')", "contains(s, 'error') AND a > 10", "a + b", "a * 2 + b", "f * 1.5", "a / b", "a < b", "a > 500", "s = 'x'", "o + b", "coalesce(o, b)",
 		"IF a > 500 THEN a ELSE b END", "IF a > 500 THEN s ELSE 'none' END", "length(s)", "a AS STRING", "concat(s, '!')", "substr(s, 5, 10)", "a IN (1, 2, 3)", "round(f, 2)", "uuid_v7()",
 		"trim(s)", "starts_with(s, '2026')", "abs(a)", "-a", "floor(f)", "round(a, -1)", "greatest(a, b)", "upper(concat(s, 'é'))",
+		"strpos(s, 'status')", "like(s, '%error%')", "ilike(s, '%ERROR%')", "regexp_like(s, 'status=e.*r')", "replace(s, '=', ': ')", "split(s, ' ')", "sqrt(a)", "bitwise_and(a, b)",
 	} {
 		b.Run(src, func(b *testing.B) {
 			w := benchWorld()

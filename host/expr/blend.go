@@ -72,7 +72,7 @@ func blendValues[T loop.Integer](out *column, arms []arm) {
 		src := loop.View[T](arms[i].col.fixed)
 		switch {
 		case i == 0 && arms[i].col.konst:
-			repeat(out.fixed, arms[i].col.fixed)
+			loop.Repeat(out.fixed, arms[i].col.fixed)
 		case i == 0:
 			copy(dst, src)
 		default:

@@ -12,9 +12,9 @@ import (
 )
 
 // argument is how a Go function sees a value: STRING as []byte, which it must not change; any number as float64; any integer as a count
-// (int64, cut at ±MaxInt64) or as its bits (uint64, the sign extended).
+// (int64, cut at ±MaxInt64) or as its bits (uint64, the sign extended); a list of STRING as Texts.
 type argument interface {
-	[]byte | int64 | uint64 | float64 | none
+	[]byte | int64 | uint64 | float64 | builtin.Texts | none
 }
 
 // outcome is what it gives. Numbers are narrowed to the type of the result, and a float that is not finite fails its row. Text is copied.
@@ -91,6 +91,8 @@ func (f *frame) prepare() bool {
 	}
 	f.limit = r.textLimit()
 	switch {
+	case !f.call.result.IsScalar():
+		f.out = column{kind: kind, n: n, konst: konst}
 	case kind == types.Bool:
 		f.out = r.newBits(n, konst, root)
 	case textual(kind):
@@ -137,6 +139,9 @@ func (f *frame) load(into any, c *column, n int) {
 		for i, end := range offs[1:] {
 			dst[i] = text[offs[i]:end]
 		}
+		fill(dst[n:f.count], dst[0])
+	case *[stride]builtin.Texts:
+		loadLists(dst[:n], c, f.from)
 		fill(dst[n:f.count], dst[0])
 	case *[stride]float64:
 		loadNumbers(f, dst, c, c.kind == types.F64, numbers[c.kind].toF64)
@@ -239,7 +244,7 @@ func (f *frame) storeTexts(src [][]byte) {
 // row is the lane's Row, set up for this call.
 func (f *frame) row() *builtin.Row {
 	row := &f.run.mem.row
-	row.Type, row.Defect = f.call.first, nil
+	row.Type, row.Pattern, row.Defect = f.call.first, f.call.pattern, nil
 	return row
 }
 
@@ -250,6 +255,10 @@ func (f *frame) failed(i int, row *builtin.Row) {
 }
 
 func (f *frame) reject(row int, d *builtin.Defect) {
+	if d == builtin.Null {
+		f.run.blank(&f.out, row)
+		return
+	}
 	kind := InvalidArgument
 	if d.Overflow {
 		kind = Overflow

@@ -147,10 +147,7 @@ func (c *checker) expr(e ast.Expr) operand {
 	case *ast.Distinct:
 		v = c.distinct(e)
 	case *ast.List:
-		for _, item := range e.Items {
-			c.expr(item)
-		}
-		v = c.report(e.Where(), fault.ExprType, "list literals are not available yet", "")
+		v = c.list(e)
 	default:
 		v = c.report(e.Where(), fault.ExprPlace, "this expression is not available yet", "")
 	}

@@ -70,9 +70,6 @@ func (c *checker) call(e *ast.Call) operand {
 	if typ.Scalar == types.Invalid {
 		typ = args[0].typ
 	}
-	if !typ.IsScalar() && len(args) > 1 {
-		return c.report(args[0].span, fault.ExprType, f.Name+" of "+typ.String()+" is not available yet", "")
-	}
 	v := c.derived(typ, f.kernel(newSite(f.Name, typ, args)), args...)
 	switch f.Rule {
 	case signature.Optional, signature.Required:
@@ -143,7 +140,11 @@ func (c *checker) arguments(f *Function, args []operand) bool {
 	before := len(c.faults)
 	for i, a := range args {
 		if p := f.At(i); !p.Has(a.typ) {
-			c.report(a.span, fault.ExprType, f.Name+" needs "+p.Words+", not "+a.typ.String(), "this is `"+p.Name+"` of "+f.Text)
+			hint := "this is `" + p.Name + "` of " + f.Text
+			if text := types.Of(types.String); p.Has(text) && signature.IsTextList(a.typ) {
+				hint += "; " + ConversionHint(a.typ, text)
+			}
+			c.report(a.span, fault.ExprType, f.Name+" needs "+p.Words+", not "+a.typ.String(), hint)
 		} else if p.LikeFirst && p.Has(args[0].typ) {
 			c.same(f.Name, a.span, args[0], a)
 		}

@@ -104,7 +104,7 @@ func (c *checker) cast(e ast.Expr, to types.Scalar, toSpan fault.Span, try bool)
 	from := x.typ.Scalar
 	switch {
 	case !x.typ.IsScalar():
-		return c.report(toSpan, fault.ExprType, "lists have no conversions: "+x.typ.String()+" to "+to.String(), "")
+		return c.report(toSpan, fault.ExprType, "lists have no conversions: "+x.typ.String()+" to "+to.String(), ConversionHint(x.typ, types.Of(to)))
 	case (from == types.Bytes) != (to == types.Bytes):
 		return c.report(toSpan, fault.ExprType, from.String()+" does not convert to "+to.String(), "BYTES becomes text through functions only")
 	}
@@ -188,7 +188,7 @@ func (c *checker) element(x operand, e ast.Expr, comparable bool) (column, bool)
 	if comparable && !c.same("IN", v.span, x, v) {
 		return column{}, false
 	}
-	col, failures := evalConstant(v.node)
+	col, failures := evalConstant(v.node, 0)
 	if failures.Len() > 0 {
 		c.report(v.span, fault.ExprConstant, "an element of IN fails: "+failures.Rows[0].Text, "")
 		return column{}, false

@@ -6,12 +6,12 @@ import "github.com/nervix-go/nervix/host/kernel/types"
 
 // coalesce is the first non-null argument; all arguments are evaluated for every row.
 type coalesce struct {
-	kind types.Scalar
+	typ  types.Type
 	args []node
 	place
 }
 
-func newCoalesce(s site) node { return &coalesce{kind: s.first, args: s.args} }
+func newCoalesce(s site) node { return &coalesce{typ: s.result, args: s.args} }
 
 func (x *coalesce) eval(r *run, sel []byte) column {
 	var room [8]column
@@ -43,11 +43,13 @@ func (x *coalesce) eval(r *run, sel []byte) column {
 	}
 	switch {
 	case len(arms) == 0:
-		return r.nulls(x.kind)
+		return r.nulls(x.typ.Scalar)
 	case len(arms) == 1:
 		return arms[0].col
+	case !x.typ.IsScalar():
+		return r.firstList(x.typ, sel, cols...)
 	default:
-		return r.blend(x.kind, arms, sel, x.root)
+		return r.blend(x.typ.Scalar, arms, sel, x.root)
 	}
 }
 

@@ -63,7 +63,7 @@ func (r *run) input(a arrow.Array, t types.Type, konst bool) column {
 	data := a.Data()
 	n, off := data.Len(), data.Offset()
 	c := column{kind: t.Scalar, n: n, konst: konst}
-	if !konst {
+	if !konst || !t.IsScalar() {
 		c.src = a
 	}
 	bufs := data.Buffers()
@@ -219,16 +219,6 @@ func (r *run) spread(c *column, n int) column {
 		return *c
 	}
 	out := column{kind: c.kind, n: n, fixed: r.mem.bytes(n * width(c.kind))}
-	repeat(out.fixed, c.fixed)
+	loop.Repeat(out.fixed, c.fixed)
 	return out
-}
-
-// repeat fills dst with copies of one.
-func repeat(dst, one []byte) {
-	if len(dst) == 0 {
-		return
-	}
-	for at := copy(dst, one); at < len(dst); {
-		at += copy(dst[at:], dst[:at])
-	}
 }

@@ -11,11 +11,15 @@ import (
 // concat joins texts; a null contributes nothing, so the result is never null except where it is too long. Rows are measured before
 // anything is copied.
 type concat struct {
-	args []node
+	site
+	// separated says that the first argument stands between the others; where it is null, so is the result.
+	separated bool
 	place
 }
 
-func newConcat(s site) node { return &concat{args: s.args} }
+func joined(separated bool) kernel {
+	return func(s site) node { return &concat{site: s, separated: separated} }
+}
 
 func (x *concat) eval(r *run, sel []byte) column {
 	var room [8]column
@@ -27,13 +31,16 @@ func (x *concat) eval(r *run, sel []byte) column {
 		c := a.eval(r, sel)
 		konst = konst && c.konst
 		cols = append(cols, c)
-		if addSizes(sizes, &c) > types.MaxPayload {
-			return r.exhausted(sel, "concat: "+builtin.TooLong.Text)
+		if !x.separated && addSizes(sizes, &c) > types.MaxPayload {
+			return r.exhausted(sel, x.name+": "+builtin.TooLong.Text)
 		}
 	}
 	n := r.n
 	if konst {
 		n = 1
+	}
+	if x.separated {
+		separatedSizes(sizes[:n], cols)
 	}
 	total := int64(0)
 	for _, size := range sizes[:n] {
@@ -46,9 +53,13 @@ func (x *concat) eval(r *run, sel []byte) column {
 	for i, size := range sizes[:n] {
 		switch {
 		case size > types.MaxPayload:
-			r.reject(&out, sel, i, Overflow, "concat: "+builtin.TooLong.Text)
+			r.reject(&out, sel, i, Overflow, x.name+": "+builtin.TooLong.Text)
 		case at+int(size) > len(out.text):
-			r.reject(&out, sel, i, Overflow, "concat: "+builtin.NoRoom.Text)
+			r.reject(&out, sel, i, Overflow, x.name+": "+builtin.NoRoom.Text)
+		case x.separated && !validAt(cols[0].valid, cols[0].at(i)):
+			r.blank(&out, i)
+		case x.separated:
+			eachSeparated(cols, i, func(s []byte) { at += copy(out.text[at:], s) })
 		default:
 			for j := range cols {
 				if c := &cols[j]; validAt(c.valid, c.at(i)) {
@@ -75,4 +86,24 @@ func addSizes(sizes []int64, c *column) (least int64) {
 		least = min(least, sizes[i])
 	}
 	return least
+}
+
+// eachSeparated yields the texts of a row that are not null, with that of the first column between them.
+func eachSeparated(cols []column, row int, yield func([]byte)) {
+	var separator []byte
+	for j := 1; j < len(cols); j++ {
+		if c := &cols[j]; validAt(c.valid, c.at(row)) {
+			yield(separator)
+			yield(c.span(c.at(row)))
+			separator = cols[0].span(cols[0].at(row))
+		}
+	}
+}
+
+func separatedSizes(sizes []int64, cols []column) {
+	for row := range sizes {
+		if validAt(cols[0].valid, cols[0].at(row)) {
+			eachSeparated(cols, row, func(s []byte) { sizes[row] += int64(len(s)) })
+		}
+	}
 }

@@ -112,6 +112,9 @@ func columnName(k types.Scalar, optional bool) ident.Name {
 
 // drawExpr draws a well-typed expression.
 func drawExpr(t *rapid.T, k types.Scalar, depth int) ast.Expr {
+	if k == types.Vec {
+		return drawCall(t, k, max(depth, 1))
+	}
 	if depth == 0 || rapid.IntRange(0, 5).Draw(t, "leaf") == 0 {
 		return drawLeaf(t, k)
 	}
@@ -122,30 +125,14 @@ func drawExpr(t *rapid.T, k types.Scalar, depth int) ast.Expr {
 		func() ast.Expr { return &ast.TryCast{X: arg(any1()), To: k} },
 		func() ast.Expr { return &ast.If{Cond: arg(types.Bool), Then: arg(k), Else: arg(k)} },
 		func() ast.Expr { return drawCase(t, k, depth) },
-		func() ast.Expr { return call("coalesce", arg(k), arg(k)) },
-		func() ast.Expr { return call("nullif", arg(k), arg(k)) },
-		func() ast.Expr {
-			return call(rapid.SampledFrom([]string{"greatest", "least"}).Draw(t, "f"), arg(k), arg(k), arg(k))
-		},
-		func() ast.Expr { return call("leak_sensitive", arg(k)) },
+	}
+	for range 6 {
+		forms = append(forms, func() ast.Expr { return drawCall(t, k, depth) })
 	}
 	switch {
 	case k == types.Bool:
 		forms = append(forms, boolForms(t, depth)...)
-	case k == types.String:
-		forms = append(forms,
-			func() ast.Expr {
-				return call(rapid.SampledFrom([]string{"lower", "upper", "trim"}).Draw(t, "f"), arg(k))
-			},
-			func() ast.Expr { return call("concat", arg(k), arg(k)) },
-			func() ast.Expr {
-				return call("substr", arg(k), arg(rapid.SampledFrom(scalars[:8]).Draw(t, "int")), arg(types.I64))
-			},
-			func() ast.Expr { return call("substr", arg(k), arg(types.I64)) },
-		)
-	case k == types.Datetime:
-		forms = append(forms, func() ast.Expr { return call("now") })
-	default:
+	case k.Numeric():
 		forms = append(forms, numberForms(t, k, depth)...)
 	}
 	return rapid.SampledFrom(forms).Draw(t, "form")()
@@ -159,16 +146,10 @@ func numberForms(t *rapid.T, k types.Scalar, depth int) []func() ast.Expr {
 	}
 	forms := []func() ast.Expr{
 		arithmetic, arithmetic, arithmetic,
-		func() ast.Expr {
-			return call(rapid.SampledFrom([]string{"abs", "floor", "round"}).Draw(t, "f"), arg(k))
-		},
 		func() ast.Expr { return call("round", arg(k), small(t)) },
 	}
 	if k.Signed() {
 		forms = append(forms, func() ast.Expr { return &ast.Unary{Op: ast.OpNeg, X: arg(k)} })
-	}
-	if k == types.I64 {
-		forms = append(forms, func() ast.Expr { return call("length", arg(types.String)) })
 	}
 	return forms
 }
@@ -198,10 +179,6 @@ func boolForms(t *rapid.T, depth int) []func() ast.Expr {
 		func() ast.Expr {
 			k := kind(scalars)
 			return &ast.Distinct{X: arg(k), Y: arg(k), Not: rapid.Bool().Draw(t, "not")}
-		},
-		func() ast.Expr { return call("is_null", arg(kind(scalars))) },
-		func() ast.Expr {
-			return call(rapid.SampledFrom([]string{"contains", "starts_with", "ends_with"}).Draw(t, "f"), arg(types.String), arg(types.String))
 		},
 		func() ast.Expr {
 			in := &ast.In{X: arg(types.I64), Not: rapid.Bool().Draw(t, "not")}
@@ -326,6 +303,13 @@ func agree(t *rapid.T, what string, got, want []any) {
 // TestAgainstReference: a program gives what a walk over the tree gives for every row, folded or not, whole or split.
 func TestAgainstReference(t *testing.T) {
 	// req: N05
+	againstReference(t, func(t *rapid.T) ast.Expr {
+		return drawExpr(t, rapid.SampledFrom(scalars).Draw(t, "kind"), rapid.IntRange(1, 4).Draw(t, "depth"))
+	})
+}
+
+// againstReference tries one expression of each draw in every world.
+func againstReference(t *testing.T, draws ...func(*rapid.T) ast.Expr) {
 	scratch := expr.NewScratch()
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
@@ -336,35 +320,43 @@ func TestAgainstReference(t *testing.T) {
 			}
 		}()
 		w.env.Alloc, w.env.Scratch = mem, scratch
-		kind := rapid.SampledFrom(scalars).Draw(t, "kind")
-		e := drawExpr(t, kind, rapid.IntRange(1, 4).Draw(t, "depth"))
-		plain := compile(t, w, e, expr.Options{KeepConstants: true})
-		got := results(t, w, plain)
-		want := make([]any, w.env.Rows)
-		for i := range want {
-			r := &reference{row: w.rowOf(i), now: w.env.Now.NS()}
-			if want[i] = r.eval(e); r.kind != 0 {
-				want[i] = r.kind
-			}
+		rows := make([]map[string]any, w.env.Rows)
+		for i := range rows {
+			rows[i] = w.rowOf(i)
 		}
-		agree(t, "reference of "+print.Expr(e), got, want)
-		folded := compile(t, w, e, expr.Options{})
-		agree(t, "folded", results(t, w, folded), got)
-		cut := rapid.IntRange(0, w.env.Rows).Draw(t, "cut")
-		front, back := w.slice(0, cut), w.slice(cut, w.env.Rows)
-		agree(t, "split", append(results(t, front, folded), results(t, back, folded)...), got)
-		if kind == types.Bool {
-			mask, failed := folded.EvalMask(&w.env, nil)
-			for i, v := range got {
-				if selected := mask[i>>3]>>(i&7)&1 == 1; selected != (v == true) {
-					t.Fatalf("mask of row %d is %v, the value is %v", i, selected, v)
-				}
-				if _, isKind := v.(expr.Kind); isKind != failed.Failed(i) {
-					t.Fatalf("row %d: failed in the mask: %v, value %v", i, failed.Failed(i), v)
-				}
-			}
+		for _, draw := range draws {
+			agreesWithReference(t, w, rows, draw(t))
 		}
 	})
+}
+
+func agreesWithReference(t *rapid.T, w *world, rows []map[string]any, e ast.Expr) {
+	plain := compile(t, w, e, expr.Options{KeepConstants: true})
+	got := results(t, w, plain)
+	want := make([]any, w.env.Rows)
+	for i := range want {
+		r := &reference{row: rows[i], now: w.env.Now.NS()}
+		if want[i] = r.eval(e); r.kind != 0 {
+			want[i] = r.kind
+		}
+	}
+	agree(t, "reference of "+print.Expr(e), got, want)
+	folded := compile(t, w, e, expr.Options{})
+	agree(t, "folded", results(t, w, folded), got)
+	cut := rapid.IntRange(0, w.env.Rows).Draw(t, "cut")
+	front, back := w.slice(0, cut), w.slice(cut, w.env.Rows)
+	agree(t, "split", append(results(t, front, folded), results(t, back, folded)...), got)
+	if folded.Type().Scalar == types.Bool {
+		mask, failed := folded.EvalMask(&w.env, nil)
+		for i, v := range got {
+			if selected := mask[i>>3]>>(i&7)&1 == 1; selected != (v == true) {
+				t.Fatalf("mask of row %d is %v, the value is %v", i, selected, v)
+			}
+			if _, isKind := v.(expr.Kind); isKind != failed.Failed(i) {
+				t.Fatalf("row %d: failed in the mask: %v, value %v", i, failed.Failed(i), v)
+			}
+		}
+	}
 }
 
 func compile(t *rapid.T, w *world, e ast.Expr, opts expr.Options) *expr.Program {

@@ -92,3 +92,26 @@ func winValues[T loop.Number](wins, a, b []byte, n int, least bool) {
 		}
 	}
 }
+
+// clamp is a value held between two bounds; NaN stays NaN.
+type clamp struct {
+	site
+	place
+}
+
+func newClamp(s site) node { return &clamp{site: s} }
+
+func (x *clamp) eval(r *run, sel []byte) column {
+	v, low, high := x.args[0].eval(r, sel), x.args[1].eval(r, sel), x.args[2].eval(r, sel)
+	ordered, under, over := r.compare(opLE, &low, &high, false), r.compare(opLT, &v, &low, false), r.compare(opGT, &v, &high, false)
+	live := r.mem.bitmap(r.n)
+	for w := range words(r.n) {
+		putWord(live, w, validWord(sel, w)&constWord(&v, w)&constWord(&ordered, w))
+	}
+	sound := r.truth(&ordered, live)
+	eachSet(r.without(live, sound), r.n, func(row int) {
+		r.fail(row, InvalidArgument, "clamp: the lower bound is above the upper, or one is NaN")
+	})
+	raised, lowered := r.truth(&under, sound), r.truth(&over, sound)
+	return r.blend(x.first, []arm{{v, r.without(r.without(sound, raised), lowered)}, {low, raised}, {high, lowered}}, sel, x.root)
+}

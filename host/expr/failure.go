@@ -5,6 +5,8 @@ package expr
 import (
 	"cmp"
 	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
 )
 
 // Kind is the kind of a row's failure (nspl 7). All of them have error.code `evaluation`.
@@ -73,6 +75,8 @@ type run struct {
 	// stack holds the arguments of the calls that have begun.
 	stack []column
 	frame frame
+	// owned are the lists made so far.
+	owned []arrow.Array
 }
 
 func (r *run) start(env *Env, mem *Scratch) {

@@ -10,6 +10,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
+// maxFolded is the longest text that a check computes and a program keeps: repeat makes a long one of a few words.
+const maxFolded = 16 << 10
+
 // fold replaces an expression that depends on nothing by its value. One that fails stays as it is: its rows fail where and when they would
 // have failed, because the same node computes it.
 func (c *checker) fold(v operand) operand {
@@ -19,18 +22,19 @@ func (c *checker) fold(v operand) operand {
 	if _, done := v.node.(*constant); done {
 		return v
 	}
-	if col, failures := evalConstant(v.node); failures.Len() == 0 && col.konst {
+	if col, failures := evalConstant(v.node, maxFolded); failures.Len() == 0 && col.konst {
 		v.node = &constant{col}
 	}
 	return v
 }
 
 // evalConstant runs a node that depends on nothing and copies its one value.
-func evalConstant(n node) (column, *Failures) {
-	env := Env{Rows: 1}
+func evalConstant(n node, textLimit int) (column, *Failures) {
+	env := Env{Rows: 1, TextLimit: textLimit}
 	mem := NewScratch()
 	r := &mem.run
 	r.start(&env, mem)
+	defer r.release()
 	col := n.eval(r, nil)
 	return detach(col), r.failures()
 }

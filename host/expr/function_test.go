@@ -6,6 +6,7 @@ import (
 	"math"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -231,7 +232,7 @@ func TestFunctionNames(t *testing.T) {
 	if _, ok := expr.Canonical("nope"); ok {
 		t.Error("nope exists")
 	}
-	if len(expr.FunctionNames()) != 21 {
-		t.Errorf("%d names", len(expr.FunctionNames()))
+	if names := expr.FunctionNames(); !slices.IsSorted(names) || !slices.Contains(names, "substr") || !slices.Contains(names, "substring") {
+		t.Errorf("names: %v", names)
 	}
 }

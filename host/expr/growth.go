@@ -2,7 +2,11 @@
 
 package expr
 
-import "github.com/nervix-go/nervix/host/kernel/types"
+import (
+	"github.com/nervix-go/nervix/host/expr/loop"
+	"github.com/nervix-go/nervix/host/expr/signature"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
 
 // RowFloor is the bytes that a row weighs beside its text, so that constants and printed numbers have a share in Growth.
 const RowFloor = 64
@@ -30,18 +34,49 @@ func (p *Program) ReadsRecord(r RecordID) bool { return p.textRecords[r] }
 
 // weigh gives the size of a value whose operands have the size c.growth.Result together, and counts its work.
 func (c *checker) weigh(v operand) float64 {
-	if v.bad || v.null || !textual(v.typ.Scalar) {
+	if v.bad || v.null || !textual(v.typ.Scalar) && !signature.IsTextList(v.typ) {
 		return 0
 	}
+	size := max(c.growth.Result, 1)
 	switch x := v.node.(type) {
 	case *reference:
 		return 1
+	case *concat:
+		if x.separated {
+			size *= 1 + float64(len(x.args))/rarity
+		}
+	case *call:
+		size = min(size*max(x.factor, 1), maxWork)
 	case *constant:
 		return float64(len(x.col.text)) / RowFloor
 	}
-	size := max(c.growth.Result, 1)
 	c.growth.Work += size
 	return size
+}
+
+const (
+	// unknownFactor stands for a count or a length that only the row knows.
+	unknownFactor = 256
+	// rarity discounts text that is put in at matches: nested replacements would otherwise be worked row by row. Nodes cut batches to a
+	// sixteenth of maxWork, which leaves room for a match at every place.
+	rarity = 8
+)
+
+// grownBy marks a function whose text is multiplied by an argument: a count, or a text that is put in many times.
+func grownBy(argument int, k kernel) kernel {
+	return func(s site) node {
+		switch by, known := s.args[argument].(*constant); {
+		case !known:
+			s.factor = unknownFactor
+		case textual(by.col.kind):
+			s.factor = 1 + float64(len(by.col.text))/rarity
+		default:
+			count := fixedConstant(types.F64, 0.0)
+			numbers[by.col.kind].toF64(&count, &by.col)
+			s.factor = loop.View[float64](count.fixed)[0]
+		}
+		return k(s)
+	}
 }
 
 // textLimit is the most bytes that the next text column may have.

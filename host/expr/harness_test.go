@@ -5,6 +5,7 @@ package expr_test
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -76,15 +77,23 @@ func record(name string, cols []col) (*types.Schema, []arrow.Array) {
 	fields := make([]types.Field, len(cols))
 	arrays := make([]arrow.Array, len(cols))
 	for i, c := range cols {
-		fields[i] = types.Field{Name: ident.Name(c.name), Type: types.Of(c.kind), Optional: c.optional, Sensitive: c.sensitive}
+		fields[i] = types.Field{Name: ident.Name(c.name), Type: typeOf(c.kind), Optional: c.optional, Sensitive: c.sensitive}
 		arrays[i] = build(c.kind, c.values, 0)
 	}
 	return types.NewSchema(ident.Name(name), fields), arrays
 }
 
+// typeOf takes VEC for VEC<STRING>.
+func typeOf(kind types.Scalar) types.Type {
+	if kind == types.Vec {
+		return vecOfText
+	}
+	return types.Of(kind)
+}
+
 // build makes an array; skip rows are put in front and sliced off, so that bitmaps and offsets do not start at zero.
 func build(kind types.Scalar, values []any, skip int) arrow.Array {
-	b := array.NewBuilder(memory.DefaultAllocator, kind.Arrow())
+	b := array.NewBuilder(memory.DefaultAllocator, typeOf(kind).Arrow())
 	defer b.Release()
 	for i := range skip {
 		if i%3 == 0 {
@@ -114,6 +123,10 @@ func appendValue(b array.Builder, v any) {
 		b.(*array.BooleanBuilder).Append(v)
 	case string:
 		b.(*array.StringBuilder).Append(v)
+	case []string:
+		list := b.(*array.ListBuilder)
+		list.Append(true)
+		list.ValueBuilder().(*array.StringBuilder).AppendValues(v, nil)
 	case uint8:
 		b.(*array.Uint8Builder).Append(v)
 	case int8:
@@ -153,6 +166,12 @@ func valueAt(a arrow.Array, i int) any {
 		return a.Value(i)
 	case *array.String:
 		return a.Value(i)
+	case array.ListLike:
+		items := []string{}
+		for at, end := a.ValueOffsets(i); at < end; at++ {
+			items = append(items, a.ListValues().ValueStr(int(at)))
+		}
+		return items
 	case *array.Uint8:
 		return a.Value(i)
 	case *array.Int8:
@@ -198,7 +217,7 @@ func same(a, b any) bool {
 		y, ok := b.(float32)
 		return ok && (math.Float32bits(x) == math.Float32bits(y) || x != x && y != y)
 	default:
-		return a == b
+		return reflect.DeepEqual(a, b)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // kernel makes the node of a call. The kernels here own nulls, constants, selections, limits and memory, and show a Go function
 //
-//	one row     map1..3 if it cannot fail, try1..2 if it can, write1..3 if it makes text, floats if it is a real function
+//	one row     map1..3 if it cannot fail, try1..2 if it can, write1..3 if it makes text, list2 a list, floats if it is a real function
 //	one slice   measure, search, bytewise
 //
 // Functions that look at nulls or at the context, such as coalesce and now, have nodes of their own.
@@ -23,6 +23,9 @@ type site struct {
 	args   []node
 	// first is the type of the first argument.
 	first types.Scalar
+	// pattern is set by regular, factor by grownBy.
+	pattern *builtin.Pattern
+	factor  float64
 }
 
 func newSite(name string, result types.Type, args []operand) site {
@@ -42,6 +45,16 @@ func either(integer, float kernel) kernel {
 			return float(s)
 		}
 		return integer(s)
+	}
+}
+
+// regular compiles the second argument once, if it is a constant.
+func regular(k kernel) kernel {
+	return func(s site) node {
+		if p, ok := s.args[1].(*constant); ok {
+			s.pattern = builtin.Compile(p.col.span(0))
+		}
+		return k(s)
 	}
 }
 
@@ -90,6 +103,10 @@ func map3[A, B, C argument, R outcome](fn func(A, B, C) R) kernel {
 	})
 }
 
+func try1[A argument, R outcome](fn func(*builtin.Row, A) R) kernel {
+	return try2(func(r *builtin.Row, a A, _ none) R { return fn(r, a) })
+}
+
 func try2[A, B argument, R outcome](fn func(*builtin.Row, A, B) R) kernel {
 	return strict(func(f *frame) {
 		var a [stride]A
@@ -105,6 +122,18 @@ func try2[A, B argument, R outcome](fn func(*builtin.Row, A, B) R) kernel {
 			f.store(&out)
 		}
 	})
+}
+
+func write1[A argument](fn func(*builtin.Row, A)) kernel {
+	return write3(func(r *builtin.Row, a A, _, _ none) { fn(r, a) })
+}
+
+func write2[A, B argument](fn func(*builtin.Row, A, B)) kernel {
+	return write3(func(r *builtin.Row, a A, b B, _ none) { fn(r, a, b) })
+}
+
+func write3[A, B, C argument](fn func(*builtin.Row, A, B, C)) kernel {
+	return strict(func(f *frame) { writeRows(f, fn) })
 }
 
 func writeRows[A, B, C argument](f *frame, fn func(*builtin.Row, A, B, C)) {
@@ -174,7 +203,7 @@ func mapFloats[T loop.Float](f *frame, fn func(float64) float64) {
 	for i, x := range src {
 		v := T(fn(float64(x)))
 		if dst[i] = v; v-v != 0 && validAt(f.out.valid, i) {
-			f.reject(i, builtin.NotFinite)
+			f.reject(i, builtin.Undefined)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func vec(t *testing.T, rows ...[]string) arrow.Array {
 	return b.NewArray()
 }
 
-// TestListColumns: lists have no functions yet, but they pass: a bare field, leak_sensitive, is_null, and a row that fails beside one.
+// TestListColumns: lists pass: a bare field, leak_sensitive, is_null, and a row that fails beside one.
 func TestListColumns(t *testing.T) {
 	w := newWorld()
 	w.env.Rows = 3
@@ -45,7 +45,7 @@ func TestListColumns(t *testing.T) {
 	if got := w.run(t, "is_null(v)"); got[0] != false || got[1] != true || got[2] != false {
 		t.Errorf("is_null: %v", got)
 	}
-	for _, src := range []string{"v = v", "coalesce(v, v)", "v AS STRING", "IF TRUE THEN v ELSE v END", "v IS DISTINCT FROM v", "greatest(v)", "v IN ('a')"} {
+	for _, src := range []string{"v = v", "v AS STRING", "IF TRUE THEN v ELSE v END", "v IS DISTINCT FROM v", "greatest(v)", "v IN ('a')"} {
 		refused(t, w, src)
 	}
 }

@@ -20,14 +20,14 @@ type Env struct {
 	Branch BranchFields
 	// Now is the execution snapshot (nspl 11.5).
 	Now vtime.Logical
-	// Random fills a slice with random bytes; only uuid_v7 asks for it.
+	// Random fills a slice with random bytes; only uuid_v4 and uuid_v7 ask for it.
 	Random func([]byte)
 	// Alloc gives the memory of results; nil is Go's. One that recycles memory is several times faster: fresh memory costs more than most
 	// programs.
 	Alloc memory.Allocator
 	// Scratch is the lane's working memory; nil makes one for the call.
 	Scratch *Scratch
-	// TextLimit lowers the bytes a text column may hold; 0 leaves the limit of an evaluation. It exists for tests.
+	// TextLimit lowers the bytes a text column may hold; 0 leaves the limit of an evaluation.
 	TextLimit int
 }
 
@@ -73,6 +73,7 @@ func (p *Program) Eval(env *Env) Result {
 	r := start(env)
 	c := p.root.eval(r, nil)
 	array := r.finish(c, p.typ)
+	r.release()
 	return Result{Array: array, Failed: r.failures()}
 }
 
@@ -94,6 +95,7 @@ func (p *Program) EvalMask(env *Env, dst []byte) ([]byte, *Failures) {
 		}
 		putWord(dst, w, v)
 	}
+	r.release()
 	return dst, r.failures()
 }
 

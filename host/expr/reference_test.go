@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/big"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -262,6 +263,8 @@ func kindOf(v any) types.Scalar {
 		return types.Bool
 	case string:
 		return types.String
+	case []string:
+		return types.Vec
 	case moment:
 		return types.Datetime
 	}
@@ -532,6 +535,10 @@ func (r *reference) call(name string, args []any) any {
 		return args[0]
 	case "now":
 		return moment(r.now)
+	case "concat_ws":
+		if args = append(args[:1], slices.DeleteFunc(args[1:], func(a any) bool { return a == nil })...); len(args) == 1 {
+			args = append(args, "")
+		}
 	case "concat":
 		var b strings.Builder
 		for _, a := range args {
@@ -573,7 +580,7 @@ func (r *reference) call(name string, args []any) any {
 		}
 		return r.roundDigits(args[0], whole(args[1]))
 	}
-	panic("reference: " + name)
+	return r.alone(name, args)
 }
 
 func extremum(args []any, least bool) any {

@@ -14,6 +14,9 @@ import (
 
 // finish turns the root column into an Arrow array of r.n rows in which every failed row is null.
 func (r *run) finish(c column, t types.Type) arrow.Array {
+	if c.konst && !t.IsScalar() {
+		c = r.firstList(t, nil, c)
+	}
 	if c.src != nil && !c.konst {
 		if r.failed == nil {
 			c.src.Retain()
@@ -120,7 +123,7 @@ func (r *run) spreadRoot(c *column) column {
 			fit = min(n, r.textLimit()/len(one))
 		}
 		out = r.newText(c.kind, n, fit*len(one), false, true)
-		repeat(out.text, one)
+		loop.Repeat(out.text, one)
 		for i := range n {
 			out.offs[i+1] = int32(min(i+1, fit) * len(one))
 		}
@@ -129,7 +132,7 @@ func (r *run) spreadRoot(c *column) column {
 		}
 	default:
 		out = r.newFixed(c.kind, n, false, true)
-		repeat(out.fixed, c.fixed)
+		loop.Repeat(out.fixed, c.fixed)
 	}
 	if c.null() {
 		out.valid, out.ownValid = r.mem.zeros(n), true

@@ -56,7 +56,8 @@ func (s *Scratch) zeros(n int) []byte {
 // reset ends all slices given so far.
 func (s *Scratch) reset() {
 	s.slab, s.used = 0, 0
-	if s.total+cap(s.row.Text) > keepBytes {
-		s.slabs, s.total, s.row.Text = nil, 0, nil
+	s.row.Shrink(keepBytes)
+	if s.total > keepBytes {
+		s.slabs, s.total = nil, 0
 	}
 }

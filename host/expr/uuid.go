@@ -22,46 +22,47 @@ func (now) eval(r *run, _ []byte) column {
 	return c
 }
 
-// uuidV7 is a new UUID per row: milliseconds of the execution snapshot and 74 random bits.
-type uuidV7 struct{ place }
+// uuid is a new UUID per row. Version 4 is random; version 7 begins with the milliseconds of the execution snapshot.
+type uuid struct {
+	name    string
+	version byte
+	place
+}
 
-const (
-	uuidText   = 36
-	uuidRandom = 10
-)
+const uuidText = 36
 
-func newUUID(site) node { return &uuidV7{} }
+func newUUID(version byte) kernel {
+	return func(s site) node { return &uuid{name: s.name, version: version} }
+}
 
-func (x *uuidV7) eval(r *run, sel []byte) column {
-	ns := r.env.Now.NS()
-	if ns < 0 {
-		out := r.nulls(types.String)
-		for i := range r.n {
-			if sel == nil || bitAt(sel, i) {
-				r.fail(i, Overflow, "uuid_v7: the time is before 1970")
-			}
+func (x *uuid) eval(r *run, sel []byte) column {
+	var id [16]byte
+	drawn := id[:]
+	if x.version == 7 {
+		ns := r.env.Now.NS()
+		if ns < 0 {
+			return r.exhausted(sel, "uuid_v7: the time is before 1970")
 		}
-		return out
+		binary.BigEndian.PutUint64(id[:8], uint64(ns/1_000_000)<<16)
+		drawn = id[6:]
 	}
 	n := r.n
 	if limit := r.textLimit(); n > limit/uuidText {
 		n = limit / uuidText
 	}
 	out := r.newText(types.String, r.n, n*uuidText, false, x.root)
-	random := r.mem.bytes(n * uuidRandom)
+	random := r.mem.bytes(n * len(drawn))
 	if n > 0 {
 		r.env.Random(random)
 	}
-	var id [16]byte
 	for i := range r.n {
 		if i >= n {
-			r.reject(&out, sel, i, Overflow, "uuid_v7: "+builtin.NoRoom.Text)
+			r.reject(&out, sel, i, Overflow, x.name+": "+builtin.NoRoom.Text)
 			out.offs[i+1] = out.offs[i]
 			continue
 		}
-		binary.BigEndian.PutUint64(id[:8], uint64(ns/1_000_000)<<16)
-		copy(id[6:], random[i*uuidRandom:(i+1)*uuidRandom])
-		id[6] = id[6]&0x0f | 0x70
+		copy(drawn, random[i*len(drawn):])
+		id[6] = id[6]&0x0f | x.version<<4
 		id[8] = id[8]&0x3f | 0x80
 		writeUUID(out.text[i*uuidText:(i+1)*uuidText], &id)
 		out.offs[i+1] = int32((i + 1) * uuidText)

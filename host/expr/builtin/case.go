@@ -3,8 +3,10 @@
 package builtin
 
 import (
+	"bytes"
 	"errors"
 	"slices"
+	"unicode"
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/language"
@@ -47,4 +49,36 @@ func (r *Row) changeCase(s []byte, up bool) {
 		}
 		r.Text = slices.Grow(r.Text[:at], 2*cap(r.Text))
 	}
+}
+
+// Initcap appends s with each word in lower case but for its first character. A word is letters and digits with their accents.
+func Initcap(r *Row, s []byte) {
+	for {
+		at := bytes.IndexFunc(s, alphanumeric)
+		if at < 0 {
+			r.write(s)
+			return
+		}
+		r.write(s[:at])
+		word := s[at:]
+		if end := bytes.IndexFunc(word, func(c rune) bool { return !alphanumeric(c) && !unicode.IsMark(c) }); end >= 0 {
+			word = word[:end]
+		}
+		r.capitalize(word)
+		s = s[at+len(word):]
+	}
+}
+
+func alphanumeric(c rune) bool { return unicode.IsLetter(c) || unicode.IsNumber(c) }
+
+// capitalize lowers the word as a whole, for the sake of a final sigma, and then drops what became of its first character.
+func (r *Row) capitalize(word []byte) {
+	first := word[:offset(word, 1)]
+	Upper(r, first)
+	from := len(r.Text)
+	Lower(r, first)
+	to := len(r.Text)
+	r.Text = r.Text[:from]
+	Lower(r, word)
+	r.Text = slices.Delete(r.Text, from, to)
 }

@@ -55,3 +55,17 @@ func (r *Row) integer(size uint64, negative, lost bool) uint64 {
 
 // ones has the bits of the row's integer type set.
 func (r *Row) ones() uint64 { return math.MaxUint64 >> (64 - r.Type.Bits()) }
+
+// SignInteger is -1, 0 or 1.
+func SignInteger(r *Row, x uint64) uint64 {
+	size, negative := r.magnitude(x)
+	return r.integer(min(size, 1), negative, false)
+}
+
+// SignFloat is -1 or 1; zeros and NaN stay.
+func SignFloat(x float64) float64 {
+	if x == 0 || math.IsNaN(x) {
+		return x
+	}
+	return math.Copysign(1, x)
+}

@@ -5,6 +5,7 @@ package builtin
 import (
 	"bytes"
 	"encoding/binary"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/expr/loop"
@@ -65,4 +66,50 @@ func Trim(s []byte) []byte {
 		return s
 	}
 	return bytes.TrimSpace(s)
+}
+
+// TrimLeft is s without white space in front.
+func TrimLeft(s []byte) []byte { return bytes.TrimLeftFunc(s, unicode.IsSpace) }
+
+// TrimRight is s without white space behind.
+func TrimRight(s []byte) []byte { return bytes.TrimRightFunc(s, unicode.IsSpace) }
+
+// Left is the first n characters, or all but the last -n.
+func Left(s []byte, n int64) []byte {
+	if n < 0 {
+		return s[:offsetOfLast(s, -n)]
+	}
+	return s[:offset(s, n)]
+}
+
+// Right is the last n characters, or all but the first -n.
+func Right(s []byte, n int64) []byte {
+	if n < 0 {
+		return s[offset(s, -n):]
+	}
+	return s[offsetOfLast(s, n):]
+}
+
+func offsetOfLast(s []byte, n int64) int {
+	at := len(s)
+	for ; n > 0 && at > 0; at-- {
+		n -= int64(loop.Bit(utf8.RuneStart(s[at-1])))
+	}
+	return at
+}
+
+// Position is where t first occurs in s, or 0.
+func Position(s, t []byte) int64 {
+	if at := bytes.Index(s, t); at >= 0 {
+		return length(s[:at]) + 1
+	}
+	return 0
+}
+
+// CodePoint is that of the first character, or 0.
+func CodePoint(s []byte) int64 {
+	if c, n := utf8.DecodeRune(s); n > 0 {
+		return int64(c)
+	}
+	return 0
 }

@@ -21,9 +21,13 @@ type Defect struct {
 var (
 	OutOfRange = &Defect{true, "result is outside the range of the type"}
 	NotFinite  = &Defect{false, "the argument or the result is NaN or infinite"}
+	Undefined  = &Defect{false, "there is no finite result for the argument; test it first with IF"}
 	TooLong    = &Defect{true, "the result would be " + types.BeyondMaxPayload}
 	NoRoom     = &Defect{true, "the expression makes more than 256 MiB of text at once, intermediate results included; shorten its input"}
 )
+
+// Null is no failure: the function has no value for the row. Its signature must say OPTIONAL.
+var Null = &Defect{}
 
 // Row is given to functions that can fail or that make text. It belongs to one lane; the zero value is ready.
 type Row struct {
@@ -34,8 +38,14 @@ type Row struct {
 	// Text is the result, to which the function appends, and Room the bytes that its column has left.
 	Text []byte
 	Room int
+	// Ends divides Text into items, where the result is a list.
+	Ends []int
+	// Pattern is the regular expression of the call, where that is a constant.
+	Pattern *Pattern
 
 	upper, lower *cases.Caser
+	alphabet     alphabet
+	patterns     patterns
 }
 
 // Fits says whether the row is sound and may have n more bytes of text, and fails it if not. A function whose result can be many times its
@@ -49,6 +59,25 @@ func (r *Row) Fits(n int) bool {
 		r.Defect = NoRoom
 	}
 	return r.Defect == nil
+}
+
+func (r *Row) write(s []byte) {
+	if r.Fits(len(s)) {
+		r.Text = append(r.Text, s...)
+	}
+}
+
+// Item adds a text to a result that is a list.
+func (r *Row) Item(s []byte) {
+	r.write(s)
+	r.Ends = append(r.Ends, len(r.Text))
+}
+
+// Shrink gives up working memory of more than about limit bytes.
+func (r *Row) Shrink(limit int) {
+	if cap(r.Text)+8*len(r.alphabet.from)+len(r.alphabet.to) > limit {
+		r.Text, r.alphabet = nil, alphabet{}
+	}
 }
 
 // Texts is a slice of texts as Arrow lays it out: Offsets has one entry more than there are texts, and indexes Data.

@@ -215,10 +215,7 @@ func (c *checker) assignNull(a ast.Assignment, i int, known bool) {
 func (c *checker) assign(a ast.Assignment, i int, checked *expr.Checked) {
 	f, name, span := c.target.Field(i), string(a.Field.Name), a.Value.Where()
 	if !f.Type.Equal(checked.Type) {
-		hint := ""
-		if f.Type.IsScalar() && checked.Type.IsScalar() {
-			hint = "nothing converts by itself: write `... AS " + f.Type.String() + "`"
-		}
+		hint := expr.ConversionHint(checked.Type, f.Type)
 		c.report(span, fault.ConstructType, "`"+name+"` is "+f.Type.String()+" and the value is "+checked.Type.String(), hint)
 	} else if checked.Optional && !f.Optional {
 		c.report(span, fault.ConstructNullable, "`"+name+"` is required and the value may be null", "")

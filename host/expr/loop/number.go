@@ -36,3 +36,13 @@ func Bit(b bool) uint64 {
 	}
 	return 0
 }
+
+// Repeat fills dst with copies of one.
+func Repeat(dst, one []byte) {
+	if len(dst) == 0 {
+		return
+	}
+	for at := copy(dst, one); at < len(dst); {
+		at += copy(dst[at:], dst[:at])
+	}
+}

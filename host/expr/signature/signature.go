@@ -4,7 +4,7 @@
 //
 //	name|alias(parameter TYPE, ...) TYPE RULE
 //
-// TYPE is a scalar type, a class such as INTEGER, or `LIKE p` for the exact type of the first parameter p. A last `...` stands for any number
+// TYPE is a scalar type or a VEC of one, a class such as INTEGER, or `LIKE p` for the exact type of the first parameter p. A last `...` stands for any number
 // of further arguments of the type of the first. Without a Rule the result is optional and sensitive where an argument is.
 package signature
 
@@ -34,10 +34,18 @@ type Class struct {
 }
 
 var classes = map[string]Class{
-	"INTEGER": {"an integer", func(t types.Type) bool { return t.Scalar.Integer() }},
-	"NUMBER":  {"a number", func(t types.Type) bool { return t.Scalar.Numeric() }},
-	"SCALAR":  {"a scalar", types.Type.IsScalar},
-	"ANY":     {"a value", func(types.Type) bool { return true }},
+	"INTEGER":      {"an integer", func(t types.Type) bool { return t.Scalar.Integer() }},
+	"NUMBER":       {"a number", func(t types.Type) bool { return t.Scalar.Numeric() }},
+	"FLOAT":        {"F32 or F64", func(t types.Type) bool { return t.Scalar.Float() }},
+	"ORDERED":      {"a number, STRING or DATETIME", func(t types.Type) bool { return t.Scalar.Ordered() }},
+	"LIST<STRING>": {"an ARRAY or VEC of STRING", IsTextList},
+	"SCALAR":       {"a scalar", types.Type.IsScalar},
+	"ANY":          {"a value", func(types.Type) bool { return true }},
+}
+
+// IsTextList says whether t is a VEC, or an ARRAY with one axis, of STRING.
+func IsTextList(t types.Type) bool {
+	return t.Elem != nil && t.Elem.Scalar == types.String && len(t.Dims) <= 1
 }
 
 // Parameter is one place of a call.
@@ -101,6 +109,9 @@ func (s *Signature) likeFirst(word string) bool {
 }
 
 func (s *Signature) exact(word string) types.Type {
+	if item, ok := strings.CutPrefix(word, "VEC<"); ok {
+		return types.Type{Scalar: types.Vec, Elem: new(s.exact(strings.TrimSuffix(item, ">")))}
+	}
 	scalar, ok := types.ParseScalar(word)
 	if !ok {
 		panic("signature " + s.Text + ": no type `" + word + "`")

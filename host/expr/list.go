@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package expr
+
+import (
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/nervix-go/nervix/host/expr/builtin"
+	"github.com/nervix-go/nervix/host/expr/signature"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// A list column is always an Arrow array, in src. Those that an evaluation makes belong to it until it ends.
+
+// own views an array that was made for this evaluation.
+func (r *run) own(a arrow.Array, t types.Type, konst bool) column {
+	r.owned = append(r.owned, a)
+	return r.input(a, t, konst)
+}
+
+func (r *run) release() {
+	for _, a := range r.owned {
+		a.Release()
+	}
+	clear(r.owned)
+	r.owned = r.owned[:0]
+}
+
+// loadLists reads lists of texts, beginning at a row.
+func loadLists(dst []builtin.Texts, c *column, from int) {
+	lists := c.src.(array.ListLike)
+	all := builtin.Texts{Offsets: []int32{0}}
+	if items := lists.ListValues().(*array.String); items.Len() > 0 {
+		all.Offsets = items.ValueOffsets()
+		if data := items.Data().Buffers()[2]; data != nil {
+			all.Data = data.Bytes()
+		}
+	}
+	for i := range dst {
+		first, end := lists.ValueOffsets(from + i)
+		dst[i] = builtin.Texts{Offsets: all.Offsets[first : end+1], Data: all.Data}
+	}
+}
+
+// writeLists makes a list of texts for each row: write adds the items of row i to the Row. An item weighs its offset too.
+func (f *frame) writeLists(write func(row *builtin.Row, i int)) {
+	r, t, row := f.run, f.call.result, f.row()
+	lists := array.NewBuilder(cleared{r.env.alloc()}, t.Arrow()).(array.ListLikeBuilder)
+	defer lists.Release()
+	items := lists.ValueBuilder().(*array.StringBuilder).BinaryBuilder
+	for i := range f.out.n {
+		row.Text, row.Ends, row.Room, row.Defect = row.Text[:0], row.Ends[:0], r.textLimit(), nil
+		live := validAt(f.out.valid, i) && (f.out.konst || validAt(f.sel, i))
+		if live {
+			write(row, i)
+			if live = row.Fits(4 * len(row.Ends)); !live {
+				f.reject(i, row.Defect)
+			}
+		}
+		lists.Append(live)
+		if live {
+			from := 0
+			for _, end := range row.Ends {
+				items.Append(row.Text[from:end])
+				from = end
+			}
+			r.made += len(row.Text) + 4*len(row.Ends)
+		} else if t.Scalar == types.Array {
+			items.AppendEmptyValues(int(t.Dims[0]))
+		}
+	}
+	f.out = r.own(lists.NewArray(), t, f.out.konst)
+}
+
+// list2 is the kernel of a function that makes a list of texts from two texts.
+func list2(fn func(r *builtin.Row, a, b []byte)) kernel {
+	return strict(func(f *frame) {
+		a, b := f.args[0].texts(), f.args[1].texts()
+		f.writeLists(func(row *builtin.Row, i int) { fn(row, a.At(i), b.At(i)) })
+	})
+}
+
+// list checks [a, b]: an ARRAY of that width, null where an element is.
+func (c *checker) list(e *ast.List) operand {
+	items := c.exprs(e.Items)
+	if !c.all(items...) {
+		return bad(e.Where())
+	}
+	if len(items) == 0 || slices.ContainsFunc(items, func(o operand) bool { return o.typ.Scalar != types.String }) {
+		return c.report(e.Where(), fault.ExprType, "list literals are not available yet, but for those of STRING", "")
+	}
+	typ := types.Type{Scalar: types.Array, Elem: new(types.Of(types.String)), Dims: []uint32{uint32(len(items))}}
+	return c.derived(typ, &call{site: newSite("list", typ, items), work: listOfArguments}, items...)
+}
+
+func listOfArguments(f *frame) {
+	f.writeLists(func(row *builtin.Row, i int) {
+		for j := range f.args {
+			row.Item(f.args[j].span(f.args[j].at(i)))
+		}
+	})
+}
+
+// firstList gives each row the first of its lists that is not null.
+func (r *run) firstList(t types.Type, sel []byte, columns ...column) column {
+	picks := make([]Pick, r.n)
+	for row := range picks {
+		for i := range columns {
+			if c := &columns[i]; validAt(c.valid, c.at(row)) {
+				picks[row] = Pick{c.src, c.at(row)}
+				break
+			}
+		}
+	}
+	a, err := gatherLists(cleared{r.env.alloc()}, t, picks)
+	if err != nil {
+		r.exhausted(sel, builtin.NoRoom.Text)
+		a = Nulls(r.env.Alloc, t, r.n)
+	}
+	return r.own(a, t, false)
+}
+
+// ConversionHint says how a value of one type becomes one of another; empty if there is no way.
+func ConversionHint(from, to types.Type) string {
+	switch {
+	case from.IsScalar() && to.IsScalar():
+		return "nothing converts by itself: write `... AS " + to.String() + "`"
+	case signature.IsTextList(from) && to.Scalar == types.String:
+		return "write `join(..., ', ')` for the list as text"
+	default:
+		return ""
+	}
+}
