@@ -223,7 +223,7 @@ func (c *checker) assign(a ast.Assignment, i int, checked *expr.Checked) {
 	c.sensitive(span, name, checked.Sensitive, i, "write leak_sensitive(...) where that is intended")
 	p := expr.Compile(checked)
 	c.reading(checked)
-	c.step(step{field: i, program: p, paths: paths(c.assigned(name), p.Reads())})
+	c.step(step{field: i, program: p, paths: paths(c.assigned(name), p.Reads()), label: "field `" + name + "`: "})
 }
 
 // step adds an assignment to the plan.

@@ -132,7 +132,7 @@ func TestGeneratedBoundary(t *testing.T) {
 	// Failures of expressions are those of every route.
 	data["a"] = []any{int64(0), int64(2)}
 	got, failed := b.over("SET o = 6 / a, a = a + 1 WHERE 1 / (o - 3) = 0", 2, data)
-	if got != "" || failed != "0 set/0 evaluation division_by_zero [output.a output.o]: `/`: division by zero\n"+
+	if got != "" || failed != "0 set/0 evaluation division_by_zero [output.a output.o]: field `o`: `/`: division by zero\n"+
 		"1 route_where/-1 evaluation division_by_zero [output.o]: `/`: division by zero\n" {
 		t.Errorf("kept %q, failures %q", got, failed)
 	}

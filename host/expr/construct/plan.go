@@ -45,6 +45,8 @@ type step struct {
 	program *expr.Program
 	// paths are the fields assigned and read, sorted, for error.fields.
 	paths []string
+	// label names the field in the message of a row that program fails.
+	label string
 }
 
 // Target is the schema the plan builds.

@@ -25,7 +25,7 @@ type Failure struct {
 	Kind expr.Kind
 	// Fields are the paths assigned or read, sorted. Shared; must not be changed.
 	Fields []string
-	// Reason names the function and the defect.
+	// Reason names the field that was computed, the function and the defect.
 	Reason string
 
 	// shot is the state of the output when the row failed.
@@ -153,19 +153,19 @@ func (s *step) run(p *Plan, env *expr.Env, out *Outcome, index int) {
 	default:
 		res := s.program.Eval(env)
 		next = res.Array
-		what := Failure{Operation: p.setOp, Index: index, Fields: s.paths}
+		what := Failure{Operation: p.setOp, Index: index, Fields: s.paths, Reason: s.label}
 		out.fail(res.Failed, what)
 		out.fail(out.tooLong(s.field, next), what)
 	}
 	out.replace(s.field, next)
 }
 
-// fail adds the rows that had not failed before; what was set until now is kept for partial_output.
+// fail adds the rows that had not failed before, with what.Reason in front of their own; what was set until now is kept for partial_output.
 func (o *Outcome) fail(f *expr.Failures, what Failure) {
 	if f.Len() == 0 {
 		return
 	}
-	shot := -1
+	shot, label := -1, what.Reason
 	for _, row := range f.Rows {
 		if o.hasFailed(row.Row) {
 			continue
@@ -173,7 +173,7 @@ func (o *Outcome) fail(f *expr.Failures, what Failure) {
 		if shot < 0 {
 			shot = o.shoot()
 		}
-		what.Row, what.Kind, what.Reason, what.shot = row.Row, row.Kind, row.Text, shot
+		what.Row, what.Kind, what.Reason, what.shot = row.Row, row.Kind, label+row.Text, shot
 		o.add(what)
 	}
 }

@@ -144,7 +144,7 @@ func TestKey(t *testing.T) {
 		t.Fatal(faults)
 	}
 	failing.Run(&env, &got)
-	if s := failures(&got); s != "0 branch/0 evaluation division_by_zero [branch.n output.n]: `/`: division by zero\n" {
+	if s := failures(&got); s != "0 branch/0 evaluation division_by_zero [branch.n output.n]: field `n`: `/`: division by zero\n" {
 		t.Errorf("got %q", s)
 	}
 }
