@@ -54,6 +54,7 @@ generate:
 	./host/wire/generate.sh wasm/protocol/fbs wasm/protocol/gen
 	./plugins/proto/v1/generate.sh
 	$(GO) run ./cmd/nervix graph examples/weather/weather.nspl > docs/weather.svg
+	$(GO) run ./cmd/nervix functions --markdown > docs/functions.md
 
 # The long runs: 200 kills under load, 100 kills while defining, longer fuzzing.
 soak:

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestFunctionsCommand(t *testing.T) {
+	page, err := os.ReadFile("../../docs/functions.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string]string{
+		"functions --markdown":           string(page), // stale without `make generate`
+		"functions POWER":                "pow(x NUMBER, y NUMBER) F64\n",
+		"functions trim --format jsonl":  `"aliases":["btrim"]`,
+		"functions strpso":               "did you mean strpos?",
+		"__complete functions regexp_re": "regexp_replace\n:",
+	} {
+		var out strings.Builder
+		root := rootCommand(terminal{out: &out, err: &out})
+		root.SetArgs(strings.Fields(line))
+		if err := root.Execute(); err != nil {
+			out.WriteString(err.Error())
+		}
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("nervix %s: %.200q lacks %.200q", line, &out, want)
+		}
+	}
+}
