@@ -111,6 +111,7 @@ var table = []struct {
 	{"Bits", []row{
 		{"bitwise_and(a INTEGER, b LIKE a) LIKE a", map2(func(a, b uint64) uint64 { return a & b }), "the bits set in both", "bitwise_and(12, 10) = 8"},
 		{"bitwise_or(a INTEGER, b LIKE a) LIKE a", map2(func(a, b uint64) uint64 { return a | b }), "the bits set in either", "bitwise_or(12, 10) = 14"},
+		{"bitwise_xor(a INTEGER, b LIKE a) LIKE a", map2(func(a, b uint64) uint64 { return a ^ b }), "the bits set in exactly one", "bitwise_xor(12, 10) = 6"},
 		{"bitwise_not(x INTEGER) LIKE x", map1(func(x uint64) uint64 { return ^x }), "every bit turned", "bitwise_not(1 AS U8) = 254 AS U8"},
 		{"bit_count(x INTEGER) I64", try1(builtin.BitCount), "the number of ones in two's complement", "bit_count((-1) AS I16) = 16"},
 		{"shift_left(x INTEGER, n INTEGER) LIKE x", try2(builtin.ShiftLeft), "x times 2 to the n >= 0; `overflow` if that does not fit", "shift_left(3, 4) = 48"},
