@@ -17,7 +17,7 @@ const (
 	maxKept          = 64
 	instructionBytes = 40
 	// maxPatternBytes bounds the parser's memory, which is spent before the compiled size is known.
-	maxPatternBytes = maxCompiled / instructionBytes
+	maxPatternBytes = 256 << 10
 )
 
 var patternTooLarge = &Defect{false, "the pattern is longer than 256 KiB or compiles to more than 10 MiB; shorten it or lower its repeat counts"}
