@@ -83,7 +83,7 @@ var table = []struct {
 		{"sign(x NUMBER) LIKE x", either(try1(builtin.SignInteger), floats(builtin.SignFloat)), "-1, 0 or 1", "sign(-2.5) = -1.0"},
 		{"ceil|ceiling(x NUMBER) LIKE x", either(unchanged, floats(math.Ceil)), "rounded up", "ceil(1.2) = 2.0"},
 		{"trunc(x NUMBER) LIKE x", either(unchanged, floats(math.Trunc)), "rounded toward zero", "trunc(-1.8) = -1.0"},
-		{"floor(x NUMBER) LIKE x", either(unchanged, floats(math.Floor)), "rounded down", "floor(-1.5) = -2.0"},
+		{"floor(x NUMBER) LIKE x", either(unchanged, floats(builtin.Floor)), "rounded down", "floor(-1.5) = -2.0"},
 		{"round(x NUMBER) LIKE x", either(unchanged, floats(math.Round)), "the nearest whole number, halves away from zero", "round(2.5) = 3.0"},
 		{"round(x NUMBER, places INTEGER) LIKE x", either(try2(builtin.RoundInteger), try2(builtin.RoundFloat)), "the stored binary value rounded to decimal places; -2 gives hundreds", "round(2.675, 2) = 2.67"},
 		{"is_nan(x FLOAT) BOOL", map1(math.IsNaN), "whether x is NaN, which only comes from outside", "NOT is_nan(1.5)"},

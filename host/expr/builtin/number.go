@@ -69,3 +69,6 @@ func SignFloat(x float64) float64 {
 	}
 	return math.Copysign(1, x)
 }
+
+// Floor is one instruction, which math.Floor as a function value is not.
+func Floor(x float64) float64 { return math.Floor(x) }

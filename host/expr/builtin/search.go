@@ -43,16 +43,17 @@ func Contains(dst []byte, s, t Texts) {
 // the same row would reach over as well, so the search goes on at the next row after any hit.
 func findAll(dst []byte, a *Texts, needle []byte) {
 	f := loop.NewFinder(needle)
-	text := a.Data[:a.Offsets[a.Len()]]
+	offs := a.Offsets
+	text := a.Data[:offs[a.Len()]]
 	row := 0
-	for pos := int(a.Offsets[0]); pos < len(text); pos = int(a.Offsets[row+1]) {
+	for pos := int(offs[0]); pos < len(text); pos = int(offs[row+1]) {
 		if pos = f.Next(text, pos); pos < 0 {
 			return
 		}
-		for int(a.Offsets[row+1]) <= pos {
+		for int(offs[row+1]) <= pos {
 			row++
 		}
-		if pos+len(needle) <= int(a.Offsets[row+1]) {
+		if pos+len(needle) <= int(offs[row+1]) {
 			mark(dst, row, true)
 		}
 	}
