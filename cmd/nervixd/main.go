@@ -5,6 +5,7 @@
 //	nervixd dev   one node for development and production of one host: sessions, admin endpoint, connectors
 //	nervixd guest verify   holds a guest module to the guest contract
 //	nervixd reform   makes a cluster of one from a node whose quorum is lost for good
+//	nervixd reset-password   gives admin another password
 //	nervixd run   applies one NSPL file, runs it until its finite sources are finished, and prints a summary
 //
 // Exits: 0 drained, 1 failure, 2 usage, 3 data folder locked, foreign, newer or damaged.
@@ -45,7 +46,7 @@ func run(args []string) int {
 		Args:          cobra.ArbitraryArgs,
 		RunE:          noCommand,
 	}
-	root.AddCommand(devCommand(), runCommand(), guestCommand(), reformCommand(), versionCommand())
+	root.AddCommand(devCommand(), runCommand(), guestCommand(), reformCommand(), resetPasswordCommand(), versionCommand())
 	root.Version = version // makes the flag --version
 	root.SetVersionTemplate(versionLine())
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {

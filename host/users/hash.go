@@ -3,16 +3,19 @@
 package users
 
 import (
+	"crypto/hmac"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
 
+	"golang.org/x/crypto/argon2"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"golang.org/x/crypto/argon2"
 )
 
 // Cost of new hashes: argon2id with 19 MiB, two passes, one lane.
@@ -40,19 +43,44 @@ func Hash(password string) (string, error) {
 	if len(password) == 0 || len(password) > MaxPasswordBytes {
 		return "", fault.New(fault.UserPassword, "users.Hash", ident.Ref{}, fmt.Sprintf("a password of %d bytes", len(password)), nil)
 	}
-	return hashWith(password, memoryKiB, passes), nil
+	return hashWith(password, newSalt(), memoryKiB, passes), nil
 }
 
 // Generate makes a password as GeneratePassword does, and its stored form at the least cost that argon2id has. A slow hash protects a
 // password that can be guessed; 144 random bits cannot.
 func Generate() (password, phc string) {
 	password = GeneratePassword()
-	return password, hashWith(password, 8*lanes, 1)
+	return password, hashWith(password, newSalt(), 8*lanes, 1)
 }
 
-func hashWith(password string, memoryKiB, passes uint32) string {
+// Derive is Generate for a password that all who hold secret can find again from its stored form, with Recover. The secret is random.
+func Derive(secret []byte) (phc string) {
+	salt := newSalt()
+	return hashWith(derived(secret, salt), salt, 8*lanes, 1)
+}
+
+// Recover gives the password of a stored form that Derive made with this secret. Any other costs no slow hash.
+func Recover(secret []byte, phc string) (password string, ok bool) {
+	s, err := parse(phc)
+	if password = derived(secret, s.salt); err != nil || s.memory != 8*lanes || !s.verify(password) {
+		return "", false
+	}
+	return password, true
+}
+
+func derived(secret, salt []byte) string {
+	mac := hmac.New(sha256.New, secret)
+	mac.Write(append([]byte("nervix password\x00"), salt...))
+	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:generatedBytes])
+}
+
+func newSalt() []byte {
 	salt := make([]byte, saltBytes)
 	_, _ = rand.Read(salt) // never fails; it ends the process instead
+	return salt
+}
+
+func hashWith(password string, salt []byte, memoryKiB, passes uint32) string {
 	key := argon2.IDKey([]byte(password), salt, passes, memoryKiB, lanes, keyBytes)
 	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$%s$%s", argon2.Version, memoryKiB, passes, lanes,
 		base64.RawStdEncoding.EncodeToString(salt), base64.RawStdEncoding.EncodeToString(key))

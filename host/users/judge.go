@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -24,7 +25,7 @@ type Judge struct {
 	// decoy is the hash that unknown users are compared with.
 	decoy stored
 	// expedited is the seal of the password that needs no turn; nil is none.
-	expedited []byte
+	expedited atomic.Pointer[[]byte]
 	mu        struct {
 		sync.Mutex
 		queue

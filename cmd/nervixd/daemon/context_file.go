@@ -9,28 +9,33 @@ import (
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/host/cluster/members"
+	"github.com/nervix-go/nervix/host/users"
 )
 
 const sessionScheme = client.Scheme + "://"
 
-// contextFile keeps context.json true while the authority is renewed and nodes come, move and go.
+// contextFile keeps context.json true while the authority is renewed, the password is reset, and nodes come, move and go.
 type contextFile struct {
 	n         *Node
+	judge     *users.Judge
 	mu        sync.Mutex
 	authority []byte
 	seeds     []string
+	hash      string // of the first user, when it was looked at last
 	cancel    context.CancelFunc
 	follower  sync.WaitGroup
 }
 
 // keepContext writes the file, and again whenever the seeds change, until close.
-func (n *Node) keepContext(authority []byte) (*contextFile, error) {
-	f := &contextFile{n: n, authority: authority}
+func (n *Node) keepContext(authority []byte, judge *users.Judge) (*contextFile, error) {
+	f := &contextFile{n: n, judge: judge, authority: authority}
 	if err := f.write(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	f.cancel = cancel
+	f.serveReset(ctx) // before the node says that it is ready
+	f.follower.Go(func() { f.serveResets(ctx) })
 	if n.member != nil {
 		f.follower.Go(func() { f.follow(ctx) })
 	}

@@ -95,7 +95,7 @@ func (n *Node) listen() (l *listeners, err error) {
 		return l, fmt.Errorf("--session-listen: %w", err)
 	}
 	l.web = admin.Serve(n.sockets.HTTP, o.Log, http.NotFoundHandler())
-	if l.context, err = n.keepContext(certificates.CAPEM); err != nil {
+	if l.context, err = n.keepContext(certificates.CAPEM, l.judge); err != nil {
 		return l, err
 	}
 	l.renewal.Watch(certificates.CAPEM, l.context.renew)

@@ -21,6 +21,9 @@ func (n *Node) followPassword() {
 	if ok, err := users.Verify(hash, n.admin.Password); ok || err != nil {
 		return
 	}
+	if n.adoptReset(hash) {
+		return
+	}
 	path := filepath.Join(n.dir.Path(), "context.json")
 	if c, err := client.ReadContext(path); err == nil && c.Username == datadir.AdminUser {
 		if ok, err := users.Verify(hash, c.Password); ok && err == nil {
@@ -31,7 +34,7 @@ func (n *Node) followPassword() {
 			return
 		}
 	}
-	n.options.Log.Warn("the context file does not hold the present password of the first user, which ALTER USER changed; write it into the file", "file", path, "user", datadir.AdminUser)
+	n.options.Log.Warn("the context file does not hold the present password of the first user, which ALTER USER changed; write it into the file, or use nervixd reset-password", "file", path, "user", datadir.AdminUser)
 }
 
 // hasher hashes passwords before they are proposed.

@@ -6,7 +6,6 @@ package local
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -93,9 +92,9 @@ func (c *Cluster) form(ctx context.Context) error {
 			return c.awaitReady(ctx, 1) // tells which of the two it was
 		}
 	}
-	content, err := os.ReadFile(filepath.Join(c.folder(1), contextName))
+	err := CopyContext(c.folder(1), c.Data)
 	if err == nil {
-		err = errors.Join(c.write(contextName, content), c.write(countName, fmt.Appendln(nil, c.Nodes)))
+		err = c.write(countName, fmt.Appendln(nil, c.Nodes))
 	}
 	if err == nil {
 		fmt.Fprintf(c.Out, "nervixd cluster ready nodes=%d leader=%s context=%s\n", c.Nodes, leader, filepath.Join(c.Data, contextName))

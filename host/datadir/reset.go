@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package datadir
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+)
+
+// resetName is an empty file that asks the node for another password of the first user. Whoever can make it owns the folder, and it holds no
+// password, so only who can read the folder gains from it.
+const resetName = "reset-password"
+
+// RequestReset leaves that request in the folder of a node, whether it runs or not.
+func RequestReset(path string) error {
+	if !HasNode(path) {
+		return foreign(path, "it holds no "+identityName)
+	}
+	return replace(filepath.Join(path, resetName), nil, privateFile)
+}
+
+// ResetRequested says whether a request waits.
+func ResetRequested(path string) bool { return exists(filepath.Join(path, resetName)) }
+
+// EndReset takes the request away.
+func (d *Dir) EndReset() error { return errors.Join(os.Remove(d.join(resetName)), syncFolder(d.path)) }
+
+// InUse says whether a process has the folder open.
+func InUse(path string) bool {
+	if !exists(filepath.Join(path, lockName)) {
+		return false
+	}
+	lock, err := acquire(path)
+	if err == nil {
+		_ = lock.Close()
+	}
+	return fault.Has(err, fault.DaemonLocked)
+}
+
+// ClusterSecret is what all nodes of the cluster know, and no client: the key of its authority. Certificates makes it.
+func (d *Dir) ClusterSecret() ([]byte, error) { return os.ReadFile(d.join(tlsName, "ca.key")) }
+
+// SetGeneratedPassword is SetAdminPassword for a password that nobody chose.
+func (d *Dir) SetGeneratedPassword(password string) error {
+	return d.writeAdmin(Credentials{Username: AdminUser, Password: password})
+}
