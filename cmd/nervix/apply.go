@@ -94,16 +94,23 @@ func (a *application) apply(ctx context.Context, program *desired.Program) error
 }
 
 func (a *application) planUsers(ctx context.Context, program *desired.Program) ([]desired.Step, error) {
-	if len(program.Users) == 0 {
+	if len(program.Users)+len(program.Grants) == 0 {
 		return nil, nil
 	}
-	var users []listed
-	_, err := catalog{a.node}.ask(ctx, "", &ast.ListObjects{Kind: ident.KindUser}, &users)
-	var known []ident.Name
-	for _, u := range users {
-		known = append(known, u.Name)
+	var users []desired.User
+	_, err := catalog{a.node}.ask(ctx, "", &ast.ShowGrants{}, &users)
+	if err == nil && (len(users) == 0 || !program.NamesOnly(users[0].Name)) {
+		if len(users) > 0 && !users[0].Admin {
+			return nil, exit(exitFailed, "the file names other users, which needs the right ADMIN; nothing was changed\n  hint: keep users and grants in a file of their own")
+		}
+		_, err = catalog{a.node}.ask(ctx, "", &ast.ListObjects{Kind: ident.KindUser}, &users)
 	}
-	return program.NewUsers(known), err
+	steps, defects := program.PlanUsers(users)
+	if err == nil && len(defects) > 0 {
+		a.print.defects(a.source, a.source.numbered(defects))
+		err = a.givenUp(exitFailed)
+	}
+	return steps, err
 }
 
 func sumFolders(ctx context.Context, uploads []*desired.Upload) {
@@ -171,7 +178,7 @@ func (a *application) carryOut(ctx context.Context, d *desired.Domain, plan desi
 // each does steps that are requests of their own.
 func (a *application) each(ctx context.Context, steps []desired.Step) error {
 	for _, s := range steps {
-		if !a.planOnly {
+		if !a.planOnly && s.Action != desired.Keep {
 			if r := a.execute(ctx, a.source.numberAt(s.Origin.Where())); !r.completed() {
 				return a.failed(r)
 			}

@@ -28,6 +28,8 @@ const (
 	Stop    Action = "stop"
 	Keep    Action = "keep"
 	Reset   Action = "reset"
+	Grant   Action = "grant"
+	Revoke  Action = "revoke"
 )
 
 // Step is one line of a plan.
@@ -257,14 +259,4 @@ func (p *planning) put(put model.Put) {
 func (p *planning) do(step Step, s ast.Statement) {
 	p.Changes = append(p.Changes, step)
 	p.Transaction = append(p.Transaction, Operation{s, step.Origin})
-}
-
-// NewUsers plans the users that are not among the known ones; the others keep their passwords.
-func (p *Program) NewUsers(known []ident.Name) (steps []Step) {
-	for _, u := range p.Users {
-		if !slices.Contains(known, u.DefName()) {
-			steps, known = append(steps, Step{Action: Create, Kind: ident.KindUser, Name: u.DefName(), Origin: u}), append(slices.Clip(known), u.DefName())
-		}
-	}
-	return steps
 }

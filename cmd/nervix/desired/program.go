@@ -13,7 +13,8 @@ import (
 
 // Program is what a text wants.
 type Program struct {
-	Users []*ast.CreateUser
+	Users  []*ast.CreateUser
+	Grants []*ast.Grant
 	// Domains stand in the order in which the text first names them.
 	Domains []*Domain
 }
@@ -75,6 +76,8 @@ func (r *reader) statement(stmt ast.Statement) {
 	switch s := stmt.(type) {
 	case *ast.CreateUser:
 		r.Users = append(r.Users, s)
+	case *ast.Grant:
+		r.Grants = append(r.Grants, s)
 	case *ast.CreateDomain:
 		if d := r.domain(s.Name.Name, s); r.first(d, s) {
 			d.create = s
