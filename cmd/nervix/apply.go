@@ -3,7 +3,7 @@
 package main
 
 import (
-	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -208,13 +208,13 @@ type stepReport struct {
 
 // tell prints and counts steps.
 func (a *application) tell(steps ...desired.Step) error {
-	out := bufio.NewWriter(a.print.out)
+	out := &bytes.Buffer{}
 	for _, s := range steps {
 		if s.Action != desired.Keep {
 			a.changes++
 		}
 		if a.print.format == formatJSONL {
-			_ = writeLine(out, stepReport{s.Action, a.domain, s.Kind.String(), s.Name, s.Note}) // Flush tells
+			_ = writeLine(out, stepReport{s.Action, a.domain, s.Kind.String(), s.Name, s.Note}) // a buffer takes all
 			continue
 		}
 		line := s.String()
@@ -223,5 +223,6 @@ func (a *application) tell(steps ...desired.Step) error {
 		}
 		fmt.Fprintln(out, line)
 	}
-	return out.Flush()
+	_, err := out.WriteTo(a.print.out)
+	return err
 }

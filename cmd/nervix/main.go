@@ -27,6 +27,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
 // The exit codes of nervix.
@@ -94,6 +96,7 @@ func told(code int) error {
 }
 
 func run(ctx context.Context, args []string, t terminal) int {
+	t.out, t.err = plain.Writer{To: t.out}, plain.Writer{To: t.err}
 	root := rootCommand(t)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)

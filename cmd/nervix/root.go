@@ -71,7 +71,7 @@ func rootCommand(t terminal) *cobra.Command {
 	own.StringVar(&o.onError, "on-error", "stop", "stop or continue after a statement that was refused or failed")
 	own.StringVar(&o.reference, "reference", "", "execution reference of a statement whose result is unknown")
 	own.BoolVar(&o.atomic, "atomic", false, "wrap the statements in one transaction")
-	own.StringArrayVarP(&o.commands, "command", "c", nil, "statements; may be repeated")
+	own.StringArrayVarP(&o.commands, "command", "c", nil, "statements; may be repeated. ps shows them: give passwords with -f -")
 	own.StringArrayVarP(&o.files, "file", "f", nil, "file of statements, - for standard input")
 	root.AddCommand(statusCommand(t, &o), checkCommand(t, &o), domainClockCommand(t, &o), uploadCommand(t, &o), versionCommand(t, &o))
 	root.AddCommand(applyCommand(t, &o), exportCommand(t, &o), graphCommand(t, &o), functionsCommand(t, &o))

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
 // statusReport is the line of `nervix status --format jsonl`.
@@ -72,14 +73,14 @@ func statusTable(w io.Writer, r statusReport) error {
 		fmt.Fprint(table, "\nCONNECTOR\tPID\tSTATE\tRESTARTS\n")
 	}
 	for _, c := range r.Connectors {
-		fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", c.Kind, c.PID, c.State, c.Restarts)
+		fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", plain.Line(c.Kind), c.PID, plain.Line(c.State), c.Restarts)
 	}
 	if err := table.Flush(); err != nil {
 		return err
 	}
 	for _, c := range r.Connectors {
 		if c.Reason != "" {
-			if _, err := fmt.Fprintf(w, "\nconnector %s is %s: %s\n", c.Kind, c.State, c.Reason); err != nil {
+			if _, err := fmt.Fprintf(w, "\nconnector %s is %s: %s\n", plain.Line(c.Kind), plain.Line(c.State), plain.Line(c.Reason)); err != nil {
 				return err
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 )
@@ -32,7 +33,10 @@ type progress struct {
 }
 
 func newProgress(to io.Writer, resource string) *progress {
-	p := &progress{to: to, resource: resource, every: lineEvery, now: osclock.Mono}
+	if w, ok := to.(plain.Writer); ok {
+		to = w.To // the line is redrawn by escape codes
+	}
+	p := &progress{to: to, resource: plain.Line(resource), every: lineEvery, now: osclock.Mono}
 	if f, ok := to.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
 			p.terminal, p.every = true, terminalEvery

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/verify"
@@ -29,7 +30,7 @@ func guestCommand() *cobra.Command {
 // guestVerifyCommand is `nervixd guest verify FILE`. Exits: 0 all checks hold, 1 some fail, 2 not a readable module.
 func guestVerifyCommand() *cobra.Command {
 	limits := verify.Limits()
-	tool := verify.Tool{Out: os.Stdout, Err: os.Stderr, Options: verify.Options{
+	tool := verify.Tool{Out: plain.Writer{To: os.Stdout}, Err: plain.Writer{To: os.Stderr}, Options: verify.Options{
 		Open: shim.Open, Profile: engine.ProfileGuard, Limits: limits, Compiler: guestCompiler(engine.ProfileGuard, limits)}}
 	cmd := &cobra.Command{
 		Use:   "verify FILE.wasm",

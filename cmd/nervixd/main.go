@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/builtin"
 	"github.com/nervix-go/nervix/cmd/nervixd/local"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
 // The exit codes of nervixd.
@@ -62,7 +63,7 @@ func run(args []string) int {
 	}
 	var silent failed
 	if !errors.As(err, &silent) {
-		fmt.Fprintln(os.Stderr, "nervixd:", err)
+		fmt.Fprintln(os.Stderr, "nervixd:", plain.Text(err.Error()))
 	}
 	return exitOf(err)
 }

@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
 // writeReport prints one summary per node.
 func writeReport(w io.Writer, format string, r engine.Report, took time.Duration) error {
+	w = plain.Writer{To: w}
 	if format == "jsonl" {
 		return writeJSON(w, r, took)
 	}
@@ -24,7 +26,7 @@ func writeReport(w io.Writer, format string, r engine.Report, took time.Duration
 		fmt.Fprintln(w, ifAny("skipped", i.Skipped)+ifAny("filtered", i.Filtered))
 		writeRoutes(w, i.Routes)
 		for _, name := range slices.Sorted(maps.Keys(i.Unread)) {
-			fmt.Fprintf(w, "  unread %q: %s\n", name, i.Unread[name])
+			fmt.Fprintf(w, "  unread %q: %s\n", name, plain.Line(i.Unread[name]))
 		}
 	}
 	for _, p := range r.Processors {

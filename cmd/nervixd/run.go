@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/observe"
@@ -293,7 +294,7 @@ func (r *fileRun) watch(ctx context.Context) error {
 		case p.Finite > 0 && p.Blocked > 0 && p.Finished+p.Blocked == p.Finite && !p.Busy && now.Sub(blockedSince) >= blockedAfter:
 			return r.blocked()
 		case p.Failing != "" && (now.Sub(movedAt) >= stuckAfter || outputGone()):
-			fmt.Fprintln(os.Stderr, "nervixd: a node failed and nothing moves any more:", p.Failing)
+			fmt.Fprintln(plain.Writer{To: os.Stderr}, "nervixd: a node failed and nothing moves any more:", p.Failing)
 			return failed{}
 		}
 		if p.Finite > 0 && p.Ended+p.Blocked == p.Finite {
@@ -308,7 +309,7 @@ func (r *fileRun) watch(ctx context.Context) error {
 func (r *fileRun) blocked() error {
 	for _, i := range r.node.Engine().Report().Ingestors {
 		if i.Blocked != "" {
-			fmt.Fprintf(os.Stderr, "nervixd: INGESTOR %s is blocked: %s\n", i.Name, i.Blocked)
+			fmt.Fprintf(plain.Writer{To: os.Stderr}, "nervixd: INGESTOR %s is blocked: %s\n", i.Name, i.Blocked)
 		}
 	}
 	return failed{}

@@ -12,8 +12,10 @@ import (
 	"github.com/nervix-go/nervix/host/control/listing"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -107,6 +109,11 @@ func (c *Control) showCreate(h head, s *ast.ShowCreate) answer {
 	def := d.Definitions.At(key)
 	if def == nil {
 		return refuse(fault.StageResolve, fault.ObjectUnknown, s.Name.Span, "there is no "+key.In(h.domain).String())
+	}
+	if plain.Text(def.Text) != def.Text { // version 10f396b stored such strings as they came
+		if stmt, bad := parse.Statement(def.Text); len(bad) == 0 {
+			return answer{text: print.Statement(stmt)}
+		}
 	}
 	return answer{text: def.Text}
 }

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
 // Inspection is a described object, to be rendered in one of two forms.
@@ -58,6 +60,7 @@ func (i Inspection) Text() string {
 
 func writeLines(b *strings.Builder, lines section, indent string) {
 	for _, p := range lines {
+		p.words = plain.Line(p.words)
 		switch v := p.value.(type) {
 		case bare:
 			phrase := v.no
@@ -94,7 +97,7 @@ func inline(value any) string {
 	case nil:
 		return "-"
 	case string:
-		return oneLine.Replace(v) // one fact is one line
+		return plain.Line(oneLine.Replace(v)) // one fact is one line
 	case bool:
 		if v {
 			return "yes"
@@ -110,16 +113,16 @@ func inline(value any) string {
 		if len(v) == 0 {
 			return "-"
 		}
-		return strings.Join(v, ", ")
+		return inline(strings.Join(v, ", "))
 	case spoken:
-		return v.text
+		return inline(v.text)
 	case record:
 		if len(v) == 0 {
 			return "-"
 		}
 		parts := make([]string, len(v))
 		for i, p := range v {
-			parts[i] = p.words + "=" + inline(p.value)
+			parts[i] = plain.Line(p.words) + "=" + inline(p.value)
 			if p.words == "metric" || p.words == "direction" {
 				parts[i] = inline(p.value)
 			}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+
+	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
 // LogFormats are the values of --log-format.
@@ -18,7 +20,7 @@ func NewLogger(w io.Writer, format string) (*slog.Logger, error) {
 	case "text":
 		return slog.New(slog.NewTextHandler(w, options)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(w, options)), nil
+		return slog.New(slog.NewJSONHandler(plain.Writer{To: w}, options)), nil // JSON alone lets the codes above 127 pass
 	default:
 		return nil, fmt.Errorf("log format %q is unknown: use text or json", format)
 	}

@@ -28,6 +28,7 @@ type edge struct{ from, to, why string }
 var edges = []edge{
 	// Ring 0.
 	{"host/kernel/fault", "host/kernel/ident", "a fault names its subject"},
+	{"host/kernel/fault", "host/kernel/plain", "a diagnostic quotes foreign text"},
 	{"host/kernel/types", "host/kernel/ident", "fields and schemas have names"},
 	{"host/kernel/vtime", "host/kernel/ident", "an execution snapshot names domain and generation"},
 	{"host/kernel/batch", "host/kernel/lineage", "a batch carries the lineage of its rows"},

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/text/width"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
 // Stage names the step of a statement's way that found a defect (nspl 24).
@@ -116,7 +117,7 @@ func (d Diagnostic) Render(text string) string {
 	if d.Hint != "" {
 		b.WriteString("  hint: " + d.Hint + "\n")
 	}
-	return b.String()
+	return plain.Text(b.String())
 }
 
 func (d Diagnostic) renderSource(b *strings.Builder, text string) {
@@ -136,7 +137,7 @@ func (d Diagnostic) renderSource(b *strings.Builder, text string) {
 	marked := min(d.Span.End(), offset+len(rest))
 	carets := 1
 	if marked > offset {
-		carets = max(1, cells(text[offset:marked]))
+		carets = max(1, cells(plain.Text(strings.TrimSuffix(text[offset:marked], "\r"))))
 	}
 	b.WriteString(pad + " | " + caretIndent(before) + strings.Repeat("^", carets) + "\n")
 }
@@ -158,7 +159,7 @@ func shorten(before, rest string) (head, tail, more string) {
 // caretIndent is as wide as the text before the caret. It keeps tabs, so that the caret stands below its character whatever the tab width.
 func caretIndent(before string) string {
 	var b strings.Builder
-	for _, r := range before {
+	for _, r := range plain.Text(before) {
 		if r == '\t' {
 			b.WriteByte('\t')
 		} else {

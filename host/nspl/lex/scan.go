@@ -4,6 +4,7 @@ package lex
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -45,6 +46,8 @@ func (s *scanner) token(name bool) Token {
 	}
 	c := s.src[s.pos]
 	switch {
+	case c|0x20 == 'u' && strings.HasPrefix(s.src[s.pos+1:], "&'"):
+		return s.escaped()
 	case name && isWordByte(c):
 		return s.nameWord()
 	case isLetter(c):
@@ -104,6 +107,27 @@ func (s *scanner) quoted(quote byte) Token {
 	s.pos += end
 	return invalid("the string has no closing "+string(rune(quote))+" on its line",
 		"a text of several lines, or one that holds both quotes, is written $$...$$")
+}
+
+// escaped reads `U&'...'`, in which a backslash and four hexadecimal digits stand for a character.
+func (s *scanner) escaped() Token {
+	s.pos += len("U&")
+	t := s.quoted('\'')
+	var b strings.Builder
+	for rest, more := t.Text, true; more; {
+		var before string
+		before, rest, more = strings.Cut(rest, `\`)
+		if b.WriteString(before); more {
+			code, err := strconv.ParseUint(rest[:min(4, len(rest))], 16, 16)
+			if len(rest) < 4 || err != nil || !utf8.ValidRune(rune(code)) {
+				return invalid("a backslash in U&'...' is not followed by the four hexadecimal digits of a character", `the backslash itself is \005C, the quote \0027`)
+			}
+			b.WriteRune(rune(code))
+			rest = rest[4:]
+		}
+	}
+	t.Text = b.String()
+	return t
 }
 
 // dollar reads `$$...$$` or `$tag$...$tag$`.

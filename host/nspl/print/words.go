@@ -3,9 +3,11 @@
 package print
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
@@ -57,6 +59,8 @@ func fields(list []ast.Ident) []string {
 func text(value string) string {
 	broken := strings.ContainsAny(value, "\r\n")
 	switch {
+	case plain.Text(value) != value:
+		return escaped(value)
 	case !broken && !strings.Contains(value, "'"):
 		return "'" + value + "'"
 	case !broken && !strings.Contains(value, `"`):
@@ -67,6 +71,19 @@ func text(value string) string {
 		delimiter = "$q" + digits(n) + "$"
 	}
 	return delimiter + value + delimiter
+}
+
+// escaped prints a string that would act on the terminal of whoever is shown the definition.
+func escaped(value string) string {
+	var b strings.Builder
+	for _, r := range value {
+		if plain.Acts(r) || r == '\\' || r == '\'' {
+			fmt.Fprintf(&b, `\%04X`, r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return "U&'" + b.String() + "'"
 }
 
 // closes says whether the first delimiter after the value is the one that is meant to end it.
