@@ -61,9 +61,15 @@ func (n *Node) Dial() *Session {
 // DialFor is Dial for a subtest that shares the node: the session fails that test, and ends with it.
 func (n *Node) DialFor(t testing.TB) *Session {
 	t.Helper()
+	return n.DialWith(t, n.Config())
+}
+
+// DialWith is DialFor with another configuration, as for another user.
+func (n *Node) DialWith(t testing.TB, config client.Config) *Session {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	c, err := client.Dial(ctx, n.Config())
+	c, err := client.Dial(ctx, config)
 	if err != nil {
 		t.Fatalf("dial: %v\n%s", err, n.Log())
 	}
