@@ -33,6 +33,9 @@ const (
 	exitData    = 3
 )
 
+// stderr takes what is told to people.
+var stderr = plain.Writer{To: os.Stderr}
+
 func main() {
 	builtin.Serve()
 	os.Exit(run(os.Args[1:]))
@@ -63,7 +66,7 @@ func run(args []string) int {
 	}
 	var silent failed
 	if !errors.As(err, &silent) {
-		fmt.Fprintln(os.Stderr, "nervixd:", plain.Text(err.Error()))
+		fmt.Fprintln(stderr, "nervixd:", err)
 	}
 	return exitOf(err)
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/observe"
@@ -196,7 +195,7 @@ type fileRun struct {
 func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
 	shown := report.NewSource(r.source)
 	for _, d := range diagnostics {
-		fmt.Fprint(os.Stderr, shown.Render(d))
+		fmt.Fprint(stderr, shown.Render(d))
 	}
 	return failed{}
 }
@@ -256,7 +255,7 @@ func (r *fileRun) survey(path string) error {
 		if d, _ := planner.Read(state.Domains[name], planner.Domain{}); d.Running {
 			sources += len(slices.Collect(d.Catalog.OfKind(ident.KindIngestor)))
 			for _, w := range d.Unread() {
-				fmt.Fprint(os.Stderr, report.Source{}.Warning(w))
+				fmt.Fprint(stderr, report.Source{}.Warning(w))
 			}
 		}
 	}
@@ -265,7 +264,7 @@ func (r *fileRun) survey(path string) error {
 	case sources == 0:
 		return fmt.Errorf("%w after the last statement of %s\n  hint: a file that is to read something has an INGESTOR and ends with START;", errIdle, path)
 	case r.node.Engine().Progress().Finite == 0:
-		fmt.Fprintf(os.Stderr, "nervixd: no finite source runs after the last statement of %s, so this run ends with an interrupt (Ctrl-C)\n"+
+		fmt.Fprintf(stderr, "nervixd: no finite source runs after the last statement of %s, so this run ends with an interrupt (Ctrl-C)\n"+
 			"  hint: the sources that run wait for more (FOLLOW); without FOLLOW a file is read to its end and the run ends by itself\n", path)
 	}
 	return nil
@@ -294,7 +293,7 @@ func (r *fileRun) watch(ctx context.Context) error {
 		case p.Finite > 0 && p.Blocked > 0 && p.Finished+p.Blocked == p.Finite && !p.Busy && now.Sub(blockedSince) >= blockedAfter:
 			return r.blocked()
 		case p.Failing != "" && (now.Sub(movedAt) >= stuckAfter || outputGone()):
-			fmt.Fprintln(plain.Writer{To: os.Stderr}, "nervixd: a node failed and nothing moves any more:", p.Failing)
+			fmt.Fprintln(stderr, "nervixd: a node failed and nothing moves any more:", p.Failing)
 			return failed{}
 		}
 		if p.Finite > 0 && p.Ended+p.Blocked == p.Finite {
@@ -309,7 +308,7 @@ func (r *fileRun) watch(ctx context.Context) error {
 func (r *fileRun) blocked() error {
 	for _, i := range r.node.Engine().Report().Ingestors {
 		if i.Blocked != "" {
-			fmt.Fprintf(plain.Writer{To: os.Stderr}, "nervixd: INGESTOR %s is blocked: %s\n", i.Name, i.Blocked)
+			fmt.Fprintf(stderr, "nervixd: INGESTOR %s is blocked: %s\n", i.Name, i.Blocked)
 		}
 	}
 	return failed{}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/nervix-go/nervix/client"
@@ -150,7 +149,7 @@ func (r *fileRun) steps(ctx context.Context, steps []desired.Step) error {
 
 func (r *fileRun) tellSteps(steps ...desired.Step) {
 	for _, s := range steps {
-		fmt.Fprintf(os.Stderr, "%s: %s\n", r.domain, s)
+		fmt.Fprintf(stderr, "%s: %s\n", r.domain, s)
 	}
 }
 

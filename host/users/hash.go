@@ -43,20 +43,20 @@ func Hash(password string) (string, error) {
 	if len(password) == 0 || len(password) > MaxPasswordBytes {
 		return "", fault.New(fault.UserPassword, "users.Hash", ident.Ref{}, fmt.Sprintf("a password of %d bytes", len(password)), nil)
 	}
-	return hashWith(password, newSalt(), memoryKiB, passes), nil
+	return hashWith(password, memoryKiB, passes), nil
 }
 
 // Generate makes a password as GeneratePassword does, and its stored form at the least cost that argon2id has. A slow hash protects a
 // password that can be guessed; 144 random bits cannot.
 func Generate() (password, phc string) {
 	password = GeneratePassword()
-	return password, hashWith(password, newSalt(), 8*lanes, 1)
+	return password, hashWith(password, 8*lanes, 1)
 }
 
 // Derive is Generate for a password that all who hold secret can find again from its stored form, with Recover. The secret is random.
 func Derive(secret []byte) (phc string) {
 	salt := newSalt()
-	return hashWith(derived(secret, salt), salt, 8*lanes, 1)
+	return hashSalted(derived(secret, salt), salt, 8*lanes, 1)
 }
 
 // Recover gives the password of a stored form that Derive made with this secret. Any other costs no slow hash.
@@ -80,7 +80,11 @@ func newSalt() []byte {
 	return salt
 }
 
-func hashWith(password string, salt []byte, memoryKiB, passes uint32) string {
+func hashWith(password string, memoryKiB, passes uint32) string {
+	return hashSalted(password, newSalt(), memoryKiB, passes)
+}
+
+func hashSalted(password string, salt []byte, memoryKiB, passes uint32) string {
 	key := argon2.IDKey([]byte(password), salt, passes, memoryKiB, lanes, keyBytes)
 	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$%s$%s", argon2.Version, memoryKiB, passes, lanes,
 		base64.RawStdEncoding.EncodeToString(salt), base64.RawStdEncoding.EncodeToString(key))
