@@ -23,6 +23,7 @@ import (
 type clusterOptions struct {
 	link, linkAdvertise, join string
 	nodes                     int
+	private                   []string // what belongs to the other nodes on this machine
 	keepAddresses             bool
 	invite                    *members.Invite // follows from join
 	given                     *pflag.FlagSet
@@ -85,7 +86,9 @@ func (o *devOptions) recallAddresses() error {
 	if o.link == kept.Link {
 		o.linkAdvertise = cmp.Or(o.linkAdvertise, kept.LinkAdvertise)
 	}
-	o.keepAddresses = o.keepAddresses || kept.Session != ""
+	if o.keepAddresses = o.keepAddresses || kept.Session != ""; o.keepAddresses {
+		o.private = local.Beside(o.data)
+	}
 	return err
 }
 

@@ -88,7 +88,7 @@ func dev(o devOptions) error {
 		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
 		BuiltIn: builtin.Set{Processes: true, AllowExec: o.allowExec},
 		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
-		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite,
+		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite, Private: o.private,
 	})
 	if err != nil && ctx.Err() != nil && o.link != "" {
 		log.Info("stopped before it was ready")

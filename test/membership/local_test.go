@@ -3,6 +3,7 @@
 package membership
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,7 +38,8 @@ func program(t *testing.T, until, name string, arguments ...string) (out, log *n
 
 func TestAClusterOnOneMachine(t *testing.T) {
 	t.Parallel()
-	data, root := filepath.Join(t.TempDir(), "ann's $HOME"), t.TempDir()
+	root := t.TempDir()
+	data := filepath.Join(root, "ann's $HOME")
 	arguments := []string{"dev", "--data", data, "--file-root", root, "--nodes", "3"}
 	out, log, stop := program(t, "cluster ready", nodes.Built().Daemon,
 		append(arguments, "--session-listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", "--admin-listen=127.0.0.1:0", "--link-listen=127.0.0.1:0")...)
@@ -49,6 +51,8 @@ func TestAClusterOnOneMachine(t *testing.T) {
 		t.Fatalf("standard output:\n%s", out)
 	}
 	lines := strings.SplitAfter(out.String(), "\n")
+
+	keepsItsPassword(t, data)
 
 	pid, err := strconv.Atoi(strings.TrimSpace(string(nodes.ReadFile(t, filepath.Join(data, "n1", "lock")))))
 	check(t, err)
@@ -71,4 +75,20 @@ func TestAClusterOnOneMachine(t *testing.T) {
 	check(t, os.RemoveAll(filepath.Join(data, "n2")))
 	refused(t, nodes.Options{Data: filepath.Join(data, "n2"), Root: root}, "exit 3", "wiped", "DROP NODE n2")
 	refused(t, nodes.Options{Data: data, Root: root, Flags: []string{"--nodes=3"}}, "exit 3", "wiped")
+}
+
+// keepsItsPassword resets the password through the folder of the cluster, and expects that no connector reaches the folder of any node.
+func keepsItsPassword(t *testing.T, data string) {
+	wantWords(t, nodes.Run(t, ".", "reset-password", "--data", data).Stdout, "is reset")
+	file, err := client.ReadContext(filepath.Join(data, "context.json"))
+	check(t, err)
+	s, err := client.Dial(t.Context(), file.Config())
+	check(t, err)
+	defer s.Close()
+	_, err = s.Execute(t.Context(), client.Command{Text: "CREATE DOMAIN d"})
+	check(t, err)
+	for _, node := range []string{"n1", "n2", "n3"} {
+		out, err := s.Execute(t.Context(), client.Command{Domain: "d", Text: fmt.Sprintf("CREATE CLIENT c TYPE FILE CONFIG {'root' = %q}", filepath.Join(data, node))})
+		wantWords(t, fmt.Sprint(out.Diagnostics, err), "data folder")
+	}
 }

@@ -63,7 +63,8 @@ type Options struct {
 	Temporary  bool   // the caller removes Data when the node ends
 	Connectors string // their folder; empty for the one beside the program
 	BuiltIn    builtin.Set
-	FileRoot   string // absolute, without links
+	FileRoot   string   // absolute, without links
+	Private    []string // absolute paths that no connector may touch, beside Data and the programs
 	Guests     GuestOptions
 	Log        *slog.Logger
 	Outdated   func(*registry.Domain) bool // see engine.Config
@@ -274,7 +275,7 @@ func (n *Node) openPlugins() error {
 		return err
 	}
 	n.plugins = supervise.New(supervise.Options{
-		Private:    append(own, data),
+		Private:    append(append(own, data), n.options.Private...),
 		Connectors: installed, FileRoot: n.options.FileRoot, Log: n.options.Log, Launcher: supervise.GoPlugin{RunDir: run, Log: n.options.Log},
 	})
 	return nil

@@ -5,6 +5,7 @@ package local
 import (
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/datadir"
 )
@@ -30,4 +31,17 @@ func CopyContext(node, folder string) error {
 		return err
 	}
 	return (&Cluster{Data: folder}).write(contextName, content)
+}
+
+// Beside lists what may hold the password of admin next to a folder that is named like that of a node: the other nodes, and the cluster's context.
+func Beside(node string) (paths []string) {
+	node, _ = filepath.Abs(node) // when it fails, the node does not open
+	c := Cluster{Data: filepath.Dir(node)}
+	for k := 1; k <= 5; k++ {
+		paths = append(paths, c.folder(k))
+	}
+	if !slices.Contains(paths, node) {
+		return nil
+	}
+	return append(paths, filepath.Join(c.Data, contextName))
 }
