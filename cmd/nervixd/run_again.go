@@ -4,12 +4,14 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/cmd/nervix/desired"
+	"github.com/nervix-go/nervix/host/control/listing"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -106,6 +108,10 @@ func actual(d *registry.Domain) (a desired.Actual, defects fault.Diagnostics) {
 func (a *rerun) apply(ctx context.Context, r *fileRun) error {
 	state := r.node.Control().State
 	a.connectors = r.node.Connectors()
+	ofUsers, defects := a.program.PlanUsers(usersOf(state()))
+	if len(defects) > 0 {
+		return r.refuse(defects)
+	}
 	var before [][]desired.Step
 	for _, d := range a.program.Domains {
 		plan, defects := a.plan(ctx, d, state().Domains[d.Name])
@@ -134,13 +140,21 @@ func (a *rerun) apply(ctx context.Context, r *fileRun) error {
 			}
 		}
 	}
-	return r.steps(ctx, a.program.NewUsers(slices.Collect(maps.Keys(state().Users))))
+	return r.steps(ctx, ofUsers)
+}
+
+// usersOf reads the users as a client would.
+func usersOf(s *registry.State) (known []desired.User) {
+	_ = json.Unmarshal(listing.Users(s, slices.Collect(maps.Keys(s.Users))...).JSON, &known) // made right here
+	return known
 }
 
 func (r *fileRun) steps(ctx context.Context, steps []desired.Step) error {
 	for _, s := range steps {
-		if err := r.written(ctx, s.Origin); err != nil {
-			return err
+		if s.Action != desired.Keep {
+			if err := r.written(ctx, s.Origin); err != nil {
+				return err
+			}
 		}
 		r.tellSteps(s)
 	}
