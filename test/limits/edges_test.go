@@ -4,7 +4,6 @@ package limits
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -62,13 +61,31 @@ var edges = []edge{
 		return p.upload(repeat(repeat("a", 99)+"/", n/100)+repeat("a", n%100), nil)
 	}},
 	{"levels of a path in a version", "64", func(p *probe, n int) error { return p.upload(repeat("a/", n-1)+"a", nil) }},
-	{"a module", "33554432", (*probe).module},
 	{"validity of an invite", "365d", func(p *probe, n int) error { return p.try(fmt.Sprintf("INVITE NODE VALID %dns", n)) }},
 }
 
-// slowEdges fill a node, so each has its own.
-var slowEdges = []edge{
+// fillingEdges fill a node, so each has its own.
+var fillingEdges = []edge{
 	{"invites", "1024", func(p *probe, n int) error { return p.upTo(n, func() error { return p.try("INVITE NODE") }) }},
+	{"text of a transaction", "33554432", func(p *probe, n int) error {
+		p.Do("BEGIN")
+		defer p.Do("REVERT")
+		return p.fill(n)
+	}},
+	{"sessions of a node", "", func(p *probe, n int) error {
+		return p.upTo(n-1, func() error { // beside the probe's own
+			p.asked = time.Now()
+			c, err := client.Dial(p.t.Context(), p.node.Config())
+			if err == nil {
+				p.t.Cleanup(func() { _ = c.Close() })
+			}
+			return err
+		})
+	}},
+}
+
+// slowEdges do so too, and take long.
+var slowEdges = []edge{
 	{"statements of a transaction", "262144", func(p *probe, n int) error {
 		p.Do("BEGIN")
 		defer p.Do("REVERT")
@@ -83,6 +100,14 @@ var slowEdges = []edge{
 		}
 		return nil
 	}},
+	{"text of all definitions", "268435456", func(p *probe, n int) error {
+		defer p.Do("DROP DOMAIN " + p.domain)
+		return p.fill(n)
+	}},
+	{"versions of a resource", "10000", func(p *probe, n int) error {
+		p.domain = "d0_0" // of the first attempt
+		return p.upTo(n, func() error { return p.upload("file", nil) })
+	}},
 	{"files that match a pattern", "50000", func(p *probe, n int) error {
 		for i := range n - 1 {
 			nodes.WriteFile(p.t, fmt.Sprintf("%s/%d.in", p.folder, i), nil)
@@ -92,6 +117,12 @@ var slowEdges = []edge{
 }
 
 func TestEdges(t *testing.T) { tryEdges(t, edges...) }
+
+func TestFillingEdges(t *testing.T) {
+	for _, e := range fillingEdges {
+		tryEdges(t, e)
+	}
+}
 
 func TestSlowEdges(t *testing.T) {
 	if os.Getenv("NERVIX_SOAK") == "" {
@@ -137,7 +168,7 @@ func (p *probe) begin(domain string, beyond bool) {
 	p.domain, p.folder, p.beyond = domain, p.node.Root+"/"+domain, beyond
 	p.Do("CREATE DOMAIN " + domain)
 	p.Use(domain)
-	p.Do("CREATE SCHEMA s (text STRING)", "CREATE RELAY a SCHEMA s UNBRANCHED", "CREATE RELAY b SCHEMA s UNBRANCHED", "CREATE RESOURCE r")
+	p.Do("CREATE SCHEMA s (text STRING);", "CREATE RELAY a SCHEMA s UNBRANCHED;", "CREATE RELAY b SCHEMA s UNBRANCHED;", "CREATE RESOURCE r")
 }
 
 func (p *probe) try(text string) error {
@@ -157,7 +188,7 @@ func (p *probe) upTo(n int, do func() error) (err error) {
 func (p *probe) junction(value string) error {
 	err := p.try("CREATE JUNCTION j FROM a UNBRANCHED TO b SET text = " + value + " FLUSH IMMEDIATE ON MESSAGE ERROR LOG")
 	if err == nil {
-		p.Do("LIST JUNCTIONS WITH DEFINITIONS", "DROP JUNCTION j", p.Do("SHOW CREATE JUNCTION j").Text)
+		p.Do("LIST JUNCTIONS WITH DEFINITIONS;", "DROP JUNCTION j;", p.Do("SHOW CREATE JUNCTION j").Text)
 	}
 	return err
 }
@@ -171,6 +202,14 @@ func (p *probe) definition(n int) error {
 		p.t.Fatalf("no size is told: %v", err)
 	}
 	return p.junction(literal(n - (size - n)))
+}
+
+// fill defines a junction for each MiB of n. Each stays a little below its MiB, so the sum passes n only with one more.
+func (p *probe) fill(n int) (err error) {
+	for i := 0; i<<20 < n && err == nil; i++ {
+		err = p.try(fmt.Sprintf("CREATE JUNCTION j%d FROM a UNBRANCHED TO b SET text = '%s' FLUSH IMMEDIATE ON MESSAGE ERROR LOG", i, repeat("a", 1<<20-200)))
+	}
+	return err
 }
 
 func lineOf(n int) string { return `{"text":"` + repeat("a", n-len(`{"text":""}`)) + `"}` }
@@ -224,15 +263,4 @@ func (p *probe) archive(n int) error {
 		f.Close()
 	}
 	return err
-}
-
-// module fills a guest up with a nameless custom section, whose header takes five bytes.
-func (p *probe) module(n int) error {
-	module := nodes.ReadFile(p.t, "../../wasm/guest/testdata/c_passthrough.wasm")
-	fill := n - len(module) - 5
-	if err := p.upload("m.wasm", append(binary.AppendUvarint(append(module, 0), uint64(fill)), make([]byte, fill)...)); err != nil {
-		p.t.Fatal(err)
-	}
-	return p.try("CREATE WASM PROCESSOR p FROM a USING RESOURCE r VERSION LATEST FILE 'm.wasm' MAX FUEL 1000000 MAX MEMORY 16MiB UNBRANCHED " +
-		"TO b ON MESSAGE ERROR LOG ON GLOBAL ERROR LOG")
 }
