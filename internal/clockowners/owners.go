@@ -55,7 +55,7 @@ var owners = []Owner{
 	{"host/node/runtime", Logical, "lanes.Arm", "FLUSH EACH, armed with the clock's Until"},
 	{"host/node/runtime", Physical, "lanes.Arm osclock.Wait", "the wait at a gate, FLUSH IMMEDIATE"},
 	{"host/node/wasmproc", Logical, "lanes.Arm", "timeouts of guests, armed with the clock's Until"},
-	{"host/node/wasmproc", Physical, "lanes.Arm osclock.WithTimeout", "the drain before a pause, the bound of a checkpoint store"},
+	{"host/node/wasmproc", Physical, "lanes.Arm osclock.Mono osclock.WithTimeout", "the drain before a pause, the bound of a checkpoint store, the pace of telling dropped rows"},
 	{"host/node/wasmproc", UTC, "osclock.UTC", "the time of a runtime error in administrative records"},
 	{"host/osclock", Physical, "context.WithTimeout time.AfterFunc time.NewTicker time.NewTimer time.Now time.Since unix.ClockGettime", "the only source of timers and monotonic instants of a node (C-207)"},
 	{"host/osclock", UTC, "time.Now", "the only reader of UTC of a node"},

@@ -72,7 +72,11 @@ var fillingEdges = []edge{
 		defer p.Do("REVERT")
 		return p.fill(n)
 	}},
-	{"sessions of a node", "", func(p *probe, n int) error {
+}
+
+// slowEdges do so too, and take long.
+var slowEdges = []edge{
+	{"sessions of a node", "too many sessions", func(p *probe, n int) error {
 		return p.upTo(n-1, func() error { // beside the probe's own
 			p.asked = time.Now()
 			c, err := client.Dial(p.t.Context(), p.node.Config())
@@ -82,10 +86,6 @@ var fillingEdges = []edge{
 			return err
 		})
 	}},
-}
-
-// slowEdges do so too, and take long.
-var slowEdges = []edge{
 	{"statements of a transaction", "262144", func(p *probe, n int) error {
 		p.Do("BEGIN")
 		defer p.Do("REVERT")

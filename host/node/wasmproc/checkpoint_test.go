@@ -184,7 +184,7 @@ func TestHeldSuccess(t *testing.T) {
 				if c.dropped == nil {
 					b.wantErrors()
 				} else {
-					b.wantErrors(dropping)
+					b.wantErrors(toldDrop)
 				}
 				if got, want := b.p.Observe().Rejected["callback"], uint64(len(c.dropped)); got != want {
 					b.T.Fatalf("%d rows are counted as dropped, want %d", got, want)
@@ -432,7 +432,7 @@ func TestRestoreFailures(t *testing.T) {
 				b.pass(61 * time.Second)
 				broken = true
 				b.wantEnd(b.say("y"), true)
-				b.wantErrors(dropping)
+				b.wantErrors(toldDrop)
 			})
 		})
 	}

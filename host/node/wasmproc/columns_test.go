@@ -185,7 +185,7 @@ func TestLargeInputs(t *testing.T) {
 	run(t, 1, watch+quiet, s, func(b *bench) { // IGNORE accepts the row
 		b.Reader("copies")
 		b.wantEnd(b.say(text(3<<20)), true)
-		b.wantErrors(dropping)
+		b.wantErrors(toldDrop)
 		if n := b.branchOf(0).Callbacks; n != 0 {
 			b.T.Fatalf("%d callbacks", n)
 		}

@@ -44,7 +44,7 @@ func TestFailedCallbacks(t *testing.T) {
 					failed, heldFails, dropped := c.log, c.held, uint64(0)
 					if policy == quiet {
 						failed, heldFails, dropped = c.ignore, c.ignoredHeld, c.dropped
-						b.wantErrors(marker + c.report + dropping)
+						b.wantErrors(marker + c.report + toldDrop)
 					} else {
 						b.wantErrors(marker + c.report)
 					}
@@ -135,10 +135,10 @@ func TestInstancesThatCannotBeMade(t *testing.T) {
 				}
 				b.pass(59 * time.Second)
 				b.wantEnd(b.say("x"), true)
-				b.wantErrors(marker + c.want + dropping)
+				b.wantErrors(marker + c.want + toldDrop)
 				b.pass(time.Second)
 				b.wantEnd(b.say("x"), true)
-				b.wantErrors(dropping, "...drops rows, 7 so far...")
+				b.wantErrors(toldDrop, "...drops rows, 7 so far...")
 			})
 		})
 	}
@@ -180,7 +180,7 @@ func TestGlobalErrorBesideSuccess(t *testing.T) {
 	})
 	run(t, 1, watch+quiet, s, func(b *bench) {
 		b.wantEnd(b.say("x"), true)
-		b.wantErrors(dropping)
+		b.wantErrors(toldDrop)
 	})
 }
 
@@ -373,7 +373,7 @@ func TestTokensEndWithTheirDecision(t *testing.T) {
 					b.T.Fatal("a token was accepted that the host had decided over")
 				}
 				b.wantEnd(b.say("x"), true)
-				b.wantErrors(dropping)
+				b.wantErrors(toldDrop)
 			})
 		})
 	}

@@ -40,7 +40,7 @@ const (
 	toBoth   = ` TO copies ON MESSAGE ERROR LOG TO alarms ON MESSAGE ERROR LOG `
 	logs     = ` ON GLOBAL ERROR LOG;`
 	quiet    = ` ON GLOBAL ERROR IGNORE;`
-	dropping = "...; ON GLOBAL ERROR IGNORE drops rows, ... so far (told once a minute)"
+	toldDrop = "...; ON GLOBAL ERROR IGNORE drops rows, ... so far (told once a minute)"
 	watch    = `CREATE WASM PROCESSOR watch FROM readings` + module + toBoth
 	marker   = "wasm processor 'watch' "
 )
