@@ -32,6 +32,7 @@ func replaced(t *testing.T, n *nodes.Node, old string) {
 }
 
 func TestResetPassword(t *testing.T) {
+	t.Parallel()
 	n := nodes.Start(t, nodes.Options{Data: filepath.Join(t.TempDir(), "data"), Root: t.TempDir()})
 	n.Dial().Do("CREATE USER boss WITH PASSWORD 'p';\nALTER USER admin WITH PASSWORD 'forgotten';\nREVOKE ADMIN FROM admin")
 	reset(t, n, "is reset")
@@ -55,6 +56,7 @@ func TestResetPassword(t *testing.T) {
 }
 
 func TestResetPasswordInACluster(t *testing.T) {
+	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})
 	leader := c.Leader()
 	asked, away := c.Others(leader)[0], c.Others(leader)[1]

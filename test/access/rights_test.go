@@ -74,6 +74,7 @@ type stage struct {
 }
 
 func TestRightsOnANodeAlone(t *testing.T) {
+	t.Parallel()
 	n := nodes.Start(t, nodes.Options{Data: filepath.Join(t.TempDir(), "data"), Root: t.TempDir()})
 	rules(t, n, n)
 	before := n.Dial().Do("LIST USERS").Data
@@ -84,6 +85,7 @@ func TestRightsOnANodeAlone(t *testing.T) {
 }
 
 func TestRightsThroughFollowers(t *testing.T) {
+	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})
 	followers := c.Others(c.Leader())
 	rules(t, followers[0], followers[1])
