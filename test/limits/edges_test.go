@@ -50,6 +50,11 @@ var edges = []edge{
 	{"text of a row, or an encoded payload", "64 MiB", func(p *probe, n int) error {
 		return p.flow(flow{line: `{"text":"` + repeat("a", n/64) + `"}`, filter: "FILTER WHERE concat(" + repeat("input.text, ", 64) + "'" + repeat("a", n%64) + "') != ''"})
 	}},
+	{"a pattern of `like`", "like", func(p *probe, n int) error { return p.holds("like('a', input.text)", repeat("%", n)) }},
+	{"parts of `split`", "split", func(p *probe, n int) error { return p.holds("join(split(input.text, ','), '') = ''", repeat(",", n-1)) }},
+	{"texts that `contains_any` looks for", "128", func(p *probe, n int) error {
+		return p.holds("contains_any('a', split(input.text, ','))", repeat("a,", n-1)+"a")
+	}},
 	{"levels of a JSON payload", "128", func(p *probe, n int) error {
 		return p.flow(flow{line: `{"text":"","more":` + repeat("[", n-1) + repeat("]", n-1) + "}"})
 	}},
@@ -242,6 +247,11 @@ func (p *probe) flow(f flow) error {
 		return fmt.Errorf("the line did not pass: %s", bad)
 	}
 	return nil
+}
+
+// holds sends one text through a condition that is true of it.
+func (p *probe) holds(condition, text string) error {
+	return p.flow(flow{line: `{"text":"` + text + `"}`, filter: "FILTER WHERE " + condition})
 }
 
 func (p *probe) upload(name string, content []byte) error {
