@@ -13,6 +13,8 @@ var ring = map[string]int{
 	"host": 3,
 	// The decisions of the timekeeper are pure, so that host/sim drives them with clocks of its own.
 	"host/timekeeper/authority": 2,
+	// The books of a WASM branch are pure.
+	"host/node/wasmproc/held": 2,
 	// Host and connectors must agree on what a path and a pattern mean.
 	"plugins/fileroot": 3,
 	// Statements are checked against descriptors, which are plain data.
@@ -69,7 +71,6 @@ var edges = []edge{
 	{"host/cluster/mirror", "host/resource", "the store that it fills"},
 	{"host/node", "host/node/runtime", "all kinds stand on the runtime"},
 	{"host/node", "host/node/connector", "the ports to sources and sinks"},
-	{"host/node/wasmproc", "host/node/wasmproc/held", "the inputs that its guests hold"},
 	{"host/checkpoints", "host/node/wasmproc", "it implements the ports for checkpoints"},
 	{"host/cluster/replica", "host/state", "where it keeps its copies"},
 	{"host/checkpoints", "host/cluster/replica", "in a cluster they count when the replicas have them"},
@@ -113,7 +114,8 @@ var impure = map[string]string{
 
 // pureMay excepts single packages from impure.
 var pureMay = map[string]string{
-	"host/kernel/lineage sync/atomic": "", "host/ack sync/atomic": "", "host/clock sync/atomic": "",
+	"host/node/wasmproc/held sync/atomic": "a joint is a block of lineage, which any lane may release",
+	"host/kernel/lineage sync/atomic":     "", "host/ack sync/atomic": "", "host/clock sync/atomic": "",
 	"host/wire/tablegen os": "a generator reads and writes files",
 }
 

@@ -5,8 +5,9 @@
 // engine stands in wasm/protocol.
 //
 // The way of one callback (W-186): run, read all output, validate it as a whole, dispatch rows and hold back the success of what was decided,
-// save, persist, commit, release, next. machine.go decides what follows what and what a failure means; it is pure. The rest carries out
-// what it decides.
+// save, persist, commit, release, next. machine.go decides what follows what and what a failure means; it is pure. So are the books of
+// the inputs, held.Books. The rest carries out what the machine decides: turn.go when a branch works, instance.go and guestcall.go what its guest
+// does, checkpoint.go what is saved.
 //
 // A guest call may take seconds, so it runs in a blocking section of its lane (lanes.Lane.Enter): nothing of the lane is touched inside, and the lane
 // goes on with other branches meanwhile. A branch that waits for a checkpoint, for a place in a relay or for its guest stands still;

@@ -53,12 +53,8 @@ func (s *state) dispatch(l *lanes.Lane) {
 			s.decide(l, w, &g.Outputs[k])
 		}
 	}
-	kit.at = s
-	s.ledger.Touched(kit.touched)
-	s.ledger.Settle(kit.gone)
-	kit.at = nil
+	s.books.Decide()
 	out.release()
-	s.current = nil
 }
 
 // emit sends the rows of one routed output through its route.
@@ -68,10 +64,10 @@ func (s *state) emit(l *lanes.Lane, w *runtime.Workbench, g *protocol.Group, out
 		return
 	}
 	r := &s.p.plan.Routes[out.Route]
-	from := s.inputs.Provenance(sel, &out.Acks, s.ledger, s.now)
+	from := s.books.Inputs.Provenance(sel, &out.Acks, s.books.Ledger, s.turn.now)
 	kit := s.p.kit(l)
-	kit.columns = s.inputs.Columns(kit.columns, g, out, sel, w.Alloc())
-	w.BeginRows(n, s.b.Key, s.now)
+	kit.columns = s.books.Inputs.Columns(kit.columns, g, out, sel, w.Alloc())
+	w.BeginRows(n, s.b.Key, s.turn.now)
 	defer w.End()
 	r.Construct.RunOver(&w.Env, kit.columns, &w.Out)
 	s.p.Routes[out.Route].CountFiltered(w, nil)
@@ -107,7 +103,7 @@ func (s *state) sender(route int) *sender {
 func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound, from *held.Provenance) {
 	r := &s.p.plan.Routes[out.Route]
 	failures := runtime.FromConstruct(nil, w.Out.Failures)
-	src := runtime.Source{Groups: batch.OneGroup(s.b.Key, len(failures)), Now: s.now}
+	src := runtime.Source{Groups: batch.OneGroup(s.b.Key, len(failures)), Now: s.turn.now}
 	a := outputAnswers{lin: from.Lin, rows: make([]uint32, len(failures))}
 	for i := range failures {
 		a.rows[i] = failures[i].Row
@@ -132,8 +128,8 @@ func (s *state) sources(acks *protocol.Sidecar, rows []uint32, w *runtime.Workbe
 		for i, row := range rows {
 			picks[i] = expr.Pick{}
 			if entry := acks.Row(int(row)); entry.HasSource {
-				place, _ := s.ledger.Locate(entry.Source)
-				picks[i] = expr.Pick{Array: s.inputs.Find(place.Batch).Record.Column(c), Row: int(place.Row)}
+				place, _ := s.books.Ledger.Locate(entry.Source)
+				picks[i] = expr.Pick{Array: s.books.Inputs.Find(place.Batch).Record.Column(c), Row: int(place.Row)}
 			}
 		}
 		var err error
@@ -224,7 +220,7 @@ func (s *state) messageErrors(l *lanes.Lane, w *runtime.Workbench, out *protocol
 	for _, in := range order {
 		failures := failed[in]
 		slices.SortFunc(failures, func(a, b runtime.Failure) int { return int(a.Row) - int(b.Row) })
-		src := runtime.Source{Input: in.Record.Columns(), Groups: batch.OneGroup(s.b.Key, in.Rows), Now: s.now, Low: in.Low, High: in.High}
+		src := runtime.Source{Input: in.Record.Columns(), Groups: batch.OneGroup(s.b.Key, in.Rows), Now: s.turn.now, Low: in.Low, High: in.High}
 		s.tell(l, w, out.Route, failures, src, runtime.LineageAnswers{Lineage: in.Lin, Failures: failures})
 	}
 }
@@ -233,7 +229,7 @@ func (s *state) messageErrors(l *lanes.Lane, w *runtime.Workbench, out *protocol
 func (s *state) byBatch(tokens protocol.Tokens, visit func(in *held.Input, rows []uint32)) {
 	places := make([]protocol.Place, tokens.Len())
 	for i := range places {
-		places[i], _ = s.ledger.Locate(tokens.At(i))
+		places[i], _ = s.books.Ledger.Locate(tokens.At(i))
 	}
 	slices.SortFunc(places, func(a, b protocol.Place) int {
 		if a.Batch != b.Batch {
@@ -247,7 +243,7 @@ func (s *state) byBatch(tokens protocol.Tokens, visit func(in *held.Input, rows 
 		for ; i < len(places) && places[i].Batch == first; i++ {
 			rows = append(rows, places[i].Row)
 		}
-		visit(s.inputs.Find(first), rows)
+		visit(s.books.Inputs.Find(first), rows)
 	}
 }
 

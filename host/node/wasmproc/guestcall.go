@@ -4,14 +4,11 @@ package wasmproc
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/wasmproc/held"
@@ -20,88 +17,6 @@ import (
 
 // The functions of this file enter a section for each operation of a guest. Between Enter and Leave they use what they took into variables before,
 // and nothing of the branch or the lane.
-
-// create makes an instance, initialises it and restores it.
-func (s *state) create(l *lanes.Lane) event {
-	guest, memory, out := s.instance(l, s.saved)
-	s.verdict = s.recoverable(out)
-	if out != fine {
-		return event{kind: evCreated, outcome: out, reset: s.verdict != "", now: l.Now()}
-	}
-	s.guest = guest
-	s.ledger = protocol.NewLedger(s.token)
-	s.p.instances.Add(1)
-	return event{kind: evCreated, memory: memory}
-}
-
-// instance makes an instance that is restored from saved and arms what it asked for. memory is what it begins with, in bytes. out says why there is
-// none, and the failure is noted.
-func (s *state) instance(l *lanes.Lane, saved Saved) (guest protocol.Guest, memory uint64, out outcome) {
-	p := s.p
-	message, err := p.initMessage(s.b.Key)
-	if err != nil {
-		s.fail(&protocol.Failure{Stage: protocol.StageInitialization, Cause: err}, 0)
-		return nil, 0, faulty
-	}
-	limits := p.limits(s.handle)
-	now, module := s.now, p.module.Load()
-	var answer protocol.Answer
-	var asked []protocol.Timeout
-	s.outside(l, func() { guest, answer, asked, err = instantiate(module, limits, now, message, saved) })
-	s.handle = max(s.handle, answer.NextHandle)
-	if err != nil {
-		f := failureOf(err, protocol.StageInstantiation)
-		var revision uint64
-		if f.Stage != protocol.StageInstantiation && len(saved.State) > 0 {
-			revision = saved.Revision
-		}
-		s.fail(f, revision)
-		return nil, 0, outcomeOf(f, lost)
-	}
-	p.made.Add(1)
-	s.figures.instance.Add(1)
-	put(&s.figures.memory, answer.Memory)
-	_ = s.ask(now, asked) // fewer than one operation may ask for
-	s.arm(l)
-	return guest, answer.Memory, fine
-}
-
-func instantiate(module protocol.Module, limits protocol.Limits, now vtime.Logical, init protocol.Message, saved Saved) (g protocol.Guest, a protocol.Answer, asked []protocol.Timeout, err error) {
-	g, err = module.Instantiate(limits, now)
-	if err != nil {
-		return nil, a, nil, err
-	}
-	g.Begin(protocol.OpInit, now)
-	a, err = g.Send(init)
-	if err == nil {
-		asked = append(asked, a.Timeouts...)
-		if len(saved.State) > 0 {
-			g.Begin(protocol.OpRestore, now)
-			a, err = g.Send(protocol.Bytes(saved.State))
-		}
-	}
-	if err != nil {
-		g.Close()
-		return nil, a, nil, err
-	}
-	return g, a, asked, nil
-}
-
-// limits are those of an instance that is made now.
-func (p *Processor) limits(firstHandle int64) protocol.Limits {
-	t := p.terms.Load()
-	return protocol.Limits{Fuel: t.fuel, Memory: t.memory, FirstHandle: firstHandle, Alloc: p.config.Alloc}
-}
-
-// initMessage is what nervix_init gets.
-func (p *Processor) initMessage(key *batch.Key) (protocol.Message, error) {
-	init := *p.init
-	if key != nil {
-		init.BranchKey = []byte(key.Text)
-	}
-	message, err := protocol.EncodeInit(&init)
-	return protocol.Bytes(message), err
-}
 
 // back ends a section. The end of a long call makes room for another.
 func (s *state) back(section lanes.Section) {
@@ -118,15 +33,15 @@ func (s *state) outside(l *lanes.Lane, call func()) {
 
 // run makes the callback of the work at hand and validates what it brought.
 func (s *state) run(l *lanes.Lane) event {
-	c := callback{work: s.m.work, guest: s.guest, now: s.now}
+	c := callback{work: s.m.work, guest: s.instance.guest, now: s.turn.now}
 	kit := s.p.kit(l)
 	switch c.work {
 	case workInput:
 		if c.encoder = s.give(kit); c.encoder == nil {
-			return event{kind: evReturned, outcome: outcomeOf(s.failure, refused)}
+			return event{kind: evReturned, outcome: outcomeOf(s.trouble.failure, refused)}
 		}
-		if !s.dirty {
-			s.dirty = true
+		if !s.instance.dirty {
+			s.instance.dirty = true
 			s.p.unflushed.Add(1)
 		}
 	case workTimeout:
@@ -143,14 +58,6 @@ func (s *state) run(l *lanes.Lane) event {
 	e := s.returned(l, kit, &c)
 	kit.putMessages(c.messages)
 	return e
-}
-
-// clean notes that the guest was asked to flush, or is no more.
-func (s *state) clean() {
-	if s.dirty {
-		s.dirty = false
-		s.p.unflushed.Add(-1)
-	}
 }
 
 // callback is one guest callback and what it brought.
@@ -201,11 +108,11 @@ func emitted(a *protocol.Answer) *memory.Buffer {
 
 // returned takes up the answer of a callback.
 func (s *state) returned(l *lanes.Lane, kit *laneKit, c *callback) event {
-	e := event{kind: evReturned, emitted: len(c.messages) > 0, reset: c.answer.Reset, capture: s.pause != nil && s.pause.capture}
+	e := event{kind: evReturned, emitted: len(c.messages) > 0, reset: c.answer.Reset, capture: s.turn.pause != nil && s.turn.pause.capture}
 	s.figures.callbacks.Add(1)
 	put(&s.figures.fuel, c.answer.FuelUsed)
 	put(&s.figures.memory, c.answer.Memory)
-	s.handle = max(s.handle, c.answer.NextHandle)
+	s.instance.handle = max(s.instance.handle, c.answer.NextHandle)
 	err := c.failure
 	if err == nil {
 		err = s.asked(c)
@@ -213,19 +120,19 @@ func (s *state) returned(l *lanes.Lane, kit *laneKit, c *callback) event {
 	if err != nil {
 		f := failureOf(err, protocol.StageBatch)
 		if c.work == workInput {
-			f = sized(f, s.current, c.encoder)
+			f = sized(f, s.books.Current, c.encoder)
 		}
 		s.fail(f, 0)
 		kept := rejected
 		if e.emitted {
 			kept = invalid
 		}
-		e.outcome, e.detached = outcomeOf(f, kept), s.inputs.Detached()
+		e.outcome, e.detached = outcomeOf(f, kept), s.books.Inputs.Detached()
 	} else if e.emitted && !e.reset {
 		if f := s.validate(kit, c.messages); f != nil {
 			s.fail(f, 0)
 			e.outcome = invalid
-			if fault.CodeOf(f.Cause) == fault.WasmToken && s.ledger.Stale() {
+			if fault.CodeOf(f.Cause) == fault.WasmToken && s.books.Ledger.Stale() {
 				e.outcome = stale
 			}
 		}
@@ -283,7 +190,7 @@ func (s *state) save(l *lanes.Lane) event {
 		e.outcome = faulty
 		return e
 	}
-	guest, now := s.guest, s.now
+	guest, now := s.instance.guest, s.turn.now
 	var answer protocol.Answer
 	var err error
 	s.outside(l, func() {
@@ -300,7 +207,7 @@ func (s *state) save(l *lanes.Lane) event {
 		e.outcome = outcomeOf(f, rejected)
 		return e
 	}
-	s.dump = answer.Output
+	s.storage.dump = answer.Output
 	return e
 }
 
@@ -308,25 +215,19 @@ func (s *state) save(l *lanes.Lane) event {
 // and failure says why.
 func (s *state) give(kit *laneKit) *protocol.InputEncoder {
 	encoder := kit.encoder()
-	first, ceiling := s.ledger.Next(), s.p.terms.Load().memory
+	first, ceiling := s.books.Ledger.Next(), s.p.terms.Load().memory
 	for {
-		err := encoder.Prepare(s.fresh.Record, first)
-		size, rows := encoder.Size(), s.fresh.Rows()
+		err := encoder.Prepare(s.books.Fresh.Record, first)
+		size, rows := encoder.Size(), s.books.Fresh.Rows()
 		if err == nil && size > messageLimit(ceiling) && (rows > 1 || uint64(size) > ceiling) {
 			err = fault.New(fault.WasmBuffer, "wasmproc.give", ident.Ref{}, fmt.Sprintf("guest buffer size %d exceeds configured limit %d, which is MAX MEMORY", size, ceiling), nil)
 		}
 		switch {
 		case err == nil:
-			s.ledger.Issue(rows)
-			s.current = kit.intake(s.fresh, first)
-			s.inputs = append(s.inputs, s.current)
-			s.fresh = nil
+			s.books.Issue()
 			return encoder
 		case fault.CodeOf(err) == fault.WasmBuffer && rows > 1:
-			var rest *batch.Batch
-			s.fresh, rest = halve(s.fresh)
-			s.queue = slices.Insert(s.queue, 0, rest)
-			s.taken -= uint64(rest.Rows())
+			s.books.Halve()
 		default:
 			kit.putEncoder(encoder)
 			if fault.CodeOf(err) == fault.WasmBuffer {
@@ -336,15 +237,4 @@ func (s *state) give(kit *laneKit) *protocol.InputEncoder {
 			return nil
 		}
 	}
-}
-
-// halve cuts a batch in two.
-func halve(b *batch.Batch) (head, tail *batch.Batch) {
-	defer b.Record.Release()
-	rows, at := b.Rows(), b.Rows()/2
-	var first, second lineage.Lineage
-	first, second = b.Lineage.Split(at)
-	head = batch.New(b.Record.NewSlice(0, int64(at)), b.Sole(), first, b.Low[:at:at], b.High[:at:at])
-	tail = batch.New(b.Record.NewSlice(int64(at), int64(rows)), b.Sole(), second, b.Low[at:], b.High[at:])
-	return head, tail
 }

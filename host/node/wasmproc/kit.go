@@ -8,7 +8,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/wasmproc/held"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -22,18 +21,13 @@ type laneKit struct {
 	out      output
 	encoders []*protocol.InputEncoder // free ones
 	messages [][]*memory.Buffer       // free ones
-	intakes  []*held.Input            // free ones
-	columns  []arrow.Array            // of one output
+	inputs   held.Pool
+	columns  []arrow.Array // of one output
 
 	all     []*state // every branch of the lane
 	listed  []*state // those that have inputs
 	holding atomic.Int64
 	look    lanes.Timer // of Processor.look
-
-	// gone and touched are the callbacks of the ledger, made once; they speak of at.
-	at      *state
-	gone    func(first uint64)
-	touched func(first uint64, fates []protocol.Fate)
 }
 
 func newKit(p *Processor, declared []protocol.Route) (*laneKit, error) {
@@ -43,8 +37,6 @@ func newKit(p *Processor, declared []protocol.Route) (*laneKit, error) {
 		return nil, err
 	}
 	k.encoders = append(k.encoders, e)
-	k.gone = func(first uint64) { k.at.leaves(first) }
-	k.touched = func(first uint64, fates []protocol.Fate) { k.at.note(first, fates) }
 	return k, nil
 }
 
@@ -80,27 +72,6 @@ func (k *laneKit) putMessages(m []*memory.Buffer) {
 	clear(m)
 	if cap(m) <= 64 {
 		k.messages = append(k.messages, m[:0])
-	}
-}
-
-// intake makes the intake of a batch.
-func (k *laneKit) intake(b *batch.Batch, first uint64) *held.Input {
-	var in *held.Input
-	if n := len(k.intakes); n > 0 {
-		in = k.intakes[n-1]
-		k.intakes = k.intakes[:n-1]
-	} else {
-		in = new(held.Input)
-	}
-	*in = held.InputOf(b, first)
-	return in
-}
-
-// putIntake takes back an intake that has ended.
-func (k *laneKit) putIntake(in *held.Input) {
-	*in = held.Input{}
-	if len(k.intakes) < 64 {
-		k.intakes = append(k.intakes, in)
 	}
 }
 

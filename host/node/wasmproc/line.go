@@ -59,7 +59,7 @@ func (p *Processor) openLines(cores int) {
 }
 
 // gate counts the long calls of the branch.
-func (s *state) gate() *lanes.Gate { return &s.p.lines[s.standing].gate }
+func (s *state) gate() *lanes.Gate { return &s.p.lines[s.turn.standing].gate }
 
 // ready says whether a branch of a standing may begin guest work.
 func (p *Processor) ready(of standing) bool {
@@ -70,10 +70,10 @@ func (p *Processor) ready(of standing) bool {
 
 // enqueue makes a branch wait until ready: register first, then look again.
 func (p *Processor) enqueue(l *lanes.Lane, s *state) {
-	n := &p.lines[s.standing]
+	n := &p.lines[s.turn.standing]
 	n.mu.Lock()
-	if !s.waiting[s.standing] {
-		s.waiting[s.standing] = true
+	if !s.turn.waiting[s.turn.standing] {
+		s.turn.waiting[s.turn.standing] = true
 		n.waiting = append(n.waiting, s)
 		n.queued.Add(1)
 	}
@@ -100,7 +100,7 @@ func (p *Processor) passOn() {
 		var s *state
 		if len(n.waiting) > 0 {
 			s, n.waiting[0] = n.waiting[0], nil
-			s.waiting[of] = false
+			s.turn.waiting[of] = false
 			n.waiting = n.waiting[1:]
 			n.queued.Add(-1)
 		}

@@ -85,7 +85,7 @@ func (x *Pause) stop(ctx context.Context) error {
 		}
 		x.live.Add(1)
 		x.moving.Add(1)
-		s.stopping, s.flush = true, true
+		s.turn.stopping, s.turn.flush = true, true
 		s.join(l, x)
 	})
 	if err == nil {
@@ -149,28 +149,28 @@ func (x *Pause) Resume(ctx context.Context) {
 // join makes a branch part of a pause; x may be nil, or one that does not select it.
 func (s *state) join(l *lanes.Lane, x *Pause) {
 	if x != nil && (x.all || x.branch == s.print) {
-		s.pause = x
+		s.turn.pause = x
 		s.b.StandAside()
-		s.turn(l)
+		s.proceed(l)
 	}
 }
 
 // pickBeforePause is what an instance still does: the rest of the batch in work, then the flush. Timeouts wait.
 func (s *state) pickBeforePause() (w work, some bool) {
 	switch {
-	case s.guest == nil || !s.stopping:
+	case s.instance.guest == nil || !s.turn.stopping:
 		return 0, false
-	case len(s.queue) > 0:
+	case s.books.Queued():
 		return workInput, true
 	default:
-		return workFlush, s.flush
+		return workFlush, s.turn.flush
 	}
 }
 
 // rest is what a free branch without work does.
 func (s *state) rest(l *lanes.Lane) {
 	s.unlist()
-	if s.pause == nil {
+	if s.turn.pause == nil {
 		s.letGo(l)
 		return
 	}
@@ -180,30 +180,30 @@ func (s *state) rest(l *lanes.Lane) {
 
 // stopped tells the pause, if it waits for this branch.
 func (s *state) stopped() {
-	if s.stopping {
-		s.stopping = false
-		s.pause.arrive()
+	if s.turn.stopping {
+		s.turn.stopping = false
+		s.turn.pause.arrive()
 	}
 }
 
 // resume ends the pause of a branch. altered says that the processor has other settings.
 func (s *state) resume(l *lanes.Lane, altered bool) {
-	if s.pause == nil {
+	if s.turn.pause == nil {
 		return
 	}
-	s.pause, s.stopping, s.flush = nil, false, false
-	if moved := s.p.current(s.print) != s.lifetime; (moved || altered) && s.m.free() {
+	s.turn.pause, s.turn.stopping, s.turn.flush = nil, false, false
+	if moved := s.p.current(s.print) != s.storage.lifetime; (moved || altered) && s.m.free() {
 		s.retire(l, moved)
 	}
-	s.turn(l)
+	s.proceed(l)
 }
 
 // retire ends the instance in favour of a successor. What it kept past its flush comes again (W-241). The successor is made without waiting for
 // input, because a guest may ask for its first timeout in nervix_init.
 func (s *state) retire(l *lanes.Lane, moved bool) {
-	s.revive = s.revive || moved || s.guest != nil
-	s.reason = fault.New(fault.WasmReplaced, "wasmproc.retire", s.p.plan.Ref, "the guest kept the input past nervix_flush, and was reset or altered", nil)
+	s.turn.revive = s.turn.revive || moved || s.instance.guest != nil
+	s.trouble.reason = fault.New(fault.WasmReplaced, "wasmproc.retire", s.p.plan.Ref, "the guest kept the input past nervix_flush, and was reset or altered", nil)
 	s.perform(l, s.m.retire(moved))
-	s.reason, s.failure, s.revision, s.standing = nil, nil, 0, regular
+	s.trouble.reason, s.trouble.failure, s.trouble.revision, s.turn.standing = nil, nil, 0, regular
 	s.follow()
 }

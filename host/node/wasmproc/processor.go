@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/runtime"
+	"github.com/nervix-go/nervix/host/node/wasmproc/held"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -186,10 +187,10 @@ func (p *Processor) acquire(ctx context.Context, m model.Module, into *atomic.Po
 
 // Open implements runtime.Handler.
 func (p *Processor) Open(l *lanes.Lane, b *runtime.Branch) {
-	s := &state{p: p, b: b, lane: l, token: p.firstToken(), handle: p.handles.Load() + 1}
+	s := &state{p: p, b: b, lane: l, books: held.NewBooks(p.firstToken(), &p.kit(l).inputs), instance: instance{handle: p.handles.Load() + 1}}
 	b.State = s
-	s.reason = p.enter()
-	s.closed = s.reason != nil
+	s.trouble.reason = p.enter()
+	s.closed = s.trouble.reason != nil
 	if s.closed {
 		return // the branch was under way to its lane when the processor ended
 	}
@@ -226,14 +227,14 @@ func (p *Processor) Evicted(l *lanes.Lane, b *runtime.Branch) {
 func (p *Processor) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch.Batch) {
 	s := b.State.(*state)
 	if s.closed {
-		in.Fail(s.reason)
+		in.Fail(s.trouble.reason)
 		return
 	}
 	if in = p.sift(l, input, in); in == nil {
 		return
 	}
 	p.rows.given.Add(uint64(in.Rows()))
-	s.queue = append(s.queue, in)
+	s.books.Enqueue(in)
 	s.list()
 	s.next(l)
 }

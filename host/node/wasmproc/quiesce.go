@@ -26,18 +26,7 @@ func (p *Processor) Touch(monoNS int64) {
 }
 
 func (s *state) touch(monoNS int64) {
-	for _, in := range s.inputs {
-		in.Lin.Touch(monoNS)
-	}
-	for _, in := range s.done {
-		in.Lin.Touch(monoNS)
-	}
-	for _, b := range s.queue {
-		b.Lineage.Touch(monoNS)
-	}
-	if s.fresh != nil {
-		s.fresh.Lineage.Touch(monoNS)
-	}
+	s.books.Touch(monoNS)
 	for _, x := range s.senders {
 		if x != nil {
 			x.touch(monoNS)
@@ -67,9 +56,9 @@ func (p *Processor) Quiesce() (asked bool) {
 	p.active.Add(int64(len(p.kits)))
 	p.Node().PostAll(func(l *lanes.Lane) {
 		for _, s := range p.kit(l).all {
-			if s.dirty && !s.closed {
-				s.flush = true
-				s.turn(l)
+			if s.instance.dirty && !s.closed {
+				s.turn.flush = true
+				s.proceed(l)
 			}
 		}
 		p.active.Add(-1)
@@ -81,7 +70,7 @@ func (p *Processor) Quiesce() (asked bool) {
 func (p *Processor) Recheck() {
 	p.Node().PostAll(func(l *lanes.Lane) {
 		for _, s := range slices.Clone(p.kit(l).all) {
-			if len(s.timeouts.heap) > 0 {
+			if len(s.instance.timeouts.heap) > 0 {
 				(*alarm)(s).Run(l)
 			}
 		}

@@ -2,10 +2,7 @@
 
 package wasmproc
 
-import (
-	"github.com/nervix-go/nervix/host/lanes"
-	"github.com/nervix-go/nervix/wasm/protocol"
-)
+import "github.com/nervix-go/nervix/host/lanes"
 
 // Recycling says when an instance is replaced because it holds far more linear memory than it began with: WebAssembly gives no page back (A07,
 // docs/adr/0008-recycling.md). The successor is restored from the checkpoint that the callback just committed, so nothing is lost that a guest saves.
@@ -113,13 +110,14 @@ func (m *machine) renewed(e event) effects {
 // recycle makes the successor of an instance, and only when it lives ends the instance. What was committed is what the guest saved last. The successor is
 // asked to flush if the instance would have been: what acknowledged inputs left in its state may be due then.
 func (s *state) recycle(l *lanes.Lane) event {
-	s.first = 0 // the batch is through
-	next, memory, out := s.instance(l, Saved{State: s.dump, Revision: s.figures.committed.Load()})
+	s.books.FirstRow = 0 // the batch is through
+	next, memory, out := s.spawn(l, Saved{State: s.storage.dump, Revision: s.figures.committed.Load()})
 	if out != fine {
 		return event{kind: evRenewed, outcome: out}
 	}
-	s.guest.Close()
-	s.guest, s.ledger = next, protocol.NewLedger(s.ledger.Next())
+	s.instance.guest.Close()
+	s.instance.guest = next
+	s.books.OpenLedger()
 	s.p.recycled.Add(1)
 	return event{kind: evRenewed, memory: memory}
 }

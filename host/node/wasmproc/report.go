@@ -89,7 +89,7 @@ func (s *state) ignored(rows int) {
 	if total, due := s.p.errors.drop(rows, osclock.Mono()); due {
 		cause := s.why()
 		text := fmt.Sprintf("%s; ON GLOBAL ERROR IGNORE drops rows, %d so far (told once a minute)", messageOf(cause), total)
-		s.p.record(slog.LevelWarn, "a WASM processor drops rows", RuntimeError{Code: fault.CodeOf(cause), Message: text, FirstRow: s.first})
+		s.p.record(slog.LevelWarn, "a WASM processor drops rows", RuntimeError{Code: fault.CodeOf(cause), Message: text, FirstRow: s.books.FirstRow})
 	}
 }
 

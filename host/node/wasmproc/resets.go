@@ -32,7 +32,7 @@ func (s *state) recoverable(made outcome) protocol.Stage {
 	if made != lost || s.m.work != workInput || !t.resetRejected || t.lifetimes.Spent(s.print) {
 		return ""
 	}
-	if at := s.failure.Stage; at == protocol.StageSnapshotDecoding || at == protocol.StageStateRestoration {
+	if at := s.trouble.failure.Stage; at == protocol.StageSnapshotDecoding || at == protocol.StageStateRestoration {
 		return at
 	}
 	return ""

@@ -69,21 +69,21 @@ func (p *Processor) placeOf(branch string, in lifetime) Place {
 func (p *Processor) Place(branch string) Place { return p.placeOf(branch, p.current(branch)) }
 
 // where names the state that the branch works with.
-func (s *state) where() Place { return s.p.placeOf(s.print, s.lifetime) }
+func (s *state) where() Place { return s.p.placeOf(s.print, s.storage.lifetime) }
 
 // follow brings a branch without an instance to the committed terms.
 func (s *state) follow() {
 	t := s.p.terms.Load()
 	s.m.log, s.m.recycling.rules = t.log, s.p.config.Recycling.rules(t.memory)
 	now := s.p.current(s.print)
-	if now == s.lifetime {
+	if now == s.storage.lifetime {
 		return
 	}
-	if s.slot != nil {
-		s.slot.Close()
+	if s.storage.slot != nil {
+		s.storage.slot.Close()
 	}
-	s.lifetime = now
-	s.slot = s.p.config.Checkpoints.Open(s.where())
+	s.storage.lifetime = now
+	s.storage.slot = s.p.config.Checkpoints.Open(s.where())
 	put(&s.figures.committed, 0)
 	put(&s.figures.latest, 0)
 	s.figures.stage.Store(uint32(StageEmpty))
@@ -92,8 +92,8 @@ func (s *state) follow() {
 
 // beginCheckpoint turns an instance away whose lifetime has ended, before anything of it is saved (W-155).
 func (s *state) beginCheckpoint() error {
-	if s.p.current(s.print) != s.lifetime {
-		return fault.New(fault.WasmCheckpoint, "wasmproc.save", ident.Ref{}, fmt.Sprintf("generation %d of the state is no longer the committed one", s.lifetime.generation), nil)
+	if s.p.current(s.print) != s.storage.lifetime {
+		return fault.New(fault.WasmCheckpoint, "wasmproc.save", ident.Ref{}, fmt.Sprintf("generation %d of the state is no longer the committed one", s.storage.lifetime.generation), nil)
 	}
-	return s.slot.Begin()
+	return s.storage.slot.Begin()
 }

@@ -46,7 +46,7 @@ func (d *deadlines) Pop() any {
 
 // ask takes up what the guest asked for in an operation at now. A delay that is not positive is due at once, one beyond the end of time never ends.
 func (s *state) ask(now vtime.Logical, asked []protocol.Timeout) error {
-	if len(s.timeouts.heap)+len(asked) > maxTimeouts {
+	if len(s.instance.timeouts.heap)+len(asked) > maxTimeouts {
 		return fault.New(fault.WasmOutput, "wasmproc.ask", ident.Ref{}, fmt.Sprintf("the guest waits for more than %d timeouts", maxTimeouts), nil)
 	}
 	for _, t := range asked {
@@ -54,7 +54,7 @@ func (s *state) ask(now vtime.Logical, asked []protocol.Timeout) error {
 		if err != nil {
 			at = vtime.LogicalFromNS(1<<63 - 1)
 		}
-		heap.Push(&s.timeouts.heap, deadline{at, t.Handle})
+		heap.Push(&s.instance.timeouts.heap, deadline{at, t.Handle})
 		s.p.timeouts.Add(1)
 	}
 	return nil
@@ -62,7 +62,7 @@ func (s *state) ask(now vtime.Logical, asked []protocol.Timeout) error {
 
 // arm sets the timer for the earliest deadline, or notes that it was reached.
 func (s *state) arm(l *lanes.Lane) {
-	t := &s.timeouts
+	t := &s.instance.timeouts
 	if t.due || len(t.heap) == 0 {
 		l.Disarm(&t.timer)
 		return
@@ -89,21 +89,21 @@ func (a *alarm) Run(l *lanes.Lane) {
 		return
 	}
 	s.arm(l)
-	if s.timeouts.due && s.m.free() {
-		s.turn(l)
+	if s.instance.timeouts.due && s.m.free() {
+		s.proceed(l)
 	}
 }
 
 // nextDue takes the deadline that was reached.
 func (s *state) nextDue() (handle int64) {
-	s.timeouts.due = false
+	s.instance.timeouts.due = false
 	s.p.timeouts.Add(-1)
-	return heap.Pop(&s.timeouts.heap).(deadline).handle
+	return heap.Pop(&s.instance.timeouts.heap).(deadline).handle
 }
 
 // forget drops all timeouts with their instance (W-238).
 func (s *state) forget(l *lanes.Lane) {
-	l.Disarm(&s.timeouts.timer)
-	s.p.timeouts.Add(-int64(len(s.timeouts.heap)))
-	s.timeouts.heap, s.timeouts.due = nil, false
+	l.Disarm(&s.instance.timeouts.timer)
+	s.p.timeouts.Add(-int64(len(s.instance.timeouts.heap)))
+	s.instance.timeouts.heap, s.instance.timeouts.due = nil, false
 }

@@ -51,13 +51,13 @@ func (s *state) validate(l *laneKit, messages []*memory.Buffer) *protocol.Failur
 		}
 		out.groups = append(out.groups, group)
 	}
-	selections, err := s.ledger.Check(out.groups)
+	selections, err := s.books.Ledger.Check(out.groups)
 	if err == nil {
 		out.selections = selections
 		err = s.checkSizes(out)
 	}
 	if err != nil {
-		s.ledger.Forget()
+		s.books.Ledger.Forget()
 		out.release()
 		return s.outputFailure(err)
 	}
@@ -72,7 +72,7 @@ func (s *state) checkSizes(out *output) error {
 			sel, bound := &out.selections[i][k], &g.Outputs[k]
 			total += int64(sel.Count) * s.p.rowBytes[bound.Route]
 			if sel.Class == protocol.SelectRows || sel.Class == protocol.SelectAcross {
-				total += s.inputs.CopiedBytes(sel, bound.Columns, maxCopiedBytes-total)
+				total += s.books.Inputs.CopiedBytes(sel, bound.Columns, maxCopiedBytes-total)
 			}
 			if total > maxCopiedBytes {
 				return fault.New(fault.WasmOutput, "wasmproc.validate", ident.Ref{},

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package wasmproc
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/lanes"
+)
+
+// turn says when a branch works, and on what. While it does something, or something is due, it is held: the runtime gives it no batch. A batch
+// that is worked to its end inside of Handle holds nothing.
+type turn struct {
+	held     bool
+	blocked  int  // publications that wait for a place
+	posted   bool // a task of the branch waits in its lane
+	standing standing
+	waiting  [standings]bool // it stands in that line; guarded by the lock of the line
+
+	pause    *Pause // that selects it
+	stopping bool   // the pause waits for it
+	revive   bool   // its instance was retired, and the successor is due
+	flush    bool   // a flush was asked for
+
+	now      vtime.Logical // of the work at hand
+	finished bool
+}
+
+// Run begins the next work of the branch. It implements lanes.Task.
+func (s *state) Run(l *lanes.Lane) {
+	s.turn.posted = false
+	s.p.look(l)
+	s.next(l)
+}
+
+// next begins one piece of work if the branch is free and there is some.
+func (s *state) next(l *lanes.Lane) {
+	if s.closed || !s.m.free() || s.turn.blocked > 0 {
+		return // the end of what it does asks again
+	}
+	w, some := s.pick()
+	if !some {
+		s.rest(l)
+		return
+	}
+	if !s.p.ready(s.turn.standing) {
+		s.hold()
+		s.p.enqueue(l, s)
+		return
+	}
+	snapshot, err := s.p.config.Clock.Snapshot()
+	if err != nil {
+		s.skip(l, w, err)
+		return
+	}
+	s.turn.now = snapshot.Now
+	switch w {
+	case workInput:
+		s.books.Take()
+	case workFlush:
+		s.turn.flush = false
+	case workRevive:
+		s.turn.revive = false
+	}
+	s.advance(l, event{kind: evWork, work: w, now: l.Now()})
+	if !s.closed && !s.m.free() {
+		s.hold()
+	}
+}
+
+func (s *state) pick() (w work, some bool) {
+	switch {
+	case s.turn.pause != nil:
+		return s.pickBeforePause()
+	case s.turn.revive:
+		return workRevive, true
+	case s.instance.timeouts.due:
+		return workTimeout, true
+	case s.books.Queued():
+		return workInput, true
+	default:
+		return workFlush, s.turn.flush
+	}
+}
+
+// skip ends work that cannot run because the clock cannot be read.
+func (s *state) skip(l *lanes.Lane, w work, err error) {
+	switch w {
+	case workInput:
+		s.books.FailQueue(err)
+	case workFlush:
+		s.turn.flush = false
+	case workRevive:
+		s.turn.revive = false
+	case workTimeout:
+		s.instance.timeouts.due = false
+		l.Arm(&s.instance.timeouts.timer, clockRetry, (*alarm)(s))
+	}
+	s.proceed(l)
+}
+
+// finish ends a piece of work.
+func (s *state) finish(l *lanes.Lane) {
+	s.storage.dump, s.storage.saved = nil, Saved{}
+	s.turn.standing = standingAfter(s.trouble.failure)
+	if s.m.failed == 0 {
+		s.trouble.failure, s.trouble.revision = nil, 0
+	}
+	if s.m.phase == ended {
+		s.close(l)
+		return
+	}
+	s.books.Finish()
+	if s.books.Ledger != nil {
+		put(&s.figures.held, uint64(s.books.Ledger.Live()))
+	}
+	s.proceed(l)
+}
+
+// proceed goes on after a piece of work. What follows runs as a task of its own, so that branches of the lane take turns.
+func (s *state) proceed(l *lanes.Lane) {
+	if s.closed {
+		return
+	}
+	if !s.m.free() || s.turn.blocked > 0 {
+		s.hold()
+		return
+	}
+	if _, some := s.pick(); !some {
+		s.rest(l)
+		return
+	}
+	s.hold()
+	if !s.turn.posted {
+		s.turn.posted = true
+		l.Post(s)
+	}
+}
+
+// hold keeps the runtime from giving the branch another batch.
+func (s *state) hold() {
+	if !s.turn.held {
+		s.turn.held = true
+		s.p.active.Add(1)
+		s.b.Park()
+	}
+}
+
+func (s *state) letGo(l *lanes.Lane) {
+	if s.turn.held {
+		s.turn.held = false
+		s.b.Unpark(l)
+		s.p.active.Add(-1)
+	}
+}
+
+// Park implements runtime.Holder: a publication waits for a place.
+func (s *state) Park() { s.turn.blocked++ }
+
+// Unpark implements runtime.Holder.
+func (s *state) Unpark(l *lanes.Lane) {
+	s.turn.blocked--
+	if s.closed {
+		s.letGo(l)
+		return
+	}
+	s.proceed(l)
+}
+
+// quiet says that nothing runs, waits or is due. The guest may hold inputs.
+func (s *state) quiet() bool {
+	return s.closed || s.m.free() && s.m.phase != resetting && !s.turn.held && s.turn.blocked == 0 && !s.books.Queued() && !s.instance.timeouts.due
+}
