@@ -6,6 +6,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"go.uber.org/goleak"
 
@@ -64,7 +65,7 @@ func TestFormsDoTheSameJob(t *testing.T) {
 			in := f.Input()
 			f.Sink.See = func(b *batch.Batch) {
 				for c := range in.NumCols() {
-					if !Same(b.Record.Column(int(c)), in.Column(int(c))) {
+					if !same(b.Record.Column(int(c)), in.Column(int(c))) {
 						t.Errorf("column %d was copied", c)
 					}
 				}
@@ -131,4 +132,10 @@ func TestGuestMemoryGrowsWithBatchSizeOnly(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// same says whether the values of two arrays are the same memory.
+func same(a, b arrow.Array) bool {
+	x, y := a.Data().Buffers(), b.Data().Buffers()
+	return &x[len(x)-1].Bytes()[0] == &y[len(y)-1].Bytes()[0]
 }

@@ -52,20 +52,6 @@ func LatestDue(m Mapping, p Pace, now vtime.Logical) (Tick, bool, error) {
 	return Tick{ID: passed + 1, Boundary: vtime.LogicalFromNS(int64(boundary))}, true, nil
 }
 
-// Next is the first tick after now: tick 1 while now lies before the origin. ErrRange if no further tick exists.
-func Next(m Mapping, p Pace, now vtime.Logical) (Tick, error) {
-	due, ok, err := LatestDue(m, p, now)
-	switch {
-	case err != nil:
-		return Tick{}, err
-	case !ok:
-		return Boundary(m, p, 1)
-	case due.ID == math.MaxUint64:
-		return Tick{}, failure(fault.ClockRange, "clock.Next", vtime.ErrRange, "no tick has a number above %d", due.ID)
-	}
-	return Boundary(m, p, due.ID+1)
-}
-
 // Gap is the physical time that at least separates two emissions of an authority: a period divided by the rate, rounded up (C-055). ErrUnschedulable
 // if it does not fit a duration.
 func Gap(m Mapping, p Pace) (time.Duration, error) {

@@ -40,17 +40,16 @@ func TestLatestDueAndNextSurroundTheReading(t *testing.T) {
 		p := Pace{Period: periods().Draw(t, "period")}
 		now := vtime.LogicalFromNS(instants().Draw(t, "now"))
 		due, ok, err := LatestDue(m, p, now)
-		next, nextErr := Next(m, p, now)
 		if now.Before(m.LogicalStart) {
-			if ok || err != nil || nextErr != nil || next != (Tick{1, m.LogicalStart}) {
-				t.Fatalf("before the origin: %v %v %v, %v %v", due, ok, err, next, nextErr)
+			if ok || err != nil {
+				t.Fatalf("before the origin: %v %v %v", due, ok, err)
 			}
 			return
 		}
 		id := sum(new(big.Int).Div(diff(now.NS(), m.LogicalStart.NS()), bigOfU(p.Period)), big.NewInt(1))
 		if !id.IsUint64() {
-			if !errors.Is(err, ErrRange) || !errors.Is(nextErr, ErrRange) {
-				t.Fatalf("id %s: %v, %v", id, err, nextErr)
+			if !errors.Is(err, ErrRange) {
+				t.Fatalf("id %s: %v", id, err)
 			}
 			return
 		}
@@ -61,7 +60,11 @@ func TestLatestDueAndNextSurroundTheReading(t *testing.T) {
 		if err != nil || at != due || now.Before(due.Boundary) {
 			t.Fatalf("due %v, but its boundary is %v, %v", due, at, err)
 		}
-		if after := sum(bigOf(due.Boundary.NS()), bigOfU(p.Period)); !after.IsInt64() || due.ID == math.MaxUint64 {
+		if due.ID == math.MaxUint64 {
+			return
+		}
+		next, nextErr := Boundary(m, p, due.ID+1)
+		if after := sum(bigOf(due.Boundary.NS()), bigOfU(p.Period)); !after.IsInt64() {
 			if !errors.Is(nextErr, ErrRange) {
 				t.Fatalf("next %v, %v", next, nextErr)
 			}

@@ -10,9 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
-// LogFormats are the values of --log-format.
-var LogFormats = []string{"text", "json"}
-
 // NewLogger makes the node's logger. format is `text` or `json`.
 func NewLogger(w io.Writer, format string) (*slog.Logger, error) {
 	options := &slog.HandlerOptions{Level: slog.LevelInfo}

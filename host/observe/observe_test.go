@@ -144,7 +144,7 @@ func TestMetricsAreDeclared(t *testing.T) {
 
 func TestLoggers(t *testing.T) {
 	var b bytes.Buffer
-	for _, format := range LogFormats {
+	for _, format := range []string{"text", "json"} {
 		b.Reset()
 		log, err := NewLogger(&b, format)
 		if err != nil {

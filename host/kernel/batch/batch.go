@@ -60,12 +60,6 @@ func (b *Batch) Share(owners int) {
 	b.Lineage.Share(owners - 1)
 }
 
-// Untracked is the same batch for an owner whose outcome nobody upstream waits for. It owns a reference of its own.
-func (b *Batch) Untracked() *Batch {
-	b.Record.Retain()
-	return &Batch{Record: b.Record, Groups: b.Groups, Low: b.Low, High: b.High}
-}
-
 // Select keeps the given rows (ascending) and ends the rest with success. It returns nil when no row is left; the batch has ended then.
 func (b *Batch) Select(rows []uint32, alloc memory.Allocator) *Batch {
 	if len(rows) == 0 {

@@ -53,13 +53,8 @@ func TestOwnersEndTheirPartEach(t *testing.T) {
 	if block.holds != 3 {
 		t.Fatalf("three owners have %d holds", block.holds)
 	}
-	u := b.Untracked()
-	if u.Lineage.Tracked() || u.Rows() != 10 {
-		t.Fatal("the detached view is tracked or lost rows")
-	}
 	b.Settle()
 	b.Fail(errors.New("lost"))
-	u.Fail(errors.New("nobody waits"))
 	if block.holds != 1 || block.fails != 10 {
 		t.Fatalf("%d holds and %d failed rows, want 1 and 10", block.holds, block.fails)
 	}

@@ -4,7 +4,6 @@ package ast
 
 import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -117,9 +116,6 @@ func (o Op) String() string {
 // Comparison says whether o is one of the six comparison signs.
 func (o Op) Comparison() bool { return o >= OpEq && o <= OpGe }
 
-// Arithmetic says whether o is a binary arithmetic sign.
-func (o Op) Arithmetic() bool { return o >= OpAdd && o <= OpMod }
-
 // Unary applies OpNeg or OpNot.
 type Unary struct {
 	Node
@@ -213,8 +209,3 @@ func (*In) expr()       {}
 func (*Between) expr()  {}
 func (*Distinct) expr() {}
 func (*List) expr()     {}
-
-// BareField is the path of an unqualified field, for code that builds trees.
-func BareField(name ident.Name, span fault.Span) *Path {
-	return &Path{Node: Node{span}, Field: Ident{name, span}}
-}

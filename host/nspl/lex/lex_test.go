@@ -63,12 +63,12 @@ func TestEndInsideComment(t *testing.T) {
 }
 
 func TestShapes(t *testing.T) {
-	for text, want := range map[string][3]bool{
-		"abc": {true, true, true}, "_": {true, true, true}, "a1": {true, true, true}, "1a": {false, true, true}, "a-b": {false, true, true},
-		"a--b": {false, false, true}, "-a": {false, false, true}, "~": {false, false, true}, "": {}, "a b": {}, "ä": {}, "`": {},
+	for text, want := range map[string][2]bool{
+		"abc": {true, true}, "_": {true, true}, "a1": {true, true}, "1a": {false, true}, "a-b": {false, true},
+		"a--b": {false, false}, "-a": {false, false}, "~": {false, false}, "": {}, "a b": {}, "ä": {}, "`": {},
 	} {
-		if got := [3]bool{lex.IsWord(text), lex.IsNameWord(text), lex.IsName(text)}; got != want {
-			t.Errorf("%q: word, name word, name = %v, want %v", text, got, want)
+		if got := [2]bool{lex.IsWord(text), lex.IsNameWord(text)}; got != want {
+			t.Errorf("%q: word, name word = %v, want %v", text, got, want)
 		}
 	}
 }

@@ -17,9 +17,6 @@ func IsNameWord(text string) bool {
 	return text != "" && isWordByte(text[0]) && allBytes(text, isNameByte) && !strings.Contains(text, "--")
 }
 
-// IsName says whether text can be a name at all, in backquotes if need be. Its length is not judged.
-func IsName(text string) bool { return text != "" && allBytes(text, isNameByte) }
-
 func allBytes(text string, ok func(byte) bool) bool {
 	for i := range len(text) {
 		if !ok(text[i]) {
