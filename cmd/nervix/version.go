@@ -6,26 +6,15 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/nervix-go/nervix/cmd/internal/buildinfo"
 	"github.com/nervix-go/nervix/host/control"
 )
 
-// unreleased is the version of a build that knows no other.
-const unreleased = "0.1.0-dev"
-
 // version is set by the linker in the release build. Another build shows its module version, as that of `go install`.
-var version = unreleased
-
-// moduleVersion is that of a build of a released module; empty in one from a checkout between releases, whose revision says what it is.
-func moduleVersion(shown, revision string) string {
-	if shown == "(devel)" || len(revision) >= 12 && strings.Contains(shown, revision[:12]) {
-		return ""
-	}
-	return strings.TrimSuffix(shown, "+dirty") // the revision is marked
-}
+var version = buildinfo.Unreleased
 
 // versionReport is the line of `nervix version --format jsonl`.
 type versionReport struct {
@@ -68,24 +57,6 @@ func thisVersion() versionReport {
 }
 
 func versionOf(info *debug.BuildInfo) versionReport {
-	r := versionReport{Version: version, Go: runtime.Version(), Grammar: control.GrammarVersion}
-	if info == nil {
-		return r
-	}
-	modified := ""
-	for _, s := range info.Settings {
-		switch {
-		case s.Key == "vcs.revision":
-			r.Commit = s.Value
-		case s.Key == "vcs.modified" && s.Value == "true":
-			modified = "+modified"
-		}
-	}
-	if v := moduleVersion(info.Main.Version, r.Commit); v != "" && version == unreleased {
-		r.Version = v
-	}
-	if r.Commit != "" {
-		r.Commit += modified
-	}
-	return r
+	shown, commit := buildinfo.Version(version, info)
+	return versionReport{Version: shown, Commit: commit, Go: runtime.Version(), Grammar: control.GrammarVersion}
 }
