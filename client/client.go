@@ -20,9 +20,8 @@ type Client struct {
 	dialing chan struct{}
 	mu      struct {
 		sync.Mutex
-		current *session
-		// transaction is the session that holds one open, also after it was lost and replaced; nil for none.
-		transaction *session
+		current     *session
+		transaction transaction
 		// unanswered is the reference of the last command that was given up inside that transaction.
 		unanswered string
 		closed     bool
@@ -45,7 +44,7 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 		c.addresses = append(c.addresses, address)
 	}
 	c.life, c.end = context.WithCancel(context.Background())
-	s, failed := c.connect(ctx, Address{})
+	s, failed := c.connect(ctx, nil)
 	if failed != nil {
 		c.end()
 		return nil, failed
@@ -122,7 +121,7 @@ func (c *Client) session(ctx context.Context) (*session, *Error) {
 // replace makes a session in place of a lost one: the followed clocks are attached before it is published to callers (C-103, X-102).
 func (c *Client) replace(old *session) (*session, *Error) {
 	old.close()
-	s, failed := c.connect(c.life, old.server)
+	s, failed := c.connect(c.life, old)
 	if c.config.RestoreClocks {
 		c.following.loggedIn(failed)
 	}

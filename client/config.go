@@ -24,6 +24,8 @@ type Config struct {
 	Seeds []string
 	// ServerFirst tries Server before the seeds, as a context file asks for. A node whose session was just lost is tried last all the same.
 	ServerFirst bool
+	// OnlyListed keeps the client to Server and Seeds. Without it, a lost session may be replaced at any node that the cluster has told of.
+	OnlyListed bool
 	// CAPEM is the certificate authority of the cluster, as context.json holds it. Empty means the system's roots.
 	CAPEM []byte
 	// TLS replaces CAPEM for everything but protocol version and ALPN: own roots, a client certificate. The server name is that of

@@ -9,76 +9,15 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/netip"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/quic-go/quic-go"
 
 	"github.com/nervix-go/nervix/host/wire"
 )
-
-// firstHandshake is how long one of several servers may stay silent before the next is tried.
-const firstHandshake = time.Second
-
-// connect makes one session. Of several servers each gets a short try, so that a frozen one costs little, and then those that were silent get
-// ConnectTimeout. When all fail the error tells each with its reason. A refused password is not tried elsewhere.
-func (c *Client) connect(ctx context.Context, lost Address) (*session, *Error) {
-	if len(c.addresses) == 1 {
-		return c.connectServer(ctx, c.addresses[0], c.config.ConnectTimeout)
-	}
-	var failures []*Error
-	line := c.order(lost)
-	for i := 0; i < len(line); i++ {
-		handshake := c.config.ConnectTimeout
-		if i < len(c.addresses) {
-			handshake = min(handshake, firstHandshake)
-		}
-		s, failed := c.connectServer(ctx, line[i], handshake)
-		switch {
-		case failed == nil || errors.Is(failed, ErrAuthentication):
-			return s, failed
-		case errors.Is(failed, errSilent) && handshake < c.config.ConnectTimeout:
-			line = append(line, line[i])
-		default:
-			failed.Detail = strings.TrimSuffix(line[i].String()+": "+failed.Detail, ": ")
-			failures = append(failures, failed)
-		}
-	}
-	return nil, noServer(failures)
-}
-
-// order is that in which the servers are tried: by chance, so that the clients of a lost node spread over the others.
-func (c *Client) order(lost Address) []Address {
-	line := slices.Clone(c.addresses)
-	rest := line
-	if c.config.ServerFirst {
-		rest = line[1:]
-	}
-	rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
-	if i := slices.Index(line, lost); i >= 0 {
-		line = append(slices.Delete(line, i, i+1), lost)
-	}
-	return line
-}
-
-// noServer is the error after all servers failed. Its kind is ErrConnect, unless all failed for another one.
-func noServer(failures []*Error) *Error {
-	all := failure(failures[0].Kind, fmt.Sprintf("none of %d servers", len(failures)), nil)
-	reasons := make([]error, len(failures))
-	for i, f := range failures {
-		if f.Kind != all.Kind {
-			all.Kind = ErrConnect
-		}
-		reasons[i] = f
-	}
-	all.Cause = errors.Join(reasons...)
-	return all
-}
 
 // connectServer makes one session with one server within ConnectTimeout: look-up, connection, greeting. The addresses of a host name are
 // tried in order, each with its share of the time.
@@ -159,7 +98,7 @@ func (c *Client) connectTo(ctx context.Context, at netip.AddrPort, tlsConfig *tl
 		}
 		return nil, failed
 	}
-	if len(c.addresses) > 1 && c.config.socket == nil {
+	if c.hasChoice(s) && c.config.socket == nil {
 		s.work.Go(func() { s.guard.run(func() { s.watchPort(at) }) })
 	}
 	return s, nil

@@ -11,6 +11,8 @@
 // it does not know yet, the same command is sent again under the same reference, so that it takes effect once. An error says whether the
 // command can have had an effect: it may after ErrUncertain, it did run after ErrReplyTooLarge, and after no other. Code gives its stable name.
 //
+// In a cluster the client learns the addresses of all nodes, and an open transaction follows it to its next session.
+//
 // A client can follow the clocks of domains over all its sessions:
 //
 //	now, err := c.AttachDomainClock(ctx, "history")

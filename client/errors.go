@@ -29,8 +29,8 @@ var (
 	ErrRejected = errors.New("request rejected")
 	// ErrReplyTooLarge: the command ran, and its reply does not fit a frame.
 	ErrReplyTooLarge = errors.New("reply too large")
-	// ErrTransactionLost: the session that held the open transaction is gone, and the node reverts the transaction. The command was not
-	// sent.
+	// ErrTransactionLost: the session that held the open transaction is gone, and no other could attach it. The transaction is reverted or
+	// expires; the command did not run.
 	ErrTransactionLost = errors.New("open transaction lost")
 	// ErrClocksUnsupported: the node does not let clocks be followed; it speaks an older session protocol, or has none.
 	ErrClocksUnsupported = errors.New("domain clocks cannot be followed on this node")

@@ -49,6 +49,8 @@ type execution struct {
 	client    *Client
 	reference string
 	body      wire.CommandRequest
+	// inside is the transaction that the command is meant for.
+	inside transaction
 	// doubt says that some attempt may have been admitted.
 	doubt bool
 	// unknown is the last outcome of disposition Unknown.
@@ -70,17 +72,13 @@ func (x *execution) run(ctx context.Context) (Outcome, *Error) {
 
 // attempt sends the command once. again says that a repetition may bring the result.
 func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, again bool) {
-	if lost := x.client.lostTransaction(x.reference); lost != nil {
-		return Outcome{}, lost, false
+	s, failed, final := x.session(ctx)
+	if final {
+		return Outcome{}, failed, false
 	}
-	s, failed := x.client.session(ctx)
 	if failed != nil {
 		return x.noSession(failed)
 	}
-	if lost := x.client.lostTransaction(x.reference); lost != nil { // between the look above and the session that took its place
-		return Outcome{}, lost, false
-	}
-	inside := x.client.holdsTransaction(s)
 	got := s.roundTrip(ctx, x.client.config.RequestTimeout, orderedLane, x.body)
 	x.doubt = x.doubt || got.doubt
 	switch reply := got.reply.(type) {
@@ -100,15 +98,11 @@ func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, ag
 		x.doubt, got.failed = true, s.reason()
 	}
 	switch {
-	case inside && got.doubt && !s.lostAlready():
-		x.client.leftUnanswered(x.reference)
+	case x.inside.open() && got.doubt && !s.lostAlready():
 		out, failed = x.undecided(got.failed)
 		return out, failed, false
-	case inside && got.doubt:
-		// On a new session the text would run outside the transaction that it was meant for.
-		x.client.forgetTransaction()
-		out, failed = x.undecided(failure(ErrConnect, "the session that held the transaction is lost", got.failed))
-		return out, failed, false
+	case x.inside.open() && got.doubt && (!s.clustered() || errors.Is(got.failed, ErrProtocol)):
+		return Outcome{}, x.loseTransaction(got.failed), false
 	case errors.Is(got.failed, ErrProtocol):
 		out, failed = x.undecided(got.failed)
 		return out, failed, false
@@ -139,8 +133,10 @@ func (x *execution) outcome(s *session, reply wire.CommandOutcome) (Outcome, *Er
 		out, failed := x.undecided(s.reason())
 		return out, failed, false
 	}
+	if lost := x.followTransaction(s, reply); lost != nil {
+		return Outcome{}, lost, false
+	}
 	out := outcomeOf(reply)
-	x.client.setTransaction(s, reply.Transaction)
 	if slices.ContainsFunc(out.Diagnostics, func(d fault.Diagnostic) bool { return d.Code == fault.ControlUnavailable }) {
 		out, failed := x.leaderless(s, out)
 		return out, failed, false
@@ -156,7 +152,7 @@ func (x *execution) outcome(s *session, reply wire.CommandOutcome) (Outcome, *Er
 // goes elsewhere, unless that would lose a transaction.
 func (x *execution) leaderless(s *session, out Outcome) (Outcome, *Error) {
 	why := failure(ErrConnect, "the node reaches no leader", nil)
-	if len(x.client.addresses) > 1 && !x.client.holdsTransaction(s) {
+	if x.client.hasChoice(s) && (s.clustered() || !x.client.transaction().open()) {
 		s.fail(why)
 	}
 	if x.doubt && out.Disposition != Unknown {
@@ -167,6 +163,9 @@ func (x *execution) leaderless(s *session, out Outcome) (Outcome, *Error) {
 
 // undecided ends a call whose time is over: the last unknown outcome, else an error that tells whether there may be an effect.
 func (x *execution) undecided(last *Error) (Outcome, *Error) {
+	if x.doubt && x.inside.open() {
+		x.client.leftUnanswered(x.reference)
+	}
 	switch {
 	case x.unknown != nil:
 		return *x.unknown, nil

@@ -55,10 +55,11 @@ type session struct {
 	over chan struct{}
 	mu   struct {
 		sync.Mutex
-		why     *Error
-		next    uint64
-		waiters map[uint64]chan wire.ServerBody
-		ending  *Error // the ending a lane brought
+		why      *Error
+		next     uint64
+		waiters  map[uint64]chan wire.ServerBody
+		ending   *Error          // the ending a lane brought
+		greeting wire.HelloReply // the newest
 	}
 	work sync.WaitGroup // readers, writers, the closer
 	once sync.Once
@@ -141,9 +142,12 @@ func (s *session) route(f wire.ServerFrame) {
 	switch body := f.Body.(type) {
 	case wire.Keepalive:
 	case wire.HelloReply:
+		s.mu.Lock()
+		s.mu.greeting = body
+		s.mu.Unlock()
 		select {
 		case s.welcome <- body:
-		default: // a second one tells nothing new
+		default: // only the first is awaited
 		}
 	case wire.SessionEnding:
 		s.mu.Lock()
@@ -233,7 +237,22 @@ func (s *session) fail(why *Error) {
 	s.mu.Unlock()
 	close(s.over)
 	s.clocks.lost(s)
-	_ = s.conn.CloseWithError(0, "")
+	var code quic.ApplicationErrorCode
+	if why.Kind != ErrClosed && s.clustered() {
+		code = wire.CloseGivenUp
+	}
+	_ = s.conn.CloseWithError(code, "")
+}
+
+func (s *session) greeting() wire.HelloReply {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.greeting
+}
+
+// clustered says that the node keeps the transaction of a lost session, and lets one be attached.
+func (s *session) clustered() bool {
+	return slices.Contains(s.greeting().Features, wire.FeatureCluster)
 }
 
 // ended implements carrier.

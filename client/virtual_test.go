@@ -17,6 +17,7 @@ import (
 	"github.com/quic-go/quic-go/testutils/simnet"
 
 	"github.com/nervix-go/nervix/host/datadir"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/session/clocks/clockstest"
@@ -56,6 +57,8 @@ type realNode struct {
 	server       *transport.Server
 	mu           sync.Mutex
 	opened       int
+	endpoints    func() []string             // nil for a node alone
+	reverts      chan commands.RevertRequest // may be nil
 }
 
 // Execute implements commands.Executor; BEGIN opens a transaction, CUT loses the network with its own reply, and with DIE the node ends before it replies.
@@ -74,14 +77,20 @@ func (n *realNode) Execute(ctx context.Context, r commands.Request) commands.Out
 	out := commands.Outcome{Disposition: wire.DispositionCompleted, Text: r.Text, Domain: r.Domain, Transaction: r.Transaction}
 	switch r.Text {
 	case "BEGIN":
-		out.Transaction = commands.Transaction{State: wire.TransactionOpen, Reference: "t"}
+		out.Transaction = commands.Transaction{State: wire.TransactionOpen, Reference: r.Reference.String()}
+	case "EXPIRED":
+		return commands.Outcome{Diagnostics: fault.Diagnostics{{Stage: fault.StageAdmit, Code: fault.TransactionState, Message: "it is EXPIRED"}}}
 	case "REVERT":
 		out.Transaction = commands.Transaction{}
 	}
 	return out
 }
 
-func (n *realNode) Revert(context.Context, commands.RevertRequest) {}
+func (n *realNode) Revert(_ context.Context, r commands.RevertRequest) {
+	if n.reverts != nil {
+		n.reverts <- r
+	}
+}
 
 func (n *realNode) Domains(context.Context, string) ([]wire.DomainEntry, error) {
 	return []wire.DomainEntry{{Name: "history", Status: "running", Pace: wire.PacePaced, PeriodNS: 5, SkewNS: 1, StartVersion: 2}}, nil
@@ -96,7 +105,7 @@ func (n *realNode) Authenticate(context.Context, string, string, netip.Addr, boo
 // start serves on the node's address. A restart is stop and start; sessions counts what was opened.
 func (n *realNode) start() {
 	n.t.Helper()
-	n.server = transport.NewServer(transport.Config{Node: fmt.Sprint("n", n.address.Port), Incarnation: 1, Clocks: n.clocks, Authenticate: n,
+	n.server = transport.NewServer(transport.Config{Node: fmt.Sprint("n", n.address.Port), Incarnation: 1, Clocks: n.clocks, Authenticate: n, Endpoints: n.endpoints,
 		TLS: &tls.Config{Certificates: []tls.Certificate{n.certificates.Server}}, Open: func(o transport.Opened) lanes.Handler {
 			n.mu.Lock()
 			n.opened++

@@ -97,6 +97,9 @@ func (b *batch) execute(ctx context.Context, statement int) result {
 	if inside && r.exit == exitUncertain {
 		r.final = true // the session that held the transaction may be gone
 	}
+	if inside && len(r.diagnostics) > 0 && (r.diagnostics[0].Code == fault.TransactionState || r.diagnostics[0].Code == fault.TransactionUnknown) {
+		r.final = true // it has expired
+	}
 	return r
 }
 

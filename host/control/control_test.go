@@ -218,3 +218,30 @@ func TestAClockThatIsSetBackWhileTheNodeRuns(t *testing.T) {
 		s.must(t, in("CREATE SCHEMA a (x I64)"))
 	})
 }
+
+// req: G-056 half: an earlier session is not displaced
+func TestAttach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := world(t)
+		s.must(t, in("CREATE USER eve WITH PASSWORD 'a long secret'"))
+		id := s.must(t, in("BEGIN")).Transaction
+		_ = s.control.EndSession(t.Context(), "ann", id, false)
+		attach := func(user ident.Name, text string, reference ident.Reference, want fault.Code) control.Outcome {
+			t.Helper()
+			out := s.control.Execute(t.Context(), control.Request{Reference: reference, User: user, Domain: "d", Text: text, Transaction: id, Attach: true})
+			if out.Code() != want || want != "" && !out.Transaction.IsZero() {
+				t.Errorf("%s by %s: %+v", text, user, out)
+			}
+			return out
+		}
+		var fresh ident.Reference
+		attach("ann", "LIST DOMAINS", fresh, "")
+		attach("eve", "REVERT", fresh, fault.TransactionOwner)
+		_ = osclock.Wait(t.Context(), time.Hour) // it is held, so it does not expire
+		commit := attach("ann", "COMMIT", fresh, "")
+		attach("ann", "COMMIT", commit.Reference, "")
+		attach("ann", "LIST DOMAINS", fresh, fault.TransactionState)
+		id = commit.Reference
+		attach("ann", "CREATE SCHEMA s (x I64)", fresh, fault.TransactionUnknown)
+	})
+}

@@ -32,6 +32,13 @@ type execution struct {
 // Execute runs a request and gives its outcome. ctx bounds the wait only: when it ends first, the disposition is Unknown, the code
 // `control.uncertain`, and the execution goes on.
 func (c *Control) Execute(ctx context.Context, req Request) Outcome {
+	if req.Attach {
+		if a, ok := c.attach(ctx, req); !ok {
+			req.Transaction = ident.Reference{}
+			return c.finish(req, []answer{a})
+		}
+		req.Attach = false
+	}
 	list, diagnostics := parse.Text(req.Text)
 	if len(diagnostics) == 0 {
 		diagnostics = judge(list, !req.Transaction.IsZero())

@@ -20,6 +20,8 @@ type Request struct {
 	Text      string
 	// Transaction is the open transaction the session is bound to; zero for none.
 	Transaction ident.Reference
+	// Attach says that the session takes Transaction over from a lost one.
+	Attach bool
 }
 
 // Disposition says what is known about the effect.

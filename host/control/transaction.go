@@ -29,14 +29,13 @@ func (c *Control) open(h head) (*registry.Transaction, *registry.Domain, answer,
 		a.ended = ends(code)
 		return nil, nil, a, false
 	}
-	switch {
-	case !known:
+	if !known {
 		return end(fault.TransactionUnknown, "there is no transaction "+h.transaction.String())
-	case t.Owner != h.user:
-		return end(fault.TransactionOwner, "transaction "+t.ID.String()+" belongs to another user")
-	case t.State != registry.TransactionOpen:
-		return end(fault.TransactionState, "transaction "+t.ID.String()+" is "+t.State.String())
-	case t.Domain != h.domain && ast.TraitsOf(h.stmt).Queueable():
+	}
+	if code, why := unusableBy(h.user, t); code != "" {
+		return end(code, why)
+	}
+	if t.Domain != h.domain && ast.TraitsOf(h.stmt).Queueable() {
 		return end(fault.TransactionContent, fmt.Sprintf("the transaction is bound to domain %s, and domain %s is selected", t.Domain, orNone(h.domain)))
 	}
 	d := c.State().Domains[t.Domain]
@@ -63,6 +62,34 @@ func (c *Control) revertBound(h head) answer {
 	a, _ := c.effect(h, &registry.SetTransactionState{Transaction: h.transaction, To: registry.TransactionReverted}, text)
 	c.survey.Sweep()
 	return a
+}
+
+// attach binds a transaction to the session of its owner (G-056). One that is over is taken only for the repetition of a command, which may be its COMMIT.
+// One that is unknown here may be known to the leader, who checks each change anyway.
+func (c *Control) attach(ctx context.Context, req Request) (_ answer, ok bool) {
+	if c.cfg.Others != nil {
+		c.cfg.Others.CatchUp(ctx)
+	}
+	s := c.State()
+	if t, known := s.Transaction(req.Transaction); known {
+		code, why := unusableBy(req.User, t)
+		if _, repeated := s.Execution(req.Reference); code == fault.TransactionOwner || code != "" && !repeated {
+			return answer{diagnostics: fault.Diagnostics{complaint(fault.StageAdmit, code, why)}}, false
+		}
+	}
+	c.bind(req.Transaction, true)
+	return answer{}, true
+}
+
+// unusableBy says why a user cannot go on with a transaction; the code is empty if the user can.
+func unusableBy(user ident.Name, t *registry.Transaction) (fault.Code, string) {
+	switch {
+	case t.Owner != user:
+		return fault.TransactionOwner, "transaction " + t.ID.String() + " belongs to another user"
+	case t.State != registry.TransactionOpen:
+		return fault.TransactionState, "transaction " + t.ID.String() + " is " + t.State.String()
+	}
+	return "", ""
 }
 
 // bind notes that a live session holds the transaction; bound transactions do not expire.

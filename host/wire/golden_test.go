@@ -45,6 +45,10 @@ var golden = []goldenFrame{
 	{name: "detach_clock", client: wire.ClientFrame{RequestID: 6, Body: wire.DetachDomainClockRequest{Domain: "weather"}}},
 	{name: "client_keepalive", client: wire.ClientFrame{Body: wire.Keepalive{}}},
 
+	{name: "command_attach", client: wire.ClientFrame{RequestID: 1, Body: wire.CommandRequest{Reference: "01900000-0000-7000-8000-000000000002",
+		Text: "COMMIT", Format: wire.FormatText, Attach: "01900000-0000-7000-8000-000000000001"}}},
+	{name: "hello_reply_cluster", server: wire.ServerFrame{Body: wire.HelloReply{Node: "n1", Incarnation: 3, ProtocolMin: 1, ProtocolMax: 3,
+		Protocol: 3, Features: []string{wire.FeatureCluster}, FrameLimit: wire.DefaultFrameLimit, Endpoints: []string{"nervix://10.0.0.1:47391"}}}},
 	{name: "hello_reply", server: wire.ServerFrame{Body: wire.HelloReply{Node: "n1", Incarnation: 3, ProtocolMin: 1, ProtocolMax: 1,
 		Protocol: 1, Features: []string{"cancel", "status"}, FrameLimit: wire.DefaultFrameLimit}}},
 	{name: "outcome_completed", server: wire.ServerFrame{RequestID: 1, Body: wire.CommandOutcome{Disposition: wire.DispositionCompleted,

@@ -20,9 +20,9 @@ func EncodeClient(f ClientFrame, limit int) ([]byte, error) {
 		size = len(b.User) + len(b.Password) + len(b.Domain) + len(b.Client) + len(b.LoginKey)
 		t.Type, t.Value = sessionfb.ClientBodyHello, (*sessionfb.HelloT)(&b)
 	case CommandRequest:
-		size = len(b.Reference) + len(b.Domain) + len(b.Text)
+		size = len(b.Reference) + len(b.Domain) + len(b.Text) + len(b.Attach)
 		t.Type = sessionfb.ClientBodyCommandRequest
-		t.Value = &sessionfb.CommandRequestT{Reference: b.Reference, Domain: b.Domain, Text: b.Text, Format: new(sessionfb.Format(b.Format))}
+		t.Value = &sessionfb.CommandRequestT{Reference: b.Reference, Domain: b.Domain, Text: b.Text, Format: new(sessionfb.Format(b.Format)), Attach: b.Attach}
 	case ListDomainsRequest:
 		t.Type, t.Value = sessionfb.ClientBodyListDomainsRequest, (*sessionfb.ListDomainsRequestT)(&b)
 	case StatusRequest:
@@ -61,7 +61,7 @@ func DecodeClient(frame []byte, limit int) (ClientFrame, error) {
 func clientBody(object any) ClientBody {
 	switch t := object.(type) {
 	case *sessionfb.CommandRequestT:
-		return CommandRequest{Reference: t.Reference, Domain: t.Domain, Text: t.Text, Format: Format(*t.Format)}
+		return CommandRequest{Reference: t.Reference, Domain: t.Domain, Text: t.Text, Format: Format(*t.Format), Attach: t.Attach}
 	case *sessionfb.HelloT:
 		return Hello(*t)
 	case *sessionfb.ListDomainsRequestT:

@@ -53,6 +53,8 @@ type CommandRequest struct {
 	Domain    string
 	Text      string
 	Format    Format
+	// Attach names a transaction that an earlier session left open. The command runs in it, and this session holds it from then on.
+	Attach string
 }
 
 // ListDomainsRequest asks for the domains of the cluster.
@@ -75,6 +77,8 @@ type HelloReply struct {
 	Protocol                 uint32
 	Features                 []string
 	FrameLimit               uint32
+	// Endpoints are the session addresses of the nodes of a cluster. The frame is sent again when they have changed.
+	Endpoints []string
 }
 
 // Disposition is the fate of a command.

@@ -2,11 +2,18 @@
 
 package wire
 
-// Protocol versions of client sessions that this program speaks. Version 2 added domain clocks, uploads, and the pace of domains.
+// Protocol versions of client sessions that this program speaks. Version 2 added domain clocks, uploads, and the pace of domains;
+// version 3 FeatureCluster.
 const (
 	MinSessionProtocol = 1
-	SessionProtocol    = 2
+	SessionProtocol    = 3
 )
+
+// FeatureCluster in a greeting says that the node tells HelloReply.Endpoints and takes CommandRequest.Attach.
+const FeatureCluster = "cluster"
+
+// CloseGivenUp is the code with which a client closes a connection of FeatureCluster that it means to replace. Code 0 would revert its transaction.
+const CloseGivenUp = 256
 
 // NegotiateSession picks the greatest version in common with a peer's range; false means that there is none.
 func NegotiateSession(peerMin, peerMax uint32) (uint32, bool) {

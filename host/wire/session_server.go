@@ -100,6 +100,9 @@ func serverBody(kind sessionfb.ServerBody, tab flatbuffers.Table) (ServerBody, e
 		if len(t.Features) == 0 {
 			t.Features = nil
 		}
+		if len(t.Endpoints) == 0 {
+			t.Endpoints = nil
+		}
 		return HelloReply(*t), nil
 	case *sessionfb.CancelOutcomeT:
 		return CancelOutcome{Result: CancelResult(*t.Result)}, nil

@@ -41,7 +41,7 @@ func openDaemon(t *testing.T, network *linktest.Network, id ident.Node, invite *
 		t.Fatal(err)
 	}
 	config := file.Config()
-	config.Seeds = nil
+	config.Seeds, config.OnlyListed = nil, true
 	c, err := client.Dial(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)

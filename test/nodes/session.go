@@ -42,7 +42,7 @@ func (n *Node) Credentials() Credentials {
 // Config is the client configuration of the administrator.
 func (n *Node) Config() client.Config {
 	c := n.Credentials()
-	return client.Config{Server: c.Server, CAPEM: []byte(c.CA), User: c.User, Password: c.Password}
+	return client.Config{Server: c.Server, OnlyListed: true, CAPEM: []byte(c.CA), User: c.User, Password: c.Password}
 }
 
 // Session is a session of the administrator.

@@ -31,7 +31,7 @@ func (e executor) Execute(ctx context.Context, r commands.Request) commands.Outc
 		r.Text = askingData(r.Text)
 	}
 	out := e.n.control.Execute(ctx, control.Request{
-		Reference: r.Reference, User: userName(r.User), Domain: r.Domain, Text: r.Text, Transaction: transaction,
+		Reference: r.Reference, User: userName(r.User), Domain: r.Domain, Text: r.Text, Transaction: transaction, Attach: r.Attach,
 	})
 	return translate(out)
 }
@@ -62,7 +62,7 @@ func (e executor) Revert(ctx context.Context, r commands.RevertRequest) {
 	if err != nil {
 		return
 	}
-	if err := e.n.control.EndSession(ctx, userName(r.User), id, true); err != nil {
+	if err := e.n.control.EndSession(ctx, userName(r.User), id, !r.Later); err != nil {
 		e.n.options.Log.Warn("the open transaction of an ended session stays until it expires", "transaction", id.String(), "error", err)
 	}
 }

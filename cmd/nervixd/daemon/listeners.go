@@ -78,6 +78,10 @@ func (n *Node) listen() (l *listeners, err error) {
 	}
 	certificates := l.renewal.Shown()
 	n.admin.LoginKey = certificates.LoginKey()
+	var endpoints func() []string
+	if n.member != nil {
+		endpoints = n.seeds
+	}
 	l.sessions = transport.NewServer(transport.Config{
 		Node: n.engine.NodeName(), Incarnation: uint64(n.dir.Incarnation()),
 		TLS:          &tls.Config{GetCertificate: l.renewal.Certificate},
@@ -87,9 +91,10 @@ func (n *Node) listen() (l *listeners, err error) {
 		Open: func(s transport.Opened) lanes.Handler {
 			return commands.New(executor{n}, about{n, userName(s.User)}, s.User, ident.Domain(s.Domain))
 		},
-		Clocks:  sessionClocks{n.clocks},
-		Uploads: streamedUploads{n.uploads},
-		Log:     n.options.Log,
+		Endpoints: endpoints,
+		Clocks:    sessionClocks{n.clocks},
+		Uploads:   streamedUploads{n.uploads},
+		Log:       n.options.Log,
 	})
 	if err = l.sessions.ListenOn(n.sockets.Session, &certificates.ResetKey); err != nil {
 		return l, fmt.Errorf("--session-listen: %w", err)

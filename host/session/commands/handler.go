@@ -38,8 +38,15 @@ func (h *Handler) Command(ctx context.Context, r wire.CommandRequest, admit func
 	if domain == "" {
 		domain = h.domain
 	}
+	bound := h.bound
+	if r.Attach != "" {
+		if id, err := ident.ParseReference(r.Attach); err != nil || id.IsZero() || bound.Open() && bound.Reference != r.Attach {
+			return wire.RequestRejected{Kind: wire.RejectInvalid, Field: "attach", Text: "a session holds one transaction, named by the reference of its BEGIN"}
+		}
+		bound = Transaction{State: wire.TransactionOpen, Reference: r.Attach}
+	}
 	out := h.executor.Execute(ctx, Request{Reference: reference, User: h.user, Domain: domain, Text: r.Text,
-		JSON: r.Format == wire.FormatJSON, Transaction: h.bound, Admit: admit})
+		JSON: r.Format == wire.FormatJSON, Transaction: bound, Attach: bound != h.bound, Admit: admit})
 	if out.Cancelled {
 		return wire.RequestCancelled{}
 	}
@@ -78,10 +85,10 @@ func (h *Handler) Status(ctx context.Context) wire.ServerBody {
 // InTransaction says whether the session holds an open transaction.
 func (h *Handler) InTransaction() bool { return h.bound.Open() }
 
-// End reverts the transaction that the session leaves open.
-func (h *Handler) End(ctx context.Context) {
+// End reverts the transaction that the session leaves open, or with keep lets go of it.
+func (h *Handler) End(ctx context.Context, keep bool) {
 	if h.bound.Open() {
-		h.executor.Revert(ctx, RevertRequest{User: h.user, Domain: h.boundDomain, Transaction: h.bound})
+		h.executor.Revert(ctx, RevertRequest{User: h.user, Domain: h.boundDomain, Transaction: h.bound, Later: keep})
 	}
 }
 

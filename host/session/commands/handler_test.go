@@ -70,7 +70,7 @@ func TestTransactionFollowsTheOutcomes(t *testing.T) {
 	if diff := cmp.Diff(want, s.asked); diff != "" {
 		t.Fatal(diff)
 	}
-	h.End(t.Context())
+	h.End(t.Context(), false)
 	if diff := cmp.Diff([]commands.RevertRequest{{User: "admin", Domain: "weather", Transaction: open}}, s.reverted); diff != "" {
 		t.Fatal(diff)
 	}
@@ -80,7 +80,7 @@ func TestNothingIsRevertedWithoutAnOpenTransaction(t *testing.T) {
 	s := &scripted{outcomes: []commands.Outcome{{Transaction: commands.Transaction{State: wire.TransactionCommitted, Reference: "t1"}}}}
 	h := commands.New(s, s, "admin", "")
 	h.Command(t.Context(), wire.CommandRequest{Reference: reference, Text: "COMMIT", Format: wire.FormatText}, nil)
-	h.End(t.Context())
+	h.End(t.Context(), false)
 	if len(s.reverted) != 0 {
 		t.Fatalf("reverted %v", s.reverted)
 	}

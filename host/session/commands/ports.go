@@ -33,6 +33,8 @@ type Request struct {
 	JSON bool
 	// Transaction is the open transaction this session is bound to, or the zero value.
 	Transaction Transaction
+	// Attach says that the client has only just named Transaction; nobody has checked that it is the user's and open.
+	Attach bool
 	// Admit decides against a cancellation; see Executor.
 	Admit func() bool
 }
@@ -52,6 +54,8 @@ type RevertRequest struct {
 	User        string
 	Domain      ident.Domain
 	Transaction Transaction
+	// Later leaves it open until it expires, so that another session can attach it.
+	Later bool
 }
 
 // Outcome is the result of a command. The zero Disposition is sent as a failure.

@@ -45,8 +45,8 @@ func (d *desk) ListDomains(context.Context) wire.ServerBody { return wire.Domain
 func (d *desk) Status(context.Context) wire.ServerBody {
 	return wire.StatusReport{Node: "n", Role: "leader"}
 }
-func (d *desk) InTransaction() bool { return d.open }
-func (d *desk) End(context.Context) {}
+func (d *desk) InTransaction() bool       { return d.open }
+func (d *desk) End(context.Context, bool) {}
 
 func (d *desk) Send(_ lanes.Lane, f wire.ServerFrame) bool {
 	d.mu.Lock()

@@ -68,7 +68,7 @@ func (w *world) Status(context.Context) wire.ServerBody {
 	return wire.StatusReport{Node: "n", Role: "leader"}
 }
 
-func (w *world) End(context.Context) { w.mu.Lock(); defer w.mu.Unlock(); w.ended++ }
+func (w *world) End(context.Context, bool) { w.mu.Lock(); defer w.mu.Unlock(); w.ended++ }
 
 func (w *world) InTransaction() bool { return false }
 

@@ -35,7 +35,7 @@ func (s *Session) ordered() {
 	// The revert is part of the session's end, so it also runs when the server is being aborted.
 	ctx, stop := osclock.WithTimeout(context.WithoutCancel(s.ctx), endGrace)
 	defer stop()
-	s.handler.End(ctx)
+	s.handler.End(ctx, s.keep.Load())
 	s.abort()
 }
 
@@ -54,7 +54,7 @@ func (s *Session) serve(r *request) {
 // statement runs a command. The two statements about clocks belong to the session and do not reach the handler (nspl 21.5).
 func (s *Session) statement(r *request, body wire.CommandRequest) {
 	verb := clocks.None
-	if _, err := ident.ParseReference(body.Reference); err == nil && s.clocks != nil {
+	if _, err := ident.ParseReference(body.Reference); err == nil && s.clocks != nil && body.Attach == "" { // else the handler refuses them
 		verb = clocks.Statement(body.Text)
 	}
 	domain := ident.Domain(body.Domain)
@@ -128,6 +128,9 @@ func (s *Session) Drain() {
 
 // Idle is closed when a draining or ended session has no request in flight.
 func (s *Session) Idle() <-chan struct{} { return s.idle }
+
+// KeepTransaction, called before End, leaves an open transaction for a later session to attach.
+func (s *Session) KeepTransaction() { s.keep.Store(true) }
 
 // End says that the connection is over: nothing is sent any more, what is not admitted never takes effect, and admitted work goes on to
 // its end without a reply.

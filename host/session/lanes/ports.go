@@ -35,8 +35,8 @@ type Handler interface {
 	Status(ctx context.Context) wire.ServerBody
 	// InTransaction says whether the session holds an open transaction after the last command. It is called by the goroutine of Command.
 	InTransaction() bool
-	// End releases what the session holds: its open transaction is reverted. It is called once, after the last command.
-	End(ctx context.Context)
+	// End releases what the session holds: its open transaction is reverted, or with keep left open. It is called once, after the last command.
+	End(ctx context.Context, keep bool)
 }
 
 // Sender puts a frame into the outbound queue of a lane and waits while the queue is full. It gives up when the session has ended. False

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -50,6 +51,7 @@ type Session struct {
 	idle chan struct{} // closed when a draining session has answered everything
 	once sync.Once     // closes idle
 	work sync.WaitGroup
+	keep atomic.Bool // of KeepTransaction
 }
 
 // Options of a session.

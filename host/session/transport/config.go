@@ -72,6 +72,8 @@ type Config struct {
 	TLS          *tls.Config
 	Authenticate Authenticator
 	Open         Opener
+	// Endpoints gives the session addresses of all nodes, without blocking. It is nil on a node alone, whose transactions end with their sessions.
+	Endpoints func() []string
 	// Access may be nil where users never go and all may follow every clock.
 	Access Access
 	// LoginKey is a secret that tells holders of a context file from strangers before their password is judged; empty is none.

@@ -37,6 +37,9 @@ const (
 // features are those of this server for a peer of the protocol, ascending.
 func (c *Config) features(protocol uint32) []string {
 	list := []string{FeatureCancel}
+	if c.clustered(protocol) {
+		list = append(list, wire.FeatureCluster)
+	}
 	if c.Clocks != nil && protocol >= 2 {
 		list = append(list, FeatureClocks)
 	}
@@ -46,6 +49,8 @@ func (c *Config) features(protocol uint32) []string {
 	}
 	return list
 }
+
+func (c *Config) clustered(protocol uint32) bool { return c.Endpoints != nil && protocol >= 3 }
 
 // connection greets one connection and, if it passes, runs its session. It returns when the connection is closed. greeting ends when
 // the connection has to leave the lobby.
@@ -136,17 +141,19 @@ func endingOf(err error, eof string) *ending {
 		return &ending{0, eof}
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return &ending{wire.EndingInvalidFrame, "the stream ended inside a frame"}
-	case hasLeft(err):
+	case closedWith(err, wire.CloseGivenUp):
+		return &ending{0, "the client goes to another session"}
+	case closedWith(err, 0):
 		return &ending{0, ""}
 	default: // the lane was reset, or the connection is gone
 		return &ending{wire.EndingProtocolViolated, "a lane was closed"}
 	}
 }
 
-// hasLeft says that the client closed the connection with code 0, its own leave; that may be seen before the end of its lanes.
-func hasLeft(err error) bool {
+// closedWith says that the client closed the connection with this code; that may be seen before the end of its lanes.
+func closedWith(err error, code quic.ApplicationErrorCode) bool {
 	var application *quic.ApplicationError
-	return errors.As(err, &application) && application.Remote && application.ErrorCode == 0
+	return errors.As(err, &application) && application.Remote && application.ErrorCode == code
 }
 
 // refuse tells a connection that never became a session why, and closes it.

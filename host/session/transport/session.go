@@ -4,6 +4,7 @@ package transport
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/quic-go/quic-go"
@@ -24,6 +25,8 @@ type session struct {
 	// protocol is the version both sides speak.
 	protocol uint32
 	lanes    *lanes.Session
+	// greeting is the last that was sent. After welcome it belongs to the reader of the control lane.
+	greeting wire.HelloReply
 	// over takes the first reason to end.
 	over chan ending
 	// stopped ends when nothing more may be queued; final is then what the writers send last.
@@ -76,8 +79,11 @@ func (s *session) run(ordered *quic.Stream) {
 // welcome makes the request side and queues HelloReply as the first frame, or says why there is no session.
 func (s *session) welcome() *ending {
 	c := &s.server.config
-	reply := wire.HelloReply{Node: c.Node, Incarnation: c.Incarnation, ProtocolMin: wire.MinSessionProtocol, ProtocolMax: wire.SessionProtocol,
+	s.greeting = wire.HelloReply{Node: c.Node, Incarnation: c.Incarnation, ProtocolMin: wire.MinSessionProtocol, ProtocolMax: wire.SessionProtocol,
 		Protocol: s.protocol, Features: c.features(s.protocol), FrameLimit: uint32(c.FrameLimit)}
+	if c.clustered(s.protocol) {
+		s.greeting.Endpoints = c.Endpoints()
+	}
 	options := lanes.Options{InFlight: c.InFlight, Domain: ident.Domain(s.opened.Domain)}
 	if c.Clocks != nil && s.protocol >= 2 {
 		options.Clocks = clocks.New(c.Clocks, clockLane{s}, c.Log.With("remote", s.opened.Remote))
@@ -91,7 +97,7 @@ func (s *session) welcome() *ending {
 		_ = s.lanes.Wait(context.Background()) // nothing was taken, so it ends at once
 		return refusal
 	}
-	s.Send(lanes.Ordered, wire.ServerFrame{Body: reply})
+	s.Send(lanes.Ordered, wire.ServerFrame{Body: s.greeting})
 	return nil
 }
 
@@ -135,7 +141,18 @@ func (s *session) receive(lane lanes.Lane, stream *quic.Stream) error {
 	if err != nil {
 		return err
 	}
+	if _, alive := f.Body.(wire.Keepalive); alive && lane == lanes.Control && s.server.config.clustered(s.protocol) {
+		s.tellEndpoints()
+	}
 	return s.lanes.Receive(lane, f)
+}
+
+// tellEndpoints repeats the greeting when nodes have come, moved or gone.
+func (s *session) tellEndpoints() {
+	if now := s.server.config.Endpoints(); !slices.Equal(now, s.greeting.Endpoints) {
+		s.greeting.Endpoints = now
+		s.Send(lanes.Control, wire.ServerFrame{Body: s.greeting})
+	}
 }
 
 // write starts the writer of a lane. After stopped it sends what is queued, then the ending, then the end of the stream.
@@ -194,6 +211,9 @@ func (s *session) end(e ending) {
 func (s *session) finish(why ending) {
 	s.final = s.server.endingFrame(why)
 	s.stop()
+	if s.server.config.clustered(s.protocol) && s.interrupted(why) {
+		s.lanes.KeepTransaction()
+	}
 	s.lanes.End()
 	cut := osclock.AfterFunc(s.server.config.EndingGrace, func() { closeConn(s.conn, why) })
 	if why.reason == 0 {
@@ -204,4 +224,12 @@ func (s *session) finish(why ending) {
 	s.readers.Wait()
 	s.writers.Wait()
 	_ = s.lanes.Wait(context.Background()) // Abort ends its context
+}
+
+// interrupted says that the session ends although its client has not left.
+func (s *session) interrupted(why ending) bool {
+	if closed := context.Cause(s.conn.Context()); closed != nil {
+		return !closedWith(closed, 0)
+	}
+	return why != ending{}
 }

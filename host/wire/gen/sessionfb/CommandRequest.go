@@ -13,6 +13,7 @@ type CommandRequestT struct {
 	Domain    string  `json:"domain"`
 	Text      string  `json:"text"`
 	Format    *Format `json:"format"`
+	Attach    string  `json:"attach"`
 }
 
 func (t *CommandRequestT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -25,6 +26,10 @@ func (t *CommandRequestT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffset
 		domainOffset = builder.CreateString(t.Domain)
 	}
 	textOffset := builder.CreateString(t.Text)
+	attachOffset := flatbuffers.UOffsetT(0)
+	if t.Attach != "" {
+		attachOffset = builder.CreateString(t.Attach)
+	}
 	CommandRequestStart(builder)
 	CommandRequestAddReference(builder, referenceOffset)
 	CommandRequestAddDomain(builder, domainOffset)
@@ -32,6 +37,7 @@ func (t *CommandRequestT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffset
 	if t.Format != nil {
 		CommandRequestAddFormat(builder, *t.Format)
 	}
+	CommandRequestAddAttach(builder, attachOffset)
 	return CommandRequestEnd(builder)
 }
 
@@ -40,6 +46,7 @@ func (rcv *CommandRequest) UnPackTo(t *CommandRequestT) {
 	t.Domain = string(rcv.Domain())
 	t.Text = string(rcv.Text())
 	t.Format = rcv.Format()
+	t.Attach = string(rcv.Attach())
 }
 
 func (rcv *CommandRequest) UnPack() *CommandRequestT {
@@ -123,8 +130,16 @@ func (rcv *CommandRequest) MutateFormat(n Format) bool {
 	return rcv._tab.MutateByteSlot(10, byte(n))
 }
 
+func (rcv *CommandRequest) Attach() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func CommandRequestStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func CommandRequestAddReference(builder *flatbuffers.Builder, reference flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(reference), 0)
@@ -138,6 +153,9 @@ func CommandRequestAddText(builder *flatbuffers.Builder, text flatbuffers.UOffse
 func CommandRequestAddFormat(builder *flatbuffers.Builder, format Format) {
 	builder.PrependByte(byte(format))
 	builder.Slot(3)
+}
+func CommandRequestAddAttach(builder *flatbuffers.Builder, attach flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(4, flatbuffers.UOffsetT(attach), 0)
 }
 func CommandRequestEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

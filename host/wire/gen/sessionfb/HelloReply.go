@@ -16,6 +16,7 @@ type HelloReplyT struct {
 	Protocol    uint32   `json:"protocol"`
 	Features    []string `json:"features"`
 	FrameLimit  uint32   `json:"frame_limit"`
+	Endpoints   []string `json:"endpoints"`
 }
 
 func (t *HelloReplyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -36,6 +37,19 @@ func (t *HelloReplyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		}
 		featuresOffset = builder.EndVector(featuresLength)
 	}
+	endpointsOffset := flatbuffers.UOffsetT(0)
+	if t.Endpoints != nil {
+		endpointsLength := len(t.Endpoints)
+		endpointsOffsets := make([]flatbuffers.UOffsetT, endpointsLength)
+		for j := 0; j < endpointsLength; j++ {
+			endpointsOffsets[j] = builder.CreateString(t.Endpoints[j])
+		}
+		HelloReplyStartEndpointsVector(builder, endpointsLength)
+		for j := endpointsLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(endpointsOffsets[j])
+		}
+		endpointsOffset = builder.EndVector(endpointsLength)
+	}
 	HelloReplyStart(builder)
 	HelloReplyAddNode(builder, nodeOffset)
 	HelloReplyAddIncarnation(builder, t.Incarnation)
@@ -44,6 +58,7 @@ func (t *HelloReplyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	HelloReplyAddProtocol(builder, t.Protocol)
 	HelloReplyAddFeatures(builder, featuresOffset)
 	HelloReplyAddFrameLimit(builder, t.FrameLimit)
+	HelloReplyAddEndpoints(builder, endpointsOffset)
 	return HelloReplyEnd(builder)
 }
 
@@ -59,6 +74,11 @@ func (rcv *HelloReply) UnPackTo(t *HelloReplyT) {
 		t.Features[j] = string(rcv.Features(j))
 	}
 	t.FrameLimit = rcv.FrameLimit()
+	endpointsLength := rcv.EndpointsLength()
+	t.Endpoints = make([]string, endpointsLength)
+	for j := 0; j < endpointsLength; j++ {
+		t.Endpoints[j] = string(rcv.Endpoints(j))
+	}
 }
 
 func (rcv *HelloReply) UnPack() *HelloReplyT {
@@ -190,8 +210,25 @@ func (rcv *HelloReply) MutateFrameLimit(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(16, n)
 }
 
+func (rcv *HelloReply) Endpoints(j int) []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.ByteVector(a + flatbuffers.UOffsetT(j*4))
+	}
+	return nil
+}
+
+func (rcv *HelloReply) EndpointsLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func HelloReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(7)
+	builder.StartObject(8)
 }
 func HelloReplyAddNode(builder *flatbuffers.Builder, node flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(node), 0)
@@ -216,6 +253,12 @@ func HelloReplyStartFeaturesVector(builder *flatbuffers.Builder, numElems int) f
 }
 func HelloReplyAddFrameLimit(builder *flatbuffers.Builder, frameLimit uint32) {
 	builder.PrependUint32Slot(6, frameLimit, 0)
+}
+func HelloReplyAddEndpoints(builder *flatbuffers.Builder, endpoints flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(7, flatbuffers.UOffsetT(endpoints), 0)
+}
+func HelloReplyStartEndpointsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
 }
 func HelloReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

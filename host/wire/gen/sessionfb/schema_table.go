@@ -49,11 +49,12 @@ var Schema = verify.Schema{
 			{Name: "unknown_cause", Slot: 10, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 13, ZeroDefault: true},
 			{Name: "commit", Slot: 11, Kind: verify.KindTable, Ref: 6},
 		}},
-		5: {Name: "CommandRequest", Slots: 4, Cost: 96, Fields: []verify.Field{
+		5: {Name: "CommandRequest", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 128},
 			{Name: "domain", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "text", Slot: 2, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "format", Slot: 3, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 8, Rules: verify.Present, ZeroDefault: true},
+			{Name: "attach", Slot: 4, Kind: verify.KindString, MaxBytes: 128},
 		}},
 		6: {Name: "CommitReport", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "applied", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
@@ -130,7 +131,7 @@ var Schema = verify.Schema{
 			{Name: "client", Slot: 5, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "login_key", Slot: 6, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		18: {Name: "HelloReply", Slots: 7, Cost: 152, Fields: []verify.Field{
+		18: {Name: "HelloReply", Slots: 8, Cost: 176, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "incarnation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "protocol_min", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -138,6 +139,7 @@ var Schema = verify.Schema{
 			{Name: "protocol", Slot: 4, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "features", Slot: 5, Kind: verify.KindVector, Elem: verify.KindString, Rules: verify.Canonical},
 			{Name: "frame_limit", Slot: 6, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
+			{Name: "endpoints", Slot: 7, Kind: verify.KindVector, Elem: verify.KindString},
 		}},
 		19: {Name: "Keepalive", Slots: 0, Cost: 32, Fields: []verify.Field{}},
 		20: {Name: "ListDomainsRequest", Slots: 0, Cost: 32, Fields: []verify.Field{}},
