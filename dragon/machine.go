@@ -50,13 +50,18 @@ func (m *machine) Update(entries []statemachine.Entry) ([]statemachine.Entry, er
 		entries[i].Result = statemachine.Result{Value: uint64(res.Verdict), Data: stored.EncodeResult(res)}
 	}
 	m.publish(state)
+	m.askForSnapshot()
+	return entries, nil
+}
+
+// askForSnapshot does so if the entries since the last are large.
+func (m *machine) askForSnapshot() {
 	if m.bytes.Load() >= snapshotBytes {
 		select {
 		case m.large <- struct{}{}:
 		default:
 		}
 	}
-	return entries, nil
 }
 
 // publish makes a revision visible and tells the watchers, in order of revisions.

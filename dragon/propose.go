@@ -20,6 +20,9 @@ import (
 // is open. Errors: `control.unavailable` when nothing was stored, `control.closed` when the log was closed before anything was stored,
 // `control.uncertain` otherwise: the same entry may be proposed again.
 func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error) {
+	if err := l.awaitRoom(ctx, entry); err != nil {
+		return registry.Result{}, err
+	}
 	l.proposed.Store(true)
 	session := l.host.GetNoOPSession(shardID)
 	sent, patience := false, firstPatience
@@ -51,6 +54,9 @@ func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error
 // ProposeIn is Propose for what a leader has judged: it is tried once, only while this node leads in that term, and is never passed on to
 // another leader. An entry that this node had appended may still be committed by the next one, before all of that one's own.
 func (l *Log) ProposeIn(ctx context.Context, term uint64, entry []byte) (registry.Result, error) {
+	if err := l.awaitRoom(ctx, entry); err != nil {
+		return registry.Result{}, err
+	}
 	r := l.reigns.Load()
 	if r.leader != l.self || r.term != term {
 		return registry.Result{}, lost(false, fmt.Errorf("this node does not lead in term %d", term))

@@ -5,6 +5,7 @@ package dragon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
+	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
 var snapshotOperation = peer.Operation{Name: "raft.snapshot", Class: peer.Bulk, Slots: 2}
@@ -26,6 +28,8 @@ const (
 	chunkPatience = 30 * time.Second
 	// snapshotBytes of entries are followed by a snapshot, however few they are.
 	snapshotBytes = 64 << 20
+	// retainedBytes of entries that no snapshot has begun to cover make the commands of users wait.
+	retainedBytes = 1 << 30
 )
 
 // GetSnapshotConnection begins one transfer. Its failures are told, because only then Raft begins another.
@@ -87,6 +91,25 @@ func (l *Log) snapshotLargeLogs() {
 			cancel()
 		}
 	}
+}
+
+// awaitRoom holds a command of a user back while snapshots do not keep up (G-027). What nodes propose has no reference and passes, so that
+// takeovers and admitted commands go on.
+func (l *Log) awaitRoom(ctx context.Context, entry []byte) error {
+	retained := l.machine.bytes.Load()
+	if retained <= retainedBytes {
+		return nil
+	}
+	if cmd, err := stored.DecodeCommand(entry); err != nil || cmd.Reference.IsZero() {
+		return nil
+	}
+	for ; retained > retainedBytes && l.ctx.Err() == nil; retained = l.machine.bytes.Load() {
+		l.machine.askForSnapshot()
+		if osclock.Wait(ctx, pause) != nil {
+			return lost(false, fmt.Errorf("the log retains %d bytes that wait for a snapshot, and the limit is %d; look at the disk of %s", retained, retainedBytes, l.self))
+		}
+	}
+	return nil
 }
 
 // snapshotMoved says that the folder, or the name of the host, has changed since the last snapshot. Dragonboat loads it from where it is, but
