@@ -100,6 +100,9 @@ func (t *term) hold(ctx context.Context, e engagement) (control.PreparedReset, e
 
 // engage begins a hold, or joins the one that an earlier try began.
 func (n *Node) engage(ctx context.Context, e engagement) (engaged, error) {
+	if _, term, _ := n.cfg.Log.Leadership(); e.ID.Term < term { // a pause would make guests flush for a change that cannot be committed
+		return engaged{}, fault.New(fault.ControlUnavailable, "remote.engage", ident.Ref{}, "the term of the leader that asks is over", nil)
+	}
 	n.mu.Lock()
 	h := n.mu.holds[e.ID]
 	if h == nil {

@@ -151,6 +151,16 @@ func TestAPauseWhoseAnswerIsLost(t *testing.T) {
 	})
 }
 
+// req: N-069 half: the caller is not compared with the leader of the term
+func TestAFormerLeaderPausesNothing(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.elect(asked)
+		if _, err := engage.here(t.Context(), w.nodes[owner], engagement{place: place{Domain: "d"}, ID: holdID{1, 9}}); !fault.Has(err, fault.ControlUnavailable) {
+			t.Error(err)
+		}
+	})
+}
+
 // req: N-070
 func TestAHoldCannotBeWidened(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
