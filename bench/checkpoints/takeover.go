@@ -56,12 +56,9 @@ func (b *bench) newCounters() *counters {
 func (c *counters) Turnover() uint64 { return 1 }
 
 // Instances implements standby.Guests.
-func (c *counters) Instances() (texts []string) {
-	for _, key := range c.keys {
-		texts = append(texts, key.Text)
-	}
-	return texts
-}
+func (c *counters) Instances() []*batch.Key { return c.keys }
+
+func (*counters) Revive(context.Context, []*batch.Key) error { return nil }
 
 // takeover measures a forced recovery on a complete replica, from the entry to its proposal of the outcome.
 func (b *bench) takeover() {
@@ -124,7 +121,7 @@ func (c *counters) fill(p *pair, store *state.Store) (took float64) {
 	owner, before := c.standby(p, 1, store), store.CheckpointBytes()
 	defer owner.Close()
 	owner.Follow(s)
-	work.Go(func() { owner.Roster(d, c.plan.Ref, c).Keep(ctx) })
+	work.Go(func() { owner.Roster(d, c.plan.Ref, c).Keep(ctx, ctx) })
 	for store.CheckpointBytes() == before {
 		pause(10 * time.Millisecond)
 	}

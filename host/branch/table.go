@@ -51,6 +51,9 @@ func NewTable[V any](ttl time.Duration, max uint64) *Table[V] {
 // Len is the number of live branches.
 func (t *Table[V]) Len() int { return len(t.byText) }
 
+// Full says that another branch would make one give way.
+func (t *Table[V]) Full() bool { return t.max > 0 && uint64(len(t.byText)) >= t.max }
+
 // Find gives the entry of a key without touching it; nil if the branch does not exist.
 func (t *Table[V]) Find(key *batch.Key) *Entry[V] { return t.byText[text(key)] }
 

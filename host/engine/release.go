@@ -39,6 +39,7 @@ func (e *Engine) Release(ctx context.Context, domain ident.Domain, since ident.R
 		if !x.settle(ctx) && x.ctx.Err() == nil {
 			return refuse("it stays where it runs, because its rows did not settle: "+x.outstanding(), context.Cause(ctx))
 		}
+		x.flushRosters(ctx)
 	}
 	if err := r.letGo(ctx); err != nil {
 		return refuse("it stays where it runs: closing its sinks and waiting for its replicas was not finished", err)

@@ -3,6 +3,8 @@
 package engine
 
 import (
+	"context"
+
 	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -35,14 +37,24 @@ func (x *execution) checkpoints() wasmproc.Checkpoints {
 	return checkpoints.New(c.Store, c.Log).During(c.Standby.Tenure(x.built))
 }
 
-// keepRosters tells the replicas which branches are live, while the execution runs.
+// keepRosters revives the branches that were live, once the sinks are open, and tells the replicas which are.
 func (x *execution) keepRosters() {
 	for _, saves := range x.saves {
 		if saves.roster != nil {
 			x.work.Go(func() {
 				defer x.contain()
-				saves.roster.Keep(x.ctx)
+				<-x.ready
+				saves.roster.Keep(x.ctx, x.opening)
 			})
+		}
+	}
+}
+
+// flushRosters lets a successor revive the youngest branches too.
+func (x *execution) flushRosters(ctx context.Context) {
+	for _, saves := range x.saves {
+		if saves.roster != nil && x.ctx.Err() == nil {
+			saves.roster.Flush(ctx)
 		}
 	}
 }

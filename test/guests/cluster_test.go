@@ -3,6 +3,7 @@
 package guests
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -116,7 +117,10 @@ func drainGuests(t *testing.T) (conclusive bool) {
 	const refusing = keyMark + inLoad + "(x);"
 	a.feed(item{bed: refusing}, item{bed: "a"})
 	owner := a.owner(c)
-	stored := regexp.MustCompile(fmt.Sprintf(`nervix_guest_state_bytes\S* %d\n`, 2*16+len(refusing+"a")+2*len(`{"bed":""}`+"\n")))
+	listed := func(bed string) int {
+		return len(`{"bed":""}`+bed+"\t\n") + base64.RawStdEncoding.EncodedLen(1+len(bed))
+	}
+	stored := regexp.MustCompile(fmt.Sprintf(`nervix_guest_state_bytes\S* %d\n`, 2*16+len("1\n")+listed(refusing)+listed("a")))
 	lapsed := func() bool {
 		return slices.ContainsFunc(c.Nodes, func(n *nodes.Node) bool { return strings.Contains(n.Log(), "the domain ends on this node") })
 	}
@@ -141,4 +145,40 @@ func drainGuests(t *testing.T) (conclusive bool) {
 		t.Errorf("after the move came %+v", next)
 	}
 	return true
+}
+
+// A guest that asks for a timeout when it is made gets that on each of its owners, without a further row.
+func TestBranchesLiveOnAtTheirNextOwner(t *testing.T) {
+	// req: H-046 half: rows do not wait for all branches, and one that fails is tried at its next row
+	t.Parallel()
+	c := nodes.StartCluster(t, 3, nodes.Options{})
+	w := &world{t: t, node: c.Nodes[0], root: c.Root}
+	a := w.arena(t, "timed", arenaOptions{follow: true, files: []file{{"puppet.wasm", wat(t, puppet())}}})
+	a.define(processor{name: "puppet", file: "puppet.wasm"}.text(), "START;")
+	const beds = 300
+	for bed := range beds {
+		a.feed(item{bed: fmt.Sprint(keyMark, inInit, "(t0000000000000001)", inTimeout, "(i);", bed)})
+	}
+	nodes.Eventually(t, "every row is acknowledged", func() bool {
+		i, err := a.TryIngestor("feed", 5*time.Second)
+		return err == nil && i.Position.Line == beds
+	})
+	revived := func() *nodes.Node {
+		nodes.Eventually(t, "every branch has had a callback", func() bool {
+			var d struct {
+				Branches []struct{ Callbacks int }
+				Omitted  int `json:"branches_omitted"`
+			}
+			out, _ := a.Try("DESCRIBE WASM PROCESSOR puppet FORMAT JSON")
+			_ = json.Unmarshal([]byte(out.Data), &d)
+			return len(d.Branches)+d.Omitted == beds && !slices.Contains(d.Branches, struct{ Callbacks int }{})
+		})
+		return a.owner(c)
+	}
+	first := a.owner(c)
+	a.Session = first.Dial()
+	a.Use(a.domain)
+	a.Do("DRAIN NODE " + first.Name)
+	revived().Kill()
+	revived()
 }

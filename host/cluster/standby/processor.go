@@ -66,10 +66,10 @@ func (p processor) place(branch string) state.Place {
 	return place
 }
 
-// branchKey has as much of a key as names and initialises a guest.
-func (p processor) branchKey(text string) *batch.Key {
+// keyForm is nil for an unbranched processor.
+func (p processor) keyForm() *batch.KeyForm {
 	if p.plan.Branch == nil {
 		return nil
 	}
-	return &batch.Key{Branch: p.plan.Branch.Ref.Name, Text: text}
+	return batch.NewKeyForm(p.plan.Branch.Ref.Name, p.plan.Branch.Schema)
 }

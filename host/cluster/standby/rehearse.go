@@ -41,11 +41,11 @@ func (s *Standby) rehearse(ctx context.Context, p processor, budget time.Duratio
 	if p.domain.Status != registry.Running {
 		return nil, nil
 	}
-	roster, err := s.read(ctx, p.place(rosterBranch))
-	if err != nil && !fault.Has(err, fault.StateUnreadable) {
+	keys, err := s.listed(ctx, p)
+	if err != nil {
 		return nil, err
 	}
-	r, err := s.restore(ctx, p, decodeRoster(roster.State), budget)
+	r, err := s.restore(ctx, p, keys, budget)
 	return r.unreadable, err
 }
 
@@ -91,7 +91,7 @@ type branch struct {
 }
 
 // restore makes and closes a guest for each key. It does not wait for a guest that overruns the budget; its fuel ends that.
-func (s *Standby) restore(ctx context.Context, p processor, keys []string, budget time.Duration) (restored, error) {
+func (s *Standby) restore(ctx context.Context, p processor, keys []*batch.Key, budget time.Duration) (restored, error) {
 	module, err := s.config.Modules.Acquire(ctx, p.pin())
 	if err != nil {
 		return restored{}, err
@@ -128,11 +128,10 @@ func (s *Standby) restore(ctx context.Context, p processor, keys []string, budge
 func coresFor(branches int) int { return min(branches, runtime.GOMAXPROCS(0)) }
 
 // load reads the checkpoints in the order of the store.
-func (t *trial) load(store *state.Store, keys []string) {
+func (t *trial) load(store *state.Store, keys []*batch.Key) {
 	all := make([]branch, len(keys))
-	for i, text := range keys {
-		all[i].key = t.branchKey(text)
-		all[i].fingerprint = wasmproc.Fingerprint(all[i].key)
+	for i, key := range keys {
+		all[i] = branch{key: key, fingerprint: wasmproc.Fingerprint(key)}
 	}
 	slices.SortFunc(all, func(a, b branch) int { return cmp.Compare(a.fingerprint, b.fingerprint) })
 	var reads sync.WaitGroup

@@ -88,6 +88,26 @@ func pack(dst []byte, fields []keyField, row int) []byte {
 	return dst
 }
 
+// Packed gives the fields of the key, to be stored beside its Text.
+func (k *Key) Packed() string { return k.values }
+
+// Unpack makes a key of this form again; nil if the fields do not fit the form.
+func (f *KeyForm) Unpack(text string, packed []byte) *Key {
+	rest := packed
+	for _, width := range f.widths {
+		n, head := binary.Uvarint(rest[:min(len(rest), binary.MaxVarintLen32)])
+		size := max(int(n)-1, 0)
+		if head <= 0 || size > len(rest)-head || n > 0 && width > 0 && size != width {
+			return nil
+		}
+		rest = rest[head+size:]
+	}
+	if len(rest) > 0 {
+		return nil
+	}
+	return f.key(text, string(packed))
+}
+
 // field gives the bytes of key field c.
 func (k *Key) field(c int) (value string, valid bool) {
 	for rest := k.values; ; c-- {

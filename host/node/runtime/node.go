@@ -159,6 +159,24 @@ func (in *Input) Offer(b *batch.Batch, seq uint64) bool {
 	return true
 }
 
+// Wake makes a branch without input, and calls opened on its lane. Its TTL begins now. It reports false and does nothing if the branch exists,
+// another would have to give way, or the node is closed.
+func (n *Node) Wake(key *batch.Key, now vtime.Logical, opened func(*lanes.Lane, *Branch)) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.mu.closed || n.mu.branches.Full() || n.mu.branches.Find(key) != nil || key != nil && n.mu.leaving[key.Text] != nil {
+		return false
+	}
+	b := n.branchLocked(key, now)
+	b.queued = true
+	n.mu.working++
+	b.lane.Post(lanes.Func(func(l *lanes.Lane) {
+		b.Run(l)
+		opened(l, b)
+	}))
+	return true
+}
+
 // branchLocked finds or makes the branch of a key and records the input.
 func (n *Node) branchLocked(key *batch.Key, now vtime.Logical) *Branch {
 	e, created, evicted := n.mu.branches.Accept(key, now)
