@@ -19,6 +19,13 @@ import (
 // defaultMaxBytes bounds a question and an answer of a Request that names no other size.
 const defaultMaxBytes = 1 << 20
 
+// A question of more than smallBytes travels as an operation of its own with largeSlots. So it waits at the caller, who has it in memory anyway,
+// and not in the memory of the other node or in the window that it shares with Raft.
+const (
+	smallBytes = 64 << 10
+	largeSlots = 4
+)
+
 // Request is an operation of one question Q and one answer A. Both travel as JSON, so builds that differ by optional members understand each
 // other; bytes that need not be UTF-8 belong in a []byte. What is large or frequent frames a Stream itself.
 type Request[Q, A any] struct {
@@ -41,7 +48,11 @@ func (r Request[Q, A]) Call(ctx context.Context, n Network, to ident.Node, q Q) 
 	if err != nil {
 		return got.Answer, err
 	}
-	s, err := n.Open(ctx, to, r.Operation)
+	op := r.Operation
+	if len(question) > smallBytes {
+		op = r.large()
+	}
+	s, err := n.Open(ctx, to, op)
 	if err != nil {
 		return got.Answer, err
 	}
@@ -60,7 +71,7 @@ func (r Request[Q, A]) Call(ctx context.Context, n Network, to ident.Node, q Q) 
 
 // Serve answers the request on n from now on.
 func (r Request[Q, A]) Serve(n Network, f func(ctx context.Context, from Caller, q Q) (A, error)) {
-	n.Handle(r.Operation, func(ctx context.Context, from Caller, s Stream) {
+	handle := func(ctx context.Context, from Caller, s Stream) {
 		var q Q
 		var a A
 		err := r.decode(s, &q)
@@ -72,7 +83,13 @@ func (r Request[Q, A]) Serve(n Network, f func(ctx context.Context, from Caller,
 			answer, _ = json.Marshal(reply[*A]{Failure: failureOf(err)})
 		}
 		_, _ = s.Write(answer) // the caller notices a loss
-	})
+	}
+	n.Handle(r.Operation, handle)
+	n.Handle(r.large(), handle)
+}
+
+func (r Request[Q, A]) large() Operation {
+	return Operation{Name: r.Name + ".large", Class: r.Class, Slots: largeSlots}
 }
 
 func (r Request[Q, A]) limit() int { return cmp.Or(r.MaxBytes, defaultMaxBytes) }
