@@ -489,7 +489,7 @@ func TestEveryEndInterruptsAlike(t *testing.T) {
 // TestRestorationComesFirst has the frames of a new session in their order: the clocks, then the commands and the control lane's requests.
 func TestRestorationComesFirst(t *testing.T) {
 	// req: C-103
-	// req: X-102 half: clocks and commands; there are no subscriptions, and a transaction is not restored
+	// req: X-102 half: clocks and commands; there are no subscriptions
 	// req: X-103 half: clocks
 	second := make(chan []string, 1)
 	n := fakeWith(t, 2, func(s *fakeSession) {
