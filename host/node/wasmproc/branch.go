@@ -21,8 +21,7 @@ type state struct {
 	b             *runtime.Branch
 	lane          *lanes.Lane
 	print         string // fingerprint, empty when unbranched
-	keyText       string
-	place, listed int // in the lane's lists
+	place, listed int    // in the lane's lists
 	closed        bool
 
 	m        machine

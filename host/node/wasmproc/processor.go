@@ -194,9 +194,7 @@ func (p *Processor) Open(l *lanes.Lane, b *runtime.Branch) {
 	if s.closed {
 		return // the branch was under way to its lane when the processor ended
 	}
-	if b.Key != nil {
-		s.print, s.keyText = Fingerprint(b.Key), b.Key.Text
-	}
+	s.print = Fingerprint(b.Key)
 	s.follow()
 	p.live.add(s)
 	p.kit(l).enlist(s)
