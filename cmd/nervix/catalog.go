@@ -29,6 +29,7 @@ type listed struct {
 	Descriptor json.RawMessage `json:"descriptor"`
 	Status     string          `json:"status"`
 	Starts     uint64          `json:"start_version"`
+	Failed     uint64          `json:"failed_starts"`
 }
 
 // ask executes a statement that reads and gives its text; its data goes into target, unless that is nil.
@@ -53,7 +54,7 @@ func (c catalog) domains(ctx context.Context, name ident.Domain) (found []listed
 
 // domain reads a whole domain.
 func (c catalog) domain(ctx context.Context, d listed) (desired.Actual, error) {
-	a := desired.Actual{Running: d.Status != "STOPPED", Started: d.Starts > 0, Versions: map[ident.Name][]desired.Version{}}
+	a := desired.Actual{Running: d.Status != "STOPPED", Started: d.Starts > d.Failed, Versions: map[ident.Name][]desired.Version{}}
 	text, err := c.ask(ctx, "", &ast.ShowCreate{Kind: ident.KindDomain, Name: ast.Ident{Name: d.Name}}, nil)
 	if err != nil {
 		return a, err

@@ -193,7 +193,7 @@ func (c *Control) started(t *registry.Transaction, ref ident.Reference, s planne
 	if err == nil {
 		return true
 	}
-	if _, ok := c.mustSettle(&registry.Command{Body: &registry.Stop{Domain: t.Domain, Generation: d.Generation}}, "a failed start could not be stopped", t.Domain); ok {
+	if _, ok := c.mustSettle(&registry.Command{Body: &registry.Stop{Domain: t.Domain, Generation: d.Generation, Unready: true}}, "a failed start could not be stopped", t.Domain); ok {
 		c.fail(t, ref, s.First, fromError(fault.StageActivate, fault.DomainFailed, err))
 	}
 	return false

@@ -98,7 +98,7 @@ func (c *Control) concludeStart(ref ident.Reference, name ident.Domain, g ident.
 	var body registry.Body = &registry.Conclude{}
 	if err != nil {
 		end.Outcome = startFailure(name, err)
-		body = &registry.Stop{Domain: name, Generation: g}
+		body = &registry.Stop{Domain: name, Generation: g, Unready: true}
 	}
 	c.mustSettle(&registry.Command{Body: body, Concludes: end}, "the outcome of a START could not be stored", name)
 }

@@ -20,6 +20,8 @@ type DomainStatus struct {
 	// Status is STOPPED, RUNNING or PAUSED.
 	Status     string
 	Generation ident.Generation
+	// FailedStarts counts the generations that never became ready.
+	FailedStarts uint64
 	// Waiting says why no node takes the place of a lost owner; mostly empty.
 	Waiting string
 }
@@ -45,10 +47,11 @@ func (l DomainList) JSON() []byte {
 		SkewNS       *uint64 `json:"skew_ns"`
 		Status       string  `json:"status"`
 		StartVersion uint64  `json:"start_version"`
+		FailedStarts uint64  `json:"failed_starts,omitempty"`
 	}
 	list := make([]entry, 0, len(l))
 	for _, d := range l {
-		e := entry{Name: string(d.Name), Pace: d.Pace, Status: d.Status, StartVersion: uint64(d.Generation)}
+		e := entry{Name: string(d.Name), Pace: d.Pace, Status: d.Status, StartVersion: uint64(d.Generation), FailedStarts: d.FailedStarts}
 		if d.Cadence != nil {
 			e.PeriodNS, e.SkewNS = &d.Cadence.Period, &d.Cadence.Skew
 		}

@@ -232,6 +232,7 @@ func ListDomains(s *registry.State) control.Inspection {
 
 func domainStatus(d *registry.Domain) describe.DomainStatus {
 	out := describe.DomainStatus{Name: d.Name, Pace: d.Pace.String(), Status: d.Status.String(), Generation: d.Generation, Waiting: d.Ownership.Waiting}
+	out.FailedStarts = d.FailedStarts
 	if d.Pace == registry.Paced {
 		out.Cadence = &d.Pacing
 	}

@@ -58,7 +58,11 @@ func (s *State) stop(c *Command, b *Stop) (*State, Result) {
 		if !exists || d.Status != Running || d.Generation != b.Generation {
 			return s, unchanged()
 		}
-		return s.stopped(d), applied()
+		next := *d
+		if b.Unready {
+			next.FailedStarts++
+		}
+		return s.stopped(&next), applied()
 	}
 	d, res, ok := s.mutable(c, b.Domain)
 	if !ok {

@@ -151,6 +151,8 @@ func (o Opening) Start(domain ident.Domain, base ident.Revision, assign []Assign
 type Stop struct {
 	Domain     ident.Domain
 	Generation ident.Generation
+	// Unready says that this generation never became ready.
+	Unready bool
 }
 
 // PutUser creates a user, or with Alter changes the password of an existing one.

@@ -117,6 +117,8 @@ type Domain struct {
 	Fence clock.Fence
 	// Generation counts the starts: LIST DOMAINS prints it as start_version.
 	Generation ident.Generation
+	// FailedStarts counts those of them that never became ready. 10f396b counted none.
+	FailedStarts uint64
 	// PositionEpoch names one life of the domain-owned source positions. START AT NOW sets it to its own revision, so that positions kept
 	// under an earlier epoch are never read again, also when a domain is dropped and created under the same name.
 	PositionEpoch uint64

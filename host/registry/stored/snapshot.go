@@ -94,7 +94,8 @@ func packDomain(d *registry.Domain) *wire.ControlStoredDomain {
 	w := &wire.ControlStoredDomain{
 		Name: string(d.Name), Text: d.Text, Grammar: d.Grammar, Pace: wire.ControlPace(d.Pace), Placement: wire.ControlPlacement(d.Placement),
 		Status: wire.ControlStatus(d.Status), Generation: uint64(d.Generation), PositionEpoch: d.PositionEpoch, Model: uint64(d.Model),
-		Created: uint64(d.Created), Committing: packReference(d.Committing), PeriodNs: d.Pacing.Period, SkewNs: d.Pacing.Skew,
+		FailedStarts: d.FailedStarts,
+		Created:      uint64(d.Created), Committing: packReference(d.Committing), PeriodNs: d.Pacing.Period, SkewNs: d.Pacing.Skew,
 		WallStartedAtNs: d.Mapping.WallStartedAt.NS(), LogicalStartNs: d.Mapping.LogicalStart.NS(), Rate: d.Mapping.Rate,
 		Fence: d.Fence.Revision, AuthorityNode: uint64(d.Fence.Authority.Node), AuthorityIncarnation: uint64(d.Fence.Authority.Incarnation),
 		Ownership: packOwnership(d.Ownership),
@@ -172,7 +173,8 @@ func (r *reader) domain(w *wire.ControlStoredDomain) *registry.Domain {
 	d := &registry.Domain{
 		Name: ident.Name(w.Name), Text: w.Text, Grammar: w.Grammar, Pace: registry.Pace(w.Pace), Placement: registry.Placement(w.Placement),
 		Status: registry.Status(w.Status), Generation: ident.Generation(w.Generation), PositionEpoch: w.PositionEpoch, Model: ident.Revision(w.Model),
-		Created: ident.Revision(w.Created), Committing: r.reference(w.Committing), Ownership: r.ownership(w.Ownership),
+		FailedStarts: w.FailedStarts,
+		Created:      ident.Revision(w.Created), Committing: r.reference(w.Committing), Ownership: r.ownership(w.Ownership),
 		Resources: make(map[ident.Name]*registry.Resource, len(w.Resources)), Pacing: clock.Pace{Period: w.PeriodNs, Skew: w.SkewNs},
 		Mapping: r.mapping(w.WallStartedAtNs, w.LogicalStartNs, w.Rate),
 		Fence:   clock.Fence{Revision: w.Fence, Authority: authority(w.AuthorityNode, w.AuthorityIncarnation)},

@@ -11,6 +11,7 @@ import (
 type StopT struct {
 	Domain     string `json:"domain"`
 	Generation uint64 `json:"generation"`
+	Unready    bool   `json:"unready"`
 }
 
 func (t *StopT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -21,12 +22,14 @@ func (t *StopT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	StopStart(builder)
 	StopAddDomain(builder, domainOffset)
 	StopAddGeneration(builder, t.Generation)
+	StopAddUnready(builder, t.Unready)
 	return StopEnd(builder)
 }
 
 func (rcv *Stop) UnPackTo(t *StopT) {
 	t.Domain = string(rcv.Domain())
 	t.Generation = rcv.Generation()
+	t.Unready = rcv.Unready()
 }
 
 func (rcv *Stop) UnPack() *StopT {
@@ -93,14 +96,29 @@ func (rcv *Stop) MutateGeneration(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(6, n)
 }
 
+func (rcv *Stop) Unready() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *Stop) MutateUnready(n bool) bool {
+	return rcv._tab.MutateBoolSlot(8, n)
+}
+
 func StopStart(builder *flatbuffers.Builder) {
-	builder.StartObject(2)
+	builder.StartObject(3)
 }
 func StopAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
 }
 func StopAddGeneration(builder *flatbuffers.Builder, generation uint64) {
 	builder.PrependUint64Slot(1, generation, 0)
+}
+func StopAddUnready(builder *flatbuffers.Builder, unready bool) {
+	builder.PrependBoolSlot(2, unready, false)
 }
 func StopEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -33,6 +33,7 @@ type StoredDomainT struct {
 	Resources            []*StoredResourceT   `json:"resources"`
 	Lifetimes            []*StoredLifetimesT  `json:"lifetimes"`
 	Ownership            *StoredOwnershipT    `json:"ownership"`
+	FailedStarts         uint64               `json:"failed_starts"`
 }
 
 func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -123,6 +124,7 @@ func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	StoredDomainAddResources(builder, resourcesOffset)
 	StoredDomainAddLifetimes(builder, lifetimesOffset)
 	StoredDomainAddOwnership(builder, ownershipOffset)
+	StoredDomainAddFailedStarts(builder, t.FailedStarts)
 	return StoredDomainEnd(builder)
 }
 
@@ -175,6 +177,7 @@ func (rcv *StoredDomain) UnPackTo(t *StoredDomainT) {
 		t.Lifetimes[j] = x.UnPack()
 	}
 	t.Ownership = rcv.Ownership(nil).UnPack()
+	t.FailedStarts = rcv.FailedStarts()
 }
 
 func (rcv *StoredDomain) UnPack() *StoredDomainT {
@@ -568,8 +571,20 @@ func (rcv *StoredDomain) Ownership(obj *StoredOwnership) *StoredOwnership {
 	return nil
 }
 
+func (rcv *StoredDomain) FailedStarts() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(52))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StoredDomain) MutateFailedStarts(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(52, n)
+}
+
 func StoredDomainStart(builder *flatbuffers.Builder) {
-	builder.StartObject(24)
+	builder.StartObject(25)
 }
 func StoredDomainAddName(builder *flatbuffers.Builder, name flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(name), 0)
@@ -657,6 +672,9 @@ func StoredDomainStartLifetimesVector(builder *flatbuffers.Builder, numElems int
 }
 func StoredDomainAddOwnership(builder *flatbuffers.Builder, ownership flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(23, flatbuffers.UOffsetT(ownership), 0)
+}
+func StoredDomainAddFailedStarts(builder *flatbuffers.Builder, failedStarts uint64) {
+	builder.PrependUint64Slot(24, failedStarts, 0)
 }
 func StoredDomainEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -334,9 +334,10 @@ var Schema = verify.Schema{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "through", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		49: {Name: "Stop", Slots: 2, Cost: 64, Fields: []verify.Field{
+		49: {Name: "Stop", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "unready", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
 		50: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "branch", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 64},
@@ -352,7 +353,7 @@ var Schema = verify.Schema{
 			{Name: "changed", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "descriptor", Slot: 6, Kind: verify.KindString},
 		}},
-		52: {Name: "StoredDomain", Slots: 24, Cost: 456, Fields: []verify.Field{
+		52: {Name: "StoredDomain", Slots: 25, Cost: 472, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -377,6 +378,7 @@ var Schema = verify.Schema{
 			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 59},
 			{Name: "lifetimes", Slot: 22, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 55},
 			{Name: "ownership", Slot: 23, Kind: verify.KindTable, Ref: 57},
+			{Name: "failed_starts", Slot: 24, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
 		53: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
