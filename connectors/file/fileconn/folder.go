@@ -22,6 +22,8 @@ import (
 type folder struct {
 	root *fileroot.Root
 	name string // of the followed file, below root
+	// resuming may be nil.
+	resuming *resuming
 }
 
 // home is where the file is rotated: beside its target if the name is a link into another folder, as the logs of containers are.
@@ -33,7 +35,8 @@ func (d folder) home() folder {
 	if dir, err := d.root.Resolve(filepath.Dir(d.name)); err != nil || dir == filepath.Dir(target) {
 		return d
 	}
-	return folder{d.root, target}
+	d.name = target
+	return d
 }
 
 // errChanging says that files changed their names while they were looked at.
@@ -55,6 +58,7 @@ func (d folder) open(name string) (*input, fs.FileInfo, error) {
 	in := &input{raw: f}
 	if packedName(name) && (unpack.Recognizes(f) || !fileroot.Match(d.name, name)) { // an emitter writes plain text under any name
 		in.unpacked = unpack.New(f)
+		in.unpacked.Interrupted = d.resuming.givenUp
 	}
 	return in, info, nil
 }

@@ -3,6 +3,7 @@
 package fileconn
 
 import (
+	"context"
 	"io"
 	"io/fs"
 	"os"
@@ -76,4 +77,28 @@ func withoutTwins(files []beside) []beside {
 		plain, packed := unpack.PlainName(one.name)
 		return packed && names[plain] && !one.current
 	})
+}
+
+// resuming lets the search for stored positions end with the call that it serves: in a compressed file it can take minutes. Later reads are not
+// bound to their calls, which each acknowledgement ends.
+type resuming struct{ call context.Context }
+
+// during runs a search. After an error its results are void, and nothing more is unpacked.
+func (r *resuming) during(call context.Context, search func()) error {
+	if r.call == nil {
+		r.call = call
+		search()
+	}
+	err := r.call.Err()
+	if err == nil {
+		r.call = nil
+	}
+	return err
+}
+
+func (r *resuming) givenUp() error {
+	if r == nil || r.call == nil {
+		return nil
+	}
+	return r.call.Err()
 }

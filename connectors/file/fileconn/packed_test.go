@@ -189,3 +189,27 @@ func TestWholeFilesAreFollowedUpToTheLimit(t *testing.T) {
 		}
 	})
 }
+
+// Damage that leaves size and time as they were would show if the file were unpacked.
+func TestFinishedArchiveIsNotUnpackedAgain(t *testing.T) {
+	eachBound(t, func(w world) {
+		line := strings.Repeat("x", 200_000)
+		archive := []byte(packed(".gz", line+"\n"))
+		w.write("a.gz", string(archive))
+		w.write("b", "1\n")
+		k := w.keep(w.sourcePlan("*"))
+		k.took(line, "1")
+		k.away(func() {
+			before, err := os.Stat(w.path("a.gz"))
+			w.must(err)
+			archive[len(archive)-5]++
+			w.write("a.gz", string(archive))
+			w.must(os.Chtimes(w.path("a.gz"), before.ModTime(), before.ModTime()))
+			w.grow("b", "2\n")
+		})
+		k.took("2")
+		k.lists("a.gz b")
+		k.away(func() { w.grow("a.gz", "\x00") })
+		k.lists("!a.gz a.gz b")
+	})
+}

@@ -95,22 +95,25 @@ func (p *pattern) begin(stored []sdk.Partition) (out sdk.SourceOpened, err error
 	return out, nil
 }
 
-func (p *pattern) read(ctx context.Context, b *sdk.Batch) (err error) {
-	if p.follow && p.listed == nil {
+func (p *pattern) read(ctx context.Context, b *sdk.Batch) error {
+	if p.listed != nil {
+		if err := p.resuming.during(ctx, p.listed.run); err != nil {
+			return err
+		}
+		p.listed = nil
+	} else if p.follow {
 		if len(p.queue) == 0 {
 			if err := osclock.Wait(ctx, p.nextScan.Sub(osclock.Mono())); err != nil {
 				return err
 			}
 		}
 		if !osclock.Mono().Before(p.nextScan) {
-			if p.listed, err = p.newScan(); err != nil {
+			s, err := p.newScan()
+			if err != nil {
 				return failure(p.root.Path(p.name), err)
 			}
+			s.run()
 		}
-	}
-	if p.listed != nil {
-		p.listed.run()
-		p.listed = nil
 	}
 	p.tell(b)
 	for len(p.queue) > 0 && !b.Full() {
@@ -165,6 +168,9 @@ func (p *pattern) turn(m *member, b *sdk.Batch) error {
 	case err == io.EOF:
 		m.due, m.queued = false, false
 		p.tellDamage(m, b)
+		if m.file.packed() && m.seal(m.file) {
+			b.Announce(m.last.partition, m.name, m.partition().Identity)
+		}
 	case p.follow && (m.file == nil || errors.Is(err, errRewritten) || errors.Is(err, errEncoding)): // the next scan finds out what became of it
 		m.seen, m.queued = stamp{}, false
 	default:

@@ -42,7 +42,7 @@ func BenchmarkScan(b *testing.B) {
 		}
 		root, err := fileroot.Open(dir, dir, nil)
 		must(err)
-		p := &pattern{shared: &shared{now: osclock.Mono}, folder: folder{root, "*.log"}, follow: true}
+		p := &pattern{shared: &shared{now: osclock.Mono}, folder: folder{root: root, name: "*.log"}, follow: true}
 		measure("pattern", func() {
 			s, err := p.newScan()
 			must(err)

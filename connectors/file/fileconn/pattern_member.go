@@ -3,6 +3,7 @@
 package fileconn
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"io/fs"
@@ -25,6 +26,8 @@ type member struct {
 	file  *input
 	// seen is the state in which it was last found to hold what was read.
 	seen stamp
+	// sealed is where its compressed file was found to end.
+	sealed seal
 	// touched is when that state was first seen.
 	touched vtime.Mono
 	// damage is why its compressed file has ended early.
@@ -62,6 +65,26 @@ type stamp struct {
 
 func stampOf(info fs.FileInfo) stamp { return stamp{true, info.Size(), info.ModTime().UnixNano()} }
 
+// seal says that a compressed file of this size and time unpacks without damage to End bytes. It is stored, so that an archive that was read to
+// its end is not unpacked at each start.
+type seal struct{ Size, Modified, End int64 }
+
+const sealBytes = 24
+
+// finished says that nothing is left in the member's compressed file, if that is in this state.
+func (m *member) finished(now stamp) bool {
+	return m.last.end > 0 && m.sealed == seal{now.size, now.modified, m.last.end}
+}
+
+// seal notes that a compressed file was met to end at the position, if so.
+func (m *member) seal(f *input) bool {
+	ends := f.unpacked.Size() == m.last.end && f.damage() == nil
+	if ends {
+		m.sealed = seal{m.seen.size, m.seen.modified, m.last.end}
+	}
+	return ends
+}
+
 func (m *member) inode() inode { return inode{m.id.dev, m.id.ino} }
 
 // overwritten says that its file holds another content, and no copy was found.
@@ -75,6 +98,9 @@ func (m *member) partition() sdk.Partition {
 	p := sdk.Partition{Number: m.last.partition, Name: m.name, Identity: m.id.bytes()}
 	if m.home != m.name && len(m.name)+len(m.home) <= maxName {
 		p.Identity = append(p.Identity, m.home...)
+	}
+	if m.sealed.End > 0 && len(m.name)+len(p.Identity)+1+sealBytes <= sdk.MaxPartitionBytes {
+		p.Identity, _ = binary.Append(append(p.Identity, 0), binary.LittleEndian, m.sealed) // its size is fixed
 	}
 	if m.last.checked {
 		p.Position = m.last.put(new([positionBytes]byte))
@@ -96,7 +122,9 @@ func (p *pattern) restore(stored sdk.Partition) {
 		return
 	}
 	m := &member{id: id, age: id.born, home: stored.Name}
-	if home := stored.Identity[identityBytes:]; len(home) > 0 {
+	home, sealed, _ := bytes.Cut(stored.Identity[identityBytes:], []byte{0})
+	_, _ = binary.Decode(sealed, binary.LittleEndian, &m.sealed) // most have none
+	if len(home) > 0 {
 		m.home = string(home)
 	}
 	m.last, _ = parsePosition(stored.Position)

@@ -71,7 +71,7 @@ func (s *scan) depart(m *member) {
 	if m.departure == nil {
 		m.departure = &departure{quiet: s.now()}
 	}
-	d, rotations := m.departure, s.neighbours(m.home).rotations(folder{s.root, m.home})
+	d, rotations := m.departure, s.neighbours(m.home).rotations(folder{root: s.root, name: m.home})
 	if d.calm++; !slices.EqualFunc(d.rotations, rotations, func(a, b beside) bool { return a.name == b.name && a.inode() == b.inode() }) {
 		d.calm = 1
 	}
@@ -137,7 +137,7 @@ func (s *scan) between(m *member) {
 	if m.departure == nil || m.age == 0 || m.overwritten() {
 		return
 	}
-	home := folder{s.root, m.home}
+	home := folder{root: s.root, name: m.home}
 	var younger []opened
 	for _, one := range m.departure.rotations {
 		old := one.info.ModTime().UnixNano() < max(m.age, m.written) && !home.namesDecide(m.found.name, one.name)

@@ -162,7 +162,7 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 		err = cmp.Or(unlessShort(err), errChanging) // it was cut just now
 	case m.last.partition == 0: // it is being admitted
 		ok = true
-	case untouched && f.packed(): // comparing would unpack it up to the position
+	case f.packed() && (untouched || id == m.id && m.finished(stampOf(info))): // comparing would unpack it up to the position
 		ok = true
 	case same || byContent && m.id.telling(m.last):
 		ok, err = m.id.fits(f, m.last)
@@ -177,6 +177,7 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 		return false, errors.Join(err, f.Close())
 	}
 	if id != m.id {
+		m.sealed = seal{}
 		if m.id.emptied != 0 && m.last.end == 0 {
 			s.wereEmpty = append(s.wereEmpty, emptyMember{m, m.id.emptied})
 		}
@@ -198,8 +199,13 @@ func (s *scan) note(m *member, f *input, now stamp) {
 		return
 	}
 	m.seen, m.due, m.damage, m.touched = now, now.size > m.last.end, nil, s.now()
-	if f.packed() {
+	if f.packed() && m.finished(now) {
+		m.due = false
+	} else if f.packed() {
 		m.due = !endsAt(f, m.last.end) || f.damage() != nil
+		if m.seal(f) {
+			s.changed = append(s.changed, m)
+		}
 	}
 	if m.departure != nil {
 		m.departure.quiet = s.now()
@@ -216,7 +222,7 @@ func (s *scan) overwrite(m *member) {
 // matched notes under which name a member matches.
 func (s *scan) matched(m *member, one beside) {
 	m.departure, m.written = nil, m.seen.modified
-	if home := (folder{s.root, one.name}).home().name; (one.name != m.name || home != m.home) && len(one.name) <= maxName {
+	if home := (folder{root: s.root, name: one.name}).home().name; (one.name != m.name || home != m.home) && len(one.name) <= maxName {
 		s.call(m, one.name)
 		m.home = home
 		s.changed = append(s.changed, m)

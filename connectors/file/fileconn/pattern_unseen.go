@@ -74,7 +74,7 @@ func (s *scan) vanished() (names []string) {
 	}
 	for _, one := range longer.all {
 		for end := len(one.name) - 1; end > 0 && !s.matching.has(one); end-- {
-			if name := one.name[:end]; fileroot.Match(s.name, name) && (folder{s.root, name}).rotated(one.name) {
+			if name := one.name[:end]; fileroot.Match(s.name, name) && (folder{root: s.root, name: name}).rotated(one.name) {
 				if _, there := s.matching.named(name); !there {
 					names = append(names, name)
 				}
@@ -87,7 +87,7 @@ func (s *scan) vanished() (names []string) {
 
 // admitUnseen admits the files that rotation has made of a name since a time.
 func (s *scan) admitUnseen(name string, since int64) {
-	home := folder{s.root, name}.home()
+	home := folder{root: s.root, name: name}.home()
 	present, _, err := s.open(name)
 	if err == nil {
 		defer present.Close()

@@ -44,7 +44,7 @@ type source struct {
 }
 
 // Open implements sdk.Source.
-func (s *source) Open(_ context.Context, r sdk.SourceRequest) (none sdk.SourceOpened, err error) {
+func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (none sdk.SourceOpened, err error) {
 	limit, err := strconv.Atoi(r.Client["max_line_bytes"])
 	if err != nil || limit < 1 || limit > r.Environment.MaxPayload {
 		return none, sdk.Definitive(fmt.Errorf("max_line_bytes must be between 1 and %d", r.Environment.MaxPayload))
@@ -57,7 +57,11 @@ func (s *source) Open(_ context.Context, r sdk.SourceRequest) (none sdk.SourceOp
 		return none, err
 	}
 	s.rejected.limit, r.Environment.Log = limit, logOf(r.Environment)
-	opened, err := s.open(folder{s.root, name}, limit, r)
+	var opened sdk.SourceOpened
+	d := folder{s.root, name, &resuming{}}
+	if err := d.resuming.during(ctx, func() { opened, err = s.open(d, limit, r) }); err != nil {
+		return none, err
+	}
 	if err != nil {
 		return none, failure(s.root.Path(name), err)
 	}

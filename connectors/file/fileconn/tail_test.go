@@ -33,14 +33,14 @@ func TestLateWriterIsNotAwaitedForEver(t *testing.T) {
 		}
 	}
 	write("a", "one\n")
-	f, _, err := folder{root, "a"}.open("a")
+	f, _, err := folder{root: root, name: "a"}.open("a")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
 	var clock vtime.Mono
 	free := false
-	tl := &tail{folder: folder{root, "a"}, now: func() vtime.Mono { return clock }, unwritten: func(*os.File) bool { return free }}
+	tl := &tail{folder: folder{root: root, name: "a"}, now: func() vtime.Mono { return clock }, unwritten: func(*os.File) bool { return free }}
 	if err := tl.begin(f, identity{hashed: 4}, place{}); err != nil {
 		t.Fatal(err)
 	}

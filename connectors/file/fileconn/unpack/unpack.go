@@ -54,6 +54,9 @@ func begins(f io.ReaderAt, magic string) bool {
 
 // Reader is the content of a compressed file that does not change. It is for one goroutine at a time, and needs no closing.
 type Reader struct {
+	// Interrupted, unless nil, is asked between steps of at most 4 MiB. Its error ends a read, and is no damage.
+	Interrupted func() error
+
 	from io.ReaderAt
 	head []byte
 	// Lines that are read once more have a stream of their own, so that they do not cost the one in front its place.
@@ -110,8 +113,13 @@ func (r *Reader) streamBefore(offset int64) *stream {
 	return r.back
 }
 
-// advance unpacks some more. Its errors are those of the file system.
+// advance unpacks some more. Its errors are those of the file system and of Interrupted.
 func (r *Reader) advance(s *stream) error {
+	if r.Interrupted != nil {
+		if err := r.Interrupted(); err != nil {
+			return err
+		}
+	}
 	err := s.read(r.from)
 	if s.start == 0 && len(r.head) < min(len(s.kept), headBytes) {
 		r.head = slices.Clone(s.kept[:min(len(s.kept), headBytes)])
@@ -153,8 +161,37 @@ func (s *stream) read(from io.ReaderAt) (err error) {
 func newDecoder(from io.ReaderAt) (io.Reader, error) {
 	packed := bufio.NewReaderSize(io.NewSectionReader(from, 0, math.MaxInt64), 64<<10)
 	if begins(from, gzipMagic) {
-		return gzip.NewReader(packed)
+		z, err := gzip.NewReader(packed)
+		return members{z, packed}, err
 	}
 	// Without concurrency the decoder starts no goroutine.
 	return zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxZstdWindow))
+}
+
+// members reads the members of a gzip file. Zeros behind one are padding to a block size, as for the gzip command.
+type members struct {
+	one    *gzip.Reader
+	packed *bufio.Reader
+}
+
+// Read implements io.Reader.
+func (m members) Read(p []byte) (int, error) {
+	m.one.Multistream(false)
+	n, err := m.one.Read(p)
+	if err != io.EOF {
+		return n, err
+	}
+	for {
+		next, err := m.packed.Peek(1)
+		if err != nil {
+			return n, err
+		}
+		if next[0] != 0 {
+			if err = m.one.Reset(m.packed); err == io.EOF {
+				err = io.ErrUnexpectedEOF
+			}
+			return n, err
+		}
+		_, _ = m.packed.Discard(1) // it is buffered
+	}
 }

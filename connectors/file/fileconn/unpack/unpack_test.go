@@ -60,3 +60,27 @@ func FuzzSecondPassGivesTheSame(f *testing.F) {
 		}
 	})
 }
+
+func TestZerosBehindGzipAreNoDamage(t *testing.T) {
+	two := string(gzipped([]byte("a"))) + string(gzipped([]byte("b")))
+	for behind, sound := range map[string]bool{"": true, "\x00": true, string(make([]byte, 512)): true, "\x00x": false, gzipMagic: false} {
+		r := New(bytes.NewReader([]byte(two + behind)))
+		if got, _ := io.ReadAll(io.NewSectionReader(r, 0, 9)); string(got) != "ab" || (r.Damage() == nil) != sound {
+			t.Errorf("before %q: %q, %v", behind, got, r.Damage())
+		}
+	}
+}
+
+func TestInterruptionIsNoDamage(t *testing.T) {
+	file := &counted{ReaderAt: bytes.NewReader(gzipped(make([]byte, window)))}
+	r := New(file)
+	r.Interrupted = func() error {
+		if file.bytes > 0 {
+			return io.ErrClosedPipe
+		}
+		return nil
+	}
+	if _, err := r.ReadAt(make([]byte, 1), window-1); err != io.ErrClosedPipe || file.bytes > window/2 || r.Damage() != nil {
+		t.Errorf("%v after %d bytes, damage %v", err, file.bytes, r.Damage())
+	}
+}
