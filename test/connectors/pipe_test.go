@@ -71,3 +71,13 @@ func printing(file string) []string {
 	all, _ := filepath.Glob("/proc/[0-9]*/fd/1")
 	return slices.DeleteFunc(all, func(fd string) bool { to, _ := os.Readlink(fd); return to != file })
 }
+
+func TestCommandThatNeverReadsLosesNothing(t *testing.T) {
+	root := t.TempDir()
+	nodes.WriteFile(t, root+"/in", []byte(rows(3)))
+	s := nodes.Start(t, nodes.Options{Data: t.TempDir() + "/data", Root: root, Flags: []string{"--allow-exec"}}).Dial()
+	// The first time it fails when its input is there, without taking any.
+	nodes.WriteFile(t, root+"/sink", []byte("test -e tried && exec cat >out; touch tried; until read -t 0; do sleep 0.01; done; exit 1"))
+	do(s, head, command("p", "bash sink"), ingestor("FILE files PATH 'in'"+acked), emitter("PLUGIN p OPTIONS {}"), "START")
+	await(t, root+"/out", rows(3))
+}

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -26,6 +28,7 @@ type program struct {
 	leash   io.Closer
 	exited  chan struct{}
 	failure error // valid after exited
+	reads   bool  // it has taken a byte of its input
 }
 
 // start runs a command, to be written to or else to be read. All else that it prints goes to the log.
@@ -90,4 +93,27 @@ func (p *program) end(grace time.Duration, lease *sdk.Lease) bool {
 	p.signal(syscall.SIGKILL)
 	_ = p.keeper.Wait()
 	return ended
+}
+
+// fionread asks Linux how many bytes lie in a pipe.
+const fionread = 0x541b
+
+// awaitReading waits until the command has taken some of the first bytes written to it. A pipe takes them also for a command that is misspelt.
+func (p *program) awaitReading(written int) error {
+	raw, err := p.pipe.SyscallConn()
+	for err == nil && !p.reads {
+		ran := p.running()
+		err = raw.Control(func(fd uintptr) {
+			left, unknown := unix.IoctlGetInt(int(fd), fionread)
+			p.reads = unknown != nil || left < written
+		})
+		switch {
+		case p.reads:
+		case !ran:
+			return syscall.EPIPE
+		default:
+			_ = osclock.Wait(context.Background(), 5*time.Millisecond)
+		}
+	}
+	return err
 }

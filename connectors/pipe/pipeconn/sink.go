@@ -44,7 +44,7 @@ func (s *sink) Open(_ context.Context, r sdk.SinkRequest) (err error) {
 	return err
 }
 
-// Publish says delivered when the pipe has taken the lines.
+// Publish says delivered when the pipe has taken the lines, and a program has shown that it reads.
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) (err error) {
 	text, ok := p.Lines()
 	for i := 0; !ok && i < p.Len(); i++ {
@@ -83,13 +83,16 @@ func (s *sink) begin(text []byte, count int) (err error) {
 		to = s.program.pipe
 	}
 	s.write = write{append(s.write.text[:0], text...), count, make(chan error, 1)}
-	go func(w write) {
+	go func(w write, p *program) {
 		err := s.env.Lease.Check()
 		if err == nil {
 			_, err = to.Write(w.text)
 		}
+		if err == nil && p != nil {
+			err = p.awaitReading(len(w.text))
+		}
 		w.done <- err
-	}(s.write)
+	}(s.write, s.program)
 	return nil
 }
 
@@ -103,7 +106,11 @@ func (s *sink) Close() error {
 		p.signal(syscall.SIGKILL)
 	}
 	s.program, _ = nil, p.pipe.Close()
-	if !p.end(sinkGrace, s.env.Lease) {
+	ended := p.end(sinkGrace, s.env.Lease)
+	if s.env.Lease.Check() != nil {
+		return nil // that it was killed is no failure of the command
+	}
+	if !ended {
 		return errors.New("the command still ran after the end of its input, and was killed")
 	}
 	return p.failure
