@@ -210,7 +210,9 @@ func (p *process) note(o occurrence) {
 	case evStarted:
 		p.log.Info("connector started", "pid", o.link.running.PID())
 	case evStartFailed:
-		p.log.Error("connector could not be started", "reason", o.reason, "last_lines", saidBefore(o.err))
+		if p.m.state != stopped { // else its start was called off
+			p.log.Error("connector could not be started", "reason", o.reason, "last_lines", saidBefore(o.err))
+		}
 	case evCut:
 		p.log.Error("connector is cut off", "reason", o.reason)
 	case evExited:
