@@ -18,7 +18,7 @@ func Descriptor() descriptor.Descriptor {
 		Kind:     Kind,
 		Protocol: descriptor.Range{Min: 1, Max: 1},
 		Client: []descriptor.Option{
-			{Name: Command, Type: descriptor.TypeString, Help: "for /bin/sh, needs --allow-exec; without it, the streams of nervixd run"},
+			{Name: Command, Type: descriptor.TypeString, Secret: true, Help: "for /bin/sh, needs --allow-exec; without it, the streams of nervixd run"},
 			descriptor.MaxLineBytes,
 		},
 		Source: &descriptor.Source{

@@ -83,11 +83,8 @@ func (c *Control) list(h head, s *ast.ListObjects) answer {
 	if !ok {
 		return a
 	}
-	got, err := listing.Objects(d, s)
-	if err != nil {
-		return answer{diagnostics: fromError(fault.StageResolve, fault.RequestUnsupported, err)}
-	}
-	return answer{text: got.Text, json: got.JSON}
+	got, err := listing.Objects(c.State(), h.user, d, s)
+	return inspected(Inspection(got), err)
 }
 
 func (c *Control) showCreate(h head, s *ast.ShowCreate) answer {
@@ -110,12 +107,13 @@ func (c *Control) showCreate(h head, s *ast.ShowCreate) answer {
 	if def == nil {
 		return refuse(fault.StageResolve, fault.ObjectUnknown, s.Name.Span, "there is no "+key.In(h.domain).String())
 	}
-	if plain.Text(def.Text) != def.Text { // version 10f396b stored such strings as they came
-		if stmt, bad := parse.Statement(def.Text); len(bad) == 0 {
+	text, err := listing.Text(c.State(), h.user, d, def)
+	if plain.Text(text) != text { // version 10f396b stored such strings as they came
+		if stmt, bad := parse.Statement(text); len(bad) == 0 {
 			return answer{text: print.Statement(stmt)}
 		}
 	}
-	return answer{text: def.Text}
+	return inspected(Inspection{Text: text}, err)
 }
 
 // listDomains is one line a domain, ascending (nspl 11.1).

@@ -42,7 +42,7 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		pair{"codec", string(plan.Codec.Ref.Name)},
 		pair{"sink", strings.ToUpper(plan.Sink.Kind)},
 		pair{"client", string(plan.Client.Ref.Name)},
-		pair{"options", options(plan.Sink.Options)},
+		pair{"options", options(plan.Sink.Shown)},
 		pair{"construction", construction(def.Construct)},
 		pair{"batch", nil},
 		pair{"flush", flushWord(def.Flush)},

@@ -81,7 +81,7 @@ func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Insp
 	lines := append(head(plan.Ref, at),
 		pair{"source", strings.ToUpper(plan.Source.Kind)},
 		pair{"client", string(plan.Client.Ref.Name)},
-		pair{"options", options(plan.Source.Options)},
+		pair{"options", options(plan.Source.Shown)},
 		pair{"codec", string(plan.Codec.Ref.Name)},
 		pair{"mode", modeWords(plan.Mode)},
 		pair{"timestamp", timestampWords(plan)},

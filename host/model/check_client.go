@@ -61,6 +61,13 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 	return client, d
 }
 
+// shownOptions are the options of a source or sink without their secrets.
+func (n *node) shownOptions() map[string]string {
+	c, sink := ast.ConnectionOf(n.e.def)
+	side, _ := n.b.c.now.Client(n.e.def).Terms().Side(sink)
+	return c.Options.WithoutSecrets(n.e.ref.Name, side.Options).Texts()
+}
+
 // checkOptions holds a map to the options of its owner. problem is valueProblem or stricter.
 func checkOptions(r *report, word, owner string, m ast.Map, known []descriptor.Option, problem func(descriptor.Option, ast.MapEntry) string) {
 	var names []string
@@ -79,6 +86,8 @@ func checkOptions(r *report, word, owner string, m ast.Map, known []descriptor.O
 		if o := descriptor.Find(known, key); o == nil {
 			hint := cmp.Or(suggestion(key, names), "its keys are "+cmp.Or(strings.Join(names, ", "), "none"))
 			r.at(fault.StageCheck, fault.ModelOption, given.Key.Span, word+" of "+owner+" has no key '"+key+"'", hint)
+		} else if o.Secret && given.Hidden() {
+			r.at(fault.StageCheck, fault.ModelOption, given.Value.Span, "'"+key+"' is the placeholder of a secret", "write the value; the export of an administrator has it")
 		} else if text := problem(*o, given); text != "" {
 			r.check(fault.ModelOption, given.Value.Span, "'"+key+"' "+text)
 		}

@@ -39,7 +39,7 @@ func (n *node) emitterPolicy(def *ast.CreateEmitter, plan *Emitter) Policy {
 // sink checks the TO clause.
 func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) {
 	plan.Client, _ = n.connection("sink")
-	plan.Sink = Sink{Kind: n.b.c.now.Client(def).Type.Kind(), Options: def.Sink.Options.Texts(), Mode: def.Sink.Mode}
+	plan.Sink = Sink{Kind: n.b.c.now.Client(def).Type.Kind(), Options: def.Sink.Options.Texts(), Shown: n.shownOptions(), Mode: def.Sink.Mode}
 	plan.Retry = checkRetry(n.r, def.Sink.Retry)
 }
 

@@ -56,7 +56,7 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 		}
 	}
 	n.metadata, n.metadataRead = types.NewSchema("metadata", fields), make([]bool, len(fields))
-	plan.Source = Source{Kind: d.Kind, Options: s.Options.Texts(), Metadata: n.metadata, MetadataRead: n.metadataRead}
+	plan.Source = Source{Kind: d.Kind, Options: s.Options.Texts(), Shown: n.shownOptions(), Metadata: n.metadata, MetadataRead: n.metadataRead}
 	plan.Source.Endless = !d.Source.Finite || descriptor.Value(d.Source.Options, plan.Source.Options, descriptor.Follow) == "true"
 }
 

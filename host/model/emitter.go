@@ -29,7 +29,7 @@ type Emitter struct {
 type Sink struct {
 	// Kind is the connector kind, lower-case, for example `file`.
 	Kind string
-	// Options are the options of the connector.
-	Options map[string]string
-	Mode    descriptor.Mode
+	// Options are the options of the connector; Shown are the same without secrets.
+	Options, Shown map[string]string
+	Mode           descriptor.Mode
 }

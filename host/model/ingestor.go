@@ -29,8 +29,8 @@ type Ingestor struct {
 type Source struct {
 	// Kind is the connector kind, lower-case, for example `file`.
 	Kind string
-	// Options are the options of the connector.
-	Options map[string]string
+	// Options are the options of the connector; Shown are the same without secrets.
+	Options, Shown map[string]string
 	// Endless says that the source does not end by itself (FOLLOW): what the connector calls finished is one of its parts.
 	Endless bool
 	// Metadata has the fields of `metadata`. A connector supplies them by name and type.

@@ -66,8 +66,9 @@ type Option struct {
 	Type     string `json:"type"` // string, uint, bool, path
 	Required bool   `json:"required,omitempty"`
 	Default  string `json:"default,omitempty"`
-	Secret   bool   `json:"secret,omitempty"`
-	Help     string `json:"help,omitempty"`
+	// Secret hides the value from DESCRIBE, and from users who may not create the object that has it.
+	Secret bool   `json:"secret,omitempty"`
+	Help   string `json:"help,omitempty"`
 	// Min and Max bound a uint at CREATE; Max 0 is no bound. Unit is what it counts, for messages.
 	Min  uint64 `json:"min,omitempty"`
 	Max  uint64 `json:"max,omitempty"`

@@ -165,7 +165,10 @@ func (p *planning) differing() (changes []ast.Statement) {
 		if processor, ok := def.(*ast.CreateWASM); ok {
 			def = p.bind(processor)
 		}
-		if client, ok := def.(*ast.CreateClient); ok && p.have.Connectors != nil {
+		if client, ok := def.(*ast.CreateClient); ok && p.equalButHidden(client) {
+			p.Kept = append(p.Kept, Step{Action: Keep, Kind: ident.KindClient, Name: def.DefName(), Note: "its secrets are not compared: only an administrator sees and changes them"})
+			continue
+		} else if ok && p.have.Connectors != nil {
 			p.describe(client)
 		}
 		switch old := p.stored[keyOf(def)]; {
@@ -176,6 +179,17 @@ func (p *planning) differing() (changes []ast.Statement) {
 		}
 	}
 	return changes
+}
+
+// equalButHidden says that the node hides secrets of a client from this user, and all else is as written.
+func (p *planning) equalButHidden(client *ast.CreateClient) bool {
+	old, _ := p.stored[keyOf(client)].(*ast.CreateClient)
+	if old == nil || !slices.ContainsFunc(old.Config.Entries, ast.MapEntry.Hidden) {
+		return false
+	}
+	seen := *client
+	seen.Config = client.Config.WithoutSecrets(client.DefName(), old.Terms().Client)
+	return print.Statement(&seen) == print.Statement(old)
 }
 
 // describe gives a client of the text the descriptor that the node would.

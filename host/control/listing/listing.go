@@ -96,14 +96,22 @@ func keys(options []descriptor.Option) string {
 	return "(" + strings.Join(names, ", ") + ")"
 }
 
-// Objects lists the definitions of one kind. A list above MaxBytes is `request.unsupported`.
-func Objects(d *registry.Domain, s *ast.ListObjects) (Answer, error) {
+// Objects lists the definitions of one kind, as Text shows them. A list above MaxBytes is `request.unsupported`.
+func Objects(state *registry.State, user ident.Name, d *registry.Domain, s *ast.ListObjects) (Answer, error) {
 	var p page
 	for key, def := range d.OfKind(s.Kind) {
 		if s.After != nil && key.Name <= s.After.Name {
 			continue
 		}
-		line, element := render(def, s.Definitions)
+		e := entry{Name: key.Name}
+		if s.Definitions {
+			text, err := Text(state, user, d, def)
+			if err != nil {
+				return Answer{}, err
+			}
+			e.Definition, e.Descriptor = text, []byte(def.Descriptor)
+		}
+		line, element := render(def, e)
 		size := p.text.Len() + len(p.data) + len(line) + len(element)
 		if s.Definitions && size > PageBytes && len(p.data) > 0 {
 			break
@@ -117,16 +125,12 @@ func Objects(d *registry.Domain, s *ast.ListObjects) (Answer, error) {
 	return p.answer(), nil
 }
 
-func render(def *registry.Definition, whole bool) (line string, element []byte) {
-	e := entry{Name: def.Key.Name}
+func render(def *registry.Definition, e entry) (line string, element []byte) {
 	for _, k := range def.Dependencies {
 		e.Uses = append(e.Uses, k.Kind.String()+" "+string(k.Name))
 	}
 	if line = string(e.Name); len(e.Uses) > 0 {
 		line += " (" + strings.Join(e.Uses, ", ") + ")"
-	}
-	if whole {
-		e.Definition, e.Descriptor = def.Text, []byte(def.Descriptor)
 	}
 	return line, encode(e)
 }

@@ -2,7 +2,13 @@
 
 package ast
 
-import "github.com/nervix-go/nervix/plugins/descriptor"
+import (
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
 
 // Connection is `PLUGIN client OPTIONS map MODE mode`, with which sources and sinks begin (nspl 14.6).
 type Connection struct {
@@ -50,3 +56,20 @@ func FileOf(s Statement, d *descriptor.Descriptor) *Literal {
 	}
 	return c.Options.Find(descriptor.Path)
 }
+
+const hiddenPrefix = "<secret of "
+
+// WithoutSecrets is a copy with a placeholder for the value of each secret option. That names the owner, so that the targets of two owners
+// do not look the same.
+func (m Map) WithoutSecrets(owner ident.Name, known []descriptor.Option) Map {
+	m.Entries = slices.Clone(m.Entries)
+	for i, e := range m.Entries {
+		if o := descriptor.Find(known, e.Key.Value); o != nil && o.Secret {
+			m.Entries[i].Value = &Literal{Kind: LiteralString, Text: hiddenPrefix + string(owner) + ">"}
+		}
+	}
+	return m
+}
+
+// Hidden says that the value is a placeholder of WithoutSecrets.
+func (e MapEntry) Hidden() bool { return strings.HasPrefix(e.Value.Text, hiddenPrefix) }
