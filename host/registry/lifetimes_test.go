@@ -99,3 +99,16 @@ func TestAnAttemptStaysSpentWhenItsRecordIsOmitted(t *testing.T) {
 		t.Errorf("%d records of %d attempts; the first is spent: %v", len(l.Recoveries), l.Attempts, l.Spent(""))
 	}
 }
+
+func TestSnapshotKeepsDescriptorsAndFailedStarts(t *testing.T) {
+	w, client := guestWorld(t), registry.Key{Kind: ident.KindClient, Name: "c"}
+	w.want(&registry.Stop{Domain: "d", Generation: 1, Unready: true}, "")
+	w.want(&registry.MutateModels{Domain: "d", Base: w.state.Domains["d"].Model, Puts: []registry.Put{{Key: client, Text: "C", Descriptor: "{}", Grammar: 1}}}, "")
+	back, err := stored.DecodeSnapshot(stored.EncodeSnapshot(w.state))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := back.Domains["d"]; d.FailedStarts != 1 || d.Definitions.At(client).Descriptor != "{}" {
+		t.Errorf("%d failed starts, %+v", d.FailedStarts, d.Definitions.At(client))
+	}
+}
