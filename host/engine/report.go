@@ -170,7 +170,8 @@ func (e *Engine) Progress() Progress {
 			o := m.Observe()
 			p.Moved += o.Emitted
 			if o.Failing() {
-				p.Failing = x.graph.Emitters[n].Ref.String() + ": " + o.Detail
+				who := x.graph.Emitters[n].Ref.String() + ": "
+				p.Failing = who + strings.TrimPrefix(o.Detail, who)
 			}
 		}
 		if p.Failing == "" && !endless {
