@@ -242,13 +242,16 @@ func TestStoppedConnectorIsNoticed(t *testing.T) {
 
 func TestStopDuringStart(t *testing.T) {
 	// req: P-008
-	h, _ := hostWith(t, supervise.EndlessStart)
+	h, book := hostWith(t, supervise.EndlessStart)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := h.OpenSource(ctx, plan("silent", "", ""), nothing{}); !fault.Has(err, fault.PluginHung) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("%v", err)
 	}
 	closeWhileStarting(t, h)
+	if strings.Contains(book.String(), "could not be started") {
+		t.Errorf("a start that was called off is logged as a failure:\n%s", book.String())
+	}
 }
 
 // A helper in a session of its own outlives its connector and keeps its output, data socket and guard open, in silence or writing.
