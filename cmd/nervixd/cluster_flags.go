@@ -70,6 +70,16 @@ func (o *devOptions) prepareCluster() error {
 	return err
 }
 
+// refuseMember keeps `nervixd run` off a folder that has a link. A run opens none, so it would wait for a quorum in vain, or work without
+// lease and replicas.
+func refuseMember(data string) error {
+	kept, err := datadir.ReadAddresses(data)
+	if err != nil || kept.Link == "" {
+		return err
+	}
+	return usage(data + " is the folder of a node of a cluster, and run works alone: start it with `nervixd dev` and use `nervix apply`, or name another --data")
+}
+
 // recallAddresses takes a kept address where its flag is missing, or asks for any port of the same host: the others look for the node there.
 func (o *devOptions) recallAddresses() error {
 	kept, err := datadir.ReadAddresses(o.data)

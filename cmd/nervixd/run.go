@@ -124,6 +124,8 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 			return err
 		}
 		defer os.RemoveAll(o.data)
+	} else if err := refuseMember(o.data); err != nil {
+		return err
 	}
 	ctx, stop := stopSignals()
 	defer stop()

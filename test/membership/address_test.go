@@ -80,3 +80,15 @@ func TestAReformThatIsKilledIsRepeated(t *testing.T) {
 	c.Restart(n2)
 	wantWords(t, c.Join().Dial().Do("LIST DOMAINS").Text, "kept")
 }
+
+func TestRunRefusesTheFolderOfAMember(t *testing.T) {
+	t.Parallel()
+	program := filepath.Join(t.TempDir(), "p.nspl")
+	check(t, os.WriteFile(program, []byte("CREATE DOMAIN d;"), 0o600))
+	for _, n := range nodes.StartCluster(t, 2, nodes.Options{}).Nodes {
+		n.Kill()
+		run := exec.Command(nodes.Built().Daemon, "run", "--data", n.Data, program)
+		said, _ := run.CombinedOutput()
+		wantWords(t, run.ProcessState.String()+": "+string(said), "exit status 2", "node of a cluster", "nervix apply")
+	}
+}
