@@ -28,7 +28,8 @@ func connect(ctx context.Context, t terminal, o options) (*client.Client, error)
 	case errors.Is(err, client.ErrAddress):
 		return nil, exit(exitUsage, "context file %s: %v", path, err)
 	case errors.Is(err, client.ErrAuthentication):
-		return nil, exit(exitAuthentication, "%v\n  the node at %s does not take user %s with the password in %s\n  hint: write the present password into that file, or name another file with --context",
+		return nil, exit(exitAuthentication, "%v\n  the node at %s does not take user %s with the password in %s\n  hint: write the present password into that file, or name another file with --context\n"+
+			"  if it is lost: ALTER USER by an administrator, or `nervixd reset-password` for admin",
 			err, c.Server, c.Username, path)
 	case errors.As(err, new(x509.HostnameError)):
 		return nil, exit(exitConnect, "%v\n  context file: %s\n  hint: start the node with --session-advertise and the host of %s", err, path, c.Server)

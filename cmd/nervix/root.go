@@ -79,6 +79,11 @@ func rootCommand(t terminal) *cobra.Command {
 	root.SetVersionTemplate(thisVersion().line())
 	root.SetOut(t.out)
 	root.SetErr(t.err)
+	root.InitDefaultCompletionCmd() // by itself it answers an unknown shell with its help and success
+	if c, _, err := root.Find([]string{"completion"}); err == nil {
+		c.Args = cobra.ArbitraryArgs
+		c.RunE = func(*cobra.Command, []string) error { return usage("name a shell: bash, zsh, fish or powershell") }
+	}
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if words := c.Flags().Args(); c == root && len(words) > 0 {
 			return unknownCommand(root, words) // the flag is one of the command that was meant

@@ -47,7 +47,7 @@ var (
 		"FUNCTION": "computations are expressions of a JUNCTION, or guests of a WASM PROCESSOR",
 	}
 	foreignOperators = map[string]string{
-		"LIKE":   "texts are tested with contains(s, t), starts_with(s, t) and ends_with(s, t)",
+		"LIKE":   "texts are tested with like(s, pattern), ilike(s, pattern) and regexp_like(s, pattern)",
 		"MOD":    "the remainder is written `%`",
 		"XOR":    "NSPL has AND, OR and NOT; for two conditions unequal is `!=`",
 		"ISNULL": "null is tested with is_null(x)",

@@ -13,7 +13,7 @@ var notShown = map[string]string{
 
 const listed = "write LIST in place of SHOW"
 
-const allNodes = "SHOW CLUSTER STATUS lists the nodes of all domains; one is shown with DESCRIBE"
+const allNodes = "SHOW CLUSTER STATUS lists the nodes of the cluster, and those of all domains"
 
 // notDescribed are kinds without a state of their own, with what shows them.
 var notDescribed = map[string]string{
