@@ -30,6 +30,11 @@ demo: build
 cluster: build
 	$(BIN)/nervixd dev --data demo-out/cluster --nodes 3 $(CLUSTER_FLAGS)
 
+# The weather on three nodes, of which the owner is killed.
+.PHONY: demo-cluster
+demo-cluster: build
+	@./examples/weather/cluster.sh
+
 # One build with the race detector runs every test; the tag spoils released buffers, so that a read after release shows.
 test:
 	$(GO) test -race -tags invariants -count=1 -timeout 20m ./...
