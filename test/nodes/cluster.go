@@ -21,13 +21,14 @@ type Cluster struct {
 	Nodes []*Node
 	Root  string
 	flags []string
+	each  []func(number int, o *Options)
 }
 
 // StartCluster starts n1 and lets the others join; all vote when it returns, but for the last of an even size. o.Data is the folder of n1,
-// o.Root and o.Flags are for all; empty folders are temporary ones.
-func StartCluster(t testing.TB, size int, o Options) *Cluster {
+// o.Root and o.Flags are for all; empty folders are temporary ones. each may change the options of single nodes.
+func StartCluster(t testing.TB, size int, o Options, each ...func(number int, o *Options)) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, Root: o.Root, flags: o.Flags}
+	c := &Cluster{t: t, Root: o.Root, flags: o.Flags, each: each}
 	if c.Root == "" {
 		c.Root = t.TempDir()
 	}
@@ -52,6 +53,9 @@ func (c *Cluster) Next(flags ...string) Options {
 		o.Flags = append(o.Flags, fmt.Sprintf("--%s-listen=127.0.0.%d:0", listener, len(c.Nodes)+1))
 	}
 	o.Flags = append(append(o.Flags, c.flags...), flags...)
+	for _, change := range c.each {
+		change(len(c.Nodes)+1, &o)
+	}
 	return o
 }
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -60,6 +61,8 @@ type Options struct {
 	Flags      []string
 	// MemoryCap is `ulimit -d` in bytes, for the node and each of its children; 0 for none. The race detector cannot live under one.
 	MemoryCap int
+	// Command stands in the place of the built nervixd: another build, or a program that turns into it.
+	Command []string
 }
 
 // Start runs `nervixd dev` and waits for its ready line. The node is killed when the test ends, if it still runs.
@@ -89,7 +92,11 @@ func Launch(t testing.TB, o Options) *Node {
 		"dev", "--data", o.Data, "--file-root", o.Root,
 		"--session-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
 	}, o.Flags...)
-	n := &Node{t: t, cmd: exec.Command(built.Daemon, arguments...), log: &Output{}, done: make(chan struct{}), line: make(chan string, 1), Options: o}
+	program := built.Daemon
+	if len(o.Command) > 0 {
+		program, arguments = o.Command[0], slices.Concat(o.Command[1:], arguments)
+	}
+	n := &Node{t: t, cmd: exec.Command(program, arguments...), log: &Output{}, done: make(chan struct{}), line: make(chan string, 1), Options: o}
 	if o.MemoryCap > 0 && os.Getenv("NERVIX_RACE") != "1" {
 		n.cmd = exec.Command("sh", append([]string{"-c", fmt.Sprintf(`ulimit -d %d && exec "$@"`, o.MemoryCap>>10), "sh"}, n.cmd.Args...)...)
 	}
