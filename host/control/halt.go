@@ -11,6 +11,8 @@ import (
 type Halt struct {
 	Domain     ident.Domain
 	Generation ident.Generation
+	// Tenure is that of the execution. A later owner is not stopped: the domain may run well there.
+	Tenure ident.Revision
 }
 
 // stopHalted commits a STOP for each halt, so that the domain is listed as it is and does not meet the same failure at each restart of the node.
@@ -18,10 +20,8 @@ func (c *Control) stopHalted() {
 	for {
 		select {
 		case h := <-c.cfg.Halts:
-			if c.cfg.Log.WaitLeader(c.ctx) == nil && !c.owns(c.State(), h.Domain) {
-				continue // it was taken over while this node was cut off, and may run well there
-			}
-			c.mustSettle(&registry.Command{Body: &registry.Stop{Domain: h.Domain, Generation: h.Generation}}, "a failed domain could not be stopped", h.Domain)
+			stop := &registry.Stop{Domain: h.Domain, Generation: h.Generation, OwnedBefore: h.Tenure + 1}
+			c.mustSettle(&registry.Command{Body: stop}, "a failed domain could not be stopped", h.Domain)
 		case <-c.ctx.Done():
 			return
 		}

@@ -153,6 +153,8 @@ type Stop struct {
 	Generation ident.Generation
 	// Unready says that this generation never became ready.
 	Unready bool
+	// OwnedBefore makes the stop of a Generation void in a tenure that began at this revision or later; 0 is any tenure.
+	OwnedBefore ident.Revision
 }
 
 // PutUser creates a user, or with Alter changes the password of an existing one.

@@ -108,3 +108,16 @@ func TestOnlyTheMoveUnderWayReleases(t *testing.T) {
 		t.Errorf("%+v", o)
 	}
 }
+
+func TestTheHaltOfAFormerOwnerStopsNothing(t *testing.T) {
+	w := replicatedWorld(t)
+	halt := func() *registry.Stop {
+		return &registry.Stop{Domain: "d", Generation: 1, OwnedBefore: w.ownership().Tenure + 1}
+	}
+	late := halt()
+	w.once(w.reassignment(2, 0, 3))
+	if w.do(late); w.state.Domains["d"].Status != registry.Running {
+		t.Fatal("it stopped the next tenure")
+	}
+	w.ends(registry.Applied, halt())
+}

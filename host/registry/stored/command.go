@@ -101,7 +101,7 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 		o := r.opening(v.RestartPositions, v.WallStartedAtNs, v.LogicalStartNs, v.Rate, v.AuthorityNode, v.AuthorityIncarnation)
 		return o.Start(ident.Name(v.Domain), ident.Revision(v.Base), each(v.Assign, r.assignment))
 	case *wire.ControlStop:
-		return &registry.Stop{Domain: ident.Name(v.Domain), Generation: ident.Generation(v.Generation), Unready: v.Unready}
+		return &registry.Stop{Domain: ident.Name(v.Domain), Generation: ident.Generation(v.Generation), Unready: v.Unready, OwnedBefore: ident.Revision(v.OwnedBefore)}
 	case *wire.ControlPutUser:
 		return &registry.PutUser{User: r.user(v.User), Alter: v.Alter, IfNotExists: v.IfNotExists}
 	case *wire.ControlSetRight:
@@ -168,7 +168,7 @@ func packBody(b registry.Body) *wire.ControlBody {
 			AuthorityNode: uint64(v.Authority.Node), AuthorityIncarnation: uint64(v.Authority.Incarnation),
 		}}
 	case *registry.Stop:
-		return &wire.ControlBody{Type: wire.ControlBodyStop, Value: &wire.ControlStop{Domain: string(v.Domain), Generation: uint64(v.Generation), Unready: v.Unready}}
+		return &wire.ControlBody{Type: wire.ControlBodyStop, Value: &wire.ControlStop{Domain: string(v.Domain), Generation: uint64(v.Generation), Unready: v.Unready, OwnedBefore: uint64(v.OwnedBefore)}}
 	case *registry.ObserveClock:
 		return &wire.ControlBody{Type: wire.ControlBodyObserveClock, Value: &wire.ControlObserveClock{}}
 	default:

@@ -9,9 +9,10 @@ import (
 )
 
 type StopT struct {
-	Domain     string `json:"domain"`
-	Generation uint64 `json:"generation"`
-	Unready    bool   `json:"unready"`
+	Domain      string `json:"domain"`
+	Generation  uint64 `json:"generation"`
+	Unready     bool   `json:"unready"`
+	OwnedBefore uint64 `json:"owned_before"`
 }
 
 func (t *StopT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -23,6 +24,7 @@ func (t *StopT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	StopAddDomain(builder, domainOffset)
 	StopAddGeneration(builder, t.Generation)
 	StopAddUnready(builder, t.Unready)
+	StopAddOwnedBefore(builder, t.OwnedBefore)
 	return StopEnd(builder)
 }
 
@@ -30,6 +32,7 @@ func (rcv *Stop) UnPackTo(t *StopT) {
 	t.Domain = string(rcv.Domain())
 	t.Generation = rcv.Generation()
 	t.Unready = rcv.Unready()
+	t.OwnedBefore = rcv.OwnedBefore()
 }
 
 func (rcv *Stop) UnPack() *StopT {
@@ -108,8 +111,22 @@ func (rcv *Stop) MutateUnready(n bool) bool {
 	return rcv._tab.MutateBoolSlot(8, n)
 }
 
+// / With a generation: the entry is void if the tenure of the domain began at this revision or later. 0 for any tenure.
+func (rcv *Stop) OwnedBefore() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+// / With a generation: the entry is void if the tenure of the domain began at this revision or later. 0 for any tenure.
+func (rcv *Stop) MutateOwnedBefore(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(10, n)
+}
+
 func StopStart(builder *flatbuffers.Builder) {
-	builder.StartObject(3)
+	builder.StartObject(4)
 }
 func StopAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -119,6 +136,9 @@ func StopAddGeneration(builder *flatbuffers.Builder, generation uint64) {
 }
 func StopAddUnready(builder *flatbuffers.Builder, unready bool) {
 	builder.PrependBoolSlot(2, unready, false)
+}
+func StopAddOwnedBefore(builder *flatbuffers.Builder, ownedBefore uint64) {
+	builder.PrependUint64Slot(3, ownedBefore, 0)
 }
 func StopEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

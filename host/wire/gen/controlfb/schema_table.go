@@ -334,10 +334,11 @@ var Schema = verify.Schema{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "through", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		49: {Name: "Stop", Slots: 3, Cost: 80, Fields: []verify.Field{
+		49: {Name: "Stop", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "unready", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
+			{Name: "owned_before", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
 		50: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "branch", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 64},
