@@ -150,6 +150,9 @@ func (p *Plan) Review(d *registry.Domain, lacks Lacks) *registry.Reassign {
 	default:
 		return nil
 	}
+	if holders := d.Holders(); r.Waiting == "" && d.Generation > 0 && !slices.ContainsFunc(holders, func(n ident.Node) bool { return !p.Lost(n) }) {
+		r.Waiting = p.awaits(holders)
+	}
 	if r.Owner == d.Owner() && r.Successor == o.Successor && r.Waiting == o.Waiting && slices.Equal(r.Replicas, o.ReplicaNodes()) {
 		return nil
 	}
@@ -170,7 +173,17 @@ func (p *Plan) replacement(d *registry.Domain, lacks Lacks) (heir ident.Node, wh
 	if len(awaited) == 0 {
 		return p.Heir(d, lacks)
 	}
-	return 0, fmt.Sprintf("all of its state is only on %s; it goes on with what is left after %v, or after DROP NODE", strings.Join(awaited, ", "), Patience)
+	return 0, fmt.Sprintf("all of its state is only on %s; after %v the other copies are put together", strings.Join(awaited, ", "), Patience)
+}
+
+// awaits tells what a recovery waits for whose complete copies are all lost; empty when they are dropped.
+func (p *Plan) awaits(holders []ident.Node) string {
+	for _, n := range holders {
+		if _, member := p.state.Nodes[n]; member {
+			return fmt.Sprintf("all of its state is only on %s; if the other copies do not add up to it, start %[1]s or give it up by DROP NODE %[1]s", n)
+		}
+	}
+	return ""
 }
 
 // Move begins a planned move to a candidate. A domain that never ran is there at once.

@@ -145,8 +145,10 @@ func TestTheOnlyCompleteCopyIsWaitedFor(t *testing.T) {
 	w.becomes(equipped, "n2 [n3]")
 	w.must(facts(w.state.Domains["d"])[0])
 	w.down = map[ident.Node]schedule.Standing{2: schedule.Lost}
-	w.becomes(equipped, "n2 [n3] its owner n2 is lost; all of its state is only on n2; it goes on with what is left after 30s, or after DROP NODE")
+	w.becomes(equipped, "n2 [n3] its owner n2 is lost; all of its state is only on n2; after 30s the other copies are put together")
 	w.down[2] = schedule.Gone
+	w.becomes(equipped, "n3 [n1] all of its state is only on n2; if the other copies do not add up to it, start n2 or give it up by DROP NODE n2")
+	w.fill()
 	w.becomes(equipped, "n3 [n1]")
 }
 

@@ -22,7 +22,7 @@ const (
 	Silence = time.Second
 	// StartGrace takes the place of Silence for a node that was never heard, from the first lease of this process (G-050).
 	StartGrace = 10 * time.Second
-	// Patience is how long a domain waits for a lost node that has the only complete copy of its state.
+	// Patience is how long a domain waits for a lost node that has the only complete copy of its state, before the others are asked.
 	Patience = 30 * time.Second
 	// missesToLose keeps a witness that stood still from holding that time against others (G-046).
 	missesToLose = 8

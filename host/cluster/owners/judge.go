@@ -107,10 +107,10 @@ func (s *Steward) publish(ctx context.Context, term uint64, d *registry.Domain, 
 	log := s.cfg.Logger.With("domain", string(d.Name))
 	switch {
 	case err != nil || res.Verdict != registry.Applied:
-	case change.Waiting != "":
-		log.Warn("a domain waits for a node", "reason", change.Waiting)
 	case change.Owner != d.Owner():
 		log.Warn("a domain of a lost node is taken over", "from", d.Owner().String(), "to", change.Owner.String(), "revision", uint64(res.Revision))
+	case change.Waiting != "":
+		log.Warn("a domain waits for a node", "reason", change.Waiting)
 	case d.Generation > 0:
 		log.Info("the replicas of a domain are assigned", "replicas", fmt.Sprint(change.Replicas))
 	}

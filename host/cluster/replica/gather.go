@@ -50,7 +50,8 @@ func (t *Tenure) gather(o registry.Ownership) error {
 }
 
 // poll takes the newest of what the other nodes have, when the complete copies are silent. A majority stored each acknowledged write, and nobody
-// drops a copy before a majority is complete: so every majority has it.
+// drops a copy before a majority is complete: so every majority has it. That does not hold for what was written before the cluster grew: where
+// no copy was ever filled, the silent ones are waited for as long as they are members.
 func (t *Tenure) poll(silent []ident.Node) error {
 	s := t.copies.state()
 	heard, filled := 0, t.marked().Filled
@@ -73,6 +74,11 @@ func (t *Tenure) poll(silent []ident.Node) error {
 	}
 	if heard <= s.ReplicasWanted() {
 		return errReplication(fmt.Sprintf("no complete copy answers, and of the voters only %d", heard), failures)
+	}
+	for _, node := range silent {
+		if _, member := s.Nodes[node]; member && !filled {
+			return errReplication(fmt.Sprintf("only %s has all of it; start that node, or give the state up by DROP NODE %[1]s", node), failures)
+		}
 	}
 	t.losses.Unknown = !filled || s.ReplicasWanted() == 0
 	return nil

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
@@ -289,5 +291,23 @@ func TestARecoveryGoesOnWithoutACopyWhoseDiskHangs(t *testing.T) {
 		c.assign(2, 4, 5)
 		pass(time.Minute)
 		c.has(4, "a=acknowledged")
+	})
+}
+
+func TestStateThatWasNeverCopiedIsWaitedFor(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		c.ends(put(c.own(), "a", 1, "kept"), "")
+		c.crash(1, 0)
+		c.crash(2, 0)
+		c.assign(1, 3)
+		c.nodes[2].fs = vfs.NewCrashableMem() // as after the growth of a single node
+		c.start(2, nil)
+		c.assign(3, 2)
+		pass(time.Minute)
+		c.start(1, nil)
+		if c.own().Losses().Unknown {
+			c.t.Error("a loss is reported")
+		}
+		c.has(3, "a=kept")
 	})
 }
