@@ -16,6 +16,9 @@ import (
 
 // Plan answers for one state and one set of standings. It counts its own answers as load, so that many domains spread.
 type Plan struct {
+	// Full are the nodes without room for copies; set it before the first question.
+	Full []ident.Node
+
 	state     *registry.State
 	voters    []ident.Node
 	standings map[ident.Node]Standing

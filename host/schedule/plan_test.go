@@ -19,6 +19,7 @@ import (
 type world struct {
 	t     *testing.T
 	state *registry.State
+	full  []ident.Node
 	down  map[ident.Node]schedule.Standing
 }
 
@@ -48,12 +49,14 @@ func (w *world) must(b registry.Body) {
 }
 
 func (w *world) plan() *schedule.Plan {
-	return schedule.New(w.state, func(n ident.Node) schedule.Standing {
+	p := schedule.New(w.state, func(n ident.Node) schedule.Standing {
 		if s, down := w.down[n]; down {
 			return s
 		}
 		return schedule.Up
 	})
+	p.Full = w.full
+	return p
 }
 
 var equipped = schedule.Lacks{1: nil, 2: nil, 3: nil, 4: nil, 5: nil}
@@ -162,6 +165,19 @@ func TestACopyLeavesOnlyWhenTheNextIsComplete(t *testing.T) {
 	w.becomes(nil, "n1 [n3]")
 	w.down[3] = schedule.Lost
 	w.becomes(nil, "n1 [n2]")
+}
+
+func TestACopyLeavesAFullDisk(t *testing.T) {
+	w := newWorld(t, 3)
+	w.run("d")
+	w.full = []ident.Node{2, 3}
+	w.becomes(nil, "n1 [n2]")
+	w.full = []ident.Node{2}
+	w.becomes(nil, "n1 [n2 n3]")
+	w.fill()
+	w.becomes(nil, "n1 [n3]")
+	w.full = nil
+	w.becomes(nil, "n1 [n3]")
 }
 
 func TestReviewsOfRandomClusters(t *testing.T) {

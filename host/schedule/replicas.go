@@ -40,8 +40,8 @@ func (p *Plan) wanted(d *registry.Domain, owner ident.Node) []ident.Node {
 		fresh := r.Node == 0
 		silent := p.Lost(n) || fresh && p.Standing(n) != Up
 		return []int{
-			count(silent), count(!silent && node.Terminating), count(!silent && node.Cordoned), count(fresh), count(!r.Complete), int(r.Since),
-			count(fresh) * p.copies[pair{owner, n}], count(n < owner),
+			count(silent), count(!silent && slices.Contains(p.Full, n)), count(!silent && node.Terminating), count(!silent && node.Cordoned),
+			count(fresh), count(!r.Complete), int(r.Since), count(fresh) * p.copies[pair{owner, n}], count(n < owner),
 		}
 	}
 	list := slices.DeleteFunc(slices.Clone(p.voters), func(n ident.Node) bool { return n == owner })

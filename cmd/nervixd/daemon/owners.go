@@ -22,7 +22,7 @@ func (n *Node) openOwners() {
 		return
 	}
 	self := peer.Caller{Node: n.dir.Identity().Node, Incarnation: n.dir.Incarnation()}
-	n.lease = lease.Start(lease.Config{Self: self, Log: log, Network: n.network, Renewed: n.engine.Renew, Logger: n.options.Log})
+	n.lease = lease.Start(lease.Config{Self: self, Log: log, Network: n.network, Renewed: n.engine.Renew, Full: n.copies.Full, Logger: n.options.Log})
 	n.liveness = n.lease
 	n.steward = owners.Start(owners.Config{
 		Self: self, Log: log, Lease: n.lease, Network: n.network, Logger: n.options.Log, Release: n.engine.Release,

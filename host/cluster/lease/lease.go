@@ -33,6 +33,8 @@ type Config struct {
 	Network peer.Network
 	// Renewed is told after each good read until when the ownership in it may be acted on. Calls overlap, in any order, and must not block.
 	Renewed func(read *registry.State, until vtime.Boot)
+	// Full says that this node has no room for copies of state; nil is never. It must not block.
+	Full func() bool
 	// UTC is the system clock that is compared with those of the others; nil is the real one.
 	UTC    func() vtime.UTC
 	Logger *slog.Logger
@@ -48,6 +50,7 @@ type Holder struct {
 		sync.Mutex
 		witness *schedule.Witness
 		peers   map[ident.Node]peer.Health // as last announced by changed
+		full    map[ident.Node]bool        // as last answered
 		changed chan struct{}
 	}
 }
@@ -60,6 +63,7 @@ func Start(cfg Config) *Holder {
 	ctx, stop := context.WithCancel(context.Background())
 	h := &Holder{cfg: cfg, stop: stop, hurry: make(chan struct{}, 1)}
 	h.mu.witness, h.mu.peers, h.mu.changed = schedule.NewWitness(cfg.Self.Node), map[ident.Node]peer.Health{}, make(chan struct{})
+	h.mu.full = map[ident.Node]bool{}
 	cfg.Network.Receive(probeTopic, h.answer)
 	cfg.Network.Receive(answerTopic, h.hear)
 	h.workers.Go(func() { h.run(ctx) })

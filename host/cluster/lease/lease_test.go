@@ -129,3 +129,18 @@ func FuzzDatagrams(f *testing.F) {
 		h.hear(peer.Caller{Node: 2}, b)
 	})
 }
+
+func TestAnswersTellOfAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var full atomic.Bool
+		mesh := peertest.New(t)
+		judge := start(t, mesh, 1, Config{Log: &slowLog{}})
+		start(t, mesh, 2, Config{Log: &slowLog{}, Full: full.Load})
+		for _, want := range []bool{true, false} {
+			full.Store(want)
+			if time.Sleep(time.Second); judge.Full(2) != want || judge.Full(1) || !judge.Health(2).Up {
+				t.Errorf("n2 is full: %v, want %v", judge.Full(2), want)
+			}
+		}
+	})
+}

@@ -15,7 +15,7 @@ import (
 )
 
 // A probe is a datagram with the sender's reading of its boot clock. The answer repeats it and adds UTC: nanoseconds in 8 bytes each, little-endian.
-// Further bytes are left for later builds.
+// A byte of 1 follows if the node is full. Further bytes are left for later builds.
 const (
 	probeTopic  = "lease.probe"
 	answerTopic = "lease.answer"
@@ -52,9 +52,14 @@ func (h *Holder) probe() {
 }
 
 func (h *Holder) answer(from peer.Caller, probe []byte) {
-	if len(probe) >= stampBytes && h.Good() {
-		h.cfg.Network.Send(from.Node, answerTopic, binary.LittleEndian.AppendUint64(probe[:stampBytes:stampBytes], uint64(h.cfg.UTC().NS())))
+	if len(probe) < stampBytes || !h.Good() {
+		return
 	}
+	answer := binary.LittleEndian.AppendUint64(probe[:stampBytes:stampBytes], uint64(h.cfg.UTC().NS()))
+	if h.Full(h.cfg.Self.Node) {
+		answer = append(answer, 1)
+	}
+	h.cfg.Network.Send(from.Node, answerTopic, answer)
 }
 
 func (h *Holder) hear(from peer.Caller, answer []byte) {
@@ -69,6 +74,7 @@ func (h *Holder) hear(from peer.Caller, answer []byte) {
 		return // it proves no present lease
 	}
 	h.mu.witness.Heard(from.Node, now)
+	h.mu.full[from.Node] = len(answer) > 2*stampBytes && answer[2*stampBytes] == 1
 	health.Up, health.Incarnation = true, from.Incarnation
 	if trip <= maxOffsetTrip {
 		health.ClockOffset = time.Duration(int64(binary.LittleEndian.Uint64(answer[stampBytes:]))-ours.NS()) + trip/2
@@ -95,6 +101,16 @@ func (h *Holder) Health(n ident.Node) peer.Health {
 	health := h.mu.peers[n]
 	health.ProbeAge = h.mu.witness.Age(n, osclock.Boot())
 	return health
+}
+
+// Full says that a node has no room for copies of state, as it last told.
+func (h *Holder) Full(n ident.Node) bool {
+	if n == h.cfg.Self.Node {
+		return h.cfg.Full != nil && h.cfg.Full()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.mu.full[n]
 }
 
 // Changed implements peer.Liveness.

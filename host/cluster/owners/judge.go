@@ -19,7 +19,8 @@ const lookAgain = 500 * time.Millisecond
 
 // judge reviews all domains while this node leads with a lease. Each judgement has a goroutine, so none waits for another (G-047).
 func (s *Steward) judge(ctx context.Context) {
-	var settled *registry.State // needed nothing under the standings in before
+	var settled *registry.State // needed nothing under the standings in before and with wasFull
+	var wasFull []ident.Node
 	var before []schedule.Standing
 	_ = s.until(ctx, func(state *registry.State) bool {
 		leader, term, _ := s.cfg.Log.Leadership()
@@ -34,8 +35,8 @@ func (s *Steward) judge(ctx context.Context) {
 			if slices.ContainsFunc(standings, func(of schedule.Standing) bool { return of >= schedule.Lost }) {
 				s.bypass(ctx, state)
 			}
-		} else if state != settled || !slices.Equal(standings, before) {
-			if settled, before = nil, standings; s.review(ctx, term, state) {
+		} else if full := s.full(state); state != settled || !slices.Equal(standings, before) || !slices.Equal(full, wasFull) {
+			if settled, before, wasFull = nil, standings, full; s.review(ctx, term, state) {
 				settled = state
 			}
 		}

@@ -13,6 +13,7 @@ package owners
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,6 +41,7 @@ type Log interface {
 type Lease interface {
 	Good() bool
 	Standing(ident.Node) schedule.Standing
+	Full(ident.Node) bool
 	Hurry()
 }
 
@@ -133,7 +135,13 @@ func (s *Steward) while(ctx context.Context, check func(*registry.State) error) 
 }
 
 func (s *Steward) plan(state *registry.State) *schedule.Plan {
-	return schedule.New(state, s.cfg.Lease.Standing)
+	plan := schedule.New(state, s.cfg.Lease.Standing)
+	plan.Full = s.full(state)
+	return plan
+}
+
+func (s *Steward) full(state *registry.State) []ident.Node {
+	return slices.DeleteFunc(state.NodeIDs(), func(n ident.Node) bool { return !s.cfg.Lease.Full(n) })
 }
 
 func entry(b registry.Body) []byte {

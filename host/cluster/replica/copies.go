@@ -11,6 +11,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -46,10 +47,11 @@ type Config struct {
 
 // Copies is what one node has of the state of all domains. Its methods may be called from any goroutine.
 type Copies struct {
-	config Config
-	ctx    context.Context
-	cancel context.CancelFunc
-	work   sync.WaitGroup
+	config    Config
+	ctx       context.Context
+	cancel    context.CancelFunc
+	work      sync.WaitGroup
+	fullUntil atomic.Pointer[osclock.Deadline]
 
 	mu struct {
 		sync.Mutex
@@ -69,6 +71,15 @@ func New(config Config) *Copies {
 	}
 	config.Network.Handle(operation, c.serve)
 	return c
+}
+
+// fullFor is how long a refusal for lack of room is remembered. Afterwards the node may be tried again.
+const fullFor = 30 * time.Second
+
+// Full says that the disk has lately had no room for the copy of a checkpoint.
+func (c *Copies) Full() bool {
+	until := c.fullUntil.Load()
+	return until != nil && until.Left() > 0
 }
 
 // Close fails what waits for replicas, and waits for the writes under way.

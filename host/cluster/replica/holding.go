@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -157,6 +158,9 @@ func (h *holding) put(records []state.Record) (wait func() error) {
 			if err := <-answers; first == nil {
 				first = err
 			}
+		}
+		if fault.Has(first, fault.StateDiskFull) {
+			h.copies.fullUntil.Store(new(osclock.After(fullFor)))
 		}
 		return first
 	}
