@@ -4,6 +4,7 @@ package engine
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
@@ -30,6 +31,16 @@ func positionEpoch(d *registry.Domain, ingestor ident.Name) state.Epoch {
 		epoch = max(epoch, uint64(def.Created))
 	}
 	return state.Epoch(epoch)
+}
+
+// AtNoPartition says that an ingestor of a running domain has a position in no partition, so that a node which finds none forgets nothing. Only
+// a node with all state of the domain can know that.
+func (e *Engine) AtNoPartition(d *registry.Domain, ingestor ident.Name) bool {
+	if d.Status != registry.Running || !slices.Contains(d.Holders(), e.config.Node) {
+		return false
+	}
+	stored, err := e.config.Store.GetPartitions(state.PositionKey{Domain: d.Name, Ingestor: ingestor, Epoch: positionEpoch(d, ingestor)})
+	return err == nil && len(stored) == 0
 }
 
 // Load implements ingestor.Positions.

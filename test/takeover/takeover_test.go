@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/test/nodes"
@@ -135,29 +134,22 @@ func TestAFileThatOnlyOneNodeHas(t *testing.T) {
 	c.do("USE b;\nSTOP;\nDROP DOMAIN b;")
 }
 
-// BenchmarkPause ends the owner of a domain without guests, and times the way from the signal to the output of a line written after the end of the
-// process. The baseline is the way of a line when nothing happens.
-func BenchmarkPause(b *testing.B) {
-	for _, how := range []struct {
-		name string
-		end  func(*nodes.Node)
-	}{{"baseline", func(*nodes.Node) {}}, {"SIGTERM", (*nodes.Node).Stop}, {"SIGKILL", (*nodes.Node).Kill}} {
-		b.Run(how.name, func(b *testing.B) {
-			c := startCluster(b, 3)
-			f := c.flow("a")
-			var took []float64
-			for b.Loop() {
-				owner, began := c.owner("a"), time.Now()
-				how.end(owner)
-				f.goesOn()
-				if took = append(took, time.Since(began).Seconds()*1000); !owner.Running() {
-					c.restart(owner)
-				}
-			}
-			slices.Sort(took)
-			for unit, v := range map[string]float64{"ns/op": 0, "min-ms": took[0], "p50-ms": took[len(took)/2], "max-ms": took[len(took)-1], "repeated": float64(f.repeated)} {
-				b.ReportMetric(v, unit)
-			}
-		})
+func TestAPatternWhoseFilesHaveGoneHoldsUpNoTakeover(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	spooled := c.Root + "/spool/1.in"
+	nodes.WriteFile(t, spooled, []byte("{\"id\":1}\n"))
+	c.do(strings.Replace(graph("a"), "a.in", "spool/*.in", 1))
+	nodes.Eventually(t, "the file is read", func() bool { return len(nodes.ReadFile(t, c.Root+"/a.out")) > 0 })
+	if err := os.Remove(spooled); err != nil {
+		t.Fatal(err)
 	}
+	s := c.dial()
+	s.Use("a")
+	nodes.Eventually(t, "the file is forgotten", func() bool { return !strings.Contains(s.Ingestor("feed").Text, "1.in") })
+	s.Do("STOP;\nSTART;") // the replica knows it too
+	c.heals()
+	lost := c.owner("a")
+	lost.Kill()
+	nodes.Eventually(t, "another node takes over", func() bool { return c.owner("a") != lost })
 }

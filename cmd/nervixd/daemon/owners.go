@@ -24,9 +24,10 @@ func (n *Node) openOwners() {
 	self := peer.Caller{Node: n.dir.Identity().Node, Incarnation: n.dir.Incarnation()}
 	n.lease = lease.Start(lease.Config{Self: self, Log: log, Network: n.network, Renewed: n.engine.Renew, Full: n.copies.Full, Logger: n.options.Log})
 	n.liveness = n.lease
+	machine := installation.Checker{Plugins: n.plugins, FileRoot: n.options.FileRoot}
 	n.steward = owners.Start(owners.Config{
 		Self: self, Log: log, Lease: n.lease, Network: n.network, Logger: n.options.Log, Release: n.engine.Release,
-		Lacks: installation.Checker{Plugins: n.plugins, FileRoot: n.options.FileRoot}.Lacks,
+		Lacks: func(d *registry.Domain) []string { return machine.Lacks(d, n.engine.AtNoPartition) },
 		Prove: n.standby.Prove,
 	})
 	n.statements[ast.CordonNode], n.statements[ast.UncordonNode], n.statements[ast.DrainNode] = cordon(true, "cordoned"), cordon(false, "uncordoned"), n.drainNode

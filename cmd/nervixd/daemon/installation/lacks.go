@@ -19,13 +19,13 @@ import (
 )
 
 // Lacks lists the connectors, roots and source files of a domain that this node has not, ascending. They are named as the definitions name them,
-// so that the lists of two nodes compare.
-func (c Checker) Lacks(d *registry.Domain) []string {
+// so that the lists of two nodes compare. A pattern need not match if its ingestor is idle: known to be at no file.
+func (c Checker) Lacks(d *registry.Domain, idle func(*registry.Domain, ident.Name) bool) []string {
 	var missing []string
 	installed := c.Connectors(d.Name)
 	for _, kind := range []ident.Kind{ident.KindIngestor, ident.KindEmitter} {
-		for _, def := range d.OfKind(kind) {
-			missing = append(missing, c.lacks(d, def.Text, installed)...)
+		for key, def := range d.OfKind(kind) {
+			missing = append(missing, c.lacks(d, def.Text, installed, idle(d, key.Name))...)
 		}
 	}
 	slices.Sort(missing)
@@ -33,7 +33,7 @@ func (c Checker) Lacks(d *registry.Domain) []string {
 }
 
 // lacks is Lacks for one ingestor or emitter. What cannot be read is told where it is installed.
-func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connectors) (missing []string) {
+func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connectors, idle bool) (missing []string) {
 	def, err := planner.Parse(text, "")
 	if err != nil {
 		return nil
@@ -59,7 +59,7 @@ func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connec
 	}
 	if root := client.Config.Find(descriptor.Root); root != nil && client.Descriptor.Rooted() {
 		var read string
-		if file := ast.FileOf(def, client.Descriptor); file != nil && !sink {
+		if file := ast.FileOf(def, client.Descriptor); file != nil && !sink && !(idle && strings.Contains(file.Text, "*")) {
 			read = file.Text
 		}
 		missing = append(missing, c.lacksFile(root.Text, read)...)
