@@ -182,3 +182,36 @@ func TestBranchesLiveOnAtTheirNextOwner(t *testing.T) {
 	revived().Kill()
 	revived()
 }
+
+// The owner is a follower that has taken the state over, so each step of a reset travels to the leader and meets a carried generation.
+func TestResetsThatGuestsCauseOnAFollower(t *testing.T) {
+	t.Parallel()
+	c := nodes.StartCluster(t, 3, nodes.Options{})
+	w := &world{t: t, node: c.Nodes[0], root: c.Root}
+	a := w.arena(t, "asking", arenaOptions{follow: true, files: []file{{"puppet.wasm", wat(t, puppet())}}})
+	a.define(processor{name: "puppet", file: "puppet.wasm", detached: true}.text(), "START;")
+	for range 5 {
+		a.counter("asks")
+	}
+	owner := a.owner(c)
+	a.Session = c.Others(owner)[0].Dial()
+	a.Use(a.domain)
+	owner.Kill()
+	a.owner(c)
+	c.Restart(owner)
+	if owner = a.owner(c); owner == c.Leader() {
+		a.Do("DRAIN NODE " + owner.Name)
+	}
+	before := a.counter("asks")
+	a.feed(item{"asks", "p(z)"})
+	nodes.Eventually(t, "the reset is ready", func() bool { r := a.lifetimes().Reset; return r.Phase == "READY" && r.Reason == "GUEST" })
+	if after := a.counter("asks"); after >= before {
+		t.Errorf("counted %d before the reset and %d after it", before, after)
+	}
+	picky := "picky " + keyMark + "s(" + answers(-8) + ");"
+	a.counter(picky)
+	a.Do("ALTER WASM PROCESSOR puppet SET REJECTED STATE RESET")
+	if n, l := a.counter(picky), a.lifetimes(); n != 1 || len(l.Recoveries) == 0 || l.Recoveries[0].Outcome != "recovered" {
+		t.Errorf("after a refusal: counted %d, %+v", n, l)
+	}
+}

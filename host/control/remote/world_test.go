@@ -42,6 +42,7 @@ type world struct {
 	log   *memlog.Log
 	mesh  *peertest.Mesh
 	nodes map[ident.Node]*Node
+	halts [4]chan control.Halt // by node
 	// unbuilt lets the next pause find no execution.
 	unbuilt atomic.Bool
 
@@ -70,8 +71,9 @@ func in(t *testing.T, test func(*testing.T, *world)) {
 		}
 		for _, id := range []ident.Node{leader, owner, asked} {
 			m := machine{w.log, w, id, make(chan struct{}, 1)}
+			w.halts[id] = make(chan control.Halt)
 			n, err := Open(t.Context(), Config{Log: m, Network: w.mesh.Start(id), Liveness: m, Control: control.Config{
-				Log: m, Checker: m, Installer: m, Inspector: m, Modules: m, Guests: m, Placer: m, Logger: slog.New(slog.DiscardHandler),
+				Log: m, Checker: m, Installer: m, Inspector: m, Modules: m, Guests: m, Placer: m, Halts: w.halts[id], Logger: slog.New(slog.DiscardHandler),
 				Nodes:   map[ast.NodeVerb]control.NodeStatement{ast.InviteNode: invite, ast.DrainNode: drain},
 				Cluster: "c", Users: []registry.User{{Name: "ann", PHC: "x"}}, Node: registry.Node{ID: id, Incarnation: 1, Logical: id.String() + ".node"},
 			}})
