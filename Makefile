@@ -61,7 +61,7 @@ generate:
 	$(GO) run ./cmd/nervix graph examples/weather/weather.nspl > docs/weather.svg
 	$(GO) run ./cmd/nervix functions --markdown > docs/functions.md
 
-# The long runs: 200 kills under load, 100 kills while defining, longer fuzzing.
+# The long runs: 200 kills under load, 200 faults of clusters, 100 kills while defining, longer fuzzing.
 soak:
 	NERVIX_SOAK=1 $(GO) test -tags invariants -count=1 -timeout 60m ./...
 
@@ -72,7 +72,8 @@ bench: build bench-out/python/ready
 	$(GO) run ./bench/checkpoints
 	$(GO) test ./test/commands -run '^$$' -bench Commands -benchtime 20000x -count 3
 	$(GO) test ./test/commands -run '^$$' -bench LeaderKilled -benchtime 60x
-	$(GO) test ./test/takeover -run '^$$' -bench Pause -benchtime 20x
+	$(GO) test ./test/takeover -run '^$$' -bench 'Pause|Lapse|Idle' -benchtime 20x
+	$(GO) test ./test/takeover -run '^$$' -bench Lease -benchtime 300x
 	$(GO) test ./host/link -run '^$$' -bench Bulk -count 5
 	$(GO) test ./bench/definitions -run '^$$' -bench . -benchtime 1x
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .
