@@ -40,7 +40,7 @@ func (e *Engine) AtNoPartition(d *registry.Domain, ingestor ident.Name) bool {
 		return false
 	}
 	stored, err := e.config.Store.GetPartitions(state.PositionKey{Domain: d.Name, Ingestor: ingestor, Epoch: positionEpoch(d, ingestor)})
-	return err == nil && len(stored) == 0
+	return err == nil && !slices.ContainsFunc(stored, func(p state.Partition) bool { return p.Name != "" }) // one without a name has gone
 }
 
 // Load implements ingestor.Positions.
