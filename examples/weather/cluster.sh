@@ -12,7 +12,7 @@ export NERVIX_CONTEXT="$PWD/$out/data/context.json" LC_ALL=C
 program() { # folder, source: the same graph, but the guest tells its count for every day
   mkdir -p "$1/guest"
   cp wasm/guest/testdata/c_counter.wasm "$1/guest/counter.wasm"
-  sed "s#demo-out/#$1/#; s#'$days'#$2#; /output.days % 50/d; s#@ROOT@#$PWD#" examples/weather/weather.nspl >"$1/weather.nspl"
+  sed "s#demo-out/#$1/#; s#'$days'#$2#; /output.days % 50/d" examples/weather/weather.nspl >"$1/weather.nspl"
 }
 fail() {
   echo "$*" >&2

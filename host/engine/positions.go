@@ -40,7 +40,7 @@ func (e *Engine) AtNoPartition(d *registry.Domain, ingestor ident.Name) bool {
 		return false
 	}
 	stored, err := e.config.Store.GetPartitions(state.PositionKey{Domain: d.Name, Ingestor: ingestor, Epoch: positionEpoch(d, ingestor)})
-	return err == nil && !slices.ContainsFunc(stored, func(p state.Partition) bool { return p.Name != "" }) // one without a name has gone
+	return err == nil && !slices.ContainsFunc(stored, func(p state.Partition) bool { return p.Name != "" }) // one without a name is a note of the source
 }
 
 // Load implements ingestor.Positions.

@@ -39,11 +39,11 @@ var faults = map[string]func(*trial, []*nodes.Node){
 	"deafen":    func(r *trial, v []*nodes.Node) { r.goesOnWithout(v, r.block(r.rest(v), v)) },
 	"terminate": (*trial).terminate,
 	"strand":    (*trial).strand,
+	"sever":     (*trial).sever,
 	// These end at any moment of the takeover.
 	"bounce":  func(r *trial, v []*nodes.Node) { r.briefly(r.kill(v)) },
 	"stall":   func(r *trial, v []*nodes.Node) { r.briefly(freeze(v)) },
 	"flicker": func(r *trial, v []*nodes.Node) { r.briefly(r.part(v, r.rest(v))) },
-	"sever":   func(r *trial, v []*nodes.Node) { r.briefly(r.part(v, []*nodes.Node{pick(r, r.rest(v))})) },
 	// These take the quorum.
 	"orphan":     func(r *trial, v []*nodes.Node) { r.briefly(r.kill(r.rest(v))) },
 	"blackout":   func(r *trial, _ []*nodes.Node) { r.kill(r.rest(nil))() },
@@ -68,6 +68,7 @@ func TestFaultsOfFiveNodes(t *testing.T) {
 }
 
 // endure takes steps, each a fault and the roles of its victims. A soak fills them up to 100 by chance; NERVIX_SEED repeats its choices.
+// NERVIX_FAULTS gives other steps, with commas between, and shows the logs.
 func endure(t *testing.T, size int, steps ...string) {
 	t.Parallel()
 	withNetwork(t, func(between network) {
@@ -78,6 +79,10 @@ func endure(t *testing.T, size int, steps ...string) {
 		t.Logf("NERVIX_SEED=%d", seed)
 		c := startCluster(t, size, between.attach, func(_ int, o *nodes.Options) { o.Root = t.TempDir() })
 		r := &trial{c, between, rand.New(rand.NewPCG(seed, 0)), c.countingFlow("guests", 16), c.unlocked("plain")}
+		if given := os.Getenv("NERVIX_FAULTS"); given != "" {
+			steps = strings.Split(given, ",")
+			defer func() { t.Log(c.logs()) }()
+		}
 		for len(steps) < rounds(100) {
 			step := pick(r, slices.Sorted(maps.Keys(faults)))
 			for range size / 2 {
@@ -177,6 +182,12 @@ func (r *trial) block(senders, receivers []*nodes.Node) (heal func()) {
 func (r *trial) part(these, those []*nodes.Node) (heal func()) {
 	forth, back := r.block(these, those), r.block(those, these)
 	return func() { forth(); back() }
+}
+
+// sever parts the victims from one more node only, so that the others hear both sides.
+func (r *trial) sever(victims []*nodes.Node) {
+	other := []*nodes.Node{pick(r, r.rest(victims))}
+	r.goesOnWithout(slices.Concat(victims, other), r.part(victims, other))
 }
 
 var activity = regexp.MustCompile(`(?m)^nervix_(messages_total|guest_instances)\S* [1-9].*`)
