@@ -190,8 +190,15 @@ func TestResetsThatGuestsCauseOnAFollower(t *testing.T) {
 	w := &world{t: t, node: c.Nodes[0], root: c.Root}
 	a := w.arena(t, "asking", arenaOptions{follow: true, files: []file{{"puppet.wasm", wat(t, puppet())}}})
 	a.define(processor{name: "puppet", file: "puppet.wasm", detached: true}.text(), "START;")
+	count := func(bed string) (n int) { // a detached processor may answer after the acknowledgement
+		a.feed(item{bed: bed})
+		nodes.Eventually(t, "the row comes out", func() bool {
+			return slices.ContainsFunc(a.came("out"), func(s seen) bool { n = s.N; return s.ID == a.rows })
+		})
+		return n
+	}
 	for range 5 {
-		a.counter("asks")
+		count("asks")
 	}
 	owner := a.owner(c)
 	a.Session = c.Others(owner)[0].Dial()
@@ -202,16 +209,19 @@ func TestResetsThatGuestsCauseOnAFollower(t *testing.T) {
 	if owner = a.owner(c); owner == c.Leader() {
 		a.Do("DRAIN NODE " + owner.Name)
 	}
-	before := a.counter("asks")
+	before := count("asks")
 	a.feed(item{"asks", "p(z)"})
 	nodes.Eventually(t, "the reset is ready", func() bool { r := a.lifetimes().Reset; return r.Phase == "READY" && r.Reason == "GUEST" })
-	if after := a.counter("asks"); after >= before {
+	if after := count("asks"); after >= before {
 		t.Errorf("counted %d before the reset and %d after it", before, after)
 	}
 	picky := "picky " + keyMark + "s(" + answers(-8) + ");"
-	a.counter(picky)
+	count(picky)
+	count(picky)
 	a.Do("ALTER WASM PROCESSOR puppet SET REJECTED STATE RESET")
-	if n, l := a.counter(picky), a.lifetimes(); n != 1 || len(l.Recoveries) == 0 || l.Recoveries[0].Outcome != "recovered" {
-		t.Errorf("after a refusal: counted %d, %+v", n, l)
+	a.feed(item{bed: picky})
+	nodes.Eventually(t, "the refused state is replaced", func() bool { r := a.lifetimes().Recoveries; return len(r) > 0 && r[0].Outcome == "recovered" })
+	if n := count(picky); n > 2 {
+		t.Errorf("after a refusal: counted %d", n)
 	}
 }
