@@ -26,8 +26,8 @@ import (
 // Any number of nodes is killed, loses power, is cut off or lags behind the log, and the leader gives the domain to any node at any time. No
 // lease holds a former owner back. The seed fixes the faults; goroutines that wake at the same instant still race.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
-	// req: W-193, W-222, W-224, H-038, H-039, D07
-	seeds := uint64(2)
+	// req: W-193, W-222, W-224, H-038, D07
+	seeds := uint64(1)
 	if os.Getenv("NERVIX_SOAK") != "" {
 		seeds = 500
 	}

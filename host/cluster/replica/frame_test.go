@@ -19,6 +19,9 @@ func (t *Tenure) Held() (bytes int) {
 	return bytes
 }
 
+// Charge takes room in the backlog, as writes of that size would.
+func (t *Tenure) Charge(bytes int) { t.change(func() { t.mu.backlog.bytes += bytes }) }
+
 func someRecord() state.Record {
 	return state.NewRecord(state.Place{Domain: "shop", Processor: "p"}, 2, state.Checkpoint{State: []byte("state"), Revision: 3})
 }

@@ -4,6 +4,7 @@ package replica_test
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -51,6 +52,10 @@ func TestAWriteEndsWithTheSyncOfItsSlowestReplica(t *testing.T) {
 		if c.waits(done); owner.Waiting("count")["a"] != 1 {
 			c.t.Errorf("confirmed: %v", owner.Waiting("count"))
 		}
+		c.cut(2)
+		if pass(time.Millisecond); owner.Waiting("count")["a"] != 1 {
+			c.t.Fatal("a confirmation ended with its stream")
+		}
 		if c.must(<-done); time.Since(began) != 4*time.Second {
 			c.t.Errorf("it took %s", time.Since(began))
 		}
@@ -61,8 +66,43 @@ func TestAWriteEndsWithTheSyncOfItsSlowestReplica(t *testing.T) {
 	})
 }
 
+func TestAPositionWaitsForTheSyncOfItsReplica(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		owner, done := c.own(), make(chan error, 1)
+		c.nodes[2].syncTime.Store(int64(3500 * time.Millisecond))
+		write := func() state.Ticket { return c.nodes[1].store.PutPosition(feed, state.Position{Sequence: 4}) }
+		owner.Save(state.Selection{Positions: []state.PositionKey{feed}}, write, func(err error) { done <- err })
+		c.waits(done)
+		c.ends(done, "")
+		c.crash(1, 0)
+		c.crash(2, 0)
+		if at, _, err := c.start(2, nil).store.GetPosition(feed); at.Sequence != 4 {
+			c.t.Errorf("after a loss of power the replica has %+v, %v", at, err)
+		}
+	})
+}
+
+// The domain goes away and comes back while its owner hears nothing of the log, so only the number of the tenure differs.
+func TestAReplicaRefusesAnEarlierTenureOfItsOwner(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		former := c.own()
+		c.nodes[1].deaf.Store(true)
+		c.assign(3, 2)
+		c.ends(put(c.own(), "a", 1, "kept"), "")
+		c.assign(1, 2)
+		pass(time.Second)
+		done := make(chan error, 1)
+		w := former.Put(place("a"), state.Checkpoint{State: []byte("stale"), Revision: 9}, 1, func(err error) { done <- err })
+		c.waits(done)
+		if c.has(2, "a=kept"); !strings.Contains(fmt.Sprint(w.Unconfirmed()), "knows a later owner") {
+			c.t.Error(w.Unconfirmed())
+		}
+	})
+}
+
 func TestTheWaitFollowsTheSchedule(t *testing.T) {
-	// req: W-198, W-199, W-200, H-040
+	// req: W-199, W-200, H-040
+	// req: W-198 half: the wait, not the status
 	inCluster(t, 3, func(c *cluster) {
 		owner := c.own()
 		c.cut(2)
@@ -74,7 +114,10 @@ func TestTheWaitFollowsTheSchedule(t *testing.T) {
 		c.cut(2)
 		done = put(owner, "a", 2, "replaced")
 		c.waits(done)
+		c.cut(3)
 		c.assign(1, 3)
+		c.waits(done)
+		c.heal(3)
 		c.ends(done, "")
 		c.has(3, "a=replaced")
 
@@ -256,17 +299,22 @@ func TestABacklogBeyondItsBoundIsReadFromTheDisk(t *testing.T) {
 	inCluster(t, 3, func(c *cluster) {
 		owner := c.own()
 		c.cut(2)
+		size := 256 << 10
+		if os.Getenv("NERVIX_SOAK") != "" {
+			size = 8 << 20
+		}
+		owner.Charge(64<<20 - 8*size)
 		var done chan error
 		for revision := range uint64(10) {
-			done = put(owner, "a", revision+1, strings.Repeat(fmt.Sprint(revision), 8<<20))
+			done = put(owner, "a", revision+1, strings.Repeat(fmt.Sprint(revision), size))
 			pass(time.Millisecond)
 		}
-		if held := owner.Held(); held != 64<<20 {
+		if held := owner.Held(); held != 8*size {
 			c.t.Errorf("%d bytes are held", held)
 		}
 		c.heal(2)
 		c.ends(done, "")
-		c.has(2, "a="+strings.Repeat("9", 8<<20))
+		c.has(2, "a="+strings.Repeat("9", size))
 	})
 }
 
