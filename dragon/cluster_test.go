@@ -38,6 +38,8 @@ type cluster struct {
 	fatal    chan error
 	// transfers counts the snapshots that were begun; the first to each cluster breaks off.
 	transfers atomic.Int32
+	// starved is a node to which no stream of entries or of a snapshot opens.
+	starved atomic.Uint64
 }
 
 func newCluster(t testing.TB, size int) *cluster {
@@ -93,7 +95,7 @@ func (c *cluster) open(id ident.Node) *Log {
 
 func (c *cluster) start(id ident.Node) {
 	l, network := c.open(id), c.mesh.Start(id)
-	l.Connect(breaking{network, &c.transfers})
+	l.Connect(breaking{network, c})
 	c.logs[id], c.stewards[id] = l, members.Start(id, l, network, slog.New(slog.DiscardHandler))
 }
 
@@ -106,10 +108,13 @@ func (c *cluster) stop(id ident.Node) {
 
 type breaking struct {
 	peer.Network
-	transfers *atomic.Int32
+	*cluster
 }
 
 func (b breaking) Open(ctx context.Context, to ident.Node, op peer.Operation) (peer.Stream, error) {
+	if b.starved.Load() == uint64(to) && op != votesOperation {
+		return nil, os.ErrClosed
+	}
 	s, err := b.Network.Open(ctx, to, op)
 	if err == nil && op.Class == peer.Bulk && b.transfers.Add(1) == 1 {
 		return oneChunk{s}, nil
@@ -187,7 +192,7 @@ func domain(name ident.Domain, bytes int) registry.Body {
 }
 
 func TestAMinorityAnswersNothingAndCatchesUp(t *testing.T) {
-	// req: G-002, G-012 half: the classes of the log; dispositions are control's
+	// req: G-002, G-012 half: reads and past terms; dispositions are control's
 	c := newCluster(t, 3)
 	leader, second, third := c.roles()
 	old, term := c.logs[leader], c.logs[leader].Term()
@@ -217,6 +222,26 @@ func TestAMinorityAnswersNothingAndCatchesUp(t *testing.T) {
 	term = c.logs[leader].Term()
 	c.check(c.logs[leader].Resign(c.ctx, second))
 	c.await("a later term", func() bool { return c.logs[leader].Term() > term })
+}
+
+func TestAProposalWithoutAnAnswerIsUncertain(t *testing.T) {
+	// req: G-012 half: an entry that may be stored
+	c := newCluster(t, 2)
+	c.starved.Store(2)
+	c.mesh.Cut(2)
+	c.mesh.Heal(2)
+	for wait := 100 * time.Millisecond; ; wait *= 2 { // a short one may end before anything is sent
+		name := ident.Domain(fmt.Sprint("d", wait.Milliseconds()))
+		short, cancel := context.WithTimeout(c.ctx, wait)
+		_, err := c.logs[2].Propose(short, encoded(domain(name, 1)))
+		if cancel(); c.read(1).Domains[name] == nil {
+			continue
+		}
+		if fault.CodeOf(err) != fault.ControlUncertain {
+			t.Errorf("the entry took effect, and its proposer is told: %v", err)
+		}
+		return
+	}
 }
 
 func TestWhatALeaderJudgedIsNotPassedOn(t *testing.T) {
@@ -307,7 +332,13 @@ func TestVotersComeInPairsThatHaveCaughtUp(t *testing.T) {
 	if c.logs[1].Promote(c.ctx, 3, version-1) == nil {
 		t.Fatal("a change that was planned on an old membership took effect")
 	}
+	c.starved.Store(2)
 	c.mesh.Heal(2)
+	time.Sleep(1500 * time.Millisecond) // the steward looks once a second
+	if roles, _, err = c.logs[1].Members(c.ctx); err != nil || roles[2] != registry.Learner || roles[3] != registry.Learner {
+		t.Fatalf("while n2 answers and lags the roles are %v, %v", roles, err)
+	}
+	c.starved.Store(0)
 	c.awaitVoters(1, 3)
 	for _, voters := range []int{3, 5, 5, 5} {
 		c.join(2)

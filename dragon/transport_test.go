@@ -26,9 +26,17 @@ func TestAFollowerThatTakesNoEntries(t *testing.T) {
 		carrier := &transport{log: &Log{machine: newMachine(nil)}}
 		carrier.network.Store(&leader)
 		began, beats, ends := time.Now(), make(chan time.Duration, 1), make(chan time.Duration, 8)
+		urgent := []raftpb.Message{
+			{Type: raftpb.Heartbeat}, {Type: raftpb.HeartbeatResp}, {Type: raftpb.RequestVote}, {Type: raftpb.RequestVoteResp},
+			{Type: raftpb.RequestPreVote}, {Type: raftpb.RequestPreVoteResp},
+		}
 		follower.Handle(votesOperation, func(_ context.Context, _ peer.Caller, s peer.Stream) {
 			_, _ = io.CopyN(io.Discard, s, 8)
-			if readFrame(s, &raftpb.MessageBatch{}) == nil {
+			var batch raftpb.MessageBatch
+			if readFrame(s, &batch) == nil {
+				if len(batch.Requests) != len(urgent) {
+					t.Errorf("only %d of %d heartbeats and votes passed the entries", len(batch.Requests), len(urgent))
+				}
 				beats <- time.Since(began)
 			}
 		})
@@ -43,13 +51,13 @@ func TestAFollowerThatTakesNoEntries(t *testing.T) {
 		})
 		c, _ := carrier.GetConnection(t.Context(), address(2))
 		defer c.Close()
-		for range 40 {
+		for range 20 {
 			_ = c.SendMessageBatch(raftpb.MessageBatch{Requests: []raftpb.Message{{Type: raftpb.Replicate, Entries: []raftpb.Entry{{Cmd: make([]byte, 1<<20)}}}}})
 		}
 		if held := c.(*connection).entries.bytes.Load(); held > 17<<20 {
 			t.Errorf("%d bytes wait", held)
 		}
-		_ = c.SendMessageBatch(raftpb.MessageBatch{Requests: []raftpb.Message{{Type: raftpb.Heartbeat}}})
+		_ = c.SendMessageBatch(raftpb.MessageBatch{Requests: urgent})
 		if beat, end := <-beats, <-ends; beat != 0 || end != 45*time.Second {
 			t.Errorf("the heartbeat came after %s; the stream that was slow for 40 s and then frozen ended after %s", beat, end)
 		}
