@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -156,7 +157,11 @@ func TestCallersWithoutACertificateKeepNoMemberOut(t *testing.T) {
 }
 
 func TestAnAddressTellsWhoIsSoughtThere(t *testing.T) {
-	for away := time.Duration(0); away < 5*time.Second; away += 400 * time.Millisecond {
+	step := 1200 * time.Millisecond
+	if os.Getenv("NERVIX_SOAK") != "" {
+		step = 400 * time.Millisecond
+	}
+	for away := time.Duration(0); away < 5*time.Second; away += step {
 		simulate(t, func(t *testing.T, c *linktest.Cluster) {
 			echoing(c.Start(1))
 			reaches(t, c.Start(2), 1)

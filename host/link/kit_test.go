@@ -78,7 +78,9 @@ func deaf(e *link.Endpoint, op peer.Operation) chan struct{} {
 
 func open(t testing.TB, e *link.Endpoint, to ident.Node, op peer.Operation) peer.Stream {
 	t.Helper()
-	s, err := e.Open(t.Context(), to, op)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer time.AfterFunc(time.Minute, cancel).Stop() // keep-alives would let virtual time run for ever
+	s, err := e.Open(ctx, to, op)
 	if err != nil {
 		t.Fatal(err)
 	}

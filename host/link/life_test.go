@@ -116,7 +116,7 @@ func TestCloseEndsHandlersAndTellsThePeer(t *testing.T) {
 	})
 }
 
-// req: N-041
+// req: N-041 half: before the first address book a node that has not called is unreachable
 func TestTheAddressBook(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
 		a, unlisted := echoing(c.Start(1)), echoing(c.Start(3))

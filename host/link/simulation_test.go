@@ -27,7 +27,7 @@ import (
 // req: N-040
 // req: T-002 half: faults come at random times, not at named points of the protocol
 func TestRandomFaults(t *testing.T) {
-	first, count := uint64(1), uint64(2)
+	first, count := uint64(1), uint64(1)
 	if seed, err := strconv.ParseUint(os.Getenv("NERVIX_SEED"), 10, 64); err == nil {
 		first, count = seed, 1
 	} else if os.Getenv("NERVIX_SOAK") != "" {

@@ -17,7 +17,8 @@ import (
 	"github.com/nervix-go/nervix/host/peer"
 )
 
-// req: N-021 N-022 N-028
+// req: N-021 N-028
+// req: N-022 half: at the caller; each operation names its own number, and 256 are shared
 // req: N-024 half: quotas hold for each peer, not over the node
 func TestFullSlotsHoldUpOnlyTheirOwn(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
@@ -42,6 +43,26 @@ func TestFullSlotsHoldUpOnlyTheirOwn(t *testing.T) {
 	})
 }
 
+// req: N-022 half: at the receiver
+func TestHandlersThatOutlastTheirCallersHoldUpOnlyTheirOwn(t *testing.T) {
+	simulate(t, func(t *testing.T, c *linktest.Cluster) {
+		a, b := c.Start(1), echoing(c.Start(2))
+		stuck, begun := peer.Operation{Name: "stuck", Class: peer.Bulk, Slots: 1}, make(chan struct{}, 3)
+		b.Handle(stuck, func(context.Context, peer.Caller, peer.Stream) {
+			begun <- struct{}{}
+			<-t.Context().Done()
+		})
+		for range cap(begun) {
+			s := open(t, a, 2, stuck)
+			time.Sleep(100 * time.Millisecond)
+			s.Close()
+		}
+		if reaches(t, a, 2); len(begun) != 2 {
+			t.Errorf("%d handlers run for one slot", len(begun))
+		}
+	})
+}
+
 // The soak opens more streams than a connection allows at once: one that kept its credit would stop the last ones.
 //
 // req: N-025
@@ -49,7 +70,7 @@ func TestSlotsAndStreamsComeBack(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
 		a, r := c.Start(1), peer.Request[int, int]{Operation: peer.Operation{Name: "next", Slots: 50}}
 		r.Serve(c.Start(2), func(_ context.Context, _ peer.Caller, i int) (int, error) { return i + 1, nil })
-		rounds := 10
+		rounds := 3
 		if os.Getenv("NERVIX_SOAK") != "" {
 			rounds = 1000
 		}
@@ -69,7 +90,7 @@ func TestSlotsAndStreamsComeBack(t *testing.T) {
 }
 
 // req: N-019
-// req: N-027 N-033 half: a stalled stream is ended by its operation, and windows are not charged to a budget
+// req: N-027 N-033 half: a stalled stream is ended by its operation, and windows begin at 256 KiB and are not charged to a budget
 func TestUnreadStreamsTakeOneWindowAndHoldUpNobody(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
 		a, b := c.Start(1), echoing(c.Start(2))
