@@ -94,6 +94,9 @@ func (s *sim) restart(n *simNode) {
 	n.inbox, n.process = nil, process{witness: schedule.NewWitness(n.id), applied: n.applied}
 	n.released = n.applied.Domains["d"].Ownership.Move
 	s.apply(n, n.applied)
+	if n.witness.Good(s.boot(n)) {
+		s.violation = fmt.Sprintf("%v has a lease before any read", n.id)
+	}
 }
 
 func (s *sim) apply(n *simNode, state *registry.State) {
@@ -253,9 +256,12 @@ func simulate(t *testing.T, seed uint64, rule rule) *sim {
 	return s
 }
 
+// usualSeeds are enough to find each of the simpler rules out.
+const usualSeeds uint64 = 20
+
 func TestOneWriterAtATime(t *testing.T) {
 	// req: H-031, H-035, H-036 half: the rule; test/takeover has the processes
-	seeds, tenures := uint64(60), 0
+	seeds, tenures := usualSeeds, 0
 	if os.Getenv("NERVIX_SOAK") != "" {
 		seeds = 3000
 	}
@@ -270,10 +276,19 @@ func TestOneWriterAtATime(t *testing.T) {
 	}
 }
 
+// Few seeds meet a write that lands late, so the margin for it is stated.
+func TestAForcedOwnerWaitsForTheLeaseAndOneWrite(t *testing.T) {
+	now := vtime.BootFromNS(1e12)
+	ends, opens := schedule.NewWitness(1).Read(now, now), schedule.Opens(registry.Ownership{Forced: true}, now)
+	if ends.Sub(now) != 1500*time.Millisecond || opens.Sub(ends) != 250*time.Millisecond {
+		t.Errorf("a lease ends after %v, and the next owner writes after %v", ends.Sub(now), opens.Sub(now))
+	}
+}
+
 func TestSimplerRulesBreak(t *testing.T) {
 	for rule, want := range map[rule]string{noFence: "two writers", timerFlag: "two writers", fromAnswer: "two writers", passesOn: "two writers", alwaysAnswers: "no writer"} {
 		t.Run(string(rule), func(t *testing.T) {
-			for seed := range uint64(60) {
+			for seed := range usualSeeds {
 				if s := simulate(t, seed, rule); strings.HasPrefix(s.violation, want) {
 					t.Logf("seed %d: %s", seed, s.violation)
 					return

@@ -129,7 +129,7 @@ func TestADomainTakenByForceIsPassedOnOnlyAfterTheFence(t *testing.T) {
 		c.cut(1)
 		c.drain(1)
 		taken := time.Now()
-		if c.drain(2); time.Since(taken) < schedule.Lease {
+		if c.drain(2); time.Since(taken) < schedule.Fence-schedule.Round {
 			t.Errorf("after %v", time.Since(taken))
 		}
 		c.want("a", "n3 [n2] forced=false")
@@ -147,6 +147,11 @@ func TestHandOverLeavesNothingOnTheNode(t *testing.T) {
 		if n := c.log.State().Nodes[1]; err != nil || n.Cordoned || !n.Terminating || c.leader.Load() == 1 {
 			t.Errorf("%v, %+v, leader %d", err, n, c.leader.Load())
 		}
+		c.do(&registry.Cordon{Node: 3, Cordoned: true})
+		if err := c.stewards[2].HandOver(t.Context()); err != nil {
+			t.Errorf("with nobody to take its domain: %v", err)
+		}
+		c.want("a", "n2 [n3] forced=false")
 		c.cut(2)
 		if err := c.stewards[2].HandOver(t.Context()); fault.CodeOf(err) != fault.ControlUnavailable {
 			t.Errorf("without a quorum: %v", err)
