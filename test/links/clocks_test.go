@@ -75,7 +75,7 @@ func (w *watcher) awaitTicks(t *testing.T) {
 	t.Logf("%s has ticks of all after %v", w.Node(), time.Since(since))
 }
 
-// req: C-045 C-057 C-062
+// req: C-045 C-057
 func TestClocksGoOnWithoutAnyNode(t *testing.T) {
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})

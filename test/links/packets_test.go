@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/link/linktest"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
@@ -52,7 +53,8 @@ func openDaemon(t *testing.T, network *linktest.Network, id ident.Node, invite *
 
 // The authority of a clock is made mute, deaf and held in turn, while the other two lose some of their packets.
 //
-// req: C-035 C-041
+// req: C-041
+// req: C-035 half: availability; the other triggers, and that an authority stays, are proved in host/control
 // req: C-043 half: a candidate is always left
 func TestDaemonsOverABadNetwork(t *testing.T) {
 	network, at := linktest.NewNetwork(1), linktest.Address
@@ -65,6 +67,10 @@ func TestDaemonsOverABadNetwork(t *testing.T) {
 		}
 		daemons[id], sessions[id] = openDaemon(t, network, id, &invite)
 	}
+	nodes.Eventually(t, "all vote, so that any one can be spared", func() bool {
+		all := daemons[1].Control().State().Nodes
+		return len(all) == 3 && all[2].Role == registry.Voter && all[3].Role == registry.Voter
+	})
 	startClocks(t, sessions[3])
 	for id, s := range sessions {
 		watchers[id] = watch(t, s)
