@@ -107,6 +107,9 @@ func TestLostTenureEndsWithoutADrain(t *testing.T) {
 		n.own(registry.Ownership{Node: 2, Forced: true})
 		n.wantOpen(0, 0)
 		n.wantEmitted()
+		if !n.sink.Plans[0].Lease.Lapsed() {
+			n.t.Error("the sink may still write")
+		}
 		n.own(registry.Ownership{Node: self})
 		n.renew(time.Hour)
 		pass(time.Second)

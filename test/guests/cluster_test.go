@@ -95,7 +95,7 @@ func TestOwnersAreKilledWhileGuestsCount(t *testing.T) {
 
 // A guest that traps in every restore keeps its domain where it runs. Stopped, the domain moves, with the positions of a pattern's files.
 func TestDrainOfGuests(t *testing.T) {
-	// req: H-022, C-077
+	// req: H-022, C-077 half: reads of the clock are not seen from here
 	t.Parallel()
 	for range 4 {
 		if drainGuests(t) {

@@ -15,7 +15,8 @@ import (
 )
 
 func TestAStartWaitsForAQuorumAndNodesMove(t *testing.T) {
-	// req: G-040, G-042
+	// req: G-042
+	// req: G-040 half: moved nodes find each other and vote; the record is proved in host/cluster/members
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]

@@ -106,6 +106,18 @@ func TestAnInviteAdmitsOneNodeOnce(t *testing.T) {
 	})
 }
 
+func TestAVoterAtAnotherAddressStaysOne(t *testing.T) {
+	// req: G-040
+	m := founded()
+	want := m.state.Nodes[1]
+	want.Incarnation, want.Link = 2, "z:9"
+	for range 2 {
+		if m.start(1, 2, "z:9") || m.state.Nodes[1] != want || want.Role != registry.Voter {
+			t.Errorf("%+v, want %+v", m.state.Nodes[1], want)
+		}
+	}
+}
+
 func TestAnInviteIsFoundHoweverItWasSaved(t *testing.T) {
 	i := founded().invite()
 	word := i.Reveal()

@@ -5,6 +5,7 @@ package remote
 import (
 	"context"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ import (
 
 // The leader is lost before and after each of its proposals in turn, and the client never hears of it.
 // req: G-054
-// req: G-082
+// req: G-082 half: a change of leader; the session stays
 // req: G-080
 func TestTheLeaderIsLostAtEveryStep(t *testing.T) {
 	script := []string{"CREATE SCHEMA t (x I64)", "START", alter, reset, "BEGIN; " + reset + "; STOP; CREATE SCHEMA u (x I64); START; COMMIT"}
@@ -52,6 +53,25 @@ func TestTheLeaderIsLostAtEveryStep(t *testing.T) {
 			struck = steps.Load() >= step
 		})
 	}
+}
+
+// req: G-082
+func TestACommandOutlivesItsSession(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		session, end := context.WithCancel(t.Context())
+		defer end()
+		var first sync.Once
+		w.change(func() { w.proposing = func(bool) { first.Do(func() { end(); w.pass(time.Second) }) } })
+		r := control.Request{User: "ann", Domain: "d", Text: "BEGIN; START; COMMIT"}
+		lost := w.nodes[asked].control.Execute(session, r)
+		if w.pass(time.Minute); lost.Disposition != control.Unknown || w.domain().Status != registry.Running {
+			t.Fatalf("the domain is %v after %+v", w.domain().Status, lost)
+		}
+		r.Reference = lost.Reference
+		if out := w.send(r); out.Disposition != control.Completed || !out.Recovered || w.domain().Generation != 1 {
+			t.Errorf("%+v", out)
+		}
+	})
 }
 
 // req: G-081 half: expiry is proved in host/registry
@@ -232,6 +252,13 @@ func TestTheOwnersRefusalPointsIntoTheUsersText(t *testing.T) {
 // req: G-057 half: the binding lies with the session's node, so nothing is reported as detached
 func TestATransactionIsBoundWhileItsNodeLives(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
+		for clean, want := range map[bool]registry.TransactionState{true: registry.TransactionReverted, false: registry.TransactionOpen} {
+			id := w.do("BEGIN").Transaction
+			w.check(w.nodes[asked].control.EndSession(t.Context(), "ann", id, clean))
+			if got, _ := w.log.State().Transaction(id); got.State != want {
+				t.Errorf("clean end %v: %v", clean, got.State)
+			}
+		}
 		id := w.do("BEGIN").Transaction
 		w.elect(owner)
 		w.pass(20 * time.Minute)

@@ -31,6 +31,7 @@ type clusterFarm struct {
 	mesh       *peertest.Mesh
 	members    [4]*member // from 1
 	clockReads atomic.Int64
+	clockless  atomic.Bool // the standbys cannot read it
 }
 
 type member struct {
@@ -72,7 +73,10 @@ func (f *clusterFarm) newMember(id ident.Node) *member {
 	})
 	m.standby = standby.New(standby.Config{
 		Node: id, Copies: copies, Store: store, Modules: m.trials, Graph: f.engine.Graph, Propose: f.propose, Log: log, Budget: trialBudget,
-		Now: func(*registry.Domain) (vtime.Logical, bool) { return vtime.Logical{}, f.clockReads.Add(1) > 0 },
+		Now: func(*registry.Domain) (vtime.Logical, bool) {
+			f.clockReads.Add(1)
+			return vtime.Logical{}, !f.clockless.Load()
+		},
 	})
 	stop := f.log.Watch(m.standby.Follow)
 	f.t.Cleanup(func() {
@@ -120,6 +124,17 @@ func (f *clusterFarm) loseOwner(resets string) {
 	f.open()
 	f.pass(3 * time.Second)
 	f.is("recovered", f.domain().Ownership.Recovered, "[{...watch... ["+resets+"] ...}]")
+	if resets == "" {
+		f.shows("name=watch outcome=recovered resets=-")
+	} else {
+		f.shows("name=watch outcome=reset resets=" + resets)
+	}
+}
+
+// shows wants a line of the cluster's status to end so.
+func (f *clusterFarm) shows(want string) {
+	f.t.Helper()
+	f.is("status", f.do("SHOW CLUSTER STATUS").Text, "..."+want+"\n...")
 }
 
 func TestGuestsGoOnWithoutTheirOwner(t *testing.T) {
@@ -161,6 +176,7 @@ func TestASilentReplica(t *testing.T) {
 		f.is("acknowledgements", len(f.source.Acks()), "1")
 		f.flow("", "")
 		f.assign(1, 0, 3)
+		f.shows("name=watch owner=n1 replicas=n3")
 		f.flow("", "a2")
 		f.is("acknowledgements", len(f.source.Acks()), "2")
 	})
@@ -274,6 +290,13 @@ func TestAStoppedDomainMovesWithoutGuestOrClock(t *testing.T) {
 		f.loseOwner("")
 		f.is("calls and clock reads", fmt.Sprint(f.members[2].trials.calls(), f.clockReads.Load()), "[] 0")
 		f.do("START")
+		f.flow("a", "a2")
+	})
+	onClusterFarm(t, func(f *clusterFarm) { // nor does a running one lose state for want of a clock
+		f.assign(1, 0, 2)
+		f.flow("a", "a1")
+		f.clockless.Store(true)
+		f.loseOwner("")
 		f.flow("a", "a2")
 	})
 }
