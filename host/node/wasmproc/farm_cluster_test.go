@@ -31,7 +31,8 @@ type clusterFarm struct {
 	mesh       *peertest.Mesh
 	members    [4]*member // from 1
 	clockReads atomic.Int64
-	clockless  atomic.Bool // the standbys cannot read it
+	clockless  atomic.Bool  // the standbys cannot read it
+	rehearsed  atomic.Int64 // restores on trial until the recovery ended; later ones only measure their cost
 }
 
 type member struct {
@@ -100,6 +101,9 @@ func (m *member) modules() int {
 func (m *member) restores() int { return strings.Count(fmt.Sprint(m.trials.calls()), "load_state") }
 
 func (f *clusterFarm) propose(ctx context.Context, b registry.Body) error {
+	if _, ends := b.(*registry.EndRecovery); ends {
+		f.rehearsed.Store(int64(f.members[f.domain().Owner()].restores()))
+	}
 	_, err := f.log.Propose(ctx, stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: b}))
 	return err
 }
@@ -149,7 +153,7 @@ func TestGuestsGoOnWithoutTheirOwner(t *testing.T) {
 		f.is("the replica has deleted as the owner has", f.members[2].store.CheckpointBytes() == f.members[1].store.CheckpointBytes(), "true")
 		f.is("compiled modules", []int{f.members[2].modules(), f.members[3].modules()}, "[1 0]")
 		f.loseOwner("")
-		f.is("live branches restored", f.members[2].restores(), "2")
+		f.is("live branches restored", f.rehearsed.Load(), "2")
 		f.flow("a b idle", "a2 b3 idle2")
 		f.describes(`"generation":3..."generation":3..."generation":3..."checkpoint":"REPLICA_CONFIRMED","required_replicas":1,"confirmed_replicas":1`)
 		changed := f.domain().Ownership.Changed
