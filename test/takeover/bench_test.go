@@ -92,7 +92,7 @@ func BenchmarkLease(b *testing.B) {
 
 func (c *cluster) checkpoints() (all float64) {
 	for _, n := range c.Nodes {
-		all += sum(`nervix_checkpoint_seconds_count\S*`, n.Get("/metrics"))
+		all += sum(`nervix_checkpoint_seconds_count.*stage="persistence".*}`, n.Get("/metrics"))
 	}
 	return all
 }

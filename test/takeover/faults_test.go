@@ -190,12 +190,13 @@ func (r *trial) sever(victims []*nodes.Node) {
 	r.goesOnWithout(slices.Concat(victims, other), r.part(victims, other))
 }
 
-var activity = regexp.MustCompile(`(?m)^nervix_(messages_total|guest_instances)\S* [1-9].*`)
+var activity = regexp.MustCompile(`(?m)^nervix_(messages_total|guest_instances)\b.* [1-9]\S*$`)
 
 // strand looks at the minority's side of a partition: a change ends within 30 s and has no effect, and no source, guest or sink runs.
 func (r *trial) strand(victims []*nodes.Node) {
 	s := victims[0].Dial()
 	defer s.Close()
+	nodes.Eventually(r.t, "the metrics show what an owner runs", func() bool { return activity.MatchString(r.owner("guests").Get("/metrics")) })
 	heal, began := r.part(victims, r.rest(victims)), time.Now()
 	out, err := s.Try("CREATE DOMAIN stranded")
 	if said := fmt.Sprint(out.Diagnostics, err); time.Since(began) > 30*time.Second || !regexp.MustCompile(`control\.un(available|certain)`).MatchString(said) {
