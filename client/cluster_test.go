@@ -44,7 +44,7 @@ func inTransaction(t *testing.T, f func(t *testing.T, first, second *realNode, c
 	})
 }
 
-// req: G-057, X-100
+// req: G-057 half: nothing is reported as detached
 // req: X-089 half: no session is told of being displaced
 // req: X-103 half: there are no subscriptions
 func TestATransactionFollowsItsClient(t *testing.T) {
@@ -93,7 +93,7 @@ func TestATransactionThatCannotBeAttached(t *testing.T) {
 	}
 }
 
-// req: X-100
+// req: X-100 half: the first 32 of the last greeting are kept, and tried in random order
 func TestOrderOfServers(t *testing.T) {
 	c, lost := &Client{addresses: []Address{{"a", 1}, {"a", 2}}}, &session{server: Address{"a", 1}}
 	for port := range 100 {

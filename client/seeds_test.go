@@ -42,7 +42,6 @@ func TestANodeWithoutALeaderIsLeft(t *testing.T) {
 	}
 }
 
-// req: X-092
 func TestANodeWithoutALeaderSettlesNoDoubt(t *testing.T) {
 	c := fake(t, func(s *fakeSession) { s.next() }).dial(t, seeded(answering(t, fault.ControlUnavailable)))
 	if out, err := c.Execute(t.Context(), Command{Text: "STOP"}); !errors.Is(err, ErrUncertain) {

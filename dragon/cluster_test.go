@@ -319,7 +319,8 @@ func TestFewLargeEntriesAreFollowedByASnapshot(t *testing.T) {
 }
 
 func TestVotersComeInPairsThatHaveCaughtUp(t *testing.T) {
-	// req: G-037, G-041
+	// req: G-037 half: catching up has 2 s, and no change of membership times out here
+	// req: G-041 half: the removal; the recorded incarnation is proved in host/cluster/members
 	// req: G-038 half: no change is delayed past its timeout
 	c := newCluster(t, 2)
 	c.mesh.Cut(2)

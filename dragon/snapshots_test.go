@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
-// req: G-027
+// req: G-027 half: the wait ends with the caller's context; 30 s are not tried
 // req: G-028 half: reads and replication are not tried
 func TestCommandsWaitWhileTooMuchLogIsRetained(t *testing.T) {
 	own := &registry.Command{UTC: osclock.UTC(), Body: &registry.Bootstrap{Cluster: "c", Limits: registry.DefaultLimits()}}

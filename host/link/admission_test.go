@@ -28,7 +28,10 @@ func clockOff(by time.Duration) func(*link.Config) {
 	}
 }
 
-// req: N-001 N-002 N-006 N-012
+// req: N-006
+// req: N-001 half: a certificate names no endpoint
+// req: N-002 half: no endpoint name is checked; another protocol, older TLS and no certificate are not tried
+// req: N-012 half: no seed is tried
 func TestRefusalsAreToldOnBothSidesOnceAMinute(t *testing.T) {
 	foreign := linktest.NewAuthority(t)
 	for _, one := range []struct {

@@ -16,7 +16,9 @@ import (
 
 var waiting = peer.Operation{Name: "wait", Class: peer.Bulk}
 
-// req: N-010 N-020 N-026
+// req: N-010, N-019
+// req: N-020 half: all classes come up; the state before that is not looked at
+// req: N-026 half: streams keep their connection; none is opened while it drains
 func TestNodesThatDialAtOnceKeepThreeConnections(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
 		a, b := echoing(c.Start(1)), echoing(c.Start(2))
@@ -64,7 +66,7 @@ func TestARestartedPeerIsReachedAtOnce(t *testing.T) {
 	}
 }
 
-// req: N-066
+// req: N-066 half: silence ends a connection after 3 s, and the pause between dials does not double
 func TestSilenceEndsStreamsAndHealsUnaided(t *testing.T) {
 	for name, cut := range map[string]func(*linktest.Cluster){
 		"both ways": func(c *linktest.Cluster) { c.ShapeAround(at(2), linktest.Path{Loss: 1}) },

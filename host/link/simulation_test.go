@@ -24,7 +24,7 @@ import (
 // Three nodes call each other through random faults. No request runs twice or under another name, one that failed as unreachable never
 // runs, no answer is wrong, and after the last fault all reach all. NERVIX_SEED repeats the faults of one run.
 //
-// req: N-040
+// req: N-040 half: unreachable and broken only, without their causes
 // req: T-002 half: faults come at random times, not at named points of the protocol
 func TestRandomFaults(t *testing.T) {
 	first, count := uint64(1), uint64(1)

@@ -17,7 +17,8 @@ import (
 	"github.com/nervix-go/nervix/host/peer"
 )
 
-// req: N-021 N-028
+// req: N-021
+// req: N-028 half: admission and the default; not the deadlines of health and clock progress
 // req: N-022 half: at the caller; each operation names its own number, and 256 are shared
 // req: N-024 half: quotas hold for each peer, not over the node
 func TestFullSlotsHoldUpOnlyTheirOwn(t *testing.T) {
@@ -30,7 +31,7 @@ func TestFullSlotsHoldUpOnlyTheirOwn(t *testing.T) {
 		for range 256 {
 			last = open(t, a, 2, waiting)
 		}
-		lasts(t, peer.DefaultTimeout, peer.DefaultTimeout, func() {
+		lasts(t, 10*time.Second, 10*time.Second, func() {
 			_, err := echo(peer.Bulk).Call(t.Context(), a, 2, "")
 			fails(t, err, fault.LinkUnreachable, "all 256 slots")
 		})
@@ -65,7 +66,7 @@ func TestHandlersThatOutlastTheirCallersHoldUpOnlyTheirOwn(t *testing.T) {
 
 // The soak opens more streams than a connection allows at once: one that kept its credit would stop the last ones.
 //
-// req: N-025
+// req: N-025 half: no wakeup is lost; one quota, and no deadline passes
 func TestSlotsAndStreamsComeBack(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
 		a, r := c.Start(1), peer.Request[int, int]{Operation: peer.Operation{Name: "next", Slots: 50}}
@@ -89,7 +90,7 @@ func TestSlotsAndStreamsComeBack(t *testing.T) {
 	})
 }
 
-// req: N-019
+// req: N-019 half: unread streams hold up nobody; connections are not counted here
 // req: N-027 N-033 half: a stalled stream is ended by its operation, and windows begin at 256 KiB and are not charged to a budget
 func TestUnreadStreamsTakeOneWindowAndHoldUpNobody(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
@@ -139,7 +140,7 @@ func TestOnlyCloseWriteIsAnEnd(t *testing.T) {
 	})
 }
 
-// req: N-038
+// req: N-038 half: names of requests and streams; there is no relay delivery
 func TestANameIsServedOnceAndInItsClass(t *testing.T) {
 	simulate(t, func(t *testing.T, c *linktest.Cluster) {
 		a, b := c.Start(1), echoing(c.Start(2))

@@ -29,7 +29,7 @@ func (e *Endpoint) Backdate(by time.Duration) {
 	id.shown, _ = past.certificate()
 }
 
-// req: N-004
+// req: N-004 half: node, class and contract; not endpoint and epoch
 func FuzzGreeting(f *testing.F) {
 	for _, members := range []string{`"node":2,"class":1`, `"node":3,"class":1`, `"node":2,"class":3`, `"node":2,"class":9`, `"node":2`, `"node":2,"class":1,"contract":"a\nb"`} {
 		f.Add(`{"contract":"`+Contract+`",`+members+`}`, true)

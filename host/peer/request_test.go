@@ -40,7 +40,7 @@ func onBoth(t *testing.T, answer func(context.Context, peer.Caller, string) (str
 	}
 }
 
-// req: N-040
+// req: N-040 half: remote outcomes; no transport fails
 // req: N-039 half: failures carry the codes of the catalogue, not four classes
 func TestErrorsKeepTextAndCodes(t *testing.T) {
 	inner := fault.New(fault.ResourceMissing, "open", ident.Ref{Domain: "d", Kind: ident.KindResource, Name: "r"}, "no files", errors.New("gone"))
@@ -73,7 +73,7 @@ func TestSizes(t *testing.T) {
 	})
 }
 
-// req: N-028
+// req: N-028 half: a request's own timeout
 func TestTheTimeoutEndsCallAndHandler(t *testing.T) {
 	ended := make(chan struct{}, 1)
 	onBoth(t, func(ctx context.Context, _ peer.Caller, _ string) (string, error) {

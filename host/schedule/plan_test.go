@@ -181,7 +181,7 @@ func TestACopyLeavesAFullDisk(t *testing.T) {
 }
 
 func TestReviewsOfRandomClusters(t *testing.T) {
-	// req: H-002
+	// req: H-002 half: no node joins, and no definition changes
 	// req: H-001 half: a copy goes to a cordoned voter when no other is left
 	for seed := range uint64(200) {
 		r, voters := rand.New(rand.NewPCG(seed, 0)), 3+2*int(seed%2)

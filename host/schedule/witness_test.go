@@ -13,7 +13,7 @@ import (
 // TestStandings plays rounds of 100 ms against a peer: `a` it answers, `.` it does not, `x` nor does the read succeed, `t` a term begins,
 // `z` the witness stands still.
 func TestStandings(t *testing.T) {
-	// req: G-046
+	// req: G-046 half: no probe is refused for capacity
 	// req: G-050 half: only the work of the unheard node is left alone, not all
 	n := strings.Repeat
 	for rounds, want := range map[string]schedule.Standing{

@@ -15,7 +15,8 @@ import (
 var phaseOutcome = regexp.MustCompile(`phase=(\w+) outcome=(\w+)`)
 
 func TestPhasesOfAStop(t *testing.T) {
-	// req: D-003, D-005, D-006
+	// req: D-003, D-006
+	// req: D-005 half: the default of 30 s is not tried
 	for name, c := range map[string]struct {
 		stuck         bool
 		flag          string

@@ -13,7 +13,8 @@ import (
 )
 
 // A client that was given one address loses its node between statements, then among them and at the COMMIT.
-// req: G-057, X-100
+// req: G-057 half: the transaction stays open; no report as detached, no clean end
+// req: X-100 half: learned endpoints are used; neither bound nor order
 func TestATransactionOutlivesTheNodesOfItsClient(t *testing.T) {
 	c := nodes.StartCluster(t, 3, nodes.Options{})
 	config := c.Nodes[0].Config()

@@ -123,7 +123,7 @@ func counting(t *testing.T, c *nodes.Cluster) (count func() int) {
 }
 
 // req: W-252
-// req: G-054
+// req: G-054 half: the statements outlive the leader; what is stored is not looked at
 // req: X-098 half: without redirects every node takes all statements
 func TestCommandsThroughEveryNode(t *testing.T) {
 	c := nodes.StartCluster(t, 3, nodes.Options{})
@@ -174,7 +174,7 @@ func TestCommandsThroughEveryNode(t *testing.T) {
 }
 
 // The leader is killed while it pauses, resets, stops and starts. No command fails, and the guest works on.
-// req: G-080
+// req: G-080 half: the kill meets a pause only by chance
 func TestChangesWhileLeadersDie(t *testing.T) {
 	rounds := 1
 	if os.Getenv("NERVIX_SOAK") != "" {

@@ -36,7 +36,9 @@ func (a *arena) owner(c *nodes.Cluster) (owner *nodes.Node) {
 // One owner after another is killed while rows flow, and its successor as soon as it has put a few out. As in TestKillsWhileGuestsCount a row is
 // given when all earlier ones of its bed are acknowledged, so its count must be beyond theirs. One bed has a row before and after all that.
 func TestOwnersAreKilledWhileGuestsCount(t *testing.T) {
-	// req: W-135, W-222, W-224, H-034
+	// req: W-224
+	// req: W-222 half: a kill loses no unsynchronized write
+	// req: H-034 half: the outcome; nothing is reset
 	t.Parallel()
 	const beds, ahead = 8, 400
 	kills := 3

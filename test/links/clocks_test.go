@@ -75,7 +75,8 @@ func (w *watcher) awaitTicks(t *testing.T) {
 	t.Logf("%s has ticks of all after %v", w.Node(), time.Since(since))
 }
 
-// req: C-045 C-057
+// req: C-045 half: ticks go on without the leader; no first write is made to fail
+// req: C-057 half: ticks reach every node; the request is not looked at
 func TestClocksGoOnWithoutAnyNode(t *testing.T) {
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})

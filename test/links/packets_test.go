@@ -53,7 +53,7 @@ func openDaemon(t *testing.T, network *linktest.Network, id ident.Node, invite *
 
 // The authority of a clock is made mute, deaf and held in turn, while the other two lose some of their packets.
 //
-// req: C-041
+// req: C-041 half: no revocation
 // req: C-035 half: availability; the other triggers, and that an authority stays, are proved in host/control
 // req: C-043 half: a candidate is always left
 func TestDaemonsOverABadNetwork(t *testing.T) {

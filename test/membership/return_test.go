@@ -15,7 +15,7 @@ import (
 )
 
 func TestAStartWaitsForAQuorumAndNodesMove(t *testing.T) {
-	// req: G-042
+	// req: G-042 half: no address fails to resolve
 	// req: G-040 half: moved nodes find each other and vote; the record is proved in host/cluster/members
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})

@@ -21,7 +21,8 @@ func rounds(soak int) int {
 }
 
 func TestAKilledOwnerAndAFrozenOne(t *testing.T) {
-	// req: H-030, H-031
+	// req: H-031
+	// req: H-030 half: no owner dies during a planned move
 	t.Parallel()
 	c := startCluster(t, 3)
 	f := c.flow("a")

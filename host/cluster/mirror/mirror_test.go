@@ -80,7 +80,7 @@ func (r *rig) has(m *Mirror) bool {
 	return err == nil
 }
 
-// req: G-083
+// req: G-083 half: the wait; checksums and the record are proved in test/links
 func TestSpreadWaitsForASlowNode(t *testing.T) {
 	simulate(t, func(t *testing.T, r *rig) {
 		first, quick, slow := r.holder(1), r.start(2, 1), r.start(3, 1)
@@ -133,7 +133,7 @@ func TestAFullDiskOfAnotherNodeFailsTheUpload(t *testing.T) {
 	})
 }
 
-// req: N-037
+// req: N-037 half: no reader is dropped
 func TestABadCopyIsPassedOver(t *testing.T) {
 	for name, send := range map[string]func(ctx context.Context, s peer.Stream, whole []byte){
 		"none":  func(context.Context, peer.Stream, []byte) {},

@@ -34,7 +34,7 @@ func encoded(f frame) []byte {
 
 // What is read is written the same, so no truncated frame is read.
 func FuzzFrame(f *testing.F) {
-	// req: H-019
+	// req: H-019 half: a truncated frame
 	whole := encoded(frame{kind: kindPut, records: []state.Record{someRecord(), {}}})
 	for n := range len(whole) + 1 {
 		f.Add(whole[:n])
@@ -48,7 +48,8 @@ func FuzzFrame(f *testing.F) {
 
 // The holdings have no store, so a write would panic.
 func TestFramesThatWriteNothing(t *testing.T) {
-	// req: H-019, H-038
+	// req: H-019 half: a damaged record
+	// req: H-038 half: records of another domain or of a borrower
 	damaged := someRecord()
 	damaged.Value = []byte("stale")
 	put := func(records ...state.Record) frame { return frame{kind: kindPut, records: records} }

@@ -101,7 +101,9 @@ func TestAReplicaRefusesAnEarlierTenureOfItsOwner(t *testing.T) {
 }
 
 func TestTheWaitFollowsTheSchedule(t *testing.T) {
-	// req: W-199, W-200, H-040
+	// req: W-200
+	// req: W-199 half: no generation changes under the same owner
+	// req: H-040 half: offers are repeated; their pace and their end are not looked at
 	// req: W-198 half: the wait, not the status
 	inCluster(t, 3, func(c *cluster) {
 		owner := c.own()
@@ -138,7 +140,8 @@ func TestTheWaitFollowsTheSchedule(t *testing.T) {
 }
 
 func TestWhatAFormerOwnerKeptIsReplaced(t *testing.T) {
-	// req: W-132, H-038
+	// req: H-038
+	// req: W-132 half: no handoff that was prepared earlier
 	for _, returnsAs := range []string{"replica", "owner"} {
 		inCluster(t, 3, func(c *cluster) {
 			former := c.own()
@@ -164,7 +167,8 @@ func TestWhatAFormerOwnerKeptIsReplaced(t *testing.T) {
 }
 
 func TestAReplicaThatReplaysItsLogTakesNothingOldAndDropsNothing(t *testing.T) {
-	// req: H-038, H-033
+	// req: H-038
+	// req: H-033 half: the replay; the record is proved in host/node/wasmproc
 	inCluster(t, 3, func(c *cluster) {
 		former, old := c.own(), c.state()
 		c.nodes[1].deaf.Store(true)
@@ -248,7 +252,8 @@ func TestOneOwnerAfterAnotherIsLostBeforeAReplicaIsFilled(t *testing.T) {
 }
 
 func TestAFreshReplicaIsFilledAndThenTheOldCopyGoes(t *testing.T) {
-	// req: H-019, W-192
+	// req: H-019 half: exact copies; not that a present one is used without a transfer
+	// req: W-192 half: shared syncs at a replica; the owner's are proved in host/state
 	// req: H-041 half: an idle replica gets no request at all; pages have 1,024 keys
 	inCluster(t, 3, func(c *cluster) {
 		owner, store := c.own(), c.nodes[1].store

@@ -48,7 +48,8 @@ func plant(period time.Duration) []clock.Lifecycle {
 
 // The clock ticks once, so a report that came before the node could judge it would be lost for good.
 //
-// req: C-056 C-057 C-060 C-062
+// req: C-056, C-057, C-062
+// req: C-060 half: the revision, not that reports to a silent node end
 func TestALateOrRestartedNodeGetsTheNewestTick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, clocks := linktest.NewCluster(t, 1, 2), plant(time.Hour)
@@ -67,7 +68,8 @@ func TestALateOrRestartedNodeGetsTheNewestTick(t *testing.T) {
 	})
 }
 
-// req: C-048 C-052 C-062 C-065
+// req: C-052, C-062, C-065
+// req: C-048 half: old reports are ignored; the order is proved in host/timekeeper/authority
 func TestTicksFollowTheFenceThroughAPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, clocks := linktest.NewCluster(t, 1, 3), plant(time.Second)

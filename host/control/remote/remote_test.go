@@ -19,7 +19,7 @@ import (
 )
 
 // The leader is lost before and after each of its proposals in turn, and the client never hears of it.
-// req: G-054
+// req: G-054 half: progress; owner, times, stored text and redaction are not looked at
 // req: G-082 half: a change of leader; the session stays
 // req: G-080
 func TestTheLeaderIsLostAtEveryStep(t *testing.T) {
@@ -130,7 +130,7 @@ func TestSuccessWaitsForTheOwnerAndTheLiveNodes(t *testing.T) {
 	})
 }
 
-// req: N-071
+// req: N-071 half: a pause ends with the term or when the leader disowns it, not at a deadline of its own
 func TestAPauseEndsOnlyWhenItsFateIsCertain(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.do("START")
@@ -181,7 +181,7 @@ func TestAFormerLeaderPausesNothing(t *testing.T) {
 	})
 }
 
-// req: N-070
+// req: N-070 half: a retry with more processors; not another domain or scope, nor status and release
 func TestAHoldCannotBeWidened(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		e := engagement{place: place{Domain: "d"}, ID: holdID{1, 9}, Modules: map[ident.Name]model.Module{"p": {}}}
@@ -273,7 +273,7 @@ func TestATransactionIsBoundWhileItsNodeLives(t *testing.T) {
 	})
 }
 
-// req: C-036
+// req: C-036 half: there is no learner here
 func TestTheAuthorityOfAClockIsALiveVoter(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.do("START")

@@ -142,7 +142,9 @@ func (f *clusterFarm) shows(want string) {
 }
 
 func TestGuestsGoOnWithoutTheirOwner(t *testing.T) {
-	// req: W-006, W-135, W-136, W-138, H-033
+	// req: W-136, W-138, H-033
+	// req: W-006 half: the replica has compiled beforehand; compilations during the takeover are not counted
+	// req: W-135 half: the generation; the single publication is proved in host/registry
 	onClusterFarm(t, func(f *clusterFarm) {
 		f.flow("idle", "idle1")
 		f.pass(6 * time.Minute)
@@ -167,7 +169,9 @@ func TestGuestsGoOnWithoutTheirOwner(t *testing.T) {
 }
 
 func TestASilentReplica(t *testing.T) {
-	// req: W-198, W-201, W-203, W-217
+	// req: W-201
+	// req: W-198 half: the status; the replica is replaced only after a wait has failed
+	// req: W-203 half: a late replica; the other stages are in checkpoint_test.go
 	onClusterFarm(t, func(f *clusterFarm) {
 		f.assign(1, 0, 2)
 		f.flow("a", "a1")
@@ -175,6 +179,8 @@ func TestASilentReplica(t *testing.T) {
 		f.flow("a", "a2")
 		f.pass(8 * time.Second)
 		f.describes(`"committed_revision":1,"latest_revision":2,"checkpoint":"LOCALLY_DURABLE","required_replicas":1,"confirmed_replicas":0`)
+		f.pass(time.Second) // just past the ten of a checkpoint
+		f.describes(`state replication...replica n2 has not confirmed it`)
 		f.pass(time.Minute)
 		f.describes(`"checkpoint":"FAILED"...state replication...replica n2 has not confirmed it`)
 		f.is("acknowledgements", len(f.source.Acks()), "1")
@@ -224,7 +230,7 @@ func laborious(d time.Duration) func(*guest, []byte) int32 {
 }
 
 func TestAPreparationThatFailsResetsEveryBranch(t *testing.T) {
-	// req: W-137
+	// req: W-137 half: one policy for rejected state, and a budget of the test's own
 	for _, load := range []func(*guest, []byte) int32{func(*guest, []byte) int32 { return -8 }, laborious(2 * trialBudget)} {
 		onClusterFarm(t, func(f *clusterFarm) {
 			f.members[2].trials.script.load = load
@@ -237,7 +243,7 @@ func TestAPreparationThatFailsResetsEveryBranch(t *testing.T) {
 }
 
 func TestAPreparationThatIsHeldUpResetsNothing(t *testing.T) {
-	// req: H-032
+	// req: H-032 half: a missing preparation is no reset; neither fingerprint nor failed activation
 	onClusterFarm(t, func(f *clusterFarm) {
 		trials := f.members[2].trials
 		trials.script.load, trials.refuse = laborious(0), context.DeadlineExceeded
