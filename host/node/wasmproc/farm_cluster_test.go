@@ -121,11 +121,20 @@ func (f *clusterFarm) assign(owner, successor ident.Node, replicas ...ident.Node
 // loseOwner lets n2 take the domain from n1, and compares the resets that it records.
 func (f *clusterFarm) loseOwner(resets string) {
 	f.t.Helper()
+	f.replaceOwner()
+	f.recovered(resets)
+}
+
+func (f *clusterFarm) replaceOwner() {
 	f.mesh.Cut(1)
 	f.close()
 	f.mesh.Heal(2)
 	f.assign(2, 0, 3)
 	f.open()
+}
+
+func (f *clusterFarm) recovered(resets string) {
+	f.t.Helper()
 	f.pass(3 * time.Second)
 	f.is("recovered", f.domain().Ownership.Recovered, "[{...watch... ["+resets+"] ...}]")
 	if resets == "" {
@@ -196,7 +205,12 @@ func TestAnOwnerIsLostBeforeAnyReplicaWasFilled(t *testing.T) {
 	// req: W-136, W-225, H-034
 	onClusterFarm(t, func(f *clusterFarm) {
 		f.flow("a a", "a1 a2")
-		f.loseOwner("wasm_processor:missing_checkpoint")
+		f.replaceOwner()
+		f.pass(time.Minute)
+		f.is("it waits for the only copy", f.domain().Ownership.Recovering, "true")
+		f.commit(&registry.DropNode{Node: 1, Incarnation: f.log.State().Nodes[1].Incarnation})
+		f.pass(5 * time.Second)
+		f.recovered("wasm_processor:missing_checkpoint")
 		f.came()
 		f.flow("a", "a3") // the source began anew too
 	})
