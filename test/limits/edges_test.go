@@ -52,7 +52,7 @@ var edges = []edge{
 	}},
 	{"a pattern of `like`", "like", func(p *probe, n int) error { return p.holds("like('a', input.text)", repeat("%", n)) }},
 	{"parts of `split`", "split", func(p *probe, n int) error { return p.holds("join(split(input.text, ','), '') = ''", repeat(",", n-1)) }},
-	{"texts that `contains_any` looks for", "128", func(p *probe, n int) error {
+	{"texts of `contains_any`", "128", func(p *probe, n int) error {
 		return p.holds("contains_any('a', split(input.text, ','))", repeat("a,", n-1)+"a")
 	}},
 	{"levels of a JSON payload", "128", func(p *probe, n int) error {
@@ -144,6 +144,9 @@ func tryEdges(t *testing.T, list ...edge) {
 	for i, e := range list {
 		t.Run(e.what, func(t *testing.T) {
 			l, p := limits[e.what], &probe{t: t, node: node, Session: node.DialFor(t)}
+			if l.value == 0 {
+				t.Fatal("docs/limits.md has no row of this name")
+			}
 			for more := range 2 {
 				p.begin(fmt.Sprintf("d%d_%d", i, more), more > 0)
 				err := e.try(p, int(l.value)+more)
