@@ -22,6 +22,20 @@ var sizes = []int{1000, 10_000, 100_000}
 
 // BenchmarkCheck is the program `nervix check` on a file of single statements.
 func BenchmarkCheck(b *testing.B) {
+	timeCommand(b, func(*testing.B) []string { return []string{"check"} })
+}
+
+// BenchmarkApply is `nervix apply` of that file to an empty node.
+func BenchmarkApply(b *testing.B) {
+	timeCommand(b, func(b *testing.B) []string {
+		data := filepath.Join(b.TempDir(), "data")
+		nodes.Start(b, nodes.Options{Data: data, Root: b.TempDir()})
+		return []string{"--context", filepath.Join(data, "context.json"), "apply"}
+	})
+}
+
+// timeCommand runs nervix for each size; prepare gives the arguments before the file.
+func timeCommand(b *testing.B, prepare func(*testing.B) []string) {
 	nervix := filepath.Join(b.TempDir(), "nervix")
 	if out, err := exec.Command("go", "build", "-o", nervix, "../../cmd/nervix").CombinedOutput(); err != nil {
 		b.Fatalf("%v: %s", err, out)
@@ -31,11 +45,13 @@ func BenchmarkCheck(b *testing.B) {
 			file := filepath.Join(b.TempDir(), "large.nspl")
 			nodes.WriteFile(b, file, []byte("CREATE DOMAIN d; USE d;"+Head+strings.Join(Stages(n), "")))
 			for b.Loop() {
-				check := exec.Command(nervix, "check", file)
-				if out, err := check.CombinedOutput(); err != nil {
+				b.StopTimer()
+				run := exec.Command(nervix, append(prepare(b), file)...)
+				b.StartTimer()
+				if out, err := run.CombinedOutput(); err != nil {
 					b.Fatalf("%v: %s", err, out)
 				}
-				b.ReportMetric((check.ProcessState.UserTime() + check.ProcessState.SystemTime()).Seconds(), "cpu-s")
+				b.ReportMetric((run.ProcessState.UserTime() + run.ProcessState.SystemTime()).Seconds(), "cpu-s")
 			}
 		})
 	}

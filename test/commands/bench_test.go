@@ -158,6 +158,30 @@ func BenchmarkLeaderKilled(b *testing.B) {
 	}
 }
 
+// BenchmarkJoin is the time from the start of a third node with its invite until it votes, beside the first start of a node alone.
+func BenchmarkJoin(b *testing.B) {
+	for _, how := range []string{"alone", "with an invite"} {
+		b.Run(how, func(b *testing.B) {
+			var took []time.Duration
+			for b.Loop() {
+				c := nodes.StartCluster(b, 2, nodes.Options{})
+				options := c.Next()
+				if how != "alone" {
+					options = c.Next("--join", c.Invite(""))
+				}
+				began := osclock.Mono()
+				n := nodes.Start(b, options)
+				nodes.Eventually(b, "it votes", func() bool { return slices.Contains([]string{"leader", "follower"}, n.Role()) })
+				took = append(took, osclock.Mono().Sub(began))
+				for _, n := range append(c.Nodes, n) {
+					n.Kill()
+				}
+			}
+			reportSpread(b, took)
+		})
+	}
+}
+
 func reportSpread(b *testing.B, took []time.Duration) {
 	slices.Sort(took)
 	b.ReportMetric(0, "ns/op")
