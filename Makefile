@@ -36,8 +36,8 @@ demo-cluster: build
 	@./examples/weather/cluster.sh
 
 # One build with the race detector runs every test; the tag spoils released buffers, so that a read after release shows.
-test:
-	$(GO) test -race -tags invariants -count=1 -timeout 20m ./...
+test: build
+	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -race -tags invariants -count=1 -timeout 20m ./...
 
 # The guest kits are modules of their own. This needs cargo; wasm/guest/check.sh also rebuilds their guests.
 .PHONY: kit-test
@@ -72,6 +72,7 @@ bench: build bench-out/python/ready
 	$(GO) run ./bench/checkpoints
 	$(GO) test ./test/commands -run '^$$' -bench Commands -benchtime 20000x -count 3
 	$(GO) test ./test/commands -run '^$$' -bench LeaderKilled -benchtime 60x
+	$(GO) test ./test/commands -run '^$$' -bench Join -benchtime 7x
 	$(GO) test ./test/takeover -run '^$$' -bench 'Pause|Lapse|Idle' -benchtime 20x
 	$(GO) test ./test/takeover -run '^$$' -bench Lease -benchtime 300x
 	$(GO) test ./host/link -run '^$$' -bench Bulk -count 5

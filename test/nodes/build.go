@@ -25,10 +25,6 @@ func Main(m *testing.M) { os.Exit(Test(m)) }
 
 // Test is Main without the exit: it gives the code.
 func Test(m *testing.M) int {
-	if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {
-		built = Programs{Daemon: filepath.Join(ready, "nervixd"), File: filepath.Join(ready, "connectors", "file")}
-		return m.Run()
-	}
 	folder, err := os.MkdirTemp("", "nervix-e2e-")
 	code := 1
 	if err == nil {
@@ -52,6 +48,8 @@ func build(folder string) (Programs, error) {
 	daemon := []string{"build", "-o", p.Daemon}
 	if os.Getenv("NERVIX_RACE") == "1" {
 		daemon = append(daemon, "-race")
+	} else if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {
+		return p, copyPrograms(ready, folder)
 	}
 	if err := compile(nil, append(daemon, module+"cmd/nervixd")...); err != nil {
 		return p, err
@@ -64,6 +62,18 @@ func build(folder string) (Programs, error) {
 		return p, fmt.Errorf("the descriptor of the file connector: %w", err)
 	}
 	return p, os.WriteFile(p.File+".json", text, 0o644)
+}
+
+// copyPrograms gives a package programs of its own, because tests know their processes by the path.
+func copyPrograms(from, to string) error {
+	daemon, err := os.ReadFile(filepath.Join(from, "nervixd"))
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(to, "nervixd"), daemon, 0o755); err != nil {
+		return err
+	}
+	return os.CopyFS(filepath.Join(to, "connectors"), os.DirFS(filepath.Join(from, "connectors")))
 }
 
 func compile(env []string, arguments ...string) error {
