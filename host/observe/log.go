@@ -13,11 +13,12 @@ import (
 // NewLogger makes the node's logger. format is `text` or `json`.
 func NewLogger(w io.Writer, format string) (*slog.Logger, error) {
 	options := &slog.HandlerOptions{Level: slog.LevelInfo}
+	w = plain.Writer{To: w} // the handlers alone let DEL pass, and that of JSON the codes above it too
 	switch format {
 	case "text":
 		return slog.New(slog.NewTextHandler(w, options)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(plain.Writer{To: w}, options)), nil // JSON alone lets the codes above 127 pass
+		return slog.New(slog.NewJSONHandler(w, options)), nil
 	default:
 		return nil, fmt.Errorf("log format %q is unknown: use text or json", format)
 	}

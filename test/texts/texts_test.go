@@ -23,7 +23,7 @@ var quoted = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 
 func TestNoTextBendsALogLine(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := Awkward().Draw(t, "text")
+		s := rapid.OneOf(Awkward(), rapid.Just("\x7f")).Draw(t, "text")
 		for _, format := range []string{"text", "json"} {
 			var out strings.Builder
 			log, _ := observe.NewLogger(&out, format)
