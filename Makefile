@@ -36,8 +36,10 @@ demo-cluster: build
 	@./examples/weather/cluster.sh
 
 # One build with the race detector runs every test; the tag spoils released buffers, so that a read after release shows.
+# Properties draw from RAPID_SEED, so that a commit gives the same result each time; `make soak` draws others.
+RAPID_SEED ?= 1
 test: build
-	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -race -tags invariants -count=1 -timeout 20m ./...
+	RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -race -tags invariants -count=1 -timeout 20m ./...
 
 # The guest kits are modules of their own. This needs cargo; wasm/guest/check.sh also rebuilds their guests.
 .PHONY: kit-test
