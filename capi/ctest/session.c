@@ -21,7 +21,11 @@ static void opening(void) {
   FAILS(OPEN("user", ""), NX_ERR_AUTHENTICATION, "session.unauthenticated", "no user is named");
   FAILS(OPEN("user"), NX_ERR_ARGUMENT, "setting.invalid", "no value");
   FAILS(OPEN("server", "localhost"), NX_ERR_ARGUMENT, "setting.invalid", "nervix://host:port");
-  FAILS(OPEN("context", "missing\xff.json"), NX_ERR_ARGUMENT, "context.missing", "missing\xef\xbf\xbd.json");
+  FAILS(OPEN("context", "missing\xff.json"), NX_ERR_ARGUMENT, "context.missing", "missing\\xff.json");
+  CHECK(OPEN("context", "missing\xff.json") == NX_ERR_ARGUMENT);
+  CHECK(strstr(nx_error_message(err), "missing\xef\xbf\xbd.json"));
+  nx_error_release(err);
+  err = NULL;
   FAILS(OPEN("password", "hunter2"), NX_ERR_AUTHENTICATION, "session.unauthenticated", "password");
   FAILS(OPEN("ca_pem", getenv("FOREIGN_CA")), NX_ERR_TLS, "session.tls", "certificate");
   NOTHING(nx_session_open(NULL, 0, &s, &err), NX_TIMEOUT);
