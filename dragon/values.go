@@ -31,7 +31,9 @@ func (l *Log) hostConfig(c Config) config.NodeHostConfig {
 	log := config.GetTinyMemLogDBConfig()
 	log.Shards = 1
 	log.KVWriteBufferSize = 1 << 20
-	log.KVMaxWriteBufferNumber = 4
+	// Near this ceiling Dragonboat refuses proposals, and looks again only after a flush or compaction, which may then never come. Buffers are made
+	// as needed, so it lies far above the greatest entry.
+	log.KVMaxWriteBufferNumber = 256
 	log.KVLRUCacheSize = 1 << 20
 	log.KVMaxBytesForLevelBase = 16 << 20
 	log.KVTargetFileSizeBase = 2 << 20
