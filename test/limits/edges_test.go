@@ -140,7 +140,11 @@ func TestSlowEdges(t *testing.T) {
 
 func tryEdges(t *testing.T, list ...edge) {
 	limits := page(t)
-	node := nodes.Start(t, nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir(), MemoryCap: 1 << 30, Flags: []string{"--link-listen", "127.0.0.1:0"}})
+	options := nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir(), MemoryCap: 1 << 30, Flags: []string{"--link-listen", "127.0.0.1:0"}}
+	if list[0].what == "text of all definitions" {
+		options.MemoryCap = 4 << 30 // what docs/limits.md asks for
+	}
+	node := nodes.Start(t, options)
 	for i, e := range list {
 		t.Run(e.what, func(t *testing.T) {
 			l, p := limits[e.what], &probe{t: t, node: node, Session: node.DialFor(t)}
