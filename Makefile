@@ -10,10 +10,10 @@ CONNECTORS := file
 
 build:
 	$(GO) build $(STAMP) -o $(BIN)/nervixd ./cmd/nervixd
-	CGO_ENABLED=0 $(GO) build $(STAMP) -o $(BIN)/nervix ./cmd/nervix
+	$(GO) build $(STAMP) -o $(BIN)/nervix ./cmd/nervix
 	@mkdir -p $(BIN)/connectors
 	@for kind in $(CONNECTORS); do \
-	  CGO_ENABLED=0 $(GO) build -o $(BIN)/connectors/$$kind ./connectors/$$kind && \
+	  $(GO) build -o $(BIN)/connectors/$$kind ./connectors/$$kind && \
 	  $(BIN)/connectors/$$kind --descriptor > $(BIN)/connectors/$$kind.json || exit 1; \
 	done
 
