@@ -61,13 +61,13 @@ generate:
 	./host/wire/generate.sh wasm/protocol/fbs wasm/protocol/gen
 	./plugins/proto/v1/generate.sh
 	$(GO) run ./cmd/nervix graph examples/weather/weather.nspl > docs/weather.svg
-	$(GO) run ./cmd/nervix functions --markdown > docs/functions.md
+	$(GO) run ./cmd/nervix functions --markdown > docs/reference/functions.md
 
 # The long runs: 200 kills under load, 200 faults of clusters, 100 kills while defining, longer fuzzing.
 soak:
 	NERVIX_SOAK=1 $(GO) test -tags invariants -count=1 -timeout 60m ./...
 
-# The figures of docs/performance.md; bench/peers brings Benthos and its dependencies.
+# The figures of docs/reference/benchmarks.md; bench/peers brings Benthos and its dependencies.
 bench: build bench-out/python/ready
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)

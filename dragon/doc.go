@@ -22,5 +22,5 @@
 // Importing Dragonboat redirects the standard log package; this package gives it back when it is initialised and, from the first Open on,
 // leads both into slog. Dragonboat also reads two settings files from the working directory; Open refuses to run with them.
 //
-// docs/formats/control.md describes the folder.
+// docs/internals/formats/control.md describes the folder.
 package dragon

@@ -7,7 +7,7 @@
 //	make bench-ndjson
 //	go run ./bench/ndjson -contenders run,loop -parts way
 //
-// docs/performance.md describes contenders and parts.
+// docs/reference/benchmarks.md describes contenders and parts.
 package main
 
 import (

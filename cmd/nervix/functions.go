@@ -77,7 +77,7 @@ func summaryWithAliases(f *expr.Function) string {
 	return f.Summary + "; also named `" + strings.Join(f.Aliases, "`, `") + "`"
 }
 
-// functionsPage is docs/functions.md.
+// functionsPage is docs/reference/functions.md.
 func functionsPage(list []*expr.Function) string {
 	var page strings.Builder
 	page.WriteString(functionsHead)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestFunctionsCommand(t *testing.T) {
-	page, err := os.ReadFile("../../docs/functions.md")
+	page, err := os.ReadFile("../../docs/reference/functions.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command csv is a whole connector: rows of CSV files in, lines out. docs/connectors.md has the rules that it follows.
+// Command csv is a whole connector: rows of CSV files in, lines out. docs/how-to/write-a-connector.md has the rules that it follows.
 package main
 
 import (

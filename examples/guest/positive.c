@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The guest of docs/guests.md: rows with a positive value go on.
+// The guest of docs/tutorial/first-wasm-module.md: rows with a positive value go on.
 #define NERVIX_GUEST_IMPLEMENTATION
 #include "nervix_guest.h"
 

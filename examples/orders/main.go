@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command orders is the first connector of docs/connectors.md: a source that makes up five orders.
+// Command orders is the first connector of docs/how-to/write-a-connector.md: a source that makes up five orders.
 package main
 
 import (

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package budget bounds the memory of a node's rows as a whole (docs/memory.md).
+// Package budget bounds the memory of a node's rows as a whole (docs/reference/memory.md).
 //
 // It counts and never refuses or blocks. While it is tight, buffers flush at once and relays hold one batch, so sources go at the pace of
 // sinks. That is a way in which every graph can run, so the budget cannot cause a deadlock.

@@ -3,7 +3,7 @@
 // Package datadir owns the data folder of a node: who may use it, which node it belongs to, how often the node has started, its private
 // certificate authority, and the context file that lets a client on the same machine in.
 //
-//	DIR/identity       node, cluster, format version; written once (docs/formats/session.md)
+//	DIR/identity       node, cluster, format version; written once (docs/internals/formats/session.md)
 //	DIR/incarnation    count of starts; synced before anything else happens in a start
 //	DIR/lock           held with flock while the node runs; holds the process id
 //	DIR/tls/           ca.pem ca.key server.pem server.key reset.key, and login.key in a node that joined

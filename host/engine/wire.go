@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/timekeeper"
 )
 
-// wire builds the graph of the generation in which a domain runs, in the order in which a record passes it. docs/record-path.md has a row for each hop.
+// wire builds the graph of the generation in which a domain runs, in the order in which a record passes it. docs/internals/record-path.md has a row for each hop.
 //
 //	source process -> ingestor -> relay -> processor -> relay -> ... -> emitter -> sink process
 //

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package link connects the nodes of a cluster: peer.Network over QUIC with mutual TLS, on one UDP socket. It keeps a connection of each
-// class to every peer, whoever dialed it. docs/formats/link.md has the bytes and the limits.
+// class to every peer, whoever dialed it. docs/internals/formats/link.md has the bytes and the limits.
 package link
 
 import (

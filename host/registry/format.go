@@ -6,7 +6,7 @@ import "time"
 
 // What is written. A log is replayed at each start, so an entry must have the same effect in every later version: a change of a rule or of a
 // constant below takes a new format, and the old rule moves to a file like format2.go. More bodies and more optional members take none
-// (docs/formats/control.md).
+// (docs/internals/formats/control.md).
 const (
 	// CommandFormat is the version of the commands that are written.
 	CommandFormat uint32 = 4

@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/archive"
 )
 
-// The manifest of a version (docs/formats/resource.md): head, one record a file in the order of the archive, tail. Its last 32 bytes are
+// The manifest of a version (docs/internals/formats/resource.md): head, one record a file in the order of the archive, tail. Its last 32 bytes are
 // the BLAKE3 digest of all before them. Integers are little-endian.
 const (
 	manifestMagic   = "NVXRSRCM"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package state is the node-local durable store: what a node must remember over a restart. Source
-// positions, the traffic of edges and the checkpoints of guests live here. The byte format is docs/formats/state.md.
+// positions, the traffic of edges and the checkpoints of guests live here. The byte format is docs/internals/formats/state.md.
 //
 // # Durability
 //

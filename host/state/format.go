@@ -30,7 +30,7 @@ const (
 
 var headerMagic = []byte("NVXSTATE")
 
-// encodeHeader writes the header of a new store (docs/formats/state.md).
+// encodeHeader writes the header of a new store (docs/internals/formats/state.md).
 func encodeHeader(o Options) []byte {
 	b := append([]byte(nil), headerMagic...)
 	b = binary.LittleEndian.AppendUint32(b, 1)

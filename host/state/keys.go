@@ -9,7 +9,7 @@ import (
 )
 
 // space is a namespace: the first byte of a key. The numbers are stored and never reused. The second byte is the version of the
-// namespace's keys. See docs/formats/state.md.
+// namespace's keys. See docs/internals/formats/state.md.
 type space byte
 
 const (

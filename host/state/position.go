@@ -185,7 +185,7 @@ func (p Position) clone() Position {
 
 const positionValueVersion = 1
 
-// encodePosition writes the value of docs/formats/state.md.
+// encodePosition writes the value of docs/internals/formats/state.md.
 func encodePosition(p Position) []byte {
 	b := make([]byte, 0, 36+len(p.Identity)+len(p.Bytes))
 	b = append(b, positionValueVersion)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package recordpath checks that docs/record-path.md speaks of functions that exist.
+// Package recordpath checks that docs/internals/record-path.md speaks of functions that exist.
 package recordpath
 
 import (
@@ -18,7 +18,7 @@ import (
 var mention = regexp.MustCompile("`((?:host|plugins|connectors|client|dragon)/[a-z0-9_/]+)\\.(?:\\(\\*?(\\w+)\\)\\.)?(\\w+)`")
 
 func TestEveryFunctionNamedExists(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "record-path.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "internals", "record-path.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

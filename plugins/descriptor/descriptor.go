@@ -2,7 +2,7 @@
 
 // Package descriptor is what a connector says about itself without being started: the file <kind>.json beside its binary (nspl 14.6).
 // Statements are checked against it. The connector prints it (`<binary> --descriptor`), with the SHA-256 of the binary in it, so the
-// build only stores the output. docs/formats/plugin.md lists the fields.
+// build only stores the output. docs/internals/formats/plugin.md lists the fields.
 package descriptor
 
 import (

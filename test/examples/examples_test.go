@@ -56,7 +56,7 @@ func compare(t *testing.T, got, want map[string][]string) {
 	}
 }
 
-// TestTour runs the programs of docs/nspl-tour.md.
+// TestTour runs the programs of docs/reference/language.md.
 func TestTour(t *testing.T) {
 	for name, want := range map[string]map[string][]string{
 		"first": {"first.ndjson": {
@@ -119,17 +119,17 @@ func TestConnector(t *testing.T) {
 
 // TestPages: the program that the tour shows as complete is the file, what it and the other pages quote of a file is in that file, and links lead somewhere.
 func TestPages(t *testing.T) {
-	tour := string(nodes.ReadFile(t, "../../docs/nspl-tour.md"))
+	tour := string(nodes.ReadFile(t, "../../docs/reference/language.md"))
 	_, first, _ := strings.Cut(string(nodes.ReadFile(t, examples+"tour/first.nspl")), "\n")
 	if !strings.Contains(tour, first) {
-		t.Error("docs/nspl-tour.md does not show examples/tour/first.nspl as it is")
+		t.Error("docs/reference/language.md does not show examples/tour/first.nspl as it is")
 	}
 	var programs strings.Builder
 	for _, name := range []string{"first", "ingestor", "junction", "reingestor", "emitter"} {
 		programs.Write(nodes.ReadFile(t, examples+"tour/"+name+".nspl"))
 	}
 	quoted(t, tour, "```sql", programs.String())
-	for _, page := range []string{"README.md", "docs/nspl-tour.md", "docs/operations.md", "docs/performance.md", "docs/connectors.md", "docs/record-path.md"} {
+	for _, page := range []string{"README.md", "docs/reference/language.md", "docs/reference/server.md", "docs/reference/benchmarks.md", "docs/how-to/write-a-connector.md", "docs/internals/record-path.md"} {
 		for _, link := range regexp.MustCompile(`\]\(([^)#:]+)\)`).FindAllStringSubmatch(string(nodes.ReadFile(t, "../../"+page)), -1) {
 			if _, err := os.Stat(filepath.Join("../..", filepath.Dir(page), link[1])); err != nil {
 				t.Errorf("%s: %v", page, err)

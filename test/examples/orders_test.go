@@ -12,11 +12,11 @@ import (
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
-// TestFirstConnector runs the connector that docs/connectors.md begins with. It has no metadata.
+// TestFirstConnector runs the connector that docs/how-to/write-a-connector.md begins with. It has no metadata.
 func TestFirstConnector(t *testing.T) {
 	_, code, _ := strings.Cut(string(nodes.ReadFile(t, examples+"orders/main.go")), "\n)\n\n")
-	if code == "" || !strings.Contains(string(nodes.ReadFile(t, "../../docs/connectors.md")), code) {
-		t.Error("docs/connectors.md does not show examples/orders as it is")
+	if code == "" || !strings.Contains(string(nodes.ReadFile(t, "../../docs/how-to/write-a-connector.md")), code) {
+		t.Error("docs/how-to/write-a-connector.md does not show examples/orders as it is")
 	}
 	folder := install(t, "orders", "file")
 	compare(t, run(t, "tour/first.nspl", "tour/orders.ndjson", "--connectors", folder), map[string][]string{

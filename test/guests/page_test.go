@@ -12,11 +12,11 @@ import (
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
-// The commands of docs/guests.md do what the page says, with the guest that it shows.
+// The commands of docs/tutorial/first-wasm-module.md do what the page says, with the guest that it shows.
 func TestFirstGuestOfThePage(t *testing.T) {
 	t.Parallel()
 	block := func(language string) string {
-		_, rest, _ := strings.Cut(string(nodes.ReadFile(t, "../../docs/guests.md")), "```"+language+"\n")
+		_, rest, _ := strings.Cut(string(nodes.ReadFile(t, "../../docs/tutorial/first-wasm-module.md")), "```"+language+"\n")
 		text, _, _ := strings.Cut(rest, "```")
 		return text
 	}

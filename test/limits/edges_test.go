@@ -142,14 +142,14 @@ func tryEdges(t *testing.T, list ...edge) {
 	limits := page(t)
 	options := nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir(), MemoryCap: 1 << 30, Flags: []string{"--link-listen", "127.0.0.1:0"}}
 	if list[0].what == "text of all definitions" {
-		options.MemoryCap = 4 << 30 // what docs/limits.md asks for
+		options.MemoryCap = 4 << 30 // what docs/reference/limits.md asks for
 	}
 	node := nodes.Start(t, options)
 	for i, e := range list {
 		t.Run(e.what, func(t *testing.T) {
 			l, p := limits[e.what], &probe{t: t, node: node, Session: node.DialFor(t)}
 			if l.value == 0 {
-				t.Fatal("docs/limits.md has no row of this name")
+				t.Fatal("docs/reference/limits.md has no row of this name")
 			}
 			for more := range 2 {
 				p.begin(fmt.Sprintf("d%d_%d", i, more), more > 0)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package protocol is the contract between the host and a guest module: the names and codes of the calls, the messages in linear memory, and
-// what makes the output of one callback valid (docs/formats/guest.md).
+// what makes the output of one callback valid (docs/internals/formats/guest.md).
 //
 // Guests are hostile. A message is verified completely before a member is read, and what is refused costs at most 64 KiB + 16 bytes a byte
 // of it. Views share the memory of the message they were read from: the caller copies a message out of guest memory once, keeps

@@ -254,7 +254,7 @@ func TestMessageErrorsSayWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestBuilderOrder keeps a trap of the Go builder in sight that docs/formats/guest.md warns of: it shares the layout of a table of 12 bytes with one of
+// TestBuilderOrder keeps a trap of the Go builder in sight that docs/internals/formats/guest.md warns of: it shares the layout of a table of 12 bytes with one of
 // 16 when their members begin at the same places.
 func TestBuilderOrder(t *testing.T) {
 	for _, c := range []struct {

@@ -37,7 +37,7 @@ func initAccepted(k *kit) error {
 		}
 	}
 	if len(k.accepted) == 0 {
-		return fail("the guest refuses all schemas that it was offered; name those it was written for with --schemas (see docs/guests.md): %w", last)
+		return fail("the guest refuses all schemas that it was offered; name those it was written for with --schemas (see docs/tutorial/first-wasm-module.md): %w", last)
 	}
 	return nil
 }

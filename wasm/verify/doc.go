@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package verify is the conformance kit for guests: a list of checks that run one module through the port of wasm/engine and hold it to the
-// guest contract (docs/formats/guest.md). `nervixd guest verify` is its command line; the guests of
+// guest contract (docs/internals/formats/guest.md). `nervixd guest verify` is its command line; the guests of
 // this repository pass it, and third parties run it on theirs.
 //
 // # What a module is asked

@@ -4,7 +4,7 @@
 // suite and graph tests run it without a process.
 //
 // Source: one payload a line, of one file (single) or of all that match (pattern); both deliver through a reader. Sink: one line a payload, one
-// data sync a publish. Both stay below their root, which stays below the node's file root. docs/file-connector.md says what users can rely on.
+// data sync a publish. Both stay below their root, which stays below the node's file root. docs/reference/file-connector.md says what users can rely on.
 package fileconn
 
 import (

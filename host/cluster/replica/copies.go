@@ -4,7 +4,7 @@
 //
 // A write counts when the owner and every assigned replica have synchronized it. The owner stores it first, then feeds it to each replica over one
 // stream (feed.go, serve.go), beside whatever else that replica lacks. A node that takes a domain by force gathers from the copies that survive
-// (gather.go). docs/adr/0014-replicas.md says why that loses nothing.
+// (gather.go). docs/internals/adr/0014-replicas.md says why that loses nothing.
 package replica
 
 import (

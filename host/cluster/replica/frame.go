@@ -16,7 +16,7 @@ import (
 // slot for as long as it has that replica.
 var operation = peer.Operation{Name: "state.copy", Class: peer.Bulk, Slots: 16_000}
 
-// kind says what a frame means (docs/formats/state.md). The numbers are on the wire.
+// kind says what a frame means (docs/internals/formats/state.md). The numbers are on the wire.
 type kind uint8
 
 const (

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package archive is the form in which the files of a resource version travel and are kept (docs/formats/resource.md): a POSIX tar of
+// Package archive is the form in which the files of a resource version travel and are kept (docs/internals/formats/resource.md): a POSIX tar of
 // directories and regular files that has exactly one encoding for one set of files, so that equal files have equal bytes and one identity,
 // whoever packed them and when.
 //

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package wasmproc runs WASM processors: each concrete branch has one guest instance, whose callbacks are worked one after the other
-// (docs/adr/0006-guest-calls.md). The guest engine, the store of checkpoints and the coordinator of resets are ports; that of the
+// (docs/internals/adr/0006-guest-calls.md). The guest engine, the store of checkpoints and the coordinator of resets are ports; that of the
 // engine stands in wasm/protocol.
 //
 // The way of one callback (W-186): run, read all output, validate it as a whole, dispatch rows and hold back the success of what was decided,

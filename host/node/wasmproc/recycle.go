@@ -5,7 +5,7 @@ package wasmproc
 import "github.com/nervix-go/nervix/host/lanes"
 
 // Recycling says when an instance is replaced because it holds far more linear memory than it began with: WebAssembly gives no page back (A07,
-// docs/adr/0008-recycling.md). The successor is restored from the checkpoint that the callback just committed, so nothing is lost that a guest saves.
+// docs/internals/adr/0008-recycling.md). The successor is restored from the checkpoint that the callback just committed, so nothing is lost that a guest saves.
 // A guest that holds inputs or waits for a timeout is left alone. The zero value means the defaults.
 type Recycling struct {
 	// Floor is the linear memory in bytes below which no instance is replaced. Default 4 MiB; math.MaxUint64 turns recycling off.

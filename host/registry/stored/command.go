@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/wire"
 )
 
-// EncodeCommand gives the log entry of a command (docs/formats/control.md).
+// EncodeCommand gives the log entry of a command (docs/internals/formats/control.md).
 func EncodeCommand(c *registry.Command) []byte {
 	w := &wire.ControlCommand{
 		Format: cmp.Or(c.OlderFormat, registry.CommandFormat),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package uploads serves upload streams of client sessions (nspl 13.1, docs/formats/session.md): it admits an upload, receives its archive,
+// Package uploads serves upload streams of client sessions (nspl 13.1, docs/internals/formats/session.md): it admits an upload, receives its archive,
 // has the node store it, and completes its version, or fails it.
 //
 // One upload is under way at a time for one identity, and a bounded number altogether; others wait for a while and are then told that the

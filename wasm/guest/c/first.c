@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The first guest of docs/guest-reference.md: readings of 30 degrees and more go on in Fahrenheit, with the number of hot readings so far.
+// The first guest of docs/reference/guest-api.md: readings of 30 degrees and more go on in Fahrenheit, with the number of hot readings so far.
 #define NERVIX_GUEST_IMPLEMENTATION
 #include "nervix_guest.h"
 

@@ -3,8 +3,8 @@
  * nervix_guest.h: write a guest of a Nervix WASM processor in C11 or C++.
  *
  * One header, no libc, no WASI. It owns everything the host calls or reads: the buffer, the messages, the Arrow batches, the queue of emitted
- * output, the error channel and the wrapping of saved state. You write callbacks and put them into `nervix_guest`. docs/guests.md teaches
- * it from the beginning; docs/formats/guest.md is the contract on the wire.
+ * output, the error channel and the wrapping of saved state. You write callbacks and put them into `nervix_guest`. docs/tutorial/first-wasm-module.md teaches
+ * it from the beginning; docs/internals/formats/guest.md is the contract on the wire.
  *
  *   #define NERVIX_GUEST_IMPLEMENTATION      in exactly one file of the guest
  *   #include "nervix_guest.h"

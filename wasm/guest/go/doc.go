@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package guest is the kit for guests of a Nervix WASM processor that are written in Go. README.md shows a first guest; docs/formats/guest.md of
+// Package guest is the kit for guests of a Nervix WASM processor that are written in Go. README.md shows a first guest; docs/internals/formats/guest.md of
 // the repository is the contract on the wire; wasm/guest/reference.md is a job that the guests of all languages do.
 //
 // A guest implements Processor and hands it to Register in an init function. The package owns everything the host calls or reads: the buffer,

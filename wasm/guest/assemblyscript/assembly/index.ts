@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Guests of Nervix WASM processors in AssemblyScript. README.md shows a first guest and says how memory behaves; docs/formats/guest.md of the
+// Guests of Nervix WASM processors in AssemblyScript. README.md shows a first guest and says how memory behaves; docs/internals/formats/guest.md of the
 // repository is the contract on the wire; wasm/guest/reference.md is a job that the guests of all languages do.
 //
 //  - One instance is one branch. The host makes one call at a time; the fields of the processor, and what is global, are the state of the branch.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//! Guests of Nervix WASM processors in Rust. README.md shows a first guest; docs/formats/guest.md of the repository is the contract on the wire;
+//! Guests of Nervix WASM processors in Rust. README.md shows a first guest; docs/internals/formats/guest.md of the repository is the contract on the wire;
 //! wasm/guest/reference.md is a job that the guests of all languages do.
 //!
 //! A guest implements [`Processor`] and names it to [`export!`]. The crate owns everything the host calls or reads: the buffer, the messages, the
