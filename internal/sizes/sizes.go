@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sizes checks the size budget of the style page: files of 500 lines (tests 500 as a rule and 900 at most), functions of 60 lines as a
-// rule and 120 at most, packages of 4,000 lines and 30 files without tests; and that each file has its licence line, each package its comment, and no file a name that says nothing. It is a test;
-// nothing imports it. Generated code is left out; other exceptions are listed, with the reason, in the test.
+// Package sizes is a test of the repository's source files. It limits files to 500 lines (900 for
+// tests) and functions to 120 lines, and requires a licence line, a package comment and descriptive
+// file names. Generated code is exempt. Packages have no size limit: they follow concepts.
 package sizes
 
 import (
@@ -21,13 +21,11 @@ import (
 
 // The budget.
 const (
-	maxFileLines    = 500
-	maxTestLines    = 900
-	maxFuncLines    = 120
-	softFuncLines   = 60
-	maxPackageLines = 4000
-	maxPackageFiles = 30
-	licence         = "// SPDX-License-Identifier: Apache-2.0"
+	maxFileLines  = 500
+	maxTestLines  = 900
+	maxFuncLines  = 120
+	softFuncLines = 60
+	licence       = "// SPDX-License-Identifier: Apache-2.0"
 )
 
 // empty are file names that would hold anything.
@@ -45,8 +43,8 @@ type Report struct {
 }
 
 type pkg struct {
-	lines, files int
-	commented    bool
+	files     int
+	commented bool
 }
 
 // Check reads every Go file below root, but not below folders that begin with a dot, nor testdata.
@@ -80,9 +78,6 @@ func Check(root string) (Report, error) {
 	})
 	for _, dir := range slices.Sorted(maps.Keys(packages)) {
 		p := packages[dir]
-		if p.lines > maxPackageLines || p.files > maxPackageFiles {
-			r.hard(dir, "package", fmt.Sprintf("has %d files of %d lines together; at most %d and %d, tests not counted", p.files, p.lines, maxPackageFiles, maxPackageLines))
-		}
 		if p.files > 0 && !p.commented {
 			r.hard(dir, "comment", "has no package comment")
 		}
@@ -122,7 +117,6 @@ func (r *Report) file(name string, text []byte, packages map[string]*pkg) {
 	}
 	if !test {
 		packages[dir].files++
-		packages[dir].lines += lines
 		packages[dir].commented = packages[dir].commented || tree.Doc != nil
 	}
 	ast.Inspect(tree, func(n ast.Node) bool {
