@@ -33,7 +33,7 @@ type cluster struct {
 	dir      string
 	mesh     *peertest.Mesh
 	logs     map[ident.Node]*Log
-	stewards map[ident.Node]*members.Steward
+	stewards map[ident.Node]*members.Controller
 	starts   map[ident.Node]ident.Incarnation
 	fatal    chan error
 	// transfers counts the snapshots that were begun; the first to each cluster breaks off.
@@ -46,7 +46,7 @@ func newCluster(t testing.TB, size int) *cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	c := &cluster{
 		t: t, ctx: ctx, dir: t.TempDir(), mesh: peertest.New(t), fatal: make(chan error, 8),
-		logs: map[ident.Node]*Log{}, stewards: map[ident.Node]*members.Steward{}, starts: map[ident.Node]ident.Incarnation{},
+		logs: map[ident.Node]*Log{}, stewards: map[ident.Node]*members.Controller{}, starts: map[ident.Node]ident.Incarnation{},
 	}
 	t.Cleanup(func() {
 		cancel()

@@ -135,13 +135,13 @@ func (b *bench) idle() {
 		})
 		check(s.Close())
 		var err error
-		var places []state.Place
+		var places []state.StateKey
 		var waiting sync.WaitGroup
 		done := func(err error) { check(err); waiting.Done() }
 		opened := seconds(func() { s, err = state.Open(dir, state.Options{}); check(err) })
 		swept := seconds(func() {
 			waiting.Add(1)
-			s.SweepCheckpoints(func(p state.Place) bool { places = append(places, p); return false }, done)
+			s.SweepCheckpoints(func(p state.StateKey) bool { places = append(places, p); return false }, done)
 			waiting.Wait()
 		})
 		read := seconds(func() {

@@ -73,18 +73,18 @@ func (b *bench) replicate(t *traffic, stores ...replica.Store) {
 	_, d := p.commit(1, replicated)
 	tenure := must(p.copies[0].Own(context.Background(), d))
 	<-p.complete
-	t.measure(b, checkpointsOf(func(at state.Place, c state.Checkpoint, done func(error)) { tenure.Put(at, c, 1, done) }))
+	t.measure(b, checkpointsOf(func(at state.StateKey, c state.Checkpoint, done func(error)) { tenure.Put(at, c, 1, done) }))
 }
 
 // checkpointsOf lets each branch wait for its own checkpoint.
-func checkpointsOf(put func(state.Place, state.Checkpoint, func(error))) func(osclock.Deadline) int64 {
+func checkpointsOf(put func(state.StateKey, state.Checkpoint, func(error))) func(osclock.Deadline) int64 {
 	value := noise(replicaStateBytes)
 	return func(end osclock.Deadline) int64 {
 		var states atomic.Int64
 		var branches sync.WaitGroup
 		for i := range replicaBranches {
 			branches.Go(func() {
-				at, answer := state.Place{Domain: "bench", Processor: "p", Branch: fmt.Sprintf("%064x", i)}, make(chan error, 1)
+				at, answer := state.StateKey{Domain: "bench", Processor: "p", Branch: fmt.Sprintf("%064x", i)}, make(chan error, 1)
 				for end.Left() > 0 {
 					put(at, state.Checkpoint{State: value, Revision: uint64(states.Add(1))}, func(err error) { answer <- err })
 					check(<-answer)

@@ -28,7 +28,7 @@ func saveWhile(s *state.Store, branches, size int, during func()) (saved int, to
 	var running sync.WaitGroup
 	content, saves := noise(size), make([]func(), branches)
 	for i := range saves {
-		place := state.Place{Domain: "bench", Processor: "copying", Branch: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))}
+		place := state.StateKey{Domain: "bench", Processor: "copying", Branch: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))}
 		c := state.Checkpoint{State: content}
 		done := func(err error) {
 			check(err)

@@ -45,7 +45,7 @@ func (b *bench) newCounters() *counters {
 		check(p.Close())
 		c.plan = p.Plan
 		for _, key := range part {
-			c.saved[key], _, _ = w.Checkpoints.Open(p.Place(wasmproc.Fingerprint(key))).Load(nil)
+			c.saved[key], _, _ = w.Checkpoints.Open(p.StateKey(wasmproc.Fingerprint(key))).Load(nil)
 		}
 	}
 	check(w.Close())
@@ -106,7 +106,7 @@ func (c *counters) fill(p *pair, store *state.Store) (took float64) {
 	defer cancel()
 	_, d := p.commit(1, registry.Ownership{})
 	tenure := must(p.copies[0].Own(ctx, d))
-	at := state.Place{Domain: d.Name, Processor: c.plan.Ref.Name, DomainCreated: 1, Created: 1, Epoch: 1, Schemas: c.plan.Schemas(), Generation: 1}
+	at := state.StateKey{Domain: d.Name, Processor: c.plan.Ref.Name, DomainCreated: 1, Created: 1, Epoch: 1, Schemas: c.plan.Schemas(), Generation: 1}
 	var work sync.WaitGroup
 	for part := range slices.Chunk(c.keys, 4096) {
 		work.Add(len(part))
@@ -137,7 +137,7 @@ func (c *counters) prepare(p *pair, store *state.Store) float64 {
 	successor := (&counters{modules: made, plan: c.plan}).standby(p, 2, store)
 	defer successor.Close()
 	took := seconds(func() {
-		_, d := p.commit(3, registry.Ownership{Node: 2, Tenure: 3, From: 1, Forced: true, Recovering: true, Sources: []ident.Node{1, 2}})
+		_, d := p.commit(3, registry.Ownership{Node: 2, OwnerEpoch: 3, From: 1, Forced: true, Recovering: true, Sources: []ident.Node{1, 2}})
 		check(successor.Prepare(context.Background(), d))
 	})
 	if n := made.guests.Load(); n != int64(len(c.keys)) {

@@ -28,19 +28,21 @@ type Durable struct {
 func New(store *state.Store, log *slog.Logger) *Durable { return &Durable{store, log} }
 
 // Open implements wasmproc.Checkpoints. It reads nothing.
-func (d *Durable) Open(p wasmproc.Place) wasmproc.Slot {
-	return &slot{store: d.store, place: state.Place(p)}
+func (d *Durable) Open(p wasmproc.StateKey) wasmproc.Slot {
+	return &slot{store: d.store, place: state.StateKey(p)}
 }
 
 // Has implements wasmproc.Checkpoints.
-func (d *Durable) Has(p wasmproc.Place) (bool, error) { return d.store.HasCheckpoint(state.Place(p)) }
+func (d *Durable) Has(p wasmproc.StateKey) (bool, error) {
+	return d.store.HasCheckpoint(state.StateKey(p))
+}
 
 // Delete implements wasmproc.Checkpoints.
-func (d *Durable) Delete(p wasmproc.Place) { d.store.DeleteCheckpoint(state.Place(p), d.freed) }
+func (d *Durable) Delete(p wasmproc.StateKey) { d.store.DeleteCheckpoint(state.StateKey(p), d.freed) }
 
 // Forget implements wasmproc.Checkpoints.
-func (d *Durable) Forget(superseded func(wasmproc.Place) bool) {
-	d.store.SweepCheckpoints(func(p state.Place) bool { return superseded(wasmproc.Place(p)) }, d.freed)
+func (d *Durable) Forget(superseded func(wasmproc.StateKey) bool) {
+	d.store.SweepCheckpoints(func(p state.StateKey) bool { return superseded(wasmproc.StateKey(p)) }, d.freed)
 }
 
 func (d *Durable) freed(err error) {
@@ -51,7 +53,7 @@ func (d *Durable) freed(err error) {
 
 type slot struct {
 	store     *state.Store
-	place     state.Place
+	place     state.StateKey
 	loaded    bool
 	committed wasmproc.Saved
 	captured  wasmproc.Saved

@@ -13,25 +13,25 @@ import (
 // Replicated implements wasmproc.Checkpoints for one tenure of a domain in a cluster: a checkpoint is complete when the replicas have it too.
 type Replicated struct {
 	*Durable
-	tenure *replica.Tenure
+	tenure *replica.Primary
 }
 
 // During gives the checkpoints of a tenure, which writes to the same store.
-func (d *Durable) During(t *replica.Tenure) *Replicated { return &Replicated{d, t} }
+func (d *Durable) During(t *replica.Primary) *Replicated { return &Replicated{d, t} }
 
 // Open implements wasmproc.Checkpoints.
-func (r *Replicated) Open(p wasmproc.Place) wasmproc.Slot {
-	return &replicatedSlot{slot: slot{store: r.store, place: state.Place(p)}, tenure: r.tenure}
+func (r *Replicated) Open(p wasmproc.StateKey) wasmproc.Slot {
+	return &replicatedSlot{slot: slot{store: r.store, place: state.StateKey(p)}, tenure: r.tenure}
 }
 
 // Delete implements wasmproc.Checkpoints.
-func (r *Replicated) Delete(p wasmproc.Place) {
-	r.tenure.Put(state.Place(p), state.Checkpoint{}, 0, r.freed)
+func (r *Replicated) Delete(p wasmproc.StateKey) {
+	r.tenure.Put(state.StateKey(p), state.Checkpoint{}, 0, r.freed)
 }
 
 type replicatedSlot struct {
 	slot
-	tenure    *replica.Tenure
+	tenure    *replica.Primary
 	replicas  int
 	confirmed bool // the committed checkpoint was taken here, not read from the disk
 	write     *replica.Write

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock"
-	"github.com/nervix-go/nervix/host/control/survey"
+	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -36,7 +36,7 @@ type Config struct {
 	// Nodes executes the statements about nodes. A verb that is missing is refused, as on a node without a link.
 	Nodes map[ast.NodeVerb]NodeStatement
 	// Feeds tells which sources read which sinks where a domain runs. Nil looks at this machine.
-	Feeds survey.Feeds
+	Feeds preflight.Feeds
 	// Others is nil on a node alone, which executes everything itself.
 	Others Cluster
 	// Halts tells executions that failed; their domains are stopped. Nil tells none.
@@ -82,7 +82,7 @@ type Control struct {
 	group    sync.WaitGroup
 	states   *signal[*registry.State] // committed
 	done     *signal[*registry.State] // installed
-	survey   survey.Surveyor
+	survey   preflight.Surveyor
 	term     Term // nil unless Lead made it
 	owner    Owner
 	attended sync.Map // has the ident.Ref of each processor with a prepared reset
@@ -152,7 +152,7 @@ func newControl(ctx context.Context, cfg Config) *Control {
 	c := &Control{
 		cfg: cfg, states: newSignal(registry.NewState()), done: newSignal(registry.NewState()), candidates: make(chan struct{}, 1),
 	}
-	c.survey = survey.Surveyor{Checker: cfg.Checker, Connectors: cfg.Connectors, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State}
+	c.survey = preflight.Surveyor{Checker: cfg.Checker, Connectors: cfg.Connectors, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	c.mu.running = map[ident.Reference]*execution{}
 	c.mu.busy = map[ident.Domain]bool{}

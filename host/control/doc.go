@@ -11,7 +11,7 @@
 //  4. everything else runs once under its execution reference: a kept outcome is returned, a running execution is joined, else it is planned
 //     against a revision of its domain, proposed, planned again when the revision is stale, installed, and answered
 //
-// Planning is one call of package survey, which has host/planner check the model and then asks the machine. Nothing calls back into control.
+// Planning is one call of package preflight, which has host/planner check the model and then asks the machine. Nothing calls back into control.
 //
 // "Completed" means stored, applied, and installed on this node (nspl 2.3). A caller that leaves ends only its wait: the execution goes on,
 // and the answer is `control.uncertain` with the reference under which it can be had (G-005).

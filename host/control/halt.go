@@ -11,8 +11,8 @@ import (
 type Halt struct {
 	Domain     ident.Domain
 	Generation ident.Generation
-	// Tenure is that of the execution. A later owner is not stopped: the domain may run well there.
-	Tenure ident.Revision
+	// OwnerEpoch is that of the execution. A later owner is not stopped: the domain may run well there.
+	OwnerEpoch ident.Revision `json:"Tenure"` // the key that released nodes exchange
 }
 
 // stopHalted commits a STOP for each halt, so that the domain is listed as it is and does not meet the same failure at each restart of the node.
@@ -20,7 +20,7 @@ func (c *Control) stopHalted() {
 	for {
 		select {
 		case h := <-c.cfg.Halts:
-			stop := &registry.Stop{Domain: h.Domain, Generation: h.Generation, OwnedBefore: h.Tenure + 1}
+			stop := &registry.Stop{Domain: h.Domain, Generation: h.Generation, OwnedBefore: h.OwnerEpoch + 1}
 			c.mustSettle(&registry.Command{Body: stop}, "a failed domain could not be stopped", h.Domain)
 		case <-c.ctx.Done():
 			return

@@ -5,7 +5,7 @@ package control
 import (
 	"context"
 
-	"github.com/nervix-go/nervix/host/control/survey"
+	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -30,13 +30,13 @@ type Log interface {
 }
 
 // Checker judges new definitions by the machine that would run them.
-type Checker = survey.Checker
+type Checker = preflight.Checker
 
 // ModelChecker is a machine that has every connector and allows every file: only the model counts.
 type ModelChecker struct{}
 
 // Check finds nothing.
-func (ModelChecker) Check(ident.Domain, []survey.Use) planner.Findings { return nil }
+func (ModelChecker) Check(ident.Domain, []preflight.Use) planner.Findings { return nil }
 
 // Installer brings the node to a committed revision.
 type Installer interface {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/memlog"
-	"github.com/nervix-go/nervix/host/control/survey"
+	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/planner"
@@ -20,7 +20,7 @@ type fickle struct {
 	countdown int
 }
 
-func (f *fickle) Check(_ ident.Domain, uses []survey.Use) planner.Findings {
+func (f *fickle) Check(_ ident.Domain, uses []preflight.Use) planner.Findings {
 	if f.countdown--; f.countdown != 0 {
 		return nil
 	}

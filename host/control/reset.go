@@ -228,7 +228,7 @@ func (c *Control) mayRecover(r ResetRequest) bool {
 	if d == nil {
 		return false
 	}
-	at, _ := c.survey.Read(d) // what cannot be read does not run
+	at, _ := c.preflight.Read(d) // what cannot be read does not run
 	w, ok := at.Catalog.Find(r.Processor).(*ast.CreateWASM)
 	return ok && w.OnRejected == ast.RejectedReset && !d.Lifetimes(w.DefName()).Spent(r.Branch)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock"
-	"github.com/nervix-go/nervix/host/control/circles"
+	"github.com/nervix-go/nervix/host/control/cycles"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -33,7 +33,7 @@ type Term interface {
 	Log
 	Checker
 	Modules
-	Feeds(domain ident.Domain, sources []circles.Source, sinks []string) [][]int
+	Feeds(domain ident.Domain, sources []cycles.Source, sinks []string) [][]int
 	// Voters is Config.Voters.
 	Voters() []clock.Authority
 	// Installed waits for the owner and the other live nodes; domain may be empty. It fails only when ctx ends.
@@ -62,7 +62,7 @@ func (h here) PrepareReset(ctx context.Context, s *ast.ResetWASM) (PreparedReset
 	if !ok {
 		return PreparedReset{}, a.diagnostics
 	}
-	at, _ := h.c.survey.Read(d)
+	at, _ := h.c.preflight.Read(d)
 	key, bad := at.Reset(s)
 	if len(bad) > 0 {
 		return PreparedReset{}, bad
@@ -157,6 +157,6 @@ const adoptEvery = time.Second
 func (c *Control) adoptResets() {
 	osclock.Every(c.ctx, adoptEvery, func() {
 		_ = c.completeResets(c.ctx) // tried again the next time
-		c.survey.Sweep()
+		c.preflight.Sweep()
 	})
 }

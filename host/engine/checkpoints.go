@@ -21,7 +21,7 @@ type guestCheckpoints struct {
 }
 
 // Open implements wasmproc.Checkpoints.
-func (c *guestCheckpoints) Open(p wasmproc.Place) wasmproc.Slot {
+func (c *guestCheckpoints) Open(p wasmproc.StateKey) wasmproc.Slot {
 	return &guestSlot{Slot: c.Checkpoints.Open(p), of: c}
 }
 

@@ -18,7 +18,7 @@ func TestNothingIsStoredAfterAPanic(t *testing.T) {
 		n.define(short)
 		n.must(n.startDomain(false))
 		x := n.e.execution(nodetest.Domain)
-		slot := (&guestCheckpoints{Checkpoints: n.e.config.Checkpoints, x: x}).Open(wasmproc.Place{Domain: x.domain, Processor: "p"})
+		slot := (&guestCheckpoints{Checkpoints: n.e.config.Checkpoints, x: x}).Open(wasmproc.StateKey{Domain: x.domain, Processor: "p"})
 		_, _, _ = slot.Load(func(wasmproc.Saved, error) {})
 		pass(500 * time.Millisecond)
 		n.must(slot.Begin())

@@ -82,7 +82,7 @@ type execution struct {
 
 func newExecution(e *Engine, graph *model.Graph, d *registry.Domain) *execution {
 	x := &execution{
-		engine: e, domain: graph.Domain, generation: d.Generation, built: d, tenure: d.Ownership.Tenure, graph: graph,
+		engine: e, domain: graph.Domain, generation: d.Generation, built: d, tenure: d.Ownership.OwnerEpoch, graph: graph,
 		relays: make(map[ident.Name]*owner.Owner, len(graph.Relays)),
 		ready:  make(chan struct{}), ended: make(chan struct{}), removed: make(chan struct{}),
 	}

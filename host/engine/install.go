@@ -38,7 +38,7 @@ func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 		}
 		e.tellOfEmptyGuests(next)
 		e.tellOfAdmission(next)
-		e.config.Checkpoints.Forget(func(p wasmproc.Place) bool { return superseded(next, p) }) // what a crash left behind
+		e.config.Checkpoints.Forget(func(p wasmproc.StateKey) bool { return superseded(next, p) }) // what a crash left behind
 		e.config.Clocks.Install(Clocks(next), next.Revision)
 	}
 	e.config.Clocks.InstallFences(Clocks(next), next.Revision)

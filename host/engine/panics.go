@@ -75,7 +75,7 @@ func (x *execution) supervise() {
 		_ = within(ending, func() { x.end(ending) }) // the panic may have left a lock held
 		cancel()
 		select {
-		case e.halts <- control.Halt{Domain: x.domain, Generation: x.generation, Tenure: x.tenure}:
+		case e.halts <- control.Halt{Domain: x.domain, Generation: x.generation, OwnerEpoch: x.tenure}:
 		case <-x.removed:
 		}
 	}

@@ -58,7 +58,7 @@ type release struct {
 // findLocked says whether the move can begin, or never will: then there is no tenure.
 func (r *release) findLocked(domain ident.Domain, since ident.Revision) bool {
 	s := r.engine.mu.seats[domain]
-	if s == nil || s.tenure == nil || s.committed.Ownership.Tenure != since {
+	if s == nil || s.tenure == nil || s.committed.Ownership.OwnerEpoch != since {
 		r.tenure = nil
 		return r.engine.mu.handed > since
 	}

@@ -73,7 +73,7 @@ var rejections = map[protocol.Stage]registry.Rejection{
 type guestResets struct{ x *execution }
 
 // Request implements wasmproc.Resets.
-func (g guestResets) Request(at wasmproc.Place, verdict protocol.Stage, done func(error)) (bool, error) {
+func (g guestResets) Request(at wasmproc.StateKey, verdict protocol.Stage, done func(error)) (bool, error) {
 	q := &g.x.engine.resets
 	q.mu.Lock()
 	defer q.mu.Unlock()

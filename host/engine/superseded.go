@@ -21,7 +21,7 @@ func (e *Engine) freeGuestState(before *registry.Domain, next *registry.State) {
 		case now.Highest == old.Highest:
 		case resetOfOne(old, now) && !e.owns(before): // the owner has its replicas delete it
 		case resetOfOne(old, now) && p != nil:
-			place := p.Place(now.Reset.Branch) // a reset of one branch costs the same among any number of them
+			place := p.StateKey(now.Reset.Branch) // a reset of one branch costs the same among any number of them
 			place.Generation = old.Origin(place.Branch)
 			x.checkpoints().Delete(place)
 		default:
@@ -29,7 +29,7 @@ func (e *Engine) freeGuestState(before *registry.Domain, next *registry.State) {
 		}
 	}
 	if sweep {
-		e.config.Checkpoints.Forget(func(p wasmproc.Place) bool { return p.Domain == name && superseded(next, p) })
+		e.config.Checkpoints.Forget(func(p wasmproc.StateKey) bool { return p.Domain == name && superseded(next, p) })
 	}
 }
 
@@ -40,7 +40,7 @@ func resetOfOne(old, now *registry.Lifetimes) bool {
 }
 
 // superseded says that neither s nor any later state leads to a place. Places that come to be after s are not superseded.
-func superseded(s *registry.State, p wasmproc.Place) bool {
+func superseded(s *registry.State, p wasmproc.StateKey) bool {
 	if d := s.Domains[p.Domain]; p.Epoch > uint64(s.Revision) || d != nil && d.Ownership.Recovering {
 		return false
 	}

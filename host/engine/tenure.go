@@ -33,7 +33,7 @@ type tenure struct {
 func (e *Engine) owns(d *registry.Domain) bool { return d != nil && d.Owner() == e.config.Node }
 
 func sameTenure(a, b *registry.Domain) bool {
-	return a != nil && b != nil && a.Created == b.Created && a.Owner() == b.Owner() && a.Ownership.Tenure == b.Ownership.Tenure
+	return a != nil && b != nil && a.Created == b.Created && a.Owner() == b.Owner() && a.Ownership.OwnerEpoch == b.Ownership.OwnerEpoch
 }
 
 // followOwnershipLocked ends and begins tenures as the newest revision says.

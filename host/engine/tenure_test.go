@@ -31,7 +31,7 @@ func (n *node) edit(change func(*registry.Domain)) {
 // own sets the ownership; without a tenure it begins one.
 func (n *node) own(o registry.Ownership) {
 	n.t.Helper()
-	o.Tenure = cmp.Or(o.Tenure, n.at+1)
+	o.OwnerEpoch = cmp.Or(o.OwnerEpoch, n.at+1)
 	n.edit(func(d *registry.Domain) { d.Ownership = o })
 }
 
@@ -175,7 +175,7 @@ func (n *node) release(patience time.Duration) error {
 	n.edit(func(d *registry.Domain) { d.Ownership.Successor = 2 })
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	return n.e.Release(ctx, nodetest.Domain, n.state.Domains[nodetest.Domain].Ownership.Tenure)
+	return n.e.Release(ctx, nodetest.Domain, n.state.Domains[nodetest.Domain].Ownership.OwnerEpoch)
 }
 
 func TestReleaseLeavesNothingToRepeat(t *testing.T) {

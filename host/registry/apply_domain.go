@@ -27,7 +27,7 @@ func (s *State) createDomain(b *CreateDomain) (*State, Result) {
 		Resources: map[ident.Name]*Resource{},
 	}
 	if b.Owner != 0 {
-		d.Ownership = Ownership{Node: b.Owner, Tenure: s.Revision, Changed: s.Revision}
+		d.Ownership = Ownership{Node: b.Owner, OwnerEpoch: s.Revision, Changed: s.Revision}
 	}
 	if d.Pace == Paced {
 		d.Fence.Revision = uint64(s.Revision)

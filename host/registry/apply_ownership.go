@@ -50,7 +50,7 @@ func (s *State) reassign(b *Reassign) *State {
 	}
 	o, ran := d.Ownership, d.Generation > 0
 	if b.Owner != d.Owner() {
-		o = Ownership{Tenure: s.Revision, From: d.Owner(), Forced: ran, Recovering: ran}
+		o = Ownership{OwnerEpoch: s.Revision, From: d.Owner(), Forced: ran, Recovering: ran}
 		if ran {
 			d, o.Sources = d.carried(), d.Holders()
 		}
@@ -96,7 +96,7 @@ func (d *Domain) carried() *Domain {
 
 func (s *State) completeReplica(b *CompleteReplica) *State {
 	d := s.Domains[b.Domain]
-	if d == nil || d.Ownership.Tenure != b.Tenure {
+	if d == nil || d.Ownership.OwnerEpoch != b.OwnerEpoch {
 		return nil
 	}
 	o := d.Ownership
@@ -111,7 +111,7 @@ func (s *State) completeReplica(b *CompleteReplica) *State {
 
 func (s *State) endRecovery(b *EndRecovery) *State {
 	d := s.Domains[b.Domain]
-	if d == nil || d.Ownership.Tenure != b.Tenure || !d.Ownership.Recovering {
+	if d == nil || d.Ownership.OwnerEpoch != b.OwnerEpoch || !d.Ownership.Recovering {
 		return nil
 	}
 	o := d.Ownership
@@ -141,7 +141,7 @@ func (s *State) endMove(b *EndMove) *State {
 		replicas := slices.Clone(o.Replicas)
 		replicas[slices.Index(replicas, to)] = Replica{Node: o.Node, Since: s.Revision, Complete: true}
 		slices.SortFunc(replicas, func(a, b Replica) int { return cmp.Compare(a.Node, b.Node) })
-		o = Ownership{Node: to.Node, Tenure: s.Revision, From: o.Node, Replicas: replicas, Recovered: o.Recovered}
+		o = Ownership{Node: to.Node, OwnerEpoch: s.Revision, From: o.Node, Replicas: replicas, Recovered: o.Recovered}
 	}
 	return s.withOwnership(d, o)
 }

@@ -27,17 +27,17 @@ type Reassign struct {
 
 // CompleteReplica is the word of the owner that a replica has everything.
 type CompleteReplica struct {
-	Domain ident.Domain
-	Tenure ident.Revision
-	Node   ident.Node
-	Since  ident.Revision
+	Domain     ident.Domain
+	OwnerEpoch ident.Revision
+	Node       ident.Node
+	Since      ident.Revision
 }
 
 // EndRecovery records with which state the owner goes on after a forced change. The first one of a tenure counts (H-033).
 type EndRecovery struct {
-	Domain    ident.Domain
-	Tenure    ident.Revision
-	Recovered []Recovered
+	Domain     ident.Domain
+	OwnerEpoch ident.Revision
+	Recovered  []Recovered
 }
 
 // EndMove is the word of the owner on a planned move. Without a Failure it has released the domain: it writes no more, and all that it stored is

@@ -14,8 +14,8 @@ import (
 type Ownership struct {
 	// Node runs the domain and has its positions and checkpoints; read it with Domain.Owner.
 	Node ident.Node
-	// Tenure is the revision that made Node the owner. What carries an older one is refused.
-	Tenure ident.Revision
+	// OwnerEpoch is the revision that made Node the owner. What carries an older one is refused.
+	OwnerEpoch ident.Revision
 	// Changed is the revision that last changed anything in here.
 	Changed ident.Revision
 	// From owned it before. Forced says that From did not release it, and so may write until its lease ends.

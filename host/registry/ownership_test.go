@@ -66,7 +66,7 @@ func TestAForcedChangeIsOneEntry(t *testing.T) {
 	}
 	w.ends(registry.Stale, &registry.CompleteReplica{Domain: "d", Node: 3, Since: o.Replica(3).Since})
 	w.ends(registry.Stale, &registry.EndRecovery{Domain: "d"})
-	w.once(&registry.EndRecovery{Domain: "d", Tenure: o.Tenure, Recovered: []registry.Recovered{{Key: watchKey, Resets: []string{"wasm_processor:conflict"}, All: true}}})
+	w.once(&registry.EndRecovery{Domain: "d", OwnerEpoch: o.OwnerEpoch, Recovered: []registry.Recovered{{Key: watchKey, Resets: []string{"wasm_processor:conflict"}, All: true}}})
 	if w.ownership().Recovering || w.lifetimes().Origin("aa") != 4 {
 		t.Errorf("%+v %+v", w.ownership(), w.lifetimes())
 	}
@@ -112,7 +112,7 @@ func TestOnlyTheMoveUnderWayReleases(t *testing.T) {
 func TestTheHaltOfAFormerOwnerStopsNothing(t *testing.T) {
 	w := replicatedWorld(t)
 	halt := func() *registry.Stop {
-		return &registry.Stop{Domain: "d", Generation: 1, OwnedBefore: w.ownership().Tenure + 1}
+		return &registry.Stop{Domain: "d", Generation: 1, OwnedBefore: w.ownership().OwnerEpoch + 1}
 	}
 	late := halt()
 	w.once(w.reassignment(2, 0, 3))

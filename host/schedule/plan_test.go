@@ -78,11 +78,11 @@ func (w *world) run(name ident.Domain) {
 func facts(d *registry.Domain) (list []registry.Body) {
 	o := d.Ownership
 	if o.Recovering {
-		list = append(list, &registry.EndRecovery{Domain: d.Name, Tenure: o.Tenure})
+		list = append(list, &registry.EndRecovery{Domain: d.Name, OwnerEpoch: o.OwnerEpoch})
 	}
 	for _, r := range o.Replicas {
 		if !r.Complete {
-			list = append(list, &registry.CompleteReplica{Domain: d.Name, Tenure: o.Tenure, Node: r.Node, Since: r.Since})
+			list = append(list, &registry.CompleteReplica{Domain: d.Name, OwnerEpoch: o.OwnerEpoch, Node: r.Node, Since: r.Since})
 		}
 	}
 	return list

@@ -104,8 +104,8 @@ func (s *sim) apply(n *simNode, state *registry.State) {
 		return
 	}
 	n.applied = state
-	if o := state.Domains["d"].Ownership; o.Tenure != n.tenure {
-		n.tenure, n.until, n.awake, n.opens = o.Tenure, vtime.Boot{}, false, schedule.Opens(o, s.boot(n))
+	if o := state.Domains["d"].Ownership; o.OwnerEpoch != n.tenure {
+		n.tenure, n.until, n.awake, n.opens = o.OwnerEpoch, vtime.Boot{}, false, schedule.Opens(o, s.boot(n))
 		if s.rule == noFence {
 			n.opens = s.boot(n)
 		}
@@ -122,7 +122,7 @@ func (s *sim) read(n *simNode) {
 			started = s.boot(n)
 		}
 		s.apply(n, state)
-		if until := n.witness.Read(started, s.boot(n)); state.Domains["d"].Ownership.Tenure == n.tenure && n.until.Before(until) {
+		if until := n.witness.Read(started, s.boot(n)); state.Domains["d"].Ownership.OwnerEpoch == n.tenure && n.until.Before(until) {
 			n.until = until
 		}
 	}})
@@ -179,12 +179,12 @@ func (s *sim) write(n *simNode) {
 		return
 	}
 	s.after(s.upTo(240*time.Millisecond), func() {
-		if o.Tenure < s.writer {
-			s.violation = fmt.Sprintf("two writers: at %v %v wrote in tenure %d, after tenure %d", s.now, n.id, o.Tenure, s.writer)
-		} else if o.Tenure > s.writer {
+		if o.OwnerEpoch < s.writer {
+			s.violation = fmt.Sprintf("two writers: at %v %v wrote in tenure %d, after tenure %d", s.now, n.id, o.OwnerEpoch, s.writer)
+		} else if o.OwnerEpoch > s.writer {
 			s.tenures++
 		}
-		s.writer, s.written = o.Tenure, s.now
+		s.writer, s.written = o.OwnerEpoch, s.now
 	})
 }
 

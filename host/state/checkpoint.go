@@ -11,8 +11,8 @@ import (
 // MaxStateBytes is the largest state of a guest.
 const MaxStateBytes = 64 << 20
 
-// Place names the checkpoint of one branch. Everything that would make kept state another's is part of it.
-type Place struct {
+// StateKey names the checkpoint of one branch. Everything that would make kept state another's is part of it.
+type StateKey struct {
 	Domain    ident.Domain
 	Processor ident.Name
 	// DomainCreated, Created and Epoch are the committed indexes at which domain, processor and its binding began.
@@ -34,7 +34,7 @@ type Checkpoint struct {
 // state.disk_full and state.stale (the revision is not beyond the stored one) leave the store as it was.
 //
 // Requests for one place take effect in the order of their calls. Their callbacks run exactly once, from any goroutine, and must not block.
-func (s *Store) PutCheckpoint(p Place, c Checkpoint, done func(error)) {
+func (s *Store) PutCheckpoint(p StateKey, c Checkpoint, done func(error)) {
 	if c.Revision == 0 || len(c.State) > MaxStateBytes {
 		done(misuse("a checkpoint of " + strconv.Itoa(len(c.State)) + " bytes with revision " + strconv.FormatUint(c.Revision, 10)))
 		return
@@ -43,7 +43,7 @@ func (s *Store) PutCheckpoint(p Place, c Checkpoint, done func(error)) {
 }
 
 // GetCheckpoint tells done the newest durable checkpoint of a place. The state is the receiver's.
-func (s *Store) GetCheckpoint(p Place, done func(Checkpoint, error)) {
+func (s *Store) GetCheckpoint(p StateKey, done func(Checkpoint, error)) {
 	var r Record
 	s.guests.submit(p, &request{
 		queue: &s.guests.reads,
@@ -53,7 +53,7 @@ func (s *Store) GetCheckpoint(p Place, done func(Checkpoint, error)) {
 }
 
 // HasCheckpoint says whether a place has a durable checkpoint. It waits for the disk.
-func (s *Store) HasCheckpoint(p Place) (bool, error) {
+func (s *Store) HasCheckpoint(p StateKey) (bool, error) {
 	var e entry
 	answer := make(chan error, 1)
 	s.guests.submit(p, &request{
@@ -66,18 +66,18 @@ func (s *Store) HasCheckpoint(p Place) (bool, error) {
 }
 
 // CheckWritable waits out the earlier requests for a place, and tells done why a state of this many bytes would be refused; nil if it would not.
-func (s *Store) CheckWritable(p Place, bytes int, done func(error)) {
+func (s *Store) CheckWritable(p StateKey, bytes int, done func(error)) {
 	s.guests.submit(p, &request{queue: &s.guests.reads, run: func([]byte) error { return s.guests.room(bytes) }, done: done})
 }
 
 // DeleteCheckpoint frees a place, on a full disk too.
-func (s *Store) DeleteCheckpoint(p Place, done func(error)) {
+func (s *Store) DeleteCheckpoint(p StateKey, done func(error)) {
 	s.guests.submit(p, &request{queue: &s.guests.rounds, done: done})
 }
 
 // SweepCheckpoints frees every place that superseded names, and gives the space back to the file system. superseded is asked later, from
 // another goroutine. Close cuts a sweep short.
-func (s *Store) SweepCheckpoints(superseded func(Place) bool, done func(error)) {
+func (s *Store) SweepCheckpoints(superseded func(StateKey) bool, done func(error)) {
 	s.guests.enter(&request{queue: &s.guests.sweeps, run: func([]byte) error { return s.guests.sweep(superseded) }, done: done})
 }
 

@@ -22,7 +22,7 @@ var bytesKey = []byte{byte(spaceMeta), 'b'}
 const placeNumbers = 3*8 + 32 + 8
 
 // key is that of the place's entry. The branch comes last, so that what is superseded together stands together.
-func (p Place) key() []byte {
+func (p StateKey) key() []byte {
 	b := make([]byte, 0, 4+len(p.Domain)+len(p.Processor)+placeNumbers+len(p.Branch))
 	b = appendName(appendName(append(b, byte(spaceCheckpoints), partEntry), p.Domain), p.Processor)
 	for _, n := range [...]uint64{p.DomainCreated, p.Created, p.Epoch} {
@@ -32,8 +32,8 @@ func (p Place) key() []byte {
 	return append(b, p.Branch...)
 }
 
-// parsePlace is the inverse of Place.key.
-func parsePlace(b []byte) (p Place, ok bool) {
+// parsePlace is the inverse of StateKey.key.
+func parsePlace(b []byte) (p StateKey, ok bool) {
 	if len(b) < 2 || space(b[0]) != spaceCheckpoints || b[1] != partEntry {
 		return p, false
 	}
@@ -45,7 +45,7 @@ func parsePlace(b []byte) (p Place, ok bool) {
 	return p, true
 }
 
-func (p Place) ref() ident.Ref {
+func (p StateKey) ref() ident.Ref {
 	return ident.Ref{Domain: p.Domain, Kind: ident.KindWASM, Name: p.Processor}
 }
 

@@ -34,7 +34,7 @@ type queue struct {
 	working int
 }
 
-func (g *checkpointDB) submit(p Place, r *request) {
+func (g *checkpointDB) submit(p StateKey, r *request) {
 	if err := cmp.Or(checkName(p.Domain), checkName(p.Processor)); err != nil {
 		r.done(err)
 		return

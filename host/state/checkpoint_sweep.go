@@ -20,7 +20,7 @@ type stretch struct {
 }
 
 // sweep deletes superseded checkpoints. It compacts only where nothing lives, which needs little room on a disk that is nearly full.
-func (g *checkpointDB) sweep(superseded func(Place) bool) error {
+func (g *checkpointDB) sweep(superseded func(StateKey) bool) error {
 	d := deletions{g: g, answers: make(chan error, roundRequests/4)}
 	dead := func(key []byte) bool {
 		p, ok := parsePlace(key)

@@ -18,8 +18,8 @@ import (
 
 const guestsDir = storeDir + "/" + checkpointFolder
 
-func place(branch int) Place {
-	return Place{Domain: "shop", Processor: "p", DomainCreated: 2, Created: 3, Epoch: 4, Schemas: [32]byte{5}, Branch: fmt.Sprintf("%064x", branch), Generation: 1}
+func place(branch int) StateKey {
+	return StateKey{Domain: "shop", Processor: "p", DomainCreated: 2, Created: 3, Epoch: 4, Schemas: [32]byte{5}, Branch: fmt.Sprintf("%064x", branch), Generation: 1}
 }
 
 // saved carries its revision all through, so that a mixed up state is noticed.
@@ -33,11 +33,11 @@ func await(begin func(done func(error))) error {
 	return <-answer
 }
 
-func put(s *Store, p Place, c Checkpoint) error {
+func put(s *Store, p StateKey, c Checkpoint) error {
 	return await(func(done func(error)) { s.PutCheckpoint(p, c, done) })
 }
 
-func get(s *Store, p Place) (c Checkpoint, err error) {
+func get(s *Store, p StateKey) (c Checkpoint, err error) {
 	err = await(func(done func(error)) { s.GetCheckpoint(p, func(got Checkpoint, err error) { c = got; done(err) }) })
 	return c, err
 }
@@ -56,7 +56,7 @@ func wantCode(t *testing.T, err error, code fault.Code) {
 	}
 }
 
-func wantStored(t *testing.T, s *Store, p Place, want Checkpoint) {
+func wantStored(t *testing.T, s *Store, p StateKey, want Checkpoint) {
 	t.Helper()
 	got, err := get(s, p)
 	has, _ := s.HasCheckpoint(p)
@@ -102,7 +102,7 @@ func TestCheckpointsOfEverySize(t *testing.T) {
 			t.Fatalf("format %d with %d bytes, want %d", s.Format(), s.CheckpointBytes(), size)
 		}
 	}
-	wantCode(t, put(s, Place{}, saved(1, 1)), fault.StateMisuse)
+	wantCode(t, put(s, StateKey{}, saved(1, 1)), fault.StateMisuse)
 	wantCode(t, put(s, place(1), Checkpoint{}), fault.StateMisuse)
 	mustClose(t, s)
 	wantCode(t, put(s, place(1), saved(1, 1)), fault.StateClosed)
@@ -113,7 +113,7 @@ func TestEveryPartOfAPlaceCounts(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
 	must(t, put(s, place(0), saved(1<<40, 8)))
-	var p Place
+	var p StateKey
 	for _, change := range []func(){
 		func() { p.Domain, p.Processor = "sho", "pp" }, func() { p.Processor = "q" }, func() { p.DomainCreated++ }, func() { p.Created++ },
 		func() { p.Epoch++ }, func() { p.Schemas[31]++ }, func() { p.Branch = "" }, func() { p.Generation++ },
@@ -177,7 +177,7 @@ func TestRequestsOfAPlaceKeepTheirOrder(t *testing.T) {
 	s.DeleteCheckpoint(place(0), done)
 	wantStored(t, s, place(0), Checkpoint{})
 	s.PutCheckpoint(place(1), saved(1, 2*inlineBytes), done)
-	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(Place) bool { return true }, done) }))
+	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(StateKey) bool { return true }, done) }))
 	wantStored(t, s, place(1), Checkpoint{})
 }
 
@@ -221,7 +221,7 @@ func TestASweepHoldsNoTables(t *testing.T) {
 	db := s.guests.db.Load()
 	must(t, db.Flush())
 	must(t, await(func(done func(error)) {
-		s.SweepCheckpoints(func(Place) bool {
+		s.SweepCheckpoints(func(StateKey) bool {
 			if n := db.Metrics().TableIters; n > 0 {
 				t.Errorf("%d tables are held", n)
 			}
@@ -247,7 +247,7 @@ func TestASweepFreesAFullDisk(t *testing.T) {
 	before := onDisk(fs, ".sst")
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 1 << 20})
 	s = mustOpen(t, fs)
-	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(p Place) bool { return p != kept }, done) }))
+	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(p StateKey) bool { return p != kept }, done) }))
 	wantStored(t, s, kept, saved(1, 9))
 	wantStored(t, s, place(1499), Checkpoint{})
 	mustClose(t, s)

@@ -19,7 +19,7 @@ func FuzzCopyExcerpt(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		fs, mark := vfs.NewMem(), Mark{Seen: 3, Filled: true, Positions: Stamp{Tenure: 2, Revision: 1}}
+		fs, mark := vfs.NewMem(), Mark{Seen: 3, Filled: true, Positions: Stamp{OwnerEpoch: 2, Revision: 1}}
 		s := mustOpen(t, fs)
 		taken := s.CopyExcerpt("shop", []Record{{Key: key, Value: value}}, true, mark).Wait(t.Context()) == nil
 		before := s.Excerpt("shop", Selection{All: true})

@@ -21,36 +21,36 @@ type Record struct {
 // Stamp tells the versions of a record apart. It is given by the owner that wrote the version, and copies keep it. The zero value stands for no
 // record: writing it deletes.
 type Stamp struct {
-	// Tenure is 0 in what was written outside a cluster, and Checksum may be too.
-	Tenure, Revision uint64
-	Checksum         uint32
+	// OwnerEpoch is 0 in what was written outside a cluster, and Checksum may be too.
+	OwnerEpoch, Revision uint64
+	Checksum             uint32
 }
 
 // Compare orders stamps by age. A later tenure is newer, whatever the revisions.
 func (s Stamp) Compare(other Stamp) int {
-	return cmp.Or(cmp.Compare(s.Tenure, other.Tenure), cmp.Compare(s.Revision, other.Revision))
+	return cmp.Or(cmp.Compare(s.OwnerEpoch, other.OwnerEpoch), cmp.Compare(s.Revision, other.Revision))
 }
 
 func (e entry) stamp() Stamp { return Stamp{e.tenure, e.revision, e.checksum} }
 
 // NewRecord stamps a checkpoint, whose state it shares. The zero checkpoint gives a deletion.
-func NewRecord(p Place, tenure uint64, c Checkpoint) Record {
+func NewRecord(p StateKey, tenure uint64, c Checkpoint) Record {
 	if c.Revision == 0 {
 		return Record{Key: p.key()}
 	}
 	return Record{p.key(), Stamp{tenure, c.Revision, checksum(c.State)}, c.State}
 }
 
-// Place is where the record belongs; ok is false if its key is none.
-func (r Record) Place() (p Place, ok bool) { return parsePlace(r.Key) }
+// StateKey is where the record belongs; ok is false if its key is none.
+func (r Record) StateKey() (p StateKey, ok bool) { return parsePlace(r.Key) }
 
 // Intact says that the value has the checksum of the stamp, if that has one.
 func (r Record) Intact() bool {
-	return r.Stamp.Tenure == 0 && r.Stamp.Checksum == 0 || r.Stamp.Checksum == checksum(r.Value)
+	return r.Stamp.OwnerEpoch == 0 && r.Stamp.Checksum == 0 || r.Stamp.Checksum == checksum(r.Value)
 }
 
 func (g *checkpointDB) write(stamp Stamp, value []byte, done func(error)) *request {
-	e := entry{revision: stamp.Revision, size: uint32(len(value)), checksum: stamp.Checksum, tenure: stamp.Tenure}
+	e := entry{revision: stamp.Revision, size: uint32(len(value)), checksum: stamp.Checksum, tenure: stamp.OwnerEpoch}
 	r := &request{queue: &g.rounds, state: value, entry: e, done: done}
 	if len(value) > inlineBytes {
 		r.queue = &g.files
@@ -65,7 +65,7 @@ func (s *Store) PutRecord(r Record, done func(error)) { s.putRecord(r, false, do
 func (s *Store) CopyRecord(r Record, done func(error)) { s.putRecord(r, true, done) }
 
 func (s *Store) putRecord(r Record, force bool, done func(error)) {
-	if _, ok := r.Place(); !ok || len(r.Value) > MaxStateBytes || r.Stamp.Revision == 0 && len(r.Value) > 0 {
+	if _, ok := r.StateKey(); !ok || len(r.Value) > MaxStateBytes || r.Stamp.Revision == 0 && len(r.Value) > 0 {
 		done(misuse("a malformed record"))
 		return
 	}

@@ -63,8 +63,8 @@ var edges = []edge{
 	{"host/registry", "host/registry", "its parts"},
 	{"host/timekeeper/authority", "host/clock", "producers and progress are arithmetic of the clock"},
 	// Ring 3.
-	{"host/control/circles", "plugins/fileroot", "links and patterns are read as the FILE connector reads them"},
-	{"host/control", "host/control/circles", "CREATE and START are refused where files would feed themselves"},
+	{"host/control/cycles", "plugins/fileroot", "links and patterns are read as the FILE connector reads them"},
+	{"host/control", "host/control/cycles", "CREATE and START are refused where files would feed themselves"},
 	{"host", "host/osclock", "the only reader of the clock serves every driver"},
 	{"host", "host/peer", "the port to other nodes"},
 	{"host/cluster/ticks", "host/timekeeper", "it implements the link of the production and feeds the keeper"},

@@ -90,7 +90,7 @@ type Options struct {
 type Node struct {
 	options  Options
 	lease    *lease.Holder
-	steward  *owners.Steward
+	steward  *owners.Controller
 	network  peer.Network   // nil without a link
 	liveness peer.Liveness  // nil without a link
 	link     *link.Endpoint // nil without a link

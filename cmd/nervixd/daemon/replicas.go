@@ -25,7 +25,7 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 	n.copies = replica.New(replica.Config{
 		Node: c.Node, Store: n.store, Network: n.network, Log: c.Log,
 		Complete: func(ctx context.Context, d *registry.Domain, r registry.Replica) error {
-			return n.commitFact(ctx, &registry.CompleteReplica{Domain: d.Name, Tenure: d.Ownership.Tenure, Node: r.Node, Since: r.Since})
+			return n.commitFact(ctx, &registry.CompleteReplica{Domain: d.Name, OwnerEpoch: d.Ownership.OwnerEpoch, Node: r.Node, Since: r.Since})
 		},
 	})
 	n.standby = standby.New(standby.Config{
@@ -42,7 +42,7 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 		}
 		return n.standby.Prepare(ctx, d)
 	}
-	c.Replicated = func(ctx context.Context, d *registry.Domain) error { return n.copies.Tenure(d).Flush(ctx) }
+	c.Replicated = func(ctx context.Context, d *registry.Domain) error { return n.copies.Primary(d).Flush(ctx) }
 	return c
 }
 

@@ -2,7 +2,7 @@
 
 // Package members decides who belongs to a cluster: invites, admission, promotion and DROP NODE.
 //
-// The committed state says who is a member. The Steward of the leader makes Raft's own membership follow it, one change at a time and always
+// The committed state says who is a member. The Controller of the leader makes Raft's own membership follow it, one change at a time and always
 // from what is committed, so a change that was cut off anywhere is finished by the next leader.
 package members
 
@@ -44,8 +44,8 @@ var (
 	runs = peer.Request[struct{}, struct{}]{Operation: peer.Operation{Name: "members.runs", Class: peer.Control}, Timeout: time.Second}
 )
 
-// Steward keeps the membership of one node's log while that node leads, and answers the stewards of the others.
-type Steward struct {
+// Controller keeps the membership of one node's log while that node leads, and answers the stewards of the others.
+type Controller struct {
 	self    ident.Node
 	log     Log
 	network peer.Network
@@ -55,25 +55,25 @@ type Steward struct {
 }
 
 // Start runs a steward until Close.
-func Start(self ident.Node, log Log, network peer.Network, logger *slog.Logger) *Steward {
+func Start(self ident.Node, log Log, network peer.Network, logger *slog.Logger) *Controller {
 	caughtUp.Serve(network, func(ctx context.Context, _ peer.Caller, none struct{}) (struct{}, error) {
 		_, err := log.Read(ctx)
 		return none, err
 	})
 	runs.Serve(network, func(_ context.Context, _ peer.Caller, none struct{}) (struct{}, error) { return none, nil })
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &Steward{self: self, log: log, network: network, logger: logger, cancel: cancel}
+	s := &Controller{self: self, log: log, network: network, logger: logger, cancel: cancel}
 	s.done.Go(func() { s.run(ctx) })
 	return s
 }
 
 // Close stops the steward and waits for it.
-func (s *Steward) Close() {
+func (s *Controller) Close() {
 	s.cancel()
 	s.done.Wait()
 }
 
-func (s *Steward) run(ctx context.Context) {
+func (s *Controller) run(ctx context.Context) {
 	nodes, stop := Changes(s.log)
 	defer stop()
 	for ctx.Err() == nil {
@@ -97,7 +97,7 @@ func (s *Steward) run(ctx context.Context) {
 }
 
 // step makes at most one change.
-func (s *Steward) step(ctx context.Context) (changed bool, err error) {
+func (s *Controller) step(ctx context.Context) (changed bool, err error) {
 	ctx, cancel := osclock.WithTimeout(ctx, peer.DefaultTimeout)
 	defer cancel()
 	raft, version, err := s.log.Members(ctx)
@@ -131,7 +131,7 @@ func (s *Steward) step(ctx context.Context) (changed bool, err error) {
 }
 
 // ready keeps the learners that have caught up.
-func (s *Steward) ready(ctx context.Context, learners []ident.Node) []ident.Node {
+func (s *Controller) ready(ctx context.Context, learners []ident.Node) []ident.Node {
 	var asked sync.WaitGroup
 	for i, id := range learners {
 		asked.Go(func() {
@@ -145,7 +145,7 @@ func (s *Steward) ready(ctx context.Context, learners []ident.Node) []ident.Node
 }
 
 // PlanDrop gives the entry that drops a node, or `cluster.node_alive`. Of a node that has just ended it waits until the probes agree.
-func (s *Steward) PlanDrop(ctx context.Context, id ident.Node, probes peer.Liveness) (*registry.DropNode, error) {
+func (s *Controller) PlanDrop(ctx context.Context, id ident.Node, probes peer.Liveness) (*registry.DropNode, error) {
 	drop := &registry.DropNode{Node: id, Incarnation: s.log.State().Nodes[id].Incarnation}
 	for patience := osclock.After(3 * runs.Timeout); id != s.self && patience.Left() > 0; {
 		if _, err := runs.Call(ctx, s.network, id, struct{}{}); err == nil {

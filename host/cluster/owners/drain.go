@@ -34,7 +34,7 @@ type Outcome struct {
 
 // Drain cordons a node and moves its domains and copies to others. One that fails holds up no other (H-023). The outcomes are ascending by
 // domain; a copy has one only if it failed.
-func (s *Steward) Drain(ctx context.Context, n ident.Node) ([]Outcome, error) {
+func (s *Controller) Drain(ctx context.Context, n ident.Node) ([]Outcome, error) {
 	if _, err := s.commit(ctx, &registry.Cordon{Node: n, Cordoned: true}); err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (s *Steward) Drain(ctx context.Context, n ident.Node) ([]Outcome, error) {
 }
 
 // vacate empties a node that is not schedulable.
-func (s *Steward) vacate(ctx context.Context, n ident.Node) (outcomes []Outcome) {
+func (s *Controller) vacate(ctx context.Context, n ident.Node) (outcomes []Outcome) {
 	s.rollCall(ctx)
 	for _, d := range s.cfg.Log.State().Domains {
 		if d.Owner() == n {
@@ -72,7 +72,7 @@ func (s *Steward) vacate(ctx context.Context, n ident.Node) (outcomes []Outcome)
 }
 
 // awaitArrival paces moves by those who receive them: a successor that has filled its own replica has room for the next domain.
-func (s *Steward) awaitArrival(ctx context.Context, name ident.Domain, from ident.Node) {
+func (s *Controller) awaitArrival(ctx context.Context, name ident.Domain, from ident.Node) {
 	ctx, cancel := osclock.WithTimeout(ctx, time.Second)
 	defer cancel()
 	_ = s.until(ctx, func(state *registry.State) bool {
@@ -82,7 +82,7 @@ func (s *Steward) awaitArrival(ctx context.Context, name ident.Domain, from iden
 }
 
 // awaitRelief waits until the leader has put the copies of a node elsewhere, so that no checkpoint waits when it is gone.
-func (s *Steward) awaitRelief(ctx context.Context, n ident.Node) (left []Outcome) {
+func (s *Controller) awaitRelief(ctx context.Context, n ident.Node) (left []Outcome) {
 	ctx, cancel := osclock.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	late := registry.MoveFailure{Code: fault.ClusterMove, Text: "the replica that replaces node " + n.String() + " is still being filled"}
@@ -101,7 +101,7 @@ func (s *Steward) awaitRelief(ctx context.Context, n ident.Node) (left []Outcome
 
 // HandOver is the first act of a node that stops (D-010, D-021): it takes no more domains in this incarnation, and gives away those that another
 // node can take. The caller drains the rest in place. It sets no cordon, so it has none to clear (D-011).
-func (s *Steward) HandOver(ctx context.Context) error {
+func (s *Controller) HandOver(ctx context.Context) error {
 	defer s.handedOver.Store(true)
 	if s.cfg.Log.State().ReplicasWanted() == 0 {
 		return nil
@@ -121,7 +121,7 @@ func (s *Steward) HandOver(ctx context.Context) error {
 
 // Leave follows the drain in place. Nodes that stop at the same time need this one as voter and replica, so it waits until they have drained
 // too. Then it passes the lead on, which spares the others an election.
-func (s *Steward) Leave(ctx context.Context) {
+func (s *Controller) Leave(ctx context.Context) {
 	s.drained.Store(true)
 	state := s.cfg.Log.State()
 	var heir ident.Node
@@ -143,7 +143,7 @@ func (s *Steward) Leave(ctx context.Context) {
 	}
 }
 
-func (s *Steward) whileQuorum(ctx context.Context) (_ context.Context, end func()) {
+func (s *Controller) whileQuorum(ctx context.Context) (_ context.Context, end func()) {
 	good := osclock.Boot()
 	return s.while(ctx, func(*registry.State) error {
 		if now := osclock.Boot(); s.cfg.Lease.Good() {

@@ -18,7 +18,7 @@ import (
 const lookAgain = 500 * time.Millisecond
 
 // judge reviews all domains while this node leads with a lease. Each judgement has a goroutine, so none waits for another (G-047).
-func (s *Steward) judge(ctx context.Context) {
+func (s *Controller) judge(ctx context.Context) {
 	var settled *registry.State // needed nothing under the standings in before and with wasFull
 	var wasFull []ident.Node
 	var before []schedule.Standing
@@ -44,7 +44,7 @@ func (s *Steward) judge(ctx context.Context) {
 	})
 }
 
-func (s *Steward) review(ctx context.Context, term uint64, state *registry.State) (settled bool) {
+func (s *Controller) review(ctx context.Context, term uint64, state *registry.State) (settled bool) {
 	plan, settled := s.plan(state), true
 	for name, d := range state.Domains {
 		var act func()
@@ -62,7 +62,7 @@ func (s *Steward) review(ctx context.Context, term uint64, state *registry.State
 }
 
 // begin starts a judgement, unless one is under way for the domain.
-func (s *Steward) begin(name ident.Domain, act func()) {
+func (s *Controller) begin(name ident.Domain, act func()) {
 	if _, busy := s.judging.LoadOrStore(name, nil); !busy {
 		s.workers.Go(func() {
 			defer s.judging.Delete(name)
@@ -73,7 +73,7 @@ func (s *Steward) begin(name ident.Domain, act func()) {
 
 // bypass replaces the replicas that this node, their owner, does not reach: the leader may reach both and see no reason. It takes only
 // replacements that the leader has no reason to undo.
-func (s *Steward) bypass(ctx context.Context, state *registry.State) {
+func (s *Controller) bypass(ctx context.Context, state *registry.State) {
 	plan := s.plan(state)
 	for name, d := range state.Domains {
 		if d.Owner() != s.cfg.Self.Node || !slices.ContainsFunc(d.Ownership.ReplicaNodes(), plan.Lost) {
@@ -90,7 +90,7 @@ func (s *Steward) bypass(ctx context.Context, state *registry.State) {
 }
 
 // replace finds another owner. The survey takes time, so the standings are taken again after it.
-func (s *Steward) replace(ctx context.Context, term uint64, d *registry.Domain) {
+func (s *Controller) replace(ctx context.Context, term uint64, d *registry.Domain) {
 	var lacks schedule.Lacks
 	if d.Status == registry.Running {
 		lacks = s.survey(ctx, d, s.plan(s.cfg.Log.State()).Candidates(d))
@@ -103,7 +103,7 @@ func (s *Steward) replace(ctx context.Context, term uint64, d *registry.Domain) 
 }
 
 // publish tries once; what is stale or lost is judged anew by the next review (G-048).
-func (s *Steward) publish(ctx context.Context, term uint64, d *registry.Domain, change *registry.Reassign) {
+func (s *Controller) publish(ctx context.Context, term uint64, d *registry.Domain, change *registry.Reassign) {
 	res, err := s.cfg.Log.ProposeIn(ctx, term, entry(change))
 	log := s.cfg.Logger.With("domain", string(d.Name))
 	switch {

@@ -31,7 +31,7 @@ type cluster struct {
 	t        *testing.T
 	log      *memlog.Log
 	mesh     *peertest.Mesh
-	stewards [4]*owners.Steward
+	stewards [4]*owners.Controller
 	cutOff   [4]atomic.Bool
 	apart    atomic.Bool   // no datagram passes between n1 and n2
 	leader   atomic.Uint64 // also its term
@@ -141,11 +141,11 @@ func (c *cluster) replicate() {
 	for name, d := range c.log.State().Domains {
 		o := d.Ownership
 		if o.Recovering {
-			c.do(&registry.EndRecovery{Domain: name, Tenure: o.Tenure})
+			c.do(&registry.EndRecovery{Domain: name, OwnerEpoch: o.OwnerEpoch})
 		}
 		for _, r := range o.Replicas {
 			if !r.Complete {
-				c.do(&registry.CompleteReplica{Domain: name, Tenure: o.Tenure, Node: r.Node, Since: r.Since})
+				c.do(&registry.CompleteReplica{Domain: name, OwnerEpoch: o.OwnerEpoch, Node: r.Node, Since: r.Since})
 			}
 		}
 	}

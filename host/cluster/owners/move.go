@@ -22,7 +22,7 @@ const moveTimeout = 2*stepTimeout + 10*time.Second
 type destination func(context.Context, *schedule.Plan, *registry.Domain) (ident.Node, error)
 
 // move returns when a domain has left a node, or why it has not. A move whose successor falls away is begun again with another.
-func (s *Steward) move(ctx context.Context, name ident.Domain, from ident.Node, choose destination) error {
+func (s *Controller) move(ctx context.Context, name ident.Domain, from ident.Node, choose destination) error {
 	ctx, cancel := osclock.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 	var tried ident.Node
@@ -50,7 +50,7 @@ func (s *Steward) move(ctx context.Context, name ident.Domain, from ident.Node, 
 }
 
 // atRest waits for a move that is under way, and for the judgement on a silent owner. The domain is nil when it was dropped.
-func (s *Steward) atRest(ctx context.Context, name ident.Domain, owner ident.Node) (d *registry.Domain, err error) {
+func (s *Controller) atRest(ctx context.Context, name ident.Domain, owner ident.Node) (d *registry.Domain, err error) {
 	err = s.until(ctx, func(state *registry.State) bool {
 		if d = state.Domains[name]; d == nil || d.Owner() != owner {
 			return true
@@ -62,7 +62,7 @@ func (s *Steward) atRest(ctx context.Context, name ident.Domain, owner ident.Nod
 }
 
 // elsewhere is any node on which the domain does as well as where it is.
-func (s *Steward) elsewhere(ctx context.Context, plan *schedule.Plan, d *registry.Domain) (ident.Node, error) {
+func (s *Controller) elsewhere(ctx context.Context, plan *schedule.Plan, d *registry.Domain) (ident.Node, error) {
 	var lacks schedule.Lacks
 	if d.Status == registry.Running {
 		lacks = s.survey(ctx, d, append(plan.Candidates(d), d.Owner()))
@@ -75,7 +75,7 @@ func (s *Steward) elsewhere(ctx context.Context, plan *schedule.Plan, d *registr
 }
 
 // bestEquipped is the node that lacks least of what a stopped domain needs. Among equals the owner keeps it, if it takes domains.
-func (s *Steward) bestEquipped(ctx context.Context, plan *schedule.Plan, d *registry.Domain) (best ident.Node, _ error) {
+func (s *Controller) bestEquipped(ctx context.Context, plan *schedule.Plan, d *registry.Domain) (best ident.Node, _ error) {
 	nodes := plan.Candidates(d)
 	switch {
 	case len(nodes) == 0 || d.Status == registry.Running:
@@ -98,13 +98,13 @@ func (s *Steward) bestEquipped(ctx context.Context, plan *schedule.Plan, d *regi
 }
 
 // FirstOwner is the node for a domain that is being created: the one with the fewest, or this one when none takes any.
-func (s *Steward) FirstOwner() ident.Node {
+func (s *Controller) FirstOwner() ident.Node {
 	return cmp.Or(s.plan(s.cfg.Log.State()).FirstOwner(), s.cfg.Self.Node)
 }
 
 // Place brings a domain that is about to start to the node that has its connectors and files. Where that fails it stays, and its START tells
 // what is missing there.
-func (s *Steward) Place(ctx context.Context, name ident.Domain) {
+func (s *Controller) Place(ctx context.Context, name ident.Domain) {
 	s.rollCall(ctx)
 	d := s.cfg.Log.State().Domains[name]
 	if d == nil || d.Status == registry.Running {

@@ -33,7 +33,7 @@ var (
 // maxLacks bounds an answer to askLacks.
 const maxLacks = 200
 
-func (s *Steward) serve() {
+func (s *Controller) serve() {
 	askLacks.Serve(s.cfg.Network, func(ctx context.Context, _ peer.Caller, q about) ([]string, error) { return s.ownLacks(ctx, q) })
 	askProof.Serve(s.cfg.Network, func(ctx context.Context, _ peer.Caller, q about) (struct{}, error) {
 		d, err := s.find(ctx, q)
@@ -47,7 +47,7 @@ func (s *Steward) serve() {
 	})
 }
 
-func (s *Steward) find(ctx context.Context, q about) (d *registry.Domain, err error) {
+func (s *Controller) find(ctx context.Context, q about) (d *registry.Domain, err error) {
 	err = s.until(ctx, func(state *registry.State) bool { d = state.Domains[q.Domain]; return state.Revision >= q.Revision })
 	if err == nil && d == nil {
 		err = failed(fault.DomainUnknown, "there is no domain "+string(q.Domain))
@@ -55,7 +55,7 @@ func (s *Steward) find(ctx context.Context, q about) (d *registry.Domain, err er
 	return d, err
 }
 
-func (s *Steward) ownLacks(ctx context.Context, q about) ([]string, error) {
+func (s *Controller) ownLacks(ctx context.Context, q about) ([]string, error) {
 	d, err := s.find(ctx, q)
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (s *Steward) ownLacks(ctx context.Context, q about) ([]string, error) {
 }
 
 // survey asks nodes in their order what they lack for a domain, until one lacks nothing. Who does not answer is left out.
-func (s *Steward) survey(ctx context.Context, d *registry.Domain, nodes []ident.Node) schedule.Lacks {
+func (s *Controller) survey(ctx context.Context, d *registry.Domain, nodes []ident.Node) schedule.Lacks {
 	found := schedule.Lacks{}
 	for _, n := range nodes {
 		if missing, err := s.lacks(ctx, d, n); err == nil {
@@ -77,7 +77,7 @@ func (s *Steward) survey(ctx context.Context, d *registry.Domain, nodes []ident.
 	return found
 }
 
-func (s *Steward) lacks(ctx context.Context, d *registry.Domain, n ident.Node) ([]string, error) {
+func (s *Controller) lacks(ctx context.Context, d *registry.Domain, n ident.Node) ([]string, error) {
 	if n == s.cfg.Self.Node {
 		return s.ownLacks(ctx, aboutDomain(d))
 	}
@@ -86,7 +86,7 @@ func (s *Steward) lacks(ctx context.Context, d *registry.Domain, n ident.Node) (
 	return askLacks.Call(ctx, s.cfg.Network, n, aboutDomain(d))
 }
 
-func (s *Steward) whileUp(ctx context.Context, n ident.Node) (_ context.Context, end func()) {
+func (s *Controller) whileUp(ctx context.Context, n ident.Node) (_ context.Context, end func()) {
 	return s.while(ctx, func(*registry.State) error {
 		if s.cfg.Lease.Standing(n) != schedule.Up {
 			return failed(fault.LinkUnreachable, "node "+n.String()+" does not answer")
@@ -96,7 +96,7 @@ func (s *Steward) whileUp(ctx context.Context, n ident.Node) (_ context.Context,
 }
 
 // rollCall gives the nodes that have only just started the time to answer a probe.
-func (s *Steward) rollCall(ctx context.Context) {
+func (s *Controller) rollCall(ctx context.Context) {
 	s.cfg.Lease.Hurry()
 	ctx, cancel := osclock.WithTimeout(ctx, 3*schedule.Round)
 	defer cancel()

@@ -24,7 +24,7 @@ type tenure struct {
 }
 
 // obey carries out each move that is committed for a domain of this node.
-func (s *Steward) obey(ctx context.Context) {
+func (s *Controller) obey(ctx context.Context) {
 	var seen *registry.State
 	held := map[ident.Domain]tenure{}
 	_ = s.until(ctx, func(state *registry.State) bool {
@@ -38,8 +38,8 @@ func (s *Steward) obey(ctx context.Context) {
 				continue
 			}
 			t, o := held[name], d.Ownership
-			if t.began != o.Tenure {
-				t = tenure{began: o.Tenure, opens: schedule.Opens(o, osclock.Boot())}
+			if t.began != o.OwnerEpoch {
+				t = tenure{began: o.OwnerEpoch, opens: schedule.Opens(o, osclock.Boot())}
 				s.cfg.Lease.Hurry() // it runs only under a read that shows the tenure
 			}
 			if o.Successor != 0 && o.Move != t.move {
@@ -53,7 +53,7 @@ func (s *Steward) obey(ctx context.Context) {
 }
 
 // conclude ends a move by an entry, one way or the other: a released domain stands still until then.
-func (s *Steward) conclude(ctx context.Context, d *registry.Domain, opens vtime.Boot) {
+func (s *Controller) conclude(ctx context.Context, d *registry.Domain, opens vtime.Boot) {
 	o := d.Ownership
 	moving, stop := s.while(ctx, func(state *registry.State) error {
 		if !underWay(state.Domains[d.Name], o.Move) || s.handedOver.Load() {
@@ -65,7 +65,7 @@ func (s *Steward) conclude(ctx context.Context, d *registry.Domain, opens vtime.
 	err := s.prepare(moving, d, opens)
 	if err == nil {
 		draining, cancel := osclock.WithTimeout(moving, stepTimeout)
-		err = s.cfg.Release(draining, d.Name, o.Tenure)
+		err = s.cfg.Release(draining, d.Name, o.OwnerEpoch)
 		cancel()
 	}
 	end := &registry.EndMove{Domain: d.Name, Move: o.Move}
@@ -91,7 +91,7 @@ func underWay(d *registry.Domain, move ident.Revision) bool {
 
 // prepare returns when the successor can go on with the domain, which runs meanwhile. The successor writes at once, so the lease of an owner
 // before this one must have run out.
-func (s *Steward) prepare(ctx context.Context, d *registry.Domain, opens vtime.Boot) error {
+func (s *Controller) prepare(ctx context.Context, d *registry.Domain, opens vtime.Boot) error {
 	ctx, cancel := osclock.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	name, to, move := d.Name, d.Ownership.Successor, d.Ownership.Move

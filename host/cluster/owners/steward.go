@@ -45,7 +45,7 @@ type Lease interface {
 	Hurry()
 }
 
-// Config is what a Steward works with. Its functions are called concurrently.
+// Config is what a Controller works with. Its functions are called concurrently.
 type Config struct {
 	Self    peer.Caller
 	Log     Log
@@ -69,8 +69,8 @@ const (
 	stepTimeout = time.Minute
 )
 
-// Steward is the part of one node in placing domains. Its methods may be called concurrently.
-type Steward struct {
+// Controller is the part of one node in placing domains. Its methods may be called concurrently.
+type Controller struct {
 	cfg     Config
 	stop    context.CancelFunc
 	unwatch func()
@@ -84,9 +84,9 @@ type Steward struct {
 }
 
 // Start follows the log until Close.
-func Start(cfg Config) *Steward {
+func Start(cfg Config) *Controller {
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Steward{cfg: cfg, stop: stop}
+	s := &Controller{cfg: cfg, stop: stop}
 	s.committed.Store(new(make(chan struct{})))
 	s.unwatch = cfg.Log.Watch(func(*registry.State) { close(*s.committed.Swap(new(make(chan struct{})))) })
 	s.serve()
@@ -96,14 +96,14 @@ func Start(cfg Config) *Steward {
 }
 
 // Close ends judgements and releases, and waits for them.
-func (s *Steward) Close() {
+func (s *Controller) Close() {
 	s.stop()
 	s.workers.Wait()
 	s.unwatch()
 }
 
 // until asks done after entries and at each glance. The error is the cause of ctx.
-func (s *Steward) until(ctx context.Context, done func(*registry.State) bool) error {
+func (s *Controller) until(ctx context.Context, done func(*registry.State) bool) error {
 	alarm := osclock.NewAlarm(glance)
 	defer alarm.Stop()
 	for {
@@ -123,7 +123,7 @@ func (s *Steward) until(ctx context.Context, done func(*registry.State) bool) er
 }
 
 // while gives a context that ends with the first error of check. The caller calls end.
-func (s *Steward) while(ctx context.Context, check func(*registry.State) error) (_ context.Context, end func()) {
+func (s *Controller) while(ctx context.Context, check func(*registry.State) error) (_ context.Context, end func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
@@ -134,13 +134,13 @@ func (s *Steward) while(ctx context.Context, check func(*registry.State) error) 
 	return ctx, func() { cancel(nil); watcher.Wait() }
 }
 
-func (s *Steward) plan(state *registry.State) *schedule.Plan {
+func (s *Controller) plan(state *registry.State) *schedule.Plan {
 	plan := schedule.New(state, s.cfg.Lease.Standing)
 	plan.Full = s.full(state)
 	return plan
 }
 
-func (s *Steward) full(state *registry.State) []ident.Node {
+func (s *Controller) full(state *registry.State) []ident.Node {
 	return slices.DeleteFunc(state.NodeIDs(), func(n ident.Node) bool { return !s.cfg.Lease.Full(n) })
 }
 
@@ -149,7 +149,7 @@ func entry(b registry.Body) []byte {
 }
 
 // commit proposes a body that may be repeated, until it has a result or ctx ends.
-func (s *Steward) commit(ctx context.Context, b registry.Body) (registry.Result, error) {
+func (s *Controller) commit(ctx context.Context, b registry.Body) (registry.Result, error) {
 	for {
 		res, err := s.cfg.Log.Propose(ctx, entry(b))
 		if err == nil || osclock.Wait(ctx, glance) != nil {

@@ -45,7 +45,7 @@ func (b *backlog) cut(end uint64) []*Write {
 
 // Write is a record, or a change of positions, on its way.
 type Write struct {
-	t       *Tenure
+	t       *Primary
 	record  state.Record
 	changed state.Selection
 	floor   int
@@ -77,7 +77,7 @@ func (w *Write) stored(err error) {
 }
 
 // change runs f under the lock, and then ends the writes that have nothing more to wait for.
-func (t *Tenure) change(f func()) {
+func (t *Primary) change(f func()) {
 	t.mu.Lock()
 	f()
 	over, replicas, end := t.Err(), len(t.mu.feeds), t.mu.backlog.end()

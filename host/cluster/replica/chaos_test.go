@@ -135,7 +135,7 @@ func (l *ledger) count() (all int) {
 }
 
 func (l *ledger) current(d *registry.Domain) bool {
-	return l.c.domain().Ownership.Tenure == d.Ownership.Tenure
+	return l.c.domain().Ownership.OwnerEpoch == d.Ownership.OwnerEpoch
 }
 
 // check wants all acknowledged rows in the state that the present owner has, and gives the next row.
@@ -169,7 +169,7 @@ func (l *ledger) work(ctx context.Context, n *node, d *registry.Domain) {
 		l.c.t.Errorf("%s reports %+v", n.id, lost)
 	}
 	if d.Ownership.Recovering {
-		l.c.commit(&registry.EndRecovery{Domain: shop, Tenure: d.Ownership.Tenure})
+		l.c.commit(&registry.EndRecovery{Domain: shop, OwnerEpoch: d.Ownership.OwnerEpoch})
 		if !l.current(d) {
 			return
 		}
@@ -177,7 +177,7 @@ func (l *ledger) work(ctx context.Context, n *node, d *registry.Domain) {
 	var all sync.WaitGroup
 	for b := range branches {
 		all.Go(func() {
-			l.branch(ctx, checkpoints.New(n.store, quiet).During(t).Open(wasmproc.Place(place(strconv.Itoa(b)))), d, b)
+			l.branch(ctx, checkpoints.New(n.store, quiet).During(t).Open(wasmproc.StateKey(place(strconv.Itoa(b)))), d, b)
 		})
 	}
 	l.source(ctx, n, t, d)
@@ -224,7 +224,7 @@ func (l *ledger) position(n *node, d *registry.Domain) (at uint64) {
 }
 
 // source retires a partition with each that it begins.
-func (l *ledger) source(ctx context.Context, n *node, t *replica.Tenure, d *registry.Domain) {
+func (l *ledger) source(ctx context.Context, n *node, t *replica.Primary, d *registry.Domain) {
 	answer := make(chan error, 1)
 	for at := l.position(n, d) + 1; l.goesOn(ctx, 40*time.Millisecond); at++ {
 		old, next := feed, feed

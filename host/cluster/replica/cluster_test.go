@@ -129,7 +129,7 @@ func (c *cluster) start(id ident.Node, replayed *registry.State) *node {
 			if n.deaf.Load() {
 				return context.DeadlineExceeded
 			}
-			c.commit(&registry.CompleteReplica{Domain: shop, Tenure: d.Ownership.Tenure, Node: r.Node, Since: r.Since})
+			c.commit(&registry.CompleteReplica{Domain: shop, OwnerEpoch: d.Ownership.OwnerEpoch, Node: r.Node, Since: r.Since})
 			return nil
 		},
 	})
@@ -156,8 +156,8 @@ func (c *cluster) follow(ctx context.Context, n *node, s *registry.State, work f
 			s = c.state()
 		}
 		n.copies.Follow(s)
-		if d := s.Domains[shop]; work != nil && d.Owner() == n.id && !owned[d.Ownership.Tenure] {
-			owned[d.Ownership.Tenure] = true
+		if d := s.Domains[shop]; work != nil && d.Owner() == n.id && !owned[d.Ownership.OwnerEpoch] {
+			owned[d.Ownership.OwnerEpoch] = true
 			tenures.Go(func() { work(ctx, n, d) })
 		}
 	}
@@ -189,23 +189,23 @@ func (c *cluster) heal(id ident.Node) {
 }
 
 // own waits for the present tenure and ends its recovery.
-func (c *cluster) own() *replica.Tenure {
+func (c *cluster) own() *replica.Primary {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	d := c.domain()
 	t, err := c.nodes[d.Owner()].copies.Own(ctx, d)
 	c.must(err)
-	c.commit(&registry.EndRecovery{Domain: shop, Tenure: d.Ownership.Tenure})
+	c.commit(&registry.EndRecovery{Domain: shop, OwnerEpoch: d.Ownership.OwnerEpoch})
 	return t
 }
 
-func place(branch string) state.Place {
-	return state.Place{Domain: shop, Processor: "count", Branch: branch, Generation: 1}
+func place(branch string) state.StateKey {
+	return state.StateKey{Domain: shop, Processor: "count", Branch: branch, Generation: 1}
 }
 
 // put begins a checkpoint and gives where its outcome arrives.
-func put(t *replica.Tenure, branch string, revision uint64, value string) chan error {
+func put(t *replica.Primary, branch string, revision uint64, value string) chan error {
 	done := make(chan error, 1)
 	t.Put(place(branch), state.Checkpoint{State: []byte(value), Revision: revision}, t.Replicas(), func(err error) { done <- err })
 	return done
@@ -223,7 +223,7 @@ func (c *cluster) content(id ident.Node) string {
 		for _, r := range page {
 			value := make(chan []byte, 1)
 			store.GetRecord(r.Key, func(r state.Record, _ error) { value <- r.Value })
-			p, _ := r.Place()
+			p, _ := r.StateKey()
 			all, behind = append(all, p.Branch+"="+string(<-value)), r.Key
 		}
 	}

@@ -28,7 +28,7 @@ type Store interface {
 	CopyRecord(state.Record, func(error))
 	GetRecord(key []byte, done func(state.Record, error))
 	ListRecords(domain ident.Domain, behind []byte) ([]state.Record, error)
-	SweepCheckpoints(superseded func(state.Place) bool, done func(error))
+	SweepCheckpoints(superseded func(state.StateKey) bool, done func(error))
 	Excerpt(ident.Domain, state.Selection) []state.Record
 	CopyExcerpt(domain ident.Domain, excerpt []state.Record, whole bool, m state.Mark) state.Ticket
 	PutMark(ident.Domain, state.Mark) state.Ticket
@@ -136,11 +136,11 @@ func (c *Copies) reach(ctx context.Context, domain ident.Domain, revision ident.
 }
 
 // Own waits until the store has the state that the tenure of d goes on with. It fails with state.not_owner once that tenure is over.
-func (c *Copies) Own(ctx context.Context, d *registry.Domain) (*Tenure, error) {
+func (c *Copies) Own(ctx context.Context, d *registry.Domain) (*Primary, error) {
 	if err := c.reach(ctx, d.Name, tenureOf(d)); err != nil {
 		return nil, err
 	}
-	t := c.Tenure(d)
+	t := c.Primary(d)
 	select {
 	case <-t.ready:
 		return t, t.Err()
@@ -151,8 +151,8 @@ func (c *Copies) Own(ctx context.Context, d *registry.Domain) (*Tenure, error) {
 	}
 }
 
-// Tenure gives again what Own gave, without waiting. One that is over refuses everything.
-func (c *Copies) Tenure(d *registry.Domain) *Tenure {
+// Primary gives again what Own gave, without waiting. One that is over refuses everything.
+func (c *Copies) Primary(d *registry.Domain) *Primary {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if h := c.mu.domains[d.Name]; h != nil && h.tenure != nil && h.role.tenure == tenureOf(d) {

@@ -13,7 +13,7 @@ import (
 
 // feed keeps one replica up with the owner. Each of its sessions sends the backlog and, in between, what else differs.
 type feed struct {
-	t       *Tenure
+	t       *Primary
 	replica registry.Replica // as assigned: not Complete
 	cancel  context.CancelFunc
 	wake    chan struct{} // holds one value when the backlog has grown
@@ -125,7 +125,7 @@ func (f *feed) recordOf(w *Write) (state.Record, error) {
 }
 
 func (f *feed) positions(of state.Selection) frame {
-	p := frame{kind: kindPositions, stamp: state.Stamp{Tenure: f.t.number, Revision: f.t.sequence.Add(1)}}
+	p := frame{kind: kindPositions, stamp: state.Stamp{OwnerEpoch: f.t.number, Revision: f.t.sequence.Add(1)}}
 	if p.records = f.t.store.Excerpt(f.t.domain, of); of.All {
 		p.kind = kindAllPositions
 	}

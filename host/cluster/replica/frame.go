@@ -70,11 +70,11 @@ func sizeOf(records ...state.Record) (bytes int) {
 var le = binary.LittleEndian
 
 func appendStamp(b []byte, s state.Stamp) []byte {
-	return le.AppendUint32(le.AppendUint64(le.AppendUint64(b, s.Tenure), s.Revision), s.Checksum)
+	return le.AppendUint32(le.AppendUint64(le.AppendUint64(b, s.OwnerEpoch), s.Revision), s.Checksum)
 }
 
 func stampAt(b []byte) state.Stamp {
-	return state.Stamp{Tenure: le.Uint64(b), Revision: le.Uint64(b[8:]), Checksum: le.Uint32(b[16:])}
+	return state.Stamp{OwnerEpoch: le.Uint64(b), Revision: le.Uint64(b[8:]), Checksum: le.Uint32(b[16:])}
 }
 
 // newWriter joins small records; large values pass it without a copy.

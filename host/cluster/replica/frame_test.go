@@ -10,7 +10,7 @@ import (
 )
 
 // Held is the bytes of values in the backlog.
-func (t *Tenure) Held() (bytes int) {
+func (t *Primary) Held() (bytes int) {
 	t.change(func() {
 		for _, w := range t.mu.backlog.writes {
 			bytes += len(w.record.Value)
@@ -20,10 +20,10 @@ func (t *Tenure) Held() (bytes int) {
 }
 
 // Charge takes room in the backlog, as writes of that size would.
-func (t *Tenure) Charge(bytes int) { t.change(func() { t.mu.backlog.bytes += bytes }) }
+func (t *Primary) Charge(bytes int) { t.change(func() { t.mu.backlog.bytes += bytes }) }
 
 func someRecord() state.Record {
-	return state.NewRecord(state.Place{Domain: "shop", Processor: "p"}, 2, state.Checkpoint{State: []byte("state"), Revision: 3})
+	return state.NewRecord(state.StateKey{Domain: "shop", Processor: "p"}, 2, state.Checkpoint{State: []byte("state"), Revision: 3})
 }
 
 func encoded(f frame) []byte {

@@ -25,12 +25,12 @@ type Losses struct {
 	// Unknown says that no copy survived that ever had everything, so any place may have lost its state.
 	Unknown bool
 	// Missing could not be read, and the newest copies of Conflicts differed. These places have the empty state.
-	Missing, Conflicts []state.Place
+	Missing, Conflicts []state.StateKey
 }
 
 // gather brings everything that was acknowledged into our copy. A complete copy has it. Other complete ones are asked for what is newer still,
 // but the lost owner only if there is none. A node answers when it takes no more writes of an earlier tenure.
-func (t *Tenure) gather(o registry.Ownership) error {
+func (t *Primary) gather(o registry.Ownership) error {
 	self := t.copies.config.Node
 	complete := slices.Contains(o.Sources, self)
 	for _, node := range o.Sources {
@@ -52,7 +52,7 @@ func (t *Tenure) gather(o registry.Ownership) error {
 // poll takes the newest of what the other nodes have, when the complete copies are silent. A majority stored each acknowledged write, and nobody
 // drops a copy before a majority is complete: so every majority has it. That does not hold for what was written before the cluster grew: where
 // no copy was ever filled, the silent ones are waited for as long as they are members.
-func (t *Tenure) poll(silent []ident.Node) error {
+func (t *Primary) poll(silent []ident.Node) error {
 	s := t.copies.state()
 	heard, filled := 0, t.marked().Filled
 	var failures error
@@ -85,7 +85,7 @@ func (t *Tenure) poll(silent []ident.Node) error {
 }
 
 // borrow takes from the copy of a node what is newer than ours; with replace it makes ours equal to it.
-func (t *Tenure) borrow(node ident.Node, replace bool) (filled bool, _ error) {
+func (t *Primary) borrow(node ident.Node, replace bool) (filled bool, _ error) {
 	patience := lendWithin
 	if replace { // voters that have joined since may make a majority that has nothing
 		patience = lendStall
@@ -110,7 +110,7 @@ func (t *Tenure) borrow(node ident.Node, replace bool) (filled bool, _ error) {
 	return filled, t.remark(positions.records, true, func(m *state.Mark) { m.Positions = s.welcome.stamp }).Wait(t.ctx)
 }
 
-func (t *Tenure) adopt(s *session, found []difference, replace bool) error {
+func (t *Primary) adopt(s *session, found []difference, replace bool) error {
 	var wanted, decided []state.Record
 	for _, d := range found {
 		r := state.Record{Key: d.key}
@@ -146,8 +146,8 @@ func (t *Tenure) adopt(s *session, found []difference, replace bool) error {
 }
 
 // lose notes the place of a record, and gives what it begins anew with.
-func (t *Tenure) lose(r state.Record, among *[]state.Place) state.Record {
-	p, _ := r.Place() // put refuses one that is none
+func (t *Primary) lose(r state.Record, among *[]state.StateKey) state.Record {
+	p, _ := r.StateKey() // put refuses one that is none
 	*among = append(*among, p)
 	return t.emptied(p)
 }

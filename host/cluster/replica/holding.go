@@ -25,7 +25,7 @@ type holding struct {
 
 	// Guarded by the lock of copies.
 	role   role
-	tenure *Tenure // while it owns
+	tenure *Primary // while it owns
 	cancel context.CancelFunc
 	ended  chan struct{} // closed when the newest job has
 
@@ -111,7 +111,7 @@ func (h *holding) drop(ctx context.Context, why part) {
 	err := h.remark(nil, true, func(m *state.Mark) { *m = state.Mark{Seen: m.Seen} }).Wait(ctx)
 	if some, _ := h.store.ListRecords(h.domain, nil); err == nil && len(some) > 0 {
 		swept := make(chan error, 1)
-		h.store.SweepCheckpoints(func(p state.Place) bool { return p.Domain == h.domain && ctx.Err() == nil }, func(err error) { swept <- err })
+		h.store.SweepCheckpoints(func(p state.StateKey) bool { return p.Domain == h.domain && ctx.Err() == nil }, func(err error) { swept <- err })
 		err = <-swept
 	}
 	h.copies.mu.Lock()
@@ -144,7 +144,7 @@ func (h *holding) get(key []byte) (r state.Record, readable bool, err error) {
 // put begins to store records of another node, and gives what waits until all are durable. That must be called.
 func (h *holding) put(records []state.Record) (wait func() error) {
 	for _, r := range records {
-		if p, ok := r.Place(); !ok || p.Domain != h.domain || !r.Intact() {
+		if p, ok := r.StateKey(); !ok || p.Domain != h.domain || !r.Intact() {
 			return func() error { return errReplication("a record is damaged or of another domain", nil) }
 		}
 	}

@@ -28,7 +28,7 @@ type role struct {
 }
 
 // tenureOf numbers the tenures of a name: never 0, and greater in a domain that was created anew.
-func tenureOf(d *registry.Domain) ident.Revision { return max(d.Ownership.Tenure, d.Created) }
+func tenureOf(d *registry.Domain) ident.Revision { return max(d.Ownership.OwnerEpoch, d.Created) }
 
 func roleOf(s *registry.State, domain ident.Domain, node ident.Node) role {
 	d := s.Domains[domain]

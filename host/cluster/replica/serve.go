@@ -18,7 +18,7 @@ func (c *Copies) serve(ctx context.Context, from peer.Caller, s peer.Stream) {
 	if err != nil {
 		return
 	}
-	if c.reach(ctx, ident.Domain(greeting.name()), ident.Revision(max(greeting.stamp.Tenure, greeting.stamp.Revision))) != nil {
+	if c.reach(ctx, ident.Domain(greeting.name()), ident.Revision(max(greeting.stamp.OwnerEpoch, greeting.stamp.Revision))) != nil {
 		return
 	}
 	ended, err := c.admit(from.Node, greeting, s)
@@ -38,7 +38,7 @@ func (c *Copies) admit(from ident.Node, greeting frame, s peer.Stream) (ended <-
 	switch {
 	case c.ctx.Err() != nil:
 		return nil, fmt.Errorf("%s is stopping", c.config.Node)
-	case h == nil || h.role.part == owning || h.role.owner != from || uint64(h.role.tenure) != greeting.stamp.Tenure:
+	case h == nil || h.role.part == owning || h.role.owner != from || uint64(h.role.tenure) != greeting.stamp.OwnerEpoch:
 		return nil, fmt.Errorf("%s knows a later owner", c.config.Node)
 	case greeting.kind != kindBorrow && (h.role.part != following || uint64(h.role.since) != greeting.stamp.Revision):
 		return nil, fmt.Errorf("%s is not that replica any more", c.config.Node)
@@ -123,7 +123,7 @@ func (h *holding) lookUp(f frame) (records []state.Record, _ error) {
 		return h.store.Excerpt(h.domain, state.Selection{All: true}), nil
 	case kindGet:
 		for i, bytes := 0, 0; i < len(f.records) && bytes < frameBytes; i++ {
-			if p, ok := f.records[i].Place(); !ok || p.Domain != h.domain {
+			if p, ok := f.records[i].StateKey(); !ok || p.Domain != h.domain {
 				return nil, errMalformed()
 			}
 			r, _, err := h.get(f.records[i].Key)

@@ -40,7 +40,7 @@ type session struct {
 }
 
 // dial greets a node, which has some time to answer. The caller closes the session.
-func (t *Tenure) dial(ctx context.Context, node ident.Node, greeting kind, since ident.Revision, patience time.Duration) (*session, error) {
+func (t *Primary) dial(ctx context.Context, node ident.Node, greeting kind, since ident.Revision, patience time.Duration) (*session, error) {
 	s := &session{expected: make(chan func(frame), inFlight), writing: make(turn, 1)}
 	s.ctx, s.fail = context.WithCancelCause(ctx)
 	defer osclock.AfterFunc(patience, func() { s.fail(errors.New("no answer from " + node.String())) }).Stop()
@@ -51,7 +51,7 @@ func (t *Tenure) dial(ctx context.Context, node ident.Node, greeting kind, since
 	}
 	s.writer = newWriter(s.stream)
 	s.work.Go(func() { s.fail(s.listen()) })
-	if s.welcome, err = s.ask(named(greeting, state.Stamp{Tenure: t.number, Revision: uint64(since)}, []byte(t.domain))); err != nil {
+	if s.welcome, err = s.ask(named(greeting, state.Stamp{OwnerEpoch: t.number, Revision: uint64(since)}, []byte(t.domain))); err != nil {
 		s.close()
 		return nil, err
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// Tenure is the time in which this node owns a domain; all writes of the domain go through it. Its methods may be called from any goroutine, and
+// Primary is the time in which this node owns a domain; all writes of the domain go through it. Its methods may be called from any goroutine, and
 // only Flush blocks. Callbacks run exactly once, from any goroutine, and must not block. When it is over they are told state.not_owner.
-type Tenure struct {
+type Primary struct {
 	*holding
 	ctx      context.Context
 	number   uint64
@@ -34,8 +34,8 @@ type Tenure struct {
 	}
 }
 
-func newTenure(ctx context.Context, h *holding, d *registry.Domain) *Tenure {
-	t := &Tenure{holding: h, ctx: ctx, number: uint64(tenureOf(d)), ready: make(chan struct{})}
+func newTenure(ctx context.Context, h *holding, d *registry.Domain) *Primary {
+	t := &Primary{holding: h, ctx: ctx, number: uint64(tenureOf(d)), ready: make(chan struct{})}
 	t.mu.committed = d
 	return t
 }
@@ -43,7 +43,7 @@ func newTenure(ctx context.Context, h *holding, d *registry.Domain) *Tenure {
 // stampsPerRun is how many stamps of positions a process takes for itself, so that they rise over restarts without a write for each.
 const stampsPerRun = 1 << 40
 
-func (t *Tenure) run() {
+func (t *Primary) run() {
 	if !insist(t.ctx, t.log, "the state of a domain is not ready on its owner yet", t.prepare) {
 		return
 	}
@@ -58,10 +58,10 @@ func (t *Tenure) run() {
 }
 
 // prepare gathers once in a tenure: a node that replays the recovery has written since (H-033).
-func (t *Tenure) prepare() error {
+func (t *Primary) prepare() error {
 	switch o, mark := t.committed().Ownership, t.marked(); {
 	case !o.Recovering:
-	case mark.Positions.Tenure == t.number:
+	case mark.Positions.OwnerEpoch == t.number:
 		t.losses.Unknown = !mark.Filled
 	default:
 		if err := t.gather(o); err != nil {
@@ -69,8 +69,8 @@ func (t *Tenure) prepare() error {
 		}
 	}
 	return t.remark(nil, false, func(m *state.Mark) {
-		if m.Positions.Tenure != t.number {
-			m.Positions = state.Stamp{Tenure: t.number}
+		if m.Positions.OwnerEpoch != t.number {
+			m.Positions = state.Stamp{OwnerEpoch: t.number}
 		}
 		t.sequence.Store(m.Positions.Revision)
 		m.Positions.Revision += stampsPerRun
@@ -78,13 +78,13 @@ func (t *Tenure) prepare() error {
 	}).Wait(t.ctx)
 }
 
-func (t *Tenure) committed() *registry.Domain {
+func (t *Primary) committed() *registry.Domain {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.mu.committed
 }
 
-func (t *Tenure) follow(d *registry.Domain, wanted int) {
+func (t *Primary) follow(d *registry.Domain, wanted int) {
 	t.replicas.Store(int32(min(len(d.Ownership.Replicas), wanted)))
 	t.change(func() {
 		if t.mu.committed = d; t.mu.open {
@@ -94,7 +94,7 @@ func (t *Tenure) follow(d *registry.Domain, wanted int) {
 }
 
 // assignLocked gives each assigned replica a feed. A fresh one owes every write that still waits.
-func (t *Tenure) assignLocked() {
+func (t *Primary) assignLocked() {
 	old := t.mu.feeds
 	t.mu.feeds = nil
 	for _, r := range t.mu.committed.Ownership.Replicas {
@@ -115,7 +115,7 @@ func (t *Tenure) assignLocked() {
 }
 
 // Err is nil until the tenure is over.
-func (t *Tenure) Err() error {
+func (t *Primary) Err() error {
 	if t.ctx.Err() != nil {
 		return errNotOwner(t.domain)
 	}
@@ -123,14 +123,14 @@ func (t *Tenure) Err() error {
 }
 
 // Replicas is how many are assigned, without one that a move adds for its time.
-func (t *Tenure) Replicas() int { return int(t.replicas.Load()) }
+func (t *Primary) Replicas() int { return int(t.replicas.Load()) }
 
 // Losses tells what a forced recovery could not carry on.
-func (t *Tenure) Losses() Losses { return t.losses }
+func (t *Primary) Losses() Losses { return t.losses }
 
 // Put stores a checkpoint here and then at the replicas; the zero checkpoint frees the place. The wait follows the schedule, has no deadline, and
 // fails with state.replication if it ends with fewer replicas than floor. c.State must never change.
-func (t *Tenure) Put(p state.Place, c state.Checkpoint, floor int, done func(error)) *Write {
+func (t *Primary) Put(p state.StateKey, c state.Checkpoint, floor int, done func(error)) *Write {
 	w := &Write{t: t, record: state.NewRecord(p, t.number, c), floor: floor, done: done}
 	if t.admit(w) {
 		t.store.PutRecord(w.record, w.stored)
@@ -139,25 +139,25 @@ func (t *Tenure) Put(p state.Place, c state.Checkpoint, floor int, done func(err
 }
 
 // Clear gives a place the empty state, before the tenure has written to it. Unlike a deletion that is newer than every other copy.
-func (t *Tenure) Clear(p state.Place, done func(error)) {
+func (t *Primary) Clear(p state.StateKey, done func(error)) {
 	if w := (&Write{t: t, record: t.emptied(p), done: done}); t.admit(w) {
 		t.store.CopyRecord(w.record, w.stored)
 	}
 }
 
-func (t *Tenure) emptied(p state.Place) state.Record {
+func (t *Primary) emptied(p state.StateKey) state.Record {
 	return state.NewRecord(p, t.number, state.Checkpoint{Revision: 1})
 }
 
 // Save calls write, which changes the selected positions or traffic in the node's store, and then stores them at the replicas.
-func (t *Tenure) Save(changed state.Selection, write func() state.Ticket, done func(error)) {
+func (t *Primary) Save(changed state.Selection, write func() state.Ticket, done func(error)) {
 	if w := (&Write{t: t, changed: changed, done: done}); t.admit(w) {
 		write().Notify(w.stored)
 	}
 }
 
 // Flush waits until the replicas have every position, the traffic, and each checkpoint that is durable here.
-func (t *Tenure) Flush(ctx context.Context) error {
+func (t *Primary) Flush(ctx context.Context) error {
 	done := make(chan error, 1)
 	t.Save(state.Selection{All: true}, func() state.Ticket { return t.remark(nil, false, func(*state.Mark) {}) }, func(err error) { done <- err })
 	select {
@@ -169,7 +169,7 @@ func (t *Tenure) Flush(ctx context.Context) error {
 }
 
 // admit lets a write go to the store, or ends it.
-func (t *Tenure) admit(w *Write) bool {
+func (t *Primary) admit(w *Write) bool {
 	t.mu.Lock()
 	open := t.mu.open && t.ctx.Err() == nil
 	if open {
@@ -183,12 +183,12 @@ func (t *Tenure) admit(w *Write) bool {
 }
 
 // Waiting tells, for each branch of a processor whose checkpoint waits for replicas, how many have it.
-func (t *Tenure) Waiting(processor ident.Name) map[string]int {
+func (t *Primary) Waiting(processor ident.Name) map[string]int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	confirmed := make(map[string]int)
 	for _, w := range t.mu.backlog.writes {
-		if p, ok := w.record.Place(); ok && p.Processor == processor {
+		if p, ok := w.record.StateKey(); ok && p.Processor == processor {
 			confirmed[p.Branch] = len(t.mu.feeds) - len(w.owingLocked())
 		}
 	}

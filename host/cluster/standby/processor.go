@@ -16,7 +16,7 @@ type processor struct {
 	domain    *registry.Domain
 	plan      *model.WASM
 	lifetimes *registry.Lifetimes
-	places    state.Place // what all its places have in common
+	places    state.StateKey // what all its places have in common
 }
 
 // processors builds no graph of a domain that has none.
@@ -43,7 +43,7 @@ func hasGuests(d *registry.Domain) bool {
 
 func processorOf(d *registry.Domain, plan *model.WASM) processor {
 	p := processor{domain: d, plan: plan, lifetimes: d.Lifetimes(plan.Ref.Name)}
-	p.places = state.Place{
+	p.places = state.StateKey{
 		Domain: d.Name, Processor: plan.Ref.Name, DomainCreated: uint64(d.Created), Created: uint64(d.Definitions.At(p.key()).Created),
 		Epoch: p.lifetimes.Epoch(), Schemas: plan.Schemas(),
 	}
@@ -60,7 +60,7 @@ func (p processor) pin() protocol.Pin {
 }
 
 // place is where the current state of the branch with this fingerprint lies.
-func (p processor) place(branch string) state.Place {
+func (p processor) place(branch string) state.StateKey {
 	place := p.places
 	place.Branch, place.Generation = branch, p.lifetimes.Origin(branch)
 	return place

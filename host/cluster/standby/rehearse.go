@@ -37,7 +37,7 @@ func (b overBudget) Error() string {
 }
 
 // rehearse restores the branches of a processor's roster. A stopped domain gets no guest call and no look at its clock (C-077).
-func (s *Standby) rehearse(ctx context.Context, p processor, budget time.Duration) (unreadable []state.Place, _ error) {
+func (s *Standby) rehearse(ctx context.Context, p processor, budget time.Duration) (unreadable []state.StateKey, _ error) {
 	if p.domain.Status != registry.Running {
 		return nil, nil
 	}
@@ -49,7 +49,7 @@ func (s *Standby) rehearse(ctx context.Context, p processor, budget time.Duratio
 	return r.unreadable, err
 }
 
-func (s *Standby) read(ctx context.Context, place state.Place) (state.Checkpoint, error) {
+func (s *Standby) read(ctx context.Context, place state.StateKey) (state.Checkpoint, error) {
 	var found state.Checkpoint
 	err := await(ctx, func(done func(error)) {
 		s.config.Store.GetCheckpoint(place, func(c state.Checkpoint, err error) {
@@ -65,7 +65,7 @@ func (s *Standby) read(ctx context.Context, place state.Place) (state.Checkpoint
 
 // restored is what a trial found.
 type restored struct {
-	unreadable []state.Place
+	unreadable []state.StateKey
 	spent      time.Duration // processor time of all cores
 }
 

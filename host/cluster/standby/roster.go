@@ -46,7 +46,7 @@ type Guests interface {
 // Roster tells the replicas of a running processor which branches are live, and watches what restoring them would take.
 type Roster struct {
 	standby    *Standby
-	tenure     *replica.Tenure
+	tenure     *replica.Primary
 	ref        ident.Ref
 	guests     Guests
 	generation ident.Generation
@@ -63,7 +63,7 @@ type Roster struct {
 
 // Roster makes that of a processor of d, which this node owns.
 func (s *Standby) Roster(d *registry.Domain, processor ident.Ref, guests Guests) *Roster {
-	return &Roster{standby: s, tenure: s.Tenure(d), ref: processor, guests: guests, generation: d.Generation,
+	return &Roster{standby: s, tenure: s.Primary(d), ref: processor, guests: guests, generation: d.Generation,
 		turn: make(chan struct{}, 1), sampleDue: osclock.After(0)}
 }
 

@@ -85,8 +85,8 @@ func (s *Standby) Follow(committed *registry.State) {
 	}
 }
 
-// Tenure is what the owner of d writes through after Prepare.
-func (s *Standby) Tenure(d *registry.Domain) *replica.Tenure { return s.config.Copies.Tenure(d) }
+// Primary is what the owner of d writes through after Prepare.
+func (s *Standby) Primary(d *registry.Domain) *replica.Primary { return s.config.Copies.Primary(d) }
 
 // Prepare makes the state of d usable on its owner. After a forced change it records what that goes on with. An error has recorded nothing, or
 // it is unknown whether; Prepare is repeated then.
@@ -99,7 +99,7 @@ func (s *Standby) Prepare(ctx context.Context, d *registry.Domain) error {
 	if err != nil {
 		return err
 	}
-	end := &registry.EndRecovery{Domain: d.Name, Tenure: d.Ownership.Tenure}
+	end := &registry.EndRecovery{Domain: d.Name, OwnerEpoch: d.Ownership.OwnerEpoch}
 	for _, p := range processors {
 		outcome, err := s.recover(ctx, t, p)
 		if err != nil {
@@ -113,7 +113,7 @@ func (s *Standby) Prepare(ctx context.Context, d *registry.Domain) error {
 	return s.config.Propose(ctx, end)
 }
 
-func (s *Standby) recover(ctx context.Context, t *replica.Tenure, p processor) (registry.Recovered, error) {
+func (s *Standby) recover(ctx context.Context, t *replica.Primary, p processor) (registry.Recovered, error) {
 	outcome := registry.Recovered{Key: p.key()}
 	log := s.config.Log.With("domain", p.domain.Name, "processor", p.plan.Ref.Name)
 	unreadable, err := s.rehearse(ctx, p, s.config.Budget)
@@ -129,7 +129,7 @@ func (s *Standby) recover(ctx context.Context, t *replica.Tenure, p processor) (
 	if losses.Unknown {
 		causes[resetMissing] = true
 	}
-	for cause, places := range map[string][]state.Place{resetMissing: append(unreadable, losses.Missing...), resetConflict: losses.Conflicts} {
+	for cause, places := range map[string][]state.StateKey{resetMissing: append(unreadable, losses.Missing...), resetConflict: losses.Conflicts} {
 		for _, place := range places {
 			if place == p.place(place.Branch) && place.Branch != rosterBranch {
 				log.Warn("a branch begins anew after the loss of its owner", "branch", cmp.Or(place.Branch, "unbranched"), "cause", cause)

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/control"
-	"github.com/nervix-go/nervix/host/control/circles"
-	"github.com/nervix-go/nervix/host/control/survey"
+	"github.com/nervix-go/nervix/host/control/cycles"
+	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -67,24 +67,24 @@ func (n *Node) connectors(domain ident.Domain) planner.Connectors {
 }
 
 type files struct {
-	Sources []circles.Source
+	Sources []cycles.Source
 	Sinks   []string
 }
 
 // Feeds implements control.Term.
-func (t *term) Feeds(domain ident.Domain, sources []circles.Source, sinks []string) [][]int {
+func (t *term) Feeds(domain ident.Domain, sources []cycles.Source, sinks []string) [][]int {
 	fed, err := feeds.askOwner(t.ctx, t.n, domain, always(files{sources, sinks}))
 	if err != nil {
-		return circles.Feeds(t.n.cfg.Control.FileRoot, sources, sinks)
+		return cycles.Feeds(t.n.cfg.Control.FileRoot, sources, sinks)
 	}
 	return fed
 }
 
 func (n *Node) feeds(_ context.Context, f files) ([][]int, error) {
-	return circles.Feeds(n.cfg.Control.FileRoot, f.Sources, f.Sinks), nil
+	return cycles.Feeds(n.cfg.Control.FileRoot, f.Sources, f.Sinks), nil
 }
 
-// uses are survey.Use in canonical text.
+// uses are preflight.Use in canonical text.
 type uses struct {
 	Domain ident.Domain
 	List   []use
@@ -114,7 +114,7 @@ func landmarks(def ast.Definition) []fault.Span {
 }
 
 // Check implements control.Checker. It is enough that some live node could run the definitions, because START takes a domain to where it can run.
-func (t *term) Check(domain ident.Domain, list []survey.Use) (found planner.Findings) {
+func (t *term) Check(domain ident.Domain, list []preflight.Use) (found planner.Findings) {
 	asked := uses{domain, make([]use, len(list))}
 	for i, u := range list {
 		asked.List[i].Definition = print.Statement(u.Definition)
@@ -150,7 +150,7 @@ func (t *term) fitsSomewhere(asked uses) bool {
 }
 
 func (n *Node) check(_ context.Context, asked uses) (defects []defect, err error) {
-	list := make([]survey.Use, len(asked.List))
+	list := make([]preflight.Use, len(asked.List))
 	for i, u := range asked.List {
 		list[i].Operation = i
 		if list[i].Definition, err = statement[ast.Definition](u.Definition); err == nil && u.Client != "" {

@@ -312,14 +312,14 @@ func TestNodeStatements(t *testing.T) {
 func TestHaltsOfFollowers(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.do("START")
-		halt := control.Halt{Domain: "d", Generation: 1, Tenure: w.domain().Ownership.Tenure}
+		halt := control.Halt{Domain: "d", Generation: 1, OwnerEpoch: w.domain().Ownership.OwnerEpoch}
 		w.takeOver(asked)
 		for _, from := range []ident.Node{owner, asked} {
 			w.halts[from] <- halt
 			if w.pass(time.Second); (w.domain().Status == registry.Stopped) != (from == asked) {
 				t.Errorf("after the halt of %v the domain is %v", from, w.domain().Status)
 			}
-			halt.Tenure = w.domain().Ownership.Tenure
+			halt.OwnerEpoch = w.domain().Ownership.OwnerEpoch
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/memlog"
-	"github.com/nervix-go/nervix/host/control/survey"
+	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -239,7 +239,7 @@ func (m machine) Changed() <-chan struct{} {
 }
 
 // Check takes the root that is named like the node.
-func (m machine) Check(_ ident.Domain, list []survey.Use) planner.Findings {
+func (m machine) Check(_ ident.Domain, list []preflight.Use) planner.Findings {
 	if root := list[0].Client.Config.Find("root"); root.Text != "/"+m.id.String() {
 		return planner.At(list[0].Operation, fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelOption, root.Where(), "not on "+m.id.String(), "")})
 	}

@@ -463,8 +463,8 @@ func TestLoadFailures(t *testing.T) {
 func TestMemoryStore(t *testing.T) {
 	// req: W-131 half: a place of another generation; those come with resets
 	m := wasmproc.NewMemory()
-	p := wasmproc.Place{Domain: "farm", Processor: "watch", Created: 3, Branch: "aa", Generation: 1}
-	take := func(p wasmproc.Place, text string, commit bool) uint64 {
+	p := wasmproc.StateKey{Domain: "farm", Processor: "watch", Created: 3, Branch: "aa", Generation: 1}
+	take := func(p wasmproc.StateKey, text string, commit bool) uint64 {
 		s := m.Open(p)
 		defer s.Close()
 		if _, pending, err := s.Load(nil); pending || err != nil || s.Begin() != nil {
@@ -481,7 +481,7 @@ func TestMemoryStore(t *testing.T) {
 		}
 		return revision
 	}
-	want := func(p wasmproc.Place, text string, revision uint64) {
+	want := func(p wasmproc.StateKey, text string, revision uint64) {
 		t.Helper()
 		s := m.Open(p)
 		defer s.Close()
@@ -501,7 +501,7 @@ func TestMemoryStore(t *testing.T) {
 		t.Fatal(r)
 	}
 	want(p, "three", 3)
-	for _, other := range []wasmproc.Place{{Domain: "farm", Processor: "watch", Created: 4, Branch: "aa", Generation: 1}, {Domain: "farm", Processor: "watch", Created: 3, Branch: "aa", Generation: 2},
+	for _, other := range []wasmproc.StateKey{{Domain: "farm", Processor: "watch", Created: 4, Branch: "aa", Generation: 1}, {Domain: "farm", Processor: "watch", Created: 3, Branch: "aa", Generation: 2},
 		{Domain: "farm", Processor: "watch", Created: 3, Generation: 1}, {Domain: "barn", Processor: "watch", Created: 3, Branch: "aa", Generation: 1}} {
 		want(other, "", 0)
 		take(other, fmt.Sprint(other), true)
@@ -510,7 +510,7 @@ func TestMemoryStore(t *testing.T) {
 	if m.Len() != 5 {
 		t.Fatal(m.Len())
 	}
-	m.Forget(func(p wasmproc.Place) bool { return p.Domain == "farm" })
+	m.Forget(func(p wasmproc.StateKey) bool { return p.Domain == "farm" })
 	if m.Len() != 1 {
 		t.Fatal(m.Len())
 	}

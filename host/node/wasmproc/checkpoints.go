@@ -4,8 +4,8 @@ package wasmproc
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// Place is where the state of one concrete branch is kept. Everything that would make kept state another's is part of it.
-type Place struct {
+// StateKey is where the state of one concrete branch is kept. Everything that would make kept state another's is part of it.
+type StateKey struct {
 	Domain    ident.Domain
 	Processor ident.Name
 	// DomainCreated and Created are the committed indexes at which domain and processor were created, Epoch the one since which the processor has
@@ -29,13 +29,13 @@ type Saved struct {
 // Checkpoints keeps the checkpoints of branches.
 type Checkpoints interface {
 	// Open gives the slot of a branch. It is cheap and may be called on a lane; the branch keeps the slot as long as it lives.
-	Open(p Place) Slot
+	Open(p StateKey) Slot
 	// Has says whether a place has a committed checkpoint. It may read the disk and belongs on no lane.
-	Has(p Place) (bool, error)
+	Has(p StateKey) (bool, error)
 	// Delete frees one place that a reset superseded. It need not be durable: Forget follows each start.
-	Delete(p Place)
+	Delete(p StateKey)
 	// Forget frees every place that superseded names. What that function says once stays true, so it may be asked later and from any goroutine.
-	Forget(superseded func(Place) bool)
+	Forget(superseded func(StateKey) bool)
 }
 
 // Slot keeps the checkpoints of one branch. Its methods are called by one caller at a time, which has at most one checkpoint on its way (W-231).

@@ -291,11 +291,11 @@ func TestTheExportThatFailedIsNamed(t *testing.T) {
 
 // resets is a coordinator that a test answers.
 type resets struct {
-	places []wasmproc.Place
+	places []wasmproc.StateKey
 	done   func(error)
 }
 
-func (r *resets) Request(p wasmproc.Place, _ protocol.Stage, done func(error)) (bool, error) {
+func (r *resets) Request(p wasmproc.StateKey, _ protocol.Stage, done func(error)) (bool, error) {
 	r.places, r.done = append(r.places, p), done
 	return true, nil
 }

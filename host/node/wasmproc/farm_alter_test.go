@@ -156,7 +156,7 @@ func TestASchemaThatReturnsRevivesNoState(t *testing.T) {
 // unsweptStore keeps superseded checkpoints, as a store does whose sweep has not come to them yet.
 type unsweptStore struct{ wasmproc.Checkpoints }
 
-func (unsweptStore) Forget(func(wasmproc.Place) bool) {}
+func (unsweptStore) Forget(func(wasmproc.StateKey) bool) {}
 
 func TestDropAndCreateIsOneChange(t *testing.T) {
 	// req: G-078

@@ -69,7 +69,7 @@ func (f *clusterFarm) newMember(id ident.Node) *member {
 	copies := replica.New(replica.Config{
 		Node: id, Store: store, Network: f.mesh.Start(id), Log: log,
 		Complete: func(ctx context.Context, d *registry.Domain, r registry.Replica) error {
-			return f.propose(ctx, &registry.CompleteReplica{Domain: d.Name, Tenure: d.Ownership.Tenure, Node: r.Node, Since: r.Since})
+			return f.propose(ctx, &registry.CompleteReplica{Domain: d.Name, OwnerEpoch: d.Ownership.OwnerEpoch, Node: r.Node, Since: r.Since})
 		},
 	})
 	m.standby = standby.New(standby.Config{
@@ -224,8 +224,8 @@ func TestAConflictResetsOneBranch(t *testing.T) {
 		records, err := f.members[3].store.ListRecords("farm", nil)
 		f.must(err)
 		for _, r := range records {
-			if place, _ := r.Place(); r.Stamp.Revision == 2 {
-				f.members[3].store.CopyRecord(state.NewRecord(place, r.Stamp.Tenure, state.Checkpoint{State: []byte("7"), Revision: 2}), f.must)
+			if place, _ := r.StateKey(); r.Stamp.Revision == 2 {
+				f.members[3].store.CopyRecord(state.NewRecord(place, r.Stamp.OwnerEpoch, state.Checkpoint{State: []byte("7"), Revision: 2}), f.must)
 			}
 		}
 		f.loseOwner("wasm_processor:conflict")

@@ -94,7 +94,7 @@ type trappedStore struct {
 	f *diskFarm
 }
 
-func (s trappedStore) Open(p wasmproc.Place) wasmproc.Slot {
+func (s trappedStore) Open(p wasmproc.StateKey) wasmproc.Slot {
 	return trappedSlot{s.Checkpoints.Open(p), s.f}
 }
 

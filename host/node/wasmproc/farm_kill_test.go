@@ -46,17 +46,17 @@ type mortalStore struct {
 	f *farm
 }
 
-func (s mortalStore) Open(p wasmproc.Place) wasmproc.Slot {
+func (s mortalStore) Open(p wasmproc.StateKey) wasmproc.Slot {
 	return mortalSlot{s.Checkpoints.Open(p), s.f}
 }
 
-func (s mortalStore) Delete(p wasmproc.Place) {
+func (s mortalStore) Delete(p wasmproc.StateKey) {
 	if !s.f.step() {
 		s.Checkpoints.Delete(p)
 	}
 }
 
-func (s mortalStore) Forget(superseded func(wasmproc.Place) bool) {
+func (s mortalStore) Forget(superseded func(wasmproc.StateKey) bool) {
 	if !s.f.step() {
 		s.Checkpoints.Forget(superseded)
 	}

@@ -48,7 +48,7 @@ func TestReleaseFlushesGuestsAndKeepsTheirState(t *testing.T) {
 		moving.Domains = maps.Clone(moving.Domains)
 		moving.Domains["farm"] = &d
 		f.must(f.engine.Install(f.t.Context(), f.log.State(), &moving))
-		f.must(f.engine.Release(f.t.Context(), "farm", d.Ownership.Tenure))
+		f.must(f.engine.Release(f.t.Context(), "farm", d.Ownership.OwnerEpoch))
 		f.flow("a", "flushed2")
 		f.restartLeased(time.Hour)
 		f.flow("", "a3")

@@ -229,7 +229,7 @@ type floodStore struct {
 	f *flood
 }
 
-func (s *floodStore) Open(p wasmproc.Place) wasmproc.Slot {
+func (s *floodStore) Open(p wasmproc.StateKey) wasmproc.Slot {
 	return &floodSlot{Slot: s.Checkpoints.Open(p), f: s.f, r: rand.New(rand.NewPCG(s.f.seed, uint64(p.Branch[0])))}
 }
 

@@ -63,7 +63,7 @@ func (x *Pause) Branch() string { return x.branch }
 func (p *Processor) selected(scope Scope) (*batch.Key, error) {
 	if at := scope.Asked; at != nil {
 		s := p.live.find(at.Branch)
-		if s == nil || p.Place(at.Branch) != *at || scope.Rejected && !p.terms.Load().resetRejected {
+		if s == nil || p.StateKey(at.Branch) != *at || scope.Rejected && !p.terms.Load().resetRejected {
 			return nil, fault.New(fault.WasmReset, "wasmproc.Reset", p.plan.Ref, "the lifetime that asked has ended, or the policy has changed", nil)
 		}
 		return s.b.Key, nil
@@ -72,7 +72,7 @@ func (p *Processor) selected(scope Scope) (*batch.Key, error) {
 	if scope.Key == nil || p.live.find(branch) != nil {
 		return scope.Key, nil
 	}
-	has, err := p.config.Checkpoints.Has(p.Place(branch))
+	has, err := p.config.Checkpoints.Has(p.StateKey(branch))
 	if err == nil && !has {
 		err = fault.New(fault.WasmBranch, "wasmproc.Reset", p.plan.Ref, "branch "+branch+" is not live and has no checkpoint", nil)
 	}
@@ -133,7 +133,7 @@ func (p *Processor) Confirmed() uint64 { return p.confirmed.Load() }
 
 // write takes one first checkpoint through the steps of every other.
 func (p *Processor) write(ctx context.Context, first firstCheckpoint) error {
-	slot := p.config.Checkpoints.Open(p.Place(first.branch))
+	slot := p.config.Checkpoints.Open(p.StateKey(first.branch))
 	defer slot.Close()
 	answers := make(chan error, 1)
 	await := func(pending bool, err error) error {

@@ -226,7 +226,7 @@ type testStore struct {
 
 func newTestStore() *testStore { return &testStore{Checkpoints: wasmproc.NewMemory()} }
 
-func (s *testStore) Open(p wasmproc.Place) wasmproc.Slot {
+func (s *testStore) Open(p wasmproc.StateKey) wasmproc.Slot {
 	return &testSlot{Slot: s.Checkpoints.Open(p), s: s}
 }
 

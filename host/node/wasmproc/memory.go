@@ -8,7 +8,7 @@ import "sync"
 // Every checkpoint is complete at once. It may be used from any goroutine.
 type Memory struct {
 	mu     sync.Mutex
-	places map[Place]*kept
+	places map[StateKey]*kept
 }
 
 // kept is the committed state of a place. revision is the last one handed out; it stays when a checkpoint is given up.
@@ -20,10 +20,10 @@ type kept struct {
 var _ Checkpoints = (*Memory)(nil)
 
 // NewMemory makes an empty store.
-func NewMemory() *Memory { return &Memory{places: make(map[Place]*kept)} }
+func NewMemory() *Memory { return &Memory{places: make(map[StateKey]*kept)} }
 
 // Open implements Checkpoints.
-func (m *Memory) Open(p Place) Slot { return &slot{m: m, place: p} }
+func (m *Memory) Open(p StateKey) Slot { return &slot{m: m, place: p} }
 
 // Len is the number of branches with a checkpoint.
 func (m *Memory) Len() int {
@@ -33,21 +33,21 @@ func (m *Memory) Len() int {
 }
 
 // Has implements Checkpoints.
-func (m *Memory) Has(p Place) (bool, error) {
+func (m *Memory) Has(p StateKey) (bool, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.places[p] != nil && m.places[p].saved.Revision > 0, nil
 }
 
 // Delete implements Checkpoints.
-func (m *Memory) Delete(p Place) {
+func (m *Memory) Delete(p StateKey) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.places, p)
 }
 
 // Forget implements Checkpoints.
-func (m *Memory) Forget(match func(Place) bool) {
+func (m *Memory) Forget(match func(StateKey) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for p := range m.places {
@@ -59,7 +59,7 @@ func (m *Memory) Forget(match func(Place) bool) {
 
 type slot struct {
 	m     *Memory
-	place Place
+	place StateKey
 	kept  *kept // of the place, once there is one
 	next  Saved // captured
 }

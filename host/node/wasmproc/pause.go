@@ -25,7 +25,7 @@ type Scope struct {
 	// Key names the one; nil is the unbranched instance.
 	Key *batch.Key
 	// Asked names it instead of Key, as it was given to Resets: the branch must still be in that lifetime.
-	Asked *Place
+	Asked *StateKey
 	// Rejected says that it asked by ON REJECTED STATE RESET, which must still be the policy.
 	Rejected bool
 }

@@ -30,7 +30,7 @@ type Config struct {
 	Plan    *model.WASM
 	Targets []Target // one a route
 	Modules protocol.Modules
-	// Checkpoints keeps the state of branches. DomainCreated, Created and Schemas are those of every Place of this processor.
+	// Checkpoints keeps the state of branches. DomainCreated, Created and Schemas are those of every StateKey of this processor.
 	Checkpoints            Checkpoints
 	DomainCreated, Created uint64
 	Schemas                [32]byte

@@ -63,8 +63,8 @@ func TestWhatARequestedResetDoesToTheBranch(t *testing.T) {
 				print = d.Fingerprint
 			}
 		}
-		want := wasmproc.Place{Domain: "farm", Processor: "watch", Created: 12, Branch: print, Generation: 1}
-		if print == "" || !slices.Equal(r.places, []wasmproc.Place{want}) {
+		want := wasmproc.StateKey{Domain: "farm", Processor: "watch", Created: 12, Branch: print, Generation: 1}
+		if print == "" || !slices.Equal(r.places, []wasmproc.StateKey{want}) {
 			b.T.Fatalf("%+v, want %+v", r.places, want)
 		}
 		// Nothing enters the guest behind the callback, nothing of it is saved, and nothing of it goes out.

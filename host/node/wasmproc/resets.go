@@ -13,14 +13,14 @@ type Resets interface {
 	// Request asks for a new lifetime of the state at p, because its guest asked, or refused that state at stage verdict.
 	// If it gives pending, done is called once, later and from any
 	// goroutine; nil means that the new lifetime is durable. The branch keeps its lifetime if there is an error.
-	Request(p Place, verdict protocol.Stage, done func(error)) (pending bool, err error)
+	Request(p StateKey, verdict protocol.Stage, done func(error)) (pending bool, err error)
 }
 
 // NoResets is the coordinator of a node that has none: every request fails, and the branch keeps its lifetime.
 type NoResets struct{}
 
 // Request implements Resets.
-func (NoResets) Request(p Place, _ protocol.Stage, _ func(error)) (bool, error) {
+func (NoResets) Request(p StateKey, _ protocol.Stage, _ func(error)) (bool, error) {
 	return false, fault.New(fault.WasmReset, "wasmproc.Request", ident.Ref{Kind: ident.KindWASM, Domain: p.Domain, Name: p.Processor},
 		"nothing coordinates resets of guest state here; the branch keeps its state", nil)
 }

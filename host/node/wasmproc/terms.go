@@ -12,7 +12,7 @@ import (
 
 // Lifetimes is what one committed revision says about the saved state of a processor. It is immutable; a branch is named by its fingerprint.
 type Lifetimes interface {
-	// Epoch is that of Place.
+	// Epoch is that of StateKey.
 	Epoch() uint64
 	// Origin is the generation in which the current state of a branch began.
 	Origin(branch string) uint64
@@ -40,7 +40,7 @@ type terms struct {
 	lifetimes Lifetimes
 }
 
-// lifetime is the part of a Place that changes.
+// lifetime is the part of a StateKey that changes.
 type lifetime struct{ epoch, generation uint64 }
 
 // Follow tells the processor a committed revision. Of the plan it takes module, limits and policies. The branches that a difference concerns
@@ -58,18 +58,18 @@ func (p *Processor) current(branch string) lifetime {
 	return lifetime{l.Epoch(), l.Origin(branch)}
 }
 
-func (p *Processor) placeOf(branch string, in lifetime) Place {
-	return Place{
+func (p *Processor) placeOf(branch string, in lifetime) StateKey {
+	return StateKey{
 		Domain: p.plan.Ref.Domain, Processor: p.plan.Ref.Name, DomainCreated: p.config.DomainCreated, Created: p.config.Created, Epoch: in.epoch,
 		Schemas: p.config.Schemas, Branch: branch, Generation: in.generation,
 	}
 }
 
-// Place is where the current state of the branch with this fingerprint is kept.
-func (p *Processor) Place(branch string) Place { return p.placeOf(branch, p.current(branch)) }
+// StateKey is where the current state of the branch with this fingerprint is kept.
+func (p *Processor) StateKey(branch string) StateKey { return p.placeOf(branch, p.current(branch)) }
 
 // where names the state that the branch works with.
-func (s *state) where() Place { return s.p.placeOf(s.print, s.storage.lifetime) }
+func (s *state) where() StateKey { return s.p.placeOf(s.print, s.storage.lifetime) }
 
 // follow brings a branch without an instance to the committed terms.
 func (s *state) follow() {

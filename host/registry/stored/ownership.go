@@ -20,9 +20,9 @@ func (r *reader) ownershipBody(b *wire.ControlBody) registry.Body {
 			Replicas: nodes(v.Replicas), Successor: ident.Node(v.Successor), Waiting: v.Waiting,
 		}
 	case *wire.ControlCompleteReplica:
-		return &registry.CompleteReplica{Domain: ident.Name(v.Domain), Tenure: ident.Revision(v.Tenure), Node: ident.Node(v.Node), Since: ident.Revision(v.Since)}
+		return &registry.CompleteReplica{Domain: ident.Name(v.Domain), OwnerEpoch: ident.Revision(v.Tenure), Node: ident.Node(v.Node), Since: ident.Revision(v.Since)}
 	case *wire.ControlEndRecovery:
-		return &registry.EndRecovery{Domain: ident.Name(v.Domain), Tenure: ident.Revision(v.Tenure), Recovered: each(v.Recovered, r.recovered)}
+		return &registry.EndRecovery{Domain: ident.Name(v.Domain), OwnerEpoch: ident.Revision(v.Tenure), Recovered: each(v.Recovered, r.recovered)}
 	case *wire.ControlEndMove:
 		return &registry.EndMove{Domain: ident.Name(v.Domain), Move: ident.Revision(v.Move), Failure: registry.MoveFailure{Code: fault.Code(v.Code), Text: v.Text}}
 	case *wire.ControlCordon:
@@ -42,11 +42,11 @@ func packOwnershipBody(b registry.Body) *wire.ControlBody {
 		}}
 	case *registry.CompleteReplica:
 		return &wire.ControlBody{Type: wire.ControlBodyCompleteReplica, Value: &wire.ControlCompleteReplica{
-			Domain: string(v.Domain), Tenure: uint64(v.Tenure), Node: uint64(v.Node), Since: uint64(v.Since),
+			Domain: string(v.Domain), Tenure: uint64(v.OwnerEpoch), Node: uint64(v.Node), Since: uint64(v.Since),
 		}}
 	case *registry.EndRecovery:
 		return &wire.ControlBody{Type: wire.ControlBodyEndRecovery, Value: &wire.ControlEndRecovery{
-			Domain: string(v.Domain), Tenure: uint64(v.Tenure), Recovered: each(v.Recovered, packRecovered),
+			Domain: string(v.Domain), Tenure: uint64(v.OwnerEpoch), Recovered: each(v.Recovered, packRecovered),
 		}}
 	case *registry.EndMove:
 		return &wire.ControlBody{Type: wire.ControlBodyEndMove, Value: &wire.ControlEndMove{
@@ -81,7 +81,7 @@ func (r *reader) ownership(w *wire.ControlStoredOwnership) registry.Ownership {
 		return registry.Ownership{}
 	}
 	return registry.Ownership{
-		Node: ident.Node(w.Node), Tenure: ident.Revision(w.Tenure), Changed: ident.Revision(w.Changed), From: ident.Node(w.Former), Forced: w.Forced,
+		Node: ident.Node(w.Node), OwnerEpoch: ident.Revision(w.Tenure), Changed: ident.Revision(w.Changed), From: ident.Node(w.Former), Forced: w.Forced,
 		Sources: nodes(w.Sources), Recovering: w.Recovering, Recovered: each(w.Recovered, r.recovered), Successor: ident.Node(w.Successor),
 		Move: ident.Revision(w.Move), Failure: registry.MoveFailure{Code: fault.Code(w.FailureCode), Text: w.FailureText}, Waiting: w.Waiting,
 		Replicas: each(w.Replicas, func(x *wire.ControlStoredReplica) registry.Replica {
@@ -95,7 +95,7 @@ func packOwnership(o registry.Ownership) *wire.ControlStoredOwnership {
 		return nil
 	}
 	return &wire.ControlStoredOwnership{
-		Node: uint64(o.Node), Tenure: uint64(o.Tenure), Changed: uint64(o.Changed), Former: uint64(o.From), Forced: o.Forced,
+		Node: uint64(o.Node), Tenure: uint64(o.OwnerEpoch), Changed: uint64(o.Changed), Former: uint64(o.From), Forced: o.Forced,
 		Sources: packNodes(o.Sources), Recovering: o.Recovering, Recovered: each(o.Recovered, packRecovered), Successor: uint64(o.Successor),
 		Move: uint64(o.Move), FailureCode: string(o.Failure.Code), FailureText: o.Failure.Text, Waiting: o.Waiting,
 		Replicas: each(o.Replicas, func(x registry.Replica) *wire.ControlStoredReplica {

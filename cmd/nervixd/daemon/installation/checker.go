@@ -8,7 +8,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/nervix-go/nervix/host/control/survey"
+	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -27,7 +27,7 @@ type Checker struct {
 func (c Checker) Connectors(ident.Domain) planner.Connectors { return c.Plugins.Descriptors() }
 
 // Check implements control.Checker.
-func (c Checker) Check(domain ident.Domain, uses []survey.Use) (found planner.Findings) {
+func (c Checker) Check(domain ident.Domain, uses []preflight.Use) (found planner.Findings) {
 	installed := c.Connectors(domain)
 	for _, u := range uses {
 		if u.Client == nil {

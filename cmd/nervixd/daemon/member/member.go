@@ -48,7 +48,7 @@ type Member struct {
 	cfg     Config
 	self    ident.Node
 	book    book
-	steward *members.Steward
+	steward *members.Controller
 	refused sync.Once
 	unwatch func()
 	cancel  context.CancelFunc

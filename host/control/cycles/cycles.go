@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package circles finds graphs that feed themselves over files: an emitter writes what a source before it reads, in one domain or over several,
+// Package cycles finds graphs that feed themselves over files: an emitter writes what a source before it reads, in one domain or over several,
 // until the disk is full. Cycles over relays alone are host/model's matter.
 //
 // The answer depends on the links that exist at the moment, so it is asked where a command is proposed and never where one is replayed.
-package circles
+package cycles
 
 import (
 	"math"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package survey gives the planner its ground and judges plans by what the planner cannot see: other domains, and the machine that would run them.
+// Package preflight gives the planner its ground and judges plans by what the planner cannot see: other domains, and the machine that would run them.
 // Its answers hold for the moment, so it is asked where a command is proposed and never where one is replayed.
-package survey
+package preflight
 
 import (
 	"math"
@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/nervix-go/nervix/host/control/circles"
+	"github.com/nervix-go/nervix/host/control/cycles"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
@@ -33,8 +33,8 @@ type Checker interface {
 	Check(domain ident.Domain, uses []Use) planner.Findings
 }
 
-// Feeds is circles.Feeds on the machine that runs a domain.
-type Feeds func(domain ident.Domain, sources []circles.Source, sinks []string) [][]int
+// Feeds is cycles.Feeds on the machine that runs a domain.
+type Feeds func(domain ident.Domain, sources []cycles.Source, sinks []string) [][]int
 
 // Surveyor may be used concurrently.
 type Surveyor struct {
@@ -158,13 +158,13 @@ func (v *Surveyor) circles(s planner.Step) planner.Findings {
 	if len(nodes) == 0 {
 		return nil
 	}
-	feeds := func(sources []circles.Source, sinks []string) [][]int {
-		return circles.Feeds(v.FileRoot, sources, sinks)
+	feeds := func(sources []cycles.Source, sinks []string) [][]int {
+		return cycles.Feeds(v.FileRoot, sources, sinks)
 	}
 	if v.Feeds != nil {
-		feeds = func(sources []circles.Source, sinks []string) [][]int { return v.Feeds(own.Domain, sources, sinks) }
+		feeds = func(sources []cycles.Source, sinks []string) [][]int { return v.Feeds(own.Domain, sources, sinks) }
 	}
-	at, d := circles.New(append([]catalog.Catalog{own}, v.others(s)...), effort, feeds).First(nodes)
+	at, d := cycles.New(append([]catalog.Catalog{own}, v.others(s)...), effort, feeds).First(nodes)
 	if at < 0 {
 		return nil
 	}
