@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
@@ -40,7 +41,7 @@ type Config struct {
 	// Others is nil on a node alone, which executes everything itself.
 	Others Cluster
 	// Halts tells executions that failed; their domains are stopped. Nil tells none.
-	Halts <-chan Halt
+	Halts <-chan operator.Halt
 	// Scheduler places runtime nodes. Nil places all of them on Node.
 	Scheduler Scheduler
 	// Placer gives domains their owners, whom the runtime nodes then follow. Nil leaves all on the first node.

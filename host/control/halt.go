@@ -3,17 +3,8 @@
 package control
 
 import (
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 )
-
-// Halt names a generation whose execution has failed for good.
-type Halt struct {
-	Domain     ident.Domain
-	Generation ident.Generation
-	// OwnerEpoch is that of the execution. A later owner is not stopped: the domain may run well there.
-	OwnerEpoch ident.Revision `json:"Tenure"` // the key that released nodes exchange
-}
 
 // stopHalted commits a STOP for each halt, so that the domain is listed as it is and does not meet the same failure at each restart of the node.
 func (c *Control) stopHalted() {

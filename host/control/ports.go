@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -111,32 +112,9 @@ type Guests interface {
 	// Pause gates, flushes and saves processors; modules has for each the module it is going to have. After an error all of them run on.
 	Pause(ctx context.Context, domain ident.Domain, modules map[ident.Name]model.Module) (resume func(), err error)
 	// PrepareReset stops branches and makes fresh guests for them; key goes with registry.ScopeBranch. After an error they run on.
-	PrepareReset(ctx context.Context, processor ident.Ref, scope registry.ResetScope, key *batch.Key) (PreparedReset, error)
+	PrepareReset(ctx context.Context, processor ident.Ref, scope registry.ResetScope, key *batch.Key) (operator.PreparedReset, error)
 	// ResetRequests waits until branches ask for resets or ctx ends. It has one caller.
-	ResetRequests(ctx context.Context) []ResetRequest
-}
-
-// PreparedReset is a reset that has changed nothing durable yet. No other change of its processor is prepared before Resume.
-type PreparedReset struct {
-	// Branches counts the fresh guests; Branch is the fingerprint when the scope is one concrete branch.
-	Branches int
-	Branch   string
-	// Persist follows the installation of the new generation. It returns when the first checkpoints are complete, or when ctx or the processor ends.
-	Persist func(ctx context.Context)
-	Resume  func()
-}
-
-// ResetRequest is a branch that wants its lifetime replaced.
-type ResetRequest struct {
-	Processor         ident.Ref
-	Branch            string // fingerprint; empty for unbranched
-	Epoch, Generation uint64
-	// Rejection is the verdict that ON REJECTED STATE RESET answers; zero when the guest asked.
-	Rejection registry.Rejection
-	// Prepare is Guests.PrepareReset for this lifetime; it fails when that has ended.
-	Prepare func(ctx context.Context) (PreparedReset, error)
-	// Done is told the end, once; it does not block.
-	Done func(error)
+	ResetRequests(ctx context.Context) []operator.ResetRequest
 }
 
 // noGuests is a node on which no guest runs.
@@ -146,11 +124,11 @@ func (noGuests) Pause(context.Context, ident.Domain, map[ident.Name]model.Module
 	return func() {}, nil
 }
 
-func (noGuests) PrepareReset(_ context.Context, processor ident.Ref, _ registry.ResetScope, _ *batch.Key) (PreparedReset, error) {
-	return PreparedReset{}, fault.New(fault.WasmReset, "control.reset", processor, "no guest runs on this node", nil)
+func (noGuests) PrepareReset(_ context.Context, processor ident.Ref, _ registry.ResetScope, _ *batch.Key) (operator.PreparedReset, error) {
+	return operator.PreparedReset{}, fault.New(fault.WasmReset, "control.reset", processor, "no guest runs on this node", nil)
 }
 
-func (noGuests) ResetRequests(ctx context.Context) []ResetRequest {
+func (noGuests) ResetRequests(ctx context.Context) []operator.ResetRequest {
 	<-ctx.Done()
 	return nil
 }

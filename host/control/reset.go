@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -28,7 +29,7 @@ type reset struct {
 	epoch     uint64
 	// what lacks branch and generation, which are known once it is prepared.
 	what    registry.Reset
-	prepare func(context.Context) (PreparedReset, error)
+	prepare func(context.Context) (operator.PreparedReset, error)
 }
 
 // publish prepares a reset and commits its generation with cmd, which has the identity. ready is closed when the branches have resumed.
@@ -87,7 +88,7 @@ func notApplied(res registry.Result) error {
 }
 
 // finishReset takes an installed reset to READY and concludes its execution, if it has one; false when Control closes before.
-func (c *Control) finishReset(r reset, prepared PreparedReset, execution ident.Reference) bool {
+func (c *Control) finishReset(r reset, prepared operator.PreparedReset, execution ident.Reference) bool {
 	prepared.Persist(c.ctx)
 	cmd := completion(r.processor, r.what)
 	cmd.Concludes = c.asAdmitted(execution)
@@ -164,7 +165,7 @@ func (c *Control) serveResets() {
 	}
 }
 
-func (c *Control) serveReset(r ResetRequest) error {
+func (c *Control) serveReset(r operator.ResetRequest) error {
 	if c.ctx.Err() != nil {
 		return context.Cause(c.ctx)
 	}
@@ -187,7 +188,7 @@ func (c *Control) serveReset(r ResetRequest) error {
 }
 
 // reset names the request, with the generation that it is to end. The reference follows from that lifetime (W-161).
-func (r ResetRequest) reset() registry.Reset {
+func (r operator.ResetRequest) reset() registry.Reset {
 	out := registry.Reset{Scope: registry.ScopeBranch, Branch: r.Branch, Generation: r.Generation}
 	if r.Branch == "" {
 		out.Scope = registry.ScopeUnbranched
@@ -202,7 +203,7 @@ func (r ResetRequest) reset() registry.Reset {
 }
 
 // recordRecovery commits how far the attempt for a refused lifetime is, before anything follows from it (W-177). A guest's own request has no record.
-func (c *Control) recordRecovery(r ResetRequest, outcome registry.RecoveryOutcome) error {
+func (c *Control) recordRecovery(r operator.ResetRequest, outcome registry.RecoveryOutcome) error {
 	if r.Rejection == 0 {
 		return nil
 	}
@@ -223,7 +224,7 @@ func (c *Control) recordRecovery(r ResetRequest, outcome registry.RecoveryOutcom
 }
 
 // mayRecover asks the committed state, because a request may have waited: SET REJECTED STATE PRESERVE saves the branches that are still in line.
-func (c *Control) mayRecover(r ResetRequest) bool {
+func (c *Control) mayRecover(r operator.ResetRequest) bool {
 	d := c.State().Domains[r.Processor.Domain]
 	if d == nil {
 		return false

@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
@@ -59,7 +60,7 @@ func (c *Control) publishStatement(h head, s *ast.ResetWASM, cmd *registry.Comma
 	res, ready, err := c.publish(reset{
 		processor: processor, epoch: d.Lifetimes(processor.Name).Epoch(),
 		what: registry.Reset{Reference: h.reference.String(), Scope: scope, Reason: registry.ReasonTransaction},
-		prepare: func(ctx context.Context) (PreparedReset, error) {
+		prepare: func(ctx context.Context) (operator.PreparedReset, error) {
 			return c.owner.PrepareReset(ctx, s)
 		},
 	}, cmd)

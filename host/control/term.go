@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -47,7 +48,7 @@ type Term interface {
 type Owner interface {
 	Ready(ctx context.Context, domain ident.Domain, generation ident.Generation) error
 	Pause(ctx context.Context, domain ident.Domain, modules map[ident.Name]model.Module) (resume func(), err error)
-	PrepareReset(ctx context.Context, s *ast.ResetWASM) (PreparedReset, error)
+	PrepareReset(ctx context.Context, s *ast.ResetWASM) (operator.PreparedReset, error)
 }
 
 // here is the Owner of the domains of this node.
@@ -57,15 +58,15 @@ type here struct {
 	c *Control
 }
 
-func (h here) PrepareReset(ctx context.Context, s *ast.ResetWASM) (PreparedReset, error) {
+func (h here) PrepareReset(ctx context.Context, s *ast.ResetWASM) (operator.PreparedReset, error) {
 	d, a, ok := h.c.selected(head{domain: s.Domain.Name})
 	if !ok {
-		return PreparedReset{}, a.diagnostics
+		return operator.PreparedReset{}, a.diagnostics
 	}
 	at, _ := h.c.preflight.Read(d)
 	key, bad := at.Reset(s)
 	if len(bad) > 0 {
-		return PreparedReset{}, bad
+		return operator.PreparedReset{}, bad
 	}
 	return h.Guests.PrepareReset(ctx, ident.Ref{Domain: d.Name, Kind: ident.KindWASM, Name: s.Name.Name}, resetScopes[s.Scope], key)
 }
@@ -115,7 +116,7 @@ func (c *Control) Applied(ctx context.Context, r ident.Revision) error {
 
 // PrepareReset prepares a RESET here for the leader. Persist is called when it is certain whether the reset was published, and takes a published one
 // to READY, because that leader may be gone.
-func (c *Control) PrepareReset(ctx context.Context, s *ast.ResetWASM) (PreparedReset, error) {
+func (c *Control) PrepareReset(ctx context.Context, s *ast.ResetWASM) (operator.PreparedReset, error) {
 	prepared, err := c.owner.PrepareReset(ctx, s)
 	if err != nil {
 		return prepared, err
@@ -141,7 +142,7 @@ func publishing(s *registry.State, processor ident.Ref) registry.Reset {
 }
 
 // attend keeps completeResets away from a processor until it resumes.
-func (c *Control) attend(processor ident.Ref, prepared PreparedReset) PreparedReset {
+func (c *Control) attend(processor ident.Ref, prepared operator.PreparedReset) operator.PreparedReset {
 	resume := prepared.Resume
 	c.attended.Store(processor, &resume)
 	prepared.Resume = func() {

@@ -24,12 +24,12 @@ import (
 	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/cluster/standby"
-	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/recycler"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
@@ -84,7 +84,7 @@ const sessionsEnd = 3 * time.Second
 type Engine struct {
 	config      Config
 	outdated    []*registry.Domain // written before there is a seat
-	halts       chan control.Halt
+	halts       chan operator.Halt
 	supervisors sync.WaitGroup // one an execution
 	installers  sync.WaitGroup // one a seat, and its preparations
 	budget      *budget.Budget
@@ -123,7 +123,7 @@ func New(c Config) *Engine {
 	default:
 		c.Checkpoints = checkpoints.New(c.Store, c.Log)
 	}
-	e := &Engine{config: c, halts: make(chan control.Halt), budget: budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{})}
+	e := &Engine{config: c, halts: make(chan operator.Halt), budget: budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{})}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.resets.some = make(chan struct{}, 1)
 	e.mu.executions = make(map[ident.Domain]*execution)

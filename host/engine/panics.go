@@ -8,9 +8,9 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
@@ -75,7 +75,7 @@ func (x *execution) supervise() {
 		_ = within(ending, func() { x.end(ending) }) // the panic may have left a lock held
 		cancel()
 		select {
-		case e.halts <- control.Halt{Domain: x.domain, Generation: x.generation, OwnerEpoch: x.tenure}:
+		case e.halts <- operator.Halt{Domain: x.domain, Generation: x.generation, OwnerEpoch: x.tenure}:
 		case <-x.removed:
 		}
 	}
@@ -87,7 +87,7 @@ func (x *execution) supervise() {
 }
 
 // Halts tells the generations whose executions failed, each once, for control to stop their domains.
-func (e *Engine) Halts() <-chan control.Halt { return e.halts }
+func (e *Engine) Halts() <-chan operator.Halt { return e.halts }
 
 // Failure says why a panic stopped a domain on this node; nil if none did. It is kept until the next START, in memory.
 func (e *Engine) Failure(domain ident.Domain) error {

@@ -6,27 +6,27 @@ import (
 	"context"
 	"sync"
 
-	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // PrepareReset implements control.Guests.
-func (e *Engine) PrepareReset(ctx context.Context, processor ident.Ref, scope registry.ResetScope, key *batch.Key) (control.PreparedReset, error) {
+func (e *Engine) PrepareReset(ctx context.Context, processor ident.Ref, scope registry.ResetScope, key *batch.Key) (operator.PreparedReset, error) {
 	x := e.execution(processor.Domain)
 	if x.guest(processor.Name) == nil {
-		return control.PreparedReset{}, errNotRunning(processor.Domain)
+		return operator.PreparedReset{}, errNotRunning(processor.Domain)
 	}
 	return x.prepareReset(ctx, processor.Name, wasmproc.Scope{All: scope == registry.ScopeAll, Key: key})
 }
 
-func (x *execution) prepareReset(ctx context.Context, processor ident.Name, scope wasmproc.Scope) (control.PreparedReset, error) {
-	var out control.PreparedReset
+func (x *execution) prepareReset(ctx context.Context, processor ident.Name, scope wasmproc.Scope) (operator.PreparedReset, error) {
+	var out operator.PreparedReset
 	p, err := x.pause(ctx, processor, func(ctx context.Context, p *wasmproc.Pause) (err error) {
 		out.Branches, err = p.Reset(ctx, scope)
 		return err
@@ -49,12 +49,12 @@ func (x *execution) prepareReset(ctx context.Context, processor ident.Name, scop
 // resetRequests are those that control has not fetched yet. A branch has at most one, which bounds them.
 type resetRequests struct {
 	mu      sync.Mutex
-	waiting []control.ResetRequest
+	waiting []operator.ResetRequest
 	some    chan struct{} // holds at most one token
 }
 
 // ResetRequests implements control.Guests.
-func (e *Engine) ResetRequests(ctx context.Context) (list []control.ResetRequest) {
+func (e *Engine) ResetRequests(ctx context.Context) (list []operator.ResetRequest) {
 	select {
 	case <-e.resets.some:
 	case <-ctx.Done():
@@ -77,10 +77,10 @@ func (g guestResets) Request(at wasmproc.StateKey, verdict protocol.Stage, done 
 	q := &g.x.engine.resets
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.waiting = append(q.waiting, control.ResetRequest{
+	q.waiting = append(q.waiting, operator.ResetRequest{
 		Processor: ident.Ref{Domain: at.Domain, Kind: ident.KindWASM, Name: at.Processor}, Branch: at.Branch, Epoch: at.Epoch,
 		Generation: max(at.Generation, g.x.built.Lifetimes(at.Processor).Carried), Rejection: rejections[verdict], Done: done,
-		Prepare: func(ctx context.Context) (control.PreparedReset, error) {
+		Prepare: func(ctx context.Context) (operator.PreparedReset, error) {
 			return g.x.prepareReset(ctx, at.Processor, wasmproc.Scope{Asked: &at, Rejected: verdict != ""})
 		},
 	})

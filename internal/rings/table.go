@@ -66,6 +66,7 @@ var edges = []edge{
 	{"host/control/cycles", "plugins/fileroot", "links and patterns are read as the FILE connector reads them"},
 	{"host/control", "host/control/cycles", "CREATE and START are refused where files would feed themselves"},
 	{"host", "host/osclock", "the only reader of the clock serves every driver"},
+	{"host", "host/operator", "the contracts of running operators"},
 	{"host", "host/peer", "the port to other nodes"},
 	{"host/cluster/ticks", "host/timekeeper", "it implements the link of the production and feeds the keeper"},
 	{"host/cluster/mirror", "host/resource", "the store that it fills"},

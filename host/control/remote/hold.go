@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -56,7 +57,7 @@ type engaged struct {
 // hold is an engagement on the owner.
 type hold struct {
 	engagement
-	prepared control.PreparedReset // of a pause only Resume
+	prepared operator.PreparedReset // of a pause only Resume
 	err      error
 	// Each step closes its channel; prepared and err are set before the first.
 	stands, persisted, ended chan struct{}
@@ -72,11 +73,11 @@ func (t *term) Pause(ctx context.Context, domain ident.Domain, modules map[ident
 }
 
 // PrepareReset implements control.Term.
-func (t *term) PrepareReset(ctx context.Context, s *ast.ResetWASM) (control.PreparedReset, error) {
+func (t *term) PrepareReset(ctx context.Context, s *ast.ResetWASM) (operator.PreparedReset, error) {
 	return t.hold(ctx, engagement{place: place{Domain: s.Domain.Name}, Reset: print.Statement(s)})
 }
 
-func (t *term) hold(ctx context.Context, e engagement) (control.PreparedReset, error) {
+func (t *term) hold(ctx context.Context, e engagement) (operator.PreparedReset, error) {
 	e.ID = holdID{t.number, t.holds.Add(1)}
 	t.wanted.Store(e.ID, nothing{})
 	got, err := engage.askOwner(ctx, t.n, e.Domain, func(p place) engagement {
@@ -85,10 +86,10 @@ func (t *term) hold(ctx context.Context, e engagement) (control.PreparedReset, e
 	})
 	if err != nil {
 		t.wanted.Delete(e.ID)
-		return control.PreparedReset{}, err
+		return operator.PreparedReset{}, err
 	}
 	// An owner that is lost takes the hold with it; its successor begins with what is committed.
-	return control.PreparedReset{
+	return operator.PreparedReset{
 		Branches: got.Branches, Branch: got.Branch,
 		Persist: func(ctx context.Context) { _, _ = persist.askOwner(ctx, t.n, e.Domain, always(e.ID)) },
 		Resume: func() {

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -312,7 +313,7 @@ func TestNodeStatements(t *testing.T) {
 func TestHaltsOfFollowers(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.do("START")
-		halt := control.Halt{Domain: "d", Generation: 1, OwnerEpoch: w.domain().Ownership.OwnerEpoch}
+		halt := operator.Halt{Domain: "d", Generation: 1, OwnerEpoch: w.domain().Ownership.OwnerEpoch}
 		w.takeOver(asked)
 		for _, from := range []ident.Node{owner, asked} {
 			w.halts[from] <- halt

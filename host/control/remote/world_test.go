@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/peer/peertest"
@@ -42,7 +43,7 @@ type world struct {
 	log   *memlog.Log
 	mesh  *peertest.Mesh
 	nodes map[ident.Node]*Node
-	halts [4]chan control.Halt // by node
+	halts [4]chan operator.Halt // by node
 	// unbuilt lets the next pause find no execution.
 	unbuilt atomic.Bool
 
@@ -71,7 +72,7 @@ func in(t *testing.T, test func(*testing.T, *world)) {
 		}
 		for _, id := range []ident.Node{leader, owner, asked} {
 			m := machine{w.log, w, id, make(chan struct{}, 1)}
-			w.halts[id] = make(chan control.Halt)
+			w.halts[id] = make(chan operator.Halt)
 			n, err := Open(t.Context(), Config{Log: m, Network: w.mesh.Start(id), Liveness: m, Control: control.Config{
 				Log: m, Checker: m, Installer: m, Inspector: m, Modules: m, Guests: m, Placer: m, Halts: w.halts[id], Logger: slog.New(slog.DiscardHandler),
 				Nodes:   map[ast.NodeVerb]control.NodeStatement{ast.InviteNode: invite, ast.DrainNode: drain},
@@ -287,12 +288,12 @@ func (m machine) Pause(ctx context.Context, _ ident.Domain, _ map[ident.Name]mod
 	}, nil
 }
 
-func (m machine) PrepareReset(ctx context.Context, p ident.Ref, _ registry.ResetScope, _ *batch.Key) (control.PreparedReset, error) {
+func (m machine) PrepareReset(ctx context.Context, p ident.Ref, _ registry.ResetScope, _ *batch.Key) (operator.PreparedReset, error) {
 	resume, err := m.Pause(ctx, p.Domain, nil)
-	return control.PreparedReset{Branches: 1, Resume: resume, Persist: func(ctx context.Context) { _ = m.event(ctx, "persist") }}, err
+	return operator.PreparedReset{Branches: 1, Resume: resume, Persist: func(ctx context.Context) { _ = m.event(ctx, "persist") }}, err
 }
 
-func (machine) ResetRequests(ctx context.Context) []control.ResetRequest {
+func (machine) ResetRequests(ctx context.Context) []operator.ResetRequest {
 	<-ctx.Done()
 	return nil
 }
