@@ -11,7 +11,7 @@
 static nx_error forked = CONSTANT(NX_ERR_FORKED, "library.forked", "this process was forked after libnervix was loaded, and cannot use it",
                                   "call exec in the child, or load the library with dlopen after the fork");
 static nx_error internal = CONSTANT(NX_ERR_INTERNAL, "library.internal", "libnervix met a defect and takes no more calls",
-                                    "restart the process, and report the stack on standard error");
+                                    "restart the process, and report the stack trace printed on standard error");
 static nx_error memory = CONSTANT(NX_ERR_MEMORY, "library.memory", "there is no memory for the answer",
                                   "release objects that are no longer needed; a statement may have taken effect");
 
@@ -27,7 +27,7 @@ nx_status error_argument(const char *function, const char *argument, const char 
   if (!e) return error_constant(NX_ERR_MEMORY, err);
   char *message = e->head.texts, *report = message + ROOM;
   snprintf(message, ROOM, "%s: %s %s", function, argument, problem);
-  snprintf(report, ROOM, REPORT("argument.invalid", "%s: %s %s", "mend the call; nervix.h says what it takes"), function, argument,
+  snprintf(report, ROOM, REPORT("argument.invalid", "%s: %s %s", "see nervix.h for the valid arguments"), function, argument,
            problem);
   e->status = NX_ERR_ARGUMENT;
   e->code = "argument.invalid";

@@ -19,7 +19,7 @@ func refusals(t *testing.T, w *world) {
 		rate     = "TIME RATE is a positive number such as 2, 0.25 or 1e-3"
 		reach    = "instants reach from 1677-09-21T00:12:43.145224192Z to 2262-04-11T23:47:16.854775807Z"
 		rfc      = "write date, time and offset"
-		unpaced  = "START it plainly or AT NOW, or create a PACED domain"
+		unpaced  = "use START or START AT NOW, or create a PACED domain"
 		instant  = "START AT '2012-01-01T00:00:00Z'"
 		longest  = "a duration is at most 18446744073709551615 nanoseconds"
 		ordered  = "WITH PERIOD duration SKEW duration, in this order"

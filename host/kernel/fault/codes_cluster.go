@@ -17,13 +17,22 @@ const (
 // clusterCodes is the part of the catalogue that belongs to host/cluster.
 func clusterCodes() []Entry {
 	return []Entry{
-		{ClusterMove, ClassExternal, RetryAfterBackoff, "A planned move was given up; the domain stays where it was.", "repeat DRAIN NODE"},
-		{ClusterNoPlace, ClassUser, RetryNever, "No other node can take the domain.", "start or UNCORDON a node that has its connectors and files"},
-		{ClusterInvite, ClassUser, RetryNever, "The invite is used, expired, forged or of another cluster.", "get another one with INVITE NODE"},
-		{ClusterRetired, ClassUser, RetryNever, "The node was dropped, or its data folder was wiped or is an old copy.", "join as a new node, with an empty folder"},
-		{ClusterNodeUnknown, ClassUser, RetryNever, "The cluster has no node of this name.", "SHOW CLUSTER STATUS lists the nodes"},
-		{ClusterOwnerAway, ClassExternal, RetryAfterBackoff, "The node that owns the domain does not answer.", "SHOW CLUSTER STATUS tells which nodes are up, and what the domain waits for"},
-		{ClusterNoLink, ClassUser, RetryNever, "The node runs alone, without a link to other nodes.", "start it with --link-listen HOST:PORT"},
-		{ClusterNodeAlive, ClassUser, RetryNever, "A node that runs cannot be dropped.", "DRAIN it, end its process, then drop it"},
+		{ClusterMove, ClassExternal, RetryAfterBackoff, "A planned move was cancelled; the domain keeps its owner.",
+			"retry DRAIN NODE"},
+		{ClusterNoPlace, ClassUser, RetryNever, "No other node can take the domain.",
+			"start or UNCORDON a node that has its connectors and files"},
+		{ClusterInvite, ClassUser, RetryNever, "The invite is used, expired, invalid or for another cluster.",
+			"get another one with INVITE NODE"},
+		{ClusterRetired, ClassUser, RetryNever,
+			"The node was dropped, or its data directory was erased or is an old copy.",
+			"join as a new node, with an empty data directory"},
+		{ClusterNodeUnknown, ClassUser, RetryNever, "The cluster has no node of this name.",
+			"SHOW CLUSTER STATUS lists the nodes"},
+		{ClusterOwnerAway, ClassExternal, RetryAfterBackoff, "The node that owns the domain is not responding.",
+			"SHOW CLUSTER STATUS shows which nodes are up and what the domain is waiting for"},
+		{ClusterNoLink, ClassUser, RetryNever, "The node runs alone, without a link to other nodes.",
+			"start it with --link-listen HOST:PORT"},
+		{ClusterNodeAlive, ClassUser, RetryNever, "A running node cannot be dropped.",
+			"DRAIN it, stop its process, then drop it"},
 	}
 }

@@ -13,9 +13,12 @@ const (
 // daemonCodes is the part of the catalogue that belongs to cmd/nervixd, host/datadir, host/engine.
 func daemonCodes() []Entry {
 	return []Entry{
-		{DaemonLocked, ClassUser, RetryNever, "The data folder is in use by another process.", "stop the process named in the message"},
-		{DaemonForeign, ClassUser, RetryNever, "The folder holds files that are not a Nervix data folder.", "name an empty or a Nervix folder"},
-		{DaemonNewer, ClassUser, RetryNever, "The data folder was written by a newer version.", "start the version that wrote it"},
-		{DaemonDamaged, ClassExternal, RetryNever, "The data folder is damaged.", "restore it from a backup"},
+		{DaemonLocked, ClassUser, RetryNever, "The data directory is in use by another process.",
+			"stop the process named in the message"},
+		{DaemonForeign, ClassUser, RetryNever, "The directory is neither empty nor a Nervix data directory.",
+			"use an empty directory or an existing Nervix data directory"},
+		{DaemonNewer, ClassUser, RetryNever, "The data directory was written by a newer version.",
+			"start the version that wrote it"},
+		{DaemonDamaged, ClassExternal, RetryNever, "The data directory is corrupt.", "restore it from a backup"},
 	}
 }

@@ -13,9 +13,12 @@ const (
 // linkCodes is the part of the catalogue that belongs to host/peer, host/link.
 func linkCodes() []Entry {
 	return []Entry{
-		{LinkUnreachable, ClassExternal, RetryAfterBackoff, "Another node cannot be reached; nothing was sent.", "look at `links` in SHOW CLUSTER STATUS"},
-		{LinkRefused, ClassExternal, RetryAfterBackoff, "Two nodes do not accept each other.", "look at `links` in SHOW CLUSTER STATUS"},
-		{LinkBroken, ClassExternal, RetryAfterBackoff, "An exchange with another node broke off; it may have had its effect.", ""},
+		{LinkUnreachable, ClassExternal, RetryAfterBackoff, "Another node cannot be reached; nothing was sent.",
+			"check `links` in SHOW CLUSTER STATUS"},
+		{LinkRefused, ClassExternal, RetryAfterBackoff, "A node rejected the connection of another.",
+			"check `links` in SHOW CLUSTER STATUS"},
+		{LinkBroken, ClassExternal, RetryAfterBackoff,
+			"A request to another node was interrupted; it may have taken effect.", ""},
 		{LinkTooLarge, ClassCapacity, RetryNever, "A message between nodes is above the limit of its operation.", ""},
 	}
 }

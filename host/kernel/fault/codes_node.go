@@ -14,10 +14,13 @@ const (
 // nodeCodes is the part of the catalogue that belongs to host/node.
 func nodeCodes() []Entry {
 	return []Entry{
-		{NodeFailed, ClassInternal, RetryAfterBackoff, "A node of the graph failed.", ""},
-		{DomainPanicked, ClassInternal, RetryNever, "A defect of Nervix stopped the domain.", "report the stack in the log of the node; START reads again what was not acknowledged"},
-		{RowValidation, ClassUser, RetryNever, "A row or payload is not what its schema, codec or declaration asks for.", "mend the data, or let ON MESSAGE ERROR send such rows to an error relay"},
-		{RowExternal, ClassExternal, RetryAfterBackoff, "A sink refused a record.", "see the reason; it is the sink's"},
-		{RowInternal, ClassInternal, RetryNever, "A row could not be worked.", ""},
+		{NodeFailed, ClassInternal, RetryAfterBackoff, "An operator failed.", ""},
+		{DomainPanicked, ClassInternal, RetryNever, "A bug in Nervix stopped the domain.",
+			"report the stack trace in the node's log; START redelivers unacknowledged rows"},
+		{RowValidation, ClassUser, RetryNever, "A row or payload does not match its schema, codec or definition.",
+			"fix the data, or use ON MESSAGE ERROR to send such rows to an error relay"},
+		{RowExternal, ClassExternal, RetryAfterBackoff, "A sink rejected a record.",
+			"see the sink's reason in the message"},
+		{RowInternal, ClassInternal, RetryNever, "An internal error occurred while processing a row.", ""},
 	}
 }

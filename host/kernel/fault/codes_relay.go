@@ -13,9 +13,11 @@ const (
 // relayCodes is the part of the catalogue that belongs to host/relay, host/ack, host/branch, host/lanes.
 func relayCodes() []Entry {
 	return []Entry{
-		{RelayFull, ClassCapacity, RetryAfterBackoff, "The relay has no free place.", ""},
-		{RelayNoConsumer, ClassUser, RetryAfterBackoff, "The relay has no attached consumer.", "add a node that reads it"},
-		{RelayClosed, ClassCapacity, RetryAfterBackoff, "The relay has ended.", ""},
-		{AckTimeout, ClassExternal, RetryAfterBackoff, "A delivery gave no sign of life within ACK TIMEOUT.", "raise ACK TIMEOUT, or look for the node that does not answer"},
+		{RelayFull, ClassCapacity, RetryAfterBackoff, "The relay is full.", ""},
+		{RelayNoConsumer, ClassUser, RetryAfterBackoff, "The relay has no attached consumer.",
+			"add an operator that reads it"},
+		{RelayClosed, ClassCapacity, RetryAfterBackoff, "The relay is closed.", ""},
+		{AckTimeout, ClassExternal, RetryAfterBackoff, "A delivery made no progress within ACK TIMEOUT.",
+			"raise ACK TIMEOUT, or find the stalled operator with nervix status"},
 	}
 }

@@ -10,6 +10,7 @@ const (
 // timekeeperCodes is the part of the catalogue that belongs to host/timekeeper.
 func timekeeperCodes() []Entry {
 	return []Entry{
-		{ClockUnavailable, ClassUser, RetryNever, "A wait for an instant of domain time ended because its clock cannot be read any more.", "start the domain, and begin the work again in its new generation"},
+		{ClockUnavailable, ClassUser, RetryNever, "A wait for a domain time ended because the clock stopped.",
+			"start the domain, then retry"},
 	}
 }

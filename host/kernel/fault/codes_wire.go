@@ -13,9 +13,10 @@ const (
 // wireCodes is the part of the catalogue that belongs to host/wire, host/arrowipc.
 func wireCodes() []Entry {
 	return []Entry{
-		{WireInvalid, ClassExternal, RetryNever, "Bytes from outside are not what they claim to be.", ""},
-		{WireTooLarge, ClassUser, RetryNever, "A frame is larger than its limit.", "send less at once, or raise the frame limit on both sides"},
+		{WireInvalid, ClassExternal, RetryNever, "A received message is malformed.", ""},
+		{WireTooLarge, ClassUser, RetryNever, "A frame is larger than its limit.",
+			"send less at once, or raise the frame limit on both sides"},
 		{WireRequestID, ClassExternal, RetryNever, "A frame has no valid request identity.", ""},
-		{WireUnencodable, ClassInternal, RetryNever, "A value does not fit the frame it should travel in.", ""},
+		{WireUnencodable, ClassInternal, RetryNever, "A value cannot be encoded in a protocol frame.", ""},
 	}
 }

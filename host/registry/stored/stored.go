@@ -27,6 +27,6 @@ func corrupt(detail string) error {
 
 // otherFormat is stored data of another version, which is not damaged.
 func otherFormat(detail string) error {
-	const advice = "; open the data folder with the version that wrote it, or begin with an empty one"
+	const advice = "; open the data directory with the version that wrote it, or start with an empty one"
 	return fault.New(fault.ControlFormat, "registry.Apply", ident.Ref{}, detail+advice, nil)
 }
