@@ -54,6 +54,8 @@ type Plan struct {
 	fields []field
 	byName map[string]int
 	strict bool
+	// ignoreCase makes keys match regardless of ASCII case. Only flat, loose plans set it.
+	ignoreCase bool
 	// longestName bounds what an escaped key can be.
 	longestName int
 	// tree is nil if all fields are members of the payload's own object.

@@ -31,6 +31,7 @@ type decoder struct {
 	next    []int
 	bad     failure
 	scratch []byte
+	lowered []byte // buffer of fieldIgnoringCase
 
 	skeletons   []*skeleton
 	rest        int // blocks until the next skeleton may be learnt

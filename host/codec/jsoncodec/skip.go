@@ -40,6 +40,8 @@ func (d *decoder) name(i, last int) (f, next int) {
 		return f, next
 	case d.plan.strict:
 		return 0, d.failUnknown(i, raw)
+	case d.plan.ignoreCase:
+		return d.fieldIgnoringCase(raw), next
 	default:
 		return noField, next
 	}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package jsoncodec
+
+import "github.com/nervix-go/nervix/host/kernel/types"
+
+// BindSchema returns the plan for a schema that has no wire schema, as in DECODE JSON. Each field
+// is a top-level key, matched ignoring ASCII case and written in lower case. Unknown keys are
+// ignored, and DATETIME is RFC 3339. The mismatches name fields of a type that JSON cannot carry.
+func BindSchema(schema *types.Schema) (*Plan, []Mismatch) {
+	var wire []WireField
+	var times []Encoding
+	for _, f := range schema.Fields() {
+		kind, _ := wireFor(f.Type.Scalar)
+		wire = append(wire, WireField{Name: string(f.Name), Type: kind, Optional: f.Optional})
+		if f.Type.Scalar == types.Datetime {
+			times = append(times, Encoding{Field: f.Name})
+		}
+	}
+	p, bad := Bind(Loose, wire, schema, times, nil)
+	if p != nil {
+		p.ignoreCase = true
+	}
+	return p, bad
+}
+
+// fieldIgnoringCase returns the field for a key that has no exact match, or noField. Such a key
+// never replaces a value that the payload has already given, so the exact spelling wins.
+func (d *decoder) fieldIgnoringCase(key []byte) int {
+	if len(key) > d.plan.longestName {
+		return noField
+	}
+	d.lowered = append(d.lowered[:0], key...)
+	changed := false
+	for i, c := range key {
+		if 'A' <= c && c <= 'Z' {
+			d.lowered[i], changed = c+'a'-'A', true
+		}
+	}
+	if !changed {
+		return noField
+	}
+	f, known := d.plan.byName[string(d.lowered)]
+	if !known {
+		return noField
+	}
+	if d.seen[f] == d.attempt {
+		// A skeleton of this payload would skip the key even where it is the only spelling.
+		d.repeated = d.attempt
+		return noField
+	}
+	return f
+}
