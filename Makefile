@@ -28,7 +28,7 @@ demo: build
 # Three nodes on this machine, until Ctrl-C. Their folders stay for the next time.
 .PHONY: cluster
 cluster: build
-	$(BIN)/nervixd dev --data demo-out/cluster --nodes 3 $(CLUSTER_FLAGS)
+	$(BIN)/nervixd serve --data demo-out/cluster --nodes 3 $(CLUSTER_FLAGS)
 
 # The weather on three nodes, of which the owner is killed.
 .PHONY: demo-cluster

@@ -99,6 +99,13 @@ func unknownCommand(root *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
+	switch args[0] {
+	case "run":
+		return exit(exitUsage, "run is a command of nervixd: use `nervixd run FILE` to run a program without a server, "+
+			"or `nervix apply FILE` to deploy it to a server")
+	case "serve", "dev":
+		return exit(exitUsage, "%s is a command of nervixd: use `nervixd serve --data DIR`", args[0])
+	}
 	if near := root.SuggestionsFor(args[0]); len(near) > 0 {
 		return usage("unknown command: did you mean " + strings.Join(near, " or ") + "?")
 	}

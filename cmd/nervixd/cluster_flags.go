@@ -19,7 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// clusterOptions are the flags of `nervixd dev` that make a node one of several.
+// clusterOptions are the flags of `nervixd serve` that make a node one of several.
 type clusterOptions struct {
 	link, linkAdvertise, join string
 	nodes                     int
@@ -40,7 +40,7 @@ func (o *clusterOptions) flags(f *pflag.FlagSet) {
 }
 
 // prepareCluster completes the flags from the data folder and judges them.
-func (o *devOptions) prepareCluster() error {
+func (o *serveOptions) prepareCluster() error {
 	if err := o.recallAddresses(); err != nil {
 		return err
 	}
@@ -77,11 +77,11 @@ func refuseMember(data string) error {
 	if err != nil || kept.Link == "" {
 		return err
 	}
-	return usage(data + " is the folder of a node of a cluster, and run works alone: start it with `nervixd dev` and use `nervix apply`, or name another --data")
+	return usage(data + " is the folder of a node of a cluster, and run works alone: start it with `nervixd serve` and use `nervix apply`, or name another --data")
 }
 
 // recallAddresses takes a kept address where its flag is missing, or asks for any port of the same host: the others look for the node there.
-func (o *devOptions) recallAddresses() error {
+func (o *serveOptions) recallAddresses() error {
 	kept, err := datadir.ReadAddresses(o.data)
 	recall := func(flag string, value *string, kept string) {
 		host, _, _ := net.SplitHostPort(kept)
@@ -131,8 +131,8 @@ func readInvite(path string, optional bool) (members.Invite, error) {
 	return members.ParseInvite(text)
 }
 
-// devCluster is `nervixd dev --nodes`.
-func devCluster(o devOptions) error {
+// serveCluster is `nervixd serve --nodes`.
+func serveCluster(o serveOptions) error {
 	if o.nodes != 3 && o.nodes != 5 {
 		return usage(fmt.Sprintf("--nodes %d: a cluster on one machine has 1, 3 or 5 nodes", o.nodes))
 	}

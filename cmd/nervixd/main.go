@@ -2,7 +2,7 @@
 
 // Command nervixd is the host daemon of a Nervix node.
 //
-//	nervixd dev   a node, alone or in a cluster: sessions, admin endpoint, connectors
+//	nervixd serve   a node, alone or in a cluster: sessions, admin endpoint, connectors
 //	nervixd guest verify   holds a guest module to the guest contract
 //	nervixd reform   makes a cluster of one from a node whose quorum is lost for good
 //	nervixd reset-password   gives admin another password
@@ -50,7 +50,7 @@ func run(args []string) int {
 		Args:          cobra.ArbitraryArgs,
 		RunE:          noCommand,
 	}
-	root.AddCommand(devCommand(), runCommand(), guestCommand(), reformCommand(), resetPasswordCommand(), versionCommand())
+	root.AddCommand(serveCommand(), runCommand(), guestCommand(), reformCommand(), resetPasswordCommand(), versionCommand())
 	root.InitDefaultCompletionCmd() // by itself it answers an unknown shell with its help and success
 	if c, _, err := root.Find([]string{"completion"}); err == nil {
 		c.Args, c.RunE = cobra.ArbitraryArgs, noCommand

@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-// daemon is one running `nervixd dev`.
+// daemon is one running `nervixd serve`.
 type daemon struct {
 	cmd  *exec.Cmd
 	log  bytes.Buffer // complete once done is closed
@@ -25,7 +25,7 @@ type daemon struct {
 
 // start runs a node on free ports and returns when it is ready.
 func start(data, root string, flags ...string) (*daemon, error) {
-	arguments := append([]string{"dev", "--data", data, "--file-root", root,
+	arguments := append([]string{"serve", "--data", data, "--file-root", root,
 		"--session-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0"}, flags...)
 	d := &daemon{cmd: exec.Command(filepath.Join(programs, "nervixd"), arguments...), done: make(chan struct{}), data: data, root: root}
 	d.cmd.Stderr = &d.log

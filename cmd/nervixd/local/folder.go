@@ -60,7 +60,7 @@ func CheckAlone(folder string) error {
 func (c *Cluster) checkFolder() error {
 	if datadir.HasNode(c.Data) {
 		return misuse("%s is the folder of a single node. To grow it, start it with --link-listen HOST:PORT; then, for each further node, "+
-			"`nervix -c 'INVITE NODE' > new.invite` and `nervixd dev --data EMPTY_FOLDER --link-listen HOST:PORT --join new.invite` with listeners of its own", c.Data)
+			"`nervix -c 'INVITE NODE' > new.invite` and `nervixd serve --data EMPTY_FOLDER --link-listen HOST:PORT --join new.invite` with listeners of its own", c.Data)
 	}
 	n := made(c.Data)
 	if n > c.Nodes {

@@ -31,7 +31,7 @@ func (c *Cluster) start(k int, more ...string) error {
 	if err != nil {
 		return err
 	}
-	arguments := append([]string{"dev", "--data", folder}, c.Flags...)
+	arguments := append([]string{"serve", "--data", folder}, c.Flags...)
 	p := &process{number: k, again: shellLine(append([]string{self}, arguments...))}
 	kept, _ := datadir.ReadAddresses(c.folder(k)) // the node tells what is wrong with them
 	for _, port := range c.Ports {

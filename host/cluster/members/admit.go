@@ -73,5 +73,5 @@ func screen(s *registry.State, t Ticket, c *registry.AdmitNode) error {
 // Rejoin tells an operator how a machine comes back whose node cannot. link is its address.
 func Rejoin(n ident.Node, link string) string {
 	return fmt.Sprintf("To rejoin as a new node: `nervix -c 'DROP NODE %s'` if it is still listed, `nervix -c 'INVITE NODE' > new.invite`, "+
-		"then `nervixd dev --data EMPTY_FOLDER --link-listen %s --join new.invite` with its other flags", n, link)
+		"then `nervixd serve --data EMPTY_FOLDER --link-listen %s --join new.invite` with its other flags", n, link)
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
 )
 
-// devOptions are the flags of `nervixd dev`.
-type devOptions struct {
+// serveOptions are the flags of `nervixd serve`.
+type serveOptions struct {
 	data, connectors, fileRoot string
 	session, http, admin       string
 	advertise                  []string
@@ -32,22 +32,32 @@ type devOptions struct {
 	clusterOptions
 }
 
-func devCommand() *cobra.Command {
-	var o devOptions
+func serveCommand() *cobra.Command {
+	var o serveOptions
 	c := &cobra.Command{
-		Use:   "dev --data DIR",
-		Short: "Run one node, or a cluster on this machine",
-		Long: `dev runs one node. It prints a line that begins with "nervixd ready" when it serves, and logs to standard error.
+		Use:     "serve --data DIR",
+		Aliases: []string{"dev"},
+		Short:   "Run a server node, or a local cluster",
+		Long: `Run a server node. It prints a line that starts with "nervixd ready" once it
+accepts connections, and logs to standard error.
 
-The data folder gets context.json, which tells the nervix command where the node is and how to log in:
+The node writes its address and credentials to DIR/context.json:
 
   NERVIX_CONTEXT=DIR/context.json nervix status
 
-A node with --link-listen can be joined by others: INVITE NODE gives what their --join reads. --nodes 3 does all that on this machine.
+To form a cluster, start the first node with --link-listen, run INVITE NODE, and
+pass the result to the next node's --join. --nodes 3 does this on one machine.
 
-SIGINT, SIGTERM and SIGHUP hand domains over to other nodes, stop intake and let admitted work settle. Exits: 0 drained, 1 failure, 2 usage, 3 data folder locked, foreign, newer or damaged.`,
+On SIGINT, SIGTERM or SIGHUP the node moves its domains to other nodes, stops
+reading, and drains the rows in flight. A second signal exits immediately.
+
+Exit codes:
+  0  clean shutdown
+  1  failure
+  2  invalid command line
+  3  the data directory is locked, corrupt, too new, or not a Nervix directory`,
 		Args: noArguments,
-		RunE: func(*cobra.Command, []string) error { return dev(o) },
+		RunE: func(*cobra.Command, []string) error { return serve(o) },
 	}
 	f := c.Flags()
 	f.StringVar(&o.data, "data", "", "data folder, made when it is missing (required)")
@@ -66,13 +76,13 @@ SIGINT, SIGTERM and SIGHUP hand domains over to other nodes, stop intake and let
 	return c
 }
 
-func dev(o devOptions) error {
+func serve(o serveOptions) error {
 	log, err := prepare(&o)
 	if err != nil {
 		return err
 	}
 	if o.nodes != 1 {
-		return devCluster(o)
+		return serveCluster(o)
 	}
 	signalled, stop := stopSignals()
 	defer stop()
@@ -115,7 +125,7 @@ func dev(o devOptions) error {
 }
 
 // prepare checks the flags and makes the logger.
-func prepare(o *devOptions) (*slog.Logger, error) {
+func prepare(o *serveOptions) (*slog.Logger, error) {
 	if o.data == "" {
 		return nil, usage("--data names no folder")
 	}
