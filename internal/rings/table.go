@@ -13,6 +13,8 @@ var ring = map[string]int{
 	"host": 3,
 	// The decisions of the timekeeper are pure, so that host/sim drives them with clocks of its own.
 	"host/timekeeper/authority": 2,
+	// The shard lifecycle is pure for the same reason.
+	"host/engine/lifecycle": 2,
 	// The books of a WASM branch are pure.
 	"host/node/wasmproc/held": 2,
 	// Host and connectors must agree on what a path and a pattern mean.
@@ -57,6 +59,7 @@ var edges = []edge{
 	{"host/model", "host/model/catalog", "the indexes by which a change finds what it concerns"},
 	// Ring 2.
 	{"host/planner", "host/registry", "plans begin at a committed domain and end in its commands"},
+	{"host/engine/lifecycle", "host/registry", "it follows committed ownership"},
 	{"host/planner", "host/clock", "a START must fit the pace"},
 	{"host/registry", "host/clock", "clock mappings are committed as values"},
 	{"host/schedule", "host/registry", "it plans on the committed state and answers with commands"},
