@@ -6,14 +6,14 @@ VERSION  :=
 STAMP     = $(if $(VERSION),-ldflags '-X main.version=$(VERSION)')
 CONNECTORS := file
 
-.PHONY: build demo test lint nocgo generate soak bench licenses clean
+.PHONY: build demo test test-all apidiff lint nocgo generate soak bench licenses clean
 
 build:
 	$(GO) build $(STAMP) -o $(BIN)/nervixd ./cmd/nervixd
-	$(GO) build $(STAMP) -o $(BIN)/nervix ./cmd/nervix
+	$(STATIC) $(GO) build $(STAMP) -o $(BIN)/nervix ./cmd/nervix
 	@mkdir -p $(BIN)/connectors
 	@for kind in $(CONNECTORS); do \
-	  $(GO) build -o $(BIN)/connectors/$$kind ./connectors/$$kind && \
+	  $(STATIC) $(GO) build -o $(BIN)/connectors/$$kind ./connectors/$$kind && \
 	  $(BIN)/connectors/$$kind --descriptor > $(BIN)/connectors/$$kind.json || exit 1; \
 	done
 
@@ -35,11 +35,21 @@ cluster: build
 demo-cluster: build
 	@./examples/weather/cluster.sh
 
-# One build with the race detector runs every test; the tag spoils released buffers, so that a read after release shows.
-# Properties draw from RAPID_SEED, so that a commit gives the same result each time; `make soak` draws others.
+# Property tests use a fixed seed, so a commit always gives the same result; `make soak` varies it.
 RAPID_SEED ?= 1
+TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -vet=off -count=1
+
+# The quick suite: every package, without the tests that skip under -short. It needs Go and gcc.
 test: build
-	RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -race -tags invariants -count=1 -timeout 20m ./...
+	$(TEST) -short -timeout 15m ./...
+
+# Every test, with the race detector. The tag overwrites released buffers to expose use after release.
+test-all: build
+	$(TEST) -race -tags invariants -timeout 30m ./...
+
+# Fails if a public Go package changed incompatibly since the last release.
+apidiff:
+	GO=$(GO) tools/api/check.sh
 
 # The guest kits are modules of their own. This needs cargo; wasm/guest/check.sh also rebuilds their guests.
 .PHONY: kit-test
@@ -97,6 +107,8 @@ bench-out/python/ready: bench/ndjson/requirements.txt
 # The archives of a release; VERSION=1.2.0 names that of the programs.
 .PHONY: dist dist-programs
 dist: dist-programs dist-capi
+# Released clients are static. Other builds keep cgo on, so that dependencies compile only once.
+dist-programs: STATIC = CGO_ENABLED=0
 dist-programs: build
 	@GO=$(GO) packaging/archive.sh $(BIN) $(DIST)
 

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 root=$PWD/csv-out
 rm -rf "$root"
 mkdir -p "$root/connectors"
-CGO_ENABLED=0 go build -o "$root/connectors/nervix-connector-csv" ./examples/csv
+go build -o "$root/connectors/nervix-connector-csv" ./examples/csv
 "$root/connectors/nervix-connector-csv" --descriptor >"$root/connectors/nervix-connector-csv.json"
 cp examples/csv/orders.csv "$root/"
 bin/nervixd run examples/csv/csv.nspl --connectors "$root/connectors" --file-root "$root"

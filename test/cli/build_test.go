@@ -41,11 +41,12 @@ func prepare(m *testing.M) (code int, err error) {
 func build(folder string) error {
 	const module = "github.com/nervix-go/nervix/"
 	file := filepath.Join(folder, "connectors", "file")
-	for _, b := range []struct{ cgo, output, path string }{
-		{"1", filepath.Join(folder, "nervixd"), "cmd/nervixd"}, {"0", filepath.Join(folder, "nervix"), "cmd/nervix"}, {"0", file, "connectors/file"},
+	for _, b := range []struct{ output, path string }{
+		{filepath.Join(folder, "nervixd"), "cmd/nervixd"},
+		{filepath.Join(folder, "nervix"), "cmd/nervix"},
+		{file, "connectors/file"},
 	} {
 		c := exec.Command("go", "build", "-o", b.output, module+b.path)
-		c.Env = append(os.Environ(), "CGO_ENABLED="+b.cgo)
 		if text, err := c.CombinedOutput(); err != nil {
 			return fmt.Errorf("building %s: %w\n%s", b.path, err, text)
 		}

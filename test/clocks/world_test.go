@@ -5,14 +5,11 @@ package clocks
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,20 +18,6 @@ import (
 )
 
 func TestMain(m *testing.M) { nodes.Main(m) }
-
-// command is the nervix command, built beside the daemon unless it is there.
-var command = sync.OnceValues(func() (string, error) {
-	program := filepath.Join(filepath.Dir(nodes.Built().Daemon), "nervix")
-	if _, err := os.Stat(program); !errors.Is(err, fs.ErrNotExist) {
-		return program, err
-	}
-	c := exec.Command("go", "build", "-o", program, "github.com/nervix-go/nervix/cmd/nervix")
-	c.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if text, err := c.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building nervix: %w\n%s", err, text)
-	}
-	return program, nil
-})
 
 // world is a node and the folders it works in.
 type world struct {
@@ -52,7 +35,7 @@ func start(t *testing.T, flags ...string) *world {
 // nervix prepares the command with the context of the node.
 func (w *world) nervix(t *testing.T, arguments ...string) *exec.Cmd {
 	t.Helper()
-	program, err := command()
+	program, err := nodes.CLI()
 	if err != nil {
 		t.Fatal(err)
 	}

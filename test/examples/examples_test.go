@@ -94,7 +94,6 @@ func install(t *testing.T, example, name string) string {
 	folder := t.TempDir()
 	binary := filepath.Join(folder, name)
 	build := exec.Command("go", "build", "-o", binary, "github.com/nervix-go/nervix/examples/"+example)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 )
 
@@ -42,6 +43,15 @@ func Test(m *testing.M) int {
 // Built gives the programs that Main built.
 func Built() Programs { return built }
 
+// CLI returns the path of the nervix command. Without NERVIX_PROGRAMS, the first call builds it.
+var CLI = sync.OnceValues(func() (string, error) {
+	if dir := os.Getenv("NERVIX_PROGRAMS"); dir != "" {
+		return filepath.Join(dir, "nervix"), nil
+	}
+	path := filepath.Join(filepath.Dir(built.Daemon), "nervix")
+	return path, compile("build", "-o", path, "github.com/nervix-go/nervix/cmd/nervix")
+})
+
 func build(folder string) (Programs, error) {
 	p := Programs{Daemon: filepath.Join(folder, "nervixd"), File: filepath.Join(folder, "connectors", "file")}
 	const module = "github.com/nervix-go/nervix/"
@@ -51,10 +61,10 @@ func build(folder string) (Programs, error) {
 	} else if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {
 		return p, copyPrograms(ready, folder)
 	}
-	if err := compile(nil, append(daemon, module+"cmd/nervixd")...); err != nil {
+	if err := compile(append(daemon, module+"cmd/nervixd")...); err != nil {
 		return p, err
 	}
-	if err := compile([]string{"CGO_ENABLED=0"}, "build", "-o", p.File, module+"connectors/file"); err != nil {
+	if err := compile("build", "-o", p.File, module+"connectors/file"); err != nil {
 		return p, err
 	}
 	text, err := exec.Command(p.File, "--descriptor").Output()
@@ -76,9 +86,8 @@ func copyPrograms(from, to string) error {
 	return os.CopyFS(filepath.Join(to, "connectors"), os.DirFS(filepath.Join(from, "connectors")))
 }
 
-func compile(env []string, arguments ...string) error {
+func compile(arguments ...string) error {
 	c := exec.Command("go", arguments...)
-	c.Env = append(os.Environ(), env...)
 	if text, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("go %v: %w\n%s", arguments, err, text)
 	}
