@@ -75,10 +75,10 @@ func TestConsumers(t *testing.T) {
 	})
 }
 
-// TestPages builds and runs every C and C++ program of the guide and the README. Each has to name the domain plant in what it prints.
+// TestPages builds and runs every C and C++ program of the manual. Each has to name the domain plant in what it prints.
 func TestPages(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"docs/reference/c-api.md", "README.md"} {
+	for _, page := range []string{"docs/reference/c-api.md", "docs/how-to/call-from-c.md"} {
 		blocks := regexp.MustCompile("(?s)```(c|cpp)\n(.*?)```").FindAllStringSubmatch(source(t, page), -1)
 		if len(blocks) == 0 {
 			t.Errorf("%s shows no program", page)
