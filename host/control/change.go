@@ -27,7 +27,7 @@ func (c *Control) change(h head) answer {
 		if !ok {
 			return a
 		}
-		plan, bad := c.preflight.Change(d, h.stmt)
+		plan, bad := c.survey.Change(d, h.stmt)
 		if len(bad) > 0 {
 			return answer{diagnostics: bad}
 		}

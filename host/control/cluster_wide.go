@@ -58,7 +58,7 @@ func (c *Control) dropCluster(h head, s *ast.Drop) answer {
 	defer c.unlock(s.Name.Name)
 	a, _ := c.effect(h, &registry.DropDomain{Name: s.Name.Name}, named(s)+" dropped")
 	if a.disposition() == Completed {
-		c.preflight.Sweep()
+		c.survey.Sweep()
 	}
 	return a
 }

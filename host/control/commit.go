@@ -24,7 +24,7 @@ func (c *Control) commit(h head) answer {
 		return refuse(fault.StageAdmit, fault.DomainBusy, h.span, "another change of domain "+string(t.Domain)+" is under way")
 	}
 	defer c.unlock(t.Domain)
-	steps, refused := c.preflight.Commit(d, t)
+	steps, refused := c.survey.Commit(d, t)
 	if len(refused) > 0 {
 		list := fault.Diagnostics{complaintAt(fault.StagePlan, fault.TransactionIncomplete, h.span, "the transaction cannot be committed; nothing was applied, and it stays open")}
 		return answer{diagnostics: append(list, refused...)}
@@ -108,7 +108,7 @@ func (c *Control) apply(id, ref ident.Reference, steps ...planner.Step) {
 		Concludes: c.asAdmitted(ref),
 	}, "the end of a transaction could not be stored", t.Domain)
 	if d := c.State().Domains[t.Domain]; d != nil {
-		c.preflight.Read(d) // so that the next statement does not pay for a large transaction
+		c.survey.Read(d) // so that the next statement does not pay for a large transaction
 	}
 }
 
@@ -215,13 +215,13 @@ func (c *Control) stepBody(d *registry.Domain, t *registry.Transaction, s planne
 	var bad planner.Findings
 	fresh := s.After.Stored != nil
 	if !fresh {
-		at, unreadable := c.preflight.Read(d)
+		at, unreadable := c.survey.Read(d)
 		if bad = planner.At(s.First, unreadable); len(bad) == 0 {
 			s, bad = at.Plan(s, t.Frozen)
 		}
 	}
 	if len(bad) == 0 && (!fresh || s.First > 1) { // time has passed since the machine was asked
-		bad = c.preflight.Machine(s)
+		bad = c.survey.Machine(s)
 	}
 	m := c.mutation(d, s)
 	for i := range m.Binds {

@@ -43,7 +43,7 @@ func (c *Control) commitStart(h head, s *ast.Start) (registry.Result, ident.Gene
 		}
 		opening, bad := c.decide(d, s, *seen)
 		if len(bad) == 0 {
-			bad = c.preflight.Start(d, s)
+			bad = c.survey.Start(d, s)
 		}
 		if len(bad) > 0 {
 			return registry.Result{}, 0, answer{diagnostics: bad}, false

@@ -24,7 +24,7 @@ func (c *Control) enqueue(h head) answer {
 		return a
 	}
 	stmts, texts := fitting(h.rest, t, c.State().Limits)
-	queued, keep, bad := c.preflight.Queue(d, t, stmts)
+	queued, keep, bad := c.survey.Queue(d, t, stmts)
 	for i, q := range queued {
 		if q.Existed {
 			continue

@@ -169,7 +169,7 @@ func (c *Control) serveReset(r operator.ResetRequest) error {
 	if c.ctx.Err() != nil {
 		return context.Cause(c.ctx)
 	}
-	what := r.reset()
+	what := resetOf(r)
 	c.logReset("a branch asks for a reset of its guest state", r.Processor, what)
 	if err := c.recordRecovery(r, registry.RecoveryAttempted); err != nil {
 		return err
@@ -187,8 +187,8 @@ func (c *Control) serveReset(r operator.ResetRequest) error {
 	}
 }
 
-// reset names the request, with the generation that it is to end. The reference follows from that lifetime (W-161).
-func (r operator.ResetRequest) reset() registry.Reset {
+// resetOf names the request, with the generation that it is to end. The reference follows from that lifetime (W-161).
+func resetOf(r operator.ResetRequest) registry.Reset {
 	out := registry.Reset{Scope: registry.ScopeBranch, Branch: r.Branch, Generation: r.Generation}
 	if r.Branch == "" {
 		out.Scope = registry.ScopeUnbranched
@@ -218,7 +218,7 @@ func (c *Control) recordRecovery(r operator.ResetRequest, outcome registry.Recov
 		return context.Cause(c.ctx)
 	}
 	if res.Verdict == registry.Applied {
-		c.logReset("a recovery from rejected state is recorded as "+outcome.String(), r.Processor, r.reset())
+		c.logReset("a recovery from rejected state is recorded as "+outcome.String(), r.Processor, resetOf(r))
 	}
 	return notApplied(res)
 }
@@ -229,7 +229,7 @@ func (c *Control) mayRecover(r operator.ResetRequest) bool {
 	if d == nil {
 		return false
 	}
-	at, _ := c.preflight.Read(d) // what cannot be read does not run
+	at, _ := c.survey.Read(d) // what cannot be read does not run
 	w, ok := at.Catalog.Find(r.Processor).(*ast.CreateWASM)
 	return ok && w.OnRejected == ast.RejectedReset && !d.Lifetimes(w.DefName()).Spent(r.Branch)
 }

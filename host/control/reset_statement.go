@@ -49,7 +49,7 @@ func (c *Control) publishStatement(h head, s *ast.ResetWASM, cmd *registry.Comma
 	if !ok {
 		return res, nil, a
 	}
-	at, _ := c.preflight.Read(d) // what cannot be read does not run
+	at, _ := c.survey.Read(d) // what cannot be read does not run
 	if _, bad := at.Reset(s); len(bad) > 0 {
 		return res, nil, answer{diagnostics: bad}
 	}

@@ -63,7 +63,7 @@ func (h here) PrepareReset(ctx context.Context, s *ast.ResetWASM) (operator.Prep
 	if !ok {
 		return operator.PreparedReset{}, a.diagnostics
 	}
-	at, _ := h.c.preflight.Read(d)
+	at, _ := h.c.survey.Read(d)
 	key, bad := at.Reset(s)
 	if len(bad) > 0 {
 		return operator.PreparedReset{}, bad
@@ -158,6 +158,6 @@ const adoptEvery = time.Second
 func (c *Control) adoptResets() {
 	osclock.Every(c.ctx, adoptEvery, func() {
 		_ = c.completeResets(c.ctx) // tried again the next time
-		c.preflight.Sweep()
+		c.survey.Sweep()
 	})
 }

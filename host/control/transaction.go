@@ -60,7 +60,7 @@ func (c *Control) revertBound(h head) answer {
 	}
 	text := "transaction reverted; " + count(dropped, "statement") + " dropped"
 	a, _ := c.effect(h, &registry.SetTransactionState{Transaction: h.transaction, To: registry.TransactionReverted}, text)
-	c.preflight.Sweep()
+	c.survey.Sweep()
 	return a
 }
 
@@ -139,7 +139,7 @@ func (c *Control) EndSession(ctx context.Context, user ident.Name, id ident.Refe
 func (c *Control) expireIdle() {
 	osclock.Every(c.ctx, housekeeping, func() {
 		c.followClock()
-		c.preflight.Sweep()
+		c.survey.Sweep()
 		now := osclock.UTC()
 		for _, t := range c.State().Transactions() {
 			if t.State != registry.TransactionOpen || now.NS()-t.Active.NS() < int64(c.State().Limits.Idle) || c.Bound(t.ID) {
