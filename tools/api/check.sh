@@ -10,7 +10,11 @@ status=0
 for package in client plugins/sdk plugins/descriptor; do
   released=tools/api/${package##*/}.export
   if [[ ${1:-} == --write ]]; then
-    GOFLAGS=-trimpath "$apidiff" -w "$released" "./$package"
+    "$apidiff" -w "$released" "./$package"
+    # Blank out local directories. The format stores string lengths, so they must not change.
+    for dir in "$PWD" $("${GO:-go}" env GOMODCACHE GOROOT); do
+      DIR=$dir perl -pi -e 's/\Q$ENV{DIR}/"_" x length $&/ge' "$released"
+    done
     continue
   fi
   # apidiff exits 0 whatever it finds.
