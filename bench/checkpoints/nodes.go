@@ -58,10 +58,15 @@ func newPair(stores ...replica.Store) *pair {
 	return p
 }
 
-// commit tells both nodes a revision with one running domain.
-func (p *pair) commit(revision ident.Revision, o registry.Ownership) (*registry.State, *registry.Domain) {
+func newDomain(o registry.Ownership) *registry.Domain {
 	d := &registry.Domain{Name: "bench", Created: 1, Status: registry.Running, Ownership: o}
 	d.Definitions = d.Definitions.With(registry.Key{Kind: ident.KindWASM, Name: "counting"}, &registry.Definition{Created: 1})
+	return d
+}
+
+// commit tells both nodes a revision with one running domain.
+func (p *pair) commit(revision ident.Revision, o registry.Ownership) (*registry.State, *registry.Domain) {
+	d := newDomain(o)
 	s := &registry.State{Revision: revision, Nodes: map[ident.Node]registry.Node{1: {}, 2: {}, 3: {}}, Domains: map[ident.Domain]*registry.Domain{d.Name: d}}
 	for _, c := range p.copies {
 		c.Follow(s)

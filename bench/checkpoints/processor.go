@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/state"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
@@ -135,19 +136,19 @@ func (b *bench) idle() {
 		})
 		check(s.Close())
 		var err error
-		var places []state.StateKey
+		var places []operator.StateKey
 		var waiting sync.WaitGroup
 		done := func(err error) { check(err); waiting.Done() }
 		opened := seconds(func() { s, err = state.Open(dir, state.Options{}); check(err) })
 		swept := seconds(func() {
 			waiting.Add(1)
-			s.SweepCheckpoints(func(p state.StateKey) bool { places = append(places, p); return false }, done)
+			s.SweepCheckpoints(func(p operator.StateKey) bool { places = append(places, p); return false }, done)
 			waiting.Wait()
 		})
 		read := seconds(func() {
 			waiting.Add(len(places))
 			for _, p := range places {
-				s.GetCheckpoint(p, func(_ state.Checkpoint, err error) { done(err) })
+				s.GetCheckpoint(p, func(_ operator.Checkpoint, err error) { done(err) })
 			}
 			waiting.Wait()
 		})

@@ -14,6 +14,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/nervix-go/nervix/host/cluster/replica"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -71,22 +72,22 @@ func (b *bench) replicate(t *traffic, stores ...replica.Store) {
 	p := newPair(stores...)
 	defer p.close()
 	_, d := p.commit(1, replicated)
-	tenure := must(p.copies[0].Own(context.Background(), d))
+	tenure := must(p.copies[0].Own(context.Background(), d, 0))
 	<-p.complete
-	t.measure(b, checkpointsOf(func(at state.StateKey, c state.Checkpoint, done func(error)) { tenure.Put(at, c, 1, done) }))
+	t.measure(b, checkpointsOf(func(at operator.StateKey, c operator.Checkpoint, done func(error)) { tenure.Put(at, c, 1, done) }))
 }
 
 // checkpointsOf lets each branch wait for its own checkpoint.
-func checkpointsOf(put func(state.StateKey, state.Checkpoint, func(error))) func(osclock.Deadline) int64 {
+func checkpointsOf(put func(operator.StateKey, operator.Checkpoint, func(error))) func(osclock.Deadline) int64 {
 	value := noise(replicaStateBytes)
 	return func(end osclock.Deadline) int64 {
 		var states atomic.Int64
 		var branches sync.WaitGroup
 		for i := range replicaBranches {
 			branches.Go(func() {
-				at, answer := state.StateKey{Domain: "bench", Processor: "p", Branch: fmt.Sprintf("%064x", i)}, make(chan error, 1)
+				at, answer := operator.StateKey{Domain: "bench", Processor: "p", Branch: fmt.Sprintf("%064x", i)}, make(chan error, 1)
 				for end.Left() > 0 {
-					put(at, state.Checkpoint{State: value, Revision: uint64(states.Add(1))}, func(err error) { answer <- err })
+					put(at, operator.Checkpoint{State: value, Revision: uint64(states.Add(1))}, func(err error) { answer <- err })
 					check(<-answer)
 				}
 			})

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -28,8 +29,8 @@ func saveWhile(s *state.Store, branches, size int, during func()) (saved int, to
 	var running sync.WaitGroup
 	content, saves := noise(size), make([]func(), branches)
 	for i := range saves {
-		place := state.StateKey{Domain: "bench", Processor: "copying", Branch: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))}
-		c := state.Checkpoint{State: content}
+		place := operator.StateKey{Domain: "bench", Processor: "copying", Branch: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))}
+		c := operator.Checkpoint{State: content}
 		done := func(err error) {
 			check(err)
 			if count.Add(1); again.Load() {

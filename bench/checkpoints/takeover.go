@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -28,13 +29,13 @@ type counters struct {
 	modules protocol.Modules
 	plan    *model.WASM
 	keys    []*batch.Key
-	saved   map[*batch.Key]wasmproc.Saved
+	saved   map[*batch.Key]operator.Checkpoint
 }
 
 func (b *bench) newCounters() *counters {
 	w := must(guests.NewWorld())
 	w.Checkpoints = wasmproc.NewMemory()
-	c := &counters{modules: b.modules, saved: make(map[*batch.Key]wasmproc.Saved)}
+	c := &counters{modules: b.modules, saved: make(map[*batch.Key]operator.Checkpoint)}
 	for i := range b.branches {
 		c.keys = append(c.keys, w.Key(i))
 	}
@@ -52,10 +53,10 @@ func (b *bench) newCounters() *counters {
 	return c
 }
 
-// Turnover implements standby.Guests.
+// Turnover implements operator.LiveBranches.
 func (c *counters) Turnover() uint64 { return 1 }
 
-// Instances implements standby.Guests.
+// Instances implements operator.LiveBranches.
 func (c *counters) Instances() []*batch.Key { return c.keys }
 
 func (*counters) Revive(context.Context, []*batch.Key) error { return nil }
@@ -65,12 +66,13 @@ func (b *bench) takeover() {
 	module := must(b.modules.Acquire(context.Background(), protocol.Pin{Domain: "bench", Resource: "files", Version: 1, File: "c_counter.wasm"}))
 	defer module.Release()
 	c := b.newCounters()
-	restore := wasmproc.Rehearsal(c.plan, "UNPACED", module, vtime.Logical{})
+	restorer := must(must(c.operators(newDomain(registry.Ownership{})))[0].Load(context.Background()))
+	defer restorer.Release()
 	var alone, filled, prepared samples
 	for range b.rounds {
 		alone = append(alone, seconds(func() {
 			for _, key := range c.keys {
-				check(restore(key, c.saved[key]))
+				check(restorer.Restore(key, c.saved[key], vtime.Logical{}))
 			}
 		}))
 		b.inStore(func(first *state.Store, _ string) {
@@ -86,11 +88,16 @@ func (b *bench) takeover() {
 	fmt.Printf("| restoring the guests alone, on one core | %s |\n| preparing their takeover | %s |\n| filling a fresh replica | %s |\n", alone.fine(), prepared.fine(), filled.fine())
 }
 
+func (c *counters) operators(d *registry.Domain) ([]operator.Recoverable, error) {
+	graph := func(*registry.Domain) (*model.Graph, error) { return &model.Graph{WASMs: []*model.WASM{c.plan}}, nil }
+	return wasmproc.Recovery{Modules: c.modules, Graph: graph}.Operators(d)
+}
+
+// standby has a recovery budget, so that a failover validates every branch.
 func (c *counters) standby(p *pair, node ident.Node, store *state.Store) *standby.Standby {
 	return standby.New(standby.Config{
-		Node: node, Copies: p.copies[node-1], Store: store, Modules: c.modules, Log: quiet,
-		Graph: func(*registry.Domain) (*model.Graph, error) { return &model.Graph{WASMs: []*model.WASM{c.plan}}, nil },
-		Now:   func(*registry.Domain) (vtime.Logical, bool) { return vtime.Logical{}, true },
+		Node: node, Copies: p.copies[node-1], Store: store, Operators: c.operators, Budget: time.Hour, Log: quiet,
+		Now: func(*registry.Domain) (vtime.Logical, bool) { return vtime.Logical{}, true },
 		Propose: func(_ context.Context, b registry.Body) error {
 			if resets := b.(*registry.EndRecovery).Recovered[0].Resets; len(resets) > 0 {
 				return fmt.Errorf("the recovery ended with %v", resets)
@@ -105,14 +112,14 @@ func (c *counters) fill(p *pair, store *state.Store) (took float64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	_, d := p.commit(1, registry.Ownership{})
-	tenure := must(p.copies[0].Own(ctx, d))
-	at := state.StateKey{Domain: d.Name, Processor: c.plan.Ref.Name, DomainCreated: 1, Created: 1, Epoch: 1, Schemas: c.plan.Schemas(), Generation: 1}
+	tenure := must(p.copies[0].Own(ctx, d, 0))
+	at := operator.StateKey{Domain: d.Name, Processor: c.plan.Ref.Name, DomainCreated: 1, Created: 1, Epoch: 1, Schemas: c.plan.Schemas(), Generation: 1}
 	var work sync.WaitGroup
 	for part := range slices.Chunk(c.keys, 4096) {
 		work.Add(len(part))
 		for _, key := range part {
 			at.Branch = wasmproc.Fingerprint(key)
-			tenure.Put(at, state.Checkpoint(c.saved[key]), 0, func(err error) { check(err); work.Done() })
+			tenure.Put(at, c.saved[key], 0, func(err error) { check(err); work.Done() })
 		}
 		work.Wait()
 	}
@@ -121,7 +128,7 @@ func (c *counters) fill(p *pair, store *state.Store) (took float64) {
 	owner, before := c.standby(p, 1, store), store.CheckpointBytes()
 	defer owner.Close()
 	owner.Follow(s)
-	work.Go(func() { owner.Roster(d, c.plan.Ref, c).Keep(ctx, ctx) })
+	work.Go(func() { owner.Track(d, c.plan.Ref, c).Run(ctx, ctx) })
 	for store.CheckpointBytes() == before {
 		pause(10 * time.Millisecond)
 	}
@@ -138,7 +145,7 @@ func (c *counters) prepare(p *pair, store *state.Store) float64 {
 	defer successor.Close()
 	took := seconds(func() {
 		_, d := p.commit(3, registry.Ownership{Node: 2, OwnerEpoch: 3, From: 1, Forced: true, Recovering: true, Sources: []ident.Node{1, 2}})
-		check(successor.Prepare(context.Background(), d))
+		check(successor.Prepare(context.Background(), d, 0))
 	})
 	if n := made.guests.Load(); n != int64(len(c.keys)) {
 		log.Fatalf("%d of %d branches were restored", n, len(c.keys))

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/node/junction"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/recycler"
 	"github.com/nervix-go/nervix/host/timekeeper"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -25,7 +26,7 @@ import (
 type World struct {
 	Graph *model.Graph
 	// Checkpoints is where processors keep state; nil gives each a store in memory.
-	Checkpoints wasmproc.Checkpoints
+	Checkpoints operator.Checkpoints
 	exec        *lanes.Executor
 	benches     runtime.Benches
 	alloc       *recycler.Allocator
@@ -90,7 +91,7 @@ func (w *World) NewProcessor(name string, modules protocol.Modules) (*Processor,
 	sink := &Sink{}
 	p, err := wasmproc.New(wasmproc.Config{
 		Plan: plan, Targets: []wasmproc.Target{{Relay: sink}}, Modules: modules, Created: 1, DomainType: "UNPACED",
-		Checkpoints: cmp.Or[wasmproc.Checkpoints](w.Checkpoints, wasmproc.NewMemory()),
+		Checkpoints: cmp.Or[operator.Checkpoints](w.Checkpoints, wasmproc.NewMemory()),
 		Clock:       w.clock, Now: w.clock.Now, Lanes: w.exec, Benches: w.benches, Alloc: w.alloc, Random: w.fill, Log: w.log,
 	})
 	if err != nil {

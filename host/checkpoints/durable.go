@@ -13,12 +13,12 @@ import (
 	"log/slog"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/state"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Durable implements wasmproc.Checkpoints. It may be used from any goroutine.
+// Durable implements operator.Checkpoints. It may be used from any goroutine.
 type Durable struct {
 	store *state.Store
 	log   *slog.Logger
@@ -27,22 +27,22 @@ type Durable struct {
 // New keeps checkpoints in a store, which stays the caller's to close.
 func New(store *state.Store, log *slog.Logger) *Durable { return &Durable{store, log} }
 
-// Open implements wasmproc.Checkpoints. It reads nothing.
-func (d *Durable) Open(p wasmproc.StateKey) wasmproc.Slot {
-	return &slot{store: d.store, place: state.StateKey(p)}
+// Open implements operator.Checkpoints. It reads nothing.
+func (d *Durable) Open(p operator.StateKey) operator.Slot {
+	return &slot{store: d.store, place: p}
 }
 
-// Has implements wasmproc.Checkpoints.
-func (d *Durable) Has(p wasmproc.StateKey) (bool, error) {
-	return d.store.HasCheckpoint(state.StateKey(p))
+// Has implements operator.Checkpoints.
+func (d *Durable) Has(p operator.StateKey) (bool, error) {
+	return d.store.HasCheckpoint(p)
 }
 
-// Delete implements wasmproc.Checkpoints.
-func (d *Durable) Delete(p wasmproc.StateKey) { d.store.DeleteCheckpoint(state.StateKey(p), d.freed) }
+// Delete implements operator.Checkpoints.
+func (d *Durable) Delete(p operator.StateKey) { d.store.DeleteCheckpoint(p, d.freed) }
 
-// Forget implements wasmproc.Checkpoints.
-func (d *Durable) Forget(superseded func(wasmproc.StateKey) bool) {
-	d.store.SweepCheckpoints(func(p state.StateKey) bool { return superseded(wasmproc.StateKey(p)) }, d.freed)
+// Forget implements operator.Checkpoints.
+func (d *Durable) Forget(superseded func(operator.StateKey) bool) {
+	d.store.SweepCheckpoints(superseded, d.freed)
 }
 
 func (d *Durable) freed(err error) {
@@ -53,22 +53,22 @@ func (d *Durable) freed(err error) {
 
 type slot struct {
 	store     *state.Store
-	place     state.StateKey
+	place     operator.StateKey
 	loaded    bool
-	committed wasmproc.Saved
-	captured  wasmproc.Saved
+	committed operator.Checkpoint
+	captured  operator.Checkpoint
 	// revision is the last one handed out, size the length of its state.
 	revision uint64
 	size     int
 }
 
-// Load implements wasmproc.Slot. After a checkpoint that was given up it waits until the store can take another: a guest that ran meanwhile
+// Load implements operator.Slot. After a checkpoint that was given up it waits until the store can take another: a guest that ran meanwhile
 // would repeat its output with every redelivery, and pile up states before a disk that stalls.
-func (s *slot) Load(done func(wasmproc.Saved, error)) (wasmproc.Saved, bool, error) {
+func (s *slot) Load(done func(operator.Checkpoint, error)) (operator.Checkpoint, bool, error) {
 	switch committed := s.committed; {
 	case !s.loaded:
-		s.store.GetCheckpoint(s.place, func(c state.Checkpoint, err error) {
-			s.loaded, s.committed, s.revision = err == nil, wasmproc.Saved(c), c.Revision
+		s.store.GetCheckpoint(s.place, func(c operator.Checkpoint, err error) {
+			s.loaded, s.committed, s.revision = err == nil, c, c.Revision
 			done(s.committed, err)
 		})
 	case s.revision != committed.Revision:
@@ -81,19 +81,19 @@ func (s *slot) Load(done func(wasmproc.Saved, error)) (wasmproc.Saved, bool, err
 	default:
 		return committed, false, nil
 	}
-	return wasmproc.Saved{}, true, nil
+	return operator.Checkpoint{}, true, nil
 }
 
-// Begin implements wasmproc.Slot. There are no replicas to wait for.
+// Begin implements operator.Slot. There are no replicas to wait for.
 func (s *slot) Begin() error { return nil }
 
-// Replicas implements wasmproc.Slot.
+// Replicas implements operator.Slot.
 func (s *slot) Replicas() int { return 0 }
 
-// Unconfirmed implements wasmproc.Slot.
+// Unconfirmed implements operator.Slot.
 func (s *slot) Unconfirmed() error { return nil }
 
-// Capture implements wasmproc.Slot.
+// Capture implements operator.Slot.
 func (s *slot) Capture(dump []byte) uint64 {
 	if s.revision > 0 && s.revision == s.committed.Revision && bytes.Equal(dump, s.committed.State) {
 		s.captured = s.committed
@@ -104,11 +104,11 @@ func (s *slot) Capture(dump []byte) uint64 {
 
 func (s *slot) captureAnew(dump []byte) uint64 {
 	s.revision++
-	s.captured, s.size = wasmproc.Saved{State: dump, Revision: s.revision}, len(dump)
+	s.captured, s.size = operator.Checkpoint{State: dump, Revision: s.revision}, len(dump)
 	return s.revision
 }
 
-// Persist implements wasmproc.Slot. A failed store completes nothing, not even what needs no write.
+// Persist implements operator.Slot. A failed store completes nothing, not even what needs no write.
 func (s *slot) Persist(done func(error)) (bool, error) {
 	select {
 	case <-s.store.Failed():
@@ -118,15 +118,15 @@ func (s *slot) Persist(done func(error)) (bool, error) {
 	if s.captured.Revision == s.committed.Revision {
 		return false, nil
 	}
-	s.store.PutCheckpoint(s.place, state.Checkpoint(s.captured), done)
+	s.store.PutCheckpoint(s.place, s.captured, done)
 	return true, nil
 }
 
-// Commit implements wasmproc.Slot.
-func (s *slot) Commit() { s.committed, s.captured = s.captured, wasmproc.Saved{} }
+// Commit implements operator.Slot.
+func (s *slot) Commit() { s.committed, s.captured = s.captured, operator.Checkpoint{} }
 
-// Abort implements wasmproc.Slot.
-func (s *slot) Abort() { s.captured = wasmproc.Saved{} }
+// Abort implements operator.Slot.
+func (s *slot) Abort() { s.captured = operator.Checkpoint{} }
 
-// Close implements wasmproc.Slot.
+// Close implements operator.Slot.
 func (s *slot) Close() {}

@@ -6,11 +6,10 @@ import (
 	"sync"
 
 	"github.com/nervix-go/nervix/host/cluster/replica"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
-	"github.com/nervix-go/nervix/host/state"
+	"github.com/nervix-go/nervix/host/operator"
 )
 
-// Replicated implements wasmproc.Checkpoints for one tenure of a domain in a cluster: a checkpoint is complete when the replicas have it too.
+// Replicated implements operator.Checkpoints for one tenure of a domain in a cluster: a checkpoint is complete when the replicas have it too.
 type Replicated struct {
 	*Durable
 	tenure *replica.Primary
@@ -19,14 +18,14 @@ type Replicated struct {
 // During gives the checkpoints of a tenure, which writes to the same store.
 func (d *Durable) During(t *replica.Primary) *Replicated { return &Replicated{d, t} }
 
-// Open implements wasmproc.Checkpoints.
-func (r *Replicated) Open(p wasmproc.StateKey) wasmproc.Slot {
-	return &replicatedSlot{slot: slot{store: r.store, place: state.StateKey(p)}, tenure: r.tenure}
+// Open implements operator.Checkpoints.
+func (r *Replicated) Open(p operator.StateKey) operator.Slot {
+	return &replicatedSlot{slot: slot{store: r.store, place: p}, tenure: r.tenure}
 }
 
-// Delete implements wasmproc.Checkpoints.
-func (r *Replicated) Delete(p wasmproc.StateKey) {
-	r.tenure.Put(state.StateKey(p), state.Checkpoint{}, 0, r.freed)
+// Delete implements operator.Checkpoints.
+func (r *Replicated) Delete(p operator.StateKey) {
+	r.tenure.Put(p, operator.Checkpoint{}, 0, r.freed)
 }
 
 type replicatedSlot struct {
@@ -43,8 +42,8 @@ type replicatedSlot struct {
 	}
 }
 
-// Load implements wasmproc.Slot. After a checkpoint that was given up it waits for the replicas as it does for the disk.
-func (s *replicatedSlot) Load(done func(wasmproc.Saved, error)) (wasmproc.Saved, bool, error) {
+// Load implements operator.Slot. After a checkpoint that was given up it waits for the replicas as it does for the disk.
+func (s *replicatedSlot) Load(done func(operator.Checkpoint, error)) (operator.Checkpoint, bool, error) {
 	s.mu.Lock()
 	writing := s.mu.writing
 	if writing {
@@ -52,24 +51,24 @@ func (s *replicatedSlot) Load(done func(wasmproc.Saved, error)) (wasmproc.Saved,
 	}
 	s.mu.Unlock()
 	if writing {
-		return wasmproc.Saved{}, true, nil
+		return operator.Checkpoint{}, true, nil
 	}
 	return s.slot.Load(done)
 }
 
-// Begin implements wasmproc.Slot.
+// Begin implements operator.Slot.
 func (s *replicatedSlot) Begin() error {
 	s.replicas = s.tenure.Replicas()
 	return s.tenure.Err()
 }
 
-// Replicas implements wasmproc.Slot.
+// Replicas implements operator.Slot.
 func (s *replicatedSlot) Replicas() int { return s.replicas }
 
-// Unconfirmed implements wasmproc.Slot.
+// Unconfirmed implements operator.Slot.
 func (s *replicatedSlot) Unconfirmed() error { return s.write.Unconfirmed() }
 
-// Capture implements wasmproc.Slot. What was read from the disk may never have reached a replica, so it is written again even if it is unchanged.
+// Capture implements operator.Slot. What was read from the disk may never have reached a replica, so it is written again even if it is unchanged.
 func (s *replicatedSlot) Capture(dump []byte) uint64 {
 	if s.replicas > 0 && !s.confirmed {
 		return s.captureAnew(dump)
@@ -77,13 +76,13 @@ func (s *replicatedSlot) Capture(dump []byte) uint64 {
 	return s.slot.Capture(dump)
 }
 
-// Persist implements wasmproc.Slot.
+// Persist implements operator.Slot.
 func (s *replicatedSlot) Persist(done func(error)) (bool, error) {
 	if s.captured.Revision == s.committed.Revision {
 		return s.slot.Persist(done)
 	}
 	s.setWriting(true)
-	s.write = s.tenure.Put(s.place, state.Checkpoint(s.captured), s.replicas, func(err error) {
+	s.write = s.tenure.Put(s.place, s.captured, s.replicas, func(err error) {
 		then := s.setWriting(false)
 		if done(err); then != nil {
 			then()
@@ -99,7 +98,7 @@ func (s *replicatedSlot) setWriting(writing bool) (then func()) {
 	return then
 }
 
-// Commit implements wasmproc.Slot.
+// Commit implements operator.Slot.
 func (s *replicatedSlot) Commit() {
 	s.confirmed, s.write = s.replicas > 0, nil
 	s.slot.Commit()

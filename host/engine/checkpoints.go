@@ -17,7 +17,7 @@ type guestCheckpoints struct {
 	wasmproc.Checkpoints
 	x                     *execution
 	snapshot, persistence observe.Durations
-	roster                *standby.Roster // nil without peers
+	roster                *standby.Tracker // nil without peers
 }
 
 // Open implements wasmproc.Checkpoints.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 )
@@ -26,8 +27,8 @@ func TestNothingIsStoredAfterAPanic(t *testing.T) {
 		slot.Capture([]byte("state"))
 		_, err := slot.Persist(func(error) {})
 		pass(time.Minute)
-		if store := n.e.config.Store; !fault.Has(err, fault.DomainPanicked) || store.CheckpointBytes() != 0 || store.GetTraffic(x.domain) != nil {
-			t.Errorf("%v; stored %d bytes of state and %v", err, store.CheckpointBytes(), store.GetTraffic(x.domain))
+		if store := n.e.config.Store; !fault.Has(err, fault.DomainPanicked) || store.CheckpointBytes() != 0 || store.GetTraffic(ident.ShardID{Domain: x.domain}) != nil {
+			t.Errorf("%v; stored %d bytes of state and %v", err, store.CheckpointBytes(), store.GetTraffic(ident.ShardID{Domain: x.domain}))
 		}
 	})
 }

@@ -30,7 +30,7 @@ func (x *execution) newProcessor(s runtime.Setup) (component, error) {
 	}
 	x.clock.Notify(p.Recheck)
 	if e.config.Standby != nil {
-		saves.roster = e.config.Standby.Roster(d, plan.Ref, p)
+		saves.roster = e.config.Standby.Track(d, plan.Ref, p)
 	}
 	return p, nil
 }

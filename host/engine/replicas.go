@@ -21,7 +21,7 @@ func (x *execution) save(changed state.Selection, write func() state.Ticket, dur
 		write().Notify(durable)
 		return
 	}
-	standby.Primary(x.built).Save(changed, write, func(err error) {
+	standby.Primary(x.built, 0).Save(changed, write, func(err error) {
 		if !fault.Has(err, fault.StateNotOwner) {
 			durable(err)
 		}
@@ -34,7 +34,7 @@ func (x *execution) checkpoints() wasmproc.Checkpoints {
 	if c.Standby == nil {
 		return c.Checkpoints
 	}
-	return checkpoints.New(c.Store, c.Log).During(c.Standby.Primary(x.built))
+	return checkpoints.New(c.Store, c.Log).During(c.Standby.Primary(x.built, 0))
 }
 
 // keepRosters revives the branches that were live, once the sinks are open, and tells the replicas which are.
@@ -44,7 +44,7 @@ func (x *execution) keepRosters() {
 			x.work.Go(func() {
 				defer x.contain()
 				<-x.ready
-				saves.roster.Keep(x.ctx, x.opening)
+				saves.roster.Run(x.ctx, x.opening)
 			})
 		}
 	}
@@ -70,7 +70,7 @@ func (x *execution) replication(processor ident.Name, seen *describe.WASMObserva
 			seen.TakeoverWarning = x.saves[n].roster.Warning()
 		}
 	}
-	waiting := standby.Primary(x.built).Waiting(processor)
+	waiting := standby.Primary(x.built, 0).Waiting(processor)
 	for i := range seen.Branches {
 		b := &seen.Branches[i]
 		switch confirmed, waits := waiting[b.Fingerprint]; {

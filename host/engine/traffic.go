@@ -26,7 +26,7 @@ type edgeTraffic struct {
 // recall gives every edge of a graph, with what the store has of it. A node that was created anew begins at 0.
 func (e *Engine) recall(graph *model.Graph, d *registry.Domain) map[edgeKey]*edgeTraffic {
 	stored := make(map[state.Edge]state.Traffic)
-	for _, t := range e.config.Store.GetTraffic(d.Name) {
+	for _, t := range e.config.Store.GetTraffic(ident.ShardID{Domain: d.Name}) {
 		stored[t.Edge] = t
 	}
 	edges := make(map[edgeKey]*edgeTraffic)
@@ -71,7 +71,7 @@ func (x *execution) keepTrafficLocked() {
 	for _, t := range x.history.edges {
 		all = append(all, state.Traffic{Edge: t.name, Total: t.before + t.rows, Wall: storedRates(&t.wall), Domain: storedRates(&t.domain)})
 	}
-	x.save(state.Selection{Traffic: true}, func() state.Ticket { return x.engine.config.Store.PutTraffic(x.domain, all) }, func(error) {})
+	x.save(state.Selection{Traffic: true}, func() state.Ticket { return x.engine.config.Store.PutTraffic(ident.ShardID{Domain: x.domain}, all) }, func(error) {})
 }
 
 // keepFinalTraffic stores the totals of an execution that has ended, with the rates of its last sample.

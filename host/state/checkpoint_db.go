@@ -170,7 +170,7 @@ func (g *checkpointDB) read(key []byte) (Record, error) {
 
 func (g *checkpointDB) unreadable(key []byte, cause error) error {
 	p, _ := parsePlace(key)
-	return fault.New(fault.StateUnreadable, "state", p.ref(), "a checkpoint in "+g.dir+" cannot be read", cause)
+	return fault.New(fault.StateUnreadable, "state", p.Ref(), "a checkpoint in "+g.dir+" cannot be read", cause)
 }
 
 // drain refuses further requests and waits for those under way.

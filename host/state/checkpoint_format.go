@@ -5,7 +5,7 @@ package state
 import (
 	"encoding/binary"
 
-	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 )
 
 // The second byte of a key in the database of checkpoints. Entries stand apart from their states, so that a sweep reads no state.
@@ -22,7 +22,7 @@ var bytesKey = []byte{byte(spaceMeta), 'b'}
 const placeNumbers = 3*8 + 32 + 8
 
 // key is that of the place's entry. The branch comes last, so that what is superseded together stands together.
-func (p StateKey) key() []byte {
+func entryKey(p operator.StateKey) []byte {
 	b := make([]byte, 0, 4+len(p.Domain)+len(p.Processor)+placeNumbers+len(p.Branch))
 	b = appendName(appendName(append(b, byte(spaceCheckpoints), partEntry), p.Domain), p.Processor)
 	for _, n := range [...]uint64{p.DomainCreated, p.Created, p.Epoch} {
@@ -32,8 +32,8 @@ func (p StateKey) key() []byte {
 	return append(b, p.Branch...)
 }
 
-// parsePlace is the inverse of StateKey.key.
-func parsePlace(b []byte) (p StateKey, ok bool) {
+// parsePlace is the inverse of operator.StateKey.key.
+func parsePlace(b []byte) (p operator.StateKey, ok bool) {
 	if len(b) < 2 || space(b[0]) != spaceCheckpoints || b[1] != partEntry {
 		return p, false
 	}
@@ -43,10 +43,6 @@ func parsePlace(b []byte) (p StateKey, ok bool) {
 	p.DomainCreated, p.Created, p.Epoch = binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])
 	p.Schemas, p.Generation, p.Branch = [32]byte(b[24:]), binary.BigEndian.Uint64(b[56:]), string(b[placeNumbers:])
 	return p, true
-}
-
-func (p StateKey) ref() ident.Ref {
-	return ident.Ref{Domain: p.Domain, Kind: ident.KindWASM, Name: p.Processor}
 }
 
 // stateKey is the key of the state that belongs to the key of an entry.

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/nervix-go/nervix/host/operator"
 )
 
 // request is one thing to do with the checkpoint of a place: what run does, else a write, or without an entry a deletion.
@@ -34,12 +36,12 @@ type queue struct {
 	working int
 }
 
-func (g *checkpointDB) submit(p StateKey, r *request) {
+func (g *checkpointDB) submit(p operator.StateKey, r *request) {
 	if err := cmp.Or(checkName(p.Domain), checkName(p.Processor)); err != nil {
 		r.done(err)
 		return
 	}
-	r.key = p.key()
+	r.key = entryKey(p)
 	g.enter(r)
 }
 

@@ -101,7 +101,7 @@ func (g *checkpointDB) replaced(r *request) (entry, error) {
 	old, err := g.entry(r.key)
 	if err == nil && !r.force && r.entry.revision != 0 && r.entry.revision <= old.revision {
 		p, _ := parsePlace(r.key)
-		err = fault.New(fault.StateStale, "state.PutCheckpoint", p.ref(), fmt.Sprintf("revision %d is not beyond %d", r.entry.revision, old.revision), nil)
+		err = fault.New(fault.StateStale, "state.PutCheckpoint", p.Ref(), fmt.Sprintf("revision %d is not beyond %d", r.entry.revision, old.revision), nil)
 	}
 	return old, err
 }

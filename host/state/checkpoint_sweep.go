@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/nervix-go/nervix/host/operator"
 )
 
 // compactFrom is the bytes of neighbouring deleted checkpoints that are worth a compaction of their own; fewer wait for Pebble's next.
@@ -20,7 +22,7 @@ type stretch struct {
 }
 
 // sweep deletes superseded checkpoints. It compacts only where nothing lives, which needs little room on a disk that is nearly full.
-func (g *checkpointDB) sweep(superseded func(StateKey) bool) error {
+func (g *checkpointDB) sweep(superseded func(operator.StateKey) bool) error {
 	d := deletions{g: g, answers: make(chan error, roundRequests/4)}
 	dead := func(key []byte) bool {
 		p, ok := parsePlace(key)

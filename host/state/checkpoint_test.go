@@ -14,17 +14,19 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 )
 
 const guestsDir = storeDir + "/" + checkpointFolder
 
-func place(branch int) StateKey {
-	return StateKey{Domain: "shop", Processor: "p", DomainCreated: 2, Created: 3, Epoch: 4, Schemas: [32]byte{5}, Branch: fmt.Sprintf("%064x", branch), Generation: 1}
+func place(branch int) operator.StateKey {
+	return operator.StateKey{Domain: "shop", Processor: "p", DomainCreated: 2, Created: 3, Epoch: 4, Schemas: [32]byte{5}, Branch: fmt.Sprintf("%064x", branch), Generation: 1}
 }
 
 // saved carries its revision all through, so that a mixed up state is noticed.
-func saved(revision uint64, size int) Checkpoint {
-	return Checkpoint{bytes.Repeat(fmt.Appendf(nil, "%7d", revision), size/7+1)[:size], revision}
+func saved(revision uint64, size int) operator.Checkpoint {
+	return operator.Checkpoint{State: bytes.Repeat(fmt.Appendf(nil, "%7d", revision), size/7+1)[:size], Revision: revision}
 }
 
 func await(begin func(done func(error))) error {
@@ -33,12 +35,14 @@ func await(begin func(done func(error))) error {
 	return <-answer
 }
 
-func put(s *Store, p StateKey, c Checkpoint) error {
+func put(s *Store, p operator.StateKey, c operator.Checkpoint) error {
 	return await(func(done func(error)) { s.PutCheckpoint(p, c, done) })
 }
 
-func get(s *Store, p StateKey) (c Checkpoint, err error) {
-	err = await(func(done func(error)) { s.GetCheckpoint(p, func(got Checkpoint, err error) { c = got; done(err) }) })
+func get(s *Store, p operator.StateKey) (c operator.Checkpoint, err error) {
+	err = await(func(done func(error)) {
+		s.GetCheckpoint(p, func(got operator.Checkpoint, err error) { c = got; done(err) })
+	})
 	return c, err
 }
 
@@ -56,7 +60,7 @@ func wantCode(t *testing.T, err error, code fault.Code) {
 	}
 }
 
-func wantStored(t *testing.T, s *Store, p StateKey, want Checkpoint) {
+func wantStored(t *testing.T, s *Store, p operator.StateKey, want operator.Checkpoint) {
 	t.Helper()
 	got, err := get(s, p)
 	has, _ := s.HasCheckpoint(p)
@@ -80,7 +84,7 @@ func TestCheckpointsOfEverySize(t *testing.T) {
 	// req: W-223
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
-	wantStored(t, s, place(0), Checkpoint{})
+	wantStored(t, s, place(0), operator.Checkpoint{})
 	must(t, await(func(done func(error)) { s.DeleteCheckpoint(place(0), done) }))
 	if s.Format() != 1 || onDisk(fs, "") != 0 {
 		t.Fatal("the store changed before its first checkpoint")
@@ -102,8 +106,8 @@ func TestCheckpointsOfEverySize(t *testing.T) {
 			t.Fatalf("format %d with %d bytes, want %d", s.Format(), s.CheckpointBytes(), size)
 		}
 	}
-	wantCode(t, put(s, StateKey{}, saved(1, 1)), fault.StateMisuse)
-	wantCode(t, put(s, place(1), Checkpoint{}), fault.StateMisuse)
+	wantCode(t, put(s, operator.StateKey{}, saved(1, 1)), fault.StateMisuse)
+	wantCode(t, put(s, place(1), operator.Checkpoint{}), fault.StateMisuse)
 	mustClose(t, s)
 	wantCode(t, put(s, place(1), saved(1, 1)), fault.StateClosed)
 }
@@ -113,14 +117,14 @@ func TestEveryPartOfAPlaceCounts(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
 	must(t, put(s, place(0), saved(1<<40, 8)))
-	var p StateKey
+	var p operator.StateKey
 	for _, change := range []func(){
 		func() { p.Domain, p.Processor = "sho", "pp" }, func() { p.Processor = "q" }, func() { p.DomainCreated++ }, func() { p.Created++ },
 		func() { p.Epoch++ }, func() { p.Schemas[31]++ }, func() { p.Branch = "" }, func() { p.Generation++ },
 	} {
 		p = place(0)
 		change()
-		wantStored(t, s, p, Checkpoint{})
+		wantStored(t, s, p, operator.Checkpoint{})
 	}
 }
 
@@ -175,10 +179,10 @@ func TestRequestsOfAPlaceKeepTheirOrder(t *testing.T) {
 	wantStored(t, s, place(0), saved(2, 1))
 	s.PutCheckpoint(place(0), saved(3, 2*inlineBytes), done)
 	s.DeleteCheckpoint(place(0), done)
-	wantStored(t, s, place(0), Checkpoint{})
+	wantStored(t, s, place(0), operator.Checkpoint{})
 	s.PutCheckpoint(place(1), saved(1, 2*inlineBytes), done)
-	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(StateKey) bool { return true }, done) }))
-	wantStored(t, s, place(1), Checkpoint{})
+	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(operator.StateKey) bool { return true }, done) }))
+	wantStored(t, s, place(1), operator.Checkpoint{})
 }
 
 func TestTheReserveOfTheDisk(t *testing.T) {
@@ -221,7 +225,7 @@ func TestASweepHoldsNoTables(t *testing.T) {
 	db := s.guests.db.Load()
 	must(t, db.Flush())
 	must(t, await(func(done func(error)) {
-		s.SweepCheckpoints(func(StateKey) bool {
+		s.SweepCheckpoints(func(operator.StateKey) bool {
 			if n := db.Metrics().TableIters; n > 0 {
 				t.Errorf("%d tables are held", n)
 			}
@@ -247,9 +251,9 @@ func TestASweepFreesAFullDisk(t *testing.T) {
 	before := onDisk(fs, ".sst")
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 1 << 20})
 	s = mustOpen(t, fs)
-	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(p StateKey) bool { return p != kept }, done) }))
+	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(p operator.StateKey) bool { return p != kept }, done) }))
 	wantStored(t, s, kept, saved(1, 9))
-	wantStored(t, s, place(1499), Checkpoint{})
+	wantStored(t, s, place(1499), operator.Checkpoint{})
 	mustClose(t, s)
 	if left := onDisk(fs, ".sst") + onDisk(fs, filePrefix); s.CheckpointBytes() != 9 || before < 1<<20 || left > before/10 {
 		t.Errorf("%d bytes of state are left, and %d of %d on disk", s.CheckpointBytes(), left, before)
@@ -286,26 +290,26 @@ var someTraffic = Traffic{Edge{"JUNCTION", "j", "r", 9, true, 2}, 77, Rates{true
 func TestTrafficLivesWithItsDomain(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
-	s.PutTraffic("shop", []Traffic{someTraffic, someTraffic})
-	s.PutTraffic("gone", []Traffic{someTraffic})
+	s.PutTraffic(ident.ShardID{Domain: "shop"}, []Traffic{someTraffic, someTraffic})
+	s.PutTraffic(ident.ShardID{Domain: "gone"}, []Traffic{someTraffic})
 	s.DeleteDomain("gone")
 	mustClose(t, s)
 	s = mustOpen(t, fs)
 	defer mustClose(t, s)
-	if got := s.GetTraffic("shop"); len(got) != 2 || got[1] != someTraffic || s.GetTraffic("gone") != nil || s.Format() != 2 {
-		t.Errorf("format %d has %v and %v", s.Format(), got, s.GetTraffic("gone"))
+	if got := s.GetTraffic(ident.ShardID{Domain: "shop"}); len(got) != 2 || got[1] != someTraffic || s.GetTraffic(ident.ShardID{Domain: "gone"}) != nil || s.Format() != 2 {
+		t.Errorf("format %d has %v and %v", s.Format(), got, s.GetTraffic(ident.ShardID{Domain: "gone"}))
 	}
 }
 
 func FuzzCheckpointsAndTraffic(f *testing.F) {
 	traffic, _ := encodeTraffic([]Traffic{someTraffic})
-	for _, b := range [][]byte{place(1).key(), entry{1, 2, 3, 4, 0}.encode(), entry{1, 2, 3, 4, 5}.encode(), traffic} {
+	for _, b := range [][]byte{entryKey(place(1)), entry{1, 2, 3, 4, 0}.encode(), entry{1, 2, 3, 4, 5}.encode(), traffic} {
 		for n := range len(b) + 1 {
 			f.Add(b[:n])
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if p, ok := parsePlace(b); ok && !bytes.Equal(p.key(), b) {
+		if p, ok := parsePlace(b); ok && !bytes.Equal(entryKey(p), b) {
 			t.Errorf("read as %+v", p)
 		}
 		if e, ok := decodeEntry(b); ok && !bytes.Equal(e.encode(), b) {

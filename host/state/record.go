@@ -8,6 +8,7 @@ import (
 	"errors"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 )
 
 // Record is the content of a place as it travels between the stores of a cluster. Who moves it need not know what it is the state of.
@@ -34,15 +35,15 @@ func (s Stamp) Compare(other Stamp) int {
 func (e entry) stamp() Stamp { return Stamp{e.tenure, e.revision, e.checksum} }
 
 // NewRecord stamps a checkpoint, whose state it shares. The zero checkpoint gives a deletion.
-func NewRecord(p StateKey, tenure uint64, c Checkpoint) Record {
+func NewRecord(p operator.StateKey, tenure uint64, c operator.Checkpoint) Record {
 	if c.Revision == 0 {
-		return Record{Key: p.key()}
+		return Record{Key: entryKey(p)}
 	}
-	return Record{p.key(), Stamp{tenure, c.Revision, checksum(c.State)}, c.State}
+	return Record{entryKey(p), Stamp{tenure, c.Revision, checksum(c.State)}, c.State}
 }
 
 // StateKey is where the record belongs; ok is false if its key is none.
-func (r Record) StateKey() (p StateKey, ok bool) { return parsePlace(r.Key) }
+func (r Record) StateKey() (p operator.StateKey, ok bool) { return parsePlace(r.Key) }
 
 // Intact says that the value has the checksum of the stamp, if that has one.
 func (r Record) Intact() bool {

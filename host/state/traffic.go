@@ -49,15 +49,15 @@ func trafficKey(d ident.Domain) []byte {
 }
 
 // PutTraffic replaces what is kept of the edges of a domain. The slice is copied. It does not wait for the disk.
-func (s *Store) PutTraffic(domain ident.Domain, all []Traffic) Ticket {
+func (s *Store) PutTraffic(shard ident.ShardID, all []Traffic) Ticket {
 	value, err := encodeTraffic(all)
 	if err == nil {
-		err = checkName(domain)
+		err = checkName(shard.Domain)
 	}
 	if err != nil {
 		return Ticket{refused: err}
 	}
-	key := trafficKey(domain)
+	key := trafficKey(shard.Domain)
 	return s.accept(func(r *round) error {
 		s.raiseLocked(r, formatGuests)
 		s.mu.traffic[string(key)] = slices.Clone(all)
@@ -67,10 +67,10 @@ func (s *Store) PutTraffic(domain ident.Domain, all []Traffic) Ticket {
 }
 
 // GetTraffic gives a copy of the newest accepted traffic of a domain.
-func (s *Store) GetTraffic(domain ident.Domain) []Traffic {
+func (s *Store) GetTraffic(shard ident.ShardID) []Traffic {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.mu.traffic[string(trafficKey(domain))])
+	return slices.Clone(s.mu.traffic[string(trafficKey(shard.Domain))])
 }
 
 func encodeTraffic(all []Traffic) (b []byte, err error) {

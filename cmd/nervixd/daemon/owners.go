@@ -28,7 +28,7 @@ func (n *Node) openOwners() {
 	n.steward = owners.Start(owners.Config{
 		Self: self, Log: log, Lease: n.lease, Network: n.network, Logger: n.options.Log, Release: n.engine.Release,
 		Lacks: func(d *registry.Domain) []string { return machine.Lacks(d, n.engine.AtNoPartition) },
-		Prove: n.standby.Prove,
+		Prove: func(ctx context.Context, d *registry.Domain) error { return n.standby.Prove(ctx, d, 0) },
 	})
 	n.statements[ast.CordonNode], n.statements[ast.UncordonNode], n.statements[ast.DrainNode] = cordon(true, "cordoned"), cordon(false, "uncordoned"), n.drainNode
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
@@ -28,10 +29,13 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 			return n.commitFact(ctx, &registry.CompleteReplica{Domain: d.Name, OwnerEpoch: d.Ownership.OwnerEpoch, Node: r.Node, Since: r.Since})
 		},
 	})
+	processors := wasmproc.Recovery{
+		Modules: n.modules,
+		Graph:   func(d *registry.Domain) (*model.Graph, error) { return n.engine.Graph(d) },
+	}
 	n.standby = standby.New(standby.Config{
-		Node: c.Node, Copies: n.copies, Store: n.store, Modules: n.modules, Propose: n.commitFact, Log: c.Log,
-		Graph: func(d *registry.Domain) (*model.Graph, error) { return n.engine.Graph(d) },
-		Now:   func(d *registry.Domain) (vtime.Logical, bool) { return n.clocks.Retain(d.Name, d.Generation).Now() },
+		Node: c.Node, Copies: n.copies, Store: n.store, Operators: processors.Operators, Propose: n.commitFact, Log: c.Log,
+		Now: func(d *registry.Domain) (vtime.Logical, bool) { return n.clocks.Retain(d.Name, d.Generation).Now() },
 	})
 	c.Standby = n.standby
 	c.Prepare = func(ctx context.Context, d *registry.Domain) error {
@@ -40,9 +44,9 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 				return err
 			}
 		}
-		return n.standby.Prepare(ctx, d)
+		return n.standby.Prepare(ctx, d, 0)
 	}
-	c.Replicated = func(ctx context.Context, d *registry.Domain) error { return n.copies.Primary(d).Flush(ctx) }
+	c.Replicated = func(ctx context.Context, d *registry.Domain) error { return n.copies.Primary(d, 0).Flush(ctx) }
 	return c
 }
 

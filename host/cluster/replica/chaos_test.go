@@ -161,7 +161,7 @@ func (l *ledger) goesOn(ctx context.Context, pause time.Duration) bool {
 }
 
 func (l *ledger) work(ctx context.Context, n *node, d *registry.Domain) {
-	t, err := n.copies.Own(ctx, d)
+	t, err := n.copies.Own(ctx, d, 0)
 	if err != nil {
 		return
 	}

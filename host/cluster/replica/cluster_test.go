@@ -19,6 +19,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/cluster/replica"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/peer/peertest"
 	"github.com/nervix-go/nervix/host/registry"
@@ -194,20 +195,20 @@ func (c *cluster) own() *replica.Primary {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	d := c.domain()
-	t, err := c.nodes[d.Owner()].copies.Own(ctx, d)
+	t, err := c.nodes[d.Owner()].copies.Own(ctx, d, 0)
 	c.must(err)
 	c.commit(&registry.EndRecovery{Domain: shop, OwnerEpoch: d.Ownership.OwnerEpoch})
 	return t
 }
 
-func place(branch string) state.StateKey {
-	return state.StateKey{Domain: shop, Processor: "count", Branch: branch, Generation: 1}
+func place(branch string) operator.StateKey {
+	return operator.StateKey{Domain: shop, Processor: "count", Branch: branch, Generation: 1}
 }
 
 // put begins a checkpoint and gives where its outcome arrives.
 func put(t *replica.Primary, branch string, revision uint64, value string) chan error {
 	done := make(chan error, 1)
-	t.Put(place(branch), state.Checkpoint{State: []byte(value), Revision: revision}, t.Replicas(), func(err error) { done <- err })
+	t.Put(place(branch), operator.Checkpoint{State: []byte(value), Revision: revision}, t.Replicas(), func(err error) { done <- err })
 	return done
 }
 

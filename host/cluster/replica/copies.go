@@ -16,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/registry"
@@ -28,7 +29,7 @@ type Store interface {
 	CopyRecord(state.Record, func(error))
 	GetRecord(key []byte, done func(state.Record, error))
 	ListRecords(domain ident.Domain, behind []byte) ([]state.Record, error)
-	SweepCheckpoints(superseded func(state.StateKey) bool, done func(error))
+	SweepCheckpoints(superseded func(operator.StateKey) bool, done func(error))
 	Excerpt(ident.Domain, state.Selection) []state.Record
 	CopyExcerpt(domain ident.Domain, excerpt []state.Record, whole bool, m state.Mark) state.Ticket
 	PutMark(ident.Domain, state.Mark) state.Ticket
@@ -42,7 +43,9 @@ type Config struct {
 	Network peer.Network
 	// Complete commits that a replica of d is filled, unless tenure or assignment have changed. It is repeated after an error.
 	Complete func(ctx context.Context, d *registry.Domain, r registry.Replica) error
-	Log      *slog.Logger
+	// Layout returns the shards of a domain. If it is nil, the domain itself is asked.
+	Layout func(*registry.Domain) Layout
+	Log    *slog.Logger
 }
 
 // Copies is what one node has of the state of all domains. Its methods may be called from any goroutine.
@@ -136,11 +139,11 @@ func (c *Copies) reach(ctx context.Context, domain ident.Domain, revision ident.
 }
 
 // Own waits until the store has the state that the tenure of d goes on with. It fails with state.not_owner once that tenure is over.
-func (c *Copies) Own(ctx context.Context, d *registry.Domain) (*Primary, error) {
+func (c *Copies) Own(ctx context.Context, d *registry.Domain, shard ident.Shard) (*Primary, error) {
 	if err := c.reach(ctx, d.Name, tenureOf(d)); err != nil {
 		return nil, err
 	}
-	t := c.Primary(d)
+	t := c.Primary(d, shard)
 	select {
 	case <-t.ready:
 		return t, t.Err()
@@ -152,7 +155,7 @@ func (c *Copies) Own(ctx context.Context, d *registry.Domain) (*Primary, error) 
 }
 
 // Primary gives again what Own gave, without waiting. One that is over refuses everything.
-func (c *Copies) Primary(d *registry.Domain) *Primary {
+func (c *Copies) Primary(d *registry.Domain, shard ident.Shard) *Primary {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if h := c.mu.domains[d.Name]; h != nil && h.tenure != nil && h.role.tenure == tenureOf(d) {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/state"
 )
 
@@ -23,7 +24,7 @@ func (t *Primary) Held() (bytes int) {
 func (t *Primary) Charge(bytes int) { t.change(func() { t.mu.backlog.bytes += bytes }) }
 
 func someRecord() state.Record {
-	return state.NewRecord(state.StateKey{Domain: "shop", Processor: "p"}, 2, state.Checkpoint{State: []byte("state"), Revision: 3})
+	return state.NewRecord(operator.StateKey{Domain: "shop", Processor: "p"}, 2, operator.Checkpoint{State: []byte("state"), Revision: 3})
 }
 
 func encoded(f frame) []byte {

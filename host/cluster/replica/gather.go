@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -25,7 +26,7 @@ type Losses struct {
 	// Unknown says that no copy survived that ever had everything, so any place may have lost its state.
 	Unknown bool
 	// Missing could not be read, and the newest copies of Conflicts differed. These places have the empty state.
-	Missing, Conflicts []state.StateKey
+	Missing, Conflicts []operator.StateKey
 }
 
 // gather brings everything that was acknowledged into our copy. A complete copy has it. Other complete ones are asked for what is newer still,
@@ -146,7 +147,7 @@ func (t *Primary) adopt(s *session, found []difference, replace bool) error {
 }
 
 // lose notes the place of a record, and gives what it begins anew with.
-func (t *Primary) lose(r state.Record, among *[]state.StateKey) state.Record {
+func (t *Primary) lose(r state.Record, among *[]operator.StateKey) state.Record {
 	p, _ := r.StateKey() // put refuses one that is none
 	*among = append(*among, p)
 	return t.emptied(p)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
@@ -111,7 +112,7 @@ func (h *holding) drop(ctx context.Context, why part) {
 	err := h.remark(nil, true, func(m *state.Mark) { *m = state.Mark{Seen: m.Seen} }).Wait(ctx)
 	if some, _ := h.store.ListRecords(h.domain, nil); err == nil && len(some) > 0 {
 		swept := make(chan error, 1)
-		h.store.SweepCheckpoints(func(p state.StateKey) bool { return p.Domain == h.domain && ctx.Err() == nil }, func(err error) { swept <- err })
+		h.store.SweepCheckpoints(func(p operator.StateKey) bool { return p.Domain == h.domain && ctx.Err() == nil }, func(err error) { swept <- err })
 		err = <-swept
 	}
 	h.copies.mu.Lock()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -38,7 +39,7 @@ func (c *cluster) waits(done chan error) {
 // plant puts a record into a store behind the back of the owner.
 func (c *cluster) plant(id ident.Node, branch string, revision uint64, value string) {
 	done := make(chan error, 1)
-	c.nodes[id].store.CopyRecord(state.NewRecord(place(branch), 1, state.Checkpoint{State: []byte(value), Revision: revision}), func(err error) { done <- err })
+	c.nodes[id].store.CopyRecord(state.NewRecord(place(branch), 1, operator.Checkpoint{State: []byte(value), Revision: revision}), func(err error) { done <- err })
 	c.must(<-done)
 }
 
@@ -92,7 +93,7 @@ func TestAReplicaRefusesAnEarlierTenureOfItsOwner(t *testing.T) {
 		c.assign(1, 2)
 		pass(time.Second)
 		done := make(chan error, 1)
-		w := former.Put(place("a"), state.Checkpoint{State: []byte("stale"), Revision: 9}, 1, func(err error) { done <- err })
+		w := former.Put(place("a"), operator.Checkpoint{State: []byte("stale"), Revision: 9}, 1, func(err error) { done <- err })
 		c.waits(done)
 		if c.has(2, "a=kept"); !strings.Contains(fmt.Sprint(w.Unconfirmed()), "knows a later owner") {
 			c.t.Error(w.Unconfirmed())
@@ -263,7 +264,7 @@ func TestAFreshReplicaIsFilledAndThenTheOldCopyGoes(t *testing.T) {
 			put(owner, fmt.Sprint(b), 1, "small")
 		}
 		c.ends(put(owner, "7", 0, ""), "")
-		store.PutTraffic(shop, []state.Traffic{{Edge: state.Edge{Kind: "k", Node: "n", Relay: "r"}, Total: 9}})
+		store.PutTraffic(ident.ShardID{Domain: shop}, []state.Traffic{{Edge: state.Edge{Kind: "k", Node: "n", Relay: "r"}, Total: 9}})
 		store.PutPosition(feed, state.Position{Sequence: 4})
 		c.must(owner.Flush(c.t.Context()))
 		if n := c.nodes[2].syncs.Load(); n > 100 {
@@ -280,7 +281,7 @@ func TestAFreshReplicaIsFilledAndThenTheOldCopyGoes(t *testing.T) {
 		c.has(2, "")
 		for id, has := range map[ident.Node]bool{2: false, 3: true} {
 			_, found, _ := c.nodes[id].store.GetPosition(feed)
-			if traffic := c.nodes[id].store.GetTraffic(shop); found != has || (len(traffic) == 1) != has {
+			if traffic := c.nodes[id].store.GetTraffic(ident.ShardID{Domain: shop}); found != has || (len(traffic) == 1) != has {
 				c.t.Errorf("%s: position %v, traffic %v", id, found, traffic)
 			}
 		}

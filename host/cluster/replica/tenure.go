@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -130,7 +131,7 @@ func (t *Primary) Losses() Losses { return t.losses }
 
 // Put stores a checkpoint here and then at the replicas; the zero checkpoint frees the place. The wait follows the schedule, has no deadline, and
 // fails with state.replication if it ends with fewer replicas than floor. c.State must never change.
-func (t *Primary) Put(p state.StateKey, c state.Checkpoint, floor int, done func(error)) *Write {
+func (t *Primary) Put(p operator.StateKey, c operator.Checkpoint, floor int, done func(error)) *Write {
 	w := &Write{t: t, record: state.NewRecord(p, t.number, c), floor: floor, done: done}
 	if t.admit(w) {
 		t.store.PutRecord(w.record, w.stored)
@@ -139,14 +140,14 @@ func (t *Primary) Put(p state.StateKey, c state.Checkpoint, floor int, done func
 }
 
 // Clear gives a place the empty state, before the tenure has written to it. Unlike a deletion that is newer than every other copy.
-func (t *Primary) Clear(p state.StateKey, done func(error)) {
+func (t *Primary) Clear(p operator.StateKey, done func(error)) {
 	if w := (&Write{t: t, record: t.emptied(p), done: done}); t.admit(w) {
 		t.store.CopyRecord(w.record, w.stored)
 	}
 }
 
-func (t *Primary) emptied(p state.StateKey) state.Record {
-	return state.NewRecord(p, t.number, state.Checkpoint{Revision: 1})
+func (t *Primary) emptied(p operator.StateKey) state.Record {
+	return state.NewRecord(p, t.number, operator.Checkpoint{Revision: 1})
 }
 
 // Save calls write, which changes the selected positions or traffic in the node's store, and then stores them at the replicas.

@@ -1,7 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package standby makes a node ready to take the guests of a domain over. A replica keeps their modules compiled. A successor, and a node that
-// replaces a lost owner, restore the branches that were live into guests on trial. The owner tells them which those are (roster.go).
+// Package standby prepares a node to take over the stateful operators of a shard.
+//
+// The owner stores the list of each operator's live branches with its replicated state (Tracker),
+// and replicas keep the operators' code loaded. A failover then takes four steps on the new owner:
+//
+//  1. Package replica collects the newest checkpoints from the surviving copies.
+//  2. Prepare validates the checkpoints of live branches, for a bounded time.
+//  3. Prepare commits the outcome, and the shard starts.
+//  4. Each branch is restored by its next row or in the background, whichever comes first.
+//
+// Step 2 resets an operator whose code cannot restore its own state. Every limit in that step counts
+// CPU time, so an overloaded machine, a suspended process or a slow disk delays a failover but never
+// causes a reset. Neither does the number of branches, unless Config.Budget is set.
 package standby
 
 import (
@@ -9,7 +20,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,63 +29,73 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
-	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// DefaultBudget is what a forced recovery may spend on restoring the guests of one processor, on each core. It is processor time: a machine
-// that is busy or frozen must not cost state.
-const DefaultBudget = 5 * time.Second
+// DefaultRestoreLimit is the CPU time after which the restore of one branch counts as failed.
+const DefaultRestoreLimit = 5 * time.Second
 
-// The words of a recorded recovery.
 const (
-	resetMissing  = "wasm_processor:missing_checkpoint"
-	resetConflict = "wasm_processor:conflict"
+	// failoverWindow is the CPU time per core that a failover spends on validating a shard. It fits
+	// inside the wait for the previous owner's lease, during which sinks cannot write anyway.
+	failoverWindow = 400 * time.Millisecond
+	// moveWindow is the same for a planned move. It is longer because the owner keeps running, but
+	// well below the timeout of the move.
+	moveWindow = 10 * time.Second
 )
 
-// Config is what a standby is built from.
+// The causes of a reset, as SHOW CLUSTER STATUS reports them.
+const (
+	causeConflict = "conflict"
+	causeMissing  = "missing_checkpoint"
+)
+
+// Config configures a Standby. Its functions are called concurrently.
 type Config struct {
-	Node    ident.Node
-	Copies  *replica.Copies
-	Store   *state.Store
-	Modules protocol.Modules
-	Graph   func(*registry.Domain) (*model.Graph, error)
+	Node   ident.Node
+	Copies *replica.Copies
+	Store  *state.Store
+	// Operators returns the stateful operators of a domain, in a slice that the caller may modify.
+	Operators func(*registry.Domain) ([]operator.Recoverable, error)
 	// Now reads the clock of a running domain.
 	Now func(*registry.Domain) (now vtime.Logical, readable bool)
-	// Propose commits a fact of this node. One that is stale is no error.
+	// Propose commits a command. A command that has become stale is not an error.
 	Propose func(context.Context, registry.Body) error
-	// Budget is 0 for DefaultBudget.
+	// Budget, if positive, makes a failover validate all live branches of each operator, and reset
+	// the operator if that takes more CPU time than this on any core.
 	Budget time.Duration
-	Log    *slog.Logger
+	// RestoreLimit replaces DefaultRestoreLimit if it is not zero.
+	RestoreLimit time.Duration
+	Log          *slog.Logger
 }
 
-// Standby is that of one node. Its methods may be called from any goroutine.
+// Standby prepares failovers and planned moves to one node. It is safe for concurrent use.
 type Standby struct {
 	config Config
 	state  atomic.Pointer[registry.State]
-	wake   chan struct{} // holds one value when state has changed
+	wake   chan struct{} // signals that state has changed
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 }
 
-// New starts a standby.
+// New starts a Standby. The caller must close it.
 func New(c Config) *Standby {
-	c.Budget = cmp.Or(c.Budget, DefaultBudget)
+	c.RestoreLimit = cmp.Or(c.RestoreLimit, DefaultRestoreLimit)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Standby{config: c, wake: make(chan struct{}, 1), cancel: cancel}
-	s.work.Go(func() { s.keepCompiled(ctx) })
+	s.work.Go(func() { s.preload(ctx) })
 	return s
 }
 
-// Close releases the modules, and waits for guests that still restore. No other call may be under way.
+// Close releases loaded code and waits for running restores. No other call may be in progress.
 func (s *Standby) Close() {
 	s.cancel()
 	s.work.Wait()
 }
 
-// Follow tells the standby and its copies the newest committed state. It does not block.
+// Follow passes the newest committed state to the Standby and to Config.Copies. It does not block.
 func (s *Standby) Follow(committed *registry.State) {
 	s.config.Copies.Follow(committed)
 	s.state.Store(committed)
@@ -85,83 +105,112 @@ func (s *Standby) Follow(committed *registry.State) {
 	}
 }
 
-// Primary is what the owner of d writes through after Prepare.
-func (s *Standby) Primary(d *registry.Domain) *replica.Primary { return s.config.Copies.Primary(d) }
+// Primary returns the writer of a shard's state. It accepts writes once Prepare has succeeded.
+func (s *Standby) Primary(d *registry.Domain, shard ident.Shard) *replica.Primary {
+	return s.config.Copies.Primary(d, shard)
+}
 
-// Prepare makes the state of d usable on its owner. After a forced change it records what that goes on with. An error has recorded nothing, or
-// it is unknown whether; Prepare is repeated then.
-func (s *Standby) Prepare(ctx context.Context, d *registry.Domain) error {
-	t, err := s.config.Copies.Own(ctx, d)
-	if err != nil || !d.Ownership.Recovering {
+func definitionOf(ref ident.Ref) registry.Key { return registry.Key{Kind: ref.Kind, Name: ref.Name} }
+
+// operators returns the stateful operators of one shard.
+func (s *Standby) operators(d *registry.Domain, shard ident.Shard) ([]operator.Recoverable, error) {
+	all, err := s.config.Operators(d)
+	layout := s.config.Copies.Layout(d)
+	return slices.DeleteFunc(all, func(op operator.Recoverable) bool {
+		return layout.ShardOf(definitionOf(op.Ref())) != shard
+	}), err
+}
+
+// Prepare makes the state of a shard usable on its owner. After a failover it also commits which
+// state was recovered. The caller retries after an error; only the first committed outcome counts.
+func (s *Standby) Prepare(ctx context.Context, d *registry.Domain, shard ident.Shard) error {
+	primary, err := s.config.Copies.Own(ctx, d, shard)
+	ownership := s.config.Copies.Layout(d).Shard(shard)
+	if err != nil || !ownership.Recovering {
 		return err
 	}
-	processors, err := s.processors(d)
+	operators, err := s.operators(d, shard)
 	if err != nil {
 		return err
 	}
-	end := &registry.EndRecovery{Domain: d.Name, OwnerEpoch: d.Ownership.OwnerEpoch}
-	for _, p := range processors {
-		outcome, err := s.recover(ctx, t, p)
+	end := &registry.EndRecovery{Domain: d.Name, OwnerEpoch: ownership.OwnerEpoch}
+	for _, op := range operators {
+		l := limits{branch: s.config.RestoreLimit, total: s.config.Budget}
+		if l.total == 0 {
+			l.window = failoverWindow / time.Duration(len(operators))
+		}
+		outcome, err := s.recover(ctx, primary, d, op, l)
 		if err != nil {
 			return err
 		}
 		end.Recovered = append(end.Recovered, outcome)
 	}
-	if t.Losses().Unknown {
-		s.config.Log.Warn("no complete copy of the state has survived its owner; sources and branches without state begin anew", "domain", d.Name)
+	if primary.Losses().Unknown {
+		s.config.Log.Warn("no complete copy of the state survived; sources and branches without state are reset",
+			"domain", d.Name)
 	}
 	return s.config.Propose(ctx, end)
 }
 
-func (s *Standby) recover(ctx context.Context, t *replica.Primary, p processor) (registry.Recovered, error) {
-	outcome := registry.Recovered{Key: p.key()}
-	log := s.config.Log.With("domain", p.domain.Name, "processor", p.plan.Ref.Name)
-	unreadable, err := s.rehearse(ctx, p, s.config.Budget)
-	if _, failed := errors.AsType[unrestorable](err); failed {
-		log.Error("the guests cannot be restored after the loss of their owner; every branch begins anew", "error", err)
-		outcome.Resets, outcome.All = []string{resetMissing}, true
+// recover decides which state of one operator survives a failover.
+func (s *Standby) recover(
+	ctx context.Context, primary *replica.Primary, d *registry.Domain, op operator.Recoverable, l limits,
+) (registry.Recovered, error) {
+	outcome := registry.Recovered{Key: definitionOf(op.Ref())}
+	log := s.config.Log.With("domain", d.Name, "processor", op.Ref().Name)
+	unreadable, err := s.validateLive(ctx, d, op, l)
+	if _, failed := errors.AsType[*operator.UnrestorableError](err); failed {
+		log.Error("state cannot be restored after a failover; every branch is reset", "error", err)
+		outcome.Resets, outcome.All = []string{op.Component() + ":" + causeMissing}, true
 		return outcome, nil
 	}
 	for i := 0; i < len(unreadable) && err == nil; i++ {
-		err = await(ctx, func(done func(error)) { t.Clear(unreadable[i], done) })
+		err = await(ctx, func(done func(error)) { primary.Clear(unreadable[i], done) })
 	}
-	losses, causes := t.Losses(), make(map[string]bool)
-	if losses.Unknown {
-		causes[resetMissing] = true
+	if err != nil {
+		return outcome, err
 	}
-	for cause, places := range map[string][]state.StateKey{resetMissing: append(unreadable, losses.Missing...), resetConflict: losses.Conflicts} {
-		for _, place := range places {
-			if place == p.place(place.Branch) && place.Branch != rosterBranch {
-				log.Warn("a branch begins anew after the loss of its owner", "branch", cmp.Or(place.Branch, "unbranched"), "cause", cause)
-				causes[cause] = true
+	report := func(cause string, lost []operator.StateKey, reset bool) {
+		cause = op.Component() + ":" + cause
+		for _, key := range lost {
+			if key == op.StateKey(key.Branch) && key.Branch != liveListBranch {
+				log.Warn("a branch is reset after a failover", "branch", cmp.Or(key.Branch, "unbranched"), "cause", cause)
+				reset = true
 			}
 		}
+		if reset {
+			outcome.Resets = append(outcome.Resets, cause)
+		}
 	}
-	outcome.Resets = slices.Sorted(maps.Keys(causes))
-	return outcome, err
+	losses := primary.Losses()
+	report(causeConflict, losses.Conflicts, false)
+	report(causeMissing, append(unreadable, losses.Missing...), losses.Unknown)
+	return outcome, nil
 }
 
-// Prove restores the live branches of d from this node's copy, before a planned move leads here. The owner runs on meanwhile.
-func (s *Standby) Prove(ctx context.Context, d *registry.Domain) error {
-	processors, err := s.processors(d)
-	for _, p := range processors {
-		unreadable, err := s.rehearse(ctx, p, 0)
+// Prove validates this node's copy of a shard before a planned move to it. It changes nothing, and
+// the owner keeps running meanwhile.
+func (s *Standby) Prove(ctx context.Context, d *registry.Domain, shard ident.Shard) error {
+	operators, err := s.operators(d, shard)
+	for _, op := range operators {
+		unreadable, err := s.validateLive(ctx, d, op, limits{window: moveWindow / time.Duration(len(operators))})
 		if err != nil {
 			return err
 		}
 		if len(unreadable) > 0 {
-			return fault.New(fault.StateUnreadable, "standby.Prove", p.plan.Ref, "a checkpoint cannot be read on "+s.config.Node.String(), nil)
+			detail := "a checkpoint cannot be read on " + s.config.Node.String()
+			return fault.New(fault.StateUnreadable, "standby.Prove", op.Ref(), detail, nil)
 		}
 	}
 	return err
 }
 
-// await waits for the callback of a request.
+// await starts an asynchronous request and waits for its callback or the end of ctx.
 func await(ctx context.Context, request func(done func(error))) error {
-	answer := make(chan error, 1)
-	request(func(err error) { answer <- err })
+	result := make(chan error, 1)
+	request(func(err error) { result <- err })
 	select {
-	case err := <-answer:
+	case err := <-result:
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)

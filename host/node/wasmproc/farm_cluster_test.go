@@ -18,6 +18,8 @@ import (
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer/peertest"
 	"github.com/nervix-go/nervix/host/registry"
@@ -54,7 +56,8 @@ func onClusterFarm(t *testing.T, use func(f *clusterFarm), edits ...string) {
 		f.join = func(c *engine.Config) {
 			c.Node = f.domain().Owner()
 			m := f.members[c.Node]
-			c.Store, c.Checkpoints, c.Standby, c.Prepare = m.store, nil, m.standby, m.standby.Prepare
+			c.Store, c.Checkpoints, c.Standby = m.store, nil, m.standby
+			c.Prepare = func(ctx context.Context, d *registry.Domain) error { return m.standby.Prepare(ctx, d, 0) }
 		}
 		f.open()
 		f.pass(time.Second)
@@ -73,7 +76,8 @@ func (f *clusterFarm) newMember(id ident.Node) *member {
 		},
 	})
 	m.standby = standby.New(standby.Config{
-		Node: id, Copies: copies, Store: store, Modules: m.trials, Graph: f.engine.Graph, Propose: f.propose, Log: log, Budget: trialBudget,
+		Node: id, Copies: copies, Store: store, Propose: f.propose, Log: log, Budget: trialBudget,
+		Operators: wasmproc.Recovery{Modules: m.trials, Graph: f.engine.Graph}.Operators,
 		Now: func(*registry.Domain) (vtime.Logical, bool) {
 			f.clockReads.Add(1)
 			return vtime.Logical{}, !f.clockless.Load()
@@ -225,7 +229,7 @@ func TestAConflictResetsOneBranch(t *testing.T) {
 		f.must(err)
 		for _, r := range records {
 			if place, _ := r.StateKey(); r.Stamp.Revision == 2 {
-				f.members[3].store.CopyRecord(state.NewRecord(place, r.Stamp.OwnerEpoch, state.Checkpoint{State: []byte("7"), Revision: 2}), f.must)
+				f.members[3].store.CopyRecord(state.NewRecord(place, r.Stamp.OwnerEpoch, operator.Checkpoint{State: []byte("7"), Revision: 2}), f.must)
 			}
 		}
 		f.loseOwner("wasm_processor:conflict")
@@ -280,7 +284,7 @@ func TestTheWarningAboutHalfTheBudget(t *testing.T) {
 		f.flow("a", "a1")
 		f.pass(time.Second)
 		f.describes(`"takeover_warning":"restoring 1 live branches takes about`)
-		f.is("log", f.logs.String(), "...over half its budget...")
+		f.is("log", f.logs.String(), "...slow to restore...")
 		f.pass(6 * time.Minute)
 		f.is("without branches", strings.Contains(f.do("DESCRIBE WASM PROCESSOR watch").Text, "takeover"), "false")
 	})
@@ -292,9 +296,9 @@ func TestTheSuccessorProvesThatGuestsRestore(t *testing.T) {
 		f.assign(1, 2, 2)
 		f.flow("a", "a1")
 		f.loadCode.Store(-8)
-		f.is("proof", f.members[2].standby.Prove(f.t.Context(), f.domain()), "...watch...restor...")
+		f.is("proof", f.members[2].standby.Prove(f.t.Context(), f.domain(), 0), "...watch...restor...")
 		f.loadCode.Store(0)
-		f.must(f.members[2].standby.Prove(f.t.Context(), f.domain()))
+		f.must(f.members[2].standby.Prove(f.t.Context(), f.domain(), 0))
 		f.close()
 		f.commit(&registry.EndMove{Domain: "farm", Move: f.domain().Ownership.Move})
 		f.open()
@@ -310,7 +314,7 @@ func TestAStoppedDomainMovesWithoutGuestOrClock(t *testing.T) {
 		f.flow("a", "a1")
 		f.do("STOP")
 		f.clockReads.Store(0)
-		f.must(f.members[2].standby.Prove(f.t.Context(), f.domain()))
+		f.must(f.members[2].standby.Prove(f.t.Context(), f.domain(), 0))
 		f.loseOwner("")
 		f.is("calls and clock reads", fmt.Sprint(f.members[2].trials.calls(), f.clockReads.Load()), "[] 0")
 		f.do("START")

@@ -14,8 +14,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// Any text is tried as a field of a key, and as the lines of a roster.
-func FuzzRoster(f *testing.F) {
+// Any text is tried as a field of a key, and as the lines of a list.
+func FuzzLiveList(f *testing.F) {
 	for _, text := range []string{"", "a\tb\n\"", "{}\tAAA\n", "{}\tAAk\n", "{}\tAAIB\n", "{}\t/////////w\n"} {
 		f.Add(text, len(text)%2 == 0)
 	}
@@ -27,12 +27,12 @@ func FuzzRoster(f *testing.F) {
 		columns := []arrow.Array{s.NewArray(), n.NewArray()}
 		key := form.Key(string(form.AppendText(nil, columns, 0)), columns, 0)
 		for form, keys := range map[*batch.KeyForm][]*batch.Key{form: {key, key}, nil: {nil}} {
-			roster := encodeRoster(3, keys)
-			if !reflect.DeepEqual(decodeRoster(roster, 3, form), keys) || decodeRoster(roster, 4, form) != nil {
-				t.Errorf("%q", roster)
+			list := encodeLiveList(3, keys)
+			if !reflect.DeepEqual(decodeLiveList(list, 3, form), keys) || decodeLiveList(list, 4, form) != nil {
+				t.Errorf("%q", list)
 			}
 		}
-		for _, key := range decodeRoster([]byte("3\n"+text), 3, form) {
+		for _, key := range decodeLiveList([]byte("3\n"+text), 3, form) {
 			batch.KeyColumn(batch.OneGroup(key, 1), 1, memory.DefaultAllocator).Release()
 		}
 	})
