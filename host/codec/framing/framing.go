@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package framing finds record boundaries in UTF-8 text. A codec names its framing, and every
+// source that reads a byte stream applies it with a [Splitter].
+package framing
+
+import (
+	"bytes"
+	"slices"
+)
+
+// Kind names a framing. The values are part of the connector protocol; an unknown one means Lines.
+type Kind string
+
+const (
+	// Lines makes each line a record.
+	Lines Kind = ""
+	// JSON makes each top-level object or array a record, whether it shares a line with others or
+	// spans several. Any other text is split into lines.
+	JSON Kind = "json"
+	// JSONArrays is JSON for codecs that decode each element of a top-level array independently.
+	// An array that exceeds the limit is delivered as several shorter arrays.
+	JSONArrays Kind = "json-arrays"
+)
+
+// IsJSON reports whether k is JSON or JSONArrays.
+func (k Kind) IsJSON() bool { return k == JSON || k == JSONArrays }
+
+// Input says what follows the bytes passed to Next.
+type Input uint8
+
+const (
+	// More means that the caller can read more bytes.
+	More Input = iota
+	// Paused means that there are no more bytes for now, as at the end of a followed file.
+	Paused
+	// Ended means that the input is complete.
+	Ended
+)
+
+const (
+	bom = "\ufeff"
+	// slack is the most that a record has beyond its payload.
+	slack = len(bom + "\r\n")
+)
+
+// Record is one record found by a Splitter.
+type Record struct {
+	// Text is the payload without line terminator or byte order mark, or nil if TooLong. It may be
+	// blank and may alias the input.
+	Text []byte
+	// Size is the length of the record in the input, in bytes.
+	Size int64
+	// Line is the line on which the record starts, counted from 1.
+	Line int64
+	// TooLong reports that the payload exceeds the limit.
+	TooLong bool
+	// Unfinished reports that the input ended inside the record.
+	Unfinished bool
+}
+
+// Splitter cuts text into records incrementally. It starts at the beginning of a stream. Between
+// records, its state follows from the line number and the previous byte, so it can Resume anywhere.
+type Splitter struct {
+	Kind Kind
+	// Limit is the longest payload in bytes. A longer record is skipped without being buffered.
+	Limit int
+	// TrustLines speeds up NDJSON: after a line that held exactly one value, a line that satisfies
+	// LooksWhole is a record without being scanned. It may hold several values; see Values.
+	TrustLines bool
+
+	line     int64 // number of the line that holds the last consumed byte
+	previous byte  // the last consumed byte; 0 at the start
+	regular  bool  // the last record was one value on a line of its own
+	replay   int64 // if positive, the size of the next record
+
+	record Record
+	search search
+}
+
+// search is the progress within the current record.
+type search struct {
+	searched  int   // bytes known to hold no newline
+	skipped   int64 // bytes of an oversized record that are already consumed
+	firstLine int64 // valid if skipped > 0
+	json      jsonSearch
+}
+
+// Resume positions s after a record that ended on the given line with the given byte.
+func (s *Splitter) Resume(line int64, previous byte) {
+	s.line, s.previous, s.replay, s.search = line, previous, 0, search{}
+}
+
+// Replay makes the next size bytes one record, to redeliver a record that was found earlier.
+func (s *Splitter) Replay(size int64) { s.replay = size }
+
+// Line returns the number of the line that holds the last consumed byte.
+func (s *Splitter) Line() int64 { return s.line }
+
+// Skipping reports whether part of an oversized record has been consumed.
+func (s *Splitter) Skipping() bool { return s.search.skipped > 0 }
+
+// AtLine reports whether the caller may consume lines itself and then call Resume. With a JSON
+// framing, those lines must satisfy LooksWhole.
+func (s *Splitter) AtLine() bool {
+	return s.previous == '\n' && !s.Skipping() && (s.regular || !s.Kind.IsJSON())
+}
+
+func (s *Splitter) midLine() bool { return s.previous != '\n' && s.previous != 0 }
+
+// Next examines data, the unconsumed input, and returns the number of bytes to consume and the
+// record that ends there, if any. The record is valid until the next call. If both results are
+// zero, the caller must append more input to data or stop.
+func (s *Splitter) Next(data []byte, input Input) (int, *Record) {
+	if len(data) == 0 && !s.Skipping() {
+		return 0, nil
+	}
+	var c cut
+	switch {
+	case s.replay > 0:
+		c = s.replayed(data, input)
+	case s.Kind.IsJSON():
+		c = s.nextJSON(data, input)
+	default:
+		c = s.nextLine(data, input)
+	}
+	if c.found {
+		return c.size, s.emit(data[:c.size], c)
+	}
+	if len(data) == 0 || !s.oversized(data) {
+		return 0, nil
+	}
+	if first := s.consume(data, false); !s.Skipping() {
+		s.search.firstLine = first
+	}
+	s.search.skipped += int64(len(data))
+	s.search.searched, s.search.json.at = 0, 0
+	return len(data), nil
+}
+
+func (s *Splitter) oversized(data []byte) bool { return s.Skipping() || len(data) > s.Limit+slack }
+
+// cut is the end of a record. The zero value asks for more input.
+type cut struct {
+	size       int
+	found      bool
+	unfinished bool
+	oneLine    bool // known to have no newline before its last byte
+	openArray  bool // ends with a comma of a top-level array
+}
+
+func (s *Splitter) nextLine(data []byte, input Input) cut {
+	if i := bytes.IndexByte(data[s.search.searched:], '\n'); i >= 0 {
+		return cut{size: s.search.searched + i + 1, found: true, oneLine: true}
+	}
+	s.search.searched = len(data)
+	return rest(data, input)
+}
+
+// rest makes all of data an unfinished record if the input has ended.
+func rest(data []byte, input Input) cut {
+	return cut{size: len(data), found: input == Ended, unfinished: true}
+}
+
+func (s *Splitter) replayed(data []byte, input Input) cut {
+	size := s.replay - s.search.skipped
+	if int64(len(data)) < size || int64(len(data)) == size && input == More {
+		return cut{}
+	}
+	// An array is only ever cut at a comma that more input follows.
+	open := s.Kind == JSONArrays && size > 0 && data[size-1] == ',' && int64(len(data)) > size
+	return cut{size: int(size), found: true, openArray: open}
+}
+
+// consume counts the lines of raw and returns the number of the first.
+func (s *Splitter) consume(raw []byte, oneLine bool) (first int64) {
+	if len(raw) == 0 {
+		return s.line
+	}
+	if s.previous == '\n' || s.previous == 0 && !s.Skipping() {
+		s.line++
+	}
+	first, s.previous = s.line, raw[len(raw)-1]
+	if !oneLine {
+		s.line += int64(bytes.Count(raw[:len(raw)-1], []byte{'\n'}))
+	}
+	return first
+}
+
+func (s *Splitter) emit(raw []byte, c cut) *Record {
+	text, r := raw, &s.record
+	if s.line == 0 || s.Kind.IsJSON() { // concatenated files have a byte order mark each
+		text = bytes.TrimPrefix(text, []byte(bom))
+	}
+	if line, ok := bytes.CutSuffix(text, []byte{'\n'}); ok {
+		text = bytes.TrimSuffix(line, []byte{'\r'})
+	}
+	if c.openArray {
+		text = slices.Concat(text[:len(text)-1], []byte{']'})
+	}
+	if s.inArray() {
+		text = slices.Concat([]byte{'['}, text)
+	}
+	// The terminator of a line whose record was already delivered is not a blank line.
+	terminator := len(text) == 0 && s.midLine() && !s.Skipping()
+	*r = Record{Text: text, Size: s.search.skipped + int64(len(raw)), Unfinished: c.unfinished}
+	if r.Line = s.consume(raw, c.oneLine); s.Skipping() {
+		r.Line = s.search.firstLine
+	}
+	if s.Skipping() || len(text) > s.Limit {
+		r.Text, r.TooLong = nil, true
+	}
+	if s.search, s.replay = (search{}), 0; terminator {
+		return nil
+	}
+	return r
+}

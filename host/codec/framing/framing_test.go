@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package framing
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// split feeds text in pieces of step bytes and checks that each record can be replayed.
+func split(t *testing.T, s Splitter, text string, step int, last Input) (records []Record) {
+	t.Helper()
+	data := []byte(text)
+	for from, to, input := 0, 0, More; ; {
+		size, r := s.Next(data[from:to], input)
+		from += size
+		switch {
+		case r != nil:
+			records = append(records, *r)
+			start, again := from-int(r.Size), Splitter{Kind: s.Kind, Limit: s.Limit}
+			if start > 0 {
+				again.Resume(1, data[start-1])
+			}
+			again.Replay(r.Size)
+			if _, got := again.Next(data[start:], Ended); got == nil || string(got.Text) != string(r.Text) {
+				t.Fatalf("%q was replayed as %+v", r.Text, got)
+			}
+		case size > 0:
+		case input == last:
+			return records
+		case to == len(data):
+			input = last
+		default:
+			to = min(to+step, len(data))
+		}
+	}
+}
+
+func render(records []Record) string {
+	var out []string
+	for _, r := range records {
+		text := fmt.Sprintf("%d:%s", r.Line, r.Text)
+		if r.TooLong {
+			text += "LONG"
+		}
+		if r.Unfinished {
+			text += "..."
+		}
+		out = append(out, text)
+	}
+	return strings.Join(out, "|")
+}
+
+func TestJSON(t *testing.T) {
+	spell := strings.NewReplacer("~", "\n", "^", "\r", "BOM", bom).Replace
+	for _, c := range []struct {
+		name, text, want string
+		last             Input
+	}{
+		{"lines", `BOM{"a":1}^~~BOM{}~{}`, `1:{"a":1}|2:|3:{}|4:{}`, Ended},
+		{"concatenated", `{"a":"}{\""}{"b":"\\"}{}~{}`, `1:{"a":"}{\""}|1:{"b":"\\"}|1:{}|2:{}`, Ended},
+		{"pretty", `{~ "a": [~  {}~ ]~}{~}~{"b":1,~"c":2}`, `1:{~ "a": [~  {}~ ]~}|5:{~}|7:{"b":1,~"c":2}`, Ended},
+		{"truncated lines", `{"a":~{}~{"a":"x~{}~{~{}~{"a":[~{}~`, `1:{"a":|2:{}|3:{"a":"x|4:{}|5:{|6:{}|7:{"a":[|8:{}`, Ended},
+		{"truncated line, idle", `{"a":~{}~{}`, `1:{"a":|2:{}`, Paused},
+		{"truncated before indented", `{"a":1~ {}~`, `1:{"a":1|2: {}`, Ended},
+		{"missing quote", `{~ "a: [~  {}~ ]~}~{}~`, `1:{~ "a: [~  {}~ ]~}|6:{}`, Ended},
+		{"missing brace", `{~ "a": 1~{~}~`, `1:{~ "a": 1|3:{~}`, Ended},
+		{"half written", `{}~{~ "a": 1,~`, `1:{}|2:{~ "a": 1,...`, Ended},
+		{"half written, idle", `{}{}{~ "a": 1,~`, `1:{}|1:{}`, Paused},
+		{"text", `[1] [INFO] x~{} y~z`, `1:[1] [INFO] x|2:{} y|3:z...`, Ended},
+		{"oversized", `{~ "a": [~` + strings.Repeat(`  {},~`, 20) + `  {}]~}~{}`, `1:LONG|25:{}`, Ended},
+		{"longer than the limit together", strings.Repeat(`{}`, 40), strings.Repeat(`1:{}|`, 39) + `1:{}`, Paused},
+	} {
+		for _, step := range []int{1, 7, 1000} {
+			for _, trust := range []bool{false, true} {
+				got := render(split(t, Splitter{Kind: JSON, Limit: 40, TrustLines: trust}, spell(c.text), step, c.last))
+				if got != spell(c.want) {
+					t.Errorf("%s, step %d: got %q, want %q", c.name, step, got, spell(c.want))
+				}
+			}
+		}
+	}
+}
+
+func TestOversizedArrayIsDivided(t *testing.T) {
+	var want []string
+	for i := range 300 {
+		want = append(want, fmt.Sprintf(`{"id":[%d,"],"]}`, i))
+	}
+	for _, comma := range []string{",", ",\n  ", "\n,"} {
+		for _, step := range []int{1, 33, 1 << 20} {
+			var got []string
+			for _, r := range split(t, Splitter{Kind: JSONArrays, Limit: 100}, "["+strings.Join(want, comma)+"]\n", step, Ended) {
+				var part []json.RawMessage
+				if err := json.Unmarshal(r.Text, &part); err != nil {
+					t.Fatalf("%+v: %v", r, err)
+				}
+				for _, element := range part {
+					got = append(got, string(element))
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("comma %q, step %d: got %q", comma, step, got)
+			}
+		}
+	}
+}
+
+// Whatever the input, records can be replayed and nothing but line terminators lies between them.
+func FuzzNothingIsLost(f *testing.F) {
+	f.Add("{\n \"a\":[{}\n}\n{}{}\n[1,2,3,4,5,6,7,8,9,10,11,12,13,{]\nx", uint8(2))
+	f.Fuzz(func(t *testing.T, text string, step uint8) {
+		for _, kind := range []Kind{Lines, JSON, JSONArrays} {
+			missing := len(text)
+			for _, r := range split(t, Splitter{Kind: kind, Limit: 20}, text, int(step)+1, Ended) {
+				missing -= int(r.Size)
+			}
+			if missing < 0 || missing > 2*strings.Count(text, "\n")+len(bom)*strings.Count(text, bom) {
+				t.Errorf("%q: %d bytes are in no record", kind, missing)
+			}
+		}
+	})
+}

@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package framing
+
+import "bytes"
+
+const (
+	// maxDepth exceeds the codec's nesting limit. It also bounds how often a byte is scanned again
+	// after truncated lines, because each of those adds a level.
+	maxDepth = 192
+	// partBytes is the target size of the parts of an oversized array.
+	partBytes = 256 << 10
+)
+
+// LooksWhole reports whether a line, including its LF, starts and ends like one JSON value.
+func LooksWhole(line []byte) bool {
+	if len(line) < 3 {
+		return false
+	}
+	last := line[len(line)-2]
+	if last == '\r' {
+		last = line[len(line)-3]
+	}
+	return line[0] == '{' && last == '}' || line[0] == '[' && last == ']'
+}
+
+// Values splits a payload into consecutive slices that hold one top-level value each. The last
+// slice also holds anything that follows the last complete value.
+func Values(payload []byte, kind Kind) (values [][]byte) {
+	for {
+		var j jsonSearch
+		if j.begin(payload); j.phase == inValue {
+			j.scan(payload, 0)
+		}
+		after := bytes.TrimLeft(payload[j.at:], " \t\r\n")
+		if j.phase != afterValue || len(after) == 0 || !j.adjoins(after[0], kind) {
+			return append(values, payload)
+		}
+		values, payload = append(values, payload[:len(payload)-len(after)]), after
+	}
+}
+
+type phase uint8
+
+const (
+	beforeValue phase = iota
+	inValue
+	afterValue
+	malformed // the text cannot be a value; the record's extent is not decided yet
+	toLineEnd // the record ends with the current line
+	toOutdent // the record ends before the next line that is not indented
+)
+
+// jsonSearch finds the end of one value. It checks only enough grammar to notice that a truncated
+// line does not continue on the next one. Validation is left to the codec.
+type jsonSearch struct {
+	at      int // next byte to examine
+	indent  int // whitespace before the value
+	column  int // in toOutdent, whitespace seen on this line; -1 after other text
+	comma   int // offset after the top-level comma at which to cut an array
+	objects [maxDepth / 64]uint64
+	depth   uint8
+	last    byte // last byte outside strings that is not whitespace
+	phase   phase
+
+	inString, escaped, multiline bool
+}
+
+func (j *jsonSearch) isObject(level uint8) bool { return j.objects[level/64]>>(level%64)&1 != 0 }
+
+// adjoins reports whether c starts another record directly after the value. Brackets usually do
+// not, so that a log line such as "[12:00] [INFO] ready" remains one malformed record.
+func (j *jsonSearch) adjoins(c byte, kind Kind) bool {
+	if j.isObject(0) {
+		return c == '{' || c == bom[0]
+	}
+	return c == '[' && kind == JSONArrays
+}
+
+func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' }
+
+// begin advances to the opening bracket.
+func (j *jsonSearch) begin(data []byte) {
+	for ; j.at < len(data); j.at++ {
+		switch c := data[j.at]; {
+		case isSpace(c):
+			j.indent++
+		case j.at < len(bom) && c == bom[j.at]:
+		case c == '{' || c == '[':
+			j.phase, j.last = inValue, ':'
+			return
+		default:
+			j.phase = toLineEnd
+			return
+		}
+	}
+}
+
+// scan advances until the value ends, proves malformed, or data is exhausted. It remembers the
+// last top-level comma within part bytes, or the first one if there is none that early.
+func (j *jsonSearch) scan(data []byte, part int) {
+	i := j.at
+	for ; i < len(data) && j.phase == inValue; i++ {
+		switch c := data[i]; {
+		case j.inString && c == '\n':
+			j.phase = malformed
+		case j.inString:
+			j.inString, j.escaped = c != '"' || j.escaped, c == '\\' && !j.escaped
+		case c == '\n':
+			j.multiline = true
+		case !isSpace(c):
+			if c == ',' && j.depth == 1 && (i < part || j.comma == 0) {
+				j.comma = i + 1
+			}
+			j.token(c)
+		}
+	}
+	if j.at = i; j.phase == malformed {
+		j.at--
+	}
+}
+
+func (j *jsonSearch) token(c byte) {
+	switch c {
+	case '"':
+		j.inString = true
+	case '{', '[':
+		expected := j.last == ':' || j.last == '[' || j.last == ',' && !j.isObject(j.depth-1)
+		if !expected || j.depth == maxDepth {
+			j.phase = malformed
+			return
+		}
+		bit := uint64(1) << (j.depth % 64)
+		if j.objects[j.depth/64] &^= bit; c == '{' {
+			j.objects[j.depth/64] |= bit
+		}
+		j.depth++
+	case '}', ']':
+		if j.depth--; j.isObject(j.depth) != (c == '}') {
+			j.phase = malformed
+		} else if j.depth == 0 {
+			j.phase = afterValue
+		}
+	case 0:
+		j.phase = malformed
+	}
+	j.last = c
+}
+
+// inArray reports whether the previous record was a part of an array that continues.
+func (s *Splitter) inArray() bool { return s.previous == ',' && s.Kind == JSONArrays && !s.Skipping() }
+
+func (s *Splitter) nextJSON(data []byte, input Input) cut {
+	j := &s.search.json
+	if s.TrustLines && s.AtLine() {
+		c := s.nextLine(data, More)
+		if c.found && c.size <= s.Limit && LooksWhole(data[:c.size]) || !c.found && input == More && !s.oversized(data) {
+			return c
+		}
+	}
+	s.regular = false
+	if j.phase == beforeValue && s.inArray() {
+		j.phase, j.depth, j.last = inValue, 1, '['
+	} else if j.phase == beforeValue {
+		j.begin(data)
+	}
+	if j.phase == inValue {
+		if c := s.scanValue(data, input); c.found {
+			return c
+		}
+	}
+	// A truncated NDJSON line must not hold back the lines after it while the input is idle.
+	if j.phase == inValue && j.multiline && input != More && !s.prettyPrinted(data) {
+		j.phase = malformed
+	}
+	if j.phase == malformed {
+		if j.phase, j.column = toLineEnd, -1; j.multiline && s.prettyPrinted(data) {
+			j.phase = toOutdent
+		}
+		if !s.Skipping() {
+			j.at = 0
+		}
+	}
+	if j.phase == afterValue {
+		if c := s.endValue(data, input); j.phase == afterValue {
+			return c
+		}
+	}
+	if j.phase == toOutdent {
+		if c := j.outdent(data, input); j.phase == toOutdent {
+			return c
+		}
+	}
+	if i := bytes.IndexByte(data[j.at:], '\n'); j.phase == toLineEnd && i >= 0 {
+		return cut{size: j.at + i + 1, found: true}
+	}
+	j.at = len(data)
+	return rest(data, input)
+}
+
+// scanValue continues the scan and returns a cut if a part of an array is due.
+func (s *Splitter) scanValue(data []byte, input Input) cut {
+	j, part := &s.search.json, min(partBytes, s.Limit-slack)
+	most := s.Limit
+	if s.inArray() {
+		most = part
+	}
+	for j.phase == inValue && j.at < len(data) {
+		// Scanning in steps keeps the work for one part independent of how much is buffered.
+		j.scan(data[:min(len(data), j.at+4<<10)], part)
+		broken := s.inArray() && (j.phase == malformed || j.phase == inValue && j.at == len(data) && input == Ended)
+		divisible := s.Kind == JSONArrays && !j.isObject(0) && !s.Skipping() && j.comma > 0 && j.comma < len(data)
+		if divisible && (j.at > most || broken) {
+			return cut{size: j.comma, found: true, openArray: true}
+		}
+	}
+	return cut{}
+}
+
+// prettyPrinted reports whether a record of several lines was meant to have more than one: its
+// first line is a lone bracket, or its second line is indented further and is not the next record.
+func (s *Splitter) prettyPrinted(data []byte) bool {
+	first, after, _ := bytes.Cut(bytes.TrimPrefix(data, []byte(bom)), []byte{'\n'})
+	if s.Skipping() || s.inArray() || len(bytes.TrimSpace(first)) == 1 {
+		return true
+	}
+	text := bytes.TrimLeft(after, " \t")
+	nextRecord := bytes.HasPrefix(text, []byte{'{'}) && !bytes.HasSuffix(bytes.TrimSpace(first), []byte{'['})
+	return len(after)-len(text) > s.search.json.indent && !nextRecord
+}
+
+// endValue decides where the record ends after its value is complete.
+func (s *Splitter) endValue(data []byte, input Input) cut {
+	j := &s.search.json
+	for j.at < len(data) && isSpace(data[j.at]) {
+		j.at++
+	}
+	switch {
+	case j.at == len(data):
+		// NDJSON waits for its newline. In the other layouts, none may ever come.
+		return cut{size: j.at, found: input == Ended || s.midLine() && !s.Skipping() || input == Paused && j.multiline}
+	case data[j.at] == '\n':
+		s.regular = !j.multiline && !s.midLine()
+		return cut{size: j.at + 1, found: true}
+	case j.adjoins(data[j.at], s.Kind):
+		return cut{size: j.at, found: true}
+	}
+	j.phase = toLineEnd
+	return cut{}
+}
+
+// outdent extends a malformed pretty-printed value over its indented lines and closing bracket. It
+// then yields one error, and its nested objects are not mistaken for records.
+func (j *jsonSearch) outdent(data []byte, input Input) cut {
+	for ; j.at < len(data); j.at++ {
+		switch c := data[j.at]; {
+		case c == '\n':
+			j.column = 0
+		case j.column < 0:
+		case isSpace(c):
+			j.column++
+		case j.column > j.indent:
+			j.column = -1
+		case c == '}' || c == ']':
+			j.phase = toLineEnd
+			return cut{}
+		default:
+			return cut{size: max(0, j.at-j.column), found: true}
+		}
+	}
+	return rest(data, input)
+}

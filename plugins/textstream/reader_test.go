@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package textstream
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"unicode/utf16"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/nervix-go/nervix/host/codec/framing"
+)
+
+func gzipped(text string) string {
+	var b bytes.Buffer
+	z := gzip.NewWriter(&b)
+	_, _ = z.Write([]byte(text))
+	_ = z.Close()
+	return b.String()
+}
+
+func TestFormatsAreDetectedByContent(t *testing.T) {
+	const text = "{\"a\":\"é😀\"}\n"
+	z, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
+	bz, _ := base64.StdEncoding.DecodeString("QlpoOTFBWSZTWScW7KcAAArZgAAQEAA4EAQgAAogACI9RMjeqEAME8JpgknR1+LuSKcKEgTi3ZTg")
+	inputs := map[string]string{
+		"": "", text: text, "BZh is text": "BZh is text", "{}\r{}\r": "{}\n{}\n",
+		gzipped(text) + "\x00" + gzipped(text): text + text,
+		string(z.EncodeAll([]byte(text), nil)): text,
+		string(bz):                             "{\"id\":1}\n{\"id\":2}\n{\"id\":3}\n",
+		"\xff\xfe\x00\xd8a\x00":                "\ufeff\xffa", // a lone surrogate stays invalid
+	}
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		for _, want := range []string{text, "\ufeff" + text} {
+			for _, units := range []any{[]rune(want), utf16.Encode([]rune(want))} {
+				encoded, _ := binary.Append(nil, order, units)
+				inputs[string(encoded)] = want
+			}
+		}
+	}
+	for input, want := range inputs {
+		for _, r := range []io.Reader{iotest.OneByteReader(strings.NewReader(input)), strings.NewReader(gzipped(input))} {
+			if got, err := io.ReadAll(NewReader(r)); string(got) != want || err != nil {
+				t.Errorf("%q: got %q, %v", input, got, err)
+			}
+		}
+	}
+}
+
+func TestUnreadableInputIsNamed(t *testing.T) {
+	for _, c := range []struct {
+		input, name string
+		kind        error
+	}{
+		{"\xfd7zXZ\x00", "xz", ErrUnsupported},
+		{gzipped("a" + strings.Repeat("\x00", 256) + "ustar\x00"), "tar", ErrUnsupported},
+		{gzipped(gzipped(gzipped(gzipped("a")))), "more than 3", ErrUnsupported},
+		{gzipped("a line\n")[:20], "gzip", io.ErrUnexpectedEOF},
+		{"\xff\xfea", "UTF-16", io.ErrUnexpectedEOF},
+	} {
+		_, err := io.ReadAll(NewReader(strings.NewReader(c.input)))
+		if !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.name) {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func TestScannerDoesNotWaitForASecondLine(t *testing.T) {
+	for _, input := range []string{"{}\n", gzipped("{}\n")} {
+		later := strings.NewReader("later")
+		s := NewScanner(io.MultiReader(strings.NewReader(input), later), framing.Splitter{Kind: framing.JSON, Limit: 9})
+		if got, err := s.Scan(); len(got) != 1 || err != nil || later.Len() == 0 {
+			t.Errorf("%q: %+v, %v, %d bytes left", input, got, err, later.Len())
+		}
+	}
+}
