@@ -80,9 +80,9 @@ type Blocked struct {
 func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Inspection {
 	lines := append(head(plan.Ref, at),
 		pair{"source", strings.ToUpper(plan.Source.Kind)},
-		pair{"client", string(plan.Client.Ref.Name)},
+		pair{"client", optional(string(plan.Client.Ref.Name))},
 		pair{"options", options(plan.Source.Shown)},
-		pair{"codec", string(plan.Codec.Ref.Name)},
+		pair{"codec", plan.Codec.Name()},
 		pair{"mode", modeWords(plan.Mode)},
 		pair{"timestamp", timestampWords(plan)},
 		pair{"status", statusWord(seen.Status)},

@@ -33,6 +33,7 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 			c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Where(), "this statement does not change the model of a domain", ""))
 		}
 	}
+	c.fillDefaults()
 	return existed, notices
 }
 
@@ -50,7 +51,7 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 			c.atChange(i, d)
 			return false, ""
 		}
-		if shape(old.def) != shape(def) {
+		if shape(Expand(c.now, old.def)) != shape(Expand(c.now, def)) {
 			notice = object(ref) + " exists with another definition; it was left as it is"
 		}
 		return true, notice

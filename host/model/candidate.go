@@ -20,6 +20,8 @@ const stored = -1
 type entry struct {
 	ref ident.Ref
 	def ast.Definition
+	// written is def before its defaults were filled in. It is nil if no change touched the entry.
+	written ast.Definition
 	// origin is the index of the change whose text the spans of def belong to, or stored.
 	origin int
 }
@@ -51,6 +53,8 @@ type candidate struct {
 	// recent lists what the last apply touched.
 	recent []ident.Ref
 	found  findings
+	// warnings are findings that do not make the changes fail.
+	warnings findings
 	// paced says that the domain is paced: its ingestors declare a timestamp.
 	paced bool
 }
@@ -95,7 +99,7 @@ func (c *candidate) entry(ref ident.Ref) *entry {
 // put stores what a change made of a definition.
 func (c *candidate) put(change int, def ast.Definition, origin int) {
 	ref := c.now.Ref(def)
-	c.now, c.entries[ref] = c.now.With(def), &entry{ref: ref, def: def, origin: origin}
+	c.now, c.entries[ref] = c.now.With(def), &entry{ref: ref, def: def, written: def, origin: origin}
 	c.touched[ref], c.recent = change, append(c.recent, ref)
 }
 

@@ -52,6 +52,8 @@ type Candidate struct {
 	Notices []string
 	// At tells for each diagnostic the index of the change its span points into.
 	At []int
+	// Warnings are likely mistakes in the changes. Their spans point into the submitted text.
+	Warnings fault.Diagnostics
 
 	level Level
 }
@@ -102,6 +104,7 @@ func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (
 	if c.whole {
 		result.Graph = graph
 	}
+	result.Warnings, _ = c.warnings.sorted()
 	c.difference(result)
 	result.Catalog, result.Renewals = c.now, c.renewals(graph)
 	return result, nil

@@ -74,7 +74,7 @@ func (b *builder) relay(r *report, e *entry) {
 // declared finds the branch of a branch clause, nil for UNBRANCHED; ok is false when the branch itself is defective.
 func (b *builder) declared(d ast.BranchDecl) (branch *Branch, ok bool) {
 	if d.Branch == nil {
-		return nil, true
+		return nil, !d.Omitted
 	}
 	branch = b.g.Branch(d.Branch.Name)
 	return branch, branch != nil

@@ -35,22 +35,29 @@ func (b *builder) client(r *report, e *entry) {
 func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 	c, sink := ast.ConnectionOf(n.e.def)
 	client, def := n.b.g.Client(c.Client.Name), n.b.c.now.Client(n.e.def)
+	if c.Inline() {
+		client = &Client{Kind: def.Type.Kind(), Config: def.Config.Texts()}
+	}
 	d := def.Terms()
 	side, has := d.Side(sink)
 	switch ref := n.b.c.now.Ref(def); {
-	case c.Form != "" && c.Form != def.Type:
+	case !c.Inline() && c.Form != "" && c.Form != def.Type:
 		n.r.check(fault.ModelClient, c.Client.Span, object(ref)+" is of type "+string(def.Type)+"; a client of type "+string(c.Form)+" is needed here", ref)
 		return nil, nil
 	case d != nil && !has:
 		n.r.check(fault.PluginUnknown, c.Span, "the connector `"+d.Kind+"` is no "+word, ref)
 		return nil, nil
-	case d == nil, n.e.origin == stored && n.b.c.entry(ref).origin == stored:
+	case d == nil, n.e.written == nil && (c.Inline() || n.b.c.entry(ref).written == nil):
 		return client, d
 	}
 	owner := "a " + string(def.Type) + " " + word
+	root, hint := "the root of the client", ""
+	if c.Inline() {
+		root, hint = "the file root", "name a file below the file root; nervixd --file-root sets that directory"
+	}
 	checkOptions(n.r, "OPTIONS", owner, c.Options, side.Options, func(o descriptor.Option, given ast.MapEntry) string {
-		if problem := relativePath(given.Text()); problem != "" && side.File && o.Name == descriptor.Path {
-			n.r.check(fault.ModelPath, given.Value.Span, "the path of "+owner+" "+problem)
+		if problem := relativePath(given.Text(), root); problem != "" && side.File && o.Name == descriptor.Path {
+			n.r.at(fault.StageCheck, fault.ModelPath, given.Value.Span, "the path of "+owner+" "+problem, hint)
 			return ""
 		}
 		return valueProblem(o, given)
@@ -117,12 +124,12 @@ func rootFolder(v *ast.Literal) string {
 }
 
 // relativePath says what is wrong with the PATH of a file below a client's root; empty when it is good.
-func relativePath(text string) string {
+func relativePath(text, root string) string {
 	switch {
 	case text == "":
 		return "must not be empty"
 	case strings.HasPrefix(text, "/"):
-		return "must be relative to the root of the client"
+		return "must be relative to " + root
 	case strings.HasSuffix(text, "/") || path.Clean(text) == ".":
 		return "must name a file"
 	default:

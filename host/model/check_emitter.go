@@ -45,13 +45,12 @@ func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) {
 
 // encoder finds the codec, which must encode (nspl 5.2).
 func (n *node) encoder(def *ast.CreateEmitter, plan *Emitter) {
-	name := def.Sink.Encode
-	codec := n.b.g.Codec(name.Name)
+	codec := n.codec(def.Sink.Encode)
 	if codec == nil {
 		return
 	}
 	if codec.NewEncoder == nil {
-		n.r.check(fault.ModelDirection, name.Span, object(codec.Ref)+" cannot encode: a codec with EACH, or with [n] in a PATH, only decodes; give the emitter a codec without them", codec.Ref)
+		n.r.check(fault.ModelDirection, def.Sink.Encode.Span, object(codec.Ref)+" cannot encode: a codec with EACH, or with [n] in a PATH, only decodes; give the emitter a codec without them", codec.Ref)
 		return
 	}
 	plan.Codec = codec

@@ -62,11 +62,14 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 
 // decoder finds the codec, which must decode (nspl 5.2).
 func (n *node) decoder(def *ast.CreateIngestor, plan *Ingestor) {
-	if def.Decode == nil {
+	if def.Decode == (ast.Coding{}) {
 		n.r.check(fault.ModelEmpty, def.Source.Where(), n.word()+" needs DECODE USING")
 		return
 	}
-	codec := n.b.g.Codec(def.Decode.Name)
+	if def.Decode.Format != "" && def.Decode.Schema.Name == "" {
+		n.ambiguousSchema(def)
+	}
+	codec := n.codec(def.Decode)
 	if codec == nil {
 		return
 	}

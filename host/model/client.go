@@ -6,6 +6,7 @@ import "github.com/nervix-go/nervix/host/kernel/ident"
 
 // Client is the plan of a client: how to reach an external system.
 type Client struct {
+	// Ref and Fingerprint are zero for the client of an inline connection.
 	Ref         ident.Ref
 	Fingerprint Fingerprint
 	// Kind is the connector kind, lower-case, for example `file`.

@@ -21,6 +21,7 @@ type Wire struct {
 
 // Codec is the plan of a codec. A decoder or encoder belongs to one lane; the plan is shared.
 type Codec struct {
+	// Ref and Fingerprint are zero for an inline format.
 	Ref         ident.Ref
 	Fingerprint Fingerprint
 	// Schema is the internal schema, of decoded rows and of rows to encode.
@@ -31,4 +32,12 @@ type Codec struct {
 	NewDecoder func() codec.Decoder
 	// NewEncoder makes an encoder; nil when the codec cannot encode.
 	NewEncoder func() codec.Encoder
+}
+
+// Name returns the codec's name, or for an inline format its clause, such as `JSON SCHEMA purchase`.
+func (c *Codec) Name() string {
+	if c.Ref.Name == "" {
+		return c.Format + " SCHEMA " + string(c.Schema.Name())
+	}
+	return string(c.Ref.Name)
 }

@@ -13,7 +13,9 @@ import (
 
 // records is what the expressions of the node can read (nspl 6.3). It is called after the input schema was found.
 func (n *node) records() construct.Records {
-	rec := construct.Records{Place: n.kind.Noun(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead}
+	rec := construct.Records{
+		Place: n.kind.Noun(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead, Warn: n.r.warn,
+	}
 	if n.branch != nil {
 		rec.Branch = n.branch.Schema
 	}

@@ -92,6 +92,14 @@ func (r *report) add(d fault.Diagnostic) {
 	r.c.found = append(r.c.found, finding{change, r.e.ref, d})
 }
 
+// warn records a warning about a submitted definition. A check that would reject a program that a
+// released version accepts must warn instead. Stored definitions were warned about when submitted.
+func (r *report) warn(d fault.Diagnostic) {
+	if r.e.origin != stored && !r.c.early {
+		r.c.warnings = append(r.c.warnings, finding{r.e.origin, r.e.ref, d})
+	}
+}
+
 // name tells a defect at the definition's name.
 func (r *report) name() fault.Span { return r.e.def.Head().Name.Span }
 

@@ -52,6 +52,7 @@ const (
 	PolicyIgnore PolicyKind = iota
 	PolicyLog
 	PolicySendTo
+	PolicyWarn
 )
 
 // Policy is a message-error policy.

@@ -71,7 +71,7 @@ func TestTreesTheParserRefuses(t *testing.T) {
 		}, fault.ModelEmpty, "needs DECODE USING"},
 		{"no window", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: ast.ClientFile, Config: root()},
-			&ast.CreateIngestor{Create: named("i"), Source: ast.Source{Connection: ast.Connection{Client: ast.Ident{Name: "c"}}}},
+			&ast.CreateIngestor{Create: named("i"), Source: ast.Source{Connection: ast.Connection{Client: ast.Ident{Name: "c"}, Mode: "ACK PARALLEL"}}},
 		}, fault.ModelRange, "PARALLEL MAX is at least 1"},
 		{"client of another type", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: "KAFKA"},

@@ -48,7 +48,7 @@ func (d Domain) outdated(s Step, bad Findings) Findings {
 	for i, f := range bad[:min(len(bad), parse.MaxDiagnostics)] {
 		def, _ := s.Statements[f.Operation-s.First].(ast.Definition)
 		old := d.Catalog.Client(def)
-		if old == nil || def.DefKind() == ident.KindClient || f.Code == fault.ObjectExists {
+		if old == nil || old.DefName() == "" || def.DefKind() == ident.KindClient || f.Code == fault.ObjectExists {
 			continue
 		}
 		client, unknown := d.describe(old)

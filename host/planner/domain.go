@@ -89,3 +89,15 @@ func Operations(t *registry.Transaction) ([]ast.Statement, fault.Diagnostics) {
 }
 
 func (d Domain) pace() model.Option { return model.Paced(d.Stored.Pace == registry.Paced) }
+
+// expand returns a copy of stmts in which the definitions have their defaults.
+func (d Domain) expand(stmts []ast.Statement) []ast.Statement {
+	expanded := make([]ast.Statement, len(stmts))
+	for i, stmt := range stmts {
+		if def, ok := stmt.(ast.Definition); ok {
+			stmt = model.Expand(d.Catalog, def)
+		}
+		expanded[i] = stmt
+	}
+	return expanded
+}

@@ -138,7 +138,7 @@ func (t *Draft) extend(s Step) (q Queued, settled Step, bad Findings) {
 	case r.counts[model.Paused] > 0:
 		q.Level = model.LevelEntityPause
 	}
-	settled = Step{First: r.First + r.settled, Statements: slices.Clip(r.Statements[r.settled:]), After: now}
+	settled = Step{First: r.First + r.settled, Statements: now.expand(r.Statements[r.settled:]), After: now}
 	settled.Change.Existed, r.settled = slices.Clip(r.existed[r.settled:]), len(r.Statements)
 	return q, settled, nil
 }

@@ -17,7 +17,8 @@ import (
 type Step struct {
 	// First is the operation number of the first statement, from 1.
 	First int
-	// Statements have numbers for LATEST once the step is planned, which also sets all that follows.
+	// Statements have their defaults, and numbers for LATEST, once the step is planned. Planning
+	// also sets the fields below.
 	Statements    []ast.Statement
 	Before, After Domain
 	// Change is empty for START, STOP and RESET.
@@ -99,6 +100,7 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 		return s, d.outdated(s, s.locate(diagnostics, change.At))
 	}
 	s.Change, s.After.Catalog = *change, change.Catalog
+	s.Statements = s.After.expand(s.Statements)
 	if d.Running && !change.Live {
 		return s, d.needsStop(s)
 	}

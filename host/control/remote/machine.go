@@ -118,7 +118,7 @@ func (t *term) Check(domain ident.Domain, list []preflight.Use) (found planner.F
 	asked := uses{domain, make([]use, len(list))}
 	for i, u := range list {
 		asked.List[i].Definition = print.Statement(u.Definition)
-		if u.Client != nil {
+		if u.Client != nil && u.Client.DefName() != "" {
 			asked.List[i].Client = print.Statement(u.Client)
 		}
 	}
@@ -158,6 +158,9 @@ func (n *Node) check(_ context.Context, asked uses) (defects []defect, err error
 		}
 		if err != nil {
 			return nil, err
+		}
+		if c, _ := ast.ConnectionOf(list[i].Definition); c != nil && c.Inline() {
+			list[i].Client = c.InlineClient()
 		}
 	}
 	for _, f := range n.cfg.Control.Checker.Check(asked.Domain, list) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -34,9 +33,13 @@ func Check(r Route) (*Plan, fault.Diagnostics) {
 		options: expr.Options{KeepConstants: r.KeepConstants},
 		plan:    &Plan{target: r.Output, record: expr.RecordOutput, setOp: OpSet},
 	}
-	c.inherit(r.Construct.Inherit)
+	c.inherit(r.Construct)
 	c.assignments(r.Construct.Set)
 	c.unset(r.Span, false)
+	if len(c.faults) == 0 && len(c.plan.steps) == 0 {
+		c.warn(r.Span, fault.ConstructUninitialised, "no field of schema `"+string(c.target.Name())+"` is set, so every row holds only nulls",
+			"copy fields of the same name with INHERIT ALL, or assign them with SET")
+	}
 	c.where(r.Construct.Where)
 	return c.done()
 }
@@ -48,7 +51,7 @@ func CheckGenerated(r Route) (*Plan, fault.Diagnostics) {
 		scope: GeneratedScope(r.Records, r.Output), target: r.Output, leaving: r.Leaving, options: expr.Options{KeepConstants: r.KeepConstants},
 		plan: &Plan{target: r.Output, record: expr.RecordOutput, setOp: OpSet, reads: make([]bool, r.Output.Len()), assigned: make([]bool, r.Output.Len())},
 	}
-	c.inherit(r.Construct.Inherit)
+	c.inherit(r.Construct)
 	c.assignments(r.Construct.Set)
 	c.where(r.Construct.Where)
 	return c.done()
@@ -79,6 +82,8 @@ type checker struct {
 	options expr.Options
 	plan    *Plan
 	faults  fault.Diagnostics
+	// unsetHint explains why INHERIT ALL left a required field unset.
+	unsetHint string
 }
 
 func (c *checker) report(span fault.Span, code fault.Code, message, hint string) {
@@ -88,74 +93,17 @@ func (c *checker) report(span fault.Span, code fault.Code, message, hint string)
 	c.faults = append(c.faults, fault.At(fault.StageCheck, code, span, message, hint))
 }
 
+func (c *checker) warn(span fault.Span, code fault.Code, message, hint string) {
+	if c.scope.warn != nil {
+		c.scope.warn(fault.At(fault.StageCheck, code, span, message, hint))
+	}
+}
+
 func (c *checker) done() (*Plan, fault.Diagnostics) {
 	if len(c.faults) > 0 {
 		return nil, c.faults
 	}
 	return c.plan, nil
-}
-
-// inherit is rule 2: exact partners only; sensitivity may rise, never fall but by LEAK SENSITIVE on a listed field.
-func (c *checker) inherit(in *ast.Inherit) {
-	switch {
-	case in == nil:
-	case c.input == nil:
-		c.report(in.Where(), fault.ExprPlace, "INHERIT has no input record here", "use SET")
-	case in.All:
-		c.inheritAll(in)
-	default:
-		c.inheritListed(in)
-	}
-}
-
-func (c *checker) inheritAll(in *ast.Inherit) {
-	except := make(map[ident.Name]bool, len(in.Except))
-	for _, e := range in.Except {
-		_, inOutput := c.target.Index(e.Name)
-		if _, inInput := c.input.Index(e.Name); !inOutput && !inInput {
-			c.report(e.Span, fault.ConstructTarget, "neither the input nor the output has a field `"+string(e.Name)+"`", expr.FieldHint(e.Name, c.target))
-		}
-		except[e.Name] = true
-	}
-	for i, f := range c.target.Fields() {
-		j, ok := c.input.Index(f.Name)
-		if !ok || except[f.Name] || !f.SameShape(c.input.Field(j)) {
-			continue
-		}
-		c.copyField(in.Where(), i, j, false, "EXCEPT "+string(f.Name)+", or list the fields with `"+string(f.Name)+" LEAK SENSITIVE`")
-	}
-}
-
-func (c *checker) inheritListed(in *ast.Inherit) {
-	seen := make(map[ident.Name]bool, len(in.Fields))
-	for _, f := range in.Fields {
-		name := string(f.Field.Name)
-		i, inOutput := c.target.Index(f.Field.Name)
-		j, inInput := c.input.Index(f.Field.Name)
-		switch {
-		case seen[f.Field.Name]:
-			c.report(f.Field.Span, fault.ConstructInherit, "`"+name+"` is listed twice", "list it once")
-		case !inOutput:
-			c.report(f.Field.Span, fault.ConstructTarget, "the output has no field `"+name+"`", expr.FieldHint(f.Field.Name, c.target))
-		case !inInput:
-			c.report(f.Field.Span, fault.ConstructTarget, "the input has no field `"+name+"`", expr.FieldHint(f.Field.Name, c.input))
-		case !c.target.Field(i).SameShape(c.input.Field(j)):
-			c.report(f.Field.Span, fault.ConstructInherit,
-				"`"+name+"` is "+shape(c.input.Field(j))+" in the input and "+shape(c.target.Field(i))+" in the output", "")
-			c.scope.Initialise(i)
-		default:
-			c.copyField(f.Field.Span, i, j, f.Leak, "write `"+name+" LEAK SENSITIVE` where that is intended")
-		}
-		seen[f.Field.Name] = true
-	}
-}
-
-// copyField adds the step that inherits output field i from input field j.
-func (c *checker) copyField(span fault.Span, i, j int, leak bool, hint string) {
-	name := string(c.target.Field(i).Name)
-	c.sensitive(span, name, c.input.Field(j).Sensitive && !leak, i, hint)
-	c.plan.steps = append(c.plan.steps, step{field: i, inherit: true, input: j, paths: paths(c.assigned(name), []string{"input." + name})})
-	c.scope.Initialise(i)
 }
 
 // sensitive refuses a sensitive value for a plain field, and for any field of a record that leaves the system.
@@ -264,7 +212,7 @@ func (c *checker) unset(span fault.Span, all bool) {
 	if len(missing) > 1 {
 		what += "s"
 	}
-	c.report(span, fault.ConstructUninitialised, what+" "+strings.Join(missing, ", ")+" of schema `"+string(c.target.Name())+"` never set", "")
+	c.report(span, fault.ConstructUninitialised, what+" "+strings.Join(missing, ", ")+" of schema `"+string(c.target.Name())+"` never set", c.unsetHint)
 }
 
 // where is rule 7: it reads the finished output.

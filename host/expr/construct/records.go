@@ -21,6 +21,8 @@ type Records struct {
 	Metadata *types.Schema
 	// MetadataRead, unless nil, has a place for each field of Metadata; checking an expression sets those that it reads.
 	MetadataRead []bool
+	// Warn receives findings that do not make the definition invalid. It may be nil.
+	Warn func(fault.Diagnostic)
 }
 
 // TransformScope is the scope of a transforming route while it is built: a Plan keeps one and marks output fields as they are set.

@@ -44,10 +44,12 @@ type scope struct {
 	generated bool
 	// metadataRead is Records.MetadataRead.
 	metadataRead []bool
+	// warn is Records.Warn.
+	warn func(fault.Diagnostic)
 }
 
 func (r Records) scope() *scope {
-	s := &scope{place: r.Place, metadataRead: r.MetadataRead}
+	s := &scope{place: r.Place, metadataRead: r.MetadataRead, warn: r.Warn}
 	s.records[expr.RecordInput] = r.Input
 	s.records[expr.RecordBranch] = r.Branch
 	s.records[expr.RecordMetadata] = r.Metadata
@@ -120,7 +122,7 @@ func (s *scope) live(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 		i, inInput = input.Index(name)
 	}
 	switch {
-	case inInput && (!inTarget || input.Field(i).SameShape(s.target.Field(t))):
+	case inInput && (!inTarget || copyable(input.Field(i), s.target.Field(t))):
 		return refer(expr.RecordInput, input, i), nil
 	case inInput:
 		return s.unreadable(p, "`"+string(name)+"` is not set yet, and the input field of that name is "+shape(input.Field(i))+", not "+shape(s.target.Field(t)),

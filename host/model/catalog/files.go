@@ -25,6 +25,9 @@ func (w writer) Compare(o writer) int {
 // Client is the client of an ingestor or emitter, and of a client itself; nil without one.
 func (c Catalog) Client(def ast.Definition) *ast.CreateClient {
 	if to, _ := ast.ConnectionOf(def); to != nil {
+		if to.Inline() {
+			return to.InlineClient()
+		}
 		def = c.definitions.At(key{ident.KindClient, to.Client.Name})
 	}
 	client, _ := def.(*ast.CreateClient)

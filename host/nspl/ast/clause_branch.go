@@ -4,10 +4,11 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// BranchDecl is `BRANCHED BY name` or, with Branch nil, `UNBRANCHED`. One of them is always written.
+// BranchDecl is `BRANCHED BY name` or, with Branch nil, `UNBRANCHED`.
 type BranchDecl struct {
 	Node
-	Branch *Ident
+	Branch  *Ident
+	Omitted bool
 }
 
 func (b BranchDecl) references() []Reference {

@@ -10,31 +10,59 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// Connection is `PLUGIN client OPTIONS map MODE mode`, with which sources and sinks begin (nspl 14.6).
+// Connection is `PLUGIN client OPTIONS map MODE mode`, the first part of a source or sink.
 type Connection struct {
 	Node
-	// Form is the short form in which it was written, and so the type that its client needs; empty for PLUGIN.
-	Form    ClientType
+	// Form is the short form it was written in, or empty for PLUGIN.
+	Form ClientType
+	// Client has no name if the connection is Inline.
 	Client  Ident
 	Options Map
-	Mode    descriptor.Mode
+	// Mode is empty if omitted.
+	Mode descriptor.Mode
 }
 
-// Source is the body of the FROM clause of an ingestor. It ends with ON QUIESCE SUSPEND.
+// Inline reports whether the connection names no client, as in FILE 'path', STDIN and STDOUT.
+func (c Connection) Inline() bool { return c.Client.Name == "" }
+
+// InlineClient returns the unnamed client of an Inline connection, or nil if the connection names
+// a client. The result is shared and must not be modified.
+func (c Connection) InlineClient() *CreateClient {
+	if !c.Inline() {
+		return nil
+	}
+	return c.Form.Short().Inline
+}
+
+func (c Connection) references() []Reference {
+	if c.Inline() {
+		return nil
+	}
+	return []Reference{refer(ident.KindClient, c.Client)}
+}
+
+// Source is the body of the FROM clause of an ingestor.
 type Source struct {
 	Connection
-	// MaxParallel bounds the deliveries read beyond the durable position. Only ACK PARALLEL has it, and may have a BatchTimeout.
+	// MaxParallel limits the deliveries read beyond the stored position. It and BatchTimeout apply
+	// to ACK PARALLEL only.
 	MaxParallel  Uint
 	BatchTimeout *Duration
 	// Ack is zero under NO_ACK.
 	Ack AckTail
+	// QuiesceOmitted is true if ON QUIESCE SUSPEND was not written.
+	QuiesceOmitted bool
 }
 
 // Sink is the body of the TO clause of an emitter.
 type Sink struct {
 	Connection
 	Retry  Retry
-	Encode Ident
+	Encode Coding
+}
+
+func (s Sink) references() []Reference {
+	return append(s.Connection.references(), s.Encode.references()...)
 }
 
 // ConnectionOf gives that of an ingestor or emitter, else nil, and says whether it is a sink's.

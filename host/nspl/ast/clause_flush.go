@@ -2,10 +2,11 @@
 
 package ast
 
-// Flush is `FLUSH IMMEDIATE` or `FLUSH EACH Each MAX BATCH SIZE MaxBatch` (nspl 10.5).
+// Flush is `FLUSH IMMEDIATE` or `FLUSH EACH Each MAX BATCH SIZE MaxBatch`.
 type Flush struct {
 	Node
 	Immediate bool
 	Each      Duration
 	MaxBatch  Size
+	Omitted   bool
 }

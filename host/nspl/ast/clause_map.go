@@ -8,6 +8,7 @@ import "strconv"
 type Map struct {
 	Node
 	Entries []MapEntry
+	Omitted bool
 }
 
 // MapEntry is one `'key' = value`. The value is a string, an unsigned integer, a float or a boolean.

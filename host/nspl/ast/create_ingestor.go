@@ -4,13 +4,12 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// CreateIngestor is `CREATE INGESTOR name FROM source [DECODE USING codec] [TIMESTAMP ..] [FILTER WHERE ..] routes ON GENERAL ERROR ..`
-// (nspl 14.1).
+// CreateIngestor is `CREATE INGESTOR name FROM source DECODE .. [TIMESTAMP ..] [FILTER WHERE ..]
+// routes [ON GENERAL ERROR ..]`.
 type CreateIngestor struct {
 	Create
-	Source Source
-	// Decode is nil for sources that bring typed rows; the parser requires it of the others.
-	Decode    *Ident
+	Source    Source
+	Decode    Coding
 	Timestamp *Timestamp
 	Filter    Expr
 	Routes    []Route

@@ -106,10 +106,6 @@ func (c Clause) References(refs []Reference, def Definition) []Reference {
 		for _, r := range *v {
 			refs = append(refs, r.references()...)
 		}
-	case *Source:
-		refs = append(refs, refer(ident.KindClient, v.Client))
-	case *Sink:
-		refs = append(refs, refer(ident.KindClient, v.Client), refer(ident.KindCodec, v.Encode))
 	}
 	return refs
 }

@@ -12,4 +12,7 @@
 //
 // The interfaces Statement, Expr, CodecBody and RelayOp are closed: a new form is a new file of this package, one in parse
 // and one in print.
+//
+// A clause that was left out is zero or has Omitted set. The printer leaves it out too, and
+// model.Expand fills in its default. Stored definitions omit nothing.
 package ast

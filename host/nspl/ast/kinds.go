@@ -8,7 +8,7 @@ import "github.com/nervix-go/nervix/host/kernel/ident"
 var Kinds = indexed([]*Kind{
 	{Kind: ident.KindIngestor, Tree: &CreateIngestor{}, Inputs: NoRelays, Routes: BoundRoutes, Least: EntityPause, Clauses: []Clause{
 		{Words: "FROM", Field: "Source"},
-		{Words: "DECODE USING", Field: "Decode", Names: ident.KindCodec},
+		{Words: "DECODE", Field: "Decode"},
 		{Field: "Timestamp"}, filter, routes, onGeneral,
 	}},
 	{Kind: ident.KindJunction, Inputs: OwnBranch, Routes: PlainRoutes, Clauses: []Clause{from, filter, branch, routes}},

@@ -20,6 +20,8 @@ var Rows = []Row{
 	row(ClassCluster, admin, global[Grant]),
 	row(ClassCluster, admin, global[ChangeNode], data),
 	row[CreateClient](ClassModel, admin), // it opens files and commands
+	row(ClassModel, write, func(s *CreateIngestor, t *Traits) { s.Source.Connection.traits(t) }),
+	row(ClassModel, write, func(s *CreateEmitter, t *Traits) { s.Sink.Connection.traits(t) }),
 	row[CreateResource](ClassResource, write),
 	row[AlterRelay](ClassModel, write),
 	row(ClassModel, write, data[AlterWASM]),
@@ -46,6 +48,14 @@ var Rows = []Row{
 
 func global[S any](_ *S, t *Traits) { t.Global = true }
 func data[S any](_ *S, t *Traits)   { t.Data = true }
+
+// traits requires ADMIN for a connection without a client. Otherwise a user with WRITE could reach
+// files outside the roots of the clients that an administrator created.
+func (c Connection) traits(t *Traits) {
+	if c.Inline() {
+		t.Right = admin
+	}
+}
 
 func (s *Drop) byKind(t *Traits) {
 	switch s.Kind {

@@ -224,7 +224,9 @@ func clause(t *rapid.T, k *ast.Kind, value any) {
 	case *ast.Source:
 		*v = source(t)
 	case *ast.Sink:
-		*v = ast.Sink{Connection: connection(t, ast.ClientFile.Short().Sink, descriptor.Ack, descriptor.NoAck), Retry: retry(t), Encode: name(t)}
+		*v = ast.Sink{Connection: connection(t, ast.ClientFile.Short().Sink, descriptor.Ack, descriptor.NoAck), Retry: retry(t), Encode: coding(t)}
+	case *ast.Coding:
+		*v = coding(t)
 	case **ast.Timestamp:
 		*v = rapid.SampledFrom([]*ast.Timestamp{nil, {}, {At: new(name(t))}}).Draw(t, "timestamp")
 	case *ast.Construct:
@@ -263,7 +265,7 @@ func connection(t *rapid.T, short ast.ShortSide, modes ...descriptor.Mode) ast.C
 	if rapid.Bool().Draw(t, "plugin") {
 		return ast.Connection{Client: name(t), Options: options(t), Mode: rapid.SampledFrom(modes).Draw(t, "mode")}
 	}
-	c := ast.Connection{Form: ast.ClientFile, Client: name(t), Mode: short.Mode}
+	c := ast.Connection{Form: ast.ClientFile, Client: name(t), Mode: short.Modes[0]}
 	set := func(word string, value ast.Literal) {
 		c.Options.Entries = append(c.Options.Entries, ast.MapEntry{Key: ast.Text{Value: strings.ToLower(word)}, Value: &value})
 	}
@@ -410,4 +412,10 @@ func reset(t *rapid.T) ast.Statement {
 		s.Scope = ast.ResetBranch
 	}
 	return s
+}
+
+func coding(t *rapid.T) ast.Coding {
+	return rapid.SampledFrom([]ast.Coding{
+		{Codec: name(t)}, {Codec: ast.Ident{Name: "json"}}, {Format: ast.InlineJSON}, {Format: ast.InlineJSON, Schema: name(t)},
+	}).Draw(t, "coding")
 }

@@ -3,25 +3,38 @@
 package parse
 
 import (
+	"fmt"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// connectorForms are the short forms and, as the zero one, PLUGIN.
-var connectorForms = func() (table []choice[ast.ShortForm]) {
+// The forms that may follow TYPE, FROM and TO.
+var (
+	clientForms = connectorForms(func(f ast.ShortForm) bool { return f.Descriptor != nil })
+	sourceForms = connectorForms(func(f ast.ShortForm) bool { return f.Source.Modes != nil })
+	sinkForms   = connectorForms(func(f ast.ShortForm) bool { return f.Sink.Modes != nil })
+)
+
+// connectorForms returns the short forms that pass keep, and PLUGIN as a form without a type.
+func connectorForms(keep func(ast.ShortForm) bool) (table []choice[ast.ShortForm]) {
 	for _, form := range ast.ShortForms {
-		table = append(table, choice[ast.ShortForm]{string(form.Type), form})
+		if keep(form) {
+			table = append(table, choice[ast.ShortForm]{string(form.Type), form})
+		}
 	}
-	return append(table, choice[ast.ShortForm]{phrase: "PLUGIN"})
-}()
+	plugin := ast.ShortForm{Source: ast.ShortSide{Modes: ast.SourceModes}, Sink: ast.ShortSide{Modes: ast.SinkModes}}
+	return append(table, choice[ast.ShortForm]{"PLUGIN", plugin})
+}
 
 func (p *parser) source() (s ast.Source) {
 	start := p.tok.Span.Offset
-	form := choose(p, connectorForms)
-	s.Connection = p.connection(form.Type, form.Source, descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckParallel)
+	form := choose(p, sourceForms)
+	s.Connection = p.connection(form, form.Source)
 	if s.Mode == descriptor.AckParallel {
 		s.MaxParallel = p.count("PARALLEL MAX")
 		if s.Form == "" && p.accept("BATCH TIMEOUT") {
@@ -31,48 +44,77 @@ func (p *parser) source() (s ast.Source) {
 	if s.Mode != descriptor.NoAckParallel {
 		s.Ack = p.ackTail()
 	}
-	p.expect("ON QUIESCE SUSPEND")
+	s.QuiesceOmitted = !p.acceptOn("QUIESCE SUSPEND")
 	s.Node = p.from(start)
 	return s
 }
 
 func (p *parser) sink() (s ast.Sink) {
 	start := p.tok.Span.Offset
-	form := choose(p, connectorForms)
-	s.Connection = p.connection(form.Type, form.Sink, descriptor.Ack, descriptor.NoAck)
+	form := choose(p, sinkForms)
+	s.Connection = p.connection(form, form.Sink)
 	s.Retry = p.retry()
-	p.expect("ENCODE USING")
-	s.Encode = p.named(ident.KindCodec)
+	p.advising("name the format of the output: ENCODE JSON or ENCODE USING codec", func() { p.expect("ENCODE") })
+	s.Encode = p.coding()
 	s.Node = p.from(start)
 	return s
 }
 
-// connection reads client, options and mode; modes are those of PLUGIN.
-func (p *parser) connection(form ast.ClientType, short ast.ShortSide, modes ...descriptor.Mode) ast.Connection {
-	c := ast.Connection{Form: form, Client: p.named(ident.KindClient), Mode: short.Mode}
-	if form != "" {
-		c.Options = p.shortOptions(short)
-		p.expect(modePhrase(c.Mode))
+// coding parses what follows DECODE or ENCODE: USING codec | JSON [SCHEMA schema].
+func (p *parser) coding() (c ast.Coding) {
+	if p.accept("USING") {
+		c.Codec = p.named(ident.KindCodec)
+		c.Span = c.Codec.Span
 		return c
 	}
-	p.expect("OPTIONS")
-	c.Options = p.configMap()
-	var table []choice[descriptor.Mode]
-	for _, mode := range modes {
-		table = append(table, choice[descriptor.Mode]{modePhrase(mode), mode})
+	if p.is("CSV") {
+		p.refuse(fault.SyntaxUnexpected, p.tok.Span, "the CSV format is not supported in this version",
+			"use JSON, with one object per line")
 	}
-	c.Mode = choose(p, table)
+	c.Span, c.Format = p.tok.Span, ast.InlineJSON
+	p.advising("a named codec follows USING; JSON needs no codec", func() { p.expect(string(c.Format)) })
+	if p.accept("SCHEMA") {
+		c.Schema = p.named(ident.KindSchema)
+	}
 	return c
 }
 
-func modePhrase(mode descriptor.Mode) string {
-	if mode == descriptor.AckParallel {
-		mode += " MAX"
+// connection parses the client, options and mode of a source or sink.
+func (p *parser) connection(form ast.ShortForm, side ast.ShortSide) ast.Connection {
+	c := ast.Connection{Form: form.Type}
+	switch {
+	case form.Type == "":
+		c.Client, c.Options = p.named(ident.KindClient), p.optionalMap("OPTIONS")
+	case form.Inline != nil && (form.Descriptor == nil || p.tok.Kind == lex.String):
+		c.Options = p.shortOptions(side, true)
+	default:
+		if form.Inline != nil {
+			p.expected.add("string", groupClass)
+			p.advice = fmt.Sprintf("write %[1]s '..', or %[1]s client %s '..'", form.Type, side.Texts[0])
+		}
+		c.Client = p.named(ident.KindClient)
+		p.name = "" // the advice is more useful than a guess that the name is missing
+		c.Options, p.advice = p.shortOptions(side, false), ""
 	}
-	return "MODE " + string(mode)
+	if p.accept("MODE") {
+		c.Mode = p.mode(side.Modes)
+	}
+	return c
 }
 
-func (p *parser) shortOptions(short ast.ShortSide) (m ast.Map) {
+// mode parses what follows MODE, up to the number of ACK PARALLEL MAX.
+func (p *parser) mode(modes []descriptor.Mode) descriptor.Mode {
+	table := make([]choice[descriptor.Mode], len(modes))
+	for i, mode := range modes {
+		if table[i] = (choice[descriptor.Mode]{string(mode), mode}); mode == descriptor.AckParallel {
+			table[i].phrase += " MAX"
+		}
+	}
+	return choose(p, table)
+}
+
+// shortOptions parses the options of a short form. If inline, the first string has no keyword.
+func (p *parser) shortOptions(short ast.ShortSide, inline bool) (m ast.Map) {
 	for word, hint := range short.Hints {
 		p.note(word, hint)
 	}
@@ -80,8 +122,10 @@ func (p *parser) shortOptions(short ast.ShortSide) (m ast.Map) {
 	set := func(word string, value ast.Literal) {
 		m.Entries = append(m.Entries, ast.MapEntry{Key: ast.Text{Value: strings.ToLower(word), Span: value.Span}, Value: &value})
 	}
-	for _, word := range short.Texts {
-		p.expect(word)
+	for i, word := range short.Texts {
+		if i > 0 || !inline {
+			p.expect(word)
+		}
 		t := p.text()
 		set(word, ast.Literal{Node: ast.Node{Span: t.Span}, Kind: ast.LiteralString, Text: t.Value})
 	}

@@ -4,11 +4,13 @@ package parse
 
 import "github.com/nervix-go/nervix/host/nspl/ast"
 
-// flush reads FLUSH IMMEDIATE or FLUSH EACH dur MAX BATCH SIZE size.
+// flush parses [FLUSH IMMEDIATE | FLUSH EACH duration MAX BATCH SIZE size].
 func (p *parser) flush() ast.Flush {
 	start := p.tok.Span.Offset
 	f := ast.Flush{}
-	p.advising("FLUSH IMMEDIATE or FLUSH EACH duration MAX BATCH SIZE size is required here", func() { p.expect("FLUSH") })
+	if !p.accept("FLUSH") {
+		return ast.Flush{Omitted: true}
+	}
 	if p.accept("IMMEDIATE") {
 		f.Immediate = true
 	} else {

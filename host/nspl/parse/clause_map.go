@@ -7,7 +7,15 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
 
-// configMap reads `{'key' = value, ..}`; the map may be empty.
+// optionalMap parses [keyword {..}].
+func (p *parser) optionalMap(keyword string) ast.Map {
+	if !p.accept(keyword) {
+		return ast.Map{Omitted: true}
+	}
+	return p.configMap()
+}
+
+// configMap parses `{'key' = value, ..}`; the map may be empty.
 func (p *parser) configMap() ast.Map {
 	start := p.tok.Span.Offset
 	m := ast.Map{}

@@ -13,13 +13,12 @@ import (
 func parseCreateClient(p *parser, _ ast.Ident) created {
 	s := &ast.CreateClient{}
 	p.expect("TYPE")
-	if s.Type = choose(p, connectorForms).Type; s.Type == "" {
+	if s.Type = choose(p, clientForms).Type; s.Type == "" {
 		kind := p.text()
 		if s.Type = ast.ClientType(strings.ToUpper(kind.Value)); !descriptor.ValidKind(s.Type.Kind()) {
 			p.refuse(fault.SyntaxUnexpected, kind.Span, "this is no kind of a connector", "a kind is a letter and up to 62 letters, digits and _, for example 'csv'")
 		}
 	}
-	p.expect("CONFIG")
-	s.Config = p.configMap()
+	s.Config = p.optionalMap("CONFIG")
 	return s
 }

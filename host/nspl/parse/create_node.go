@@ -45,14 +45,14 @@ func (p *parser) clauses(k *ast.Kind, def ast.Definition) ast.Definition {
 		if !c.Optional && c.Words != "" {
 			p.advising(hint.missing, func() { p.expect(c.Words) })
 		}
-		p.advising(hint.value, func() { p.clause(k, c, def, hint.missing) })
+		p.advising(hint.value, func() { p.clause(k, c, def) })
 	}
 	p.noteAll(hints[atEnd].misplaced)
 	return def
 }
 
 // clause reads the value of a clause by its shape.
-func (p *parser) clause(k *ast.Kind, c ast.Clause, def ast.Definition, missing string) {
+func (p *parser) clause(k *ast.Kind, c ast.Clause, def ast.Definition) {
 	switch v := c.In(def).(type) {
 	case *ast.Ident:
 		*v = p.named(c.Names)
@@ -71,11 +71,13 @@ func (p *parser) clause(k *ast.Kind, c ast.Clause, def ast.Definition, missing s
 	case *ast.Inputs:
 		*v = p.inputs()
 	case *ast.BranchDecl:
-		*v = p.branchDecl(missing)
+		*v = p.branchDecl()
 	case *[]ast.Route:
 		*v = p.routes(k)
 	case *ast.Source:
 		*v = p.source()
+	case *ast.Coding:
+		*v = p.coding()
 	case *ast.Sink:
 		*v = p.sink()
 	case **ast.Timestamp:

@@ -18,7 +18,9 @@ func parseCreateRelay(p *parser, name ast.Ident) created {
 	p.note("WITH", notMaterialized)
 	p.expect("SCHEMA")
 	s.Schema = p.named(ident.KindSchema)
-	s.Branch = p.branchDecl("a relay says BRANCHED BY branch or UNBRANCHED directly after its schema")
+	if s.Branch = p.branchDecl(); s.Branch.Omitted {
+		p.advising("write BRANCHED BY branch or UNBRANCHED directly after the relay's schema", p.fail)
+	}
 	if p.accept("CAPACITY") {
 		s.Capacity = p.capacity()
 	}

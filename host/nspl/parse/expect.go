@@ -122,6 +122,7 @@ func withArticle(class string) string {
 
 // fail reports that the current token is not what is expected here.
 func (p *parser) fail() {
+	p.skipOn()
 	if p.tok.Kind == lex.Invalid {
 		p.failLexical()
 	}

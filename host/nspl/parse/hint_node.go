@@ -37,15 +37,17 @@ func hintsOf(k *ast.Kind) map[string]clauseHints {
 	one := withArticle(k.Noun())
 	return map[string]clauseHints{
 		"Inputs": {misplaced: notes{"USING": notMaterialized}},
-		"Branch": {missing: one + " says BRANCHED BY branch or UNBRANCHED before its first TO"},
-		atEnd:    {misplaced: notes{"ON": one + " has no ON GENERAL ERROR; its routes have ON MESSAGE ERROR"}},
+		atEnd:    {misplaced: notes{"ON GENERAL": one + " has no ON GENERAL ERROR; its routes have ON MESSAGE ERROR"}},
 	}
 }
 
 const guestLimits = "MAX FUEL n and then MAX MEMORY size stand directly after FILE, once and in this order; a guest has no limit in time"
 
 var ownHints = map[ident.Kind]map[string]clauseHints{
-	ident.KindIngestor: nil,
+	ident.KindIngestor: {
+		"Decode": {missing: "name the format of the input: DECODE JSON or DECODE USING codec"},
+		"Routes": {misplaced: notes{"FILTER": "put FILTER WHERE before the first TO, or use WHERE in the route"}},
+	},
 	ident.KindEmitter: {
 		"Inputs": {misplaced: notes{"USING": notMaterialized}},
 		"Sink": {misplaced: notes{
@@ -66,7 +68,6 @@ var ownHints = map[ident.Kind]map[string]clauseHints{
 		"MaxFuel":   {missing: guestLimits, value: "MAX FUEL is a whole number without unit: the instructions of one guest operation"},
 		"MaxMemory": {missing: guestLimits},
 		"Branch": {
-			missing:   "a WASM processor says BRANCHED BY branch or UNBRANCHED directly after MAX MEMORY",
 			misplaced: notes{"USING": "USING RESOURCE stands once, before FILE; " + notMaterialized},
 		},
 		"Routes": {misplaced: notes{

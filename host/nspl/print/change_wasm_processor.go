@@ -20,7 +20,7 @@ func (p *printer) alterWASM(s *ast.AlterWASM) {
 		case *ast.SetRejectedState:
 			items[i] = "SET REJECTED STATE " + o.Policy.String()
 		case *ast.SetGlobalError:
-			items[i] = "SET GLOBAL ERROR " + policy(o.Policy)
+			items[i] = "SET GLOBAL ERROR " + o.Policy.String()
 		case *ast.SetResource:
 			items[i] = "SET RESOURCE " + name(o.Resource) + " " + version(o.Version) + " FILE " + text(o.File.Value)
 		default:

@@ -64,6 +64,9 @@ func assignments(list []ast.Assignment) []string {
 }
 
 func (p *printer) flush(indent int, f ast.Flush) {
+	if f.Omitted {
+		return
+	}
 	if f.Immediate {
 		p.line(indent, "FLUSH IMMEDIATE")
 		return
@@ -73,19 +76,13 @@ func (p *printer) flush(indent int, f ast.Flush) {
 
 func (p *printer) messagePolicy(indent int, m ast.MessagePolicy) {
 	const head = "ON MESSAGE ERROR "
-	switch m.Policy {
-	case ast.PolicySendTo:
+	switch {
+	case m.Omitted:
+	case m.Policy == ast.PolicySendTo:
 		p.tail(indent, head+"SEND TO "+name(m.To), assignments(m.Set))
 	default:
-		p.line(indent, head+policy(m.Policy))
+		p.line(indent, head+m.Policy.String())
 	}
-}
-
-func policy(x ast.Policy) string {
-	if x == ast.PolicyLog {
-		return "LOG"
-	}
-	return "IGNORE"
 }
 
 func retry(r ast.Retry) string {
@@ -97,7 +94,7 @@ func (p *printer) route(r ast.Route, family ast.RouteFamily) {
 	p.construct(4, r.Construct)
 	if len(r.Branch.Set) > 0 {
 		p.tail(4, branch(r.Branch.BranchDecl), assignments(r.Branch.Set))
-	} else if family == ast.BoundRoutes {
+	} else if family == ast.BoundRoutes && !r.Branch.Omitted {
 		p.line(4, branch(r.Branch.BranchDecl))
 	}
 	if family != ast.GuestRoutes {

@@ -13,41 +13,78 @@ import (
 )
 
 func (p *printer) createClient(s *ast.CreateClient) {
-	p.line(0, "CREATE CLIENT "+name(s.Name)+" TYPE "+cmp.Or(string(s.Type.Short().Type), "PLUGIN "+text(s.Type.Kind())))
-	p.configMap(2, "CONFIG", s.Config)
+	kind := "PLUGIN " + text(s.Type.Kind())
+	if s.Type.Short().Descriptor != nil {
+		kind = string(s.Type)
+	}
+	p.line(0, "CREATE CLIENT "+name(s.Name)+" TYPE "+kind)
+	if !s.Config.Omitted {
+		p.configMap(2, "CONFIG", s.Config)
+	}
 }
 
 func (p *printer) source(s ast.Source) {
 	p.connection("FROM ", s.Connection, s.Form.Short().Source)
-	mode := "MODE " + string(s.Mode)
+	var details []string
 	if s.Mode == descriptor.AckParallel {
-		mode += " MAX " + strconv.FormatUint(s.MaxParallel.Value, 10)
+		details = append(details, "MAX "+strconv.FormatUint(s.MaxParallel.Value, 10))
 	}
 	if s.BatchTimeout != nil {
-		mode += " BATCH TIMEOUT " + s.BatchTimeout.Text
+		details = append(details, "BATCH TIMEOUT "+s.BatchTimeout.Text)
 	}
-	if s.Mode != descriptor.NoAckParallel {
-		mode += " ACK TIMEOUT " + s.Ack.Timeout.Text + " " + retry(s.Ack.Retry)
+	if s.Ack.Timeout.Text != "" {
+		details = append(details, "ACK TIMEOUT "+s.Ack.Timeout.Text)
 	}
-	p.line(4, mode)
-	p.line(4, "ON QUIESCE SUSPEND")
+	p.delivery(s.Mode, details, s.Ack.Retry)
+	if !s.QuiesceOmitted {
+		p.line(4, "ON QUIESCE SUSPEND")
+	}
 }
 
 func (p *printer) sink(s ast.Sink) {
 	p.connection("TO ", s.Connection, s.Form.Short().Sink)
-	p.line(4, "MODE "+string(s.Mode)+" "+retry(s.Retry))
-	p.line(4, "ENCODE USING "+name(s.Encode))
+	p.delivery(s.Mode, nil, s.Retry)
+	p.line(4, "ENCODE "+coding(s.Encode))
+}
+
+// delivery prints the mode, its details and the retry policy on one line. Each may be omitted.
+func (p *printer) delivery(mode descriptor.Mode, words []string, r ast.Retry) {
+	if mode != "" {
+		words = slices.Insert(words, 0, "MODE "+string(mode))
+	}
+	if r.Backoff.Text != "" {
+		words = append(words, retry(r))
+	}
+	if len(words) > 0 {
+		p.line(4, strings.Join(words, " "))
+	}
+}
+
+func coding(c ast.Coding) string {
+	switch {
+	case c.Format == "":
+		return "USING " + name(c.Codec)
+	case c.Schema.Name == "":
+		return string(c.Format)
+	}
+	return string(c.Format) + " SCHEMA " + name(c.Schema)
 }
 
 func (p *printer) connection(line string, c ast.Connection, short ast.ShortSide) {
-	if c.Form == "" {
-		p.configMap(2, line+"PLUGIN "+name(c.Client)+" OPTIONS", c.Options)
+	line += cmp.Or(string(c.Form), "PLUGIN")
+	if !c.Inline() {
+		line += " " + name(c.Client)
+	}
+	if c.Form == "" && !c.Options.Omitted {
+		p.configMap(2, line+" OPTIONS", c.Options)
 		return
 	}
-	line += string(c.Form) + " " + name(c.Client)
-	for _, e := range c.Options.Entries {
+	for i, e := range c.Options.Entries {
 		word := strings.ToUpper(e.Key.Value)
-		if line += " " + word; slices.Contains(short.Texts, word) {
+		if i > 0 || !c.Inline() {
+			line += " " + word
+		}
+		if slices.Contains(short.Texts, word) {
 			line += " " + literal(e.Value)
 		}
 	}

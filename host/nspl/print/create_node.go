@@ -45,13 +45,17 @@ func (p *printer) clause(k *ast.Kind, words string, value any) {
 	case *ast.Inputs:
 		p.inputs(*v)
 	case *ast.BranchDecl:
-		p.line(2, branch(*v))
+		if !v.Omitted {
+			p.line(2, branch(*v))
+		}
 	case *[]ast.Route:
 		for _, r := range *v {
 			p.route(r, k.Routes)
 		}
 	case *ast.Source:
 		p.source(*v)
+	case *ast.Coding:
+		p.line(2, words+coding(*v))
 	case *ast.Sink:
 		p.sink(*v)
 	case **ast.Timestamp:
@@ -65,10 +69,12 @@ func (p *printer) clause(k *ast.Kind, words string, value any) {
 	case *ast.MessagePolicy:
 		p.messagePolicy(2, *v)
 	case *ast.GeneralPolicy:
-		p.line(2, "ON GENERAL ERROR "+policy(v.Policy))
+		if !v.Omitted {
+			p.line(2, "ON GENERAL ERROR "+v.Policy.String())
+		}
 	case *ast.GuestPolicies:
 		p.line(2, "ON REJECTED STATE "+v.OnRejected.String())
-		p.line(2, "ON GLOBAL ERROR "+policy(v.OnGlobal.Policy))
+		p.line(2, "ON GLOBAL ERROR "+v.OnGlobal.Policy.String())
 	default:
 		panic(fmt.Sprintf("print: no form for %T", v))
 	}

@@ -39,12 +39,15 @@ func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connec
 		return nil
 	}
 	to, sink := ast.ConnectionOf(def)
-	stored := cmp.Or(d.Definitions.At(registry.Key{Kind: ident.KindClient, Name: to.Client.Name}), &registry.Definition{})
-	tree, err := planner.Parse(stored.Text, stored.Descriptor)
-	if err != nil {
-		return nil
+	client := to.InlineClient()
+	if client == nil {
+		stored := cmp.Or(d.Definitions.At(registry.Key{Kind: ident.KindClient, Name: to.Client.Name}), &registry.Definition{})
+		tree, err := planner.Parse(stored.Text, stored.Descriptor)
+		if err != nil {
+			return nil
+		}
+		client = tree.(*ast.CreateClient)
 	}
-	client := tree.(*ast.CreateClient)
 	name := "connector " + client.Type.Kind()
 	if here, unknown := installed.Describe(client); unknown != nil {
 		missing = []string{name}

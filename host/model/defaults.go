@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// Default is the value of a clause that a definition may omit.
+type Default struct {
+	// Clause and Value describe the default for the statement reference, in Markdown.
+	Clause, Value string
+	// fill completes one part of a definition and reports whether it changed it.
+	fill func(x *expansion, part any) bool
+}
+
+// Defaults lists the defaults in the order in which Expand applies them. A row applies to every
+// clause of its type, so a new kind of operator gets the defaults of the clauses it reuses and adds
+// rows only for its own. Stored definitions are already expanded: changing a value here does not
+// affect them.
+var Defaults = []Default{
+	defaultOf("`CONFIG`, `OPTIONS`", "`{}`", func(_ *expansion, m *ast.Map) bool {
+		return fill(m, m.Omitted, ast.Map{})
+	}),
+	defaultOf("`MODE` of a source", "`ACK PARALLEL MAX 10000` if the connector supports it, else `ACK SEQUENTIAL`",
+		(*expansion).sourceMode),
+	defaultOf("`MODE` of a sink", "`ACK`", func(_ *expansion, s *ast.Sink) bool {
+		return fill(&s.Mode, s.Mode == "", descriptor.Ack)
+	}),
+	defaultOf("`ACK TIMEOUT`", "`30s`", func(_ *expansion, a *ast.AckTail) bool {
+		return fill(&a.Timeout, a.Timeout.Text == "", durationLiteral(30*time.Second))
+	}),
+	defaultOf("`RETRY POLICY`", "`BACKOFF 100ms MAX 5s`", func(_ *expansion, r *ast.Retry) bool {
+		backoff, limit := durationLiteral(100*time.Millisecond), durationLiteral(5*time.Second)
+		return fill(r, r.Backoff.Text == "", ast.Retry{Backoff: backoff, Max: limit})
+	}),
+	defaultOf("`ON QUIESCE`", "`SUSPEND`", func(_ *expansion, s *ast.Source) bool {
+		return fill(&s.QuiesceOmitted, s.QuiesceOmitted, false)
+	}),
+	defaultOf("`FLUSH`", "`IMMEDIATE`", func(_ *expansion, f *ast.Flush) bool {
+		return fill(f, f.Omitted, ast.Flush{Immediate: true})
+	}),
+	defaultOf("`ON MESSAGE ERROR`", "`WARN`", func(_ *expansion, p *ast.MessagePolicy) bool {
+		return fill(p, p.Omitted, ast.MessagePolicy{Policy: ast.PolicyWarn})
+	}),
+	defaultOf("`ON GENERAL ERROR`", "`LOG`", func(_ *expansion, p *ast.GeneralPolicy) bool {
+		return fill(p, p.Omitted, ast.GeneralPolicy{Policy: ast.PolicyLog})
+	}),
+	defaultOf("`SCHEMA` of an inline format", "that of the ingestor's target relays or the emitter's input relays",
+		(*expansion).formatSchema),
+	defaultOf("Branch of a processor", "that of its inputs", func(x *expansion, b *ast.BranchDecl) bool {
+		return b.Omitted && x.copyBranch(b, x.firstInput())
+	}),
+	defaultOf("Branch of a route", "that of the target relay", func(x *expansion, r *ast.Route) bool {
+		return r.Branch.Omitted && x.copyBranch(&r.Branch.BranchDecl, r.To)
+	}),
+	defaultOf("Key of a new branch", "`SET k = message.k` for each key field", (*expansion).branchKey),
+	// This row is last because it depends on whether any other applied.
+	defaultOf("Both `INHERIT` and `SET`", "`INHERIT ALL`, except on the routes of a WASM processor", (*expansion).inherit),
+}
+
+func defaultOf[T any](clause, value string, f func(*expansion, *T) bool) Default {
+	return Default{clause, value, func(x *expansion, part any) bool {
+		v, ok := part.(*T)
+		return ok && f(x, v)
+	}}
+}
+
+// fill sets *clause to value if it was omitted, and returns omitted.
+func fill[T any](clause *T, omitted bool, value T) bool {
+	if omitted {
+		*clause = value
+	}
+	return omitted
+}
+
+func durationLiteral(d time.Duration) ast.Duration {
+	return ast.Duration{NS: uint64(d), Text: d.String()}
+}
+
+// sourceMode never chooses NO_ACK, which can lose rows. If the connector has no other mode,
+// validation fails and lists its modes.
+func (x *expansion) sourceMode(s *ast.Source) bool {
+	if s.Mode != "" {
+		return false
+	}
+	side, _ := x.catalog.Client(x.def).Terms().Side(false)
+	if !slices.Contains(side.Modes, descriptor.AckParallel) && slices.Contains(side.Modes, descriptor.AckSequential) {
+		s.Mode = descriptor.AckSequential
+	} else {
+		s.Mode, s.MaxParallel = descriptor.AckParallel, ast.Uint{Value: 10000}
+	}
+	return true
+}
+
+// formatSchema leaves the schema omitted unless all relays agree. Error relays do not count.
+func (x *expansion) formatSchema(c *ast.Coding) bool {
+	if c.Format == "" || c.Schema.Name != "" {
+		return false
+	}
+	var agreed *ast.CreateSchema
+	for _, ref := range x.def.References() {
+		if ref.Flow != ast.Reads && ref.Flow != ast.Writes {
+			continue
+		}
+		schema := x.schemaOf(ident.KindRelay, ref.Name)
+		if schema == nil || agreed != nil && schema != agreed {
+			return false
+		}
+		agreed = schema
+	}
+	if agreed != nil {
+		c.Schema = ast.Ident{Name: agreed.DefName(), Span: c.Span}
+	}
+	return agreed != nil
+}
+
+// copyBranch sets b to the branch of a relay. Errors in it are reported at the relay's name.
+func (x *expansion) copyBranch(b *ast.BranchDecl, relay ast.Ident) bool {
+	branch, known := x.branchOf(relay.Name)
+	if !known {
+		return false
+	}
+	if *b = (ast.BranchDecl{Node: ast.Node{Span: relay.Span}}); branch != "" {
+		b.Branch = &ast.Ident{Name: branch, Span: relay.Span}
+	}
+	return true
+}
+
+// branchKey takes each key field from the output field of the same name. Rows that stay in their
+// branch keep their key.
+func (x *expansion) branchKey(r *ast.Route) bool {
+	branch := r.Branch.Branch
+	if branch == nil || len(r.Branch.Set) > 0 {
+		return false
+	}
+	key := x.schemaOf(ident.KindBranch, branch.Name)
+	if current, _ := x.branchOf(x.firstInput().Name); key == nil || current == branch.Name {
+		return false
+	}
+	at := ast.Node{Span: branch.Span}
+	r.Branch.Set = make([]ast.Assignment, len(key.Fields))
+	for i, f := range key.Fields {
+		field := ast.Ident{Name: f.Name.Name, Span: at.Span}
+		r.Branch.Set[i] = ast.Assignment{Node: at, Field: field, Value: &ast.Path{Node: at, Scope: ast.ScopeMessage, Field: field}}
+	}
+	return true
+}
+
+func (x *expansion) inherit(outputs *[]emptyOutput) bool {
+	if len(*outputs) == 0 || x.writesNulls(*outputs) {
+		return false
+	}
+	for _, o := range *outputs {
+		o.construct.Inherit = &ast.Inherit{Node: ast.Node{Span: o.target.Span}, All: true, Implied: true}
+	}
+	return true
+}
+
+// writesNulls reports whether version 0.2 accepted the definition as it is. That version had no
+// defaults and wrote rows of nulls to an output without INHERIT or SET, provided that all its fields
+// were optional. Such a definition keeps its meaning and gets a warning.
+func (x *expansion) writesNulls(outputs []emptyOutput) bool {
+	released := []ident.Kind{ident.KindIngestor, ident.KindJunction, ident.KindReingestor, ident.KindEmitter}
+	if x.changed || !slices.Contains(released, x.def.DefKind()) || slices.ContainsFunc(x.parts, isShortForm) {
+		return false
+	}
+	return !slices.ContainsFunc(outputs, func(o emptyOutput) bool {
+		schema := x.schemaOf(o.kind, o.target.Name)
+		return schema != nil && slices.ContainsFunc(schema.Fields, func(f ast.FieldDecl) bool { return !f.Optional })
+	})
+}
+
+// isShortForm reports whether a written clause uses syntax that version 0.2 lacks.
+func isShortForm(part any) bool {
+	switch v := part.(type) {
+	case *ast.Connection:
+		return v.Inline()
+	case *ast.Coding:
+		return v.Format != ""
+	case *ast.MessagePolicy:
+		return v.Policy == ast.PolicyWarn
+	}
+	return false
+}

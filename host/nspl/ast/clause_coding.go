@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+import "github.com/nervix-go/nervix/host/kernel/ident"
+
+// InlineFormat is the keyword of a format that needs no named codec.
+type InlineFormat string
+
+// InlineJSON is one flat JSON object per row.
+const InlineJSON InlineFormat = "JSON"
+
+// Coding follows DECODE or ENCODE. It is either `USING Codec` or `Format [SCHEMA Schema]`. Unused
+// and omitted parts are zero. Its span is that of the codec's name or the format's keyword.
+type Coding struct {
+	Node
+	Codec  Ident
+	Format InlineFormat
+	Schema Ident
+}
+
+func (c Coding) references() []Reference {
+	switch {
+	case c.Codec.Name != "":
+		return []Reference{refer(ident.KindCodec, c.Codec)}
+	case c.Schema.Name != "":
+		return []Reference{refer(ident.KindSchema, c.Schema)}
+	}
+	return nil
+}
