@@ -11,7 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/cmd/nervix/desired"
-	"github.com/nervix-go/nervix/host/control/listing"
+	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -145,7 +145,7 @@ func (a *rerun) apply(ctx context.Context, r *fileRun) error {
 
 // usersOf reads the users as a client would.
 func usersOf(s *registry.State) (known []desired.User) {
-	_ = json.Unmarshal(listing.Users(s, slices.Collect(maps.Keys(s.Users))...).JSON, &known) // made right here
+	_ = json.Unmarshal(control.ListUsers(s, slices.Collect(maps.Keys(s.Users))...).JSON, &known) // made right here
 	return known
 }
 

@@ -92,7 +92,7 @@ func TestCommittedDomainsAreReconciledWithoutANotice(t *testing.T) {
 		s := paced(t, self(1, 1))
 		defer s.control.Close()
 		s.must(t, in("STOP"))
-		s.log.Judge(func(c *registry.Command) memlog.Fault {
+		s.log.Intercept(func(c *registry.Command) memlog.Fault {
 			if _, start := c.Body.(*registry.Start); start {
 				s.voters.Store(&[]clock.Authority{self(2, 1)})
 			}
@@ -115,7 +115,7 @@ func TestReconciliationIsTriedAgain(t *testing.T) {
 		var mu sync.Mutex
 		var at []time.Duration
 		began := osclock.Mono()
-		s.log.Judge(func(c *registry.Command) memlog.Fault {
+		s.log.Intercept(func(c *registry.Command) memlog.Fault {
 			if _, ok := c.Body.(*registry.ReconcileAuthority); !ok {
 				return memlog.None
 			}
@@ -160,7 +160,7 @@ func TestAllDomainsOfALostNodeMove(t *testing.T) {
 		}
 		synctest.Wait()
 		var refusals atomic.Int32
-		s.log.Judge(func(c *registry.Command) memlog.Fault {
+		s.log.Intercept(func(c *registry.Command) memlog.Fault {
 			if _, ok := c.Body.(*registry.ReconcileAuthority); ok && refusals.Add(1) <= 10 {
 				return memlog.Refuse
 			}

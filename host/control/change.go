@@ -3,131 +3,217 @@
 package control
 
 import (
+	"context"
+	"fmt"
 	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// plans is how often a statement is planned anew because its domain changed before its effect (nspl 2.4).
-const plans = 8
+const (
+	// maxPlanAttempts bounds how often a statement is planned while its inputs keep changing.
+	maxPlanAttempts = 8
+	// DrainTimeout bounds the wait for operators to drain. After it the change is rejected.
+	DrainTimeout = 60 * time.Second
+)
 
-// change executes CREATE, ALTER or DROP of a model outside a transaction.
-func (c *Control) change(h head) answer {
-	if a, ok := c.enter(h); !ok {
+// change executes CREATE, ALTER, REBIND or DROP outside a transaction.
+func (ld *Leader) change(h call) response {
+	if a, ok := ld.lockSelected(h); !ok {
 		return a
 	}
-	defer c.unlock(h.domain)
-	for range plans {
-		d, a, ok := c.selected(h)
+	defer ld.unlock(h.domain)
+	for range maxPlanAttempts {
+		d, a, ok := ld.selected(h)
 		if !ok {
 			return a
 		}
-		plan, bad := c.survey.Change(d, h.stmt)
+		plan, bad := ld.preflight.Change(d, h.stmt)
 		if len(bad) > 0 {
-			return answer{diagnostics: bad}
+			return response{diagnostics: bad}
 		}
 		if plan.Change.Existed[0] {
-			text := named(h.stmt) + " already exists; nothing changed"
+			text := subject(h.stmt) + " already exists; nothing changed"
 			if plan.Change.Notices[0] != "" {
 				text = plan.Change.Notices[0]
 			}
-			return answer{text: text, alreadyExisted: true}
+			return response{text: text, alreadyExisted: true}
 		}
-		if idle(plan) {
+		if isNoOp(plan) {
 			return replyTo(plan)
 		}
-		if bad := c.prepareAll(d, plan).In(1); len(bad) > 0 {
+		if bad := ld.checkModules(d, plan).In(1); len(bad) > 0 {
 			if _, creates := h.stmt.(ast.Definition); !creates {
-				h.locate(bad) // their places are those of a stored text
+				h.locate(bad) // the spans refer to the stored definition, not to this request
 			}
-			return answer{diagnostics: bad}
+			return response{diagnostics: bad}
 		}
-		a, stale := c.mutate(h, d, plan, replyTo(plan))
+		a, stale := ld.mutate(h, d, plan, replyTo(plan))
 		if !stale {
 			return a
 		}
 	}
-	return refuse(fault.StagePlan, fault.ControlPlanning, h.span, "domain "+string(h.domain)+" kept changing while the statement was planned")
+	return reject(fault.StagePlan, fault.ControlPlanning, h.span, "domain "+string(h.domain)+" kept changing while the statement was planned")
 }
 
-// enter judges the selected domain and takes its alteration lock.
-func (c *Control) enter(h head) (answer, bool) {
-	if _, a, ok := c.selected(h); !ok {
-		return a, false
+// mutate commits a planned statement, pausing the operators that it affects.
+func (ld *Leader) mutate(h call, d *registry.Domain, plan planner.Step, reply response) (a response, stale bool) {
+	cmd := &registry.Command{Body: ld.mutation(d, plan), Text: reply.text, Data: string(reply.json)}
+	if plan.Level == model.LevelDynamic {
+		return ld.commitCommand(h, cmd)
 	}
-	if !c.lock(h.domain) {
-		return refuse(fault.StageAdmit, fault.DomainBusy, h.span, "another change of domain "+string(h.domain)+" is under way"), false
+	resume, err := ld.quiesce(d, plan)
+	if err != nil {
+		return h.failure(err), false
 	}
-	return answer{}, true
-}
-
-// selected is the domain the statement acts on, in the newest committed state.
-func (c *Control) selected(h head) (*registry.Domain, answer, bool) {
-	if h.domain == "" {
-		return nil, refuse(fault.StageResolve, fault.DomainUnselected, h.span, "no domain is selected"), false
-	}
-	d := c.State().Domains[h.domain]
-	if d == nil {
-		return nil, refuse(fault.StageResolve, fault.DomainUnknown, h.span, "there is no domain "+string(h.domain)), false
-	}
-	return d, answer{}, true
-}
-
-// prepare has the module of a bound definition judged before anything is committed. It may take a minute, so the caller holds at most the
-// alteration lock of the domain. Anything but a WASM processor is nothing to judge.
-func (c *Control) prepare(d *registry.Domain, s ast.Statement) fault.Diagnostics {
-	one, ok := s.(*ast.CreateWASM)
-	if !ok || c.cfg.Modules == nil || one.Version.Latest {
-		return nil
-	}
-	r := d.Resources[one.Resource.Name]
-	if r == nil || r.Version(one.Version.Number) == nil {
-		return nil // told already
-	}
-	err := c.cfg.Modules.Prepare(c.ctx, ModuleBinding{
-		Processor: ident.Ref{Domain: d.Name, Kind: ident.KindWASM, Name: one.DefName()}, Resource: one.Resource.Name,
-		Version: one.Version.Number, Digest: r.Version(one.Version.Number).Digest, File: one.File.Value,
-		MaxMemory: one.MaxMemory.Bytes, MaxFuel: one.MaxFuel.Value,
-	})
+	res, err := ld.proposeUntilCertain(h.sign(cmd))
+	resume()
 	switch {
-	case err == nil:
-		return nil
-	case c.ctx.Err() != nil:
-		return fault.Diagnostics{complaint(fault.StageAdmit, fault.ControlClosed, "the node is stopping")}
+	case err != nil:
+		return h.failure(err), false
+	case res.Verdict == registry.Stale:
+		return response{}, true
 	}
-	list := fromError(fault.StagePlan, fault.NodeFailed, err)
-	for i := range list {
-		if !list[i].Located {
-			list[i].Located, list[i].Span = true, one.File.Span
+	return ld.awaitOutcome(h, res), false
+}
+
+// mutation returns the command body for a step, with node assignments for its new operators.
+func (ld *Leader) mutation(d *registry.Domain, s planner.Step) *registry.MutateModels {
+	m, place := s.Mutation(d, GrammarVersion)
+	m.Assign = ld.cfg.Scheduler.Schedule(ld.State(), d.Name, place)
+	return m
+}
+
+// quiesce pauses and drains what a step affects. The caller must call resume once it is certain
+// whether the step was committed. resume first waits for the installation, so that operators
+// continue under the committed definitions. On shutdown it does nothing, because the outcome is
+// then unknown.
+func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), err error) {
+	if d.Status != registry.Running || s.Level == model.LevelDynamic {
+		return func() {}, nil
+	}
+	change := operator.Change{Domain: d.Name, Level: s.Level, Objects: s.Replaced(), Modules: s.Modules()}
+	for _, key := range change.Objects {
+		if err := unfinishedReset(d, key.In(d.Name)); err != nil {
+			return nil, err
 		}
 	}
-	return list
+	if !ld.caughtUp(ld.members, d.Name) {
+		return nil, context.Cause(ld.ctx)
+	}
+	ctx, cancel := osclock.WithTimeout(ld.ctx, DrainTimeout)
+	defer cancel()
+	release, err := ld.members.Quiesce(ctx, change)
+	if err != nil {
+		return nil, err
+	}
+	return func() {
+		if ld.caughtUp(ld.members, d.Name) {
+			release()
+		}
+	}, nil
 }
 
-// prepareAll judges the modules of a planned step.
-func (c *Control) prepareAll(d *registry.Domain, s planner.Step) planner.Findings {
+// checkModules runs checkModule for every definition that a step stores.
+func (c *core) checkModules(d *registry.Domain, s planner.Step) planner.Findings {
 	for _, p := range s.Change.Puts {
-		if bad := c.prepare(d, p.Definition); len(bad) > 0 {
+		if bad := c.checkModule(d, p.Definition); len(bad) > 0 {
 			return planner.At(s.Bringing(p.Ref), bad)
 		}
 	}
 	return nil
 }
 
-// mutation is the command body of a planned change, with places for new runtime nodes.
-func (c *Control) mutation(d *registry.Domain, s planner.Step) *registry.MutateModels {
-	m, place := s.Mutation(d, GrammarVersion)
-	m.Assign = c.cfg.Scheduler.Schedule(c.State(), d.Name, place)
-	return m
+// checkModule compiles the module that s binds, if any. That may take a minute, so the caller must
+// hold no lock other than the domain's.
+func (c *core) checkModule(d *registry.Domain, s ast.Statement) fault.Diagnostics {
+	binding, span, ok := planner.BindingOf(d, s)
+	if !ok || c.cfg.Modules == nil {
+		return nil
+	}
+	err := c.cfg.Modules.Prepare(c.ctx, binding)
+	switch {
+	case err == nil:
+		return nil
+	case c.ctx.Err() != nil:
+		return fault.Diagnostics{diagnostic(fault.StageAdmit, fault.ControlClosed, "the node is stopping")}
+	}
+	list := fromError(fault.StagePlan, fault.NodeFailed, err)
+	for i := range list {
+		if !list[i].Located {
+			list[i].Located, list[i].Span = true, span
+		}
+	}
+	return list
 }
 
-// named is the object of a statement, `RELAY temps`.
-func named(s ast.Statement) string {
+// replyTo returns the response to a planned statement.
+func replyTo(p planner.Step) response {
+	a := response{text: changedText(p.Statements[0]) + versionSuffix(p.Resolved) + levelSuffix(p.Level)}
+	if isNoOp(p) {
+		a.text = subject(p.Statements[0]) + " is so already; nothing changed" + levelSuffix(p.Level)
+	}
+	switch s := p.Statements[0].(type) {
+	case *ast.Rebind:
+		return rebindReply(p, s)
+	case *ast.AlterWASM:
+		a.json = marshal(struct {
+			Processor ident.Name `json:"processor"`
+			Level     string     `json:"level"`
+		}{s.Name.Name, p.Level.String()})
+	}
+	return a
+}
+
+// isNoOp reports whether a step changes nothing.
+func isNoOp(p planner.Step) bool { return len(p.Change.Puts)+len(p.Change.Drops) == 0 }
+
+// levelSuffix ends the response text of every change.
+func levelSuffix(l model.Level) string { return "; quiesce level: " + l.String() }
+
+// versionSuffix lists the versions that LATEST resolved to, each once.
+func versionSuffix(list []registry.Frozen) (text string) {
+	for _, f := range list {
+		if one := fmt.Sprintf("; resource '%s' version %d (latest)", f.Resource, f.Version); f.Version > 0 && !strings.Contains(text, one) {
+			text += one
+		}
+	}
+	return text
+}
+
+// rebindReply lists the operators that a REBIND selects.
+func rebindReply(p planner.Step, s *ast.Rebind) response {
+	usages := p.Before.Usages(s)
+	var lines strings.Builder
+	for _, u := range usages {
+		fmt.Fprintf(&lines, "\n- kind=%s name=%s from=%d to=%d", u.Kind, u.Name, u.From, u.To)
+		if u.From == u.To {
+			lines.WriteString(" unchanged")
+		}
+	}
+	text := fmt.Sprintf("rebound %d of %d usage(s) of resource '%s' to version %d", len(p.Change.Puts), len(usages), s.Resource.Name, s.Version.Number)
+	if len(p.Resolved) > 0 {
+		text += " (latest)"
+	}
+	return response{text: text + levelSuffix(p.Level) + lines.String(), json: marshal(struct {
+		Resource ident.Name      `json:"resource"`
+		Version  uint64          `json:"version"`
+		Level    string          `json:"level"`
+		Usages   []planner.Usage `json:"usages"`
+	}{s.Resource.Name, s.Version.Number, p.Level.String(), usages})}
+}
+
+// subject names what a statement acts on, such as "RELAY temps".
+func subject(s ast.Statement) string {
 	switch one := s.(type) {
 	case ast.Definition:
 		return object(one.DefKind(), one.DefName())
@@ -137,8 +223,8 @@ func named(s ast.Statement) string {
 		return object(ident.KindWASM, one.Name.Name)
 	case *ast.Rebind:
 		return "REBIND of " + object(ident.KindResource, one.Resource.Name)
-	case *ast.ResetWASM:
-		return "RESET of " + object(ident.KindWASM, one.Name.Name) // without the key, which may be sensitive
+	case *ast.ResetState:
+		return "RESET of " + object(one.Target().Kind, one.Name.Name) // without the key, which may be sensitive
 	case *ast.Drop:
 		return object(one.Kind, one.Name.Name)
 	default:
@@ -148,14 +234,14 @@ func named(s ast.Statement) string {
 
 func object(k ident.Kind, n ident.Name) string { return ident.Ref{Kind: k, Name: n}.String() }
 
-// changed says what a model statement did.
-func changed(s ast.Statement) string {
+// changedText describes the effect of a completed statement.
+func changedText(s ast.Statement) string {
 	switch s.(type) {
 	case *ast.Drop:
-		return named(s) + " dropped"
+		return subject(s) + " dropped"
 	case *ast.AlterRelay, *ast.AlterWASM:
-		return named(s) + " altered"
+		return subject(s) + " altered"
 	default:
-		return named(s) + " created"
+		return subject(s) + " created"
 	}
 }

@@ -4,238 +4,180 @@ package control
 
 import (
 	"context"
-	"crypto/rand"
-	"log/slog"
 	"sync"
 	"time"
 
-	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
-	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
-// GrammarVersion is stored with every text; it grows when the grammar reads an old text differently.
+// GrammarVersion is stored with every definition. It increases when existing text changes meaning.
 const GrammarVersion = 1
 
-// Config has the ports and identities of a Control. Everything without a stated default is required.
-type Config struct {
-	Log       Log
-	Checker   Checker
-	Installer Installer
-	Inspector Inspector
-	Hasher    PasswordHasher
-	// FileRoot is what relative roots of clients count from; the default is the working directory.
-	FileRoot string
-	// Nodes executes the statements about nodes. A verb that is missing is refused, as on a node without a link.
-	Nodes map[ast.NodeVerb]NodeStatement
-	// Feeds tells which sources read which sinks where a domain runs. Nil looks at this machine.
-	Feeds preflight.Feeds
-	// Others is nil on a node alone, which executes everything itself.
-	Others Cluster
-	// Halts tells executions that failed; their domains are stopped. Nil tells none.
-	Halts <-chan operator.Halt
-	// Scheduler places runtime nodes. Nil places all of them on Node.
-	Scheduler Scheduler
-	// Placer gives domains their owners, whom the runtime nodes then follow. Nil leaves all on the first node.
-	Placer Placer
-	// Connectors gives what a domain could run with. Nil knows only the kinds with a short form.
-	Connectors func(ident.Domain) planner.Connectors
-	// Modules judges guest modules before they are bound. Nil binds without a check.
-	Modules Modules
-	// Guests pauses and resets running WASM processors. Nil is a node without any.
-	Guests Guests
-	// Clocks reads the domain time that a plain START continues from. Nil reads none: START begins at the sampled UTC.
-	Clocks Clocks
-	// Voters gives the live voter incarnations, out of which the authority of a paced domain is chosen (C-036). It must not block; tell a change
-	// with Control.Reconcile. Nil is the announced incarnation of Node.
-	Voters func() []clock.Authority
-	// Leads says whether this node leads the cluster and so reconciles authorities. It must not block. Nil is whenever it is alone.
-	Leads func() bool
-	// UTC samples the physical anchor, exactly once for a START (C-019). Nil is osclock.UTC.
-	UTC func() vtime.UTC
-	// ListDomains renders LIST DOMAINS. Nil is one line a domain, without data.
-	ListDomains func(*registry.State) Inspection
-	// Cluster is the identity of the cluster and Users its first users, by PHC text; both are used when the state is empty.
-	Cluster string
-	Users   []registry.User
-	// Limits are stored when the state is empty. Zero is registry.DefaultLimits.
-	Limits registry.Limits
-	// Node announces this start: its incarnation was synced before.
-	Node registry.Node
-	// Logger defaults to slog.Default().
-	Logger *slog.Logger
-}
-
-// Control executes requests. Its methods may be called concurrently.
+// Control assembles the roles that run on one node. Its methods are safe for concurrent use.
 type Control struct {
-	cfg      Config
-	ctx      context.Context // the lifetime of everything Control starts
-	cancel   context.CancelCauseFunc
-	unwatch  func()
-	group    sync.WaitGroup
-	states   *signal[*registry.State] // committed
-	done     *signal[*registry.State] // installed
-	survey   preflight.Surveyor
-	term     Term // nil unless Lead made it
-	owner    Owner
-	attended sync.Map // has the ident.Ref of each processor with a prepared reset
-	// candidates wakes the reconciliation; it holds at most one token.
-	candidates chan struct{}
-	mu         struct {
-		sync.Mutex
-		closed  bool
-		running map[ident.Reference]*execution
-		busy    map[ident.Domain]bool
-		bound   map[ident.Reference]bool // transactions of live sessions
-	}
+	*Frontend
+	Agent *Agent
 }
 
-func (cfg Config) withDefaults() Config {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.Default()
-	}
-	if cfg.Limits == (registry.Limits{}) {
-		cfg.Limits = registry.DefaultLimits()
-	}
-	if cfg.Scheduler == nil {
-		cfg.Scheduler = onNode(cfg.Node.ID)
-	}
-	if cfg.Voters == nil {
-		self := []clock.Authority{{Node: cfg.Node.ID, Incarnation: cfg.Node.Incarnation}}
-		cfg.Voters = func() []clock.Authority { return self }
-	}
-	if cfg.Leads == nil {
-		cfg.Leads = func() bool { return cfg.Others == nil }
-	}
-	if cfg.Guests == nil {
-		cfg.Guests = noGuests{}
-	}
-	if cfg.UTC == nil {
-		cfg.UTC = osclock.UTC
-	}
-	return cfg
-}
-
-// Open brings the node into the cluster state: it waits for a leader, sets up an empty state, announces this start, installs the committed
-// revision (domains that run in it resume), and continues what an earlier process left behind. ctx bounds the opening only.
+// Open starts the control plane. It waits for a leader, initializes an empty state, announces this
+// process and installs the committed revision, which resumes running domains. ctx bounds only the
+// call.
 func Open(ctx context.Context, cfg Config) (*Control, error) {
-	c := newControl(context.WithoutCancel(ctx), cfg.withDefaults())
-	if err := c.join(ctx); err != nil {
+	shared := newCore(context.WithoutCancel(ctx), cfg.withDefaults())
+	c := &Control{
+		Frontend: &Frontend{core: shared},
+		Agent:    &Agent{core: shared, handedOver: newSignal(registry.NewState())},
+	}
+	if err := c.Agent.join(ctx); err != nil {
 		c.Close()
 		return nil, err
 	}
-	c.spawn(c.reconcile)
-	c.spawn(c.install)
-	if err := c.installedHere(ctx, c.State()); err != nil {
+	if cfg.Others == nil {
+		// The Leader starts first, because resuming a paced domain needs a live tick authority.
+		c.leader = newLeader(shared, singleNode{c}, c.Agent)
+	}
+	if err := c.Agent.start(ctx); err != nil {
 		c.Close()
 		return nil, fault.New(fault.ControlClosed, "control.Open", ident.Ref{}, "the committed revision could not be installed in time", err)
 	}
-	if cfg.Others == nil { // else these duties begin with Lead
-		c.resume()
-		c.spawn(c.expireIdle)
-	} else {
-		c.spawn(c.adoptResets)
+	if c.leader != nil {
+		c.leader.recoverPending()
 	}
-	c.spawn(c.serveResets)
-	c.spawn(c.stopHalted)
 	return c, nil
 }
 
-func newControl(ctx context.Context, cfg Config) *Control {
-	c := &Control{
-		cfg: cfg, states: newSignal(registry.NewState()), done: newSignal(registry.NewState()), candidates: make(chan struct{}, 1),
+// Lead returns the Leader for one term, which lasts until ctx ends. The caller must close it. This
+// node must have applied everything that earlier leaders committed.
+func (c *Control) Lead(ctx context.Context, t Term) *Leader {
+	cfg := c.cfg
+	cfg.Log, cfg.Checker, cfg.Modules, cfg.Feeds, cfg.Voters = t, t, t, t.Feeds, t.Voters
+	cfg.Leads = func() bool { return ctx.Err() == nil }
+	leader := newLeader(newCore(ctx, cfg), t, c.Agent)
+	leader.recoverPending()
+	return leader
+}
+
+// Close stops all goroutines and waits for them. Waiting callers get control.uncertain, and the
+// next Open finishes committed work. Close does not close the log.
+func (c *Control) Close() { c.shutDown() }
+
+// Installed returns the newest state that was passed to the Installer.
+func (c *Control) Installed() *registry.State { return c.Agent.handedOver.get() }
+
+// Reconcile is Leader.Reconcile on a single node. In a cluster it does nothing.
+func (c *Control) Reconcile() {
+	if c.leader != nil {
+		c.leader.Reconcile()
 	}
-	c.survey = preflight.Surveyor{Checker: cfg.Checker, Connectors: cfg.Connectors, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State}
+}
+
+// AwaitAdmitted waits until the commands in progress have finished or ctx ends, and returns how
+// many are still running. In a cluster it returns 0, because the next leader finishes them.
+func (c *Control) AwaitAdmitted(ctx context.Context) (running int) {
+	if c.leader == nil {
+		return 0
+	}
+	return c.leader.awaitAdmitted(ctx)
+}
+
+// singleNode implements Members with direct calls.
+type singleNode struct{ c *Control }
+
+func (n singleNode) Installed(ctx context.Context, domain ident.Domain, r ident.Revision) error {
+	return n.c.Agent.Installed(ctx, domain, r)
+}
+
+func (n singleNode) Bound(_ context.Context, id ident.Reference) bool { return n.c.Bound(id) }
+
+func (n singleNode) Ready(ctx context.Context, domain ident.Domain, g ident.Generation) error {
+	return n.c.cfg.Installer.Ready(ctx, domain, g)
+}
+
+func (n singleNode) Quiesce(ctx context.Context, change operator.Change) (func(), error) {
+	return n.c.cfg.Runtime.Quiesce(ctx, change)
+}
+
+func (n singleNode) PrepareReset(ctx context.Context, s *ast.ResetState) (operator.PreparedReset, error) {
+	return n.c.Agent.prepareReset(ctx, s)
+}
+
+// core is what every role needs: access to the log, a cache of parsed definitions, and a lifetime
+// for its goroutines. The roles of a node share one core, except that the Leader of a term has its
+// own.
+type core struct {
+	cfg       Config
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+	unwatch   func()
+	states    *signal[*registry.State] // the committed state
+	preflight preflight.Validator
+
+	spawnMu sync.Mutex // orders group.Go before group.Wait
+	closed  bool
+	group   sync.WaitGroup
+}
+
+func newCore(ctx context.Context, cfg Config) *core {
+	c := &core{cfg: cfg, states: newSignal(registry.NewState()), preflight: preflight.Validator{
+		Checker: cfg.Checker, Connectors: cfg.Connectors, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State,
+	}}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
-	c.mu.running = map[ident.Reference]*execution{}
-	c.mu.busy = map[ident.Domain]bool{}
-	c.mu.bound = map[ident.Reference]bool{}
 	c.unwatch = cfg.Log.Watch(c.states.set)
-	c.owner = here{cfg.Installer, cfg.Guests, c}
 	return c
 }
 
-// join makes this start part of the committed state.
-func (c *Control) join(ctx context.Context) error {
-	if err := c.cfg.Log.WaitLeader(ctx); err != nil {
-		return err
-	}
-	for _, b := range []registry.Body{
-		&registry.Bootstrap{Cluster: c.cfg.Cluster, Limits: c.cfg.Limits, Users: c.cfg.Users}, &registry.NodeStarted{Node: c.cfg.Node},
-	} {
-		res, err := c.propose(ctx, &registry.Command{Body: b})
-		if err != nil {
-			return err
-		}
-		if res.Outcome.Failed() {
-			return fault.New(res.Outcome.Code, "control.Open", ident.Ref{}, res.Outcome.Text, nil)
-		}
-	}
-	return c.completeResets(ctx)
-}
-
-// Close ends the waits of all callers with `control.uncertain`, stops every goroutine of Control and waits for them. Committed work is
-// continued by the next Open. It does not close the log.
-func (c *Control) Close() {
-	c.mu.Lock()
-	c.mu.closed = true
-	c.mu.Unlock()
+func (c *core) shutDown() {
+	c.spawnMu.Lock()
+	c.closed = true
+	c.spawnMu.Unlock()
 	c.cancel(fault.New(fault.ControlClosed, "control.Close", ident.Ref{}, "", nil))
 	c.group.Wait()
 	c.unwatch()
 }
 
-// State is the newest committed state.
-func (c *Control) State() *registry.State { return c.cfg.Log.State() }
-
-// Installed is the newest state that the Installer took over.
-func (c *Control) Installed() *registry.State { return c.done.get() }
-
-// spawn runs f as a goroutine that Close awaits. It reports false, and runs nothing, after Close.
-func (c *Control) spawn(f func()) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.mu.closed {
+// spawn runs f in a goroutine that shutDown waits for. After shutDown it returns false instead.
+func (c *core) spawn(f func()) bool {
+	c.spawnMu.Lock()
+	defer c.spawnMu.Unlock()
+	if c.closed {
 		return false
 	}
 	c.group.Go(f)
 	return true
 }
 
-// lock takes the alteration lock of a domain (nspl 2.6).
-func (c *Control) lock(d ident.Domain) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.mu.busy[d] {
-		return false
+// State returns the newest committed state on this node.
+func (c *core) State() *registry.State { return c.cfg.Log.State() }
+
+// selected returns the domain that a statement acts on, or the response that rejects the statement.
+func (c *core) selected(h call) (*registry.Domain, response, bool) {
+	if h.domain == "" {
+		return nil, reject(fault.StageResolve, fault.DomainUnselected, h.span, "no domain is selected"), false
 	}
-	c.mu.busy[d] = true
-	return true
+	d := c.State().Domains[h.domain]
+	if d == nil {
+		return nil, reject(fault.StageResolve, fault.DomainUnknown, h.span, "there is no domain "+string(h.domain)), false
+	}
+	return d, response{}, true
 }
 
-func (c *Control) unlock(d ident.Domain) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.mu.busy, d)
+// proposeTimeout is how long one proposal waits for the log before its outcome counts as uncertain.
+const proposeTimeout = 30 * time.Second
+
+func (c *core) proposeContext() (context.Context, context.CancelFunc) {
+	return osclock.WithTimeout(c.ctx, proposeTimeout)
 }
 
-// newReference makes a reference for a request that brought none.
-func newReference() ident.Reference {
-	var random [10]byte
-	_, _ = rand.Read(random[:]) // never fails
-	return ident.NewReference(osclock.UTC().UnixMilli(), random)
-}
-
-// propose completes and stores a command. The entry is decoded before it is proposed, because a replica halts on one it cannot read.
-func (c *Control) propose(ctx context.Context, cmd *registry.Command) (registry.Result, error) {
+// propose timestamps a command and appends it to the log. The entry is decoded first, because a
+// replica halts on an entry that it cannot read.
+func (c *core) propose(ctx context.Context, cmd *registry.Command) (registry.Result, error) {
 	cmd.UTC = osclock.UTC()
 	entry := stored.EncodeCommand(cmd)
 	if _, err := stored.DecodeCommand(entry); err != nil {
@@ -244,17 +186,108 @@ func (c *Control) propose(ctx context.Context, cmd *registry.Command) (registry.
 	return c.cfg.Log.Propose(ctx, entry)
 }
 
-// onNode is the Scheduler of a cluster of one.
-type onNode ident.Node
-
-// Schedule places every node on this one.
-func (n onNode) Schedule(_ *registry.State, _ ident.Domain, nodes []registry.Key) []registry.Assignment {
-	list := make([]registry.Assignment, len(nodes))
-	for i, k := range nodes {
-		list[i] = registry.Assignment{Key: k, Node: ident.Node(n)}
+// proposeWithRetry proposes an idempotent command until it is stored, logging failure after each
+// attempt. It returns false only on shutdown.
+func (c *core) proposeWithRetry(cmd *registry.Command, failure string, name ident.Domain) (registry.Result, bool) {
+	for c.ctx.Err() == nil {
+		ctx, cancel := c.proposeContext()
+		res, err := c.propose(ctx, cmd)
+		cancel()
+		if err == nil {
+			return res, true
+		}
+		if osclock.Wait(c.ctx, minBackoff) != nil {
+			break
+		}
+		c.cfg.Logger.Warn(failure+"; it is tried again", "domain", string(name), "error", err)
 	}
-	return list
+	return registry.Result{}, false
 }
 
-// housekeeping is how often idle transactions are looked for.
-const housekeeping = time.Minute
+// proposeUntilCertain proposes a command that paused operators wait for. They cannot resume while
+// the command might still commit, so an uncertain proposal is repeated. A definite failure is
+// returned.
+func (c *core) proposeUntilCertain(cmd *registry.Command) (registry.Result, error) {
+	ctx, cancel := c.proposeContext()
+	defer cancel()
+	res, err := c.propose(ctx, cmd)
+	if fault.Has(err, fault.ControlUncertain) {
+		if res, ok := c.proposeWithRetry(cmd, "the change of a paused processor could not be stored", cmd.Domain); ok {
+			return res, nil
+		}
+	}
+	return res, err
+}
+
+// asAdmitted returns the conclusion that makes the provisional outcome of ref final, or nil if ref
+// is unknown.
+func (c *core) asAdmitted(ref ident.Reference) *registry.Conclusion {
+	if e, known := c.State().Execution(ref); known {
+		return &registry.Conclusion{Reference: ref, Outcome: e.Outcome}
+	}
+	return nil
+}
+
+// installWaiter is implemented by the Agent for this node and by Members for the whole cluster.
+type installWaiter interface {
+	Installed(ctx context.Context, domain ident.Domain, revision ident.Revision) error
+}
+
+// caughtUp waits until everything committed so far is installed. It returns false on shutdown.
+func (c *core) caughtUp(on installWaiter, domain ident.Domain) bool {
+	return on.Installed(c.ctx, domain, c.State().Revision) == nil && c.ctx.Err() == nil
+}
+
+// signal holds a value and lets goroutines wait for it to change. set never blocks.
+type signal[T any] struct {
+	mu struct {
+		sync.Mutex
+		value   T
+		changed chan struct{} // closed by the next set
+	}
+}
+
+func newSignal[T any](v T) *signal[T] {
+	s := &signal[T]{}
+	s.mu.value, s.mu.changed = v, make(chan struct{})
+	return s
+}
+
+func (s *signal[T]) set(v T) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.value = v
+	close(s.mu.changed)
+	s.mu.changed = make(chan struct{})
+}
+
+func (s *signal[T]) get() T {
+	v, _ := s.next()
+	return v
+}
+
+// next returns the value and a channel that is closed when the value is replaced.
+func (s *signal[T]) next() (T, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.value, s.mu.changed
+}
+
+// wait blocks until the value satisfies ok or ctx ends.
+func (s *signal[T]) wait(ctx context.Context, ok func(T) bool) error {
+	for {
+		v, changed := s.next()
+		if ok(v) {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-changed:
+		}
+	}
+}
+
+func reached(r ident.Revision) func(*registry.State) bool {
+	return func(s *registry.State) bool { return s.Revision >= r }
+}

@@ -111,7 +111,7 @@ func TestOneChangeOfADomainAtATime(t *testing.T) {
 	s := world(t)
 	arrived, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
-	s.log.Judge(func(c *registry.Command) memlog.Fault {
+	s.log.Intercept(func(c *registry.Command) memlog.Fault {
 		if _, change := c.Body.(*registry.MutateModels); change {
 			once.Do(func() {
 				close(arrived)
@@ -166,7 +166,7 @@ func TestPasswordsAreNowhere(t *testing.T) {
 	s := world(t)
 	var mu sync.Mutex
 	var written [][]byte
-	s.log.Judge(func(c *registry.Command) memlog.Fault {
+	s.log.Intercept(func(c *registry.Command) memlog.Fault {
 		mu.Lock()
 		defer mu.Unlock()
 		written = append(written, stored.EncodeCommand(c))

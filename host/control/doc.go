@@ -1,42 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package control executes requests against the control plane: it parses, plans, proposes commands to the replicated log, keeps the
-// committed revisions and has them installed in order. It decides nothing that outlives the process by itself; registry.Apply does.
+// Package control executes NSPL requests: it plans them, commits their effects to the replicated
+// log and has the committed revisions installed. Durable decisions are made by registry.Apply, not
+// here.
 //
-// # The way of a request
+// The package has three roles:
 //
-//  1. parse the whole text; a defect refuses all of it
-//  2. judge it as a request: which statements must stand alone, and which a transaction may hold; and by the rights of its user (ast.Rows, access.go)
-//  3. reads are answered from the newest committed revision
-//  4. everything else runs once under its execution reference: a kept outcome is returned, a running execution is joined, else it is planned
-//     against a revision of its domain, proposed, planned again when the revision is stale, installed, and answered
+//   - The Frontend of each node serves its sessions. It parses and validates requests, answers reads
+//     from the committed state and forwards everything else to the leader.
+//   - The Leader executes changes. A cluster has one per Raft term (see package remote); a single node
+//     has one for the life of the process.
+//   - The Agent of each node passes committed revisions to the engine, and commits what running
+//     operators report: permanent failures and requests to reset state.
 //
-// Planning is one call of package preflight, which has host/planner check the model and then asks the machine. Nothing calls back into control.
+// # The path of a change
 //
-// "Completed" means stored, applied, and installed on this node (nspl 2.3). A caller that leaves ends only its wait: the execution goes on,
-// and the answer is `control.uncertain` with the reference under which it can be had (G-005).
+//  1. Frontend.Execute parses the request and forwards it.
+//  2. The Leader checks privileges and deduplicates by execution reference (the idempotency key): it
+//     returns a stored outcome, joins a running execution or starts a new one.
+//  3. It locks the domain and plans against the newest revision. A concurrent change to the same
+//     domain is rejected with domain.busy rather than queued.
+//  4. If running operators are affected, the domain's owner pauses and drains them.
+//  5. The Leader proposes the command. If the plan has become stale, it returns to step 3.
+//  6. The Agents install the revision, paused operators resume and the client gets its response.
 //
-// In a cluster the Control of a node answers reads and relays changes; they run in the Control that Lead makes for each term (package remote).
+// A caller that gives up ends only its wait. The execution continues, and the caller gets
+// control.uncertain with the reference under which to ask again. An execution that is interrupted
+// after its first effect was committed is finished by the next Leader (recovery.go).
 //
-// # Owners
+// Anything nondeterministic, such as the time, VERSION LATEST or the contents of a file system, is
+// resolved before step 5 and stored in the command, so replaying the log never evaluates it again.
 //
-// One goroutine calls the Installer, with revisions in ascending order; each execution has a goroutine of its own; one goroutine lets idle
-// transactions expire, and one keeps a live authority on every running paced domain, apart from installations. Close ends and awaits all of them. An execution cut off by Close or a crash is continued at the next Open when its
-// first effect is committed: a START waits for its domain, a COMMIT applies its remaining steps.
-//
-// # What a COMMIT decides
-//
-// VERSION LATEST is resolved and every START gets its anchor, mapping and authority when a COMMIT is admitted. The decisions are committed with
-// COMMITTING and never made again. Outside transactions LATEST is the latest at the moment the definition is applied: a version completed in
-// between makes the command stale, and it is planned again. UTC is sampled once for a START, however often it is planned.
-//
-// A guest module is judged through the port Modules before its definition is committed, which may take a minute: under the alteration lock of its
-// domain at most, and under no other.
-//
-// # Changes of what runs
-//
-// A WASM processor is paused through the port Guests, then its change is committed and installed, then it resumes (pause.go, reset.go).
-//
-// Locks: Control.mu guards maps and is never held across a call to a port. A domain is changed by one execution at a time; another one is
-// refused with `domain.busy` (nspl 2.6).
+// No mutex of this package is held across a call to an interface in Config.
 package control

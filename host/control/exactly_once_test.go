@@ -27,7 +27,7 @@ func TestEachReferenceTakesEffectOnce(t *testing.T) {
 	s := world(t)
 	var mu sync.Mutex
 	rng := rand.New(rand.NewPCG(seed, 0))
-	s.log.Judge(func(c *registry.Command) memlog.Fault {
+	s.log.Intercept(func(c *registry.Command) memlog.Fault {
 		mu.Lock()
 		defer mu.Unlock()
 		switch n := rng.IntN(10); {
@@ -79,7 +79,7 @@ func TestEachReferenceTakesEffectOnce(t *testing.T) {
 		current.Unlock()
 	}
 	group.Wait()
-	s.log.Judge(nil)
+	s.log.Intercept(nil)
 	if got := s.log.State().Domains["d"].Definitions.Len(); got != workers*commands {
 		t.Errorf("%d definitions after %d answered commands", got, workers*commands)
 	}

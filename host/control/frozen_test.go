@@ -63,7 +63,7 @@ func TestARestartExecutesWhatTheCommitDecided(t *testing.T) {
 
 	var cut atomic.Bool
 	arrived := make(chan struct{}, 1)
-	s.log.Judge(func(c *registry.Command) memlog.Fault {
+	s.log.Intercept(func(c *registry.Command) memlog.Fault {
 		if c.Step == nil {
 			return memlog.None
 		}
@@ -83,7 +83,7 @@ func TestARestartExecutesWhatTheCommitDecided(t *testing.T) {
 	}
 
 	var starts []*registry.Start
-	s.log.Judge(func(c *registry.Command) memlog.Fault {
+	s.log.Intercept(func(c *registry.Command) memlog.Fault {
 		if one, ok := c.Body.(*registry.Start); ok {
 			starts = append(starts, one)
 		}
@@ -136,7 +136,7 @@ func TestStartIsOneKindOfTransition(t *testing.T) {
 	defer s.control.Close()
 	s.must(t, in("STOP"))
 	var starts []*registry.Start
-	s.log.Judge(func(c *registry.Command) memlog.Fault {
+	s.log.Intercept(func(c *registry.Command) memlog.Fault {
 		if one, ok := c.Body.(*registry.Start); ok {
 			starts = append(starts, one)
 		}

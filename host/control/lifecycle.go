@@ -6,93 +6,121 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// start commits the transition, then waits until the domain is ready. The alteration lock is free during the wait, so that STOP can end it.
-func (c *Control) start(h head, s *ast.Start) answer {
-	res, generation, a, ok := c.commitStart(h, s)
+// start commits a START and waits until the domain is ready. It releases the domain lock before
+// waiting, so that a STOP can end the wait.
+func (ld *Leader) start(h call, s *ast.Start) response {
+	res, generation, a, ok := ld.commitStart(h, s)
 	if !ok {
 		return a
 	}
-	if res.Pending { // else it was refused
-		c.concludeStart(h.reference, h.domain, generation)
+	if res.Pending { // otherwise it was rejected
+		ld.concludeStart(h.reference, h.domain, generation)
 	}
-	return c.settled(h, res)
+	return ld.awaitOutcome(h, res)
 }
 
-func (c *Control) commitStart(h head, s *ast.Start) (registry.Result, ident.Generation, answer, bool) {
-	if a, ok := c.enter(h); !ok {
+func (ld *Leader) commitStart(h call, s *ast.Start) (registry.Result, ident.Generation, response, bool) {
+	if a, ok := ld.lockSelected(h); !ok {
 		return registry.Result{}, 0, a, false
 	}
-	defer c.unlock(h.domain)
-	c.place(h.domain)
-	var seen *captured // once, however often the START is planned
-	for range plans {
-		d, a, ok := c.selected(h)
+	defer ld.unlock(h.domain)
+	ld.place(h.domain)
+	var seen *clockSample // once, however often the START is planned
+	for range maxPlanAttempts {
+		d, a, ok := ld.selected(h)
 		if !ok {
 			return registry.Result{}, 0, a, false
 		}
 		if seen == nil {
-			one := c.capture(d, s)
+			one := ld.sampleClocks(d, s)
 			seen = &one
 		}
-		opening, bad := c.decide(d, s, *seen)
+		opening, bad := ld.decide(d, s, *seen)
 		if len(bad) == 0 {
-			bad = c.survey.Start(d, s)
+			bad = ld.preflight.Start(d, s)
 		}
 		if len(bad) > 0 {
-			return registry.Result{}, 0, answer{diagnostics: bad}, false
+			return registry.Result{}, 0, response{diagnostics: bad}, false
 		}
-		res, failed := c.submit(h, &registry.Command{Body: c.starting(d, opening), Pending: true, Text: startedText(h.domain)})
+		res, failed := ld.submit(h, &registry.Command{Body: ld.starting(d, opening), Pending: true, Text: startedText(h.domain)})
 		if failed != nil {
 			return res, 0, *failed, false
 		}
 		if res.Verdict != registry.Stale {
-			return res, c.generation(res.Revision, h.domain), answer{}, true
+			return res, ld.generation(res.Revision, h.domain), response{}, true
 		}
 	}
-	return registry.Result{}, 0, refuse(fault.StagePlan, fault.ControlPlanning, h.span, "domain "+string(h.domain)+" kept changing"), false
+	return registry.Result{}, 0, reject(fault.StagePlan, fault.ControlPlanning, h.span, "domain "+string(h.domain)+" kept changing"), false
 }
 
-func (c *Control) place(d ident.Domain) {
-	if c.cfg.Placer != nil {
-		c.cfg.Placer.Place(c.ctx, d)
+// clockSample holds the times that a START reads: the anchor, and the domain time from which to resume.
+type clockSample struct {
+	utc      vtime.UTC
+	readable *vtime.Logical
+}
+
+// sampleClocks reads the clocks for a START. Without a readable domain time, the anchor becomes the
+// origin. The previous rate is not kept: a plain START runs at rate 1.
+func (ld *Leader) sampleClocks(d *registry.Domain, s *ast.Start) clockSample {
+	seen := clockSample{utc: ld.cfg.UTC()}
+	if d.Pace != registry.Paced || s.AtNow || s.At != nil || ld.cfg.Clocks == nil {
+		return seen
+	}
+	if now, _, ok := ld.cfg.Clocks.Read(d.Name, d.Generation); ok {
+		seen.readable = &now
+	}
+	return seen
+}
+
+// decide returns the clock mapping and tick authority for a START.
+func (ld *Leader) decide(d *registry.Domain, s *ast.Start, seen clockSample) (registry.Opening, fault.Diagnostics) {
+	return planner.Open(d, s, clock.StartInputs{UTC: seen.utc, Readable: seen.readable, Candidates: ld.cfg.Voters()})
+}
+
+func (ld *Leader) place(d ident.Domain) {
+	if ld.cfg.Placer != nil {
+		ld.cfg.Placer.Place(ld.ctx, d)
 	}
 }
 
 func startedText(d ident.Domain) string { return "domain " + string(d) + " started" }
 
-// starting is the transition of a START; it places what has no place yet.
-func (c *Control) starting(d *registry.Domain, o registry.Opening) *registry.Start {
+// starting returns the command body of a START, assigning operators that have no node yet.
+func (ld *Leader) starting(d *registry.Domain, o registry.Opening) *registry.Start {
 	var place []registry.Key
 	for _, k := range d.Keys() {
 		if !d.Schedule.Has(k) && k.Kind.Runtime() {
 			place = append(place, k)
 		}
 	}
-	return o.Start(d.Name, d.Model, c.cfg.Scheduler.Schedule(c.State(), d.Name, place))
+	return o.Start(d.Name, d.Model, ld.cfg.Scheduler.Schedule(ld.State(), d.Name, place))
 }
 
-// generation is the one that a start committed at a revision began; the caller holds the alteration lock.
-func (c *Control) generation(at ident.Revision, name ident.Domain) ident.Generation {
-	_ = c.states.wait(c.ctx, reached(at))
-	if d := c.State().Domains[name]; d != nil {
+// generation returns the generation that a START at the given revision began. The caller holds the
+// domain lock, so no later START can have replaced it.
+func (ld *Leader) generation(at ident.Revision, name ident.Domain) ident.Generation {
+	_ = ld.states.wait(ld.ctx, reached(at))
+	if d := ld.State().Domains[name]; d != nil {
 		return d.Generation
 	}
 	return 0
 }
 
-// concludeStart waits until the generation is ready or failed and commits the final outcome of the START. A failed generation is stopped in
-// the same write.
-func (c *Control) concludeStart(ref ident.Reference, name ident.Domain, g ident.Generation) {
-	err := c.ready(name, g)
-	if c.ctx.Err() != nil {
-		return // continued by the next Open
+// concludeStart waits for a generation and commits the final outcome of its START. A failed
+// generation is stopped by the same log entry.
+func (ld *Leader) concludeStart(ref ident.Reference, name ident.Domain, g ident.Generation) {
+	err := ld.ready(name, g)
+	if ld.ctx.Err() != nil {
+		return // continued by the next Leader
 	}
 	end := &registry.Conclusion{Reference: ref, Outcome: registry.Outcome{Text: startedText(name)}}
 	var body registry.Body = &registry.Conclude{}
@@ -100,80 +128,63 @@ func (c *Control) concludeStart(ref ident.Reference, name ident.Domain, g ident.
 		end.Outcome = startFailure(name, err)
 		body = &registry.Stop{Domain: name, Generation: g, Unready: true}
 	}
-	c.mustSettle(&registry.Command{Body: body, Concludes: end}, "the outcome of a START could not be stored", name)
+	ld.proposeWithRetry(&registry.Command{Body: body, Concludes: end}, "the outcome of a START could not be stored", name)
 }
 
-// ready asks the installer for the generation and ends the wait when it is superseded.
-func (c *Control) ready(name ident.Domain, g ident.Generation) error {
-	ctx, cancel := context.WithCancelCause(c.ctx)
+// ready waits until a generation is ready on its owner, has failed or is superseded.
+func (ld *Leader) ready(name ident.Domain, g ident.Generation) error {
+	ctx, cancel := context.WithCancelCause(ld.ctx)
 	defer cancel(nil)
 	current := func(s *registry.State) bool {
 		d := s.Domains[name]
 		return d != nil && d.Status == registry.Running && d.Generation == g
 	}
 	gone := fault.New(fault.DomainSuperseded, "control.ready", ident.Ref{Kind: ident.KindDomain, Name: name}, "", nil)
-	installed := func(s *registry.State) bool { return current(s) || !current(c.State()) }
-	if err := c.done.wait(ctx, installed); err != nil {
+	installed := func(s *registry.State) bool { return current(s) || !current(ld.State()) }
+	if err := ld.agent.handedOver.wait(ctx, installed); err != nil {
 		return err
 	}
-	if !current(c.State()) {
+	if !current(ld.State()) {
 		return gone
 	}
 	watch := make(chan struct{})
 	go func() {
 		defer close(watch)
-		if c.states.wait(ctx, func(s *registry.State) bool { return !current(s) }) == nil {
+		if ld.states.wait(ctx, func(s *registry.State) bool { return !current(s) }) == nil {
 			cancel(gone)
 		}
 	}()
-	err := c.installed(ctx, name, c.done.get().Revision)
+	err := ld.members.Installed(ctx, name, ld.agent.handedOver.get().Revision)
 	if err == nil {
-		err = c.owner.Ready(ctx, name, g)
+		err = ld.members.Ready(ctx, name, g)
 	}
 	cancel(nil)
 	<-watch
-	if !current(c.State()) {
+	if !current(ld.State()) {
 		return gone
 	}
 	return err
 }
 
-// startFailure is the outcome of a START that did not become ready: what happened, then why.
+// startFailure returns the outcome of a START that did not become ready.
 func startFailure(name ident.Domain, err error) registry.Outcome {
 	if fault.Has(err, fault.DomainSuperseded) {
 		text := fmt.Sprintf("domain %s was stopped or started again before this start was ready", name)
 		return registry.Outcome{Code: fault.DomainSuperseded, Text: text, Diagnostics: fault.Diagnostics{
-			complaint(fault.StageActivate, fault.DomainSuperseded, text),
+			diagnostic(fault.StageActivate, fault.DomainSuperseded, text),
 		}}
 	}
 	text := fmt.Sprintf("domain %s could not be started and is stopped again", name)
-	list := fault.Diagnostics{complaint(fault.StageActivate, fault.DomainFailed, text)}
+	list := fault.Diagnostics{diagnostic(fault.StageActivate, fault.DomainFailed, text)}
 	list = append(list, fromError(fault.StageActivate, fault.DomainFailed, err)...)
 	return registry.Outcome{Code: fault.DomainFailed, Text: text, Diagnostics: list}
 }
 
-// mustSettle proposes a step of the system that somebody waits for, until it is stored or control closes.
-func (c *Control) mustSettle(cmd *registry.Command, failure string, name ident.Domain) (registry.Result, bool) {
-	for c.ctx.Err() == nil {
-		ctx, cancel := c.limited()
-		res, err := c.propose(ctx, cmd)
-		cancel()
-		if err == nil {
-			return res, true
-		}
-		if osclock.Wait(c.ctx, installPause) != nil {
-			break
-		}
-		c.cfg.Logger.Warn(failure+"; it is tried again", "domain", string(name), "error", err)
-	}
-	return registry.Result{}, false
-}
-
-func (c *Control) stop(h head) answer {
-	if a, ok := c.enter(h); !ok {
+func (ld *Leader) stop(h call) response {
+	if a, ok := ld.lockSelected(h); !ok {
 		return a
 	}
-	defer c.unlock(h.domain)
-	a, _ := c.effect(h, &registry.Stop{Domain: h.domain}, "domain "+string(h.domain)+" stopped")
+	defer ld.unlock(h.domain)
+	a, _ := ld.commitBody(h, &registry.Stop{Domain: h.domain}, "domain "+string(h.domain)+" stopped")
 	return a
 }

@@ -49,12 +49,12 @@ func TestARunThatFailsAtCommit(t *testing.T) {
 		{Stage: fault.StageCheck, Code: fault.ResolveUnknown, Message: "second"},
 		{Stage: fault.StageCheck, Code: fault.ResolveUnknown, Message: "operation 5: first"},
 	}
-	applied, rest := control.FateApplied, control.FateNotApplied
+	applied, rest := control.OperationApplied, control.OperationNotApplied
 	want := &control.CommitReport{Applied: 4, Failed: 6, Operations: []control.OperationResult{
-		{Number: 1, Fate: applied, Text: "operation 1 of 7 applied"}, {Number: 2, Fate: applied, Text: "operation 2 of 7 applied"},
-		{Number: 3, Fate: applied, Text: "operation 3 of 7 applied"}, {Number: 4, Fate: applied, Text: "operation 4 of 7 applied"},
-		{Number: 5, Fate: rest, Text: "operation 5 of 7 not applied"}, {Number: 6, Fate: control.FateFailed, Diagnostics: why},
-		{Number: 7, Fate: rest, Text: "operation 7 of 7 not applied"},
+		{Number: 1, Status: applied, Text: "operation 1 of 7 applied"}, {Number: 2, Status: applied, Text: "operation 2 of 7 applied"},
+		{Number: 3, Status: applied, Text: "operation 3 of 7 applied"}, {Number: 4, Status: applied, Text: "operation 4 of 7 applied"},
+		{Number: 5, Status: rest, Text: "operation 5 of 7 not applied"}, {Number: 6, Status: control.OperationFailed, Diagnostics: why},
+		{Number: 7, Status: rest, Text: "operation 7 of 7 not applied"},
 	}}
 	if diff := cmp.Diff(want, out.Commit); diff != "" {
 		t.Error(diff)

@@ -3,31 +3,39 @@
 package control
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Request is one text of a session (nspl 1.1).
+// Request is NSPL text sent by a session. Request and Outcome travel between nodes as JSON, so
+// their field names are part of the peer protocol.
 type Request struct {
-	// Reference names the execution for ever. Zero: control makes one, and Outcome tells it.
+	// Reference is the idempotency key. If it is zero, one is generated and returned in the Outcome.
 	Reference ident.Reference
 	User      ident.Name   // authenticated
 	Domain    ident.Domain // selected by USE; empty for none
 	Text      string
 	// Transaction is the open transaction the session is bound to; zero for none.
 	Transaction ident.Reference
-	// Attach says that the session takes Transaction over from a lost one.
+	// Attach takes Transaction over from a lost session.
 	Attach bool
 }
 
-// Disposition says what is known about the effect.
+// Disposition is what is known about the effect of a request.
 type Disposition uint8
 
-// The dispositions. Unknown: the effect may or may not have happened; the same reference settles it.
+// The dispositions. After Unknown, sending the request again with its reference returns the result.
 const (
 	Completed Disposition = 1
 	Failed    Disposition = 2
@@ -45,7 +53,7 @@ func (d Disposition) String() string {
 	}
 }
 
-// StatementOutcome is the answer to one statement of a request.
+// StatementOutcome is the result of one statement of a request.
 type StatementOutcome struct {
 	Number         int // from 1, in written order
 	Disposition    Disposition
@@ -57,8 +65,9 @@ type StatementOutcome struct {
 	Diagnostics fault.Diagnostics
 }
 
-// Outcome is the answer to a request. Text, AlreadyExisted and Diagnostics are those of the statement that decided it: the failed one, else
-// the last. Statements holds one entry for each statement that was looked at; of more than 1,024, for the first 1,023 and the last.
+// Outcome is the result of a request. Text, JSON, AlreadyExisted and Diagnostics are those of the
+// last statement that was attempted. Statements lists the first 1,023 attempted statements and the
+// last.
 type Outcome struct {
 	Disposition    Disposition
 	Reference      ident.Reference
@@ -70,16 +79,16 @@ type Outcome struct {
 	// Domain and Transaction are what the session has selected and bound after the request.
 	Domain      ident.Domain
 	Transaction ident.Reference
-	// Commit is what became of the operations when the last statement is a COMMIT that was admitted; nil otherwise.
+	// Commit has the result of each operation if the last statement is an admitted COMMIT.
 	Commit *CommitReport
-	// Recovered says that the outcome was kept from an earlier execution of the reference (X-069).
+	// Recovered is set if the outcome comes from an earlier execution of the same reference.
 	Recovered bool
 }
 
-// maxListed bounds the statements and operations that an outcome lists, so that it fits into a frame.
+// maxListed bounds the lists in an Outcome so that it fits in a frame.
 const maxListed = 1024
 
-// Code is the code of the first diagnostic; empty for none.
+// Code returns the code of the first diagnostic, or "".
 func (o Outcome) Code() fault.Code {
 	if len(o.Diagnostics) == 0 {
 		return ""
@@ -87,31 +96,27 @@ func (o Outcome) Code() fault.Code {
 	return o.Diagnostics[0].Code
 }
 
-// complaint is a diagnostic without a place; its hint is that of the code.
-func complaint(stage fault.Stage, code fault.Code, message string) fault.Diagnostic {
-	return fault.Diagnostic{Stage: stage, Code: code, Message: message, Hint: fault.Lookup(code).Hint}
-}
-
-// complaintAt is complaint at a place of the text.
-func complaintAt(stage fault.Stage, code fault.Code, span fault.Span, message string) fault.Diagnostic {
-	return fault.At(stage, code, span, message, fault.Lookup(code).Hint)
-}
-
-// fromError turns an error of a port into diagnostics; a list of diagnostics stays one.
-func fromError(stage fault.Stage, fallback fault.Code, err error) fault.Diagnostics {
-	var list fault.Diagnostics
-	if errors.As(err, &list) && len(list) > 0 {
-		return list
+// outcome combines the responses to the request's statements.
+func (req Request) outcome(responses ...response) Outcome {
+	out := Outcome{Reference: req.Reference, Domain: req.Domain, Transaction: req.Transaction, Recovered: len(responses) > 0}
+	for i, a := range responses {
+		out.Statements = out.Statements[:min(i, maxListed-1)]
+		out.Statements = append(out.Statements, StatementOutcome{
+			Number: i + 1, Disposition: a.disposition(), Text: a.text, JSON: a.json, AlreadyExisted: a.alreadyExisted, Operation: a.operation,
+			Diagnostics: a.diagnostics,
+		})
+		out.Disposition, out.Text, out.JSON = a.disposition(), a.text, a.json
+		out.AlreadyExisted, out.Diagnostics, out.Commit = a.alreadyExisted, a.diagnostics, a.commit
+		out.Recovered = out.Recovered && a.recovered
+		if a.domain != "" {
+			out.Domain = a.domain
+		}
 	}
-	code := fault.CodeOf(err)
-	if code == "" {
-		code = fallback
-	}
-	return fault.Diagnostics{complaint(stage, code, strings.TrimSuffix(err.Error(), " ["+string(code)+"]"))}
+	return out
 }
 
-// answer is the result of one statement inside control.
-type answer struct {
+// response is the result of one statement.
+type response struct {
 	text           string
 	json           []byte
 	alreadyExisted bool
@@ -125,11 +130,7 @@ type answer struct {
 	ended          bool            // the bound transaction is over
 }
 
-func refuse(stage fault.Stage, code fault.Code, span fault.Span, message string) answer {
-	return answer{diagnostics: fault.Diagnostics{complaintAt(stage, code, span, message)}}
-}
-
-func (a answer) disposition() Disposition {
+func (a response) disposition() Disposition {
 	switch {
 	case a.unknown:
 		return Unknown
@@ -140,10 +141,165 @@ func (a answer) disposition() Disposition {
 	}
 }
 
-// count is a number of things in words: `1 statement`, `3 statements`.
+func reject(stage fault.Stage, code fault.Code, span fault.Span, message string) response {
+	return response{diagnostics: fault.Diagnostics{diagnosticAt(stage, code, span, message)}}
+}
+
+func uncertain(why string) response {
+	return response{unknown: true, diagnostics: fault.Diagnostics{diagnostic(fault.StageApply, fault.ControlUncertain, why+"; it is not known whether the command took effect")}}
+}
+
+// diagnostic returns a diagnostic with the default hint of its code and no location.
+func diagnostic(stage fault.Stage, code fault.Code, message string) fault.Diagnostic {
+	return fault.Diagnostic{Stage: stage, Code: code, Message: message, Hint: fault.Lookup(code).Hint}
+}
+
+func diagnosticAt(stage fault.Stage, code fault.Code, span fault.Span, message string) fault.Diagnostic {
+	return fault.At(stage, code, span, message, fault.Lookup(code).Hint)
+}
+
+// fromError converts err to diagnostics, using fallback if it has no code.
+func fromError(stage fault.Stage, fallback fault.Code, err error) fault.Diagnostics {
+	var list fault.Diagnostics
+	if errors.As(err, &list) && len(list) > 0 {
+		return list
+	}
+	code := fault.CodeOf(err)
+	if code == "" {
+		code = fallback
+	}
+	return fault.Diagnostics{diagnostic(stage, code, strings.TrimSuffix(err.Error(), " ["+string(code)+"]"))}
+}
+
+// call is one statement together with the identity under which it is committed.
+type call struct {
+	reference   ident.Reference
+	user        ident.Name
+	domain      ident.Domain
+	digest      registry.Digest
+	span        fault.Span
+	stmt        ast.Statement
+	transaction ident.Reference // the open transaction of the session
+	rest        []parse.Parsed  // the request from this statement on
+}
+
+// sign sets the identity of cmd to that of the statement.
+func (h call) sign(cmd *registry.Command) *registry.Command {
+	cmd.Reference, cmd.User, cmd.Domain, cmd.Digest = h.reference, h.user, h.domain, h.digest
+	return cmd
+}
+
+// drafts reports whether the statement changes only an open transaction, so that nothing is installed.
+func (h call) drafts() bool {
+	_, commits := h.stmt.(*ast.Commit)
+	return ast.TraitsOf(h.stmt).Class == ast.ClassBegin || !h.transaction.IsZero() && !commits
+}
+
+// response converts a stored outcome. The first response is built this way too, so a retry gets the
+// same one.
+func (h call) response(o registry.Outcome) response {
+	a := response{text: o.Text, alreadyExisted: o.AlreadyExisted, operation: o.Position}
+	if o.Data != "" {
+		a.json = []byte(o.Data)
+	}
+	if o.Failed() {
+		a.text = ""
+		a.diagnostics = o.Diagnostics
+		if len(a.diagnostics) == 0 {
+			a.diagnostics = fault.Diagnostics{diagnosticAt(fault.StageApply, o.Code, h.span, o.Text)}
+		}
+	}
+	switch h.stmt.(type) {
+	case *ast.Begin:
+		if !o.Failed() {
+			a.transaction = o.Transaction
+		}
+	case *ast.Commit, *ast.Revert:
+		a.ended = !o.Failed() || endsTransaction(o.Code)
+	}
+	return a
+}
+
+func endsTransaction(code fault.Code) bool {
+	switch code {
+	case fault.TransactionFailed, fault.TransactionUnknown, fault.TransactionState, fault.TransactionOwner:
+		return true
+	default:
+		return false
+	}
+}
+
+// failure returns the response for err, located at the statement.
+func (h call) failure(err error) response {
+	return response{diagnostics: h.locate(fromError(fault.StageApply, fault.NodeFailed, err)), unknown: fault.Has(err, fault.ControlUncertain)}
+}
+
+// locate points the diagnostics at the whole statement.
+func (h call) locate(list fault.Diagnostics) fault.Diagnostics {
+	for i := range list {
+		list[i].Located, list[i].Span = true, h.span
+	}
+	return list
+}
+
+// digestOf identifies statement i of a request, to detect a reference that is reused for something
+// else. A single statement is identified by its canonical text; one in a transaction by the exact
+// request text, its index and the transaction. Passwords are left out, because digests are stored
+// and passwords can be guessed from them.
+func digestOf(req Request, list []parse.Parsed, i int) registry.Digest {
+	k := ast.TraitsOf(list[i].Stmt).Class
+	if len(list) == 1 && req.Transaction.IsZero() && k != ast.ClassBegin {
+		text := print.Redacted(list[i].Stmt)
+		if conditional(list[i].Stmt) {
+			text += " IF NOT EXISTS"
+		}
+		return sha256.Sum256([]byte("statement\x00" + text))
+	}
+	b := append([]byte("request\x00"), req.Transaction[:]...)
+	b = binary.BigEndian.AppendUint32(b, uint32(i))
+	return sha256.Sum256(append(b, redactedText(req.Text, list)...))
+}
+
+func conditional(s ast.Statement) bool {
+	switch one := s.(type) {
+	case *ast.CreateUser:
+		return one.IfNotExists
+	case ast.Definition:
+		return one.Head().IfNotExists
+	}
+	return false
+}
+
+// redactedText returns text unless it contains a password. Such requests are rejected earlier; this
+// is a second line of defense.
+func redactedText(text string, list []parse.Parsed) string {
+	for _, p := range list {
+		switch p.Stmt.(type) {
+		case *ast.CreateUser, *ast.AlterUser:
+			return print.Redacted(p.Stmt)
+		}
+	}
+	return text
+}
+
+// subReference derives the reference of statement i from that of its request, keeping the timestamp.
+func subReference(r ident.Reference, i int) ident.Reference {
+	if i == 0 {
+		return r
+	}
+	sum := sha256.Sum256(binary.BigEndian.AppendUint32(r[:], uint32(i)))
+	return ident.NewReference(r.UnixMilli(), [10]byte(sum[:10]))
+}
+
+// count formats a quantity, such as "1 statement" or "3 statements".
 func count(n uint32, thing string) string {
 	if n != 1 {
 		thing += "s"
 	}
 	return strconv.FormatUint(uint64(n), 10) + " " + thing
+}
+
+func marshal(v any) []byte {
+	b, _ := json.Marshal(v) // callers pass only types that always encode
+	return b
 }

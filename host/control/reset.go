@@ -3,61 +3,68 @@
 package control
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// A reset has one way, whoever wants it (W-145..W-148):
+// reset replaces the state of an operator's branches. A RESET statement and an operator's own
+// request take the same steps:
 //
-//	prepare ── PublishReset ── first checkpoints ── CompleteReset ── resume
+//  1. The owner pauses the branches and creates empty state in memory.
+//  2. PublishReset commits a new state generation.
+//  3. The owner writes the first checkpoints of that generation.
+//  4. CompleteReset is committed and the branches resume.
 //
-// A failure before PublishReset leaves everything as it was. After it there is no way back, and the node finishes without being asked.
-
-// reset is a wish for new lifetimes.
+// A failure before step 2 changes nothing. After step 2 the old state is unreachable, so the reset
+// is always finished, if necessary by a later process or owner.
 type reset struct {
-	processor ident.Ref
-	epoch     uint64
-	// what lacks branch and generation, which are known once it is prepared.
+	op    ident.Ref
+	epoch uint64
+	// what is the record to commit. publish fills in its branch and generation.
 	what    registry.Reset
 	prepare func(context.Context) (operator.PreparedReset, error)
+	// nodes must install the new generation before step 3.
+	nodes installWaiter
+	// asOwner makes the reset fail if this node no longer owns the domain.
+	asOwner bool
 }
 
-// publish prepares a reset and commits its generation with cmd, which has the identity. ready is closed when the branches have resumed.
-func (c *Control) publish(r reset, cmd *registry.Command) (res registry.Result, ready <-chan struct{}, err error) {
-	if !c.caughtUp(r.processor.Domain) {
+// publish performs steps 1 and 2 under the identity of cmd and starts the rest in the background.
+// ready is closed when the branches have resumed.
+func (c *core) publish(r reset, cmd *registry.Command) (res registry.Result, ready <-chan struct{}, err error) {
+	if !c.caughtUp(r.nodes, r.op.Domain) {
 		return res, nil, context.Cause(c.ctx)
 	}
-	ctx, cancel := osclock.WithTimeout(c.ctx, pauseLimit)
+	ctx, cancel := osclock.WithTimeout(c.ctx, DrainTimeout)
 	defer cancel()
 	prepared, err := r.prepare(ctx)
 	if err != nil {
 		return res, nil, err
 	}
-	prepared = c.attend(r.processor, prepared)
 	r.what.Branch, r.what.Generation = prepared.Branch, 1
 	s := c.State()
-	if c.term == nil && !c.owns(s, r.processor.Domain) { // a takeover after s makes the generation stale
+	if r.asOwner && !c.owns(s, r.op.Domain) { // a failover after s makes the generation stale
 		prepared.Resume()
 		return res, nil, notApplied(registry.Result{Verdict: registry.Stale})
 	}
-	if l := s.Lifetimes(r.processor.Domain, r.processor.Name); l != nil {
+	if l := s.Lifetimes(r.op.Domain, r.op.Name); l != nil {
 		r.what.Generation += l.Highest
 	}
-	cmd.Body = &registry.PublishReset{Domain: r.processor.Domain, Processor: r.processor.Name, Epoch: r.epoch, Reset: r.what}
+	cmd.Body = &registry.PublishReset{Domain: r.op.Domain, Processor: r.op.Name, Epoch: r.epoch, Reset: r.what}
 	if cmd.Pending {
-		cmd.Text, cmd.Data = resetReply(r.processor.Name, r.what, prepared.Branches)
+		cmd.Text, cmd.Data = resetReply(r.op, r.what, prepared.Branches)
 	}
-	if res, err = c.proposeToTheEnd(cmd); err == nil {
+	if res, err = c.proposeUntilCertain(cmd); err == nil {
 		err = notApplied(res)
 	}
 	if err != nil {
@@ -66,17 +73,17 @@ func (c *Control) publish(r reset, cmd *registry.Command) (res registry.Result, 
 		}
 		return res, nil, err
 	}
-	c.logReset("a generation of guest state is published", r.processor, r.what)
+	c.logReset("a generation of guest state is published", r.op, r.what)
 	done := make(chan struct{})
 	c.spawn(func() {
-		if c.installed(c.ctx, r.processor.Domain, res.Revision) == nil && c.finishReset(r, prepared, cmd.Reference) {
+		if r.nodes.Installed(c.ctx, r.op.Domain, res.Revision) == nil && c.finishReset(r, prepared, cmd.Reference) {
 			close(done)
 		}
 	})
 	return res, done, nil
 }
 
-// notApplied is the error of a step of a reset that had no effect.
+// notApplied returns an error if a command had no effect.
 func notApplied(res registry.Result) error {
 	switch {
 	case res.Outcome.Failed():
@@ -87,149 +94,168 @@ func notApplied(res registry.Result) error {
 	return nil
 }
 
-// finishReset takes an installed reset to READY and concludes its execution, if it has one; false when Control closes before.
-func (c *Control) finishReset(r reset, prepared operator.PreparedReset, execution ident.Reference) bool {
+// finishReset performs steps 3 and 4 and concludes the execution, if any. It returns false on shutdown.
+func (c *core) finishReset(r reset, prepared operator.PreparedReset, execution ident.Reference) bool {
 	prepared.Persist(c.ctx)
-	cmd := completion(r.processor, r.what)
+	cmd := completion(r.op, r.what)
 	cmd.Concludes = c.asAdmitted(execution)
-	if _, ok := c.mustSettle(cmd, "the end of a reset could not be stored", r.processor.Domain); !ok {
+	if _, ok := c.proposeWithRetry(cmd, "the end of a reset could not be stored", r.op.Domain); !ok {
 		return false
 	}
 	prepared.Resume()
-	c.logReset("a reset of guest state is ready", r.processor, r.what)
+	c.logReset("a reset of guest state is ready", r.op, r.what)
 	return true
 }
 
-func completion(processor ident.Ref, r registry.Reset) *registry.Command {
-	return &registry.Command{Body: &registry.CompleteReset{Domain: processor.Domain, Processor: processor.Name, Reference: r.Reference}}
+func completion(op ident.Ref, r registry.Reset) *registry.Command {
+	return &registry.Command{Body: &registry.CompleteReset{Domain: op.Domain, Processor: op.Name, Reference: r.Reference}}
 }
 
-// asAdmitted concludes a pending execution with the outcome it was admitted with; nil when there is none.
-func (c *Control) asAdmitted(ref ident.Reference) *registry.Conclusion {
-	if e, known := c.State().Execution(ref); known {
-		return &registry.Conclusion{Reference: ref, Outcome: e.Outcome}
-	}
-	return nil
-}
-
-// completeResets finishes what an earlier process or owner published for the domains of this node. Its fresh guests went with it, and the keys of their
-// branches are stored nowhere. A branch whose first checkpoint is missing is initialised at its next input, which is the same fresh start.
-func (c *Control) completeResets(ctx context.Context) error {
-	s := c.State()
-	for processor, r := range unready(s) {
-		if _, attended := c.attended.Load(processor); attended || !c.owns(s, processor.Domain) {
-			continue
-		}
-		if _, err := c.propose(ctx, completion(processor, r)); err != nil {
-			return err
-		}
-		c.logReset("a reset of guest state is ready", processor, r)
-	}
-	return nil
-}
-
-// unready gives the resets that are published and not complete, by processor.
-func unready(s *registry.State) map[ident.Ref]registry.Reset {
+// unfinishedResets returns the resets that are published but not complete, by operator.
+func unfinishedResets(s *registry.State) map[ident.Ref]registry.Reset {
 	resets := map[ident.Ref]registry.Reset{}
 	for _, d := range s.Domains {
 		for _, name := range d.Renewed() {
 			if l := d.Lifetimes(name); l.Publishing {
-				resets[ident.Ref{Domain: d.Name, Kind: ident.KindWASM, Name: name}] = *l.Reset
+				resets[planner.StatefulOperator(d.Name, name)] = *l.Reset
 			}
 		}
 	}
 	return resets
 }
 
-func (c *Control) logReset(message string, processor ident.Ref, r registry.Reset) {
-	c.cfg.Logger.Info(message, "domain", string(processor.Domain), "processor", string(processor.Name), "reason", r.Reason.String(),
+// publishing returns the unfinished reset of an operator, or the zero value.
+func publishing(s *registry.State, op ident.Ref) registry.Reset {
+	if l := s.Lifetimes(op.Domain, op.Name); l != nil && l.Publishing {
+		return *l.Reset
+	}
+	return registry.Reset{}
+}
+
+// unfinishedReset returns an error while a RESET statement for op is in progress. Resets that the
+// operator requested are waited for instead, so that frequent requests cannot lock users out.
+func unfinishedReset(d *registry.Domain, op ident.Ref) error {
+	if op != planner.StatefulOperator(d.Name, op.Name) {
+		return nil
+	}
+	if l := d.Lifetimes(op.Name); l != nil && l.Publishing && l.Reset.Reason == registry.ReasonTransaction {
+		return fault.New(fault.DomainBusy, "control.pause", op,
+			"reset "+l.Reset.Reference+" of its state is not ready yet", nil)
+	}
+	return nil
+}
+
+func (c *core) logReset(message string, op ident.Ref, r registry.Reset) {
+	c.cfg.Logger.Info(message, "domain", string(op.Domain), "processor", string(op.Name), "reason", r.Reason.String(),
 		"scope", r.Scope.String(), "branch", r.Branch, "generation", r.Generation, "reference", r.Reference)
 }
 
-// serveResets is the goroutine that takes the requests of branches. Those of one processor are served in order, each after the one before it, so
-// that a statement waits for one of them at most. They take no alteration lock: a guest must not make a STOP fail.
-func (c *Control) serveResets() {
-	last := map[ident.Ref]chan struct{}{} // closed when the newest request of a processor is served
-	for c.ctx.Err() == nil {
-		for _, r := range c.cfg.Guests.ResetRequests(c.ctx) {
-			before, served := last[r.Processor], make(chan struct{})
-			last[r.Processor] = served
-			c.spawn(func() {
-				defer close(served)
-				if before != nil {
-					<-before
-				}
-				r.Done(c.serveReset(r))
-			})
-		}
+// resetTimeout is how long a statement waits for steps 3 and 4.
+const resetTimeout = 90 * time.Second
+
+const resetIncomplete = "the reset is committed and the old state is gone, but its first checkpoints are not complete; the node finishes it by itself"
+
+// resetState executes RESET outside a transaction. It releases the domain lock before waiting, so
+// that a STOP can end the wait.
+func (ld *Leader) resetState(h call, s *ast.ResetState) response {
+	there := h
+	there.domain, there.span = s.Domain.Name, s.Domain.Span
+	if a, ok := ld.lockSelected(there); !ok {
+		return a
 	}
+	res, ready, a := ld.publishStatement(h, s, h.sign(&registry.Command{Pending: true}))
+	ld.unlock(there.domain)
+	switch {
+	case ready == nil:
+		return a
+	case !ld.awaitReset(ready):
+		return resetTimedOut()
+	}
+	return ld.awaitOutcome(h, res)
 }
 
-func (c *Control) serveReset(r operator.ResetRequest) error {
-	if c.ctx.Err() != nil {
-		return context.Cause(c.ctx)
+// publishStatement validates and publishes a RESET. If ready is nil, the response says why it
+// failed. The caller holds the domain lock.
+func (ld *Leader) publishStatement(h call, s *ast.ResetState, cmd *registry.Command) (res registry.Result, ready <-chan struct{}, a response) {
+	h.domain = s.Domain.Name
+	d, a, ok := ld.selected(h)
+	if !ok {
+		return res, nil, a
 	}
-	what := resetOf(r)
-	c.logReset("a branch asks for a reset of its guest state", r.Processor, what)
-	if err := c.recordRecovery(r, registry.RecoveryAttempted); err != nil {
-		return err
+	at, _ := ld.preflight.Read(d) // an unreadable domain is not running
+	if _, bad := at.Reset(s); len(bad) > 0 {
+		return res, nil, response{diagnostics: bad}
 	}
-	_, ready, err := c.publish(reset{processor: r.Processor, epoch: r.Epoch, what: what, prepare: r.Prepare}, &registry.Command{})
+	op, scope := s.Target(), resetScopes[s.Scope]
+	if err := unfinishedReset(d, op); err != nil {
+		return res, nil, h.failure(err)
+	}
+	res, ready, err := ld.publish(reset{
+		op: op, epoch: d.Lifetimes(op.Name).Epoch(), nodes: ld.members,
+		what: registry.Reset{Reference: h.reference.String(), Scope: scope, Reason: registry.ReasonTransaction},
+		prepare: func(ctx context.Context) (operator.PreparedReset, error) {
+			return ld.members.PrepareReset(ctx, s)
+		},
+	}, cmd)
 	if err != nil {
-		_ = c.recordRecovery(r, registry.RecoveryFailed) // else it stays attempted, and is spent all the same
-		return err
+		return res, nil, h.failure(err)
 	}
+	return res, ready, response{}
+}
+
+// awaitReset reports whether ready was closed within resetTimeout.
+func (ld *Leader) awaitReset(ready <-chan struct{}) bool {
+	ctx, cancel := osclock.WithTimeout(ld.ctx, resetTimeout)
+	defer cancel()
 	select {
 	case <-ready:
-		return nil
-	case <-c.ctx.Done():
-		return context.Cause(c.ctx)
-	}
-}
-
-// resetOf names the request, with the generation that it is to end. The reference follows from that lifetime (W-161).
-func resetOf(r operator.ResetRequest) registry.Reset {
-	out := registry.Reset{Scope: registry.ScopeBranch, Branch: r.Branch, Generation: r.Generation}
-	if r.Branch == "" {
-		out.Scope = registry.ScopeUnbranched
-	}
-	if r.Rejection != 0 {
-		out.Reason, out.Reference = registry.ReasonRejectedState, fmt.Sprintf("wasm-recovery.%d.%s", r.Generation, cmp.Or(r.Branch, "unbranched"))
-		return out
-	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s\x00%s\x00%d", r.Processor.Domain, r.Processor.Name, r.Branch, r.Generation))
-	out.Reason, out.Reference = registry.ReasonGuest, "wasm-guest-reset."+hex.EncodeToString(sum[:16])
-	return out
-}
-
-// recordRecovery commits how far the attempt for a refused lifetime is, before anything follows from it (W-177). A guest's own request has no record.
-func (c *Control) recordRecovery(r operator.ResetRequest, outcome registry.RecoveryOutcome) error {
-	if r.Rejection == 0 {
-		return nil
-	}
-	if outcome == registry.RecoveryAttempted && !c.mayRecover(r) {
-		return fault.New(fault.WasmReset, "control.reset", ident.Ref{}, "the policy is no longer RESET, or the one attempt of this lifetime is spent", nil)
-	}
-	res, ok := c.mustSettle(&registry.Command{Body: &registry.RecordRecovery{
-		Domain: r.Processor.Domain, Processor: r.Processor.Name, Epoch: r.Epoch,
-		Recovery: registry.Recovery{Branch: r.Branch, Generation: r.Generation, Rejection: r.Rejection, Outcome: outcome},
-	}}, "a recovery from rejected state could not be stored", r.Processor.Domain)
-	if !ok {
-		return context.Cause(c.ctx)
-	}
-	if res.Verdict == registry.Applied {
-		c.logReset("a recovery from rejected state is recorded as "+outcome.String(), r.Processor, resetOf(r))
-	}
-	return notApplied(res)
-}
-
-// mayRecover asks the committed state, because a request may have waited: SET REJECTED STATE PRESERVE saves the branches that are still in line.
-func (c *Control) mayRecover(r operator.ResetRequest) bool {
-	d := c.State().Domains[r.Processor.Domain]
-	if d == nil {
+		return true
+	case <-ctx.Done():
 		return false
 	}
-	at, _ := c.survey.Read(d) // what cannot be read does not run
-	w, ok := at.Catalog.Find(r.Processor).(*ast.CreateWASM)
-	return ok && w.OnRejected == ast.RejectedReset && !d.Lifetimes(w.DefName()).Spent(r.Branch)
+}
+
+// joinReset waits for a RESET that is retried under its reference.
+func (ld *Leader) joinReset(h call, res registry.Result) response {
+	ctx, cancel := osclock.WithTimeout(ld.ctx, resetTimeout)
+	defer cancel()
+	if ld.states.wait(ctx, func(s *registry.State) bool {
+		e, known := s.Execution(h.reference)
+		return !known || !e.Pending
+	}) != nil {
+		return resetTimedOut()
+	}
+	return ld.awaitOutcome(h, res)
+}
+
+func resetTimedOut() response {
+	return response{unknown: true, diagnostics: fault.Diagnostics{diagnostic(fault.StageActivate, fault.ControlUncertain, resetIncomplete)}}
+}
+
+// resetStep is applyStep for a RESET. A timeout fails the transaction, because a committing
+// transaction would block the STOP or DROP that can resolve the problem.
+func (ld *Leader) resetStep(t *registry.Transaction, ref ident.Reference, operation int, s *ast.ResetState) bool {
+	_, ready, a := ld.publishStatement(call{reference: subReference(ref, operation)}, s, &registry.Command{
+		User: t.Owner, Domain: t.Domain, Step: &registry.Step{Transaction: t.ID, Through: uint32(operation)},
+	})
+	if ready != nil {
+		if ld.awaitReset(ready) {
+			return true
+		}
+		a.diagnostics = fault.Diagnostics{{Stage: fault.StageActivate, Code: fault.WasmCheckpoint, Message: resetIncomplete, Hint: "DESCRIBE " + s.Target().Kind.String() + " shows the cause"}}
+	}
+	ld.fail(t, ref, operation, planner.At(operation, a.diagnostics).Of(operation))
+	return false
+}
+
+// resetReply returns the response to a completed RESET.
+func resetReply(op ident.Ref, r registry.Reset, branches int) (text, asData string) {
+	text = fmt.Sprintf("state of %s reset: READY, %s, generation %d, %d branch(es)", object(op.Kind, op.Name), r.Scope, r.Generation, branches)
+	return text + levelSuffix(model.LevelEntityPause), string(marshal(struct {
+		Processor  ident.Name `json:"processor"`
+		Scope      string     `json:"scope"`
+		Generation uint64     `json:"generation"`
+		Branches   int        `json:"branches"`
+		Phase      string     `json:"phase"`
+	}{op.Name, r.Scope.String(), r.Generation, branches, "READY"}))
 }

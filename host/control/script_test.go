@@ -262,7 +262,7 @@ func (s *script) fault(d *datadriven.TestData) string {
 		kind = memlog.Refuse
 	}
 	var once sync.Once
-	s.log.Judge(func(c *registry.Command) (f memlog.Fault) {
+	s.log.Intercept(func(c *registry.Command) (f memlog.Fault) {
 		if !c.Reference.IsZero() {
 			once.Do(func() { f = kind })
 		}
@@ -273,10 +273,10 @@ func (s *script) fault(d *datadriven.TestData) string {
 
 func (s *script) conclusions(d *datadriven.TestData) string {
 	if d.Cmd == "accept" {
-		s.log.Judge(nil)
+		s.log.Intercept(nil)
 		return "ok"
 	}
-	s.log.Judge(func(c *registry.Command) memlog.Fault {
+	s.log.Intercept(func(c *registry.Command) memlog.Fault {
 		if _, conclusion := c.Body.(*registry.Conclude); !conclusion {
 			return memlog.None
 		}
@@ -345,7 +345,7 @@ func (s *script) finish(d *datadriven.TestData, out control.Outcome) string {
 	if c := out.Commit; c != nil {
 		fmt.Fprintf(&b, "commit: %d applied, failed %d\n", c.Applied, c.Failed)
 		for _, one := range c.Operations {
-			fmt.Fprintf(&b, "  %d %s: %s\n", one.Number, one.Fate, one.Text)
+			fmt.Fprintf(&b, "  %d %s: %s\n", one.Number, one.Status, one.Text)
 			for _, x := range one.Diagnostics {
 				fmt.Fprintf(&b, "    %s [%s] located %v: %s\n", x.Stage, x.Code, x.Located, x.Message)
 			}

@@ -3,30 +3,37 @@
 package control
 
 import (
-	"context"
+	"cmp"
+	"encoding/json"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-func (c *Control) begin(h head) answer {
-	if _, a, ok := c.selected(h); !ok {
+func (ld *Leader) begin(h call) response {
+	if _, a, ok := ld.selected(h); !ok {
 		return a
 	}
-	a, _ := c.effect(h, &registry.BeginTransaction{}, "transaction "+h.reference.String()+" begun in domain "+string(h.domain))
+	a, _ := ld.commitBody(h, &registry.BeginTransaction{}, "transaction "+h.reference.String()+" begun in domain "+string(h.domain))
 	return a
 }
 
-// open finds the session's transaction in state OPEN, with its domain, for its owner.
-func (c *Control) open(h head) (*registry.Transaction, *registry.Domain, answer, bool) {
+// open returns the session's open transaction and its domain, or the response that rejects the
+// statement.
+func (c *core) open(h call) (*registry.Transaction, *registry.Domain, response, bool) {
 	t, known := c.State().Transaction(h.transaction)
-	end := func(code fault.Code, message string) (*registry.Transaction, *registry.Domain, answer, bool) {
-		a := refuse(fault.StageAdmit, code, h.span, message)
-		a.ended = ends(code)
+	end := func(code fault.Code, message string) (*registry.Transaction, *registry.Domain, response, bool) {
+		a := reject(fault.StageAdmit, code, h.span, message)
+		a.ended = endsTransaction(code)
 		return nil, nil, a, false
 	}
 	if !known {
@@ -42,7 +49,7 @@ func (c *Control) open(h head) (*registry.Transaction, *registry.Domain, answer,
 	if d == nil || d.Created != t.DomainCreated {
 		return end(fault.DomainUnknown, "domain "+string(t.Domain)+", to which the transaction is bound, was dropped")
 	}
-	return t, d, answer{}, true
+	return t, d, response{}, true
 }
 
 func orNone(d ident.Domain) string {
@@ -52,36 +59,7 @@ func orNone(d ident.Domain) string {
 	return string(d)
 }
 
-// revertBound drops the open transaction; a domain that was dropped meanwhile does not keep it from that.
-func (c *Control) revertBound(h head) answer {
-	dropped := uint32(0)
-	if t, known := c.State().Transaction(h.transaction); known {
-		dropped = t.Count
-	}
-	text := "transaction reverted; " + count(dropped, "statement") + " dropped"
-	a, _ := c.effect(h, &registry.SetTransactionState{Transaction: h.transaction, To: registry.TransactionReverted}, text)
-	c.survey.Sweep()
-	return a
-}
-
-// attach binds a transaction to the session of its owner (G-056). One that is over is taken only for the repetition of a command, which may be its COMMIT.
-// One that is unknown here may be known to the leader, who checks each change anyway.
-func (c *Control) attach(ctx context.Context, req Request) (_ answer, ok bool) {
-	if c.cfg.Others != nil {
-		c.cfg.Others.CatchUp(ctx)
-	}
-	s := c.State()
-	if t, known := s.Transaction(req.Transaction); known {
-		code, why := unusableBy(req.User, t)
-		if _, repeated := s.Execution(req.Reference); code == fault.TransactionOwner || code != "" && !repeated {
-			return answer{diagnostics: fault.Diagnostics{complaint(fault.StageAdmit, code, why)}}, false
-		}
-	}
-	c.bind(req.Transaction, true)
-	return answer{}, true
-}
-
-// unusableBy says why a user cannot go on with a transaction; the code is empty if the user can.
+// unusableBy returns why a user cannot continue a transaction. The code is empty if they can.
 func unusableBy(user ident.Name, t *registry.Transaction) (fault.Code, string) {
 	switch {
 	case t.Owner != user:
@@ -92,67 +70,172 @@ func unusableBy(user ident.Name, t *registry.Transaction) (fault.Code, string) {
 	return "", ""
 }
 
-// bind notes that a live session holds the transaction; bound transactions do not expire.
-func (c *Control) bind(id ident.Reference, live bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if live && c.term == nil {
-		c.mu.bound[id] = true
-	} else {
-		delete(c.mu.bound, id)
+// revertBound executes REVERT, which also works after the domain was dropped.
+func (ld *Leader) revertBound(h call) response {
+	dropped := uint32(0)
+	if t, known := ld.State().Transaction(h.transaction); known {
+		dropped = t.Count
 	}
+	text := "transaction reverted; " + count(dropped, "statement") + " dropped"
+	a, _ := ld.commitBody(h, &registry.SetTransactionState{Transaction: h.transaction, To: registry.TransactionReverted}, text)
+	ld.preflight.Sweep()
+	return a
 }
 
-// Bound says whether a live session holds the transaction: one of this node, or for the Control of a term one of any node.
-func (c *Control) Bound(id ident.Reference) bool {
-	if c.term != nil {
-		return c.term.Bound(c.ctx, id)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.bound[id]
-}
-
-// EndSession tells that the session that held a transaction is gone. clean is an orderly end by the client, which reverts the transaction;
-// any other loss leaves it open until it expires (nspl 2.5, rule 8). A zero id does nothing.
-func (c *Control) EndSession(ctx context.Context, user ident.Name, id ident.Reference, clean bool) error {
-	if id.IsZero() {
-		return nil
-	}
-	c.bind(id, false)
-	t, known := c.State().Transaction(id)
-	if !clean || !known || t.State != registry.TransactionOpen {
-		return nil
-	}
-	ctx, cancel := osclock.WithTimeout(ctx, settleTimeout)
+// revert discards the transaction of a failed request. If that fails too, the transaction expires.
+func (ld *Leader) revert(session Request) {
+	ctx, cancel := ld.proposeContext()
 	defer cancel()
-	res, err := c.propose(ctx, &registry.Command{User: user, Domain: t.Domain, Body: &registry.SetTransactionState{
-		Transaction: id, To: registry.TransactionReverted,
+	_, err := ld.propose(ctx, &registry.Command{User: session.User, Domain: session.Domain, Body: &registry.SetTransactionState{
+		Transaction: session.Transaction, To: registry.TransactionReverted,
 	}})
-	if err == nil && res.Outcome.Failed() {
-		return fault.New(res.Outcome.Code, "control.EndSession", ident.Ref{}, res.Outcome.Text, nil)
+	if err != nil {
+		ld.cfg.Logger.Warn("a transaction could not be reverted; it expires when it is idle", "transaction", session.Transaction.String(), "error", err)
 	}
-	return err
 }
 
-// expireIdle is the goroutine that lets unbound idle transactions expire.
-func (c *Control) expireIdle() {
-	osclock.Every(c.ctx, housekeeping, func() {
-		c.followClock()
-		c.survey.Sweep()
+// expiryInterval is how often the Leader looks for idle transactions.
+const expiryInterval = time.Minute
+
+// expireIdle expires idle transactions that no session holds, until shutdown.
+func (ld *Leader) expireIdle() {
+	osclock.Every(ld.ctx, expiryInterval, func() {
+		ld.followClock()
+		ld.preflight.Sweep()
 		now := osclock.UTC()
-		for _, t := range c.State().Transactions() {
-			if t.State != registry.TransactionOpen || now.NS()-t.Active.NS() < int64(c.State().Limits.Idle) || c.Bound(t.ID) {
+		for _, t := range ld.State().Transactions() {
+			if t.State != registry.TransactionOpen || now.NS()-t.Active.NS() < int64(ld.State().Limits.Idle) || ld.members.Bound(ld.ctx, t.ID) {
 				continue
 			}
-			ctx, cancel := c.limited()
-			_, err := c.propose(ctx, &registry.Command{User: t.Owner, Domain: t.Domain, Body: &registry.SetTransactionState{
+			ctx, cancel := ld.proposeContext()
+			_, err := ld.propose(ctx, &registry.Command{User: t.Owner, Domain: t.Domain, Body: &registry.SetTransactionState{
 				Transaction: t.ID, To: registry.TransactionExpired,
 			}})
 			cancel()
 			if err != nil {
-				c.cfg.Logger.Warn("an idle transaction could not be expired", "transaction", t.ID.String(), "error", err)
+				ld.cfg.Logger.Warn("an idle transaction could not be expired", "transaction", t.ID.String(), "error", err)
 			}
 		}
 	})
+}
+
+// enqueue appends the statement to the transaction. To save log writes, the same entry also carries
+// the following statements of the request, up to the first invalid one. A rejected statement does
+// not change the transaction or its idle time.
+func (ld *Leader) enqueue(h call) response {
+	t, d, a, ok := ld.open(h)
+	if !ok {
+		return a
+	}
+	stmts, texts := fitting(h.rest, t, ld.State().Limits)
+	queued, keep, bad := ld.preflight.Queue(d, t, stmts)
+	for i, q := range queued {
+		if q.Existed {
+			continue
+		}
+		if bad = ld.checkModule(d, q.Statement); len(bad) > 0 {
+			queued, keep = queued[:i], func() {}
+			break
+		}
+	}
+	if len(queued) == 0 {
+		return response{diagnostics: bad}
+	}
+	remarks := remarksOn(queued)
+	cmd := &registry.Command{Text: remarks[0].response(t.Count+1, h.stmt).text, Pending: queued[0].Existed, Body: &registry.AppendStatement{
+		Transaction: t.ID, Position: t.Count + 1, Text: texts[0], More: texts[1:len(queued)], Grammar: GrammarVersion,
+	}}
+	if len(queued) > 1 {
+		cmd.Data, cmd.Pending = string(marshal(remarks)), false
+	}
+	res, failed := ld.submit(h, cmd)
+	if failed != nil {
+		return *failed
+	}
+	if res.Verdict == registry.Applied {
+		keep()
+	}
+	return ld.awaitOutcome(h, res)
+}
+
+// fitting returns the leading statements that the transaction can hold. The first is always
+// included, so that the registry rejects it and names the limit.
+func fitting(list []parse.Parsed, t *registry.Transaction, limits registry.Limits) (stmts []ast.Statement, texts []string) {
+	size := t.SourceBytes
+	for i, p := range list {
+		text := queuedText(p.Stmt)
+		size += uint64(len(text))
+		if i > 0 && (!ast.TraitsOf(p.Stmt).Queueable() || size > limits.SourceBytes || t.Count+uint32(i) >= limits.Statements) {
+			break
+		}
+		stmts, texts = append(stmts, p.Stmt), append(texts, text)
+	}
+	return stmts, texts
+}
+
+// remark is the response suffix shared by Count consecutive queued statements. An entry that
+// appends several statements stores only its remarks; a retry supplies the statements again.
+type remark struct {
+	Count   int    `json:"count"`
+	Text    string `json:"text"`
+	Existed bool   `json:"existed,omitempty"`
+}
+
+// maxRemarks keeps stored outcomes small. Beyond it, only the last statement reports what is
+// incomplete.
+const maxRemarks = 256
+
+func remarksOn(queued []planner.Queued) (list []remark) {
+	for i, q := range queued {
+		text := versionSuffix(q.Resolved) + levelSuffix(q.Level)
+		if q.Existed {
+			text = "; " + cmp.Or(q.Notice, "it already exists") + text
+		}
+		if q.Lack != "" && (len(list) < maxRemarks || i == len(queued)-1) {
+			text += "; incomplete: " + q.Lack
+		}
+		if i == 0 || list[len(list)-1].Text != text {
+			list = append(list, remark{Text: text, Existed: q.Existed})
+		}
+		list[len(list)-1].Count++
+	}
+	return list
+}
+
+func (r remark) response(operation uint32, stmt ast.Statement) response {
+	return response{text: fmt.Sprintf("operation %d: %s queued%s", operation, subject(stmt), r.Text), operation: operation, alreadyExisted: r.Existed}
+}
+
+// spread expands the response to a batched append into one response per statement.
+func (h call) spread(a response) (all []response) {
+	var remarks []remark
+	if a.operation == 0 || json.Unmarshal(a.json, &remarks) != nil {
+		return []response{a}
+	}
+	for _, r := range remarks {
+		for range r.Count {
+			one := r.response(a.operation+uint32(len(all)), h.rest[len(all)].Stmt)
+			one.recovered = a.recovered
+			all = append(all, one)
+		}
+	}
+	return all
+}
+
+// concludeExisting records that a queued CREATE IF NOT EXISTS found its object, so that a retry
+// reports that too. This is the only reason for an append to be pending.
+func (ld *Leader) concludeExisting(ref ident.Reference, name ident.Domain, appended registry.Outcome) {
+	appended.AlreadyExisted = true
+	ld.proposeWithRetry(&registry.Command{
+		Body: &registry.Conclude{}, Concludes: &registry.Conclusion{Reference: ref, Outcome: appended},
+	}, "the outcome of a queued statement could not be stored", name)
+}
+
+// queuedText returns the text to store for an operation: the canonical form plus IF NOT EXISTS.
+func queuedText(s ast.Statement) string {
+	text := print.Redacted(s)
+	if conditional(s) {
+		return "CREATE IF NOT EXISTS" + strings.TrimPrefix(text, "CREATE")
+	}
+	return text
 }

@@ -7,14 +7,11 @@ import (
 	"context"
 	"slices"
 
-	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 )
-
-var _ control.Guests = (*Engine)(nil)
 
 // Pause implements control.Guests. Processors stop in the order of the graph, so that what one flushes still passes those behind it.
 func (e *Engine) Pause(ctx context.Context, domain ident.Domain, modules map[ident.Name]model.Module) (resume func(), err error) {

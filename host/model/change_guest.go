@@ -123,7 +123,7 @@ func (c *candidate) renewals(graph *Graph) (list []Renewal) {
 }
 
 // CheckReset judges a RESET against the definitions of its domain. The key is that of BRANCH VALUES, built as by Relay.Key, and nil for the other scopes.
-func CheckReset(definitions catalog.Catalog, s *ast.ResetWASM) (*batch.Key, fault.Diagnostics) {
+func CheckReset(definitions catalog.Catalog, s *ast.ResetState) (*batch.Key, fault.Diagnostics) {
 	c := newCandidate(definitions, nil)
 	c.changes = []ast.Statement{s}
 	graph := build(c, []ident.Ref{c.ref(ident.KindWASM, s.Name.Name)})

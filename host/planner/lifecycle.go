@@ -76,7 +76,7 @@ func startRefusal(s *ast.Start, err error) fault.Diagnostic {
 }
 
 // Reset finds what can be known against a RESET without asking the processor. The key is that of BRANCH VALUES.
-func (d Domain) Reset(s *ast.ResetWASM) (*batch.Key, fault.Diagnostics) {
+func (d Domain) Reset(s *ast.ResetState) (*batch.Key, fault.Diagnostics) {
 	key, bad := model.CheckReset(d.Catalog, s)
 	if len(bad) == 0 && !d.Running {
 		bad = append(bad, fault.At(fault.StagePlan, fault.DomainStopped, s.Domain.Span,

@@ -83,7 +83,7 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 	case *ast.Start, *ast.Stop:
 		s.After.Running = !d.Running
 		return s, d.lifecycle(s.First, one)
-	case *ast.ResetWASM:
+	case *ast.ResetState:
 		if one.Domain.Name != d.Stored.Name {
 			return s, refusal(s.First, fault.StageAdmit, fault.TransactionContent, one.Domain.Span, "the transaction is bound to domain "+string(d.Stored.Name))
 		}
@@ -164,4 +164,15 @@ func keys(refs []ident.Ref) []registry.Key {
 		list[i] = registry.Key{Kind: r.Kind, Name: r.Name}
 	}
 	return list
+}
+
+// Replaced returns the existing definitions that the step alters or drops.
+func (s Step) Replaced() []registry.Key {
+	refs := slices.Clone(s.Change.Drops)
+	for _, p := range s.Change.Puts {
+		if s.Before.Catalog.Find(p.Ref) != nil {
+			refs = append(refs, p.Ref)
+		}
+	}
+	return keys(refs)
 }

@@ -66,8 +66,7 @@ var edges = []edge{
 	{"host/registry", "host/registry", "its parts"},
 	{"host/timekeeper/authority", "host/clock", "producers and progress are arithmetic of the clock"},
 	// Ring 3.
-	{"host/control/cycles", "plugins/fileroot", "links and patterns are read as the FILE connector reads them"},
-	{"host/control", "host/control/cycles", "CREATE and START are refused where files would feed themselves"},
+	{"host/control/preflight", "plugins/fileroot", "links and patterns are read as the FILE connector reads them"},
 	{"host", "host/osclock", "the only reader of the clock serves every driver"},
 	{"host", "host/operator", "the contracts of running operators"},
 	{"host", "host/peer", "the port to other nodes"},

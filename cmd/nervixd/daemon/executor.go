@@ -95,16 +95,16 @@ func commitReport(r *control.CommitReport) *wire.CommitReport {
 	}
 	out := &wire.CommitReport{Applied: r.Applied, Failed: r.Failed}
 	for _, o := range r.Operations {
-		out.Operations = append(out.Operations, wire.OperationResult{Number: o.Number, Fate: fate(o.Fate), Text: o.Text, Diagnostics: o.Diagnostics})
+		out.Operations = append(out.Operations, wire.OperationResult{Number: o.Number, Fate: fate(o.Status), Text: o.Text, Diagnostics: o.Diagnostics})
 	}
 	return out
 }
 
-func fate(f control.Fate) wire.Fate {
+func fate(f control.OperationStatus) wire.Fate {
 	switch f {
-	case control.FateApplied:
+	case control.OperationApplied:
 		return wire.FateApplied
-	case control.FateFailed:
+	case control.OperationFailed:
 		return wire.FateFailed
 	default:
 		return wire.FateNotApplied

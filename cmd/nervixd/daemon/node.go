@@ -195,7 +195,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	err = n.openControl(ctx, control.Config{
 		Log: n.raft, Checker: machine, Connectors: machine.Connectors, Installer: n.engine, Halts: n.engine.Halts(),
 		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
-		Modules: moduleJudge{n.modules}, Guests: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
+		Modules: moduleJudge{n.modules}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,
 		Node:   n.announced(),
 		Logger: o.Log,

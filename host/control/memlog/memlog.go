@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package memlog is a log of the control plane in memory, for a run that keeps nothing and for tests: one replica, nothing durable, with
-// faults on demand. It satisfies the Log port of host/control.
+// Package memlog implements control.Log in memory, for temporary runs and for tests. It has one
+// replica and can inject faults.
 //
 // Closing a Control and opening another on the same Log is a restart that lost nothing.
 package memlog
@@ -32,14 +32,14 @@ const (
 type Log struct {
 	mu struct {
 		sync.Mutex
-		state    *registry.State
-		watchers map[int]func(*registry.State)
-		next     int
-		judge    func(*registry.Command) Fault
+		state     *registry.State
+		watchers  map[int]func(*registry.State)
+		next      int
+		intercept func(*registry.Command) Fault
 	}
 }
 
-// New is an empty log.
+// New returns an empty log.
 func New() *Log {
 	l := &Log{}
 	l.mu.state = registry.NewState()
@@ -47,11 +47,11 @@ func New() *Log {
 	return l
 }
 
-// Judge asks f about every proposal from now on; nil ends that. f may propose nothing.
-func (l *Log) Judge(f func(*registry.Command) Fault) {
+// Intercept makes f choose the fault for every later proposal. f must not propose. Nil removes it.
+func (l *Log) Intercept(f func(*registry.Command) Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.judge = f
+	l.mu.intercept = f
 }
 
 // Propose applies the entry at once.
@@ -61,11 +61,11 @@ func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error
 		return registry.Result{}, err
 	}
 	l.mu.Lock()
-	judge := l.mu.judge
+	intercept := l.mu.intercept
 	l.mu.Unlock()
 	verdict := None
-	if judge != nil {
-		verdict = judge(cmd)
+	if intercept != nil {
+		verdict = intercept(cmd)
 	}
 	switch verdict {
 	case Refuse:
@@ -101,7 +101,7 @@ func (l *Log) apply(cmd *registry.Command) (registry.Result, error) {
 	return stored.DecodeResult(stored.EncodeResult(res))
 }
 
-// State is the newest state.
+// State returns the newest state.
 func (l *Log) State() *registry.State {
 	l.mu.Lock()
 	defer l.mu.Unlock()

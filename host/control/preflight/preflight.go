@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package preflight gives the planner its ground and judges plans by what the planner cannot see: other domains, and the machine that would run them.
-// Its answers hold for the moment, so it is asked where a command is proposed and never where one is replayed.
+// Package preflight plans statements against committed domains and checks what the planner cannot
+// see: other domains, and the files and connectors of the node that would run the result.
+//
+// Its results hold only for the moment. It runs before a command is proposed, never during replay.
 package preflight
 
 import (
-	"math"
 	"path/filepath"
 	"slices"
 	"sync"
 
-	"github.com/nervix-go/nervix/host/control/cycles"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
@@ -19,43 +19,148 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Use is a client, ingestor or emitter that an operation creates.
+// Use is a client, ingestor or emitter that an operation defines.
 type Use struct {
 	Operation  int
 	Definition ast.Definition
-	// Client is that of the definition, or the definition itself; nil if the same run drops it again.
+	// Client is the definition's client, or the definition itself. It is nil if there is none.
 	Client *ast.CreateClient
 }
 
-// Checker judges by what only the machine that runs a domain knows: its connectors and where files may lie.
+// Checker validates definitions against the connectors and permitted paths of a node.
 type Checker interface {
-	// Check tells each defect at the operation of its use. The uses are sound as a model.
+	// Check reports each error at the operation of its use. The uses have passed the model's checks.
 	Check(domain ident.Domain, uses []Use) planner.Findings
 }
 
-// Feeds is cycles.Feeds on the machine that runs a domain.
-type Feeds func(domain ident.Domain, sources []cycles.Source, sinks []string) [][]int
+// FeedsFunc runs Feeds on the node that owns a domain.
+type FeedsFunc func(domain ident.Domain, sources []Source, sinks []string) [][]int
 
-// Surveyor may be used concurrently.
-type Surveyor struct {
+// Validator plans and checks statements, caching parsed definitions and the plans of open
+// transactions. It is safe for concurrent use.
+type Validator struct {
 	Checker Checker
-	// Connectors gives what a domain could run with. Nil knows only the kinds with a short form.
+	// Connectors returns the connectors available to a domain. Nil means only those with a short form.
 	Connectors func(ident.Domain) planner.Connectors
-	// Feeds is nil for this machine.
-	Feeds Feeds
-	// FileRoot is what relative roots count from on this machine.
+	// Feeds is nil to use the local file system.
+	Feeds FeedsFunc
+	// FileRoot is the base of relative client roots on this node.
 	FileRoot string
-	// State gives the newest committed state.
+	// State returns the newest committed state.
 	State func() *registry.State
 
-	domains sync.Map // ident.Domain to the planner.Domain that was read last
-	drafts  sync.Map // ident.Reference to the *planner.Draft that nobody works on
+	domains sync.Map // ident.Domain to the planner.Domain last read
+	drafts  sync.Map // ident.Reference to *planner.Draft; a draft is removed while it is in use
 }
 
-// Survey finds the first defects of planned steps.
-func (v *Surveyor) Survey(steps ...planner.Step) planner.Findings {
+// Read parses a committed domain, reusing the definitions that have not changed since the last call.
+func (v *Validator) Read(d *registry.Domain) (planner.Domain, fault.Diagnostics) {
+	cached, _ := v.domains.Load(d.Name)
+	known, _ := cached.(planner.Domain)
+	now, bad := planner.Read(d, known)
+	if len(bad) == 0 {
+		v.domains.Store(d.Name, now)
+	}
+	if v.Connectors != nil {
+		now.Connectors = sync.OnceValue(func() planner.Connectors { return v.Connectors(d.Name) })
+	}
+	return now, bad
+}
+
+// Change plans and checks one statement outside a transaction.
+func (v *Validator) Change(d *registry.Domain, stmt ast.Statement) (planner.Step, fault.Diagnostics) {
+	at, unreadable := v.Read(d)
+	if len(unreadable) > 0 {
+		return planner.Step{}, unreadable
+	}
+	s, bad := at.Change(stmt)
+	if len(bad) == 0 {
+		bad = v.Check(s)
+	}
+	return s, bad.In(1)
+}
+
+// Start checks a START outside a transaction.
+func (v *Validator) Start(d *registry.Domain, s *ast.Start) fault.Diagnostics {
+	at, _ := v.Read(d) // installation reports an unreadable domain
+	return v.checkCycles(planner.Step{First: 1, Statements: []ast.Statement{s}, After: at}).In(1)
+}
+
+// Commit plans and checks a whole transaction.
+func (v *Validator) Commit(d *registry.Domain, t *registry.Transaction) ([]planner.Step, fault.Diagnostics) {
+	v.drafts.Delete(t.ID)
+	at, stmts, unreadable := v.transaction(d, t)
+	if len(unreadable) > 0 {
+		return nil, unreadable
+	}
+	steps, bad := at.Batch(stmts)
+	if len(bad) == 0 {
+		bad = v.Check(steps...)
+	}
+	return steps, bad.In(0)
+}
+
+func (v *Validator) transaction(d *registry.Domain, t *registry.Transaction) (planner.Domain, []ast.Statement, fault.Diagnostics) {
+	at, unreadable := v.Read(d)
+	stmts, bad := planner.Operations(t)
+	return at, stmts, append(unreadable, bad...)
+}
+
+// Queue plans and checks further operations of a transaction. It returns those before the first
+// invalid one, or diagnostics if there are none. Calling keep after they are stored caches the
+// plan.
+func (v *Validator) Queue(d *registry.Domain, t *registry.Transaction, stmts []ast.Statement) (queued []planner.Queued, keep func(), _ fault.Diagnostics) {
+	first := int(t.Count) + 1
+	cached, _ := v.drafts.LoadAndDelete(t.ID)
+	draft, _ := cached.(*planner.Draft)
+	if draft == nil || !draft.Follow(d, int(t.Count)) {
+		at, earlier, unreadable := v.transaction(d, t)
+		if len(unreadable) > 0 {
+			return nil, nil, unreadable
+		}
+		var bad planner.Findings
+		if draft, bad = at.Draft(earlier); len(bad) > 0 {
+			return nil, nil, bad.In(0)
+		}
+	}
+	queued, settled, bad := draft.Add(stmts)
+	if found := v.Check(settled...); len(found) > 0 {
+		at := max(0, found[0].Operation-first)
+		if found[0].Code == fault.ModelWriter { // the other domain may still give the file up
+			queued[at].Lack = found[0].Message
+		} else {
+			queued, bad = queued[:at], found
+		}
+	}
+	if len(queued) == 0 {
+		return nil, nil, bad.In(first)
+	}
+	return queued, func() {
+		if len(bad) == 0 {
+			v.drafts.Store(t.ID, draft)
+		}
+	}, nil
+}
+
+// Sweep evicts dropped domains and finished transactions from the caches.
+func (v *Validator) Sweep() {
+	state := v.State()
+	for name := range v.domains.Range {
+		if state.Domains[name.(ident.Domain)] == nil {
+			v.domains.Delete(name)
+		}
+	}
+	for id := range v.drafts.Range {
+		if t, known := state.Transaction(id.(ident.Reference)); !known || t.State != registry.TransactionOpen {
+			v.drafts.Delete(id)
+		}
+	}
+}
+
+// Check returns the errors of the first check that a step fails.
+func (v *Validator) Check(steps ...planner.Step) planner.Findings {
 	for _, s := range steps {
-		for _, check := range []func(planner.Step) planner.Findings{v.Machine, v.writers, v.circles} {
+		for _, check := range []func(planner.Step) planner.Findings{v.CheckNode, v.checkWriters, v.checkCycles} {
 			if bad := check(s); len(bad) > 0 {
 				return bad
 			}
@@ -64,8 +169,8 @@ func (v *Surveyor) Survey(steps ...planner.Step) planner.Findings {
 	return nil
 }
 
-// Machine asks only the Checker.
-func (v *Surveyor) Machine(s planner.Step) planner.Findings {
+// CheckNode runs only the Checker.
+func (v *Validator) CheckNode(s planner.Step) planner.Findings {
 	var uses []Use
 	for i, stmt := range s.Statements {
 		switch stmt.(type) {
@@ -80,8 +185,8 @@ func (v *Surveyor) Machine(s planner.Step) planner.Findings {
 	return v.Checker.Check(s.After.Catalog.Domain, uses)
 }
 
-// others are the catalogs of all other domains, running or not. One that cannot be read is empty; that is told where it is installed.
-func (v *Surveyor) others(s planner.Step) (list []catalog.Catalog) {
+// others returns the catalogs of all other domains, running or not. An unreadable one is empty.
+func (v *Validator) others(s planner.Step) (list []catalog.Catalog) {
 	state := v.State()
 	for _, name := range state.DomainNames() {
 		if name != s.After.Catalog.Domain {
@@ -92,9 +197,10 @@ func (v *Surveyor) others(s planner.Step) (list []catalog.Catalog) {
 	return list
 }
 
-// writers refuses an emitter whose file another domain writes already (nspl 14.6). Two commands under way in two domains at once may both pass;
-// then the lock of the file keeps the second emitter from writing, and its status says so.
-func (v *Surveyor) writers(s planner.Step) (bad planner.Findings) {
+// checkWriters rejects an emitter whose target another emitter already writes. Concurrent commands
+// in two domains may both pass; the file lock then blocks the second emitter, and its status says
+// so.
+func (v *Validator) checkWriters(s planner.Step) (bad planner.Findings) {
 	others := sync.OnceValue(func() []catalog.Catalog { return v.others(s) })
 	for i, stmt := range s.Statements {
 		e, emits := stmt.(*ast.CreateEmitter)
@@ -104,13 +210,13 @@ func (v *Surveyor) writers(s planner.Step) (bad planner.Findings) {
 		file := s.After.Catalog.Target(e)
 		alias, what := "", "to this target"
 		if _, name := s.After.Catalog.File(e); name != "" {
-			alias, what = v.respelt(file), "this file"
+			alias, what = v.otherSpelling(file), "this file"
 		}
-		rivals := slices.Collect(s.After.Catalog.Writers(alias))
+		writers := slices.Collect(s.After.Catalog.Writers(alias))
 		for _, other := range others() {
-			rivals = slices.AppendSeq(slices.AppendSeq(rivals, other.Writers(file)), other.Writers(alias))
+			writers = slices.AppendSeq(slices.AppendSeq(writers, other.Writers(file)), other.Writers(alias))
 		}
-		for _, writer := range rivals {
+		for _, writer := range writers {
 			if writer != s.After.Catalog.Ref(e) {
 				d := fault.At(fault.StagePlan, fault.ModelWriter, e.Sink.Where(),
 					"EMITTER "+string(writer.Name)+" of domain "+string(writer.Domain)+" writes "+what+" already", "give each emitter its own path")
@@ -122,57 +228,11 @@ func (v *Surveyor) writers(s planner.Step) (bad planner.Findings) {
 	return bad
 }
 
-// respelt is a relative path as an absolute one, and the reverse.
-func (v *Surveyor) respelt(file string) string {
+// otherSpelling converts a relative path to an absolute one and vice versa.
+func (v *Validator) otherSpelling(file string) string {
 	if !filepath.IsAbs(file) {
 		return filepath.Join(v.FileRoot, file)
 	}
 	relative, _ := filepath.Rel(v.FileRoot, file) // empty, which nobody writes, if there is none
 	return relative
-}
-
-// createEffort bounds the search for circles that one new node causes: 64 files and 1,024 edges. Links can lead anywhere, so a whole search
-// looks at every file of every domain. START always makes that one, and nothing runs before it.
-const createEffort = 1024
-
-// maxEfforts keeps each request of a large transaction from looking at all files again.
-const maxEfforts = 32
-
-// circles refuses the START of a domain that feeds itself over files, and the last CREATE that takes part in such a circle. All else passes, so
-// that a circle that was stored, or that a link closed later, can be taken apart.
-func (v *Surveyor) circles(s planner.Step) planner.Findings {
-	own := s.After.Catalog
-	var nodes []ident.Ref
-	for i, stmt := range slices.Backward(s.Statements) {
-		if def, ok := stmt.(ast.Definition); ok && !s.Change.Existed[i] && def.DefKind().Runtime() && def.DefKind() != ident.KindRelay {
-			nodes = append(nodes, own.Ref(def))
-		}
-	}
-	effort := createEffort * min(len(nodes), maxEfforts)
-	if _, start := s.Statements[0].(*ast.Start); start {
-		effort = math.MaxInt
-		for def := range own.OfKind(ident.KindIngestor) {
-			nodes = append(nodes, own.Ref(def))
-		}
-	}
-	if len(nodes) == 0 {
-		return nil
-	}
-	feeds := func(sources []cycles.Source, sinks []string) [][]int {
-		return cycles.Feeds(v.FileRoot, sources, sinks)
-	}
-	if v.Feeds != nil {
-		feeds = func(sources []cycles.Source, sinks []string) [][]int { return v.Feeds(own.Domain, sources, sinks) }
-	}
-	at, d := cycles.New(append([]catalog.Catalog{own}, v.others(s)...), effort, feeds).First(nodes)
-	if at < 0 {
-		return nil
-	}
-	operation := s.Bringing(nodes[at])
-	stmt := s.Statements[operation-s.First]
-	d.Span = stmt.Where()
-	if def, ok := stmt.(ast.Definition); ok {
-		d.Span = def.Head().Name.Span
-	}
-	return planner.At(operation, fault.Diagnostics{d})
 }

@@ -5,8 +5,10 @@ package remote
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
+	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -14,121 +16,146 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// A hold keeps processors still on the owner while the leader commits their change. No timer ends it, because the change could still be committed
-// afterwards. It ends when its fate is certain: the leader releases it, or says that it no longer wants it, or its term is over (G-080, N-071).
-
-// holdID names a hold for ever: a term has one leader, in one run of its process (N-069).
+// holdID is unique, because a term has one leader and does not survive a restart of its process.
 type holdID struct{ Term, Number uint64 }
 
-// holdCheck is how often the owner asks whether a hold is still wanted.
-const holdCheck = 250 * time.Millisecond
+// holdCheckInterval is how often the owner asks the leader whether a hold is still needed.
+const holdCheckInterval = 250 * time.Millisecond
 
 var (
-	engage  = question[engagement, engaged]{"engage", (*Node).engage}
-	persist = question[holdID, nothing]{"persist", (*Node).persist}
-	release = question[holdID, nothing]{"release", (*Node).release}
-	wanted  = question[holdID, bool]{"wanted", func(n *Node, _ context.Context, id holdID) (bool, error) {
+	engageRPC  = rpc[holdRequest, holdResponse]{"engage", (*Node).engage}
+	persistRPC = rpc[holdID, nothing]{"persist", (*Node).persist}
+	releaseRPC = rpc[holdID, nothing]{"release", (*Node).release}
+	wantedRPC  = rpc[holdID, bool]{"wanted", func(n *Node, _ context.Context, id holdID) (bool, error) {
 		t := n.term.Load()
 		if t == nil || t.number != id.Term {
-			return true, nil // the log will tell
+			return true, nil // the owner learns of the new term from the log
 		}
 		_, has := t.wanted.Load(id)
 		return has, nil
 	}}
 )
 
-// engagement asks for a pause of Modules, or for the preparation of the statement Reset.
-type engagement struct {
-	place
+// holdRequest asks the owner to prepare the statement Reset or, if that is empty, to quiesce for a
+// change.
+type holdRequest struct {
+	domainAt
 	ID      holdID
-	Modules map[ident.Name]model.Module
 	Reset   string
+	Level   model.Level
+	Objects []registry.Key
+	Modules map[ident.Name]model.Module
 }
 
-type engaged struct {
+// change returns the change to quiesce for. A leader of version 0.2 sends only Modules.
+func (e holdRequest) change() operator.Change {
+	c := operator.Change{Domain: e.Domain, Level: max(e.Level, model.LevelEntityPause), Objects: e.Objects, Modules: e.Modules}
+	if len(c.Objects) == 0 {
+		for _, name := range slices.Sorted(maps.Keys(e.Modules)) {
+			c.Objects = append(c.Objects, registry.Key{Kind: planner.StatefulOperator(e.Domain, name).Kind, Name: name})
+		}
+	}
+	return c
+}
+
+type holdResponse struct {
 	Branches int
 	Branch   string
 }
 
-// hold is an engagement on the owner.
+// hold keeps operators paused on the owner while the leader commits their change. It has no
+// timeout, because the change could still commit afterwards. It ends only when the outcome is
+// certain: the leader releases it, reports that it is no longer needed, or loses its term.
 type hold struct {
-	engagement
-	prepared operator.PreparedReset // of a pause only Resume
+	holdRequest
+	prepared operator.PreparedReset // for a change, only Resume is set
 	err      error
 	// Each step closes its channel; prepared and err are set before the first.
-	stands, persisted, ended chan struct{}
-	// What the leader has said so far.
+	paused, persisted, ended chan struct{}
+	// These contexts are canceled to pass on the leader's messages.
 	published, released context.Context
 	publish, release    context.CancelFunc
 }
 
-// Pause implements control.Term.
-func (t *term) Pause(ctx context.Context, domain ident.Domain, modules map[ident.Name]model.Module) (resume func(), err error) {
-	held, err := t.hold(ctx, engagement{place: place{Domain: domain}, Modules: modules})
+// responseGrace is the extra time that the leader waits beyond control.DrainTimeout. The owner must
+// time out first, because only its error can name the operator that did not drain.
+const responseGrace = 10 * time.Second
+
+// Quiesce implements control.Term.
+func (t *term) Quiesce(_ context.Context, c operator.Change) (resume func(), err error) {
+	ctx, cancel := osclock.WithTimeout(t.ctx, control.DrainTimeout+responseGrace)
+	defer cancel()
+	held, err := t.hold(ctx, holdRequest{
+		domainAt: domainAt{Domain: c.Domain}, Level: c.Level, Objects: c.Objects, Modules: c.Modules,
+	})
 	return held.Resume, err
 }
 
 // PrepareReset implements control.Term.
-func (t *term) PrepareReset(ctx context.Context, s *ast.ResetWASM) (operator.PreparedReset, error) {
-	return t.hold(ctx, engagement{place: place{Domain: s.Domain.Name}, Reset: print.Statement(s)})
+func (t *term) PrepareReset(ctx context.Context, s *ast.ResetState) (operator.PreparedReset, error) {
+	return t.hold(ctx, holdRequest{domainAt: domainAt{Domain: s.Domain.Name}, Reset: print.Statement(s)})
 }
 
-func (t *term) hold(ctx context.Context, e engagement) (operator.PreparedReset, error) {
+func (t *term) hold(ctx context.Context, e holdRequest) (operator.PreparedReset, error) {
 	e.ID = holdID{t.number, t.holds.Add(1)}
 	t.wanted.Store(e.ID, nothing{})
-	got, err := engage.askOwner(ctx, t.n, e.Domain, func(p place) engagement {
-		e.place = p
+	got, err := engageRPC.callOwner(ctx, t.n, e.Domain, func(p domainAt) holdRequest {
+		e.domainAt = p
 		return e
 	})
 	if err != nil {
 		t.wanted.Delete(e.ID)
 		return operator.PreparedReset{}, err
 	}
-	// An owner that is lost takes the hold with it; its successor begins with what is committed.
+	// Errors are ignored below: a hold ends with its owner, and the next owner starts from the
+	// committed state.
 	return operator.PreparedReset{
 		Branches: got.Branches, Branch: got.Branch,
-		Persist: func(ctx context.Context) { _, _ = persist.askOwner(ctx, t.n, e.Domain, always(e.ID)) },
+		Persist: func(ctx context.Context) { _, _ = persistRPC.callOwner(ctx, t.n, e.Domain, always(e.ID)) },
 		Resume: func() {
 			t.wanted.Delete(e.ID)
-			_, _ = release.askOwner(t.ctx, t.n, e.Domain, always(e.ID))
+			_, _ = releaseRPC.callOwner(t.ctx, t.n, e.Domain, always(e.ID))
 		},
 	}, nil
 }
 
-// engage begins a hold, or joins the one that an earlier try began.
-func (n *Node) engage(ctx context.Context, e engagement) (engaged, error) {
-	if _, term, _ := n.cfg.Log.Leadership(); e.ID.Term < term { // a pause would make guests flush for a change that cannot be committed
-		return engaged{}, fault.New(fault.ControlUnavailable, "remote.engage", ident.Ref{}, "the term of the leader that asks is over", nil)
+// engage starts a hold, or joins the one that an earlier attempt started.
+func (n *Node) engage(ctx context.Context, e holdRequest) (holdResponse, error) {
+	if _, term, _ := n.cfg.Log.Leadership(); e.ID.Term < term { // the change can no longer commit
+		return holdResponse{}, fault.New(fault.ControlUnavailable, "remote.engage", ident.Ref{}, "the term of the leader that asks is over", nil)
 	}
 	n.mu.Lock()
 	h := n.mu.holds[e.ID]
 	if h == nil {
-		h = &hold{engagement: e, stands: make(chan struct{}), persisted: make(chan struct{}), ended: make(chan struct{})}
+		h = &hold{holdRequest: e, paused: make(chan struct{}), persisted: make(chan struct{}), ended: make(chan struct{})}
 		h.released, h.release = context.WithCancel(n.ctx)
 		h.published, h.publish = context.WithCancel(h.released)
 		n.mu.holds[e.ID] = h
-		n.group.Go(func() { n.keep(h) })
-		n.group.Go(func() { n.outlive(h) })
+		n.group.Go(func() { n.runHold(h) })
+		n.group.Go(func() { n.watchLeader(h) })
 	}
 	n.mu.Unlock()
-	if h.Domain != e.Domain || h.Reset != e.Reset || !maps.Equal(h.Modules, e.Modules) {
-		return engaged{}, fault.New(fault.ControlConflict, "remote.engage", ident.Ref{}, "this pause was begun for something else", nil)
+	if h.Domain != e.Domain || h.Reset != e.Reset || !maps.Equal(h.Modules, e.Modules) || !slices.Equal(h.Objects, e.Objects) {
+		return holdResponse{}, fault.New(fault.ControlConflict, "remote.engage", ident.Ref{}, "this pause was begun for something else", nil)
 	}
-	if err := await(ctx, h.stands); err != nil {
-		return engaged{}, err
+	if err := await(ctx, h.paused); err != nil {
+		return holdResponse{}, err
 	}
 	if d := n.cfg.Log.State().Domains[e.Domain]; fault.Has(h.err, fault.DomainStopped) && d != nil && d.Status == registry.Running {
-		// It has just left, or is not built yet after a takeover: the leader asks again.
-		return engaged{}, fault.New(fault.LinkUnreachable, "remote.engage", ident.Ref{}, "", h.err)
+		// The domain has just moved, or is still starting after a failover. Make the leader retry.
+		return holdResponse{}, fault.New(fault.LinkUnreachable, "remote.engage", ident.Ref{}, "", h.err)
 	}
-	return engaged{h.prepared.Branches, h.prepared.Branch}, h.err
+	return holdResponse{h.prepared.Branches, h.prepared.Branch}, h.err
 }
 
-// keep takes a hold through its steps, whether or not somebody waits for them.
-func (n *Node) keep(h *hold) {
+// runHold takes a hold through its steps, whether or not an RPC is waiting for them. Before
+// resuming, it reads the log through a quorum and installs the result, so a change that committed
+// is in effect even if its leader has failed.
+func (n *Node) runHold(h *hold) {
 	defer func() {
 		h.release()
 		n.mu.Lock()
@@ -136,15 +163,15 @@ func (n *Node) keep(h *hold) {
 		n.mu.Unlock()
 		close(h.ended)
 	}()
-	h.err = n.stand(h)
-	close(h.stands)
+	h.err = n.pause(h)
+	close(h.paused)
 	if h.err != nil {
 		return
 	}
 	<-h.published.Done()
 	s, err := n.cfg.Log.Read(n.ctx)
 	if err == nil {
-		_, _ = n.installed(n.ctx, place{h.Domain, s.Revision})
+		_, _ = n.installed(n.ctx, domainAt{h.Domain, s.Revision})
 		if h.Reset != "" {
 			h.prepared.Persist(n.ctx)
 		}
@@ -156,27 +183,28 @@ func (n *Node) keep(h *hold) {
 	}
 }
 
-// stand stops the processors.
-func (n *Node) stand(h *hold) (err error) {
-	if _, err = n.installed(h.released, h.place); err != nil {
+func (n *Node) pause(h *hold) (err error) {
+	if _, err = n.installed(h.released, h.domainAt); err != nil {
 		return err
 	}
 	if h.Reset == "" {
-		h.prepared.Resume, err = n.cfg.Control.Guests.Pause(h.released, h.Domain, h.Modules)
+		ctx, cancel := osclock.WithTimeout(h.released, control.DrainTimeout)
+		defer cancel()
+		h.prepared.Resume, err = n.cfg.Control.Runtime.Quiesce(ctx, h.change())
 		return err
 	}
-	s, err := statement[*ast.ResetWASM](h.Reset)
+	s, err := statement[*ast.ResetState](h.Reset)
 	if err != nil {
 		return err
 	}
-	h.prepared, err = n.control.PrepareReset(h.released, s)
+	h.prepared, err = n.control.Agent.PrepareReset(h.released, s)
 	return err
 }
 
-// outlive releases a hold whose leader is gone, or has given it up.
-func (n *Node) outlive(h *hold) {
+// watchLeader releases a hold whose leader has lost its term or abandoned it.
+func (n *Node) watchLeader(h *hold) {
 	defer h.release()
-	for osclock.Wait(h.released, holdCheck) == nil {
+	for osclock.Wait(h.released, holdCheckInterval) == nil {
 		leader, number, _ := n.cfg.Log.Leadership()
 		if number > h.ID.Term {
 			return
@@ -184,7 +212,7 @@ func (n *Node) outlive(h *hold) {
 		if number < h.ID.Term {
 			continue
 		}
-		still, err := wanted.ask(h.released, n, leader, h.ID, func() bool {
+		still, err := wantedRPC.call(h.released, n, leader, h.ID, func() bool {
 			_, now, _ := n.cfg.Log.Leadership()
 			return now == number
 		})
@@ -216,13 +244,4 @@ func (n *Node) held(id holdID) *hold {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.mu.holds[id]
-}
-
-func await(ctx context.Context, step <-chan struct{}) error {
-	select {
-	case <-step:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

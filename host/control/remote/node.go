@@ -1,65 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package remote spreads the control plane over the nodes of a cluster.
+// Package remote connects the roles of package control across a cluster.
 //
-//	session ── any node ── relay.go ──> leader ── owner.go, hold.go ──> owner of the domain
+//	Frontend of any node --(leader.go)--> Leader --(owner.go, hold.go)--> Agent of the domain's owner
 //
-// A change runs on the leader, in a control.Control that lives for one term (term.go), so a change of leader is to it what a restart is to a node
-// alone. The node that was asked sends the request again, under the same reference, until some leader has answered. What needs the machine or the
-// execution of a domain is asked of its owner. Every question may be asked twice.
+// A control.Leader lives for one Raft term, so a change of leader is handled like a restart of a
+// single node. The forwarding node retries a request under the same reference until some leader
+// responds. Every RPC is idempotent.
+//
+// RPC names and the field names of their messages are the peer protocol. They must stay compatible
+// with released nodes.
 package remote
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Log is the replicated log of a node that is not alone; dragon.Log satisfies it.
+// Log is the replicated log of a cluster member. dragon.Log implements it.
 type Log interface {
 	control.Log
-	// Leadership gives the leader that is known here and its term, both 0 for none, and a channel that is closed when they may have changed.
+	// Leadership returns the known leader and its term, or zeros, and a channel that is closed when
+	// they may have changed.
 	Leadership() (leader ident.Node, term uint64, changed <-chan struct{})
-	// Read gives a state with all that was committed before the call. It tries until ctx ends.
+	// Read returns a state that includes everything committed before the call, retrying until ctx ends.
 	Read(ctx context.Context) (*registry.State, error)
-	// ProposeIn is one try of Propose that is void unless this node leads in the term.
+	// ProposeIn makes one attempt to propose. It has no effect unless this node leads in the term.
 	ProposeIn(ctx context.Context, term uint64, entry []byte) (registry.Result, error)
 }
 
-// Config has the ports of a Node; all are required.
+// Config holds the dependencies of a Node. All fields are required.
 type Config struct {
 	Log      Log
 	Network  peer.Network
 	Liveness peer.Liveness
-	// Control is what the node would use alone. Its ports are what other nodes ask of this one.
+	// Control holds the local dependencies, which also serve the requests of other nodes.
 	Control control.Config
 }
 
-// Node is the control plane of one node of a cluster.
+// Node is the control plane of one cluster member.
 type Node struct {
-	cfg     Config
-	self    ident.Node
-	control *control.Control
-	ctx     context.Context // ends with Close
-	cancel  context.CancelFunc
-	group   sync.WaitGroup
-	term    atomic.Pointer[term] // nil while this node does not lead
-	doubts  doubts
-	mu      struct {
+	cfg       Config
+	self      ident.Node
+	control   *control.Control
+	ctx       context.Context // ends with Close
+	cancel    context.CancelFunc
+	group     sync.WaitGroup
+	term      atomic.Pointer[term] // nil while this node does not lead
+	uncertain referenceSet         // requests that a leader may have executed without responding
+	mu        struct {
 		sync.Mutex
 		closed bool
 		holds  map[holdID]*hold
 	}
 }
 
-// Open is control.Open for a node of a cluster. From then on the node answers the others, and leads whenever the log says so.
+// Open is control.Open for a cluster member. The node serves its peers and leads when it is elected.
 func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n := &Node{cfg: cfg, self: cfg.Control.Node.ID}
 	n.mu.holds = map[holdID]*hold{}
@@ -74,7 +80,8 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	for _, q := range []interface{ serveOn(*Node) }{
-		execute, bound, installed, ready, inspect, check, offered, feeds, prepareModule, engage, persist, release, wanted,
+		executeRPC, boundRPC, installedRPC, readyRPC, inspectRPC, checkRPC, connectorsRPC, feedsRPC, moduleRPC,
+		engageRPC, persistRPC, releaseRPC, wantedRPC,
 	} {
 		q.serveOn(n)
 	}
@@ -82,10 +89,10 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	return n, nil
 }
 
-// Control takes the requests of the sessions of this node.
+// Control returns the entry point for this node's sessions.
 func (n *Node) Control() *control.Control { return n.control }
 
-// Close closes Control too, and waits for all that the node does for others.
+// Close closes the Control and waits for all RPC handlers.
 func (n *Node) Close() {
 	n.mu.Lock()
 	n.mu.closed = true
@@ -95,7 +102,7 @@ func (n *Node) Close() {
 	n.group.Wait()
 }
 
-// enter counts work that Close waits for; false after Close.
+// enter registers work that Close waits for. It returns false after Close.
 func (n *Node) enter() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -105,20 +112,103 @@ func (n *Node) enter() bool {
 	return !n.mu.closed
 }
 
-// glance is how often a wait looks whether it still has a reason, and the pause between two tries.
-const glance = 20 * time.Millisecond
+// pollInterval is how often a wait checks its condition, and the delay between retries.
+const pollInterval = 20 * time.Millisecond
 
-// while gives a context that ends when wanted no longer holds, or the node closes. wanted is not called after stop.
+// while returns a context that ends when wanted returns false or the node closes. wanted is not
+// called after stop returns.
 func (n *Node) while(ctx context.Context, wanted func() bool) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		defer cancel()
-		for osclock.Wait(ctx, glance) == nil && n.ctx.Err() == nil && wanted() {
+		for osclock.Wait(ctx, pollInterval) == nil && n.ctx.Err() == nil && wanted() {
 		}
 	})
 	return ctx, func() {
 		cancel()
 		watcher.Wait()
 	}
+}
+
+func await(ctx context.Context, step <-chan struct{}) error {
+	select {
+	case <-step:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// rpc is a request with its handler. The caller and the target may be the same node.
+type rpc[Q, A any] struct {
+	name   string
+	handle func(*Node, context.Context, Q) (A, error)
+}
+
+// envelope carries diagnostics with their spans and hints, which a plain error would lose.
+type envelope[A any] struct {
+	Answer      A
+	Diagnostics fault.Diagnostics `json:",omitempty"`
+}
+
+type nothing = struct{}
+
+// request returns the transport settings. Each RPC has its own slots, because handlers wait for
+// other RPCs. The caller's context is the effective timeout.
+func (q rpc[Q, A]) request() peer.Request[Q, envelope[A]] {
+	return peer.Request[Q, envelope[A]]{
+		Operation: peer.Operation{Name: "control." + q.name, Class: peer.Control, Slots: 256}, Timeout: 24 * time.Hour, MaxBytes: 64 << 20,
+	}
+}
+
+func (q rpc[Q, A]) serveOn(n *Node) {
+	q.request().Serve(n.cfg.Network, func(ctx context.Context, _ peer.Caller, req Q) (envelope[A], error) {
+		a, err := q.callLocal(ctx, n, req)
+		if list, ok := errors.AsType[fault.Diagnostics](err); ok {
+			return envelope[A]{a, list}, nil
+		}
+		return envelope[A]{Answer: a}, err
+	})
+}
+
+func (q rpc[Q, A]) callLocal(ctx context.Context, n *Node, req Q) (a A, err error) {
+	if !n.enter() {
+		return a, fault.New(fault.LinkUnreachable, q.name, ident.Ref{}, "node "+n.self.String()+" stops", nil)
+	}
+	defer n.group.Done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.ctx, cancel)()
+	a, err = q.handle(n, ctx, req)
+	if err != nil && (ctx.Err() != nil || n.ctx.Err() != nil) {
+		err = fault.New(fault.LinkBroken, q.name, ident.Ref{}, "node "+n.self.String()+" did not come to an end", err)
+	}
+	return a, err
+}
+
+// call sends the request and waits for the response while wanted returns true.
+func (q rpc[Q, A]) call(ctx context.Context, n *Node, to ident.Node, req Q, wanted func() bool) (A, error) {
+	ctx, stop := n.while(ctx, wanted)
+	defer stop()
+	if to == n.self {
+		return q.callLocal(ctx, n, req)
+	}
+	got, err := q.request().Call(ctx, n.cfg.Network, to, req)
+	if len(got.Diagnostics) > 0 {
+		err = got.Diagnostics
+	}
+	return got.Answer, err
+}
+
+// undelivered reports whether the request certainly did not arrive.
+func undelivered(err error) bool {
+	f, ok := err.(*fault.Error)
+	return ok && (f.Code == fault.LinkUnreachable || f.Code == fault.LinkRefused)
+}
+
+// unanswered reports whether err comes from the transport rather than from the handler.
+func unanswered(err error) bool {
+	f, ok := err.(*fault.Error)
+	return undelivered(err) || ok && f.Code == fault.LinkBroken
 }

@@ -19,37 +19,39 @@ import (
 )
 
 const (
-	// ownerPatience is how long a question waits for an owner that is away to return or be replaced.
-	ownerPatience = 10 * time.Second
-	// A node on which a change moves nothing is awaited for bystanderPatience at most, and not once its probes have been silent for
-	// bystanderSilence: each read catches up by itself, and a node that has just died is still taken for live.
-	bystanderPatience = 5 * time.Second
-	bystanderSilence  = 300 * time.Millisecond
+	// ownerTimeout is how long a request waits for an unreachable owner to return or be replaced.
+	ownerTimeout = 10 * time.Second
+	// A change waits up to followerTimeout for nodes that do not own its domain, and skips those
+	// whose probes have been silent for followerSilence. Skipping is safe because every read catches
+	// up first, and it avoids waiting for a node that has just died.
+	followerTimeout = 5 * time.Second
+	followerSilence = 300 * time.Millisecond
 )
 
-// place is a domain in a revision that the asking node has applied.
-type place struct {
+// domainAt is a domain and a revision that the receiver must apply before it handles the request.
+type domainAt struct {
 	Domain   ident.Domain
 	Revision ident.Revision
 }
 
-type start struct {
-	place
+type readyRequest struct {
+	domainAt
 	Generation ident.Generation
 }
 
-type inspection struct {
-	place
+type inspectRequest struct {
+	domainAt
 	Text string
 }
 
 var (
-	installed = question[place, nothing]{"installed", (*Node).installed}
-	ready     = question[start, nothing]{"ready", (*Node).ready}
-	inspect   = question[inspection, control.Inspection]{"inspect", (*Node).inspect}
+	installedRPC = rpc[domainAt, nothing]{"installed", (*Node).installed}
+	readyRPC     = rpc[readyRequest, nothing]{"ready", (*Node).ready}
+	inspectRPC   = rpc[inspectRequest, control.Inspection]{"inspect", (*Node).inspect}
 )
 
-// owner of a domain that is gone is this node, which knows as much of it as any.
+// owner returns the domain's owner and why failover is waiting, if it is. For a dropped domain it
+// returns this node.
 func (n *Node) owner(s *registry.State, domain ident.Domain) (_ ident.Node, waiting string) {
 	if d := s.Domains[domain]; d != nil {
 		return d.Owner(), d.Ownership.Waiting
@@ -57,68 +59,70 @@ func (n *Node) owner(s *registry.State, domain ident.Domain) (_ ident.Node, wait
 	return n.self, ""
 }
 
-// askOwner follows a domain from owner to owner until one answers. Its own error is `cluster.owner_away`.
-func (q question[Q, A]) askOwner(ctx context.Context, n *Node, domain ident.Domain, asking func(place) Q) (A, error) {
-	heard := osclock.Mono()
+// callOwner sends a request to the domain's owner, following failovers until one responds. It gives
+// up with cluster.owner_away.
+func (q rpc[Q, A]) callOwner(ctx context.Context, n *Node, domain ident.Domain, newRequest func(domainAt) Q) (A, error) {
+	lastAlive := osclock.Mono()
 	for {
 		s := n.cfg.Log.State()
 		owner, waiting := n.owner(s, domain)
-		hopeful := func() bool {
-			return osclock.Mono().Sub(heard) < ownerPatience && (waiting == "" || n.cfg.Liveness.Health(owner).Up)
+		inTime := func() bool {
+			return osclock.Mono().Sub(lastAlive) < ownerTimeout && (waiting == "" || n.cfg.Liveness.Health(owner).Up)
 		}
 		sent := osclock.Mono()
-		a, err := q.ask(ctx, n, owner, asking(place{domain, s.Revision}), func() bool {
+		a, err := q.call(ctx, n, owner, newRequest(domainAt{domain, s.Revision}), func() bool {
 			if now := osclock.Mono(); now.Sub(sent) > time.Second && n.cfg.Liveness.Health(owner).Up {
-				heard = now // it works on the answer
+				lastAlive = now // the owner is alive and the request is just slow
 			}
 			now, _ := n.owner(n.cfg.Log.State(), domain)
-			return now == owner && hopeful()
+			return now == owner && inTime()
 		})
-		if !unanswered(err) || n.ctx.Err() != nil || osclock.Wait(ctx, glance) != nil {
+		if !unanswered(err) || n.ctx.Err() != nil || osclock.Wait(ctx, pollInterval) != nil {
 			return a, err
 		}
 		if now, _ := n.owner(n.cfg.Log.State(), domain); now != owner {
-			heard = osclock.Mono()
-		} else if !hopeful() {
+			lastAlive = osclock.Mono()
+		} else if !inTime() {
 			text := "its owner " + owner.String() + " does not answer for it, and no other node has taken it over"
 			return a, fault.New(fault.ClusterOwnerAway, q.name, ident.Ref{Kind: ident.KindDomain, Name: domain}, strings.TrimSuffix(text+": "+waiting, ": "), nil)
 		}
 	}
 }
 
-func always[Q any](q Q) func(place) Q { return func(place) Q { return q } }
+func always[Q any](q Q) func(domainAt) Q { return func(domainAt) Q { return q } }
 
-// left is the error that sends a question on to the next owner; nil while the domain is here.
-func (n *Node) left(domain ident.Domain) error {
+// checkOwned returns an error that makes callOwner retry if the domain has moved to another node.
+func (n *Node) checkOwned(domain ident.Domain) error {
 	if owner, _ := n.owner(n.cfg.Log.State(), domain); owner != n.self {
 		return fault.New(fault.LinkUnreachable, "remote", ident.Ref{Kind: ident.KindDomain, Name: domain}, "it has moved to node "+owner.String(), nil)
 	}
 	return nil
 }
 
-// Installed implements control.Term. An owner that stays away has no lease, so it runs nothing of an older revision.
+// Installed implements control.Term. It may give up on an unreachable owner, which has lost its
+// lease and so cannot be running an older revision.
 func (t *term) Installed(ctx context.Context, domain ident.Domain, revision ident.Revision) error {
-	n, s, at := t.n, t.State(), place{domain, revision}
+	n, s, at := t.n, t.State(), domainAt{domain, revision}
 	var all sync.WaitGroup
 	var owner ident.Node
 	d := s.Domains[domain]
 	if d != nil && (d.Status == registry.Running || d.Generation > 0 && d.Model < revision) { // runs, or may still drain
 		owner = d.Owner()
-		all.Go(func() { _, _ = installed.askOwner(ctx, n, domain, always(at)) })
+		all.Go(func() { _, _ = installedRPC.callOwner(ctx, n, domain, always(at)) })
 	}
 	onlyStored := domain == "" || owner == 0 && d != nil && d.Created < revision // no clock and no execution changes
 	began := osclock.Mono()
 	for id := range s.Nodes {
 		live := func() bool {
 			h := n.cfg.Liveness.Health(id)
-			return h.Up && h.ProbeAge < bystanderSilence && osclock.Mono().Sub(began) < bystanderPatience
+			return h.Up && h.ProbeAge < followerSilence && osclock.Mono().Sub(began) < followerTimeout
 		}
 		switch {
 		case id == owner || id == n.self || !live():
 		case onlyStored:
 			all.Go(func() { t.applied(ctx, id, revision, live) })
 		default:
-			all.Go(func() { _, _ = installed.ask(ctx, n, id, at, live) })
+			all.Go(func() { _, _ = installedRPC.call(ctx, n, id, at, live) })
 		}
 	}
 	_, _ = n.installed(ctx, at)
@@ -126,61 +130,58 @@ func (t *term) Installed(ctx context.Context, domain ident.Domain, revision iden
 	return context.Cause(ctx)
 }
 
-// progress is how far another node is known to be. Who has the turn asks for all that wait.
+// progress is the revision that another node is known to have applied. Waiters take turns and ask
+// for the newest revision, so one RPC serves all that are queued.
 type progress struct {
 	turn    chan struct{}
-	reached ident.Revision // belongs to the turn
+	reached ident.Revision // guarded by turn
 }
 
-// applied waits until another node has a revision, or is not live.
+// applied waits until another node has applied a revision or is no longer live.
 func (t *term) applied(ctx context.Context, id ident.Node, revision ident.Revision, live func() bool) {
 	known, _ := t.progress.LoadOrStore(id, &progress{turn: make(chan struct{}, 1)})
 	p := known.(*progress)
 	p.turn <- struct{}{}
 	defer func() { <-p.turn }()
 	if newest := t.State().Revision; p.reached < revision && live() {
-		if _, err := installed.ask(ctx, t.n, id, place{Revision: newest}, live); err == nil {
+		if _, err := installedRPC.call(ctx, t.n, id, domainAt{Revision: newest}, live); err == nil {
 			p.reached = newest
 		}
 	}
 }
 
-func (n *Node) installed(ctx context.Context, at place) (nothing, error) {
-	err := n.control.Applied(ctx, at.Revision)
-	if err == nil && at.Domain != "" {
-		err = n.cfg.Control.Installer.Installed(ctx, at.Domain, at.Revision)
-	}
-	return nothing{}, err
+func (n *Node) installed(ctx context.Context, at domainAt) (nothing, error) {
+	return nothing{}, n.control.Agent.Installed(ctx, at.Domain, at.Revision)
 }
 
 // Ready implements control.Term.
 func (t *term) Ready(ctx context.Context, domain ident.Domain, g ident.Generation) error {
-	_, err := ready.askOwner(ctx, t.n, domain, func(at place) start { return start{at, g} })
+	_, err := readyRPC.callOwner(ctx, t.n, domain, func(at domainAt) readyRequest { return readyRequest{at, g} })
 	return err
 }
 
-func (n *Node) ready(ctx context.Context, s start) (nothing, error) {
-	_, err := n.installed(ctx, s.place)
+func (n *Node) ready(ctx context.Context, s readyRequest) (nothing, error) {
+	_, err := n.installed(ctx, s.domainAt)
 	if err == nil {
 		err = n.cfg.Control.Installer.Ready(ctx, s.Domain, s.Generation)
 	}
-	return nothing{}, cmp.Or(n.left(s.Domain), err)
+	return nothing{}, cmp.Or(n.checkOwned(s.Domain), err)
 }
 
 // Inspect implements control.Cluster.
 func (n *Node) Inspect(ctx context.Context, domain ident.Domain, text string) (control.Inspection, error) {
-	return inspect.askOwner(ctx, n, domain, func(at place) inspection { return inspection{at, text} })
+	return inspectRPC.callOwner(ctx, n, domain, func(at domainAt) inspectRequest { return inspectRequest{at, text} })
 }
 
-func (n *Node) inspect(ctx context.Context, i inspection) (control.Inspection, error) {
+func (n *Node) inspect(ctx context.Context, i inspectRequest) (control.Inspection, error) {
 	stmt, err := statement[ast.Statement](i.Text)
-	if err = cmp.Or(n.control.Applied(ctx, i.Revision), n.left(i.Domain), err); err != nil {
+	if err = cmp.Or(n.control.Agent.Applied(ctx, i.Revision), n.checkOwned(i.Domain), err); err != nil {
 		return control.Inspection{}, err
 	}
 	return n.cfg.Control.Inspector.Inspect(ctx, n.cfg.Log.State(), i.Domain, stmt)
 }
 
-// statement reads what another node has read before.
+// statement parses text that another node has already validated.
 func statement[S ast.Statement](text string) (s S, err error) {
 	if list, bad := parse.Text(text); len(bad) == 0 && len(list) == 1 {
 		if s, ok := list[0].Stmt.(S); ok {

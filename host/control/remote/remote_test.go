@@ -176,7 +176,7 @@ func TestAPauseWhoseAnswerIsLost(t *testing.T) {
 func TestAFormerLeaderPausesNothing(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.elect(asked)
-		if _, err := engage.here(t.Context(), w.nodes[owner], engagement{place: place{Domain: "d"}, ID: holdID{1, 9}}); !fault.Has(err, fault.ControlUnavailable) {
+		if _, err := engageRPC.callLocal(t.Context(), w.nodes[owner], holdRequest{domainAt: domainAt{Domain: "d"}, ID: holdID{1, 9}}); !fault.Has(err, fault.ControlUnavailable) {
 			t.Error(err)
 		}
 	})
@@ -185,11 +185,11 @@ func TestAFormerLeaderPausesNothing(t *testing.T) {
 // req: N-070 half: a retry with more processors; not another domain or scope, nor status and release
 func TestAHoldCannotBeWidened(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
-		e := engagement{place: place{Domain: "d"}, ID: holdID{1, 9}, Modules: map[ident.Name]model.Module{"p": {}}}
-		_, err := engage.here(t.Context(), w.nodes[owner], e)
+		e := holdRequest{domainAt: domainAt{Domain: "d"}, ID: holdID{1, 9}, Modules: map[ident.Name]model.Module{"p": {}}}
+		_, err := engageRPC.callLocal(t.Context(), w.nodes[owner], e)
 		w.check(err)
 		e.Modules = map[ident.Name]model.Module{"p": {}, "q": {}}
-		if _, err := engage.here(t.Context(), w.nodes[owner], e); !fault.Has(err, fault.ControlConflict) {
+		if _, err := engageRPC.callLocal(t.Context(), w.nodes[owner], e); !fault.Has(err, fault.ControlConflict) {
 			t.Error(err)
 		}
 	})

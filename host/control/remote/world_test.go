@@ -19,7 +19,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
@@ -74,7 +73,7 @@ func in(t *testing.T, test func(*testing.T, *world)) {
 			m := machine{w.log, w, id, make(chan struct{}, 1)}
 			w.halts[id] = make(chan operator.Halt)
 			n, err := Open(t.Context(), Config{Log: m, Network: w.mesh.Start(id), Liveness: m, Control: control.Config{
-				Log: m, Checker: m, Installer: m, Inspector: m, Modules: m, Guests: m, Placer: m, Halts: w.halts[id], Logger: slog.New(slog.DiscardHandler),
+				Log: m, Checker: m, Installer: m, Inspector: m, Modules: m, Runtime: m, Placer: m, Halts: w.halts[id], Logger: slog.New(slog.DiscardHandler),
 				Nodes:   map[ast.NodeVerb]control.NodeStatement{ast.InviteNode: invite, ast.DrainNode: drain},
 				Cluster: "c", Users: []registry.User{{Name: "ann", PHC: "x"}}, Node: registry.Node{ID: id, Incarnation: 1, Logical: id.String() + ".node"},
 			}})
@@ -272,7 +271,7 @@ func (m machine) Prepare(ctx context.Context, _ control.ModuleBinding) error {
 	return m.event(ctx, "module")
 }
 
-func (m machine) Pause(ctx context.Context, _ ident.Domain, _ map[ident.Name]model.Module) (func(), error) {
+func (m machine) Quiesce(ctx context.Context, _ operator.Change) (func(), error) {
 	if m.w.unbuilt.Swap(false) {
 		return nil, fault.New(fault.DomainStopped, "test", ident.Ref{}, "", nil)
 	}
@@ -289,7 +288,7 @@ func (m machine) Pause(ctx context.Context, _ ident.Domain, _ map[ident.Name]mod
 }
 
 func (m machine) PrepareReset(ctx context.Context, p ident.Ref, _ registry.ResetScope, _ *batch.Key) (operator.PreparedReset, error) {
-	resume, err := m.Pause(ctx, p.Domain, nil)
+	resume, err := m.Quiesce(ctx, operator.Change{Domain: p.Domain})
 	return operator.PreparedReset{Branches: 1, Resume: resume, Persist: func(ctx context.Context) { _ = m.event(ctx, "persist") }}, err
 }
 

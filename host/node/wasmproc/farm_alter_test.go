@@ -55,7 +55,7 @@ func TestAlterUnderLoadLosesAndRepeatsNothing(t *testing.T) {
 				time.Sleep(time.Millisecond)
 			}
 		})
-		f.log.Judge(func(*registry.Command) memlog.Fault { time.Sleep(7 * time.Millisecond); return memlog.None })
+		f.log.Intercept(func(*registry.Command) memlog.Fault { time.Sleep(7 * time.Millisecond); return memlog.None })
 		for n := range 25 {
 			f.do(alter + "SET MAX FUEL " + strconv.Itoa(n+1))
 		}
@@ -196,9 +196,9 @@ func TestAlterationsThatFailChangeNothing(t *testing.T) {
 		f.refused("REBIND RESOURCE guests TO VERSION 2", fault.WasmResult)
 		f.fakes.refuse = nil
 		f.is("calls", f.calls(), "")
-		f.log.Judge(func(*registry.Command) memlog.Fault { return memlog.Refuse })
+		f.log.Intercept(func(*registry.Command) memlog.Fault { return memlog.Refuse })
 		f.refused("REBIND RESOURCE guests TO VERSION 2", fault.ControlUnavailable)
-		f.log.Judge(nil)
+		f.log.Intercept(nil)
 		f.flow("a.slow", "")
 		late := f.begin(reference(), alter+"SET MAX FUEL 5")
 		f.pass(time.Second)
@@ -221,7 +221,7 @@ func TestALostReplyOfTheLogChangesOnce(t *testing.T) {
 		onFarm(t, func(f *farm) {
 			f.flow("a", "a1")
 			var turns atomic.Int64
-			f.log.Judge(func(c *registry.Command) memlog.Fault {
+			f.log.Intercept(func(c *registry.Command) memlog.Fault {
 				switch c.Body.(type) {
 				case *registry.PublishReset, *registry.CompleteReset, *registry.MutateModels:
 					if turns.Add(1)%2 == 1 {

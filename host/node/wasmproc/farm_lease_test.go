@@ -26,7 +26,7 @@ func TestAlterReachesAnExecutionThatWasBuiltMeanwhile(t *testing.T) {
 	onFarm(t, func(f *farm) {
 		f.restartLeased(time.Second)
 		commit := make(chan struct{})
-		f.log.Judge(func(*registry.Command) memlog.Fault { <-commit; return memlog.None })
+		f.log.Intercept(func(*registry.Command) memlog.Fault { <-commit; return memlog.None })
 		altered := f.begin(reference(), alter+"SET MAX FUEL 7")
 		f.pass(2 * time.Second)
 		f.renew(time.Hour)

@@ -185,7 +185,7 @@ func (f *farm) open() {
 	var err error
 	f.control, err = control.Open(f.t.Context(), control.Config{
 		Users: []registry.User{{Name: "ann", PHC: "$h"}},
-		Log:   mortalLog{f.log, f}, Checker: control.ModelChecker{}, Installer: f.engine, Inspector: f.engine, Guests: f.engine, Cluster: "c",
+		Log:   mortalLog{f.log, f}, Checker: control.ModelChecker{}, Installer: f.engine, Inspector: f.engine, Runtime: f.engine, Cluster: "c",
 		Node: registry.Node{ID: config.Node, Incarnation: f.starts, Logical: "n1.node"}, Logger: logger,
 	})
 	f.must(err)

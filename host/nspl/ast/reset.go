@@ -2,8 +2,10 @@
 
 package ast
 
-// ResetWASM is `RESET WASM PROCESSOR name STATE IN DOMAIN name FOR (UNBRANCHED | ALL BRANCHES | BRANCH VALUES { bindings })` (nspl 15.7).
-type ResetWASM struct {
+import "github.com/nervix-go/nervix/host/kernel/ident"
+
+// ResetState is `RESET WASM PROCESSOR name STATE IN DOMAIN name FOR (UNBRANCHED | ALL BRANCHES | BRANCH VALUES { bindings })` (nspl 15.7).
+type ResetState struct {
 	Node
 	Name, Domain Ident
 	Scope        ResetScope
@@ -26,4 +28,9 @@ func (s ResetScope) String() string {
 	return [...]string{"UNBRANCHED", "ALL BRANCHES", "BRANCH VALUES", "?"}[s&3]
 }
 
-func (*ResetWASM) statement() {}
+func (*ResetState) statement() {}
+
+// Target returns the operator whose state is reset.
+func (s *ResetState) Target() ident.Ref {
+	return ident.Ref{Domain: s.Domain.Name, Kind: ident.KindWASM, Name: s.Name.Name}
+}

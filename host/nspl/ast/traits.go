@@ -27,7 +27,7 @@ var Rows = []Row{
 	row(ClassModel, write, data[AlterWASM]),
 	row(ClassModel, write, data[Rebind]),
 	row(ClassModel, write, (*Drop).byKind),
-	row(ClassReset, write, data, func(s *ResetWASM, t *Traits) { t.Domain = s.Domain.Name }),
+	row(ClassReset, write, data, func(s *ResetState, t *Traits) { t.Domain = s.Domain.Name }),
 	row[Start](ClassLifecycle, write),
 	row[Stop](ClassLifecycle, write).words("STOP"),
 	row[Begin](ClassBegin, write).words("BEGIN"),

@@ -407,7 +407,7 @@ func rebind(t *rapid.T) ast.Statement {
 }
 
 func reset(t *rapid.T) ast.Statement {
-	s := &ast.ResetWASM{Name: name(t), Domain: name(t), Scope: ast.ResetScope(rapid.IntRange(0, 1).Draw(t, "scope"))}
+	s := &ast.ResetState{Name: name(t), Domain: name(t), Scope: ast.ResetScope(rapid.IntRange(0, 1).Draw(t, "scope"))}
 	if s.Bindings = describe(t).(*ast.Describe).Bindings; s.Bindings != nil {
 		s.Scope = ast.ResetBranch
 	}

@@ -10,7 +10,7 @@ import (
 var resetScopes = []choice[ast.ResetScope]{{"UNBRANCHED", ast.ResetUnbranched}, {"ALL BRANCHES", ast.ResetAll}, {"BRANCH VALUES", ast.ResetBranch}}
 
 func parseReset(p *parser, start int) ast.Statement {
-	s := &ast.ResetWASM{Name: p.named(ident.KindWASM)}
+	s := &ast.ResetState{Name: p.named(ident.KindWASM)}
 	p.advising("a reset discards state, so it names domain and scope: STATE IN DOMAIN d FOR UNBRANCHED, ALL BRANCHES or BRANCH VALUES { field = 'value' }", func() {
 		p.expect("STATE IN DOMAIN")
 		s.Domain = p.named(ident.KindDomain)

@@ -43,7 +43,7 @@ func (p *printer) rebind(s *ast.Rebind) {
 	p.list(0, line+" FOR", items)
 }
 
-func (p *printer) reset(s *ast.ResetWASM) {
+func (p *printer) reset(s *ast.ResetState) {
 	line := "RESET WASM PROCESSOR " + name(s.Name) + " STATE IN DOMAIN " + name(s.Domain) + " FOR " + s.Scope.String()
 	if s.Scope == ast.ResetBranch {
 		line += " { " + bindings(s.Bindings) + " }"

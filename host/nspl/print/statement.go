@@ -53,7 +53,7 @@ func (p *printer) command(stmt ast.Statement) {
 		p.alterWASM(s)
 	case *ast.Rebind:
 		p.rebind(s)
-	case *ast.ResetWASM:
+	case *ast.ResetState:
 		p.reset(s)
 	case *ast.AlterUser:
 		p.line(0, "ALTER USER "+name(s.Name))

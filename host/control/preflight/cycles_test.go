@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package cycles
+package preflight
 
 import (
 	"fmt"
@@ -38,7 +38,7 @@ CREATE EMITTER e FROM b TO FILE f PATH '%s' MODE ACK RETRY POLICY BACKOFF 1s MAX
 func TestCircles(t *testing.T) {
 	for _, c := range []struct {
 		name, setup, copies string
-		circle              bool
+		cycle               bool
 	}{
 		{"the same name", "", "a>a", true},
 		{"another spelling", "", "x/a>./x//a", true},
@@ -76,8 +76,8 @@ func TestCircles(t *testing.T) {
 				from, to, _ := strings.Cut(pair, ">")
 				domains = append(domains, catalog.New(ident.Domain(fmt.Sprint("d", i)), copier(t, root, from, to)))
 			}
-			if at, got := New(domains, math.MaxInt, feeds).First([]ident.Ref{{Domain: "d0", Kind: ident.KindJunction, Name: "j"}}); (at == 0) != c.circle {
-				t.Errorf("circle wanted: %v, got %v", c.circle, got)
+			if at, got := newFlowGraph(domains, math.MaxInt, feeds).firstOnCycle([]ident.Ref{{Domain: "d0", Kind: ident.KindJunction, Name: "j"}}); (at == 0) != c.cycle {
+				t.Errorf("circle wanted: %v, got %v", c.cycle, got)
 			}
 		})
 	}

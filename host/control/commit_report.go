@@ -10,56 +10,57 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Fate is what became of an operation of a transaction whose COMMIT was admitted.
-type Fate uint8
+// OperationStatus is what happened to an operation after its COMMIT was admitted.
+type OperationStatus uint8
 
-// The fates. FateFailed is the one operation that ended the transaction; FateNotApplied is every other one without effect.
+// The statuses. At most one operation fails; the others without effect are not applied.
 const (
-	FateApplied    Fate = 1
-	FateFailed     Fate = 2
-	FateNotApplied Fate = 3
+	OperationApplied    OperationStatus = 1
+	OperationFailed     OperationStatus = 2
+	OperationNotApplied OperationStatus = 3
 )
 
-func (f Fate) String() string {
+func (f OperationStatus) String() string {
 	switch f {
-	case FateApplied:
+	case OperationApplied:
 		return "applied"
-	case FateFailed:
+	case OperationFailed:
 		return "failed"
 	default:
 		return "not applied"
 	}
 }
 
-// OperationResult is what became of one operation. Its diagnostics have no place, because it came with an earlier request.
+// OperationResult is the result of one operation. Its diagnostics have no location, because the
+// text came with an earlier request.
 type OperationResult struct {
-	Number      uint32 // from 1, in queued order
-	Fate        Fate
+	Number      uint32          // from 1, in queued order
+	Status      OperationStatus `json:"Fate"` // the key that released nodes exchange
 	Text        string
 	Diagnostics fault.Diagnostics // why it failed
 }
 
-// CommitReport is what an admitted COMMIT came to: a failed one keeps the steps before the one that failed (nspl 2.5 rule 5, G-063).
+// CommitReport is the result of an admitted COMMIT. Steps before a failed one stay applied.
 type CommitReport struct {
 	Applied    uint32            // operations 1 to Applied stay applied
 	Failed     uint32            // the number of the operation that failed; zero for none
 	Operations []OperationResult // of more than 1,024, only the one that failed
 }
 
-// report tells what the transaction of a settled COMMIT came to, from the tombstone, so that a first and a repeated answer are the same. It
-// is nil for another statement, for a COMMIT that was refused, and when the tombstone is gone.
-func (c *Control) report(h head, o registry.Outcome) *CommitReport {
+// report builds the result of a COMMIT from the finished transaction, so that a retry gets the same
+// one. It returns nil for other statements, for a rejected COMMIT and after the transaction was
+// forgotten.
+func (ld *Leader) report(h call, o registry.Outcome) *CommitReport {
 	if _, commit := h.stmt.(*ast.Commit); !commit || o.Transaction.IsZero() {
 		return nil
 	}
-	t, known := c.State().Transaction(o.Transaction)
+	t, known := ld.State().Transaction(o.Transaction)
 	if !known || t.Commit != h.reference || !t.State.Finished() {
 		return nil
 	}
 	return reportOf(t)
 }
 
-// reportOf reads the report of a finished transaction.
 func reportOf(t *registry.Transaction) *CommitReport {
 	r := &CommitReport{Applied: t.Progress}
 	if t.State == registry.TransactionFailed {
@@ -70,22 +71,22 @@ func reportOf(t *registry.Transaction) *CommitReport {
 		if t.Count > maxListed && n != r.Failed {
 			continue
 		}
-		one := OperationResult{Number: n, Fate: FateNotApplied}
+		one := OperationResult{Number: n, Status: OperationNotApplied}
 		switch {
 		case n <= r.Applied:
-			one.Fate = FateApplied
+			one.Status = OperationApplied
 		case n == r.Failed:
-			one.Fate, one.Diagnostics = FateFailed, reasons(t.Failure)
+			one.Status, one.Diagnostics = OperationFailed, reasons(t.Failure)
 		}
-		if one.Fate != FateFailed {
-			one.Text = fmt.Sprintf("operation %d of %d %s", n, t.Count, one.Fate)
+		if one.Status != OperationFailed {
+			one.Text = fmt.Sprintf("operation %d of %d %s", n, t.Count, one.Status)
 		}
 		r.Operations = append(r.Operations, one)
 	}
 	return r
 }
 
-// reasons are the diagnostics of the operation that failed: what fail stored, without the sentence about the whole transaction before them.
+// reasons returns the diagnostics that fail stored, without the leading summary.
 func reasons(failure registry.Outcome) fault.Diagnostics {
 	if len(failure.Diagnostics) > 1 {
 		return failure.Diagnostics[1:]
@@ -93,12 +94,11 @@ func reasons(failure registry.Outcome) fault.Diagnostics {
 	return failure.Diagnostics
 }
 
-// keptOperations is how many operations of a failed transaction stay applied. A start that failed was committed and is stopped again, so
-// it does not count.
+// keptOperations returns how many operations of a failed transaction stay applied. A failed START
+// does not count, although it was committed, because the domain was stopped again.
 func keptOperations(progress, failed uint32) uint32 { return min(progress, failed-1) }
 
-// kept says what stays applied.
-func kept(operations uint32) string {
+func keptText(operations uint32) string {
 	switch operations {
 	case 0:
 		return "nothing was applied"

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+const (
+	// listPageBytes ends a page of definitions. A larger definition gets a page of its own.
+	listPageBytes = 1 << 20
+	// maxListBytes bounds a list that is not paged, so that it fits in a frame.
+	maxListBytes = 3 << 20
+)
+
+// listDomains returns one line per domain, sorted by name.
+func listDomains(s *registry.State) string {
+	var b strings.Builder
+	for i, name := range s.DomainNames() {
+		if i > 0 {
+			b.WriteByte('\n')
+		}
+		d := s.Domains[name]
+		fmt.Fprintf(&b, "%s pace=%s status=%s start_version=%d", name, d.Pace, d.Status, d.Generation)
+	}
+	return b.String()
+}
+
+type listEntry struct {
+	Name       ident.Name      `json:"name"`
+	Uses       []string        `json:"uses,omitempty"`
+	Definition string          `json:"definition,omitempty"`
+	Descriptor json.RawMessage `json:"descriptor,omitempty"`
+}
+
+type userEntry struct {
+	Name   ident.Name   `json:"name"`
+	Admin  bool         `json:"admin"`
+	Grants []grantEntry `json:"grants"`
+}
+
+type grantEntry struct {
+	Right  string       `json:"right"`
+	Domain ident.Domain `json:"domain"`
+}
+
+// ListUsers lists the named users and their privileges.
+func ListUsers(s *registry.State, names ...ident.Name) Inspection {
+	var p page
+	for _, name := range names {
+		u, held := userEntry{name, s.May(name, ident.RightAdmin, ""), []grantEntry{}}, s.Users[name].Grants
+		var words []string
+		if u.Admin {
+			words = append(words, "ADMIN")
+		}
+		for _, domain := range slices.Sorted(maps.Keys(held)) {
+			for _, r := range []ident.Right{ident.RightRead, ident.RightWrite} {
+				if held[domain]&r != 0 {
+					u.Grants, words = append(u.Grants, grantEntry{r.String(), domain}), append(words, r.On(domain))
+				}
+			}
+		}
+		p.add(string(name)+" ("+cmp.Or(strings.Join(words, ", "), "no rights")+")", encode(u))
+	}
+	return p.response()
+}
+
+// listConnectors lists connector kinds and their options. The JSON has the full descriptors.
+func listConnectors(all map[string]*descriptor.Descriptor) Inspection {
+	var p page
+	for _, kind := range slices.Sorted(maps.Keys(all)) {
+		d := all[kind]
+		line := kind + " client" + optionNames(d.Client)
+		if d.Source != nil {
+			line += " source" + optionNames(d.Source.Options)
+		}
+		if d.Sink != nil {
+			line += " sink" + optionNames(d.Sink.Options)
+		}
+		p.add(line, encode(listEntry{Name: ident.Name(kind), Descriptor: encode(d)}))
+	}
+	return p.response()
+}
+
+func optionNames(options []descriptor.Option) string {
+	names := make([]string, len(options))
+	for i, o := range options {
+		names[i] = o.Name
+	}
+	return "(" + strings.Join(names, ", ") + ")"
+}
+
+// listObjects lists the definitions of one kind, sorted by name.
+func listObjects(state *registry.State, user ident.Name, d *registry.Domain, s *ast.ListObjects) (Inspection, error) {
+	var p page
+	for key, def := range d.OfKind(s.Kind) {
+		if s.After != nil && key.Name <= s.After.Name {
+			continue
+		}
+		e := listEntry{Name: key.Name}
+		if s.Definitions {
+			text, err := visibleText(state, user, d, def)
+			if err != nil {
+				return Inspection{}, err
+			}
+			e.Definition, e.Descriptor = text, []byte(def.Descriptor)
+		}
+		line, element := renderEntry(def, e)
+		size := p.text.Len() + len(p.data) + len(line) + len(element)
+		if s.Definitions && size > listPageBytes && len(p.data) > 0 {
+			break
+		}
+		if !s.Definitions && size > maxListBytes {
+			why := fmt.Sprintf("the list has more than %d bytes; read it in pages with LIST %s WITH DEFINITIONS [AFTER name]", maxListBytes, s.Kind.Plural())
+			return Inspection{}, fault.New(fault.RequestUnsupported, "", ident.Ref{}, why, nil)
+		}
+		p.add(line, element)
+	}
+	return p.response(), nil
+}
+
+func renderEntry(def *registry.Definition, e listEntry) (line string, element []byte) {
+	for _, k := range def.Dependencies {
+		e.Uses = append(e.Uses, k.Kind.String()+" "+string(k.Name))
+	}
+	if line = string(e.Name); len(e.Uses) > 0 {
+		line += " (" + strings.Join(e.Uses, ", ") + ")"
+	}
+	return line, encode(e)
+}
+
+// encode is marshal without HTML escaping, which would inflate definitions.
+func encode(v any) []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // strings always encode
+	return bytes.TrimSpace(b.Bytes())
+}
+
+// page accumulates a list as lines of text and as a JSON array.
+type page struct {
+	text strings.Builder
+	data []byte
+}
+
+func (p *page) add(line string, element []byte) {
+	p.text.WriteString(line + "\n")
+	if len(p.data) > 0 {
+		p.data = append(p.data, ',')
+	}
+	p.data = append(p.data, element...)
+}
+
+func (p *page) response() Inspection {
+	return Inspection{p.text.String(), slices.Concat([]byte("["), p.data, []byte("]"))}
+}

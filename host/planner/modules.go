@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// This file answers the control plane's questions about operators that run uploaded code or keep
+// state, so that it need not know their kinds.
+
+// ModuleBinding is a module and the limits under which an operator runs it. It is sent between
+// nodes as JSON.
+type ModuleBinding struct {
+	Processor ident.Ref
+	Resource  ident.Name
+	Version   uint64
+	Digest    [32]byte // of the version's archive
+	File      string   // the path inside the version
+	MaxMemory uint64   // in bytes
+	MaxFuel   uint64   // per call
+}
+
+// BindingOf returns the module that s binds and the span at which to report its errors. ok is false
+// if s binds no existing version.
+func BindingOf(d *registry.Domain, s ast.Statement) (_ ModuleBinding, _ fault.Span, ok bool) {
+	w, ok := s.(*ast.CreateWASM)
+	if !ok || w.Version.Latest {
+		return ModuleBinding{}, fault.Span{}, false
+	}
+	r := d.Resources[w.Resource.Name]
+	if r == nil || r.Version(w.Version.Number) == nil {
+		return ModuleBinding{}, fault.Span{}, false
+	}
+	return ModuleBinding{
+		Processor: StatefulOperator(d.Name, w.DefName()), Resource: w.Resource.Name,
+		Version: w.Version.Number, Digest: r.Version(w.Version.Number).Digest, File: w.File.Value,
+		MaxMemory: w.MaxMemory.Bytes, MaxFuel: w.MaxFuel.Value,
+	}, w.File.Span, true
+}
+
+// StatefulOperator returns the operator whose state generations the registry keeps under name.
+func StatefulOperator(domain ident.Domain, name ident.Name) ident.Ref {
+	return ident.Ref{Domain: domain, Kind: ident.KindWASM, Name: name}
+}
+
+// ResetsRejectedState reports whether op may discard stored state that it cannot restore.
+func (d Domain) ResetsRejectedState(op ident.Ref) bool {
+	w, ok := d.Catalog.Find(op).(*ast.CreateWASM)
+	return ok && w.OnRejected == ast.RejectedReset
+}
+
+// Modules returns the module that each operator altered by the step will run.
+func (s Step) Modules() map[ident.Name]model.Module {
+	modules := map[ident.Name]model.Module{}
+	for _, p := range s.Change.Puts {
+		if w, ok := p.Definition.(*ast.CreateWASM); ok && s.Before.Catalog.Find(p.Ref) != nil {
+			modules[w.DefName()] = model.Module{Resource: w.Resource.Name, Version: w.Version.Number, File: w.File.Value}
+		}
+	}
+	return modules
+}
+
+// Usage is an operator that a REBIND selects, with its old and new version.
+type Usage struct {
+	Kind string     `json:"kind"`
+	Name ident.Name `json:"name"`
+	From uint64     `json:"from"`
+	To   uint64     `json:"to"`
+}
+
+// Usages returns the operators that s selects, sorted by name. The result is not nil.
+func (d Domain) Usages(s *ast.Rebind) []Usage {
+	usages := []Usage{}
+	for def := range d.Catalog.OfKind(ident.KindWASM) {
+		if w, ok := def.(*ast.CreateWASM); ok && s.Selects(w) {
+			usages = append(usages, Usage{w.DefKind().String(), w.DefName(), w.Version.Number, s.Version.Number})
+		}
+	}
+	return usages
+}
