@@ -70,8 +70,14 @@ generate:
 	./host/wire/generate.sh
 	./host/wire/generate.sh wasm/protocol/fbs wasm/protocol/gen
 	./plugins/proto/v1/generate.sh
-	$(GO) run ./cmd/nervix graph examples/weather/weather.nspl > docs/weather.svg
-	$(GO) run ./cmd/nervix functions --markdown > docs/reference/functions.md
+	$(MAKE) manual
+
+# The generated parts of the manual.
+.PHONY: manual
+manual: build
+	$(GO) run ./internal/refgen $(BIN) docs/reference
+	$(BIN)/nervix graph examples/weather/weather.nspl > docs/weather.svg
+	$(BIN)/nervix functions --markdown > docs/reference/functions.md
 
 # The long runs: 200 kills under load, 200 faults of clusters, 100 kills while defining, longer fuzzing.
 soak:

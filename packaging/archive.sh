@@ -18,9 +18,7 @@ for program in nervix nervixd; do
   "$bin/$program" completion fish >"$top/completion/$program.fish"
 done
 
-# At their places in the checkout, so that the scripts of the examples run.
-cp -R --parents README.md LICENSE NOTICE docs examples wasm/guest/c/nervix_guest.h wasm/guest/testdata/c_counter.wasm "$top/"
-rm -rf "$top/examples/tour/out"
+packaging/copy-manual.sh "$top"
 
 "${GO:-go}" list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}' ./cmd/... ./connectors/... >"$stage/modules"
 sort -u "$stage/modules" | while read -r module folder; do

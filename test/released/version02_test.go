@@ -70,7 +70,7 @@ func (in installation) checkAnswers(t *testing.T, n *nodes.Node) {
 type trend struct {
 	Location string
 	Days     int
-	Temp     struct{ Mean float64 }
+	Temp     struct{ Max, Mean float64 }
 }
 
 func readTrends(t *testing.T, dir string) (rows []trend) {
@@ -111,13 +111,16 @@ func (in installation) checkResumes(t *testing.T, n *nodes.Node, newFile string)
 		if len(rows) != total {
 			t.Fatalf("%s emitted %d rows, want %d", name, len(rows), total)
 		}
-		means := map[string]float64{}
-		for _, row := range rows[:want.Rows] {
-			means[row.Location] = row.Temp.Mean
+		history := map[string][]float64{}
+		for _, row := range rows {
+			history[row.Location] = append(history[row.Location], row.Temp.Max)
 		}
 		for location := range files {
 			days := want.Counts[location] + 1
-			mean := means[location] + (temperature-means[location])/float64(days)
+			mean := 0.0 // the guest averages the last seven rows
+			for _, value := range history[location][len(history[location])-7:] {
+				mean += value / 7
+			}
 			if !slices.ContainsFunc(rows[want.Rows:], func(row trend) bool {
 				return row.Location == location && row.Days == days && math.Abs(row.Temp.Mean-mean) < 1e-9
 			}) {
