@@ -111,6 +111,14 @@ func (s leasedSink) Publish(ctx context.Context, p Payloads, a *Answers) error {
 	return s.lease.call(ctx, func(ctx context.Context) error { return s.sink.Publish(ctx, p, a) })
 }
 
+func (s leasedSink) Drain(ctx context.Context) error {
+	d, ok := s.sink.(Drainer)
+	if !ok || s.lease.Check() != nil {
+		return nil
+	}
+	return s.lease.call(ctx, d.Drain)
+}
+
 func (s leasedSink) Close() error { return s.lease.close() }
 
 type leasedSource struct {

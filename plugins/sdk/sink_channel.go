@@ -4,12 +4,28 @@ package sdk
 
 import (
 	"context"
+	"errors"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
+
+// Drainer is implemented by sinks whose destination needs time to finish after the last row.
+type Drainer interface {
+	// Drain is called once, after the last Publish and before Close, unless the lease has ended.
+	// It waits for the destination until ctx ends, which follows the node's drain timeout. An error
+	// fails the STOP statement or the run.
+	Drain(ctx context.Context) error
+}
+
+func drainSink(ctx context.Context, s Sink) error {
+	if d, ok := s.(Drainer); ok {
+		return d.Drain(ctx)
+	}
+	return nil
+}
 
 // sinkChannel owns one Sink and the goroutine that calls it. The host has one attempt under way, so one slot is enough.
 type sinkChannel struct {
@@ -79,7 +95,7 @@ func (c *sinkChannel) run() {
 		}
 		err = c.publish(reader, o)
 	}
-	c.failed = c.sink.Close()
+	c.failed = errors.Join(drainSink(c.ctx, c.sink), c.sink.Close())
 	_ = c.conn.Write(wire.Header{Kind: wire.KindClosed, Channel: c.id})
 }
 

@@ -105,7 +105,7 @@ func launchFault(c Installed, p *osProcess, err error) error {
 		if reason := p.runner.reasonText(); reason != "" {
 			err = fmt.Errorf("%w (%s)", err, reason)
 		}
-		err = withOutput(err, p.runner.scribe.lastLines())
+		err = withOutput(err, p.runner.log.lastLines())
 	}
 	return startFault(c, c.Path, err)
 }
@@ -201,7 +201,7 @@ func (p *osProcess) Exited() <-chan struct{} { return p.runner.exited }
 func (p *osProcess) Reason() string { return p.runner.reasonText() }
 
 // LastLines implements Running.
-func (p *osProcess) LastLines() []string { return p.runner.scribe.lastLines() }
+func (p *osProcess) LastLines() []string { return p.runner.log.lastLines() }
 
 // Terminate implements Running. TERM goes to the whole group: a child that ignores its parent's end should hear it as well.
 func (p *osProcess) Terminate() { p.runner.signal(true, 15) }

@@ -128,6 +128,11 @@ func whyNot(err error) string {
 func (l *link) closeChannel(ctx context.Context, channel uint32) error {
 	ctx, cancel := osclock.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	return l.awaitClose(ctx, channel)
+}
+
+// awaitClose is closeChannel without a timeout of its own.
+func (l *link) awaitClose(ctx context.Context, channel uint32) error {
 	reply, err := l.control.Close(ctx, &pluginv1.CloseRequest{Channel: channel})
 	l.forget(channel)
 	if gone := ctx.Err() == nil && broken(err); gone || status.Code(err) == codes.NotFound {

@@ -24,9 +24,9 @@ var childEnvironment = []string{"PATH", "HOME", "TMPDIR", "TZ", "LANG", "LC_ALL"
 // runner starts one connector process for go-plugin: in a process group of its own, with the data socket and the guard pipe, and with
 // its output read by us. It implements go-plugin's runner.Runner.
 type runner struct {
-	cmd    *exec.Cmd
-	path   string
-	scribe *scribe
+	cmd  *exec.Cmd
+	path string
+	log  *outputLog
 
 	guard          *os.File // our end; closing it ends the process
 	stdout, stderr outputPipe
@@ -60,7 +60,7 @@ func newRunner(path string, env []string, data *os.File, log *slog.Logger) (*run
 	}
 	cmd.ExtraFiles = []*os.File{data, guardChild}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	return &runner{cmd: cmd, path: path, scribe: newScribe(log), guard: guard, stderrStub: io.NopCloser(strings.NewReader("")), exited: make(chan struct{})}, nil
+	return &runner{cmd: cmd, path: path, log: newOutputLog(log), guard: guard, stderrStub: io.NopCloser(strings.NewReader("")), exited: make(chan struct{})}, nil
 }
 
 // Start implements runner.Runner.
@@ -92,7 +92,7 @@ func (r *runner) Start(context.Context) error {
 	go func() {
 		defer r.output.Done()
 		defer errR.Close()
-		readLines(&r.stderr, r.scribe.line)
+		readLines(&r.stderr, r.log.line)
 	}()
 	go r.reap()
 	return nil
@@ -105,6 +105,10 @@ func (r *runner) spawn() error {
 	if r.mu.aborted {
 		return errors.New("the start was given up")
 	}
+	// A stopped connector cannot see its guard pipe close, and would keep its locks after the node
+	// died. SIGCONT lets it kill its process group. Unlike SIGKILL, it is harmless when the kernel
+	// sends it because only the starting thread has exited.
+	r.cmd.SysProcAttr.Pdeathsig = syscall.SIGCONT
 	if err := r.cmd.Start(); err != nil {
 		return err
 	}
@@ -139,7 +143,7 @@ func (r *runner) readStdout(handshake *io.PipeWriter) {
 			}
 			r.mu.Unlock()
 		}
-		r.scribe.line(line)
+		r.log.line(line)
 	})
 }
 
@@ -171,8 +175,7 @@ func (r *runner) reap() {
 	r.stdout.end()
 	r.stderr.end()
 	r.output.Wait()
-	head := r.scribe.headline()
-	r.scribe.finish()
+	head := r.log.finish(crashed(r.cmd.ProcessState))
 	reason := r.cmd.ProcessState.String()
 	if head != "" {
 		reason += ": " + head
@@ -181,6 +184,15 @@ func (r *runner) reap() {
 	r.mu.reason = reason
 	r.mu.Unlock()
 	close(r.exited)
+}
+
+// crashed reports whether a process failed by itself instead of exiting cleanly or being killed.
+func crashed(state *os.ProcessState) bool {
+	if state == nil {
+		return false
+	}
+	status, _ := state.Sys().(syscall.WaitStatus)
+	return !state.Success() && status.Signal() != unix.SIGKILL && status.Signal() != unix.SIGTERM
 }
 
 func (r *runner) reasonText() string {
@@ -238,7 +250,7 @@ func (r *runner) Diagnose(context.Context) string {
 // Stdout, Stderr, Name, ID and the address translation implement runner.Runner.
 func (r *runner) Stdout() io.ReadCloser { return r.handshake }
 
-// Stderr is empty: the scribe reads the real one.
+// Stderr is empty: outputLog reads the real one.
 func (r *runner) Stderr() io.ReadCloser { return r.stderrStub }
 
 // Name is the path.

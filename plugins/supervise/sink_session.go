@@ -26,6 +26,10 @@ type sinkSession struct {
 	plan   connector.SinkPlan
 	events connector.SinkEvents
 
+	// draining ends when Close returns.
+	draining     context.Context
+	stopDraining context.CancelFunc
+
 	// owned by run
 	told    connector.SinkStatus
 	body    sinkBody
@@ -39,6 +43,7 @@ type sinkSession struct {
 func newSinkSession(p *process, plan connector.SinkPlan, events connector.SinkEvents) *sinkSession {
 	s := &sinkSession{plan: plan, events: events, body: sinkBody{lines: p.kind.Descriptor.Sink.Lines}}
 	s.init(p, s, plan.Lease)
+	s.draining, s.stopDraining = context.WithCancel(context.Background())
 	return s
 }
 
@@ -54,7 +59,10 @@ func (s *sinkSession) Publish(attempt uint64, batches ...arrow.RecordBatch) {
 
 // Close implements connector.SinkSession: an attempt under way is answered first, as long as ctx lasts. It must not be called from an
 // event.
-func (s *sinkSession) Close(ctx context.Context) error { return s.shut(ctx) }
+func (s *sinkSession) Close(ctx context.Context) error {
+	defer s.stopDraining()
+	return s.shut(ctx)
+}
 
 func (s *sinkSession) run() { s.loop(s.handle, s.open, s.late) }
 
@@ -94,13 +102,22 @@ func (s *sinkSession) handle(n note) (ended bool) {
 		releaseAll(n.batches)
 	case noteClose:
 		s.closing = true
-		return !s.pending && s.letGo()
+		return !s.pending && s.closeSink()
 	}
 	return false
 }
 
-func (s *sinkSession) letGo() (ended bool) {
-	s.closeErr = s.closeChannel(context.Background())
+// closeSink lets the sink drain for as long as Close waits, and for at least callTimeout: the
+// request must reach the connector even if Close has timed out, or the destination stays locked.
+func (s *sinkSession) closeSink() (ended bool) {
+	if s.link == nil || s.channel == 0 {
+		return true
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	defer osclock.AfterFunc(callTimeout, func() { context.AfterFunc(s.draining, cancel) }).Stop()
+	s.closeErr = s.link.awaitClose(ctx, s.channel)
+	s.channel = 0
 	return true
 }
 
@@ -253,7 +270,7 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 	}
 	attempt := s.attempt
 	s.emit(func() { s.events.SinkAnswered(attempt, answers, failure) })
-	return s.closing && s.letGo()
+	return s.closing && s.closeSink()
 }
 
 func (s *sinkSession) violated(err error) {

@@ -21,7 +21,7 @@ import (
 // OutputMessage is the message under which the lines that a connector prints are logged.
 const OutputMessage = "connector output"
 
-// Bounds of what a connector may say (P-009): more is dropped and counted, and nothing it says slows the data path.
+// Bounds of what a connector may say: more is dropped and counted, and nothing it says slows the data path.
 const (
 	maxLine       = 64 << 10  // bytes of a line that are kept
 	maxLogged     = 4 << 10   // bytes of a line in the log
@@ -30,17 +30,18 @@ const (
 	lineBurst     = 400
 	keptLines     = 20
 	reportDropped = 5 * time.Second
+	traceWindow   = 10 * time.Second // how long printing a stack trace may take
 )
 
-// scribe turns the standard error (and stray standard output) of one process into log records. Its readers never wait for it.
-type scribe struct {
+// outputLog turns the standard error (and stray standard output) of one process into log records. Its readers never wait for it.
+type outputLog struct {
 	log *slog.Logger
 
 	mu struct {
 		sync.Mutex
-		last     []string // the last lines, for status (B04)
-		trace    []byte   // a panic and everything after it
-		panicked bool
+		last     []string         // the last lines, for status
+		trace    []byte           // the output since the last line that looked like the start of a panic
+		traceEnd osclock.Deadline // trace is stale from then on
 		tokens   float64
 		filled   vtime.Mono
 		dropped  uint64
@@ -48,8 +49,8 @@ type scribe struct {
 	}
 }
 
-func newScribe(log *slog.Logger) *scribe {
-	s := &scribe{log: log}
+func newOutputLog(log *slog.Logger) *outputLog {
+	s := &outputLog{log: log}
 	s.mu.tokens, s.mu.filled, s.mu.reported = lineBurst, osclock.Mono(), osclock.Mono()
 	return s
 }
@@ -76,24 +77,30 @@ func readLines(r io.Reader, each func(line []byte)) {
 	}
 }
 
-// line takes one line.
-func (s *scribe) line(b []byte) {
+// traceLocked collects what may be a stack trace. Child processes share the connector's standard
+// error and print "fatal error: " too, so only the connector's exit proves a panic.
+func (s *outputLog) traceLocked(line []byte) {
+	if s.mu.traceEnd.Left() <= 0 {
+		s.mu.trace = nil
+		if !startsPanic(line) {
+			return
+		}
+		s.mu.traceEnd = osclock.After(traceWindow)
+	}
+	if len(s.mu.trace)+len(line) < maxTrace {
+		s.mu.trace = append(append(s.mu.trace, line...), '\n')
+	}
+}
+
+// line logs one line of output.
+func (s *outputLog) line(b []byte) {
 	text := printable(b, maxLogged)
 	s.mu.Lock()
-	if !s.mu.panicked && startsPanic(b) {
-		s.mu.panicked = true
-	}
+	s.traceLocked(b)
 	if len(s.mu.last) == keptLines {
 		s.mu.last = append(s.mu.last[:0], s.mu.last[1:]...)
 	}
 	s.mu.last = append(s.mu.last, text)
-	if s.mu.panicked {
-		if len(s.mu.trace)+len(b) < maxTrace {
-			s.mu.trace = append(append(s.mu.trace, b...), '\n')
-		}
-		s.mu.Unlock()
-		return
-	}
 	ok, dropped := s.admitLocked()
 	s.mu.Unlock()
 	if dropped > 0 {
@@ -105,7 +112,7 @@ func (s *scribe) line(b []byte) {
 }
 
 // admitLocked is a token bucket. dropped is nonzero when a report is due.
-func (s *scribe) admitLocked() (ok bool, dropped uint64) {
+func (s *outputLog) admitLocked() (ok bool, dropped uint64) {
 	now := osclock.Mono()
 	s.mu.tokens = min(lineBurst, s.mu.tokens+now.Sub(s.mu.filled).Seconds()*linesPerSec)
 	s.mu.filled = now
@@ -121,7 +128,7 @@ func (s *scribe) admitLocked() (ok bool, dropped uint64) {
 }
 
 // emit logs a line of the SDK's logger with its level, anything else at INFO.
-func (s *scribe) emit(b []byte, text string) {
+func (s *outputLog) emit(b []byte, text string) {
 	var rec struct {
 		Level slog.Level `json:"level"`
 		Msg   string     `json:"msg"`
@@ -133,8 +140,9 @@ func (s *scribe) emit(b []byte, text string) {
 	s.log.Info(OutputMessage, "line", text)
 }
 
-// finish is called once all output was read: a panic is logged whole, once, at ERROR.
-func (s *scribe) finish() {
+// finish is called once all output was read: if the process crashed after printing a stack trace,
+// it logs the trace at ERROR and returns its first line.
+func (s *outputLog) finish(crashed bool) (headline string) {
 	s.mu.Lock()
 	trace, dropped := string(s.mu.trace), s.mu.dropped
 	s.mu.trace, s.mu.dropped = nil, 0
@@ -142,23 +150,18 @@ func (s *scribe) finish() {
 	if dropped > 0 {
 		s.log.Warn("connector logs too much, lines were dropped", "dropped", dropped)
 	}
-	if trace != "" {
-		s.log.Error("connector panicked", "trace", trace)
+	if trace == "" || !crashed {
+		return ""
 	}
+	s.log.Error("connector panicked", "trace", trace)
+	headline, _, _ = strings.Cut(trace, "\n")
+	return printable([]byte(headline), maxLogged)
 }
 
-func (s *scribe) lastLines() []string {
+func (s *outputLog) lastLines() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]string(nil), s.mu.last...)
-}
-
-// headline is the first line of the panic, if there was one.
-func (s *scribe) headline() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	head, _, _ := strings.Cut(string(s.mu.trace), "\n")
-	return printable([]byte(head), maxLogged)
 }
 
 func startsPanic(b []byte) bool {

@@ -3,6 +3,7 @@
 package pipeconn
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,11 +11,10 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -28,7 +28,6 @@ type program struct {
 	leash   io.Closer
 	exited  chan struct{}
 	failure error // valid after exited
-	reads   bool  // it has taken a byte of its input
 }
 
 // start runs a command, to be written to or else to be read. All else that it prints goes to the log.
@@ -84,36 +83,47 @@ func (p *program) running() bool {
 	}
 }
 
-// end waits for the command while grace and lease last, and kills what is left of its group. It says whether the command ended by itself.
-func (p *program) end(grace time.Duration, lease *sdk.Lease) bool {
-	for began := osclock.Mono(); p.running() && lease.Check() == nil && osclock.Mono().Sub(began) < grace; {
-		_ = osclock.Wait(context.Background(), 5*time.Millisecond)
-	}
-	ended := !p.running()
-	p.signal(syscall.SIGKILL)
-	_ = p.keeper.Wait()
-	return ended
+// end waits up to grace for every process of the command, then kills those that remain. It does
+// not wait beyond the lease.
+func (p *program) end(grace time.Duration, lease *sdk.Lease) {
+	ctx, cancel := osclock.WithTimeout(context.Background(), grace)
+	defer cancel()
+	p.wait(ctx, lease, func(string) bool { return true })
+	p.kill()
 }
 
-// fionread asks Linux how many bytes lie in a pipe.
-const fionread = 0x541b
+// kill ends the process group. It must be called once.
+func (p *program) kill() {
+	p.signal(syscall.SIGKILL)
+	_ = p.keeper.Wait()
+}
 
-// awaitReading waits until the command has taken some of the first bytes written to it. A pipe takes them also for a command that is misspelt.
-func (p *program) awaitReading(written int) error {
-	raw, err := p.pipe.SyscallConn()
-	for err == nil && !p.reads {
-		ran := p.running()
-		err = raw.Control(func(fd uintptr) {
-			left, unknown := unix.IoctlGetInt(int(fd), fionread)
-			p.reads = unknown != nil || left < written
-		})
-		switch {
-		case p.reads:
-		case !ran:
-			return syscall.EPIPE
-		default:
-			_ = osclock.Wait(context.Background(), 5*time.Millisecond)
+// wait reports whether the shell, and the other group members that match, exit before ctx or the
+// lease ends. The shell alone is not enough: it dies of SIGTERM while its children clean up.
+func (p *program) wait(ctx context.Context, lease *sdk.Lease, match func(procDir string) bool) bool {
+	for poll := time.Millisecond; p.running() || p.hasMember(match); poll = min(2*poll, 50*time.Millisecond) {
+		if lease.Check() != nil || osclock.Wait(ctx, poll) != nil {
+			return false
 		}
 	}
-	return err
+	return true
+}
+
+// hasMember reports whether a live process in the group matches. kill(2) cannot answer this,
+// because it also counts the keeper and zombies.
+func (p *program) hasMember(match func(procDir string) bool) bool {
+	entries, _ := os.ReadDir("/proc")
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil || pid == p.keeper.Process.Pid {
+			return false
+		}
+		if group, _ := syscall.Getpgid(pid); group != p.keeper.Process.Pid {
+			return false
+		}
+		dir := "/proc/" + e.Name()
+		stat, err := os.ReadFile(dir + "/stat") // "pid (name) state ..."
+		zombie := bytes.HasPrefix(stat[bytes.LastIndexByte(stat, ')')+1:], []byte(" Z"))
+		return err == nil && !zombie && match(dir)
+	})
 }

@@ -4,10 +4,8 @@ package pipeconn
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"errors"
-	"syscall"
+	"os"
 	"time"
 
 	"github.com/nervix-go/nervix/connectors/pipe"
@@ -15,103 +13,103 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// sinkGrace is how long a program may work after its input has ended.
-const sinkGrace = 8 * time.Second
+// attemptTimeout is how long one attempt waits for the reader. The host then offers the
+// unacknowledged rows again. A short attempt shows progress and does not delay a stop.
+const attemptTimeout = time.Second
 
-// patience is how long one attempt waits for a reader. The host takes a connector for hung that is silent for a minute.
-const patience = 30 * time.Second
-
-// write is one block of lines on its way. It outlasts attempts while the reader pauses, and ends with the pipe.
-type write struct {
-	text  []byte
-	count int
-	done  chan error // nil when there is none
-}
-
+// sink writes lines to a command if the client names one, and to standard output otherwise.
 type sink struct {
 	*shared
-	command string // empty for standard output
-	program *program
-	write   write
-	env     sdk.Environment
+	command *commandWriter
+	stdout  *streamWriter
 }
 
-// Open starts the program.
-func (s *sink) Open(_ context.Context, r sdk.SinkRequest) (err error) {
-	if s.command, s.env = r.Client[pipe.Command], r.Environment; s.command != "" {
-		s.program, err = start(s.command, s.env, true)
+// Open implements sdk.Sink.
+func (s *sink) Open(_ context.Context, r sdk.SinkRequest) error {
+	if r.Client[pipe.Command] == "" {
+		s.stdout = &streamWriter{file: s.Out, lease: r.Environment.Lease}
+		return nil
 	}
-	return err
+	s.command = &commandWriter{command: r.Client[pipe.Command], env: r.Environment}
+	return s.command.start()
 }
 
-// Publish says delivered when the pipe has taken the lines, and a program has shown that it reads.
+// Publish implements sdk.Sink.
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) (err error) {
 	text, ok := p.Lines()
 	for i := 0; !ok && i < p.Len(); i++ {
 		text = append(append(text, p.Payload(i)...), '\n')
 	}
-	if s.write.done == nil {
-		if err := s.begin(text, p.Len()); err != nil {
-			return err
-		}
-	}
-	waiting, cancel := osclock.WithTimeout(ctx, patience)
+	ctx, cancel := osclock.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	select {
-	case err = <-s.write.done:
-		s.write.done = nil
-	case <-waiting.Done():
-		return context.Cause(ctx) // the same payloads come again
+	var n int
+	if s.command != nil {
+		n, err = s.command.write(ctx, text)
+	} else {
+		n, err = s.stdout.write(ctx, text)
 	}
-	if err == nil && bytes.HasPrefix(text, s.write.text) {
-		a.Delivered(p.ID(0), p.ID(s.write.count-1))
+	rows, size := p.Len(), len(text)
+	for ; size > n; rows-- {
+		size -= len(p.Payload(rows-1)) + 1
 	}
-	if err != nil && s.program != nil { // the next attempt starts another
-		err = cmp.Or(s.Close(), errors.New("the command ended before its input did"))
+	if rows > 0 {
+		a.Delivered(p.ID(0), p.ID(rows-1))
+	}
+	if s.command != nil {
+		s.command.acknowledge(text, size)
 	}
 	return err
 }
 
-func (s *sink) begin(text []byte, count int) (err error) {
-	if s.command != "" && s.program == nil {
-		if s.program, err = start(s.command, s.env, true); err != nil {
-			return err
-		}
+// Drain implements sdk.Drainer.
+func (s *sink) Drain(ctx context.Context) error {
+	if s.command == nil {
+		return nil
 	}
-	to := s.Out
-	if s.program != nil {
-		to = s.program.pipe
+	// Only `nervixd run` has streams. Its exit code covers the whole run, whereas STOP on a server
+	// should not fail because of a crash that was logged days ago.
+	if err := s.command.drain(ctx); err != nil || s.Out == nil {
+		return err
 	}
-	s.write = write{append(s.write.text[:0], text...), count, make(chan error, 1)}
-	go func(w write, p *program) {
-		err := s.env.Lease.Check()
-		if err == nil {
-			_, err = to.Write(w.text)
-		}
-		if err == nil && p != nil {
-			err = p.awaitReading(len(w.text))
-		}
-		w.done <- err
-	}(s.write, s.program)
+	return s.command.crash
+}
+
+// Close implements sdk.Sink.
+func (s *sink) Close() error {
+	if s.command != nil {
+		s.command.kill()
+	}
 	return nil
 }
 
-// Close ends the input of the program and waits for it. Past the lease it is killed first, so that it writes nothing more.
-func (s *sink) Close() error {
-	p := s.program
-	if p == nil {
-		return nil
+// streamWriter writes to a file whose writes cannot be interrupted. A write outlives its attempt
+// while the reader pauses, and ends at the latest with the process.
+type streamWriter struct {
+	file  *os.File
+	lease *sdk.Lease
+	text  []byte     // of the write in progress
+	done  chan error // nil when there is none
+}
+
+// write returns how many bytes of text are written; 0 if ctx ends first.
+func (w *streamWriter) write(ctx context.Context, text []byte) (int, error) {
+	if w.done == nil {
+		if err := w.lease.Check(); err != nil {
+			return 0, err
+		}
+		w.text, w.done = append(w.text[:0], text...), make(chan error, 1)
+		go func(text []byte, done chan<- error) {
+			_, err := w.file.Write(text)
+			done <- err
+		}(w.text, w.done)
 	}
-	if s.env.Lease.Check() != nil {
-		p.signal(syscall.SIGKILL)
+	select {
+	case err := <-w.done:
+		if w.done = nil; err != nil || !bytes.HasPrefix(text, w.text) {
+			return 0, err
+		}
+		return len(w.text), nil
+	case <-ctx.Done():
+		return 0, nil
 	}
-	s.program, _ = nil, p.pipe.Close()
-	ended := p.end(sinkGrace, s.env.Lease)
-	if s.env.Lease.Check() != nil {
-		return nil // that it was killed is no failure of the command
-	}
-	if !ended {
-		return errors.New("the command still ran after the end of its input, and was killed")
-	}
-	return p.failure
 }

@@ -5,7 +5,9 @@ package emitter
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -17,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/node/runtime"
+	"github.com/nervix-go/nervix/host/osclock"
 )
 
 // Config is what an emitter is built from. Nothing in it changes while it runs.
@@ -44,6 +47,9 @@ type Emitter struct {
 	session connector.SinkSession
 	stats   stats
 
+	closeOnce sync.Once
+	closeErr  error
+
 	// Lane only.
 	branch   *runtime.Branch
 	encoder  codec.Encoder
@@ -65,9 +71,11 @@ type sinkState struct {
 	open     bool
 	parked   bool // the relays are held back
 	attempt  uint64
-	last     uint64 // the newest payload of the attempt
-	under    bool   // an attempt is under way
-	failures int    // attempts that failed since the last completed flush
+	last     uint64     // the newest payload of the attempt
+	under    bool       // an attempt is under way
+	slow     bool       // an attempt of this flush was incomplete because of backpressure
+	failures int        // attempts that failed since the last completed flush
+	started  vtime.Mono // of the last attempt
 	retryAt  vtime.Mono
 	waiting  bool // a retry waits
 	retry    lanes.Timer
@@ -84,7 +92,7 @@ func New(c Config) *Emitter {
 	return e
 }
 
-// Start opens the sink. A sink that cannot be opened now is reported and tried again (nspl 18.2); an error is a definitive refusal.
+// Start opens the sink. A sink that cannot be opened now is reported and tried again; an error is a definitive refusal.
 func (e *Emitter) Start(ctx context.Context) error {
 	session, err := e.config.Sinks.OpenSink(ctx, connector.SinkPlan{
 		Emitter: e.plan.Ref, Kind: e.plan.Sink.Kind, Client: e.plan.Client.Config, Options: e.plan.Sink.Options, Lease: e.config.Lease,
@@ -125,15 +133,27 @@ func (e *Emitter) Flush() {
 // the node to the held payloads, and from there, as error records, back to the node's outlets.
 func (e *Emitter) Busy() bool { return e.Node().Busy() || e.stats.holding() > 0 || e.Node().Busy() }
 
-// Close ends the sink session, bounded by ctx, and fails what is still held: its rows stay unacknowledged at their source.
+// Close fails the rows still held, which stay unacknowledged at their source, and waits until the
+// sink has finished or ctx ends. It returns an error if the sink did not finish cleanly or was too
+// slow to accept every row. Later calls return the same result.
 func (e *Emitter) Close(ctx context.Context, reason error) error {
+	e.closeOnce.Do(func() { e.closeErr = e.close(ctx, reason) })
+	return e.closeErr
+}
+
+func (e *Emitter) close(ctx context.Context, reason error) error {
+	remaining := 0
 	var session connector.SinkSession
 	e.Node().Home().Call(func(l *lanes.Lane) {
 		e.closed = true
+		slow := e.sink.under && e.Delivering() && (e.sink.slow || osclock.Mono().Sub(e.sink.started) >= slowAttempt/2)
 		session, e.session = e.session, nil
 		e.deadline.Disarm(l)
 		l.Disarm(&e.sink.retry)
 		for _, p := range e.held {
+			if slow {
+				remaining += p.open
+			}
 			p.record.Release()
 			p.releaseSource()
 			p.lineage.Fail(reason)
@@ -144,7 +164,17 @@ func (e *Emitter) Close(ctx context.Context, reason error) error {
 	if session == nil {
 		return nil
 	}
-	return session.Close(ctx)
+	err := session.Close(ctx)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return fmt.Errorf("%s: the sink did not finish within the drain timeout, so its output may be incomplete: %w",
+			e.plan.Ref, err)
+	case err != nil:
+		return fmt.Errorf("%s: %w", e.plan.Ref, err)
+	case remaining > 0:
+		return fmt.Errorf("%s: the sink had not accepted %d rows when the drain ended", e.plan.Ref, remaining)
+	}
+	return nil
 }
 
 // End is Close, as the engine calls it of every kind.

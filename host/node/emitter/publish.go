@@ -22,6 +22,10 @@ import (
 // flushes, not for one sync a row.
 const leastCut = 64 << 10
 
+// slowAttempt is the duration from which an incomplete attempt without an error counts as
+// backpressure. The sink has already waited, so the remaining rows are offered without a backoff.
+const slowAttempt = 900 * time.Millisecond
+
 // payloads is what one collected batch became: encoded rows with consecutive identities, their lineage, and the source rows for error records.
 type payloads struct {
 	record  arrow.RecordBatch // sinkSchema
@@ -78,7 +82,7 @@ func (e *Emitter) publish(l *lanes.Lane) {
 	}
 	records := e.portion()
 	e.sink.attempt++
-	e.sink.under = true
+	e.sink.under, e.sink.started = true, osclock.Mono()
 	e.stats.publishing()
 	e.session.Publish(e.sink.attempt, records...)
 	for _, r := range records {
@@ -173,7 +177,10 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 	if e.complete(l) {
 		return
 	}
-	if failure == nil && e.oldest() > e.sink.last { // the next portion
+	took := osclock.Mono().Sub(e.sink.started)
+	if failure == nil && (e.oldest() > e.sink.last || took >= slowAttempt) {
+		e.sink.slow = e.sink.slow || took >= slowAttempt
+		e.stats.waited(took, len(answers) > 0)
 		e.sink.failures = 0
 		e.publish(l)
 		return
@@ -182,7 +189,7 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 	wait := e.backoff(e.sink.failures)
 	var asked interface{ RetryAfter() time.Duration }
 	if errors.As(failure, &asked) {
-		wait = max(wait, asked.RetryAfter()) // a receiver may lengthen the pause, never shorten it (P-043)
+		wait = max(wait, asked.RetryAfter()) // a receiver may lengthen the pause, never shorten it
 	}
 	e.stats.failed(failure, wait)
 	if failure != nil && e.sink.failures == 1 && e.plan.GeneralLog {
@@ -247,7 +254,7 @@ func (e *Emitter) complete(l *lanes.Lane) bool {
 		e.held[i] = nil
 	}
 	e.held = e.held[:0]
-	e.bytes, e.bundled, e.due, e.sink.failures = 0, false, false, 0
+	e.bytes, e.bundled, e.due, e.sink.failures, e.sink.slow = 0, false, false, 0, false
 	e.stats.completed(sent)
 	if e.sink.parked {
 		e.sink.parked = false

@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/node/runtime"
+	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// Observation is a copy of what an emitter knows about itself (nspl 18.2, 23.2). It holds no payload.
+// Observation is a copy of what an emitter knows about itself. It holds no payload.
 type Observation struct {
 	// Status is OK or ERROR; Detail says why.
 	Status string
@@ -18,6 +19,8 @@ type Observation struct {
 	Transient string
 	// Backoff is the pause before the next attempt, 0 when none waits.
 	Backoff time.Duration
+	// Waiting is how long a sink that reports no error has accepted nothing, as of its last response.
+	Waiting time.Duration
 	// Emitted counts confirmed payloads, Flushes completed flushes, Attempts publish calls, Held payloads without an answer.
 	Emitted, Flushes, Attempts, Held uint64
 	Filtered                         uint64
@@ -30,6 +33,9 @@ type Observation struct {
 type stats struct {
 	mu sync.Mutex
 	o  Observation
+	// active expires shortly after the last completed flush. It bridges the moment in which the
+	// next rows have not reached the emitter yet.
+	active osclock.Deadline
 }
 
 // Observe copies the state.
@@ -76,15 +82,40 @@ func (s *stats) completed(rows int) {
 	s.mu.Lock()
 	s.o.Emitted += uint64(rows)
 	s.o.Flushes++
-	s.o.Held = 0
+	s.o.Held, s.o.Waiting, s.active = 0, 0, osclock.After(100*time.Millisecond)
 	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "OK", "", "", 0
 	s.mu.Unlock()
 }
 
-const unanswered = "the sink did not answer for every payload"
+const unanswered = "waiting for the destination to accept rows"
 
-// Failing says that the sink reports an error. One that only leaves payloads unanswered waits for its destination.
+// Failing reports whether the sink has an error, as opposed to waiting for a slow destination.
 func (o Observation) Failing() bool { return o.Status != "OK" && o.Detail != unanswered }
+
+// Delivering reports whether the emitter is writing rows to a sink that may be slow but has no
+// error, so that a drain gains from waiting longer.
+func (e *Emitter) Delivering() bool {
+	s := &e.stats
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.o.Failing() && (s.o.Held > 0 || s.active.Left() > 0)
+}
+
+// stalledAfter is how long a sink may accept nothing before the emitter's status shows it.
+const stalledAfter = 5 * time.Second
+
+// waited records an attempt that the sink spent waiting for its destination.
+func (s *stats) waited(took time.Duration, progress bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.o.Waiting += took
+	switch {
+	case progress:
+		s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff, s.o.Waiting = "OK", "", "", 0, 0
+	case s.o.Waiting >= stalledAfter:
+		s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "ERROR", unanswered, unanswered, 0
+	}
+}
 
 func (s *stats) failed(cause error, wait time.Duration) {
 	s.mu.Lock()
