@@ -22,3 +22,11 @@ func sum(rejected map[string]uint64) (n uint64) {
 	}
 	return n
 }
+
+// WithWarnings adds the number of rows that WARN skipped and the latest warning, if there are any.
+func (i Inspection) WithWarnings(warned uint64, latest string) Inspection {
+	if warned > 0 {
+		i.lines = append(slices.Clip(i.lines), pair{"warned", warned}, pair{"last warning", latest})
+	}
+	return i
+}

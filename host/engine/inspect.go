@@ -66,6 +66,15 @@ func render(i describe.Inspection, format ast.Format) control.Inspection {
 	return out
 }
 
+// renderOperator renders the description of an operator together with the rows that it skipped.
+func (in inspection) renderOperator(node *model.Node, i describe.Inspection, format ast.Format) control.Inspection {
+	if c := running[component](in.x, node.Ref); c != nil {
+		counts := c.Counts()
+		i = i.WithWarnings(counts.Warned, counts.LastWarning)
+	}
+	return render(i, format)
+}
+
 // inspection reads one domain.
 type inspection struct {
 	e     *Engine
@@ -103,7 +112,7 @@ func (in inspection) describe(stmt *ast.Describe) (control.Inspection, error) {
 // describeGuest describes a WASM processor. One that the schedule does not name has no state to tell of: its data is null (W-221).
 func (in inspection) describeGuest(node *model.Node, format ast.Format) control.Inspection {
 	plan, at := in.graph.WASM(node.Ref.Name), in.placement(node.Ref)
-	out := render(describe.WASM(plan, at, in.guest(plan)), format)
+	out := in.renderOperator(node, describe.WASM(plan, at, in.guest(plan)), format)
 	if at.Owner == "" && out.JSON != nil {
 		out.JSON = []byte("null")
 	}
@@ -167,12 +176,12 @@ func (in inspection) describeIngestor(node *model.Node, format ast.Format) contr
 	plan := in.graph.Ingestor(node.Ref.Name)
 	seen := in.ingestor(plan)
 	_, seen.Sent = in.edges(node)
-	return render(describe.Ingestor(plan, in.placement(node.Ref), seen), format)
+	return in.renderOperator(node, describe.Ingestor(plan, in.placement(node.Ref), seen), format)
 }
 
 func (in inspection) describeProcessor(node *model.Node, format ast.Format) control.Inspection {
 	received, sent := in.edges(node)
-	return render(describe.Processor(node, in.placement(node.Ref), describe.Traffic{Received: received, Sent: sent}), format)
+	return in.renderOperator(node, describe.Processor(node, in.placement(node.Ref), describe.Traffic{Received: received, Sent: sent}), format)
 }
 
 func (in inspection) describeEmitter(node *model.Node, format ast.Format) control.Inspection {
@@ -184,7 +193,7 @@ func (in inspection) describeEmitter(node *model.Node, format ast.Format) contro
 		}
 	}
 	seen.Received, _ = in.edges(node)
-	return render(describe.Emitter(in.graph.Emitter(node.Ref.Name), in.placement(node.Ref), seen), format)
+	return in.renderOperator(node, describe.Emitter(in.graph.Emitter(node.Ref.Name), in.placement(node.Ref), seen), format)
 }
 
 func (in inspection) ingestors() []describe.IngestorEntry {

@@ -24,7 +24,9 @@ type ProcessorReport struct {
 	ident.Ref
 	Received, Filtered uint64
 	Rejected           map[string]uint64
-	Routes             []RouteReport
+	// Warned counts the rejected rows that ON MESSAGE ERROR WARN skipped.
+	Warned uint64
+	Routes []RouteReport
 }
 
 // RouteReport counts the rows that a route published, and those that its WHERE left out.
@@ -36,7 +38,7 @@ type RouteReport struct {
 
 func (m placed) report() ProcessorReport {
 	c := m.Counts()
-	r := ProcessorReport{Ref: m.plan.Ref, Filtered: c.Filtered, Rejected: c.Rejected}
+	r := ProcessorReport{Ref: m.plan.Ref, Filtered: c.Filtered, Rejected: c.Rejected, Warned: c.Warned}
 	for _, input := range c.Received {
 		r.Received += input.Rows
 	}
@@ -54,6 +56,8 @@ type IngestorReport struct {
 	// Skipped counts payloads the source itself left out, for FILE blank lines and gaps of NUL bytes.
 	Skipped  uint64
 	Rejected map[string]uint64
+	// Warned counts the rejected rows that ON MESSAGE ERROR WARN skipped.
+	Warned uint64
 	// Blocked says which delivery blocks the source and why; empty when none does.
 	Blocked string
 	// Unread says by name what is neither read nor rejected, and why.
@@ -68,6 +72,8 @@ type EmitterReport struct {
 	Domain, Name      ident.Name
 	Emitted, Filtered uint64
 	Rejected          map[string]uint64
+	// Warned counts the rejected rows that ON MESSAGE ERROR WARN skipped.
+	Warned uint64
 }
 
 // Refresh takes the counters of a later report and keeps the status of this one: a drain stops every source.
@@ -89,7 +95,7 @@ func (e *Engine) Report() Report {
 			r.Ingestors = append(r.Ingestors, IngestorReport{
 				Domain: x.domain, Name: plan.Ref.Name, Status: string(o.Status), Read: o.Read - o.Redelivered, Filtered: o.Filtered, Skipped: o.Skipped, Rejected: o.Rejected,
 				Blocked: e.blockedText(o, plan.Source.Kind, i.PartitionName(o.BlockedAt)), Unread: i.Unread(), Incomplete: i.Incomplete(),
-				Routes: placed{i, &plan.Node}.report().Routes,
+				Routes: placed{i, &plan.Node}.report().Routes, Warned: i.Counts().Warned,
 			})
 		}
 		for _, m := range x.components {
@@ -99,7 +105,10 @@ func (e *Engine) Report() Report {
 		}
 		for n, m := range x.emitters() {
 			o := m.Observe()
-			r.Emitters = append(r.Emitters, EmitterReport{Domain: x.domain, Name: x.graph.Emitters[n].Ref.Name, Emitted: o.Emitted, Filtered: o.Filtered, Rejected: o.Rejected})
+			r.Emitters = append(r.Emitters, EmitterReport{
+				Domain: x.domain, Name: x.graph.Emitters[n].Ref.Name, Emitted: o.Emitted, Filtered: o.Filtered, Rejected: o.Rejected,
+				Warned: m.Counts().Warned,
+			})
 		}
 	})
 	slices.SortFunc(r.Ingestors, func(a, b IngestorReport) int {

@@ -27,19 +27,21 @@ func TestInherit(t *testing.T) {
 	b := newBench(t, "a I64, b STRING OPTIONAL, c F64, extra BOOL, s STRING SENSITIVE", "a I64, b STRING OPTIONAL, c F64 OPTIONAL, s STRING SENSITIVE, only I64 OPTIONAL")
 	data := table{"a": {int64(1)}, "b": {nil}, "c": {1.5}, "extra": {true}, "s": {"x"}}
 	for src, want := range map[string]string{
-		"INHERIT ALL": "a=1 b=(null) c=(null) s=x only=(null)\n",
+		"INHERIT c, a, s":             "a=1 b=(null) c=1.5 s=x only=(null)\n",
+		"INHERIT ALL SET c = c * 2.0": "a=1 b=(null) c=3 s=x only=(null)\n",
+		"INHERIT ALL":                 "a=1 b=(null) c=1.5 s=x only=(null)\n",
 		"INHERIT ALL EXCEPT extra, only, b SET c = input.c": "a=1 b=(null) c=1.5 s=x only=(null)\n",
 		"INHERIT s, a": "a=1 b=(null) c=(null) s=x only=(null)\n",
 		"SET s = input.s, a = 7, b = NULL, only = 3, only = NULL":     "a=7 b=(null) c=(null) s=x only=(null)\n",
-		"INHERIT ALL SET b = 'q', b = concat(b, message.b, output.b)": "a=1 b=qqq c=(null) s=x only=(null)\n",
+		"INHERIT ALL SET b = 'q', b = concat(b, message.b, output.b)": "a=1 b=qqq c=1.5 s=x only=(null)\n",
 		"INHERIT ALL WHERE input.c > 2.0":                             "",
-		"INHERIT ALL WHERE is_null(c) AND input.extra":                "a=1 b=(null) c=(null) s=x only=(null)\n",
+		"INHERIT ALL EXCEPT c WHERE is_null(c) AND input.extra":       "a=1 b=(null) c=(null) s=x only=(null)\n",
 	} {
 		if got, failed := b.run(src, 1, data); got != want || failed != "" {
 			t.Errorf("%s: %q, failures %q", src, got, failed)
 		}
 	}
-	b.refuse("INHERIT c, a, s", false, fault.ConstructInherit)
+	newBench(t, "c F64 OPTIONAL", "c F64").refuse("INHERIT c", false, fault.ConstructInherit)
 	b.refuse("INHERIT a, s, only", false, fault.ConstructTarget)
 	b.refuse("INHERIT a, s, extra", false, fault.ConstructTarget)
 	b.refuse("INHERIT a, s, a", false, fault.ConstructInherit)

@@ -68,6 +68,7 @@ func (e *Emitter) newFaults() *runtime.Faults {
 		e.errors = e.NewRoute(e.plan.Policy.Relay, e.config.Error, e.plan.Flush)
 	}
 	return &runtime.Faults{
-		Node: e.plan.Ref, Policy: &e.plan.Policy, Log: e.config.Log, Input: e.plan.InputSchema, Output: e.plan.Codec.Schema, Count: e.Reject,
+		Node: e.plan.Ref, Policy: &e.plan.Policy, Log: e.config.Log, Input: e.plan.InputSchema, Output: e.plan.Codec.Schema,
+		Count: e.Reject, Warnings: e.Warnings(),
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
@@ -180,16 +181,21 @@ func (g *group) undecodable(l *lanes.Lane, rejects []codec.Reject, from, to int)
 
 // failure describes an undecodable row; place is where the source says it stands.
 func (g *group) failure(row int, text, private, class string) runtime.Failure {
-	where := g.place(row)
-	if name := g.partition(row); name != "" {
-		where = name + ", " + where
-	}
+	where := g.locate(row)
 	if private != "" {
 		private = where + private
 	}
 	return runtime.Failure{
 		Row: uint32(row), Code: runtime.CodeValidation, Operation: runtime.OpDecode, Index: construct.NoIndex, Reason: where + text, Private: private, Class: class,
 	}
+}
+
+// locate returns the file, if the source has several, and the place of a row of the source batch.
+func (g *group) locate(row int) string {
+	if name := g.partition(row); name != "" {
+		return name + ", " + g.place(row)
+	}
+	return g.place(row)
 }
 
 // place names the row by its metadata, for example `line 7, offset 512: `.
@@ -243,13 +249,17 @@ func (g *group) report(l *lanes.Lane, failures []runtime.Failure, src runtime.So
 	first := g.countFirst(failures, tokens)
 	answers := tokenAnswers{i: g.i, tokens: tokens}
 	w := g.i.config.Benches.At(l)
-	for _, r := range g.i.routes {
+	if rows != nil { // the reason of a decode failure has its location already
+		src.Locate = func(row uint32) string { return g.locate(int(rows[row])) }
+	}
+	reporting := runtime.ReportingRoute(g.i.plan.Routes)
+	for n, r := range g.i.routes {
 		if only != nil && r != only {
 			continue
 		}
 		f := *r.faults
-		f.Count = func(string, int) {} // counted above: once a payload, however many routes report it and however often it comes again
-		if !first {
+		src.Reported = only == nil && n != reporting
+		if !first && f.Policy.Kind != model.PolicyWarn { // WARN must report every row that it skips
 			f.Log = quiet
 		}
 		f.Report(l, w, failures, src, answers)

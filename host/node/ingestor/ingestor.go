@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -73,6 +74,7 @@ type Ingestor struct {
 
 	partitions partitions
 	notices    notices
+	warnings   runtime.Warnings
 
 	// Told by holders of blocks, from any lane.
 	told struct {
@@ -331,11 +333,12 @@ func (i *Ingestor) armCheck(l *lanes.Lane) {
 	}))
 }
 
-// Touch has nothing to do: the ingestor keeps the time of its own rows.
-func (i *Ingestor) Touch(int64) {}
+// Touch logs the totals of suppressed warnings. The ingestor times its own rows.
+func (i *Ingestor) Touch(monoNS int64) { i.warnings.Expire(monoNS) }
 
 // End is Close, as the engine calls it of every kind.
 func (i *Ingestor) End(context.Context, error) error {
 	i.Close()
+	i.warnings.Expire(math.MaxInt64)
 	return nil
 }

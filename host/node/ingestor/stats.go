@@ -211,6 +211,7 @@ func (i *Ingestor) Busy() bool {
 func (i *Ingestor) Counts() runtime.Counts {
 	o := i.Observe()
 	c := runtime.Counts{Received: []runtime.Passed{{Rows: o.Read, Batches: o.Batches}}, Sent: o.Sent, Filtered: o.Filtered, Rejected: o.Rejected}
+	c.Warned, c.LastWarning = i.warnings.Read()
 	for _, r := range i.routes {
 		c.RouteFiltered = append(c.RouteFiltered, r.shared.Filtered.Load())
 	}

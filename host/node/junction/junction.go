@@ -45,12 +45,13 @@ func (j *Junction) Open(l *lanes.Lane, b *runtime.Branch) {
 func (j *Junction) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch.Batch) {
 	w := j.Benches.At(l)
 	defer w.End()
-	work, ok := j.Sift(w, input, in)
+	exits := b.State.([]exit)
+	work, ok := j.Sift(l, input, in, func(route int) *runtime.Faults { return exits[route].faults })
 	if !ok {
 		return
 	}
 	work.Begin(w)
-	for i, x := range b.State.([]exit) {
+	for i, x := range exits {
 		if work.Construct(l, w, j.Plan.Routes[i].Construct, j.Routes[i], x.faults) {
 			piece, lin := work.Piece(w, j.Routes[i], w.Kept(work.Rows))
 			piece.Groups = batch.SelectGroups(work.In.Groups, piece.Rows)

@@ -68,9 +68,11 @@ func TestRowsNobodyKeepsSucceed(t *testing.T) {
 
 func TestFailedPredicatesAreLoggedAndNotAcknowledged(t *testing.T) {
 	// req: K07 half: predicates of a junction; the policies of routes are below
-	text := `CREATE JUNCTION watch FROM readings WHERE 10 / n > 1 FILTER WHERE 20 / (input.n - 2) != 0 BRANCHED BY by_bed` + toCopies + ";"
+	text := `CREATE JUNCTION watch FROM readings WHERE 10 / n > 1 FILTER WHERE 20 / (input.n - 2) != 0 BRANCHED BY by_bed` +
+		toCopies + "TO more ON MESSAGE ERROR LOG;"
 	run(t, 2, text, func(b *bench) {
 		copies := b.Reader("copies")
+		b.Reader("more")
 		f := b.Publish("readings", bedA, nil, "secret|1|1", "secret|1|0", "secret|1|2", "secret|1|100", "secret|1|3")
 		b.pass(time.Millisecond)
 		wantRows(b.T, "copies", copies.Rows(), "secret|1|1", "secret|1|3")

@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -41,7 +42,7 @@ func Graph(t testing.TB, text string) *model.Graph {
 	return graph
 }
 
-// Definitions parses NSPL definitions.
+// Definitions parses NSPL definitions and fills in their defaults.
 func Definitions(t testing.TB, text string) []ast.Definition {
 	t.Helper()
 	parsed, faults := parse.Text(text)
@@ -51,6 +52,10 @@ func Definitions(t testing.TB, text string) []ast.Definition {
 	out := make([]ast.Definition, len(parsed))
 	for i, p := range parsed {
 		out[i] = p.Stmt.(ast.Definition)
+	}
+	all := catalog.New(Domain, out)
+	for i, def := range out {
+		out[i] = model.Expand(all, def)
 	}
 	return out
 }

@@ -44,32 +44,35 @@ func (r *Reingestor) Open(l *lanes.Lane, b *runtime.Branch) {
 func (r *Reingestor) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batch.Batch) {
 	w := r.Benches.At(l)
 	defer w.End()
-	work, ok := r.Sift(w, input, in)
+	exits := b.State.([]exit)
+	work, ok := r.Sift(l, input, in, func(route int) *runtime.Faults { return exits[route].faults })
 	if !ok {
 		return
 	}
 	work.Begin(w)
-	for i, x := range b.State.([]exit) {
+	for i, x := range exits {
 		if work.Construct(l, w, r.Plan.Routes[i].Construct, r.Routes[i], x.faults) {
-			r.send(l, w, &work, i, x.outlet)
+			r.send(l, w, &work, i, x)
 		}
 	}
 	work.In.Settle()
 }
 
 // send buffers what a route keeps: under new keys, under the old ones, or without any.
-func (r *Reingestor) send(l *lanes.Lane, w *runtime.Workbench, work *runtime.Passing, route int, outlet *runtime.Outlet) {
+func (r *Reingestor) send(l *lanes.Lane, w *runtime.Workbench, work *runtime.Passing, route int, x exit) {
 	plan, rows := &r.Plan.Routes[route], w.Kept(work.Rows)
 	if plan.Key != nil {
 		keyed, failures := w.Keys(plan.Key, rows)
-		r.Refuse(work.In, failures)
+		if len(failures) > 0 {
+			work.Report(l, w, x.faults, failures)
+		}
 		piece, lin := work.Piece(w, r.Routes[route], keyed)
-		outlet.AddRekeyed(l, piece, w.Key.Columns, lin, work.Now)
+		x.outlet.AddRekeyed(l, piece, w.Key.Columns, lin, work.Now)
 		return
 	}
 	piece, lin := work.Piece(w, r.Routes[route], rows)
 	if plan.Relay.Branch != nil {
 		piece.Groups = batch.SelectGroups(work.In.Groups, rows)
 	}
-	outlet.Add(l, piece, lin, work.Now)
+	x.outlet.Add(l, piece, lin, work.Now)
 }

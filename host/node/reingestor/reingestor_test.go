@@ -125,7 +125,7 @@ func TestAFailureBehindItFindsItsRows(t *testing.T) {
 	})
 }
 
-func TestARecordFailsByThePolicyAndAKeyIsNotAcknowledged(t *testing.T) {
+func TestFailedRecordsAndKeysFollowThePolicy(t *testing.T) {
 	text := "rows TO moved INHERIT a, b SET n = 8 / input.n WHERE n != 8 BRANCHED BY by_b SET b = 6 / message.b, long = TRUE" + slow +
 		"SEND TO kept SET a = branch.a, b = input.b, n = input.n"
 	run(t, text, func(t *testing.T, w *nodetest.World, _ *Reingestor) {
@@ -133,9 +133,9 @@ func TestARecordFailsByThePolicyAndAKeyIsNotAcknowledged(t *testing.T) {
 		some := w.Publish("rows", []string{"x"}, nil, "x|1|0", "x|0|1", "x|0|2", "x|3|2")
 		all := w.Publish("rows", []string{"x"}, nil, "x|0|2")
 		pass()
-		wantFailed(t, some, 2)
-		wantFailed(t, all, 0)
-		if got := fmt.Sprint(moved.Rows(), flaws.Rows(), w.Logs.Count("REINGESTOR", "branch")); got != "[x|3|4] [x|1|0] 2" {
+		wantFailed(t, some)
+		wantFailed(t, all)
+		if got := fmt.Sprint(moved.Rows(), flaws.Rows(), w.Logs.Count("REINGESTOR", "branch")); got != "[x|3|4] [x|1|0 x|0|2 x|0|2] 0" {
 			t.Error(got)
 		}
 	})

@@ -99,18 +99,18 @@ func (b *Base) Receive(input int, in *batch.Batch) (now vtime.Logical, ok bool) 
 // NewFaults makes the policy of a route for one unit of work.
 func (b *Base) NewFaults(route int, l *lanes.Lane, holder Holder) *Faults {
 	r := &b.Plan.Routes[route]
-	f := &Faults{Node: b.Plan.Ref, Policy: &r.Policy, Log: b.Log, Input: b.Plan.InputSchema, Output: r.Relay.Schema, Count: b.Reject}
+	f := &Faults{
+		Node: b.Plan.Ref, Route: route, Policy: &r.Policy, Log: b.Log, Input: b.Plan.InputSchema, Output: r.Relay.Schema,
+		Count: b.Reject, Warnings: b.Warnings(),
+	}
 	if b.ErrorRoutes[route] != nil {
 		f.Outlet = NewOutlet(b.ErrorRoutes[route], l, holder, b.node.Alive(l))
 	}
 	return f
 }
 
-// Refuse logs rows that failed where no policy applies, and does not acknowledge them (nspl 9.4).
-func (b *Base) Refuse(in *batch.Batch, failures []Failure) {
-	policy := Faults{Node: b.Plan.Ref, Policy: &model.Policy{Kind: model.PolicyLog}, Log: b.Log, Count: b.Reject}
-	policy.Report(nil, nil, failures, Source{}, LineageAnswers{Lineage: in.Lineage, Failures: failures})
-}
+// Warnings returns the record of the rows that the operator skipped under WARN.
+func (b *Base) Warnings() *Warnings { return &b.node.warnings }
 
 // Reject counts failed rows.
 func (b *Base) Reject(class string, rows int) {
@@ -128,6 +128,9 @@ type Counts struct {
 	RouteFiltered []uint64
 	// Rejected counts failed rows by class.
 	Rejected map[string]uint64
+	// Warned counts the failed rows that WARN skipped. LastWarning explains the latest of them.
+	Warned      uint64
+	LastWarning string
 }
 
 // Counts may be called from anywhere.
@@ -138,6 +141,7 @@ func (b *Base) Counts() (c Counts) {
 	for _, r := range b.Routes {
 		c.Sent, c.RouteFiltered = append(c.Sent, r.Sent.Passed()), append(c.RouteFiltered, r.Filtered.Load())
 	}
+	c.Warned, c.LastWarning = b.Warnings().Read()
 	c.Filtered = b.filtered.Load()
 	b.mu.Lock()
 	defer b.mu.Unlock()

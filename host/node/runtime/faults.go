@@ -17,17 +17,22 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// Faults carries out the message-error policy of one route in one unit of work (nspl 9.4, 9.5).
+// Faults applies the ON MESSAGE ERROR policy of one route in one unit of work.
 type Faults struct {
 	Node   ident.Ref
+	Route  int
 	Policy *model.Policy
 	// Outlet is the buffer of error records, nil unless the policy is SEND TO.
 	Outlet *Outlet
 	Log    *slog.Logger
 	// Input, Metadata and Output are the schemas an error record can read; nil where the scope does not exist.
 	Input, Metadata, Output *types.Schema
-	// Count is told each group of failures by class.
+	// Count receives the number of failed rows by class. It is nil if the caller counts them.
 	Count func(class string, rows int)
+	// Warnings receives the rows that WARN skips.
+	Warnings *Warnings
+	// NoAck is true if the rows come from a source that never redelivers.
+	NoAck bool
 }
 
 // Source is where failed rows came from.
@@ -42,6 +47,10 @@ type Source struct {
 	Now    vtime.Logical
 	// Low and High are the watermarks by row.
 	Low, High []int64
+	// Locate, if not nil, returns a prefix that says where a row was read, such as "line 7: ".
+	Locate func(row uint32) string
+	// Reported is true if these failures are logged and counted elsewhere. The policy still applies.
+	Reported bool
 }
 
 // Answers is how the acknowledgement of failed rows is settled. i counts the failures handed to Report.
@@ -52,30 +61,43 @@ type Answers interface {
 	Move(l *lanes.Lane, outlet *Outlet, piece batch.Piece, records []int, now vtime.Logical)
 }
 
-// Report applies the policy to failed rows. Rows under IGNORE need nothing: they count as success when their batch settles.
+// Report applies the policy to failed rows. Under IGNORE and WARN they are acknowledged with the
+// rest of their batch.
 func (f *Faults) Report(l *lanes.Lane, w *Workbench, failures []Failure, src Source, answers Answers) {
 	if len(failures) == 0 {
 		return
 	}
-	classes := make(map[string]int, 1)
-	for _, x := range failures {
-		classes[x.Class]++
-	}
-	for class, n := range classes {
-		f.Count(class, n)
+	if f.Count != nil && !src.Reported {
+		classes := make(map[string]int, 1)
+		for _, x := range failures {
+			classes[x.Class]++
+		}
+		for class, n := range classes {
+			f.Count(class, n)
+		}
 	}
 	switch f.Policy.Kind {
 	case model.PolicyIgnore:
+	case model.PolicyWarn:
+		if !src.Reported {
+			f.Warnings.add(f, failures, src, l.Now().NS())
+		}
 	case model.PolicyLog:
-		f.refuse(failures, answers)
+		f.refuse(failures, answers, src.Reported)
 	case model.PolicySendTo:
 		f.send(l, w, failures, src, answers)
 	}
 }
 
-// refuse logs one line for the group and acknowledges every row negatively.
-func (f *Faults) refuse(failures []Failure, answers Answers) {
-	f.log("rows failed and are not acknowledged", failures)
+// refuse acknowledges every row negatively. Unless quiet, it logs one line for the group.
+func (f *Faults) refuse(failures []Failure, answers Answers, quiet bool) {
+	switch {
+	case quiet:
+	case f.NoAck:
+		f.log("rows failed and are dropped, because a NO_ACK source does not redeliver", failures)
+	default:
+		f.log("rows failed and are not acknowledged", failures)
+	}
 	for i := range failures {
 		answers.Refuse(i, failures[i].Err(f.Node))
 	}
@@ -91,7 +113,7 @@ func (f *Faults) log(text string, failures []Failure) {
 func (f *Faults) send(l *lanes.Lane, w *Workbench, failures []Failure, src Source, answers Answers) {
 	env, release, err := f.environment(w, failures, src)
 	if err != nil {
-		f.refuse(failures, answers)
+		f.refuse(failures, answers, false)
 		return
 	}
 	defer release()

@@ -48,6 +48,8 @@ type Node struct {
 	now     func() (vtime.Logical, bool)
 	alive   []Alive // one a lane
 
+	warnings Warnings
+
 	mu struct {
 		sync.Mutex
 		branches  *branch.Table[*Branch]

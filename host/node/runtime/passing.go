@@ -60,11 +60,29 @@ func (p *Passing) Choose(w *Workbench, where *expr.Program, operation string, re
 	return p.Rows == nil || Dense(p.In.Record, p.Rows) || p.CopyOut(w) != nil
 }
 
-// Sift receives a batch and applies the WHERE of its input and FILTER WHERE. If no row is left, the batch has ended and ok is false.
-func (b *Base) Sift(w *Workbench, input int, in *batch.Batch) (p Passing, ok bool) {
+// Report applies a route's policy to rows of the batch that failed outside the route's construction.
+func (p *Passing) Report(l *lanes.Lane, w *Workbench, faults *Faults, failures []Failure) {
+	faults.Report(l, w, failures, p.source(), LineageAnswers{Lineage: p.In.Lineage, Failures: failures})
+}
+
+func (p *Passing) source() Source {
+	return Source{Input: p.In.Record.Columns(), Groups: p.In.Groups, Now: p.Now, Low: p.In.Low, High: p.In.High}
+}
+
+// Sift receives a batch and applies its input's WHERE and FILTER WHERE. A row for which a predicate
+// fails goes to the policy of every route. If no row is left, the batch is finished and ok is false.
+func (b *Base) Sift(l *lanes.Lane, input int, in *batch.Batch, policy func(route int) *Faults) (p Passing, ok bool) {
+	w := b.Benches.At(l)
+	report := func(in *batch.Batch, failures []Failure) {
+		src, reporting := p.source(), ReportingRoute(b.Plan.Routes)
+		for route := range b.Plan.Routes {
+			src.Reported = route != reporting
+			policy(route).Report(l, w, failures, src, LineageAnswers{Lineage: in.Lineage, Failures: failures})
+		}
+	}
 	p.In = in
 	p.Now, ok = b.Receive(input, in)
-	ok = ok && p.Choose(w, b.Plan.Inputs[input].Where, OpSourceWhere, b.Refuse) && p.Choose(w, b.Plan.Filter, OpFilterWhere, b.Refuse)
+	ok = ok && p.Choose(w, b.Plan.Inputs[input].Where, OpSourceWhere, report) && p.Choose(w, b.Plan.Filter, OpFilterWhere, report)
 	if p.Filtered > 0 {
 		b.filtered.Add(uint64(p.Filtered))
 	}
@@ -82,10 +100,8 @@ func (p *Passing) Construct(l *lanes.Lane, w *Workbench, plan *construct.Plan, r
 	route.CountFiltered(w, p.Rows)
 	if in := p.In; len(w.Out.Failures) > 0 {
 		failures := FromConstruct(nil, w.Out.Failures)
-		src := Source{
-			Input: in.Record.Columns(), Groups: in.Groups, Now: p.Now, Low: in.Low, High: in.High,
-			Partial: func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) },
-		}
+		src := p.source()
+		src.Partial = func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) }
 		faults.Report(l, w, failures, src, LineageAnswers{Lineage: in.Lineage, Failures: failures})
 	}
 	return w.Out.Kept > 0

@@ -4,6 +4,7 @@ package runtime
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/branch"
@@ -15,6 +16,7 @@ func (n *Node) Alive(l *lanes.Lane) *Alive { return &n.alive[l.Index()] }
 
 // Touch reports every buffered row as alive. The engine calls it on a physical interval.
 func (n *Node) Touch(monoNS int64) {
+	n.warnings.Expire(monoNS)
 	n.mu.Lock()
 	for _, d := range n.dealers {
 		d.touchLocked(monoNS)
@@ -131,6 +133,7 @@ func (n *Node) Close(reason error) {
 
 // Abandon fails everything the node still holds: its drain ran out of time, or its domain stops at once. The node must be closed.
 func (n *Node) Abandon(reason error) {
+	defer n.warnings.Expire(math.MaxInt64)
 	n.mu.Lock()
 	var dropped []arrival
 	n.mu.abandoned = reason

@@ -24,14 +24,20 @@ import (
 const opWASM = "wasm"
 
 // sift gives the rows that pass source WHERE and FILTER; nil if there are none.
-func (p *Processor) sift(l *lanes.Lane, input int, in *batch.Batch) *batch.Batch {
+func (s *state) sift(l *lanes.Lane, input int, in *batch.Batch) *batch.Batch {
 	if in.Rows() == 0 {
 		in.Settle()
 		return nil
 	}
-	w := p.Benches.At(l)
+	w := s.p.Benches.At(l)
 	defer w.End()
-	if work, ok := p.Sift(w, input, in); ok {
+	work, ok := s.p.Sift(l, input, in, func(route int) *runtime.Faults { return s.policy(l, route) })
+	for _, f := range s.faults {
+		if f != nil && f.Outlet != nil {
+			f.Outlet.Flush(l)
+		}
+	}
+	if ok {
 		return work.CopyOut(w)
 	}
 	return nil

@@ -228,7 +228,7 @@ func (p *Processor) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batc
 		in.Fail(s.trouble.reason)
 		return
 	}
-	if in = p.sift(l, input, in); in == nil {
+	if in = s.sift(l, input, in); in == nil {
 		return
 	}
 	p.rows.given.Add(uint64(in.Rows()))
