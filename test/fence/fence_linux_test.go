@@ -105,6 +105,29 @@ func TestConnectorOfAFrozenOwnerLetsGo(t *testing.T) {
 	c.awaitAll()
 }
 
+// A paused container freezes the node together with the connector that holds the output's lock.
+func TestFailoverPastAFrozenConnector(t *testing.T) {
+	if testing.Short() {
+		t.Skip("freezes processes")
+	}
+	c := startCopier(t)
+	owner := c.writer()
+	pids := append(nodes.ConnectorsOf(owner.PID()), owner.PID())
+	signal := func(s syscall.Signal) {
+		for _, pid := range pids {
+			_ = syscall.Kill(pid, s)
+		}
+	}
+	signal(syscall.SIGSTOP)
+	defer signal(syscall.SIGCONT)
+	c.feed()
+	c.awaitAll()
+	signal(syscall.SIGCONT)
+	nodes.Eventually(t, "the former owner closes the output", func() bool { return !c.writes(owner) })
+	c.feed()
+	c.awaitAll()
+}
+
 // A limit on the size of its files fails the next write of the node, in its store or its log.
 func TestOwnerThatCannotWriteEnds(t *testing.T) {
 	c := startCopier(t)

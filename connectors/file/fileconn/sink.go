@@ -9,22 +9,16 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/connectors/file/fileconn/pack"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-const (
-	// lockWait is how long a successor waits for the lock of an orphan (nspl 14.6).
-	lockWait = 5 * time.Second
-	lockPoll = 50 * time.Millisecond
-	// writeBuffer is gathered before a write.
-	writeBuffer = 1 << 20
-)
+// writeBuffer is how many bytes are gathered before a write.
+const writeBuffer = 1 << 20
 
 // sink appends lines to one file. size is the length up to which the file is known to hold whole, synced lines.
 type sink struct {
@@ -32,7 +26,10 @@ type sink struct {
 	log      *slog.Logger
 	root     *fileroot.Root
 	file     *os.File
+	lock     *fileLock
+	format   *pack.Format // nil for plain text
 	intent   intent
+	name     string // relative to root
 	path     string // absolute
 	size     int64
 	fence    func() error // says whether the lease lasts; nil without one
@@ -55,12 +52,15 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 	if r.Environment.Lease != nil {
 		s.fence = r.Environment.Lease.Check
 	}
-	s.path, s.dirty = s.root.Path(name), false
+	s.name, s.path, s.dirty = name, s.root.Path(name), false
 	if err := s.create(name); err != nil {
 		return failure(s.path, err)
 	}
-	if err := s.lock(ctx); err != nil {
-		return err
+	if s.lock, err = lockFile(ctx, s.file, s.fence != nil); err != nil {
+		return s.wrap(err)
+	}
+	if s.lock.bypassed {
+		s.log.Warn("the previous writer of the output file is frozen; writing without its lock", "path", s.path)
 	}
 	markOutput(s.file)
 	s.intent = intentOf(s.root, name, s.file)
@@ -84,28 +84,10 @@ func (s *sink) create(name string) (err error) {
 	if !info.Mode().IsRegular() {
 		return errNotRegular
 	}
-	return checkEncoding(s.file)
+	return s.chooseFormat()
 }
 
 func (s *sink) wrap(err error) error { return fmt.Errorf("%s: %w", s.path, withoutPath(err)) }
-
-// lock takes the file for itself; an orphan of a killed host lets go within moments.
-func (s *sink) lock(ctx context.Context) error {
-	for enough := osclock.After(lockWait); ; {
-		err := unix.Flock(int(s.file.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		switch {
-		case err == nil:
-			return nil
-		case !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR):
-			return s.wrap(err)
-		case enough.Left() <= 0:
-			return fmt.Errorf("%s is locked by another writer; one emitter may write a path, and others may not hold its lock", s.path)
-		}
-		if err := osclock.Wait(ctx, lockPoll); err != nil {
-			return s.wrap(err)
-		}
-	}
-}
 
 // Publish implements sdk.Sink: everything is written and synced, or nothing of it stays.
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
@@ -142,7 +124,11 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 
 // writeBlock writes whole lines at the end of the file, which is at offset, and gives its end afterwards.
 func (s *sink) writeBlock(text []byte, offset int64) (end int64, err error) {
-	n, err := s.append(text, offset)
+	write := s.append
+	if s.format != nil {
+		write = s.appendMembers
+	}
+	n, err := write(text, offset)
 	if err != nil {
 		err = s.wrap(err)
 	}
@@ -201,7 +187,9 @@ func (s *sink) Close() error {
 	if s.root == nil {
 		return nil
 	}
+	s.finishEmpty()
+	s.lock.release()
 	err := errors.Join(closed(s.file), s.root.Close())
-	s.file, s.root = nil, nil
+	s.file, s.root, s.lock = nil, nil, nil
 	return err
 }

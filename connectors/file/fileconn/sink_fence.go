@@ -18,8 +18,8 @@ func (s *sink) write(text []byte, offset int64) (written int, err error) {
 	}
 	for written < len(text) {
 		piece := text[written:]
-		if len(piece) > fencedBytes {
-			piece = piece[:fencedBytes+bytes.IndexByte(piece[fencedBytes:], newline)+1]
+		if s.format == nil { // a compressed member is one piece already
+			piece = firstPiece(piece)
 		}
 		info, err := s.file.Stat()
 		if err != nil {
@@ -37,6 +37,14 @@ func (s *sink) write(text []byte, offset int64) (written int, err error) {
 		}
 	}
 	return written, nil
+}
+
+// firstPiece returns the lines that start within the first fencedBytes of text.
+func firstPiece(text []byte) []byte {
+	if len(text) <= fencedBytes {
+		return text
+	}
+	return text[:fencedBytes+bytes.IndexByte(text[fencedBytes:], newline)+1]
 }
 
 // truncate cuts the file while the lease lasts.

@@ -27,35 +27,43 @@ func (s *sink) append(text []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// repair makes the file end with a line end. Half a line of a killed predecessor is cut off: it was never confirmed, and comes again. Any other
-// last line is somebody's data and gets its end.
+// repair makes the file safe to append to, and adopts its size.
 func (s *sink) repair() error {
 	info, err := s.file.Stat()
 	if err != nil {
 		return s.wrap(err)
 	}
-	size := info.Size()
-	whole, err := s.lastLineEnd(size)
+	repair := s.repairLines
+	if s.format != nil {
+		repair = s.repairMembers
+	}
+	size, err := repair(info.Size())
 	if err != nil {
 		return s.wrap(err)
-	}
-	if whole < size {
-		if whole >= s.tornFrom(size) {
-			size, err = whole, s.truncate(whole)
-		} else {
-			_, err = s.write([]byte{newline}, size)
-			size++
-		}
-		if err == nil {
-			err = s.file.Sync()
-		}
-		if err != nil {
-			return s.wrap(err)
-		}
 	}
 	s.size, s.unsynced, s.doubted = size, 0, false
 	s.intent.clear()
 	return nil
+}
+
+// repairLines makes the file end with a newline and returns its new size. The partial line of a
+// killed sink is removed, because it was never acknowledged and will be redelivered. Any other last
+// line belongs to someone else and gets a newline.
+func (s *sink) repairLines(size int64) (int64, error) {
+	whole, err := s.lastLineEnd(size)
+	if err != nil || whole == size {
+		return size, err
+	}
+	if whole >= s.tornFrom(size) {
+		size, err = whole, s.truncate(whole)
+	} else {
+		_, err = s.write([]byte{newline}, size)
+		size++
+	}
+	if err != nil {
+		return size, err
+	}
+	return size, s.file.Sync()
 }
 
 // tornFrom gives where the publication began that a file of this size ends in the middle of; beyond any offset if nothing proves one.

@@ -28,6 +28,9 @@ func (s *sink) stay(ctx context.Context) error {
 	}
 	if held.Size() < s.size {
 		s.log.Warn("the output file was cut by somebody else; writing goes on at its present end", "path", s.path)
+		if err := s.chooseFormat(); err != nil {
+			return s.wrap(err)
+		}
 	}
 	if held.Size() > s.size && s.fence != nil && !s.doubted {
 		s.doubted = true
