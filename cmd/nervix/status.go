@@ -21,6 +21,9 @@ type statusReport struct {
 	Revision    uint64            `json:"revision"`
 	Role        string            `json:"role"`
 	Connectors  []connectorReport `json:"connectors"`
+	Blocked     []blockedReport   `json:"blocked,omitempty"`
+	// BlockedError says why the pipelines could not be checked.
+	BlockedError string `json:"blocked_error,omitempty"`
 }
 
 type connectorReport struct {
@@ -35,7 +38,7 @@ type connectorReport struct {
 func statusCommand(t terminal, o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show the node and its connectors",
+		Short: "Show the node, its connectors, and blocked pipelines",
 		Args:  none("status takes none"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := connect(cmd.Context(), t, *o)
@@ -50,10 +53,14 @@ func statusCommand(t terminal, o *options) *cobra.Command {
 			case err != nil:
 				return exit(exitConnect, "%v", err)
 			}
-			if o.format == formatJSONL {
-				return writeLine(t.out, reportOf(s))
+			r := reportOf(s)
+			if r.Blocked, err = findBlocked(cmd.Context(), catalog{c}, o.selected()); err != nil {
+				r.BlockedError = err.Error()
 			}
-			return statusTable(t.out, reportOf(s))
+			if o.format == formatJSONL {
+				return writeLine(t.out, r)
+			}
+			return statusTable(t.out, r)
 		},
 	}
 }
@@ -75,6 +82,7 @@ func statusTable(w io.Writer, r statusReport) error {
 	for _, c := range r.Connectors {
 		fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", plain.Line(c.Kind), c.PID, plain.Line(c.State), c.Restarts)
 	}
+	blockedTable(table, r)
 	if err := table.Flush(); err != nil {
 		return err
 	}
