@@ -19,6 +19,7 @@ const shelf = 256
 type Presence struct {
 	ttl   time.Duration
 	max   uint64
+	bytes int64
 	index index
 	all   []present // by number, from 1
 	free  []uint32
@@ -139,6 +140,7 @@ func (p *Presence) insert(hash uint32, e present) {
 		p.extend()
 	}
 	p.all[id] = e
+	p.bytes += keyBytes(e.key)
 	p.index.put(slot{hash, id})
 	p.lower(int(id/shelf), e.lastUsed)
 	p.link(id)
@@ -162,6 +164,7 @@ func (p *Presence) extend() {
 func (p *Presence) remove(id uint32) {
 	p.unlink(id)
 	p.index.drop(slot{uint32(p.all[id].key.Hash), id})
+	p.bytes -= keyBytes(p.all[id].key)
 	p.all[id] = present{}
 	p.free = append(p.free, id)
 }
@@ -210,6 +213,41 @@ func (p *Presence) Expire(now vtime.Logical) (expired int) {
 		p.shrink()
 	}
 	return expired
+}
+
+// Bytes estimates the memory that the live branches take.
+func (p *Presence) Bytes() int64 { return p.bytes }
+
+// keyBytes estimates the cost of a key: its text, its packed values, the Key and its table slots.
+func keyBytes(key *batch.Key) int64 { return 2*int64(len(text(key))) + 144 }
+
+// EvictOldest removes the less recently used half of the branches, rounded up, and returns their number.
+func (p *Presence) EvictOldest() (evicted int) {
+	half := (p.Len() + 1) / 2
+	if half == 0 {
+		return 0
+	}
+	uses := make([]int64, 0, p.Len())
+	for _, e := range p.all {
+		if e.key != nil {
+			uses = append(uses, e.lastUsed.NS())
+		}
+	}
+	slices.Sort(uses)
+	median := uses[half-1]
+	ties := half - slices.Index(uses, median) // the branches of a bundle share their time
+	for id, e := range p.all {
+		if e.key == nil || e.lastUsed.NS() > median {
+			continue
+		}
+		if e.lastUsed.NS() == median {
+			if ties--; ties < 0 {
+				continue
+			}
+		}
+		p.remove(uint32(id))
+	}
+	return half
 }
 
 // shrink gives back the memory of a burst of branches.

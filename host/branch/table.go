@@ -36,6 +36,7 @@ func (e *Entry[V]) LastUsed() vtime.Logical { return e.lastUsed }
 type Table[V any] struct {
 	ttl    time.Duration
 	max    uint64
+	bytes  int64
 	byText map[string]*Entry[V]
 	newest *Entry[V]
 	oldest *Entry[V]
@@ -51,6 +52,12 @@ func NewTable[V any](ttl time.Duration, max uint64) *Table[V] {
 // Len is the number of live branches.
 func (t *Table[V]) Len() int { return len(t.byText) }
 
+// entryBytes is an allowance for an entry and its owner's bookkeeping.
+const entryBytes = 512
+
+// Bytes estimates the memory that the live branches take, without their state.
+func (t *Table[V]) Bytes() int64 { return t.bytes }
+
 // Full says that another branch would make one give way.
 func (t *Table[V]) Full() bool { return t.max > 0 && uint64(len(t.byText)) >= t.max }
 
@@ -64,6 +71,7 @@ func (t *Table[V]) Accept(key *batch.Key, now vtime.Logical) (entry *Entry[V], c
 	if e == nil {
 		e = &Entry[V]{Key: key}
 		t.byText[text(key)] = e
+		t.bytes += keyBytes(key) + entryBytes
 		created = true
 		if t.max > 0 && uint64(len(t.byText)) > t.max {
 			evicted = t.oldest
@@ -131,6 +139,7 @@ func (t *Table[V]) All(visit func(*Entry[V])) {
 
 func (t *Table[V]) remove(e *Entry[V]) {
 	t.unlink(e)
+	t.bytes -= keyBytes(e.Key) + entryBytes
 	delete(t.byText, text(e.Key))
 }
 

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package budget bounds the memory of a node's rows as a whole (docs/reference/memory.md).
+// Package budget bounds the memory that the rows and branch keys of all domains take on a node.
 //
-// It counts and never refuses or blocks. While it is tight, buffers flush at once and relays hold one batch, so sources go at the pace of
-// sinks. That is a way in which every graph can run, so the budget cannot cause a deadlock.
+// It never blocks or fails an allocation. While rows exceed their budget, buffers flush immediately
+// and relays hold one batch, so sources run at the speed of sinks. Every graph can make progress
+// that way, so the budget cannot cause a deadlock.
 package budget
 
 import (
@@ -11,6 +12,8 @@ import (
 	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
 // Budget counts the columns of all domains of a node. It is safe for concurrent use.
@@ -18,10 +21,13 @@ type Budget struct {
 	limit int64
 	alloc memory.Allocator
 	held  atomic.Int64
+	keys  keyBudget
 }
 
 // New makes a budget of limit bytes over an allocator.
-func New(limit int64, alloc memory.Allocator) *Budget { return &Budget{limit: limit, alloc: alloc} }
+func New(limit int64, alloc memory.Allocator) *Budget {
+	return &Budget{limit: limit, alloc: alloc, keys: keyBudget{tables: map[*keyTable]struct{}{}}}
+}
 
 // Limit is the bytes beyond which the budget is tight.
 func (b *Budget) Limit() int64 { return b.limit }
@@ -36,6 +42,7 @@ func (b *Budget) Open() *Account { return &Account{budget: b} }
 type Account struct {
 	budget *Budget
 	held   atomic.Int64
+	err    atomic.Pointer[fault.Error]
 }
 
 const (
@@ -55,6 +62,7 @@ func (a *Account) Tight() bool {
 func (a *Account) Close() {
 	if held := a.held.Swap(closed); held > closed/2 {
 		a.budget.held.Add(-held)
+		a.budget.keys.release(a)
 	}
 }
 

@@ -6,9 +6,13 @@ import (
 	"log/slog"
 	"math"
 	"runtime/debug"
+	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
 func TestAccounts(t *testing.T) {
@@ -59,5 +63,46 @@ func TestLimitProcess(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "")
 	if LimitProcess(log); debug.SetMemoryLimit(-1) > 1<<50 {
 		t.Error("the collector has no limit")
+	}
+}
+
+func TestMemoryHigh(t *testing.T) {
+	for groups, want := range map[string]uint64{"0::/a/b/c\n": 500, "1:cpu:/a\n0::/\n": 900, "10:memory:/a\n": 0} {
+		if got := memoryHigh(fstest.MapFS{
+			"proc/self/cgroup":                {Data: []byte(groups)},
+			"sys/fs/cgroup/memory.high":       {Data: []byte("900\n")},
+			"sys/fs/cgroup/a/memory.high":     {Data: []byte("500\n")},
+			"sys/fs/cgroup/a/b/memory.high":   {Data: []byte("700\n")},
+			"sys/fs/cgroup/a/b/c/memory.high": {Data: []byte("max\n")},
+		}); got != want {
+			t.Errorf("%q: %d, want %d", groups, got, want)
+		}
+	}
+}
+
+func TestOnlyTheOffenderPaysForKeys(t *testing.T) {
+	b := New(1, memory.NewGoAllocator())
+	b.LimitKeys(1000, slog.New(slog.DiscardHandler))
+	big, small := b.Open(), b.Open()
+	bigRelay, smallRelay := big.RelayKeys(ident.Ref{}), small.RelayKeys(ident.Ref{})
+	bigState, smallState := big.StateKeys(ident.Ref{}), small.StateKeys(ident.Ref{})
+	if bigRelay(950) || smallRelay(100) || !bigRelay(950) {
+		t.Error("the largest relay must evict, and only over the budget")
+	}
+	if bigState(500); big.Err() != nil {
+		t.Error("a domain fails although eviction would help")
+	}
+	bigRelay(0)
+	bigState(950)
+	if smallState(50); smallRelay(100) || small.Err() != nil {
+		t.Error("the small domain is affected")
+	}
+	if big.Err() == nil || !strings.Contains(big.Err().Error(), "MAX INSTANCES") {
+		t.Errorf("the offender's error: %v", big.Err())
+	}
+	big.Close()
+	bigRelay(500)
+	if held, _ := b.Keys(); held != 150 {
+		t.Errorf("%d bytes are held, want 150", held)
 	}
 }

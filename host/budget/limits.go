@@ -4,10 +4,14 @@ package budget
 
 import (
 	"errors"
+	"io/fs"
 	"log/slog"
 	"math"
 	"os"
+	"path"
 	"runtime/debug"
+	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -21,7 +25,7 @@ const DefaultRows = 128 << 20
 func LimitProcess(log *slog.Logger) (rows int64) {
 	group, err := memlimit.FromCgroup()
 	if err != nil && !errors.Is(err, memlimit.ErrNoLimit) && !errors.Is(err, memlimit.ErrNoCgroup) && !errors.Is(err, memlimit.ErrCgroupsNotSupported) {
-		log.Warn("the memory limit of the control group cannot be read; set GOMEMLIMIT if there is one", "error", err)
+		log.Warn("the memory limit of the cgroup cannot be read; set GOMEMLIMIT if there is one", "error", err)
 	}
 	machine, _ := memlimit.FromSystem()
 	var data syscall.Rlimit
@@ -30,10 +34,29 @@ func LimitProcess(log *slog.Logger) (rows int64) {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		chosen = debug.SetMemoryLimit(-1)
 	}
-	heap, rows := divide(chosen, group, machine, data.Cur)
+	heap, rows := divide(chosen, group, memoryHigh(os.DirFS("/")), machine, data.Cur)
 	debug.SetMemoryLimit(heap)
 	log.Debug("memory is limited", "heap_bytes", heap, "row_bytes", rows)
 	return rows
+}
+
+// KeyLimit returns the budget for branch keys in bytes: a quarter of the heap limit that
+// LimitProcess has set.
+func KeyLimit() int64 { return debug.SetMemoryLimit(-1) / 4 }
+
+// memoryHigh returns the lowest memory.high of this process's cgroup (v2) and its ancestors, or 0.
+// The kernel throttles the process above it. memlimit reads only memory.max.
+func memoryHigh(root fs.FS) (lowest uint64) {
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
+	_, group, found := strings.Cut("\n"+string(groups), "\n0::")
+	group, _, _ = strings.Cut(group, "\n")
+	for dir := path.Clean("/" + group); found; dir, found = path.Dir(dir), dir != "/" {
+		text, _ := fs.ReadFile(root, path.Join("sys/fs/cgroup", dir, "memory.high"))
+		if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil && (lowest == 0 || n < lowest) {
+			lowest = n
+		}
+	}
+	return lowest
 }
 
 // divide shares out the least of the caps; 0 stands for one that is not known, and for no chosen heap. A quarter is left to connectors,

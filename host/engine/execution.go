@@ -171,6 +171,14 @@ func (x *execution) upkeep() {
 		x.revoke("its lease has run out, as no quorum answers in time")
 		return
 	}
+	if err := x.alloc.Err(); err != nil && x.failure.CompareAndSwap(nil, err) {
+		x.engine.config.Log.Error("the domain is stopped because it exceeds the memory budget", "domain", x.domain, "error", err)
+		x.engine.mu.Lock()
+		x.engine.mu.failures[x.domain] = err
+		x.engine.mu.Unlock()
+		x.cancel()
+		return
+	}
 	at := osclock.Mono()
 	now := at.NS()
 	x.sample(at)

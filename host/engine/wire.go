@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"github.com/nervix-go/nervix/host/budget"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/emitter"
 	"github.com/nervix-go/nervix/host/node/ingestor"
@@ -27,7 +28,7 @@ func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ e
 
 	// 2. Relays: each has one owner with one buffer. They come first because every hop ends in one.
 	for _, plan := range graph.Relays {
-		x.relays[plan.Ref.Name] = newOwner(plan, x.clock, x.alloc.Tight)
+		x.relays[plan.Ref.Name] = newOwner(plan, x.clock, x.alloc)
 	}
 
 	// 3. Nodes, each with its place at the relays that it reads.
@@ -67,8 +68,8 @@ func (x *execution) newEmitter(s runtime.Setup) (component, error) {
 }
 
 // newOwner builds a relay from its plan.
-func newOwner(plan *model.Relay, clock *timekeeper.Handle, tight func() bool) *owner.Owner {
-	c := owner.Config{Ref: plan.Ref, Capacity: plan.Capacity, Now: clock.Now, Tight: tight}
+func newOwner(plan *model.Relay, clock *timekeeper.Handle, account *budget.Account) *owner.Owner {
+	c := owner.Config{Ref: plan.Ref, Capacity: plan.Capacity, Now: clock.Now, Tight: account.Tight, Keys: account.RelayKeys(plan.Ref)}
 	if plan.Branch != nil {
 		c.TTL, c.MaxInstances = plan.Branch.TTL, plan.Branch.MaxInstances
 	}

@@ -27,6 +27,8 @@ const (
 	LinkBytesTotal
 	LinkFailuresTotal
 	GuestMemoryBytes
+	KeyMemoryBytes
+	KeyBudgetBytes
 	RowMemoryBytes
 	RowBudgetBytes
 	RaftAppliedIndex
@@ -59,6 +61,8 @@ var definitions = [metricCount]definition{
 	GuestErrorsTotal:        {"nervix_guest_errors_total", "Runtime errors of a WASM processor.", true, objectLabels},
 	LinkBytesTotal:          {"nervix_link_bytes_total", "Bytes exchanged with other nodes, by class (ctl, relay, bulk) and direction (in, out).", true, []string{"class", "direction"}},
 	LinkFailuresTotal:       {"nervix_link_failures_total", "Failures of links to other nodes, by reason (resolution, setup, refused, lost, quota, operation).", true, []string{"class", "reason"}},
+	KeyMemoryBytes:          {"nervix_key_memory_bytes", "Estimated memory of the branch keys of all domains on a node.", false, []string{"node"}},
+	KeyBudgetBytes:          {"nervix_key_budget_bytes", "Memory budget for branch keys.", false, []string{"node"}},
 	RowMemoryBytes:          {"nervix_row_memory_bytes", "Memory held by the rows of running domains.", false, []string{"node"}},
 	RaftAppliedIndex:        {"nervix_raft_applied_index", "Index of the last Raft entry that this node has applied.", false, nil},
 	DomainsUnderreplicated:  {"nervix_domains_underreplicated", "Domains with fewer complete replicas than required.", false, nil},

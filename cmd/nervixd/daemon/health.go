@@ -65,7 +65,10 @@ func (n *Node) readings() []observe.Reading {
 		})
 	}
 	guests, me := n.guests.Usage(), []string{n.engine.NodeName()}
+	keys, keyBudget := n.engine.Budget().Keys()
 	return append(out,
+		observe.Reading{Metric: observe.KeyMemoryBytes, Value: float64(keys), Labels: me},
+		observe.Reading{Metric: observe.KeyBudgetBytes, Value: float64(keyBudget), Labels: me},
 		observe.Reading{Metric: observe.RowMemoryBytes, Value: float64(n.engine.Budget().Held()), Labels: me},
 		observe.Reading{Metric: observe.RowBudgetBytes, Value: float64(n.engine.Budget().Limit()), Labels: me},
 		observe.Reading{Metric: observe.GuestInstances, Value: float64(guests.Stores), Labels: me},

@@ -181,6 +181,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		PositionFields: n.positionFields, Members: n.describeMembers, Transient: o.Temporary, Leased: n.network != nil, RowBudget: budget.LimitProcess(o.Log),
 		Outdated: o.Outdated,
 	}))
+	n.engine.Budget().LimitKeys(budget.KeyLimit(), o.Log)
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.
 	ctx, cancel := n.startContext(ctx) // from here: what came before takes as long as the disk needs

@@ -42,8 +42,9 @@ type Node struct {
 	inputs  []*Input
 	merged  bool
 	growth  float64
-	shares  []*Branch // one a partition in a stateless node
-	dealers []*dealer // one a partition in a node with state
+	keys    func(bytes int64) // reports the size of the branch table to the memory budget; may be nil
+	shares  []*Branch         // one a partition in a stateless node
+	dealers []*dealer         // one a partition in a node with state
 	seed    uint64
 	now     func() (vtime.Logical, bool)
 	alive   []Alive // one a lane
@@ -88,6 +89,9 @@ func NewNode(c Config, handler Handler) *Node {
 	n := &Node{ref: c.Ref, exec: c.Lanes, handler: handler, seed: xxh3.HashString(c.Ref.String()), merged: c.Merged, now: c.Now, alive: make([]Alive, c.Lanes.Len())}
 	n.mu.branches = branch.NewTable[*Branch](c.TTL, c.MaxInstances)
 	n.growth = c.Growth
+	if account, ok := c.Alloc.(interface{ StateKeys(ident.Ref) func(int64) }); ok && !c.Stateless && !c.Merged {
+		n.keys = account.StateKeys(c.Ref)
+	}
 	n.mu.leaving = make(map[string]*Branch)
 	for i := range c.Inputs {
 		n.inputs = append(n.inputs, &Input{node: n, index: i})
@@ -184,6 +188,7 @@ func (n *Node) branchLocked(key *batch.Key, now vtime.Logical) *Branch {
 	e, created, evicted := n.mu.branches.Accept(key, now)
 	if created {
 		e.Value = n.comeLocked(key)
+		n.reportKeysLocked()
 	}
 	if evicted != nil {
 		n.mu.leaving[evicted.Key.Text] = evicted.Value
@@ -191,6 +196,16 @@ func (n *Node) branchLocked(key *batch.Key, now vtime.Logical) *Branch {
 		evicted.Value.tryLeaving(evicted.Value.lane)
 	}
 	return e.Value
+}
+
+func (n *Node) reportKeysLocked() {
+	switch {
+	case n.keys == nil:
+	case n.mu.closed:
+		n.keys(0)
+	default:
+		n.keys(n.mu.branches.Bytes())
+	}
 }
 
 // comeLocked makes a branch, or finds the one of the same key that has not left yet.

@@ -73,6 +73,7 @@ func (n *Node) Scan() {
 		return
 	}
 	n.mu.Lock()
+	n.reportKeysLocked()
 	overdue := n.mu.branches.Overdue(now)
 	leaving := slices.Collect(maps.Values(n.mu.leaving))
 	n.mu.Unlock()
@@ -124,6 +125,7 @@ func (n *Node) evicted(l *lanes.Lane, b *Branch) {
 func (n *Node) Close(reason error) {
 	n.mu.Lock()
 	n.mu.closed = true
+	n.reportKeysLocked()
 	ups := n.upstreamsLocked()
 	n.mu.Unlock()
 	for _, up := range ups {

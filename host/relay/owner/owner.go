@@ -8,7 +8,7 @@
 // resumes. A consumer holds references to counted batches, never a second buffer.
 //
 // Locks: mu guards the buffer, the waiters and the presence table. Nothing is called under it: consumers and publishers are told after
-// it was released. Lock order: an owner's mu is never held while another lock is taken.
+// it was released. Lock order: an owner's mu is never held while another lock is taken, except by Config.Keys.
 package owner
 
 import (
@@ -42,6 +42,9 @@ type Config struct {
 	Now func() (now vtime.Logical, ok bool)
 	// Tight says that the node is short of memory; the relay then works as with CAPACITY 1. It must not block. Nil: never.
 	Tight func() bool
+	// Keys is told the size of the branch table in bytes, under the relay's lock, and reports whether
+	// the table must shrink. Nil means no limit.
+	Keys func(bytes int64) (evict bool)
 }
 
 // Owner owns a relay.
@@ -49,6 +52,7 @@ type Owner struct {
 	ref   ident.Ref
 	now   func() (vtime.Logical, bool)
 	tight func() bool
+	keys  func(int64) bool // guarded by mu
 
 	batches atomic.Uint64
 	rows    atomic.Uint64
@@ -75,7 +79,7 @@ type entry struct {
 
 // New makes a relay without consumers.
 func New(c Config) *Owner {
-	o := &Owner{ref: c.Ref, now: c.Now, tight: c.Tight}
+	o := &Owner{ref: c.Ref, now: c.Now, tight: c.Tight, keys: c.Keys}
 	o.mu.capacity = c.Capacity
 	o.mu.branches = branch.NewPresence(c.TTL, c.MaxInstances)
 	o.mu.evictions = map[branch.Reason]uint64{branch.Expired: 0, branch.Evicted: 0}

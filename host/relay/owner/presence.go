@@ -16,8 +16,19 @@ func (o *Owner) acceptLocked(groups []batch.Group) {
 	if !ok {
 		return
 	}
+	before := o.mu.branches.Bytes()
 	if evicted := o.mu.branches.Accept(groups, now); evicted > 0 {
 		o.mu.evictions[branch.Evicted] += uint64(evicted)
+	}
+	if o.mu.branches.Bytes() > before {
+		o.limitKeysLocked()
+	}
+}
+
+// limitKeysLocked evicts branches until the table fits the node's memory budget.
+func (o *Owner) limitKeysLocked() {
+	for o.keys != nil && o.keys(o.mu.branches.Bytes()) {
+		o.mu.evictions[branch.Evicted] += uint64(o.mu.branches.EvictOldest())
 	}
 }
 
@@ -30,6 +41,7 @@ func (o *Owner) Scan() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.mu.evictions[branch.Expired] += uint64(o.mu.branches.Expire(now))
+	o.limitKeysLocked()
 }
 
 // Exists says whether the concrete branch with this canonical key text is live.
@@ -84,6 +96,10 @@ func (o *Owner) Observe() Observation {
 func (o *Owner) Close() {
 	o.mu.Lock()
 	o.mu.closed = true
+	if o.keys != nil {
+		o.keys(0)
+		o.keys = nil
+	}
 	o.mu.Unlock()
 	o.admitWaiting()
 }
