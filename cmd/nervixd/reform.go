@@ -26,6 +26,9 @@ Never start the other folders again: together they could go on as a second clust
 			if data == "" {
 				return usage("--data names no folder")
 			}
+			if err := checkOwner(data, os.Geteuid()); err != nil {
+				return err
+			}
 			node, last, err := member.Reform(c.Context(), data, slog.New(slog.NewTextHandler(os.Stderr, nil)))
 			if err == nil {
 				fmt.Printf("nervixd reformed node=%s revision=%d\n", node, last)

@@ -127,6 +127,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	} else if err := refuseMember(o.data); err != nil {
 		return err
 	}
+	warnOwner(o.data, r.log)
 	ctx, stop := stopSignals()
 	defer stop()
 	n, err := daemon.Open(ctx, daemon.Options{

@@ -84,6 +84,7 @@ func serve(o serveOptions) error {
 	if o.nodes != 1 {
 		return serveCluster(o)
 	}
+	warnOwner(o.data, log)
 	signalled, stop := stopSignals()
 	defer stop()
 	ctx, beginStop := context.WithCancel(signalled)

@@ -8,10 +8,17 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
+
+	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// stopSignals gives a context that the first SIGTERM, SIGINT or SIGHUP ends; a SIGTERM or SIGINT after that exits at once. From here on the
-// process also outlives the readers of its output.
+// signalDebounce is the time within which repeated signals count as one request. timeout(1) signals
+// both its child and the process group.
+const signalDebounce = 200 * time.Millisecond
+
+// stopSignals returns a context that is canceled by the first SIGTERM, SIGINT or SIGHUP. A later
+// SIGTERM or SIGINT exits immediately. It also keeps SIGPIPE from killing the process.
 func stopSignals() (context.Context, func()) {
 	// Caught and not ignored, which connectors would inherit. The write fails instead, and the line is lost.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
@@ -29,17 +36,32 @@ func stopSignals() (context.Context, func()) {
 		case <-done:
 			return
 		}
+		debounce := osclock.After(signalDebounce)
 		cancel()
-		select {
-		case <-signals:
+		if awaitSignal(signals, debounce, done) {
 			exitSaying(func() { fmt.Fprintln(os.Stderr, "nervixd: second signal, exiting at once") })
-		case <-done:
 		}
 	}()
 	return ctx, func() {
-		signal.Stop(signals)
-		signal.Stop(hangUps)
+		if ctx.Err() == nil { // otherwise a repeated signal could still kill a process that drained quickly
+			signal.Stop(signals)
+			signal.Stop(hangUps)
+		}
 		cancel()
 		close(done)
+	}
+}
+
+// awaitSignal reports whether a signal arrives after the debounce deadline and before done is closed.
+func awaitSignal(signals <-chan os.Signal, debounce osclock.Deadline, done <-chan struct{}) bool {
+	for {
+		select {
+		case <-signals:
+			if debounce.Left() <= 0 {
+				return true
+			}
+		case <-done:
+			return false
+		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/nervix-go/nervix/host/osclock"
 )
 
 func TestASecondSignalEndsANodeWhoseLogIsNotRead(t *testing.T) {
@@ -31,7 +33,19 @@ func TestASecondSignalEndsANodeWhoseLogIsNotRead(t *testing.T) {
 	defer stop()
 	_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
 	<-ctx.Done()
+	time.Sleep(signalDebounce)
 	_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
 	<-time.After(30 * time.Second)
 	t.Fatal("the process goes on")
+}
+
+func TestARepeatedSignalCountsOnce(t *testing.T) {
+	signals, done := make(chan os.Signal), make(chan struct{})
+	go func() {
+		signals <- syscall.SIGTERM
+		close(done)
+	}()
+	if awaitSignal(signals, osclock.After(time.Hour), done) {
+		t.Error("a signal within the debounce time forces an exit")
+	}
 }

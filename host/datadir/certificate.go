@@ -129,8 +129,12 @@ func (d *Dir) redate(authority tls.Certificate, template *x509.Certificate) (tls
 	if err != nil {
 		return tls.Certificate{}, err
 	}
+	d.replacedCA.Store(authority.Leaf)
 	return d.loadPair("ca")
 }
+
+// ReplacedAuthority returns the previous CA certificate if it was renewed since Open, or nil.
+func (d *Dir) ReplacedAuthority() *x509.Certificate { return d.replacedCA.Load() }
 
 // lasts says that a certificate is valid and not near its end.
 func lasts(c *x509.Certificate, at time.Time) bool {

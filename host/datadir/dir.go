@@ -4,10 +4,12 @@ package datadir
 
 import (
 	"crypto/rand"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -26,6 +28,8 @@ const (
 
 // Dir is an open, locked data folder. Close releases the lock.
 type Dir struct {
+	replacedCA atomic.Pointer[x509.Certificate]
+
 	path        string
 	lock        *os.File
 	identity    Identity

@@ -41,7 +41,15 @@ func NewRenewal(dir *datadir.Dir, hosts func() []string, log *slog.Logger) (*Ren
 	}
 	r := &Renewal{dir: dir, hosts: hosts, log: log, stop: func() {}}
 	r.shown.Store(&c)
+	r.warnRenewed()
 	return r, nil
+}
+
+func (r *Renewal) warnRenewed() {
+	if old := r.dir.ReplacedAuthority(); old != nil {
+		r.log.Warn("the certificate authority was renewed; copy ca_pem from context.json to clients on other machines",
+			"old_expires", old.NotAfter)
+	}
 }
 
 // Watch renews until Stop. publish is called while the authority's certificate is another than the one that was published last.
@@ -61,7 +69,7 @@ func (r *Renewal) Watch(published []byte, publish func(authority []byte) error) 
 				return
 			}
 			published = authority
-			r.log.Warn("the certificate authority was renewed; give clients on other machines the ca_pem of the context file")
+			r.warnRenewed()
 		})
 	})
 }

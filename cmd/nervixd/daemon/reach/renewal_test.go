@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -78,4 +79,16 @@ func TestCertificatesAreRenewedWhileTheNodeRuns(t *testing.T) {
 		r.renew() // fails, and keeps what it has
 		wantTrusted(t, &r.shown.Load().Server, published[1])
 	})
+}
+
+func TestRenewalOfTheAuthorityAtStartupIsLogged(t *testing.T) {
+	for age, want := range map[time.Duration]bool{400 * day: false, 3640 * day: true} {
+		r, log := dated(t, age), &strings.Builder{}
+		if _, err := NewRenewal(r.dir, r.hosts, slog.New(slog.NewTextHandler(log, nil))); err != nil {
+			t.Fatal(err)
+		}
+		if expiry := r.Shown().Authority.Leaf.NotAfter.Format(time.DateOnly); strings.Contains(log.String(), expiry) != want {
+			t.Errorf("age %v, expiry %s, log %q", age, expiry, log)
+		}
+	}
 }
