@@ -27,6 +27,7 @@ func Apply(s *State, at ident.Revision, c *Command) (*State, Result, error) {
 			return s, Result{}, err
 		}
 		next = next.record(c, &res)
+		next.trackOldTimeout(s)
 	}
 	res.Revision = at
 	return next, res, nil
@@ -138,6 +139,9 @@ func (s *State) applyBody(c *Command) (*State, Result, error) {
 		return next, res, nil
 	case *ReconcileAuthority:
 		next, res := s.reconcileAuthority(b)
+		return next, res, nil
+	case *RaiseVersion, *SetFailback, *SetFailureTimeout, *ExpireOldTimeout:
+		next, res := s.applySetting(b)
 		return next, res, nil
 	case *Conclude, *ObserveClock:
 		return s, applied(), nil

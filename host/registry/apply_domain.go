@@ -75,7 +75,7 @@ func (s *State) mutateModels(c *Command, b *MutateModels) (*State, Result) {
 	if d.Model != b.Base {
 		return s, Result{Verdict: Stale}
 	}
-	if d.Status == Running {
+	if d.Status == Running && !b.Live {
 		if why := b.needsStop(d); why != "" {
 			return s, refused(fault.DomainRunning, "domain "+string(b.Domain)+" runs; "+why)
 		}

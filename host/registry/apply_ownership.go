@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// applyOwnership applies the bodies that say where domains live.
+// applyOwnership applies the commands of command_ownership.go.
 func (s *State) applyOwnership(c *Command) (next *State, res Result, known bool) {
 	switch b := c.Body.(type) {
 	case *Reassign:
@@ -42,134 +42,159 @@ func (s *State) applyOwnership(c *Command) (next *State, res Result, known bool)
 	return next, applied(), true
 }
 
-// reassign, like the transitions below it, gives nil for a stale command.
+// reassign, like the transitions below, returns nil for a stale command.
 func (s *State) reassign(b *Reassign) *State {
-	d := s.Domains[b.Domain]
-	if d == nil || d.Ownership.Changed != b.Base || d.Generation != b.Generation || !s.mayServe(d, b) {
+	sh, exists := s.Shard(ident.ShardID{Domain: b.Domain, Shard: b.Shard})
+	if !exists || sh.Changed != b.Base || sh.Domain.Generation != b.Generation || !s.validRoles(sh, b) {
 		return nil
 	}
-	o, ran := d.Ownership, d.Generation > 0
-	if b.Owner != d.Owner() {
-		o = Ownership{OwnerEpoch: s.Revision, From: d.Owner(), Forced: ran, Recovering: ran}
+	o, ran := *sh.Ownership, sh.HasRun()
+	if b.Owner != sh.Owner() {
+		o = s.nextEpoch(sh, b.Owner, b.Permanent)
+		o.Forced, o.Recovering, o.Reason = ran, ran, b.Reason
 		if ran {
-			d, o.Sources = d.carried(), d.Holders()
+			sh.Domain, o.Sources = sh.Domain.carryState(b.Shard), sh.Holders()
 		}
+	} else if b.Permanent && b.Successor == 0 {
+		o.Preferred = 0
 	}
 	o.Node, o.Waiting, o.Replicas = b.Owner, b.Waiting, nil
 	for _, n := range slices.Compact(slices.Sorted(slices.Values(b.Replicas))) {
-		o.Replicas = append(o.Replicas, cmp.Or(d.Ownership.Replica(n), Replica{Node: n, Since: s.Revision, Complete: !ran}))
+		o.Replicas = append(o.Replicas, cmp.Or(sh.Replica(n), Replica{Node: n, Since: s.Revision, Complete: !ran}))
 	}
 	switch b.Successor {
 	case o.Successor:
 	case 0:
-		o.abandon("node " + o.Successor.String() + " can no longer take the domain")
+		o.cancelMove(successorUnavailable(o.Successor))
 	default:
 		o.Successor, o.Move, o.Failure = b.Successor, s.Revision, MoveFailure{}
+		o.Permanent, o.Reason = b.Permanent, b.Reason
 	}
-	return s.withOwnership(d, o)
+	return s.withOwnership(sh, o)
 }
 
-// mayServe says that the roles fit each other, that copies go to voters, and the domain to a schedulable one (H-001).
-func (s *State) mayServe(d *Domain, b *Reassign) bool {
+// nextEpoch returns the ownership with which another node takes over a shard.
+func (s *State) nextEpoch(sh Shard, owner ident.Node, permanent bool) Ownership {
+	o := Ownership{Node: owner, OwnerEpoch: s.Revision, From: sh.Owner()}
+	// Members of version 0 know no preferred owner, and all members must reach the same state.
+	if preferred := sh.PreferredOwner(); s.Version > 0 && !permanent && preferred != owner && !s.Dropped(preferred) {
+		o.Preferred = preferred
+	}
+	return o
+}
+
+// validRoles reports whether new replicas are voters other than the owner, a successor is a replica,
+// and a node that gets the shard is schedulable.
+func (s *State) validRoles(sh Shard, b *Reassign) bool {
 	for _, n := range b.Replicas {
-		if n == b.Owner || d.Ownership.Replica(n).Node == 0 && (s.Nodes[n].ID == 0 || s.Nodes[n].Role != Voter) {
+		if n == b.Owner || sh.Replica(n).Node == 0 && (s.Nodes[n].ID == 0 || s.Nodes[n].Role != Voter) {
 			return false
 		}
 	}
-	if b.Owner != d.Owner() {
+	if b.Owner != sh.Owner() {
 		return s.Schedulable(b.Owner) && b.Successor == 0
 	}
 	return b.Successor == 0 || slices.Contains(b.Replicas, b.Successor) && s.Schedulable(b.Successor)
 }
 
-// carried gives d with all guest state in the next generation.
-func (d *Domain) carried() *Domain {
-	next := *d
-	for k := range d.OfKind(ident.KindWASM) {
-		l := *d.Lifetimes(k.Name)
-		l.Highest++
-		l.Carried = l.Highest
-		next.lifetimes = next.lifetimes.With(k, &l)
-	}
-	return &next
-}
-
 func (s *State) completeReplica(b *CompleteReplica) *State {
-	d := s.Domains[b.Domain]
-	if d == nil || d.Ownership.OwnerEpoch != b.OwnerEpoch {
+	sh, exists := s.Shard(ident.ShardID{Domain: b.Domain, Shard: b.Shard})
+	if !exists || sh.OwnerEpoch != b.OwnerEpoch {
 		return nil
 	}
-	o := d.Ownership
+	o := *sh.Ownership
 	i := slices.Index(o.Replicas, Replica{Node: b.Node, Since: b.Since})
 	if i < 0 {
 		return nil
 	}
 	o.Replicas = slices.Clone(o.Replicas)
 	o.Replicas[i].Complete = true
-	return s.withOwnership(d, o)
+	return s.withOwnership(sh, o)
 }
 
 func (s *State) endRecovery(b *EndRecovery) *State {
-	d := s.Domains[b.Domain]
-	if d == nil || d.Ownership.OwnerEpoch != b.OwnerEpoch || !d.Ownership.Recovering {
+	sh, exists := s.Shard(ident.ShardID{Domain: b.Domain, Shard: b.Shard})
+	if !exists || sh.OwnerEpoch != b.OwnerEpoch || !sh.Recovering {
 		return nil
 	}
-	o := d.Ownership
+	o := *sh.Ownership
 	o.Recovering, o.Sources, o.Recovered = false, nil, b.Recovered
 	for _, r := range b.Recovered {
-		if old := d.Lifetimes(r.Key.Name); old != nil && r.All && r.Key.Kind == ident.KindWASM {
-			l := *old
-			l.Default, l.Highest, l.own = old.Highest+1, old.Highest+1, nil
-			s = s.withLifetimes(s.Domains[b.Domain], r.Key.Name, &l)
+		if r.All {
+			sh.Domain = sh.Domain.discardState(r.Key)
 		}
 	}
-	return s.withOwnership(s.Domains[b.Domain], o)
+	return s.withOwnership(sh, o)
 }
 
 func (s *State) endMove(b *EndMove) *State {
-	d := s.Domains[b.Domain]
-	if d == nil || d.Ownership.Successor == 0 || d.Ownership.Move != b.Move {
+	sh, exists := s.Shard(ident.ShardID{Domain: b.Domain, Shard: b.Shard})
+	if !exists || sh.Successor == 0 || sh.Move != b.Move {
 		return nil
 	}
-	o := d.Ownership
+	o := *sh.Ownership
 	switch to := o.Replica(o.Successor); {
 	case b.Failure.Code != "":
-		o.Successor, o.Failure = 0, b.Failure
+		o.cancelMove(b.Failure)
 	case !to.Complete || o.Recovering || !s.Schedulable(to.Node):
-		o.abandon("node " + to.Node.String() + " can no longer take the domain")
+		o.cancelMove(successorUnavailable(to.Node))
 	default:
-		replicas := slices.Clone(o.Replicas)
-		replicas[slices.Index(replicas, to)] = Replica{Node: o.Node, Since: s.Revision, Complete: true}
-		slices.SortFunc(replicas, func(a, b Replica) int { return cmp.Compare(a.Node, b.Node) })
-		o = Ownership{Node: to.Node, OwnerEpoch: s.Revision, From: o.Node, Replicas: replicas, Recovered: o.Recovered}
+		o = s.nextEpoch(sh, to.Node, sh.Permanent)
+		o.Replicas, o.Recovered, o.Reason = slices.Clone(sh.Replicas), sh.Recovered, sh.Reason
+		o.Replicas[slices.Index(o.Replicas, to)] = Replica{Node: sh.Node, Since: s.Revision, Complete: true}
+		slices.SortFunc(o.Replicas, func(a, b Replica) int { return cmp.Compare(a.Node, b.Node) })
 	}
-	return s.withOwnership(d, o)
+	return s.withOwnership(sh, o)
 }
 
-func (o *Ownership) abandon(why string) {
-	o.Successor, o.Failure = 0, MoveFailure{fault.ClusterMove, why}
+func (o *Ownership) cancelMove(why MoveFailure) {
+	o.Successor, o.Permanent, o.Reason, o.Failure = 0, false, "", why
 }
 
-// abandonMoves ends the moves from and to a node that has started again: what it had prepared is gone (H-020).
-func (s *State) abandonMoves(n ident.Node) *State {
-	for _, d := range s.Domains {
-		if o := d.Ownership; o.Successor == n || o.Successor != 0 && o.Node == n {
-			o.abandon("node " + n.String() + " started again during the move")
-			s = s.withOwnership(d, o)
+func successorUnavailable(n ident.Node) MoveFailure {
+	return MoveFailure{fault.ClusterMove, "node " + n.String() + " can no longer take the domain"}
+}
+
+// cancelMoves cancels the moves from and to a node that restarted and so lost what it had prepared.
+func (s *State) cancelMoves(n ident.Node) *State {
+	return s.updateShards(func(o *Ownership) bool {
+		affected := o.Successor == n || o.Successor != 0 && o.Node == n
+		if affected {
+			o.cancelMove(MoveFailure{fault.ClusterMove, "node " + n.String() + " started again during the move"})
+		}
+		return affected
+	})
+}
+
+// forgetPreferred makes the shards that prefer a dropped node prefer their owners.
+func (s *State) forgetPreferred(n ident.Node) *State {
+	return s.updateShards(func(o *Ownership) bool {
+		affected := o.Preferred == n
+		if affected {
+			o.Preferred = 0
+		}
+		return affected
+	})
+}
+
+// updateShards passes a copy of each ownership to update, and stores those that it changed.
+func (s *State) updateShards(update func(*Ownership) (changed bool)) *State {
+	for sh := range s.Shards() {
+		if o := *sh.Ownership; update(&o) {
+			sh.Domain = s.Domains[sh.ID.Domain] // with the updates of its other shards
+			s = s.withOwnership(sh, o)
 		}
 	}
 	return s
 }
 
-// withOwnership gives a state in which d has o, and its runtime nodes follow.
-func (s *State) withOwnership(d *Domain, o Ownership) *State {
-	next := *d
-	next.Ownership = o
-	next.Ownership.Changed = s.Revision
-	if o.Node != d.Ownership.Node || !slices.Equal(o.ReplicaNodes(), d.Ownership.ReplicaNodes()) {
-		for k := range d.Schedule.Keys() {
-			next.place(o.assignment(k))
-		}
+// withOwnership returns a state that has sh.Domain, with o as the ownership of sh.
+func (s *State) withOwnership(sh Shard, o Ownership) *State {
+	next := *sh.Domain
+	o.Changed = s.Revision
+	*next.Shard(sh.ID.Shard) = o
+	for k := range next.Schedule.Keys() {
+		next.place(o.assignment(k))
 	}
 	return s.withDomain(&next)
 }

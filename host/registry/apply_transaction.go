@@ -99,6 +99,10 @@ func (s *State) setTransactionState(c *Command, b *SetTransactionState) (*State,
 	if !slices.Contains(legalMoves[t.State], b.To) {
 		return s, refused(fault.TransactionState, "transaction "+t.ID.String()+" is "+t.State.String()+" and cannot become "+b.To.String())
 	}
+	if len(b.Report) > 0 {
+		t = new(*t)
+		t.Report = b.Report
+	}
 	switch b.To {
 	case TransactionCommitting:
 		return s.commit(c, t, b.Frozen)
@@ -198,7 +202,7 @@ func (b *MutateModels) Divide(bytes int) []*MutateModels {
 		part.Assign = append(part.Assign, a)
 	}
 	last := parts[len(parts)-1]
-	last.Binds, last.Renew = b.Binds, b.Renew
+	last.Binds, last.Renew, last.Live = b.Binds, b.Renew, b.Live
 	return parts
 }
 
@@ -217,7 +221,7 @@ func (s *State) applyPart(c *Command, b *MutateModels) (*State, Result, error) {
 	if b.Partial {
 		return s.withTransaction(&next), applied(), nil
 	}
-	whole := &MutateModels{Domain: b.Domain, Base: b.Base, Binds: b.Binds, Renew: b.Renew}
+	whole := &MutateModels{Domain: b.Domain, Base: b.Base, Binds: b.Binds, Renew: b.Renew, Live: b.Live}
 	for _, part := range next.Staged {
 		whole.Drops, whole.Puts, whole.Assign = append(whole.Drops, part.Drops...), append(whole.Puts, part.Puts...), append(whole.Assign, part.Assign...)
 	}

@@ -90,6 +90,9 @@ type Assignment struct {
 	Node ident.Node
 	// Replicas hold copies of its state; none in a cluster of one.
 	Replicas []ident.Node
+	// Shard and its preferred owner are set by Domain.Assignment. Commands do not store them.
+	Shard     ident.Shard
+	Preferred ident.Node
 }
 
 // MutateModels changes the definitions of a domain as one candidate, planned against revision Base of its models. Drops come first. A
@@ -106,6 +109,9 @@ type MutateModels struct {
 	// Earlier counts the parts of the same step before this one, and Partial says that more follow; see Divide.
 	Earlier uint32
 	Partial bool
+	// Live allows any change to a running domain: the proposer has paused what the change affects.
+	// It requires State.Upgraded.
+	Live bool
 }
 
 // Renewal says that the saved state of a WASM processor does not outlive a mutation: its schemas or its branch change, or with Rebound its module.
@@ -195,6 +201,8 @@ type SetTransactionState struct {
 	FailedOperation uint32
 	Failure         Outcome
 	Frozen          []Frozen
+	// Report replaces Transaction.Report unless it is empty. It requires State.Upgraded.
+	Report []byte
 }
 
 // AdmitVersion gives the next version of a resource its number. The command's user owns the upload. Repeated with an upload identity that has

@@ -4,46 +4,59 @@ package registry
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// The bodies of this file move domains and their copies. They change neither model nor lifecycle, so they pass the fence of a committing
-// transaction. Each is a compare-and-set: what was computed for another ownership is stale and has no effect, a repetition included.
+// The commands in this file change neither definitions nor lifecycle, so a committing transaction
+// does not block them. Those that name a shard are a compare-and-set: a command computed for another
+// ownership is stale and has no effect, which makes them safe to retry.
 
-// Reassign is what the leader decided for the ownership whose Changed is Base. It is also stale when it gives the domain to a node that is not
-// schedulable.
+// Reassign replaces the ownership whose Changed is Base. It is stale if it gives the shard to a node
+// that is not schedulable.
 //
-// Another Owner takes the domain by force, and every branch of guest state goes on in the next generation (W-135). A domain that never ran has
-// no state and no writer, so it just changes hands.
+// A different Owner is a failover, which carries all operator state into a new generation. A shard
+// that never ran has no state and no writer, so it simply changes owner.
 type Reassign struct {
 	Domain ident.Domain
+	Shard  ident.Shard
 	Base   ident.Revision
-	// Generation is that of the domain, so that what was meant for one that never ran does not meet one that does.
+	// Generation is the domain's, so that a decision about a domain that never ran is stale once it
+	// has started.
 	Generation ident.Generation
 	Owner      ident.Node
-	// Replicas that were assigned before stay as complete as they are.
+	// Replicas that were already assigned keep their Complete flag.
 	Replicas []ident.Node
-	// Successor is one of the replicas, or 0. Another one than before ends the move that is under way.
+	// Successor is one of the replicas, or 0. Changing it cancels the move in progress.
 	Successor ident.Node
 	Waiting   string
+	// Permanent makes a new Successor the preferred owner once it takes over. Without a Successor it
+	// makes Owner the preferred owner. It requires State.Upgraded.
+	Permanent bool
+	// Reason explains a new Owner or Successor. It requires State.Upgraded.
+	Reason string
 }
 
-// CompleteReplica is the word of the owner that a replica has everything.
+// CompleteReplica is the owner's report that a replica has caught up.
 type CompleteReplica struct {
 	Domain     ident.Domain
+	Shard      ident.Shard
 	OwnerEpoch ident.Revision
 	Node       ident.Node
 	Since      ident.Revision
 }
 
-// EndRecovery records with which state the owner goes on after a forced change. The first one of a tenure counts (H-033).
+// EndRecovery records the state that the owner resumes with after a failover. Only the first one of
+// an epoch takes effect.
 type EndRecovery struct {
 	Domain     ident.Domain
+	Shard      ident.Shard
 	OwnerEpoch ident.Revision
 	Recovered  []Recovered
 }
 
-// EndMove is the word of the owner on a planned move. Without a Failure it has released the domain: it writes no more, and all that it stored is
-// at its replicas. The successor, which must be complete, is the owner then, and the former owner a complete replica.
+// EndMove is the owner's report on a planned move. Without a Failure, the owner has stopped writing
+// and its replicas have everything that it stored. The successor, which must be complete, then
+// becomes the owner, and the previous owner becomes a complete replica.
 type EndMove struct {
 	Domain  ident.Domain
+	Shard   ident.Shard
 	Move    ident.Revision
 	Failure MoveFailure
 }

@@ -37,7 +37,8 @@ type AdmitNode struct {
 // PromoteNode records that Raft has made a learner a voter.
 type PromoteNode struct{ Node ident.Node }
 
-// DropNode ends a membership, unless the node has started again since Incarnation. What the node owned is left for a takeover.
+// DropNode ends a membership, unless the node has started again since Incarnation. Its shards
+// then fail over.
 type DropNode struct {
 	Node        ident.Node
 	Incarnation ident.Incarnation
@@ -48,7 +49,7 @@ func (*AdmitNode) body()   {}
 func (*PromoteNode) body() {}
 func (*DropNode) body()    {}
 
-// Dropped says that a node was a member and will never be one again.
+// Dropped reports whether a node was a member and will never be one again.
 func (s *State) Dropped(n ident.Node) bool {
 	_, member := s.Nodes[n]
 	return !member && n <= s.LastNode
@@ -134,7 +135,7 @@ func (s *State) dropNode(b *DropNode) (*State, Result) {
 	next.LastNode = s.highestNode()
 	next.Nodes = maps.Clone(s.Nodes)
 	delete(next.Nodes, b.Node)
-	return next.failUploads(b.Node), applied()
+	return next.failUploads(b.Node).forgetPreferred(b.Node), applied()
 }
 
 func (s *State) withMember(n Node) *State {

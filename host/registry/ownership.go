@@ -10,68 +10,95 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Ownership says where a domain lives, whether it runs or is stopped. The zero value is a domain that never left the first node.
+// Ownership says which nodes hold a shard, running or stopped. The zero value is a shard that has
+// never left node 1.
+//
+// The owner changes in one of two ways, and each begins a new ownership epoch:
+//
+//   - Planned move: a Reassign names a Successor, the owner drains, and its EndMove swaps the two.
+//     The new owner may write at once.
+//   - Failover: a Reassign names another owner. That node waits for the old lease to expire, gathers
+//     the state from Sources and commits EndRecovery.
 type Ownership struct {
-	// Node runs the domain and has its positions and checkpoints; read it with Domain.Owner.
+	// Node runs the shard and stores its positions and checkpoints. Read it with Owner.
 	Node ident.Node
-	// OwnerEpoch is the revision that made Node the owner. What carries an older one is refused.
+	// OwnerEpoch is the revision that made Node the owner. Requests of older epochs are rejected.
 	OwnerEpoch ident.Revision
-	// Changed is the revision that last changed anything in here.
+	// Changed is the revision that last changed any field.
 	Changed ident.Revision
-	// From owned it before. Forced says that From did not release it, and so may write until its lease ends.
+	// Preferred is the node that failback returns the shard to, or 0 if that is the owner. Read it
+	// with PreferredOwner.
+	Preferred ident.Node
+	// From is the previous owner. Forced is set if it did not release the shard, and so may write
+	// until its lease expires.
 	From   ident.Node
 	Forced bool
-	// Recovering lasts from a forced change until the owner has recorded which state it goes on with.
+	// Reason says why the shard is moving to Successor or, without one, why it left From. It may be
+	// empty.
+	Reason string
+	// Recovering is set from a failover until EndRecovery.
 	Recovering bool
-	// Sources had all that was acknowledged when the recovery began, ascending; none after it.
+	// Sources are the nodes that had all acknowledged state when the recovery began, in ascending
+	// order. It is nil unless Recovering.
 	Sources []ident.Node
-	// Recovered is that record of the last forced change.
+	// Recovered is the outcome of the last recovery.
 	Recovered []Recovered
-	// Replicas store each position and checkpoint before it counts, ascending by node.
+	// Replicas store each position and checkpoint before it is acknowledged. They are ordered by node.
 	Replicas []Replica
-	// Successor is the replica that a planned move leads to; 0 without one.
+	// Successor is the replica that a planned move leads to, or 0. If Permanent is set, it also
+	// becomes the preferred owner when the move succeeds.
 	Successor ident.Node
-	// Move is the revision that began the last move of this tenure, Failure why it left the domain here.
+	Permanent bool
+	// Move is the revision that began the last move of this epoch, and Failure is why that failed.
 	Move    ident.Revision
 	Failure MoveFailure
-	// Waiting says why no node takes the place of a lost owner; mostly empty.
+	// Waiting says why the shard can neither make progress nor fail over. It is normally empty.
 	Waiting string
 }
 
-// MoveFailure is why a planned move was given up. An empty Code is none.
+// MoveFailure is why a planned move was cancelled. An empty Code means no failure.
 type MoveFailure struct {
 	Code fault.Code
 	Text string
 }
 
-// Recovered is what became of the state of one runtime node when its owner was lost.
+// Recovered is the outcome of a failover for the state of one operator.
 type Recovered struct {
 	Key Key
-	// Resets are `component:cause` words; without any, all of it was recovered.
+	// Resets lists what was lost, as `component:cause`. It is empty if all state was recovered.
 	Resets []string
-	// All says that every branch of a WASM processor begins anew, in a further generation.
+	// All is set if every branch was reset.
 	All bool
 }
 
-// Replica is a node that holds a copy of the state of a domain.
+// Replica is a node that holds a copy of a shard's state.
 type Replica struct {
 	Node ident.Node
-	// Since is the revision that assigned it.
+	// Since is the revision that assigned the replica.
 	Since ident.Revision
-	// Complete says that it has also what was stored before that. It stays so when the owner changes.
+	// Complete is set once it has caught up. It stays set when the owner changes.
 	Complete bool
 }
 
-// Owner is the node that the domain lives on.
-func (d *Domain) Owner() ident.Node { return cmp.Or(d.Ownership.Node, 1) }
+// Owner returns the owner of shard 0.
+func (d *Domain) Owner() ident.Node { return d.Ownership.Owner() }
 
-// Holders lists the nodes that have all that was acknowledged, ascending.
-func (d *Domain) Holders() []ident.Node {
-	if d.Ownership.Recovering {
-		return d.Ownership.Sources
+// Holders returns the holders of shard 0.
+func (d *Domain) Holders() []ident.Node { return d.Ownership.Holders() }
+
+// Owner returns the node that runs the shard.
+func (o Ownership) Owner() ident.Node { return cmp.Or(o.Node, 1) }
+
+// PreferredOwner returns the node that should run the shard when it is available.
+func (o Ownership) PreferredOwner() ident.Node { return cmp.Or(o.Preferred, o.Owner()) }
+
+// Holders returns the nodes that have all acknowledged state, in ascending order.
+func (o Ownership) Holders() []ident.Node {
+	if o.Recovering {
+		return o.Sources
 	}
-	nodes := []ident.Node{d.Owner()}
-	for _, r := range d.Ownership.Replicas {
+	nodes := []ident.Node{o.Owner()}
+	for _, r := range o.Replicas {
 		if r.Complete {
 			nodes = append(nodes, r.Node)
 		}
@@ -80,7 +107,7 @@ func (d *Domain) Holders() []ident.Node {
 	return nodes
 }
 
-// Replica finds one; it is zero when the node is none.
+// Replica returns the replica on a node, or the zero value if there is none.
 func (o Ownership) Replica(n ident.Node) Replica {
 	for _, r := range o.Replicas {
 		if r.Node == n {
@@ -90,7 +117,7 @@ func (o Ownership) Replica(n ident.Node) Replica {
 	return Replica{}
 }
 
-// ReplicaNodes lists the nodes of Replicas. The caller owns the list.
+// ReplicaNodes returns the nodes of Replicas in a new slice.
 func (o Ownership) ReplicaNodes() (nodes []ident.Node) {
 	for _, r := range o.Replicas {
 		nodes = append(nodes, r.Node)
@@ -98,13 +125,15 @@ func (o Ownership) ReplicaNodes() (nodes []ident.Node) {
 	return nodes
 }
 
-// Schedulable says that a node may be given a domain or a copy: it is a voter, and neither cordoned nor terminating.
+// Schedulable reports whether a node may be given a shard: it is a voter, and neither cordoned nor
+// terminating.
 func (s *State) Schedulable(id ident.Node) bool {
 	n, member := s.Nodes[id]
 	return member && n.Role == Voter && !n.Cordoned && !n.Terminating
 }
 
-// ReplicasWanted is how many copies beside the owner's a domain should have: as many as the cluster may lose voters.
+// ReplicasWanted returns how many replicas a shard should have besides its owner: one for each voter
+// that the cluster can lose.
 func (s *State) ReplicasWanted() int {
 	voters := 0
 	for _, n := range s.Nodes {

@@ -5,6 +5,7 @@ package registry
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -20,6 +21,8 @@ type Node struct {
 	Role        Role
 	// Cordoned keeps domains from coming here until it is undone, Terminating until this incarnation ends.
 	Cordoned, Terminating bool
+	// FailureTimeout is what the node was configured with; 0 is DefaultFailureTimeout.
+	FailureTimeout time.Duration
 }
 
 // Role is the part of a node in the log. The numbers are stored.
@@ -45,6 +48,12 @@ type State struct {
 	// LastNode is the highest number that a node ever had; 0 until one is admitted or dropped.
 	LastNode ident.Node
 	Invites  map[Digest]Invite
+	// Version is a cluster version that every member supports. It never decreases.
+	Version ClusterVersion
+	// Failback is how long a preferred owner must be available before its shards move back to it.
+	Failback time.Duration
+	// OldTimeout is zero unless the failure timeout was lowered recently.
+	OldTimeout OldTimeout
 
 	executions   *byReference[*Execution]
 	transactions *byReference[*Transaction]
@@ -60,6 +69,7 @@ type State struct {
 func NewState() *State {
 	return &State{
 		Limits:       DefaultLimits(),
+		Failback:     DefaultFailback,
 		Nodes:        map[ident.Node]Node{},
 		Domains:      map[ident.Domain]*Domain{},
 		Users:        map[ident.Name]User{},

@@ -88,4 +88,6 @@ type Transaction struct {
 	Began           vtime.UTC
 	Active          vtime.UTC // the last admitted operation
 	Finished        vtime.UTC
+	// Report is the impact report, opaque to this package. The tombstone keeps it.
+	Report []byte
 }

@@ -40,7 +40,8 @@ type checkpointDB struct {
 	create   func() error              // makes sure of db, once
 	bytes    atomic.Uint64
 	lastFile atomic.Uint64
-	stuck    atomic.Bool // a worker panicked, perhaps under a lock of Pebble
+	rejected atomic.Int64 // bytes of the last write that did not fit; see Store.DiskFull
+	stuck    atomic.Bool  // a worker panicked, perhaps under a lock of Pebble
 
 	rounds, files, reads, sweeps queue
 	workers                      sync.WaitGroup

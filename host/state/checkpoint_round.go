@@ -23,6 +23,7 @@ func (g *checkpointDB) room(bytes int) error {
 	if usage.AvailBytes >= reserve+uint64(bytes) {
 		return nil
 	}
+	g.rejected.Store(int64(bytes))
 	return fault.New(fault.StateDiskFull, "state", ident.Ref{}, fmt.Sprintf(
 		"the disk of %s has %d MiB free and checkpoints must leave %d MiB; free space, or RESET or DROP a WASM processor", g.hooks.dir, usage.AvailBytes>>20, reserve>>20), nil)
 }

@@ -67,6 +67,10 @@ type (
 	ControlEndMove             = controlfb.EndMoveT
 	ControlCordon              = controlfb.CordonT
 	ControlTerminate           = controlfb.TerminateT
+	ControlRaiseVersion        = controlfb.RaiseVersionT
+	ControlSetFailback         = controlfb.SetFailbackT
+	ControlSetFailureTimeout   = controlfb.SetFailureTimeoutT
+	ControlExpireOldTimeout    = controlfb.ExpireOldTimeoutT
 	ControlRecovered           = controlfb.RecoveredT
 	ControlStoredReplica       = controlfb.StoredReplicaT
 	ControlStoredOwnership     = controlfb.StoredOwnershipT
@@ -124,4 +128,8 @@ const (
 	ControlBodyEndMove             = controlfb.BodyEndMove
 	ControlBodyCordon              = controlfb.BodyCordon
 	ControlBodyTerminate           = controlfb.BodyTerminate
+	ControlBodyRaiseVersion        = controlfb.BodyRaiseVersion
+	ControlBodySetFailback         = controlfb.BodySetFailback
+	ControlBodySetFailureTimeout   = controlfb.BodySetFailureTimeout
+	ControlBodyExpireOldTimeout    = controlfb.BodyExpireOldTimeout
 )

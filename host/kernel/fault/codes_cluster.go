@@ -4,21 +4,22 @@ package fault
 
 // Codes of host/cluster: membership, ownership, replicated state.
 const (
-	ClusterMove        Code = "cluster.move"
-	ClusterNoPlace     Code = "cluster.no_place"
-	ClusterInvite      Code = "cluster.invite"
-	ClusterRetired     Code = "cluster.retired"
-	ClusterNodeUnknown Code = "cluster.node_unknown"
-	ClusterOwnerAway   Code = "cluster.owner_away"
-	ClusterNoLink      Code = "cluster.no_link"
-	ClusterNodeAlive   Code = "cluster.node_alive"
+	ClusterMove           Code = "cluster.move"
+	ClusterNoPlace        Code = "cluster.no_place"
+	ClusterInvite         Code = "cluster.invite"
+	ClusterRetired        Code = "cluster.retired"
+	ClusterNodeUnknown    Code = "cluster.node_unknown"
+	ClusterOwnerAway      Code = "cluster.owner_away"
+	ClusterNoLink         Code = "cluster.no_link"
+	ClusterNodeAlive      Code = "cluster.node_alive"
+	ClusterUpgradePending Code = "cluster.upgrade_pending"
 )
 
 // clusterCodes is the part of the catalogue that belongs to host/cluster.
 func clusterCodes() []Entry {
 	return []Entry{
 		{ClusterMove, ClassExternal, RetryAfterBackoff, "A planned move was cancelled; the domain keeps its owner.",
-			"retry DRAIN NODE"},
+			"retry the statement"},
 		{ClusterNoPlace, ClassUser, RetryNever, "No other node can take the domain.",
 			"start or UNCORDON a node that has its connectors and files"},
 		{ClusterInvite, ClassUser, RetryNever, "The invite is used, expired, invalid or for another cluster.",
@@ -34,5 +35,7 @@ func clusterCodes() []Entry {
 			"start it with --link-listen HOST:PORT"},
 		{ClusterNodeAlive, ClassUser, RetryNever, "A running node cannot be dropped.",
 			"DRAIN it, stop its process, then drop it"},
+		{ClusterUpgradePending, ClassUser, RetryNever, "The statement needs a newer version than some node runs.",
+			"upgrade or drop the remaining nodes; SHOW CLUSTER STATUS shows each node's cluster_version"},
 	}
 }

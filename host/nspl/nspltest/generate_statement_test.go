@@ -45,6 +45,10 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 	"invite node": func(t *rapid.T) ast.Statement {
 		return &ast.ChangeNode{Verb: ast.InviteNode, Valid: rapid.Ptr(rapid.Custom(duration), true).Draw(t, "valid")}
 	},
+	"rebalance": func(*rapid.T) ast.Statement { return &ast.ChangeNode{Verb: ast.Rebalance} },
+	"alter cluster": func(t *rapid.T) ast.Statement {
+		return &ast.ChangeNode{Verb: ast.AlterCluster, After: rapid.Ptr(rapid.Custom(duration), true).Draw(t, "after")}
+	},
 	"change node": func(t *rapid.T) ast.Statement {
 		verbs := []ast.NodeVerb{ast.CordonNode, ast.UncordonNode, ast.DrainNode, ast.DropNode}
 		return &ast.ChangeNode{Verb: rapid.SampledFrom(verbs).Draw(t, "verb"), Name: name(t)}

@@ -23,3 +23,18 @@ func changeNode(verb ast.NodeVerb) func(*parser, int) ast.Statement {
 		return s
 	}
 }
+
+func parseRebalance(p *parser, start int) ast.Statement {
+	return &ast.ChangeNode{Node: p.from(start), Verb: ast.Rebalance}
+}
+
+func parseAlterCluster(p *parser, start int) ast.Statement {
+	s := &ast.ChangeNode{Verb: ast.AlterCluster}
+	p.expect("SET REBALANCE")
+	if !p.accept("OFF") {
+		p.expect("AFTER")
+		s.After = new(p.duration("the delay"))
+	}
+	s.Node = p.from(start)
+	return s
+}

@@ -16,6 +16,7 @@ type statementForm struct {
 
 // statements is the language: one line a statement that has more than keywords. CREATE has a table of its own.
 var statements = withKeywordStatements([]choice[statementForm]{
+	{"ALTER CLUSTER", statementForm{parseAlterCluster}},
 	{"ALTER RELAY", statementForm{parseAlterRelay}},
 	{"ALTER USER", statementForm{parseAlterUser}},
 	{"ALTER WASM PROCESSOR", statementForm{parseAlterWASM}},
@@ -27,6 +28,7 @@ var statements = withKeywordStatements([]choice[statementForm]{
 	{"GRANT", statementForm{grant("TO")}},
 	{"INVITE NODE", statementForm{parseInvite}},
 	{"LIST", statementForm{parseList}},
+	{"REBALANCE", statementForm{parseRebalance}},
 	{"REBIND RESOURCE", statementForm{parseRebind}},
 	{"RESET WASM PROCESSOR", statementForm{parseReset}},
 	{"REVOKE", statementForm{grant("FROM")}},

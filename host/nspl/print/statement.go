@@ -95,6 +95,12 @@ func (p *printer) command(stmt ast.Statement) {
 
 func changeNode(s *ast.ChangeNode) string {
 	switch {
+	case s.Verb == ast.Rebalance:
+		return "REBALANCE"
+	case s.After != nil:
+		return "ALTER CLUSTER SET REBALANCE AFTER " + s.After.Text
+	case s.Verb == ast.AlterCluster:
+		return "ALTER CLUSTER SET REBALANCE OFF"
 	case s.Verb != ast.InviteNode:
 		return string(s.Verb) + " NODE " + name(s.Name)
 	case s.Valid != nil:

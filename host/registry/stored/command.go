@@ -115,14 +115,14 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 	case *wire.ControlSetTransactionState:
 		return &registry.SetTransactionState{
 			Transaction: r.given(v.Transaction), To: registry.TransactionState(v.To), FailedOperation: v.FailedOperation, Failure: r.outcome(v.Failure),
-			Frozen: each(v.Frozen, r.frozen),
+			Frozen: each(v.Frozen, r.frozen), Report: optionalBytes(v.Report),
 		}
 	case *wire.ControlConclude:
 		return &registry.Conclude{}
 	case *wire.ControlObserveClock:
 		return &registry.ObserveClock{}
 	}
-	if body := cmp.Or(r.membershipBody(b), r.resourceBody(b), r.lifetimesBody(b), r.ownershipBody(b)); body != nil {
+	if body := cmp.Or(r.membershipBody(b), r.resourceBody(b), r.lifetimesBody(b), r.ownershipBody(b), r.settingBody(b)); body != nil {
 		return body
 	}
 	r.fail("command body %d", b.Type)
@@ -198,12 +198,12 @@ func packClientBody(b registry.Body) *wire.ControlBody {
 	case *registry.SetTransactionState:
 		return &wire.ControlBody{Type: wire.ControlBodySetTransactionState, Value: &wire.ControlSetTransactionState{
 			Transaction: packReference(v.Transaction), To: wire.ControlTransactionState(v.To), FailedOperation: v.FailedOperation,
-			Failure: packOutcome(v.Failure), Frozen: each(v.Frozen, packFrozen),
+			Failure: packOutcome(v.Failure), Frozen: each(v.Frozen, packFrozen), Report: optionalBytes(v.Report),
 		}}
 	case *registry.Conclude:
 		return &wire.ControlBody{Type: wire.ControlBodyConclude, Value: &wire.ControlConclude{}}
 	}
-	return cmp.Or(packMembershipBody(b), packResourceBody(b), packLifetimesBody(b), packOwnershipBody(b))
+	return cmp.Or(packMembershipBody(b), packResourceBody(b), packLifetimesBody(b), packOwnershipBody(b), packSettingBody(b))
 }
 
 func packPut(p registry.Put) *wire.ControlPut {
@@ -216,7 +216,7 @@ func (r *reader) mutation(v *wire.ControlMutateModels) *registry.MutateModels {
 	return &registry.MutateModels{
 		Domain: ident.Name(v.Domain), Base: ident.Revision(v.Base), Drops: r.keys(v.Drops), Puts: each(v.Puts, r.put),
 		Assign: each(v.Assign, r.assignment), Binds: each(v.Binds, r.binding), Renew: each(v.Renew, r.renewal),
-		Earlier: v.Earlier, Partial: v.Partial,
+		Earlier: v.Earlier, Partial: v.Partial, Live: v.Live,
 	}
 }
 
@@ -224,6 +224,6 @@ func packMutation(v *registry.MutateModels) *wire.ControlMutateModels {
 	return &wire.ControlMutateModels{
 		Domain: string(v.Domain), Base: uint64(v.Base), Drops: each(v.Drops, packKey), Puts: each(v.Puts, packPut),
 		Assign: each(v.Assign, packAssignment), Binds: each(v.Binds, packBinding), Renew: each(v.Renew, packRenewal),
-		Earlier: v.Earlier, Partial: v.Partial,
+		Earlier: v.Earlier, Partial: v.Partial, Live: v.Live,
 	}
 }

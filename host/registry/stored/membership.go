@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -49,7 +50,7 @@ func packMembership(s *registry.State, w *wire.ControlSnapshot) {
 		n := s.Nodes[id]
 		w.Nodes = append(w.Nodes, &wire.ControlStoredNode{
 			Node: uint64(n.ID), Incarnation: max(uint64(n.Incarnation), 1), Logical: n.Logical, Session: n.Session, Link: n.Link, Role: uint8(n.Role),
-			Cordoned: n.Cordoned, Terminating: n.Terminating,
+			Cordoned: n.Cordoned, Terminating: n.Terminating, FailureTimeoutNs: int64(n.FailureTimeout),
 		})
 	}
 	for _, hash := range slices.SortedFunc(maps.Keys(s.Invites), func(a, b registry.Digest) int { return bytes.Compare(a[:], b[:]) }) {
@@ -63,7 +64,7 @@ func (r *reader) membership(w *wire.ControlSnapshot, s *registry.State) {
 	for _, v := range w.Nodes {
 		n := registry.Node{
 			ID: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Logical: v.Logical, Session: v.Session, Link: v.Link, Role: registry.Role(v.Role),
-			Cordoned: v.Cordoned, Terminating: v.Terminating,
+			Cordoned: v.Cordoned, Terminating: v.Terminating, FailureTimeout: time.Duration(v.FailureTimeoutNs),
 		}
 		if n.Role > registry.Joining {
 			r.fail("role %d", n.Role)

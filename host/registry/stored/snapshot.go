@@ -80,6 +80,7 @@ func packState(s *registry.State) *wire.ControlSnapshot {
 		Limits: packLimits(s.Limits),
 	}
 	packMembership(s, w)
+	packSettings(s, w)
 	for _, name := range s.DomainNames() {
 		w.Domains = append(w.Domains, packDomain(s.Domains[name]))
 	}
@@ -132,6 +133,7 @@ func packTransaction(t *registry.Transaction) *wire.ControlStoredTransaction {
 		State: wire.ControlTransactionState(t.State), Count: t.Count, SourceBytes: t.SourceBytes, Progress: t.Progress,
 		Commit: packReference(t.Commit), FailedOperation: t.FailedOperation, BeganNs: t.Began.NS(), ActiveNs: t.Active.NS(),
 		FinishedNs: t.Finished.NS(), Failure: packOutcome(t.Failure), Frozen: each(t.Frozen, packFrozen), Staged: each(t.Staged, packMutation),
+		Report: optionalBytes(t.Report),
 	}
 	for _, s := range t.Statements.All() {
 		w.Statements = append(w.Statements, &wire.ControlStoredStatement{Text: s.Text, Grammar: s.Grammar})
@@ -144,6 +146,7 @@ func (r *reader) state(w *wire.ControlSnapshot) *registry.State {
 	s.Cluster, s.Revision, s.Now = w.Cluster, ident.Revision(w.Revision), vtime.UTCFromNS(w.NowNs)
 	s.Limits = r.limits(w.Limits)
 	r.membership(w, s)
+	r.settings(w, s)
 	for _, d := range w.Domains {
 		s.Domains[ident.Name(d.Name)] = r.domain(d)
 	}
@@ -214,6 +217,7 @@ func (r *reader) transaction(w *wire.ControlStoredTransaction) *registry.Transac
 		State: registry.TransactionState(w.State), Count: w.Count, SourceBytes: w.SourceBytes, Progress: w.Progress, Commit: r.reference(w.Commit),
 		FailedOperation: w.FailedOperation, Failure: r.outcome(w.Failure), Began: vtime.UTCFromNS(w.BeganNs), Active: vtime.UTCFromNS(w.ActiveNs),
 		Finished: vtime.UTCFromNS(w.FinishedNs), Frozen: each(w.Frozen, r.frozen), Staged: each(w.Staged, r.mutation),
+		Report: optionalBytes(w.Report),
 	}
 	for i, s := range w.Statements {
 		t.Statements = t.Statements.With(registry.Operation(i+1), registry.Statement{Text: s.Text, Grammar: s.Grammar})

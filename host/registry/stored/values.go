@@ -138,3 +138,6 @@ func packLimits(l registry.Limits) *wire.ControlLimits {
 		ResourceVersions: l.ResourceVersions, Versions: l.Versions,
 	}
 }
+
+// optionalBytes copies b. It returns nil if b is empty, so that the field is not written.
+func optionalBytes(b []byte) []byte { return append([]byte(nil), b...) }

@@ -45,6 +45,10 @@ const (
 	BodyCordon              Body = 30
 	BodyTerminate           Body = 31
 	BodySetRight            Body = 32
+	BodyRaiseVersion        Body = 33
+	BodySetFailback         Body = 34
+	BodySetFailureTimeout   Body = 35
+	BodyExpireOldTimeout    Body = 36
 )
 
 var EnumNamesBody = map[Body]string{
@@ -81,6 +85,10 @@ var EnumNamesBody = map[Body]string{
 	BodyCordon:              "Cordon",
 	BodyTerminate:           "Terminate",
 	BodySetRight:            "SetRight",
+	BodyRaiseVersion:        "RaiseVersion",
+	BodySetFailback:         "SetFailback",
+	BodySetFailureTimeout:   "SetFailureTimeout",
+	BodyExpireOldTimeout:    "ExpireOldTimeout",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -117,6 +125,10 @@ var EnumValuesBody = map[string]Body{
 	"Cordon":              BodyCordon,
 	"Terminate":           BodyTerminate,
 	"SetRight":            BodySetRight,
+	"RaiseVersion":        BodyRaiseVersion,
+	"SetFailback":         BodySetFailback,
+	"SetFailureTimeout":   BodySetFailureTimeout,
+	"ExpireOldTimeout":    BodyExpireOldTimeout,
 }
 
 func (v Body) String() string {
@@ -200,6 +212,14 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*TerminateT).Pack(builder)
 	case BodySetRight:
 		return t.Value.(*SetRightT).Pack(builder)
+	case BodyRaiseVersion:
+		return t.Value.(*RaiseVersionT).Pack(builder)
+	case BodySetFailback:
+		return t.Value.(*SetFailbackT).Pack(builder)
+	case BodySetFailureTimeout:
+		return t.Value.(*SetFailureTimeoutT).Pack(builder)
+	case BodyExpireOldTimeout:
+		return t.Value.(*ExpireOldTimeoutT).Pack(builder)
 	}
 	return 0
 }
@@ -334,6 +354,22 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x SetRight
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodySetRight, Value: x.UnPack()}
+	case BodyRaiseVersion:
+		var x RaiseVersion
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyRaiseVersion, Value: x.UnPack()}
+	case BodySetFailback:
+		var x SetFailback
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodySetFailback, Value: x.UnPack()}
+	case BodySetFailureTimeout:
+		var x SetFailureTimeout
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodySetFailureTimeout, Value: x.UnPack()}
+	case BodyExpireOldTimeout:
+		var x ExpireOldTimeout
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyExpireOldTimeout, Value: x.UnPack()}
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ type CompleteReplicaT struct {
 	Tenure uint64 `json:"tenure"`
 	Node   uint64 `json:"node"`
 	Since  uint64 `json:"since"`
+	Shard  byte   `json:"shard"`
 }
 
 func (t *CompleteReplicaT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -25,6 +26,7 @@ func (t *CompleteReplicaT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffse
 	CompleteReplicaAddTenure(builder, t.Tenure)
 	CompleteReplicaAddNode(builder, t.Node)
 	CompleteReplicaAddSince(builder, t.Since)
+	CompleteReplicaAddShard(builder, t.Shard)
 	return CompleteReplicaEnd(builder)
 }
 
@@ -33,6 +35,7 @@ func (rcv *CompleteReplica) UnPackTo(t *CompleteReplicaT) {
 	t.Tenure = rcv.Tenure()
 	t.Node = rcv.Node()
 	t.Since = rcv.Since()
+	t.Shard = rcv.Shard()
 }
 
 func (rcv *CompleteReplica) UnPack() *CompleteReplicaT {
@@ -123,8 +126,20 @@ func (rcv *CompleteReplica) MutateSince(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(10, n)
 }
 
+func (rcv *CompleteReplica) Shard() byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.GetByte(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *CompleteReplica) MutateShard(n byte) bool {
+	return rcv._tab.MutateByteSlot(12, n)
+}
+
 func CompleteReplicaStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func CompleteReplicaAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -137,6 +152,9 @@ func CompleteReplicaAddNode(builder *flatbuffers.Builder, node uint64) {
 }
 func CompleteReplicaAddSince(builder *flatbuffers.Builder, since uint64) {
 	builder.PrependUint64Slot(3, since, 0)
+}
+func CompleteReplicaAddShard(builder *flatbuffers.Builder, shard byte) {
+	builder.PrependByteSlot(4, shard, 0)
 }
 func CompleteReplicaEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

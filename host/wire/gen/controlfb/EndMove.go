@@ -13,6 +13,7 @@ type EndMoveT struct {
 	Move   uint64 `json:"move"`
 	Code   string `json:"code"`
 	Text   string `json:"text"`
+	Shard  byte   `json:"shard"`
 }
 
 func (t *EndMoveT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -33,6 +34,7 @@ func (t *EndMoveT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	EndMoveAddMove(builder, t.Move)
 	EndMoveAddCode(builder, codeOffset)
 	EndMoveAddText(builder, textOffset)
+	EndMoveAddShard(builder, t.Shard)
 	return EndMoveEnd(builder)
 }
 
@@ -41,6 +43,7 @@ func (rcv *EndMove) UnPackTo(t *EndMoveT) {
 	t.Move = rcv.Move()
 	t.Code = string(rcv.Code())
 	t.Text = string(rcv.Text())
+	t.Shard = rcv.Shard()
 }
 
 func (rcv *EndMove) UnPack() *EndMoveT {
@@ -123,8 +126,20 @@ func (rcv *EndMove) Text() []byte {
 	return nil
 }
 
+func (rcv *EndMove) Shard() byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.GetByte(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *EndMove) MutateShard(n byte) bool {
+	return rcv._tab.MutateByteSlot(12, n)
+}
+
 func EndMoveStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func EndMoveAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -137,6 +152,9 @@ func EndMoveAddCode(builder *flatbuffers.Builder, code flatbuffers.UOffsetT) {
 }
 func EndMoveAddText(builder *flatbuffers.Builder, text flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(3, flatbuffers.UOffsetT(text), 0)
+}
+func EndMoveAddShard(builder *flatbuffers.Builder, shard byte) {
+	builder.PrependByteSlot(4, shard, 0)
 }
 func EndMoveEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

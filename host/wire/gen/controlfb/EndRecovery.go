@@ -12,6 +12,7 @@ type EndRecoveryT struct {
 	Domain    string        `json:"domain"`
 	Tenure    uint64        `json:"tenure"`
 	Recovered []*RecoveredT `json:"recovered"`
+	Shard     byte          `json:"shard"`
 }
 
 func (t *EndRecoveryT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -36,6 +37,7 @@ func (t *EndRecoveryT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	EndRecoveryAddDomain(builder, domainOffset)
 	EndRecoveryAddTenure(builder, t.Tenure)
 	EndRecoveryAddRecovered(builder, recoveredOffset)
+	EndRecoveryAddShard(builder, t.Shard)
 	return EndRecoveryEnd(builder)
 }
 
@@ -49,6 +51,7 @@ func (rcv *EndRecovery) UnPackTo(t *EndRecoveryT) {
 		rcv.Recovered(&x, j)
 		t.Recovered[j] = x.UnPack()
 	}
+	t.Shard = rcv.Shard()
 }
 
 func (rcv *EndRecovery) UnPack() *EndRecoveryT {
@@ -138,8 +141,20 @@ func (rcv *EndRecovery) RecoveredLength() int {
 	return 0
 }
 
+func (rcv *EndRecovery) Shard() byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		return rcv._tab.GetByte(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *EndRecovery) MutateShard(n byte) bool {
+	return rcv._tab.MutateByteSlot(10, n)
+}
+
 func EndRecoveryStart(builder *flatbuffers.Builder) {
-	builder.StartObject(3)
+	builder.StartObject(4)
 }
 func EndRecoveryAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -152,6 +167,9 @@ func EndRecoveryAddRecovered(builder *flatbuffers.Builder, recovered flatbuffers
 }
 func EndRecoveryStartRecoveredVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func EndRecoveryAddShard(builder *flatbuffers.Builder, shard byte) {
+	builder.PrependByteSlot(3, shard, 0)
 }
 func EndRecoveryEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

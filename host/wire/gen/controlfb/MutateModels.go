@@ -18,6 +18,7 @@ type MutateModelsT struct {
 	Renew   []*RenewalT    `json:"renew"`
 	Earlier uint32         `json:"earlier"`
 	Partial bool           `json:"partial"`
+	Live    bool           `json:"live"`
 }
 
 func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -100,6 +101,7 @@ func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	MutateModelsAddRenew(builder, renewOffset)
 	MutateModelsAddEarlier(builder, t.Earlier)
 	MutateModelsAddPartial(builder, t.Partial)
+	MutateModelsAddLive(builder, t.Live)
 	return MutateModelsEnd(builder)
 }
 
@@ -143,6 +145,7 @@ func (rcv *MutateModels) UnPackTo(t *MutateModelsT) {
 	}
 	t.Earlier = rcv.Earlier()
 	t.Partial = rcv.Partial()
+	t.Live = rcv.Live()
 }
 
 func (rcv *MutateModels) UnPack() *MutateModelsT {
@@ -348,8 +351,20 @@ func (rcv *MutateModels) MutatePartial(n bool) bool {
 	return rcv._tab.MutateBoolSlot(20, n)
 }
 
+func (rcv *MutateModels) Live() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *MutateModels) MutateLive(n bool) bool {
+	return rcv._tab.MutateBoolSlot(22, n)
+}
+
 func MutateModelsStart(builder *flatbuffers.Builder) {
-	builder.StartObject(9)
+	builder.StartObject(10)
 }
 func MutateModelsAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -392,6 +407,9 @@ func MutateModelsAddEarlier(builder *flatbuffers.Builder, earlier uint32) {
 }
 func MutateModelsAddPartial(builder *flatbuffers.Builder, partial bool) {
 	builder.PrependBoolSlot(8, partial, false)
+}
+func MutateModelsAddLive(builder *flatbuffers.Builder, live bool) {
+	builder.PrependBoolSlot(9, live, false)
 }
 func MutateModelsEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

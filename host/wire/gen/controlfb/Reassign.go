@@ -16,6 +16,9 @@ type ReassignT struct {
 	Replicas   []uint64 `json:"replicas"`
 	Successor  uint64   `json:"successor"`
 	Waiting    string   `json:"waiting"`
+	Shard      byte     `json:"shard"`
+	Permanent  bool     `json:"permanent"`
+	Reason     string   `json:"reason"`
 }
 
 func (t *ReassignT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -36,6 +39,10 @@ func (t *ReassignT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	if t.Waiting != "" {
 		waitingOffset = builder.CreateString(t.Waiting)
 	}
+	reasonOffset := flatbuffers.UOffsetT(0)
+	if t.Reason != "" {
+		reasonOffset = builder.CreateString(t.Reason)
+	}
 	ReassignStart(builder)
 	ReassignAddDomain(builder, domainOffset)
 	ReassignAddBase(builder, t.Base)
@@ -44,6 +51,9 @@ func (t *ReassignT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	ReassignAddReplicas(builder, replicasOffset)
 	ReassignAddSuccessor(builder, t.Successor)
 	ReassignAddWaiting(builder, waitingOffset)
+	ReassignAddShard(builder, t.Shard)
+	ReassignAddPermanent(builder, t.Permanent)
+	ReassignAddReason(builder, reasonOffset)
 	return ReassignEnd(builder)
 }
 
@@ -59,6 +69,9 @@ func (rcv *Reassign) UnPackTo(t *ReassignT) {
 	}
 	t.Successor = rcv.Successor()
 	t.Waiting = string(rcv.Waiting())
+	t.Shard = rcv.Shard()
+	t.Permanent = rcv.Permanent()
+	t.Reason = string(rcv.Reason())
 }
 
 func (rcv *Reassign) UnPack() *ReassignT {
@@ -195,8 +208,40 @@ func (rcv *Reassign) Waiting() []byte {
 	return nil
 }
 
+func (rcv *Reassign) Shard() byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		return rcv._tab.GetByte(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Reassign) MutateShard(n byte) bool {
+	return rcv._tab.MutateByteSlot(18, n)
+}
+
+func (rcv *Reassign) Permanent() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *Reassign) MutatePermanent(n bool) bool {
+	return rcv._tab.MutateBoolSlot(20, n)
+}
+
+func (rcv *Reassign) Reason() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func ReassignStart(builder *flatbuffers.Builder) {
-	builder.StartObject(7)
+	builder.StartObject(10)
 }
 func ReassignAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -221,6 +266,15 @@ func ReassignAddSuccessor(builder *flatbuffers.Builder, successor uint64) {
 }
 func ReassignAddWaiting(builder *flatbuffers.Builder, waiting flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(6, flatbuffers.UOffsetT(waiting), 0)
+}
+func ReassignAddShard(builder *flatbuffers.Builder, shard byte) {
+	builder.PrependByteSlot(7, shard, 0)
+}
+func ReassignAddPermanent(builder *flatbuffers.Builder, permanent bool) {
+	builder.PrependBoolSlot(8, permanent, false)
+}
+func ReassignAddReason(builder *flatbuffers.Builder, reason flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(9, flatbuffers.UOffsetT(reason), 0)
 }
 func ReassignEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -14,6 +14,7 @@ type SetTransactionStateT struct {
 	FailedOperation uint32           `json:"failed_operation"`
 	Failure         *OutcomeT        `json:"failure"`
 	Frozen          []*FrozenT       `json:"frozen"`
+	Report          []byte           `json:"report"`
 }
 
 func (t *SetTransactionStateT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -38,12 +39,17 @@ func (t *SetTransactionStateT) Pack(builder *flatbuffers.Builder) flatbuffers.UO
 		}
 		frozenOffset = builder.EndVector(frozenLength)
 	}
+	reportOffset := flatbuffers.UOffsetT(0)
+	if t.Report != nil {
+		reportOffset = builder.CreateByteString(t.Report)
+	}
 	SetTransactionStateStart(builder)
 	SetTransactionStateAddTransaction(builder, transactionOffset)
 	SetTransactionStateAddTo(builder, t.To)
 	SetTransactionStateAddFailedOperation(builder, t.FailedOperation)
 	SetTransactionStateAddFailure(builder, failureOffset)
 	SetTransactionStateAddFrozen(builder, frozenOffset)
+	SetTransactionStateAddReport(builder, reportOffset)
 	return SetTransactionStateEnd(builder)
 }
 
@@ -59,6 +65,7 @@ func (rcv *SetTransactionState) UnPackTo(t *SetTransactionStateT) {
 		rcv.Frozen(&x, j)
 		t.Frozen[j] = x.UnPack()
 	}
+	t.Report = rcv.ReportBytes()
 }
 
 func (rcv *SetTransactionState) UnPack() *SetTransactionStateT {
@@ -199,8 +206,42 @@ func (rcv *SetTransactionState) FrozenLength() int {
 	return 0
 }
 
+func (rcv *SetTransactionState) Report(j int) byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.GetByte(a + flatbuffers.UOffsetT(j*1))
+	}
+	return 0
+}
+
+func (rcv *SetTransactionState) ReportLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *SetTransactionState) ReportBytes() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *SetTransactionState) MutateReport(j int, n byte) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.MutateByte(a+flatbuffers.UOffsetT(j*1), n)
+	}
+	return false
+}
+
 func SetTransactionStateStart(builder *flatbuffers.Builder) {
-	builder.StartObject(5)
+	builder.StartObject(6)
 }
 func SetTransactionStateAddTransaction(builder *flatbuffers.Builder, transaction flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(transaction), 0)
@@ -222,6 +263,12 @@ func SetTransactionStateAddFrozen(builder *flatbuffers.Builder, frozen flatbuffe
 }
 func SetTransactionStateStartFrozenVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func SetTransactionStateAddReport(builder *flatbuffers.Builder, report flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(5, flatbuffers.UOffsetT(report), 0)
+}
+func SetTransactionStateStartReportVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(1, numElems, 1)
 }
 func SetTransactionStateEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -9,20 +9,24 @@ import (
 )
 
 type SnapshotT struct {
-	Limits       *LimitsT              `json:"limits"`
-	Cluster      string                `json:"cluster"`
-	Revision     uint64                `json:"revision"`
-	NowNs        int64                 `json:"now_ns"`
-	FenceMs      int64                 `json:"fence_ms"`
-	SweptMinute  int64                 `json:"swept_minute"`
-	Nodes        []*StoredNodeT        `json:"nodes"`
-	Domains      []*StoredDomainT      `json:"domains"`
-	Users        []*UserT              `json:"users"`
-	Executions   []*StoredExecutionT   `json:"executions"`
-	Transactions []*StoredTransactionT `json:"transactions"`
-	ForgottenMs  []int64               `json:"forgotten_ms"`
-	LastNode     uint64                `json:"last_node"`
-	Invites      []*StoredInviteT      `json:"invites"`
+	Limits          *LimitsT              `json:"limits"`
+	Cluster         string                `json:"cluster"`
+	Revision        uint64                `json:"revision"`
+	NowNs           int64                 `json:"now_ns"`
+	FenceMs         int64                 `json:"fence_ms"`
+	SweptMinute     int64                 `json:"swept_minute"`
+	Nodes           []*StoredNodeT        `json:"nodes"`
+	Domains         []*StoredDomainT      `json:"domains"`
+	Users           []*UserT              `json:"users"`
+	Executions      []*StoredExecutionT   `json:"executions"`
+	Transactions    []*StoredTransactionT `json:"transactions"`
+	ForgottenMs     []int64               `json:"forgotten_ms"`
+	LastNode        uint64                `json:"last_node"`
+	Invites         []*StoredInviteT      `json:"invites"`
+	Version         uint32                `json:"version"`
+	FailbackNs      int64                 `json:"failback_ns"`
+	OldTimeoutNs    int64                 `json:"old_timeout_ns"`
+	OldTimeoutUntil uint64                `json:"old_timeout_until"`
 }
 
 func (t *SnapshotT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -136,6 +140,10 @@ func (t *SnapshotT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	SnapshotAddForgottenMs(builder, forgottenMsOffset)
 	SnapshotAddLastNode(builder, t.LastNode)
 	SnapshotAddInvites(builder, invitesOffset)
+	SnapshotAddVersion(builder, t.Version)
+	SnapshotAddFailbackNs(builder, t.FailbackNs)
+	SnapshotAddOldTimeoutNs(builder, t.OldTimeoutNs)
+	SnapshotAddOldTimeoutUntil(builder, t.OldTimeoutUntil)
 	return SnapshotEnd(builder)
 }
 
@@ -194,6 +202,10 @@ func (rcv *Snapshot) UnPackTo(t *SnapshotT) {
 		rcv.Invites(&x, j)
 		t.Invites[j] = x.UnPack()
 	}
+	t.Version = rcv.Version()
+	t.FailbackNs = rcv.FailbackNs()
+	t.OldTimeoutNs = rcv.OldTimeoutNs()
+	t.OldTimeoutUntil = rcv.OldTimeoutUntil()
 }
 
 func (rcv *Snapshot) UnPack() *SnapshotT {
@@ -485,8 +497,56 @@ func (rcv *Snapshot) InvitesLength() int {
 	return 0
 }
 
+func (rcv *Snapshot) Version() uint32 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(32))
+	if o != 0 {
+		return rcv._tab.GetUint32(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Snapshot) MutateVersion(n uint32) bool {
+	return rcv._tab.MutateUint32Slot(32, n)
+}
+
+func (rcv *Snapshot) FailbackNs() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(34))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return 20000000000
+}
+
+func (rcv *Snapshot) MutateFailbackNs(n int64) bool {
+	return rcv._tab.MutateInt64Slot(34, n)
+}
+
+func (rcv *Snapshot) OldTimeoutNs() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(36))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Snapshot) MutateOldTimeoutNs(n int64) bool {
+	return rcv._tab.MutateInt64Slot(36, n)
+}
+
+func (rcv *Snapshot) OldTimeoutUntil() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(38))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Snapshot) MutateOldTimeoutUntil(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(38, n)
+}
+
 func SnapshotStart(builder *flatbuffers.Builder) {
-	builder.StartObject(14)
+	builder.StartObject(18)
 }
 func SnapshotAddLimits(builder *flatbuffers.Builder, limits flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(limits), 0)
@@ -550,6 +610,18 @@ func SnapshotAddInvites(builder *flatbuffers.Builder, invites flatbuffers.UOffse
 }
 func SnapshotStartInvitesVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func SnapshotAddVersion(builder *flatbuffers.Builder, version uint32) {
+	builder.PrependUint32Slot(14, version, 0)
+}
+func SnapshotAddFailbackNs(builder *flatbuffers.Builder, failbackNs int64) {
+	builder.PrependInt64Slot(15, failbackNs, 20000000000)
+}
+func SnapshotAddOldTimeoutNs(builder *flatbuffers.Builder, oldTimeoutNs int64) {
+	builder.PrependInt64Slot(16, oldTimeoutNs, 0)
+}
+func SnapshotAddOldTimeoutUntil(builder *flatbuffers.Builder, oldTimeoutUntil uint64) {
+	builder.PrependUint64Slot(17, oldTimeoutUntil, 0)
 }
 func SnapshotEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -9,14 +9,15 @@ import (
 )
 
 type StoredNodeT struct {
-	Logical     string `json:"logical"`
-	Node        uint64 `json:"node"`
-	Incarnation uint64 `json:"incarnation"`
-	Session     string `json:"session"`
-	Link        string `json:"link"`
-	Role        byte   `json:"role"`
-	Cordoned    bool   `json:"cordoned"`
-	Terminating bool   `json:"terminating"`
+	Logical          string `json:"logical"`
+	Node             uint64 `json:"node"`
+	Incarnation      uint64 `json:"incarnation"`
+	Session          string `json:"session"`
+	Link             string `json:"link"`
+	Role             byte   `json:"role"`
+	Cordoned         bool   `json:"cordoned"`
+	Terminating      bool   `json:"terminating"`
+	FailureTimeoutNs int64  `json:"failure_timeout_ns"`
 }
 
 func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -41,6 +42,7 @@ func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	StoredNodeAddRole(builder, t.Role)
 	StoredNodeAddCordoned(builder, t.Cordoned)
 	StoredNodeAddTerminating(builder, t.Terminating)
+	StoredNodeAddFailureTimeoutNs(builder, t.FailureTimeoutNs)
 	return StoredNodeEnd(builder)
 }
 
@@ -53,6 +55,7 @@ func (rcv *StoredNode) UnPackTo(t *StoredNodeT) {
 	t.Role = rcv.Role()
 	t.Cordoned = rcv.Cordoned()
 	t.Terminating = rcv.Terminating()
+	t.FailureTimeoutNs = rcv.FailureTimeoutNs()
 }
 
 func (rcv *StoredNode) UnPack() *StoredNodeT {
@@ -183,8 +186,20 @@ func (rcv *StoredNode) MutateTerminating(n bool) bool {
 	return rcv._tab.MutateBoolSlot(18, n)
 }
 
+func (rcv *StoredNode) FailureTimeoutNs() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StoredNode) MutateFailureTimeoutNs(n int64) bool {
+	return rcv._tab.MutateInt64Slot(20, n)
+}
+
 func StoredNodeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(8)
+	builder.StartObject(9)
 }
 func StoredNodeAddLogical(builder *flatbuffers.Builder, logical flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(logical), 0)
@@ -209,6 +224,9 @@ func StoredNodeAddCordoned(builder *flatbuffers.Builder, cordoned bool) {
 }
 func StoredNodeAddTerminating(builder *flatbuffers.Builder, terminating bool) {
 	builder.PrependBoolSlot(7, terminating, false)
+}
+func StoredNodeAddFailureTimeoutNs(builder *flatbuffers.Builder, failureTimeoutNs int64) {
+	builder.PrependInt64Slot(8, failureTimeoutNs, 0)
 }
 func StoredNodeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

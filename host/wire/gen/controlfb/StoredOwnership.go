@@ -23,6 +23,9 @@ type StoredOwnershipT struct {
 	Move        uint64            `json:"move"`
 	FailureCode string            `json:"failure_code"`
 	FailureText string            `json:"failure_text"`
+	Preferred   uint64            `json:"preferred"`
+	Permanent   bool              `json:"permanent"`
+	Reason      string            `json:"reason"`
 }
 
 func (t *StoredOwnershipT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -73,6 +76,10 @@ func (t *StoredOwnershipT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffse
 	if t.FailureText != "" {
 		failureTextOffset = builder.CreateString(t.FailureText)
 	}
+	reasonOffset := flatbuffers.UOffsetT(0)
+	if t.Reason != "" {
+		reasonOffset = builder.CreateString(t.Reason)
+	}
 	StoredOwnershipStart(builder)
 	StoredOwnershipAddWaiting(builder, waitingOffset)
 	StoredOwnershipAddNode(builder, t.Node)
@@ -88,6 +95,9 @@ func (t *StoredOwnershipT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffse
 	StoredOwnershipAddMove(builder, t.Move)
 	StoredOwnershipAddFailureCode(builder, failureCodeOffset)
 	StoredOwnershipAddFailureText(builder, failureTextOffset)
+	StoredOwnershipAddPreferred(builder, t.Preferred)
+	StoredOwnershipAddPermanent(builder, t.Permanent)
+	StoredOwnershipAddReason(builder, reasonOffset)
 	return StoredOwnershipEnd(builder)
 }
 
@@ -122,6 +132,9 @@ func (rcv *StoredOwnership) UnPackTo(t *StoredOwnershipT) {
 	t.Move = rcv.Move()
 	t.FailureCode = string(rcv.FailureCode())
 	t.FailureText = string(rcv.FailureText())
+	t.Preferred = rcv.Preferred()
+	t.Permanent = rcv.Permanent()
+	t.Reason = string(rcv.Reason())
 }
 
 func (rcv *StoredOwnership) UnPack() *StoredOwnershipT {
@@ -360,8 +373,40 @@ func (rcv *StoredOwnership) FailureText() []byte {
 	return nil
 }
 
+func (rcv *StoredOwnership) Preferred() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(32))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StoredOwnership) MutatePreferred(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(32, n)
+}
+
+func (rcv *StoredOwnership) Permanent() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(34))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StoredOwnership) MutatePermanent(n bool) bool {
+	return rcv._tab.MutateBoolSlot(34, n)
+}
+
+func (rcv *StoredOwnership) Reason() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(36))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func StoredOwnershipStart(builder *flatbuffers.Builder) {
-	builder.StartObject(14)
+	builder.StartObject(17)
 }
 func StoredOwnershipAddWaiting(builder *flatbuffers.Builder, waiting flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(waiting), 0)
@@ -413,6 +458,15 @@ func StoredOwnershipAddFailureCode(builder *flatbuffers.Builder, failureCode fla
 }
 func StoredOwnershipAddFailureText(builder *flatbuffers.Builder, failureText flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(13, flatbuffers.UOffsetT(failureText), 0)
+}
+func StoredOwnershipAddPreferred(builder *flatbuffers.Builder, preferred uint64) {
+	builder.PrependUint64Slot(14, preferred, 0)
+}
+func StoredOwnershipAddPermanent(builder *flatbuffers.Builder, permanent bool) {
+	builder.PrependBoolSlot(15, permanent, false)
+}
+func StoredOwnershipAddReason(builder *flatbuffers.Builder, reason flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(16, flatbuffers.UOffsetT(reason), 0)
 }
 func StoredOwnershipEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

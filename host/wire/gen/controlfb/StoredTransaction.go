@@ -26,6 +26,7 @@ type StoredTransactionT struct {
 	FinishedNs      int64               `json:"finished_ns"`
 	Frozen          []*FrozenT          `json:"frozen"`
 	Staged          []*MutateModelsT    `json:"staged"`
+	Report          []byte              `json:"report"`
 }
 
 func (t *StoredTransactionT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -88,6 +89,10 @@ func (t *StoredTransactionT) Pack(builder *flatbuffers.Builder) flatbuffers.UOff
 		}
 		stagedOffset = builder.EndVector(stagedLength)
 	}
+	reportOffset := flatbuffers.UOffsetT(0)
+	if t.Report != nil {
+		reportOffset = builder.CreateByteString(t.Report)
+	}
 	StoredTransactionStart(builder)
 	StoredTransactionAddId(builder, idOffset)
 	StoredTransactionAddOwner(builder, ownerOffset)
@@ -106,6 +111,7 @@ func (t *StoredTransactionT) Pack(builder *flatbuffers.Builder) flatbuffers.UOff
 	StoredTransactionAddFinishedNs(builder, t.FinishedNs)
 	StoredTransactionAddFrozen(builder, frozenOffset)
 	StoredTransactionAddStaged(builder, stagedOffset)
+	StoredTransactionAddReport(builder, reportOffset)
 	return StoredTransactionEnd(builder)
 }
 
@@ -145,6 +151,7 @@ func (rcv *StoredTransaction) UnPackTo(t *StoredTransactionT) {
 		rcv.Staged(&x, j)
 		t.Staged[j] = x.UnPack()
 	}
+	t.Report = rcv.ReportBytes()
 }
 
 func (rcv *StoredTransaction) UnPack() *StoredTransactionT {
@@ -465,8 +472,42 @@ func (rcv *StoredTransaction) StagedLength() int {
 	return 0
 }
 
+func (rcv *StoredTransaction) Report(j int) byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(38))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.GetByte(a + flatbuffers.UOffsetT(j*1))
+	}
+	return 0
+}
+
+func (rcv *StoredTransaction) ReportLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(38))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *StoredTransaction) ReportBytes() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(38))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *StoredTransaction) MutateReport(j int, n byte) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(38))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.MutateByte(a+flatbuffers.UOffsetT(j*1), n)
+	}
+	return false
+}
+
 func StoredTransactionStart(builder *flatbuffers.Builder) {
-	builder.StartObject(17)
+	builder.StartObject(18)
 }
 func StoredTransactionAddId(builder *flatbuffers.Builder, id flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(id), 0)
@@ -533,6 +574,12 @@ func StoredTransactionAddStaged(builder *flatbuffers.Builder, staged flatbuffers
 }
 func StoredTransactionStartStagedVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func StoredTransactionAddReport(builder *flatbuffers.Builder, report flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(17, flatbuffers.UOffsetT(report), 0)
+}
+func StoredTransactionStartReportVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(1, numElems, 1)
 }
 func StoredTransactionEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

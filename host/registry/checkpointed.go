@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// checkpointedKinds are the kinds of operator that store checkpoints and have Lifetimes.
+var checkpointedKinds = []ident.Kind{ident.KindWASM}
+
+// checkpointed yields the operators of those kinds.
+func (d *Domain) checkpointed() iter.Seq[Key] {
+	return func(yield func(Key) bool) {
+		for _, kind := range checkpointedKinds {
+			for k := range d.OfKind(kind) {
+				if !yield(k) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// carryState returns d with all state of a shard carried into a new generation.
+func (d *Domain) carryState(shard ident.Shard) *Domain {
+	next := *d
+	for k := range d.checkpointed() {
+		if d.ShardOf(k) == shard {
+			l := *d.Lifetimes(k.Name)
+			l.Highest++
+			l.Carried = l.Highest
+			next.lifetimes = next.lifetimes.With(k, &l)
+		}
+	}
+	return &next
+}
+
+// discardState returns d with every branch of an operator in a new, empty generation.
+func (d *Domain) discardState(k Key) *Domain {
+	old := d.Lifetimes(k.Name)
+	if old == nil || !slices.Contains(checkpointedKinds, k.Kind) {
+		return d
+	}
+	next, l := *d, *old
+	l.Default, l.Highest, l.own = old.Highest+1, old.Highest+1, nil
+	next.lifetimes = next.lifetimes.With(k, &l)
+	return &next
+}
