@@ -49,7 +49,10 @@ func newPair(stores ...replica.Store) *pair {
 		}))
 		p.copies[i] = replica.New(replica.Config{
 			Node: node, Store: store, Network: p.links[i], Log: quiet,
-			Complete: func(context.Context, *registry.Domain, registry.Replica) error { p.complete <- struct{}{}; return nil },
+			Complete: func(context.Context, *registry.Domain, ident.Shard, registry.Replica) error {
+				p.complete <- struct{}{}
+				return nil
+			},
 		})
 	}
 	for _, l := range p.links {

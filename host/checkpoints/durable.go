@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package checkpoints keeps the state of guests in the node's store: it implements the ports of wasmproc on host/state.
+// Package checkpoints implements operator.Checkpoints on the node's store and its replicas.
 //
-// A branch has two checkpoints. The committed one is what its next instance restores, and the slot holds it in memory. The written one is the
-// newest on disk, and a restart restores it. They differ only after a checkpoint was given up on its way.
+// A branch has two checkpoints. The committed one is held in memory, and the branch's next instance
+// restores it. The written one is the newest on disk, and a restart restores it. They differ only
+// while a checkpoint is in flight or after one was aborted.
 package checkpoints
 
 import (
@@ -18,61 +19,62 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Durable implements operator.Checkpoints. It may be used from any goroutine.
+// Durable implements operator.Checkpoints without replication.
 type Durable struct {
 	store *state.Store
 	log   *slog.Logger
 }
 
-// New keeps checkpoints in a store, which stays the caller's to close.
+// New returns checkpoints backed by store. The caller still closes the store.
 func New(store *state.Store, log *slog.Logger) *Durable { return &Durable{store, log} }
 
 // Open implements operator.Checkpoints. It reads nothing.
-func (d *Durable) Open(p operator.StateKey) operator.Slot {
-	return &slot{store: d.store, place: p}
+func (d *Durable) Open(key operator.StateKey) operator.Slot {
+	return &slot{store: d.store, key: key}
 }
 
 // Has implements operator.Checkpoints.
-func (d *Durable) Has(p operator.StateKey) (bool, error) {
-	return d.store.HasCheckpoint(p)
+func (d *Durable) Has(key operator.StateKey) (bool, error) {
+	return d.store.HasCheckpoint(key)
 }
 
 // Delete implements operator.Checkpoints.
-func (d *Durable) Delete(p operator.StateKey) { d.store.DeleteCheckpoint(p, d.freed) }
+func (d *Durable) Delete(key operator.StateKey) { d.store.DeleteCheckpoint(key, d.logDeleteError) }
 
 // Forget implements operator.Checkpoints.
 func (d *Durable) Forget(superseded func(operator.StateKey) bool) {
-	d.store.SweepCheckpoints(superseded, d.freed)
+	d.store.SweepCheckpoints(superseded, d.logDeleteError)
 }
 
-func (d *Durable) freed(err error) {
+func (d *Durable) logDeleteError(err error) {
 	if err != nil && !errors.Is(err, context.Canceled) && !fault.Has(err, fault.StateClosed) && !fault.Has(err, fault.StateNotOwner) {
-		d.log.Warn("superseded guest state was not freed; the next start tries again", "error", err)
+		d.log.Warn("superseded state was not deleted; this is retried at the next start", "error", err)
 	}
 }
 
 type slot struct {
 	store     *state.Store
-	place     operator.StateKey
+	key       operator.StateKey
 	loaded    bool
 	committed operator.Checkpoint
 	captured  operator.Checkpoint
-	// revision is the last one handed out, size the length of its state.
+	// revision is the last one assigned, and size is the length of its state.
 	revision uint64
 	size     int
 }
 
-// Load implements operator.Slot. After a checkpoint that was given up it waits until the store can take another: a guest that ran meanwhile
-// would repeat its output with every redelivery, and pile up states before a disk that stalls.
+// Load implements operator.Slot. After an aborted checkpoint it waits until the store can accept
+// another. A branch that ran meanwhile would repeat its output on every redelivery, and queue up
+// states for a stalled disk.
 func (s *slot) Load(done func(operator.Checkpoint, error)) (operator.Checkpoint, bool, error) {
 	switch committed := s.committed; {
 	case !s.loaded:
-		s.store.GetCheckpoint(s.place, func(c operator.Checkpoint, err error) {
+		s.store.GetCheckpoint(s.key, func(c operator.Checkpoint, err error) {
 			s.loaded, s.committed, s.revision = err == nil, c, c.Revision
 			done(s.committed, err)
 		})
 	case s.revision != committed.Revision:
-		s.store.CheckWritable(s.place, s.size, func(err error) {
+		s.store.CheckWritable(s.key, s.size, func(err error) {
 			if err != nil {
 				err = &protocol.Failure{Stage: protocol.StagePersistence, Cause: err}
 			}
@@ -99,16 +101,16 @@ func (s *slot) Capture(dump []byte) uint64 {
 		s.captured = s.committed
 		return s.revision
 	}
-	return s.captureAnew(dump)
+	return s.captureNext(dump)
 }
 
-func (s *slot) captureAnew(dump []byte) uint64 {
+func (s *slot) captureNext(dump []byte) uint64 {
 	s.revision++
 	s.captured, s.size = operator.Checkpoint{State: dump, Revision: s.revision}, len(dump)
 	return s.revision
 }
 
-// Persist implements operator.Slot. A failed store completes nothing, not even what needs no write.
+// Persist implements operator.Slot. After a store failure it fails even for unchanged state.
 func (s *slot) Persist(done func(error)) (bool, error) {
 	select {
 	case <-s.store.Failed():
@@ -118,7 +120,7 @@ func (s *slot) Persist(done func(error)) (bool, error) {
 	if s.captured.Revision == s.committed.Revision {
 		return false, nil
 	}
-	s.store.PutCheckpoint(s.place, s.captured, done)
+	s.store.PutCheckpoint(s.key, s.captured, done)
 	return true, nil
 }
 

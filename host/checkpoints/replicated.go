@@ -9,28 +9,29 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 )
 
-// Replicated implements operator.Checkpoints for one tenure of a domain in a cluster: a checkpoint is complete when the replicas have it too.
+// Replicated implements operator.Checkpoints for one ownership epoch of a shard. A checkpoint
+// completes when the replicas have stored it too.
 type Replicated struct {
 	*Durable
-	tenure *replica.Primary
+	primary *replica.Primary
 }
 
-// During gives the checkpoints of a tenure, which writes to the same store.
-func (d *Durable) During(t *replica.Primary) *Replicated { return &Replicated{d, t} }
+// During returns checkpoints that are written through primary, which must use the same store.
+func (d *Durable) During(primary *replica.Primary) *Replicated { return &Replicated{d, primary} }
 
 // Open implements operator.Checkpoints.
-func (r *Replicated) Open(p operator.StateKey) operator.Slot {
-	return &replicatedSlot{slot: slot{store: r.store, place: p}, tenure: r.tenure}
+func (r *Replicated) Open(key operator.StateKey) operator.Slot {
+	return &replicatedSlot{slot: slot{store: r.store, key: key}, primary: r.primary}
 }
 
 // Delete implements operator.Checkpoints.
-func (r *Replicated) Delete(p operator.StateKey) {
-	r.tenure.Put(p, operator.Checkpoint{}, 0, r.freed)
+func (r *Replicated) Delete(key operator.StateKey) {
+	r.primary.Put(key, operator.Checkpoint{}, 0, r.logDeleteError)
 }
 
 type replicatedSlot struct {
 	slot
-	tenure    *replica.Primary
+	primary   *replica.Primary
 	replicas  int
 	confirmed bool // the committed checkpoint was taken here, not read from the disk
 	write     *replica.Write
@@ -42,12 +43,12 @@ type replicatedSlot struct {
 	}
 }
 
-// Load implements operator.Slot. After a checkpoint that was given up it waits for the replicas as it does for the disk.
+// Load implements operator.Slot. After an aborted checkpoint it also waits for the replicas.
 func (s *replicatedSlot) Load(done func(operator.Checkpoint, error)) (operator.Checkpoint, bool, error) {
 	s.mu.Lock()
 	writing := s.mu.writing
 	if writing {
-		s.mu.then = func() { _, _, _ = s.slot.Load(done) } // which is pending, as a revision was handed out and not committed
+		s.mu.then = func() { _, _, _ = s.slot.Load(done) } // always pending after an abort
 	}
 	s.mu.Unlock()
 	if writing {
@@ -58,8 +59,8 @@ func (s *replicatedSlot) Load(done func(operator.Checkpoint, error)) (operator.C
 
 // Begin implements operator.Slot.
 func (s *replicatedSlot) Begin() error {
-	s.replicas = s.tenure.Replicas()
-	return s.tenure.Err()
+	s.replicas = s.primary.Replicas()
+	return s.primary.Err()
 }
 
 // Replicas implements operator.Slot.
@@ -68,10 +69,11 @@ func (s *replicatedSlot) Replicas() int { return s.replicas }
 // Unconfirmed implements operator.Slot.
 func (s *replicatedSlot) Unconfirmed() error { return s.write.Unconfirmed() }
 
-// Capture implements operator.Slot. What was read from the disk may never have reached a replica, so it is written again even if it is unchanged.
+// Capture implements operator.Slot. State read from disk may never have reached a replica, so the
+// first checkpoint is written even if it is unchanged.
 func (s *replicatedSlot) Capture(dump []byte) uint64 {
 	if s.replicas > 0 && !s.confirmed {
-		return s.captureAnew(dump)
+		return s.captureNext(dump)
 	}
 	return s.slot.Capture(dump)
 }
@@ -82,7 +84,7 @@ func (s *replicatedSlot) Persist(done func(error)) (bool, error) {
 		return s.slot.Persist(done)
 	}
 	s.setWriting(true)
-	s.write = s.tenure.Put(s.place, s.captured, s.replicas, func(err error) {
+	s.write = s.primary.Put(s.key, s.captured, s.replicas, func(err error) {
 		then := s.setWriting(false)
 		if done(err); then != nil {
 			then()

@@ -77,7 +77,7 @@ func (d *disaster) strike(t *testing.T, r *rand.Rand) {
 		group.Go(func() {
 			for fuse.Load() > 0 {
 				n := d.promises[w].issued.Add(1)
-				if put(s, place(w), saved(n, sizeOf(w, n))) != nil {
+				if put(s, branchKey(w), saved(n, sizeOf(w, n))) != nil {
 					return
 				}
 				d.promises[w].durable.Store(n)
@@ -91,7 +91,7 @@ func (d *disaster) strike(t *testing.T, r *rand.Rand) {
 		return
 	}
 	<-s.Failed()
-	wantCode(t, put(s, place(9), saved(1, 1)), fault.StateFailed)
+	wantCode(t, put(s, branchKey(9), saved(1, 1)), fault.StateFailed)
 	wantCode(t, s.Close(), fault.StateFailed)
 	losePower()
 }
@@ -99,12 +99,12 @@ func (d *disaster) strike(t *testing.T, r *rand.Rand) {
 func (d *disaster) check(t *testing.T, s *Store) {
 	sum, inFiles := 0, 0
 	for w := range writers {
-		c, err := get(s, place(w))
+		c, err := get(s, branchKey(w))
 		at, _, _ := s.GetPosition(key(w, 1, 0))
 		if err != nil || c.Revision < max(d.promised[w], at.Sequence) || c.Revision > d.promises[w].issued.Load() {
 			t.Fatalf("branch %d has revision %d at position %d; %d was durable: %v", w, c.Revision, at.Sequence, d.promised[w], err)
 		}
-		wantStored(t, s, place(w), saved(c.Revision, sizeOf(w, c.Revision)))
+		wantStored(t, s, branchKey(w), saved(c.Revision, sizeOf(w, c.Revision)))
 		d.promises[w].durable.Store(c.Revision)
 		if sum += len(c.State); len(c.State) > inlineBytes {
 			inFiles += len(c.State)

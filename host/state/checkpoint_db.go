@@ -21,15 +21,17 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// checkpointFolder is inside the store's. Readers of format 1 take a name with this ending for Pebble's, so they get as far as the header and
-// refuse the store as newer, not as somebody else's.
-const checkpointFolder = "guests.blob"
+// checkpointDir is a subdirectory of the store. Readers of format 1 accept the suffix as Pebble's,
+// so they reach the header and reject the store as newer rather than foreign.
+const checkpointDir = "guests.blob"
 
-// failedGrace is how long Close waits for the workers of a failed store: a commit may wait for a compaction that a frozen disk never completes.
-const failedGrace = 5 * time.Second
+// failedCloseTimeout bounds the wait for the workers of a failed store. A commit may be waiting for
+// a compaction that can no longer finish.
+const failedCloseTimeout = 5 * time.Second
 
-// checkpointDB holds the checkpoints of a store. It is a database of its own, because Pebble stalls all writers of a database whose compactions
-// are behind, and a position must not wait for that. The first checkpoint creates it.
+// checkpointDB holds the checkpoints of a store, and is created by the first one. It is a separate
+// database because Pebble stalls all writers when compactions fall behind, and positions must not
+// wait for that.
 type checkpointDB struct {
 	dir     string
 	options Options
@@ -37,7 +39,7 @@ type checkpointDB struct {
 	hooks   *hooks
 
 	db       atomic.Pointer[pebble.DB] // nil until there is one
-	create   func() error              // makes sure of db, once
+	create   func() error              // creates db if necessary
 	bytes    atomic.Uint64
 	lastFile atomic.Uint64
 	rejected atomic.Int64 // bytes of the last write that did not fit; see Store.DiskFull
@@ -50,85 +52,86 @@ type checkpointDB struct {
 
 	mu struct {
 		sync.Mutex
-		last map[string]*request // the newest request of each key that has one under way
+		last map[string]*request // the tail of each key's chain of requests
 	}
 }
 
 // openCheckpoints opens the database of checkpoints if there is one.
 func (s *Store) openCheckpoints(o Options) error {
-	g := &checkpointDB{dir: o.FS.PathJoin(s.dir, checkpointFolder), options: o, fs: &freezer{FS: o.FS, hooks: s.hooks}, hooks: s.hooks}
-	g.rounds = queue{workers: 1, atOnce: roundRequests, work: g.commit}
-	g.files = queue{workers: 2, atOnce: 1, work: g.writeFile}
-	g.reads = queue{workers: 4, atOnce: 16, work: runEach}
-	g.sweeps = queue{workers: 1, atOnce: 1, work: runEach}
-	g.closing, g.beginClosing = context.WithCancel(context.Background())
-	g.mu.last = make(map[string]*request)
-	g.create = sync.OnceValue(s.createCheckpoints)
-	s.guests = g
-	_, err := o.FS.Stat(g.dir)
+	d := &checkpointDB{dir: o.FS.PathJoin(s.dir, checkpointDir), options: o, fs: &freezer{FS: o.FS, hooks: s.hooks}, hooks: s.hooks}
+	d.rounds = queue{workers: 1, batchSize: roundRequests, work: d.commit}
+	d.files = queue{workers: 2, batchSize: 1, work: d.writeFile}
+	d.reads = queue{workers: 4, batchSize: 16, work: runEach}
+	d.sweeps = queue{workers: 1, batchSize: 1, work: runEach}
+	d.closing, d.beginClosing = context.WithCancel(context.Background())
+	d.mu.last = make(map[string]*request)
+	d.create = sync.OnceValue(s.createCheckpoints)
+	s.checkpoints = d
+	_, err := o.FS.Stat(d.dir)
 	switch {
 	case err == nil:
-		return g.open(s.hasCheckpoints)
+		return d.open(s.hasCheckpoints)
 	case !errors.Is(err, fs.ErrNotExist):
-		return unusable(g.dir, err)
+		return unusable(d.dir, err)
 	case s.hasCheckpoints:
-		return damaged(s.dir, "its folder "+checkpointFolder+" with the state of guests is missing", nil)
+		return damaged(s.dir, "its checkpoint directory "+checkpointDir+" is missing", nil)
 	default:
 		return nil
 	}
 }
 
-// createCheckpoints makes the database and then notes it beside the header, so that its loss is never taken for guests without state.
+// createCheckpoints creates the database and then records that in the position database, so that a
+// lost directory is never mistaken for empty state.
 func (s *Store) createCheckpoints() error {
 	if s.hasCheckpoints {
 		return nil
 	}
-	if g := s.guests; g.db.Load() == nil {
-		err := makeFolder(g.dir, g.fs)
+	if d := s.checkpoints; d.db.Load() == nil {
+		err := makeDir(d.dir, d.fs)
 		if err == nil {
-			err = g.open(false)
+			err = d.open(false)
 		}
 		if err != nil {
 			s.hooks.failure("creation", err)
 		}
 	}
 	return s.accept(func(r *round) error {
-		s.raiseLocked(r, formatGuests)
+		s.raiseFormatLocked(r, formatCheckpoints)
 		r.put(checkpointsKey, []byte{})
 		return nil
 	}).Wait(context.Background())
 }
 
-// open opens the database. One that is not known to be complete is created, or its creation finished.
-func (g *checkpointDB) open(complete bool) error {
-	if err := inspect(g.dir, g.options.FS, !complete); err != nil {
+// open opens the database. Unless it is known to be complete, open creates it or finishes doing so.
+func (d *checkpointDB) open(complete bool) error {
+	if err := inspect(d.dir, d.options.FS, !complete); err != nil {
 		return err
 	}
-	options := g.options.checkpointOptions(g.hooks)
+	options := d.options.checkpointOptions(d.hooks)
 	options.ErrorIfNotExists = complete
-	db, err := openPebble(g.dir, options, g.hooks)
-	g.db.Store(db)
+	db, err := openPebble(d.dir, options, d.hooks)
+	d.db.Store(db)
 	if err != nil {
 		return err
 	}
-	sum, err := g.get(bytesKey)
+	sum, err := d.get(bytesKey)
 	switch {
 	case err != nil:
-		return openError(g.dir, err)
+		return openError(d.dir, err)
 	case len(sum) == 8:
-		g.bytes.Store(binary.LittleEndian.Uint64(sum))
+		d.bytes.Store(binary.LittleEndian.Uint64(sum))
 	case sum != nil:
-		return damaged(g.dir, "the sum of its states is unreadable", nil)
+		return damaged(d.dir, "the sum of its states is unreadable", nil)
 	}
-	if err := g.removeOrphans(); err != nil {
-		return openError(g.dir, err)
+	if err := d.removeOrphans(); err != nil {
+		return openError(d.dir, err)
 	}
-	return g.hooks.latch.err()
+	return d.hooks.latch.err()
 }
 
-// get gives a copy of a value, nil if there is none.
-func (g *checkpointDB) get(key []byte) ([]byte, error) {
-	db := g.db.Load()
+// get returns a copy of a value, or nil if the key does not exist.
+func (d *checkpointDB) get(key []byte) ([]byte, error) {
+	db := d.db.Load()
 	if db == nil {
 		return nil, nil
 	}
@@ -142,53 +145,53 @@ func (g *checkpointDB) get(key []byte) ([]byte, error) {
 	return slices.Clone(value), closer.Close()
 }
 
-func (g *checkpointDB) entry(key []byte) (entry, error) {
-	value, err := g.get(key)
+func (d *checkpointDB) entry(key []byte) (entry, error) {
+	value, err := d.get(key)
 	e, ok := decodeEntry(value)
 	if err != nil || value != nil && !ok {
-		return entry{}, g.unreadable(key, cmp.Or(err, errors.New("its entry is damaged")))
+		return entry{}, d.unreadable(key, cmp.Or(err, errors.New("its entry is damaged")))
 	}
 	return e, nil
 }
 
-func (g *checkpointDB) read(key []byte) (Record, error) {
-	e, err := g.entry(key)
+func (d *checkpointDB) read(key []byte) (Record, error) {
+	e, err := d.entry(key)
 	if err != nil {
 		return Record{}, err
 	}
 	var state []byte
 	switch {
 	case e.inline():
-		state, err = g.get(stateKey(key))
+		state, err = d.get(valueKey(key))
 	case e.file != 0:
-		state, err = g.readFile(e)
+		state, err = d.readFile(e)
 	}
 	if err != nil || len(state) != int(e.size) {
-		return Record{}, g.unreadable(key, cmp.Or(err, fmt.Errorf("it has %d of %d bytes", len(state), e.size)))
+		return Record{}, d.unreadable(key, cmp.Or(err, fmt.Errorf("it has %d of %d bytes", len(state), e.size)))
 	}
 	return Record{key, e.stamp(), state}, nil
 }
 
-func (g *checkpointDB) unreadable(key []byte, cause error) error {
-	p, _ := parsePlace(key)
-	return fault.New(fault.StateUnreadable, "state", p.Ref(), "a checkpoint in "+g.dir+" cannot be read", cause)
+func (d *checkpointDB) unreadable(key []byte, cause error) error {
+	p, _ := parseEntryKey(key)
+	return fault.New(fault.StateUnreadable, "state", p.Ref(), "a checkpoint in "+d.dir+" cannot be read", cause)
 }
 
-// drain refuses further requests and waits for those under way.
-func (g *checkpointDB) drain() {
-	g.mu.Lock()
-	g.beginClosing()
-	g.mu.Unlock()
+// drain rejects new requests and waits for those in flight.
+func (d *checkpointDB) drain() {
+	d.mu.Lock()
+	d.beginClosing()
+	d.mu.Unlock()
 	idle, ended := context.WithCancel(context.Background())
 	go func() {
 		defer ended()
-		g.workers.Wait()
+		d.workers.Wait()
 	}()
 	select {
 	case <-idle.Done():
-	case <-g.hooks.latch.closed:
-		if osclock.Wait(idle, failedGrace) == nil {
-			g.stuck.Store(true)
+	case <-d.hooks.latch.closed:
+		if osclock.Wait(idle, failedCloseTimeout) == nil {
+			d.stuck.Store(true)
 		}
 	}
 }

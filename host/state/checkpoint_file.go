@@ -19,33 +19,35 @@ const filePrefix = "state-"
 
 func fileName(file uint64) string { return fmt.Sprintf("%s%016x.blob", filePrefix, file) }
 
-func (g *checkpointDB) path(file uint64) string { return g.fs.PathJoin(g.dir, fileName(file)) }
+func (d *checkpointDB) path(file uint64) string { return d.fs.PathJoin(d.dir, fileName(file)) }
 
 func checksum(state []byte) uint32 { return crc32.Checksum(state, crc32.MakeTable(crc32.Castagnoli)) }
 
-// writeFile makes a large state durable in a file of its own, name included, and passes the request on to a round, which stores the pointer.
-func (g *checkpointDB) writeFile(taken []*request) error {
+// writeFile writes a large state to its own file, fsyncs the file and the directory, and forwards
+// the request to a round, which commits the pointer.
+func (d *checkpointDB) writeFile(taken []*request) error {
 	r := taken[0]
-	if err := g.room(len(r.state)); err != nil {
+	if err := d.checkSpace(len(r.state)); err != nil {
 		return err
 	}
-	if err := g.create(); err != nil {
+	if err := d.create(); err != nil {
 		return err
 	}
-	folder, err := g.fs.OpenDir(g.dir)
+	directory, err := d.fs.OpenDir(d.dir)
 	if err != nil {
-		return unusable(g.dir, err)
+		return unusable(d.dir, err)
 	}
-	r.entry.file, r.entry.checksum = g.lastFile.Add(1), checksum(r.state)
-	f, err := g.fs.Create(g.path(r.entry.file), vfs.WriteCategoryUnspecified)
+	r.entry.file, r.entry.checksum = d.lastFile.Add(1), checksum(r.state)
+	f, err := d.fs.Create(d.path(r.entry.file), vfs.WriteCategoryUnspecified)
 	if err == nil {
-		err = errors.Join(writeInSteps(f, r.state), f.Close(), folder.Sync())
+		err = errors.Join(writeInSteps(f, r.state), f.Close(), directory.Sync())
 	}
-	r.state, r.queue = nil, &g.rounds
-	return errors.Join(err, folder.Close())
+	r.state, r.queue = nil, &d.rounds
+	return errors.Join(err, directory.Close())
 }
 
-// writeInSteps synchronizes after every roundBytes: on a journalling file system the synchronization of a position waits for the one under way.
+// writeInSteps calls fsync after every roundBytes. On a journalling file system, the fsync of a
+// position waits for any fsync in progress, so none may be long.
 func writeInSteps(f vfs.File, state []byte) error {
 	buffer := make([]byte, 256<<10) // a vfs.File may change what it is given, and the state is shared
 	for step := range slices.Chunk(state, roundBytes) {
@@ -61,8 +63,8 @@ func writeInSteps(f vfs.File, state []byte) error {
 	return nil
 }
 
-func (g *checkpointDB) readFile(e entry) ([]byte, error) {
-	f, err := g.fs.Open(g.path(e.file))
+func (d *checkpointDB) readFile(e entry) ([]byte, error) {
+	f, err := d.fs.Open(d.path(e.file))
 	if err != nil {
 		return nil, err
 	}
@@ -77,25 +79,26 @@ func (g *checkpointDB) readFile(e entry) ([]byte, error) {
 	return state, nil
 }
 
-// removeOrphans removes the files that a crash left before their pointer was stored, or after it was replaced.
-func (g *checkpointDB) removeOrphans() error {
+// removeOrphans removes unreferenced files. A crash leaves one before its pointer is committed, or
+// after its pointer is replaced.
+func (d *checkpointDB) removeOrphans() error {
 	used := make(map[string]bool)
-	err := g.scan(partFile, func(key, _ []byte) error {
+	err := d.scan(partFile, func(key, _ []byte) error {
 		if len(key) != 10 {
 			return errors.New("the key of a file is unreadable")
 		}
 		file := binary.BigEndian.Uint64(key[2:])
 		used[fileName(file)] = true
-		g.lastFile.Store(file)
+		d.lastFile.Store(file)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	names, err := g.fs.List(g.dir)
+	names, err := d.fs.List(d.dir)
 	for _, name := range names {
 		if strings.HasPrefix(name, filePrefix) && !used[name] {
-			err = errors.Join(err, g.fs.Remove(g.fs.PathJoin(g.dir, name)))
+			err = errors.Join(err, d.fs.Remove(d.fs.PathJoin(d.dir, name)))
 		}
 	}
 	return err

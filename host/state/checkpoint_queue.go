@@ -10,7 +10,11 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 )
 
-// request is one thing to do with the checkpoint of a place: what run does, else a write, or without an entry a deletion.
+// A request is one operation on a checkpoint: run if that is set, otherwise a write of entry, or a
+// deletion if entry is zero.
+//
+// Requests for one key form a chain, and only its head is in a queue. A request therefore has
+// exclusive access to its key until it ends, even while it passes through several queues.
 type request struct {
 	key   []byte // empty in a sweep
 	queue *queue
@@ -20,15 +24,16 @@ type request struct {
 	force bool // the write also replaces a later revision
 	err   error
 	done  func(error)
-	next  *request // of the same place; it begins when this one has ended
+	next  *request // the next request for the same key
 }
 
-// queue holds requests for a bounded number of workers. A worker lives while there is something to take, so a store at rest has none.
+// A queue feeds a bounded number of workers. Workers exit when it is empty.
 type queue struct {
 	workers int
-	// A worker takes at most this many requests at once, and no more of them once they have roundBytes.
-	atOnce int
-	// work carries requests out. Its error is that of all of them; one whose queue it changes goes on there.
+	// A worker takes up to batchSize requests at a time, and stops early at roundBytes.
+	batchSize int
+	// work executes requests. An error fails all of them. It forwards a request by changing its
+	// queue.
 	work func([]*request) error
 
 	// Guarded by the lock of the database.
@@ -36,51 +41,51 @@ type queue struct {
 	working int
 }
 
-func (g *checkpointDB) submit(p operator.StateKey, r *request) {
+func (d *checkpointDB) submit(p operator.StateKey, r *request) {
 	if err := cmp.Or(checkName(p.Domain), checkName(p.Processor)); err != nil {
 		r.done(err)
 		return
 	}
 	r.key = entryKey(p)
-	g.enter(r)
+	d.enter(r)
 }
 
-// enter puts a request behind the others of its place.
-func (g *checkpointDB) enter(r *request) {
-	g.mu.Lock()
-	if g.closing.Err() != nil {
-		g.mu.Unlock()
+// enter appends a request to the chain of its key.
+func (d *checkpointDB) enter(r *request) {
+	d.mu.Lock()
+	if d.closing.Err() != nil {
+		d.mu.Unlock()
 		r.done(errClosed())
 		return
 	}
-	defer g.mu.Unlock()
-	if last := g.mu.last[string(r.key)]; last != nil {
+	defer d.mu.Unlock()
+	if last := d.mu.last[string(r.key)]; last != nil {
 		last.next = r
 	} else {
-		g.enqueueLocked(r)
+		d.enqueueLocked(r)
 	}
-	g.mu.last[string(r.key)] = r
+	d.mu.last[string(r.key)] = r
 }
 
-func (g *checkpointDB) enqueueLocked(r *request) {
+func (d *checkpointDB) enqueueLocked(r *request) {
 	q := r.queue
 	q.waiting = append(q.waiting, r)
 	if q.working < q.workers {
 		q.working++
-		g.workers.Go(func() {
-			for taken := g.take(q); len(taken) > 0; taken = g.take(q) {
-				g.finish(q, taken, g.attempt(q, taken))
+		d.workers.Go(func() {
+			for taken := d.take(q); len(taken) > 0; taken = d.take(q) {
+				d.finish(q, taken, d.attempt(q, taken))
 			}
 		})
 	}
 }
 
-// take gives a worker its next requests; with none the worker has ended.
-func (g *checkpointDB) take(q *queue) []*request {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// take returns a worker's next requests. If there are none, the worker must exit.
+func (d *checkpointDB) take(q *queue) []*request {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	n := 0
-	for bytes := 0; n < min(len(q.waiting), q.atOnce) && bytes < roundBytes; n++ {
+	for bytes := 0; n < min(len(q.waiting), q.batchSize) && bytes < roundBytes; n++ {
 		bytes += len(q.waiting[n].state)
 	}
 	if n == 0 {
@@ -93,38 +98,39 @@ func (g *checkpointDB) take(q *queue) []*request {
 	return taken
 }
 
-// attempt works unless the store has failed. The freezer makes a failed write look like a good one, so the latch has the last word.
-func (g *checkpointDB) attempt(q *queue, taken []*request) (err error) {
-	if err := g.hooks.latch.err(); err != nil {
+// attempt executes requests unless the store has failed. The freezer hides write errors, so the
+// latch is checked again afterwards.
+func (d *checkpointDB) attempt(q *queue, taken []*request) (err error) {
+	if err := d.hooks.latch.err(); err != nil {
 		return err
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			g.stuck.Store(true)
-			g.hooks.failure("a checkpoint", fmt.Errorf("%v", p))
+			d.stuck.Store(true)
+			d.hooks.failure("a checkpoint", fmt.Errorf("%v", p))
 		}
-		err = cmp.Or(g.hooks.latch.err(), err)
+		err = cmp.Or(d.hooks.latch.err(), err)
 	}()
 	return q.work(taken)
 }
 
-// finish passes requests on, or ends them and begins their successors.
-func (g *checkpointDB) finish(q *queue, taken []*request, err error) {
+// finish forwards each request, or completes it and queues the next one for its key.
+func (d *checkpointDB) finish(q *queue, taken []*request, err error) {
 	ended := taken[:0]
-	g.mu.Lock()
+	d.mu.Lock()
 	for _, r := range taken {
 		switch {
 		case err == nil && r.queue != q:
-			g.enqueueLocked(r)
+			d.enqueueLocked(r)
 			continue
 		case r.next != nil:
-			g.enqueueLocked(r.next)
+			d.enqueueLocked(r.next)
 		default:
-			delete(g.mu.last, string(r.key))
+			delete(d.mu.last, string(r.key))
 		}
 		ended = append(ended, r)
 	}
-	g.mu.Unlock()
+	d.mu.Unlock()
 	for _, r := range ended {
 		r.done(cmp.Or(err, r.err))
 	}

@@ -12,53 +12,54 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 )
 
-// compactFrom is the bytes of neighbouring deleted checkpoints that are worth a compaction of their own; fewer wait for Pebble's next.
-const compactFrom = 1 << 20
+// minCompactBytes is the smallest range of deleted checkpoints that a sweep compacts itself.
+const minCompactBytes = 1 << 20
 
-// stretch is a range of entries that are all deleted.
-type stretch struct {
+// keyRange is a range of entries that have all been deleted.
+type keyRange struct {
 	first, last []byte
 	bytes       int
 }
 
-// sweep deletes superseded checkpoints. It compacts only where nothing lives, which needs little room on a disk that is nearly full.
-func (g *checkpointDB) sweep(superseded func(operator.StateKey) bool) error {
-	d := deletions{g: g, answers: make(chan error, roundRequests/4)}
+// sweep deletes superseded checkpoints. It compacts only ranges without live keys, which needs
+// little space on a nearly full disk.
+func (d *checkpointDB) sweep(superseded func(operator.StateKey) bool) error {
+	del := deletions{d: d, results: make(chan error, roundRequests/4)}
 	dead := func(key []byte) bool {
-		p, ok := parsePlace(key)
+		p, ok := parseEntryKey(key)
 		return ok && superseded(p)
 	}
-	g.mu.Lock()
-	underWay := slices.Collect(maps.Keys(g.mu.last)) // the scan may be too early for these
-	g.mu.Unlock()
-	for _, key := range underWay {
+	d.mu.Lock()
+	inFlight := slices.Collect(maps.Keys(d.mu.last)) // the scan may miss these
+	d.mu.Unlock()
+	for _, key := range inFlight {
 		if dead([]byte(key)) {
-			d.add([]byte(key))
+			del.add([]byte(key))
 		}
 	}
-	var stretches []stretch
-	var open stretch
+	var ranges []keyRange
+	var open keyRange
 	cut := func() {
-		if open.bytes >= compactFrom {
-			stretches = append(stretches, open)
+		if open.bytes >= minCompactBytes {
+			ranges = append(ranges, open)
 		}
-		open = stretch{}
+		open = keyRange{}
 	}
-	err := g.scan(partEntry, func(key, value []byte) error {
+	err := d.scan(partEntry, func(key, value []byte) error {
 		if !dead(key) {
 			cut()
 			return nil
 		}
 		open.extend(key, value)
-		d.add(open.last)
-		return d.err
+		del.add(open.last)
+		return del.err
 	})
 	cut()
-	d.wait()
-	return cmp.Or(err, d.err, g.compact(stretches))
+	del.wait()
+	return cmp.Or(err, del.err, d.compact(ranges))
 }
 
-func (s *stretch) extend(key, value []byte) {
+func (s *keyRange) extend(key, value []byte) {
 	s.last = key
 	if s.first == nil {
 		s.first = s.last
@@ -69,13 +70,13 @@ func (s *stretch) extend(key, value []byte) {
 	}
 }
 
-func (g *checkpointDB) compact(stretches []stretch) error {
-	for _, s := range stretches {
-		for _, keys := range [][2][]byte{{stateKey(s.first), stateKey(s.last)}, {s.first, s.last}} {
-			if err := cmp.Or(g.hooks.latch.err(), g.closing.Err()); err != nil {
+func (d *checkpointDB) compact(ranges []keyRange) error {
+	for _, s := range ranges {
+		for _, keys := range [][2][]byte{{valueKey(s.first), valueKey(s.last)}, {s.first, s.last}} {
+			if err := cmp.Or(d.hooks.latch.err(), d.closing.Err()); err != nil {
 				return err
 			}
-			if err := g.db.Load().Compact(g.closing, keys[0], after(keys[1]), false); err != nil {
+			if err := d.db.Load().Compact(d.closing, keys[0], prefixEnd(keys[1]), false); err != nil {
 				return err
 			}
 		}
@@ -83,21 +84,22 @@ func (g *checkpointDB) compact(stretches []stretch) error {
 	return nil
 }
 
-// scan visits one part of the database in order, until visit fails or the store closes. No iterator is open during a visit: it would keep every
-// table on the disk that compactions replace meanwhile, and a sweep would fill the disk that it is to free.
-func (g *checkpointDB) scan(part byte, visit func(key, value []byte) error) error {
-	db := g.db.Load()
+// scan visits one part of the database in order, until visit fails or the store closes. No iterator
+// is open during a visit. An iterator pins the tables that compactions replace, so a long sweep
+// would fill the disk that it is meant to free.
+func (d *checkpointDB) scan(part byte, visit func(key, value []byte) error) error {
+	db := d.db.Load()
 	if db == nil {
 		return nil
 	}
 	prefix := []byte{byte(spaceCheckpoints), part}
 	for from := prefix; from != nil; {
-		page, next, err := readPage(db, from, after(prefix))
+		page, next, err := readPage(db, from, prefixEnd(prefix))
 		if err != nil {
 			return err
 		}
 		for _, p := range page {
-			if err := cmp.Or(visit(p.key, p.value), g.closing.Err()); err != nil {
+			if err := cmp.Or(visit(p.key, p.value), d.closing.Err()); err != nil {
 				return err
 			}
 		}
@@ -126,23 +128,23 @@ func readPage(db *pebble.DB, from, end []byte) (page []pair, next []byte, err er
 	return page, next, it.Close()
 }
 
-// deletions bounds what a sweep has under way, so that checkpoints get their turn in between.
+// deletions bounds the deletions that a sweep has in flight, so that it does not starve writes.
 type deletions struct {
-	g       *checkpointDB
-	answers chan error
+	d       *checkpointDB
+	results chan error
 	pending int
 	err     error
 }
 
-func (d *deletions) add(key []byte) {
-	d.g.enter(&request{key: key, queue: &d.g.rounds, done: func(err error) { d.answers <- err }})
-	if d.pending++; d.pending == cap(d.answers) {
-		d.wait()
+func (del *deletions) add(key []byte) {
+	del.d.enter(&request{key: key, queue: &del.d.rounds, done: func(err error) { del.results <- err }})
+	if del.pending++; del.pending == cap(del.results) {
+		del.wait()
 	}
 }
 
-func (d *deletions) wait() {
-	for ; d.pending > 0; d.pending-- {
-		d.err = cmp.Or(d.err, <-d.answers)
+func (del *deletions) wait() {
+	for ; del.pending > 0; del.pending-- {
+		del.err = cmp.Or(del.err, <-del.results)
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 )
 
-const guestsDir = storeDir + "/" + checkpointFolder
+const checkpointsPath = storeDir + "/" + checkpointDir
 
-func place(branch int) operator.StateKey {
+func branchKey(branch int) operator.StateKey {
 	return operator.StateKey{Domain: "shop", Processor: "p", DomainCreated: 2, Created: 3, Epoch: 4, Schemas: [32]byte{5}, Branch: fmt.Sprintf("%064x", branch), Generation: 1}
 }
 
@@ -30,9 +30,9 @@ func saved(revision uint64, size int) operator.Checkpoint {
 }
 
 func await(begin func(done func(error))) error {
-	answer := make(chan error, 1)
-	begin(func(err error) { answer <- err })
-	return <-answer
+	result := make(chan error, 1)
+	begin(func(err error) { result <- err })
+	return <-result
 }
 
 func put(s *Store, p operator.StateKey, c operator.Checkpoint) error {
@@ -71,9 +71,9 @@ func wantStored(t *testing.T, s *Store, p operator.StateKey, want operator.Check
 
 // onDisk sums the files of the checkpoints whose names have a part.
 func onDisk(fs vfs.FS, part string) (size int) {
-	names, _ := fs.List(guestsDir)
+	names, _ := fs.List(checkpointsPath)
 	for _, n := range names {
-		if info, err := fs.Stat(guestsDir + "/" + n); err == nil && strings.Contains(n, part) {
+		if info, err := fs.Stat(checkpointsPath + "/" + n); err == nil && strings.Contains(n, part) {
 			size += int(info.Size())
 		}
 	}
@@ -84,15 +84,15 @@ func TestCheckpointsOfEverySize(t *testing.T) {
 	// req: W-223
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
-	wantStored(t, s, place(0), operator.Checkpoint{})
-	must(t, await(func(done func(error)) { s.DeleteCheckpoint(place(0), done) }))
+	wantStored(t, s, branchKey(0), operator.Checkpoint{})
+	must(t, await(func(done func(error)) { s.DeleteCheckpoint(branchKey(0), done) }))
 	if s.Format() != 1 || onDisk(fs, "") != 0 {
 		t.Fatal("the store changed before its first checkpoint")
 	}
 	for i, size := range []int{8, 0, inlineBytes, inlineBytes + 1, roundBytes + 9, 1, inlineBytes + 1, 0} {
 		c, inFiles := saved(uint64(i+1), size), 0
-		must(t, put(s, place(0), c))
-		wantCode(t, put(s, place(0), c), fault.StateStale)
+		must(t, put(s, branchKey(0), c))
+		wantCode(t, put(s, branchKey(0), c), fault.StateStale)
 		if size > inlineBytes {
 			inFiles = size
 		}
@@ -101,28 +101,28 @@ func TestCheckpointsOfEverySize(t *testing.T) {
 		}
 		mustClose(t, s)
 		s = mustOpen(t, fs)
-		wantStored(t, s, place(0), saved(c.Revision, size))
+		wantStored(t, s, branchKey(0), saved(c.Revision, size))
 		if s.Format() != 2 || s.CheckpointBytes() != uint64(size) {
 			t.Fatalf("format %d with %d bytes, want %d", s.Format(), s.CheckpointBytes(), size)
 		}
 	}
 	wantCode(t, put(s, operator.StateKey{}, saved(1, 1)), fault.StateMisuse)
-	wantCode(t, put(s, place(1), operator.Checkpoint{}), fault.StateMisuse)
+	wantCode(t, put(s, branchKey(1), operator.Checkpoint{}), fault.StateMisuse)
 	mustClose(t, s)
-	wantCode(t, put(s, place(1), saved(1, 1)), fault.StateClosed)
+	wantCode(t, put(s, branchKey(1), saved(1, 1)), fault.StateClosed)
 }
 
-func TestEveryPartOfAPlaceCounts(t *testing.T) {
+func TestEveryFieldOfAStateKeyCounts(t *testing.T) {
 	// req: W-131 half: persisted and restored; there are no replicas
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
-	must(t, put(s, place(0), saved(1<<40, 8)))
+	must(t, put(s, branchKey(0), saved(1<<40, 8)))
 	var p operator.StateKey
 	for _, change := range []func(){
 		func() { p.Domain, p.Processor = "sho", "pp" }, func() { p.Processor = "q" }, func() { p.DomainCreated++ }, func() { p.Created++ },
 		func() { p.Epoch++ }, func() { p.Schemas[31]++ }, func() { p.Branch = "" }, func() { p.Generation++ },
 	} {
-		p = place(0)
+		p = branchKey(0)
 		change()
 		wantStored(t, s, p, operator.Checkpoint{})
 	}
@@ -136,17 +136,17 @@ func TestRoundsOfCheckpoints(t *testing.T) {
 		var commits, durable atomic.Int64
 		gate := make(chan struct{})
 		s := mustOpen(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if op.Kind == errorfs.OpFileSyncData && strings.HasPrefix(op.Path, guestsDir) && stall.Swap(false) {
+			if op.Kind == errorfs.OpFileSyncData && strings.HasPrefix(op.Path, checkpointsPath) && stall.Swap(false) {
 				gate <- struct{}{}
 				<-gate
 			}
 			return nil
 		})))
-		s.guests.rounds.work = func(round []*request) error { commits.Add(1); return s.guests.commit(round) }
-		must(t, put(s, place(0), saved(1, 1)))
+		s.checkpoints.rounds.work = func(round []*request) error { commits.Add(1); return s.checkpoints.commit(round) }
+		must(t, put(s, branchKey(0), saved(1, 1)))
 		stall.Store(true)
 		for i := range 101 {
-			s.PutCheckpoint(place(i), saved(2, size), func(err error) {
+			s.PutCheckpoint(branchKey(i), saved(2, size), func(err error) {
 				if err == nil {
 					durable.Add(1)
 				}
@@ -166,7 +166,7 @@ func TestRoundsOfCheckpoints(t *testing.T) {
 }
 
 // A large state takes the longer way and is not overtaken.
-func TestRequestsOfAPlaceKeepTheirOrder(t *testing.T) {
+func TestRequestsForOneKeyKeepTheirOrder(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
 	done := func(err error) {
@@ -174,15 +174,15 @@ func TestRequestsOfAPlaceKeepTheirOrder(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	s.PutCheckpoint(place(0), saved(1, 2*inlineBytes), done)
-	s.PutCheckpoint(place(0), saved(2, 1), done)
-	wantStored(t, s, place(0), saved(2, 1))
-	s.PutCheckpoint(place(0), saved(3, 2*inlineBytes), done)
-	s.DeleteCheckpoint(place(0), done)
-	wantStored(t, s, place(0), operator.Checkpoint{})
-	s.PutCheckpoint(place(1), saved(1, 2*inlineBytes), done)
+	s.PutCheckpoint(branchKey(0), saved(1, 2*inlineBytes), done)
+	s.PutCheckpoint(branchKey(0), saved(2, 1), done)
+	wantStored(t, s, branchKey(0), saved(2, 1))
+	s.PutCheckpoint(branchKey(0), saved(3, 2*inlineBytes), done)
+	s.DeleteCheckpoint(branchKey(0), done)
+	wantStored(t, s, branchKey(0), operator.Checkpoint{})
+	s.PutCheckpoint(branchKey(1), saved(1, 2*inlineBytes), done)
 	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(operator.StateKey) bool { return true }, done) }))
-	wantStored(t, s, place(1), operator.Checkpoint{})
+	wantStored(t, s, branchKey(1), operator.Checkpoint{})
 }
 
 func TestTheReserveOfTheDisk(t *testing.T) {
@@ -194,10 +194,10 @@ func TestTheReserveOfTheDisk(t *testing.T) {
 		for _, size := range []int{8, inlineBytes + 1} {
 			n++
 			fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: total, AvailBytes: reserve + 1<<20})
-			must(t, put(s, place(n), saved(1, size)))
+			must(t, put(s, branchKey(n), saved(1, size)))
 			fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: total, AvailBytes: reserve - 1})
-			wantCode(t, put(s, place(n), saved(2, size)), fault.StateDiskFull)
-			wantStored(t, s, place(n), saved(1, size))
+			wantCode(t, put(s, branchKey(n), saved(2, size)), fault.StateDiskFull)
+			wantStored(t, s, branchKey(n), saved(1, size))
 			wait(t, s.PutPosition(key(n, 1, 0), position(1)))
 		}
 	}
@@ -208,21 +208,21 @@ func TestTheReserveHasRoomForACompaction(t *testing.T) {
 	s := mustOpen(t, fs)
 	defer mustClose(t, s)
 	for i := range 8 {
-		must(t, put(s, place(i), saved(1, 512<<10)))
+		must(t, put(s, branchKey(i), saved(1, 512<<10)))
 	}
-	must(t, s.guests.db.Load().Flush())
+	must(t, s.checkpoints.db.Load().Flush())
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: (256 + 3) << 20})
-	wantCode(t, put(s, place(0), saved(2, 8)), fault.StateDiskFull)
+	wantCode(t, put(s, branchKey(0), saved(2, 8)), fault.StateDiskFull)
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: (256 + 5) << 20})
-	must(t, put(s, place(0), saved(2, 8)))
+	must(t, put(s, branchKey(0), saved(2, 8)))
 }
 
 // An open iterator keeps replaced tables on the disk.
 func TestASweepHoldsNoTables(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
-	must(t, put(s, place(0), saved(1, 8)))
-	db := s.guests.db.Load()
+	must(t, put(s, branchKey(0), saved(1, 8)))
+	db := s.checkpoints.db.Load()
 	must(t, db.Flush())
 	must(t, await(func(done func(error)) {
 		s.SweepCheckpoints(func(operator.StateKey) bool {
@@ -240,20 +240,20 @@ func TestASweepFreesAFullDisk(t *testing.T) {
 	var written sync.WaitGroup
 	for i := range 1500 {
 		written.Add(1)
-		s.PutCheckpoint(place(i), saved(1, 1<<10), func(error) { written.Done() })
+		s.PutCheckpoint(branchKey(i), saved(1, 1<<10), func(error) { written.Done() })
 	}
 	written.Wait()
-	kept := place(0)
+	kept := branchKey(0)
 	kept.Generation++
 	must(t, put(s, kept, saved(1, 9)))
-	must(t, put(s, place(7), saved(2, inlineBytes+1)))
+	must(t, put(s, branchKey(7), saved(2, inlineBytes+1)))
 	mustClose(t, s)
 	before := onDisk(fs, ".sst")
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 1 << 20})
 	s = mustOpen(t, fs)
 	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(p operator.StateKey) bool { return p != kept }, done) }))
 	wantStored(t, s, kept, saved(1, 9))
-	wantStored(t, s, place(1499), operator.Checkpoint{})
+	wantStored(t, s, branchKey(1499), operator.Checkpoint{})
 	mustClose(t, s)
 	if left := onDisk(fs, ".sst") + onDisk(fs, filePrefix); s.CheckpointBytes() != 9 || before < 1<<20 || left > before/10 {
 		t.Errorf("%d bytes of state are left, and %d of %d on disk", s.CheckpointBytes(), left, before)
@@ -265,23 +265,23 @@ func TestDamagedCheckpoints(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
 	for i := range 4 {
-		must(t, put(s, place(i), saved(1, inlineBytes+1)))
+		must(t, put(s, branchKey(i), saved(1, inlineBytes+1)))
 	}
-	write(t, fs, checkpointFolder+"/"+fileName(1), strings.Repeat("x", inlineBytes+1))
-	write(t, fs, checkpointFolder+"/"+fileName(2), "short")
-	must(t, fs.Remove(guestsDir+"/"+fileName(3)))
+	write(t, fs, checkpointDir+"/"+fileName(1), strings.Repeat("x", inlineBytes+1))
+	write(t, fs, checkpointDir+"/"+fileName(2), "short")
+	must(t, fs.Remove(checkpointsPath+"/"+fileName(3)))
 	for i := range 3 {
-		_, err := get(s, place(i))
+		_, err := get(s, branchKey(i))
 		wantCode(t, err, fault.StateUnreadable)
-		must(t, await(func(done func(error)) { s.DeleteCheckpoint(place(i), done) }))
+		must(t, await(func(done func(error)) { s.DeleteCheckpoint(branchKey(i), done) }))
 	}
-	wantStored(t, s, place(3), saved(1, inlineBytes+1))
+	wantStored(t, s, branchKey(3), saved(1, inlineBytes+1))
 	mustClose(t, s)
-	must(t, fs.RemoveAll(guestsDir))
+	must(t, fs.RemoveAll(checkpointsPath))
 	for range 2 { // missing, then empty
 		_, err := Open(storeDir, options(fs))
 		wantCode(t, err, fault.DaemonDamaged)
-		must(t, fs.MkdirAll(guestsDir, 0o700))
+		must(t, fs.MkdirAll(checkpointsPath, 0o700))
 	}
 }
 
@@ -303,13 +303,13 @@ func TestTrafficLivesWithItsDomain(t *testing.T) {
 
 func FuzzCheckpointsAndTraffic(f *testing.F) {
 	traffic, _ := encodeTraffic([]Traffic{someTraffic})
-	for _, b := range [][]byte{entryKey(place(1)), entry{1, 2, 3, 4, 0}.encode(), entry{1, 2, 3, 4, 5}.encode(), traffic} {
+	for _, b := range [][]byte{entryKey(branchKey(1)), entry{1, 2, 3, 4, 0}.encode(), entry{1, 2, 3, 4, 5}.encode(), traffic} {
 		for n := range len(b) + 1 {
 			f.Add(b[:n])
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if p, ok := parsePlace(b); ok && !bytes.Equal(entryKey(p), b) {
+		if p, ok := parseEntryKey(b); ok && !bytes.Equal(entryKey(p), b) {
 			t.Errorf("read as %+v", p)
 		}
 		if e, ok := decodeEntry(b); ok && !bytes.Equal(e.encode(), b) {

@@ -252,13 +252,13 @@ func TestFailedSyncLatches(t *testing.T) {
 	}
 	wait(t, s.PutPosition(key(1, 1, 0), position(1)))
 	on.On()
-	refused := make(chan error, 1)
+	rejected := make(chan error, 1)
 	k := s.PutPosition(key(1, 1, 0), position(2))
-	k.Notify(func(err error) { refused <- err })
+	k.Notify(func(err error) { rejected <- err })
 	if err := k.Wait(t.Context()); !fault.Has(err, fault.StateFailed) || !strings.Contains(err.Error(), "disk is full") || !strings.Contains(err.Error(), storeDir) {
 		t.Error(err)
 	}
-	if err := <-refused; !fault.Has(err, fault.StateFailed) {
+	if err := <-rejected; !fault.Has(err, fault.StateFailed) {
 		t.Error(err)
 	}
 	on.Off()

@@ -1,28 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package state is the node-local durable store: what a node must remember over a restart. Source
-// positions, the traffic of edges and the checkpoints of guests live here. The byte format is docs/internals/formats/state.md.
+// Package state is a node's durable store for source positions, edge traffic and the checkpoints of
+// stateful operators. The stored format is described in docs/internals/formats/state.md.
 //
-// # Durability
+// # Group commit
 //
-// There is one durability mode: a write is accepted at once and gets a Ticket; when the ticket says done, the write survives kill -9
-// and loss of power. Until then it survives neither for sure.
+// Writes return before they are durable. A write passes through three steps:
 //
-// Accepted writes gather in a round. One goroutine, owned by the store, takes the round, writes it as one atomic batch, synchronizes
-// once, and settles every ticket of the round; meanwhile the next round gathers. So one synchronization covers every ticket issued
-// before it, callers never wait for the disk, and only one goroutine is ever inside a Pebble commit: a commit that fails leaves
-// Pebble's pipeline unusable, and nobody else can be caught in it.
+//  1. The caller adds it to the open round, under the store's lock, and receives a Ticket.
+//  2. The commit goroutine takes the round, writes it as one atomic batch and calls fsync once.
+//     Meanwhile the next round collects writes.
+//  3. The commit goroutine completes the round's tickets. The write now survives a power loss.
 //
-// Checkpoints have a second database with rounds of its own, bounded by bytes, and callbacks in place of tickets. They are read when a
-// branch asks. A large state goes to a file of its own, and its round stores a pointer. Both databases fail as one.
+// Rounds commit in order, so a completed ticket covers all earlier ones. Only one goroutine is ever
+// inside a Pebble commit. That matters because a failed commit leaves Pebble's pipeline unusable,
+// and any other committer would block forever.
 //
-// In a cluster, host/cluster/replica moves checkpoints as stamped records and positions as excerpts, and keeps a mark for each domain.
+// Checkpoints live in a second database with its own rounds, which are bounded in bytes and report
+// through callbacks. Large states are written to files first, and their round commits a pointer.
+//
+// For replication, checkpoints are exported as Records, and positions and traffic as excerpts. Both
+// are selected by shard (Scope). A Mark describes this node's copy of a shard.
 //
 // # Failure
 //
-// A failed write or synchronization is never retried: after a failed fsync the kernel may have dropped the pages, and a second one
-// that succeeds proves nothing. The first failure of any change of the disk, or one that Pebble returns, hands to its fatal logger hook
-// or reports from its background work, latches the store: the disk is frozen as a loss of power would leave it (see freezer),
-// unsettled tickets fail, every later call returns state.failed, Failed is closed, and the owner of the process ends it in order. A
-// failed store is opened again by a restart only.
+// A failed write or fsync is never retried. The kernel may have dropped the dirty pages, so a later
+// successful fsync would prove nothing. Instead, the first failure in either database fails the
+// whole store: the files stop changing (see freezer), pending and later calls return state.failed,
+// and Failed is closed. The process must restart to use the store again.
 package state

@@ -4,34 +4,33 @@ package state
 
 import (
 	"bytes"
-
-	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Selection names a part of what the first database has of a domain.
+// Selection selects among the positions and traffic of a shard.
 type Selection struct {
-	// All is every position and the traffic.
+	// All selects every position and the traffic.
 	All       bool
 	Traffic   bool
 	Positions []PositionKey
 }
 
-// Excerpt gives the newest accepted positions and traffic of a domain as of one moment, for CopyExcerpt of another store. The records have no
-// stamps, and no value where nothing is stored.
-func (s *Store) Excerpt(domain ident.Domain, of Selection) (all []Record) {
+// Excerpt returns a consistent snapshot of the selected positions and traffic, for another store's
+// CopyExcerpt. The records have no stamps. A record without a value is a deletion.
+func (s *Store) Excerpt(scope Scope, of Selection) (all []Record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if of.All || of.Traffic {
-		key := trafficKey(domain)
-		value, _ := encodeTraffic(s.mu.traffic[string(key)]) // it was encoded when it was accepted
+		key := shardKey(spaceTraffic, scope.ShardID)
+		value, _ := encodeTraffic(s.mu.traffic[scope.ShardID]) // it was encoded when it was accepted
 		all = append(all, Record{Key: key, Value: value})
 	}
 	if of.All {
-		of.Positions = s.positionKeysLocked(domain)
+		of.Positions = s.positionKeysLocked(scope)
 	}
 	for _, k := range of.Positions {
-		known := s.mu.positions[ingestorID{domain, k.Ingestor}]
-		if known == nil || known.epoch != k.Epoch {
+		id := ingestorID{k.Domain, k.Ingestor}
+		known := s.mu.positions[id]
+		if known == nil || !scope.Contains(id.ref()) || known.epoch != k.Epoch {
 			continue
 		}
 		r := Record{Key: k.bytes()}
@@ -43,33 +42,34 @@ func (s *Store) Excerpt(domain ident.Domain, of Selection) (all []Record) {
 	return all
 }
 
-func (s *Store) positionKeysLocked(domain ident.Domain) (keys []PositionKey) {
+func (s *Store) positionKeysLocked(scope Scope) (keys []PositionKey) {
 	for id, known := range s.mu.positions {
-		if id.domain != domain {
+		if !scope.Contains(id.ref()) {
 			continue
 		}
 		for instance := range known.at {
-			keys = append(keys, PositionKey{domain, id.ingestor, known.epoch, instance})
+			keys = append(keys, PositionKey{id.domain, id.ingestor, known.epoch, instance})
 		}
 	}
 	return keys
 }
 
-// CopyExcerpt stores an excerpt and the mark of its domain in one atomic write; with whole it replaces all positions and traffic of the domain.
-// A malformed one changes nothing. It keeps no slice and does not wait for the disk.
-func (s *Store) CopyExcerpt(domain ident.Domain, excerpt []Record, whole bool, m Mark) Ticket {
+// CopyExcerpt atomically stores an excerpt and the shard's mark. If whole is set, it first deletes
+// the shard's positions and traffic. A record that is malformed or outside the scope rejects the
+// entire call. The records are copied.
+func (s *Store) CopyExcerpt(scope Scope, excerpt []Record, whole bool, m Mark) Ticket {
 	writes := make([]func(*round), len(excerpt))
 	for i, r := range excerpt {
-		if writes[i] = s.copyOf(domain, bytes.Clone(r.Key), append([]byte(nil), r.Value...)); writes[i] == nil {
-			return Ticket{refused: misuse("a malformed copy of the positions of " + string(domain))}
+		if writes[i] = s.prepareCopy(scope, bytes.Clone(r.Key), append([]byte(nil), r.Value...)); writes[i] == nil {
+			return Ticket{rejected: misuse("a malformed copy of the positions of " + string(scope.Domain))}
 		}
 	}
 	return s.accept(func(r *round) error {
-		if err := s.putMarkLocked(r, domain, m); err != nil {
+		if err := s.putMarkLocked(r, scope.ShardID, m); err != nil {
 			return err
 		}
 		if whole {
-			s.deleteDomainLocked(r, domain)
+			s.deleteShardLocked(r, scope)
 		}
 		for _, write := range writes {
 			write(r)
@@ -78,27 +78,37 @@ func (s *Store) CopyExcerpt(domain ident.Domain, excerpt []Record, whole bool, m
 	})
 }
 
-// copyOf gives what writes one record of an excerpt under the lock; nil if it is malformed or of another domain.
-func (s *Store) copyOf(domain ident.Domain, key, value []byte) func(*round) {
-	if bytes.Equal(key, trafficKey(domain)) {
+func (s *Store) deleteShardLocked(r *round, scope Scope) {
+	s.deleteTrafficLocked(r, scope.ShardID)
+	for id := range s.mu.positions {
+		if scope.Contains(id.ref()) {
+			s.deletePositionsLocked(r, id)
+		}
+	}
+}
+
+// prepareCopy validates one record of an excerpt and returns a function that applies it under the
+// store's lock. It returns nil if the record is malformed or outside the scope.
+func (s *Store) prepareCopy(scope Scope, key, value []byte) func(*round) {
+	if bytes.Equal(key, shardKey(spaceTraffic, scope.ShardID)) {
 		traffic, ok := decodeTraffic(value)
 		if !ok {
 			return nil
 		}
 		return func(r *round) {
-			s.mu.traffic[string(key)] = traffic
+			s.mu.traffic[scope.ShardID] = traffic
 			r.put(key, value)
 		}
 	}
 	k, named := parsePositionKey(key)
 	p, _, found := decodePosition(value)
-	if !named || k.Domain != domain || !found && value != nil {
+	if !named || !scope.Contains(ingestorID{k.Domain, k.Ingestor}.ref()) || !found && value != nil {
 		return nil
 	}
 	return func(r *round) {
 		known, err := s.progressLocked(r, k)
 		if err != nil {
-			return // its epoch is void
+			return // a later epoch has superseded it
 		}
 		if known.at[k.Instance] = p; !found {
 			delete(known.at, k.Instance)

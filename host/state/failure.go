@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// latch remembers the first failure for ever.
+// latch records the first failure permanently.
 type latch struct {
 	closed chan struct{}
 	mu     struct {
@@ -25,7 +25,7 @@ type latch struct {
 
 func newLatch() *latch { return &latch{closed: make(chan struct{})} }
 
-// set notes a failure; first says whether it was the first one.
+// set records a failure and reports whether it was the first.
 func (l *latch) set(err *fault.Error) (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -37,7 +37,7 @@ func (l *latch) set(err *fault.Error) (first bool) {
 	return true
 }
 
-// err is the failure, or nil.
+// err returns the failure, or nil.
 func (l *latch) err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,8 +47,8 @@ func (l *latch) err() error {
 	return l.mu.err
 }
 
-// hooks is what Pebble calls: its logger and its event listener. Pebble expects Fatalf not to return; ours returns, and the store
-// never enters Pebble again, which comes to the same.
+// hooks is Pebble's logger and event listener. Pebble expects Fatalf not to return. Ours does,
+// which is safe because a failed store never commits again.
 type hooks struct {
 	dir   string
 	log   *slog.Logger
@@ -58,7 +58,7 @@ type hooks struct {
 // Infof implements pebble.Logger: Pebble's event log.
 func (h *hooks) Infof(format string, args ...any) { h.debug("event", format, args) }
 
-// Errorf implements pebble.Logger. Errors that matter arrive as failures; these are remarks.
+// Errorf implements pebble.Logger. Errors that matter also reach failure, so this only logs.
 func (h *hooks) Errorf(format string, args ...any) { h.debug("error", format, args) }
 
 func (h *hooks) debug(key, format string, args []any) {
@@ -81,7 +81,7 @@ func (h *hooks) Fatalf(format string, args ...any) {
 	h.failure("commit", cause)
 }
 
-// failure latches the store and logs the one reason.
+// failure fails the store. Only the first failure is logged.
 func (h *hooks) failure(during string, cause error) {
 	detail := "store " + h.dir + " failed during " + during
 	if errors.Is(cause, syscall.ENOSPC) || errors.Is(cause, syscall.EDQUOT) {

@@ -19,13 +19,15 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// FormatVersion is the version of the store as a whole, in its header. Keys and values of a namespace have versions of their own.
-// A store has format 1 until it holds more than positions, and format 2 until it holds a copy for a cluster.
-const FormatVersion = 3
+// FormatVersion is the newest store format that this build reads. A store starts at format 1 and is
+// raised only by the first write that an older build would misread.
+const FormatVersion = 4
 
+// The format that each kind of data needs.
 const (
-	formatGuests = 2
-	formatCopies = 3
+	formatCheckpoints = 2 // checkpoints and traffic
+	formatCopies      = 3 // marks
+	formatShards      = 4 // marks and traffic of shards other than 0
 )
 
 var headerMagic = []byte("NVXSTATE")
@@ -38,22 +40,23 @@ func encodeHeader(o Options) []byte {
 	return append(b, o.Folder[:]...)
 }
 
-// Format is the version in the store's header.
+// Format returns the version in the store's header.
 func (s *Store) Format() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return int(binary.LittleEndian.Uint32(s.mu.header[8:]))
 }
 
-// raiseLocked brings the header to a format, in the round that writes what earlier ones do not know.
-func (s *Store) raiseLocked(r *round, format uint32) {
+// raiseFormatLocked raises the header to at least format, atomically with the other writes of r.
+func (s *Store) raiseFormatLocked(r *round, format uint32) {
 	if version := s.mu.header[8:]; binary.LittleEndian.Uint32(version) < format {
 		binary.LittleEndian.PutUint32(version, format)
 		r.put(headerKey, slices.Clone(s.mu.header))
 	}
 }
 
-// checkHeader says whether this store is ours to open. A header may grow in later versions; the first twelve bytes never change.
+// checkHeader validates the store's version and owner. Later versions may extend the header, but
+// keep the layout of its first twelve bytes.
 func checkHeader(dir string, b []byte, o Options) error {
 	if len(b) < 12 || !bytes.Equal(b[:8], headerMagic) {
 		return damaged(dir, "its header is not readable", nil)
@@ -69,15 +72,15 @@ func checkHeader(dir string, b []byte, o Options) error {
 		return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{}, "store "+dir+" belongs to node "+node.String()+", this is "+o.Node.String(), nil)
 	}
 	if !bytes.Equal(b[20:36], o.Folder[:]) {
-		return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{}, "store "+dir+" belongs to another data folder", nil)
+		return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{}, "store "+dir+" belongs to another data directory", nil)
 	}
 	return nil
 }
 
-// inspect looks at the file names before Pebble does, because Pebble would start a new database beside the remains of a damaged one,
-// and cannot go on from a creation that a power loss interrupted in the wrong place. It changes something only if mend is set; the
-// caller then holds the lock.
-func inspect(dir string, filesystem vfs.FS, mend bool) error {
+// inspect validates the file names in dir before Pebble opens it. Pebble would create a new
+// database next to the remains of a corrupt one, and cannot resume every interrupted creation.
+// inspect modifies dir only if repair is set, for which the caller must hold the directory lock.
+func inspect(dir string, filesystem vfs.FS, repair bool) error {
 	names, err := filesystem.List(dir)
 	if err != nil {
 		return unusable(dir, err)
@@ -97,23 +100,24 @@ func inspect(dir string, filesystem vfs.FS, mend bool) error {
 			data = true
 		case n == "LOCK" || strings.HasPrefix(n, "MANIFEST-") || strings.HasPrefix(n, "OPTIONS-") || strings.HasSuffix(n, ".dbtmp"):
 		default:
-			return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{}, "folder "+dir+" is no store: it holds "+strconv.Quote(n), nil)
+			return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{}, "directory "+dir+" is not a store: it contains "+strconv.Quote(n), nil)
 		}
 	}
 	if data && len(markers) == 0 {
 		return damaged(dir, "its manifest marker is missing", nil)
 	}
-	if !data && mend {
-		return beginAgain(dir, filesystem, names, markers)
+	if !data && repair {
+		return restartCreation(dir, filesystem, names, markers)
 	}
 	return nil
 }
 
 const manifestMarker = "marker.manifest."
 
-// beginAgain is for a store that holds neither table nor log, so nothing was ever promised. Its manifest and the marker that names it
-// become durable together, and a power loss may keep the marker alone; without the marker Pebble creates the store as if for the first time.
-func beginAgain(dir string, filesystem vfs.FS, names, markers []string) error {
+// restartCreation repairs a store that has no table or log, and so has never acknowledged a write.
+// A power loss during creation can keep the marker but lose the manifest that it names. Without the
+// marker, Pebble creates the store again.
+func restartCreation(dir string, filesystem vfs.FS, names, markers []string) error {
 	for _, m := range markers {
 		_, manifest, _ := strings.Cut(m[len(manifestMarker):], ".")
 		if slices.Contains(names, manifest) {
@@ -126,7 +130,7 @@ func beginAgain(dir string, filesystem vfs.FS, names, markers []string) error {
 	return nil
 }
 
-// openError turns Pebble's refusal into a typed one.
+// openError classifies an error from Pebble as an I/O error or as corruption.
 func openError(dir string, err error) error {
 	var errno syscall.Errno
 	if errors.As(err, &errno) && !errors.Is(err, fs.ErrNotExist) {

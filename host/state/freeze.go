@@ -10,20 +10,22 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// freezer is the file system that Pebble sees. The first error of anything that changes the disk latches the store, and from then on
-// nothing changes the disk any more: every change is swallowed and reported as done.
+// freezer is the file system that Pebble uses. The first error from a modification fails the store.
+// From then on, every modification is discarded and reported as successful.
 //
-// To the files that is a loss of power at the moment of the failure, which recovery has to master anyhow; a synchronization is never
-// repeated, and no log is deleted because a later flush seemed to work. To Pebble it is a disk without errors, which matters because
-// Pebble answers an error in the wrong place (a new log file cannot be made, a full log cannot be closed) by a panic that cannot be
-// recovered: it strikes while a lock is released that a deferred call releases again. Nothing is promised on the strength of those
-// swallowed changes: the latch is looked at after every commit.
+// For the files, this equals a power loss at the moment of the failure, which recovery handles
+// anyway: no fsync is retried, and no log is deleted because a later flush appeared to work.
+//
+// For Pebble, it is a disk without errors. That is necessary because some errors, such as failing
+// to create or close a log, make Pebble panic while a mutex is unlocked that a deferred call
+// unlocks again, which is fatal. No discarded write is reported durable, since every commit checks
+// the latch.
 type freezer struct {
 	vfs.FS
 	hooks *hooks
 }
 
-// frozen says whether the store has failed.
+// frozen reports whether the store has failed.
 func (h *hooks) frozen() bool {
 	select {
 	case <-h.latch.closed:
@@ -43,12 +45,12 @@ func (h *hooks) change(what string, f func() error) {
 	}
 }
 
-// file wraps a file that was opened for writing; a failure gives one that swallows.
+// file opens a file for writing. After a failure it returns a file that discards writes.
 func (z *freezer) file(what string, open func() (vfs.File, error)) (vfs.File, error) {
 	var f vfs.File
 	z.hooks.change(what, func() (err error) { f, err = open(); return err })
 	if f == nil {
-		f = &swallower{}
+		f = &discardFile{}
 	}
 	return &freezerFile{File: f, hooks: z.hooks}, nil
 }
@@ -68,7 +70,7 @@ func (z *freezer) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.F
 	return z.file("rename", func() (vfs.File, error) { return z.FS.ReuseForWrite(from, to, c) })
 }
 
-// OpenDir implements vfs.FS; the directory is only ever synchronized.
+// OpenDir implements vfs.FS. Directories are opened only to fsync them.
 func (z *freezer) OpenDir(name string) (vfs.File, error) {
 	f, err := z.FS.OpenDir(name)
 	if err != nil {
@@ -91,11 +93,11 @@ func (z *freezer) Rename(from, to string) error {
 
 // MkdirAll implements vfs.FS.
 func (z *freezer) MkdirAll(dir string, mode os.FileMode) error {
-	z.hooks.change("make folder", func() error { return z.FS.MkdirAll(dir, mode) })
+	z.hooks.change("mkdir", func() error { return z.FS.MkdirAll(dir, mode) })
 	return nil
 }
 
-// Remove implements vfs.FS. A file that is gone already is no failure, and Pebble wants to know.
+// Remove implements vfs.FS. A missing file is reported to the caller and does not fail the store.
 func (z *freezer) Remove(name string) error { return z.remove(name, z.FS.Remove) }
 
 // RemoveAll implements vfs.FS.
@@ -115,7 +117,7 @@ func (z *freezer) remove(name string, by func(string) error) (missing error) {
 // Unwrap implements vfs.FS.
 func (z *freezer) Unwrap() vfs.FS { return z.FS }
 
-// freezerFile swallows changes once the disk is frozen.
+// freezerFile discards modifications once the store has failed.
 type freezerFile struct {
 	vfs.File
 	hooks *hooks
@@ -133,7 +135,7 @@ func (f *freezerFile) WriteAt(b []byte, at int64) (int, error) {
 	return len(b), nil
 }
 
-// Preallocate implements vfs.File. It only makes writing faster, and not every file system can; a full disk shows when writing.
+// Preallocate implements vfs.File. It ignores errors, since not every file system supports it.
 func (f *freezerFile) Preallocate(offset, length int64) error {
 	if !f.hooks.frozen() {
 		_ = f.File.Preallocate(offset, length)
@@ -143,23 +145,23 @@ func (f *freezerFile) Preallocate(offset, length int64) error {
 
 // Sync implements vfs.File.
 func (f *freezerFile) Sync() error {
-	f.hooks.change("synchronization", f.File.Sync)
+	f.hooks.change("fsync", f.File.Sync)
 	return nil
 }
 
 // SyncData implements vfs.File.
 func (f *freezerFile) SyncData() error {
-	f.hooks.change("synchronization", f.File.SyncData)
+	f.hooks.change("fsync", f.File.SyncData)
 	return nil
 }
 
 // SyncTo implements vfs.File.
 func (f *freezerFile) SyncTo(length int64) (full bool, err error) {
-	f.hooks.change("synchronization", func() (err error) { full, err = f.File.SyncTo(length); return err })
+	f.hooks.change("fsync", func() (err error) { full, err = f.File.SyncTo(length); return err })
 	return full, nil
 }
 
-// Close implements vfs.File. It always closes; an error of it is a lost write.
+// Close implements vfs.File. An error means a lost write, so it fails the store.
 func (f *freezerFile) Close() error {
 	if err := f.File.Close(); err != nil && !f.hooks.frozen() {
 		f.hooks.failure("close", err)
@@ -167,21 +169,21 @@ func (f *freezerFile) Close() error {
 	return nil
 }
 
-// swallower stands for a file that could not be made.
-type swallower struct{ vfs.File }
+// discardFile replaces a file that could not be opened.
+type discardFile struct{ vfs.File }
 
-func (*swallower) Close() error { return nil }
-func (*swallower) Fd() uintptr  { return vfs.InvalidFd }
+func (*discardFile) Close() error { return nil }
+func (*discardFile) Fd() uintptr  { return vfs.InvalidFd }
 
-// Stat shows an empty file, since Pebble panics if it cannot learn the size of a log it takes into use again.
-func (*swallower) Stat() (vfs.FileInfo, error) { return nothing{}, nil }
+// Stat reports an empty file, because Pebble panics if it cannot stat a log that it recycles.
+func (*discardFile) Stat() (vfs.FileInfo, error) { return emptyFileInfo{}, nil }
 
-// nothing describes a file that is not there.
-type nothing struct{ vfs.FileInfo }
+// emptyFileInfo describes a discardFile.
+type emptyFileInfo struct{ vfs.FileInfo }
 
-func (nothing) Size() int64 { return 0 }
+func (emptyFileInfo) Size() int64 { return 0 }
 
-// Reading a swallowed file is an error like any other: it ends what Pebble was doing in the background.
-func (*swallower) Read([]byte) (int, error)            { return 0, fs.ErrNotExist }
-func (*swallower) ReadAt([]byte, int64) (int, error)   { return 0, fs.ErrNotExist }
-func (*swallower) Prefetch(offset, length int64) error { return nil }
+// Reads fail, which ends Pebble's background work.
+func (*discardFile) Read([]byte) (int, error)            { return 0, fs.ErrNotExist }
+func (*discardFile) ReadAt([]byte, int64) (int, error)   { return 0, fs.ErrNotExist }
+func (*discardFile) Prefetch(offset, length int64) error { return nil }

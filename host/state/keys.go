@@ -8,8 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// space is a namespace: the first byte of a key. The numbers are stored and never reused. The second byte is the version of the
-// namespace's keys. See docs/internals/formats/state.md.
+// space is the first byte of a key. The values are stored and must never be reused.
 type space byte
 
 const (
@@ -18,7 +17,7 @@ const (
 	spaceCheckpoints space = 0x11 // in a database of their own
 	spaceTraffic     space = 0x14
 	spaceMarks       space = 0x15
-	// Kept free: 0x12 materialized rows, 0x13 dedup history.
+	// Reserved: 0x12 materialized rows, 0x13 deduplication history.
 )
 
 const positionKeyVersion = 1
@@ -26,10 +25,10 @@ const positionKeyVersion = 1
 // headerKey holds the format version and the owner.
 var headerKey = []byte{byte(spaceMeta), 'h'}
 
-// checkpointsKey is there once the database of checkpoints is.
+// checkpointsKey exists once the checkpoint database has been fully created.
 var checkpointsKey = []byte{byte(spaceMeta), 'k'}
 
-// appendName writes a name with its length before it, so that no name is the beginning of another.
+// appendName appends a length-prefixed name, so that no encoded name is a prefix of another.
 func appendName(b []byte, n ident.Name) []byte {
 	b = append(b, byte(len(n)))
 	return append(b, n...)
@@ -47,17 +46,17 @@ func cutNames(b []byte, names ...*ident.Name) (rest []byte, ok bool) {
 	return b, true
 }
 
-// domainPrefix begins every position key of a domain.
+// domainPrefix returns the prefix of a domain's position keys.
 func domainPrefix(d ident.Domain) []byte {
 	return appendName([]byte{byte(spacePositions), positionKeyVersion}, d)
 }
 
-// ingestorPrefix begins every position key of an ingestor.
+// ingestorPrefix returns the prefix of an ingestor's position keys.
 func ingestorPrefix(d ident.Domain, ingestor ident.Name) []byte {
 	return appendName(domainPrefix(d), ingestor)
 }
 
-// epochPrefix begins every position key of one epoch of an ingestor; big-endian, so that epochs are in order.
+// epochPrefix returns the prefix of one epoch's position keys. Epochs sort numerically.
 func epochPrefix(d ident.Domain, ingestor ident.Name, epoch Epoch) []byte {
 	return binary.BigEndian.AppendUint64(ingestorPrefix(d, ingestor), uint64(epoch))
 }
@@ -79,8 +78,8 @@ func parsePositionKey(b []byte) (k PositionKey, ok bool) {
 	return k, true
 }
 
-// after is the first key behind every key that begins with the prefix. A prefix here never consists of 0xff only.
-func after(prefix []byte) []byte {
+// prefixEnd returns the first key after all keys with the prefix, which must not be all 0xff.
+func prefixEnd(prefix []byte) []byte {
 	end := append([]byte(nil), prefix...)
 	for i := len(end) - 1; i >= 0; i-- {
 		if end[i]++; end[i] != 0 {

@@ -12,9 +12,10 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Options say whose store it is. There is nothing to tune: the sizes below fit every node.
+// Options configures Open.
 type Options struct {
-	// Node and Folder are stored at creation; a store of another node or data folder is refused as foreign.
+	// Node and Folder identify the node and its data directory. They are stored at creation, and
+	// Open rejects a store that has other values.
 	Node   ident.Node
 	Folder ident.Reference
 	// FS is the file system; nil is the operating system's. Tests inject faults here.
@@ -23,7 +24,7 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// The bounds of Pebble's memory and files on a default node, some 5 MB in all.
+// Settings of the position database, which uses about 5 MB of memory.
 const (
 	// cacheBytes: reads happen only at open, and the operating system caches files as well.
 	cacheBytes = 1 << 20
@@ -33,31 +34,32 @@ const (
 	memtablesStop = 3
 	// openFiles: the store has a few files at any time; the limit keeps it out of the way of sockets.
 	openFiles = 128
-	// formatMajor is Pebble's file format. It is raised on purpose only, together with the page of the format: a node must not
-	// upgrade its files by linking a newer library.
+	// formatMajor pins Pebble's file format, so that linking a newer Pebble never upgrades files.
 	formatMajor = pebble.FormatWALSyncChunks
 )
 
-// The bounds of checkpoints.
+// Settings of the checkpoint database.
 const (
-	// A round takes no further checkpoint once it has roundBytes or roundRequests, so that no synchronization keeps the disk for long.
+	// A round is closed at roundBytes or roundRequests, which bounds the duration of its fsync.
 	roundBytes    = 2 << 20
 	roundRequests = 4096
-	// inlineBytes is the largest state inside the database, which writes it about three times. A file is written once, but needs three
-	// synchronizations.
+	// inlineBytes is the largest state stored inside the database, which writes it about three
+	// times. A separate file is written once, but needs three fsyncs.
 	inlineBytes = 512 << 10
 	// Memtables grow to this size from 256 KiB, and count against the cache.
 	checkpointMemtableBytes = 8 << 20
 	checkpointCacheBytes    = (memtablesStop + 1) * checkpointMemtableBytes
-	// Checkpoints leave reserveBytes free, or one part in reserveShare of a smaller disk: positions and the log that commits a
-	// RESET or DROP need room.
+	// Checkpoints leave reserveBytes or 1/reserveShare of the disk free, whichever is less.
+	// Positions need that space, and so does the Raft log to commit a RESET or DROP.
 	reserveBytes = 256 << 20
 	reserveShare = 20
-	// Beside that they leave room for a compaction. rewriteBytes is the largest expected: level 0 when writes stop, and as much below it.
+	// They also leave space for a compaction. rewriteBytes is the largest one expected: a full level
+	// 0 and as much data below it.
 	rewriteBytes = 512 << 20
 )
 
-// checkpointOptions suit values that are overwritten soon and read seldom: they are compacted late, and not compressed.
+// checkpointOptions compacts late and does not compress, because checkpoints are overwritten soon
+// and rarely read.
 func (o Options) checkpointOptions(hooks *hooks) *pebble.Options {
 	p := o.pebbleOptions(nil, nil, hooks)
 	p.CacheSize, p.MemTableSize = checkpointCacheBytes, checkpointMemtableBytes
@@ -77,7 +79,7 @@ func (o Options) ensureDefaults() Options {
 	return o
 }
 
-// pebbleOptions are shared by every open; hooks go to the latch.
+// pebbleOptions returns the options that both databases share.
 func (o Options) pebbleOptions(cache *pebble.Cache, lock *pebble.Lock, hooks *hooks) *pebble.Options {
 	listener := pebble.MakeLoggingEventListener(hooks)
 	listener.BackgroundError = func(err error) { hooks.failure("background work", err) }

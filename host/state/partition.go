@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Partition is the position of one of several things that a source reads side by side. It is stored as the position of an instance, with the
-// name before the identity.
+// Partition is the position of one partition of a source, such as one file of a glob. It is stored
+// as a Position whose identity starts with the name.
 type Partition struct {
 	// Instance is 1 or more.
 	Instance Instance
@@ -18,19 +18,19 @@ type Partition struct {
 	Identity, Bytes []byte
 }
 
-// PutPartitions stores some partitions of an ingestor and deletes others, in one atomic write. k.Instance is not looked at; epochs count as in
-// PutPosition. The ingestor is the only writer, so its writes are in order. Slices are copied. It does not wait for the disk.
+// PutPartitions atomically stores copies of some partitions of an ingestor and deletes others. It
+// ignores k.Instance and treats epochs as PutPosition does. There must be only one writer.
 func (s *Store) PutPartitions(k PositionKey, changed []Partition, deleted []Instance) Ticket {
 	positions := make([]Position, len(changed))
 	for i, p := range changed {
 		identity := append(binary.LittleEndian.AppendUint16(nil, uint16(len(p.Name))), p.Name...)
 		positions[i] = Position{Identity: append(identity, p.Identity...), Bytes: slices.Clone(p.Bytes)}
 		if err := checkPosition(k, positions[i]); err != nil {
-			return Ticket{refused: err}
+			return Ticket{rejected: err}
 		}
 	}
 	if slices.Contains(deleted, 0) || slices.ContainsFunc(changed, func(p Partition) bool { return p.Instance == 0 }) {
-		return Ticket{refused: misuse("a partition with the number 0")}
+		return Ticket{rejected: misuse("a partition with the number 0")}
 	}
 	return s.accept(func(r *round) error {
 		known, err := s.progressLocked(r, k)
@@ -51,12 +51,12 @@ func (s *Store) PutPartitions(k PositionKey, changed []Partition, deleted []Inst
 	})
 }
 
-// GetPartitions gives the newest accepted partitions of an ingestor in k's epoch, in order of instance. They are the caller's.
+// GetPartitions returns copies of the newest accepted partitions in k's epoch, ordered by instance.
 func (s *Store) GetPartitions(k PositionKey) (all []Partition, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.mu.positions[ingestorID{k.Domain, k.Ingestor}]
-	if err := s.refusalLocked(); err != nil || known == nil || known.epoch != k.Epoch {
+	if err := s.unavailableLocked(); err != nil || known == nil || known.epoch != k.Epoch {
 		return nil, err
 	}
 	for instance, p := range known.at {

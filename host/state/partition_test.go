@@ -15,7 +15,7 @@ func TestPartitions(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
 	defer func() { mustClose(t, s) }()
-	after := func(k Ticket, epoch Epoch, want ...Partition) {
+	prefixEnd := func(k Ticket, epoch Epoch, want ...Partition) {
 		t.Helper()
 		wait(t, k)
 		mustClose(t, s)
@@ -25,12 +25,12 @@ func TestPartitions(t *testing.T) {
 		}
 	}
 	a, b := Partition{1, "a\xff", []byte("id"), []byte("at")}, Partition{7, "b", []byte("other"), nil}
-	after(s.PutPosition(key(1, 1, 0), position(1)), 1)
-	after(s.PutPartitions(key(1, 1, 0), []Partition{b, a}, nil), 1, a, b)
+	prefixEnd(s.PutPosition(key(1, 1, 0), position(1)), 1)
+	prefixEnd(s.PutPartitions(key(1, 1, 0), []Partition{b, a}, nil), 1, a, b)
 	b.Bytes = []byte("further")
-	after(s.PutPartitions(key(1, 1, 0), []Partition{b}, []Instance{1}), 1, b)
-	after(s.Barrier(), 2)
-	after(s.PutPartitions(key(1, 2, 0), []Partition{a}, nil), 2, a)
+	prefixEnd(s.PutPartitions(key(1, 1, 0), []Partition{b}, []Instance{1}), 1, b)
+	prefixEnd(s.Barrier(), 2)
+	prefixEnd(s.PutPartitions(key(1, 2, 0), []Partition{a}, nil), 2, a)
 	if err := s.PutPartitions(key(1, 1, 0), []Partition{b}, nil).Wait(t.Context()); !fault.Has(err, fault.StateStale) {
 		t.Errorf("a void epoch: %v", err)
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Epoch counts how often an ingestor forgot its position (START AT NOW); the control plane commits it. A greater epoch makes the
-// positions of every smaller one void.
+// Epoch counts the resets of an ingestor's position (START AT NOW). The control plane commits it.
+// An epoch supersedes the positions of all smaller ones.
 type Epoch uint64
 
-// Instance tells the partitions of one ingestor apart where it has several; 0 where it has one.
+// Instance numbers the partitions of an ingestor. It is 0 for an unpartitioned source.
 type Instance uint32
 
 // PositionKey names one source position.
@@ -25,42 +25,46 @@ type PositionKey struct {
 	Instance Instance
 }
 
-// The longest parts of a position, as the connector port bounds them.
+// The limits that the connector protocol places on a position.
 const (
 	MaxPositionBytes = 64
 	MaxIdentityBytes = 1 << 10
 )
 
-// Position is how far a source has been read with everything before it settled (nspl 14.6).
+// Position is the point in a source before which every delivery has been acknowledged.
 type Position struct {
-	// Sequence orders the positions of one key: the writer counts it up with every position it stores, over restarts too. The store
-	// cannot order Bytes, which only the connector understands, and a source that begins anew has a smaller offset.
+	// Sequence orders the positions of one key. The writer increments it for each position, across
+	// restarts. Bytes cannot serve for that: it is opaque, and goes back when a source is reset.
 	Sequence uint64
-	// Identity is what was read, Bytes how far; both belong to the connector.
+	// Identity identifies the source and Bytes the offset in it. Only the connector interprets them.
 	Identity []byte
 	Bytes    []byte
 	// Settled, Rejected and Skipped count deliveries since the epoch began, for DESCRIBE and summaries.
 	Settled, Rejected, Skipped uint64
 }
 
-// ingestorID is an owner of positions.
+// ingestorID identifies an ingestor.
 type ingestorID struct {
 	domain   ident.Domain
 	ingestor ident.Name
 }
 
-// progress is what the store knows of one ingestor: its newest epoch and the positions of that.
+func (id ingestorID) ref() ident.Ref {
+	return ident.Ref{Domain: id.domain, Kind: ident.KindIngestor, Name: id.ingestor}
+}
+
+// progress holds an ingestor's newest epoch and its positions in that epoch.
 type progress struct {
 	epoch Epoch
 	at    map[Instance]Position
 }
 
-// PutPosition accepts a position. Within an epoch positions only advance, and an epoch that a greater one has made void takes no
-// more: such a write is refused with state.stale, and its ticket says so. The first position of a new epoch deletes the older ones in
-// the same atomic write. The position's slices are copied. It does not wait for the disk.
+// PutPosition stores a copy of a position. The ticket fails with state.stale if the sequence does
+// not advance or the epoch is superseded. The first position of a new epoch atomically deletes the
+// older ones.
 func (s *Store) PutPosition(k PositionKey, p Position) Ticket {
 	if err := checkPosition(k, p); err != nil {
-		return Ticket{refused: err}
+		return Ticket{rejected: err}
 	}
 	key, value := k.bytes(), encodePosition(p)
 	return s.accept(func(r *round) error {
@@ -69,7 +73,7 @@ func (s *Store) PutPosition(k PositionKey, p Position) Ticket {
 			return err
 		}
 		if old, ok := known.at[k.Instance]; ok && p.Sequence <= old.Sequence {
-			return stale(k, "sequence "+strconv.FormatUint(p.Sequence, 10)+" is not beyond "+strconv.FormatUint(old.Sequence, 10))
+			return stale(k, "sequence "+strconv.FormatUint(p.Sequence, 10)+" is not greater than "+strconv.FormatUint(old.Sequence, 10))
 		}
 		known.at[k.Instance] = p.clone()
 		r.put(key, value)
@@ -77,7 +81,8 @@ func (s *Store) PutPosition(k PositionKey, p Position) Ticket {
 	})
 }
 
-// progressLocked gives the positions of a key's epoch for a write in r. A new epoch deletes the older ones; a void one is refused.
+// progressLocked returns the positions of k's epoch for a write in r. A new epoch deletes the older
+// ones. A superseded epoch is an error.
 func (s *Store) progressLocked(r *round, k PositionKey) (*progress, error) {
 	id := ingestorID{k.Domain, k.Ingestor}
 	known := s.mu.positions[id]
@@ -89,17 +94,16 @@ func (s *Store) progressLocked(r *round, k PositionKey) (*progress, error) {
 		known = &progress{epoch: k.Epoch, at: make(map[Instance]Position)}
 		s.mu.positions[id] = known
 	case k.Epoch < known.epoch:
-		return nil, stale(k, "epoch "+strconv.FormatUint(uint64(k.Epoch), 10)+" is void since epoch "+strconv.FormatUint(uint64(known.epoch), 10))
+		return nil, stale(k, "epoch "+strconv.FormatUint(uint64(k.Epoch), 10)+" is superseded by epoch "+strconv.FormatUint(uint64(known.epoch), 10))
 	}
 	return known, nil
 }
 
-// GetPosition gives the newest accepted position of a key; found is false if there is none, or only one of another epoch. After a
-// restart that is the newest durable one; before, it may still be on its way to the disk.
+// GetPosition returns the newest accepted position in k's epoch. It may not be durable yet.
 func (s *Store) GetPosition(k PositionKey) (p Position, found bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.refusalLocked(); err != nil {
+	if err := s.unavailableLocked(); err != nil {
 		return p, false, err
 	}
 	known := s.mu.positions[ingestorID{k.Domain, k.Ingestor}]
@@ -110,26 +114,31 @@ func (s *Store) GetPosition(k PositionKey) (p Position, found bool, err error) {
 	return p.clone(), found, nil
 }
 
-// DeletePositions forgets every position of an ingestor (DROP INGESTOR).
+// DeletePositions deletes every position of an ingestor.
 func (s *Store) DeletePositions(domain ident.Domain, ingestor ident.Name) Ticket {
 	if err := checkName(domain); err != nil {
-		return Ticket{refused: err}
+		return Ticket{rejected: err}
 	}
 	if err := checkName(ingestor); err != nil {
-		return Ticket{refused: err}
+		return Ticket{rejected: err}
 	}
-	prefix := ingestorPrefix(domain, ingestor)
 	return s.accept(func(r *round) error {
-		delete(s.mu.positions, ingestorID{domain, ingestor})
-		r.deleteRange(prefix, after(prefix))
+		s.deletePositionsLocked(r, ingestorID{domain, ingestor})
 		return nil
 	})
 }
 
-// DeleteDomain forgets the positions and the traffic of a domain (DROP DOMAIN). Its checkpoints go with a sweep.
+func (s *Store) deletePositionsLocked(r *round, id ingestorID) {
+	delete(s.mu.positions, id)
+	prefix := ingestorPrefix(id.domain, id.ingestor)
+	r.deleteRange(prefix, prefixEnd(prefix))
+}
+
+// DeleteDomain deletes the positions and traffic of all shards of a domain. Use SweepCheckpoints
+// for its checkpoints.
 func (s *Store) DeleteDomain(domain ident.Domain) Ticket {
 	if err := checkName(domain); err != nil {
-		return Ticket{refused: err}
+		return Ticket{rejected: err}
 	}
 	return s.accept(func(r *round) error {
 		s.deleteDomainLocked(r, domain)
@@ -138,19 +147,22 @@ func (s *Store) DeleteDomain(domain ident.Domain) Ticket {
 }
 
 func (s *Store) deleteDomainLocked(r *round, domain ident.Domain) {
-	delete(s.mu.traffic, string(trafficKey(domain)))
-	r.put(trafficKey(domain), nil)
+	for shard := range s.mu.traffic {
+		if shard.Domain == domain {
+			s.deleteTrafficLocked(r, shard)
+		}
+	}
 	for id := range s.mu.positions {
 		if id.domain == domain {
 			delete(s.mu.positions, id)
 		}
 	}
 	prefix := domainPrefix(domain)
-	r.deleteRange(prefix, after(prefix))
+	r.deleteRange(prefix, prefixEnd(prefix))
 }
 
 func stale(k PositionKey, why string) error {
-	return fault.New(fault.StateStale, "state.PutPosition", ident.Ref{Domain: k.Domain, Kind: ident.KindIngestor, Name: k.Ingestor}, why, nil)
+	return fault.New(fault.StateStale, "state.PutPosition", ingestorID{k.Domain, k.Ingestor}.ref(), why, nil)
 }
 
 func misuse(detail string) error {
@@ -198,7 +210,7 @@ func encodePosition(p Position) []byte {
 	return append(b, p.Bytes...)
 }
 
-// decodePosition is the inverse; newer says that a later version wrote it.
+// decodePosition is the inverse of encodePosition. newer reports an unknown, later version.
 func decodePosition(b []byte) (p Position, newer, ok bool) {
 	if len(b) > 0 && b[0] > positionValueVersion {
 		return p, true, false

@@ -7,11 +7,10 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator"
 )
 
-// Record is the content of a place as it travels between the stores of a cluster. Who moves it need not know what it is the state of.
+// Record is a stored value in the form in which it is replicated.
 type Record struct {
 	// Key is opaque. Every store orders keys bytewise.
 	Key   []byte
@@ -19,42 +18,42 @@ type Record struct {
 	Value []byte
 }
 
-// Stamp tells the versions of a record apart. It is given by the owner that wrote the version, and copies keep it. The zero value stands for no
-// record: writing it deletes.
+// Stamp identifies a version of a record. The owner assigns it and copies keep it. The zero Stamp
+// means that there is no record, so writing it deletes one.
 type Stamp struct {
-	// OwnerEpoch is 0 in what was written outside a cluster, and Checksum may be too.
+	// OwnerEpoch is 0 in records written outside a cluster. Checksum may then be 0 as well.
 	OwnerEpoch, Revision uint64
 	Checksum             uint32
 }
 
-// Compare orders stamps by age. A later tenure is newer, whatever the revisions.
+// Compare orders stamps from oldest to newest: by ownership epoch, then by revision.
 func (s Stamp) Compare(other Stamp) int {
 	return cmp.Or(cmp.Compare(s.OwnerEpoch, other.OwnerEpoch), cmp.Compare(s.Revision, other.Revision))
 }
 
-func (e entry) stamp() Stamp { return Stamp{e.tenure, e.revision, e.checksum} }
+func (e entry) stamp() Stamp { return Stamp{e.ownerEpoch, e.revision, e.checksum} }
 
-// NewRecord stamps a checkpoint, whose state it shares. The zero checkpoint gives a deletion.
-func NewRecord(p operator.StateKey, tenure uint64, c operator.Checkpoint) Record {
+// NewRecord stamps a checkpoint without copying its state. The zero checkpoint yields a deletion.
+func NewRecord(p operator.StateKey, ownerEpoch uint64, c operator.Checkpoint) Record {
 	if c.Revision == 0 {
 		return Record{Key: entryKey(p)}
 	}
-	return Record{entryKey(p), Stamp{tenure, c.Revision, checksum(c.State)}, c.State}
+	return Record{entryKey(p), Stamp{ownerEpoch, c.Revision, checksum(c.State)}, c.State}
 }
 
-// StateKey is where the record belongs; ok is false if its key is none.
-func (r Record) StateKey() (p operator.StateKey, ok bool) { return parsePlace(r.Key) }
+// StateKey decodes the record's key. ok is false if the record is not a checkpoint.
+func (r Record) StateKey() (p operator.StateKey, ok bool) { return parseEntryKey(r.Key) }
 
-// Intact says that the value has the checksum of the stamp, if that has one.
+// Intact reports whether the value matches the stamp's checksum, if it has one.
 func (r Record) Intact() bool {
 	return r.Stamp.OwnerEpoch == 0 && r.Stamp.Checksum == 0 || r.Stamp.Checksum == checksum(r.Value)
 }
 
-func (g *checkpointDB) write(stamp Stamp, value []byte, done func(error)) *request {
-	e := entry{revision: stamp.Revision, size: uint32(len(value)), checksum: stamp.Checksum, tenure: stamp.OwnerEpoch}
-	r := &request{queue: &g.rounds, state: value, entry: e, done: done}
+func (d *checkpointDB) write(stamp Stamp, value []byte, done func(error)) *request {
+	e := entry{revision: stamp.Revision, size: uint32(len(value)), checksum: stamp.Checksum, ownerEpoch: stamp.OwnerEpoch}
+	r := &request{queue: &d.rounds, state: value, entry: e, done: done}
 	if len(value) > inlineBytes {
-		r.queue = &g.files
+		r.queue = &d.files
 	}
 	return r
 }
@@ -62,7 +61,7 @@ func (g *checkpointDB) write(stamp Stamp, value []byte, done func(error)) *reque
 // PutRecord is PutCheckpoint for a record.
 func (s *Store) PutRecord(r Record, done func(error)) { s.putRecord(r, false, done) }
 
-// CopyRecord is PutRecord for what another store has: it also replaces a later revision.
+// CopyRecord is PutRecord for a record from another store. It also replaces a later revision.
 func (s *Store) CopyRecord(r Record, done func(error)) { s.putRecord(r, true, done) }
 
 func (s *Store) putRecord(r Record, force bool, done func(error)) {
@@ -70,52 +69,65 @@ func (s *Store) putRecord(r Record, force bool, done func(error)) {
 		done(misuse("a malformed record"))
 		return
 	}
-	w := s.guests.write(r.Stamp, r.Value, done)
+	w := s.checkpoints.write(r.Stamp, r.Value, done)
 	w.key, w.force = r.Key, force
-	s.guests.enter(w)
+	s.checkpoints.enter(w)
 }
 
 // GetRecord is GetCheckpoint for the key of a record.
 func (s *Store) GetRecord(key []byte, done func(Record, error)) {
 	var r Record
-	s.guests.enter(&request{
+	s.checkpoints.enter(&request{
 		key:   key,
-		queue: &s.guests.reads,
-		run:   func(key []byte) (err error) { r, err = s.guests.read(key); return err },
+		queue: &s.checkpoints.reads,
+		run:   func(key []byte) (err error) { r, err = s.checkpoints.read(key); return err },
 		done:  func(err error) { done(r, err) },
 	})
 }
 
-// ListRecords gives the next records of a domain behind a key (nil: from the first on), in order and without values; none at the end. It may
-// name a version that is not durable yet. It waits for the disk.
-func (s *Store) ListRecords(domain ident.Domain, behind []byte) (page []Record, _ error) {
-	answer := make(chan error, 1)
-	s.guests.enter(&request{
-		key:   appendName([]byte{byte(spaceCheckpoints), partEntry}, domain),
-		queue: &s.guests.reads,
-		run:   func(prefix []byte) (err error) { page, err = s.guests.list(prefix, behind); return err },
-		done:  func(err error) { answer <- err },
+// ListRecords returns the next page of a shard's records after the key last, in order and without
+// values. A nil key starts the listing and an empty page ends it. A listed version may not be
+// durable yet. ListRecords blocks on the disk.
+func (s *Store) ListRecords(scope Scope, last []byte) (page []Record, _ error) {
+	result := make(chan error, 1)
+	s.checkpoints.enter(&request{
+		key:   appendName([]byte{byte(spaceCheckpoints), partEntry}, scope.Domain),
+		queue: &s.checkpoints.reads,
+		run:   func(prefix []byte) (err error) { page, err = s.checkpoints.list(scope, prefix, last); return err },
+		done:  func(err error) { result <- err },
 	})
-	err := <-answer
+	err := <-result
 	return page, err
 }
 
-func (g *checkpointDB) list(prefix, behind []byte) ([]Record, error) {
-	db, from := g.db.Load(), prefix
+func (d *checkpointDB) list(scope Scope, prefix, last []byte) (page []Record, _ error) {
+	db, from := d.db.Load(), prefix
 	if db == nil {
 		return nil, nil
 	}
-	if bytes.HasPrefix(behind, prefix) {
-		from = append(bytes.Clone(behind), 0)
+	if bytes.HasPrefix(last, prefix) {
+		from = append(bytes.Clone(last), 0)
 	}
-	pairs, _, err := readPage(db, from, after(prefix))
-	page := make([]Record, len(pairs))
-	for i, p := range pairs {
-		e, ok := decodeEntry(p.value)
-		if !ok {
-			return nil, g.unreadable(p.key, errors.New("its entry is damaged"))
+	// An empty page means the end, so read on until a record of the shard is found.
+	for from != nil && len(page) == 0 {
+		pairs, next, err := readPage(db, from, prefixEnd(prefix))
+		if err != nil {
+			return nil, err
 		}
-		page[i] = Record{Key: p.key, Stamp: e.stamp()}
+		for _, p := range pairs {
+			if key, ok := parseEntryKey(p.key); ok && !scope.Contains(key.Ref()) {
+				if other := appendName(bytes.Clone(prefix), key.Processor); bytes.HasPrefix(next, other) {
+					next = prefixEnd(other) // skip the rest of that operator
+				}
+				continue
+			}
+			e, ok := decodeEntry(p.value)
+			if !ok {
+				return nil, d.unreadable(p.key, errors.New("its entry is damaged"))
+			}
+			page = append(page, Record{Key: p.key, Stamp: e.stamp()})
+		}
+		from = next
 	}
-	return page, err
+	return page, nil
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Store is an open store. All methods may be called from any goroutine, and none but Close, HasCheckpoint and ListRecords waits for the disk.
+// Store is an open store. It is safe for concurrent use. Only Close, HasCheckpoint and ListRecords
+// block on the disk.
 type Store struct {
 	dir   string
 	db    *pebble.DB
@@ -25,38 +26,38 @@ type Store struct {
 	hooks *hooks
 	latch *latch
 
-	guests         *checkpointDB
-	hasCheckpoints bool // their database was complete when the store opened
+	checkpoints    *checkpointDB
+	hasCheckpoints bool // the checkpoint database was fully created when the store opened
 
-	wake  chan struct{} // holds one value while a round waits to be taken
-	ended chan struct{} // closed when the store's goroutine has ended
-	stuck bool          // a commit panicked: Pebble's locks are lost. Written by the store's goroutine, read after it has ended.
+	wake  chan struct{} // signals an open round
+	ended chan struct{} // closed when the commit goroutine has exited
+	stuck bool          // a commit panicked while holding Pebble's locks; read only after ended
 
 	mu struct {
 		sync.Mutex
 		closed bool
-		open   *round // the round that gathers; nil if nothing was accepted since the last was taken
-		// positions are all accepted ones. They are few and small: one a source, below 2 KiB.
+		open   *round // collects writes; nil if there are none
+		// The maps hold every accepted value, durable or not. Each is small.
 		positions map[ingestorID]*progress
-		traffic   map[string][]Traffic // by key
-		marks     map[ident.Domain]Mark
+		traffic   map[ident.ShardID][]Traffic
+		marks     map[ident.ShardID]Mark
 		header    []byte
 	}
 }
 
-// Open opens or creates the store in dir and starts its goroutine. Refusals are typed: daemon.locked, daemon.foreign (another node's
-// or no store at all), daemon.newer, daemon.damaged, and state.failed if the file system does not work.
+// Open opens or creates the store in dir. It fails with daemon.locked, daemon.foreign (another
+// node's store, or not a store), daemon.newer, daemon.damaged, or state.failed for an I/O error.
 func Open(dir string, o Options) (*Store, error) {
 	o = o.ensureDefaults()
-	if err := makeFolder(dir, o.FS); err != nil {
+	if err := makeDir(dir, o.FS); err != nil {
 		return nil, unusable(dir, err)
 	}
-	if err := inspect(dir, o.FS, false); err != nil { // leaves no lock file in a folder that is not ours
+	if err := inspect(dir, o.FS, false); err != nil { // before a lock file is left in a foreign directory
 		return nil, err
 	}
 	lock, err := pebble.LockDirectory(dir, o.FS)
 	if err != nil {
-		if errno := syscall.Errno(0); errors.As(err, &errno) && errno != syscall.EAGAIN { // without a number it is this very process
+		if errno := syscall.Errno(0); errors.As(err, &errno) && errno != syscall.EAGAIN { // no errno: locked by this process
 			return nil, unusable(dir, err)
 		}
 		return nil, fault.New(fault.DaemonLocked, "state.Open", ident.Ref{}, "store "+dir+" is in use", err)
@@ -68,8 +69,8 @@ func Open(dir string, o Options) (*Store, error) {
 	s := &Store{dir: dir, lock: lock, latch: l, hooks: &hooks{dir: dir, log: o.Logger, latch: l}, wake: make(chan struct{}, 1), ended: make(chan struct{})}
 	s.cache = pebble.NewCache(cacheBytes)
 	s.mu.positions = make(map[ingestorID]*progress)
-	s.mu.marks = make(map[ident.Domain]Mark)
-	s.mu.traffic, s.mu.header = make(map[string][]Traffic), encodeHeader(o)
+	s.mu.marks = make(map[ident.ShardID]Mark)
+	s.mu.traffic, s.mu.header = make(map[ident.ShardID][]Traffic), encodeHeader(o)
 	if s.db, err = openPebble(dir, o.pebbleOptions(s.cache, lock, s.hooks), s.hooks); err != nil {
 		return nil, errors.Join(err, s.release())
 	}
@@ -83,15 +84,15 @@ func Open(dir string, o Options) (*Store, error) {
 	return s, nil
 }
 
-// makeFolder creates the folder and what is missing above it. Each new name is synchronized: a store whose folder vanishes in a power
-// loss has lost everything it reported durable.
-func makeFolder(dir string, filesystem vfs.FS) error {
+// makeDir creates dir and any missing parents, and fsyncs each new directory entry. Otherwise a
+// power loss could remove the directory with everything that was reported durable.
+func makeDir(dir string, filesystem vfs.FS) error {
 	if _, err := filesystem.Stat(dir); err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	above := filesystem.PathDir(dir)
 	if above != dir {
-		if err := makeFolder(above, filesystem); err != nil {
+		if err := makeDir(above, filesystem); err != nil {
 			return err
 		}
 	}
@@ -105,7 +106,8 @@ func makeFolder(dir string, filesystem vfs.FS) error {
 	return errors.Join(parent.Sync(), parent.Close())
 }
 
-// openPebble guards against panics of Pebble on files it does not expect. A database beside an error is the caller's to close.
+// openPebble turns Pebble's panics on unexpected files into errors. The caller must close a non-nil
+// database even if there is an error.
 func openPebble(dir string, options *pebble.Options, hooks *hooks) (db *pebble.DB, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -145,25 +147,26 @@ func (s *Store) load(o Options) error {
 	if err != nil || header {
 		return err
 	}
-	// The header also goes into a table at once: a log that is damaged from its first byte reads as an empty one, and then the header
-	// still says that this is no new store.
+	// Flush the header to a table now. A log that is corrupt from its first byte reads as empty, and
+	// the store must not be mistaken for a new one then.
 	if err := errors.Join(s.db.Set(headerKey, encodeHeader(o), pebble.Sync), s.db.Flush()); err != nil {
 		s.hooks.failure("creation", err)
 	}
 	return s.latch.err()
 }
 
-// loadEntry takes up one entry.
+// loadEntry adds one stored entry to the maps.
 func (s *Store) loadEntry(key, value []byte) error {
 	switch {
 	case space(key[0]) == spacePositions:
 		return s.loadPosition(key, value)
 	case space(key[0]) == spaceTraffic:
+		shard, named := parseShardKey(key)
 		all, ok := decodeTraffic(value)
-		if !ok {
+		if !named || !ok {
 			return damaged(s.dir, "the traffic of a domain is unreadable", nil)
 		}
-		s.mu.traffic[string(key)] = all
+		s.mu.traffic[shard] = all
 	case space(key[0]) == spaceMarks:
 		return s.loadMark(key, value)
 	case string(key) == string(checkpointsKey):
@@ -174,7 +177,7 @@ func (s *Store) loadEntry(key, value []byte) error {
 	return nil
 }
 
-// loadPosition takes up one position. Keys of one ingestor come with rising epochs, so the last epoch wins.
+// loadPosition adds one position. An ingestor's keys sort by epoch, so the last epoch wins.
 func (s *Store) loadPosition(key, value []byte) error {
 	k, ok := parsePositionKey(key)
 	if !ok {
@@ -197,16 +200,17 @@ func (s *Store) loadPosition(key, value []byte) error {
 	return nil
 }
 
-// Failed is closed when the store has failed; Err then says why. The owner of the process ends it in order.
+// Failed returns a channel that is closed when the store fails. The process should then shut down.
 func (s *Store) Failed() <-chan struct{} { return s.latch.closed }
 
-// Err is the failure of the store, nil while it works.
+// Err returns the failure of the store, or nil.
 func (s *Store) Err() error { return s.latch.err() }
 
-// Close refuses new writes, makes the accepted ones durable, ends the goroutine and closes the files. It returns the failure of the
-// store, if there was one. It waits as long as the disk takes; who cannot wait ends the process, which is safe at any moment. A store that failed in the midst of a commit keeps its files until the process ends.
+// Close rejects new writes, commits the accepted ones and closes the files. It returns the store's
+// failure, if any. It has no timeout; exiting without it is always safe. A store that failed inside
+// a commit keeps its files open.
 func (s *Store) Close() error {
-	s.guests.drain()
+	s.checkpoints.drain()
 	s.mu.Lock()
 	already := s.mu.closed
 	s.mu.closed = true
@@ -227,10 +231,10 @@ func (s *Store) Close() error {
 // release closes what Open opened.
 func (s *Store) release() (err error) {
 	dbs := []*pebble.DB{s.db}
-	if s.guests != nil {
-		dbs = append(dbs, s.guests.db.Load())
+	if s.checkpoints != nil {
+		dbs = append(dbs, s.checkpoints.db.Load())
 	}
-	if s.stuck || s.guests != nil && s.guests.stuck.Load() {
+	if s.stuck || s.checkpoints != nil && s.checkpoints.stuck.Load() {
 		return nil
 	}
 	defer func() {
@@ -244,13 +248,13 @@ func (s *Store) release() (err error) {
 			continue
 		}
 		if !failed {
-			err = errors.Join(err, db.Flush()) // tables are checked block by block; of a log only the records before a later synchronization are
+			err = errors.Join(err, db.Flush()) // corruption is detectable in a table, but not at the end of a log
 		}
 		err = errors.Join(err, db.Close())
 	}
 	s.cache.Unref()
 	err = errors.Join(err, s.lock.Close())
-	if failed { // what closing says after a failure adds nothing
+	if failed { // errors from closing are consequences of the failure
 		return nil
 	}
 	return err

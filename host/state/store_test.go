@@ -114,7 +114,7 @@ func TestKeysAndValues(t *testing.T) {
 			t.Fatalf("%v became %v", k, got)
 		}
 		for _, prefix := range [][]byte{domainPrefix(k.Domain), ingestorPrefix(k.Domain, k.Ingestor), epochPrefix(k.Domain, k.Ingestor, k.Epoch)} {
-			if s := string(b); s < string(prefix) || (after(prefix) != nil && s >= string(after(prefix))) {
+			if s := string(b); s < string(prefix) || (prefixEnd(prefix) != nil && s >= string(prefixEnd(prefix))) {
 				t.Fatalf("%x is not below %x", b, prefix)
 			}
 		}

@@ -9,24 +9,24 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Edge names one input or route of a runtime node.
+// Edge identifies one input or route of an operator.
 type Edge struct {
-	// Kind is the word for the kind of the node, Relay the relay at the other end.
+	// Kind and Node identify the operator. Relay is the other end of the edge.
 	Kind, Node, Relay ident.Name
-	// Created is the committed index at which the node was created.
+	// Created is the revision that created the operator.
 	Created uint64
-	// Out tells a route from an input; Index counts either from 0.
+	// Out is true for a route. Index numbers inputs and routes separately, from 0.
 	Out   bool
 	Index uint32
 }
 
-// Rates are messages a second: in the last interval, and averaged over one and fifteen minutes.
+// Rates holds messages per second: in the last interval, and averaged over 1 and 15 minutes.
 type Rates struct {
 	Measured             bool
 	Now, Over1m, Over15m float64
 }
 
-// Traffic is what has passed an edge, with its last rates in physical and in domain time.
+// Traffic holds the message count of an edge and its last rates in wall time and domain time.
 type Traffic struct {
 	Edge         Edge
 	Total        uint64
@@ -42,35 +42,33 @@ type trafficNumbers struct {
 	Wall, Domain Rates
 }
 
-const trafficVersion = 1
-
-func trafficKey(d ident.Domain) []byte {
-	return appendName([]byte{byte(spaceTraffic), trafficVersion}, d)
-}
-
-// PutTraffic replaces what is kept of the edges of a domain. The slice is copied. It does not wait for the disk.
+// PutTraffic replaces the traffic of a shard. It copies the slice.
 func (s *Store) PutTraffic(shard ident.ShardID, all []Traffic) Ticket {
 	value, err := encodeTraffic(all)
 	if err == nil {
 		err = checkName(shard.Domain)
 	}
 	if err != nil {
-		return Ticket{refused: err}
+		return Ticket{rejected: err}
 	}
-	key := trafficKey(shard.Domain)
 	return s.accept(func(r *round) error {
-		s.raiseLocked(r, formatGuests)
-		s.mu.traffic[string(key)] = slices.Clone(all)
-		r.put(key, value)
+		s.raiseFormatLocked(r, formatFor(shard, formatCheckpoints))
+		s.mu.traffic[shard] = slices.Clone(all)
+		r.put(shardKey(spaceTraffic, shard), value)
 		return nil
 	})
 }
 
-// GetTraffic gives a copy of the newest accepted traffic of a domain.
+// GetTraffic returns a copy of the newest accepted traffic of a shard.
 func (s *Store) GetTraffic(shard ident.ShardID) []Traffic {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.mu.traffic[string(trafficKey(shard.Domain))])
+	return slices.Clone(s.mu.traffic[shard])
+}
+
+func (s *Store) deleteTrafficLocked(r *round, shard ident.ShardID) {
+	delete(s.mu.traffic, shard)
+	r.put(shardKey(spaceTraffic, shard), nil)
 }
 
 func encodeTraffic(all []Traffic) (b []byte, err error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/replica"
 	"github.com/nervix-go/nervix/host/cluster/standby"
 	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
@@ -25,7 +26,7 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 	}
 	n.copies = replica.New(replica.Config{
 		Node: c.Node, Store: n.store, Network: n.network, Log: c.Log,
-		Complete: func(ctx context.Context, d *registry.Domain, r registry.Replica) error {
+		Complete: func(ctx context.Context, d *registry.Domain, shard ident.Shard, r registry.Replica) error {
 			return n.commitFact(ctx, &registry.CompleteReplica{Domain: d.Name, OwnerEpoch: d.Ownership.OwnerEpoch, Node: r.Node, Since: r.Since})
 		},
 	})

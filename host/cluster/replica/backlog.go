@@ -10,10 +10,12 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// heldBytes bounds the values that a backlog keeps in memory. Further ones are read from the store when their turn comes.
-const heldBytes = 64 << 20
+// maxBacklogBytes bounds the values that a backlog keeps in memory. Further values are read back
+// from the store when they are sent.
+const maxBacklogBytes = 64 << 20
 
-// backlog holds the writes that are durable on the owner and not yet at every replica, numbered in that order.
+// backlog holds the writes that are durable on the owner but not yet on every replica. They are
+// numbered in the order in which they became durable.
 type backlog struct {
 	first  uint64 // the number of writes[0]
 	writes []*Write
@@ -24,14 +26,14 @@ func (b *backlog) end() uint64 { return b.first + uint64(len(b.writes)) }
 
 func (b *backlog) add(w *Write) {
 	w.number, w.queued = b.end(), true
-	if b.bytes+len(w.record.Value) > heldBytes {
+	if b.bytes+len(w.record.Value) > maxBacklogBytes {
 		w.record.Value, w.onDisk = nil, true
 	}
 	b.bytes += len(w.record.Value)
 	b.writes = append(b.writes, w)
 }
 
-// cut takes out the writes before a number.
+// cut removes and returns the writes numbered below end.
 func (b *backlog) cut(end uint64) []*Write {
 	n := end - b.first
 	taken := slices.Clone(b.writes[:n])
@@ -43,31 +45,32 @@ func (b *backlog) cut(end uint64) []*Write {
 	return taken
 }
 
-// Write is a record, or a change of positions, on its way.
+// Write is a checkpoint or a change of positions that is being replicated.
 type Write struct {
-	t       *Primary
-	record  state.Record
-	changed state.Selection
-	floor   int
-	done    func(error)
+	p           *Primary
+	record      state.Record
+	changed     state.Selection
+	minReplicas int
+	done        func(error)
 
 	// Set when it enters the backlog.
 	queued, onDisk bool
 	number         uint64
-	err            error // guarded by the lock of the tenure
+	err            error // guarded by p.mu
 }
 
-// stored takes the outcome of the owner's own write. Replicas get nothing earlier, so a restarted owner never gives a stamp twice.
+// stored handles the outcome of the local write. Nothing is sent before this point. Otherwise an
+// owner that crashed could reuse a stamp that a replica already holds for a different state.
 func (w *Write) stored(err error) {
-	t := w.t
-	defer t.work.Done()
+	p := w.p
+	defer p.work.Done()
 	if err != nil {
 		w.done(err)
 		return
 	}
-	t.change(func() {
-		t.mu.backlog.add(w)
-		for _, f := range t.mu.feeds {
+	p.change(func() {
+		p.mu.backlog.add(w)
+		for _, f := range p.mu.feeds {
 			select {
 			case f.wake <- struct{}{}:
 			default:
@@ -76,29 +79,30 @@ func (w *Write) stored(err error) {
 	})
 }
 
-// change runs f under the lock, and then ends the writes that have nothing more to wait for.
-func (t *Primary) change(f func()) {
-	t.mu.Lock()
+// change runs f under the lock, then completes the writes that every feed has confirmed. If the
+// epoch has ended, it fails all of them.
+func (p *Primary) change(f func()) {
+	p.mu.Lock()
 	f()
-	over, replicas, end := t.Err(), len(t.mu.feeds), t.mu.backlog.end()
-	if over == nil {
-		for _, f := range t.mu.feeds {
+	closed, replicas, end := p.Err(), len(p.mu.feeds), p.mu.backlog.end()
+	if closed == nil {
+		for _, f := range p.mu.feeds {
 			end = min(end, f.confirmed)
 		}
 	}
-	ended := t.mu.backlog.cut(end)
-	t.mu.Unlock()
+	ended := p.mu.backlog.cut(end)
+	p.mu.Unlock()
 	for _, w := range ended {
-		err := cmp.Or(over, w.err)
-		if err == nil && replicas < w.floor {
-			err = errReplication(fmt.Sprintf("the checkpoint was taken for %d replicas, and %d are assigned", w.floor, replicas), nil)
+		err := cmp.Or(closed, w.err)
+		if err == nil && replicas < w.minReplicas {
+			err = errReplication(fmt.Sprintf("the checkpoint was taken for %d replicas, and %d are assigned", w.minReplicas, replicas), nil)
 		}
 		w.done(err)
 	}
 }
 
-func (w *Write) owingLocked() (feeds []*feed) {
-	for _, f := range w.t.mu.feeds {
+func (w *Write) pendingFeedsLocked() (feeds []*feed) {
+	for _, f := range w.p.mu.feeds {
 		if w.queued && f.confirmed <= w.number {
 			feeds = append(feeds, f)
 		}
@@ -106,12 +110,13 @@ func (w *Write) owingLocked() (feeds []*feed) {
 	return feeds
 }
 
-// Unconfirmed names a replica that the write waits for; nil while it waits for the owner's disk, and when it is complete.
+// Unconfirmed returns an error naming a replica that the write waits for. It returns nil while the
+// write waits for the local disk, and after it has completed.
 func (w *Write) Unconfirmed() error {
-	w.t.mu.Lock()
-	defer w.t.mu.Unlock()
-	if owing := w.owingLocked(); len(owing) > 0 {
-		return errReplication("replica "+owing[0].replica.Node.String()+" has not confirmed it", owing[0].broken)
+	w.p.mu.Lock()
+	defer w.p.mu.Unlock()
+	if pending := w.pendingFeedsLocked(); len(pending) > 0 {
+		return errReplication("replica "+pending[0].replica.Node.String()+" has not confirmed it", pending[0].lastErr)
 	}
 	return nil
 }

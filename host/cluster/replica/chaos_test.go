@@ -177,14 +177,14 @@ func (l *ledger) work(ctx context.Context, n *node, d *registry.Domain) {
 	var all sync.WaitGroup
 	for b := range branches {
 		all.Go(func() {
-			l.branch(ctx, checkpoints.New(n.store, quiet).During(t).Open(wasmproc.StateKey(place(strconv.Itoa(b)))), d, b)
+			l.branch(ctx, checkpoints.New(n.store, quiet).During(t).Open(wasmproc.StateKey(branchKey(strconv.Itoa(b)))), d, b)
 		})
 	}
 	l.source(ctx, n, t, d)
 	all.Wait()
 }
 
-// branch is busy with a low number, and with a high one idle for whole tenures.
+// branch is busy with a low number, and with a high one idle for whole ownership epochs.
 func (l *ledger) branch(ctx context.Context, slot wasmproc.Slot, d *registry.Domain, b int) {
 	var text string
 	answer := make(chan error, 1)

@@ -35,7 +35,7 @@ type cluster struct {
 	t     *testing.T
 	mesh  *peertest.Mesh
 	nodes []*node // by number, from 1
-	// work, if set, is what a node does in each of its tenures.
+	// work, if set, is what a node does in each of its ownership epochs.
 	work func(ctx context.Context, n *node, d *registry.Domain)
 
 	mu  sync.Mutex
@@ -126,7 +126,7 @@ func (c *cluster) start(id ident.Node, replayed *registry.State) *node {
 	c.must(err)
 	n.copies = replica.New(replica.Config{
 		Node: id, Store: slowStore{n.store, n}, Network: n.network, Log: quiet,
-		Complete: func(_ context.Context, d *registry.Domain, r registry.Replica) error {
+		Complete: func(_ context.Context, d *registry.Domain, shard ident.Shard, r registry.Replica) error {
 			if n.deaf.Load() {
 				return context.DeadlineExceeded
 			}
@@ -150,8 +150,8 @@ func (c *cluster) start(id ident.Node, replayed *registry.State) *node {
 }
 
 func (c *cluster) follow(ctx context.Context, n *node, s *registry.State, work func(context.Context, *node, *registry.Domain)) {
-	var tenures sync.WaitGroup
-	defer tenures.Wait()
+	var epochs sync.WaitGroup
+	defer epochs.Wait()
 	for owned := map[ident.Revision]bool{}; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		if s == nil || !n.deaf.Load() {
 			s = c.state()
@@ -159,7 +159,7 @@ func (c *cluster) follow(ctx context.Context, n *node, s *registry.State, work f
 		n.copies.Follow(s)
 		if d := s.Domains[shop]; work != nil && d.Owner() == n.id && !owned[d.Ownership.OwnerEpoch] {
 			owned[d.Ownership.OwnerEpoch] = true
-			tenures.Go(func() { work(ctx, n, d) })
+			epochs.Go(func() { work(ctx, n, d) })
 		}
 	}
 }
@@ -189,7 +189,7 @@ func (c *cluster) heal(id ident.Node) {
 	c.mesh.Heal(id)
 }
 
-// own waits for the present tenure and ends its recovery.
+// own waits for the present ownership epoch and ends its recovery.
 func (c *cluster) own() *replica.Primary {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -201,14 +201,14 @@ func (c *cluster) own() *replica.Primary {
 	return t
 }
 
-func place(branch string) operator.StateKey {
+func branchKey(branch string) operator.StateKey {
 	return operator.StateKey{Domain: shop, Processor: "count", Branch: branch, Generation: 1}
 }
 
 // put begins a checkpoint and gives where its outcome arrives.
 func put(t *replica.Primary, branch string, revision uint64, value string) chan error {
 	done := make(chan error, 1)
-	t.Put(place(branch), operator.Checkpoint{State: []byte(value), Revision: revision}, t.Replicas(), func(err error) { done <- err })
+	t.Put(branchKey(branch), operator.Checkpoint{State: []byte(value), Revision: revision}, t.Replicas(), func(err error) { done <- err })
 	return done
 }
 
@@ -216,8 +216,8 @@ func put(t *replica.Primary, branch string, revision uint64, value string) chan 
 func (c *cluster) content(id ident.Node) string {
 	store := c.nodes[id].store
 	var all []string
-	for behind := []byte(nil); ; {
-		page, err := store.ListRecords(shop, behind)
+	for last := []byte(nil); ; {
+		page, err := store.ListRecords(state.Scope{ShardID: ident.ShardID{Domain: shop}}, last)
 		if c.must(err); len(page) == 0 {
 			return strings.Join(all, " ")
 		}
@@ -225,7 +225,7 @@ func (c *cluster) content(id ident.Node) string {
 			value := make(chan []byte, 1)
 			store.GetRecord(r.Key, func(r state.Record, _ error) { value <- r.Value })
 			p, _ := r.StateKey()
-			all, behind = append(all, p.Branch+"="+string(<-value)), r.Key
+			all, last = append(all, p.Branch+"="+string(<-value)), r.Key
 		}
 	}
 }

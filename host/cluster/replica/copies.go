@@ -1,10 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package replica keeps the state of each domain on its owner and its replicas. It moves records and positions without knowing what they mean.
+// Package replica replicates the state of each shard from its owner to its replicas. It treats
+// checkpoints and positions as opaque records.
 //
-// A write counts when the owner and every assigned replica have synchronized it. The owner stores it first, then feeds it to each replica over one
-// stream (feed.go, serve.go), beside whatever else that replica lacks. A node that takes a domain by force gathers from the copies that survive
-// (gather.go). docs/internals/adr/0014-replicas.md says why that loses nothing.
+// A write takes four steps:
+//
+//  1. The owner (Primary) stamps it with its ownership epoch and fsyncs it locally.
+//  2. It is appended to the backlog, from which one feed per replica sends it over a stream.
+//  3. Each replica fsyncs it and replies.
+//  4. When all assigned replicas have replied, it leaves the backlog and its callback runs.
+//
+// There is no log to replay. Each new stream compares the stamps of both copies and sends the
+// differences, interleaved with new writes. After a failover, the new owner pulls from the surviving
+// copies before it accepts writes.
+//
+// No acknowledged write is lost, because of three invariants. The owner and its replicas are a
+// majority of the voters. A copy is dropped only when all assigned replicas are complete. And a copy
+// that has been used under one epoch never accepts a write from an earlier one, even after a restart.
+// See docs/internals/adr/0014-replicas.md.
 package replica
 
 import (
@@ -23,69 +36,63 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// Store is the part of *state.Store that holds copies.
+// Store is the subset of *state.Store that replication uses.
 type Store interface {
 	PutRecord(state.Record, func(error))
 	CopyRecord(state.Record, func(error))
 	GetRecord(key []byte, done func(state.Record, error))
-	ListRecords(domain ident.Domain, behind []byte) ([]state.Record, error)
+	ListRecords(scope state.Scope, last []byte) ([]state.Record, error)
 	SweepCheckpoints(superseded func(operator.StateKey) bool, done func(error))
-	Excerpt(ident.Domain, state.Selection) []state.Record
-	CopyExcerpt(domain ident.Domain, excerpt []state.Record, whole bool, m state.Mark) state.Ticket
-	PutMark(ident.Domain, state.Mark) state.Ticket
-	Marks() map[ident.Domain]state.Mark
+	Excerpt(state.Scope, state.Selection) []state.Record
+	CopyExcerpt(scope state.Scope, excerpt []state.Record, whole bool, m state.Mark) state.Ticket
+	PutMark(ident.ShardID, state.Mark) state.Ticket
+	Marks() map[ident.ShardID]state.Mark
 }
 
-// Config is what the copies of a node are built from.
+// Config configures Copies.
 type Config struct {
 	Node    ident.Node
 	Store   Store
 	Network peer.Network
-	// Complete commits that a replica of d is filled, unless tenure or assignment have changed. It is repeated after an error.
-	Complete func(ctx context.Context, d *registry.Domain, r registry.Replica) error
+	// Complete commits that a replica has caught up, unless the epoch or the assignment has changed.
+	// It is retried after an error.
+	Complete func(ctx context.Context, d *registry.Domain, shard ident.Shard, r registry.Replica) error
 	// Layout returns the shards of a domain. If it is nil, the domain itself is asked.
 	Layout func(*registry.Domain) Layout
 	Log    *slog.Logger
 }
 
-// Copies is what one node has of the state of all domains. Its methods may be called from any goroutine.
+// Copies manages one node's copies of all shards. It is safe for concurrent use.
 type Copies struct {
 	config    Config
 	ctx       context.Context
 	cancel    context.CancelFunc
 	work      sync.WaitGroup
 	fullUntil atomic.Pointer[osclock.Deadline]
+	stalled   atomic.Int32 // requests that have waited for the store longer than stallTimeout
 
 	mu struct {
 		sync.Mutex
 		state   *registry.State
-		domains map[ident.Domain]*holding
+		shards  map[ident.ShardID]*shardCopy
 		changed chan struct{} // closed by the next Follow
 	}
 }
 
-// New serves the network from now on, and does nothing else before Follow. The store stays the caller's, to close after Close.
+// New registers the replication handler. Nothing else happens until the first Follow. The caller
+// closes the store after Close.
 func New(config Config) *Copies {
 	c := &Copies{config: config}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.mu.domains, c.mu.changed = make(map[ident.Domain]*holding), make(chan struct{})
-	for name, mark := range config.Store.Marks() {
-		c.mu.domains[name] = c.newHolding(name, mark)
+	c.mu.shards, c.mu.changed = make(map[ident.ShardID]*shardCopy), make(chan struct{})
+	for id, mark := range config.Store.Marks() {
+		c.mu.shards[id] = c.newShardCopy(id, mark)
 	}
 	config.Network.Handle(operation, c.serve)
 	return c
 }
 
-// fullFor is how long a refusal for lack of room is remembered. Afterwards the node may be tried again.
-const fullFor = 30 * time.Second
-
-// Full says that the disk has lately had no room for the copy of a checkpoint.
-func (c *Copies) Full() bool {
-	until := c.fullUntil.Load()
-	return until != nil && until.Left() > 0
-}
-
-// Close fails what waits for replicas, and waits for the writes under way.
+// Close fails the writes that wait for replicas, and waits for local writes in flight.
 func (c *Copies) Close() {
 	c.mu.Lock()
 	c.cancel()
@@ -93,7 +100,8 @@ func (c *Copies) Close() {
 	c.work.Wait()
 }
 
-// Follow tells a committed state; revisions may be skipped, and an older one is ignored. It does not block.
+// Follow applies a committed state. Revisions may be skipped, and old ones are ignored. It does not
+// block.
 func (c *Copies) Follow(s *registry.State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,13 +109,15 @@ func (c *Copies) Follow(s *registry.State) {
 		return
 	}
 	c.mu.state = s
-	for name := range s.Domains {
-		if c.mu.domains[name] == nil {
-			c.mu.domains[name] = c.newHolding(name, state.Mark{})
+	for name, d := range s.Domains {
+		for shard := range c.Layout(d).Shards() {
+			if id := (ident.ShardID{Domain: name, Shard: shard}); c.mu.shards[id] == nil {
+				c.mu.shards[id] = c.newShardCopy(id, state.Mark{})
+			}
 		}
 	}
-	for _, h := range c.mu.domains {
-		h.followLocked(s)
+	for _, sc := range c.mu.shards {
+		sc.followLocked(s)
 	}
 	close(c.mu.changed)
 	c.mu.changed = make(chan struct{})
@@ -119,13 +129,13 @@ func (c *Copies) state() *registry.State {
 	return c.mu.state
 }
 
-// reach waits until the node has a role for a domain by this revision or a later one.
-func (c *Copies) reach(ctx context.Context, domain ident.Domain, revision ident.Revision) error {
+// awaitRevision waits until the node's role for a shard reflects at least the given revision.
+func (c *Copies) awaitRevision(ctx context.Context, id ident.ShardID, revision ident.Revision) error {
 	for {
 		c.mu.Lock()
-		s, h, changed := c.mu.state, c.mu.domains[domain], c.mu.changed
+		s, sc, changed := c.mu.state, c.mu.shards[id], c.mu.changed
 		c.mu.Unlock()
-		if s != nil && s.Revision >= revision && (h == nil || s.Revision >= h.floor) {
+		if s != nil && s.Revision >= revision && (sc == nil || s.Revision >= sc.minRevision) {
 			return nil
 		}
 		select {
@@ -133,37 +143,40 @@ func (c *Copies) reach(ctx context.Context, domain ident.Domain, revision ident.
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-c.ctx.Done():
-			return errNotOwner(domain)
+			return errNotOwner(id.Domain)
 		}
 	}
 }
 
-// Own waits until the store has the state that the tenure of d goes on with. It fails with state.not_owner once that tenure is over.
+// Own waits until the local store holds the shard's current state, and returns its Primary. It
+// fails with state.not_owner if the ownership epoch in d has ended.
 func (c *Copies) Own(ctx context.Context, d *registry.Domain, shard ident.Shard) (*Primary, error) {
-	if err := c.reach(ctx, d.Name, tenureOf(d)); err != nil {
+	id := ident.ShardID{Domain: d.Name, Shard: shard}
+	if err := c.awaitRevision(ctx, id, epochOf(d, c.Layout(d).Shard(shard))); err != nil {
 		return nil, err
 	}
-	t := c.Primary(d, shard)
+	p := c.Primary(d, shard)
 	select {
-	case <-t.ready:
-		return t, t.Err()
-	case <-t.ctx.Done():
+	case <-p.ready:
+		return p, p.Err()
+	case <-p.ctx.Done():
 		return nil, errNotOwner(d.Name)
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 }
 
-// Primary gives again what Own gave, without waiting. One that is over refuses everything.
+// Primary is like Own but does not wait. If the epoch has ended, the result rejects every write.
 func (c *Copies) Primary(d *registry.Domain, shard ident.Shard) *Primary {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if h := c.mu.domains[d.Name]; h != nil && h.tenure != nil && h.role.tenure == tenureOf(d) {
-		return h.tenure
+	id, epoch := ident.ShardID{Domain: d.Name, Shard: shard}, epochOf(d, c.Layout(d).Shard(shard))
+	if sc := c.mu.shards[id]; sc != nil && sc.primary != nil && sc.role.epoch == epoch {
+		return sc.primary
 	}
-	over, end := context.WithCancel(c.ctx)
+	closed, end := context.WithCancel(c.ctx)
 	end()
-	return newTenure(over, c.newHolding(d.Name, state.Mark{}), d)
+	return newPrimary(closed, c.newShardCopy(id, state.Mark{}), epoch)
 }
 
 func errNotOwner(domain ident.Domain) error {
@@ -174,22 +187,22 @@ func errReplication(detail string, cause error) error {
 	return fault.New(fault.StateReplication, "replica", ident.Ref{}, detail, cause)
 }
 
-// retryEvery is the pause before a node is asked again; tellEvery is the least time between two warnings of the same.
+// The delay between attempts, and the minimum time between warnings about them.
 const (
-	retryEvery = 100 * time.Millisecond
-	tellEvery  = time.Minute
+	retryInterval = 100 * time.Millisecond
+	warnInterval  = time.Minute
 )
 
-// insist repeats an attempt until it succeeds or ctx ends, and says which.
-func insist(ctx context.Context, log *slog.Logger, warning string, attempt func() error) bool {
-	for quiet := osclock.After(0); ; {
+// retry repeats attempt until it succeeds or ctx ends, and reports whether it succeeded.
+func retry(ctx context.Context, log *slog.Logger, warning string, attempt func() error) bool {
+	for nextWarning := osclock.After(0); ; {
 		err := attempt()
-		if err == nil || osclock.Wait(ctx, retryEvery) != nil {
+		if err == nil || osclock.Wait(ctx, retryInterval) != nil {
 			return err == nil
 		}
-		if quiet.Left() <= 0 {
+		if nextWarning.Left() <= 0 {
 			log.Warn(warning, "error", err)
-			quiet = osclock.After(tellEvery)
+			nextWarning = osclock.After(warnInterval)
 		}
 	}
 }

@@ -11,45 +11,48 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// feed keeps one replica up with the owner. Each of its sessions sends the backlog and, in between, what else differs.
+// A feed replicates a shard to one replica. Each of its sessions sends the backlog and runs catchUp
+// concurrently.
 type feed struct {
-	t       *Primary
-	replica registry.Replica // as assigned: not Complete
+	p       *Primary
+	replica registry.Replica // with Complete cleared
 	cancel  context.CancelFunc
-	wake    chan struct{} // holds one value when the backlog has grown
-	// order is held from reading records to sending them, or the filling could overwrite a confirmed write with what it read before.
-	order turn
+	wake    chan struct{} // signals that the backlog has grown
+	// order is held from reading records until they are sent. Without it, catchUp could overwrite a
+	// confirmed write with an older version that it had read before.
+	order fifoMutex
 
-	// Guarded by the lock of the tenure.
+	// Guarded by p.mu.
 	confirmed uint64 // the replica has the writes before this number
-	broken    error  // what ended the last session, until another has a write confirmed
+	lastErr   error  // why the last session ended; cleared by the next confirmation
 }
 
 func (f *feed) run(ctx context.Context) {
-	insist(ctx, f.t.log.With("replica", f.replica.Node.String()), "a replica takes no state; acknowledgements wait until it does or is replaced", func() error {
+	log := f.p.log.With("replica", f.replica.Node.String())
+	retry(ctx, log, "replication failed; acknowledgements wait until the replica recovers or is replaced", func() error {
 		err := f.connect(ctx)
-		f.t.change(func() { f.broken = err })
+		f.p.change(func() { f.lastErr = err })
 		return err
 	})
 }
 
-// connect runs one session, and says what ended it.
+// connect runs one session and returns the error that ended it.
 func (f *feed) connect(ctx context.Context) error {
-	s, err := f.t.dial(ctx, f.replica.Node, kindFeed, f.replica.Since, peer.DefaultTimeout)
+	s, err := f.p.dial(ctx, f.replica.Node, kindFeed, f.replica.Since, peer.DefaultTimeout)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	if _, err := s.ask(f.positions(state.Selection{All: true})); err != nil {
+	if _, err := s.roundTrip(f.positions(state.Selection{All: true})); err != nil {
 		return err
 	}
 	s.work.Go(func() {
-		if err := f.fill(s); err != nil {
+		if err := f.catchUp(s); err != nil {
 			s.fail(err)
 		}
 	})
 	for next := uint64(0); err == nil; {
-		if writes := f.owed(next); len(writes) > 0 {
+		if writes := f.unconfirmed(next); len(writes) > 0 {
 			next, err = f.send(s, writes)
 			continue
 		}
@@ -62,25 +65,25 @@ func (f *feed) connect(ctx context.Context) error {
 	return err
 }
 
-// sendAtOnce bounds the writes that share a frame.
-const sendAtOnce = 4096
+// maxWritesPerFrame bounds the writes that share a frame.
+const maxWritesPerFrame = 4096
 
-// owed gives the first writes from a number on that the replica has not confirmed.
-func (f *feed) owed(from uint64) (writes []*Write) {
-	f.t.mu.Lock()
-	defer f.t.mu.Unlock()
-	b, bytes := &f.t.mu.backlog, 0
-	for n := max(from, f.confirmed, b.first); n < b.end() && len(writes) < sendAtOnce && bytes < frameBytes; n++ {
+// unconfirmed returns up to one frame of unconfirmed writes, starting at number from or later.
+func (f *feed) unconfirmed(from uint64) (writes []*Write) {
+	f.p.mu.Lock()
+	defer f.p.mu.Unlock()
+	b, bytes := &f.p.mu.backlog, 0
+	for n := max(from, f.confirmed, b.first); n < b.end() && len(writes) < maxWritesPerFrame && bytes < frameBytes; n++ {
 		w := b.writes[n-b.first]
 		writes, bytes = append(writes, w), bytes+sizeOf(w.record)
 	}
 	return writes
 }
 
-// send sends as many of the writes as fit a frame, and gives the number of the next.
+// send sends as many writes as fit in a frame and returns the number of the next write.
 func (f *feed) send(s *session, writes []*Write) (next uint64, _ error) {
-	f.order.take()
-	defer f.order.pass()
+	f.order.lock()
+	defer f.order.unlock()
 	put := frame{kind: kindPut}
 	var changed state.Selection
 	for bytes := 0; len(writes) > 0 && bytes < frameBytes; writes = writes[1:] {
@@ -97,27 +100,27 @@ func (f *feed) send(s *session, writes []*Write) (next uint64, _ error) {
 		}
 	}
 	end := next
-	confirm := func(frame) { f.t.change(func() { f.confirmed, f.broken = end, nil }) }
+	confirm := func(frame) { f.p.change(func() { f.confirmed, f.lastErr = end, nil }) }
 	if !changed.All && !changed.Traffic && len(changed.Positions) == 0 {
 		return next, s.send(put, confirm)
 	}
 	if len(put.records) > 0 {
-		_ = s.send(put, unheeded) // an error ends the session, so the next call has it too
+		_ = s.send(put, ignoreReply) // an error ends the session, so the next call has it too
 	}
 	return next, s.send(f.positions(changed), confirm)
 }
 
-// recordOf gives what to send for a write; no key means nothing.
+// recordOf returns the record to send for a write. Its key is nil if there is none.
 func (f *feed) recordOf(w *Write) (state.Record, error) {
 	if !w.onDisk {
 		return w.record, nil
 	}
-	r, readable, err := f.t.get(w.record.Key)
+	r, readable, err := f.p.get(w.record.Key)
 	if readable || err != nil {
 		return r, err
 	}
-	f.t.change(func() {
-		if w.number >= f.t.mu.backlog.first {
+	f.p.change(func() {
+		if w.number >= f.p.mu.backlog.first {
 			w.err = errReplication("the owner cannot read it back", nil)
 		}
 	})
@@ -125,16 +128,16 @@ func (f *feed) recordOf(w *Write) (state.Record, error) {
 }
 
 func (f *feed) positions(of state.Selection) frame {
-	p := frame{kind: kindPositions, stamp: state.Stamp{OwnerEpoch: f.t.number, Revision: f.t.sequence.Add(1)}}
-	if p.records = f.t.store.Excerpt(f.t.domain, of); of.All {
-		p.kind = kindAllPositions
+	out := frame{kind: kindPositions, stamp: state.Stamp{OwnerEpoch: f.p.epoch, Revision: f.p.sequence.Add(1)}}
+	if out.records = f.p.store.Excerpt(*f.p.scope.Load(), of); of.All {
+		out.kind = kindAllPositions
 	}
-	return p
+	return out
 }
 
-// fill makes the copy of the replica equal to ours, whatever it held, and has that committed.
-func (f *feed) fill(s *session) error {
-	err := f.t.compare(s, func(found []difference) (err error) {
+// catchUp makes the replica's copy equal to ours and then commits that the replica is complete.
+func (f *feed) catchUp(s *session) error {
+	err := f.p.compare(s, func(found []difference) (err error) {
 		for len(found) > 0 && err == nil {
 			found, err = f.overwrite(s, found)
 		}
@@ -143,31 +146,31 @@ func (f *feed) fill(s *session) error {
 	if err != nil {
 		return err
 	}
-	for _, k := range []kind{kindPut, kindFilled} { // the answer to the first says that all before it is durable
-		if _, err := s.ask(frame{kind: k}); err != nil {
+	for _, k := range []kind{kindPut, kindFilled} { // the empty put is a barrier for all earlier ones
+		if _, err := s.roundTrip(frame{kind: k}); err != nil {
 			return err
 		}
 	}
-	if err := f.t.promise(s.ctx); err != nil { // never to acknowledge without this replica while the schedule has it
+	if err := f.p.persistRevision(s.ctx); err != nil { // so a restart cannot acknowledge without this replica
 		return err
 	}
-	insist(s.ctx, f.t.log, "that a replica is complete is not committed yet", func() error {
-		d := f.t.committed()
-		if !slices.Contains(d.Ownership.Replicas, f.replica) {
+	retry(s.ctx, f.p.log, "a replica has caught up, but this could not be committed yet", func() error {
+		a := f.p.committed()
+		if !slices.Contains(a.Replicas, f.replica) {
 			return nil
 		}
-		return f.t.copies.config.Complete(s.ctx, d, f.replica)
+		return f.p.copies.config.Complete(s.ctx, a.domain, f.p.id.Shard, f.replica)
 	})
 	return nil
 }
 
 // overwrite sends our records for as many of the differences as fit a frame.
 func (f *feed) overwrite(s *session, found []difference) (rest []difference, _ error) {
-	f.order.take()
-	defer f.order.pass()
+	f.order.lock()
+	defer f.order.unlock()
 	put := frame{kind: kindPut}
 	for bytes := 0; len(found) > 0 && bytes < frameBytes; found = found[1:] {
-		r, readable, err := f.t.get(found[0].key)
+		r, readable, err := f.p.get(found[0].key)
 		if err != nil {
 			return nil, err
 		}
@@ -175,5 +178,5 @@ func (f *feed) overwrite(s *session, found []difference) (rest []difference, _ e
 			put.records, bytes = append(put.records, r), bytes+sizeOf(r)
 		}
 	}
-	return found, s.send(put, unheeded)
+	return found, s.send(put, ignoreReply)
 }

@@ -4,37 +4,40 @@ package replica
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"io"
 	"sync"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// operation is a stream from the owner of a domain to a node with a copy. Each frame of the owner gets one answer, in order. A domain holds its
-// slot for as long as it has that replica.
+// operation is the stream from a shard's owner to another node. Each frame from the owner gets one
+// reply, in order. A shard occupies a slot for as long as the node is its replica.
 var operation = peer.Operation{Name: "state.copy", Class: peer.Bulk, Slots: 16_000}
 
-// kind says what a frame means (docs/internals/formats/state.md). The numbers are on the wire.
+// kind is the type of a frame. The values are sent on the wire; see
+// docs/internals/formats/state.md.
 type kind uint8
 
 const (
-	kindFeed         kind = 1 // greets a replica
-	kindBorrow       kind = 2 // greets a node whose copy is only read
+	kindFeed         kind = 1 // opens a stream to a replica
+	kindPull         kind = 2 // opens a read-only stream
 	kindList         kind = 3
 	kindGet          kind = 4
 	kindGetPositions kind = 5
 	kindPut          kind = 6
 	kindPositions    kind = 7
 	kindAllPositions kind = 8
-	kindFilled       kind = 9 // also the answer to a greeting, from a copy that is
+	kindFilled       kind = 9 // also the reply to a hello, if the copy is filled
 	kindDone         kind = 10
-	kindRefused      kind = 11
+	kindRejected     kind = 11
 )
 
 const (
-	// A frame takes no further record once it has frameBytes.
+	// No more records are added to a frame once it holds frameBytes.
 	frameBytes    = 1 << 20
 	maxFrameBytes = state.MaxStateBytes + 2*frameBytes
 	stampBytes    = 20
@@ -46,14 +49,14 @@ type frame struct {
 	kind    kind
 	stamp   state.Stamp
 	records []state.Record
-	buffer  *buffer // that the records point into, if it is of the pool
+	buffer  *buffer // the pooled memory of records, if any
 }
 
 type buffer [2 * frameBytes]byte
 
 var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
-// release lets another frame use the memory of the records. It need not be called.
+// release recycles the memory of the records. Calling it is optional.
 func (f frame) release() {
 	if f.buffer != nil {
 		buffers.Put(f.buffer)
@@ -77,10 +80,10 @@ func stampAt(b []byte) state.Stamp {
 	return state.Stamp{OwnerEpoch: le.Uint64(b), Revision: le.Uint64(b[8:]), Checksum: le.Uint32(b[16:])}
 }
 
-// newWriter joins small records; large values pass it without a copy.
+// newWriter returns a writer that coalesces small records and passes large values through.
 func newWriter(w io.Writer) *bufio.Writer { return bufio.NewWriterSize(w, 16<<10) }
 
-// writeTo leaves errors to Flush: the writer keeps its first.
+// writeTo writes and flushes the frame. Flush returns the first error of any write.
 func (f frame) writeTo(w *bufio.Writer) error {
 	b := appendStamp(append(w.AvailableBuffer(), byte(f.kind)), f.stamp)
 	_, _ = w.Write(le.AppendUint32(b, uint32(sizeOf(f.records...))))
@@ -94,7 +97,7 @@ func (f frame) writeTo(w *bufio.Writer) error {
 
 func errMalformed() error { return errReplication("a frame is malformed", nil) }
 
-// readFrame gives a whole frame or an error.
+// readFrame reads one frame. It never returns a partial one.
 func readFrame(r io.Reader) (frame, error) {
 	var header [headerBytes]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
@@ -129,7 +132,7 @@ func readFrame(r io.Reader) (frame, error) {
 	return f, nil
 }
 
-// named is a frame that carries one name or text.
+// named returns a frame that carries a single string.
 func named(k kind, stamp state.Stamp, name []byte) frame {
 	return frame{kind: k, stamp: stamp, records: []state.Record{{Value: name}}}
 }
@@ -141,4 +144,45 @@ func (f frame) name() []byte {
 	return f.records[0].Value
 }
 
-func refusal(err error) frame { return named(kindRefused, state.Stamp{}, []byte(err.Error())) }
+func rejection(err error) frame { return named(kindRejected, state.Stamp{}, []byte(err.Error())) }
+
+// hello is the first frame of a stream.
+type hello struct {
+	kind   kind // kindFeed or kindPull
+	shard  ident.ShardID
+	epoch  ident.Revision // the sender's ownership epoch
+	since  ident.Revision // the revision that assigned the receiver as a replica; 0 with kindPull
+	layout ident.Revision // see assignment.layout
+}
+
+// frame encodes the hello. A shard other than 0 is appended to the domain name, after a NUL. A build
+// that predates shards then finds no such domain and rejects the stream, whereas it would ignore a
+// separate field and replace its copy of the whole domain.
+func (m hello) frame() frame {
+	name := []byte(m.shard.Domain)
+	if m.shard.Shard != 0 {
+		name = append(name, 0, byte(m.shard.Shard))
+	}
+	f := named(m.kind, state.Stamp{OwnerEpoch: uint64(m.epoch), Revision: uint64(m.since)}, name)
+	f.records[0].Stamp.Revision = uint64(m.layout)
+	return f
+}
+
+func readHello(r io.Reader) (hello, error) {
+	f, err := readFrame(r)
+	if err != nil {
+		return hello{}, err
+	}
+	domain, shard, sharded := bytes.Cut(f.name(), []byte{0})
+	if len(domain) == 0 || sharded && len(shard) != 1 || f.kind != kindFeed && f.kind != kindPull {
+		return hello{}, errMalformed()
+	}
+	m := hello{
+		kind: f.kind, shard: ident.ShardID{Domain: ident.Domain(domain)}, epoch: ident.Revision(f.stamp.OwnerEpoch),
+		since: ident.Revision(f.stamp.Revision), layout: ident.Revision(f.records[0].Stamp.Revision),
+	}
+	if sharded {
+		m.shard.Shard = ident.Shard(shard[0])
+	}
+	return m, nil
+}

@@ -39,7 +39,7 @@ func (c *cluster) waits(done chan error) {
 // plant puts a record into a store behind the back of the owner.
 func (c *cluster) plant(id ident.Node, branch string, revision uint64, value string) {
 	done := make(chan error, 1)
-	c.nodes[id].store.CopyRecord(state.NewRecord(place(branch), 1, operator.Checkpoint{State: []byte(value), Revision: revision}), func(err error) { done <- err })
+	c.nodes[id].store.CopyRecord(state.NewRecord(branchKey(branch), 1, operator.Checkpoint{State: []byte(value), Revision: revision}), func(err error) { done <- err })
 	c.must(<-done)
 }
 
@@ -83,8 +83,8 @@ func TestAPositionWaitsForTheSyncOfItsReplica(t *testing.T) {
 	})
 }
 
-// The domain goes away and comes back while its owner hears nothing of the log, so only the number of the tenure differs.
-func TestAReplicaRefusesAnEarlierTenureOfItsOwner(t *testing.T) {
+// The domain goes away and comes back while its owner hears nothing of the log, so only the number of the ownership epoch differs.
+func TestAReplicaRejectsAnEarlierEpochOfItsOwner(t *testing.T) {
 	inCluster(t, 3, func(c *cluster) {
 		former := c.own()
 		c.nodes[1].deaf.Store(true)
@@ -93,7 +93,7 @@ func TestAReplicaRefusesAnEarlierTenureOfItsOwner(t *testing.T) {
 		c.assign(1, 2)
 		pass(time.Second)
 		done := make(chan error, 1)
-		w := former.Put(place("a"), operator.Checkpoint{State: []byte("stale"), Revision: 9}, 1, func(err error) { done <- err })
+		w := former.Put(branchKey("a"), operator.Checkpoint{State: []byte("stale"), Revision: 9}, 1, func(err error) { done <- err })
 		c.waits(done)
 		if c.has(2, "a=kept"); !strings.Contains(fmt.Sprint(w.Unconfirmed()), "knows a later owner") {
 			c.t.Error(w.Unconfirmed())
@@ -203,7 +203,7 @@ func TestRecoveryTakesTheNewestAndNamesConflicts(t *testing.T) {
 			}
 		}
 		c.assign(2, 3, 4)
-		if lost := c.own().Losses(); lost.Unknown || len(lost.Conflicts) != 1 || lost.Conflicts[0] != place("2") {
+		if lost := c.own().Losses(); lost.Unknown || len(lost.Conflicts) != 1 || lost.Conflicts[0] != branchKey("2") {
 			c.t.Errorf("lost %+v", lost)
 		}
 		pass(time.Second)
@@ -220,7 +220,7 @@ func TestACheckpointThatCannotBeReadIsNamed(t *testing.T) {
 		c.crash(1, 0)
 		c.must(c.nodes[2].fs.Remove("state/guests.blob/state-0000000000000001.blob"))
 		c.assign(3, 2)
-		if lost := c.own().Losses(); len(lost.Missing) != 1 || lost.Missing[0] != place("a") {
+		if lost := c.own().Losses(); len(lost.Missing) != 1 || lost.Missing[0] != branchKey("a") {
 			c.t.Errorf("lost %+v", lost)
 		}
 		c.has(3, "a= b=kept")
@@ -232,7 +232,7 @@ func TestOneOwnerAfterAnotherIsLostBeforeAReplicaIsFilled(t *testing.T) {
 		c.ends(put(c.own(), "idle", 1, "first"), "")
 		c.ends(put(c.own(), "busy", 7, "first"), "")
 		c.crash(1, 0)
-		c.plant(2, "busy", 0, "") // so that the next tenure can write a smaller revision
+		c.plant(2, "busy", 0, "") // so that the next ownership epoch can write a smaller revision
 		c.cut(3)
 		c.assign(2, 3)
 		done := put(c.own(), "busy", 1, "second")

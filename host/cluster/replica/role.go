@@ -5,51 +5,85 @@ package replica
 import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/state"
 )
 
-// part is what a node has to do with its copy of a domain.
-type part uint8
+// roleKind is a node's relation to a shard.
+type roleKind uint8
 
 const (
-	undecided part = iota // the node has not caught up with what it knew before its start
-	owning
-	following // it is a replica
-	spare     // not assigned, but those who are may still lack something
-	surplus   // not assigned, and not needed
-	gone      // the domain was dropped
+	roleUnknown roleKind = iota // the node is still replaying revisions that it applied before a restart
+	roleOwner
+	roleReplica
+	roleRetained // not assigned, but the copy is kept until the assigned ones are complete
+	roleUnneeded // not assigned, and the copy can be dropped
+	roleDeleted  // the shard no longer exists
 )
 
-// role is all that the work on a copy depends on. That work ends when it changes.
+// role holds everything that the job on a copy depends on. Any change cancels the job.
 type role struct {
-	part   part
-	owner  ident.Node
-	tenure ident.Revision
-	since  ident.Revision // of a replica
+	kind  roleKind
+	owner ident.Node
+	epoch ident.Revision
+	since ident.Revision // the revision that assigned this node as a replica
 }
 
-// tenureOf numbers the tenures of a name: never 0, and greater in a domain that was created anew.
-func tenureOf(d *registry.Domain) ident.Revision { return max(d.Ownership.OwnerEpoch, d.Created) }
+// assignment is a shard as one revision has it. Ownership is nil if the shard does not exist.
+type assignment struct {
+	*registry.Ownership
+	domain         *registry.Domain
+	replicasWanted int
+	// layout is the revision that a peer must apply to agree on the shard's operators. It is 0 if the
+	// domain has only one shard.
+	layout ident.Revision
+	scope  state.Scope
+}
 
-func roleOf(s *registry.State, domain ident.Domain, node ident.Node) role {
-	d := s.Domains[domain]
-	if d == nil {
-		return role{part: gone}
+func (c *Copies) assignment(s *registry.State, id ident.ShardID) *assignment {
+	a := &assignment{domain: s.Domains[id.Domain], replicasWanted: s.ReplicasWanted(), scope: state.Scope{ShardID: id}}
+	if a.domain == nil {
+		return a // the operators of a dropped domain count as shard 0, whose copy deletes their state
 	}
-	r := role{part: surplus, owner: d.Owner(), tenure: tenureOf(d)}
+	layout := c.Layout(a.domain)
+	a.Ownership = layout.Shard(id.Shard)
+	a.scope.ShardOf = func(op ident.Ref) ident.Shard { return layout.ShardOf(registry.Key{Kind: op.Kind, Name: op.Name}) }
+	for shard := range layout.Shards() {
+		if shard != 0 {
+			a.layout = s.Revision
+			break
+		}
+	}
+	return a
+}
+
+// epochOf returns the ownership epoch used in stamps, or 0 if o is nil. Counting the creation of the
+// domain makes epochs positive, and increasing even when a domain is dropped and recreated.
+func epochOf(d *registry.Domain, o *registry.Ownership) ident.Revision {
+	if o == nil {
+		return 0
+	}
+	return max(o.OwnerEpoch, d.Created)
+}
+
+func (a *assignment) roleOf(node ident.Node) role {
+	if a.Ownership == nil {
+		return role{kind: roleDeleted}
+	}
+	r := role{kind: roleUnneeded, owner: max(a.Node, 1), epoch: epochOf(a.domain, a.Ownership)}
 	if r.owner == node {
-		r.part = owning
+		r.kind = roleOwner
 		return r
 	}
-	if d.Ownership.Recovering || len(d.Ownership.Replicas) < s.ReplicasWanted() {
-		r.part = spare
+	if a.Recovering || len(a.Replicas) < a.replicasWanted {
+		r.kind = roleRetained
 	}
-	for _, replica := range d.Ownership.Replicas {
+	for _, replica := range a.Replicas {
 		if replica.Node == node {
-			r.part, r.since = following, replica.Since
+			r.kind, r.since = roleReplica, replica.Since
 			return r
 		}
 		if !replica.Complete {
-			r.part = spare
+			r.kind = roleRetained
 		}
 	}
 	return r

@@ -12,55 +12,56 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// serve is the other end of a session.
+// serve handles a stream from an owner. It first applies every revision that the hello names.
 func (c *Copies) serve(ctx context.Context, from peer.Caller, s peer.Stream) {
-	greeting, err := readFrame(s)
+	m, err := readHello(s)
 	if err != nil {
 		return
 	}
-	if c.reach(ctx, ident.Domain(greeting.name()), ident.Revision(max(greeting.stamp.OwnerEpoch, greeting.stamp.Revision))) != nil {
+	if c.awaitRevision(ctx, m.shard, max(m.epoch, m.since, m.layout)) != nil {
 		return
 	}
-	ended, err := c.admit(from.Node, greeting, s)
+	ended, err := c.admit(from.Node, m, s)
 	if err != nil {
-		_ = refusal(err).writeTo(newWriter(s))
+		_ = rejection(err).writeTo(newWriter(s))
 		return
 	}
 	<-ended
 }
 
-// admit gives a stream the next turn at a copy, if the state that this node has applied says so. It ends the stream before it, which its owner
-// has given up.
-func (c *Copies) admit(from ident.Node, greeting frame, s peer.Stream) (ended <-chan struct{}, _ error) {
+// admit queues a stream as the next job on its copy, if the sender is the current owner. It cancels
+// the previous stream, which the owner has abandoned.
+func (c *Copies) admit(from ident.Node, m hello, s peer.Stream) (ended <-chan struct{}, _ error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h := c.mu.domains[ident.Domain(greeting.name())]
+	sc := c.mu.shards[m.shard]
 	switch {
 	case c.ctx.Err() != nil:
 		return nil, fmt.Errorf("%s is stopping", c.config.Node)
-	case h == nil || h.role.part == owning || h.role.owner != from || uint64(h.role.tenure) != greeting.stamp.OwnerEpoch:
+	case sc == nil || sc.role.kind == roleOwner || sc.role.owner != from || sc.role.epoch != m.epoch:
 		return nil, fmt.Errorf("%s knows a later owner", c.config.Node)
-	case greeting.kind != kindBorrow && (h.role.part != following || uint64(h.role.since) != greeting.stamp.Revision):
-		return nil, fmt.Errorf("%s is not that replica any more", c.config.Node)
+	case m.kind != kindPull && (sc.role.kind != roleReplica || sc.role.since != m.since):
+		return nil, fmt.Errorf("%s is no longer assigned as this replica", c.config.Node)
 	}
-	ctx := h.interruptLocked()
-	return h.enqueueLocked(ctx, func() { h.obey(ctx, s, greeting.kind == kindFeed) }), nil
+	ctx := sc.interruptLocked()
+	return sc.enqueueLocked(ctx, func() { sc.serveStream(ctx, s, m.kind == kindFeed) }), nil
 }
 
-// answer waits until what a frame asked for is done.
-type answer func() (frame, error)
+// A response blocks until a request has been executed, and returns its reply.
+type response func() (frame, error)
 
-// obey begins what frames ask for in their order, and answers each when it is durable. Several are under way, so that they share synchronizations.
-func (h *holding) obey(ctx context.Context, s peer.Stream, writable bool) {
+// serveStream starts requests in arrival order, while a second goroutine replies to each once it is
+// durable. Several requests are in flight, so they share fsyncs.
+func (sc *shardCopy) serveStream(ctx context.Context, s peer.Stream, writable bool) {
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
-	answers := make(chan answer, inFlight)
-	var replier, unanswered sync.WaitGroup
+	responses := make(chan response, maxInFlight)
+	var replier, pending sync.WaitGroup
 	defer replier.Wait()
-	defer close(answers)
-	replier.Go(func() { reply(s, answers, unanswered.Done) })
-	unanswered.Add(1)
-	answers <- func() (frame, error) {
-		mark, err := h.marked(), h.promise(ctx)
+	defer close(responses)
+	replier.Go(func() { sc.copies.reply(s, responses, pending.Done) })
+	pending.Add(1)
+	responses <- func() (frame, error) {
+		mark, err := sc.currentMark(), sc.persistRevision(context.Background())
 		if mark.Filled {
 			return frame{kind: kindFilled, stamp: mark.Positions}, err
 		}
@@ -71,62 +72,63 @@ func (h *holding) obey(ctx context.Context, s peer.Stream, writable bool) {
 		if err != nil || ctx.Err() != nil {
 			return
 		}
-		unanswered.Add(1)
-		answers <- h.begin(f, writable)
+		pending.Add(1)
+		responses <- sc.begin(f, writable)
 		if sizeOf(f.records...) > len(buffer{}) {
-			unanswered.Wait() // one large state at a time is in memory
+			pending.Wait() // keep only one large state in memory
 		}
 	}
 }
 
-// reply waits for every answer, and writes them up to the first refusal.
-func reply(s peer.Stream, answers <-chan answer, done func()) {
+// reply writes the replies up to the first rejection. It still waits for the rest, because the next
+// job on the copy must not start while a write is in flight.
+func (c *Copies) reply(s peer.Stream, responses <-chan response, done func()) {
 	w, open := newWriter(s), true
-	for wait := range answers {
-		f, err := wait()
+	for wait := range responses {
+		f, err := c.awaitStore(wait)
 		if err != nil {
-			f = refusal(err)
+			f = rejection(err)
 		}
 		open = open && f.writeTo(w) == nil && err == nil
 		done()
 	}
 }
 
-func (h *holding) begin(f frame, writable bool) answer {
-	durable := func(t state.Ticket) answer {
+func (sc *shardCopy) begin(f frame, writable bool) response {
+	durable := func(t state.Ticket) response {
 		return func() (frame, error) { return frame{kind: kindDone}, t.Wait(context.Background()) }
 	}
 	switch {
 	case writable && f.kind == kindPut:
-		wait := h.put(f.records)
+		wait := sc.put(f.records)
 		return func() (frame, error) {
 			defer f.release()
 			return frame{kind: kindDone}, wait()
 		}
 	case writable && (f.kind == kindPositions || f.kind == kindAllPositions):
-		return durable(h.remark(f.records, f.kind == kindAllPositions, func(m *state.Mark) { m.Positions = f.stamp }))
+		return durable(sc.updateMark(f.records, f.kind == kindAllPositions, func(m *state.Mark) { m.Positions = f.stamp }))
 	case writable && f.kind == kindFilled:
-		return durable(h.remark(nil, false, func(m *state.Mark) { m.Filled = true }))
+		return durable(sc.updateMark(nil, false, func(m *state.Mark) { m.Filled = true }))
 	default:
 		return func() (frame, error) {
-			records, err := h.lookUp(f)
+			records, err := sc.lookUp(f)
 			return frame{kind: kindDone, records: records}, err
 		}
 	}
 }
 
-func (h *holding) lookUp(f frame) (records []state.Record, _ error) {
+func (sc *shardCopy) lookUp(f frame) (records []state.Record, _ error) {
 	switch f.kind {
 	case kindList:
-		return h.store.ListRecords(h.domain, f.name())
+		return sc.store.ListRecords(*sc.scope.Load(), f.name())
 	case kindGetPositions:
-		return h.store.Excerpt(h.domain, state.Selection{All: true}), nil
+		return sc.store.Excerpt(*sc.scope.Load(), state.Selection{All: true}), nil
 	case kindGet:
 		for i, bytes := 0, 0; i < len(f.records) && bytes < frameBytes; i++ {
-			if p, ok := f.records[i].StateKey(); !ok || p.Domain != h.domain {
+			if !sc.scope.Load().ContainsRecord(f.records[i]) {
 				return nil, errMalformed()
 			}
-			r, _, err := h.get(f.records[i].Key)
+			r, _, err := sc.get(f.records[i].Key)
 			if err != nil {
 				return nil, err
 			}

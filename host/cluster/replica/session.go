@@ -16,42 +16,46 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// inFlight is how many frames of a session may wait for their answers. What comes meanwhile gathers, and shares a frame and a synchronization.
-const inFlight = 6
+// maxInFlight bounds the frames of a session that await replies. Writes that arrive meanwhile
+// accumulate, and share a frame and an fsync.
+const maxInFlight = 6
 
-// turn is a lock that is held while waiting for the network or the disk, and passes in the order of arrival. Its capacity is 1.
-type turn chan struct{}
+// fifoMutex is a fair mutex for sections that block on I/O. Its capacity must be 1.
+type fifoMutex chan struct{}
 
-func (t turn) take() { t <- struct{}{} }
-func (t turn) pass() { <-t }
+func (m fifoMutex) lock()   { m <- struct{}{} }
+func (m fifoMutex) unlock() { <-m }
 
-// session is the owner's end of a stream. Its first error ends it, and is the cause of ctx.
+// session is the owner's end of a stream. The first error ends it and becomes the cause of ctx.
 type session struct {
-	ctx      context.Context
-	fail     context.CancelCauseFunc
-	stream   peer.Stream
-	patience time.Duration // of ask; 0 is endless
-	welcome  frame
-	work     sync.WaitGroup
-	expected chan func(frame)
+	ctx        context.Context
+	fail       context.CancelCauseFunc
+	stream     peer.Stream
+	timeout    time.Duration // for roundTrip; 0 means none
+	helloReply frame
+	work       sync.WaitGroup
+	expected   chan func(frame)
 
-	writing turn
+	writing fifoMutex
 	writer  *bufio.Writer
 }
 
-// dial greets a node, which has some time to answer. The caller closes the session.
-func (t *Primary) dial(ctx context.Context, node ident.Node, greeting kind, since ident.Revision, patience time.Duration) (*session, error) {
-	s := &session{expected: make(chan func(frame), inFlight), writing: make(turn, 1)}
+// dial opens a stream and exchanges the hello within timeout. The caller closes the session.
+func (p *Primary) dial(
+	ctx context.Context, node ident.Node, k kind, since ident.Revision, timeout time.Duration,
+) (*session, error) {
+	s := &session{expected: make(chan func(frame), maxInFlight), writing: make(fifoMutex, 1)}
 	s.ctx, s.fail = context.WithCancelCause(ctx)
-	defer osclock.AfterFunc(patience, func() { s.fail(errors.New("no answer from " + node.String())) }).Stop()
+	defer osclock.AfterFunc(timeout, func() { s.fail(errors.New("no response from " + node.String())) }).Stop()
 	var err error
-	if s.stream, err = t.copies.config.Network.Open(s.ctx, node, operation); err != nil {
+	if s.stream, err = p.copies.config.Network.Open(s.ctx, node, operation); err != nil {
 		s.fail(err)
 		return nil, err
 	}
 	s.writer = newWriter(s.stream)
-	s.work.Go(func() { s.fail(s.listen()) })
-	if s.welcome, err = s.ask(named(greeting, state.Stamp{OwnerEpoch: t.number, Revision: uint64(since)}, []byte(t.domain))); err != nil {
+	s.work.Go(func() { s.fail(s.readReplies()) })
+	first := hello{kind: k, shard: p.id, epoch: ident.Revision(p.epoch), since: since, layout: p.committed().layout}
+	if s.helloReply, err = s.roundTrip(first.frame()); err != nil {
 		s.close()
 		return nil, err
 	}
@@ -64,28 +68,28 @@ func (s *session) close() {
 	s.work.Wait()
 }
 
-func (s *session) listen() error {
+func (s *session) readReplies() error {
 	for {
-		answer, err := readFrame(s.stream)
+		reply, err := readFrame(s.stream)
 		if err != nil {
 			return err
 		}
-		if answer.kind == kindRefused {
-			return errors.New(string(answer.name()))
+		if reply.kind == kindRejected {
+			return errors.New(string(reply.name()))
 		}
 		select {
 		case then := <-s.expected:
-			then(answer)
+			then(reply)
 		default:
 			return errMalformed()
 		}
 	}
 }
 
-// send writes a frame. then gets the answer, unless the session ends first; it must not block.
+// send writes a frame. then receives the reply unless the session ends first, and must not block.
 func (s *session) send(f frame, then func(frame)) error {
-	s.writing.take()
-	defer s.writing.pass()
+	s.writing.lock()
+	defer s.writing.unlock()
 	select {
 	case s.expected <- then:
 		if err := f.writeTo(s.writer); err != nil {
@@ -96,32 +100,32 @@ func (s *session) send(f frame, then func(frame)) error {
 	return context.Cause(s.ctx)
 }
 
-func unheeded(frame) {}
+func ignoreReply(frame) {}
 
-// ask waits for the answer, and so for all before it.
-func (s *session) ask(f frame) (frame, error) {
-	if s.patience > 0 {
-		defer osclock.AfterFunc(s.patience, func() { s.fail(errors.New("the copy has stopped answering")) }).Stop()
+// roundTrip sends a frame and waits for its reply, which follows the replies to all earlier frames.
+func (s *session) roundTrip(f frame) (frame, error) {
+	if s.timeout > 0 {
+		defer osclock.AfterFunc(s.timeout, func() { s.fail(errors.New("the request timed out")) }).Stop()
 	}
-	answer := make(chan frame, 1)
-	_ = s.send(f, func(a frame) { answer <- a })
+	reply := make(chan frame, 1)
+	_ = s.send(f, func(a frame) { reply <- a })
 	select {
-	case a := <-answer:
+	case a := <-reply:
 		return a, nil
 	case <-s.ctx.Done():
 		return frame{}, context.Cause(s.ctx)
 	}
 }
 
-// difference is a key that two copies do not have alike. A stamp is zero where it is missing.
+// difference is a key whose stamps differ between two copies. A missing record has the zero stamp.
 type difference struct {
 	key          []byte
 	ours, theirs state.Stamp
 }
 
-// listing walks the keys of a copy, a page at a time.
+// listing iterates over the keys of a copy, one page at a time.
 type listing struct {
-	more  func(behind []byte) ([]state.Record, error)
+	more  func(last []byte) ([]state.Record, error)
 	page  []state.Record
 	last  []byte
 	ended bool
@@ -141,14 +145,15 @@ func (l *listing) pop() ([]byte, state.Stamp) {
 	return r.Key, r.Stamp
 }
 
-// mendAtOnce is how many differences compare holds.
-const mendAtOnce = 1024
+// repairBatchSize bounds the differences that compare holds in memory.
+const repairBatchSize = 1024
 
-// compare walks our copy beside that of a session and hands the differences to mend, which may change both copies at those keys.
-func (h *holding) compare(s *session, mend func([]difference) error) error {
-	ours := listing{more: func(behind []byte) ([]state.Record, error) { return h.store.ListRecords(h.domain, behind) }}
-	theirs := listing{more: func(behind []byte) ([]state.Record, error) {
-		page, err := s.ask(named(kindList, state.Stamp{}, behind))
+// compare merges the listings of the local and the remote copy and passes the differences to
+// repair, which may change those keys in either copy.
+func (sc *shardCopy) compare(s *session, repair func([]difference) error) error {
+	ours := listing{more: func(last []byte) ([]state.Record, error) { return sc.store.ListRecords(*sc.scope.Load(), last) }}
+	theirs := listing{more: func(last []byte) ([]state.Record, error) {
+		page, err := s.roundTrip(named(kindList, state.Stamp{}, last))
 		return page.records, err
 	}}
 	var found []difference
@@ -159,12 +164,12 @@ func (h *holding) compare(s *session, mend func([]difference) error) error {
 		var d difference
 		switch {
 		case ours.ended && theirs.ended:
-			return mend(found)
+			return repair(found)
 		case theirs.ended || !ours.ended && bytes.Compare(ours.page[0].Key, theirs.page[0].Key) < 0:
 			d.key, d.ours = ours.pop()
 		case ours.ended || !bytes.Equal(ours.page[0].Key, theirs.page[0].Key):
 			d.key, d.theirs = theirs.pop()
-			d.key = bytes.Clone(d.key) // or it would keep its whole page
+			d.key = bytes.Clone(d.key) // do not retain the whole page
 		default:
 			_, d.theirs = theirs.pop()
 			d.key, d.ours = ours.pop()
@@ -172,8 +177,8 @@ func (h *holding) compare(s *session, mend func([]difference) error) error {
 		if d.ours != d.theirs {
 			found = append(found, d)
 		}
-		if len(found) == mendAtOnce {
-			if err := mend(found); err != nil {
+		if len(found) == repairBatchSize {
+			if err := repair(found); err != nil {
 				return err
 			}
 			found = found[:0]

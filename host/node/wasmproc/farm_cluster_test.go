@@ -71,7 +71,7 @@ func (f *clusterFarm) newMember(id ident.Node) *member {
 	m, log := &member{store: store, trials: &fakes{script: f.script()}}, slog.New(slog.NewTextHandler(&f.logs, nil))
 	copies := replica.New(replica.Config{
 		Node: id, Store: store, Network: f.mesh.Start(id), Log: log,
-		Complete: func(ctx context.Context, d *registry.Domain, r registry.Replica) error {
+		Complete: func(ctx context.Context, d *registry.Domain, shard ident.Shard, r registry.Replica) error {
 			return f.propose(ctx, &registry.CompleteReplica{Domain: d.Name, OwnerEpoch: d.Ownership.OwnerEpoch, Node: r.Node, Since: r.Since})
 		},
 	})
@@ -225,7 +225,7 @@ func TestAConflictResetsOneBranch(t *testing.T) {
 	onClusterFarm(t, func(f *clusterFarm) {
 		f.assign(1, 0, 2, 3)
 		f.flow("a b b", "a1 b1 b2")
-		records, err := f.members[3].store.ListRecords("farm", nil)
+		records, err := f.members[3].store.ListRecords(state.Scope{ShardID: ident.ShardID{Domain: "farm"}}, nil)
 		f.must(err)
 		for _, r := range records {
 			if place, _ := r.StateKey(); r.Stamp.Revision == 2 {

@@ -13,24 +13,25 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Ticket stands for an accepted or refused write. Its zero value is not valid.
+// Ticket tracks an accepted or rejected write. The zero Ticket is not valid.
 type Ticket struct {
-	round   *round
-	latch   *latch
-	refused error
+	round    *round
+	latch    *latch
+	rejected error
 }
 
 // round is a set of writes that become durable together.
 type round struct {
 	ops []op
-	// puts finds the latest write of a key in ops since the last deletion, so that a round holds each key once.
+	// puts indexes the writes since the last range deletion, so that a key is written once per
+	// round.
 	puts map[string]int
-	done chan struct{} // closed when settled
+	done chan struct{} // closed by complete
 	mu   struct {
 		sync.Mutex
-		settled bool
-		err     error
-		notify  []func(error)
+		completed bool
+		err       error
+		notify    []func(error)
 	}
 }
 
@@ -51,14 +52,14 @@ func (r *round) put(key, value []byte) {
 }
 
 func (r *round) deleteRange(from, end []byte) {
-	clear(r.puts) // a later write of a key must stay behind the deletion
+	clear(r.puts) // a later write must be ordered after the deletion
 	r.ops = append(r.ops, op{key: from, end: end})
 }
 
-// settle ends the round. It is called once, by the store's goroutine.
-func (r *round) settle(err error) {
+// complete publishes the outcome of the round. The commit goroutine calls it once.
+func (r *round) complete(err error) {
 	r.mu.Lock()
-	r.mu.settled, r.mu.err = true, err
+	r.mu.completed, r.mu.err = true, err
 	notify := r.mu.notify
 	r.mu.notify = nil
 	r.mu.Unlock()
@@ -68,11 +69,11 @@ func (r *round) settle(err error) {
 	}
 }
 
-// Wait returns nil once the write and every write accepted before it is durable. The context bounds the waiting only, it does not take
-// the write back. After a failure of the store it is unknown whether the write is durable, and the error is state.failed.
+// Wait returns nil once the write and all earlier writes are durable. Cancelling ctx does not
+// cancel the write. After state.failed, the write may or may not be durable.
 func (t Ticket) Wait(ctx context.Context) error {
-	if t.refused != nil {
-		return t.refused
+	if t.rejected != nil {
+		return t.rejected
 	}
 	select {
 	case <-t.round.done:
@@ -95,16 +96,16 @@ func (r *round) outcome() error {
 	return r.mu.err
 }
 
-// Notify calls f exactly once with what Wait would return: at once if that is known, else from the store's goroutine. f must not block;
-// a receiver on a lane posts a message. Callbacks of one round run in the order of their registration, rounds run in order.
+// Notify calls f exactly once with the outcome: immediately if it is known, otherwise on the commit
+// goroutine, in registration order. f must not block.
 func (t Ticket) Notify(f func(error)) {
-	if t.refused != nil {
-		f(t.refused)
+	if t.rejected != nil {
+		f(t.rejected)
 		return
 	}
 	r := t.round
 	r.mu.Lock()
-	if !r.mu.settled {
+	if !r.mu.completed {
 		r.mu.notify = append(r.mu.notify, f)
 		r.mu.Unlock()
 		return
@@ -118,15 +119,15 @@ func (t Ticket) Notify(f func(error)) {
 func (s *Store) accept(add func(*round) error) Ticket {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.refusalLocked(); err != nil {
-		return Ticket{refused: err}
+	if err := s.unavailableLocked(); err != nil {
+		return Ticket{rejected: err}
 	}
 	r := s.mu.open
 	if r == nil {
 		r = newRound()
 	}
 	if err := add(r); err != nil {
-		return Ticket{refused: err}
+		return Ticket{rejected: err}
 	}
 	if s.mu.open == nil {
 		s.mu.open = r
@@ -138,8 +139,8 @@ func (s *Store) accept(add func(*round) error) Ticket {
 	return Ticket{round: r, latch: s.latch}
 }
 
-// refusalLocked says why nothing is accepted, nil if something is.
-func (s *Store) refusalLocked() error {
+// unavailableLocked returns an error if the store has failed or is closed.
+func (s *Store) unavailableLocked() error {
 	if err := s.latch.err(); err != nil {
 		return err
 	}
@@ -151,10 +152,10 @@ func (s *Store) refusalLocked() error {
 
 func errClosed() error { return fault.New(fault.StateClosed, "state", ident.Ref{}, "", nil) }
 
-// Barrier is a ticket for every ticket issued so far.
+// Barrier returns a ticket that completes after all tickets issued so far.
 func (s *Store) Barrier() Ticket { return s.accept(func(*round) error { return nil }) }
 
-// run is the store's goroutine: it takes the round that has gathered and makes it durable, until the store is closed and nothing is left.
+// run is the commit goroutine. It exits when the store is closed and no round is left.
 func (s *Store) run() {
 	defer close(s.ended)
 	for range s.wake {
@@ -169,20 +170,21 @@ func (s *Store) run() {
 				}
 				break
 			}
-			r.settle(s.commit(r))
+			r.complete(s.commit(r))
 		}
 	}
 }
 
-// commit writes and synchronizes one round.
+// commit writes and fsyncs one round.
 func (s *Store) commit(r *round) (err error) {
 	if err := s.latch.err(); err != nil {
 		return err
 	}
 	if len(r.ops) == 0 {
-		return nil // every earlier round has been synchronized
+		return nil // every earlier round is already durable
 	}
-	// The freezer keeps Pebble from the errors it panics on; should it panic all the same, its locks stay taken.
+	// The freezer hides the errors that Pebble panics on. After any other panic, its locks stay
+	// held.
 	defer func() {
 		if p := recover(); p != nil {
 			s.stuck = true
@@ -212,7 +214,7 @@ func (s *Store) commit(r *round) (err error) {
 	if err := b.Commit(pebble.Sync); err != nil {
 		s.hooks.failure("commit", err)
 	}
-	// The fatal hook returns, so a failed commit may look like a good one: the latch decides.
+	// Our Fatalf returns, so a failed commit may report success. Only the latch is reliable.
 	if err := s.latch.err(); err != nil {
 		return err
 	}

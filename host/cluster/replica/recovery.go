@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/state"
+)
+
+const (
+	// optionalPullTimeout bounds the wait for the first reply of a node that recovery can do
+	// without.
+	optionalPullTimeout = time.Second
+	// pullTimeout bounds the wait for any other reply. The link detects a dead node sooner, but not
+	// one whose disk hangs.
+	pullTimeout = 30 * time.Second
+)
+
+// Losses describes the state that a failover could not recover.
+type Losses struct {
+	// Unknown reports that no surviving copy was ever complete, so any key may have lost its state.
+	Unknown bool
+	// Missing lists unreadable checkpoints, and Conflicts those whose newest copies differ. Both
+	// have been replaced by empty state.
+	Missing, Conflicts []operator.StateKey
+}
+
+// recover brings every acknowledged write into the local copy.
+//
+// One complete copy is enough. If ours is incomplete, the first complete one replaces it. The other
+// complete replicas are merged in, since they may hold newer, unacknowledged writes. The previous
+// owner is read only if no replica is complete. A node replies only after it has stopped accepting
+// writes from earlier epochs, so pulling from it also fences the previous owner.
+func (p *Primary) recover(o *registry.Ownership) error {
+	self := p.copies.config.Node
+	complete := slices.Contains(o.Sources, self)
+	for _, node := range o.Sources {
+		if node != self && node != o.From {
+			_, err := p.pull(node, !complete)
+			complete = complete || err == nil
+		}
+	}
+	if !complete && slices.Contains(o.Sources, o.From) {
+		_, err := p.pull(o.From, true)
+		complete = err == nil
+	}
+	if complete {
+		return nil
+	}
+	return p.recoverFromQuorum(o.Sources)
+}
+
+// recoverFromQuorum merges the copies of a majority when no complete copy is reachable.
+//
+// A majority stored each acknowledged write, and no copy is dropped before a majority is complete,
+// so every majority includes the write. That does not hold for writes from before the cluster grew.
+// If no responding copy was ever filled, recovery therefore waits for the unreachable nodes until
+// they return or are dropped.
+func (p *Primary) recoverFromQuorum(unreachable []ident.Node) error {
+	s := p.copies.state()
+	responded, filled := 0, p.currentMark().Filled
+	var failures error
+	for _, node := range s.NodeIDs() {
+		if slices.Contains(unreachable, node) {
+			continue
+		}
+		if node != p.copies.config.Node {
+			theirs, err := p.pull(node, false)
+			if err != nil {
+				failures = errors.Join(failures, err)
+				continue
+			}
+			filled = filled || theirs
+		}
+		if s.Nodes[node].Role == registry.Voter {
+			responded++
+		}
+	}
+	if responded <= s.ReplicasWanted() {
+		return errReplication(fmt.Sprintf("no complete copy is reachable, and only %d voters responded", responded), failures)
+	}
+	for _, node := range unreachable {
+		if _, member := s.Nodes[node]; member && !filled {
+			return errReplication(fmt.Sprintf(
+				"only %s has a complete copy; start that node, or discard the state with DROP NODE %[1]s", node), failures)
+		}
+	}
+	p.losses.Unknown = !filled || s.ReplicasWanted() == 0
+	return nil
+}
+
+// pull copies the records that are newer on another node. If replace is set, it makes the local
+// copy equal to that node's. It reports whether that copy is filled.
+func (p *Primary) pull(node ident.Node, replace bool) (filled bool, _ error) {
+	timeout := optionalPullTimeout
+	if replace { // do not fall back early: a majority of new voters may hold nothing
+		timeout = pullTimeout
+	}
+	s, err := p.dial(p.ctx, node, kindPull, 0, timeout)
+	if err != nil {
+		return false, err
+	}
+	defer s.close()
+	s.timeout = pullTimeout
+	if err := p.compare(s, func(found []difference) error { return p.merge(s, found, replace) }); err != nil {
+		return false, err
+	}
+	filled = s.helloReply.kind == kindFilled
+	if !replace && s.helloReply.stamp.Compare(p.currentMark().Positions) <= 0 {
+		return filled, nil
+	}
+	positions, err := s.roundTrip(frame{kind: kindGetPositions})
+	if err != nil {
+		return false, err
+	}
+	return filled, p.updateMark(positions.records, true, func(m *state.Mark) { m.Positions = s.helloReply.stamp }).Wait(p.ctx)
+}
+
+func (p *Primary) merge(s *session, found []difference, replace bool) error {
+	var wanted, decided []state.Record
+	for _, d := range found {
+		r := state.Record{Key: d.key}
+		switch age := d.theirs.Compare(d.ours); {
+		case replace && d.theirs.Revision == 0:
+			decided = append(decided, r)
+		case replace || age > 0:
+			wanted = append(wanted, r)
+		case age == 0:
+			decided = append(decided, p.recordLoss(r, &p.losses.Conflicts))
+		}
+	}
+	for durable := p.put(decided); ; durable = p.put(decided) {
+		if len(wanted) == 0 {
+			return durable()
+		}
+		got, err := s.roundTrip(frame{kind: kindGet, records: wanted})
+		if err := errors.Join(err, durable()); err != nil {
+			return err
+		}
+		if len(got.records) == 0 || len(got.records) > len(wanted) {
+			return errMalformed()
+		}
+		wanted, decided = wanted[len(got.records):], nil
+		for _, r := range got.records {
+			if r.Stamp.Revision != 0 {
+				decided = append(decided, r)
+			} else if replace {
+				decided = append(decided, p.recordLoss(r, &p.losses.Missing))
+			}
+		}
+	}
+}
+
+// recordLoss adds the key of r to losses and returns the empty record that replaces it.
+func (p *Primary) recordLoss(r state.Record, losses *[]operator.StateKey) state.Record {
+	key, _ := r.StateKey() // put rejects an invalid key
+	*losses = append(*losses, key)
+	return p.emptyRecord(key)
+}
