@@ -30,6 +30,11 @@ type Decoded struct {
 	// Left is how many payloads at the end of the given ones were not read, because those before them unfolded into a full group. The first
 	// is always read.
 	Left int
+	// Unmatched counts valid payloads that gave no message because Selector found nothing in them.
+	// An empty or null array is a match.
+	Unmatched int
+	// Selector is the clause that selects the messages of a payload, such as "EACH 'records'", or empty.
+	Selector string
 }
 
 // Len is the number of messages.

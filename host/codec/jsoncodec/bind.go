@@ -46,6 +46,7 @@ type field struct {
 	depth    int  // objects and arrays around the value
 	unit     Unit // of opEpoch
 	whole    bool // INTEGER on the wire
+	quoted   bool // an EPOCH that is a STRING on the wire
 }
 
 // Plan is a checked binding of a wire schema and an internal schema. It is immutable and shared by decoders and encoders.
@@ -62,6 +63,10 @@ type Plan struct {
 	tree *tree
 	// envelope and element divide the fields of a plan with EACH; else both are nil.
 	envelope, element *Plan
+	// parents hold the fields that are read from the elements at a [*] of EACH.
+	parents []*Plan
+	// selector is the EACH clause, for messages.
+	selector string
 }
 
 // Schema is the internal schema.
@@ -89,7 +94,7 @@ func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []Encoding,
 	p := &Plan{schema: schema, strict: mode == Strict}
 	var bad []Mismatch
 	if len(wire) == 0 {
-		bad = append(bad, Mismatch{"", "the wire schema has no field"})
+		bad = append(bad, Mismatch{"", "the wire schema has no fields"})
 	}
 	times := make(map[ident.Name]*Encoding, len(encodes))
 	for _, e := range encodes {
@@ -99,7 +104,7 @@ func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []Encoding,
 		}
 		times[name] = &e
 		if _, ok := schema.Index(name); !ok {
-			bad = append(bad, Mismatch{string(e.Field), "is named in ENCODE but is no field of SCHEMA " + string(schema.Name())})
+			bad = append(bad, Mismatch{string(e.Field), "is named in ENCODE but is not a field of SCHEMA " + string(schema.Name())})
 		}
 	}
 	boundBy := make(map[int]string, len(wire))
@@ -157,6 +162,7 @@ func bindField(w WireField, s types.Field, time *Encoding) (f field, text string
 		f.form = opJSON
 	case time != nil && time.Epoch != 0:
 		f.form, f.unit, f.want = opEpoch, time.Epoch, w.Type.String()
+		f.quoted = w.Type == String
 	}
 	return f, ""
 }
@@ -167,16 +173,19 @@ func typeMismatch(w WireType, s types.Field, time *Encoding) string {
 	datetime, numeric, epoch := s.Type.Scalar == types.Datetime, w == Integer || w == Number, time != nil && time.Epoch != 0
 	sides := "is " + w.String() + " on the wire and " + s.Type.String() + " inside"
 	switch {
-	case epoch && datetime && numeric:
+	case epoch && datetime && (numeric || w == String):
 		return ""
 	case epoch:
-		return sides + "; ENCODE AS EPOCH joins INTEGER or NUMBER with DATETIME"
+		return sides + "; ENCODE AS EPOCH needs INTEGER, NUMBER or STRING on the wire and a DATETIME field"
 	case time != nil && !datetime:
 		return "ENCODE AS RFC3339 needs an internal DATETIME, not " + s.Type.String()
 	case !ok:
 		return "has the internal type " + s.Type.String() + ", which a JSON wire schema cannot carry yet"
 	case datetime && numeric:
 		return sides + ": write ENCODE " + string(s.Name) + " AS EPOCH SECONDS, or MILLISECONDS, MICROSECONDS, NANOSECONDS"
+	case w == String && s.Type.Scalar.Numeric():
+		return sides + "; " + s.Type.String() + " needs " + want.String() +
+			" (for a number in quotes, decode a STRING and convert it with CAST in SET)"
 	case w != want && (w != JSON || s.Type.Scalar != types.String):
 		return sides + "; " + s.Type.String() + " needs " + want.String()
 	case datetime && time == nil:

@@ -32,7 +32,7 @@ func (d *decoder) datetime(index, i int) (ns int64, next int) {
 	case vtime.TooFine:
 		return 0, d.failNamed(codec.Range, i, index, "is a time finer than a nanosecond")
 	default:
-		return 0, d.failNamed(codec.Type, i, index, "is a string that is no RFC 3339 time")
+		return 0, d.failNamed(codec.Type, i, index, "is a string that is not an RFC 3339 time")
 	}
 }
 

@@ -175,7 +175,7 @@ func (d *decoder) payload(i int) bool {
 		return d.nested(i)
 	}
 	if buf[i] != '{' {
-		return d.failFound(codec.Syntax, i, noField, "expected one JSON object a line (NDJSON)")
+		return d.failFound(codec.Syntax, i, noField, "expected one JSON object per line (NDJSON)")
 	}
 	if i = d.skipSpace(i + 1); i >= d.end {
 		return d.failEnd(i)
@@ -185,7 +185,7 @@ func (d *decoder) payload(i int) bool {
 	}
 	if i < d.end {
 		if i = d.skipSpace(i); i < d.end {
-			return d.failFound(codec.Trailing, i, noField, "something follows the object; expected one JSON object a line (NDJSON)")
+			return d.failFound(codec.Trailing, i, noField, "unexpected data after the object; expected one JSON object per line (NDJSON)")
 		}
 	}
 	return true
@@ -227,7 +227,7 @@ func (d *decoder) members(i int) int {
 				d.seen[f] = attempt
 				met++
 			} else if d.plan.strict {
-				return d.failNamed(codec.DuplicateField, name, f, "stands twice (MODE STRICT)")
+				return d.failNamed(codec.DuplicateField, name, f, "appears twice (MODE STRICT)")
 			}
 			last = f
 			i = d.value(&fields[f], &d.cols[f], f, i)

@@ -15,33 +15,56 @@ import (
 	"github.com/nervix-go/nervix/internal/simd"
 )
 
-// MaxElements is the length of the longest list that EACH unfolds.
-const MaxElements = 65536
+// All rows of a payload are decoded at once, and an element of two bytes can make a wide row or an
+// error message. These constants bound the memory that one payload can claim that way.
+const (
+	maxUnfoldedBytes = 512 << 20
+	bytesPerElement  = 256
+	bytesPerValue    = 8
+	minElementLimit  = 65536
+)
 
-// list is where the elements of some payloads stand. The row of each is its index.
+// MaxElements returns the most rows that EACH makes of one payload, for a schema of so many fields.
+func MaxElements(fields int) int {
+	return max(minElementLimit, maxUnfoldedBytes/(bytesPerElement+bytesPerValue*fields))
+}
+
+// list holds the positions of the elements of some payloads. The row of each is its index.
 type list struct {
-	elements []cursor
-	first    int // of the payload in work
-	// guess says that objects are delimited by their braces alone. Reading them proves or refutes it, so no byte is checked twice.
+	elements  []cursor
+	parents   []parent
+	limit     int  // most elements per payload
+	first     int  // first element of the current payload
+	scope     int  // first element within the current element of the innermost [*], else first
+	wildcards int  // number of [*] around the current value
+	matched   bool // the path of EACH exists in the current payload
+	// guess makes objects be delimited by their braces alone. Decoding them proves or refutes the
+	// guess, so no byte is validated twice.
 	guess bool
 }
 
 func (l *list) count() int { return len(l.elements) - l.first }
 
-func (l *list) drop() { l.elements = l.elements[:l.first] }
+// drop forgets the elements of the current payload.
+func (l *list) drop() { l.truncate(l.first) }
 
-// elements notes the elements of the list of EACH, from the first to behind `]`.
+// truncate keeps the first n elements and their parents.
+func (l *list) truncate(n int) {
+	l.elements = l.elements[:n]
+	for i := range l.parents {
+		l.parents[i].truncate(n)
+	}
+}
+
+// elements records the elements of an array of EACH, from the first to after `]`.
 func (d *decoder) elements(n *node, i int) int {
 	l := d.list
 	for more := true; more; {
-		if l.count() == MaxElements {
-			return d.failNamed(codec.Size, i, noField, n.name()+" has more than 65,536 elements, the limit of EACH (divide it, or write one element a line)")
-		}
 		var end int
-		if l.guess && d.buf[i] == '{' {
+		if l.guess && d.buf[i] == '{' && l.count() < l.limit {
 			end = l.objects(d.buf, i, d.end)
 		} else {
-			end = l.add(i, d.skipValue(i, n.depth+1))
+			end = d.element(n, i)
 		}
 		if end < 0 {
 			return -1
@@ -49,6 +72,15 @@ func (d *decoder) elements(n *node, i int) int {
 		i, more = d.separator(end, ']')
 	}
 	return i
+}
+
+// element validates and records the element at i. It returns its end, or -1.
+func (d *decoder) element(n *node, i int) int {
+	if l := d.list; l.count() == l.limit {
+		return d.failNamed(codec.Size, i, noField, n.name()+" has more than "+strconv.Itoa(l.limit)+
+			" elements, the limit of EACH for this schema (split the document, or write one element per line)")
+	}
+	return d.list.add(i, d.skipValue(i, n.depth+1))
 }
 
 // add notes an element, unless its end is -1, and hands the end through.
@@ -62,7 +94,7 @@ func (l *list) add(at, end int) int {
 // objects guesses one or more elements from the brace at i on, and returns the end of the last; -1 if the payload ends before.
 func (l *list) objects(buf []byte, i, end int) int {
 	have := len(l.elements)
-	room := l.elements[have:min(cap(l.elements), l.first+MaxElements)]
+	room := l.elements[have:min(cap(l.elements), l.first+l.limit)]
 	if n := simd.SplitObjects(buf, cursor{At: uint32(i), End: uint32(end), Row: uint32(have)}, room); n > 0 {
 		l.elements = l.elements[:have+n]
 		return int(room[n-1].End)
@@ -91,42 +123,79 @@ type unfolder struct {
 	// owners has for each element the row of its envelope; begins has for each envelope where its payload begins.
 	owners []int32
 	begins []int
-	// spread is where the envelope's columns are made with a row an element.
-	spread []column
+	// decoders are those of the envelope, the element and the parents.
+	decoders []*decoder
+	// spare holds the columns that repeat builds, to reuse their spans.
+	spare     []column
+	selector  string
+	unmatched int
 }
 
 func (p *Plan) newUnfolder() *unfolder {
-	u := &unfolder{envelope: p.envelope.newDecoder(), element: p.element.newDecoder(), spread: make([]column, len(p.envelope.fields))}
-	u.envelope.list = &u.list
+	u := &unfolder{
+		envelope: p.envelope.newDecoder(), element: p.element.newDecoder(),
+		spare: make([]column, len(p.fields)), selector: p.selector,
+	}
+	u.envelope.list, u.list.limit = &u.list, MaxElements(len(p.fields))
+	u.decoders = []*decoder{u.envelope, u.element}
+	for _, plan := range p.parents {
+		d := plan.newDecoder()
+		u.decoders, u.list.parents = append(u.decoders, d), append(u.list.parents, parent{decoder: d})
+	}
 	return u
 }
 
-// Decode implements codec.Decoder. A payload that is no JSON or whose envelope does not fit is one reject, as is each element that does not fit.
+// Decode implements codec.Decoder. A payload that is not JSON or whose envelope does not match is
+// one reject, as is each parent or element that does not match.
 func (u *unfolder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
 	if rows == nil {
 		rows = allRows(payloads)
 	}
-	defer u.envelope.drop()
-	defer u.element.drop()
-	rejects, right := u.read(mem, payloads, rows, true)
+	defer u.drop()
+	// Parents are decoded from positions that only a validating pass finds reliably.
+	rejects, right := u.read(mem, payloads, rows, len(u.list.parents) == 0)
 	if !right {
-		u.envelope.drop()
-		u.element.drop()
+		u.drop()
 		rejects, _ = u.read(mem, payloads, rows, false)
 	}
+	rejects = append(rejects, u.readParents(mem, payloads)...)
 	slices.SortStableFunc(rejects, func(a, b codec.Reject) int { return int(a.Row - b.Row) })
 	for i := range rejects {
 		rejects[i].Row = rows[rejects[i].Row]
 	}
 	owners := u.element.removeRefused(u.owners)
-	out := codec.Decoded{Rows: make([]int32, len(owners)), Rejects: rejects, Left: len(rows) - len(u.begins)}
-	take(out.Rows, rows, owners)
-	for i := range u.spread {
-		u.spread[i].gather(mem, &u.envelope.plan.fields[i], &u.envelope.cols[i], owners)
-		u.envelope.cols[i].drop()
+	out := codec.Decoded{
+		Rows: make([]int32, len(owners)), Rejects: rejects, Left: len(rows) - len(u.begins),
+		Unmatched: u.unmatched, Selector: u.selector,
 	}
-	u.envelope.cols, u.spread = u.spread, u.envelope.cols
-	return finish(mem, out, u.envelope, u.element)
+	take(out.Rows, rows, owners)
+	u.repeat(mem, u.envelope, owners)
+	return finish(mem, out, u.decoders...)
+}
+
+// drop releases the columns, and the buffers that an unusually long array has grown.
+func (u *unfolder) drop() {
+	long := cap(u.list.elements) > 2*minElementLimit
+	for _, d := range u.decoders {
+		if d.drop(); long {
+			clear(d.cols)
+			d.refused = nil
+		}
+	}
+	if long {
+		u.list.elements, u.owners = nil, nil
+		clear(u.spare)
+	}
+}
+
+// repeat replaces the columns of d by ones that hold the given rows, one for each element.
+func (u *unfolder) repeat(mem memory.Allocator, d *decoder, rows []int32) {
+	for i := range d.cols {
+		f := &d.plan.fields[i]
+		u.spare[f.column].gather(mem, f, &d.cols[i], rows)
+		d.cols[i].drop()
+		d.cols[i], u.spare[f.column] = u.spare[f.column], d.cols[i]
+	}
 }
 
 // read fills the columns of both decoders. The rows of the rejects are those of envelopes. right is false if a guess was wrong.
@@ -155,7 +224,8 @@ func (u *unfolder) read(mem memory.Allocator, payloads *array.Binary, rows []int
 // envelopes reads payloads as long as their elements fit into a group.
 func (u *unfolder) envelopes(payloads *array.Binary, rows []int32, guess bool) (rejects []codec.Reject) {
 	l, text := &u.list, 0
-	l.elements, u.owners, u.begins = l.elements[:0], u.owners[:0], u.begins[:0]
+	l.truncate(0)
+	u.owners, u.begins, u.unmatched = u.owners[:0], u.begins[:0], 0
 	var block []cursor
 	for k := range rows {
 		if k%blockRows == 0 {
@@ -166,8 +236,10 @@ func (u *unfolder) envelopes(payloads *array.Binary, rows []int32, guess bool) (
 		if !(guess && u.delimit(c, true)) && !u.delimit(c, false) {
 			l.drop()
 			rejects = append(rejects, u.envelope.reject(int32(k), int(c.At), ""))
+		} else if !l.matched {
+			u.unmatched++
 		}
-		if text += u.repeatedText(k); l.first > 0 && (len(l.elements) > codec.GroupRows || text > types.MaxPayload) {
+		if text += u.repeatedText(k) + l.parentBytes(); l.first > 0 && l.count() > 0 && (len(l.elements) > codec.GroupRows || text > types.MaxPayload) {
 			l.drop()
 			break
 		}
@@ -188,20 +260,26 @@ func (u *unfolder) envelopes(payloads *array.Binary, rows []int32, guess bool) (
 func (u *unfolder) delimit(c cursor, guess bool) bool {
 	d := u.envelope
 	u.list.drop()
-	u.list.guess = guess
+	u.list.guess, u.list.scope, u.list.matched = guess, u.list.first, false
 	if !d.general(c) || guess && d.repeated == d.attempt { // nobody would check the elements of a list that a later one replaced
 		return false
 	}
 	return u.repeatedText(int(c.Row)) <= types.MaxPayload ||
-		d.fail(codec.Size, int(c.At), "the texts from $, repeated for each element, are more than 64 MiB (leave the long ones out, or divide the list)")
+		d.fail(codec.Size, int(c.At), tooMuchRepeated)
 }
 
-// repeatedText is the bytes that the texts of the envelope in work take in all its rows.
-func (u *unfolder) repeatedText(row int) (size int) {
-	for i := range u.envelope.cols {
-		if u.envelope.plan.fields[i].op == opString {
-			size += int(u.envelope.cols[i].spans[row].Size)
+const tooMuchRepeated = "the strings read from $ exceed 64 MiB when repeated for each element " +
+	"(omit the long fields, or split the document)"
+
+// repeatedText returns the bytes that the strings of the current envelope take in all its rows.
+func (u *unfolder) repeatedText(row int) int { return u.envelope.textBytes(row) * u.list.count() }
+
+// textBytes returns the size of the strings in a decoded row.
+func (d *decoder) textBytes(row int) (size int) {
+	for i := range d.cols {
+		if d.plan.fields[i].op == opString {
+			size += int(d.cols[i].spans[row].Size)
 		}
 	}
-	return size * u.list.count()
+	return size
 }

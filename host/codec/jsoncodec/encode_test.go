@@ -112,7 +112,7 @@ func TestEncode(t *testing.T) {
 	rejects := []codec.Reject{
 		{Row: 5, Reason: codec.Unwritable, Text: `field "Z_last" is NaN or infinite, which JSON cannot express`},
 		{Row: 6, Reason: codec.Unwritable, Text: `field "Z_last" is NaN or infinite, which JSON cannot express`},
-		{Row: 7, Reason: codec.Unwritable, Text: `field "name" is no valid UTF-8`},
+		{Row: 7, Reason: codec.Unwritable, Text: `field "name" is not valid UTF-8`},
 	}
 	if d := cmp.Diff(rejects, out.Rejects); d != "" {
 		t.Error(d)

@@ -24,7 +24,7 @@ func (u Unit) points() int { return decimalLen(uint64(u)) - 1 }
 
 // epoch reads a number as the bits of its nanoseconds. Nothing passes through a float.
 func (d *decoder) epoch(f *field, index, i int) (ns uint64, next int) {
-	n, ok := d.numeralOf(index, i)
+	n, next, ok := d.epochNumber(f, index, i)
 	if !ok {
 		return 0, -1
 	}
@@ -40,7 +40,28 @@ func (d *decoder) epoch(f *field, index, i int) (ns uint64, next int) {
 	case n.minus:
 		ns = -ns
 	}
-	return ns, n.end
+	return ns, next
+}
+
+// epochNumber reads the number of an EPOCH field. A STRING field accepts it with or without quotes,
+// as the JSON mapping of protobuf does for 64-bit integers.
+func (d *decoder) epochNumber(f *field, index, i int) (n numeral, next int, ok bool) {
+	if d.buf[i] != '"' {
+		n, ok = d.numeralOf(index, i)
+		return n, n.end, ok
+	}
+	if !f.quoted {
+		text := "must be " + f.want + ", found a string (declare it STRING to read a Unix time in quotes)"
+		return n, d.failNamed(codec.Type, i, index, text), false
+	}
+	quote, _ := d.text(i + 1)
+	if quote < 0 {
+		return n, -1, false
+	}
+	if n = d.number(i + 1); n.end != quote {
+		return n, d.failNamed(codec.Type, i, index, "is a string that is not a Unix time"), false
+	}
+	return n, quote + 1, true
 }
 
 // usualEpochs reads times after 1970 without an exponent.
@@ -68,8 +89,18 @@ func usualEpochs(buf []byte, live []cursor, out []uint64, f *field) int {
 	return len(live)
 }
 
-// epoch writes a time as a number: a NUMBER exactly, an INTEGER as the unit that the time lies in.
+// epoch writes a Unix time. A NUMBER or STRING is exact; an INTEGER is rounded down.
 func (e *encoder) epoch(f *field, ns int64) {
+	if !f.quoted {
+		e.epochNumber(f, ns)
+		return
+	}
+	e.w += copy(e.out[e.w:], `"`)
+	e.epochNumber(f, ns)
+	e.w += copy(e.out[e.w:], `"`)
+}
+
+func (e *encoder) epochNumber(f *field, ns int64) {
 	units := floorDiv(ns, int64(f.unit))
 	if f.whole || units*int64(f.unit) == ns {
 		e.integer(uint64(units), units < 0, false)

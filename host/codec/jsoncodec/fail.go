@@ -14,6 +14,7 @@ const (
 	noField  = -1 // a failure, value or node without one
 	eachList = -2 // the node of EACH
 	noValue  = -3 // a step of a skeleton that is only a gap
+	inParent = -4 // a node that the envelope skips, because the plan of a parent reads it
 )
 
 // maxNameShown bounds how much of a foreign field name a message repeats.
@@ -41,7 +42,7 @@ func (d *decoder) failFound(reason codec.Reason, at, field int, text string) boo
 }
 
 func (d *decoder) failEnd(at int) bool {
-	return d.fail(codec.Truncated, min(at, d.end), "the payload ends inside its object; expected one whole JSON object a line (NDJSON)")
+	return d.fail(codec.Truncated, min(at, d.end), "the payload ends inside its object; expected one whole JSON object per line (NDJSON)")
 }
 
 // The following return -1 so that they can stand for a place.

@@ -26,6 +26,8 @@ type node struct {
 	path  jsonpath.Path
 	owner string // what led to it first, for messages
 	array bool
+	// wildcard is set if the only child stands for every element of the array.
+	wildcard bool
 
 	children []*node
 	sibling  *node // the next child of its parent
@@ -51,6 +53,9 @@ func (t *tree) add(path jsonpath.Path, field int, owner string) (conflict string
 		if len(n.children) > 0 && n.array != step.Indexed {
 			return "and " + n.owner + " disagree on whether " + n.name() + " is an object or an array"
 		}
+		if len(n.children) > 0 && n.wildcard != step.Wildcard {
+			return "and " + n.owner + " use both [*] and an index on " + n.name() + "; use [*] in both"
+		}
 		child := n.byKey[step.Key]
 		if step.Indexed {
 			child, t.indexed = n.byIndex[step.Index], true
@@ -62,7 +67,7 @@ func (t *tree) add(path jsonpath.Path, field int, owner string) (conflict string
 		n = child
 	}
 	if n.id < known {
-		return "and " + n.owner + " both take " + n.name() + ": no path may begin or equal another; take the value or its parts"
+		return "and " + n.owner + " both take " + n.name() + ": a path cannot equal or contain another; read the value or its parts"
 	}
 	n.field = field
 	return ""
@@ -71,6 +76,7 @@ func (t *tree) add(path jsonpath.Path, field int, owner string) (conflict string
 func (n *node) adopt(step jsonpath.Step, child *node) {
 	if len(n.children) == 0 {
 		n.array, n.byKey, n.byIndex = step.Indexed, map[string]*node{}, map[uint32]*node{}
+		n.wildcard = step.Wildcard
 	} else {
 		n.children[len(n.children)-1].sibling = child
 	}
@@ -104,7 +110,9 @@ func CheckPaths(wire []WireField) (bad []Mismatch) {
 	trees := map[bool]*tree{false: {}, true: {}}
 	for i, w := range wire {
 		path := w.path()
-		if conflict := trees[path.Absolute].add(path, i, "field "+w.Name); conflict != "" {
+		if prefix, _ := path.CutWildcard(); len(prefix) > 0 && !path.Absolute {
+			bad = append(bad, Mismatch{w.Name, strayWildcard})
+		} else if conflict := trees[path.Absolute].add(path, i, "field "+w.Name); conflict != "" {
 			bad = append(bad, Mismatch{w.Name, conflict})
 		}
 	}
@@ -113,6 +121,9 @@ func CheckPaths(wire []WireField) (bad []Mismatch) {
 
 // arrange prepares the ways to the bound fields.
 func (p *Plan) arrange(each *jsonpath.Path) []Mismatch {
+	if bad := p.checkWildcards(each); bad != nil {
+		return bad
+	}
 	if each != nil {
 		return p.divide(*each)
 	}
@@ -134,22 +145,39 @@ func (p *Plan) arrange(each *jsonpath.Path) []Mismatch {
 	return nil
 }
 
-// divide makes the two plans of EACH.
-func (p *Plan) divide(each jsonpath.Path) []Mismatch {
+// divide splits the fields of a plan with EACH by where they are read: the payload (the envelope),
+// the element at a [*] (a parent), or the element that makes the row.
+func (p *Plan) divide(each jsonpath.Path) (bad []Mismatch) {
+	p.selector = "EACH '" + each.String() + "'"
+	if n := len(each.Steps); n > 0 && each.Steps[n-1].Wildcard { // 'items[*]' means 'items'
+		each.Steps = each.Steps[:n-1]
+	}
 	p.envelope, p.element = &Plan{schema: p.schema, strict: p.strict}, &Plan{schema: p.schema, strict: p.strict}
+	around, within := &tree{}, &tree{depth: len(each.Steps) + 1}
+	around.add(each, eachList, "EACH")
 	for _, f := range p.fields {
 		part := p.element
-		if f.path.Absolute {
+		switch prefix, rest := f.path.CutWildcard(); {
+		case !f.path.Absolute:
+		case len(prefix) == 0:
 			part = p.envelope
+		case len(prefix) == within.depth:
+			f.path = jsonpath.Path{Steps: rest}
+		default:
+			if conflict := around.add(f.path, inParent, "field "+f.name); conflict != "" {
+				return []Mismatch{{f.name, conflict}}
+			}
+			part, f.path = p.parentAt(len(prefix)), jsonpath.Path{Steps: rest}
 		}
 		part.fields = append(part.fields, f)
 	}
-	around, within := &tree{}, &tree{depth: len(each.Steps) + 1}
-	around.add(each, eachList, "EACH")
 	if len(p.element.fields) == 0 {
 		within.add(jsonpath.Path{}, noField, "EACH")
 	}
-	return append(p.envelope.plant(around), p.element.plant(within)...)
+	for _, parent := range p.parents {
+		bad = append(bad, parent.plant(parent.tree)...)
+	}
+	return slices.Concat(bad, p.envelope.plant(around), p.element.plant(within))
 }
 
 // plant adds the fields to a tree and puts them into its order.

@@ -15,7 +15,7 @@ func (d *decoder) nested(i int) bool {
 		return false
 	}
 	if rest := d.skipSpace(i); rest < d.end {
-		return d.failFound(codec.Trailing, rest, noField, "something follows the value; a payload is one JSON value")
+		return d.failFound(codec.Trailing, rest, noField, "unexpected data after the value; a payload is one JSON value")
 	}
 	// An envelope without elements gives no row that could lack a field.
 	return d.list != nil && d.list.count() == 0 || d.complete(i, 0) >= 0
@@ -27,6 +27,12 @@ func (d *decoder) walk(n *node, i int) int {
 		d.seen[n.field] = d.attempt
 		return d.value(&d.plan.fields[n.field], &d.cols[n.field], n.field, i)
 	}
+	if n.field == inParent {
+		return d.skipValue(i, n.depth)
+	}
+	if n.field == eachList {
+		d.list.matched = true
+	}
 	opener := byte('{')
 	if n.array || n.field == eachList {
 		opener = '['
@@ -36,6 +42,9 @@ func (d *decoder) walk(n *node, i int) int {
 		if d.word(i, "null") && (n != d.plan.tree.root || n.field == eachList) {
 			return i + 4
 		}
+		if n.field == eachList && d.list.wildcards > 0 && d.buf[i] == '{' { // as in 'edges[*].node'
+			return d.element(n, i)
+		}
 		return d.failContainer(n, opener, i)
 	case n.depth >= maxDepth:
 		return d.failDepth(i)
@@ -44,9 +53,14 @@ func (d *decoder) walk(n *node, i int) int {
 	case i >= d.end:
 		return d.failEndAt(i)
 	case d.buf[i] == opener+2:
+		if n.wildcard {
+			d.list.matched = true
+		}
 		return i + 1
 	case n.field == eachList:
 		return d.elements(n, i)
+	case n.wildcard:
+		return d.wildcard(n, i)
 	case n.array:
 		return d.items(n, i)
 	}
@@ -77,7 +91,7 @@ func (d *decoder) object(n *node, i int) int {
 		if child != nil {
 			if d.entered[child.id] == d.attempt {
 				if d.plan.strict {
-					return d.failNamed(codec.DuplicateField, name, noField, child.name()+" stands twice (MODE STRICT)")
+					return d.failNamed(codec.DuplicateField, name, noField, child.name()+" appears twice (MODE STRICT)")
 				}
 				child.visit(d.forget)
 			}
@@ -108,7 +122,7 @@ func (d *decoder) forget(n *node) {
 	if n.field >= 0 {
 		d.seen[n.field] = 0
 	} else if n.field == eachList {
-		d.list.drop()
+		d.list.truncate(d.list.scope)
 	}
 }
 

@@ -198,7 +198,7 @@ func (e *encoder) text(src []byte, i, end, index int) bool {
 		i++
 	}
 	if all&highs != 0 && !utf8.Valid(src[from:end]) {
-		return e.fail(index, "is no valid UTF-8")
+		return e.fail(index, "is not valid UTF-8")
 	}
 	out[w] = '"'
 	e.w = w + 1

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jsonpath reads the paths that name one value of a JSON document: the steps `.name`, `["any name"]` and `[n]`, from `$` or without it.
+// Package jsonpath parses paths into a JSON document. A path is an optional `$` followed by the
+// steps `.name`, `["any name"]`, `[n]` and `[*]`.
 package jsonpath
 
 import (
@@ -19,6 +20,8 @@ type Step struct {
 	Key     string
 	Index   uint32
 	Indexed bool
+	// Wildcard selects every element instead of Index. Indexed is set too.
+	Wildcard bool
 }
 
 // Path is the way to a value. Without steps it names the value that it starts from.
@@ -44,11 +47,12 @@ func Parse(text string) (Path, error) {
 	for rest != "" {
 		step, size := firstStep(rest)
 		if size == 0 {
-			return Path{}, fmt.Errorf(`the path has no step at byte %d: write buyer.name, ["@any name"] for a key with other characters than A-Z a-z 0-9 _, `+
-				`[0] for one element of a list, and EACH in the codec for all of them`, max(len(text)-len(rest), 0))
+			return Path{}, fmt.Errorf(`invalid path at byte %d: write buyer.name for a nested key, `+
+				`["@any name"] for a key with characters other than A-Z a-z 0-9 _, or [0] for an array element`,
+				max(len(text)-len(rest), 0))
 		}
 		if len(p.Steps) == MaxSteps {
-			return Path{}, fmt.Errorf("the path has more than %d steps; take a value further up as JSON", MaxSteps)
+			return Path{}, fmt.Errorf("the path has more than %d steps; read an enclosing value as JSON", MaxSteps)
 		}
 		p.Steps, rest = append(p.Steps, step), rest[size:]
 	}
@@ -57,6 +61,9 @@ func Parse(text string) (Path, error) {
 
 // firstStep has the size 0 if the text begins with none.
 func firstStep(text string) (s Step, size int) {
+	if strings.HasPrefix(text, "[*]") {
+		return Step{Indexed: true, Wildcard: true}, 3
+	}
 	if m := nameStep.FindString(text); m != "" {
 		return Step{Key: m[1:]}, len(m)
 	}
@@ -71,6 +78,15 @@ func firstStep(text string) (s Step, size int) {
 	return Step{}, 0
 }
 
+// CutWildcard splits the steps after the last [*]. If there is none, prefix is empty.
+func (p Path) CutWildcard() (prefix, rest []Step) {
+	n := len(p.Steps)
+	for n > 0 && !p.Steps[n-1].Wildcard {
+		n--
+	}
+	return p.Steps[:n], p.Steps[n:]
+}
+
 // String is the path as Parse reads it.
 func (p Path) String() string {
 	var b strings.Builder
@@ -79,6 +95,8 @@ func (p Path) String() string {
 	}
 	for _, s := range p.Steps {
 		switch name := "." + s.Key; {
+		case s.Wildcard:
+			b.WriteString("[*]")
 		case s.Indexed:
 			fmt.Fprintf(&b, "[%d]", s.Index)
 		case nameStep.FindString(name) == name:

@@ -17,7 +17,7 @@ func TestParse(t *testing.T) {
 	if _, err := Parse(longest); err != nil {
 		t.Error(err)
 	}
-	for _, text := range append(strings.Fields(`.a $a a. a..b 1a @t a[*] a[-1] a[01] a[4294967296] ['a'] ["\x"] ["a" a.["b"]`), "a b", longest+".a") {
+	for _, text := range append(strings.Fields(`.a $a a. a..b 1a @t a[**] a[-1] a[01] a[4294967296] ['a'] ["\x"] ["a" a.["b"]`), "a b", longest+".a") {
 		if _, err := Parse(text); err == nil {
 			t.Errorf("%s is taken for a path", text)
 		}
@@ -25,7 +25,7 @@ func TestParse(t *testing.T) {
 }
 
 func FuzzPrintedPathIsTheSame(f *testing.F) {
-	f.Add(`a["b c"][1][""]`)
+	f.Add(`a["b c"][1][*][""]`)
 	f.Add(`$`)
 	f.Fuzz(func(t *testing.T, text string) {
 		if p, err := Parse(text); err == nil {
