@@ -262,6 +262,8 @@ func (f *frame) reject(row int, d *builtin.Defect) {
 	kind := InvalidArgument
 	if d.Overflow {
 		kind = Overflow
+	} else if d.Unparsable {
+		kind = CastFailed
 	}
 	f.run.reject(&f.out, f.sel, row, kind, f.call.name+": "+d.Text)
 }

@@ -19,6 +19,11 @@ type Options struct {
 	Place string
 	// KeepConstants leaves constant subexpressions to the run time. Results are the same; tests prove it.
 	KeepConstants bool
+	// Want is the type of the field that receives the value, if any. An integer literal converts to
+	// it if it is a float type. The caller still compares the types.
+	Want types.Type
+	// Warn, if not nil, receives findings that do not make the expression invalid.
+	Warn func(fault.Diagnostic)
 }
 
 // Checked is an expression that passed all checks.
@@ -40,10 +45,11 @@ type Checked struct {
 func (c *Checked) Reads() []Ref { return c.reads }
 
 // Check types an expression against a scope. It reports every defect it finds, each with its exact span; the *Checked is nil if there is
-// one. Nothing converts implicitly (nspl 3.1, 6.2).
+// one. The only implicit conversion is that of an integer literal to a float.
 func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) {
 	c := &checker{scope: scope, opts: opts}
 	v := c.expr(e)
+	promote(&v, opts.Want)
 	if v.null {
 		c.report(v.span, fault.ExprNull, "NULL has no type here", "")
 	}
@@ -88,6 +94,8 @@ type operand struct {
 	sensitive bool
 	// constant says that the value depends on nothing.
 	constant bool
+	// integerLiteral is set for an integer literal, and for what -, + and * make of such literals.
+	integerLiteral bool
 	// null is the literal NULL, which has no type. bad was reported already and silences what depends on it.
 	null, bad bool
 	span      fault.Span
@@ -101,6 +109,8 @@ type checker struct {
 	volatile bool
 	// inList is set while an element of IN is checked.
 	inList bool
+	// warned is the span of the latest warning.
+	warned fault.Span
 	// growth.Result sums the operands checked so far of the operation in work.
 	growth Growth
 }
@@ -170,6 +180,7 @@ func (c *checker) literal(e *ast.Literal) operand {
 				"write it as text with a conversion: '...' AS U64")
 		}
 		v.typ, v.node = types.Of(types.I64), &constant{fixedConstant(types.I64, int64(e.Int))}
+		v.integerLiteral = true
 	case ast.LiteralFloat:
 		if math.IsInf(e.Float, 0) {
 			return c.report(e.Where(), fault.ExprConstant, "the number is beyond the range of F64", "")
@@ -218,7 +229,7 @@ func (c *checker) derived(typ types.Type, n node, from ...operand) operand {
 // typed refuses the literal NULL as an operand and says whether the operand can be used.
 func (c *checker) typed(o operand) bool {
 	if o.null {
-		c.report(o.span, fault.ExprNull, "NULL cannot be an operand or an argument", "use is_null(x) to test for null; "+fault.Lookup(fault.ExprNull).Hint)
+		c.report(o.span, fault.ExprNull, "NULL cannot be an operand or an argument", "test for null with `x IS NULL`; "+fault.Lookup(fault.ExprNull).Hint)
 		return false
 	}
 	return !o.bad
@@ -244,8 +255,13 @@ func (c *checker) same(what string, span fault.Span, a, b operand) bool {
 	} else if a.constant && !b.constant {
 		hint = "nothing converts by itself: write `x AS " + b.typ.String() + "`"
 	}
-	if a.constant != b.constant && a.typ.IsScalar() && b.typ.IsScalar() && a.typ.Scalar.Numeric() && b.typ.Scalar.Numeric() && a.typ.Scalar.Float() != b.typ.Scalar.Float() {
-		hint += "; whole constants are I64, 1.0 is F64"
+	if a.typ.Scalar.Numeric() && b.typ.Scalar.Numeric() && a.typ.Scalar.Float() != b.typ.Scalar.Float() {
+		float := a.typ
+		if b.typ.Scalar.Float() {
+			float = b.typ
+		}
+		hint = "convert the integer with `x AS " + float.String() + "`; only an integer literal that " +
+			float.String() + " holds exactly converts implicitly"
 	}
 	c.report(span, fault.ExprType, what+" needs one type on both sides, not "+a.typ.String()+" and "+b.typ.String(), hint)
 	return false

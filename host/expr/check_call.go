@@ -63,6 +63,9 @@ func (c *checker) call(e *ast.Call) operand {
 	if f.Rule == signature.Volatile && c.opts.Constant {
 		return c.report(e.Where(), fault.ExprPlace, f.Name+" cannot be called in "+c.place(), "only constants are allowed here")
 	}
+	if len(args) > 1 && f.At(1).LikeFirst {
+		unifyAll(args)
+	}
 	if !c.all(args...) || !c.arguments(f, args) {
 		return bad(e.Where())
 	}
@@ -70,7 +73,14 @@ func (c *checker) call(e *ast.Call) operand {
 	if typ.Scalar == types.Invalid {
 		typ = args[0].typ
 	}
-	v := c.derived(typ, f.kernel(newSite(f.Name, typ, args)), args...)
+	options, values, ok := c.timeOptions(f, e, args)
+	if !ok {
+		return bad(e.Where())
+	}
+	at := newSite(f.Name, typ, values)
+	at.time = options
+	v := c.derived(typ, f.kernel(at), args...)
+	c.warnOfPattern(v.node, args)
 	switch f.Rule {
 	case signature.Optional, signature.Required:
 		v.optional = f.Rule == signature.Optional
@@ -92,14 +102,23 @@ func (c *checker) exprs(list []ast.Expr) []operand {
 	return out
 }
 
+// foreignFunctions maps names from SQL dialects to the function that does the same job.
+var foreignFunctions = map[string]string{
+	"strptime": "parse_datetime", "to_timestamp": "parse_datetime", "parse_timestamp": "parse_datetime",
+	"strftime": "format_datetime", "date_format": "format_datetime", "to_char": "format_datetime",
+	"year": "date_part", "month": "date_part", "day": "date_part", "hour": "date_part", "extract": "date_part",
+	"from_unixtime": "from_unix", "unix_timestamp": "to_unix", "time_bucket": "date_bin", "date_sub": "date_add",
+	"ifnull": "coalesce", "nvl": "coalesce",
+}
+
 // form finds the function of a call, or reports why there is none.
 func (c *checker) form(e *ast.Call) *Function {
 	name := string(e.Name.Name)
 	candidates := forms[name]
 	if candidates == nil {
 		hint := ""
-		if name == "cast" {
-			hint = "a conversion is written `x AS F64`; TRY_CAST(x AS F64) gives null where it fails"
+		if ours, ok := foreignFunctions[name]; ok {
+			hint = "use " + forms[ours][0].Text
 		} else if s := Suggest(name, FunctionNames()); s != "" {
 			hint = "did you mean `" + s + "`?"
 		}

@@ -24,7 +24,9 @@ func (c *checker) unary(e *ast.Unary) operand {
 	if !x.typ.Scalar.Signed() {
 		return c.report(x.span, fault.ExprType, "unary `-` needs a signed number, not "+x.typ.String(), "")
 	}
-	return c.derived(x.typ, numbers[x.typ.Scalar].negate(x.typ.Scalar, x.node, false), x)
+	v := c.derived(x.typ, numbers[x.typ.Scalar].negate(x.typ.Scalar, x.node, false), x)
+	v.integerLiteral = x.integerLiteral
+	return v
 }
 
 var cmpOps = map[ast.Op]cmpOp{ast.OpEq: opEQ, ast.OpNe: opNE, ast.OpLt: opLT, ast.OpLe: opLE, ast.OpGt: opGT, ast.OpGe: opGE}
@@ -36,6 +38,7 @@ func (c *checker) binary(e *ast.Binary) operand {
 	if !c.all(x, y) {
 		return bad(e.Where())
 	}
+	unify(&x, &y)
 	switch {
 	case e.Op == ast.OpAnd || e.Op == ast.OpOr:
 		return c.logic(e, x, y)
@@ -86,14 +89,20 @@ func (c *checker) arithmetic(e *ast.Binary, x, y operand) operand {
 		case o.typ.Scalar == types.String && e.Op == ast.OpAdd:
 			hint = "use concat(a, b) to join text"
 		case o.typ.Scalar == types.Datetime:
-			hint = "DATETIME has no operators: convert with `x AS I64` (nanoseconds)"
+			hint = "use date_add('hour', 1, t) or date_diff('second', a, b)"
 		}
 		return c.report(o.span, fault.ExprType, sign+" needs numbers, not "+o.typ.String(), hint)
 	}
 	if !c.same(sign, e.OpSpan, x, y) {
 		return bad(e.Where())
 	}
-	return c.derived(x.typ, numbers[x.typ.Scalar].arith(arithOps[e.Op], x.typ.Scalar, x.node, y.node), x, y)
+	v := c.derived(x.typ, numbers[x.typ.Scalar].arith(arithOps[e.Op], x.typ.Scalar, x.node, y.node), x, y)
+	if e.Op == ast.OpDiv || e.Op == ast.OpMod {
+		c.warnOfDivisor(y)
+	} else {
+		v.integerLiteral = x.integerLiteral && y.integerLiteral
+	}
+	return v
 }
 
 func (c *checker) cast(e ast.Expr, to types.Scalar, toSpan fault.Span, try bool) operand {
@@ -121,6 +130,7 @@ func (c *checker) between(e *ast.Between) operand {
 	if !x.typ.IsScalar() || !x.typ.Scalar.Ordered() {
 		return c.report(x.span, fault.ExprType, "BETWEEN needs a number, STRING or DATETIME, not "+x.typ.String(), "")
 	}
+	unify(&x, &lo, &hi)
 	low := c.same("BETWEEN", lo.span, x, lo)
 	if !c.same("BETWEEN", hi.span, x, hi) || !low {
 		return bad(e.Where())
@@ -136,6 +146,7 @@ func (c *checker) distinct(e *ast.Distinct) operand {
 	if !x.typ.IsScalar() || !y.typ.IsScalar() {
 		return c.report(e.Where(), fault.ExprType, "IS DISTINCT FROM does not compare "+x.typ.String()+" and "+y.typ.String(), "lists have no comparison")
 	}
+	unify(&x, &y)
 	if !c.same("IS DISTINCT FROM", e.Where(), x, y) {
 		return bad(e.Where())
 	}
@@ -178,13 +189,14 @@ func (c *checker) element(x operand, e ast.Expr, comparable bool) (column, bool)
 		return column{}, false
 	}
 	if v.null {
-		c.report(v.span, fault.ExprConstant, "an element of IN cannot be NULL", "test for null with is_null(x)")
+		c.report(v.span, fault.ExprConstant, "an element of IN cannot be NULL", "test for null with `x IS NULL`")
 		return column{}, false
 	}
 	if !v.constant {
 		c.report(v.span, fault.ExprConstant, "an element of IN must be a constant", "write x = a OR x = b")
 		return column{}, false
 	}
+	promote(&v, x.typ)
 	if comparable && !c.same("IN", v.span, x, v) {
 		return column{}, false
 	}
@@ -218,6 +230,7 @@ func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr,
 	var results []operand
 	for _, w := range whens {
 		match, result := c.expr(w.Match), c.expr(w.Then)
+		promote(&match, value.typ)
 		ok = c.match(operandExpr != nil, value, match, what) && ok
 		x.matches = append(x.matches, match.node)
 		parts = append(parts, match)
@@ -226,6 +239,7 @@ func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr,
 	if other != nil {
 		results = append(results, c.expr(other))
 	}
+	unifyAll(results)
 	typ, agreed := c.results(results, what)
 	if !ok || !agreed {
 		return operand{bad: true}

@@ -24,6 +24,8 @@ func (c *checker) fold(v operand) operand {
 	}
 	if col, failures := evalConstant(v.node, maxFolded); failures.Len() == 0 && col.konst {
 		v.node = &constant{col}
+	} else if failures.Len() > 0 {
+		c.warnOfFailure(v, failures.Rows[0])
 	}
 	return v
 }

@@ -3,7 +3,6 @@
 package expr
 
 import (
-	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/expr/signature"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -71,9 +70,7 @@ func grownBy(argument int, k kernel) kernel {
 		case textual(by.col.kind):
 			s.factor = 1 + float64(len(by.col.text))/rarity
 		default:
-			count := fixedConstant(types.F64, 0.0)
-			numbers[by.col.kind].toF64(&count, &by.col)
-			s.factor = loop.View[float64](count.fixed)[0]
+			s.factor, _ = constantNumber(by)
 		}
 		return k(s)
 	}

@@ -26,6 +26,8 @@ type site struct {
 	// pattern is set by regular, factor by grownBy.
 	pattern *builtin.Pattern
 	factor  float64
+	// time holds the literal arguments of a date and time function. They are not among args.
+	time timeOptions
 }
 
 func newSite(name string, result types.Type, args []operand) site {

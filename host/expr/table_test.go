@@ -28,8 +28,10 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// drawable leaves out what no reference can foretell.
-func drawable(f *expr.Function) bool { return !strings.HasPrefix(f.Name, "uuid_") }
+// drawable leaves out random results, and functions with literal arguments, which datetime_test.go covers.
+func drawable(f *expr.Function) bool {
+	return !strings.HasPrefix(f.Name, "uuid_") && !strings.Contains(f.Text, "LITERAL")
+}
 
 func gives(f *expr.Function, k types.Scalar) bool {
 	return f.Result.Scalar == k || f.Result.Scalar == types.Invalid && f.At(0).Has(typeOf(k))
@@ -176,7 +178,7 @@ func TestPatternsOfRows(t *testing.T) {
 	}
 	w := newWorld(col{name: "p", kind: types.String, values: patterns})
 	res := expr.Compile(mustCheck(t, w, "regexp_like('70', p)")).Eval(&w.env)
-	if f := res.Failed; f.Len() != 1 || f.Rows[0].Text != "regexp_like: the pattern is no regular expression of RE2: missing closing )" {
+	if f := res.Failed; f.Len() != 1 || f.Rows[0].Text != "regexp_like: invalid regular expression: missing closing )" {
 		t.Errorf("failures: %v", f)
 	}
 	for i, v := range valuesOf(res.Array)[1:] {

@@ -9,24 +9,35 @@ import (
 	"github.com/nervix-go/nervix/host/expr/loop"
 )
 
-const maxLikeBytes = 4096
+// MaxLikeBytes is the length of the longest pattern of Like.
+const MaxLikeBytes = 4096
 
-var likeTooLong = &Defect{false, "the pattern is longer than 4,096 bytes"}
+// LikeTooLong is the defect of a longer pattern.
+var LikeTooLong = &Defect{Text: "the pattern is longer than 4,096 bytes"}
 
-// Like says whether all of s fits a pattern of SQL.
+// Like reports whether all of s matches an SQL pattern.
 func Like(r *Row, s, pattern []byte) bool { return like(r, s, pattern, false) }
 
 // LikeFolded is Like under simple case folding.
 func LikeFolded(r *Row, s, pattern []byte) bool { return like(r, s, pattern, true) }
 
-// like returns only to the last %, which can take whatever an earlier one could: at most len(s) * len(p) steps.
+// like backtracks to the last % only, which can match whatever an earlier one could. That is fastest
+// for usual patterns but can take len(s) * len(p) steps, so after a linear number of steps it starts
+// again with an automaton.
 func like(r *Row, s, p []byte, fold bool) bool {
-	if len(p) > maxLikeBytes {
-		r.Defect = likeTooLong
+	if len(p) > MaxLikeBytes {
+		r.Defect = LikeTooLong
 		return false
 	}
 	var againS, againP []byte
-	for len(s) > 0 {
+	text, pattern := s, p
+	for steps := 2*len(s) + 4*len(p) + 256; len(s) > 0; steps-- {
+		if steps == 0 {
+			if r.like == nil || r.like.pattern != string(pattern) || r.like.fold != fold {
+				r.like = newLikeAutomaton(string(pattern), fold)
+			}
+			return r.like.match(text)
+		}
 		if len(p) > 0 && p[0] == '%' {
 			if p = p[1:]; len(p) == 0 {
 				return true

@@ -20,7 +20,7 @@ const (
 	maxPatternBytes = 256 << 10
 )
 
-var patternTooLarge = &Defect{false, "the pattern is longer than 256 KiB or compiles to more than 10 MiB; shorten it or lower its repeat counts"}
+var patternTooLarge = &Defect{Text: "the pattern is longer than 256 KiB or compiles to more than 10 MiB; shorten it or lower its repeat counts"}
 
 // Pattern is a regular expression, or the reason why a text is none. Lanes may share it.
 type Pattern struct {
@@ -47,7 +47,7 @@ func Compile(text []byte) *Pattern {
 	if err == nil {
 		p.defect = nil
 	} else if e, ok := errors.AsType[*syntax.Error](err); ok {
-		p.defect = &Defect{false, "the pattern is no regular expression of RE2: " + e.Code.String()}
+		p.defect = &Defect{Text: "invalid regular expression: " + explainSyntax(e)}
 	}
 	return p
 }

@@ -12,18 +12,19 @@ import (
 
 // Defect is why a row has no value. Its text holds nothing of the row.
 type Defect struct {
-	// Overflow says that the result has no room; otherwise an argument is invalid.
-	Overflow bool
-	Text     string
+	// Overflow means that the result is too large, and Unparsable that a string has the wrong format.
+	// With neither, an argument is invalid.
+	Overflow, Unparsable bool
+	Text                 string
 }
 
 // The defects that many functions share.
 var (
-	OutOfRange = &Defect{true, "result is outside the range of the type"}
-	NotFinite  = &Defect{false, "the argument or the result is NaN or infinite"}
-	Undefined  = &Defect{false, "there is no finite result for the argument; test it first with IF"}
-	TooLong    = &Defect{true, "the result would be " + types.BeyondMaxPayload}
-	NoRoom     = &Defect{true, "the expression makes more than 256 MiB of text at once, intermediate results included; shorten its input"}
+	OutOfRange = &Defect{Overflow: true, Text: "result is outside the range of the type"}
+	NotFinite  = &Defect{Text: "the argument or the result is NaN or infinite"}
+	Undefined  = &Defect{Text: "there is no finite result for the argument; test it first with IF"}
+	TooLong    = &Defect{Overflow: true, Text: "the result would be " + types.BeyondMaxPayload}
+	NoRoom     = &Defect{Overflow: true, Text: "the expression makes more than 256 MiB of text at once, intermediate results included; shorten its input"}
 )
 
 // Null is no failure: the function has no value for the row. Its signature must say OPTIONAL.
@@ -46,6 +47,7 @@ type Row struct {
 	upper, lower *cases.Caser
 	alphabet     alphabet
 	patterns     patterns
+	like         *likeAutomaton // of the last pattern that needed one
 }
 
 // Fits says whether the row is sound and may have n more bytes of text, and fails it if not. A function whose result can be many times its
@@ -75,6 +77,9 @@ func (r *Row) Item(s []byte) {
 
 // Shrink gives up working memory of more than about limit bytes.
 func (r *Row) Shrink(limit int) {
+	if r.like != nil && r.like.size() > limit {
+		r.like = nil
+	}
 	if cap(r.Text)+8*len(r.alphabet.from)+len(r.alphabet.to) > limit {
 		r.Text, r.alphabet = nil, alphabet{}
 	}

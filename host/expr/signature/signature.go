@@ -54,6 +54,8 @@ type Parameter struct {
 	Class
 	// LikeFirst demands the exact type of the first argument.
 	LikeFirst bool
+	// Literal requires the argument to be written as a literal. It is declared by LITERAL after the type.
+	Literal bool
 }
 
 // Signature is one form of a function.
@@ -95,13 +97,14 @@ func MustParse(text string) Signature {
 func (s *Signature) parameter(text string) Parameter {
 	name, word, _ := strings.Cut(text, " ")
 	if s.likeFirst(word) {
-		return Parameter{name, s.Parameters[0].Class, true}
+		return Parameter{Name: name, Class: s.Parameters[0].Class, LikeFirst: true}
 	}
+	word, literal := strings.CutSuffix(word, " LITERAL")
 	class, ok := classes[word]
 	if !ok {
 		class = Class{word, s.exact(word).Equal}
 	}
-	return Parameter{name, class, false}
+	return Parameter{Name: name, Class: class, Literal: literal}
 }
 
 func (s *Signature) likeFirst(word string) bool {

@@ -150,13 +150,12 @@ func (s *scanner) dollar() Token {
 	return Token{Kind: String, Text: content}
 }
 
-var twoByteSigns = []string{"::", "!=", "<=", ">="}
+var twoByteSigns = []string{"::", "!=", "<>", "<=", ">="}
 
 const oneByteSigns = "(){}[]<>,;.=+-*/%"
 
 // mistakes are signs of other languages, with what to write here.
 var mistakes = []struct{ sign, hint string }{
-	{"<>", "write `!=`"},
 	{"==", "write `=`"},
 	{"&&", "write `AND`"},
 	{"||", "write `OR`; texts are joined by concat(a, b)"},

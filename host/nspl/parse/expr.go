@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
@@ -36,13 +37,13 @@ var operators = []operator{
 	{"OR", levelOr, ast.OpOr},
 	{"AND", levelAnd, ast.OpAnd},
 	{"=", levelCompare, ast.OpEq}, {"!=", levelCompare, ast.OpNe}, {"<", levelCompare, ast.OpLt}, {"<=", levelCompare, ast.OpLe},
-	{">", levelCompare, ast.OpGt}, {">=", levelCompare, ast.OpGe},
+	{">", levelCompare, ast.OpGt}, {">=", levelCompare, ast.OpGe}, {"<>", levelCompare, ast.OpNe},
 	{"+", levelAdd, ast.OpAdd}, {"-", levelAdd, ast.OpSub},
 	{"*", levelMul, ast.OpMul}, {"/", levelMul, ast.OpDiv}, {"%", levelMul, ast.OpMod},
 }
 
 // predicates are the comparisons with a form of their own.
-var predicates = []string{"IS", "IN", "BETWEEN", "NOT"}
+var predicates = []string{"IS", "IN", "BETWEEN", "LIKE", "ILIKE", "NOT"}
 
 // expr reads an expression as far as one can go on (nspl 1.10).
 func (p *parser) expr() ast.Expr {
@@ -55,7 +56,13 @@ func (p *parser) expr() ast.Expr {
 // enter counts a level of nesting.
 func (p *parser) enter() {
 	p.depth++
-	if p.depth > MaxDepth {
+	p.reach(p.depth)
+}
+
+// reach records a depth of nesting and rejects one above the limit.
+func (p *parser) reach(depth int) {
+	p.deepest = max(p.deepest, depth)
+	if depth > MaxDepth {
 		p.refuse(fault.SyntaxLimit, p.tok.Span, "the expression is nested more than "+strconv.Itoa(MaxDepth)+" levels deep",
 			"compute parts of it in SET assignments of their own")
 	}
@@ -73,7 +80,8 @@ func (p *parser) counted(start int) ast.Node {
 
 // binary reads operators of the given level and tighter ones.
 func (p *parser) binary(level int) ast.Expr {
-	start := p.tok.Span.Offset
+	start, outer := p.tok.Span.Offset, p.deepest
+	p.deepest = p.depth
 	x := p.unary()
 	for {
 		if op, ok := p.operator(level); ok {
@@ -84,6 +92,7 @@ func (p *parser) binary(level int) ast.Expr {
 			continue
 		}
 		if level > levelCompare || !p.atPredicate() {
+			p.deepest = max(p.deepest, outer)
 			return x
 		}
 		x = p.predicate(start, x)
@@ -114,11 +123,14 @@ func (p *parser) atPredicate() bool {
 	return found
 }
 
-// predicate reads IS [NOT] DISTINCT FROM, [NOT] IN and [NOT] BETWEEN after their operand.
+// predicate reads IS [NOT] NULL, IS [NOT] DISTINCT FROM, and [NOT] IN, LIKE, ILIKE or BETWEEN after
+// their operand.
 func (p *parser) predicate(start int, x ast.Expr) ast.Expr {
 	if p.accept("IS") {
-		p.note("NULL", "null is tested with is_null(x)")
 		not := p.accept("NOT")
+		if p.accept("NULL") {
+			return p.predicateCall(start, "is_null", not, x)
+		}
 		p.expect("DISTINCT FROM")
 		y := p.binary(levelAdd)
 		return &ast.Distinct{Node: p.counted(start), X: x, Y: y, Not: not}
@@ -128,11 +140,37 @@ func (p *parser) predicate(start int, x ast.Expr) ast.Expr {
 		list := p.constants()
 		return &ast.In{Node: p.counted(start), X: x, Not: not, List: list}
 	}
+	if p.accept("LIKE") {
+		return p.predicateCall(start, "like", not, x, p.binary(levelAdd))
+	}
+	if p.accept("ILIKE") {
+		return p.predicateCall(start, "ilike", not, x, p.binary(levelAdd))
+	}
 	p.expect("BETWEEN")
 	low := p.binary(levelAdd)
 	p.expect("AND")
 	high := p.binary(levelAdd)
 	return &ast.Between{Node: p.counted(start), X: x, Not: not, Low: low, High: high}
+}
+
+// predicateCall returns the function call that IS NULL, LIKE or ILIKE stands for. Definitions are
+// stored in that form, so both spellings compare equal and older versions can read them.
+func (p *parser) predicateCall(start int, function ident.Name, not bool, args ...ast.Expr) ast.Expr {
+	// NOT binds tightly, but SQL reads `NOT x IS NULL` as `NOT (x IS NULL)`. The other reading
+	// would give the opposite result for a BOOL without any error.
+	for at := start; ; {
+		u, ok := args[0].(*ast.Unary)
+		if !ok || u.Op != ast.OpNot || u.Span.Offset != at { // a NOT in parentheses stays
+			break
+		}
+		args[0], not, at = u.X, !not, lex.Next(p.src, at+len("NOT")).Span.Offset
+	}
+	p.reach(p.deepest + 2) // the stored call and its NOT must parse again
+	call := &ast.Call{Node: p.counted(start), Name: ast.Ident{Name: function, Span: p.spanFrom(start)}, Args: args}
+	if not {
+		return &ast.Unary{Node: p.counted(start), Op: ast.OpNot, X: call}
+	}
+	return call
 }
 
 // unary reads signs and NOT, which bind looser than AS and tighter than every binary operator.
@@ -180,7 +218,7 @@ func (p *parser) casts(start int, x ast.Expr) ast.Expr {
 	}
 }
 
-// lastAs says whether the AS at the current token is the one of the TRY_CAST around it: only a type and the `)` follow.
+// lastAs says whether the AS at the current token is the one of the CAST or TRY_CAST around it: only a type and the `)` follow.
 func (p *parser) lastAs() bool {
 	word := lex.Next(p.src, p.tok.Span.End())
 	after := lex.Next(p.src, word.Span.End())

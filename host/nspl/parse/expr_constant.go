@@ -20,7 +20,8 @@ func (p *parser) constants() []ast.Expr {
 	return list
 }
 
-// constant reads ["-" | NOT] literal {AS scalar}, or TRY_CAST(constant AS scalar).
+// constant reads ["-" | NOT] literal {AS scalar}, or [TRY_]CAST(constant AS scalar). The two casts
+// mean the same here, because an element that fails and one that is null are both rejected.
 func (p *parser) constant() ast.Expr {
 	start := p.tok.Span.Offset
 	p.expected.add("constant", groupClass)
@@ -29,18 +30,12 @@ func (p *parser) constant() ast.Expr {
 		return &ast.Unary{Node: p.counted(start), Op: op, X: x}
 	}
 	p.expected.add("TRY_CAST", groupNone)
-	if !p.is("TRY_CAST") {
+	if !p.is("TRY_CAST") && !p.is("CAST") {
 		return p.castLiteral()
 	}
 	p.enter()
-	x := &ast.TryCast{}
-	p.expect("TRY_CAST")
-	p.expectSign("(")
-	p.nested(true, func() { x.X = p.constant() })
-	p.expect("AS")
-	x.To, x.ToSpan = p.scalar()
-	p.expectSign(")")
-	x.Node = p.counted(start)
+	p.advance()
+	x := (*ast.TryCast)(p.castArguments(start, p.constant))
 	p.depth--
 	return x
 }

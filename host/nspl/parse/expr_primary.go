@@ -37,7 +37,8 @@ func (p *parser) primary() ast.Expr {
 	case p.is("CASE"):
 		return p.caseExpr(start)
 	case p.is("TRY_CAST"):
-		return p.tryCastExpr(start)
+		p.expect("TRY_CAST")
+		return (*ast.TryCast)(p.castArguments(start, p.expr))
 	case p.tok.Kind == lex.Word && !reserved[p.keyword()]:
 		return p.pathOrCall(start)
 	}
@@ -147,11 +148,11 @@ func (p *parser) caseExpr(start int) ast.Expr {
 	return x
 }
 
-func (p *parser) tryCastExpr(start int) ast.Expr {
-	x := &ast.TryCast{}
-	p.expect("TRY_CAST")
+// castArguments reads `(operand AS type)` after CAST or TRY_CAST.
+func (p *parser) castArguments(start int, operand func() ast.Expr) *ast.Cast {
+	x := &ast.Cast{}
 	p.expectSign("(")
-	p.nested(true, func() { x.X = p.expr() })
+	p.nested(true, func() { x.X = operand() })
 	p.expect("AS")
 	x.To, x.ToSpan = p.scalar()
 	p.expectSign(")")
@@ -164,6 +165,9 @@ func (p *parser) pathOrCall(start int) ast.Expr {
 	word := p.tok
 	name := p.takeField()
 	if lex.IsWord(word.Text) && p.tok.Kind == lex.Sign && p.tok.Text == "(" {
+		if name.Name == "cast" { // not reserved: without `(` it is a field
+			return p.castArguments(start, p.expr)
+		}
 		return p.call(start, name)
 	}
 	if p.tok.Kind == lex.Sign && p.tok.Text == "." {

@@ -47,10 +47,12 @@ var (
 		"FUNCTION": "computations are expressions of a JUNCTION, or guests of a WASM PROCESSOR",
 	}
 	foreignOperators = map[string]string{
-		"LIKE":   "texts are tested with like(s, pattern), ilike(s, pattern) and regexp_like(s, pattern)",
+		"ESCAPE": "the escape character of LIKE is always a backslash",
+		"REGEXP": "write regexp_like(s, pattern)",
+		"RLIKE":  "write regexp_like(s, pattern)",
 		"MOD":    "the remainder is written `%`",
 		"XOR":    "NSPL has AND, OR and NOT; for two conditions unequal is `!=`",
-		"ISNULL": "null is tested with is_null(x)",
+		"ISNULL": "write x IS NULL",
 	}
 	foreignTypes = func() map[string]string {
 		const text, integer, float, when = "text is STRING", "integers are I8 to I64 and U8 to U64", "floats are F32 and F64", "points in time are DATETIME"

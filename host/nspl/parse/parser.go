@@ -27,6 +27,7 @@ type parser struct {
 	listHint string            // hint for a word where a list of declarations could go on
 	name     string            // the last name read, to notice a missing name
 	depth    int               // nesting of expressions
+	deepest  int               // greatest depth within the current operand, in its printed form
 	nodes    int               // expression nodes
 	secret   bool              // the statement holds a password
 	masked   bool              // a statement with a password was defective: what follows may be a part of it
