@@ -24,6 +24,8 @@ type Options struct {
 	Want types.Type
 	// Warn, if not nil, receives findings that do not make the expression invalid.
 	Warn func(fault.Diagnostic)
+	// NewFeature, if not nil, is called with the name of each construct that version 0.2 rejects.
+	NewFeature func(name string)
 }
 
 // Checked is an expression that passed all checks.
@@ -49,7 +51,7 @@ func (c *Checked) Reads() []Ref { return c.reads }
 func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) {
 	c := &checker{scope: scope, opts: opts}
 	v := c.expr(e)
-	promote(&v, opts.Want)
+	c.promote(&v, opts.Want)
 	if v.null {
 		c.report(v.span, fault.ExprNull, "NULL has no type here", "")
 	}
@@ -125,6 +127,12 @@ func (c *checker) report(span fault.Span, code fault.Code, message, hint string)
 	}
 	c.faults = append(c.faults, fault.At(stage, code, span, message, hint))
 	return operand{bad: true, span: span}
+}
+
+func (c *checker) usesNewFeature(name string) {
+	if c.opts.NewFeature != nil {
+		c.opts.NewFeature(name)
+	}
 }
 
 func (c *checker) expr(e ast.Expr) operand {

@@ -38,7 +38,7 @@ func (c *checker) binary(e *ast.Binary) operand {
 	if !c.all(x, y) {
 		return bad(e.Where())
 	}
-	unify(&x, &y)
+	c.unify(&x, &y)
 	switch {
 	case e.Op == ast.OpAnd || e.Op == ast.OpOr:
 		return c.logic(e, x, y)
@@ -130,7 +130,7 @@ func (c *checker) between(e *ast.Between) operand {
 	if !x.typ.IsScalar() || !x.typ.Scalar.Ordered() {
 		return c.report(x.span, fault.ExprType, "BETWEEN needs a number, STRING or DATETIME, not "+x.typ.String(), "")
 	}
-	unify(&x, &lo, &hi)
+	c.unify(&x, &lo, &hi)
 	low := c.same("BETWEEN", lo.span, x, lo)
 	if !c.same("BETWEEN", hi.span, x, hi) || !low {
 		return bad(e.Where())
@@ -146,7 +146,7 @@ func (c *checker) distinct(e *ast.Distinct) operand {
 	if !x.typ.IsScalar() || !y.typ.IsScalar() {
 		return c.report(e.Where(), fault.ExprType, "IS DISTINCT FROM does not compare "+x.typ.String()+" and "+y.typ.String(), "lists have no comparison")
 	}
-	unify(&x, &y)
+	c.unify(&x, &y)
 	if !c.same("IS DISTINCT FROM", e.Where(), x, y) {
 		return bad(e.Where())
 	}
@@ -196,7 +196,7 @@ func (c *checker) element(x operand, e ast.Expr, comparable bool) (column, bool)
 		c.report(v.span, fault.ExprConstant, "an element of IN must be a constant", "write x = a OR x = b")
 		return column{}, false
 	}
-	promote(&v, x.typ)
+	c.promote(&v, x.typ)
 	if comparable && !c.same("IN", v.span, x, v) {
 		return column{}, false
 	}
@@ -230,7 +230,7 @@ func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr,
 	var results []operand
 	for _, w := range whens {
 		match, result := c.expr(w.Match), c.expr(w.Then)
-		promote(&match, value.typ)
+		c.promote(&match, value.typ)
 		ok = c.match(operandExpr != nil, value, match, what) && ok
 		x.matches = append(x.matches, match.node)
 		parts = append(parts, match)
@@ -239,7 +239,7 @@ func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr,
 	if other != nil {
 		results = append(results, c.expr(other))
 	}
-	unifyAll(results)
+	c.unifyAll(results)
 	typ, agreed := c.results(results, what)
 	if !ok || !agreed {
 		return operand{bad: true}

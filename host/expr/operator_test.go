@@ -283,7 +283,7 @@ func TestDiagnostics(t *testing.T) {
 		{"at + at", fault.ExprType, "at", []string{"DATETIME"}},
 		{"ok < ok", fault.ExprType, "<", []string{"BOOL"}},
 		{"length(price)", fault.ExprType, "price", []string{"length", "STRING", "I64"}},
-		{"price = NULL", fault.ExprNull, "NULL", []string{"is_null"}},
+		{"price = NULL", fault.ExprNull, "NULL", []string{"IS NULL"}},
 		{"ok AND price", fault.ExprType, "price", []string{"AND", "I64"}},
 		{"price BETWEEN 1 AND 'a'", fault.ExprType, "'a'", []string{"BETWEEN"}},
 		{"[1, 2]", fault.ExprType, "[1, 2]", []string{"not available"}},

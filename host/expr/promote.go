@@ -10,7 +10,7 @@ import (
 // promote converts o to a float type if o is an integer literal that the type holds exactly.
 // Otherwise it leaves o unchanged, and the caller reports the mismatch. A quotient such as 9 / 5 is
 // not a literal, because it would already have lost its fraction.
-func promote(o *operand, to types.Type) {
+func (c *checker) promote(o *operand, to types.Type) {
 	if !o.integerLiteral || !to.Scalar.Float() {
 		return
 	}
@@ -25,25 +25,26 @@ func promote(o *operand, to types.Type) {
 	}
 	if rounded < 1<<63 && int64(rounded) == n {
 		o.typ, o.node, o.integerLiteral = to, &constant{col}, false
+		c.usesNewFeature("an integer literal in place of a float")
 	}
 }
 
 // unify promotes the integer literals among operands to the type of the first float among them.
-func unify(operands ...*operand) {
+func (c *checker) unify(operands ...*operand) {
 	for _, float := range operands {
 		if float.typ.Scalar.Float() {
 			for _, o := range operands {
-				promote(o, float.typ)
+				c.promote(o, float.typ)
 			}
 			return
 		}
 	}
 }
 
-func unifyAll(operands []operand) {
+func (c *checker) unifyAll(operands []operand) {
 	pointers := make([]*operand, len(operands))
 	for i := range operands {
 		pointers[i] = &operands[i]
 	}
-	unify(pointers...)
+	c.unify(pointers...)
 }

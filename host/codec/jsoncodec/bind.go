@@ -67,6 +67,8 @@ type Plan struct {
 	parents []*Plan
 	// selector is the EACH clause, for messages.
 	selector string
+	// newFeature is the result of NewFeature.
+	newFeature string
 }
 
 // Schema is the internal schema.
@@ -74,6 +76,9 @@ func (p *Plan) Schema() *types.Schema { return p.schema }
 
 // Encodes says whether NewEncoder may be called: a plan with EACH or [n] only decodes.
 func (p *Plan) Encodes() bool { return p.element == nil && (p.tree == nil || !p.tree.indexed) }
+
+// NewFeature names something in the plan that version 0.2 rejects, or returns "".
+func (p *Plan) NewFeature() string { return p.newFeature }
 
 // Encoding is an entry of ENCODE: how an internal DATETIME field stands on the wire. Without Epoch it is RFC 3339.
 type Encoding struct {
@@ -124,7 +129,9 @@ func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []Encoding,
 			bad = append(bad, Mismatch{w.Name, text})
 			continue
 		}
-		f.column = column
+		if f.column = column; f.quoted {
+			p.newFeature = "EPOCH on a STRING"
+		}
 		p.fields = append(p.fields, f)
 	}
 	for i, f := range schema.Fields() {

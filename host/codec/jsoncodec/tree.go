@@ -110,7 +110,7 @@ func CheckPaths(wire []WireField) (bad []Mismatch) {
 	trees := map[bool]*tree{false: {}, true: {}}
 	for i, w := range wire {
 		path := w.path()
-		if prefix, _ := path.CutWildcard(); len(prefix) > 0 && !path.Absolute {
+		if hasWildcard(path) && !path.Absolute {
 			bad = append(bad, Mismatch{w.Name, strayWildcard})
 		} else if conflict := trees[path.Absolute].add(path, i, "field "+w.Name); conflict != "" {
 			bad = append(bad, Mismatch{w.Name, conflict})
@@ -149,6 +149,9 @@ func (p *Plan) arrange(each *jsonpath.Path) []Mismatch {
 // the element at a [*] (a parent), or the element that makes the row.
 func (p *Plan) divide(each jsonpath.Path) (bad []Mismatch) {
 	p.selector = "EACH '" + each.String() + "'"
+	if hasWildcard(each) || slices.ContainsFunc(p.fields, func(f field) bool { return hasWildcard(f.path) }) {
+		p.newFeature = "[*] in a path"
+	}
 	if n := len(each.Steps); n > 0 && each.Steps[n-1].Wildcard { // 'items[*]' means 'items'
 		each.Steps = each.Steps[:n-1]
 	}

@@ -16,6 +16,11 @@ import (
 const strayWildcard = "has [*] in its path, but a field holds one value: use EACH in the codec to make a row of " +
 	"every element; a path from $ may then repeat the [*] of EACH"
 
+func hasWildcard(p jsonpath.Path) bool {
+	prefix, _ := p.CutWildcard()
+	return len(prefix) > 0
+}
+
 // checkWildcards reports the fields that use [*] on an array that EACH does not iterate over.
 func (p *Plan) checkWildcards(each *jsonpath.Path) (bad []Mismatch) {
 	var iterated []jsonpath.Step

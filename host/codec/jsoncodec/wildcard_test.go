@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
 )
 
@@ -104,6 +105,27 @@ func TestEpochInQuotes(t *testing.T) {
 		texts, _ := encodeAll(t, plan, array.NewRecordBatch(plan.schema.Arrow(), in.Columns, int64(in.Len())), nil)
 		if want == "" && len(in.Rejects) != 40 || want != "" && !slices.Equal(texts, slices.Repeat([]string{`{"t":` + want + `}`}, 40)) {
 			t.Errorf("%s: got %v, want %s", value, texts, want)
+		}
+	}
+}
+
+func TestFramingAndNewFeature(t *testing.T) {
+	for _, c := range []struct {
+		each, fields string
+		kind         framing.Kind
+		isNew        bool
+	}{
+		{"", "t INTEGER s", framing.JSON, false},
+		{"", "t STRING s", framing.JSON, true},
+		{"$", "t INTEGER s", framing.JSONArrays, false},
+		{"$[*].l", "t INTEGER s", framing.JSONArrays, true},
+		{"$[0]", "t INTEGER s", framing.JSON, false},
+		{"l", "$.l[*].t INTEGER s", framing.JSON, true},
+	} {
+		p := bindPaths(t, Loose, c.each, c.fields).plan
+		kind := p.NewDecoder().(interface{ Framing() framing.Kind }).Framing()
+		if kind != c.kind || (p.NewFeature() != "") != c.isNew {
+			t.Errorf("%+v: got %q, %q", c, kind, p.NewFeature())
 		}
 	}
 }

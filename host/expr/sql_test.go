@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package expr_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+func sqlWorld() *world {
+	return newWorld(
+		col{name: "temp", kind: types.F64, optional: true, values: []any{30.5, -2.0, nil}},
+		col{name: "small", kind: types.F32, values: []any{float32(1), float32(2), float32(2.5)}},
+		col{name: "like", kind: types.String, optional: true, values: []any{"Rain", "rain", nil}},
+		col{name: "cast", kind: types.I64, values: []any{int64(1), int64(2), int64(3)}},
+		col{name: "ok", kind: types.Bool, optional: true, values: []any{true, false, nil}},
+	)
+}
+
+func TestSQLSpellings(t *testing.T) {
+	w := sqlWorld()
+	for src, want := range map[string]string{
+		"temp IS NULL":                                  "[false false true]",
+		"temp + 1 is not null AND cast <> 1":            "[false true false]",
+		"NOT ok IS NULL":                                "[true true false]",
+		"(NOT ok) IS NULL":                              "[false false true]",
+		"NOT (NOT ok) IS NOT NULL":                      "[false false true]",
+		"like LIKE 'r%'":                                "[false true <nil>]",
+		"like NOT LIKE 'r%'":                            "[true false <nil>]",
+		"NOT like LIKE 'r%'":                            "[true false <nil>]",
+		"like ILIKE 'r_in' OR cast = 3":                 "[true true true]",
+		"CAST(cast + 1 AS F64) / 4":                     "[0.5 0.75 1]",
+		"cast(cast AS U8 AS STRING)":                    "[1 2 3]",
+		"cast IN (CAST('2' AS I64), CAST(-1.0 AS I64))": "[false true false]",
+		"temp > 30":                                     "[true false <nil>]",
+		"-2 = temp":                                     "[false true <nil>]",
+		"temp * 9 / 5 + 32":                             "[86.9 28.4 <nil>]",
+		"small / (2 * 2)":                               "[0.25 0.5 0.625]",
+		"small BETWEEN 1 AND 2":                         "[true true false]",
+		"temp IN (-2, 0.5)":                             "[false true <nil>]",
+		"temp IS DISTINCT FROM -2":                      "[true false true]",
+		"coalesce(temp, 0)":                             "[30.5 -2 0]",
+		"greatest(0, temp)":                             "[30.5 0 0]",
+		"clamp(temp, 0, 10)":                            "[10 0 <nil>]",
+		"round(temp, 0)":                                "[31 -2 <nil>]",
+		"CASE temp WHEN -2 THEN 0 ELSE temp END":        "[30.5 0 <nil>]",
+	} {
+		if got := fmt.Sprint(w.run(t, src)); got != want {
+			t.Errorf("%s = %s, want %s", src, got, want)
+		}
+	}
+	for _, src := range []string{"temp > cast", "temp * (9 / 5)", "small = 16777217", "temp < 9223372036854775807", "cast > 1.5"} {
+		refused(t, w, src)
+	}
+}
+
+func TestWantAndNewFeature(t *testing.T) {
+	for src, want := range map[string]int{"-3": 1, "temp + 1": 1, "temp + 1.0": 0, "to_unix('day', now()) AS F64": 1} {
+		uses := 0
+		checked, faults := expr.Check(mustParse(t, src), sqlWorld(), expr.Options{Want: types.Of(types.F64), NewFeature: func(string) { uses++ }})
+		if faults != nil || checked.Type.Scalar != types.F64 || uses != want {
+			t.Errorf("%s: %+v, %v, %d new features", src, checked, faults, uses)
+		}
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	w := newWorld(col{name: "s", kind: types.String}, col{name: "n", kind: types.I64})
+	for src, want := range map[string]string{
+		`regexp_substr(s, '(?<=bed )\d+')`:                     "look-behind",
+		`regexp_like(s, 'a(?!b)')`:                             "look-ahead",
+		`regexp_like(s, '(a)\1')`:                              "backreferences",
+		`regexp_like(s, 'a++')`:                                "possessive",
+		`NOT regexp_like('a', concat('(', 'ann'))`:             "missing closing )",
+		`regexp_replace(s, '(\d+)-(\d+)', '$1_$2')`:            "write `${1}_`",
+		`regexp_replace(s, '(?P<id>\d+)', '$idx')`:             "write `${id}x`",
+		`regexp_replace(s, '(a)', '${2}')`:                     "no group `2`",
+		`regexp_replace(s, '(a)', '\1')`:                       "write `${1}`",
+		`regexp_extract(s, 'id=\d+', 1)`:                       "no group 1",
+		`s LIKE repeat('a', 5000)`:                             "4,096 bytes",
+		`n / 0`:                                                "division by zero",
+		`n + (1 / 0 + 1)`:                                      "division by zero",
+		`now() > '2026-01-01' AS DATETIME`:                     "will fail",
+		`format_datetime('yyyy-MM-dd', now())`:                 "no % directive",
+		`regexp_replace(s, '(?P<id>a)', '$$2 $0 ${1}x $id $')`: "",
+		`regexp_replace(s, s, '$9')`:                           "",
+		`regexp_replace(s, 'a', s)`:                            "",
+		`regexp_extract(s, '(a)', n)`:                          "",
+		`length(repeat('a', 100000))`:                          "",
+		`TRY_CAST('dry' AS I64)`:                               "",
+	} {
+		var got []string
+		warn := func(d fault.Diagnostic) { got = append(got, d.Message+"; "+d.Hint) }
+		if _, faults := expr.Check(mustParse(t, src), w, expr.Options{Warn: warn}); faults != nil {
+			t.Errorf("%s is rejected: %v", src, faults)
+		}
+		if len(got) != min(len(want), 1) || !strings.Contains(strings.Join(got, ""), want) {
+			t.Errorf("%s: warnings %q, want %q", src, got, want)
+		}
+	}
+}
