@@ -6,28 +6,33 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nervix-go/nervix/cmd/nervix/desired"
+	"github.com/nervix-go/nervix/host/control/preflight"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/planner"
 )
 
-const checkHelp = `check reads a file, or standard input for -, without a node.
+const checkHelp = `check validates a program without a server. Pass - to read standard input.
 
-The text is parsed. Then the statements of each domain that the text itself creates with CREATE DOMAIN are checked as a node would check
-them, up to the first that would be refused: names, types, routes, cycles, and changes of a running domain. What only a node knows is not
-checked: statements in other domains, the file root, and without --connectors the options and metadata of connectors that are not built in.
-A relay that nobody reads is a warning.
+It checks syntax, names, types, routes, cycles, transactions and the selected domain. Validation of a
+domain stops at its first invalid statement. Warnings point out likely mistakes, such as a field that
+stays null or a relay without a reader, and statements that depend on objects outside the file.
 
-Exits: 0 no defects, 1 a statement would be refused, 2 usage or syntax.`
+It does not open input files or WASM modules. Options of connectors that are not built in are
+validated only with --connectors.
+
+Exit codes: 0 valid, even with warnings; 1 invalid; 2 usage or syntax error.`
 
 func checkCommand(t terminal, o *options) *cobra.Command {
 	var folder string
 	c := &cobra.Command{
 		Use:   "check FILE",
-		Short: "Read a file without a node",
+		Short: "Validate a program offline",
 		Long:  checkHelp,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -52,32 +57,40 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 			if err != nil {
 				return usage(fmt.Sprintf("--connectors %s: %v", folder, err))
 			}
-			script, defects := checkModels(src.statements, connectors)
+			script, defects := checkModels(src.statements, connectors, o.selected())
 			if len(defects) > 0 {
 				p.defects(src, defects)
 				return told(exitFailed)
 			}
-			for _, w := range script.Unread() {
+			for _, w := range script.Warnings() {
 				fmt.Fprint(t.err, src.shown.Warning(w))
 			}
 			if o.format == formatTable {
-				fmt.Fprintf(t.out, "%s parsed, %d of them definitions that were checked as a whole; no defects\n", describe(len(src.statements), "statement"), script.Checked)
+				fmt.Fprintf(t.out, "%s parsed, %s validated; no errors\n",
+					describe(len(src.statements), "statement"), describe(script.Checked, "definition"))
 			}
 			return nil
 		},
 	}
-	c.Flags().StringVar(&folder, "connectors", "", "folder of connectors, whose descriptors judge options and metadata")
+	c.Flags().StringVar(&folder, "connectors", "", "directory of connectors, used to validate their options and metadata")
 	return c
 }
 
-// checkModels plans the statements in the domains that the text creates.
-func checkModels(list []parse.Parsed, connectors planner.Connectors) (script planner.Script, defects []defect) {
-	script.Connectors = connectors
+// checkModels validates statements offline. selected is the domain before the first USE, if any.
+func checkModels(list []parse.Parsed, connectors planner.Connectors, selected ident.Domain) (script planner.Script, defects []defect) {
+	script.Connectors, script.Selected = connectors, selected
 	for _, p := range list {
 		script.Next(p.Stmt)
 	}
 	for _, f := range script.Findings {
 		defects = append(defects, defect{f.Operation, f.Diagnostic})
+	}
+	if len(defects) > 0 {
+		return script, defects
+	}
+	for _, d := range preflight.CheckOffline(script.Catalogs()) {
+		i := slices.IndexFunc(list, func(p parse.Parsed) bool { return d.Span.Offset < p.Span.End() })
+		defects = append(defects, defect{i + 1, d})
 	}
 	return script, defects
 }

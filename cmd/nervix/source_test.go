@@ -80,7 +80,7 @@ func FuzzSource(f *testing.F) {
 			}
 		}
 		if len(defects) == 0 {
-			checkModels(src.statements, nil)
+			checkModels(src.statements, nil, "")
 		}
 	})
 }

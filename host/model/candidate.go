@@ -55,6 +55,8 @@ type candidate struct {
 	found  findings
 	// warnings are findings that do not make the changes fail.
 	warnings findings
+	// newFeature becomes Candidate.NewFeature.
+	newFeature string
 	// paced says that the domain is paced: its ingestors declare a timestamp.
 	paced bool
 }

@@ -54,6 +54,8 @@ type Candidate struct {
 	At []int
 	// Warnings are likely mistakes in the changes. Their spans point into the submitted text.
 	Warnings fault.Diagnostics
+	// NewFeature names something in the affected definitions that version 0.2 rejects, if anything.
+	NewFeature string
 
 	level Level
 }
@@ -105,6 +107,7 @@ func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (
 		result.Graph = graph
 	}
 	result.Warnings, _ = c.warnings.sorted()
+	result.NewFeature = c.newFeature
 	c.difference(result)
 	result.Catalog, result.Renewals = c.now, c.renewals(graph)
 	return result, nil

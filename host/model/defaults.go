@@ -167,24 +167,11 @@ func (x *expansion) inherit(outputs *[]emptyOutput) bool {
 // were optional. Such a definition keeps its meaning and gets a warning.
 func (x *expansion) writesNulls(outputs []emptyOutput) bool {
 	released := []ident.Kind{ident.KindIngestor, ident.KindJunction, ident.KindReingestor, ident.KindEmitter}
-	if x.changed || !slices.Contains(released, x.def.DefKind()) || slices.ContainsFunc(x.parts, isShortForm) {
+	if x.changed || !slices.Contains(released, x.def.DefKind()) || x.newClause() != "" {
 		return false
 	}
 	return !slices.ContainsFunc(outputs, func(o emptyOutput) bool {
 		schema := x.schemaOf(o.kind, o.target.Name)
 		return schema != nil && slices.ContainsFunc(schema.Fields, func(f ast.FieldDecl) bool { return !f.Optional })
 	})
-}
-
-// isShortForm reports whether a written clause uses syntax that version 0.2 lacks.
-func isShortForm(part any) bool {
-	switch v := part.(type) {
-	case *ast.Connection:
-		return v.Inline()
-	case *ast.Coding:
-		return v.Format != ""
-	case *ast.MessagePolicy:
-		return v.Policy == ast.PolicyWarn
-	}
-	return false
 }

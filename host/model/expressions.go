@@ -14,7 +14,8 @@ import (
 // records is what the expressions of the node can read (nspl 6.3). It is called after the input schema was found.
 func (n *node) records() construct.Records {
 	rec := construct.Records{
-		Place: n.kind.Noun(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead, Warn: n.r.warn,
+		Place: n.kind.Noun(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead,
+		Warn: n.r.warn, NewFeature: n.r.newFeature,
 	}
 	if n.branch != nil {
 		rec.Branch = n.branch.Schema
@@ -54,6 +55,12 @@ func (n *node) generated(route ast.Route, output *types.Schema) *construct.Plan 
 // branchKey compiles BRANCHED BY .. SET: every key field, with its exact type (nspl 14.2).
 func (n *node) branchKey(clause ast.RouteBranch, branch *Branch, output *types.Schema) *construct.Plan {
 	plan, faults := construct.CheckKey(clause.Set, n.records(), output, branch.Schema, clause.Branch.Span)
+	if len(clause.Set) > 0 && clause.Set[0].Span == clause.Branch.Span { // the key is the default one
+		for i := range faults {
+			faults[i].Hint = "by default each key field is the output field of the same name; to compute the key, write " +
+				branch.declaration() + " SET field = .."
+		}
+	}
 	n.r.all(faults)
 	return plan
 }

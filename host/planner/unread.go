@@ -3,7 +3,6 @@
 package planner
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -11,7 +10,8 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
 
-// Unread warns of the relays that no node reads, up to parse.MaxDiagnostics. They are no defect: a later statement may bring the reader.
+// Unread returns a warning for each relay that no operator reads, up to parse.MaxDiagnostics.
+// Such a relay is not an error, because a later statement may add its reader.
 func (d Domain) Unread() (warnings fault.Diagnostics) {
 	for relay := range d.Catalog.OfKind(ident.KindRelay) {
 		ref := d.Catalog.Ref(relay)
@@ -27,12 +27,4 @@ func (d Domain) Unread() (warnings fault.Diagnostics) {
 		}
 	}
 	return warnings
-}
-
-// Unread is Domain.Unread for the domains that the text has created so far.
-func (t *Script) Unread() (warnings fault.Diagnostics) {
-	for _, name := range slices.Sorted(maps.Keys(t.domains)) {
-		warnings = append(warnings, t.domains[name].Unread()...)
-	}
-	return warnings[:min(len(warnings), parse.MaxDiagnostics)]
 }

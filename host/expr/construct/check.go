@@ -35,6 +35,7 @@ func Check(r Route) (*Plan, fault.Diagnostics) {
 	}
 	c.inherit(r.Construct)
 	c.assignments(r.Construct.Set)
+	c.uninherited(r)
 	c.unset(r.Span, false)
 	if len(c.faults) == 0 && len(c.plan.steps) == 0 {
 		c.warn(r.Span, fault.ConstructUninitialised, "no field of schema `"+string(c.target.Name())+"` is set, so every row holds only nulls",
@@ -82,7 +83,7 @@ type checker struct {
 	options expr.Options
 	plan    *Plan
 	faults  fault.Diagnostics
-	// unsetHint explains why INHERIT ALL left a required field unset.
+	// unsetHint explains why a required field was not inherited.
 	unsetHint string
 }
 

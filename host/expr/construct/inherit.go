@@ -3,6 +3,8 @@
 package construct
 
 import (
+	"strings"
+
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -13,6 +15,14 @@ import (
 // copyable reports whether every value of one field is a valid value of another.
 func copyable(from, to types.Field) bool {
 	return from.Type.Equal(to.Type) && (to.Optional || !from.Optional)
+}
+
+// noteWidening records, if widens is true, a use of a required field as an optional one that
+// version 0.2 rejects.
+func (s *scope) noteWidening(widens bool) {
+	if widens && s.newFeature != nil {
+		s.newFeature("copying a required field into an OPTIONAL one")
+	}
 }
 
 func mismatch(from, to types.Field) string {
@@ -55,6 +65,7 @@ func (c *checker) inheritAll(in *ast.Inherit, set []ast.Assignment) {
 		}
 		except[e.Name] = true
 	}
+	c.scope.widened = make([]bool, c.target.Len())
 	assigned := make(map[ident.Name]bool, len(set))
 	for _, a := range set {
 		assigned[a.Field.Name] = true
@@ -81,6 +92,7 @@ func (c *checker) inheritField(in *ast.Inherit, i, j int) {
 		c.warn(in.Span, fault.ConstructSensitive, "INHERIT ALL leaves `"+name+"` null because its value is sensitive", leakHint)
 	case copyable(from, to):
 		c.copyField(in.Span, i, j, false, leakHint)
+		c.scope.widened[i] = !to.SameShape(from)
 	case in.Implied:
 		c.report(in.Span, fault.ConstructInherit, mismatch(from, to)+", so it cannot be copied",
 			"write INHERIT ALL "+conversion(from, to))
@@ -90,6 +102,29 @@ func (c *checker) inheritField(in *ast.Inherit, i, j int) {
 			"add "+conversion(from, to)+", or EXCEPT "+name+" if null is intended")
 	default:
 		c.unsetHint = mismatch(from, to) + ", so INHERIT ALL does not copy it; add " + conversion(from, to)
+	}
+}
+
+// uninherited points out input fields that are lost because a route has SET but no INHERIT. Adding
+// a SET turns the implied INHERIT ALL off, which is easy to overlook.
+func (c *checker) uninherited(r Route) {
+	if r.Construct.Inherit != nil || len(r.Construct.Set) == 0 || c.input == nil {
+		return
+	}
+	const hint = "SET alone copies no fields: write INHERIT ALL before it"
+	var lost []string
+	for i, f := range c.target.Fields() {
+		switch _, inInput := c.input.Index(f.Name); {
+		case !inInput || c.scope.set[i]:
+		case f.Optional:
+			lost = append(lost, "`"+string(f.Name)+"`")
+		default:
+			c.unsetHint = hint
+		}
+	}
+	if len(lost) > 0 {
+		c.warn(r.Span, fault.ConstructUninitialised, "the input's "+strings.Join(lost, ", ")+" will be null in the output",
+			hint+", or assign NULL if that is intended")
 	}
 }
 
@@ -111,6 +146,7 @@ func (c *checker) inheritListed(in *ast.Inherit) {
 				"use "+conversion(c.input.Field(j), c.target.Field(i)))
 			c.scope.Initialise(i)
 		default:
+			c.scope.noteWidening(!c.input.Field(j).SameShape(c.target.Field(i)))
 			c.copyField(f.Field.Span, i, j, f.Leak, "write `"+name+" LEAK SENSITIVE` where that is intended")
 		}
 		seen[f.Field.Name] = true

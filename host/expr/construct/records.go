@@ -23,6 +23,8 @@ type Records struct {
 	MetadataRead []bool
 	// Warn receives findings that do not make the definition invalid. It may be nil.
 	Warn func(fault.Diagnostic)
+	// NewFeature receives the name of each construct that version 0.2 rejects. It may be nil.
+	NewFeature func(name string)
 }
 
 // TransformScope is the scope of a transforming route while it is built: a Plan keeps one and marks output fields as they are set.

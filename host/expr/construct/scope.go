@@ -37,6 +37,8 @@ type scope struct {
 	target       *types.Schema
 	targetRecord expr.RecordID
 	set          []bool
+	// widened marks the optional target fields that INHERIT ALL copied from required ones. It may be nil.
+	widened []bool
 	// finished is the output a key is built from; it has no qualifier but message.
 	finished      *types.Schema
 	bare, message reading
@@ -44,12 +46,13 @@ type scope struct {
 	generated bool
 	// metadataRead is Records.MetadataRead.
 	metadataRead []bool
-	// warn is Records.Warn.
-	warn func(fault.Diagnostic)
+	// warn and newFeature are those of Records.
+	warn       func(fault.Diagnostic)
+	newFeature func(name string)
 }
 
 func (r Records) scope() *scope {
-	s := &scope{place: r.Place, metadataRead: r.MetadataRead, warn: r.Warn}
+	s := &scope{place: r.Place, metadataRead: r.MetadataRead, warn: r.Warn, newFeature: r.NewFeature}
 	s.records[expr.RecordInput] = r.Input
 	s.records[expr.RecordBranch] = r.Branch
 	s.records[expr.RecordMetadata] = r.Metadata
@@ -80,6 +83,7 @@ func (s *scope) Resolve(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 	if s.target != nil && record == s.targetRecord && !s.set[i] {
 		return s.unreadable(p, "`output."+string(p.Field.Name)+"` is not set yet at this point", "assignments run in order: set it before, or read input."+string(p.Field.Name))
 	}
+	s.noteWidening(s.bare == readLive && record == s.targetRecord && s.widened != nil && s.widened[i])
 	if record == expr.RecordMetadata && s.metadataRead != nil {
 		s.metadataRead[i] = true
 	}
@@ -115,6 +119,7 @@ func (s *scope) live(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 	input := s.records[expr.RecordInput]
 	t, inTarget := s.target.Index(name)
 	if inTarget && s.set[t] {
+		s.noteWidening(s.widened != nil && s.widened[t])
 		return refer(s.targetRecord, s.target, t), nil
 	}
 	i, inInput := 0, false
@@ -122,7 +127,10 @@ func (s *scope) live(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 		i, inInput = input.Index(name)
 	}
 	switch {
-	case inInput && (!inTarget || copyable(input.Field(i), s.target.Field(t))):
+	case inInput && !inTarget:
+		return refer(expr.RecordInput, input, i), nil
+	case inInput && copyable(input.Field(i), s.target.Field(t)):
+		s.noteWidening(!input.Field(i).SameShape(s.target.Field(t)))
 		return refer(expr.RecordInput, input, i), nil
 	case inInput:
 		return s.unreadable(p, "`"+string(name)+"` is not set yet, and the input field of that name is "+shape(input.Field(i))+", not "+shape(s.target.Field(t)),

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+
+	"github.com/nervix-go/nervix/client/report"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/planner"
+)
+
+// printWarnings prints the warnings that `nervix check` gives about the file's definitions.
+func (r *fileRun) printWarnings(statements []parse.Parsed) {
+	script := planner.Script{Connectors: r.node.Connectors()}
+	for _, s := range statements {
+		script.Next(s.Stmt)
+	}
+	source := report.NewSource(r.source)
+	for _, w := range script.Suspicious {
+		fmt.Fprint(stderr, source.Warning(w))
+	}
+}
