@@ -34,10 +34,10 @@ func guestVerifyCommand() *cobra.Command {
 		Open: shim.Open, Profile: engine.ProfileGuard, Limits: limits, Compiler: guestCompiler(engine.ProfileGuard, limits)}}
 	cmd := &cobra.Command{
 		Use:   "verify FILE.wasm",
-		Short: "Hold a guest module to the guest contract, one line a check",
+		Short: "Check a WASM module against the guest ABI",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usage("name one module file")
+				return usage("specify one module file")
 			}
 			return nil
 		},
@@ -82,13 +82,13 @@ type guestOptions struct {
 func (o *guestOptions) flags(f *pflag.FlagSet) {
 	var lim engine.Limits
 	lim.EnsureDefaults()
-	f.IntVar(&o.max, "max-guests", lim.Stores, "the greatest number of live guest instances, one for each branch of a WASM processor")
+	f.IntVar(&o.max, "max-guests", lim.Stores, "maximum number of guest instances; each branch of a WASM processor has one")
 	f.StringVar(&o.profile, "guest-profile", "auto", "layout of guest memory: guard (fastest code), dense (up to 100,000 guests) or auto")
 }
 
 func (o *guestOptions) check() error {
 	if o.max < 1 {
-		return usage("--max-guests is below 1")
+		return usage("--max-guests must be at least 1")
 	}
 	if _, err := engine.ParseProfile(o.profile); err != nil {
 		return usage(fmt.Sprintf("--guest-profile %q is unknown: use auto, guard or dense", o.profile))

@@ -12,8 +12,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 )
 
-// guestCompiler compiles modules in a process of its own: a module may keep the compiler busy for minutes, and nothing bounds it in this one
-// (pain: A09). profile is a resolved one, lim the limits of the engine that runs the code. The process is this program, as it was started:
+// guestCompiler compiles modules in a process of its own: a module may keep the compiler busy for minutes, and nothing bounds it in this one.
+// . profile is a resolved one, lim the limits of the engine that runs the code. The process is this program, as it was started:
 // a binary that was replaced meanwhile would make code of another version.
 func guestCompiler(profile engine.Profile, lim engine.Limits) engine.Compiler {
 	return shim.Options{}.Isolated(profile, lim, "/proc/self/exe", "guest", "compile")

@@ -13,8 +13,8 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// logPatience is how long a line may wait for the reader of the log.
-const logPatience = 2 * time.Second
+// logTimeout is how long a line may wait for the reader of the log.
+const logTimeout = 2 * time.Second
 
 // logOutput keeps a reader that has stopped reading, like a pager or a hung collector, from holding up everything that logs. A line is
 // written when Write returns, so an exit loses none. Behind a line that is stuck, others are dropped and counted.
@@ -58,7 +58,7 @@ func (o *logOutput) Write(line []byte) (int, error) {
 		}
 		_, _ = o.to.Write(own)
 	}()
-	patience := osclock.NewAlarm(logPatience)
+	patience := osclock.NewAlarm(logTimeout)
 	defer patience.Stop()
 	select {
 	case <-written:

@@ -21,7 +21,7 @@ func TestALogThatIsNotReadHoldsNobodyUp(t *testing.T) {
 		for i := range 10 {
 			log.Info("unread", "n", i)
 		}
-		if took := time.Since(begin); took != logPatience {
+		if took := time.Since(begin); took != logTimeout {
 			t.Errorf("ten lines took %v", took)
 		}
 		read := make(chan []byte)

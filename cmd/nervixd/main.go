@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command nervixd is the host daemon of a Nervix node.
+// Command nervixd is the Nervix server.
 //
-//	nervixd serve   a node, alone or in a cluster: sessions, admin endpoint, connectors
-//	nervixd guest verify   holds a guest module to the guest contract
-//	nervixd reform   makes a cluster of one from a node whose quorum is lost for good
-//	nervixd reset-password   gives admin another password
-//	nervixd run   applies one NSPL file, runs it until its finite sources are finished, and prints a summary
+//	nervixd serve           runs a node, alone or in a cluster
+//	nervixd run             runs one program to the end of its input
+//	nervixd guest verify    checks a WASM module against the guest ABI
+//	nervixd reform          recovers from permanent quorum loss
+//	nervixd reset-password  generates a new password for admin
 //
-// Exits: 0 drained, 1 failure, 2 usage, 3 data folder locked, foreign, newer or damaged.
+// It exits 0 on success, 1 on failure, 2 for an invalid command line, and 3 if the data directory
+// cannot be used.
 package main
 
 import (
@@ -44,7 +45,7 @@ func main() {
 func run(args []string) int {
 	root := &cobra.Command{
 		Use:           "nervixd",
-		Short:         "Nervix host daemon",
+		Short:         "Run Nervix pipelines, once or as a server",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.ArbitraryArgs,
@@ -84,7 +85,7 @@ func noCommand(c *cobra.Command, args []string) error {
 		}
 	}
 	if len(args) == 0 {
-		return usage("name a command of " + c.Name() + ": " + strings.Join(names, ", "))
+		return usage("specify a command for " + c.Name() + ": " + strings.Join(names, ", "))
 	}
 	c.SuggestionsMinimumDistance = 2
 	if near := c.SuggestionsFor(args[0]); len(near) > 0 {

@@ -16,15 +16,19 @@ func reformCommand() *cobra.Command {
 	var data string
 	c := &cobra.Command{
 		Use:   "reform --data DIR",
-		Short: "Make a cluster of one from a node whose quorum is lost for good",
-		Long: `reform drops every other node from the cluster of a data folder, without asking them. The node must not run.
+		Short: "Recover from permanent quorum loss by making one node a cluster",
+		Long: `Remove all other nodes from the cluster without their consent. Stop the node
+first, and run this command as the user that owns the data directory.
 
-It prints the last revision that this node had; what was committed after that is lost. Start the node as before, and invite new ones.
-Never start the other folders again: together they could go on as a second cluster that writes the same files.`,
+It prints the node's last revision; changes committed after that are lost. Then
+start the node as before and invite new nodes.
+
+Never start the old nodes again: they could form a second cluster that writes to
+the same outputs.`,
 		Args: noArguments,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if data == "" {
-				return usage("--data names no folder")
+				return usage("--data DIR is required")
 			}
 			if err := checkOwner(data, os.Geteuid()); err != nil {
 				return err
@@ -36,6 +40,6 @@ Never start the other folders again: together they could go on as a second clust
 			return err
 		},
 	}
-	c.Flags().StringVar(&data, "data", "", "data folder of the node that is left (required)")
+	c.Flags().StringVar(&data, "data", "", "data directory of the surviving node (required)")
 	return c
 }

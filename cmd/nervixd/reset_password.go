@@ -16,26 +16,28 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// resetPatience is how long the command waits for a node that runs.
-const resetPatience = 30 * time.Second
+// resetTimeout is how long the command waits for a node that runs.
+const resetTimeout = 30 * time.Second
 
 func resetPasswordCommand() *cobra.Command {
 	var data string
 	c := &cobra.Command{
 		Use:   "reset-password --data DIR",
-		Short: "Give admin another password, on the machine of a node",
-		Long: `reset-password has the node generate a password for admin and write it into context.json: at once if the node runs, else when it starts.
+		Short: "Generate a new password for admin",
+		Long: `Generate a new password for admin and write it to DIR/context.json. A running
+node does this immediately, a stopped node at its next start.
 
-admin becomes an administrator again, also if it was dropped. In a cluster any one node will do, as long as it has a quorum.`,
+The user admin is recreated if necessary and becomes an administrator again. In a
+cluster, run this on any one node that has a quorum.`,
 		Args: noArguments,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if data == "" {
-				return usage("--data names no folder")
+				return usage("--data DIR is required")
 			}
 			return resetPassword(c.Context(), c.OutOrStdout(), data)
 		},
 	}
-	c.Flags().StringVar(&data, "data", "", "data folder of the node (required)")
+	c.Flags().StringVar(&data, "data", "", "data directory of the node (required)")
 	return c
 }
 
@@ -45,14 +47,14 @@ func resetPassword(ctx context.Context, out io.Writer, data string) error {
 		return err
 	}
 	if !datadir.InUse(node) {
-		fmt.Fprintf(out, "the node does not run; its next start resets the password of admin and writes it into %s\n", file)
+		fmt.Fprintf(out, "the node is not running; its next start resets the password of admin and writes it into %s\n", file)
 		return nil
 	}
-	ctx, cancel := osclock.WithTimeout(ctx, resetPatience)
+	ctx, cancel := osclock.WithTimeout(ctx, resetTimeout)
 	defer cancel()
 	for datadir.ResetRequested(node) {
 		if osclock.Wait(ctx, 20*time.Millisecond) != nil {
-			return fmt.Errorf("the node has not reset the password within %v, see its log; the request stays, and is served once the node listens and has a quorum", resetPatience)
+			return fmt.Errorf("the node has not reset the password within %v, see its log; it will do so once it is ready and has a quorum", resetTimeout)
 		}
 	}
 	if node != data {

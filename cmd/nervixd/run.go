@@ -46,7 +46,7 @@ const (
 type runOptions struct {
 	data, connectors, fileRoot string
 	format, logFormat          string
-	prune, verbose             bool
+	prune, verbose, strict     bool
 	drain                      time.Duration
 	cpuProfile                 string
 	guests                     guestOptions
@@ -58,14 +58,19 @@ func runCommand() *cobra.Command {
 	o := runOptions{piped: new(atomic.Bool)}
 	c := &cobra.Command{
 		Use:   "run FILE.nspl",
-		Short: "Apply a file, run it until its finite sources are finished, print a summary",
-		Long: `run applies a file as "nervix -f" does, runs it until its finite sources are finished, and prints a summary. The file ends with START.
+		Short: "Run a program to the end of its input, without a server",
+		Long: `Run a program until its sources reach the end of their input, then print a
+summary. The program must end with START.
 
-Without --data nothing is kept: each run reads its sources from the beginning. With it the next run goes on where this one ended,
-after it has applied what changed in the file, as "nervix apply" does.
+Without --data, every run reads its sources from the beginning. With --data, a run
+applies any changes to the program and resumes where the previous run ended.
 
-Exits: 0 finished, 1 a statement was refused, a source is blocked or a file could not be read, 2 usage, or nothing runs after the last
-statement, 3 data folder locked, foreign, newer or damaged.`,
+Exit codes:
+  0  all input was processed
+  1  a statement was rejected, a source is blocked or unreadable, a sink did not
+     finish, or rows were skipped and none emitted (with --strict: any skipped)
+  2  invalid command line, or the program starts no ingestor
+  3  the data directory is locked, corrupt, too new, or not a Nervix directory`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage("run takes one file")
@@ -75,15 +80,16 @@ statement, 3 data folder locked, foreign, newer or damaged.`,
 		RunE: func(_ *cobra.Command, args []string) error { return runFile(args[0], o) },
 	}
 	f := c.Flags()
-	f.StringVar(&o.data, "data", "", "data folder (default: a temporary one, removed afterwards)")
+	f.StringVar(&o.data, "data", "", "data directory (default: a temporary one, removed afterwards)")
 	f.BoolVar(&o.prune, "prune", false, "with --data: drop what the file no longer defines")
-	f.BoolVar(&o.verbose, "verbose", false, "log the routine of the node too, as --log-format json does")
-	f.StringVar(&o.connectors, "connectors", "", "folder of connectors, each run as a process (default: FILE is built in, others are in connectors beside this binary)")
-	f.StringVar(&o.fileRoot, "file-root", "", "folder below which files may be read and written (default: the working directory)")
+	f.BoolVar(&o.strict, "strict", false, "exit 1 if any row was skipped because of an error")
+	f.BoolVar(&o.verbose, "verbose", false, "also log INFO messages (implied by --log-format json)")
+	f.StringVar(&o.connectors, "connectors", "", "directory of additional or replacement connectors (default: connectors next to this binary)")
+	f.StringVar(&o.fileRoot, "file-root", "", "directory that pipelines may read and write (default: the working directory)")
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
-	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long admitted work may settle on a stop")
-	f.BoolVar(&o.allowExec, "allow-exec", false, "let clients of the connector pipe run programs, as the user of this process")
+	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long rows in flight and sink commands may take to finish when stopping")
+	f.BoolVar(&o.allowExec, "allow-exec", false, "allow the pipe connector to run shell commands as this user")
 	o.guests.flags(f)
 	f.StringVar(&o.cpuProfile, "cpu-profile", "", "write a CPU profile of the daemon to this file")
 	return c
@@ -146,19 +152,28 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	r.node = n
 	began := osclock.Mono()
 	if err = r.apply(ctx, statements, again); err == nil {
-		err = r.survey(path)
+		err = r.checkRunning(path)
 	}
 	if err != nil {
 		n.Drain(o.drain) // what had started before the refused statement
 		return errors.Join(err, n.Close())
 	}
-	outcome := r.watch(ctx)
+	outcome := r.watch(ctx, o)
 	report := n.Engine().Report() // before the drain, which stops the sources
-	if errors.Is(outcome, failed{}) {
-		o.drain = min(o.drain, stuckDrain) // nothing moved for long: the rest has settled, or never will
+	if errors.Is(outcome, errStalled) || errors.Is(outcome, errOutputClosed) {
+		o.drain = min(o.drain, stuckDrain) // the rows in flight cannot be delivered
 	}
-	n.Drain(o.drain)
+	draining, cancel := osclock.WithTimeout(context.Background(), o.drain)
+	defer cancel()
+	n.Engine().Retire()
+	if undrained := n.Engine().Drain(draining); len(undrained) > 0 && outcome == nil && len(n.Engine().Failures()) == 0 {
+		outcome = fmt.Errorf("domain %s still had rows in flight at the end of the drain (--drain-timeout %v); "+
+			"they are not acknowledged, so a source that can redeliver them will", undrained[0], o.drain)
+	}
 	report = report.Refresh(n.Engine().Report())
+	if outcome == nil {
+		outcome = checkSkipped(report, r.dropsFailedRows, o.strict)
+	}
 	err = errors.Join(n.Close(), errors.Join(n.Engine().Failures()...), unclosed(n.Engine()))
 	if e := writeReport(o.summary(), o.format, report, osclock.Mono().Sub(began)); e != nil {
 		err = errors.Join(err, e)
@@ -203,7 +218,7 @@ func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
 	return failed{}
 }
 
-// apply executes the statements one request each, as `nervix -f` does, unless the folder has seen the file before.
+// apply executes the statements one request each, as `nervix -f` does, unless the directory has seen the file before.
 func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *rerun) error {
 	if again.due(r.node.Control().State()) {
 		return again.apply(ctx, r)
@@ -230,7 +245,7 @@ func (r *fileRun) written(ctx context.Context, s ast.Statement) error {
 		return nil
 	}
 	if defects[0].Code == fault.DomainExists {
-		defects[0].Hint = "a run goes on where the last one ended only if its file defines everything once, without steps like BEGIN, ALTER or DROP"
+		defects[0].Hint = "to resume from --data, a program must define each object once, without BEGIN, ALTER or DROP"
 	}
 	return r.refuse(defects)
 }
@@ -251,8 +266,8 @@ func (r *fileRun) execute(ctx context.Context, text string) fault.Diagnostics {
 // errIdle ends a run that would wait for nothing.
 var errIdle = errors.New("nothing runs")
 
-// survey looks at what runs after the last statement, and says what its author may not expect.
-func (r *fileRun) survey(path string) error {
+// checkRunning warns about programs that read nothing, leave a relay unread, or never end.
+func (r *fileRun) checkRunning(path string) error {
 	state, sources := r.node.Control().State(), 0
 	for _, name := range state.DomainNames() {
 		if d, _ := planner.Read(state.Domains[name], planner.Domain{}); d.Running {
@@ -265,17 +280,17 @@ func (r *fileRun) survey(path string) error {
 	switch {
 	case len(r.node.Engine().Failures()) > 0: // they end the run
 	case sources == 0:
-		return fmt.Errorf("%w after the last statement of %s\n  hint: a file that is to read something has an INGESTOR and ends with START;", errIdle, path)
+		return fmt.Errorf("%w after the last statement of %s\n  hint: a program needs an INGESTOR and ends with START;", errIdle, path)
 	case r.node.Engine().Progress().Finite == 0:
-		fmt.Fprintf(stderr, "nervixd: no finite source runs after the last statement of %s, so this run ends with an interrupt (Ctrl-C)\n"+
-			"  hint: the sources that run wait for more (FOLLOW); without FOLLOW a file is read to its end and the run ends by itself\n", path)
+		fmt.Fprintf(stderr, "nervixd: no finite source runs after the last statement of %s; press Ctrl-C to stop\n"+
+			"  hint: FOLLOW waits for new data; remove it to stop at the end of the input\n", path)
 	}
 	return nil
 }
 
 // watch returns when every finite source is finished with nothing unresolved, when a source is blocked and the rest has settled, when a
 // node failed, or when a signal came.
-func (r *fileRun) watch(ctx context.Context) error {
+func (r *fileRun) watch(ctx context.Context, o runOptions) error {
 	var moved engine.Progress
 	movedAt, blockedSince := osclock.Mono(), osclock.Mono()
 	for {
@@ -295,9 +310,10 @@ func (r *fileRun) watch(ctx context.Context) error {
 			return nil
 		case p.Finite > 0 && p.Blocked > 0 && p.Finished+p.Blocked == p.Finite && !p.Busy && now.Sub(blockedSince) >= blockedAfter:
 			return r.blocked()
-		case p.Failing != "" && (now.Sub(movedAt) >= stuckAfter || outputGone()):
-			fmt.Fprintln(stderr, "nervixd: a node failed and nothing moves any more:", p.Failing)
-			return failed{}
+		case p.Failing != "" && o.piped.Load() && outputGone():
+			return errOutputClosed
+		case p.Failing != "" && now.Sub(movedAt) >= stuckAfter:
+			return fmt.Errorf("%w: %s", errStalled, p.Failing)
 		}
 		if p.Finite > 0 && p.Ended+p.Blocked == p.Finite {
 			r.node.Engine().Flush() // no more rows come, so none waits for the end of a FLUSH EACH
@@ -317,7 +333,7 @@ func (r *fileRun) blocked() error {
 	return failed{}
 }
 
-// upload executes UPLOAD RESOURCE of the file. The folder is relative to the working directory, as in nervix.
+// upload executes UPLOAD RESOURCE of the file. The directory is relative to the working directory, as in nervix.
 func (r *fileRun) upload(ctx context.Context, domain ident.Domain, inside bool, s *ast.Upload) *fault.Diagnostic {
 	refuse := func(code fault.Code, text string) *fault.Diagnostic {
 		d := fault.At(fault.StageAdmit, code, s.Span, text, fault.Lookup(code).Hint)

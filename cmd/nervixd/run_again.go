@@ -21,7 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// rerun takes a file as `nervix apply` does, for a data folder that has a domain which the file creates.
+// rerun takes a file as `nervix apply` does, for a data directory that has a domain which the file creates.
 type rerun struct {
 	program *desired.Program
 	prune   bool

@@ -5,31 +5,43 @@ package main
 import (
 	"context"
 	"log/slog"
+	"strings"
 
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
-// terse keeps the routine of a node out of the log of a run. What a connector prints passes: it may be the user's own program.
-type terse struct{ slog.Handler }
+// runHandler filters the node's log during a run.
+type runHandler struct {
+	slog.Handler
+	verbose bool
+}
 
-// Handle implements slog.Handler.
-func (h terse) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level < slog.LevelWarn && r.Message != supervise.OutputMessage {
+// Handle drops routine messages unless verbose; connector output passes, because it may come from the
+// user's own command. It also drops the write error that `| head` causes, which the run reports once.
+func (h runHandler) Handle(ctx context.Context, r slog.Record) error {
+	if !h.verbose && r.Level < slog.LevelWarn && r.Message != supervise.OutputMessage {
 		return nil
+	}
+	for a := range r.Attrs {
+		// The error comes from another process as text.
+		if a.Key == "error" && strings.Contains(a.Value.String(), "write standard output: broken pipe") {
+			return nil
+		}
 	}
 	return h.Handler.Handle(ctx, r)
 }
 
 // WithAttrs implements slog.Handler.
-func (h terse) WithAttrs(attrs []slog.Attr) slog.Handler { return terse{h.Handler.WithAttrs(attrs)} }
+func (h runHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return runHandler{h.Handler.WithAttrs(attrs), h.verbose}
+}
 
 // WithGroup implements slog.Handler.
-func (h terse) WithGroup(name string) slog.Handler { return terse{h.Handler.WithGroup(name)} }
+func (h runHandler) WithGroup(name string) slog.Handler {
+	return runHandler{h.Handler.WithGroup(name), h.verbose}
+}
 
-// nodeLog is the log of the node inside a run.
+// nodeLog returns the logger of the node inside a run.
 func (o runOptions) nodeLog(log *slog.Logger) *slog.Logger {
-	if o.verbose || o.logFormat == "json" {
-		return log
-	}
-	return slog.New(terse{log.Handler()})
+	return slog.New(runHandler{log.Handler(), o.verbose || o.logFormat == "json"})
 }

@@ -29,7 +29,7 @@ func outputGone() bool {
 // unclosed fails a run whose sink took all rows and failed afterwards, as a program can.
 func unclosed(e *engine.Engine) error {
 	if e.SinkUnclosed() {
-		return errors.New("a sink failed at its end, so its output may be unfinished; the warning above says why")
+		return errors.New("a sink did not finish, so its output may be incomplete; see the warning above")
 	}
 	return nil
 }

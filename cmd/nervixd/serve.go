@@ -60,17 +60,17 @@ Exit codes:
 		RunE: func(*cobra.Command, []string) error { return serve(o) },
 	}
 	f := c.Flags()
-	f.StringVar(&o.data, "data", "", "data folder, made when it is missing (required)")
-	f.StringVar(&o.connectors, "connectors", "", "folder of connectors that add to the built-in ones or replace them (default: connectors beside this binary)")
+	f.StringVar(&o.data, "data", "", "data directory, created if missing (required)")
+	f.StringVar(&o.connectors, "connectors", "", "directory of additional or replacement connectors (default: connectors next to this binary)")
 	f.StringVar(&o.session, "session-listen", "127.0.0.1:47391", "UDP address of client sessions; port 0 picks a free one")
-	f.StringArrayVar(&o.advertise, "session-advertise", nil, "`HOST[:PORT]` by which clients reach the node; repeatable: all go into the certificate, the first into context.json")
+	f.StringArrayVar(&o.advertise, "session-advertise", nil, "`HOST[:PORT]` that clients connect to; repeatable: all are added to the certificate, the first to context.json")
 	f.StringVar(&o.http, "http-listen", "127.0.0.1:47420", "TCP address of the HTTP listener, which serves nothing in this version")
 	f.StringVar(&o.admin, "admin-listen", "127.0.0.1:47430", "TCP address of health, metrics and profiles")
-	f.StringVar(&o.fileRoot, "file-root", "", "folder below which files may be read and written (default: the working directory)")
-	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long admitted work may settle on a stop")
-	f.DurationVar(&o.shutdown, "shutdown-timeout", 0, "how long a whole stop may take; then the process exits 1 (default: --drain-timeout and 20s)")
+	f.StringVar(&o.fileRoot, "file-root", "", "directory that pipelines may read and write (default: the working directory)")
+	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long rows in flight and sink commands may take to finish when stopping")
+	f.DurationVar(&o.shutdown, "shutdown-timeout", 0, "exit 1 if shutdown takes longer than this (default: --drain-timeout plus 20s)")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
-	f.BoolVar(&o.allowExec, "allow-exec", false, "let clients of the connector pipe run programs, as the user of this process")
+	f.BoolVar(&o.allowExec, "allow-exec", false, "allow the pipe connector to run shell commands as this user")
 	o.guests.flags(f)
 	o.clusterOptions.flags(f)
 	return c
@@ -92,7 +92,7 @@ func serve(o serveOptions) error {
 	entering, release := guardStop(ctx, o.shutdown, log)
 	defer release()
 	opening := ctx
-	if o.link == "" { // a start that waits for nobody is finished first (D-002)
+	if o.link == "" { // a start that waits for nobody is finished first
 		opening = context.WithoutCancel(ctx)
 	}
 	n, err := daemon.Open(opening, daemon.Options{
@@ -116,7 +116,7 @@ func serve(o serveOptions) error {
 	failure := n.Wait(ctx)
 	beginStop()
 	if n.Err() == nil {
-		log.Info("stopping: intake ends, admitted work settles", "timeout", o.drain.String())
+		log.Info("stopping: draining the rows in flight", "timeout", o.drain.String())
 	}
 	if err := cmp.Or(failure, n.Stop(o.drain, entering)); err != nil {
 		return err
@@ -128,7 +128,7 @@ func serve(o serveOptions) error {
 // prepare checks the flags and makes the logger.
 func prepare(o *serveOptions) (*slog.Logger, error) {
 	if o.data == "" {
-		return nil, usage("--data names no folder")
+		return nil, usage("--data DIR is required")
 	}
 	log, err := nodeLogger(os.Stderr, o.logFormat)
 	if err != nil {
@@ -162,7 +162,7 @@ func prepare(o *serveOptions) (*slog.Logger, error) {
 	return log, nil
 }
 
-// fileRoot makes the folder absolute; it must exist.
+// fileRoot makes the directory absolute; it must exist.
 func fileRoot(path string) (string, error) {
 	if path == "" {
 		path = "."
@@ -175,7 +175,7 @@ func fileRoot(path string) (string, error) {
 		return "", usage("--file-root: " + err.Error())
 	}
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
-		return "", usage("--file-root " + path + " is not a folder")
+		return "", usage("--file-root " + path + " is not a directory")
 	}
 	return path, nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// signalDebounce is the time within which repeated signals count as one request. timeout(1) signals
+// signalDebounce is the time within which repeats of a signal count as one request. timeout(1) signals
 // both its child and the process group.
 const signalDebounce = 200 * time.Millisecond
 
@@ -30,15 +30,16 @@ func stopSignals() (context.Context, func()) {
 	}
 	done := make(chan struct{})
 	go func() {
+		var first os.Signal
 		select {
-		case <-signals:
-		case <-hangUps:
+		case first = <-signals:
+		case first = <-hangUps:
 		case <-done:
 			return
 		}
 		debounce := osclock.After(signalDebounce)
 		cancel()
-		if awaitSignal(signals, debounce, done) {
+		if awaitSignal(signals, first, debounce, done) {
 			exitSaying(func() { fmt.Fprintln(os.Stderr, "nervixd: second signal, exiting at once") })
 		}
 	}()
@@ -52,12 +53,13 @@ func stopSignals() (context.Context, func()) {
 	}
 }
 
-// awaitSignal reports whether a signal arrives after the debounce deadline and before done is closed.
-func awaitSignal(signals <-chan os.Signal, debounce osclock.Deadline, done <-chan struct{}) bool {
+// awaitSignal reports whether a signal arrives before done is closed. It ignores repeats of the
+// first signal until the debounce deadline.
+func awaitSignal(signals <-chan os.Signal, first os.Signal, debounce osclock.Deadline, done <-chan struct{}) bool {
 	for {
 		select {
-		case <-signals:
-			if debounce.Left() <= 0 {
+		case s := <-signals:
+			if s != first || debounce.Left() <= 0 {
 				return true
 			}
 		case <-done:

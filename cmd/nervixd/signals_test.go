@@ -45,7 +45,7 @@ func TestARepeatedSignalCountsOnce(t *testing.T) {
 		signals <- syscall.SIGTERM
 		close(done)
 	}()
-	if awaitSignal(signals, osclock.After(time.Hour), done) {
+	if awaitSignal(signals, syscall.SIGTERM, osclock.After(time.Hour), done) {
 		t.Error("a signal within the debounce time forces an exit")
 	}
 }

@@ -15,7 +15,7 @@ import (
 // teardownTime is what the default of --shutdown-timeout adds to --drain-timeout, so that a long drain is not cut short by a flag nobody gave.
 const teardownTime = 20 * time.Second
 
-// guardStop ends the process when a stop takes longer than timeout, counted from the end of stopping (D-004, D-006). It needs no lock of the node,
+// guardStop ends the process when a stop takes longer than timeout, counted from the end of stopping. It needs no lock of the node,
 // and no reader of the log. entering tells it the phase; release ends the guard.
 func guardStop(stopping context.Context, timeout time.Duration, log *slog.Logger) (entering func(phase string), release func()) {
 	var phase atomic.Value
@@ -24,7 +24,7 @@ func guardStop(stopping context.Context, timeout time.Duration, log *slog.Logger
 	context.AfterFunc(stopping, func() {
 		if osclock.Wait(guarding, timeout) == nil {
 			exitSaying(func() {
-				log.Error("--shutdown-timeout has passed; what had not settled is read again", "phase", phase.Load(), "outcome", "forced", "timeout", timeout.String())
+				log.Error("--shutdown-timeout has passed; unacknowledged rows will be redelivered", "phase", phase.Load(), "outcome", "forced", "timeout", timeout.String())
 			})
 		}
 	})

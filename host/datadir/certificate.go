@@ -119,7 +119,7 @@ func (d *Dir) authority(at time.Time) (tls.Certificate, error) {
 	return d.makePair("ca", template, nil)
 }
 
-// redate gives the authority other dates under the same name and key, so that clients who hold its former certificate go on trusting the node.
+// redate returns the authority other dates under the same name and key, so that clients who hold its former certificate go on trusting the node.
 func (d *Dir) redate(authority tls.Certificate, template *x509.Certificate) (tls.Certificate, error) {
 	template.RawSubject, template.SubjectKeyId = authority.Leaf.RawSubject, authority.Leaf.SubjectKeyId
 	der, err := x509.CreateCertificate(rand.Reader, template, template, authority.Leaf.PublicKey, authority.PrivateKey)
@@ -169,7 +169,7 @@ func (d *Dir) server(at time.Time, authority tls.Certificate, hosts []string) (t
 	return d.makePair("server", template, &authority)
 }
 
-// current says whether a certificate can go on being shown.
+// current reports whether a certificate can go on being shown.
 func current(leaf *x509.Certificate, at time.Time, authority *x509.Certificate, hosts []string) bool {
 	if leaf.CheckSignatureFrom(authority) != nil || !lasts(leaf, at) {
 		return false

@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// Names inside the folder.
+// Names inside the directory.
 const (
 	identityName    = "identity"
 	incarnationName = "incarnation"
@@ -26,7 +26,7 @@ const (
 	contextName     = "context.json"
 )
 
-// Dir is an open, locked data folder. Close releases the lock.
+// Dir is an open, locked data directory. Close releases the lock.
 type Dir struct {
 	replacedCA atomic.Pointer[x509.Certificate]
 
@@ -37,7 +37,7 @@ type Dir struct {
 	created     bool
 }
 
-// Open takes the folder for this process, makes it if it is missing or empty, and counts the start. now dates the identity of a new
+// Open takes the directory for this process, makes it if it is missing or empty, and counts the start. now dates the identity of a new
 // cluster. Faults, all with exit 3: daemon.locked with the holder's process id, daemon.foreign, daemon.newer, daemon.damaged.
 func Open(path string, now vtime.UTC) (*Dir, error) {
 	d, err := take(path)
@@ -54,7 +54,7 @@ func Open(path string, now vtime.UTC) (*Dir, error) {
 	return d, nil
 }
 
-// take makes and locks a folder that is not foreign.
+// take makes and locks a directory that is not foreign.
 func take(path string) (*Dir, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -64,7 +64,7 @@ func take(path string) (*Dir, error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(path, folderMode); err != nil {
-		return nil, fmt.Errorf("making the data folder: %w", err)
+		return nil, fmt.Errorf("creating the data directory: %w", err)
 	}
 	lock, err := acquire(path)
 	if err != nil {
@@ -73,7 +73,7 @@ func take(path string) (*Dir, error) {
 	return &Dir{path: path, lock: lock}, nil
 }
 
-// judgeBefore refuses a foreign folder before anything is written into it.
+// judgeBefore refuses a foreign directory before anything is written into it.
 func judgeBefore(path string) error {
 	info, err := os.Stat(path)
 	switch {
@@ -82,7 +82,7 @@ func judgeBefore(path string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return foreign(path, "it is not a folder")
+		return foreign(path, "it is not a directory")
 	}
 	if HasNode(path) || exists(filepath.Join(path, joiningName)) {
 		return nil
@@ -93,7 +93,7 @@ func judgeBefore(path string) error {
 	}
 	for _, e := range entries {
 		switch e.Name() {
-		case lockName, identityName + temporarySuffix, joiningName + temporarySuffix, "lost+found": // a first start was cut here, or the folder is a mount point
+		case lockName, identityName + temporarySuffix, joiningName + temporarySuffix, "lost+found": // a first start was cut here, or the directory is a mount point
 		case incarnationName, tlsName, adminName:
 			return damaged(path, fmt.Errorf("%s is missing beside %s", identityName, e.Name()))
 		default:
@@ -108,7 +108,7 @@ func (d *Dir) start(now vtime.UTC) error {
 	content, err := readSealed(d.join(identityName))
 	switch {
 	case errors.Is(err, os.ErrNotExist) && exists(d.join(joiningName)):
-		return foreign(d.path, "a join was begun in it; end it with the same --join, or empty the folder")
+		return foreign(d.path, "it holds an unfinished join; finish it with the same --join, or empty the directory")
 	case errors.Is(err, os.ErrNotExist):
 		return d.create(now)
 	case err == nil:
@@ -118,7 +118,7 @@ func (d *Dir) start(now vtime.UTC) error {
 	case errors.Is(err, errMagic):
 		return foreign(d.path, "file "+identityName+": "+err.Error())
 	case errors.Is(err, errNewer):
-		return fault.New(fault.DaemonNewer, "datadir.Open", ident.Ref{}, "data folder "+d.path, err)
+		return fault.New(fault.DaemonNewer, "datadir.Open", ident.Ref{}, "data directory "+d.path, err)
 	case err != nil:
 		return damaged(d.path, fmt.Errorf("file %s: %w", identityName, err))
 	}
@@ -170,10 +170,10 @@ func (d *Dir) count(n ident.Incarnation) error {
 	return nil
 }
 
-// Close releases the folder.
+// Close releases the directory.
 func (d *Dir) Close() error { return d.lock.Close() }
 
-// Path is the absolute path of the folder.
+// Path is the absolute path of the directory.
 func (d *Dir) Path() string { return d.path }
 
 // Identity says whose data this is.
@@ -182,10 +182,10 @@ func (d *Dir) Identity() Identity { return d.identity }
 // Incarnation is the number of this start, from 1.
 func (d *Dir) Incarnation() ident.Incarnation { return d.incarnation }
 
-// Created says that this start made the folder.
+// Created says that this start made the directory.
 func (d *Dir) Created() bool { return d.created }
 
-// Sub gives the path of a folder inside, for another package, and makes it.
+// Sub returns the path of a directory inside, for another package, and makes it.
 func (d *Dir) Sub(name string) (string, error) {
 	path := d.join(name)
 	if err := os.MkdirAll(path, folderMode); err != nil {
@@ -199,9 +199,9 @@ func (d *Dir) join(names ...string) string {
 }
 
 func foreign(path, why string) error {
-	return fault.New(fault.DaemonForeign, "datadir.Open", ident.Ref{}, path+" is not a Nervix data folder: "+why, nil)
+	return fault.New(fault.DaemonForeign, "datadir.Open", ident.Ref{}, path+" is not a Nervix data directory: "+why, nil)
 }
 
 func damaged(path string, err error) error {
-	return fault.New(fault.DaemonDamaged, "datadir.Open", ident.Ref{}, "data folder "+path, err)
+	return fault.New(fault.DaemonDamaged, "datadir.Open", ident.Ref{}, "data directory "+path, err)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// formedName is the file that says that the cluster of this folder was formed and how far its control plane had come.
+// formedName is the file that says that the cluster of this directory was formed and how far its control plane had come.
 const formedName = "formed"
 
 // Formed reads the highest revision of the control plane that is known to have been applied here. formed is false before the first one. A log
@@ -37,7 +37,7 @@ func (d *Dir) Formed() (revision ident.Revision, formed bool, err error) {
 	if err == nil {
 		err = errDamaged
 	}
-	return 0, false, damaged(d.path, fmt.Errorf("file %s cannot be read as what it is: %w", formedName, err))
+	return 0, false, damaged(d.path, fmt.Errorf("file %s is corrupt: %w", formedName, err))
 }
 
 // SetFormed records a revision that was applied. It is durable when it returns.
@@ -45,7 +45,7 @@ func (d *Dir) SetFormed(revision ident.Revision) error {
 	return replace(d.join(formedName), seal(fmt.Sprintf("revision %d\n", revision)), privateFile)
 }
 
-// Lost lists the names inside a formed folder that must be there and are not: without this check a lost file would quietly be made anew.
+// Lost lists the names inside a formed directory that must be there and are not: without this check a lost file would quietly be made anew.
 func (d *Dir) Lost(names ...string) []string {
 	var lost []string
 	for _, name := range names {

@@ -15,13 +15,13 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// FormatVersion is the version of the data folder that this program writes. It reads this version and no other.
+// FormatVersion is the version of the data directory that this program writes. It reads this version and no other.
 const FormatVersion = 1
 
 // magic is the first line of the identity file.
 const magic = "nervix data folder"
 
-// Identity says whose data a folder holds. It is written once.
+// Identity says whose data a directory holds. It is written once.
 type Identity struct {
 	Node ident.Node
 	// Cluster is a UUIDv7 made with the cluster.
@@ -99,7 +99,7 @@ func seal(lines string) []byte {
 func unseal(content []byte) ([]string, error) {
 	at := bytes.LastIndex(content, []byte("\n"+sealWord))
 	if at < 0 || !bytes.Equal(seal(string(content[:at+1])), content) {
-		return nil, fmt.Errorf("%w: the digest does not fit", errDamaged)
+		return nil, fmt.Errorf("%w: checksum mismatch", errDamaged)
 	}
 	return strings.Split(string(content[:at]), "\n"), nil
 }

@@ -35,7 +35,7 @@ type Peer struct {
 	Incarnation ident.Incarnation `json:"incarnation"`
 }
 
-// Grant gathers what this folder shares with every node of its cluster.
+// Grant gathers what this directory shares with every node of its cluster.
 func (d *Dir) Grant(to ident.Node, peers map[ident.Node]Peer) (g Grant, err error) {
 	g.Node, g.Peers = to, peers
 	if g.CAPEM, err = os.ReadFile(d.join(tlsName, "ca.pem")); err != nil {
@@ -58,7 +58,7 @@ func (d *Dir) Peers() (map[ident.Node]Peer, error) {
 	return peers, readJSON(d.path, peersName, &peers)
 }
 
-// HasNode says whether a folder has been given to a node.
+// HasNode reports whether a directory has been given to a node.
 func HasNode(path string) bool { return exists(filepath.Join(path, identityName)) }
 
 func exists(path string) bool {
@@ -66,7 +66,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Applicant is a locked folder that waits for its identity. One of Complete, Abandon and Close ends it.
+// Applicant is a locked directory that waits for its identity. One of Complete, Abandon and Close ends it.
 type Applicant struct {
 	dir Dir
 	// Claim is random, durable, and the same after a crash.
@@ -75,7 +75,7 @@ type Applicant struct {
 	Resumed bool
 }
 
-// BeginJoin takes a folder that is missing, empty, or was left by a join. Faults are those of Open.
+// BeginJoin takes a directory that is missing, empty, or was left by a join. Faults are those of Open.
 func BeginJoin(path string) (*Applicant, error) {
 	d, err := take(path)
 	if err != nil {
@@ -96,7 +96,7 @@ func BeginJoin(path string) (*Applicant, error) {
 	return a, nil
 }
 
-// Complete stores the grant. The identity comes last: with it the folder is a node's, without it the join is made again.
+// Complete stores the grant. The identity comes last: with it the directory is a node's, without it the join is made again.
 func (a *Applicant) Complete(cluster ident.Reference, g Grant) error {
 	defer a.Close()
 	d := &a.dir
@@ -112,7 +112,7 @@ func (a *Applicant) Complete(cluster ident.Reference, g Grant) error {
 	return replace(d.join(identityName), encodeIdentity(Identity{Node: g.Node, Cluster: cluster}), publicFile)
 }
 
-// Abandon leaves the folder empty after a refusal. The claim of an earlier process stays: it may have been made with another invite.
+// Abandon leaves the directory empty after a refusal. The claim of an earlier process stays: it may have been made with another invite.
 func (a *Applicant) Abandon() error {
 	if a.Resumed {
 		return a.Close()
@@ -120,5 +120,5 @@ func (a *Applicant) Abandon() error {
 	return errors.Join(os.Remove(a.dir.join(joiningName)), os.Remove(a.dir.join(lockName)), a.Close())
 }
 
-// Close releases the folder for another attempt.
+// Close releases the directory for another attempt.
 func (a *Applicant) Close() error { return a.dir.Close() }

@@ -18,7 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// acquire locks the folder for this process. The lock belongs to the open file, so it ends with the process however that ends; the
+// acquire locks the directory for this process. The lock belongs to the open file, so it ends with the process however that ends; the
 // process id in the file is for people.
 func acquire(folder string) (*os.File, error) {
 	path := filepath.Join(folder, lockName)
@@ -31,7 +31,7 @@ func acquire(folder string) (*os.File, error) {
 		_ = f.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
 			return nil, fault.New(fault.DaemonLocked, "datadir.Open", ident.Ref{},
-				fmt.Sprintf("data folder %s is in use by %s", folder, holder), nil)
+				fmt.Sprintf("data directory %s is in use by %s", folder, holder), nil)
 		}
 		return nil, fmt.Errorf("locking %s: %w", path, err)
 	}

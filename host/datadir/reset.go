@@ -10,11 +10,11 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
-// resetName is an empty file that asks the node for another password of the first user. Whoever can make it owns the folder, and it holds no
-// password, so only who can read the folder gains from it.
+// resetName is an empty file that asks the node for another password of the first user. Whoever can make it owns the directory, and it holds no
+// password, so only who can read the directory gains from it.
 const resetName = "reset-password"
 
-// RequestReset leaves that request in the folder of a node, whether it runs or not.
+// RequestReset leaves that request in the directory of a node, whether it runs or not.
 func RequestReset(path string) error {
 	if !HasNode(path) {
 		return foreign(path, "it holds no "+identityName)
@@ -22,13 +22,13 @@ func RequestReset(path string) error {
 	return replace(filepath.Join(path, resetName), nil, privateFile)
 }
 
-// ResetRequested says whether a request waits.
+// ResetRequested reports whether a request waits.
 func ResetRequested(path string) bool { return exists(filepath.Join(path, resetName)) }
 
 // EndReset takes the request away.
 func (d *Dir) EndReset() error { return errors.Join(os.Remove(d.join(resetName)), syncFolder(d.path)) }
 
-// InUse says whether a process has the folder open.
+// InUse reports whether a process has the directory open.
 func InUse(path string) bool {
 	if !exists(filepath.Join(path, lockName)) {
 		return false

@@ -65,7 +65,7 @@ func Discover(dir string) (map[string]Installed, []error) {
 		kind := strings.TrimPrefix(name, descriptor.Prefix)
 		c, err := load(filepath.Join(abs, e.Name()), binaryOf(abs, name, kind), kind)
 		if first, twice := found[kind]; twice && err == nil {
-			err = fmt.Errorf("%s is passed over for %s; remove one of them", e.Name(), first.DescriptorPath)
+			err = fmt.Errorf("%s is ignored in favor of %s; remove one of them", e.Name(), first.DescriptorPath)
 		}
 		if err != nil {
 			problems = append(problems, fault.New(fault.PluginDescriptor, "supervise.Discover", ident.Ref{}, "connector "+kind, err))

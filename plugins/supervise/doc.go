@@ -8,8 +8,8 @@
 // process with its channels. A session is one source or sink of the graph: it outlives incarnations, opens a channel in each, and is
 // the only goroutine that calls the session's events.
 //
-// What the host never does: wait for a connector without a bound (P-008), trust a byte of it (P-012), or judge a row because a process
-// died (P-007). A connector that breaks the protocol is cut off: its process is killed, reported, and started again with backoff.
+// What the host never does: wait for a connector without a bound, trust a byte of it, or judge a row because a process
+// died. A connector that breaks the protocol is cut off: its process is killed, reported, and started again with backoff.
 //
 // Goroutines: one per kind (process), one per incarnation for reading (link), one for pings, one per session. Host.Close ends all.
 package supervise

@@ -335,7 +335,7 @@ func TestViolationsAreCutOff(t *testing.T) {
 			src.State(connector.Lost)
 			src.State(connector.Open)
 			until(src, 2, "1000")
-			book.await(t, "connector is cut off", text)
+			book.await(t, "killing the connector", text)
 			if st := statusOf(h, "faulty"); st.Restarts != 1 {
 				t.Errorf("%+v", st)
 			}
@@ -357,7 +357,7 @@ func TestWrongAnswersFailTheAttempt(t *testing.T) {
 			}
 			sink.State(connector.Open)
 			sink.Write("a", "b", "c")
-			book.await(t, "connector is cut off")
+			book.await(t, "killing the connector")
 		})
 	}
 }

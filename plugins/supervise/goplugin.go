@@ -33,7 +33,7 @@ type GoPlugin struct {
 	Log    *slog.Logger
 }
 
-// maxRunDir leaves room for `/plugin-dirNNNNNNNNNN/pluginNNNNNNNNNN` within the 107 bytes of a socket path (B06).
+// maxRunDir leaves room for `/plugin-dirNNNNNNNNNN/pluginNNNNNNNNNN` within the 107 bytes of a socket path.
 const maxRunDir = 60
 
 func (g GoPlugin) runDir() string {
@@ -91,7 +91,7 @@ func (g GoPlugin) Launch(ctx context.Context, c Installed) (Running, error) {
 	return p, nil
 }
 
-// launchFault explains a failed start: protocol mismatches apart, since only another build mends them (P-004).
+// launchFault explains a failed start: protocol mismatches apart, since only another build mends them.
 func launchFault(c Installed, p *osProcess, err error) error {
 	text := err.Error()
 	if strings.Contains(text, "incompatible API version") || strings.Contains(text, "incompatible core API version") || strings.Contains(text, "unsupported plugin protocol") {

@@ -93,13 +93,13 @@ func New(o Options) *Host {
 	return h
 }
 
-// Descriptor gives the descriptor of an installed kind, for the checks at CREATE.
+// Descriptor returns the descriptor of an installed kind, for the checks at CREATE.
 func (h *Host) Descriptor(kind string) (descriptor.Descriptor, bool) {
 	c, ok := h.o.Connectors[kind]
 	return c.Descriptor, ok
 }
 
-// Descriptors gives those of all installed kinds, to be read only.
+// Descriptors returns those of all installed kinds, to be read only.
 func (h *Host) Descriptors() map[string]*descriptor.Descriptor {
 	all := make(map[string]*descriptor.Descriptor)
 	for kind, c := range h.o.Connectors {
@@ -158,7 +158,7 @@ func (h *Host) Close(ctx context.Context) error {
 	return err
 }
 
-// process gives the running supervision of a kind.
+// process returns the running supervision of a kind.
 func (h *Host) process(kind string, client map[string]string, subject ident.Ref) (*process, error) {
 	c, ok := h.o.Connectors[kind]
 	if !ok {
@@ -204,7 +204,7 @@ func (h *Host) OpenSource(ctx context.Context, plan connector.SourcePlan, events
 	}
 	d := p.kind.Descriptor
 	if d.Source == nil {
-		return nil, fault.New(fault.PluginRefused, "supervise.OpenSource", plan.Ingestor, "connector "+plan.Kind+" is no source", nil)
+		return nil, fault.New(fault.PluginRefused, "supervise.OpenSource", plan.Ingestor, "connector "+plan.Kind+" is not a source", nil)
 	}
 	if plan.Client, plan.Options, err = checked(plan.Ingestor, d.Client, d.Source.Options, plan.Client, plan.Options); err != nil {
 		return nil, err
@@ -236,7 +236,7 @@ func (h *Host) OpenSink(_ context.Context, plan connector.SinkPlan, events conne
 	}
 	d := p.kind.Descriptor
 	if d.Sink == nil {
-		return nil, fault.New(fault.PluginRefused, "supervise.OpenSink", plan.Emitter, "connector "+plan.Kind+" is no sink", nil)
+		return nil, fault.New(fault.PluginRefused, "supervise.OpenSink", plan.Emitter, "connector "+plan.Kind+" is not a sink", nil)
 	}
 	if plan.Client, plan.Options, err = checked(plan.Emitter, d.Client, d.Sink.Options, plan.Client, plan.Options); err != nil {
 		return nil, err

@@ -237,7 +237,7 @@ func TestStoppedConnectorIsNoticed(t *testing.T) {
 	}
 	src.State(connector.Lost)
 	src.State(connector.Open)
-	book.await(t, "no answer to a ping")
+	book.await(t, "no response to a ping")
 }
 
 func TestStopDuringStart(t *testing.T) {

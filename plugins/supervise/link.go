@@ -144,7 +144,7 @@ func (l *link) awaitClose(ctx context.Context, channel uint32) error {
 	return err
 }
 
-// grant gives a source credit and says so.
+// grant returns a source credit and says so.
 func (l *link) grant(channel uint32, g wire.Credit) error {
 	l.mu.Lock()
 	if in := l.mu.channels[channel]; in != nil {
@@ -183,7 +183,7 @@ const (
 	maxAnswer = 16 << 20
 )
 
-// accept judges a header before its body is read (P-012).
+// accept judges a header before its body is read.
 func (l *link) accept(h wire.Header) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

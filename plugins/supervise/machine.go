@@ -82,7 +82,7 @@ const (
 	lastBackoff  = 5 * time.Second
 	// stableAfter is how long a process has to run until its next failure is treated as the first.
 	stableAfter = 2 * time.Second
-	// stopGrace and termGrace bound the polite part of a stop: together below the 5 s within which a connector has to be gone (P-008).
+	// stopGrace and termGrace bound the polite part of a stop: together below the 5 s within which a connector has to be gone.
 	stopGrace = 2 * time.Second
 	termGrace = time.Second
 )

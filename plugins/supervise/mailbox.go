@@ -32,7 +32,7 @@ func (m *mailbox[T]) put(v T) bool {
 	return true
 }
 
-// take gives everything that waits and keeps spare for reuse.
+// take returns everything that waits and keeps spare for reuse.
 func (m *mailbox[T]) take(spare []T) []T {
 	clear(spare)
 	m.mu.Lock()

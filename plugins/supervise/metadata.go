@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// wantedMetadata gives the metadata columns of the plan's batches. It refuses a plan that requires one which is not offered.
+// wantedMetadata returns the metadata columns of the plan's batches. It refuses a plan that requires one which is not offered.
 func wantedMetadata(plan connector.SourcePlan, offered []descriptor.Column) ([]descriptor.Column, error) {
 	if plan.Metadata == nil {
 		return offered, nil

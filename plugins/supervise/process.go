@@ -214,7 +214,7 @@ func (p *process) note(o occurrence) {
 			p.log.Error("connector could not be started", "reason", o.reason, "last_lines", saidBefore(o.err))
 		}
 	case evCut:
-		p.log.Error("connector is cut off", "reason", o.reason)
+		p.log.Error("killing the connector", "reason", o.reason)
 	case evExited:
 		if p.m.state == stopped {
 			p.log.Info("connector stopped", "reason", o.reason)
@@ -290,7 +290,7 @@ func (p *process) bury(l *link) {
 	l.running.Release()
 }
 
-// configureLink makes the first call and compares capabilities with the descriptor (P-004).
+// configureLink makes the first call and compares capabilities with the descriptor.
 func (p *process) configureLink(ctx context.Context, l *link) error {
 	reply, err := l.control.Configure(ctx, p.configure)
 	if err != nil {
@@ -315,7 +315,7 @@ func (p *process) configureFault(r Running, err error) error {
 	return fault.New(fault.PluginStart, "supervise.configure", ident.Ref{}, "connector "+p.kind.Descriptor.Kind+": "+p.kind.Path, err)
 }
 
-// ping notices a process that hangs (P-007), or that lives on without its data socket.
+// ping notices a process that hangs, or that lives on without its data socket.
 func (p *process) ping(l *link) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -339,7 +339,7 @@ func (p *process) ping(l *link) {
 		call, done := osclock.WithTimeout(ctx, p.pingLimit)
 		defer done()
 		if _, err := l.control.Ping(call, &pluginv1.PingRequest{}); err != nil && ctx.Err() == nil {
-			l.cut("no answer to a ping within " + p.pingLimit.String())
+			l.cut("no response to a ping within " + p.pingLimit.String())
 			cancel()
 		}
 	})
@@ -382,7 +382,7 @@ func (p *process) announceDown(o occurrence) {
 	list := p.listLocked()
 	p.mu.Unlock()
 	if p.m.state == stopped {
-		o.err = nil // the start was given up; that everything ended is told next
+		o.err = nil // the start was canceled; that everything ended is told next
 	}
 	for _, s := range list {
 		s.down(p.link, o.reason, o.err)

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childEnvironment is what a connector inherits; everything else stays with the host, secrets above all (P-011).
+// childEnvironment is what a connector inherits; everything else stays with the host, secrets above all.
 var childEnvironment = []string{"PATH", "HOME", "TMPDIR", "TZ", "LANG", "LC_ALL", "SSL_CERT_FILE", "SSL_CERT_DIR", "GODEBUG"}
 
 // runner starts one connector process for go-plugin: in a process group of its own, with the data socket and the guard pipe, and with
@@ -103,7 +103,7 @@ func (r *runner) spawn() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.mu.aborted {
-		return errors.New("the start was given up")
+		return errors.New("the start was canceled")
 	}
 	// A stopped connector cannot see its guard pipe close, and would keep its locks after the node
 	// died. SIGCONT lets it kill its process group. Unlike SIGKILL, it is harmless when the kernel
@@ -124,7 +124,7 @@ func (r *runner) abort() {
 	r.signal(true, unix.SIGKILL)
 }
 
-// readStdout passes the handshake line on and treats everything else as output of the connector (P-009).
+// readStdout passes the handshake line on and treats everything else as output of the connector.
 func (r *runner) readStdout(handshake *io.PipeWriter) {
 	defer r.output.Done()
 	defer r.stdout.file.Close()
@@ -237,7 +237,7 @@ func (r *runner) Wait(ctx context.Context) error {
 	}
 }
 
-// Diagnose implements runner.Runner: what a person needs when the handshake failed (B03).
+// Diagnose implements runner.Runner: what a person needs when the handshake failed.
 func (r *runner) Diagnose(context.Context) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/wire"
 )
 
-// publishTimeout is how long a sink may be silent about an attempt before its process is taken for hung (P-007).
+// publishTimeout is how long a sink may be silent about an attempt before its process is taken for hung.
 const publishTimeout = 60 * time.Second
 
 // sinkSession is one open sink of the graph over all incarnations of its connector.
@@ -66,10 +66,10 @@ func (s *sinkSession) Close(ctx context.Context) error {
 
 func (s *sinkSession) run() { s.loop(s.handle, s.open, s.late) }
 
-// late takes a process for hung whose sink does not answer (P-007).
+// late takes a process for hung whose sink does not answer.
 func (s *sinkSession) late() {
 	if s.pending {
-		s.link.cut(fmt.Sprintf("%s: no answer to an attempt within %v", s.plan.Emitter, publishTimeout))
+		s.link.cut(fmt.Sprintf("%s: no response to a write within %v", s.plan.Emitter, publishTimeout))
 	}
 }
 
@@ -133,7 +133,7 @@ func (s *sinkSession) giveUp(reason string) {
 	s.retry()
 }
 
-// open makes an attempt in the current incarnation. No refusal is final (nspl 18.2).
+// open makes an attempt in the current incarnation. No refusal is final.
 func (s *sinkSession) open() (ended bool) {
 	if s.plan.Lease.Lapsed() {
 		s.giveUp(leaseEnded)
@@ -192,7 +192,7 @@ func (s *sinkSession) publish(attempt uint64, batches []arrow.RecordBatch) {
 	}
 	bytes, err := s.body.measure(batches)
 	if err != nil {
-		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "the batch is empty or no sink batch", err))
+		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "the batch is empty or has the wrong schema", err))
 		return
 	}
 	ids, size := s.body.ids, s.body.front()+bytes
@@ -245,12 +245,12 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 	}
 	switch {
 	case !s.pending || f.h.Arg != s.attempt || f.body == nil:
-		err = fmt.Errorf("an answer for attempt %d, which is not under way", f.h.Arg)
+		err = fmt.Errorf("a response to attempt %d, which is not in progress", f.h.Arg)
 	case err == nil:
 		err = a.Within(s.first, s.last)
 	}
 	if err != nil {
-		// An answer for something that was not offered, or two, fails the attempt (P-038).
+		// An answer for something that was not offered, or two, fails the attempt.
 		if s.pending {
 			s.pending = false
 			s.refuse(s.attempt, fault.New(fault.PluginViolation, "supervise.Publish", s.plan.Emitter, "", err))
@@ -281,7 +281,7 @@ func (s *sinkSession) violated(err error) {
 // AttemptFailure is the failure of an attempt as the sink told it.
 type AttemptFailure struct {
 	Err error
-	// Delay is the pause the destination asked for (P-043).
+	// Delay is the pause the destination asked for.
 	Delay time.Duration
 	// Definitive says that the sink does not expect a retry to help.
 	Definitive bool
@@ -290,7 +290,7 @@ type AttemptFailure struct {
 // Error is the sink's text.
 func (a *AttemptFailure) Error() string { return a.Err.Error() }
 
-// Unwrap gives the fault.
+// Unwrap returns the fault.
 func (a *AttemptFailure) Unwrap() error { return a.Err }
 
 // RetryAfter is the least pause before the next attempt.

@@ -45,7 +45,7 @@ func (e *startError) Error() string {
 	return e.err.Error() + "; its last output: " + strings.Join(shown, ", ")
 }
 
-// Unwrap gives the failure itself.
+// Unwrap returns the failure itself.
 func (e *startError) Unwrap() error { return e.err }
 
 // saidBefore is the output of the process whose start failed with err, if there was one.

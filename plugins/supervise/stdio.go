@@ -55,7 +55,7 @@ func newOutputLog(log *slog.Logger) *outputLog {
 	return s
 }
 
-// readLines gives each line of r without its end, cut at maxLine, until r ends.
+// readLines returns each line of r without its end, cut at maxLine, until r ends.
 func readLines(r io.Reader, each func(line []byte)) {
 	in := bufio.NewReaderSize(r, maxLine)
 	cut := false

@@ -39,11 +39,11 @@ func TestFoldersThatCannotBeUsed(t *testing.T) {
 		{"foreign", func(t *testing.T, data string) {
 			remove(t, data)
 			nodes.WriteFile(t, data+"/holiday.jpg", []byte("x"))
-		}, []string{"not a Nervix data folder", "holiday.jpg"}},
+		}, []string{"not a Nervix data directory", "holiday.jpg"}},
 		{"a file", func(t *testing.T, data string) {
 			remove(t, data)
 			nodes.WriteFile(t, data, []byte("x"))
-		}, []string{"not a folder"}},
+		}, []string{"not a directory"}},
 	}
 	whole := t.TempDir() + "/whole"
 	root := t.TempDir()

@@ -52,7 +52,7 @@ func run(t *testing.T, root, text string, flags ...string) (c *exec.Cmd, wait fu
 	}
 }
 
-// TestRunOfFollowedFiles: a run with nothing but followed files says that it ends with an interrupt, and does.
+// TestRunOfFollowedFiles: a run with nothing but followed files says that it press Ctrl-C to stop, and does.
 func TestRunOfFollowedFiles(t *testing.T) {
 	root := t.TempDir()
 	w := newWriter(t, root)
@@ -68,7 +68,7 @@ func TestRunOfFollowedFiles(t *testing.T) {
 	}
 	_ = c.Process.Signal(syscall.SIGINT)
 	f := wait()
-	if f.Code != 0 || !strings.Contains(f.Stderr, "no finite source runs") || !strings.Contains(f.Stderr, "ends with an interrupt") || !strings.Contains(f.Stderr, "(FOLLOW)") {
+	if f.Code != 0 || !strings.Contains(f.Stderr, "no finite source runs") || !strings.Contains(f.Stderr, "press Ctrl-C to stop") || !strings.Contains(f.Stderr, "(FOLLOW)") {
 		t.Errorf("exit %d\n%s\n%s", f.Code, f.Stdout, f.Stderr)
 	}
 }

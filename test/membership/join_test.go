@@ -118,7 +118,7 @@ func TestFlagsThatDoNotGoTogether(t *testing.T) {
 		"--link-listen 0.0.0.0:0":                            "--link-advertise",
 		"--link-listen :0 --link-advertise 127.0.0.1":        "--session-advertise",
 		"--link-listen 127.0.0.1":                            "HOST:PORT",
-		"--link-listen 127.0.0.1:0 --link-advertise 0.0.0.0": "nobody can connect",
+		"--link-listen 127.0.0.1:0 --link-advertise 0.0.0.0": "cannot connect to this",
 		"--link-listen 127.0.0.1:0 --join gone":              "gone",
 		"--join -":                                           "--link-listen",
 		"--nodes 2":                                          "1, 3 or 5",

@@ -57,7 +57,7 @@ func (a access) Clocks(user string) clocks.Permit {
 	}
 }
 
-// while gives a channel that is closed at the first state in which a condition fails.
+// while returns a channel that is closed at the first state in which a condition fails.
 func (a access) while(holds func(*registry.State) bool) (_ <-chan struct{}, release func()) {
 	failed := make(chan struct{})
 	fail := sync.OnceFunc(func() { close(failed) })
@@ -68,7 +68,7 @@ func (a access) while(holds func(*registry.State) bool) (_ <-chan struct{}, rele
 	})
 }
 
-// Operator is the user as whom the owner of the data folder acts: the first user, or another administrator if that is none any more.
+// Operator is the user as whom the owner of the data directory acts: the first user, or another administrator if that is none any more.
 func (n *Node) Operator() ident.Name {
 	if s := n.raft.State(); !s.May(datadir.AdminUser, ident.RightAdmin, "") {
 		return s.Administrators()[0]

@@ -25,7 +25,7 @@ func (n *Node) openClocks(self clock.Authority) {
 	n.ticks = timekeeper.Produce(production)
 }
 
-// followFences installs changes of clock authority ahead of the graph of their revision, so that a takeover never waits for a drain (C-049).
+// followFences installs changes of clock authority ahead of the graph of their revision, so that a takeover never waits for a drain.
 // In a cluster it lets ticks flow between the nodes under those fences.
 func (n *Node) followFences() {
 	n.unfence = n.raft.Watch(func(s *registry.State) { n.clocks.InstallFences(engine.Clocks(s), s.Revision) })
@@ -60,7 +60,7 @@ func (d domainTime) Read(domain ident.Domain, generation ident.Generation) (vtim
 	return now, seen.Mapping.Rate, true
 }
 
-// sessionClocks gives the clocks of the node to sessions.
+// sessionClocks returns the clocks of the node to sessions.
 type sessionClocks struct{ keeper *timekeeper.Keeper }
 
 // Installed implements clocks.Clocks.

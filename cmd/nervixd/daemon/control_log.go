@@ -21,7 +21,7 @@ type controlLog interface {
 	Close() error
 }
 
-// openLog opens Raft's log in the data folder. Nobody ever reads the log of a temporary folder again, so that one is kept in memory and needs
+// openLog opens Raft's log in the data directory. Nobody ever reads the log of a temporary directory again, so that one is kept in memory and needs
 // no election (ADR 0010).
 func (n *Node) openLog() (controlLog, error) {
 	if n.options.Temporary {

@@ -18,7 +18,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
-// executor gives sessions the control plane of this node.
+// executor returns sessions the control plane of this node.
 type executor struct{ n *Node }
 
 // Execute implements commands.Executor.
@@ -63,7 +63,7 @@ func (e executor) Revert(ctx context.Context, r commands.RevertRequest) {
 		return
 	}
 	if err := e.n.control.EndSession(ctx, userName(r.User), id, !r.Later); err != nil {
-		e.n.options.Log.Warn("the open transaction of an ended session stays until it expires", "transaction", id.String(), "error", err)
+		e.n.options.Log.Warn("cannot roll back the transaction of a closed session; it will expire", "transaction", id.String(), "error", err)
 	}
 }
 

@@ -55,7 +55,7 @@ func (f *failedUploads) why(v failedVersion) string {
 	if why, known := f.mu.why[v]; known {
 		return why
 	}
-	return "not known any more, because the node was started since; its log of that time has the reason"
+	return "unknown because the node has restarted; see its earlier log"
 }
 
 // attempt is one upload on its way through the ports of host/session/uploads, which carry its context to each of them and do not tell the one
@@ -90,13 +90,13 @@ func (a *attempt) saw(err error) error {
 func (a *attempt) why() string {
 	switch {
 	case errors.Is(a.err, context.Canceled), errors.Is(a.err, context.DeadlineExceeded):
-		return "the client was gone before its archive ended"
+		return "the client disconnected during the upload"
 	case a.err != nil:
 		return a.err.Error()
 	case a.received:
-		return "what arrived is not what the client announced; upload it again"
+		return "the uploaded data does not match its declared size or checksum; upload it again"
 	default:
-		return "the client was gone before its archive began"
+		return "the client disconnected before the upload"
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 func TestWhyAVersionFailed(t *testing.T) {
 	var f failedUploads
 	first := failedVersion{"d", "models", 1}
-	if why := f.why(first); !strings.Contains(why, "not known any more") {
+	if why := f.why(first); !strings.Contains(why, "node has restarted") {
 		t.Error(why)
 	}
 	f.note(first, "the disk is full")
@@ -24,7 +24,7 @@ func TestWhyAVersionFailed(t *testing.T) {
 		f.note(failedVersion{"d", "models", 2 + n}, "later")
 		f.note(failedVersion{"d", "models", 2 + n}, "last")
 	}
-	if why := f.why(first); !strings.Contains(why, "not known any more") || f.why(failedVersion{"d", "models", 2}) != "last" || len(f.mu.why) != maxFailedUploads {
+	if why := f.why(first); !strings.Contains(why, "node has restarted") || f.why(failedVersion{"d", "models", 2}) != "last" || len(f.mu.why) != maxFailedUploads {
 		t.Errorf("%s, %d kept", why, len(f.mu.why))
 	}
 }
@@ -33,11 +33,11 @@ func TestWhyAVersionFailed(t *testing.T) {
 func TestAttemptCarriesItsError(t *testing.T) {
 	ctx := withAttempt(t.Context())
 	late := context.WithoutCancel(ctx)
-	if why := attemptOf(late).why(); !strings.Contains(why, "gone before") {
+	if why := attemptOf(late).why(); !strings.Contains(why, "disconnected") {
 		t.Error(why)
 	}
 	attemptOf(ctx).received = true
-	if why := attemptOf(late).why(); !strings.Contains(why, "not what the client announced") {
+	if why := attemptOf(late).why(); !strings.Contains(why, "does not match") {
 		t.Error(why)
 	}
 	if err := attemptOf(ctx).saw(errors.New("no room")); err == nil || attemptOf(late).why() != "no room" {

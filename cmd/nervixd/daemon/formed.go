@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// checkFormed refuses a folder that has lost a part of what it held. It is called before any of the parts is opened, because each of them would be
+// checkFormed refuses a directory that has lost a part of what it held. It is called before any of the parts is opened, because each of them would be
 // made anew when it is missing. It returns the revision that the log must reach.
 func (n *Node) checkFormed() (ident.Revision, error) {
 	revision, formed, err := n.dir.Formed()
@@ -51,7 +51,7 @@ func (n *Node) checkReplayed(ctx context.Context, reached ident.Revision) error 
 
 func (n *Node) checkReached(end, reached ident.Revision) error {
 	if end < reached {
-		return n.damage(fmt.Sprintf("has lost definitions: the log in folder raft ends at revision %d, and %d was applied", end, reached))
+		return n.damage(fmt.Sprintf("has lost definitions: the log in directory raft ends at revision %d, and %d was applied", end, reached))
 	}
 	return nil
 }
@@ -60,10 +60,10 @@ func (n *Node) damage(what string) error {
 	if n.linked() {
 		what += ". " + members.Rejoin(n.dir.Identity().Node, n.sockets.Bound.Link)
 	}
-	return fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{}, "data folder "+n.dir.Path()+" "+what, nil)
+	return fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{}, "data directory "+n.dir.Path()+" "+what, nil)
 }
 
-// revisionKeeper writes the highest applied revision into the data folder. It writes beside the way of a command: what it holds may be behind, and
+// revisionKeeper writes the highest applied revision into the data directory. It writes beside the way of a command: what it holds may be behind, and
 // never ahead.
 type revisionKeeper struct {
 	n      *Node
@@ -106,7 +106,7 @@ func (k *revisionKeeper) run() {
 			continue
 		}
 		if err := k.n.dir.SetFormed(ident.Revision(now)); err != nil {
-			k.n.options.Log.Warn("the applied revision could not be noted in the data folder", "error", err)
+			k.n.options.Log.Warn("the applied revision could not be recorded in the data directory", "error", err)
 			continue
 		}
 		written = now

@@ -28,7 +28,7 @@ type GuestOptions struct {
 	Compiler func(engine.Profile, engine.Limits) engine.Compiler
 }
 
-// openGuests opens the engine that runs guests. Compiled modules are kept in the data folder.
+// openGuests opens the engine that runs guests. Compiled modules are kept in the data directory.
 func (n *Node) openGuests() error {
 	cache, err := n.dir.Sub("modules")
 	if err != nil {
@@ -56,7 +56,7 @@ func (n *Node) openGuests() error {
 	return nil
 }
 
-// moduleReady logs how the code of a module came to be, and once why it could not be taken from the cache (A18).
+// moduleReady logs how the code of a module came to be, and once why it could not be taken from the cache.
 func (n *Node) moduleReady(e engine.Event) {
 	if e.Err != nil {
 		return // whoever asked is told
@@ -64,7 +64,7 @@ func (n *Node) moduleReady(e engine.Event) {
 	n.options.Log.Info("guest module is ready", "module", e.Module.String(), "cached", e.FromCache, "cache", e.Cause, "took", e.Took.String())
 }
 
-// readModule gives the bytes of a pinned file of the newest committed state.
+// readModule returns the bytes of a pinned file of the newest committed state.
 func (n *Node) readModule(ctx context.Context, pin protocol.Pin) ([]byte, error) {
 	ref := ident.Ref{Domain: pin.Domain, Kind: ident.KindResource, Name: pin.Resource}
 	version := committedVersion(n.raft.State(), pin)
@@ -97,7 +97,7 @@ func committedVersion(s *registry.State, pin protocol.Pin) *registry.Version {
 // moduleJudge judges modules for the control plane.
 type moduleJudge struct{ modules *engine.Modules }
 
-// Prepare implements control.Modules. The error has the shape of every failure of a guest (W-251).
+// Prepare implements control.Modules. The error has the shape of every failure of a guest.
 func (j moduleJudge) Prepare(ctx context.Context, m control.ModuleBinding) error {
 	pin := protocol.Pin{Domain: m.Processor.Domain, Resource: m.Resource, Version: m.Version, File: m.File}
 	err := j.modules.Prepare(ctx, pin, m.MaxMemory)

@@ -101,7 +101,7 @@ func (n *Node) checks() []admin.Check {
 	for i, c := range checks[1:] { // their parts are there only after the start
 		checks[1+i].Ready = func() error {
 			if !n.serving.Load() {
-				return errors.New("the node starts")
+				return errors.New("the node is starting")
 			}
 			return c.Ready()
 		}

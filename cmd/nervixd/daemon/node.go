@@ -59,9 +59,9 @@ const closeTimeout = 5 * time.Second
 
 // Options are what a node starts with.
 type Options struct {
-	Data       string // the data folder
+	Data       string // the data directory
 	Temporary  bool   // the caller removes Data when the node ends
-	Connectors string // their folder; empty for the one beside the program
+	Connectors string // their directory; empty for the one beside the program
 	BuiltIn    builtin.Set
 	FileRoot   string   // absolute, without links
 	Private    []string // absolute paths that no connector may touch, beside Data and the programs
@@ -76,13 +76,13 @@ type Options struct {
 	Link, LinkAdvertise string
 	// LinkSocket stands in for Link, for a network that is simulated.
 	LinkSocket net.PacketConn
-	// KeepAddresses notes all listeners in the data folder, not only the link.
+	// KeepAddresses notes all listeners in the data directory, not only the link.
 	KeepAddresses bool
-	// Join makes a folder without a node a member of this invite's cluster; it needs a link.
+	// Join makes a directory without a node a member of this invite's cluster; it needs a link.
 	Join *members.Invite
 
 	// LogFailed is called, on a goroutine of Raft, when the log can no longer be stored or applied. The reason is logged already, and the node is
-	// of no more use. damaged tells that the fault lies with the data folder.
+	// of no more use. damaged tells that the fault lies with the data directory.
 	LogFailed func(damaged bool)
 }
 
@@ -125,7 +125,7 @@ type Node struct {
 	opened     atomic.Bool
 }
 
-// Open opens the data folder and everything above it, in the order in which each part needs the one before.
+// Open opens the data directory and everything above it, in the order in which each part needs the one before.
 func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n = &Node{options: o, statements: map[ast.NodeVerb]control.NodeStatement{}}
 	defer func() {
@@ -135,7 +135,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		}
 	}()
 
-	// 1. The data folder: lock, identity, incarnation, the first user; the log, and the link to the other nodes.
+	// 1. The data directory: lock, identity, incarnation, the first user; the log, and the link to the other nodes.
 	if err = n.openFolder(ctx); err != nil {
 		return n, err
 	}
@@ -215,7 +215,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	return n, err
 }
 
-// firstUsers reads or makes the credentials of the first user, and gives the users that an empty state begins with. A folder that has reached a
+// firstUsers reads or makes the credentials of the first user, and gives the users that an empty state begins with. A directory that has reached a
 // revision has its users, and spends no time on a hash.
 func (n *Node) firstUsers(reached ident.Revision) (_ []registry.User, err error) {
 	var phc string
@@ -232,7 +232,7 @@ func (n *Node) firstUsers(reached ident.Revision) (_ []registry.User, err error)
 	return []registry.User{{Name: datadir.AdminUser, PHC: phc}}, err
 }
 
-// raftFailed tells that the log of the control plane can no longer be stored or applied. While the node opens it is the folder that is
+// raftFailed tells that the log of the control plane can no longer be stored or applied. While the node opens it is the directory that is
 // damaged, unless the system refused a call.
 func (n *Node) raftFailed(reason string, err error) {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == fault.ClusterRetired {
@@ -243,7 +243,7 @@ func (n *Node) raftFailed(reason string, err error) {
 	if errno := syscall.Errno(0); !n.opened.Load() && !errors.As(err, &errno) {
 		code, damaged = fault.DaemonDamaged, true
 		if fault.Has(err, fault.ControlFormat) {
-			code = fault.ControlFormat // the folder is whole, only of another version
+			code = fault.ControlFormat // the directory is whole, only of another version
 		}
 	}
 	if !n.opened.Load() || n.store.Err() == nil { // else the store has named the disk already
@@ -257,7 +257,7 @@ func (n *Node) openPlugins() error {
 	if folder == "" {
 		self, err := os.Executable()
 		if err != nil {
-			return fmt.Errorf("the folder of the connectors cannot be found, use --connectors: %w", err)
+			return fmt.Errorf("the directory of the connectors cannot be found, use --connectors: %w", err)
 		}
 		folder = filepath.Join(filepath.Dir(self), "connectors")
 	}
@@ -285,8 +285,8 @@ func (n *Node) openPlugins() error {
 // maxRunFolder is the longest path that leaves room for a socket's name: the system bounds the whole at 108 bytes.
 const maxRunFolder = 60
 
-// runFolder is where the sockets of connectors live. A killed host leaves some there, so it is emptied at each start. A data folder with a long
-// path has them in the system's temporary folder.
+// runFolder is where the sockets of connectors live. A killed host leaves some there, so it is emptied at each start. A data directory with a long
+// path has them in the system's temporary directory.
 func (n *Node) runFolder() (string, error) {
 	path := filepath.Join(n.dir.Path(), "run")
 	if len(path) > maxRunFolder {
@@ -369,10 +369,10 @@ func (n *Node) Close() error {
 	return errors.Join(errs...)
 }
 
-// Control gives the control plane of the node.
+// Control returns the control plane of the node.
 func (n *Node) Control() *control.Control { return n.control }
 
-// Engine gives what runs its domains.
+// Engine returns what runs its domains.
 func (n *Node) Engine() *engine.Engine { return n.engine }
 
 // Connectors are those that this node has.

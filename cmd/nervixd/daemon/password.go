@@ -34,7 +34,7 @@ func (n *Node) followPassword() {
 			return
 		}
 	}
-	n.options.Log.Warn("the context file does not hold the present password of the first user, which ALTER USER changed; write it into the file, or use nervixd reset-password", "file", path, "user", datadir.AdminUser)
+	n.options.Log.Warn("the context file does not hold the current password of admin, which ALTER USER changed; write it into the file, or use nervixd reset-password", "file", path, "user", datadir.AdminUser)
 }
 
 // hasher hashes passwords before they are proposed.
@@ -46,7 +46,7 @@ func (hasher) Hash(password string) (string, error) { return users.Hash(password
 // passwords reads hashes from the committed state.
 type passwords struct{ control *control.Control }
 
-// userName is the stored form of a name that a client brings: names are case-insensitive (nspl 1.3).
+// userName is the stored form of a name that a client brings: names are case-insensitive.
 func userName(name string) ident.Name { return ident.Name(strings.ToLower(name)) }
 
 // PasswordHash implements users.Store.

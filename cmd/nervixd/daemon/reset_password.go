@@ -33,7 +33,7 @@ func (f *contextFile) serveReset(ctx context.Context) bool {
 	}
 	err := step()
 	if err != nil && ctx.Err() == nil {
-		f.n.options.Log.Warn("the password of the first user is not reset yet; it is tried again", "error", err)
+		f.n.options.Log.Warn("cannot reset the password of admin; retrying", "error", err)
 	}
 	return err == nil
 }
@@ -50,7 +50,7 @@ func (f *contextFile) reset(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.n.options.Log.Warn("the password was reset by a request in the data folder", "user", datadir.AdminUser)
+	f.n.options.Log.Warn("the password was reset by a request in the data directory", "user", datadir.AdminUser)
 	return f.n.dir.EndReset()
 }
 
@@ -78,7 +78,7 @@ func (n *Node) adoptReset(hash string) bool {
 	}
 	n.admin.Password, n.admin.Chosen = password, false
 	if err := n.dir.SetGeneratedPassword(password); err != nil {
-		n.options.Log.Warn("the password that was reset is not noted in the data folder before the next start", "error", err)
+		n.options.Log.Warn("the password that was reset is not recorded in the data directory before the next start", "error", err)
 	}
 	return true
 }

@@ -11,24 +11,24 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// Wait returns when a node that listens is to be stopped: with nil when ctx ends, else with the failure of its store or of a listener (D-001).
+// Wait returns when a node that listens is to be stopped: with nil when ctx ends, else with the failure of its store or of a listener.
 func (n *Node) Wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
 	case <-n.store.Failed():
-		n.options.Log.Error("the durable store failed; the node stops") // the store has logged why
+		n.options.Log.Error("the durable store failed; shutting down") // the store has logged why
 		return n.store.Err()
 	case <-n.listeners.sessions.Ended():
-		return errors.New("the socket of --session-listen has failed; start the node again")
+		return errors.New("the socket of --session-listen has failed; restart the node")
 	case <-n.listeners.web.Ended():
-		return errors.New("the socket of --http-listen has failed; start the node again")
+		return errors.New("the socket of --http-listen has failed; restart the node")
 	case <-n.health.Ended():
-		return errors.New("the socket of --admin-listen has failed; start the node again")
+		return errors.New("the socket of --admin-listen has failed; restart the node")
 	}
 }
 
-// Stop ends the node in three phases and logs the outcome of each (D-003); entering is told their names. drain bounds the second. Work that it
+// Stop ends the node in three phases and logs the outcome of each; entering is told their names. drain bounds the second. Work that it
 // abandons stays at its source and is no error. A bound of the whole is the caller's, who alone can end the process.
 func (n *Node) Stop(drain time.Duration, entering func(phase string)) (err error) {
 	phase := func(name, failure string, run func() (completed bool)) {
@@ -37,7 +37,7 @@ func (n *Node) Stop(drain time.Duration, entering func(phase string)) (err error
 		if !run() {
 			outcome = failure
 		}
-		n.options.Log.Info("a phase of the stop has ended", "phase", name, "outcome", outcome, "took", osclock.Mono().Sub(began).Round(time.Millisecond).String())
+		n.options.Log.Info("shutdown phase finished", "phase", name, "outcome", outcome, "took", osclock.Mono().Sub(began).Round(time.Millisecond).String())
 	}
 	phase("admission", "", func() bool {
 		if n.listeners != nil {
@@ -55,7 +55,7 @@ func (n *Node) Stop(drain time.Duration, entering func(phase string)) (err error
 }
 
 // Drain hands over the domains that another node can take, stops the intake of the rest, and lets admitted rows and commands settle. It says
-// whether all did in time. Positions that settled are durable when it returns. Clocks, link and replication work throughout (D-024).
+// whether all did in time. Positions that settled are durable when it returns. Clocks, link and replication work throughout.
 func (n *Node) Drain(timeout time.Duration) (completed bool) {
 	log := n.options.Log
 	ctx, cancel := osclock.WithTimeout(context.Background(), timeout)
@@ -63,16 +63,16 @@ func (n *Node) Drain(timeout time.Duration) (completed bool) {
 	moving, moved := osclock.WithTimeout(ctx, timeout/3*2) // a move that hangs leaves time for the domains that stay
 	defer moved()
 	if err := n.handOver(moving); err != nil {
-		log.Warn("not every domain was handed over; the rest drains here", "error", err)
+		log.Warn("some domains could not be moved to other nodes; draining them here", "error", err)
 	}
 	n.engine.Retire()
 	unsettled := n.engine.Drain(ctx)
 	for _, domain := range unsettled {
-		log.Warn("the drain ran out of time; what had not settled is read again after the next start", "domain", domain, "outstanding", n.engine.Outstanding(domain))
+		log.Warn("the drain ran out of time; unacknowledged rows will be redelivered if their source supports it", "domain", domain, "outstanding", n.engine.Outstanding(domain))
 	}
 	commands := n.control.AwaitAdmitted(ctx)
 	if commands > 0 {
-		log.Warn("commands are cut off; what they had committed is completed later", "commands", commands)
+		log.Warn("interrupting commands; committed changes will be completed later", "commands", commands)
 	}
 	n.leave(ctx)
 	return len(unsettled) == 0 && commands == 0

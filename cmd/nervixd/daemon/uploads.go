@@ -69,7 +69,7 @@ type completed struct {
 	resource ident.Ref
 }
 
-// completedVersions gives all completed versions of all domains.
+// completedVersions returns all completed versions of all domains.
 func completedVersions(s *registry.State) []completed {
 	var all []completed
 	for domain, d := range s.Domains {
@@ -142,7 +142,7 @@ func (r received) Stored() uploads.Stored {
 	return uploads.Stored{Digest: v.Digest, ArchiveBytes: v.ArchiveBytes, Bytes: v.Bytes, Files: v.Files}
 }
 
-// UploadFolder uploads a folder of this machine.
+// UploadFolder uploads a directory of this machine.
 func (n *Node) UploadFolder(ctx context.Context, r uploads.Request, directory string) (uploads.Stored, error) {
 	directory, err := client.ExpandHome(directory)
 	if err != nil {
@@ -158,7 +158,7 @@ func (n *Node) UploadFolder(ctx context.Context, r uploads.Request, directory st
 		n.options.Log.Warn("left out of an upload", "path", one.Path, "is", one.Why)
 	}
 	if more > 0 {
-		n.options.Log.Warn("left out of an upload: others that are not named", "number", more)
+		n.options.Log.Warn("more files were left out of an upload", "number", more)
 	}
 	from, to := io.Pipe()
 	sent := make(chan error, 1)

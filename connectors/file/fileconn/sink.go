@@ -67,7 +67,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 	return s.repair()
 }
 
-// create opens the file, making it and its folders; their entries are synced so that a confirmed line cannot vanish with them. It is appended
+// create opens the file, making it and its directories; their entries are synced so that a confirmed line cannot vanish with them. It is appended
 // to, so that no line of somebody else is overwritten.
 func (s *sink) create(name string) (err error) {
 	const flag = os.O_RDWR | os.O_APPEND
@@ -176,7 +176,7 @@ func (s *sink) answer(p sdk.Payloads, a *sdk.Answers) {
 			a.Delivered(p.ID(run), p.ID(i-1))
 		}
 		if i < p.Len() {
-			a.Rejected(p.ID(i), p.ID(i), "the payload holds a line end, so it cannot be one line of a file")
+			a.Rejected(p.ID(i), p.ID(i), "the payload contains a newline, so it cannot be one line of a file")
 		}
 		run = i + 1
 	}

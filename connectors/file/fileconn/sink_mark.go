@@ -24,7 +24,7 @@ func markOutput(f *os.File) {
 	}
 }
 
-// isOutput says whether a file has its name from an emitter. Once it is renamed it has not.
+// isOutput reports whether a file has its name from an emitter. Once it is renamed it has not.
 func isOutput(path string) bool {
 	name := filepath.Base(path)
 	mark := make([]byte, len(name))

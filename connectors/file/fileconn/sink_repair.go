@@ -66,7 +66,7 @@ func (s *sink) repairLines(size int64) (int64, error) {
 	return size, s.file.Sync()
 }
 
-// tornFrom gives where the publication began that a file of this size ends in the middle of; beyond any offset if nothing proves one.
+// tornFrom returns where the publication began that a file of this size ends in the middle of; beyond any offset if nothing proves one.
 func (s *sink) tornFrom(size int64) int64 {
 	note := s.intent.get()
 	if len(note) <= 8 || size%sector != 0 {

@@ -20,14 +20,14 @@ func (s *sink) stay(ctx context.Context) error {
 		return s.wrap(err)
 	}
 	if there, err := os.Stat(s.path); err != nil || !os.SameFile(there, held) {
-		s.log.Warn("the output file was moved or removed; its path is opened anew", "path", s.path)
+		s.log.Warn("the output file was moved or removed; reopening its path", "path", s.path)
 		return s.reopen(ctx)
 	}
 	if s.dirty {
 		return s.cutBack()
 	}
 	if held.Size() < s.size {
-		s.log.Warn("the output file was cut by somebody else; writing goes on at its present end", "path", s.path)
+		s.log.Warn("the output file was truncated by another program; appending at its new end", "path", s.path)
 		if err := s.chooseFormat(); err != nil {
 			return s.wrap(err)
 		}

@@ -129,7 +129,7 @@ func (e *Emitter) Flush() {
 	e.Node().ForceFlush()
 }
 
-// Busy says whether rows are held, worked or published. It looks in the order in which rows move, so that none slips between two looks: from
+// Busy reports whether rows are held, worked or published. It looks in the order in which rows move, so that none slips between two looks: from
 // the node to the held payloads, and from there, as error records, back to the node's outlets.
 func (e *Emitter) Busy() bool { return e.Node().Busy() || e.stats.holding() > 0 || e.Node().Busy() }
 

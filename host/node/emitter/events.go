@@ -30,11 +30,11 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 		e.stats.opened()
 		e.publish(l)
 	case connector.Lost, connector.Failed:
-		// An attempt under way judged nothing; its payloads are offered again in the next epoch (P-041).
+		// An attempt under way judged nothing; its payloads are offered again in the next epoch.
 		e.sink.open, e.sink.under = false, false
 		e.stats.lost(s.Detail)
 		if e.plan.GeneralLog {
-			e.config.Log.Error("the sink was lost; it is opened again", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain, "reason", s.Detail)
+			e.config.Log.Error("the sink is unavailable; retrying", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain, "reason", s.Detail)
 		}
 	}
 }

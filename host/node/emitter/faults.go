@@ -11,11 +11,15 @@ import (
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
+// RejectedBySink is the key in Observation.Rejected of rows that the sink rejected. They also count
+// as emitted.
+const RejectedBySink = "rejected by the sink"
+
 // rejected notes a payload that the sink refused. Each reason gets its line in the log; error records are made for a whole attempt, because
 // that costs a walk over the lineage of the bundle.
 func (e *Emitter) rejected(l *lanes.Lane, p *payloads, row int, reason string) {
 	p.refused = append(p.refused, runtime.Failure{
-		Row: uint32(row), Code: runtime.CodeExternal, Operation: runtime.OpPublish, Index: construct.NoIndex, Reason: reason, Class: "rejected by the sink",
+		Row: uint32(row), Code: runtime.CodeExternal, Operation: runtime.OpPublish, Index: construct.NoIndex, Reason: reason, Class: RejectedBySink,
 	})
 	if e.errors == nil {
 		e.reportRefused(l, p)
@@ -42,7 +46,7 @@ func (e *Emitter) reportRefused(l *lanes.Lane, p *payloads) {
 	e.report(l, e.config.Benches.At(l), failures, src, runtime.LineageAnswers{Lineage: p.lineage, Failures: answers})
 }
 
-// report applies the policy. Error records stay in the branch of their rows (P-042), so each partition of keys has an outlet of its own.
+// report applies the policy. Error records stay in the branch of their rows, so each partition of keys has an outlet of its own.
 func (e *Emitter) report(l *lanes.Lane, w *runtime.Workbench, failures []runtime.Failure, src runtime.Source, answers runtime.Answers) {
 	if len(failures) == 0 {
 		return

@@ -50,7 +50,7 @@ var sinkSchema = arrow.NewSchema([]arrow.Field{
 	{Name: "payload", Type: arrow.BinaryTypes.Binary},
 }, nil)
 
-// releaseSource gives the source rows back; they are kept only for error records.
+// releaseSource returns the source rows back; they are kept only for error records.
 func (p *payloads) releaseSource() {
 	if p.source != nil {
 		p.source.Release()
@@ -193,7 +193,7 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 	}
 	e.stats.failed(failure, wait)
 	if failure != nil && e.sink.failures == 1 && e.plan.GeneralLog {
-		e.config.Log.Error("publishing failed and is tried again", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain, "error", failure)
+		e.config.Log.Error("publishing failed; retrying", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain, "error", failure)
 	}
 	e.retryAfter(l, wait)
 }

@@ -44,7 +44,7 @@ func Serve() {
 type Set struct {
 	// Processes says that main calls Serve, so that this program can be started as a connector.
 	Processes bool
-	// FileInside serves FILE in this process, also in place of a build of it in the folder.
+	// FileInside serves FILE in this process, also in place of a build of it in the directory.
 	FileInside bool
 	// AllowExec lets clients of pipe name a command.
 	AllowExec bool
@@ -52,7 +52,7 @@ type Set struct {
 	Streams *atomic.Bool
 }
 
-// Beside adds the built-in connectors to those of a folder. A program there keeps its place even if it cannot be used: ours would read its
+// Beside adds the built-in connectors to those of a directory. A program there keeps its place even if it cannot be used: ours would read its
 // files in another way.
 func (s *Set) Beside(installed map[string]supervise.Installed, folder string, log *slog.Logger) map[string]supervise.Installed {
 	all := map[string]supervise.Installed{}
@@ -76,7 +76,7 @@ func (s *Set) Beside(installed map[string]supervise.Installed, folder string, lo
 	return all
 }
 
-// replaced says whether the folder has another program for a kind than a build of ours. A folder, as in a source tree, is no program.
+// replaced reports whether the directory has another program for a kind than a build of ours. A directory, as in a source tree, is no program.
 func replaced(folder, kind string) bool {
 	return slices.ContainsFunc([]string{kind, descriptor.Prefix + kind}, func(name string) bool {
 		file := filepath.Join(folder, name)

@@ -34,7 +34,7 @@ func pipeConnector() sdk.Connector {
 	return pipeconn.Connector(s)
 }
 
-// equip gives the connector of the kind pipe what the flags allow.
+// equip returns the connector of the kind pipe what the flags allow.
 func (s *Set) equip(c supervise.Installed) supervise.Installed {
 	c.Admit, c.Unlisted = s.admit, !s.AllowExec && s.Streams == nil
 	if s.Streams == nil {
@@ -60,7 +60,7 @@ func (s *Set) admit(client map[string]string) error {
 	case runs && !s.AllowExec:
 		return errors.New("a 'command' runs only where nervixd was started with --allow-exec")
 	case !runs && s.Streams == nil:
-		return errors.New("only `nervixd run` has standard input and output to give; name a program with CONFIG {'command' = '..'}")
+		return errors.New("only `nervixd run` can use standard input and output; specify a program with CONFIG {'command' = '..'}")
 	case !runs:
 		s.Streams.Store(true)
 	}

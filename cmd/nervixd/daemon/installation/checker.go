@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
-// Checker judges by what only this installation knows: which connectors exist and where files may lie (P-004).
+// Checker judges by what only this installation knows: which connectors exist and where files may lie.
 type Checker struct {
 	Plugins  *supervise.Host
 	FileRoot string

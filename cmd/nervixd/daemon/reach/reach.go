@@ -47,7 +47,7 @@ func parseAdvertised(text string) (client.Address, error) {
 	if host, port, err := net.SplitHostPort(text); err == nil {
 		number, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || number == 0 {
-			return a, errors.New("what follows the colon is no port from 1 to 65535")
+			return a, errors.New("the port must be a number from 1 to 65535")
 		}
 		a = client.Address{Host: host, Port: uint16(number)}
 	} else if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
@@ -56,7 +56,7 @@ func parseAdvertised(text string) (client.Address, error) {
 	a.Host = strings.TrimSuffix(a.Host, ".")
 	switch ip := net.ParseIP(a.Host); {
 	case ip.IsUnspecified():
-		return a, errors.New("nobody can connect to this address")
+		return a, errors.New("clients cannot connect to this address")
 	case ip == nil && !isHostName(a.Host):
 		return a, errors.New("it is neither an IP address nor a host name in ASCII")
 	}

@@ -33,7 +33,7 @@ type Renewal struct {
 	stop func()
 }
 
-// NewRenewal reads or makes the certificates of a folder for the hosts.
+// NewRenewal reads or makes the certificates of a directory for the hosts.
 func NewRenewal(dir *datadir.Dir, hosts func() []string, log *slog.Logger) (*Renewal, error) {
 	c, err := dir.Certificates(osclock.UTC(), hosts()...)
 	if err != nil {
@@ -65,7 +65,7 @@ func (r *Renewal) Watch(published []byte, publish func(authority []byte) error) 
 				return
 			}
 			if err := publish(authority); err != nil {
-				r.log.Warn("the renewed authority cannot be written into the context file; the node tries again", "error", err)
+				r.log.Warn("cannot write the renewed CA certificate to the context file; retrying", "error", err)
 				return
 			}
 			published = authority
@@ -90,7 +90,7 @@ func (r *Renewal) renew() {
 	c, err := r.load()
 	r.failing.Store(err != nil)
 	if err != nil {
-		r.log.Warn("the certificate cannot be renewed; the node shows the one it has and tries again", "until", old.NotAfter, "error", err)
+		r.log.Warn("cannot renew the certificate; keeping the current one and retrying", "until", old.NotAfter, "error", err)
 		return
 	}
 	r.shown.Store(&c)
@@ -102,12 +102,12 @@ func (r *Renewal) renew() {
 // load never makes another authority, which no client would trust.
 func (r *Renewal) load() (datadir.Certificates, error) {
 	if lost := r.dir.Lost("tls/ca.pem"); len(lost) > 0 {
-		return datadir.Certificates{}, fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{}, "data folder "+r.dir.Path()+" has lost "+lost[0], nil)
+		return datadir.Certificates{}, fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{}, "data directory "+r.dir.Path()+" has lost "+lost[0], nil)
 	}
 	return r.dir.Certificates(osclock.UTC(), r.hosts()...)
 }
 
-// Shown gives the certificates in use.
+// Shown returns the certificates in use.
 func (r *Renewal) Shown() *datadir.Certificates { return r.shown.Load() }
 
 // Stop ends Watch and waits for it.

@@ -69,7 +69,7 @@ func main() {
 
 func atStart(kind string) {
 	switch kind {
-	case "chatty": // output before the handshake (P-009)
+	case "chatty": // output before the handshake
 		fmt.Println("starting up ...")
 		fmt.Println("1|not|a|handshake")
 		fmt.Print(strings.Repeat("x", 1<<20), "\n")
