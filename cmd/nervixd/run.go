@@ -150,6 +150,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	}
 	defer stopProfile()
 	r.node = n
+	r.printWarnings(statements)
 	began := osclock.Mono()
 	if err = r.apply(ctx, statements, again); err == nil {
 		err = r.checkRunning(path)

@@ -30,8 +30,8 @@ type Route struct {
 func Check(r Route) (*Plan, fault.Diagnostics) {
 	c := &checker{
 		scope: NewTransformScope(r.Records, r.Output), target: r.Output, input: r.Records.Input, leaving: r.Leaving,
-		options: expr.Options{KeepConstants: r.KeepConstants},
-		plan:    &Plan{target: r.Output, record: expr.RecordOutput, setOp: OpSet},
+		keepConstants: r.KeepConstants,
+		plan:          &Plan{target: r.Output, record: expr.RecordOutput, setOp: OpSet},
 	}
 	c.inherit(r.Construct)
 	c.assignments(r.Construct.Set)
@@ -49,7 +49,7 @@ func Check(r Route) (*Plan, fault.Diagnostics) {
 // comment has the rules. Output is the schema of both the record and the target relay; an INHERIT is refused. The plan runs with RunOver.
 func CheckGenerated(r Route) (*Plan, fault.Diagnostics) {
 	c := &checker{
-		scope: GeneratedScope(r.Records, r.Output), target: r.Output, leaving: r.Leaving, options: expr.Options{KeepConstants: r.KeepConstants},
+		scope: GeneratedScope(r.Records, r.Output), target: r.Output, leaving: r.Leaving, keepConstants: r.KeepConstants,
 		plan: &Plan{target: r.Output, record: expr.RecordOutput, setOp: OpSet, reads: make([]bool, r.Output.Len()), assigned: make([]bool, r.Output.Len())},
 	}
 	c.inherit(r.Construct)
@@ -76,15 +76,19 @@ func CheckErrorRecord(set []ast.Assignment, rec ErrorRecords, target *types.Sche
 }
 
 type checker struct {
-	scope   TransformScope
-	target  *types.Schema
-	input   *types.Schema
-	leaving bool
-	options expr.Options
-	plan    *Plan
-	faults  fault.Diagnostics
+	scope         TransformScope
+	target        *types.Schema
+	input         *types.Schema
+	leaving       bool
+	keepConstants bool
+	plan          *Plan
+	faults        fault.Diagnostics
 	// unsetHint explains why a required field was not inherited.
 	unsetHint string
+}
+
+func (c *checker) options() expr.Options {
+	return expr.Options{KeepConstants: c.keepConstants, Warn: c.scope.warn, NewFeature: c.scope.newFeature}
 }
 
 func (c *checker) report(span fault.Span, code fault.Code, message, hint string) {
@@ -138,7 +142,11 @@ func (c *checker) assignments(set []ast.Assignment) {
 			c.assignNull(a, i, ok)
 			continue
 		}
-		checked, faults := expr.Check(a.Value, c.scope, c.options)
+		options := c.options()
+		if ok {
+			options.Want = c.target.Field(i).Type
+		}
+		checked, faults := expr.Check(a.Value, c.scope, options)
 		c.faults = append(c.faults, faults...)
 		if !ok {
 			continue
@@ -221,7 +229,7 @@ func (c *checker) where(e ast.Expr) {
 	if e == nil {
 		return
 	}
-	checked, faults := expr.CheckPredicate(e, c.scope.Finished(), c.options)
+	checked, faults := expr.CheckPredicate(e, c.scope.Finished(), c.options())
 	if len(faults) > 0 {
 		c.faults = append(c.faults, faults...)
 		return

@@ -156,8 +156,12 @@ var ErrorSchema = types.NewSchema("error", []types.Field{
 })
 
 // CheckFilter compiles a source WHERE or FILTER WHERE.
-func CheckFilter(e ast.Expr, scope expr.Scope) (*expr.Program, fault.Diagnostics) {
-	checked, faults := expr.CheckPredicate(e, scope, expr.Options{})
+func CheckFilter(e ast.Expr, in expr.Scope) (*expr.Program, fault.Diagnostics) {
+	var options expr.Options
+	if s, ok := in.(*scope); ok {
+		options.Warn, options.NewFeature = s.warn, s.newFeature
+	}
+	checked, faults := expr.CheckPredicate(e, in, options)
 	if len(faults) > 0 {
 		return nil, faults
 	}
