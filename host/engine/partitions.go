@@ -56,6 +56,9 @@ func (in inspection) files(plan *model.Ingestor, blockedAt []byte, seen *describ
 		}
 		seen.Files[n] = describe.File{Path: p.Name, Position: in.e.position(p.Position, plan.Source.Kind)}
 	}
+	if n := len(all) - 1; n >= 0 && all[n].Name == plan.Source.Options["path"] {
+		seen.Position = seen.Files[n].Position // a literal path has one current file
+	}
 	if seen.Blocked != nil {
 		seen.Blocked.Path = i.PartitionName(blockedAt)
 	}

@@ -44,38 +44,3 @@ func below(folder, path string) (name string, ok bool) {
 	name, err := filepath.Rel(folder, path)
 	return name, err == nil && filepath.IsLocal(name)
 }
-
-// Match says whether a clean path fits a pattern. Only * is special: it stands for any run of characters within one element of the path, but not
-// for the dot that a hidden name begins with.
-func Match(pattern, path string) bool {
-	for {
-		want, patternRest, deeper := strings.Cut(pattern, "/")
-		name, pathRest, pathDeeper := strings.Cut(path, "/")
-		if deeper != pathDeeper || !matchElement(want, name) {
-			return false
-		}
-		if !deeper {
-			return true
-		}
-		pattern, path = patternRest, pathRest
-	}
-}
-
-func matchElement(pattern, name string) bool {
-	first, pattern, starred := strings.Cut(pattern, "*")
-	if !starred {
-		return first == name
-	}
-	if first == "" && strings.HasPrefix(name, ".") {
-		return false
-	}
-	name, ok := strings.CutPrefix(name, first)
-	for ok {
-		var piece string
-		if piece, pattern, starred = strings.Cut(pattern, "*"); !starred {
-			return strings.HasSuffix(name, piece)
-		}
-		_, name, ok = strings.Cut(name, piece)
-	}
-	return false
-}

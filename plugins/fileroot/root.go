@@ -138,6 +138,18 @@ func (r *Root) Names(folder string) ([]string, error) {
 	return names, err
 }
 
+// Entries lists a directory in order of name. Only Name and Type of an entry are confined to r.
+func (r *Root) Entries(name string) ([]fs.DirEntry, error) {
+	dir, err := r.OpenFile(name, os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	entries, err := dir.ReadDir(-1)
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	return entries, err
+}
+
 // Remove removes a file; of a link, the link.
 func (r *Root) Remove(name string) error {
 	dir, err := r.OpenFile(filepath.Dir(name), folderFlags, 0)

@@ -101,6 +101,7 @@ func TestMatch(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		pattern := rapid.StringOfN(rapid.SampledFrom([]rune("**a?[/")), 0, 6, -1).Draw(t, "pattern")
+		pattern = regexp.MustCompile(`\*+`).ReplaceAllString(pattern, "*") // ** has its own test
 		form := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, "[^/]*") + "$")
 		for range 30 {
 			name := rapid.StringOfN(rapid.SampledFrom([]rune("aa?[/")), 0, 6, -1).Draw(t, "name")

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -40,6 +41,9 @@ type SourceRequest struct {
 	Environment        Environment
 	// Partitions say where a partitioned source resumes, in order of their numbers.
 	Partitions []Partition
+	// Framing is how the ingestor's codec delimits records. Only sources of byte streams need it;
+	// see package textstream.
+	Framing framing.Kind
 }
 
 // SourceOpened describes an open source.

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/internal/simd"
 )
 
@@ -23,6 +24,27 @@ type Lines struct {
 // for each. It stops before a line that needs a closer look: one without its end, one that is empty or begins with a blank or a control
 // character, one with more than longest bytes before its LF. Each position has positionBytes bytes; metadata is as after Append.
 func (b *Batch) AppendLines(text []byte, longest, positionBytes int) Lines {
+	b.takeLines(text, longest)
+	return b.describeLines(positionBytes)
+}
+
+// AppendJSONLines is AppendLines that also stops before a line that fails [framing.LooksWhole].
+func (b *Batch) AppendJSONLines(text []byte, longest, positionBytes int) Lines {
+	before, start := b.Rows(), int32(0)
+	b.takeLines(text, longest)
+	for i, end := range b.ends {
+		if !framing.LooksWhole(text[start:end]) {
+			b.ends, b.payload.offsets = b.ends[:i], b.payload.offsets[:before+i+1]
+			b.payload.values = b.payload.values[:b.payload.offsets[before+i]]
+			break
+		}
+		start = end
+	}
+	return b.describeLines(positionBytes)
+}
+
+// takeLines appends the payloads of leading lines and sets b.ends.
+func (b *Batch) takeLines(text []byte, longest int) {
 	at := b.copyLines(text, longest)
 	values, offsets, ends := b.payload.values, b.payload.offsets, b.ends
 	for len(offsets) <= b.rowLimit && len(values) < b.targetBytes {
@@ -39,7 +61,11 @@ func (b *Batch) AppendLines(text []byte, longest, positionBytes int) Lines {
 		offsets, ends = append(offsets, int32(len(values))), append(ends, int32(at))
 	}
 	b.payload.values, b.payload.offsets, b.ends = values, offsets, ends
-	rows := len(ends)
+}
+
+// describeLines extends the other columns by the rows of takeLines.
+func (b *Batch) describeLines(positionBytes int) Lines {
+	rows := len(b.ends)
 	if b.bad {
 		b.errors = append(b.errors, make([]string, rows)...)
 	}
@@ -50,7 +76,7 @@ func (b *Batch) AppendLines(text []byte, longest, positionBytes int) Lines {
 			m.number = append(m.number, make([]int64, rows)...)
 		}
 	}
-	return Lines{Ends: ends, Positions: b.position.reserve(rows, positionBytes), b: b}
+	return Lines{Ends: b.ends, Positions: b.position.reserve(rows, positionBytes), b: b}
 }
 
 // reserve adds values of one size and gives their bytes, which are not cleared.

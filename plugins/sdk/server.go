@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -184,7 +185,7 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 	}
 	opened, err := src.Open(ctx, SourceRequest{
 		Client: r.GetClient(), Options: r.GetOptions(), Identity: r.GetIdentity(), Position: r.GetPosition(), Environment: env,
-		Partitions: partitionsFromHost(r.GetPartitions()),
+		Partitions: partitionsFromHost(r.GetPartitions()), Framing: framing.Kind(r.GetFraming()),
 	})
 	s.mu.Lock()
 	notices := s.mu.notices

@@ -18,6 +18,7 @@ func (s *sourceSession) callOpen(ctx context.Context, l *link, channel uint32) (
 		return &pluginv1.OpenSourceReply{Refusal: &pluginv1.Refusal{Message: why, Definitive: true}}, nil
 	}
 	r := &pluginv1.OpenSourceRequest{Channel: channel, Client: s.plan.Client, Options: s.plan.Options, Identity: s.identity, Position: s.committed}
+	r.Framing = s.plan.Framing
 	if s.plan.Partitions != nil {
 		all, err := s.plan.Partitions(ctx)
 		if err != nil {

@@ -140,3 +140,31 @@ func TestRunThatLeavesOutAFile(t *testing.T) {
 		}
 	}
 }
+
+// Replacing an ingestor with another path keeps positions and reports a missing file.
+func TestFollowedPathIsEdited(t *testing.T) {
+	o := nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir()}
+	grow(t, o.Root+"/a.log", item(1)+"\n")
+	n := nodes.Start(t, o)
+	s := n.Dial()
+	s.Do(graphOf(o.Root, "'a.log' FOLLOW"))
+	all(t, o.Root, s, 1)
+	edit := func(path string) {
+		for _, create := range nodes.Statements(graphOf(o.Root, path+" FOLLOW")) {
+			if strings.Contains(create, "CREATE INGESTOR") {
+				s.Do("STOP;", "BEGIN;", "DROP INGESTOR feed;", create+";", "COMMIT;", "START;")
+			}
+		}
+	}
+	edit("'typo.log'")
+	await(t, s, "the missing path is reported", func(d described) bool {
+		return len(d.Unread) == 1 && d.Unread[0].Path == "typo.log" && len(d.Files) == 0 && strings.Contains(n.Log(), "typo.log")
+	})
+	grow(t, o.Root+"/a.log", item(2)+"\n")
+	grow(t, o.Root+"/b.log", item(3)+"\n")
+	edit("'*.log'")
+	if repeated := all(t, o.Root, s, 3); repeated != 0 {
+		t.Errorf("%d lines were redelivered", repeated)
+	}
+	n.Stop()
+}

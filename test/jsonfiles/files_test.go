@@ -83,7 +83,7 @@ func TestArchiveCutShortFailsTheRun(t *testing.T) {
 	a := sample(t, "orders")
 	in := savedOnWindows(a.Files[0])
 	in.Data = in.Data[:len(in.Data)-20]
-	if _, done := run(t, a.Comment, in); done.Code != 1 || !strings.Contains(done.Stderr, "cannot be unpacked") {
+	if _, done := run(t, a.Comment, in); done.Code != 1 || !strings.Contains(done.Stderr, "is truncated") {
 		t.Errorf("exit %d:\n%s%s", done.Code, done.Stdout, done.Stderr)
 	}
 }

@@ -11,11 +11,12 @@ import (
 
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
 // lasting are the errors that a retry will not mend.
 var lasting = []error{
-	fileroot.ErrEscapes, fileroot.ErrPrivate, errNotRegular, errEncoding, errTooMany,
+	fileroot.ErrEscapes, fileroot.ErrPrivate, errNotRegular, errEncoding, textstream.ErrUnsupported, errTooMany,
 	fs.ErrNotExist, fs.ErrPermission, syscall.ELOOP, syscall.ENOTDIR, syscall.EISDIR,
 }
 

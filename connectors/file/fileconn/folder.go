@@ -16,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
 	"github.com/nervix-go/nervix/plugins/fileroot"
+	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
 // folder is where a followed file has its name, and where rotation leaves the files that had it before.
@@ -56,7 +57,10 @@ func (d folder) open(name string) (*input, fs.FileInfo, error) {
 		return nil, nil, errors.Join(err, f.Close())
 	}
 	in := &input{raw: f}
-	if packedName(name) && (unpack.Recognizes(f) || !fileroot.Match(d.name, name)) { // an emitter writes plain text under any name
+	format, err := detect(f) // an error recurs in checkEncoding
+	// Only the name identifies an archive whose magic number has not been written yet.
+	in.compressed = format.Compressed() || info.Size() == 0 && packedName(name)
+	if in.compressed || err == nil && format != textstream.UTF8 {
 		in.unpacked = unpack.New(f)
 		in.unpacked.Interrupted = d.resuming.givenUp
 	}

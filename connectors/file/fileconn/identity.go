@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"syscall"
@@ -16,7 +17,7 @@ import (
 // file that grows keeps its identity. The birth tells a file from a later one that got its inode; it is 0 where the file system keeps none, and
 // where the identity is from a version that did not look.
 //
-//	0  u64 device   8  u64 inode   16  u32 hashed bytes   20  32 bytes SHA-256   52  i64 birth, ns
+//	0  u32 device   4  u32 path tag   8  u64 inode   16  u32 hashed bytes   20  32 bytes SHA-256   52  i64 birth, ns
 type identity struct {
 	dev, ino uint64
 	hashed   uint32
@@ -24,7 +25,15 @@ type identity struct {
 	born     int64
 	// emptied is since when a file without bytes has had none, in ns of UTC; else 0. It is stored in place of the hash, with zeros behind it.
 	emptied int64
+	// tag identifies the path under which the file was read, where no name is stored; 0 if unknown.
+	// Version 0.2 reads it as part of the device number and so recognizes the file by content.
+	tag pathTag
 }
+
+// pathTag is a nonzero hash of a path relative to the root.
+type pathTag uint32
+
+func tagOf(name string) pathTag { return pathTag(max(1, crc32.Checksum([]byte(name), castagnoli))) }
 
 const (
 	birthlessBytes = 52
@@ -56,7 +65,7 @@ func identityOf(f *input, hashed int64) (identity, error) {
 // numbers are device and inode; both are 0 where the system tells none.
 func numbers(info os.FileInfo) (dev, ino uint64) {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		return uint64(st.Dev), st.Ino
+		return uint64(uint32(st.Dev)), st.Ino
 	}
 	return 0, 0
 }
@@ -71,7 +80,7 @@ func headOf(f io.ReaderAt, size int64) ([]byte, error) {
 }
 
 func (id identity) bytes() []byte {
-	b := binary.LittleEndian.AppendUint64(make([]byte, 0, identityBytes), id.dev)
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, identityBytes), uint64(id.tag)<<32|id.dev)
 	b = binary.LittleEndian.AppendUint64(b, id.ino)
 	b = binary.LittleEndian.AppendUint32(b, id.hashed)
 	if id.emptied != 0 {
@@ -86,7 +95,8 @@ func parseIdentity(b []byte) (id identity, ok bool) {
 	if len(b) != identityBytes && len(b) != birthlessBytes {
 		return id, false
 	}
-	id.dev, id.ino = binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
+	id.dev, id.tag = uint64(binary.LittleEndian.Uint32(b)), pathTag(binary.LittleEndian.Uint32(b[4:]))
+	id.ino = binary.LittleEndian.Uint64(b[8:])
 	id.hashed = binary.LittleEndian.Uint32(b[16:])
 	copy(id.sum[:], b[20:])
 	if id.hashed == 0 && id.sum != hashOf(nil) {

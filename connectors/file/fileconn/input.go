@@ -16,7 +16,9 @@ import (
 // rotation compresses its file.
 type input struct {
 	raw      *os.File
-	unpacked *unpack.Reader // nil for a plain file
+	unpacked *unpack.Reader // nil for plain UTF-8
+	// compressed distinguishes an archive from text that is only transcoded.
+	compressed bool
 }
 
 func (f *input) packed() bool { return f.unpacked != nil }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+
+	"github.com/nervix-go/nervix/host/codec/framing"
 )
 
 const (
@@ -22,32 +24,30 @@ var bom = []byte("\xef\xbb\xbf")
 // errRewritten says that the file no longer holds what was read last.
 var errRewritten = errors.New("the file was cut or written anew")
 
-// lines cuts a file into lines with one buffer. A line longer than limit is passed over without being kept, so memory stays near
-// limit plus two chunks whatever the file holds.
+// lines splits a file into records using one buffer. An oversized record is skipped without being
+// kept, so memory stays near the limit plus two chunks for any content.
 type lines struct {
 	f     io.ReaderAt
-	limit int
+	split framing.Splitter
 
-	buf      []byte // buf[:from] is history; buf[from:to] is unread; buf[to:] is room
+	buf      []byte // buf[:from] is history, buf[from:to] is unread, buf[to:] is free
 	from, to int
-	at       int64  // offset of buf[from] in the file
-	number   int64  // of the line before
-	check    uint32 // of a position that ends at `at`
-	written  int64  // offset behind the last byte read that is no NUL
+	at       int64  // file offset of buf[from]
+	check    uint32 // checksum of a position that ends at `at`
+	written  int64  // offset after the last byte read that is not NUL
 	eof      bool
-	// tail says that a last line without its end is awaited rather than cut.
+	// tail makes next wait for the rest of an unfinished last record instead of returning it.
 	tail bool
-	// passing says that the line in front, which began at start, is too long and being passed over.
-	passing bool
-	start   int64
+	// irregular is the offset of the last record that was not an ordinary line.
+	irregular int64
 }
 
-// line is one line of the file, or a gap of NUL bytes before one. text is valid until the next call; it is nil when the line is too long.
+// line is one record of the file, or a gap of NUL bytes. text is valid until the next call.
 type line struct {
 	text    []byte
 	tooLong bool
-	// unended says that the file ends within it.
-	unended bool
+	unended bool  // the file ends inside the record
+	first   int64 // number of its first line; place has that of its last
 	place   place
 }
 
@@ -64,7 +64,11 @@ func (l *lines) seek(f io.ReaderAt, after position) error {
 	if err = unlessShort(err); err != nil {
 		return err
 	}
-	*l = lines{f: f, limit: l.limit, buf: l.buf, from: n, to: n, at: after.end, written: after.end, number: after.line, check: crc32.Checksum(before, castagnoli)}
+	*l = lines{
+		f: f, split: l.split, buf: l.buf, from: n, to: n,
+		at: after.end, written: after.end, irregular: after.end, check: crc32.Checksum(before, castagnoli),
+	}
+	l.resume(after.line)
 	if n < len(before) || after.checked && after.check != l.check && !after.coversAll(f) {
 		return errRewritten
 	}
@@ -100,43 +104,45 @@ func (l *lines) advance(n int) {
 	l.check = crc32.Update(l.check, castagnoli, l.buf[l.from-n:l.from])
 }
 
-// next gives the next line, blank ones too; io.EOF after the last. A last line without its end counts, unless it is awaited: then io.EOF means
-// for now, and again lets next look at the file once more.
+// resume aligns the splitter after bytes were consumed without it.
+func (l *lines) resume(line int64) {
+	var previous byte
+	if l.from > 0 {
+		previous = l.buf[l.from-1]
+	}
+	l.split.Resume(line, previous)
+}
+
+// next returns the next record, blank or not, or io.EOF. After a call of again, it reads whatever
+// has been appended since.
 func (l *lines) next() (line, error) {
-	for searched := 0; !l.passing; {
-		if l.from < l.to && l.buf[l.from] == 0 {
-			if start := l.at; l.passGap() {
-				return line{place: place{start, l.at, l.number}}, nil
+	for {
+		if l.from < l.to && l.buf[l.from] == 0 && !l.split.Skipping() {
+			start := l.at
+			began := l.passGap()
+			if l.resume(l.split.Line()); began {
+				return line{place: place{start, l.at, l.split.Line()}}, nil
 			}
 		}
-		if i := bytes.IndexByte(l.buf[l.from+searched:l.to], newline); i >= 0 {
-			if n := searched + i; !l.lateEnd(n) {
-				return l.cut(n, n+1), nil
-			}
-			l.advance(searched + i + 1)
-			searched = 0
-			continue
+		input := framing.More
+		if l.eof && l.tail {
+			input = framing.Paused
+		} else if l.eof {
+			input = framing.Ended
 		}
-		searched = l.to - l.from
-		switch {
-		case searched > l.limit+len(bom)+1:
-			l.passing, l.start = true, l.at
-		case l.eof && (searched == 0 || l.tail):
-			return line{}, io.EOF
+		size, r := l.split.Next(l.buf[l.from:l.to], input)
+		switch l.advance(size); {
+		case r != nil:
+			return line{r.Text, r.TooLong, r.Unfinished, r.Line, place{l.at - r.Size, l.at, l.split.Line()}}, nil
+		case size > 0:
 		case l.eof:
-			return l.cut(searched, searched), nil
+			return line{}, io.EOF
 		default:
 			if err := l.fill(); err != nil {
 				return line{}, err
 			}
 		}
 	}
-	return l.passOver()
-}
-
-// lateEnd says that the line of n bytes in front is only the end of one that was read before it had one.
-func (l *lines) lateEnd(n int) bool {
-	return (n == 0 || n == 1 && l.buf[l.from] == '\r') && l.from > 0 && l.buf[l.from-1] != newline && l.buf[l.from-1] != 0
 }
 
 // passGap takes the NUL bytes in front, which a writer leaves that goes on at its old offset in a file that was cut. began is false for the rest
@@ -152,58 +158,19 @@ func (l *lines) passGap() (began bool) {
 	return began
 }
 
-// ahead is the unread bytes of the buffer, for a caller that cuts lines itself. It is empty at the first line, which may have a byte order mark,
-// and within a line that is passed over.
+// ahead returns unread bytes from which the caller may take ordinary lines in bulk. The caller
+// copies lines before it checks them, so the result is short just after an irregular record and
+// grows from there. That keeps the wasted work proportional to the useful work.
 func (l *lines) ahead() []byte {
-	if l.at == 0 || l.passing {
+	if !l.split.AtLine() {
+		l.irregular = l.at
 		return nil
 	}
-	return l.buf[l.from:l.to]
+	return l.buf[l.from:][:min(int64(l.to-l.from), 2*(l.at-l.irregular))]
 }
 
-// cut takes a line of n bytes that ends, its end of line included, after size bytes.
-func (l *lines) cut(n, size int) line {
-	text := l.buf[l.from : l.from+n]
-	l.number++
-	out := line{place: place{l.at, l.at + int64(size), l.number}, unended: n == size}
-	if l.at == 0 {
-		text = bytes.TrimPrefix(text, bom)
-	}
-	if !out.unended {
-		text = bytes.TrimSuffix(text, []byte{'\r'})
-	}
-	if out.tooLong = len(text) > l.limit; !out.tooLong {
-		out.text = text
-	}
-	l.advance(size)
-	return out
-}
-
-// again forgets that the file ended: it may have grown.
+// again clears the end-of-file state, because the file may have grown.
 func (l *lines) again() { l.eof = false }
-
-// passOver drops a line that is known to be too long.
-func (l *lines) passOver() (line, error) {
-	for {
-		if i := bytes.IndexByte(l.buf[l.from:l.to], newline); i >= 0 {
-			l.advance(i + 1)
-			break
-		}
-		l.advance(l.to - l.from)
-		if l.eof && l.tail {
-			return line{}, io.EOF
-		}
-		if l.eof {
-			break
-		}
-		if err := l.fill(); err != nil {
-			return line{}, err
-		}
-	}
-	l.number++
-	l.passing = false
-	return line{tooLong: true, unended: l.buf[l.from-1] != newline, place: place{l.start, l.at, l.number}}, nil
-}
 
 // fill reads a chunk behind what is there. The buffer grows while a line within the limit needs it.
 func (l *lines) fill() error {
@@ -211,7 +178,7 @@ func (l *lines) fill() error {
 		l.from, l.to = history, copy(l.buf, l.buf[drop:l.to])
 	}
 	if len(l.buf)-l.to < chunk+checkLead {
-		grown := make([]byte, min(2*len(l.buf), l.limit+2*chunk))
+		grown := make([]byte, min(2*len(l.buf), l.split.Limit+2*chunk))
 		copy(grown, l.buf[:l.to])
 		l.buf = grown
 	}
@@ -227,7 +194,7 @@ func (l *lines) fill() error {
 	}
 	l.to += n
 	if l.at == 0 && n > 0 {
-		return checkEncoding(bytes.NewReader(l.buf[:l.to]))
+		return checkEncoding(l.f)
 	}
 	return nil
 }

@@ -11,10 +11,12 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/nervix-go/nervix/host/codec/framing"
 )
 
 func newLines(f io.ReaderAt, limit int, from place) *lines {
-	l := &lines{limit: limit}
+	l := &lines{split: framing.Splitter{Limit: limit}}
 	if err := l.seek(f, position{place: from}); err != nil {
 		panic(err)
 	}

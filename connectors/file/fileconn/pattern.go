@@ -10,20 +10,28 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
 const (
 	// pollPerFile lengthens the pause between two scans, so that watching takes the same share of a processor however many files there are.
 	pollPerFile = 200 * time.Microsecond
+	// listingShare does the same for ** over a large tree with few matches: the pause is at least
+	// this multiple of the time that listing took.
+	listingShare = 5
 	// turnBytes is how much of a followed file is read before the others have their turn.
 	turnBytes = 1 << 20
 	// openedAtOnce is how many files are looked into within Open, for which the host waits only so long. More are left to the first Read.
 	openedAtOnce = 1000
+	// quickToDecode is the largest position that Open verifies. Its file may have been compressed.
+	quickToDecode = 16 << 20
 )
 
 // pattern reads all files that match a path, each with a position of its own. A scan (pattern_scan.go) finds out which file is which member and
@@ -31,14 +39,20 @@ const (
 type pattern struct {
 	*shared
 	folder // its name is the pattern
-	follow bool
+	// literal reports that the name is one path; otherwise glob is its parsed form.
+	literal bool
+	glob    fileroot.Glob
+	follow  bool
 	// whole says that each file is one payload.
 	whole bool
 	log   *slog.Logger
 
 	members  []*member // in order of their numbers
-	numbered uint32    // the greatest number that was given
-	listed   *scan     // a scan that Open began and left to Read
+	parked   []*member // oldest first
+	adopted  uint32    // number of the partition that holds adoptedMark, or 0
+	absence  absence
+	numbered uint32 // the greatest number that was given
+	listed   *scan  // a scan that Open began and left to Read
 	nextScan vtime.Mono
 	scanned  lastScan
 
@@ -50,8 +64,8 @@ type pattern struct {
 	runs []run
 
 	// What the host has yet to hear.
-	changed []*member
-	retired []uint32
+	changed          []*member
+	retired, evicted []uint32
 	// unread says by name why a file is left out; told is what the host knows of that.
 	unread, told map[string]string
 	// incomplete says that a file is left out for good, and not because it belongs to the node.
@@ -64,35 +78,56 @@ type run struct {
 	end int64
 }
 
-func (p *pattern) begin(stored []sdk.Partition) (out sdk.SourceOpened, err error) {
-	for _, one := range stored {
-		p.restore(one)
-	}
+// begin lists the files. previous is the position that single stored, or nil.
+func (p *pattern) begin(previous *member) (out sdk.SourceOpened, err error) {
+	slices.SortStableFunc(p.parked, func(a, b *member) int { return cmp.Compare(a.parking.since, b.parking.since) })
 	if p.listed, err = p.newScan(); err != nil {
 		return out, err
 	}
-	files := len(p.listed.matching.all) + len(p.members)
-	if files == 0 && !p.follow {
-		return out, sdk.Definitive(errors.New("no file matches; * stands for any part of one name, and FOLLOW waits for files"))
+	if previous != nil {
+		p.listed.adopt(previous)
 	}
-	// Comparing a position can take long in a file that is compressed or one payload.
-	slow := len(p.members) > 0 && (p.whole || slices.ContainsFunc(p.listed.matching.all, func(one beside) bool { return packedName(one.name) }))
-	if files <= openedAtOnce && !slow {
+	matching := p.listed.matching.all
+	if len(matching) == 0 && !p.follow && !p.matchedBefore() {
+		return out, sdk.Definitive(errors.New(noMatch + "; check the path, or add FOLLOW to wait for files"))
+	}
+	// Verifying a position can take long in a file that is compressed or read WHOLE.
+	known := slices.Concat(p.members, p.parked)
+	slow := len(known) > 0 && (p.whole || p.literal ||
+		slices.ContainsFunc(matching, func(one beside) bool { return packedName(one.name) }) ||
+		slices.ContainsFunc(known, func(m *member) bool { return m.last.end > quickToDecode }))
+	if len(matching)+len(p.members) <= openedAtOnce && !slow {
 		p.listed.run()
-		p.listed, p.changed, p.retired = nil, nil, nil
+		p.listed, p.changed, p.retired, p.evicted = nil, nil, nil, nil
 	}
-	out.Partitioned = true
-	for _, m := range p.members {
+	for _, m := range slices.Concat(p.members, p.parked) {
 		out.Partitions = append(out.Partitions, m.partition())
 	}
-	if p.follow {
-		if p.scanned.partition == 0 {
-			p.numbered++
-			p.scanned.partition = p.numbered
-		}
-		out.Partitions = append(out.Partitions, p.scanned.stored())
+	if p.scanned.partition == 0 {
+		p.scanned.partition = p.nextNumber()
+	}
+	out.Partitioned, out.Partitions = true, append(out.Partitions, p.scanned.stored())
+	if p.adopted != 0 {
+		out.Partitions = append(out.Partitions, sdk.Partition{Number: p.adopted, Identity: []byte(adoptedMark)})
+	}
+	if p.literal {
+		out.Constants = map[string]string{"path": strings.ToValidUTF8(p.root.Path(p.name), "\uFFFD")}
 	}
 	return out, nil
+}
+
+func (p *pattern) nextNumber() uint32 {
+	p.numbered++
+	return p.numbered
+}
+
+// covers reports whether the path or glob includes a name.
+func (p *pattern) covers(name string) bool { return name == p.name || p.glob.Match(name) }
+
+// matchedBefore distinguishes files that have disappeared from a path that is probably misspelled.
+func (p *pattern) matchedBefore() bool {
+	return slices.ContainsFunc(p.members, func(m *member) bool { return p.covers(m.name) }) ||
+		len(p.members) == 0 && len(p.parked) > 0 && p.parked[len(p.parked)-1].parking.reason != excluded
 }
 
 func (p *pattern) read(ctx context.Context, b *sdk.Batch) error {
@@ -132,10 +167,13 @@ func (p *pattern) tell(b *sdk.Batch) {
 	if p.unread == nil {
 		return
 	}
+	for _, number := range p.evicted {
+		b.Retire(number)
+	}
 	for _, m := range p.changed {
 		b.Announce(m.last.partition, m.name, m.partition().Identity)
 	}
-	if p.follow && len(p.changed)+len(p.retired) > 0 {
+	if len(p.changed)+len(p.retired) > 0 {
 		b.Announce(p.scanned.partition, "", p.scanned.stored().Identity)
 	}
 	if p.incomplete {
@@ -154,7 +192,7 @@ func (p *pattern) tell(b *sdk.Batch) {
 			b.Unread(name, "")
 		}
 	}
-	p.changed, p.retired, p.told, p.unread = nil, nil, p.unread, nil
+	p.changed, p.retired, p.evicted, p.told, p.unread = nil, nil, nil, p.unread, nil
 }
 
 // turn reads the first member of the queue until the batch is full or the file ends.
@@ -171,7 +209,8 @@ func (p *pattern) turn(m *member, b *sdk.Batch) error {
 		if m.file.packed() && m.seal(m.file) {
 			b.Announce(m.last.partition, m.name, m.partition().Identity)
 		}
-	case p.follow && (m.file == nil || errors.Is(err, errRewritten) || errors.Is(err, errEncoding)): // the next scan finds out what became of it
+	case p.follow && (m.file == nil || errors.Is(err, errRewritten) || errors.Is(err, errEncoding) || errors.Is(err, textstream.ErrUnsupported)):
+		// The next scan determines what happened to the file.
 		m.seen, m.queued = stamp{}, false
 	default:
 		return fmt.Errorf("%s: %w", m.path, withoutPath(err))
@@ -198,8 +237,11 @@ func (p *pattern) deliver(m *member, b *sdk.Batch) error {
 		return err
 	}
 	before := m.last
-	if p.whole {
-		err = cmp.Or(m.whole(m.file, p.lines.limit, b), io.EOF)
+	if p.whole && p.reading != m {
+		m.divided = oversizedArray(m.file, &p.lines.split)
+	}
+	if p.whole && !m.divided {
+		err = cmp.Or(m.whole(m.file, p.lines.split.Limit, b), io.EOF)
 	} else {
 		err = p.deliverLines(m, b)
 	}
@@ -207,7 +249,11 @@ func (p *pattern) deliver(m *member, b *sdk.Batch) error {
 		p.runs = append(p.runs, run{m, m.last.end})
 		m.unsettled++
 	}
-	return err
+	changed, failed := m.trackArchive()
+	if changed {
+		b.Announce(m.last.partition, m.name, m.partition().Identity)
+	}
+	return cmp.Or(failed, err)
 }
 
 func (p *pattern) deliverLines(m *member, b *sdk.Batch) error {
@@ -217,7 +263,7 @@ func (p *pattern) deliverLines(m *member, b *sdk.Batch) error {
 		}
 		p.reading, p.turnEnd = m, m.last.end+turnBytes
 	}
-	if m.file.packed() { // a last line without its end counts only if the file proves sound
+	if m.file.compressed { // a last line without its end counts only if the file proves sound
 		p.lines.tail = true
 		if err := m.fill(&p.lines, b); err != io.EOF || m.file.damage() != nil {
 			return err
@@ -225,7 +271,7 @@ func (p *pattern) deliverLines(m *member, b *sdk.Batch) error {
 		p.lines.tail, m.reserve = false, reserve{}
 		return m.fill(&p.lines, b)
 	}
-	if p.follow {
+	if p.follow && !p.whole {
 		p.lines.tail = m.departure == nil || !m.departure.complete
 		p.lines.again()
 	}
@@ -244,8 +290,8 @@ func (p *pattern) repeat(at position, with *lines, b *sdk.Batch) error {
 		return fmt.Errorf("%s: line %d cannot be read again: %w", m.path, at.line, withoutPath(err))
 	}
 	defer p.rest(m)
-	if p.whole {
-		return m.repeatWhole(m.file, at, with.limit, b)
+	if p.whole && !m.divided {
+		return m.repeatWhole(m.file, at, with.split.Limit, b)
 	}
 	return m.repeat(m.file, at, with, b)
 }

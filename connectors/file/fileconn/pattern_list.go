@@ -94,34 +94,28 @@ func (l listing) rotations(of folder) (found []beside) {
 	return withoutTwins(found)
 }
 
-// matches lists the files that a pattern matches. A folder that it names outright must be readable or missing; of those behind a * failed is told.
-func matches(root *fileroot.Root, pattern string, failed func(string, error)) (listing, error) {
-	names, outright := []string{"."}, true
-	for element := range strings.SplitSeq(pattern, "/") {
-		var next []string
-		starred := strings.Contains(element, "*")
-		for _, dir := range names {
-			if !starred {
-				next = append(next, filepath.Join(dir, element))
-				continue
-			}
-			entries, err := root.Names(dir)
-			if err != nil && !missing(err) {
-				if outright {
-					return listing{}, err
-				}
-				failed(dir, err)
-			}
-			for _, entry := range entries {
-				if fileroot.Match(element, entry) {
-					next = append(next, filepath.Join(dir, entry))
-				}
-			}
-			if len(next) > maxMatches {
-				return listing{}, errTooMany
-			}
+// matches lists the files that match a glob. An unreadable directory is an error if the pattern
+// starts with its name, and is passed to failed otherwise.
+func matches(root *fileroot.Root, pattern string, glob fileroot.Glob, failed func(string, error)) (_ listing, fatal error) {
+	var names []string
+	glob.Walk(root.Path("."), func(dir string, _ fileroot.Glob) []fs.DirEntry {
+		entries, err := root.Entries(dir)
+		switch {
+		case err == nil || missing(err):
+		case dir == "." || strings.HasPrefix(pattern, dir+"/"):
+			fatal = err
+		default:
+			failed(dir, err)
 		}
-		names, outright = next, outright && !starred
+		return entries
+	}, func(name string) bool {
+		if names = append(names, name); len(names) > maxMatches {
+			fatal = errTooMany
+		}
+		return fatal == nil
+	})
+	if fatal != nil {
+		return listing{}, fatal
 	}
 	slices.Sort(names)
 	return listingOf(root, names, os.Stat, failed), nil

@@ -28,6 +28,12 @@ type member struct {
 	seen stamp
 	// sealed is where its compressed file was found to end.
 	sealed seal
+	// unverified covers the compressed bytes that were delivered before their checksum was verified.
+	unverified rawPrefix
+	compressed bool
+	// divided reports that a WHOLE file is an oversized array, which is read in parts.
+	divided bool
+	parking parking
 	// touched is when that state was first seen.
 	touched vtime.Mono
 	// damage is why its compressed file has ended early.
@@ -69,7 +75,7 @@ func stampOf(info fs.FileInfo) stamp { return stamp{true, info.Size(), info.ModT
 // its end is not unpacked at each start.
 type seal struct{ Size, Modified, End int64 }
 
-const sealBytes = 24
+const sealBytes, rawPrefixBytes = 24, 12
 
 // finished says that nothing is left in the member's compressed file, if that is in this state.
 func (m *member) finished(now stamp) bool {
@@ -80,7 +86,7 @@ func (m *member) finished(now stamp) bool {
 func (m *member) seal(f *input) bool {
 	ends := f.unpacked.Size() == m.last.end && f.damage() == nil
 	if ends {
-		m.sealed = seal{m.seen.size, m.seen.modified, m.last.end}
+		m.sealed, m.unverified = seal{m.seen.size, m.seen.modified, m.last.end}, rawPrefix{}
 	}
 	return ends
 }
@@ -96,14 +102,22 @@ const maxName = sdk.MaxPartitionBytes - identityBytes
 // partition is what the host stores. The home stands behind the identity, since a link may be gone by the time its target is looked for.
 func (m *member) partition() sdk.Partition {
 	p := sdk.Partition{Number: m.last.partition, Name: m.name, Identity: m.id.bytes()}
+	if m.isParked() {
+		p.Identity[parkReasonOffset] = byte(m.parking.reason)
+		p.Identity = binary.LittleEndian.AppendUint64(p.Identity, uint64(m.parking.since))
+	}
 	if m.home != m.name && len(m.name)+len(m.home) <= maxName {
 		p.Identity = append(p.Identity, m.home...)
 	}
-	if m.sealed.End > 0 && len(m.name)+len(p.Identity)+1+sealBytes <= sdk.MaxPartitionBytes {
+	archive := m.sealed.End > 0 || m.unverified.Size > 0
+	if archive && len(m.name)+len(p.Identity)+1+sealBytes+rawPrefixBytes <= sdk.MaxPartitionBytes {
 		p.Identity, _ = binary.Append(append(p.Identity, 0), binary.LittleEndian, m.sealed) // its size is fixed
+		p.Identity, _ = binary.Append(p.Identity, binary.LittleEndian, m.unverified)
 	}
 	if m.last.checked {
 		p.Position = m.last.put(new([positionBytes]byte))
+	} else if m.last.end > 0 {
+		p.Position = m.last.put(new([positionBytes]byte))[:uncheckedBytes]
 	}
 	return p
 }
@@ -114,28 +128,42 @@ func (p *pattern) restore(stored sdk.Partition) {
 	if stored.Name == "" && len(stored.Identity) == lastScanBytes {
 		p.scanned = lastScan{stored.Number, int64(binary.LittleEndian.Uint64(stored.Identity))}
 	}
+	if string(stored.Identity) == adoptedMark {
+		p.adopted = stored.Number
+	}
 	if len(stored.Identity) < identityBytes {
 		return
 	}
-	id, ok := parseIdentity(stored.Identity[:identityBytes])
+	m := &member{home: stored.Name}
+	fixed, rest := [identityBytes]byte(stored.Identity), stored.Identity[identityBytes:]
+	if reason := parkReason(fixed[parkReasonOffset]); reason != 0 && len(rest) >= 8 {
+		m.parking = parking{reason, int64(binary.LittleEndian.Uint64(rest))}
+		fixed[parkReasonOffset], rest = 0, rest[8:]
+	}
+	id, ok := parseIdentity(fixed[:])
 	if !ok {
 		return
 	}
-	m := &member{id: id, age: id.born, home: stored.Name}
-	home, sealed, _ := bytes.Cut(stored.Identity[identityBytes:], []byte{0})
-	_, _ = binary.Decode(sealed, binary.LittleEndian, &m.sealed) // most have none
+	m.id, m.age = id, id.born
+	home, archive, _ := bytes.Cut(rest, []byte{0})
+	n, _ := binary.Decode(archive, binary.LittleEndian, &m.sealed) // both are optional
+	_, _ = binary.Decode(archive[n:], binary.LittleEndian, &m.unverified)
 	if len(home) > 0 {
 		m.home = string(home)
 	}
 	m.last, _ = parsePosition(stored.Position)
 	m.last.partition = stored.Number
+	if m.isParked() {
+		p.parked = append(p.parked, m)
+		return
+	}
 	p.call(m, stored.Name)
 	p.members = append(p.members, m)
 }
 
 // call gives a member its name.
 func (p *pattern) call(m *member, name string) {
-	m.name, m.path, m.finite = name, strings.ToValidUTF8(p.root.Path(name), "\uFFFD"), !p.follow
+	m.name, m.path, m.finite = name, strings.ToValidUTF8(p.root.Path(name), "\uFFFD"), !p.follow && !p.whole
 }
 
 // spareFiles is how many files patterns may keep open: half of what the process may. An open file can be read to its end after it was removed.

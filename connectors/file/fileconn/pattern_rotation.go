@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // neighbours lists the folder in which a file is rotated, once in a scan.
@@ -116,6 +117,10 @@ func (m *member) lost() bool { return m.file == nil && m.found.name == "" }
 // has a successor or is removed, since a writer that was not told of the rotation may just be idle.
 func (s *scan) judge(m *member) {
 	d := m.departure
+	if !s.follow {
+		d.complete = true
+		return
+	}
 	if s.reach(m) != nil {
 		d.complete = m.lost() && d.sure()
 		return
@@ -142,6 +147,10 @@ func (s *scan) between(m *member) {
 	for _, one := range m.departure.rotations {
 		old := one.info.ModTime().UnixNano() < max(m.age, m.written) && !home.namesDecide(m.found.name, one.name)
 		if s.claimed[one.inode()] || s.matching.has(one) || old {
+			continue
+		}
+		// Without evidence of rotation, "export-2.json" is unrelated to a replaced "export.json".
+		if !s.follow && !s.wasRotated(m) && !strings.HasPrefix(one.name, m.home) {
 			continue
 		}
 		f, info, err := s.look(one)
@@ -175,15 +184,14 @@ func (s *scan) admitRotated(name, home string, one beside) bool {
 }
 
 // retire forgets the departed members of which everything is read and acknowledged. Those of one name go in their order: an older one would take
-// the file of a forgotten younger one for unread. Without FOLLOW only what matches is read, so all go at once.
+// the file of a forgotten younger one for unread.
 func (s *scan) retire() {
 	staying := make(map[string]bool)
 	s.members = slices.DeleteFunc(s.members, func(m *member) bool {
-		d := m.departure
-		if d == nil {
+		if m.departure == nil {
 			return false
 		}
-		if s.follow && (!d.complete || !d.sure() || m.due && !m.lost() || m.queued || m.unsettled > 0 || staying[m.name]) {
+		if s.pending(m, staying[m.name]) {
 			staying[m.name] = true
 			return false
 		}
@@ -192,8 +200,34 @@ func (s *scan) retire() {
 		} else if s.follow && m.lost() && (m.due || !m.seen.valid) || !s.follow && m.seen.size > m.last.end {
 			s.log.Warn("a file is gone that may not have been read to its end", "path", m.path, "line", m.last.line)
 		}
-		s.release(m)
-		s.retired = append(s.retired, m.last.partition)
+		if !s.parkDeparted(m) {
+			s.release(m)
+			s.retired = append(s.retired, m.last.partition)
+		}
 		return true
 	})
+}
+
+// pending reports whether a departed member must be kept. older says that one of the same name is.
+func (s *scan) pending(m *member, older bool) bool {
+	d := m.departure
+	switch {
+	case s.follow:
+		return older || !d.complete || !d.sure() || m.due && !m.lost() || m.queued || m.unsettled > 0
+	case slices.ContainsFunc(d.rotations, func(one beside) bool { return s.unread[one.name] != "" }):
+		return m.lost() || s.wasRotated(m) // the next run tries that rotated file again
+	}
+	return s.wasRotated(m) && (older || m.due || s.mayGrow(m))
+}
+
+// wasRotated reports whether a finite source must finish a departed member. A file that was moved
+// aside under any other name, such as "a.json.bad", is no longer input.
+func (s *scan) wasRotated(m *member) bool {
+	return !s.whole && m.found.name != "" && folder{root: s.root, name: m.home}.rotated(m.found.name)
+}
+
+// mayGrow reports whether a writer may still have the member's file open.
+func (s *scan) mayGrow(m *member) bool {
+	defer s.rest(m)
+	return !m.compressed && s.reach(m) == nil && !unwritten(m.file.raw)
 }

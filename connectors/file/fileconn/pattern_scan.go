@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,9 +26,10 @@ type scan struct {
 	// folders are those that were searched for rotated files.
 	folders map[string]listing
 	// began is ns of UTC; late says that the source was closed or held up before.
-	began     int64
-	late      bool
-	wereEmpty []emptyMember
+	began       int64
+	late        bool
+	wereEmpty   []emptyMember
+	listingTook time.Duration
 	// freePacked are the compressed files that match and were no member's before.
 	freePacked []beside
 }
@@ -36,7 +38,13 @@ func (p *pattern) newScan() (s *scan, err error) {
 	p.unread = make(map[string]string)
 	s = &scan{pattern: p, claimed: make(map[inode]bool, len(p.members)), folders: make(map[string]listing)}
 	s.began, s.late = osclock.UTC().NS(), p.told == nil || osclock.Mono().Sub(p.nextScan) > heldUp
-	s.matching, err = matches(p.root, p.name, s.leaveOut)
+	start := osclock.Mono()
+	if p.literal {
+		s.matching = listingOf(p.root, []string{p.name}, os.Stat, s.leaveOut)
+	} else {
+		s.matching, err = matches(p.root, p.name, p.glob, s.leaveOut)
+	}
+	s.listingTook = min(osclock.Mono().Sub(start), time.Second)
 	return s, err
 }
 
@@ -61,6 +69,8 @@ func (s *scan) obscured(name string) bool {
 // run lets the members claim their files, the surest claims first, and makes members of the files that are left.
 func (s *scan) run() {
 	astray := slices.DeleteFunc(slices.Clone(s.members), s.inPlace)
+	astray = s.unpark(s.parkExcluded(astray))
+	s.evict()
 	astray = slices.DeleteFunc(astray, func(m *member) bool { return !s.renamed(m) && s.renumbered(m) })
 	for _, one := range s.matching.all {
 		if packedName(one.name) && !s.claimed[one.inode()] {
@@ -70,7 +80,7 @@ func (s *scan) run() {
 	for _, m := range astray {
 		s.depart(m)
 	}
-	if s.follow {
+	if s.follow || !s.whole {
 		for _, m := range astray {
 			s.between(m)
 		}
@@ -91,8 +101,11 @@ func (s *scan) run() {
 			s.leaveOut(m.name, m.damage)
 		}
 	}
+	if reason := s.absence.observe(len(s.matching.all) > 0, s.now()); reason != "" && s.unread[s.name] == "" {
+		s.unread[s.name] = reason
+	}
 	s.enqueue()
-	s.nextScan = osclock.Mono().Add(pollEvery + time.Duration(len(s.matching.all))*pollPerFile)
+	s.nextScan = osclock.Mono().Add(pollEvery + max(time.Duration(len(s.matching.all))*pollPerFile, listingShare*s.listingTook))
 }
 
 // beingPacked leaves out a compressed file while its plain form is followed.
@@ -165,7 +178,10 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 	case f.packed() && (untouched || id == m.id && m.finished(stampOf(info))): // comparing would unpack it up to the position
 		ok = true
 	case same || byContent && m.id.telling(m.last):
-		ok, err = m.id.fits(f, m.last)
+		if ok, err = m.id.fits(f, m.last); ok {
+			ok, err = m.unverified.startOf(f)
+			same = same || !ok && one.name == m.name // a repaired archive counts as overwritten
+		}
 	}
 	if ok && !m.last.checked {
 		err = checkEncoding(f)
@@ -184,6 +200,7 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 		s.changed = append(s.changed, m)
 	}
 	m.id, m.age, m.found, s.claimed[one.inode()] = id, age(id.born, info), one, true
+	m.compressed = f.compressed
 	s.note(m, f, stampOf(info))
 	if same && m.file != nil && (untouched || !m.file.packed() && !f.packed()) {
 		return true, f.Close() // a turn under way goes on with the one that is open
@@ -235,7 +252,7 @@ func (s *scan) admit(m *member, one beside) bool {
 	switch {
 	case len(one.name) > maxName:
 		err = fmt.Errorf("its path below the root is longer than %d bytes; choose a root that is closer to it", maxName)
-	case len(s.members) >= sdk.MaxPartitions-1: // one is lastScan
+	case len(s.members)+len(s.parked) >= sdk.MaxPartitions-2: // lastScan and adoptedMark
 		err = errTooMany
 	default:
 		_, err = s.claim(m, one, true)
@@ -244,21 +261,20 @@ func (s *scan) admit(m *member, one beside) bool {
 		s.leaveOut(one.name, err)
 		return false
 	}
-	s.numbered++
-	m.last.partition = s.numbered
+	m.last.partition = s.nextNumber()
 	s.members = append(s.members, m)
 	return true
 }
 
 // ripe says whether a file may be read. One that is a single payload or compressed is awaited until its writer is done with it.
 func (s *scan) ripe(m *member) bool {
-	if !s.follow || !s.whole && !packedName(m.found.name) || m.departure != nil && m.departure.complete || s.reach(m) != nil {
+	if !s.follow || !s.whole && !m.compressed || m.departure != nil && m.departure.complete || s.reach(m) != nil {
 		return true
 	}
 	defer s.rest(m)
 	done := unwritten(m.file.raw) || s.now().Sub(m.touched) >= lateFor
 	info, err := m.file.Stat()
-	return err != nil || !s.whole && !m.file.packed() || done && stampOf(info) == m.seen
+	return err != nil || done && stampOf(info) == m.seen
 }
 
 // enqueue queues the members that are due, in order of name. Of those that had one name after each other, each waits until the one before is complete.

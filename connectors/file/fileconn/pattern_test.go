@@ -51,7 +51,7 @@ func TestPatternFilesComeAndGo(t *testing.T) {
 		w.must(os.MkdirAll(w.path("logs/x"), 0o700))
 		w.write("logs/x/a.log", "1\nhal")
 		k.took("1")
-		w.write("logs/x/b.log", "\xff\xfe2\x00\n\x00")
+		w.write("logs/x/b.log", "PK\x03\x04\n")
 		w.grow("logs/x/a.log", "f\n")
 		first := w.took(k.src, "half")[0]
 		k.src.Session.Reject(first.Epoch, []byte(first.Position))
@@ -65,7 +65,7 @@ func TestPatternFilesComeAndGo(t *testing.T) {
 		w.grow("logs/x/c.log", "3\n")
 		k.took("3")
 		w.must(os.RemoveAll(w.path("logs")))
-		k.lists("")
+		k.lists("!logs/*/*.log")
 	})
 }
 

@@ -45,7 +45,7 @@ func (s *scan) catchUp(astray []*member) {
 			names = append(names, one.name)
 		}
 	}
-	if s.late {
+	if s.late && s.follow {
 		names = append(names, s.vanished()...)
 	}
 	done := make(map[string]bool)
@@ -68,13 +68,14 @@ type emptyMember struct {
 
 // vanished gives the names that would match, and of which only rotated files are left.
 func (s *scan) vanished() (names []string) {
-	longer, err := matches(s.root, s.name+"*", func(string, error) {})
+	glob, _ := fileroot.ParseGlob(s.name + "*") // valid if the path is
+	longer, err := matches(s.root, s.name, glob, func(string, error) {})
 	if err != nil {
 		s.log.Warn("files that were rotated before they were seen cannot be looked for", "path", s.root.Path(s.name), "error", err)
 	}
 	for _, one := range longer.all {
 		for end := len(one.name) - 1; end > 0 && !s.matching.has(one); end-- {
-			if name := one.name[:end]; fileroot.Match(s.name, name) && (folder{root: s.root, name: name}).rotated(one.name) {
+			if name := one.name[:end]; s.covers(name) && (folder{root: s.root, name: name}).rotated(one.name) {
 				if _, there := s.matching.named(name); !there {
 					names = append(names, name)
 				}

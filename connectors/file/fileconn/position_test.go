@@ -168,8 +168,7 @@ func TestGapsAndBlankLines(t *testing.T) {
 func TestOtherEncodingsAreRefusedByName(t *testing.T) {
 	w := newWorld(t)
 	for text, name := range map[string]string{
-		"\xff\xfe{\x00}\x00": "UTF-16", "\xfe\xff\x00{\x00}": "UTF-16", "{\x00\"\x00a\x00\"\x00": "UTF-16LE", "\x00{\x00\"\x00a\x00\"": "UTF-16BE",
-		"\xff\xfe\x00\x00{\x00\x00\x00": "UTF-32", "\x1f\x8b\x08\x00": "gzip", "{}\r{}\r": "CR alone",
+		"\xfd7zXZ\x00": "xz", "PK\x03\x04": "zip", "PAR1\x15": "Parquet",
 	} {
 		w.write("a", "")
 		src := w.open(w.followPlan("a"))

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -41,22 +42,29 @@ func (r *reader) fill(from *lines, b *sdk.Batch) error {
 
 // block delivers the ordinary lines that lie whole in the buffer. All others are left to from.next.
 func (r *reader) block(from *lines, b *sdk.Batch) {
-	added := b.AppendLines(from.ahead(), from.limit, positionBytes)
+	var added sdk.Lines
+	switch text := from.ahead(); {
+	case len(text) == 0:
+	case from.split.Kind.IsJSON():
+		added = b.AppendJSONLines(text, from.split.Limit, positionBytes)
+	default:
+		added = b.AppendLines(text, from.split.Limit, positionBytes)
+	}
 	if len(added.Ends) == 0 {
 		return
 	}
 	added.SetText(metaPath, r.path)
 	numbers, offsets := added.Int64s(metaLine), added.Int64s(metaOffset)
 	at, before := &r.last, int32(0)
-	at.checked = true
+	at.checked, at.line = true, from.split.Line()
 	for i, end := range added.Ends {
 		at.start = from.at
 		from.advance(int(end - before))
-		from.number++
-		at.end, at.line, at.check = from.at, from.number, from.check
+		at.end, at.line, at.check = from.at, at.line+1, from.check
 		at.put((*[positionBytes]byte)(added.Positions[i*positionBytes:]))
 		numbers[i], offsets[i], before = at.line, at.start, end
 	}
+	from.resume(at.line)
 }
 
 // add delivers, counts or leaves the line that was cut last.
@@ -70,9 +78,10 @@ func (r *reader) add(from *lines, l line, b *sdk.Batch) {
 		}
 		return
 	case l.tooLong:
-		why := fmt.Sprintf("line %d at offset %d is longer than max_line_bytes (%d)", l.place.line, l.place.start, from.limit)
+		why := fmt.Sprintf("the record in line %d at offset %d is longer than max_line_bytes (%d)", l.first, l.place.start, from.split.Limit)
 		if unfinished {
-			b.Unread(r.name, why+" and has no line end; the position stays before it")
+			b.Unread(r.name, why+" and is unfinished; the position stays before it")
+			b.Incomplete()
 			return
 		}
 		b.AppendError(r.pass(from, l.place.start), why)
@@ -81,28 +90,33 @@ func (r *reader) add(from *lines, l line, b *sdk.Batch) {
 	default:
 		b.Append(l.text, r.pass(from, l.place.start))
 	}
-	r.metadata(b)
+	r.metadata(b, l.first)
 }
 
 // pass moves behind the line that was cut last, which began at start, and gives its position.
 func (r *reader) pass(from *lines, start int64) []byte {
-	r.last.start, r.last.end, r.last.line = start, from.at, from.number
+	r.last.start, r.last.end, r.last.line = start, from.at, from.split.Line()
 	r.last.check, r.last.checked = from.check, true
 	return r.last.put(&r.encoded)
 }
 
-func (r *reader) metadata(b *sdk.Batch) {
+func (r *reader) metadata(b *sdk.Batch, line int64) {
 	b.SetText(metaPath, r.path)
-	b.SetInt64(metaLine, r.last.line)
+	b.SetInt64(metaLine, line)
 	b.SetInt64(metaOffset, r.last.start)
 }
 
-// repeat delivers the line at a position once more. The file counts only up to there: a last line may have grown since.
+// repeat redelivers the record at a position. The position decides where the record ends, because
+// a last line may have grown since.
 func (r *reader) repeat(f io.ReaderAt, at position, from *lines, b *sdk.Batch) error {
 	var l line
-	err := from.seek(io.NewSectionReader(f, 0, at.end), position{place: place{end: at.start, line: at.line - 1}})
+	err := from.seek(io.NewSectionReader(f, 0, at.end+1), position{place: place{end: at.start, line: at.line - 1}})
 	if err == nil {
+		from.split.Replay(at.end - at.start)
 		l, err = from.next()
+		// Only the record's last line number is stored, so count back from that.
+		l.first, l.place.line = at.line-(l.place.line-l.first), at.line
+		from.resume(at.line)
 	}
 	if err == io.EOF || err == nil && (l.place != at.place || from.check != at.check) {
 		err = errRewritten
@@ -124,7 +138,7 @@ func (r *reader) whole(f *input, limit int, b *sdk.Batch) error {
 	}
 	switch text = bytes.TrimPrefix(text, bom); {
 	case len(text) > limit:
-		b.AppendError(at.put(&r.encoded), fmt.Sprintf("the file is longer than max_line_bytes (%d), which bounds WHOLE; raise it, or write one document a line", limit))
+		b.AppendError(at.put(&r.encoded), fmt.Sprintf("the file is longer than max_line_bytes (%d), which limits WHOLE; raise it, or write one record per line", limit))
 	case len(bytes.TrimSpace(text)) == 0:
 		b.Skip(1)
 		return nil
@@ -132,7 +146,7 @@ func (r *reader) whole(f *input, limit int, b *sdk.Batch) error {
 		b.Append(text, at.put(&r.encoded))
 	}
 	r.last = at
-	r.metadata(b)
+	r.metadata(b, 1)
 	return nil
 }
 
@@ -147,4 +161,15 @@ func (r *reader) repeatWhole(f *input, at position, limit int, b *sdk.Batch) err
 		return fmt.Errorf("%s cannot be read again: %w", r.path, err)
 	}
 	return nil
+}
+
+// oversizedArray reports whether f is too long for one payload but can be divided by split.
+func oversizedArray(f *input, split *framing.Splitter) bool {
+	if split.Kind != framing.JSONArrays {
+		return false
+	}
+	head := make([]byte, hashedBytes)
+	n, _ := f.ReadAt(head, 0) // an error recurs when the file is read
+	text := bytes.TrimPrefix(head[:n], bom)
+	return bytes.HasPrefix(bytes.TrimSpace(text), []byte{'['}) && !endsAt(f, int64(split.Limit+n-len(text)))
 }

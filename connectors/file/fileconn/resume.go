@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -320,6 +321,11 @@ func (s *search) younger(all []beside, than identity) (out []opened, err error) 
 			continue
 		}
 		f, info, err := s.look(one)
+		if err == nil && !one.current {
+			if err = checkEncoding(f); err != nil {
+				_ = f.Close()
+			}
+		}
 		if err != nil && (one.current || errors.Is(err, errChanging)) {
 			closeAll(out)
 			return nil, s.named(one.name, err)
@@ -381,7 +387,7 @@ func (s *search) named(name string, err error) error {
 
 // anythingLeft says whether lines follow a position; a last one without its end counts.
 func anythingLeft(f io.ReaderAt, at position) (bool, error) {
-	l := lines{limit: chunk}
+	l := lines{split: framing.Splitter{Limit: chunk}}
 	err := l.seek(f, at)
 	for err == nil {
 		var one line

@@ -42,6 +42,7 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 			return none, errRewritten
 		}
 	}
+	b.id.tag = tagOf(s.name)
 	out := sdk.SourceOpened{Identity: b.id.bytes(), Constants: map[string]string{"path": s.path}, Restarted: b.anew}
 	if b.why != "" { // anew without a reason is the ordinary way on
 		out.Detail = s.path + ": " + b.why + "; reading begins at its start"

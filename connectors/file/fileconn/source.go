@@ -6,12 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"strconv"
-	"strings"
 	"sync/atomic"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -56,10 +54,11 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (none sdk.Source
 	if s.root, err = openRoot(r.Client, r.Environment); err != nil {
 		return none, err
 	}
-	s.rejected.limit, r.Environment.Log = limit, logOf(r.Environment)
+	r.Environment.Log = logOf(r.Environment)
+	s.rejected.split = framing.Splitter{Kind: r.Framing, Limit: limit, TrustLines: true}
 	var opened sdk.SourceOpened
 	d := folder{s.root, name, &resuming{}}
-	if err := d.resuming.during(ctx, func() { opened, err = s.open(d, limit, r) }); err != nil {
+	if err := d.resuming.during(ctx, func() { opened, err = s.open(d, r) }); err != nil {
 		return none, err
 	}
 	if err != nil {
@@ -68,31 +67,43 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (none sdk.Source
 	return opened, nil
 }
 
-// open takes a path with a * for a pattern, unless a file has exactly that name, or had it before it was rotated. A file that is compressed
-// or one payload is a pattern of one name: that awaits its writer, and takes the time that it needs to find a position.
-func (s *source) open(d folder, limit int, r sdk.SourceRequest) (sdk.SourceOpened, error) {
-	follow, starred := r.Options["follow"] == "true", strings.Contains(d.name, "*")
-	whole, packed := r.Options["whole"] == "true", packedName(d.name)
-	if !starred && (whole || packed) {
-		f, _, err := d.open(d.name)
-		if err == nil {
-			packed, err = f.packed(), errors.Join(checkEncoding(f), f.Close())
-		}
-		if err != nil && !(follow && missing(err)) {
-			return sdk.SourceOpened{}, err
-		}
+// open chooses how to read the path. One plain file needs only one position and is read by single.
+// Everything else is read by pattern, which keeps a position per file: a glob, WHOLE, an encoded
+// file, or a path whose stored position belongs to another file that still matters. A source that
+// has switched to pattern stays with it, so there is never doubt which positions are current.
+func (s *source) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err error) {
+	p := &pattern{
+		shared: s.shared, folder: d, log: r.Environment.Log, lines: lines{split: s.rejected.split},
+		follow: r.Options["follow"] == "true", whole: r.Options["whole"] == "true",
 	}
-	info, err := os.Stat(d.root.Path(d.name))
-	if literal := !starred || err == nil && !info.IsDir() || len(r.Identity) > 0; literal && !whole && !packed {
-		one := &single{shared: s.shared, lines: lines{limit: limit}, reader: reader{name: d.name, path: d.root.Path(d.name), finite: !follow}}
+	for _, stored := range r.Partitions {
+		p.restore(stored)
+	}
+	previous := p.predecessor(r)
+	if p.literal = d.isLiteral(previous); !p.literal {
+		if p.glob, err = fileroot.ParseGlob(d.name); err != nil {
+			return none, sdk.Definitive(err)
+		}
+		s.files = p
+		return p.begin(previous)
+	}
+	f, _, err := d.open(d.name)
+	encoded := packedName(d.name)
+	if err == nil {
+		defer f.Close()
+		encoded, err = f.packed(), checkEncoding(f)
+	}
+	switched := previous == nil && len(r.Partitions) > 0
+	if !p.whole && !encoded && !switched && !p.outgrows(previous, f) {
+		one := &single{shared: s.shared, lines: p.lines, reader: reader{name: d.name, path: d.root.Path(d.name), finite: !p.follow}}
 		s.files = one
-		if opened, err := one.open(d, r); !starred || !errors.Is(err, fs.ErrNotExist) {
-			return opened, err
-		}
+		return one.open(d, r)
 	}
-	all := &pattern{shared: s.shared, folder: d, follow: follow, whole: whole, log: r.Environment.Log, lines: lines{limit: limit}}
-	s.files = all
-	return all.begin(r.Partitions)
+	if err != nil && !(missing(err) && (p.follow || d.rotatedSince(0))) {
+		return none, err
+	}
+	s.files = p
+	return p.begin(previous)
 }
 
 // Read implements sdk.Source.

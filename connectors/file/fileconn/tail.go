@@ -38,6 +38,9 @@ type tail struct {
 	since int64  // when the file was opened, ns of UTC
 	// searched is the state of the empty file in which copies of it were last looked for.
 	searched stamp
+	absence  absence
+	// absent is why the path cannot be read, or ""; reported is what the host was last told.
+	absent, reported string
 
 	// renamed says that the path named another file at the last look; since then, or since it grew last, the file is quiet.
 	renamed bool
@@ -86,6 +89,7 @@ func (t *tail) look(f *input, readTo int64) (fate, error) {
 		return shorter, nil
 	}
 	there, err := os.Stat(t.root.Path(t.name))
+	t.absent = t.absence.observe(!missing(err), t.now())
 	switch {
 	case f.size(mine) > readTo:
 		t.quiet = t.now()
@@ -120,6 +124,11 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		if what == shorter {
 			return s.cut()
 		}
+		if t := s.tail; t.absent != t.reported {
+			t.reported = t.absent
+			b.Unread(s.name, t.absent)
+			return nil
+		}
 		if empty && s.tail.missedCopy(s.file) {
 			return io.EOF
 		}
@@ -134,6 +143,8 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		switch {
 		case errors.Is(err, errRewritten): // since the look, or further back than it sees
 			return s.cut()
+		case errors.Is(err, errEncoding): // reopening detects the format
+			return io.EOF
 		case !errors.Is(err, io.EOF):
 			return err
 		case what == complete:

@@ -89,9 +89,9 @@ func TestRotatedNames(t *testing.T) {
 		none []string
 	}{
 		{"logs/app.log", []string{"logs/app.log.10", "logs/app.log.4.zst", "logs/app.log.3.gz", "logs/app.log.2", "logs/app.log.1", "logs/app.log"},
-			[]string{"logs/app.log.1.xz", "logs/app.log.gz", "logs/app-errors.log", "logs/app.log.swp", "logs/app.logs", "app.log.1", "logs/app2.log", "logs/app.log~", "logs/app.log-"}},
+			[]string{"logs/app.log.1.sig", "logs/app.log.gz", "logs/app-errors.log", "logs/app.log.swp", "logs/app.logs", "app.log.1", "logs/app2.log", "logs/app.log~", "logs/app.log-"}},
 		{"app.log", []string{"app.log-20310429", "app.log-20310430", "app.log.old", "app.log"}, []string{"bpp.log", "app.log.old2", "old"}},
-		{"app.log", []string{"app-2031-04-28T10.log.gz", "app-2031-04-29T10.log", "app-2031-04-30T09.log", "app.log"}, []string{"app-x2031.log", "app-2031-04-30.log.xz", "-2031.log"}},
+		{"app.log", []string{"app-2031-04-28T10.log.gz", "app-2031-04-29T10.log", "app-2031-04-30T09.log", "app.log"}, []string{"app-x2031.log", "app-2031-04-30.log.sig", "-2031.log"}},
 		{"app.log", []string{"app.log.2031-04-29T10:00:00Z", "app.log.2031-04-30T10:00:00+02:00", "app.log"}, nil},
 		{"app", []string{"app.3", "app.2", "app-1", "app"}, []string{"app3", "apple.3", "app.c"}},
 	} {

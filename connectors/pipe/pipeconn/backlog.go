@@ -3,25 +3,21 @@
 package pipeconn
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/binary"
 	"io"
-)
 
-// line is one line without its end; a long one has no text.
-type line struct {
-	text []byte
-	long bool
-}
+	"github.com/nervix-go/nervix/host/codec/framing"
+	"github.com/nervix-go/nervix/plugins/textstream"
+)
 
 // backlog has the lines that were read and are not settled.
 type backlog struct {
 	identity string
 	settled  uint64 // the number of the line before the first, from 1
-	lines    []line
+	lines    []textstream.Record
 	// more is closed at the end of the input; failure may be read then.
-	more    chan []line
+	more    chan []textstream.Record
 	failure error
 }
 
@@ -46,60 +42,21 @@ func (b *backlog) settle(position []byte) {
 	}
 }
 
-// feed begins to read lines into more. whole says at the end of the input whether a last line without its end counts.
-func (b *backlog) feed(r io.Reader, longest int, whole func() bool) {
-	b.more, b.failure = make(chan []line, 4), nil
+// feed starts a goroutine that sends the records of r to b.more until r ends. complete reports, at
+// that point, whether an unfinished last record counts or was cut off by stopping the command.
+func (b *backlog) feed(r io.Reader, split framing.Splitter, complete func() bool) {
+	b.more, b.failure = make(chan []textstream.Record, 4), nil
 	go func() {
 		defer close(b.more)
-		s, buffer := splitter{longest: longest}, make([]byte, 64<<10)
-		for {
-			n, err := r.Read(buffer)
-			if lines := s.split(bytes.Clone(buffer[:n])); len(lines) > 0 {
-				b.more <- lines
+		for s := textstream.NewScanner(r, split); b.failure == nil; {
+			var records []textstream.Record
+			records, b.failure = s.Scan()
+			if n := len(records); n > 0 && records[n-1].Unfinished && !complete() {
+				records = records[:n-1]
 			}
-			if err == io.EOF && whole() && (len(s.begun) > 0 || s.long) {
-				b.more <- s.split([]byte("\n"))
-			}
-			if b.failure = err; err != nil {
-				return
+			if len(records) > 0 {
+				b.more <- records
 			}
 		}
 	}()
-}
-
-// splitter cuts pieces of text into lines, and keeps little more than longest bytes of one.
-type splitter struct {
-	longest int
-	begun   []byte
-	long    bool
-	later   bool // than the first line
-}
-
-const byteOrderMark = "\ufeff"
-
-// split gives the lines that end in a piece; they alias it.
-func (s *splitter) split(piece []byte) []line {
-	lines := make([]line, 0, bytes.Count(piece, []byte("\n")))
-	for {
-		text, rest, ended := bytes.Cut(piece, []byte("\n"))
-		if len(s.begun) > 0 {
-			text = append(s.begun, text...)
-		}
-		if s.long = s.long || len(text) > s.longest+len(byteOrderMark+"\r"); s.long {
-			text = nil
-		}
-		if !ended {
-			s.begun = text
-			return lines
-		}
-		if text = bytes.TrimSuffix(text, []byte("\r")); !s.later {
-			text = bytes.TrimPrefix(text, []byte(byteOrderMark))
-		}
-		if s.long || len(text) > s.longest {
-			lines = append(lines, line{long: true})
-		} else {
-			lines = append(lines, line{text: text})
-		}
-		s.begun, s.long, s.later, piece = nil, false, true, rest
-	}
 }

@@ -12,11 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/conformance"
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
 func host(t *testing.T, streams Streams) (*supervise.Host, string) {
@@ -85,15 +87,23 @@ func TestCommandEndsWithTheLease(t *testing.T) {
 func FuzzSplit(f *testing.F) {
 	f.Add("\ufeffabcd\r\n\nabcde\nfar too long for it\nx\nrest", uint8(0))
 	f.Fuzz(func(t *testing.T, text string, size uint8) {
-		s := splitter{longest: 4}
-		var got []line
-		for piece := range slices.Chunk([]byte(text), int(size)+1) {
-			got = append(got, s.split(piece)...)
+		if format, _ := textstream.Detect([]byte(text)); format != textstream.UTF8 || strings.Contains(text, "}\r{") {
+			t.Skip("not plain lines")
 		}
-		want := strings.Split(strings.TrimPrefix(text, byteOrderMark), "\n")
-		if !slices.EqualFunc(got, want[:len(want)-1], func(l line, w string) bool {
+		var pieces []io.Reader
+		for piece := range slices.Chunk([]byte(text), int(size)+1) {
+			pieces = append(pieces, strings.NewReader(string(piece)))
+		}
+		b := newBacklog()
+		b.feed(io.MultiReader(pieces...), framing.Splitter{Limit: 4}, func() bool { return false })
+		var got []textstream.Record
+		for records := range b.more {
+			got = append(got, records...)
+		}
+		want := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
+		if !slices.EqualFunc(got, want[:len(want)-1], func(l textstream.Record, w string) bool {
 			w = strings.TrimSuffix(w, "\r")
-			return l.long == (len(w) > 4) && (l.long || string(l.text) == w)
+			return l.TooLong == (len(w) > 4) && (l.TooLong || string(l.Text) == w)
 		}) {
 			t.Errorf("%v, want %q", got, want)
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/connectors/pipe"
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -36,14 +37,15 @@ type source struct {
 	program *program // nil for standard input
 	closing atomic.Bool
 	follow  bool
-	longest int
+	split   framing.Splitter
 	env     sdk.Environment
 }
 
 // Open goes on after the position if its lines are still kept.
 func (s *source) Open(_ context.Context, r sdk.SourceRequest) (opened sdk.SourceOpened, err error) {
 	longest, _ := strconv.Atoi(r.Client[descriptor.MaxLineBytes.Name]) // the host has checked it
-	s.env, s.longest, s.follow = r.Environment, min(longest, r.Environment.MaxPayload), r.Options[descriptor.Follow] == "true"
+	s.split = framing.Splitter{Kind: r.Framing, Limit: min(longest, r.Environment.MaxPayload), TrustLines: true}
+	s.env, s.follow = r.Environment, r.Options[descriptor.Follow] == "true"
 	if command, runs := r.Client[pipe.Command]; runs {
 		err = s.run(command, string(r.Identity))
 	} else {
@@ -72,7 +74,7 @@ func (s *source) run(command, identity string) (err error) {
 		s.kept = s.left[i]
 		s.left = slices.Delete(s.left, i, i+1)
 	}
-	s.kept.feed(s.program.pipe, s.longest, func() bool { return !s.closing.Load() })
+	s.kept.feed(s.program.pipe, s.split, func() bool { return !s.closing.Load() })
 	return nil
 }
 
@@ -86,7 +88,7 @@ func (s *source) takeInput() error {
 		return sdk.Definitive(errors.New("another ingestor reads standard input already; give that one several routes"))
 	case s.input == nil:
 		s.input = newBacklog()
-		s.input.feed(s.In, s.longest, func() bool { return true })
+		s.input.feed(s.In, s.split, func() bool { return true })
 	}
 	s.kept, s.taken = s.input, true
 	return nil
@@ -119,7 +121,9 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 // ended tells what went wrong, if anything, after the last line.
 func (s *source) ended(ctx context.Context, b *sdk.Batch) error {
 	name, failure := "standard input", s.kept.failure
-	if s.program != nil {
+	if s.program != nil && failure != io.EOF && !errors.Is(failure, io.ErrUnexpectedEOF) {
+		name = "its output" // the command may be blocked on output that cannot be decoded; Close ends it
+	} else if s.program != nil {
 		select {
 		case <-s.program.exited:
 		case <-ctx.Done():
@@ -142,18 +146,19 @@ func (s *source) ended(ctx context.Context, b *sdk.Batch) error {
 
 func (s *source) add(b *sdk.Batch, n uint64) {
 	position := binary.LittleEndian.AppendUint64(make([]byte, 0, 8), n)
-	switch l := s.kept.lines[n-s.kept.settled-1]; {
-	case l.long:
-		b.AppendError(position, fmt.Sprintf("the line is longer than max_line_bytes, %d", s.longest))
-	case len(bytes.TrimSpace(l.text)) > 0:
-		b.Append(l.text, position)
+	l := s.kept.lines[n-s.kept.settled-1]
+	switch {
+	case l.TooLong:
+		b.AppendError(position, fmt.Sprintf("the line is longer than max_line_bytes, %d", s.split.Limit))
+	case len(bytes.TrimSpace(l.Text)) > 0:
+		b.Append(l.Text, position)
 	default:
 		if b.Skip(1); n == s.kept.settled+1 { // nobody acknowledges a blank line
 			s.kept.settle(position)
 		}
 		return
 	}
-	b.SetInt64(0, int64(n))
+	b.SetInt64(0, l.Line)
 }
 
 // Reject implements sdk.Source.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/nervix-go/nervix/plugins/fileroot"
@@ -49,7 +48,7 @@ type Source struct{ Root, Path string }
 // Feeds gives for each sink the indexes of the sources that read its file, ascending, as the links of this machine stand. Relative
 // paths count from its fileRoot.
 func Feeds(fileRoot string, sources []Source, sinks []string) [][]int {
-	byName, byPattern := map[string][]int{}, map[string][]int{}
+	byName, byDir := map[string][]int{}, map[string][]watch{}
 	for i, one := range sources {
 		s := source{Source: Source{fileroot.Folder(one.Root, fileRoot), one.Path}}
 		s.look()
@@ -58,8 +57,9 @@ func Feeds(fileRoot string, sources []Source, sinks []string) [][]int {
 				byName[name] = append(byName[name], i)
 			}
 		}
-		for _, pattern := range s.patterns {
-			byPattern[pattern] = append(byPattern[pattern], i)
+		for _, w := range s.watches {
+			w.source = i
+			byDir[w.dir] = append(byDir[w.dir], w)
 		}
 	}
 	all := make([][]int, len(sinks))
@@ -68,9 +68,12 @@ func Feeds(fileRoot string, sources []Source, sinks []string) [][]int {
 		for _, name := range target.names() {
 			all[i] = append(all[i], byName[name]...)
 		}
-		for pattern, readers := range byPattern {
-			if fileroot.Match(pattern, target.path) {
-				all[i] = append(all[i], readers...)
+		for dir := target.path; dir != filepath.Dir(dir); {
+			dir = filepath.Dir(dir)
+			for _, w := range byDir[dir] {
+				if name, _ := filepath.Rel(dir, target.path); w.glob.Match(name) {
+					all[i] = append(all[i], w.source)
+				}
 			}
 		}
 		slices.Sort(all[i])
@@ -79,35 +82,34 @@ func Feeds(fileRoot string, sources []Source, sinks []string) [][]int {
 	return all
 }
 
-// source is a Source with what it leads to.
+// source is a Source with the files that it reads now and those that it would read once created.
 type source struct {
 	Source
-	files    []file
-	patterns []string // for files that are still to come
+	files   []file
+	watches []watch
 }
 
+// watch is the part of a source's glob that applies below one directory.
+type watch struct {
+	dir    string // without links
+	glob   fileroot.Glob
+	source int
+}
+
+// look expands the path. Any directory or file on the way may be a link to anywhere.
 func (s *source) look() {
 	exact := locate(filepath.Join(s.Root, s.Path))
-	s.files = []file{exact}
-	if (exact.info == nil || exact.info.IsDir()) && strings.Contains(s.Path, "*") {
-		s.expand(s.Root, strings.Split(filepath.Clean(s.Path), "/"))
+	if s.files = []file{exact}; exact.info != nil && !exact.info.IsDir() || !fileroot.IsGlob(s.Path) {
+		return
 	}
-}
-
-// expand walks the steps of a pattern from a folder. Each step that matches may be a link to anywhere.
-func (s *source) expand(at string, steps []string) {
-	switch {
-	case len(steps) == 0:
-		s.files = append(s.files, locate(at))
-	case !strings.Contains(steps[0], "*"):
-		s.expand(filepath.Join(at, steps[0]), steps[1:])
-	default:
-		s.patterns = append(s.patterns, filepath.Join(resolve(at), filepath.Join(steps...)))
-		entries, _ := os.ReadDir(at) // a folder that is still to come has none
-		for _, entry := range entries {
-			if fileroot.Match(steps[0], entry.Name()) {
-				s.expand(filepath.Join(at, entry.Name()), steps[1:])
-			}
-		}
-	}
+	glob, _ := fileroot.ParseGlob(filepath.Clean(s.Path)) // an invalid glob reads nothing
+	glob.Walk(s.Root, func(dir string, rest fileroot.Glob) []fs.DirEntry {
+		dir = filepath.Join(s.Root, dir)
+		s.watches = append(s.watches, watch{dir: resolve(dir), glob: rest})
+		entries, _ := os.ReadDir(dir) // it may not exist yet
+		return entries
+	}, func(name string) bool {
+		s.files = append(s.files, locate(filepath.Join(s.Root, name)))
+		return true
+	})
 }

@@ -22,6 +22,8 @@ type SourcePlan struct {
 	// Client and Options are the CONFIG of the client and the options of the source, checked against the descriptor.
 	Client  map[string]string
 	Options map[string]string
+	// Framing is the framing.Kind of the ingestor's codec.
+	Framing string
 	// Metadata is the metadata columns that batches shall have, in this order; the connector's own are found by name and type. Nil: those
 	// of the descriptor, in its order.
 	Metadata []MetadataColumn

@@ -54,3 +54,19 @@ func TestRetriesOfABadElementDoNotRepeatTheGoodOnes(t *testing.T) {
 		b.want(1, 1, ingestor.Blocked)
 	})
 }
+
+func TestConcatenatedValuesAreDecodedSeparately(t *testing.T) {
+	all := goods(2501)
+	payloads := []string{all[0], "{\n}\n" + strings.Join(all[1:2500], "") + "\n{\n  ?}", all[2500]}
+	run(t, source(wide, toReadings+sendFlaws+general), payloads, func(b *bench) {
+		rows, flaws := b.Reader("readings"), b.Reader("flaws")
+		b.src.Size, b.src.End = 3, true
+		b.start()
+		b.pass(time.Second)
+		wantRows(b.T, "rows", rows.Rows(), goodRows(2501)...)
+		if got := flaws.Rows(); len(got) != 2 || !strings.Contains(got[1], "line 6, column 3") {
+			b.T.Errorf("errors: %q", got)
+		}
+		b.want(3, 0, ingestor.Finished)
+	})
+}

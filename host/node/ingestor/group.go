@@ -5,8 +5,6 @@ package ingestor
 import (
 	"errors"
 	"log/slog"
-	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -14,7 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/ack"
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/codec"
-	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
@@ -43,6 +40,8 @@ type group struct {
 	first     int
 	good      []int32  // rows of batch that are no source errors
 	expected  []uint64 // tokens of the rows of one route
+
+	locator locator
 
 	again    int
 	rejected map[string]uint64
@@ -88,26 +87,6 @@ func (g *group) run(l *lanes.Lane, in arrow.RecordBatch, from, to int) {
 	g.i.stats.count(to-from, g.again, filtered, g.rejected)
 	clear(g.rejected)
 	g.batch = nil
-}
-
-// decode works the payloads, in several rounds if they unfold into more than a group. It returns how many rows the filter left out.
-func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
-	payloads := g.batch.Column(connector.SourcePayload).(*array.Binary)
-	rows := g.good
-	for from, end := g.first, g.first+len(g.tokens); from < end; {
-		decoded, err := g.decoder.Decode(g.i.config.Alloc, payloads, rows)
-		if err != nil {
-			return filtered, err
-		}
-		to := end
-		if rows = rows[len(rows)-decoded.Left:]; len(rows) > 0 {
-			to = int(rows[0])
-		}
-		g.undecodable(l, decoded.Rejects, from, to)
-		filtered += g.inGroups(l, decoded)
-		from = to
-	}
-	return filtered, nil
 }
 
 // inGroups is messages for any number of rows. Those of a long list are copied out, so that no batch keeps the memory of all.
@@ -158,44 +137,12 @@ func (g *group) arrive(from, to int) {
 	}
 }
 
-// undecodable reports what gave no message, of the rows from..to of the source batch, to the policy of every route (nspl 9.4, Q50).
-func (g *group) undecodable(l *lanes.Lane, rejects []codec.Reject, from, to int) {
-	if len(rejects) == 0 && len(g.good) == len(g.tokens) {
-		return
-	}
-	var failures []runtime.Failure
-	faulty := g.batch.Column(connector.SourceError).(*array.String)
-	for row := from; row < to; row++ {
-		if faulty.IsValid(row) {
-			failures = append(failures, g.failure(row, strings.Clone(faulty.Value(row)), "", "source")) // outlives the batch
-		}
-		for ; len(rejects) > 0 && int(rejects[0].Row) == row; rejects = rejects[1:] {
-			failures = append(failures, g.failure(row, rejects[0].Text, rejects[0].Private, rejects[0].Reason.String()))
-		}
-	}
-	src := runtime.Source{Metadata: g.metadata(), Now: g.now}
-	for part := range slices.Chunk(failures, groupRows) {
-		g.report(l, part, src, nil, nil)
-	}
-}
-
-// failure describes an undecodable row; place is where the source says it stands.
-func (g *group) failure(row int, text, private, class string) runtime.Failure {
-	where := g.locate(row)
-	if private != "" {
-		private = where + private
-	}
-	return runtime.Failure{
-		Row: uint32(row), Code: runtime.CodeValidation, Operation: runtime.OpDecode, Index: construct.NoIndex, Reason: where + text, Private: private, Class: class,
-	}
-}
-
-// locate returns the file, if the source has several, and the place of a row of the source batch.
-func (g *group) locate(row int) string {
+// locate prefixes the place of a row with its file, if the source has several.
+func (g *group) locate(row int, place string) string {
 	if name := g.partition(row); name != "" {
-		return name + ", " + g.place(row)
+		return name + ", " + place
 	}
-	return g.place(row)
+	return place
 }
 
 // place names the row by its metadata, for example `line 7, offset 512: `.
@@ -250,7 +197,7 @@ func (g *group) report(l *lanes.Lane, failures []runtime.Failure, src runtime.So
 	answers := tokenAnswers{i: g.i, tokens: tokens}
 	w := g.i.config.Benches.At(l)
 	if rows != nil { // the reason of a decode failure has its location already
-		src.Locate = func(row uint32) string { return g.locate(int(rows[row])) }
+		src.Locate = func(row uint32) string { return g.locate(int(rows[row]), g.place(int(rows[row]))) }
 	}
 	reporting := runtime.ReportingRoute(g.i.plan.Routes)
 	for n, r := range g.i.routes {

@@ -184,6 +184,7 @@ func (i *Ingestor) sourcePlan(identity, position []byte) connector.SourcePlan {
 	return connector.SourcePlan{
 		Ingestor: i.plan.Ref, Kind: i.plan.Source.Kind, Client: i.plan.Client.Config, Options: i.plan.Source.Options,
 		Identity: identity, Position: position, Partitions: i.resumeAt, Metadata: metadataColumns(i.plan.Source),
+		Framing:       string(framingOf(i.plan.Codec.NewDecoder())),
 		CreditBatches: creditBatches, CreditBytes: creditBytes, CreditRows: i.rowCredit(), Lease: i.config.Lease,
 	}
 }

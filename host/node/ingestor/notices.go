@@ -3,7 +3,9 @@
 package ingestor
 
 import (
+	"bytes"
 	"encoding/json"
+	"io"
 	"maps"
 	"strings"
 	"sync"
@@ -71,7 +73,7 @@ func (i *Ingestor) notice(n connector.Notice) {
 	for name, reason := range n.Unread {
 		i.notices.leaveOut(name, reason)
 		if reason != "" {
-			i.config.Log.Warn("a part of the source is not read", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "name", name, "reason", reason)
+			i.config.Log.Warn("some input is not being read", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "name", name, "reason", reason)
 		}
 	}
 	if !i.partitions.active {
@@ -101,8 +103,8 @@ func (i *Ingestor) withhold(in *intake) {
 	in.unfinished = false
 	last, whole := int(in.batch.NumRows())-1, in.batch
 	payloads := whole.Column(connector.SourcePayload).(*array.Binary)
-	if json.Valid(payloads.Value(last)) {
-		return // a whole document is no half: if the schema refuses it, no further byte would mend that
+	if !mayBeCompleted(payloads.Value(last)) {
+		return
 	}
 	decoded, err := i.group.decoder.Decode(i.config.Alloc, payloads, []int32{int32(last)})
 	if err != nil {
@@ -117,11 +119,21 @@ func (i *Ingestor) withhold(in *intake) {
 	if name == "" {
 		name = i.plan.Source.Options["path"]
 	}
-	i.notices.leaveOut(name, g.place(last)+"the last line is unfinished: it has no line end and does not decode ("+decoded.Rejects[0].Text+
+	i.notices.leaveOut(name, g.place(last)+"the last line is unfinished: the input ends inside a record ("+decoded.Rejects[0].Text+
 		"); the position stays before it, and the next START reads it again")
 	in.batch = whole.NewSlice(0, int64(last))
 	whole.Release()
 	i.session.Grant(in.epoch, 0, 0, 1)
+}
+
+// mayBeCompleted reports whether a payload is a proper prefix of a JSON value. Anything else is
+// decoded or rejected now, because waiting would not change the result. Trailing NUL bytes are
+// space that the writer has yet to fill.
+func mayBeCompleted(payload []byte) bool {
+	if bytes.HasSuffix(payload, []byte{0}) {
+		return true
+	}
+	return json.NewDecoder(bytes.NewReader(payload)).Decode(new(json.RawMessage)) == io.ErrUnexpectedEOF
 }
 
 // partition names the partition of a row; it is empty if the source has none.

@@ -246,6 +246,8 @@ type OpenSourceRequest struct {
 	Identity   []byte                 `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
 	Position   []byte                 `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
 	Partitions []*Partition           `protobuf:"bytes,10,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// How the ingestor's codec delimits records in a byte stream. Empty or unknown means lines.
+	Framing string `protobuf:"bytes,11,opt,name=framing,proto3" json:"framing,omitempty"`
 	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
 	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -322,6 +324,13 @@ func (x *OpenSourceRequest) GetPartitions() []*Partition {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *OpenSourceRequest) GetFraming() string {
+	if x != nil {
+		return x.Framing
+	}
+	return ""
 }
 
 func (x *OpenSourceRequest) GetLease() int64 {
@@ -1046,7 +1055,7 @@ const file_connector_proto_rawDesc = "" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x1e\n" +
 	"\n" +
 	"definitive\x18\x02 \x01(\bR\n" +
-	"definitive\"\xc4\x03\n" +
+	"definitive\"\xde\x03\n" +
 	"\x11OpenSourceRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12G\n" +
 	"\x06client\x18\x02 \x03(\v2/.nervix.plugin.v1.OpenSourceRequest.ClientEntryR\x06client\x12J\n" +
@@ -1056,7 +1065,8 @@ const file_connector_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\n" +
 	" \x03(\v2\x1b.nervix.plugin.v1.PartitionR\n" +
-	"partitions\x12\x14\n" +
+	"partitions\x12\x18\n" +
+	"\aframing\x18\v \x01(\tR\aframing\x12\x14\n" +
 	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -49,11 +49,22 @@ func (c Checker) confined(def ast.Definition, client *ast.CreateClient) fault.Di
 		return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelOption, root.Span,
 			"root lies outside the file root of this node, "+c.FileRoot, "start the node with a --file-root that holds it, or choose a folder below")}
 	}
+	names := []string{"."}
 	if file := ast.FileOf(def, client.Descriptor); file != nil {
-		path, span = filepath.Join(path, file.Text), file.Span
+		names, span = []string{file.Text}, file.Span
+		if def.DefKind() == ident.KindIngestor && fileroot.IsGlob(file.Text) {
+			glob, err := fileroot.ParseGlob(file.Text)
+			if err != nil {
+				return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelPath, span, err.Error(), "")}
+			}
+			names = glob.Paths()
+		}
 	}
-	if err := c.Plugins.CheckPath(filepath.Clean(path)); err != nil {
-		return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelPath, span, path+": "+err.Error(), "")}
+	for _, name := range names {
+		name = filepath.Join(path, name)
+		if err := c.Plugins.CheckPath(name); err != nil {
+			return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelPath, span, name+": "+err.Error(), "")}
+		}
 	}
 	return nil
 }

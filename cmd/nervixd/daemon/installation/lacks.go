@@ -62,7 +62,7 @@ func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connec
 	}
 	if root := client.Config.Find(descriptor.Root); root != nil && client.Descriptor.Rooted() {
 		var read string
-		if file := ast.FileOf(def, client.Descriptor); file != nil && !sink && !(idle && strings.Contains(file.Text, "*")) {
+		if file := ast.FileOf(def, client.Descriptor); file != nil && !sink && !(idle && fileroot.IsGlob(file.Text)) {
 			read = file.Text
 		}
 		missing = append(missing, c.lacksFile(root.Text, read)...)
@@ -76,23 +76,23 @@ func (c Checker) lacksFile(root, path string) (missing []string) {
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() || c.Plugins.CheckPath(folder) != nil {
 		missing = append(missing, "root "+strconv.Quote(root))
 	}
-	if path != "" && (missing != nil || !c.hasFile(folder, strings.Split(filepath.Clean(path), "/"))) {
+	if path != "" && (missing != nil || !c.hasFile(folder, path)) {
 		missing = append(missing, "file "+strconv.Quote(filepath.Join(root, path)))
 	}
 	return missing
 }
 
-// hasFile walks the steps of a path or a pattern from a folder, up to the first file that a source may read.
-func (c Checker) hasFile(at string, steps []string) bool {
-	if len(steps) == 0 {
-		info, err := os.Stat(at)
-		return err == nil && !info.IsDir() && c.Plugins.CheckPath(at) == nil
-	}
-	if !strings.Contains(steps[0], "*") {
-		return c.hasFile(filepath.Join(at, steps[0]), steps[1:])
-	}
-	entries, _ := os.ReadDir(at)
-	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
-		return fileroot.Match(steps[0], e.Name()) && c.hasFile(filepath.Join(at, e.Name()), steps[1:])
+// hasFile reports whether a path or glob names a file below root that a source may read.
+func (c Checker) hasFile(root, path string) (found bool) {
+	glob, _ := fileroot.ParseGlob(filepath.Clean(path)) // an invalid glob matches nothing
+	glob.Walk(root, func(dir string, _ fileroot.Glob) []os.DirEntry {
+		entries, _ := os.ReadDir(filepath.Join(root, dir))
+		return entries
+	}, func(name string) bool {
+		name = filepath.Join(root, name)
+		info, err := os.Stat(name)
+		found = err == nil && !info.IsDir() && c.Plugins.CheckPath(name) == nil
+		return !found
 	})
+	return found
 }

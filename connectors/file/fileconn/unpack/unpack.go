@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package unpack reads what a gzip or zstd file holds at any offset, in bounded memory and without a copy on disk. Going forward costs the
-// bytes that are passed; going further back than a window begins again at the start.
+// Package unpack provides random access to the text of a compressed or transcoded file, in bounded
+// memory and without a temporary copy. Seeking forward decodes the skipped bytes; seeking back
+// beyond a window restarts from the beginning.
 package unpack
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -15,8 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
+	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
 const (
@@ -24,32 +23,17 @@ const (
 	window = 4 << 20
 	// headBytes are kept for good: a file is recognized by them again and again.
 	headBytes = 1 << 10
-	// maxZstdWindow is what the zstd command accepts by default.
-	maxZstdWindow = 128 << 20
-
-	gzipMagic = "\x1f\x8b"
-	zstdMagic = "\x28\xb5\x2f\xfd"
-	// skippableMagic begins what pzstd writes.
-	skippableMagic = "\x50\x2a\x4d\x18"
 )
 
-// PlainName is a name without its .gz or .zst; packed says that it had one.
+// PlainName returns name without its compression extension and reports whether it had one. Names
+// only identify rotated files; content decides how a file is read. Unsupported formats are listed
+// too, so that such a rotated file is reported rather than overlooked.
 func PlainName(name string) (plain string, packed bool) {
-	if end := filepath.Ext(name); strings.EqualFold(end, ".gz") || strings.EqualFold(end, ".zst") {
+	switch end := filepath.Ext(name); strings.ToLower(end) {
+	case ".gz", ".gzip", ".zst", ".zstd", ".bz2", ".xz", ".lz4", ".zip":
 		return strings.TrimSuffix(name, end), true
 	}
 	return name, false
-}
-
-// Recognizes says whether a file begins like a compressed one, as far as it has bytes.
-func Recognizes(f io.ReaderAt) bool {
-	return begins(f, gzipMagic) || begins(f, zstdMagic) || begins(f, skippableMagic)
-}
-
-func begins(f io.ReaderAt, magic string) bool {
-	head := make([]byte, len(magic))
-	n, _ := f.ReadAt(head, 0) // the error comes again when the file is read
-	return string(head[:n]) == magic[:n]
 }
 
 // Reader is the content of a compressed file that does not change. It is for one goroutine at a time, and needs no closing.
@@ -63,6 +47,7 @@ type Reader struct {
 	front, back *stream
 	size        int64
 	damage      error
+	consumed    int64
 }
 
 // New reads from a file that stays the caller's. Its first bytes tell the format.
@@ -76,6 +61,12 @@ func (r *Reader) Size() int64 {
 
 // Damage says why the content ends early, once that end was met; else nil.
 func (r *Reader) Damage() error { return r.damage }
+
+// Consumed returns the length of the file prefix from which all content so far was decoded.
+func (r *Reader) Consumed() int64 { return r.consumed }
+
+// Verified reports whether the end was reached with all checksums correct.
+func (r *Reader) Verified() bool { return r.size != math.MaxInt64 && r.damage == nil }
 
 // Rest gives up the memory and the place of the streams.
 func (r *Reader) Rest() { r.front, r.back = nil, nil }
@@ -121,20 +112,27 @@ func (r *Reader) advance(s *stream) error {
 		}
 	}
 	err := s.read(r.from)
+	offset, _ := s.raw.Seek(0, io.SeekCurrent) // cannot fail
+	r.consumed = max(r.consumed, offset)
 	if s.start == 0 && len(r.head) < min(len(s.kept), headBytes) {
 		r.head = slices.Clone(s.kept[:min(len(s.kept), headBytes)])
 	}
-	if _, system := errors.AsType[*fs.PathError](err); err == nil || system {
+	if _, system := errors.AsType[*fs.PathError](err); err == nil || system || errors.Is(err, textstream.ErrUnsupported) {
 		return err
 	}
-	if r.size, s.decoder = s.end(), nil; err != io.EOF {
-		r.damage = fmt.Errorf("it cannot be unpacked beyond byte %d of its content (%w); test it with gzip -t or zstd -t, and put a whole copy in its place", r.size, err)
+	switch r.size, s.decoder = s.end(), nil; {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		r.damage = fmt.Errorf("the file is truncated after byte %d of its content (%w); replace it with a complete copy", r.size, err)
+	case err != io.EOF:
+		r.damage = fmt.Errorf("the file is corrupt (%w), so any record delivered from its first %d bytes of content may be wrong; "+
+			"replace it with an intact copy", err, r.size)
 	}
 	return nil
 }
 
 // stream is one pass over the content.
 type stream struct {
+	raw     *io.SectionReader
 	decoder io.Reader
 	start   int64 // offset of kept
 	kept    []byte
@@ -142,11 +140,10 @@ type stream struct {
 
 func (s *stream) end() int64 { return s.start + int64(len(s.kept)) }
 
-func (s *stream) read(from io.ReaderAt) (err error) {
+func (s *stream) read(from io.ReaderAt) error {
 	if s.decoder == nil {
-		if s.decoder, err = newDecoder(from); err != nil {
-			return err
-		}
+		s.raw = io.NewSectionReader(from, 0, math.MaxInt64)
+		s.decoder = textstream.NewReader(s.raw)
 	}
 	if len(s.kept) >= 2*window {
 		s.start, s.kept = s.start+window, s.kept[:copy(s.kept, s.kept[window:])]
@@ -156,42 +153,4 @@ func (s *stream) read(from io.ReaderAt) (err error) {
 	n, err := s.decoder.Read(s.kept[len(s.kept):cap(s.kept)])
 	s.kept = s.kept[:len(s.kept)+n]
 	return err
-}
-
-func newDecoder(from io.ReaderAt) (io.Reader, error) {
-	packed := bufio.NewReaderSize(io.NewSectionReader(from, 0, math.MaxInt64), 64<<10)
-	if begins(from, gzipMagic) {
-		z, err := gzip.NewReader(packed)
-		return members{z, packed}, err
-	}
-	// Without concurrency the decoder starts no goroutine.
-	return zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxZstdWindow))
-}
-
-// members reads the members of a gzip file. Zeros behind one are padding to a block size, as for the gzip command.
-type members struct {
-	one    *gzip.Reader
-	packed *bufio.Reader
-}
-
-// Read implements io.Reader.
-func (m members) Read(p []byte) (int, error) {
-	m.one.Multistream(false)
-	n, err := m.one.Read(p)
-	if err != io.EOF {
-		return n, err
-	}
-	for {
-		next, err := m.packed.Peek(1)
-		if err != nil {
-			return n, err
-		}
-		if next[0] != 0 {
-			if err = m.one.Reset(m.packed); err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
-			return n, err
-		}
-		_, _ = m.packed.Discard(1) // it is buffered
-	}
 }

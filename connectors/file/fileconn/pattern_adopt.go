@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fileconn
+
+import (
+	"os"
+	"slices"
+
+	"github.com/nervix-go/nervix/plugins/fileroot"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// adoptedMark is the identity of an unnamed partition that marks the ingestor's single position as
+// obsolete. The host stores it atomically with the partition that took over that position.
+const adoptedMark = "adopted"
+
+// predecessor returns the position stored by single, as a member without name or number, or nil.
+func (p *pattern) predecessor(r sdk.SourceRequest) *member {
+	id, ok := parseIdentity(r.Identity)
+	if !ok || p.adopted != 0 {
+		return nil
+	}
+	m := &member{id: id, age: id.born}
+	m.last, _ = parsePosition(r.Position)
+	return m
+}
+
+// isLiteral reports whether the path names one file. A path that looks like a glob does if a file
+// has exactly that name, or had it when it was last read.
+func (d folder) isLiteral(previous *member) bool {
+	if info, err := os.Stat(d.root.Path(d.name)); !fileroot.IsGlob(d.name) || err == nil && !info.IsDir() {
+		return true
+	}
+	return previous != nil && (previous.id.tag == tagOf(d.name) || d.rotatedSince(0))
+}
+
+// rotatedSince reports whether a rotated file of the path was modified at or after a Unix time in
+// nanoseconds.
+func (d folder) rotatedSince(since int64) bool {
+	home := d.home()
+	all, _ := home.list() // an unreadable directory has no usable rotated files
+	return slices.ContainsFunc(all, func(one beside) bool {
+		return one.info.ModTime().UnixNano() >= since && home.rotated(one.name)
+	})
+}
+
+// outgrows reports whether a literal path needs more than one position: the path was edited, or a
+// finite source must read rotated files first. current is the file at the path, or nil.
+func (p *pattern) outgrows(previous *member, current *input) bool {
+	if previous == nil {
+		return false
+	}
+	id := previous.id
+	edited := id.tag != 0 && id.tag != tagOf(p.name)
+	if p.follow && !edited {
+		return false
+	}
+	if current != nil {
+		now, _ := identityOf(current, 0) // single reports errors
+		if fits, _ := id.fits(current, previous.last); fits && id.telling(previous.last) && (now.inode(id) || !edited) {
+			return false
+		}
+	}
+	return edited || p.rotatedSince(id.emptied)
+}
+
+// adopt takes over the position stored by single. If its file is not among the matches, it is parked.
+func (s *scan) adopt(m *member) {
+	s.adopted = s.nextNumber()
+	// Version 0.2 kept both kinds of position without recording which was newer. It used partitions
+	// for these paths. WHOLE cannot resume inside a file.
+	if s.whole || m.id.tag == 0 && len(s.members) > 0 && (!s.literal || packedName(s.name)) {
+		return
+	}
+	name := s.nameOf(m)
+	s.members = slices.DeleteFunc(s.members, func(old *member) bool { return old.name == name || old.id.inode(m.id) })
+	if m.last.partition = s.nextNumber(); name == "" {
+		s.park(m, excluded, m.id.tag)
+	} else {
+		s.enlist(m, name)
+	}
+}
+
+// nameOf returns the matching name under which single read m, or "".
+func (s *scan) nameOf(m *member) string {
+	if s.literal && (m.id.tag == 0 || m.id.tag == tagOf(s.name)) {
+		return s.name
+	}
+	for _, one := range s.matching.all {
+		if m.id.tag == tagOf(one.name) {
+			return one.name
+		}
+	}
+	// Without a tag, or with only one candidate, content decides: the file may have been copied.
+	if _, found := s.matching.byInode[m.inode()]; found || m.last.end == 0 || m.id.tag != 0 && !s.literal {
+		return ""
+	}
+	for _, one := range s.matching.all[:min(len(s.matching.all), openedAtOnce)] {
+		if f, _, err := s.look(one); err == nil {
+			fits, _ := m.id.fits(f, m.last)
+			if _ = f.Close(); fits {
+				return one.name
+			}
+		}
+	}
+	return ""
+}
