@@ -60,7 +60,7 @@ func (j *job) run(source string, stdin []byte) (ids string, done nodes.Finished)
 }
 
 func TestEachRecordIsDeliveredOnceAcrossRuns(t *testing.T) {
-	// A want that starts with "!" expects no records and that text in the output.
+	// want is the ids, optionally followed by "!" and a text that the run must print.
 	type step struct{ script, path, want string }
 	scenarios := map[string][]step{
 		"edits": {
@@ -87,7 +87,7 @@ func TestEachRecordIsDeliveredOnceAcrossRuns(t *testing.T) {
 		},
 		"concatenated": {
 			{`printf '{"id":1}{"id":2}{"i' >a`, "a", "1 2"},
-			{`printf 'd":3}{\n  "id": 4\n' >>a`, "a", "3"},
+			{`printf 'd":3}{\n  "id": 4\n' >>a`, "a", "3!could not read all"},
 			{`printf '}\n' >>a`, "a", "4"},
 		},
 	}

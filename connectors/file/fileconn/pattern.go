@@ -268,7 +268,7 @@ func (p *pattern) deliverLines(m *member, b *sdk.Batch) error {
 		if err := m.fill(&p.lines, b); err != io.EOF || m.file.damage() != nil {
 			return err
 		}
-		p.lines.tail, m.reserve = false, reserve{}
+		p.lines.tail, m.finite, m.reserve = false, false, reserve{}
 		return m.fill(&p.lines, b)
 	}
 	if p.follow && !p.whole {

@@ -25,7 +25,7 @@ func framingOf(decoder codec.Decoder) framing.Kind {
 	if d, ok := decoder.(interface{ Framing() framing.Kind }); ok {
 		return d.Framing()
 	}
-	return framing.JSON
+	return framing.Lines
 }
 
 func (g *group) payloads() *array.Binary {
@@ -47,6 +47,9 @@ func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
 			in = g.separate(in.rows)
 			defer in.payloads.Release()
 			continue
+		}
+		if decoded.Unmatched > 0 {
+			g.i.unmatched(decoded.Selector, decoded.Unmatched)
 		}
 		to := end
 		if in.advance(&decoded); len(in.rows) > 0 {

@@ -70,3 +70,15 @@ func TestConcatenatedValuesAreDecodedSeparately(t *testing.T) {
 		b.want(3, 0, ingestor.Finished)
 	})
 }
+
+func TestEachPathThatMatchesNothingIsReported(t *testing.T) {
+	text := strings.NewReplacer("EACH '$'", "EACH 'records'", "STRICT", "LOOSE").Replace(unfolding(toReadings + log))
+	run(t, text, []string{`{"Records":[]}`, `{"records":[]}`, `{}`}, func(b *bench) {
+		b.Reader("readings")
+		b.start()
+		b.pass(time.Second)
+		if got := b.in.Unread(); !strings.Contains(got["EACH 'records'"], "payloads: 2") || strings.Count(b.Logs.String(), "EACH 'records'") != 1 {
+			b.T.Errorf("%q\n%s", got, b.Logs.String())
+		}
+	})
+}

@@ -5,6 +5,7 @@ package ingestor
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"maps"
 	"strings"
@@ -25,13 +26,41 @@ type notices struct {
 
 	mu     sync.Mutex
 	unread map[string]string
+	// unmatched counts, by selector, the payloads in which it found nothing. It outlives epochs.
+	unmatched map[string]int
 }
 
 // Unread says by name what of the source is neither delivered nor rejected, and why: half a last line, or a file of a pattern that cannot be read.
 func (i *Ingestor) Unread() map[string]string {
 	i.notices.mu.Lock()
 	defer i.notices.mu.Unlock()
-	return maps.Clone(i.notices.unread)
+	all := make(map[string]string, len(i.notices.unread))
+	maps.Copy(all, i.notices.unread)
+	for selector, n := range i.notices.unmatched {
+		all[selector] = fmt.Sprintf("%s (payloads: %d)", unmatchedReason, n)
+	}
+	return all
+}
+
+const unmatchedReason = "the path matches nothing in some payloads, which yield no rows; check its spelling and case"
+
+// unmatched counts payloads in which the codec's selector found nothing, and logs the first.
+func (i *Ingestor) unmatched(selector string, payloads int) {
+	n := &i.notices
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.unmatched == nil {
+		n.unmatched = make(map[string]int)
+	}
+	if n.unmatched[selector] == 0 {
+		i.logUnread(selector, unmatchedReason)
+	}
+	n.unmatched[selector] += payloads
+}
+
+func (i *Ingestor) logUnread(name, reason string) {
+	i.config.Log.Warn("some input is not being read",
+		"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "name", name, "reason", reason)
 }
 
 // Incomplete says that some of what is unread should have been read: more than half a last line.
@@ -73,7 +102,7 @@ func (i *Ingestor) notice(n connector.Notice) {
 	for name, reason := range n.Unread {
 		i.notices.leaveOut(name, reason)
 		if reason != "" {
-			i.config.Log.Warn("some input is not being read", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "name", name, "reason", reason)
+			i.logUnread(name, reason)
 		}
 	}
 	if !i.partitions.active {
@@ -121,6 +150,10 @@ func (i *Ingestor) withhold(in *intake) {
 	}
 	i.notices.leaveOut(name, g.place(last)+"the last line is unfinished: the input ends inside a record ("+decoded.Rejects[0].Text+
 		"); the position stays before it, and the next START reads it again")
+	// Half a line is normal in a log that is being written. Half a document may be the whole input.
+	if text := payloads.Value(last); text[0] == '[' || bytes.IndexByte(text, '\n') >= 0 {
+		i.notices.incomplete.Store(true)
+	}
 	in.batch = whole.NewSlice(0, int64(last))
 	whole.Release()
 	i.session.Grant(in.epoch, 0, 0, 1)
