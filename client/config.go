@@ -121,6 +121,7 @@ func (c Config) tls(host string) (*tls.Config, error) {
 
 func (c Config) quic() *quic.Config {
 	return &quic.Config{
+		InitialPacketSize:     1200, // fits an MTU of 1280; path MTU discovery raises it
 		HandshakeIdleTimeout:  c.ConnectTimeout,
 		MaxIdleTimeout:        c.IdleTimeout,
 		KeepAlivePeriod:       c.KeepAlive,

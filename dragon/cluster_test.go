@@ -26,16 +26,16 @@ import (
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
-// cluster is logs with their stewards, on a network in memory.
+// cluster is logs with their controllers, on a network in memory.
 type cluster struct {
-	t        testing.TB
-	ctx      context.Context
-	dir      string
-	mesh     *peertest.Mesh
-	logs     map[ident.Node]*Log
-	stewards map[ident.Node]*members.Controller
-	starts   map[ident.Node]ident.Incarnation
-	fatal    chan error
+	t           testing.TB
+	ctx         context.Context
+	dir         string
+	mesh        *peertest.Mesh
+	logs        map[ident.Node]*Log
+	controllers map[ident.Node]*members.Controller
+	starts      map[ident.Node]ident.Incarnation
+	fatal       chan error
 	// transfers counts the snapshots that were begun; the first to each cluster breaks off.
 	transfers atomic.Int32
 	// starved is a node to which no stream of entries or of a snapshot opens.
@@ -46,7 +46,7 @@ func newCluster(t testing.TB, size int) *cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	c := &cluster{
 		t: t, ctx: ctx, dir: t.TempDir(), mesh: peertest.New(t), fatal: make(chan error, 8),
-		logs: map[ident.Node]*Log{}, stewards: map[ident.Node]*members.Controller{}, starts: map[ident.Node]ident.Incarnation{},
+		logs: map[ident.Node]*Log{}, controllers: map[ident.Node]*members.Controller{}, starts: map[ident.Node]ident.Incarnation{},
 	}
 	t.Cleanup(func() {
 		cancel()
@@ -96,12 +96,12 @@ func (c *cluster) open(id ident.Node) *Log {
 func (c *cluster) start(id ident.Node) {
 	l, network := c.open(id), c.mesh.Start(id)
 	l.Connect(breaking{network, c})
-	c.logs[id], c.stewards[id] = l, members.Start(id, l, network, slog.New(slog.DiscardHandler))
+	c.logs[id], c.controllers[id] = l, members.Start(id, l, network, slog.New(slog.DiscardHandler))
 }
 
 func (c *cluster) stop(id ident.Node) {
 	c.mesh.Cut(id)
-	c.stewards[id].Close()
+	c.controllers[id].Close()
 	c.check(c.logs[id].Close())
 	delete(c.logs, id)
 }
@@ -335,7 +335,7 @@ func TestVotersComeInPairsThatHaveCaughtUp(t *testing.T) {
 	}
 	c.starved.Store(2)
 	c.mesh.Heal(2)
-	time.Sleep(1500 * time.Millisecond) // the steward looks once a second
+	time.Sleep(1500 * time.Millisecond) // the controller looks once a second
 	if roles, _, err = c.logs[1].Members(c.ctx); err != nil || roles[2] != registry.Learner || roles[3] != registry.Learner {
 		t.Fatalf("while n2 answers and lags the roles are %v, %v", roles, err)
 	}
@@ -345,12 +345,12 @@ func TestVotersComeInPairsThatHaveCaughtUp(t *testing.T) {
 		c.join(2)
 		c.awaitVoters(2, voters)
 	}
-	if _, err := c.stewards[2].PlanDrop(c.ctx, 1, nil); !fault.Has(err, fault.ClusterNodeAlive) {
+	if _, err := c.controllers[2].PlanDrop(c.ctx, 1, nil); !fault.Has(err, fault.ClusterNodeAlive) {
 		t.Fatalf("dropping a live node: %v", err)
 	}
 	for _, id := range []ident.Node{7, 1} {
 		c.stop(id)
-		drop, err := c.stewards[2].PlanDrop(c.ctx, id, nil)
+		drop, err := c.controllers[2].PlanDrop(c.ctx, id, nil)
 		c.check(err)
 		c.commit(2, drop)
 		c.awaitVoters(2, 5)

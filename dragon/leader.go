@@ -26,13 +26,13 @@ type reign struct {
 }
 
 // attempt bounds one request to this leader. A request that went to a lost one would otherwise end only by its timeout.
-func (r *reign) attempt(ctx context.Context, patience time.Duration) (context.Context, context.CancelFunc) {
-	return r.attemptWith(ctx, patience, 0)
+func (r *reign) attempt(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return r.attemptWith(ctx, timeout, 0)
 }
 
 // attemptWith is attempt with more time, also after the leader is lost.
-func (r *reign) attemptWith(ctx context.Context, patience, more time.Duration) (context.Context, context.CancelFunc) {
-	try, cancel := osclock.WithTimeout(ctx, patience+more)
+func (r *reign) attemptWith(ctx context.Context, timeout, more time.Duration) (context.Context, context.CancelFunc) {
+	try, cancel := osclock.WithTimeout(ctx, timeout+more)
 	if r.leader == 0 {
 		return try, cancel
 	}
@@ -83,9 +83,9 @@ func (l *Log) Term() uint64 { return l.reigns.Load().term }
 // Read gives a state with everything that any node had applied when it was called. It tries until ctx ends. Errors: `control.unavailable`,
 // `control.closed`.
 func (l *Log) Read(ctx context.Context) (*registry.State, error) {
-	for patience := firstPatience; ; {
+	for timeout := l.requestTimeout; ; {
 		r := l.reigns.Load()
-		try, cancel := r.attempt(ctx, patience)
+		try, cancel := r.attempt(ctx, timeout)
 		_, err := l.host.SyncRead(try, shardID, nil)
 		cancel()
 		if err == nil {
@@ -94,7 +94,7 @@ func (l *Log) Read(ctx context.Context) (*registry.State, error) {
 		if l.ctx.Err() != nil || errors.Is(err, dragonboat.ErrShardClosed) {
 			return nil, closedError()
 		}
-		patience = min(grown(patience, err), readPatience)
+		timeout = min(grown(timeout, err), max(maxReadTimeout, l.requestTimeout))
 		if ctx.Err() != nil || r.rest(ctx) != nil {
 			return nil, fault.New(fault.ControlUnavailable, "dragon.Read", ident.Ref{}, "no leader with a quorum answered in time", err)
 		}

@@ -11,13 +11,13 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// changePatience bounds the reading or one change of the membership.
-const changePatience = 10 * time.Second
+// changeTimeout bounds the reading or one change of the membership.
+const changeTimeout = 10 * time.Second
 
 // Members reads the committed membership of Raft, linearizably. A change names the version that it was planned on and is refused on any
 // other; after an error it may or may not have happened, so read again.
 func (l *Log) Members(ctx context.Context) (roles map[ident.Node]registry.Role, version uint64, err error) {
-	ctx, cancel := l.reigns.Load().attempt(ctx, changePatience)
+	ctx, cancel := l.reigns.Load().attempt(ctx, changeTimeout)
 	defer cancel()
 	m, err := l.host.SyncGetShardMembership(ctx, shardID)
 	if err != nil {
@@ -55,7 +55,7 @@ func (l *Log) Remove(ctx context.Context, n ident.Node, version uint64) error {
 }
 
 func (l *Log) change(ctx context.Context, request func(context.Context) error) error {
-	ctx, cancel := l.reigns.Load().attempt(ctx, changePatience)
+	ctx, cancel := l.reigns.Load().attempt(ctx, changeTimeout)
 	defer cancel()
 	if err := request(ctx); err != nil {
 		return fault.New(fault.ControlUncertain, "dragon.Members", ident.Ref{}, "the membership may or may not have changed", err)

@@ -3,6 +3,7 @@
 package dragon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/client"
@@ -42,6 +44,9 @@ type Config struct {
 	Fatal func(reason string, err error)
 	// SnapshotEntries is how many entries lie between snapshots; zero is 10,000.
 	SnapshotEntries uint64
+	// ElectionTimeout is the least time without a heartbeat before an election starts; the most is
+	// twice that. It must be at least 50 ms. Zero is 200 ms.
+	ElectionTimeout time.Duration
 }
 
 // Log is an open replicated log with the state it leads to. Its methods may be called concurrently.
@@ -53,6 +58,8 @@ type Log struct {
 	machine     *machine
 	transport   *transport
 	reigns      reigns
+	// requestTimeout limits the first attempt of a read or proposal.
+	requestTimeout time.Duration
 	// termSession marks the entries of ProposeIn.
 	termSession *client.Session
 	// proposed is false while no other node can know of this start.
@@ -85,6 +92,8 @@ func Open(c Config) (*Log, error) {
 	fatal := once(c)
 	captureLogs(c.Logger, fatal)
 	l := &Log{self: c.Node, incarnation: max(c.Incarnation, 1), machine: newMachine(fatal)}
+	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, 200*time.Millisecond)
+	l.requestTimeout = max(minRequestTimeout, c.ElectionTimeout*3/2)
 	l.transport = &transport{log: l, deployment: deployment(c.Cluster)}
 	l.reigns.LeaderUpdated(raftio.LeaderInfo{})
 	var err error

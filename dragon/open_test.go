@@ -191,7 +191,7 @@ func TestStandardLogIsGivenBack(t *testing.T) {
 	log.Print("this line goes to the logger of the log and not into Dragonboat's writer")
 }
 
-// TestASlowAnswerIsAwaited holds each entry up for longer than the first patience, as a slow sync does. It is stored once, and not answered
+// TestASlowAnswerIsAwaited holds each entry up for longer than the first timeout, as a slow sync does. It is stored once, and not answered
 // as a repetition of itself.
 func TestASlowAnswerIsAwaited(t *testing.T) {
 	l := open(t, t.TempDir(), "c")

@@ -25,23 +25,23 @@ func (l *Log) Propose(ctx context.Context, entry []byte) (registry.Result, error
 	}
 	l.proposed.Store(true)
 	session := l.host.GetNoOPSession(shardID)
-	sent, patience := false, firstPatience
+	sent, timeout := false, l.requestTimeout
 	for {
 		if l.ctx.Err() != nil {
 			return registry.Result{}, lost(sent, closedError())
 		}
-		r, wait := l.reigns.Load(), patience
+		r, wait := l.reigns.Load(), timeout
 		if r.leader == l.self {
-			wait = lastPatience // nothing is lost on the way, and a repetition would only wait for the same disk once more
+			wait = maxRequestTimeout // nothing is lost on the way, and a repetition would only wait for the same disk once more
 		}
-		try, cancel := r.attemptWith(ctx, wait, time.Duration(len(entry)>>20)*patiencePerMiB)
+		try, cancel := r.attemptWith(ctx, wait, time.Duration(len(entry)>>20)*timeoutPerMiB)
 		res, err := l.host.SyncPropose(try, session, entry)
 		cancel()
 		if err == nil {
 			return stored.DecodeResult(res.Data)
 		}
 		again, stored := judge(err)
-		sent, patience = sent || stored, grown(patience, err)
+		sent, timeout = sent || stored, grown(timeout, err)
 		if !again {
 			return registry.Result{}, lost(sent, err)
 		}
@@ -61,7 +61,7 @@ func (l *Log) ProposeIn(ctx context.Context, term uint64, entry []byte) (registr
 	if r.leader != l.self || r.term != term {
 		return registry.Result{}, lost(false, fmt.Errorf("this node does not lead in term %d", term))
 	}
-	try, cancel := r.attempt(ctx, lastPatience)
+	try, cancel := r.attempt(ctx, maxRequestTimeout)
 	defer cancel()
 	res, err := l.host.SyncPropose(try, l.termSession, entry)
 	if err != nil {
@@ -71,12 +71,12 @@ func (l *Log) ProposeIn(ctx context.Context, term uint64, entry []byte) (registr
 	return stored.DecodeResult(res.Data)
 }
 
-// grown is the patience after an attempt that ended with err.
-func grown(patience time.Duration, err error) time.Duration {
+// grown is the timeout after an attempt that ended with err.
+func grown(timeout time.Duration, err error) time.Duration {
 	if errors.Is(err, dragonboat.ErrTimeout) || errors.Is(err, context.DeadlineExceeded) {
-		return min(2*patience, lastPatience)
+		return min(2*timeout, maxRequestTimeout)
 	}
-	return patience
+	return timeout
 }
 
 // judge says whether an attempt may be repeated and whether its entry may have been stored.

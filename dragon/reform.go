@@ -64,7 +64,7 @@ func (l *Log) dictate(ctx context.Context, entries []raftpb.Entry) error {
 			m.Entries = append(m.Entries, e)
 		}
 		l.transport.messages(raftpb.MessageBatch{Requests: []raftpb.Message{m}, DeploymentId: l.transport.deployment, BinVer: raftio.TransportBinVersion, SourceAddress: address(nobody)})
-		for patience := osclock.After(time.Second); patience.Left() > 0; {
+		for timeout := osclock.After(time.Second); timeout.Left() > 0; {
 			if err := osclock.Wait(ctx, pause); err != nil {
 				return err
 			}

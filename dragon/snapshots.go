@@ -24,8 +24,8 @@ import (
 var snapshotOperation = peer.Operation{Name: "raft.snapshot", Class: peer.Bulk, Slots: 2}
 
 const (
-	// chunkPatience is how long the receiver may take to store a chunk.
-	chunkPatience = 30 * time.Second
+	// chunkTimeout is how long the receiver may take to store a chunk.
+	chunkTimeout = 30 * time.Second
 	// snapshotBytes of entries are followed by a snapshot, however few they are.
 	snapshotBytes = 64 << 20
 	// retainedBytes of entries that no snapshot has begun to cover make the commands of users wait.
@@ -52,7 +52,7 @@ func (t *transfer) SendChunk(chunk raftpb.Chunk) error {
 	if err := t.out.write(t.ctx, frameOf(&chunk)); err != nil {
 		return err
 	}
-	return t.out.within(chunkPatience, func() error {
+	return t.out.within(chunkTimeout, func() error {
 		_, err := io.ReadFull(t.out.stream, make([]byte, 1))
 		return err
 	})
@@ -85,7 +85,7 @@ func (l *Log) snapshotLargeLogs() {
 		case <-l.machine.large:
 		}
 		if l.machine.bytes.Load() >= snapshotBytes {
-			ctx, cancel := osclock.WithTimeout(l.ctx, lastPatience)
+			ctx, cancel := osclock.WithTimeout(l.ctx, maxRequestTimeout)
 			// After a failure the next entry asks again.
 			_, _ = l.host.SyncRequestSnapshot(ctx, shardID, dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: 8})
 			cancel()
@@ -128,10 +128,10 @@ func (l *Log) snapshotMoved() bool {
 // renewSnapshot takes one in place of a moved one, as soon as an entry after that is applied.
 func (l *Log) renewSnapshot() {
 	for l.snapshotMoved() {
-		ctx, cancel := osclock.WithTimeout(l.ctx, lastPatience)
+		ctx, cancel := osclock.WithTimeout(l.ctx, maxRequestTimeout)
 		_, _ = l.host.SyncRequestSnapshot(ctx, shardID, dragonboat.DefaultSnapshotOption)
 		cancel()
-		if osclock.Wait(l.ctx, firstPatience) != nil { // also for transfers that were planned with the old one to be refused
+		if osclock.Wait(l.ctx, minRequestTimeout) != nil { // also for transfers that were planned with the old one to be refused
 			return
 		}
 	}

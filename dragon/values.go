@@ -12,14 +12,14 @@ const (
 	shardID = 1
 	// founder is the node that a cluster begins with. The number of a node is also that of its replica.
 	founder = 1
-	// firstPatience is how long a request may take before it is repeated: one that is lost on its way to the leader has no other end. A
-	// slow disk looks the same, so each timeout doubles the patience, up to lastPatience.
-	firstPatience = 300 * time.Millisecond
-	lastPatience  = 30 * time.Second
-	// patiencePerMiB is added for a large entry. Storing it may itself cause an election, which it mostly survives; a repetition would cause the next.
-	patiencePerMiB = 100 * time.Millisecond
-	// readPatience is the last patience of a read, which costs nothing to repeat.
-	readPatience = 5 * time.Second
+	// minRequestTimeout is the least time before a request is retried, in case it was lost on its way
+	// to the leader. A slow disk looks the same, so each retry doubles it, up to maxRequestTimeout.
+	minRequestTimeout = 300 * time.Millisecond
+	maxRequestTimeout = 30 * time.Second
+	// timeoutPerMiB is added for a large entry. Storing it may itself cause an election, which it mostly survives; a repetition would cause the next.
+	timeoutPerMiB = 100 * time.Millisecond
+	// maxReadTimeout is the last timeout of a read, which costs nothing to repeat.
+	maxReadTimeout = 5 * time.Second
 	// pause separates attempts that were refused at once: no leader yet, or a full queue.
 	pause = 20 * time.Millisecond
 	// tick is the unit of Raft's timers.
@@ -56,7 +56,9 @@ func (l *Log) hostConfig(c Config) config.NodeHostConfig {
 
 func shardConfig(c Config) config.Config {
 	return config.Config{
-		ReplicaID: uint64(c.Node), IsNonVoting: c.Node != founder, ShardID: shardID, CheckQuorum: true, PreVote: true, ElectionRTT: 20, HeartbeatRTT: 2,
+		ReplicaID: uint64(c.Node), IsNonVoting: c.Node != founder, ShardID: shardID, CheckQuorum: true, PreVote: true,
+		// Heartbeats do not slow down with the election timeout: a follower may have a shorter one.
+		ElectionRTT: uint64(c.ElectionTimeout / tick), HeartbeatRTT: 2,
 		SnapshotEntries: c.SnapshotEntries, CompactionOverhead: c.SnapshotEntries / 5, OrderedConfigChange: true, MaxInMemLogSize: 64 << 20,
 	}
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/schedule"
 )
 
 // clusterOptions are the flags of `nervixd serve` that make a node one of several.
@@ -24,6 +26,7 @@ type clusterOptions struct {
 	link, linkAdvertise, join string
 	nodes                     int
 	private                   []string // what belongs to the other nodes on this machine
+	failureTimeout            time.Duration
 	keepAddresses             bool
 	invite                    *members.Invite // follows from join
 	given                     *pflag.FlagSet
@@ -31,16 +34,29 @@ type clusterOptions struct {
 
 func (o *clusterOptions) flags(f *pflag.FlagSet) {
 	o.given = f
-	f.StringVar(&o.link, "link-listen", "", "UDP address `HOST:PORT` for other nodes; kept in the data folder (default: none, the node is alone)")
-	f.StringVar(&o.linkAdvertise, "link-advertise", "", "`HOST[:PORT]` by which other nodes reach the link; kept with --link-listen")
-	f.StringVar(&o.join, "join", "", "`FILE` with the answer of INVITE NODE, - for standard input; ignored once the folder has joined")
-	f.IntVar(&o.nodes, "nodes", 1, "run a cluster of 3 or 5 processes on this machine, in folders below --data")
+	f.StringVar(&o.link, "link-listen", "", "UDP address `HOST:PORT` for other nodes; remembered in the data directory (default: run standalone)")
+	f.StringVar(&o.linkAdvertise, "link-advertise", "", "`HOST[:PORT]` at which other nodes reach this one; remembered with --link-listen")
+	f.StringVar(&o.join, "join", "", "`FILE` with the output of INVITE NODE, or - for standard input; ignored after joining")
+	f.IntVar(&o.nodes, "nodes", 1, "run a cluster of 3 or 5 processes on this machine, in subdirectories of --data")
+	f.DurationVar(&o.failureTimeout, "failure-timeout", registry.DefaultFailureTimeout,
+		"how long a node may be silent before its domains fail over; also scales elections and leases")
 	f.BoolVar(&o.keepAddresses, local.KeepFlag, false, "keep the addresses of all listeners in the data folder")
 	_ = f.MarkHidden(local.KeepFlag)
 }
 
-// prepareCluster completes the flags from the data folder and judges them.
+func (o *clusterOptions) checkFailureTimeout() error {
+	if o.failureTimeout < schedule.MinFailureTimeout || o.failureTimeout > schedule.MaxFailureTimeout {
+		return usage(fmt.Sprintf("--failure-timeout %v is out of range; use %v to %v",
+			o.failureTimeout, schedule.MinFailureTimeout, schedule.MaxFailureTimeout))
+	}
+	return nil
+}
+
+// prepareCluster completes the flags from the data directory and validates them.
 func (o *serveOptions) prepareCluster() error {
+	if err := o.checkFailureTimeout(); err != nil {
+		return err
+	}
 	if err := o.recallAddresses(); err != nil {
 		return err
 	}
@@ -133,6 +149,9 @@ func readInvite(path string, optional bool) (members.Invite, error) {
 
 // serveCluster is `nervixd serve --nodes`.
 func serveCluster(o serveOptions) error {
+	if err := o.checkFailureTimeout(); err != nil {
+		return err
+	}
 	if o.nodes != 3 && o.nodes != 5 {
 		return usage(fmt.Sprintf("--nodes %d: a cluster on one machine has 1, 3 or 5 nodes", o.nodes))
 	}

@@ -100,6 +100,7 @@ func serve(o serveOptions) error {
 		BuiltIn: builtin.Set{Processes: true, AllowExec: o.allowExec},
 		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite, Private: o.private,
+		FailureTimeout: o.failureTimeout,
 	})
 	if err != nil && ctx.Err() != nil && o.link != "" {
 		log.Info("stopped before it was ready")

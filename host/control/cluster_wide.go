@@ -4,6 +4,7 @@ package control
 
 import (
 	"context"
+	"math"
 	"strings"
 	"time"
 
@@ -70,8 +71,10 @@ type NodeStatement func(ctx context.Context, r NodeRequest) (NodeChange, error)
 
 // NodeRequest holds the arguments of a NodeStatement.
 type NodeRequest struct {
-	Node  ident.Node    // a member; 0 for INVITE
+	Node  ident.Node    // a member; 0 if the statement names none
 	Valid time.Duration // of an invite
+	// Failback is the delay of ALTER CLUSTER SET REBALANCE, or registry.FailbackOff.
+	Failback time.Duration
 }
 
 // NodeChange is the result of a NodeStatement. It is committed under the statement's reference.
@@ -126,11 +129,17 @@ func (ld *Leader) changeNode(h call, s *ast.ChangeNode) response {
 func (ld *Leader) nodeRequest(s *ast.ChangeNode) (r NodeRequest, rejection response, ok bool) {
 	switch {
 	case ld.cfg.Nodes[s.Verb] == nil:
-		return r, reject(fault.StageAdmit, fault.ClusterNoLink, s.Span, string(s.Verb)+" NODE needs a link to other nodes, and this node has none"), false
+		return r, reject(fault.StageAdmit, fault.ClusterNoLink, s.Span, "this statement needs a link to other nodes, and this node has none"), false
 	case s.Valid != nil && s.Valid.NS > uint64(maxInviteValidity):
 		return r, response{diagnostics: fault.Diagnostics{fault.At(fault.StageCheck, fault.ClusterInvite, s.Valid.Span, "an invite is valid for at most 365d", "write a shorter time")}}, false
 	case s.Valid != nil:
 		return NodeRequest{Valid: time.Duration(s.Valid.NS)}, rejection, true
+	case s.After != nil:
+		return NodeRequest{Failback: time.Duration(min(s.After.NS, math.MaxInt64))}, rejection, true
+	case s.Verb == ast.AlterCluster:
+		return NodeRequest{Failback: registry.FailbackOff}, rejection, true
+	case s.Verb == ast.Rebalance:
+		return r, rejection, true
 	case s.Verb == ast.InviteNode:
 		return NodeRequest{Valid: defaultInviteValidity}, rejection, true
 	}

@@ -23,6 +23,35 @@ type ClusterStatus struct {
 	Domains     []DomainStatus
 	Scheduled   []Scheduled
 	Recoveries  []Recovery
+	Shards      []ShardStatus
+	// Version is the cluster version that every member supports.
+	Version        uint32
+	FailureTimeout time.Duration
+	// Failback is negative if automatic failback is off.
+	Failback time.Duration
+	Warnings []string
+}
+
+// ShardStatus is the ownership of one shard.
+type ShardStatus struct {
+	ID                    ident.ShardID
+	Owner, PreferredOwner string
+	Replicas              []string
+	Epoch                 ident.Revision
+	// Waiting says why the shard is stalled, and Reason why it last moved. Both may be empty.
+	Waiting, Reason string
+}
+
+func shardRows(shards []ShardStatus) (out rows) {
+	for _, s := range shards {
+		out = append(out, record{
+			{"domain", string(s.ID.Domain)}, {"shard", uint64(s.ID.Shard)}, {"owner", s.Owner},
+			{"preferred_owner", s.PreferredOwner}, {"replicas", words(s.Replicas)}, {"epoch", uint64(s.Epoch)},
+			{"attempt", uint64(0)}, // counts restarts of a domain that spans nodes, which none does
+			{"waiting", optional(s.Waiting)}, {"reason", optional(s.Reason)},
+		})
+	}
+	return out
 }
 
 // RaftStatus is the answering node's place in the Raft group.
@@ -35,7 +64,10 @@ type RaftStatus struct {
 }
 
 // LinkStatus is the link of the answering node to another; Reason says why it is not connected.
-type LinkStatus struct{ Node, State, Reason string }
+type LinkStatus struct {
+	Node, State, Reason string
+	RoundTrip           time.Duration // 0 if unknown
+}
 
 // The states of a node.
 const (
@@ -49,9 +81,12 @@ type NodeStatus struct {
 	Node, State, Link, Session   string
 	Incarnation                  ident.Incarnation
 	Voter, Cordoned, Terminating bool
-	// Probed says that it has ever answered, so that ProbeAge and ClockOffset are known.
+	// Probed is set if the node ever answered, so that ProbeAge, ClockOffset, Version and Disk are known.
 	Probed                bool
 	ProbeAge, ClockOffset time.Duration
+	Version               uint32
+	Disk                  string
+	FailureTimeout        time.Duration
 }
 
 func nodeRows(nodes []NodeStatus) (out rows) {
@@ -60,13 +95,15 @@ func nodeRows(nodes []NodeStatus) (out rows) {
 		if n.Voter {
 			role = "voter"
 		}
-		var age, offset any
+		var age, offset, version, disk any
 		if n.Probed {
 			age, offset = n.ProbeAge.Milliseconds(), n.ClockOffset.Milliseconds()
+			version, disk = uint64(n.Version), optional(n.Disk)
 		}
 		out = append(out, record{
 			{"node", n.Node}, {"role", role}, {"state", n.State}, {"incarnation", uint64(n.Incarnation)}, {"link", optional(n.Link)},
 			{"session", optional(n.Session)}, {"cordoned", n.Cordoned}, {"terminating", n.Terminating}, {"probe_age_ms", age}, {"clock_offset_ms", offset},
+			{"cluster_version", version}, {"disk", disk}, {"failure_timeout_ms", n.FailureTimeout.Milliseconds()},
 		})
 	}
 	return out
@@ -97,7 +134,11 @@ type Recovery struct {
 func Cluster(s ClusterStatus) Inspection {
 	links := make(rows, 0, len(s.Links))
 	for _, l := range s.Links {
-		links = append(links, record{{"node", l.Node}, {"state", l.State}}.remarked("reason", l.Reason))
+		link := record{{"node", l.Node}, {"state", l.State}}.remarked("reason", l.Reason)
+		if l.RoundTrip > 0 {
+			link = append(link, pair{"round_trip_ms", l.RoundTrip.Milliseconds()})
+		}
+		links = append(links, link)
 	}
 	domains := make(rows, 0, len(s.Domains))
 	for _, d := range s.Domains {
@@ -118,6 +159,10 @@ func Cluster(s ClusterStatus) Inspection {
 	for _, r := range s.Recoveries {
 		recoveries = append(recoveries, append(subject(r.Ref), pair{"outcome", r.Outcome}, pair{"resets", words(r.Resets)}))
 	}
+	var failback any
+	if s.Failback >= 0 {
+		failback = s.Failback.Milliseconds()
+	}
 	return Inspection{section{
 		{"leader", optional(s.Leader)},
 		{"raft state", record{{"role", optional(s.Raft.Role)}, {"term", s.Raft.Term}, {"index", s.Raft.Index}, {"applied", s.Raft.Applied}}},
@@ -129,6 +174,11 @@ func Cluster(s ClusterStatus) Inspection {
 		{"scheduled nodes", scheduled},
 		{"state_recovery", recoveries},
 		{"nodes", nodeRows(s.Nodes)},
+		{"shards", shardRows(s.Shards)},
+		{"cluster_version", uint64(s.Version)},
+		{"failure_timeout_ms", s.FailureTimeout.Milliseconds()},
+		{"rebalance_after_ms", failback},
+		{"warnings", words(s.Warnings)},
 	}}
 }
 

@@ -117,6 +117,10 @@ func cluster() describe.Inspection {
 	}
 	return describe.Cluster(describe.ClusterStatus{
 		Leader: "n1", Raft: describe.RaftStatus{Role: "leader", Term: 2, Index: 41, Applied: 41}, Voters: []string{"n1"},
+		Version: 1, FailureTimeout: 1e9, Failback: -1,
+		Shards: []describe.ShardStatus{
+			{ID: ident.ShardID{Domain: "garden"}, Owner: "n1", PreferredOwner: "n2", Epoch: 7, Reason: "failover: n2 is lost"},
+		},
 		Nodes: []describe.NodeStatus{
 			{Node: "n1", Voter: true, State: describe.NodeUp, Incarnation: 3, Link: "10.0.0.1:2", Session: "10.0.0.1:1", Probed: true},
 			{Node: "n2", State: describe.NodeJoining},
@@ -175,7 +179,7 @@ func TestBothFormsSayTheSame(t *testing.T) {
 			if _, ok := object[key]; !ok {
 				t.Errorf("%s: no member %s", name, key)
 			}
-			at := bytes.Index(one.JSON(), []byte(`"`+key+`":`))
+			at := last + 1 + bytes.Index(one.JSON()[last+1:], []byte(`"`+key+`":`))
 			if at <= last && key != "branch" {
 				t.Errorf("%s: member %s is out of order", name, key)
 			}

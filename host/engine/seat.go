@@ -14,6 +14,7 @@ import (
 // seat is the place of one domain on this node, whoever owns the domain. Its goroutine installs the revisions of the domain and begins and ends
 // its executions, so no domain waits for another.
 type seat struct {
+	fence  time.Duration // of the newest revision; under engine.mu
 	engine *Engine
 	name   ident.Domain
 	wake   chan struct{} // holds at most one token
@@ -214,7 +215,7 @@ func (s *seat) end(x *execution) {
 	defer e.mu.Unlock()
 	s.resumes = s.resumes || x.opened.Load() && sameGeneration(x.built, s.committed)
 	if s.tenure != nil && !x.sinksClosed.Load() {
-		s.tenure.silentAt = osclock.After(fenceWait)
+		s.tenure.silentAt = osclock.After(s.fence)
 	}
 }
 

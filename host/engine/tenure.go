@@ -13,9 +13,6 @@ import (
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// fenceWait is how long a writer may go on whose lease is no longer renewed: the 1.5 s of the lease, and one write.
-const fenceWait = schedule.Fence
-
 // tenure is one uninterrupted time in which this process owns a domain.
 type tenure struct {
 	began   *registry.Domain
@@ -39,6 +36,7 @@ func sameTenure(a, b *registry.Domain) bool {
 // followOwnershipLocked ends and begins tenures as the newest revision says.
 func (s *seat) followOwnershipLocked(first bool) {
 	e, d := s.engine, s.committed
+	s.fence = schedule.TimingOf(s.pending).Fence
 	if t := s.tenure; t != nil && !sameTenure(t.began, d) {
 		t.cancel()
 		s.tenure = nil
@@ -64,7 +62,7 @@ func (s *seat) beginTenureLocked(d *registry.Domain) {
 	ctx, cancel := context.WithCancel(e.ctx)
 	t := &tenure{began: d, sinksAt: osclock.After(0), cancel: cancel, turn: make(chan struct{}, 1), prepared: e.config.Prepare == nil}
 	if d.Ownership.Forced {
-		t.sinksAt = osclock.After(fenceWait)
+		t.sinksAt = osclock.After(s.fence)
 	}
 	s.tenure, t.silentAt = t, t.sinksAt
 	if !t.prepared {

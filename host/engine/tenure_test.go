@@ -240,7 +240,7 @@ func TestReleaseWaitsForAFormerOwner(t *testing.T) {
 		n.renew(time.Hour)
 		began := time.Now()
 		n.must(n.release(time.Minute))
-		if took := time.Since(began); took != fenceWait {
+		if took := time.Since(began); took != 1750*time.Millisecond {
 			n.t.Errorf("released after %v", took)
 		}
 	})

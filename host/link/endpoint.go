@@ -7,8 +7,10 @@ package link
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"log/slog"
 	"net"
 	"sync"
@@ -66,6 +68,11 @@ type Config struct {
 	Log *slog.Logger
 	// Admit may refuse a node that has proved who it is. It must not block; the text of its error goes to that node.
 	Admit func(peer.Caller) error
+	// Key is the key of this node's certificates. If nil, a random one is used.
+	Key ed25519.PrivateKey
+	// CheckKey may reject a certificate that the authority signed; key is as KeyHash returns it. It
+	// must not block. Unlike an error of Admit, its error is not final: the peer keeps dialing.
+	CheckKey func(n ident.Node, key [sha256.Size]byte) error
 	// Denied hears each time that the Admit of a proven peer refused this node. It must not block.
 	Denied func(by ident.Node, reason string)
 	// Now and Contract let a simulation give a node another clock or build.
@@ -99,11 +106,14 @@ func Start(cfg Config) (*Endpoint, error) {
 	if cfg.Now == nil {
 		cfg.Now = osclock.UTC
 	}
+	if cfg.Key == nil {
+		_, cfg.Key, _ = ed25519.GenerateKey(nil)
+	}
 	// Whoever shares a reset key can be made to end the other's connections, so this is neither the sessions' key nor that of another node.
 	reset := quic.StatelessResetKey(sha256.Sum256(append([]byte("nervix link "+cfg.Self.Node.String()), cfg.ResetKey[:]...)))
 	e := &Endpoint{
 		cfg:        cfg,
-		identity:   &identity{cluster: cfg.Cluster, node: cfg.Self.Node, authority: cfg.Authority, utc: cfg.Now},
+		identity:   &identity{cluster: cfg.Cluster, node: cfg.Self.Node, authority: cfg.Authority, key: cfg.Key, utc: cfg.Now},
 		transport:  &quic.Transport{Conn: cfg.Socket, StatelessResetKey: &reset},
 		remotes:    map[ident.Node]*remote{},
 		operations: map[string]operation{},
@@ -122,6 +132,12 @@ func Start(cfg Config) (*Endpoint, error) {
 	warnOfSmallBuffer(cfg.Socket, cfg.Log)
 	e.workers.Go(func() { e.listen(listener) })
 	return e, nil
+}
+
+// KeyHash returns the SHA-256 of this node's public key.
+func (e *Endpoint) KeyHash() [sha256.Size]byte {
+	der, _ := x509.MarshalPKIXPublicKey(e.cfg.Key.Public()) // cannot fail for Ed25519
+	return sha256.Sum256(der)
 }
 
 // Close tells the peers, ends all streams, waits for their handlers and closes the socket. It may be called again.

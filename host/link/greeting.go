@@ -66,9 +66,20 @@ func (e *Endpoint) bind(c *connection, g greeting) error {
 			return refuse(notAdmitted, "%v", err)
 		}
 	}
+	if err := e.checkKey(c); err != nil {
+		return refuse(badCertificate, "%v", err)
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.remotes[c.from.Node].outranks(c.from)
+}
+
+// checkKey applies Config.CheckKey to a connection whose certificate has been verified.
+func (e *Endpoint) checkKey(c *connection) error {
+	if e.cfg.CheckKey == nil {
+		return nil
+	}
+	return e.cfg.CheckKey(c.from.Node, PinOf(c.ConnectionState().TLS.PeerCertificates[0]))
 }
 
 // greet is the dialer's part.
@@ -154,7 +165,7 @@ func (e *Endpoint) establish(ctx context.Context, c *connection, greet func(*con
 	}
 	if r := refusalIn(err); r != nil {
 		_ = c.CloseWithError(r.code, r.text)
-		if r.code == notAdmitted && r.remote && c.from.Node != 0 && e.cfg.Denied != nil {
+		if r.code == notAdmitted && r.remote && c.from.Node != 0 && e.cfg.Denied != nil && e.checkKey(c) == nil {
 			e.cfg.Denied(c.from.Node, r.text)
 		}
 	} else if err != nil {

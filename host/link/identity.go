@@ -3,8 +3,7 @@
 package link
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -33,11 +32,12 @@ const (
 	renewAfter      = time.Hour
 )
 
-// identity proves who this node is and judges the proofs of others. Every node holds the authority, so its own key never touches the disk.
+// identity issues this node's certificates and verifies those of others.
 type identity struct {
 	cluster   ident.Reference
 	node      ident.Node
 	authority tls.Certificate
+	key       ed25519.PrivateKey
 	utc       func() vtime.UTC
 
 	mu     sync.Mutex
@@ -72,10 +72,6 @@ func (id *identity) certificate() (*tls.Certificate, error) {
 	if id.authority.Leaf == nil {
 		return nil, errors.New("the link has no certificate authority")
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "Nervix link " + id.node.String()},
 		URIs:        []*url.URL{{Scheme: "nervix", Host: "cluster", Path: fmt.Sprintf("/%s/node/%s", id.cluster, id.node)}},
@@ -83,11 +79,11 @@ func (id *identity) certificate() (*tls.Certificate, error) {
 		NotAfter:    now.Add(certificateLife),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}, id.authority.Leaf, &key.PublicKey, id.authority.PrivateKey)
+	}, id.authority.Leaf, id.key.Public(), id.authority.PrivateKey)
 	if err != nil {
 		return nil, fmt.Errorf("the authority of the cluster cannot sign the certificate of the link: %w", err)
 	}
-	id.shown, id.issued = &tls.Certificate{Certificate: [][]byte{der, id.authority.Leaf.Raw}, PrivateKey: key}, now
+	id.shown, id.issued = &tls.Certificate{Certificate: [][]byte{der, id.authority.Leaf.Raw}, PrivateKey: id.key}, now
 	return id.shown, nil
 }
 

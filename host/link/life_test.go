@@ -34,7 +34,8 @@ func TestNodesThatDialAtOnceKeepThreeConnections(t *testing.T) {
 		first.Close()
 		second.Close()
 		time.Sleep(7 * time.Second)
-		if l := a.Links()[0]; l != (link.Link{Node: 2, Address: at(2), State: link.Connected, Incarnation: 1}) || a.Connections(2) != 3 || b.Connections(1) != 3 {
+		if l := a.Links()[0]; l != (link.Link{Node: 2, Address: at(2), State: link.Connected, Incarnation: 1, RoundTrip: l.RoundTrip}) ||
+			l.RoundTrip < 2*time.Millisecond || a.Connections(2) != 3 || b.Connections(1) != 3 {
 			t.Errorf("%+v with %d and %d connections", l, a.Connections(2), b.Connections(1))
 		}
 		if out, in := a.Traffic()[1].Sent, b.Traffic()[1].Received; out == 0 || out != in {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/peer"
@@ -25,6 +26,7 @@ type Link struct {
 	State       string
 	Reason      string            // why it is not connected, once that is known
 	Incarnation ident.Incarnation // that greeted last; 0 when none has
+	RoundTrip   time.Duration     // smoothed; 0 unless connected
 }
 
 // Links lists the nodes of the address book and others that are connected, by number.
@@ -34,9 +36,10 @@ func (e *Endpoint) Links() []Link {
 	var links []Link
 	for _, r := range e.remotes {
 		l := Link{Node: r.node, Address: cmp.Or(r.listed, r.advertised), State: Connecting, Incarnation: r.incarnation}
-		switch refused := refusalIn(r.failure); {
-		case r.best(peer.Control) != nil && r.best(peer.Relay) != nil && r.best(peer.Bulk) != nil:
+		switch control, refused := r.best(peer.Control), refusalIn(r.failure); {
+		case control != nil && r.best(peer.Relay) != nil && r.best(peer.Bulk) != nil:
 			l.State, l.Address = Connected, cmp.Or(r.advertised, r.listed)
+			l.RoundTrip = control.ConnectionStats().SmoothedRTT
 		case r.listed == "":
 			continue
 		case refused != nil:

@@ -23,7 +23,7 @@ func (e *Endpoint) Connections(to ident.Node) int {
 // Backdate makes the endpoint show, for the next hour, a certificate that was issued long ago.
 func (e *Endpoint) Backdate(by time.Duration) {
 	id := e.identity
-	past := &identity{cluster: id.cluster, node: id.node, authority: id.authority, utc: func() vtime.UTC { return vtime.UTCFromNS(id.utc().NS() - int64(by)) }}
+	past := &identity{cluster: id.cluster, node: id.node, authority: id.authority, key: id.key, utc: func() vtime.UTC { return vtime.UTCFromNS(id.utc().NS() - int64(by)) }}
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	id.shown, _ = past.certificate()

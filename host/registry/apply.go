@@ -140,7 +140,7 @@ func (s *State) applyBody(c *Command) (*State, Result, error) {
 	case *ReconcileAuthority:
 		next, res := s.reconcileAuthority(b)
 		return next, res, nil
-	case *RaiseVersion, *SetFailback, *SetFailureTimeout, *ExpireOldTimeout:
+	case *RaiseVersion, *SetFailback, *SetFailureTimeout, *ExpireOldTimeout, *SetLinkKey:
 		next, res := s.applySetting(b)
 		return next, res, nil
 	case *Conclude, *ObserveClock:

@@ -49,6 +49,13 @@ type ExpireOldTimeout struct {
 	Until ident.Revision
 }
 
+// SetLinkKey sets Node.LinkKey.
+type SetLinkKey struct {
+	Node ident.Node
+	Key  Digest
+}
+
+func (*SetLinkKey) body()        {}
 func (*RaiseVersion) body()      {}
 func (*SetFailback) body()       {}
 func (*SetFailureTimeout) body() {}
@@ -105,6 +112,13 @@ func (s *State) applySetting(body Body) (*State, Result) {
 			return s, Result{Verdict: Stale}
 		}
 		n.FailureTimeout = b.Timeout
+		next = *s.withMember(n)
+	case *SetLinkKey:
+		n, member := s.Nodes[b.Node]
+		if !member {
+			return s, Result{Verdict: Stale}
+		}
+		n.LinkKey = b.Key
 		next = *s.withMember(n)
 	case *ExpireOldTimeout:
 		if s.OldTimeout.Until != b.Until {

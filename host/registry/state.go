@@ -23,6 +23,8 @@ type Node struct {
 	Cordoned, Terminating bool
 	// FailureTimeout is what the node was configured with; 0 is DefaultFailureTimeout.
 	FailureTimeout time.Duration
+	// LinkKey is the SHA-256 of the public key in its link certificates, or zero if not yet known.
+	LinkKey Digest
 }
 
 // Role is the part of a node in the log. The numbers are stored.

@@ -1,207 +1,176 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package schedule decides where domains and their copies live, and when a node counts as lost. It is pure: host/cluster/lease feeds its Witness,
-// and host/cluster/owners commits what a Plan answers.
+// Package schedule decides when a node has failed and where shards and their replicas belong. It
+// does no I/O: package lease feeds its FailureDetector, and package owners commits what a Plan
+// returns. Timing explains why a shard never has two writers.
 package schedule
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Plan answers for one state and one set of standings. It counts its own answers as load, so that many domains spread.
-type Plan struct {
-	// Full are the nodes without room for copies; set it before the first question.
-	Full []ident.Node
+// Disk is the condition of a node's state store. The values are sent between nodes.
+type Disk uint8
 
-	state     *registry.State
-	voters    []ident.Node
-	standings map[ident.Node]Standing
-	owned     map[ident.Node]int
-	// copies counts for each owner apart, so that the domains of a lost one go to all others.
+// The conditions.
+const (
+	DiskOK      Disk = iota
+	DiskFull         // rejects checkpoints, but still stores source positions
+	DiskStalled      // writes do not return
+)
+
+func (d Disk) String() string {
+	switch d {
+	case DiskOK:
+		return "ok"
+	case DiskFull:
+		return "full"
+	}
+	return "stalled"
+}
+
+// Condition is what a node has observed of another.
+type Condition struct {
+	Status Status
+	Disk   Disk
+	// Evacuate is set when a disk fault has lasted long enough to move shards away.
+	Evacuate bool
+}
+
+// Usage is the demand for instances of stateful operators, and the nodes' limits on them. A missing
+// entry means no demand or no limit.
+type Usage struct {
+	Capacity  map[ident.Node]int
+	Instances map[ident.ShardID]int
+}
+
+// Plan makes placement decisions for one state and one set of observations. It is not safe for
+// concurrent use.
+type Plan struct {
+	state  *registry.State
+	usage  Usage
+	voters []ident.Node
+	nodes  map[ident.Node]Condition
+	loads  map[ident.Node]load
+	// copies counts replicas per owner, so that the shards of a failed node spread over all others.
+	// It includes the replicas that this plan has chosen.
 	copies map[pair]int
 }
 
+// load counts what a node will own when the moves in progress have finished.
+type load struct{ shards, running, instances int }
+
 type pair struct{ owner, replica ident.Node }
 
-// New asks for the standing of each member once.
-func New(s *registry.State, standing func(ident.Node) Standing) *Plan {
-	p := &Plan{state: s, standings: map[ident.Node]Standing{}, owned: map[ident.Node]int{}, copies: map[pair]int{}}
+// New returns a plan for s. It calls observe once for each member.
+func New(s *registry.State, observe func(ident.Node) Condition, usage Usage) *Plan {
+	p := &Plan{state: s, usage: usage, nodes: map[ident.Node]Condition{}, loads: map[ident.Node]load{}, copies: map[pair]int{}}
 	for _, n := range s.NodeIDs() {
-		p.standings[n] = standing(n)
+		p.nodes[n] = observe(n)
 		if s.Nodes[n].Role == registry.Voter {
 			p.voters = append(p.voters, n)
 		}
 	}
-	for _, d := range s.Domains {
-		p.owned[cmp.Or(d.Ownership.Successor, d.Owner())]++
-		for _, r := range d.Ownership.Replicas {
-			p.copies[pair{d.Owner(), r.Node}]++
+	for sh := range s.Shards() {
+		p.addLoad(nextOwner(sh), sh, +1)
+		for _, r := range sh.Replicas {
+			p.copies[pair{sh.Owner(), r.Node}]++
 		}
 	}
 	return p
 }
 
-// Standing is that of any node.
-func (p *Plan) Standing(n ident.Node) Standing {
-	if s, member := p.standings[n]; member {
-		return s
+func nextOwner(sh registry.Shard) ident.Node { return cmp.Or(sh.Successor, sh.Owner()) }
+
+func (p *Plan) addLoad(n ident.Node, sh registry.Shard, sign int) {
+	l := p.loads[n]
+	l.shards += sign
+	if sh.Running() {
+		l.running += sign
+		l.instances += sign * p.usage.Instances[sh.ID]
+	}
+	p.loads[n] = l
+}
+
+// Reserve counts a shard as load of a node that it is about to be assigned to. Call it at most once
+// for each shard.
+func (p *Plan) Reserve(sh registry.Shard, to ident.Node) {
+	p.addLoad(nextOwner(sh), sh, -1)
+	p.addLoad(to, sh, +1)
+}
+
+// Status returns the status of any node.
+func (p *Plan) Status(n ident.Node) Status {
+	if c, member := p.nodes[n]; member {
+		return c.Status
 	}
 	return Gone
 }
 
-// Lost says that the work of a node is to be given to others.
-func (p *Plan) Lost(n ident.Node) bool { return p.Standing(n) >= Lost }
+// Lost reports whether a node is Lost or Gone.
+func (p *Plan) Lost(n ident.Node) bool { return p.Status(n) >= Lost }
 
-// Takes says that a node can be given a domain.
-func (p *Plan) Takes(n ident.Node) bool { return p.Standing(n) == Up && p.state.Schedulable(n) }
+// Available reports whether a node is up and schedulable.
+func (p *Plan) Available(n ident.Node) bool { return p.Status(n) == Up && p.state.Schedulable(n) }
 
-// FirstOwner is the place of a domain that is being created; 0 when no node takes any.
-func (p *Plan) FirstOwner() (best ident.Node) {
-	for _, n := range p.voters {
-		if p.Takes(n) && (best == 0 || p.owned[n] < p.owned[best]) {
-			best = n
-		}
-	}
-	return best
+// healthy reports whether a node is available and has a working disk.
+func (p *Plan) healthy(n ident.Node) bool { return p.Available(n) && p.nodes[n].Disk == DiskOK }
+
+// hasCapacity reports whether a node can run the instances of a shard besides its own.
+func (p *Plan) hasCapacity(n ident.Node, sh registry.Shard) bool {
+	limit, needed := p.usage.Capacity[n], p.usage.Instances[sh.ID]
+	return limit == 0 || needed == 0 || !sh.Running() || p.loads[n].instances+needed <= limit
 }
 
-// Candidates lists the nodes that can follow the owner, the best first: by how much of the state they have, then by how few domains.
-func (p *Plan) Candidates(d *registry.Domain) []ident.Node {
-	distance := func(n ident.Node) int {
-		switch r := d.Ownership.Replica(n); {
-		case d.Generation == 0, r.Complete:
-			return 0
-		case slices.Contains(d.Ownership.Sources, n):
-			return 1
-		case r.Node != 0:
-			return 2
-		}
-		return 3
+// Move returns the command that begins a planned move. A shard that never ran moves at once. If
+// permanent is set, the target becomes the preferred owner.
+func (p *Plan) Move(sh registry.Shard, to ident.Node, permanent bool, reason string) *registry.Reassign {
+	r := unchanged(sh)
+	if sh.HasRun() {
+		r.Successor = to
+	} else {
+		r.Owner = to
 	}
-	list := slices.DeleteFunc(slices.Clone(p.voters), func(n ident.Node) bool { return n == d.Owner() || !p.Takes(n) })
-	slices.SortStableFunc(list, func(a, b ident.Node) int { return cmp.Or(distance(a)-distance(b), p.owned[a]-p.owned[b]) })
+	r.Replicas = p.replicas(sh, r.Owner, r.Successor)
+	if p.state.Upgraded() {
+		r.Permanent, r.Reason = permanent, reason
+	}
+	return r
+}
+
+// PreferOwner returns the command that makes the owner of a shard its preferred owner, or nil if it
+// is already or the shard is moving.
+func PreferOwner(sh registry.Shard) *registry.Reassign {
+	if sh.Preferred == 0 || sh.Successor != 0 {
+		return nil
+	}
+	r := unchanged(sh)
+	r.Permanent, r.Waiting = true, sh.Waiting
+	return r
+}
+
+// unchanged returns a command that keeps all roles and clears Waiting.
+func unchanged(sh registry.Shard) *registry.Reassign {
+	return &registry.Reassign{
+		Domain: sh.ID.Domain, Shard: sh.ID.Shard, Base: sh.Changed, Generation: sh.Domain.Generation,
+		Owner: sh.Owner(), Replicas: sh.ReplicaNodes(), Successor: sh.Successor,
+	}
+}
+
+// ranked returns the voters that pass keep, ordered by their costs, which compare lexicographically.
+func (p *Plan) ranked(keep func(ident.Node) bool, costs func(ident.Node) []int) []ident.Node {
+	list := slices.DeleteFunc(slices.Clone(p.voters), func(n ident.Node) bool { return !keep(n) })
+	slices.SortStableFunc(list, func(a, b ident.Node) int { return slices.Compare(costs(a), costs(b)) })
 	return list
 }
 
-// Lacks has, for each node that was asked, what a domain needs and the node has not: `connector file`, `file /data/in.ndjson`.
-type Lacks map[ident.Node][]string
-
-// Fits says that a node was asked and lacks nothing, or only what the owner is known to lack too.
-func (l Lacks) Fits(n, owner ident.Node) bool {
-	missing, asked := l[n]
-	return asked && !slices.ContainsFunc(missing, func(what string) bool { return !slices.Contains(l[owner], what) })
-}
-
-// Heir is the best candidate that fits; any fits a stopped domain, whose START looks again. Without one, why says what is wrong with each voter.
-func (p *Plan) Heir(d *registry.Domain, lacks Lacks) (heir ident.Node, why string) {
-	for _, n := range p.Candidates(d) {
-		if d.Status != registry.Running || lacks.Fits(n, d.Owner()) {
-			return n, ""
-		}
+func cost(b bool) int {
+	if b {
+		return 1
 	}
-	var reasons []string
-	for _, n := range p.voters {
-		if n != d.Owner() {
-			reasons = append(reasons, n.String()+" "+p.objection(n, lacks[n]))
-		}
-	}
-	return 0, cmp.Or(strings.Join(reasons, "; "), "there is no other voter")
-}
-
-// lacksShown bounds what is told of one node.
-const lacksShown = 3
-
-func (p *Plan) objection(n ident.Node, missing []string) string {
-	switch node := p.state.Nodes[n]; {
-	case p.Standing(n) != Up:
-		return "is unavailable"
-	case node.Terminating:
-		return "is shutting down"
-	case node.Cordoned:
-		return "is cordoned"
-	case len(missing) > lacksShown:
-		return fmt.Sprintf("lacks %s and %d more", strings.Join(missing[:lacksShown], ", "), len(missing)-lacksShown)
-	case len(missing) > 0:
-		return "lacks " + strings.Join(missing, ", ")
-	}
-	return "did not tell which connectors and files it has"
-}
-
-// Review is what the leader does about a domain unasked; nil for nothing. An owner that is not lost stays (H-002), so lacks is needed only for
-// one that is.
-func (p *Plan) Review(d *registry.Domain, lacks Lacks) *registry.Reassign {
-	o, r := d.Ownership, unchanged(d)
-	switch {
-	case p.Lost(r.Owner):
-		r.Successor = 0
-		if heir, why := p.replacement(d, lacks); heir == 0 {
-			r.Waiting = "its owner " + r.Owner.String() + " is lost; " + why
-		} else {
-			r.Owner, r.Replicas = heir, p.replicas(d, heir, 0)
-		}
-	case p.Standing(r.Owner) == Up:
-		if p.Lost(r.Successor) || !p.state.Schedulable(r.Successor) {
-			r.Successor = 0
-		}
-		r.Replicas = p.replicas(d, r.Owner, r.Successor)
-	default:
-		return nil
-	}
-	if holders := d.Holders(); r.Waiting == "" && d.Generation > 0 && !slices.ContainsFunc(holders, func(n ident.Node) bool { return !p.Lost(n) }) {
-		r.Waiting = p.awaits(holders)
-	}
-	if r.Owner == d.Owner() && r.Successor == o.Successor && r.Waiting == o.Waiting && slices.Equal(r.Replicas, o.ReplicaNodes()) {
-		return nil
-	}
-	return r
-}
-
-// replacement is Heir, unless going on would lose state that may still come back.
-func (p *Plan) replacement(d *registry.Domain, lacks Lacks) (heir ident.Node, why string) {
-	var awaited []string
-	for _, n := range d.Holders() {
-		if p.Standing(n) == Up || d.Generation == 0 {
-			return p.Heir(d, lacks)
-		}
-		if p.Standing(n) != Gone {
-			awaited = append(awaited, n.String())
-		}
-	}
-	if len(awaited) == 0 {
-		return p.Heir(d, lacks)
-	}
-	return 0, fmt.Sprintf("all of its state is only on %s; after %v the other copies are put together", strings.Join(awaited, ", "), Patience)
-}
-
-// awaits tells what a recovery waits for whose complete copies are all lost; empty when they are dropped.
-func (p *Plan) awaits(holders []ident.Node) string {
-	for _, n := range holders {
-		if _, member := p.state.Nodes[n]; member {
-			return fmt.Sprintf("all of its state is only on %s; if the other copies do not add up to it, start %[1]s or give it up by DROP NODE %[1]s", n)
-		}
-	}
-	return ""
-}
-
-// Move begins a planned move to a candidate. A domain that never ran is there at once.
-func (p *Plan) Move(d *registry.Domain, to ident.Node) *registry.Reassign {
-	r := unchanged(d)
-	if d.Generation == 0 {
-		r.Owner = to
-	} else {
-		r.Successor = to
-	}
-	r.Replicas = p.replicas(d, r.Owner, r.Successor)
-	return r
-}
-
-func unchanged(d *registry.Domain) *registry.Reassign {
-	o := d.Ownership
-	return &registry.Reassign{Domain: d.Name, Base: o.Changed, Generation: d.Generation, Owner: d.Owner(), Replicas: o.ReplicaNodes(), Successor: o.Successor}
+	return 0
 }

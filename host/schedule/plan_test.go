@@ -15,20 +15,22 @@ import (
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// world is a state that takes commands in their stored form, with the standings of its nodes.
+// world is a state that takes commands in their stored form, with the conditions of its nodes.
 type world struct {
 	t     *testing.T
 	state *registry.State
+	usage schedule.Usage
 	full  []ident.Node
-	down  map[ident.Node]schedule.Standing
+	down  map[ident.Node]schedule.Status
 }
 
 func newWorld(t *testing.T, voters int) *world {
-	w := &world{t: t, state: registry.NewState(), down: map[ident.Node]schedule.Standing{}}
+	w := &world{t: t, state: registry.NewState(), down: map[ident.Node]schedule.Status{}}
 	w.must(&registry.Bootstrap{Cluster: "c", Limits: registry.DefaultLimits()})
 	for n := range ident.Node(voters) {
 		w.must(&registry.NodeStarted{Node: registry.Node{ID: n + 1, Incarnation: 1, Logical: "n"}})
 	}
+	w.must(&registry.RaiseVersion{Version: registry.CurrentVersion})
 	return w
 }
 
@@ -48,28 +50,36 @@ func (w *world) must(b registry.Body) {
 	}
 }
 
-func (w *world) plan() *schedule.Plan {
-	p := schedule.New(w.state, func(n ident.Node) schedule.Standing {
-		if s, down := w.down[n]; down {
-			return s
-		}
-		return schedule.Up
-	})
-	p.Full = w.full
-	return p
+func (w *world) condition(n ident.Node) schedule.Condition {
+	c := schedule.Condition{Status: schedule.Up}
+	if s, down := w.down[n]; down {
+		c.Status = s
+	}
+	if slices.Contains(w.full, n) {
+		c.Disk, c.Evacuate = schedule.DiskFull, true
+	}
+	return c
 }
 
-var equipped = schedule.Lacks{1: nil, 2: nil, 3: nil, 4: nil, 5: nil}
+func (w *world) plan() *schedule.Plan { return schedule.New(w.state, w.condition, w.usage) }
 
-func (w *world) review(name ident.Domain, lacks schedule.Lacks) {
+func shard(s *registry.State, name ident.Domain) registry.Shard {
+	sh, _ := s.Shard(ident.ShardID{Domain: name})
+	return sh
+}
+
+var equipped = schedule.Missing{1: nil, 2: nil, 3: nil, 4: nil, 5: nil}
+
+func (w *world) review(name ident.Domain, lacks schedule.Missing) {
 	w.t.Helper()
-	if r := w.plan().Review(w.state.Domains[name], lacks); r != nil {
+	if r := w.plan().Review(shard(w.state, name), lacks); r != nil {
 		w.must(r)
 	}
 }
 
-func (w *world) run(name ident.Domain) {
+func (w *world) run(name ident.Domain, puts ...registry.Put) {
 	w.must(&registry.CreateDomain{Name: name, Text: "D", Grammar: 1, Pace: registry.Unpaced, Placement: 1, Owner: w.plan().FirstOwner()})
+	w.must(&registry.MutateModels{Domain: name, Base: w.state.Domains[name].Model, Puts: puts})
 	w.review(name, nil)
 	w.must(&registry.Start{Domain: name, Base: w.state.Domains[name].Model})
 }
@@ -95,7 +105,7 @@ func (w *world) fill() {
 }
 
 // becomes reviews domain d and compares owner, replicas and the reason to wait.
-func (w *world) becomes(lacks schedule.Lacks, want string) {
+func (w *world) becomes(lacks schedule.Missing, want string) {
 	w.t.Helper()
 	w.review("d", lacks)
 	o := w.state.Domains["d"].Ownership
@@ -134,11 +144,11 @@ func TestADomainWaitsForANodeThatHasItsFiles(t *testing.T) {
 	w.down[1] = schedule.Unknown
 	w.becomes(equipped, "n1 [n2]")
 	w.down[1] = schedule.Lost
-	w.becomes(schedule.Lacks{2: {"a", "b", "c", "d"}, 3: {"connector file"}}, "n1 [n2] its owner n1 is lost; n2 lacks a, b, c and 1 more; n3 lacks connector file")
+	w.becomes(schedule.Missing{2: {"a", "b", "c", "d"}, 3: {"connector file"}}, "n1 [n2] its owner n1 is lost; n2 lacks a, b, c and 1 more; n3 lacks connector file")
 	delete(w.down, 1)
 	w.becomes(nil, "n1 [n2]")
 	w.down[1] = schedule.Lost
-	w.becomes(schedule.Lacks{2: {"a"}, 3: nil}, "n3 [n2]")
+	w.becomes(schedule.Missing{2: {"a"}, 3: nil}, "n3 [n2]")
 }
 
 func TestTheOnlyCompleteCopyIsWaitedFor(t *testing.T) {
@@ -147,10 +157,10 @@ func TestTheOnlyCompleteCopyIsWaitedFor(t *testing.T) {
 	w.down[1] = schedule.Lost
 	w.becomes(equipped, "n2 [n3]")
 	w.must(facts(w.state.Domains["d"])[0])
-	w.down = map[ident.Node]schedule.Standing{2: schedule.Lost}
-	w.becomes(equipped, "n2 [n3] its owner n2 is lost; all of its state is only on n2; after 30s the other copies are put together")
+	w.down = map[ident.Node]schedule.Status{2: schedule.Lost}
+	w.becomes(equipped, "n2 [n3] its owner n2 is lost; all of its state is only on n2; after 30s the partial copies are merged")
 	w.down[2] = schedule.Gone
-	w.becomes(equipped, "n3 [n1] all of its state is only on n2; if the other copies do not add up to it, start n2 or give it up by DROP NODE n2")
+	w.becomes(equipped, "n3 [n1] all of its state is only on n2; if the partial copies are not enough, start n2 or discard its state with DROP NODE n2")
 	w.fill()
 	w.becomes(equipped, "n3 [n1]")
 }
@@ -190,7 +200,7 @@ func TestReviewsOfRandomClusters(t *testing.T) {
 		for range 40 {
 			switch n := ident.Node(1 + r.IntN(voters)); r.IntN(6) {
 			case 0:
-				w.down[n] = schedule.Standing(r.IntN(4))
+				w.down[n] = schedule.Status(r.IntN(4))
 			case 1:
 				w.must(&registry.Cordon{Node: n, Cordoned: r.IntN(3) == 0})
 			case 2:
@@ -203,19 +213,19 @@ func TestReviewsOfRandomClusters(t *testing.T) {
 			}
 			before := w.state.Domains["d"].Ownership
 			w.review("d", equipped)
-			if wrong := w.judge(before); wrong != "" {
+			if wrong := w.check(before); wrong != "" {
 				t.Fatalf("seed %d: %s\n%+v\n%+v\n%v", seed, wrong, before, w.state.Domains["d"].Ownership, w.down)
 			}
 		}
 	}
 }
 
-func (w *world) judge(before registry.Ownership) string {
-	d, p := w.state.Domains["d"], w.plan()
+func (w *world) check(before registry.Ownership) string {
+	d, p := shard(w.state, "d"), w.plan()
 	o := d.Ownership
-	unfit := func(n ident.Node) bool { return !p.Takes(n) }
+	unfit := func(n ident.Node) bool { return !p.Available(n) }
 	spare := slices.ContainsFunc(p.Candidates(d), func(n ident.Node) bool { return o.Replica(n).Node == 0 })
-	promotable := func(r registry.Replica) bool { return r.Complete && p.Takes(r.Node) }
+	promotable := func(r registry.Replica) bool { return r.Complete && p.Available(r.Node) }
 	switch moved := o.Node != before.Node; {
 	case moved && (!p.Lost(before.Node) || unfit(o.Node)):
 		return "a wrong change of the owner"

@@ -9,18 +9,18 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// replicas are the wanted ones, the successor, and the complete ones that they replace until they are complete themselves; ascending.
-func (p *Plan) replicas(d *registry.Domain, owner, successor ident.Node) []ident.Node {
-	o, list := d.Ownership, p.wanted(d, owner)
-	filling := o.Recovering
+// replicas returns the replica set for an owner, in ascending order: the wanted replicas, the
+// successor, and, while a wanted replica is catching up, the complete ones that it replaces.
+func (p *Plan) replicas(sh registry.Shard, owner, successor ident.Node) []ident.Node {
+	list, catchingUp := p.wantedReplicas(sh, owner), sh.Recovering
 	for _, n := range list {
-		filling = filling || d.Generation > 0 && !o.Replica(n).Complete
-		if o.Replica(n).Node == 0 {
+		catchingUp = catchingUp || sh.HasRun() && !sh.Replica(n).Complete
+		if sh.Replica(n).Node == 0 {
 			p.copies[pair{owner, n}]++
 		}
 	}
-	for _, r := range o.Replicas {
-		if filling && r.Complete && r.Node != owner && !p.Lost(r.Node) {
+	for _, r := range sh.Replicas {
+		if catchingUp && r.Complete && r.Node != owner && !p.Lost(r.Node) && p.nodes[r.Node].Disk != DiskStalled {
 			list = append(list, r.Node)
 		}
 	}
@@ -31,32 +31,23 @@ func (p *Plan) replicas(d *registry.Domain, owner, successor ident.Node) []ident
 	return slices.Compact(list)
 }
 
-// wanted are the best places for copies. Their number never falls: rather than acknowledge what one more loss would destroy, a domain keeps a
-// copy on a cordoned node, or waits for a lost one.
-func (p *Plan) wanted(d *registry.Domain, owner ident.Node) []ident.Node {
-	// Each element is a drawback; the worse ones come first.
-	drawbacks := func(n ident.Node) []int {
-		r, node := d.Ownership.Replica(n), p.state.Nodes[n]
+// wantedReplicas returns the best nodes for replicas. Their number never drops: a shard keeps a
+// replica on a cordoned node, or waits for a lost one, rather than acknowledge state that one more
+// failure would destroy.
+func (p *Plan) wantedReplicas(sh registry.Shard, owner ident.Node) []ident.Node {
+	list := p.ranked(func(n ident.Node) bool { return n != owner }, func(n ident.Node) []int {
+		r, node := sh.Replica(n), p.state.Nodes[n]
 		fresh := r.Node == 0
-		silent := p.Lost(n) || fresh && p.Standing(n) != Up
+		silent := p.Lost(n) || fresh && p.Status(n) != Up
 		return []int{
-			count(silent), count(!silent && slices.Contains(p.Full, n)), count(!silent && node.Terminating), count(!silent && node.Cordoned),
-			count(fresh), count(!r.Complete), int(r.Since), count(fresh) * p.copies[pair{owner, n}], count(n < owner),
+			cost(silent), cost(!silent && p.nodes[n].Disk != DiskOK), cost(!silent && node.Terminating), cost(!silent && node.Cordoned),
+			cost(fresh), cost(!r.Complete), int(r.Since), cost(fresh) * p.copies[pair{owner, n}], cost(n < owner),
 		}
-	}
-	list := slices.DeleteFunc(slices.Clone(p.voters), func(n ident.Node) bool { return n == owner })
-	slices.SortStableFunc(list, func(a, b ident.Node) int { return slices.Compare(drawbacks(a), drawbacks(b)) })
+	})
 	return list[:min(len(list), p.state.ReplicasWanted())]
 }
 
-func count(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
-// Relieves says that a node holds a copy of the domain which another one is about to take.
-func (p *Plan) Relieves(d *registry.Domain, n ident.Node) bool {
-	return d.Ownership.Replica(n).Node != 0 && p.Standing(d.Owner()) == Up && !slices.Contains(p.wanted(d, d.Owner()), n)
+// ReplacingReplica reports whether a node holds a replica that another node is about to take over.
+func (p *Plan) ReplacingReplica(sh registry.Shard, n ident.Node) bool {
+	return sh.Replica(n).Node != 0 && p.Status(sh.Owner()) == Up && !slices.Contains(p.wantedReplicas(sh, sh.Owner()), n)
 }

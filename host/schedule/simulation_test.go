@@ -17,8 +17,11 @@ import (
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// The simulation runs Witness, Plan, Opens and registry.Apply on nodes with unrelated clocks. Raft is a list of states that each node follows
-// with a lag of its own. A write lands up to 240 ms after the look at the clock that allowed it.
+// The simulation runs FailureDetector, Plan, Timing, TimeoutSync and registry.Apply on nodes with
+// unrelated clocks. Raft is a list of states that each node follows with its own lag. A write lands
+// up to 240 ms after the lease check that allowed it.
+
+var defaults = schedule.TimingFor(registry.DefaultFailureTimeout)
 
 const tick = 10 * time.Millisecond
 
@@ -32,6 +35,8 @@ const (
 	timerFlag     rule = "a timer parks the writer"
 	fromAnswer    rule = "the lease counts from the answer to the read"
 	passesOn      rule = "a planned move does not wait for the fence before it"
+	ownFence      rule = "the fence follows the new owner's own timeout"
+	newestFence   rule = "the fence shrinks as soon as the timeout is lowered"
 )
 
 type simNode struct {
@@ -45,9 +50,10 @@ type simNode struct {
 
 // process is what a restart loses.
 type process struct {
-	witness      *schedule.Witness
+	detector     *schedule.FailureDetector
+	timeout      schedule.TimeoutSync
 	applied      *registry.State
-	tenure       ident.Revision
+	epoch        ident.Revision
 	opens, until vtime.Boot
 	released     ident.Revision
 	awake        bool
@@ -62,15 +68,16 @@ type sim struct {
 	*world
 	rule      rule
 	restless  bool // planned moves all the time, also to slow nodes: no pause is bounded then
+	disagree  bool // nodes have random failure timeouts
 	r         *rand.Rand
 	now       time.Duration
 	nodes     []*simNode
 	leader    *simNode
 	term      uint64
 	outside   []event
-	writer    ident.Revision // the tenure of the last write
+	writer    ident.Revision // the epoch of the last write
 	written   time.Duration
-	tenures   int
+	epochs    int
 	violation string
 }
 
@@ -91,12 +98,34 @@ func (s *sim) due(queue *[]event) {
 }
 
 func (s *sim) restart(n *simNode) {
-	n.inbox, n.process = nil, process{witness: schedule.NewWitness(n.id), applied: n.applied}
+	n.inbox, n.process = nil, process{detector: schedule.NewFailureDetector(n.id), applied: n.applied}
+	n.timeout = schedule.TimeoutSync{Node: n.id, Incarnation: 1, Timeout: defaults.Timeout}
 	n.released = n.applied.Domains["d"].Ownership.Move
 	s.apply(n, n.applied)
-	if n.witness.Good(s.boot(n)) {
+	if n.detector.HasLease(s.boot(n)) {
 		s.violation = fmt.Sprintf("%v has a lease before any read", n.id)
 	}
+}
+
+// reconfigure changes the timeouts of running nodes. That is harsher than the restart that it really
+// takes, after which a node waits before it declares others lost.
+func (s *sim) reconfigure() {
+	timeouts := []time.Duration{schedule.MinFailureTimeout, time.Second / 2, time.Second, 5 * time.Second}
+	for _, n := range s.nodes {
+		if s.disagree {
+			n.timeout.Timeout = timeouts[s.r.IntN(len(timeouts))]
+		}
+	}
+}
+
+func (s *sim) timing(n *simNode) schedule.Timing {
+	switch s.rule {
+	case ownFence:
+		return schedule.TimingFor(n.timeout.Timeout)
+	case newestFence:
+		return schedule.TimingFor(n.applied.FailureTimeout())
+	}
+	return schedule.TimingOf(n.applied)
 }
 
 func (s *sim) apply(n *simNode, state *registry.State) {
@@ -104,8 +133,8 @@ func (s *sim) apply(n *simNode, state *registry.State) {
 		return
 	}
 	n.applied = state
-	if o := state.Domains["d"].Ownership; o.OwnerEpoch != n.tenure {
-		n.tenure, n.until, n.awake, n.opens = o.OwnerEpoch, vtime.Boot{}, false, schedule.Opens(o, s.boot(n))
+	if o := state.Domains["d"].Ownership; o.OwnerEpoch != n.epoch {
+		n.epoch, n.until, n.awake, n.opens = o.OwnerEpoch, vtime.Boot{}, false, s.timing(n).WritableAt(&o, s.boot(n))
 		if s.rule == noFence {
 			n.opens = s.boot(n)
 		}
@@ -122,7 +151,7 @@ func (s *sim) read(n *simNode) {
 			started = s.boot(n)
 		}
 		s.apply(n, state)
-		if until := n.witness.Read(started, s.boot(n)); state.Domains["d"].Ownership.OwnerEpoch == n.tenure && n.until.Before(until) {
+		if until := n.detector.Read(state, started, s.boot(n)); state.Domains["d"].Ownership.OwnerEpoch == n.epoch && n.until.Before(until) {
 			n.until = until
 		}
 	}})
@@ -130,20 +159,23 @@ func (s *sim) read(n *simNode) {
 
 func (s *sim) round(n *simNode) {
 	now := s.boot(n)
-	n.witness.Term(s.term, now)
+	n.detector.Term(s.term, now)
 	for _, other := range s.nodes {
-		n.witness.Probed(other.id)
-		if !n.cut && other.reachable() && !other.mute && (s.rule == alwaysAnswers || other.witness.Good(s.boot(other))) {
-			n.witness.Heard(other.id, now)
+		n.detector.Probed(other.id)
+		if !n.cut && other.reachable() && !other.mute && (s.rule == alwaysAnswers || other.detector.HasLease(s.boot(other))) {
+			n.detector.Heard(other.id, now)
 		}
 	}
 	if n.cut || !s.leader.reachable() {
 		return
 	}
 	s.read(n)
+	if b := n.timeout.Next(n.applied, now); b != nil {
+		s.propose(b)
+	}
 	d := n.applied.Domains["d"]
-	if n == s.leader && n.witness.Good(now) {
-		s.lead(n, d)
+	if n == s.leader && n.detector.HasLease(now) {
+		s.lead(n, shard(n.applied, "d"))
 	}
 	if o := d.Ownership; o.Node == n.id {
 		for _, b := range facts(d) {
@@ -156,17 +188,17 @@ func (s *sim) round(n *simNode) {
 	}
 }
 
-func (s *sim) lead(n *simNode, d *registry.Domain) {
-	plan := schedule.New(n.applied, func(of ident.Node) schedule.Standing {
-		if age := n.witness.Age(of, s.boot(n)); s.rule == noFence && age > 0 && age < 2*time.Second {
-			return schedule.Up
+func (s *sim) lead(n *simNode, d registry.Shard) {
+	plan := schedule.New(n.applied, func(of ident.Node) schedule.Condition {
+		if age := n.detector.Age(of, s.boot(n)); s.rule == noFence && age > 0 && age < 2*time.Second {
+			return schedule.Condition{Status: schedule.Up}
 		}
-		return n.witness.Standing(of, s.boot(n))
-	})
+		return schedule.Condition{Status: n.detector.Status(of, s.boot(n))}
+	}, schedule.Usage{})
 	if r := plan.Review(d, equipped); r != nil {
 		s.propose(r)
-	} else if heir, _ := plan.Heir(d, equipped); heir != 0 && d.Ownership.Successor == 0 && s.restless && s.r.IntN(20) == 0 {
-		s.propose(plan.Move(d, heir))
+	} else if target, _ := plan.Target(d, equipped); target != 0 && d.Ownership.Successor == 0 && s.restless && s.r.IntN(20) == 0 {
+		s.propose(plan.Move(d, target, false, ""))
 	}
 }
 
@@ -180,9 +212,9 @@ func (s *sim) write(n *simNode) {
 	}
 	s.after(s.upTo(240*time.Millisecond), func() {
 		if o.OwnerEpoch < s.writer {
-			s.violation = fmt.Sprintf("two writers: at %v %v wrote in tenure %d, after tenure %d", s.now, n.id, o.OwnerEpoch, s.writer)
+			s.violation = fmt.Sprintf("two writers: at %v %v wrote in epoch %d, after epoch %d", s.now, n.id, o.OwnerEpoch, s.writer)
 		} else if o.OwnerEpoch > s.writer {
-			s.tenures++
+			s.epochs++
 		}
 		s.writer, s.written = o.OwnerEpoch, s.now
 	})
@@ -201,11 +233,11 @@ func (s *sim) pass(d time.Duration) {
 			}
 			s.write(n)
 			s.due(&n.inbox)
-			if (s.now+n.clock)%schedule.Round < tick {
+			if (s.now+n.clock)%schedule.TimingOf(n.applied).ProbeInterval < tick {
 				s.round(n)
 			}
 		}
-		if !s.restless && s.now-s.written > 9*time.Second && s.state.Domains["d"].Ownership.Waiting == "" {
+		if !s.restless && !s.disagree && s.now-s.written > 9*time.Second && s.state.Domains["d"].Ownership.Waiting == "" {
 			s.violation = fmt.Sprintf("no writer: from %v to %v", s.written, s.now)
 		}
 	}
@@ -221,7 +253,7 @@ func (s *sim) harm(n *simNode) {
 		s.restart(n)
 		n.still = s.r.IntN(2) == 0
 	case 3:
-		n.slow = schedule.Lease + s.upTo(time.Second)
+		n.slow = defaults.Lease + s.upTo(time.Second)
 	case 4:
 		n.slow = s.upTo(time.Second)
 		fallthrough
@@ -231,9 +263,9 @@ func (s *sim) harm(n *simNode) {
 	}
 }
 
-func simulate(t *testing.T, seed uint64, rule rule) *sim {
+func simulate(t *testing.T, seed uint64, rule rule, disagree bool) *sim {
 	voters := 3 + 2*int(seed%2)
-	s := &sim{world: newWorld(t, voters), rule: rule, restless: seed%4 < 2, r: rand.New(rand.NewPCG(seed, 1))}
+	s := &sim{world: newWorld(t, voters), rule: rule, disagree: disagree, restless: seed%4 < 2, r: rand.New(rand.NewPCG(seed, 1))}
 	s.run("d")
 	for id := range ident.Node(voters) {
 		s.leader = &simNode{id: id + 1, clock: s.upTo(time.Hour), process: process{applied: s.state}}
@@ -244,9 +276,11 @@ func simulate(t *testing.T, seed uint64, rule rule) *sim {
 		for _, n := range s.nodes {
 			n.cut, n.mute, n.still, n.slow = false, false, false, 0
 		}
+		s.reconfigure()
 		s.written = s.now
 		s.pass(4 * time.Second)
 		s.harm(s.nodes[s.state.Domains["d"].Owner()-1])
+		s.reconfigure()
 		if voters == 5 {
 			s.pass(s.upTo(2 * time.Second))
 			s.harm(s.nodes[s.r.IntN(voters)])
@@ -261,17 +295,19 @@ const usualSeeds uint64 = 20
 
 func TestOneWriterAtATime(t *testing.T) {
 	// req: H-031, H-035, H-036 half: the rule; test/takeover has the processes
-	seeds, tenures := usualSeeds, 0
+	seeds, epochs := usualSeeds, 0
 	if os.Getenv("NERVIX_SOAK") != "" {
 		seeds = 3000
 	}
 	for seed := range seeds {
-		s := simulate(t, seed, rightRule)
-		if tenures += s.tenures; s.violation != "" {
-			t.Fatalf("seed %d: %s", seed, s.violation)
+		for _, disagree := range []bool{false, true} {
+			s := simulate(t, seed, rightRule, disagree)
+			if epochs += s.epochs; s.violation != "" {
+				t.Fatalf("seed %d, timeouts disagree %v: %s", seed, disagree, s.violation)
+			}
 		}
 	}
-	if t.Logf("%d tenures wrote", tenures); tenures < 4*int(seeds) {
+	if t.Logf("%d epochs wrote", epochs); epochs < 6*int(seeds) {
 		t.Error("too few")
 	}
 }
@@ -279,17 +315,20 @@ func TestOneWriterAtATime(t *testing.T) {
 // Few seeds meet a write that lands late, so the margin for it is stated.
 func TestAForcedOwnerWaitsForTheLeaseAndOneWrite(t *testing.T) {
 	now := vtime.BootFromNS(1e12)
-	ends, opens := schedule.NewWitness(1).Read(now, now), schedule.Opens(registry.Ownership{Forced: true}, now)
+	ends, opens := schedule.NewFailureDetector(1).Read(registry.NewState(), now, now), defaults.WritableAt(&registry.Ownership{Forced: true}, now)
 	if ends.Sub(now) != 1500*time.Millisecond || opens.Sub(ends) != 250*time.Millisecond {
 		t.Errorf("a lease ends after %v, and the next owner writes after %v", ends.Sub(now), opens.Sub(now))
 	}
 }
 
 func TestSimplerRulesBreak(t *testing.T) {
-	for rule, want := range map[rule]string{noFence: "two writers", timerFlag: "two writers", fromAnswer: "two writers", passesOn: "two writers", alwaysAnswers: "no writer"} {
+	for rule, want := range map[rule]string{
+		noFence: "two writers", timerFlag: "two writers", fromAnswer: "two writers", passesOn: "two writers",
+		ownFence: "two writers", newestFence: "two writers", alwaysAnswers: "no writer",
+	} {
 		t.Run(string(rule), func(t *testing.T) {
 			for seed := range usualSeeds {
-				if s := simulate(t, seed, rule); strings.HasPrefix(s.violation, want) {
+				if s := simulate(t, seed, rule, rule == ownFence || rule == newestFence); strings.HasPrefix(s.violation, want) {
 					t.Logf("seed %d: %s", seed, s.violation)
 					return
 				}

@@ -3,8 +3,11 @@
 package schedule
 
 import (
+	"cmp"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -58,4 +61,63 @@ func TimingFor(timeout time.Duration) Timing {
 		Lease:         lease,
 		Fence:         lease + max(timeout/4, writeMargin),
 	}
+}
+
+// WritableAt returns when the owner of a shard may first write to it or hand it over. applied is
+// when this process first saw the ownership epoch, and t is the timing of that state or a later one.
+func (t Timing) WritableAt(o *registry.Ownership, applied vtime.Boot) vtime.Boot {
+	if o.Forced {
+		return applied.Add(t.Fence)
+	}
+	return applied
+}
+
+// TimeoutSync decides what a node must commit to keep the cluster's failure timeout up to date.
+type TimeoutSync struct {
+	Node        ident.Node
+	Incarnation ident.Incarnation
+	// Timeout is the node's configured failure timeout.
+	Timeout time.Duration
+
+	lowered ident.Revision // the last OldTimeout.Until seen
+	expires vtime.Boot     // when all leases granted before that revision have expired
+}
+
+// Next returns the command to propose, or nil. now must be read after s was applied.
+func (t *TimeoutSync) Next(s *registry.State, now vtime.Boot) registry.Body {
+	if s.OldTimeout.Until != t.lowered {
+		t.lowered, t.expires = s.OldTimeout.Until, now.Add(TimingOf(s).Fence)
+	}
+	switch n, member := s.Nodes[t.Node]; {
+	case !member || s.Version == 0: // members of version 0 always use the default fence
+		return nil
+	case cmp.Or(n.FailureTimeout, registry.DefaultFailureTimeout) != t.Timeout:
+		return &registry.SetFailureTimeout{Node: t.Node, Incarnation: t.Incarnation, Timeout: t.Timeout}
+	case t.lowered != 0 && !now.Before(t.expires):
+		return &registry.ExpireOldTimeout{Node: t.Node, Until: t.lowered}
+	}
+	return nil
+}
+
+const defaultElectionTimeout = 200 * time.Millisecond
+
+// ElectionTimeout returns Raft's minimum election timeout for a failure timeout: a fifth of it up to
+// the default, and a third of the rest. An election takes up to twice that, well within a lease.
+func ElectionTimeout(timeout time.Duration) time.Duration {
+	return max(timeout/5, defaultElectionTimeout+(timeout-registry.DefaultFailureTimeout)/3)
+}
+
+// SuggestTimeout returns a longer failure timeout if elections cannot finish under the given one,
+// or 0 if they can. A vote takes one round trip and two fsyncs in sequence, the candidate's and the
+// voter's. The suggestion allows twice that.
+func SuggestTimeout(timeout, roundTrip, fsync time.Duration) time.Duration {
+	vote := roundTrip + 2*fsync
+	if vote < ElectionTimeout(timeout) {
+		return 0
+	}
+	suggested := time.Second
+	for suggested < MaxFailureTimeout && ElectionTimeout(suggested) < 2*vote {
+		suggested += time.Second
+	}
+	return suggested
 }

@@ -67,6 +67,7 @@ type (
 	ControlEndMove             = controlfb.EndMoveT
 	ControlCordon              = controlfb.CordonT
 	ControlTerminate           = controlfb.TerminateT
+	ControlSetLinkKey          = controlfb.SetLinkKeyT
 	ControlRaiseVersion        = controlfb.RaiseVersionT
 	ControlSetFailback         = controlfb.SetFailbackT
 	ControlSetFailureTimeout   = controlfb.SetFailureTimeoutT
@@ -128,6 +129,7 @@ const (
 	ControlBodyEndMove             = controlfb.BodyEndMove
 	ControlBodyCordon              = controlfb.BodyCordon
 	ControlBodyTerminate           = controlfb.BodyTerminate
+	ControlBodySetLinkKey          = controlfb.BodySetLinkKey
 	ControlBodyRaiseVersion        = controlfb.BodyRaiseVersion
 	ControlBodySetFailback         = controlfb.BodySetFailback
 	ControlBodySetFailureTimeout   = controlfb.BodySetFailureTimeout

@@ -78,7 +78,7 @@ func BenchmarkLease(b *testing.B) {
 			var took []float64
 			lapses, before := c.lapses(), c.checkpoints()
 			for b.Loop() {
-				time.Sleep(schedule.Round)
+				time.Sleep(schedule.TimingFor(time.Second).RenewInterval)
 				began := time.Now()
 				s.Do("LIST DOMAINS")
 				took = append(took, msSince(began))
@@ -122,7 +122,7 @@ func BenchmarkLapse(b *testing.B) {
 			before := ends()
 			for b.Loop() {
 				thaw, line := freeze(c.Nodes), fmt.Sprintf("{\"id\":%d}\n", len(took))
-				time.Sleep(schedule.Fence)
+				time.Sleep(schedule.TimingFor(time.Second).Fence)
 				fmt.Fprint(in, line)
 				thaw()
 				began := time.Now()
@@ -132,7 +132,7 @@ func BenchmarkLapse(b *testing.B) {
 					})
 				}
 				took = append(took, msSince(began))
-				time.Sleep(schedule.Fence)
+				time.Sleep(schedule.TimingFor(time.Second).Fence)
 			}
 			report(b, "ms", took)
 			b.ReportMetric(float64(ends()-before)/float64(domains*len(took)), "ends/domain")

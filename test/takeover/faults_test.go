@@ -203,7 +203,7 @@ func (r *trial) strand(victims []*nodes.Node) {
 		r.t.Errorf("a change on the minority's side ended after %v as %v: %s", time.Since(began), out.Disposition, said)
 	}
 	for _, n := range victims {
-		if late := time.Unix(0, r.plain.writes()[slices.Index(r.Nodes, n)]).Sub(began); late > schedule.Fence {
+		if late := time.Unix(0, r.plain.writes()[slices.Index(r.Nodes, n)]).Sub(began); late > schedule.TimingFor(time.Second).Fence {
 			r.t.Errorf("%s wrote %v after it was cut off", n.Name, late)
 		}
 		if status, _ := n.TryGet("/readyz"); status != 503 {

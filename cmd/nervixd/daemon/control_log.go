@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/memlog"
 	"github.com/nervix-go/nervix/host/control/remote"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/schedule"
 )
 
 // controlLog is the log of the control plane as a node uses it.
@@ -34,6 +35,7 @@ func (n *Node) openLog() (controlLog, error) {
 	identity := n.dir.Identity()
 	log, err := dragon.Open(dragon.Config{
 		Dir: path, Cluster: identity.Cluster.String(), Node: identity.Node, Incarnation: n.dir.Incarnation(), Logger: n.options.Log, Fatal: n.raftFailed,
+		ElectionTimeout: schedule.ElectionTimeout(n.options.FailureTimeout),
 	})
 	if err != nil {
 		return nil, err

@@ -102,6 +102,7 @@ func (n *Node) openLink(reached ident.Revision) error {
 	}
 	if n.member, err = member.Start(member.Config{
 		Dir: n.dir, Certificates: certificates, Raft: raft, Socket: n.sockets.Link, Advertise: n.sockets.LinkAddress(), Log: o.Log, Refused: n.retire,
+		FailureTimeout: o.FailureTimeout,
 	}); err != nil {
 		return err
 	}

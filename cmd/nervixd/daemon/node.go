@@ -80,6 +80,8 @@ type Options struct {
 	KeepAddresses bool
 	// Join makes a directory without a node a member of this invite's cluster; it needs a link.
 	Join *members.Invite
+	// FailureTimeout is the value of --failure-timeout; 0 is the default.
+	FailureTimeout time.Duration
 
 	// LogFailed is called, on a goroutine of Raft, when the log can no longer be stored or applied. The reason is logged already, and the node is
 	// of no more use. damaged tells that the fault lies with the data directory.
@@ -90,7 +92,7 @@ type Options struct {
 type Node struct {
 	options  Options
 	lease    *lease.Holder
-	steward  *owners.Controller
+	owners   *owners.Controller
 	network  peer.Network   // nil without a link
 	liveness peer.Liveness  // nil without a link
 	link     *link.Endpoint // nil without a link
@@ -100,33 +102,37 @@ type Node struct {
 	serving  atomic.Bool    // from the end of Listen
 	retired  sync.Once
 	// statements are filled by the parts of the cluster before the control plane opens.
-	statements map[ast.NodeVerb]control.NodeStatement
-	listeners  *listeners // nil before Listen
-	dir        *datadir.Dir
-	admin      datadir.Credentials
-	store      *state.Store
-	copies     *replica.Copies // nil without a link, like standby
-	standby    *standby.Standby
-	resources  *resource.Store
-	mirror     *mirror.Mirror // nil without a link
-	uploads    *uploads.Uploads
-	failed     failedUploads
-	plugins    *supervise.Host
-	guests     *guestengine.Engine
-	modules    *guestengine.Modules
-	clocks     *timekeeper.Keeper
-	ticks      *timekeeper.Production
-	unfence    func()
-	engine     *engine.Engine
-	raft       controlLog
-	control    *control.Control
-	remote     *remote.Node // nil without a link
-	keeper     *revisionKeeper
-	opened     atomic.Bool
+	statements  map[ast.NodeVerb]control.NodeStatement
+	listeners   *listeners // nil before Listen
+	dir         *datadir.Dir
+	admin       datadir.Credentials
+	store       *state.Store
+	copies      *replica.Copies // nil without a link, like standby
+	standby     *standby.Standby
+	resources   *resource.Store
+	mirror      *mirror.Mirror // nil without a link
+	uploads     *uploads.Uploads
+	failed      failedUploads
+	plugins     *supervise.Host
+	guests      *guestengine.Engine
+	modules     *guestengine.Modules
+	clocks      *timekeeper.Keeper
+	ticks       *timekeeper.Production
+	unwatchDisk func()
+	unfence     func()
+	engine      *engine.Engine
+	raft        controlLog
+	control     *control.Control
+	remote      *remote.Node // nil without a link
+	keeper      *revisionKeeper
+	opened      atomic.Bool
 }
 
 // Open opens the data directory and everything above it, in the order in which each part needs the one before.
 func Open(ctx context.Context, o Options) (n *Node, err error) {
+	if o.FailureTimeout == 0 || o.Link == "" && o.LinkSocket == nil {
+		o.FailureTimeout = registry.DefaultFailureTimeout
+	}
 	n = &Node{options: o, statements: map[ast.NodeVerb]control.NodeStatement{}}
 	defer func() {
 		if err != nil {
@@ -206,6 +212,9 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	}
 	n.serveUploads()
 	n.opened.Store(true)
+	if n.member != nil {
+		n.member.SyncSettings(ctx)
+	}
 	if n.member != nil && reached == 0 {
 		n.member.AwaitRedundancy(ctx)
 	}

@@ -4,61 +4,102 @@ package daemon
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/installation"
 	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/cluster/lease"
 	"github.com/nervix-go/nervix/host/cluster/owners"
 	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// openOwners starts lease, probes and the placing of domains. A node without a link has none of them.
+// diskPollInterval is how often a cluster node checks its free disk space.
+const diskPollInterval = 500 * time.Millisecond
+
+// openOwners starts the lease and the placement of shards. A node without a link has neither.
 func (n *Node) openOwners() {
 	log, replicated := n.raft.(*dragon.Log)
 	if n.network == nil || !replicated {
 		return
 	}
 	self := peer.Caller{Node: n.dir.Identity().Node, Incarnation: n.dir.Incarnation()}
-	n.lease = lease.Start(lease.Config{Self: self, Log: log, Network: n.network, Renewed: n.engine.Renew, Full: n.copies.Full, Logger: n.options.Log})
+	n.lease = lease.Start(lease.Config{
+		Self: self, Log: log, Network: n.network, Renewed: n.engine.Renew, Disk: n.watchDisk(), Logger: n.options.Log,
+	})
 	n.liveness = n.lease
 	machine := installation.Checker{Plugins: n.plugins, FileRoot: n.options.FileRoot}
-	n.steward = owners.Start(owners.Config{
-		Self: self, Log: log, Lease: n.lease, Network: n.network, Logger: n.options.Log, Release: n.engine.Release,
-		Lacks: func(d *registry.Domain) []string { return machine.Lacks(d, n.engine.AtNoPartition) },
-		Prove: func(ctx context.Context, d *registry.Domain) error { return n.standby.Prove(ctx, d, 0) },
+	n.owners = owners.Start(owners.Config{
+		Self: self, Log: log, Lease: n.lease, Network: n.network, Logger: n.options.Log,
+		Capacity: n.guests.Limits().Stores, Instances: func() map[ident.ShardID]int { return nil },
+		Missing: func(sh registry.Shard) []string { return machine.Lacks(sh.Domain, n.engine.AtNoPartition) },
+		Verify: func(ctx context.Context, sh registry.Shard) error {
+			return n.standby.Prove(ctx, sh.Domain, sh.ID.Shard)
+		},
+		Release: func(ctx context.Context, sh registry.Shard) error {
+			return n.engine.Release(ctx, sh.ID.Domain, sh.OwnerEpoch)
+		},
 	})
-	n.statements[ast.CordonNode], n.statements[ast.UncordonNode], n.statements[ast.DrainNode] = cordon(true, "cordoned"), cordon(false, "uncordoned"), n.drainNode
+	n.statements[ast.CordonNode] = cordon(true, "cordoned")
+	n.statements[ast.UncordonNode] = cordon(false, "uncordoned")
+	n.statements[ast.DrainNode] = n.drainNode
+	n.statements[ast.Rebalance] = n.rebalance
+	n.statements[ast.AlterCluster] = n.setFailback
+}
+
+// watchDisk polls the free space until closeOwners, and returns a function that reports the
+// condition of the disk without blocking.
+func (n *Node) watchDisk() func() schedule.Disk {
+	var full atomic.Bool
+	var poller sync.WaitGroup
+	ctx, cancel := context.WithCancel(context.Background())
+	poller.Go(func() { osclock.Every(ctx, diskPollInterval, func() { full.Store(n.store.DiskFull()) }) })
+	n.unwatchDisk = func() { cancel(); poller.Wait() }
+	return func() schedule.Disk {
+		switch {
+		case n.copies.Stalled():
+			return schedule.DiskStalled
+		case full.Load(), n.copies.Full():
+			return schedule.DiskFull
+		}
+		return schedule.DiskOK
+	}
 }
 
 func (n *Node) closeOwners() {
-	if n.steward != nil {
-		n.steward.Close()
+	if n.owners != nil {
+		n.owners.Close()
 		n.lease.Close()
+		n.unwatchDisk()
 	}
 }
 
 func (n *Node) placer() control.Placer {
-	if n.steward == nil {
+	if n.owners == nil {
 		return nil
 	}
-	return n.steward
+	return n.owners
 }
 
-// handOver comes before the drain of a node that stops.
+// handOver moves shards away before a stopping node drains the rest.
 func (n *Node) handOver(ctx context.Context) error {
-	if n.steward == nil {
+	if n.owners == nil {
 		return nil
 	}
-	return n.steward.HandOver(ctx)
+	return n.owners.HandOver(ctx)
 }
 
-// leave comes after it.
+// leave follows that drain.
 func (n *Node) leave(ctx context.Context) {
-	if n.steward != nil {
-		n.steward.Leave(ctx)
+	if n.owners != nil {
+		n.owners.Leave(ctx)
 	}
 }
 
@@ -69,10 +110,33 @@ func cordon(on bool, done string) control.NodeStatement {
 }
 
 func (n *Node) drainNode(ctx context.Context, r control.NodeRequest) (control.NodeChange, error) {
-	outcomes, err := n.steward.Drain(ctx, r.Node)
+	outcomes, err := n.owners.Drain(ctx, r.Node)
 	if err != nil {
 		return control.NodeChange{}, err
 	}
-	report := owners.NewReport(r.Node, outcomes)
+	report := owners.DrainReport(r.Node, outcomes)
 	return control.NodeChange{Text: report.Text, Data: report}, report.Err
+}
+
+func (n *Node) rebalance(ctx context.Context, _ control.NodeRequest) (control.NodeChange, error) {
+	if err := n.raft.State().RequireUpgraded("REBALANCE"); err != nil {
+		return control.NodeChange{}, err
+	}
+	outcomes, err := n.owners.Rebalance(ctx)
+	if err != nil {
+		return control.NodeChange{}, err
+	}
+	report := owners.RebalanceReport(outcomes)
+	return control.NodeChange{Text: report.Text, Data: report}, report.Err
+}
+
+func (n *Node) setFailback(_ context.Context, r control.NodeRequest) (control.NodeChange, error) {
+	if err := n.raft.State().RequireUpgraded("ALTER CLUSTER"); err != nil {
+		return control.NodeChange{}, err
+	}
+	text := "automatic failback is off"
+	if r.Failback != registry.FailbackOff {
+		text = "domains return to their preferred owner after " + r.Failback.String()
+	}
+	return control.NodeChange{Body: &registry.SetFailback{Delay: r.Failback}, Text: text}, nil
 }

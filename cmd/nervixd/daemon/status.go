@@ -3,6 +3,8 @@
 package daemon
 
 import (
+	"cmp"
+
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/peer"
@@ -40,9 +42,13 @@ func (n *Node) describeMembers(s *registry.State, out *describe.ClusterStatus) {
 			out.Unavailable = append(out.Unavailable, one.Node)
 		}
 	}
+	describePlacement(s, out)
 	if n.link != nil {
+		if warning := n.member.LatencyWarning(); warning != "" {
+			out.Warnings = append(out.Warnings, warning)
+		}
 		for _, l := range n.link.Links() {
-			out.Links = append(out.Links, describe.LinkStatus{Node: l.Node.String(), State: string(l.State), Reason: l.Reason})
+			out.Links = append(out.Links, describe.LinkStatus{Node: l.Node.String(), State: string(l.State), Reason: l.Reason, RoundTrip: l.RoundTrip})
 		}
 	}
 }
@@ -57,6 +63,10 @@ func (n *Node) nodeStatus(of registry.Node) describe.NodeStatus {
 	out := describe.NodeStatus{
 		Node: of.ID.String(), Voter: of.Role == registry.Voter, State: describe.NodeUnavailable, Incarnation: of.Incarnation, Link: of.Link, Session: of.Session,
 		Cordoned: of.Cordoned, Terminating: of.Terminating, Probed: h.Incarnation != 0, ProbeAge: h.ProbeAge, ClockOffset: h.ClockOffset,
+		Version: uint32(registry.CurrentVersion), FailureTimeout: cmp.Or(of.FailureTimeout, registry.DefaultFailureTimeout),
+	}
+	if n.lease != nil {
+		out.Version, out.Disk = uint32(n.lease.Version(of.ID)), n.lease.Condition(of.ID).Disk.String()
 	}
 	switch {
 	case of.Role == registry.Joining:
@@ -77,4 +87,23 @@ func (n *Node) nodeReadings() (out []observe.Reading) {
 		out = append(out, observe.Reading{Metric: observe.ClusterNodes, Value: counts[state], Labels: []string{state}})
 	}
 	return out
+}
+
+// describePlacement fills in the shards and the cluster-wide settings.
+func describePlacement(s *registry.State, out *describe.ClusterStatus) {
+	out.Version, out.FailureTimeout, out.Failback = uint32(registry.CurrentVersion), s.FailureTimeout(), s.Failback
+	if !s.Upgraded() {
+		out.Version = uint32(s.Version)
+		out.Warnings = append(out.Warnings, "new features are disabled until every node is upgraded and running")
+	}
+	for sh := range s.Shards() {
+		status := describe.ShardStatus{
+			ID: sh.ID, Owner: sh.Owner().String(), PreferredOwner: sh.PreferredOwner().String(), Epoch: sh.OwnerEpoch,
+			Waiting: sh.Waiting, Reason: sh.Reason,
+		}
+		for _, r := range sh.Replicas {
+			status.Replicas = append(status.Replicas, r.Node.String())
+		}
+		out.Shards = append(out.Shards, status)
+	}
 }

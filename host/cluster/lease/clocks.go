@@ -9,21 +9,20 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
-	"github.com/nervix-go/nervix/host/schedule"
 )
 
 const (
-	// offsetAwaited is the most that a domain waits for a clock. One that is further ahead is wrong, and must not stop the work of others.
-	offsetAwaited = 5 * time.Second
-	// offsetOfOutlier is well below the 5 minutes from which a leader refuses the references of its clients.
-	offsetOfOutlier = time.Minute
+	// maxCatchUp is the longest that a domain waits for a clock. A clock further ahead is wrong.
+	maxCatchUp = 5 * time.Second
+	// outlierOffset is well below the 5 minutes at which a leader rejects idempotency keys.
+	outlierOffset = time.Minute
 )
 
-// CatchUp waits until this node's system clock shows what that of a domain's former owner shows at the call, so that domain time does not go back.
-// The error is that of ctx.
+// CatchUp waits until this node's system clock has reached what the clock of a domain's former owner
+// shows now, so that domain time does not go backwards. It fails only if ctx ends.
 func (h *Holder) CatchUp(ctx context.Context, domain ident.Domain, former ident.Node) error {
 	ahead := h.Health(former).ClockOffset
-	if ahead <= offsetAwaited {
+	if ahead <= maxCatchUp {
 		return osclock.Wait(ctx, max(ahead, 0))
 	}
 	h.cfg.Logger.Warn("domain time goes back: the clock of the former owner was too far ahead to wait for; synchronize the system clocks",
@@ -31,18 +30,19 @@ func (h *Holder) CatchUp(ctx context.Context, domain ident.Domain, former ident.
 	return nil
 }
 
-// yieldLead keeps a node from leading while a majority agrees that its clock is wrong: it would refuse the commands of the whole cluster.
-func (h *Holder) yieldLead(ctx context.Context) {
-	osclock.Every(ctx, 2*schedule.Silence, func() {
-		if heir := h.betterClock(); heir != 0 {
-			ctx, cancel := osclock.WithTimeout(ctx, schedule.Silence/2)
+// resignIfSkewed gives up leadership while a majority agrees that this node's clock is wrong. Such a
+// leader would reject every command as expired.
+func (h *Holder) resignIfSkewed(ctx context.Context) {
+	osclock.Every(ctx, 2*time.Second, func() {
+		if target := h.betterClock(); target != 0 {
+			ctx, cancel := osclock.WithTimeout(ctx, h.timing().Timeout/2)
 			defer cancel()
-			_ = h.cfg.Log.Resign(ctx, heir) // else in the next round
+			_ = h.cfg.Log.Resign(ctx, target) // retried at the next tick
 		}
 	})
 }
 
-// betterClock is a voter of that majority; 0 without one.
+// betterClock returns a voter of that majority, or 0 if there is none.
 func (h *Holder) betterClock() ident.Node {
 	voters, far := 0, map[ident.Node]time.Duration{}
 	for id, n := range h.cfg.Log.State().Nodes {
@@ -50,14 +50,14 @@ func (h *Holder) betterClock() ident.Node {
 			continue
 		}
 		voters++
-		if health := h.Health(id); health.Up && health.ClockOffset.Abs() > offsetOfOutlier {
+		if health := h.Health(id); health.Up && health.ClockOffset.Abs() > outlierOffset {
 			far[id] = health.ClockOffset
 		}
 	}
 	for id, offset := range far {
 		agree := 0
 		for _, other := range far {
-			if (other - offset).Abs() < offsetOfOutlier/2 {
+			if (other - offset).Abs() < outlierOffset/2 {
 				agree++
 			}
 		}

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package lease renews the lease of a node by linearizable reads and probes the other nodes. The rule is in schedule.Witness and ADR 0013.
+// Package lease renews a node's lease with linearizable reads, and probes the other nodes. It is the
+// driver of schedule.FailureDetector; schedule.Timing describes the protocol.
 package lease
 
 import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -16,95 +18,108 @@ import (
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// Log is the replicated log as this node has it.
+// Log is this node's replica of the Raft log.
 type Log interface {
-	// Read gives a state with everything that any node had applied when it was called.
+	// Read returns a state with everything that any node had applied when it was called.
 	Read(ctx context.Context) (*registry.State, error)
 	State() *registry.State
 	Term() uint64
-	// Resign passes the lead on, if this node has it.
+	// Resign transfers leadership, if this node has it.
 	Resign(ctx context.Context, to ident.Node) error
 }
 
-// Config is what a Holder works with.
+// Config holds the dependencies of a Holder.
 type Config struct {
 	Self    peer.Caller
 	Log     Log
 	Network peer.Network
-	// Renewed is told after each good read until when the ownership in it may be acted on. Calls overlap, in any order, and must not block.
+	// Renewed is called after each successful read with the end of the lease for the ownership epochs
+	// in it. Calls may overlap and arrive in any order. It must not block.
 	Renewed func(read *registry.State, until vtime.Boot)
-	// Full says that this node has no room for copies of state; nil is never. It must not block.
-	Full func() bool
-	// UTC is the system clock that is compared with those of the others; nil is the real one.
+	// Disk returns the condition of this node's store. It must not block. If nil, the disk is healthy.
+	Disk func() schedule.Disk
+	// UTC is the system clock that is compared with those of the peers. If nil, the real one is used.
 	UTC    func() vtime.UTC
 	Logger *slog.Logger
 }
 
-// Holder is the lease of this node, and its peer.Liveness. Its methods may be called concurrently.
+// Holder holds this node's lease and implements peer.Liveness. It is safe for concurrent use.
 type Holder struct {
 	cfg     Config
 	stop    context.CancelFunc
 	workers sync.WaitGroup
-	hurry   chan struct{}
+	refresh chan struct{}
 	mu      struct {
 		sync.Mutex
-		witness *schedule.Witness
-		peers   map[ident.Node]peer.Health // as last announced by changed
-		full    map[ident.Node]bool        // as last answered
-		changed chan struct{}
+		detector *schedule.FailureDetector
+		peers    map[ident.Node]peer.Health
+		reports  map[ident.Node]nodeReport // including this node's own
+		changed  chan struct{}
 	}
 }
 
-// Start begins to read and to probe. The caller closes the result before the log.
+// Start starts renewing and probing. The caller must close the Holder before the log.
 func Start(cfg Config) *Holder {
 	if cfg.UTC == nil {
 		cfg.UTC = osclock.UTC
 	}
+	if cfg.Disk == nil {
+		cfg.Disk = func() schedule.Disk { return schedule.DiskOK }
+	}
 	ctx, stop := context.WithCancel(context.Background())
-	h := &Holder{cfg: cfg, stop: stop, hurry: make(chan struct{}, 1)}
-	h.mu.witness, h.mu.peers, h.mu.changed = schedule.NewWitness(cfg.Self.Node), map[ident.Node]peer.Health{}, make(chan struct{})
-	h.mu.full = map[ident.Node]bool{}
-	cfg.Network.Receive(probeTopic, h.answer)
-	cfg.Network.Receive(answerTopic, h.hear)
+	h := &Holder{cfg: cfg, stop: stop, refresh: make(chan struct{}, 1)}
+	h.mu.detector = schedule.NewFailureDetector(cfg.Self.Node)
+	h.mu.peers, h.mu.reports = map[ident.Node]peer.Health{}, map[ident.Node]nodeReport{}
+	h.mu.changed = make(chan struct{})
+	cfg.Network.Receive(probeTopic, h.handleProbe)
+	cfg.Network.Receive(answerTopic, h.handleAnswer)
 	h.workers.Go(func() { h.run(ctx) })
-	h.workers.Go(func() { h.report(ctx) })
-	h.workers.Go(func() { h.yieldLead(ctx) })
+	h.workers.Go(func() { h.logChanges(ctx) })
+	h.workers.Go(func() { h.resignIfSkewed(ctx) })
 	return h
 }
 
-// Close ends reads and probes; the lease runs out by itself.
+// Close stops renewing and probing. The lease then expires.
 func (h *Holder) Close() {
 	h.stop()
 	h.workers.Wait()
 }
 
-// Hurry reads and probes at once, beside the rounds.
-func (h *Holder) Hurry() {
+// Refresh starts an extra read and probe. It does not block.
+func (h *Holder) Refresh() {
 	select {
-	case h.hurry <- struct{}{}:
+	case h.refresh <- struct{}{}:
 	default:
 	}
 }
 
+func (h *Holder) timing() schedule.Timing { return schedule.TimingOf(h.cfg.Log.State()) }
+
 func (h *Holder) run(ctx context.Context) {
-	round := osclock.NewAlarm(0)
-	defer round.Stop()
-	for {
+	tick := osclock.NewAlarm(0)
+	defer tick.Stop()
+	// Reads overlap, so that one slow read does not delay the next.
+	startRead := func() { h.workers.Go(func() { h.read(ctx) }) }
+	for ticks := 0; ; h.probe() {
 		select {
 		case <-ctx.Done():
 			return
-		case <-h.hurry:
-		case <-round.C():
-			round.Reset(schedule.Round)
-			h.beginRound()
+		case <-h.refresh:
+			startRead()
+		case <-tick.C():
+			timing := h.timing()
+			tick.Reset(timing.ProbeInterval)
+			h.beginInterval()
+			if ticks%int(timing.RenewInterval/timing.ProbeInterval) == 0 {
+				startRead()
+			}
+			ticks++
 		}
-		h.workers.Go(func() { h.read(ctx) })
-		h.probe()
 	}
 }
 
 func (h *Holder) read(ctx context.Context) {
-	ctx, cancel := osclock.WithTimeout(ctx, schedule.Lease)
+	ctx, cancel := osclock.WithTimeout(ctx, h.timing().Lease)
 	defer cancel()
 	started := osclock.Boot()
 	state, err := h.cfg.Log.Read(ctx)
@@ -112,23 +127,37 @@ func (h *Holder) read(ctx context.Context) {
 		return
 	}
 	h.mu.Lock()
-	until := h.mu.witness.Read(started, osclock.Boot())
+	until := h.mu.detector.Read(state, started, osclock.Boot())
 	h.mu.Unlock()
 	h.cfg.Renewed(state, until)
 }
 
-// Good says that this node has a lease at this moment.
-func (h *Holder) Good() bool {
+// Valid reports whether this node has a lease now.
+func (h *Holder) Valid() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.mu.witness.Good(osclock.Boot())
+	return h.mu.detector.HasLease(osclock.Boot())
 }
 
-// Standing judges a member in the present term.
-func (h *Holder) Standing(n ident.Node) schedule.Standing {
+// evacuateAfter is how long a disk fault must last before shards move. Nodes that share a disk
+// report it at slightly different times, and must not pass shards to each other meanwhile.
+const evacuateAfter = 2 * time.Second
+
+// Condition returns what this node has observed of a member.
+func (h *Holder) Condition(n ident.Node) schedule.Condition {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	now := osclock.Boot()
-	h.mu.witness.Term(h.cfg.Log.Term(), now)
-	return h.mu.witness.Standing(n, now)
+	now, r := osclock.Boot(), h.mu.reports[n]
+	h.mu.detector.Term(h.cfg.Log.Term(), now)
+	return schedule.Condition{
+		Status: h.mu.detector.Status(n, now), Disk: r.disk,
+		Evacuate: r.disk != schedule.DiskOK && now.Sub(r.diskSince) >= evacuateAfter,
+	}
+}
+
+// Version returns the cluster version that a node last reported, or 0 if it never answered.
+func (h *Holder) Version(n ident.Node) registry.ClusterVersion {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.mu.reports[n].version
 }

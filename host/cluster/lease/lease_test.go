@@ -22,9 +22,12 @@ import (
 )
 
 // slowLog has three nodes and answers reads after a delay.
-type slowLog struct{ delay, heir atomic.Int64 }
+type slowLog struct{ delay, target atomic.Int64 }
 
-func (l *slowLog) Resign(_ context.Context, to ident.Node) error { l.heir.Store(int64(to)); return nil }
+func (l *slowLog) Resign(_ context.Context, to ident.Node) error {
+	l.target.Store(int64(to))
+	return nil
+}
 
 func (*slowLog) Term() uint64 { return 1 }
 func (*slowLog) State() *registry.State {
@@ -49,20 +52,20 @@ func TestANodeWhoseReadsAreTooSlowFallsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mesh, slow := peertest.New(t), &slowLog{}
 		slow.delay.Store(int64(time.Second))
-		judge := start(t, mesh, 1, Config{Log: &slowLog{}})
+		observer := start(t, mesh, 1, Config{Log: &slowLog{}})
 		owner := start(t, mesh, 2, Config{Log: slow, Renewed: func(_ *registry.State, until vtime.Boot) {
 			if left := until.Sub(osclock.Boot()); left != 500*time.Millisecond {
 				t.Errorf("a read of 1 s leaves %v", left)
 			}
 		}})
-		<-judge.Changed()
-		changed := judge.Changed()
-		if time.Sleep(5 * time.Second); !owner.Good() || !judge.Health(2).Up || changed != judge.Changed() {
+		<-observer.Changed()
+		changed := observer.Changed()
+		if time.Sleep(5 * time.Second); !owner.Valid() || !observer.Health(2).Up || changed != observer.Changed() {
 			t.Fatal("overlapping reads do not keep the lease")
 		}
 		slow.delay.Store(int64(2 * time.Second))
-		if <-changed; owner.Good() || judge.Health(2).Up || judge.Standing(2) != schedule.Lost || judge.Health(2).ProbeAge != time.Second {
-			t.Errorf("%+v", judge.Health(2))
+		if <-changed; owner.Valid() || observer.Health(2).Up || observer.Condition(2).Status != schedule.Lost || observer.Health(2).ProbeAge != time.Second {
+			t.Errorf("%+v", observer.Health(2))
 		}
 	})
 }
@@ -106,7 +109,7 @@ func TestClocksThatDiffer(t *testing.T) {
 				nodes[i] = start(t, mesh, ident.Node(i+1), Config{Log: &logs[i], UTC: func() vtime.UTC { return vtime.UTCFromNS(osclock.UTC().NS() + int64(by)) }})
 			}
 			time.Sleep(3 * time.Second)
-			if logs[0].heir.Load() > 1 != one.yields || logs[1].heir.Load()+logs[2].heir.Load() != 0 {
+			if logs[0].target.Load() > 1 != one.yields || logs[1].target.Load()+logs[2].target.Load() != 0 {
 				t.Errorf("%v: the wrong nodes yield the lead", one.ahead)
 			}
 			mesh.Cut(1)
@@ -121,26 +124,33 @@ func TestClocksThatDiffer(t *testing.T) {
 
 func FuzzDatagrams(f *testing.F) {
 	h := start(f, peertest.New(f), 1, Config{Log: &slowLog{}})
-	for _, size := range []int{0, 7, 8, 15, 16, 17} {
+	for _, size := range []int{0, 7, 8, 15, 16, 17, 19, 20} {
 		f.Add(make([]byte, size))
 	}
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		h.answer(peer.Caller{Node: 2}, b)
-		h.hear(peer.Caller{Node: 2}, b)
+		h.handleProbe(peer.Caller{Node: 2}, b)
+		h.handleAnswer(peer.Caller{Node: 2}, b)
 	})
 }
 
-func TestAnswersTellOfAFullDisk(t *testing.T) {
+func TestAnswersReportDiskAndVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var full atomic.Bool
+		var disk atomic.Int32
 		mesh := peertest.New(t)
-		judge := start(t, mesh, 1, Config{Log: &slowLog{}})
-		start(t, mesh, 2, Config{Log: &slowLog{}, Full: full.Load})
-		for _, want := range []bool{true, false} {
-			full.Store(want)
-			if time.Sleep(time.Second); judge.Full(2) != want || judge.Full(1) || !judge.Health(2).Up {
-				t.Errorf("n2 is full: %v, want %v", judge.Full(2), want)
+		observer := start(t, mesh, 1, Config{Log: &slowLog{}})
+		start(t, mesh, 2, Config{Log: &slowLog{}, Disk: func() schedule.Disk { return schedule.Disk(disk.Load()) }})
+		for _, d := range []schedule.Disk{schedule.DiskFull, schedule.DiskOK, schedule.DiskStalled} {
+			disk.Store(int32(d))
+			for _, evacuate := range []bool{false, d != schedule.DiskOK} {
+				time.Sleep(evacuateAfter * 3 / 4)
+				want := schedule.Condition{Status: schedule.Up, Disk: d, Evacuate: evacuate}
+				if got := observer.Condition(2); got != want || observer.Condition(1).Disk != schedule.DiskOK {
+					t.Errorf("got %+v, want %+v", got, want)
+				}
 			}
+		}
+		if observer.Version(2) != registry.CurrentVersion || observer.Version(3) != 0 {
+			t.Errorf("versions %d and %d", observer.Version(2), observer.Version(3))
 		}
 	})
 }

@@ -11,37 +11,51 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// A probe is a datagram with the sender's reading of its boot clock. The answer repeats it and adds UTC: nanoseconds in 8 bytes each, little-endian.
-// A byte of 1 follows if the node is full. Further bytes are left for later builds.
+// A probe is a datagram with a reading of the sender's boot clock. The answer is:
+//
+//	8 bytes  the reading from the probe
+//	8 bytes  the responder's UTC
+//	1 byte   1 if the responder's disk has a fault
+//	1 byte   its schedule.Disk
+//	1 byte   its registry.CurrentVersion
+//
+// Times are little-endian nanoseconds. Missing trailing bytes read as zero, and extra ones are
+// ignored, so that different builds understand each other.
 const (
 	probeTopic  = "lease.probe"
 	answerTopic = "lease.answer"
 	stampBytes  = 8
 )
 
-// maxOffsetTrip is the longest round trip from which a clock offset is taken; its error is at most half of that.
-const maxOffsetTrip = 400 * time.Millisecond
+// nodeReport is what a node says about itself in an answer.
+type nodeReport struct {
+	version   registry.ClusterVersion
+	disk      schedule.Disk
+	diskSince vtime.Boot // when disk last changed
+}
 
 func (h *Holder) others() []ident.Node {
 	return slices.DeleteFunc(h.cfg.Log.State().NodeIDs(), func(n ident.Node) bool { return n == h.cfg.Self.Node })
 }
 
-// beginRound counts the probes that follow, and announces who fell silent.
-func (h *Holder) beginRound() {
-	others := h.others()
+// beginInterval counts the probes that are about to be sent, and marks silent nodes as down.
+func (h *Holder) beginInterval() {
+	others, disk := h.others(), h.cfg.Disk()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := osclock.Boot()
-	h.mu.witness.Term(h.cfg.Log.Term(), now)
+	h.recordLocked(h.cfg.Self.Node, nodeReport{registry.CurrentVersion, disk, now})
+	h.mu.detector.Term(h.cfg.Log.Term(), now)
 	for _, n := range others {
-		h.mu.witness.Probed(n)
+		h.mu.detector.Probed(n)
 	}
 	for n, health := range h.mu.peers {
-		health.Up = h.mu.witness.Standing(n, now) == schedule.Up
-		h.announce(n, health)
+		health.Up = h.mu.detector.Status(n, now) == schedule.Up
+		h.setHealthLocked(n, health)
 	}
 }
 
@@ -51,39 +65,47 @@ func (h *Holder) probe() {
 	}
 }
 
-func (h *Holder) answer(from peer.Caller, probe []byte) {
-	if len(probe) < stampBytes || !h.Good() {
+func (h *Holder) handleProbe(from peer.Caller, probe []byte) {
+	if len(probe) < stampBytes || !h.Valid() {
 		return
 	}
 	answer := binary.LittleEndian.AppendUint64(probe[:stampBytes:stampBytes], uint64(h.cfg.UTC().NS()))
-	if h.Full(h.cfg.Self.Node) {
-		answer = append(answer, 1)
-	}
-	h.cfg.Network.Send(from.Node, answerTopic, answer)
+	disk := byte(h.cfg.Disk())
+	h.cfg.Network.Send(from.Node, answerTopic, append(answer, min(disk, 1), disk, byte(registry.CurrentVersion)))
 }
 
-func (h *Holder) hear(from peer.Caller, answer []byte) {
+func (h *Holder) handleAnswer(from peer.Caller, answer []byte) {
 	if len(answer) < 2*stampBytes {
 		return
 	}
+	timing := h.timing()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	ours, now, health := h.cfg.UTC(), osclock.Boot(), h.mu.peers[from.Node]
 	trip := now.Sub(vtime.BootFromNS(int64(binary.LittleEndian.Uint64(answer))))
-	if trip < 0 || trip >= schedule.Lease || from.Incarnation < health.Incarnation {
-		return // it proves no present lease
+	if trip < 0 || trip >= timing.Lease || from.Incarnation < health.Incarnation {
+		return // too old to prove that the node has a lease
 	}
-	h.mu.witness.Heard(from.Node, now)
-	h.mu.full[from.Node] = len(answer) > 2*stampBytes && answer[2*stampBytes] == 1
+	h.mu.detector.Heard(from.Node, now)
+	var tail [3]byte
+	copy(tail[:], answer[2*stampBytes:])
+	h.recordLocked(from.Node, nodeReport{registry.ClusterVersion(tail[2]), schedule.Disk(max(tail[0], tail[1])), now})
 	health.Up, health.Incarnation = true, from.Incarnation
-	if trip <= maxOffsetTrip {
+	// The error of an offset is up to half the round trip, so unusually slow answers are left out.
+	if trip <= min(timing.Timeout*4/10, 2*warnOffset) {
 		health.ClockOffset = time.Duration(int64(binary.LittleEndian.Uint64(answer[stampBytes:]))-ours.NS()) + trip/2
 	}
-	h.announce(from.Node, health)
+	h.setHealthLocked(from.Node, health)
 }
 
-// announce needs the lock.
-func (h *Holder) announce(n ident.Node, health peer.Health) {
+func (h *Holder) recordLocked(n ident.Node, r nodeReport) {
+	if old := h.mu.reports[n]; old.disk == r.disk {
+		r.diskSince = old.diskSince
+	}
+	h.mu.reports[n] = r
+}
+
+func (h *Holder) setHealthLocked(n ident.Node, health peer.Health) {
 	if old := h.mu.peers[n]; old.Up != health.Up || old.Incarnation != health.Incarnation {
 		close(h.mu.changed)
 		h.mu.changed = make(chan struct{})
@@ -99,18 +121,8 @@ func (h *Holder) Health(n ident.Node) peer.Health {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	health := h.mu.peers[n]
-	health.ProbeAge = h.mu.witness.Age(n, osclock.Boot())
+	health.ProbeAge = h.mu.detector.Age(n, osclock.Boot())
 	return health
-}
-
-// Full says that a node has no room for copies of state, as it last told.
-func (h *Holder) Full(n ident.Node) bool {
-	if n == h.cfg.Self.Node {
-		return h.cfg.Full != nil && h.cfg.Full()
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.mu.full[n]
 }
 
 // Changed implements peer.Liveness.

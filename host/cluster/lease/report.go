@@ -8,25 +8,26 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
-	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// offsetWarned is the difference between two system clocks above which the operator is told. Leases do not depend on it; domain time does.
-const offsetWarned = 500 * time.Millisecond
+// warnOffset is the clock difference that is logged. Domain time depends on system clocks; leases
+// do not.
+const warnOffset = 500 * time.Millisecond
 
-// report logs each change once. It has a goroutine of its own, so that a slow reader of the log costs no lease.
-func (h *Holder) report(ctx context.Context) {
+// logChanges logs changes of the lease and of peers. It runs on its own goroutine, so that a blocked
+// logger cannot delay a renewal.
+func (h *Holder) logChanges(ctx context.Context) {
 	log := h.cfg.Logger
 	had, lapsed := false, false
 	silent, skewed := map[ident.Node]bool{}, map[ident.Node]bool{}
-	osclock.Every(ctx, 2*schedule.Round, func() {
-		good := h.Good()
-		if good && lapsed {
+	osclock.Every(ctx, 200*time.Millisecond, func() {
+		valid := h.Valid()
+		if valid && lapsed {
 			log.Info("this node has its lease again")
-		} else if !good && had && !lapsed {
+		} else if !valid && had && !lapsed {
 			log.Warn("this node lost its lease and runs no domain: it reaches no quorum, or a disk is too slow for the log")
 		}
-		had, lapsed = had || good, had && !good
+		had, lapsed = had || valid, had && !valid
 		for _, n := range h.others() {
 			health := h.Health(n)
 			if health.Incarnation == 0 {
@@ -38,11 +39,11 @@ func (h *Holder) report(ctx context.Context) {
 				log.Warn("a node does not answer", "peer", n.String())
 			}
 			silent[n] = !health.Up
-			if offset := health.ClockOffset.Abs(); offset > offsetWarned && !skewed[n] {
+			if offset := health.ClockOffset.Abs(); offset > warnOffset && !skewed[n] {
 				skewed[n] = true
 				log.Warn("the clock of a node differs from ours by more than 500 ms; synchronize the system clocks", "peer", n.String(),
 					"clock_offset_ms", health.ClockOffset.Milliseconds())
-			} else if offset < offsetWarned/2 {
+			} else if offset < warnOffset/2 {
 				skewed[n] = false
 			}
 		}

@@ -14,20 +14,23 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// maxAddress is the most bytes of an address that the log stores.
+// maxAddress is the length limit of an address in the log, in bytes.
 const maxAddress = 255
 
-// Application asks for a membership.
+// Application is a request to join.
 type Application struct {
 	Ticket Ticket `json:"ticket"`
-	// Claim is a secret that the applicant stored before it asked. With it, a join that was cut off gets the same number again.
+	// Claim is a secret that the applicant stored before it asked. It lets an interrupted join get
+	// the same node number again.
 	Claim []byte `json:"claim"`
 	// Link is where the others will reach it.
 	Link string `json:"link"`
+	// Version is the cluster version of the applicant's build.
+	Version registry.ClusterVersion `json:"version"`
 }
 
-// Admit uses the invite of an application, on any node, and gives the number of the applicant. `cluster.invite` and `cluster.retired` are
-// final; after any other error the same application may be made again.
+// Admit redeems an invite, on any node, and returns the number of the applicant. `cluster.invite`
+// and `cluster.retired` are final; after any other error the application may be retried.
 func Admit(ctx context.Context, log Log, a Application) (ident.Node, error) {
 	if _, _, err := net.SplitHostPort(a.Link); err != nil || len(a.Link) > maxAddress {
 		return 0, Refusal("the application has no address of a link")
@@ -37,8 +40,12 @@ func Admit(ctx context.Context, log Log, a Application) (ident.Node, error) {
 		return 0, err
 	}
 	c := &registry.AdmitNode{Invite: a.Ticket.hash(), Claim: sha256.Sum256(a.Claim), Link: a.Link}
-	if err := screen(s, a.Ticket, c); err != nil {
+	if err := validate(s, a.Ticket, c); err != nil {
 		return 0, err
+	}
+	if a.Version < s.Version {
+		return 0, fault.New(fault.ClusterInvite, "join", ident.Ref{},
+			"this nervixd is older than the cluster; upgrade it and join again with the same invite", nil)
 	}
 	res, err := log.Propose(ctx, entry(c))
 	if err != nil {
@@ -50,8 +57,9 @@ func Admit(ctx context.Context, log Log, a Application) (ident.Node, error) {
 	return log.State().Invites[c.Invite].Node, nil
 }
 
-// screen refuses before anything is proposed, so that strangers cannot fill the log.
-func screen(s *registry.State, t Ticket, c *registry.AdmitNode) error {
+// validate rejects an application before anything is proposed, so that unauthenticated callers
+// cannot fill the log.
+func validate(s *registry.State, t Ticket, c *registry.AdmitNode) error {
 	now := osclock.UTC()
 	i, known := s.Invites[c.Invite]
 	switch user := s.Nodes[i.Node]; {
@@ -70,7 +78,7 @@ func screen(s *registry.State, t Ticket, c *registry.AdmitNode) error {
 	return err
 }
 
-// Rejoin tells an operator how a machine comes back whose node cannot. link is its address.
+// Rejoin returns instructions for replacing node n, which had the address link.
 func Rejoin(n ident.Node, link string) string {
 	return fmt.Sprintf("To rejoin as a new node: `nervix -c 'DROP NODE %s'` if it is still listed, `nervix -c 'INVITE NODE' > new.invite`, "+
 		"then `nervixd serve --data EMPTY_FOLDER --link-listen %s --join new.invite` with its other flags", n, link)

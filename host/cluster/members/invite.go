@@ -19,7 +19,7 @@ import (
 
 const (
 	invitePrefix = "nervix-invite-1."
-	// checkBytes of a SHA-256 end an invite. They tell a slip in copying; the secret is what proves it.
+	// checkBytes of a SHA-256 end an invite. They detect copying errors; the secret authenticates.
 	checkBytes = 4
 )
 
@@ -32,7 +32,7 @@ type Invite struct {
 	Links []string
 }
 
-// Ticket is the part of an invite that is shown to the cluster. The order of its members is that of the text.
+// Ticket is the part of an invite that is sent to the cluster. Its field order is the encoding.
 type Ticket struct {
 	Cluster ident.Reference
 	// Authority is the SHA-256 of the public key that signs the certificates of the cluster.
@@ -41,7 +41,8 @@ type Ticket struct {
 	Secret    [32]byte
 }
 
-// NewInvite makes an invite and the entry that makes it valid. The issuer, which is known to run, is the first to be asked.
+// NewInvite returns an invite and the command that makes it valid. The issuer is listed first,
+// because it is known to be running.
 func NewInvite(s *registry.State, issuer ident.Node, authority [sha256.Size]byte, expires vtime.UTC) (Invite, *registry.InviteNode) {
 	i := Invite{Ticket{Authority: authority, ExpiresNS: expires.NS()}, []string{s.Nodes[issuer].Link}}
 	i.Cluster, _ = ident.ParseReference(s.Cluster)
@@ -56,7 +57,7 @@ func NewInvite(s *registry.State, issuer ident.Node, authority [sha256.Size]byte
 
 func (t Ticket) hash() registry.Digest { return sha256.Sum256(t.Secret[:]) }
 
-// Reveal gives the invite as one word, secret included.
+// Reveal returns the invite as one word, secret included.
 func (i Invite) Reveal() string {
 	b, _ := binary.Append(nil, binary.LittleEndian, i.Ticket)
 	b = append(b, strings.Join(i.Links, " ")...)
@@ -68,7 +69,8 @@ func check(b []byte) []byte {
 	return sum[:checkBytes]
 }
 
-// ParseInvite finds an invite in a text, such as the answer of INVITE NODE in any format, also saved as UTF-16. The error is `cluster.invite`.
+// ParseInvite finds an invite in text, such as the output of INVITE NODE in any format, in UTF-8 or
+// UTF-16. The error is `cluster.invite`.
 func ParseInvite(text []byte) (Invite, error) {
 	found := inviteText.FindSubmatch(bytes.ReplaceAll(text, []byte{0}, nil))
 	if found == nil {
@@ -87,7 +89,7 @@ func ParseInvite(text []byte) (Invite, error) {
 	return i, nil
 }
 
-// Refusal is the error for an invite that will never work.
+// Refusal returns the error for an invite that will never work.
 func Refusal(why string) error {
 	return fault.New(fault.ClusterInvite, "join", ident.Ref{}, why+`; get another one with nervix -c "INVITE NODE"`, nil)
 }

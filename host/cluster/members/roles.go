@@ -9,11 +9,12 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// maxVoters bear the loss of two. Further nodes stay learners.
+// maxVoters tolerate two failures. Further nodes stay learners.
 const maxVoters = 5
 
-// Candidates lists the learners, ascending, if enough of them are there for the next odd number of voters, and how many that needs. An even
-// number bears no more losses than the odd one below it, and has one more node that can fail.
+// Candidates returns the learners in ascending order, and how many of them make the next odd number
+// of voters. It returns nil if there are too few: an even number of voters tolerates no more
+// failures than the odd number below it.
 func Candidates(s *registry.State) (learners []ident.Node, needed int) {
 	voters := 0
 	for _, id := range s.NodeIDs() {
@@ -30,7 +31,8 @@ func Candidates(s *registry.State) (learners []ident.Node, needed int) {
 	return learners, needed
 }
 
-// Changes holds a notice whenever State.Nodes differs from what it was at the notice before, beginning with no nodes, until stop.
+// Changes returns a channel that is signalled whenever State.Nodes changes, until stop is called.
+// The initial members count as a change.
 func Changes(log Log) (changed <-chan struct{}, stop func()) {
 	notice := make(chan struct{}, 1)
 	var seen map[ident.Node]registry.Node

@@ -16,82 +16,97 @@ import (
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-const (
-	// movesAtOnce bounds the domains that leave a node at the same time. A node that has to start too many at once loses its lease.
-	movesAtOnce = 8
-	// quorumPatience is how long a node that stops waits for a lease. Without one none of its domains runs.
-	quorumPatience = time.Second
-)
+// maxConcurrentMoves limits the shards that leave a node at the same time. A node that has to start
+// too many at once can lose its lease.
+const maxConcurrentMoves = 8
 
-// Outcome is what a drain did about one domain.
+// Outcome is the result of moving one shard, or one of its replicas, off a node.
 type Outcome struct {
-	// Domain is as it was before.
-	Domain *registry.Domain
-	// To is its owner afterwards; 0 with a Failure.
+	// Shard is the shard before the move.
+	Shard registry.Shard
+	From  ident.Node
+	// To is the new owner, or 0 if there is a Failure.
 	To      ident.Node
 	Failure registry.MoveFailure
 }
 
-// Drain cordons a node and moves its domains and copies to others. One that fails holds up no other (H-023). The outcomes are ascending by
-// domain; a copy has one only if it failed.
-func (s *Controller) Drain(ctx context.Context, n ident.Node) ([]Outcome, error) {
-	if _, err := s.commit(ctx, &registry.Cordon{Node: n, Cordoned: true}); err != nil {
-		return nil, err
+// dropped reports whether the domain was dropped during the move.
+func (o Outcome) dropped() bool { return o.To == 0 && o.Failure.Code == "" }
+
+// outcome describes a move of sh that returned err.
+func (c *Controller) outcome(sh registry.Shard, err error) Outcome {
+	o := Outcome{Shard: sh, From: sh.Owner()}
+	if err != nil {
+		o.Failure = failureOf(err)
+	} else if now, exists := c.cfg.Log.State().Shard(sh.ID); exists {
+		o.To = now.Owner()
 	}
-	return s.vacate(ctx, n), context.Cause(ctx)
+	return o
 }
 
-// vacate empties a node that is not schedulable.
-func (s *Controller) vacate(ctx context.Context, n ident.Node) (outcomes []Outcome) {
-	s.rollCall(ctx)
-	for _, d := range s.cfg.Log.State().Domains {
-		if d.Owner() == n {
-			outcomes = append(outcomes, Outcome{Domain: d})
+// Drain cordons a node and moves its shards and replicas away for good. A failed move does not stop
+// the others. Outcomes are ordered by domain; a replica has one only if it could not be replaced.
+func (c *Controller) Drain(ctx context.Context, n ident.Node) ([]Outcome, error) {
+	if err := c.commit(ctx, &registry.Cordon{Node: n, Cordoned: true}); err != nil {
+		return nil, err
+	}
+	outcomes := c.vacate(ctx, n, moveRequest{target: c.anyTarget, permanent: true, reason: "DRAIN NODE " + n.String()})
+	err := c.preferOwners(ctx, func(sh registry.Shard) bool { return sh.Preferred == n })
+	return outcomes, cmp.Or(context.Cause(ctx), err)
+}
+
+// vacate moves everything off a node that is no longer schedulable.
+func (c *Controller) vacate(ctx context.Context, n ident.Node, r moveRequest) []Outcome {
+	c.awaitProbes(ctx)
+	c.collectUsage(ctx)
+	var shards []registry.Shard
+	for sh := range c.cfg.Log.State().Shards() {
+		if sh.Owner() == n {
+			shards = append(shards, sh)
 		}
 	}
+	outcomes := make([]Outcome, len(shards))
 	var moves sync.WaitGroup
-	slots := make(chan struct{}, movesAtOnce)
-	for i := range outcomes {
+	slots := make(chan struct{}, maxConcurrentMoves)
+	for i, sh := range shards {
 		slots <- struct{}{}
+		c.reserve(sh) // in order, so that targets do not depend on goroutine scheduling
 		moves.Go(func() {
 			defer func() { <-slots }()
-			o := &outcomes[i]
-			if err := s.move(ctx, o.Domain.Name, n, s.elsewhere); err != nil {
-				o.Failure = failureOf(err)
-			} else if d := s.cfg.Log.State().Domains[o.Domain.Name]; d != nil {
-				o.To = d.Owner()
-				s.awaitArrival(ctx, d.Name, n)
+			if outcomes[i] = c.outcome(sh, c.move(ctx, sh.ID, n, r)); outcomes[i].To != 0 {
+				c.throttle(ctx, sh.ID, n)
 			}
 		})
 	}
 	moves.Wait()
-	dropped := func(o Outcome) bool { return o.To == 0 && o.Failure.Code == "" }
-	outcomes = append(slices.DeleteFunc(outcomes, dropped), s.awaitRelief(ctx, n)...)
-	slices.SortStableFunc(outcomes, func(a, b Outcome) int { return cmp.Compare(a.Domain.Name, b.Domain.Name) })
+	outcomes = append(slices.DeleteFunc(outcomes, Outcome.dropped), c.awaitReplicasReplaced(ctx, n)...)
+	slices.SortStableFunc(outcomes, func(a, b Outcome) int { return cmp.Compare(a.Shard.ID.Domain, b.Shard.ID.Domain) })
 	return outcomes
 }
 
-// awaitArrival paces moves by those who receive them: a successor that has filled its own replica has room for the next domain.
-func (s *Controller) awaitArrival(ctx context.Context, name ident.Domain, from ident.Node) {
+// throttle waits briefly for the new owner of a shard to fill its own replica, which shows that it
+// is ready for the next shard.
+func (c *Controller) throttle(ctx context.Context, id ident.ShardID, from ident.Node) {
 	ctx, cancel := osclock.WithTimeout(ctx, time.Second)
 	defer cancel()
-	_ = s.until(ctx, func(state *registry.State) bool {
-		d := state.Domains[name]
-		return d == nil || !s.plan(state).Relieves(d, from)
+	_ = c.until(ctx, func(state *registry.State) bool {
+		sh, exists := state.Shard(id)
+		return !exists || !c.plan(state).ReplacingReplica(sh, from)
 	})
 }
 
-// awaitRelief waits until the leader has put the copies of a node elsewhere, so that no checkpoint waits when it is gone.
-func (s *Controller) awaitRelief(ctx context.Context, n ident.Node) (left []Outcome) {
+// awaitReplicasReplaced waits until the leader has replaced the replicas on a node, so that no
+// checkpoint waits for it after it stops. It returns those left after stepTimeout.
+func (c *Controller) awaitReplicasReplaced(ctx context.Context, n ident.Node) (left []Outcome) {
 	ctx, cancel := osclock.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	late := registry.MoveFailure{Code: fault.ClusterMove, Text: "the replica that replaces node " + n.String() + " is still being filled"}
-	_ = s.until(ctx, func(state *registry.State) bool {
+	late := registry.MoveFailure{Code: fault.ClusterMove, Text: "the replica that replaces node " + n.String() + " is still catching up"}
+	_ = c.until(ctx, func(state *registry.State) bool {
 		left = nil
-		plan := s.plan(state)
-		for _, d := range state.Domains {
-			if plan.Relieves(d, n) {
-				left = append(left, Outcome{Domain: d, Failure: late})
+		plan := c.plan(state)
+		for sh := range state.Shards() {
+			if plan.ReplacingReplica(sh, n) {
+				left = append(left, Outcome{Shard: sh, From: n, Failure: late})
 			}
 		}
 		return len(left) == 0
@@ -99,56 +114,60 @@ func (s *Controller) awaitRelief(ctx context.Context, n ident.Node) (left []Outc
 	return left
 }
 
-// HandOver is the first act of a node that stops (D-010, D-021): it takes no more domains in this incarnation, and gives away those that another
-// node can take. The caller drains the rest in place. It sets no cordon, so it has none to clear (D-011).
-func (s *Controller) HandOver(ctx context.Context) error {
-	defer s.handedOver.Store(true)
-	if s.cfg.Log.State().ReplicasWanted() == 0 {
+// HandOver is the first step of a shutdown. It marks this incarnation as terminating and moves away
+// the shards that another node can take; the caller drains the rest in place. Preferred owners do
+// not change, so the shards return after a restart.
+func (c *Controller) HandOver(ctx context.Context) error {
+	defer c.handedOver.Store(true)
+	if c.cfg.Log.State().ReplicasWanted() == 0 {
 		return nil
 	}
-	ctx, end := s.whileQuorum(ctx)
+	ctx, end := c.whileQuorum(ctx)
 	defer end()
-	if _, err := s.commit(ctx, &registry.Terminate{Node: s.cfg.Self.Node, Incarnation: s.cfg.Self.Incarnation}); err != nil {
+	self := c.cfg.Self
+	if c.commit(ctx, &registry.Terminate{Node: self.Node, Incarnation: self.Incarnation}) != nil {
 		return context.Cause(ctx)
 	}
-	for _, o := range s.vacate(ctx, s.cfg.Self.Node) {
+	for _, o := range c.vacate(ctx, self.Node, moveRequest{target: c.anyTarget, reason: "shutdown of " + self.Node.String()}) {
 		if o.To == 0 {
-			s.cfg.Logger.Info("a domain is not handed over", "domain", string(o.Domain.Name), "reason", o.Failure.Text)
+			c.logger(o.Shard.ID).Info("a domain is not handed over", "reason", o.Failure.Text)
 		}
 	}
 	return context.Cause(ctx)
 }
 
-// Leave follows the drain in place. Nodes that stop at the same time need this one as voter and replica, so it waits until they have drained
-// too. Then it passes the lead on, which spares the others an election.
-func (s *Controller) Leave(ctx context.Context) {
-	s.drained.Store(true)
-	state := s.cfg.Log.State()
-	var heir ident.Node
+// Leave is the last step of a shutdown. Nodes that are stopping at the same time still need this
+// one as a voter and replica, so it waits until they have drained too. It then transfers leadership
+// to spare the others an election.
+func (c *Controller) Leave(ctx context.Context) {
+	c.drained.Store(true)
+	state := c.cfg.Log.State()
+	var nextLeader ident.Node
 	for _, n := range state.NodeIDs() {
 		switch {
-		case n == s.cfg.Self.Node || s.cfg.Lease.Standing(n) != schedule.Up:
+		case n == c.cfg.Self.Node || c.status(n) != schedule.Up:
 		case state.Nodes[n].Terminating:
-			up, end := s.whileUp(ctx, n)
-			_, _ = askDrained.Call(up, s.cfg.Network, n, struct{}{}) // one that is gone needs nothing
+			up, end := c.whileUp(ctx, n)
+			_, _ = drainedRequest.Call(up, c.cfg.Network, n, struct{}{}) // a node that is gone needs nothing
 			end()
 		case state.Nodes[n].Role == registry.Voter:
-			heir = n
+			nextLeader = n
 		}
 	}
-	if heir != 0 {
-		ctx, cancel := osclock.WithTimeout(ctx, schedule.Silence/2)
+	if nextLeader != 0 {
+		ctx, cancel := osclock.WithTimeout(ctx, c.timing().Timeout/2)
 		defer cancel()
-		_ = s.cfg.Log.Resign(ctx, heir) // else they elect
+		_ = c.cfg.Log.Resign(ctx, nextLeader) // otherwise the others hold an election
 	}
 }
 
-func (s *Controller) whileQuorum(ctx context.Context) (_ context.Context, end func()) {
-	good := osclock.Boot()
-	return s.while(ctx, func(*registry.State) error {
-		if now := osclock.Boot(); s.cfg.Lease.Good() {
-			good = now
-		} else if now.Sub(good) >= quorumPatience {
+// whileQuorum returns a context that ends when this node has had no lease for the failure timeout.
+func (c *Controller) whileQuorum(ctx context.Context) (_ context.Context, end func()) {
+	lastValid := osclock.Boot()
+	return c.while(ctx, func(state *registry.State) error {
+		if now := osclock.Boot(); c.cfg.Lease.Valid() {
+			lastValid = now
+		} else if now.Sub(lastValid) >= state.FailureTimeout() {
 			return failed(fault.ControlUnavailable, "this node reaches no quorum")
 		}
 		return nil

@@ -26,15 +26,15 @@ import (
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
-// cluster is three stewards with their leases on one log in memory. Replicas fill and owners recover within 100 ms.
+// cluster is three controllers with their leases on one log in memory. Replicas fill and owners recover within 100 ms.
 type cluster struct {
-	t        *testing.T
-	log      *memlog.Log
-	mesh     *peertest.Mesh
-	stewards [4]*owners.Controller
-	cutOff   [4]atomic.Bool
-	apart    atomic.Bool   // no datagram passes between n1 and n2
-	leader   atomic.Uint64 // also its term
+	t           *testing.T
+	log         *memlog.Log
+	mesh        *peertest.Mesh
+	controllers [4]*owners.Controller
+	cutOff      [4]atomic.Bool
+	apart       atomic.Bool   // no datagram passes between n1 and n2
+	leader      atomic.Uint64 // also its term
 	// hooks has, under words like `prove a n2`, what that call does; trace has the calls of prove and release.
 	hooks sync.Map
 	trace chan string
@@ -96,6 +96,7 @@ func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 		for n := range ident.Node(3) {
 			c.start(n + 1)
 		}
+		c.do(&registry.RaiseVersion{Version: registry.CurrentVersion})
 		go osclock.Every(t.Context(), 100*time.Millisecond, c.replicate)
 		time.Sleep(2 * time.Second)
 		test(t, c)
@@ -116,19 +117,20 @@ func (c *cluster) start(n ident.Node) {
 		}
 		return nil
 	}
-	c.stewards[n] = owners.Start(owners.Config{
+	c.controllers[n] = owners.Start(owners.Config{
 		Self: self, Log: log, Lease: held, Network: network, Logger: quiet,
-		Prove:   func(ctx context.Context, d *registry.Domain) error { return call(ctx, "prove", d.Name) },
-		Release: func(ctx context.Context, d ident.Domain, _ ident.Revision) error { return call(ctx, "release", d) },
-		Lacks: func(d *registry.Domain) []string {
-			if err := call(c.t.Context(), "lacks", d.Name); err != nil {
+		Instances: func() map[ident.ShardID]int { return c.instances(n) }, Capacity: 100,
+		Verify:  func(ctx context.Context, sh registry.Shard) error { return call(ctx, "prove", sh.ID.Domain) },
+		Release: func(ctx context.Context, sh registry.Shard) error { return call(ctx, "release", sh.ID.Domain) },
+		Missing: func(sh registry.Shard) []string {
+			if err := call(c.t.Context(), "lacks", sh.ID.Domain); err != nil {
 				return []string{err.Error()}
 			}
 			return nil
 		},
 	})
 	c.t.Cleanup(held.Close)
-	c.t.Cleanup(c.stewards[n].Close)
+	c.t.Cleanup(c.controllers[n].Close)
 }
 
 func (c *cluster) do(b registry.Body) {
@@ -157,7 +159,7 @@ func (c *cluster) run(names ...ident.Domain) {
 	for _, name := range names {
 		c.do(&registry.CreateDomain{Name: name, Text: "D", Grammar: 1, Pace: registry.Unpaced, Placement: 1, Owner: 1})
 		c.do(&registry.MutateModels{Domain: name, Base: c.log.State().Domains[name].Model, Puts: []registry.Put{{Key: relay, Text: "R", Grammar: 1}}})
-		c.stewards[3].Place(c.t.Context(), name)
+		c.controllers[3].Place(c.t.Context(), name)
 		c.do(&registry.Start{Domain: name, Base: c.log.State().Domains[name].Model, Assign: []registry.Assignment{{Key: relay, Node: 1}}})
 		time.Sleep(time.Second)
 	}
@@ -185,9 +187,20 @@ func (c *cluster) want(name ident.Domain, want string) {
 }
 
 func (c *cluster) drain(n ident.Node) owners.Report {
-	outcomes, err := c.stewards[3].Drain(c.t.Context(), n)
+	outcomes, err := c.controllers[3].Drain(c.t.Context(), n)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return owners.NewReport(n, outcomes)
+	return owners.DrainReport(n, outcomes)
+}
+
+// instances gives each domain whose name starts with "big" more than half the capacity of a node.
+func (c *cluster) instances(n ident.Node) map[ident.ShardID]int {
+	counts := map[ident.ShardID]int{}
+	for sh := range c.log.State().Shards() {
+		if sh.Owner() == n && strings.HasPrefix(string(sh.ID.Domain), "big") {
+			counts[sh.ID] = 60
+		}
+	}
+	return counts
 }

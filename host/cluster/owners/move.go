@@ -15,106 +15,133 @@ import (
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// moveTimeout bounds the wait for a move. It is longer than both steps, so that the owner's reason arrives first.
+// moveTimeout limits the wait for a move. It exceeds both steps, so that the owner's more precise
+// error arrives first.
 const moveTimeout = 2*stepTimeout + 10*time.Second
 
-// destination chooses where a domain goes; 0 leaves it where it is.
-type destination func(context.Context, *schedule.Plan, *registry.Domain) (ident.Node, error)
+// moveRequest describes a planned move.
+type moveRequest struct {
+	// target chooses the new owner. It returns 0 to leave the shard where it is.
+	target func(context.Context, registry.Shard) (ident.Node, error)
+	// permanent makes the target the preferred owner.
+	permanent bool
+	reason    string
+}
 
-// move returns when a domain has left a node, or why it has not. A move whose successor falls away is begun again with another.
-func (s *Controller) move(ctx context.Context, name ident.Domain, from ident.Node, choose destination) error {
+// move returns nil once a shard is no longer on from. If the target becomes unavailable, it asks
+// for another and starts again.
+func (c *Controller) move(ctx context.Context, id ident.ShardID, from ident.Node, r moveRequest) error {
 	ctx, cancel := osclock.WithTimeout(ctx, moveTimeout)
 	defer cancel()
-	var tried ident.Node
+	defer c.unreserve(id)
+	var target ident.Node
 	var base ident.Revision
 	for {
-		d, err := s.atRest(ctx, name, from)
-		if err != nil || d == nil || d.Owner() != from {
+		sh, exists, err := c.awaitSteady(ctx, id, from)
+		if err != nil || !exists || sh.Owner() != from {
 			return err
 		}
-		o, plan := d.Ownership, s.plan(s.cfg.Log.State())
-		if plan.Lost(from) && o.Waiting != "" {
-			return failed(fault.ClusterNoPlace, o.Waiting)
+		plan := c.plan(c.cfg.Log.State())
+		if plan.Lost(from) && sh.Waiting != "" {
+			return failed(fault.ClusterNoPlace, sh.Waiting)
 		}
-		if o.Move > base && o.Failure.Code != "" && plan.Takes(tried) {
-			return failed(o.Failure.Code, o.Failure.Text)
+		if sh.Move > base && sh.Failure.Code != "" && plan.Available(target) {
+			return failed(sh.Failure.Code, sh.Failure.Text)
 		}
-		if tried, err = choose(ctx, plan, d); tried == 0 {
+		if target, err = r.target(ctx, sh); target == 0 {
 			return err
 		}
-		base = o.Changed
-		if _, err = s.commit(ctx, plan.Move(d, tried)); err != nil {
+		base = sh.Changed
+		if err := c.commit(ctx, plan.Move(sh, target, r.permanent, r.reason)); err != nil {
 			return err
 		}
 	}
 }
 
-// atRest waits for a move that is under way, and for the judgement on a silent owner. The domain is nil when it was dropped.
-func (s *Controller) atRest(ctx context.Context, name ident.Domain, owner ident.Node) (d *registry.Domain, err error) {
-	err = s.until(ctx, func(state *registry.State) bool {
-		if d = state.Domains[name]; d == nil || d.Owner() != owner {
+// awaitSteady waits until a shard has left owner, or has neither a move nor a failover pending.
+func (c *Controller) awaitSteady(ctx context.Context, id ident.ShardID, owner ident.Node) (sh registry.Shard, exists bool, err error) {
+	err = c.until(ctx, func(state *registry.State) bool {
+		if sh, exists = state.Shard(id); !exists || sh.Owner() != owner {
 			return true
 		}
-		standing := s.cfg.Lease.Standing(owner)
-		return d.Ownership.Successor == 0 && (standing == schedule.Up || standing >= schedule.Lost && d.Ownership.Waiting != "")
+		status := c.status(owner)
+		return sh.Successor == 0 && (status == schedule.Up || status >= schedule.Lost && sh.Waiting != "")
 	})
-	return d, err
+	return sh, exists, err
 }
 
-// elsewhere is any node on which the domain does as well as where it is.
-func (s *Controller) elsewhere(ctx context.Context, plan *schedule.Plan, d *registry.Domain) (ident.Node, error) {
-	var lacks schedule.Lacks
-	if d.Status == registry.Running {
-		lacks = s.survey(ctx, d, append(plan.Candidates(d), d.Owner()))
+// anyTarget chooses the best node that has everything for the shard that its owner has.
+func (c *Controller) anyTarget(ctx context.Context, sh registry.Shard) (ident.Node, error) {
+	var missing schedule.Missing
+	plan := c.reserve(sh)
+	if sh.Running() {
+		missing = c.preflight(ctx, sh, append(plan.Candidates(sh), sh.Owner()))
 	}
-	heir, why := plan.Heir(d, lacks)
-	if heir == 0 {
+	target, why := plan.Target(sh, missing)
+	if target == 0 {
 		return 0, failed(fault.ClusterNoPlace, "no other node can take the domain: "+why)
 	}
-	return heir, nil
+	return target, nil
 }
 
-// bestEquipped is the node that lacks least of what a stopped domain needs. Among equals the owner keeps it, if it takes domains.
-func (s *Controller) bestEquipped(ctx context.Context, plan *schedule.Plan, d *registry.Domain) (best ident.Node, _ error) {
-	nodes := plan.Candidates(d)
-	switch {
-	case len(nodes) == 0 || d.Status == registry.Running:
-		return 0, nil
-	case plan.Takes(d.Owner()):
-		nodes = slices.Insert(nodes, 0, d.Owner())
-	default:
-		nodes = append(nodes, d.Owner())
+// checkTarget returns n if it can take the shard, and `cluster.no_place` otherwise.
+func (c *Controller) checkTarget(ctx context.Context, sh registry.Shard, n ident.Node) (ident.Node, error) {
+	missing := c.preflight(ctx, sh, []ident.Node{n, sh.Owner()})
+	switch lacks, answered := missing[n]; {
+	case !answered || !c.cfg.Log.State().Schedulable(n):
+		return 0, failed(fault.ClusterNoPlace, n.String()+" is unavailable")
+	case !missing.Fits(n, sh.Owner()):
+		return 0, failed(fault.ClusterNoPlace, n.String()+" lacks "+lacks[0])
 	}
-	lacks := s.survey(ctx, d, nodes)
+	return n, nil
+}
+
+// startTarget chooses the node that lacks the least of what a stopped shard needs. An available
+// owner wins a tie.
+func (c *Controller) startTarget(ctx context.Context, sh registry.Shard) (best ident.Node, _ error) {
+	plan := c.plan(c.cfg.Log.State())
+	nodes := plan.Candidates(sh)
+	switch {
+	case len(nodes) == 0 || sh.Running():
+		return 0, nil
+	case plan.Available(sh.Owner()) && !c.cfg.Lease.Condition(sh.Owner()).Evacuate:
+		nodes = slices.Insert(nodes, 0, sh.Owner())
+	default:
+		nodes = append(nodes, sh.Owner())
+	}
+	missing := c.preflight(ctx, sh, nodes)
 	for _, n := range nodes {
-		if missing, asked := lacks[n]; asked && (best == 0 || len(missing) < len(lacks[best])) {
+		if lacks, answered := missing[n]; answered && (best == 0 || len(lacks) < len(missing[best])) {
 			best = n
 		}
 	}
-	if best == d.Owner() {
+	if best == sh.Owner() {
 		return 0, nil
 	}
 	return best, nil
 }
 
-// FirstOwner is the node for a domain that is being created: the one with the fewest, or this one when none takes any.
-func (s *Controller) FirstOwner() ident.Node {
-	return cmp.Or(s.plan(s.cfg.Log.State()).FirstOwner(), s.cfg.Self.Node)
+// FirstOwner returns the node for a new domain: the least loaded, or this one if none is available.
+func (c *Controller) FirstOwner() ident.Node {
+	return cmp.Or(c.plan(c.cfg.Log.State()).FirstOwner(), c.cfg.Self.Node)
 }
 
-// Place brings a domain that is about to start to the node that has its connectors and files. Where that fails it stays, and its START tells
-// what is missing there.
-func (s *Controller) Place(ctx context.Context, name ident.Domain) {
-	s.rollCall(ctx)
-	d := s.cfg.Log.State().Domains[name]
+// Place moves the shards of a domain that is about to start to nodes that have their connectors and
+// files. A shard that cannot move stays, and START then reports what its owner lacks.
+func (c *Controller) Place(ctx context.Context, name ident.Domain) {
+	c.awaitProbes(ctx)
+	d := c.cfg.Log.State().Domains[name]
 	if d == nil || d.Status == registry.Running {
 		return
 	}
-	d, err := s.atRest(ctx, name, d.Owner())
-	if err == nil && d != nil {
-		err = s.move(ctx, name, d.Owner(), s.bestEquipped)
-	}
-	if err != nil {
-		s.cfg.Logger.Warn("a domain could not be moved before its start", "domain", string(name), "reason", failureOf(err).Text)
+	for n, o := range d.Shards() {
+		id := ident.ShardID{Domain: name, Shard: n}
+		sh, exists, err := c.awaitSteady(ctx, id, o.Owner())
+		if err == nil && exists {
+			err = c.move(ctx, id, sh.Owner(), moveRequest{target: c.startTarget, permanent: true, reason: "START"})
+		}
+		if err != nil {
+			c.logger(id).Warn("cannot move the domain before starting it", "reason", failureOf(err).Text)
+		}
 	}
 }

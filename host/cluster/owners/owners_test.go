@@ -17,8 +17,8 @@ import (
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-func TestEachDomainOfALostNodeIsJudgedByItself(t *testing.T) {
-	// req: G-047 half: a survey hangs here; the judge calls nothing else
+func TestEachDomainOfALostNodeFailsOverIndependently(t *testing.T) {
+	// req: G-047 half: a preflight check hangs here; the controller calls nothing else
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		c.run("a", "b", "c")
 		c.takes("lacks a n2", time.Hour)
@@ -46,7 +46,7 @@ func TestADomainStartsWhereItsFileIs(t *testing.T) {
 		c.do(&registry.Stop{Domain: "a"})
 		c.fails("lacks a n3", "file x")
 		for _, want := range []ident.Node{3, 1} {
-			c.stewards[3].Place(t.Context(), "a")
+			c.controllers[3].Place(t.Context(), "a")
 			if o := c.log.State().Domains["a"].Ownership; o.Node != want || o.Forced {
 				t.Fatalf("%+v, want %v", o, want)
 			}
@@ -64,8 +64,8 @@ func TestDrainGoesOnAfterAFailureAndARepetitionDoesTheRest(t *testing.T) {
 		c.takes("release c n1", time.Hour)
 		r := c.drain(1)
 		const want = `{"node":"n1","moves":[{"domain":"b","kind":"relay","name":"r","from":"n1","to":"n3"}],"failures":[` +
-			`{"domain":"a","kind":"relay","name":"r","code":"cluster.move","message":"node n2 cannot go on with the domain: no restore"},` +
-			`{"domain":"c","kind":"relay","name":"r","code":"cluster.move","message":"the move did not end in time"}]}`
+			`{"domain":"a","kind":"relay","name":"r","code":"cluster.move","message":"node n2 cannot take over the domain: no restore"},` +
+			`{"domain":"c","kind":"relay","name":"r","code":"cluster.move","message":"the move timed out"}]}`
 		if got, _ := json.Marshal(r); string(got) != want || r.Err == nil {
 			t.Fatalf("%s, %v", got, r.Err)
 		}
@@ -111,7 +111,7 @@ func TestAMoveOutlivesItsRequesterAndTheLeader(t *testing.T) {
 		c.takes("release a n1", 2*time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := c.stewards[3].Drain(ctx, 1); err == nil {
+		if _, err := c.controllers[3].Drain(ctx, 1); err == nil {
 			t.Fatal("the drain was not given up")
 		}
 		c.leader.Store(2)
@@ -129,7 +129,7 @@ func TestADomainTakenByForceIsPassedOnOnlyAfterTheFence(t *testing.T) {
 		c.cut(1)
 		c.drain(1)
 		taken := time.Now()
-		if c.drain(2); time.Since(taken) < schedule.Fence-schedule.Round {
+		if c.drain(2); time.Since(taken) < schedule.TimingOf(c.log.State()).Fence-100*time.Millisecond {
 			t.Errorf("after %v", time.Since(taken))
 		}
 		c.want("a", "n3 [n2] forced=false")
@@ -141,19 +141,19 @@ func TestHandOverLeavesNothingOnTheNode(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.leader.Store(1)
 		c.run("a")
-		err := c.stewards[1].HandOver(t.Context())
+		err := c.controllers[1].HandOver(t.Context())
 		c.want("a", "n2 [n3] forced=false")
-		c.stewards[1].Leave(t.Context())
+		c.controllers[1].Leave(t.Context())
 		if n := c.log.State().Nodes[1]; err != nil || n.Cordoned || !n.Terminating || c.leader.Load() == 1 {
 			t.Errorf("%v, %+v, leader %d", err, n, c.leader.Load())
 		}
 		c.do(&registry.Cordon{Node: 3, Cordoned: true})
-		if err := c.stewards[2].HandOver(t.Context()); err != nil {
+		if err := c.controllers[2].HandOver(t.Context()); err != nil {
 			t.Errorf("with nobody to take its domain: %v", err)
 		}
 		c.want("a", "n2 [n3] forced=false")
 		c.cut(2)
-		if err := c.stewards[2].HandOver(t.Context()); fault.CodeOf(err) != fault.ControlUnavailable {
+		if err := c.controllers[2].HandOver(t.Context()); fault.CodeOf(err) != fault.ControlUnavailable {
 			t.Errorf("without a quorum: %v", err)
 		}
 	})
@@ -164,7 +164,7 @@ func TestNodesThatStopTogetherWaitForTheLastDrain(t *testing.T) {
 		c.run("a", "b")
 		var all sync.WaitGroup
 		began := time.Now()
-		for i, s := range c.stewards[1:] {
+		for i, s := range c.controllers[1:] {
 			all.Go(func() {
 				err := s.HandOver(t.Context())
 				time.Sleep(time.Duration(i+1) * time.Second)

@@ -5,7 +5,6 @@ package owners
 import (
 	"context"
 	"errors"
-	"maps"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -16,104 +15,111 @@ import (
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// tenure is a domain of this node.
-type tenure struct {
-	began ident.Revision
-	opens vtime.Boot
-	move  ident.Revision // the last one that was taken up
+// ownedShard is what this node remembers about a shard for one ownership epoch.
+type ownedShard struct {
+	epoch      ident.Revision
+	writableAt vtime.Boot
+	move       ident.Revision // the last move that this node started to carry out
 }
 
-// obey carries out each move that is committed for a domain of this node.
-func (s *Controller) obey(ctx context.Context) {
+// releaseLoop carries out the moves that are committed for the shards of this node.
+func (c *Controller) releaseLoop(ctx context.Context) {
 	var seen *registry.State
-	held := map[ident.Domain]tenure{}
-	_ = s.until(ctx, func(state *registry.State) bool {
+	var owned map[ident.ShardID]ownedShard
+	_ = c.until(ctx, func(state *registry.State) bool {
 		if state == seen {
 			return false
 		}
-		seen = state
-		maps.DeleteFunc(held, func(name ident.Domain, _ tenure) bool { return state.Domains[name] == nil })
-		for name, d := range state.Domains {
-			if d.Owner() != s.cfg.Self.Node {
+		previous := owned
+		seen, owned = state, map[ident.ShardID]ownedShard{}
+		for sh := range state.Shards() {
+			if sh.Owner() != c.cfg.Self.Node {
 				continue
 			}
-			t, o := held[name], d.Ownership
-			if t.began != o.OwnerEpoch {
-				t = tenure{began: o.OwnerEpoch, opens: schedule.Opens(o, osclock.Boot())}
-				s.cfg.Lease.Hurry() // it runs only under a read that shows the tenure
+			o := previous[sh.ID]
+			if o.epoch != sh.OwnerEpoch {
+				o = ownedShard{epoch: sh.OwnerEpoch, writableAt: schedule.TimingOf(state).WritableAt(sh.Ownership, osclock.Boot())}
+				c.cfg.Lease.Refresh() // the shard starts only after a read that shows this epoch
 			}
-			if o.Successor != 0 && o.Move != t.move {
-				t.move = o.Move
-				s.workers.Go(func() { s.conclude(ctx, d, t.opens) })
+			if sh.Successor != 0 && sh.Move != o.move {
+				o.move = sh.Move
+				c.workers.Go(func() { c.release(ctx, sh, o.writableAt) })
 			}
-			held[name] = t
+			owned[sh.ID] = o
 		}
 		return false
 	})
 }
 
-// conclude ends a move by an entry, one way or the other: a released domain stands still until then.
-func (s *Controller) conclude(ctx context.Context, d *registry.Domain, opens vtime.Boot) {
-	o := d.Ownership
-	moving, stop := s.while(ctx, func(state *registry.State) error {
-		if !underWay(state.Domains[d.Name], o.Move) || s.handedOver.Load() {
-			return failed(fault.ClusterMove, "the move was called off")
+// release carries out one move. It commits EndMove whether or not the move succeeds, because a
+// released shard stays stopped until then.
+func (c *Controller) release(ctx context.Context, sh registry.Shard, writableAt vtime.Boot) {
+	moving, stop := c.while(ctx, func(state *registry.State) error {
+		if _, ok := stillMoving(state, sh); !ok || c.handedOver.Load() {
+			return failed(fault.ClusterMove, "the move was cancelled")
 		}
 		return nil
 	})
 	defer stop()
-	err := s.prepare(moving, d, opens)
+	err := c.prepare(moving, sh, writableAt)
 	if err == nil {
 		draining, cancel := osclock.WithTimeout(moving, stepTimeout)
-		err = s.cfg.Release(draining, d.Name, o.OwnerEpoch)
+		err = c.cfg.Release(draining, sh)
 		cancel()
 	}
-	end := &registry.EndMove{Domain: d.Name, Move: o.Move}
+	end := &registry.EndMove{Domain: sh.ID.Domain, Shard: sh.ID.Shard, Move: sh.Move}
 	if err != nil {
 		end.Failure = failureOf(err)
 	}
-	if _, err := s.commit(ctx, end); err != nil {
+	if c.commit(ctx, end) != nil {
 		return
 	}
-	log := s.cfg.Logger.With("domain", string(d.Name), "to", o.Successor.String())
-	switch now := s.cfg.Log.State().Domains[d.Name]; {
-	case now == nil:
-	case now.Owner() == d.Owner():
-		log.Info("a move is given up", "reason", now.Ownership.Failure.Text)
-	case !now.Ownership.Forced:
-		log.Info("a domain is handed over")
+	log := c.logger(sh.ID).With("to", sh.Successor.String())
+	switch now, exists := c.cfg.Log.State().Shard(sh.ID); {
+	case !exists:
+	case now.Owner() == sh.Owner():
+		log.Info("move cancelled", "reason", now.Failure.Text)
+	case !now.Forced:
+		log.Info("a domain is handed over", "reason", sh.Reason)
 	}
 }
 
-func underWay(d *registry.Domain, move ident.Revision) bool {
-	return d != nil && d.Ownership.Successor != 0 && d.Ownership.Move == move
+// stillMoving returns sh as it is in state, and reports whether its move is still in progress.
+func stillMoving(state *registry.State, sh registry.Shard) (registry.Shard, bool) {
+	now, exists := state.Shard(sh.ID)
+	return now, exists && now.Successor != 0 && now.Move == sh.Move
 }
 
-// prepare returns when the successor can go on with the domain, which runs meanwhile. The successor writes at once, so the lease of an owner
-// before this one must have run out.
-func (s *Controller) prepare(ctx context.Context, d *registry.Domain, opens vtime.Boot) error {
+// prepare returns nil when the successor is ready to take over. The successor will write at once, so
+// prepare also waits until writableAt, when the lease of this node's predecessor has expired.
+func (c *Controller) prepare(ctx context.Context, sh registry.Shard, writableAt vtime.Boot) error {
+	if err := osclock.Wait(ctx, max(writableAt.Sub(osclock.Boot()), 0)); err != nil {
+		return err
+	}
 	ctx, cancel := osclock.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	name, to, move := d.Name, d.Ownership.Successor, d.Ownership.Move
-	if s.until(ctx, func(state *registry.State) bool {
-		d = state.Domains[name]
-		return underWay(d, move) && !d.Ownership.Recovering && d.Ownership.Replica(to).Complete && !osclock.Boot().Before(opens)
+	to := sh.Successor
+	var now registry.Shard
+	if c.until(ctx, func(state *registry.State) (moving bool) {
+		now, moving = stillMoving(state, sh)
+		return moving && !now.Recovering && now.Replica(to).Complete
 	}) != nil {
 		return failed(fault.ClusterMove, "node "+to.String()+" did not get the state of the domain in time")
 	}
 	for {
-		_, err := askProof.Call(ctx, s.cfg.Network, to, aboutDomain(d))
+		_, err := verifyRequest.Call(ctx, c.cfg.Network, to, at(now))
 		if err == nil {
 			return nil
 		}
-		// A broken link is no verdict: it heals, or the leader calls the move off.
-		if f := failureOf(err); f.Code != fault.LinkBroken && f.Code != fault.LinkUnreachable || osclock.Wait(ctx, glance) != nil {
-			return failed(f.Code, "node "+to.String()+" cannot go on with the domain: "+f.Text)
+		// Link errors are retried: either the link recovers, or the leader cancels the move.
+		f := failureOf(err)
+		if f.Code != fault.LinkBroken && f.Code != fault.LinkUnreachable || osclock.Wait(ctx, pollInterval) != nil {
+			return failed(f.Code, "node "+to.String()+" cannot take over the domain: "+f.Text)
 		}
 	}
 }
 
-// failureOf is an error as it is stored and shown.
+// failureOf converts an error to the form that is stored and shown.
 func failureOf(err error) registry.MoveFailure {
 	f, ok := errors.AsType[*fault.Error](err)
 	switch {
@@ -122,7 +128,7 @@ func failureOf(err error) registry.MoveFailure {
 	case ok:
 		return registry.MoveFailure{Code: f.Code, Text: strings.ToValidUTF8(err.Error(), "?")}
 	case errors.Is(err, context.DeadlineExceeded):
-		return registry.MoveFailure{Code: fault.ClusterMove, Text: "the move did not end in time"}
+		return registry.MoveFailure{Code: fault.ClusterMove, Text: "the move timed out"}
 	}
 	return registry.MoveFailure{Code: fault.ClusterMove, Text: strings.ToValidUTF8(err.Error(), "?")}
 }

@@ -11,73 +11,94 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Report is the answer of DRAIN NODE; as JSON, its data.
+// Report is the response to DRAIN NODE or REBALANCE.
 type Report struct {
-	Node     string    `json:"node"`
+	Node     string    `json:"node,omitempty"`
 	Moves    []Moved   `json:"moves"`
 	Failures []Unmoved `json:"failures"`
 	Text     string    `json:"-"`
-	// Err tells the first failure; nil without one.
+	// Err is the first failure, or nil.
 	Err error `json:"-"`
 }
 
-// Unit is a runtime node, or a whole domain.
+// Unit is an operator, a relay or a whole domain.
 type Unit struct {
 	Domain ident.Domain `json:"domain"`
 	Kind   string       `json:"kind"`
 	Name   ident.Name   `json:"name"`
 }
 
-// Moved is a unit that left the node.
+// Moved is a unit that changed owner.
 type Moved struct {
 	Unit
 	From string `json:"from"`
 	To   string `json:"to"`
 }
 
-// Unmoved is a unit that did not.
+// Unmoved is a unit whose move failed.
 type Unmoved struct {
 	Unit
 	Code    fault.Code `json:"code"`
 	Message string     `json:"message"`
 }
 
-// NewReport words the outcomes of a drain.
-func NewReport(n ident.Node, outcomes []Outcome) Report {
-	r := Report{Node: n.String(), Moves: []Moved{}, Failures: []Unmoved{}}
-	lines := []string{"node " + r.Node + " drained; it is cordoned until UNCORDON NODE " + r.Node}
+// DrainReport describes the outcomes of Drain.
+func DrainReport(n ident.Node, outcomes []Outcome) Report {
+	r := newReport(outcomes,
+		fmt.Sprintf("node %s drained; it is cordoned until UNCORDON NODE %[1]s", n),
+		fmt.Sprintf("node %s is cordoned and not drained; repeat DRAIN NODE to move the rest", n))
+	r.Node = n.String()
+	return r
+}
+
+// RebalanceReport describes the outcomes of Rebalance.
+func RebalanceReport(outcomes []Outcome) Report {
+	success := "cluster rebalanced"
+	if len(outcomes) == 0 {
+		success = "nothing to move: no less loaded node can take a running domain"
+	}
+	return newReport(outcomes, success, "some moves failed; repeat REBALANCE to retry them")
+}
+
+func newReport(outcomes []Outcome, success, failure string) Report {
+	r := Report{Moves: []Moved{}, Failures: []Unmoved{}}
+	lines := []string{success}
 	for _, o := range outcomes {
-		for _, unit := range units(o.Domain) {
+		for _, unit := range units(o.Shard) {
 			if o.To != 0 {
-				r.Moves = append(r.Moves, Moved{unit, r.Node, o.To.String()})
+				r.Moves = append(r.Moves, Moved{unit, o.From.String(), o.To.String()})
 			} else {
 				r.Failures = append(r.Failures, Unmoved{unit, o.Failure.Code, o.Failure.Text})
 			}
 		}
 		if o.To != 0 {
-			lines = append(lines, fmt.Sprintf("- domain %s moved to %s", o.Domain.Name, o.To))
+			lines = append(lines, fmt.Sprintf("- domain %s moved to %s", o.Shard.ID.Domain, o.To))
 			continue
 		}
-		stays := fmt.Sprintf("domain %s stays on %s: %s", o.Domain.Name, n, o.Failure.Text)
+		stays := fmt.Sprintf("domain %s stays on %s: %s", o.Shard.ID.Domain, o.From, o.Failure.Text)
 		lines = append(lines, "- "+stays)
 		if r.Err == nil {
-			lines[0], r.Err = "node "+r.Node+" is cordoned and not drained; another DRAIN NODE does the rest", failed(o.Failure.Code, stays)
+			lines[0], r.Err = failure, failed(o.Failure.Code, stays)
 		}
 	}
 	r.Text = strings.Join(lines, "\n")
 	return r
 }
 
-// unitsListed bounds the runtime nodes of one domain in a report, which is stored in the log.
-const unitsListed = 1000
+// maxUnits limits the units of one shard in a report, which is stored in the log.
+const maxUnits = 1000
 
-// units names the runtime nodes of a domain as SHOW CLUSTER STATUS does; a domain with none, or with too many, stands for itself.
-func units(d *registry.Domain) (list []Unit) {
-	if d.Schedule.Len() == 0 || d.Schedule.Len() > unitsListed {
-		return []Unit{{d.Name, "domain", d.Name}}
+// units lists the operators and relays of a shard as SHOW CLUSTER STATUS names them. A shard with
+// none, or with too many, is listed as its domain.
+func units(sh registry.Shard) (list []Unit) {
+	name := sh.ID.Domain
+	for a := range sh.Domain.Assignments() {
+		if a.Shard == sh.ID.Shard && len(list) <= maxUnits {
+			list = append(list, Unit{name, strings.ToLower(strings.ReplaceAll(a.Key.Kind.String(), " ", "_")), a.Key.Name})
+		}
 	}
-	for k := range d.Schedule.Keys() {
-		list = append(list, Unit{d.Name, strings.ToLower(strings.ReplaceAll(k.Kind.String(), " ", "_")), k.Name})
+	if len(list) == 0 || len(list) > maxUnits {
+		return []Unit{{name, "domain", name}}
 	}
 	return list
 }

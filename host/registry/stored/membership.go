@@ -48,9 +48,13 @@ func packMembership(s *registry.State, w *wire.ControlSnapshot) {
 	w.LastNode = uint64(s.LastNode)
 	for _, id := range s.NodeIDs() {
 		n := s.Nodes[id]
+		var key []byte
+		if n.LinkKey != (registry.Digest{}) {
+			key = packDigest(n.LinkKey)
+		}
 		w.Nodes = append(w.Nodes, &wire.ControlStoredNode{
 			Node: uint64(n.ID), Incarnation: max(uint64(n.Incarnation), 1), Logical: n.Logical, Session: n.Session, Link: n.Link, Role: uint8(n.Role),
-			Cordoned: n.Cordoned, Terminating: n.Terminating, FailureTimeoutNs: int64(n.FailureTimeout),
+			Cordoned: n.Cordoned, Terminating: n.Terminating, FailureTimeoutNs: int64(n.FailureTimeout), LinkKey: key,
 		})
 	}
 	for _, hash := range slices.SortedFunc(maps.Keys(s.Invites), func(a, b registry.Digest) int { return bytes.Compare(a[:], b[:]) }) {
@@ -65,6 +69,7 @@ func (r *reader) membership(w *wire.ControlSnapshot, s *registry.State) {
 		n := registry.Node{
 			ID: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Logical: v.Logical, Session: v.Session, Link: v.Link, Role: registry.Role(v.Role),
 			Cordoned: v.Cordoned, Terminating: v.Terminating, FailureTimeout: time.Duration(v.FailureTimeoutNs),
+			LinkKey: r.digest(v.LinkKey),
 		}
 		if n.Role > registry.Joining {
 			r.fail("role %d", n.Role)

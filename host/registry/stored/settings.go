@@ -31,6 +31,10 @@ func packSettingBody(b registry.Body) *wire.ControlBody {
 		return &wire.ControlBody{Type: wire.ControlBodySetFailureTimeout, Value: &wire.ControlSetFailureTimeout{
 			Node: uint32(v.Node), Incarnation: uint64(v.Incarnation), TimeoutNs: int64(v.Timeout),
 		}}
+	case *registry.SetLinkKey:
+		return &wire.ControlBody{Type: wire.ControlBodySetLinkKey, Value: &wire.ControlSetLinkKey{
+			Node: uint64(v.Node), Key: packDigest(v.Key),
+		}}
 	case *registry.ExpireOldTimeout:
 		return &wire.ControlBody{Type: wire.ControlBodyExpireOldTimeout, Value: &wire.ControlExpireOldTimeout{
 			Node: uint32(v.Node), Until: uint64(v.Until),
@@ -55,6 +59,8 @@ func (r *reader) settingBody(b *wire.ControlBody) registry.Body {
 		return &registry.SetFailureTimeout{
 			Node: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Timeout: time.Duration(v.TimeoutNs),
 		}
+	case *wire.ControlSetLinkKey:
+		return &registry.SetLinkKey{Node: ident.Node(v.Node), Key: r.digest(v.Key)}
 	case *wire.ControlExpireOldTimeout:
 		return &registry.ExpireOldTimeout{Node: ident.Node(v.Node), Until: ident.Revision(v.Until)}
 	}

@@ -146,6 +146,7 @@ func (c Config) QUIC() *quic.Config {
 		streams += MaxUploads
 	}
 	return &quic.Config{
+		InitialPacketSize:              1200, // fits an MTU of 1280; path MTU discovery raises it
 		HandshakeIdleTimeout:           5 * time.Second,
 		MaxIdleTimeout:                 c.IdleTimeout,
 		KeepAlivePeriod:                c.KeepAlive,

@@ -18,12 +18,13 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/link"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
 )
 
 const (
-	// askPatience bounds the question to one member, joinPatience all of them.
-	askPatience  = 10 * time.Second
-	joinPatience = 30 * time.Second
+	// askTimeout bounds the question to one member, joinTimeout all of them.
+	askTimeout  = 10 * time.Second
+	joinTimeout = 30 * time.Second
 )
 
 // verdict answers a members.Application: a grant, or why there is none.
@@ -40,16 +41,18 @@ func Join(ctx context.Context, folder string, invite members.Invite, socket net.
 	if err != nil {
 		return err
 	}
-	request, _ := json.Marshal(members.Application{Ticket: invite.Ticket, Claim: applicant.Claim, Link: address})
+	request, _ := json.Marshal(members.Application{
+		Ticket: invite.Ticket, Claim: applicant.Claim, Link: address, Version: registry.CurrentVersion,
+	})
 	log.Info("asking to join", "links", strings.Join(invite.Links, " "))
-	for patience := osclock.After(joinPatience); ; {
+	for deadline := osclock.After(joinTimeout); ; {
 		grant, err := askAll(ctx, socket, invite, request)
 		switch {
 		case err == nil:
 			return applicant.Complete(invite.Cluster, *grant)
 		case final(err):
 			return errors.Join(err, applicant.Abandon())
-		case patience.Left() <= 0 || osclock.Wait(ctx, 250*time.Millisecond) != nil:
+		case deadline.Left() <= 0 || osclock.Wait(ctx, 250*time.Millisecond) != nil:
 			_ = applicant.Close()
 			return fmt.Errorf("the cluster has not answered the join; see that it has a quorum and that UDP reaches it, then repeat this command: %w", err)
 		}
@@ -78,7 +81,7 @@ func askAll(ctx context.Context, socket net.PacketConn, invite members.Invite, r
 }
 
 func ask(ctx context.Context, socket net.PacketConn, address string, pin [32]byte, request []byte) (*datadir.Grant, error) {
-	ctx, cancel := osclock.WithTimeout(ctx, askPatience)
+	ctx, cancel := osclock.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	answer, err := link.Join(ctx, socket, address, pin, request)
 	if err != nil {
@@ -96,7 +99,7 @@ func ask(ctx context.Context, socket net.PacketConn, address string, pin [32]byt
 
 // answerJoin implements link.JoinHandler.
 func (m *Member) answerJoin(ctx context.Context, request []byte) []byte {
-	ctx, cancel := osclock.WithTimeout(ctx, askPatience/2)
+	ctx, cancel := osclock.WithTimeout(ctx, askTimeout/2)
 	defer cancel()
 	grant, err := m.grant(ctx, request)
 	v := verdict{Grant: &grant}

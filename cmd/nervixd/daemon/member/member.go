@@ -13,6 +13,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/dragon"
@@ -37,6 +38,8 @@ type Config struct {
 	Socket    net.PacketConn
 	Advertise string
 	Log       *slog.Logger
+	// FailureTimeout is what this node was configured with.
+	FailureTimeout time.Duration
 	// Refused is called at most once, when a peer has told that this node may not take part. why goes on from "the data folder".
 	Refused func(why string)
 }
@@ -44,15 +47,20 @@ type Config struct {
 // Member is a node's part in the membership of its cluster.
 type Member struct {
 	// Link reaches the other members.
-	Link    *link.Endpoint
-	cfg     Config
-	self    ident.Node
-	book    book
-	steward *members.Controller
-	refused sync.Once
-	unwatch func()
-	cancel  context.CancelFunc
-	seeker  sync.WaitGroup
+	Link       *link.Endpoint
+	cfg        Config
+	self       ident.Node
+	book       book
+	controller *members.Controller
+	settings   *members.Settings
+	// slow holds the latency warning while there is one.
+	slow atomic.Pointer[string]
+	// following is set while this node is connected to a leader.
+	following atomic.Bool
+	refused   sync.Once
+	unwatch   func()
+	cancel    context.CancelFunc
+	workers   sync.WaitGroup
 }
 
 // Start opens the link and connects the log to it. The caller has made sure that the log has lost nothing.
@@ -62,35 +70,52 @@ func Start(cfg Config) (_ *Member, err error) {
 	if m.book.known, err = cfg.Dir.Peers(); err != nil {
 		return nil, err
 	}
+	key, err := cfg.Dir.LinkKey()
+	if err != nil {
+		return nil, err
+	}
+	self := peer.Caller{Node: m.self, Incarnation: cfg.Dir.Incarnation()}
 	if m.Link, err = link.Start(link.Config{
-		Socket: cfg.Socket, Cluster: identity.Cluster, Self: peer.Caller{Node: m.self, Incarnation: cfg.Dir.Incarnation()}, Advertise: cfg.Advertise,
+		Socket: cfg.Socket, Cluster: identity.Cluster, Self: self, Advertise: cfg.Advertise,
 		Authority: cfg.Certificates.Authority, ResetKey: cfg.Certificates.LinkResetKey(), Log: cfg.Log, Admit: m.admit, Denied: m.denied,
+		Key: key, CheckKey: m.checkKey,
 	}); err != nil {
 		return nil, err
 	}
 	cfg.Raft.Connect(m.Link)
-	m.steward = members.Start(m.self, cfg.Raft, m.Link, cfg.Log)
+	m.controller = members.Start(m.self, cfg.Raft, m.Link, cfg.Log)
+	m.settings = m.controller.NewSettings(self, m.Link.KeyHash(), cfg.FailureTimeout)
 	m.book.link = m.Link
 	m.unwatch = cfg.Raft.Watch(m.book.follow)
 	peersRequest.Serve(m.Link, func(context.Context, peer.Caller, struct{}) (peers, error) { return m.book.peers(), nil })
 	m.Link.HandleJoin(m.answerJoin)
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
-	m.seeker.Go(func() {
+	m.workers.Go(func() {
 		osclock.Every(ctx, time.Second, func() {
-			if m.Quorum() != nil {
+			if m.following.Store(m.Quorum() == nil); !m.following.Load() {
 				m.book.askAround(ctx)
 			}
 		})
 	})
+	m.workers.Go(func() { osclock.Every(ctx, 500*time.Millisecond, func() { m.SyncSettings(ctx) }) })
+	m.workers.Go(func() { m.watchLatency(ctx) })
 	return m, nil
+}
+
+// SyncSettings commits this node's settings now rather than in the background. The last node of a
+// rolling upgrade thereby enables new features before it reports that it is ready.
+func (m *Member) SyncSettings(ctx context.Context) { m.settings.Sync(ctx) }
+
+func (m *Member) checkKey(n ident.Node, key [32]byte) error {
+	return members.CheckKey(m.cfg.Raft.State(), m.following.Load(), n, key)
 }
 
 // Close ends the link. The node stays a member.
 func (m *Member) Close() {
 	m.cancel()
-	m.seeker.Wait()
-	m.steward.Close()
+	m.workers.Wait()
+	m.controller.Close()
 	m.unwatch()
 	m.Link.Close()
 }
@@ -124,9 +149,11 @@ func (m *Member) Quorum() error {
 			missing = append(missing, fmt.Sprintf("%s at %s (%s)", l.Node, l.Address, cmp.Or(l.Reason, l.State)))
 		}
 	}
-	switch {
+	switch slow := m.slow.Load(); {
 	case reached:
 		return nil
+	case missing == nil && slow != nil:
+		return errors.New("no leader is known: " + *slow)
 	case missing == nil:
 		return errors.New("no leader is known")
 	}
@@ -188,7 +215,7 @@ func (m *Member) Invite(_ context.Context, r control.NodeRequest) (control.NodeC
 
 // Drop executes DROP NODE.
 func (m *Member) Drop(ctx context.Context, id ident.Node, probes peer.Liveness) (control.NodeChange, error) {
-	body, err := m.steward.PlanDrop(ctx, id, probes)
+	body, err := m.controller.PlanDrop(ctx, id, probes)
 	if err != nil {
 		return control.NodeChange{}, err
 	}

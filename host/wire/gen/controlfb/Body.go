@@ -49,6 +49,7 @@ const (
 	BodySetFailback         Body = 34
 	BodySetFailureTimeout   Body = 35
 	BodyExpireOldTimeout    Body = 36
+	BodySetLinkKey          Body = 37
 )
 
 var EnumNamesBody = map[Body]string{
@@ -89,6 +90,7 @@ var EnumNamesBody = map[Body]string{
 	BodySetFailback:         "SetFailback",
 	BodySetFailureTimeout:   "SetFailureTimeout",
 	BodyExpireOldTimeout:    "ExpireOldTimeout",
+	BodySetLinkKey:          "SetLinkKey",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -129,6 +131,7 @@ var EnumValuesBody = map[string]Body{
 	"SetFailback":         BodySetFailback,
 	"SetFailureTimeout":   BodySetFailureTimeout,
 	"ExpireOldTimeout":    BodyExpireOldTimeout,
+	"SetLinkKey":          BodySetLinkKey,
 }
 
 func (v Body) String() string {
@@ -220,6 +223,8 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*SetFailureTimeoutT).Pack(builder)
 	case BodyExpireOldTimeout:
 		return t.Value.(*ExpireOldTimeoutT).Pack(builder)
+	case BodySetLinkKey:
+		return t.Value.(*SetLinkKeyT).Pack(builder)
 	}
 	return 0
 }
@@ -370,6 +375,10 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x ExpireOldTimeout
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodyExpireOldTimeout, Value: x.UnPack()}
+	case BodySetLinkKey:
+		var x SetLinkKey
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodySetLinkKey, Value: x.UnPack()}
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ type StoredNodeT struct {
 	Cordoned         bool   `json:"cordoned"`
 	Terminating      bool   `json:"terminating"`
 	FailureTimeoutNs int64  `json:"failure_timeout_ns"`
+	LinkKey          []byte `json:"link_key"`
 }
 
 func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -33,6 +34,10 @@ func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	if t.Link != "" {
 		linkOffset = builder.CreateString(t.Link)
 	}
+	linkKeyOffset := flatbuffers.UOffsetT(0)
+	if t.LinkKey != nil {
+		linkKeyOffset = builder.CreateByteString(t.LinkKey)
+	}
 	StoredNodeStart(builder)
 	StoredNodeAddLogical(builder, logicalOffset)
 	StoredNodeAddNode(builder, t.Node)
@@ -43,6 +48,7 @@ func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	StoredNodeAddCordoned(builder, t.Cordoned)
 	StoredNodeAddTerminating(builder, t.Terminating)
 	StoredNodeAddFailureTimeoutNs(builder, t.FailureTimeoutNs)
+	StoredNodeAddLinkKey(builder, linkKeyOffset)
 	return StoredNodeEnd(builder)
 }
 
@@ -56,6 +62,7 @@ func (rcv *StoredNode) UnPackTo(t *StoredNodeT) {
 	t.Cordoned = rcv.Cordoned()
 	t.Terminating = rcv.Terminating()
 	t.FailureTimeoutNs = rcv.FailureTimeoutNs()
+	t.LinkKey = rcv.LinkKeyBytes()
 }
 
 func (rcv *StoredNode) UnPack() *StoredNodeT {
@@ -198,8 +205,42 @@ func (rcv *StoredNode) MutateFailureTimeoutNs(n int64) bool {
 	return rcv._tab.MutateInt64Slot(20, n)
 }
 
+func (rcv *StoredNode) LinkKey(j int) byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.GetByte(a + flatbuffers.UOffsetT(j*1))
+	}
+	return 0
+}
+
+func (rcv *StoredNode) LinkKeyLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *StoredNode) LinkKeyBytes() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *StoredNode) MutateLinkKey(j int, n byte) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.MutateByte(a+flatbuffers.UOffsetT(j*1), n)
+	}
+	return false
+}
+
 func StoredNodeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(9)
+	builder.StartObject(10)
 }
 func StoredNodeAddLogical(builder *flatbuffers.Builder, logical flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(logical), 0)
@@ -227,6 +268,12 @@ func StoredNodeAddTerminating(builder *flatbuffers.Builder, terminating bool) {
 }
 func StoredNodeAddFailureTimeoutNs(builder *flatbuffers.Builder, failureTimeoutNs int64) {
 	builder.PrependInt64Slot(8, failureTimeoutNs, 0)
+}
+func StoredNodeAddLinkKey(builder *flatbuffers.Builder, linkKey flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(9, flatbuffers.UOffsetT(linkKey), 0)
+}
+func StoredNodeStartLinkKeyVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(1, numElems, 1)
 }
 func StoredNodeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

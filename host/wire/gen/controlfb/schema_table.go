@@ -12,7 +12,7 @@ const (
 	IdentifierOfCommand  = "NXCC"
 	RootResult           = 44
 	IdentifierOfResult   = "NXCR"
-	RootSnapshot         = 49
+	RootSnapshot         = 50
 	IdentifierOfSnapshot = "NXCS"
 )
 
@@ -52,7 +52,7 @@ var Schema = verify.Schema{
 		6: {Name: "Bootstrap", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "cluster", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 64},
 			{Name: "limits", Slot: 1, Kind: verify.KindTable, Ref: 27, Rules: verify.Required},
-			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 68},
+			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 69},
 		}},
 		7: {Name: "Command", Identifier: IdentifierOfCommand, Slots: 13, Cost: 240, Fields: []verify.Field{
 			{Name: "user", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 255},
@@ -63,7 +63,7 @@ var Schema = verify.Schema{
 			{Name: "digest", Slot: 5, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "text", Slot: 6, Kind: verify.KindString},
 			{Name: "pending", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 52},
+			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 53},
 			{Name: "concludes", Slot: 9, Kind: verify.KindTable, Ref: 12},
 			{Name: "body", Slot: 11, Kind: verify.KindUnion, Rules: verify.Required},
 			{Name: "data", Slot: 12, Kind: verify.KindString},
@@ -225,7 +225,7 @@ var Schema = verify.Schema{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "processor", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "reset", Slot: 3, Kind: verify.KindTable, Ref: 51, Rules: verify.Required},
+			{Name: "reset", Slot: 3, Kind: verify.KindTable, Ref: 52, Rules: verify.Required},
 		}},
 		34: {Name: "Put", Slots: 7, Cost: 152, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 26, Rules: verify.Required},
@@ -237,7 +237,7 @@ var Schema = verify.Schema{
 			{Name: "descriptor", Slot: 6, Kind: verify.KindString},
 		}},
 		35: {Name: "PutUser", Slots: 3, Cost: 80, Fields: []verify.Field{
-			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 68, Rules: verify.Required},
+			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 69, Rules: verify.Required},
 			{Name: "alter", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "if_not_exists", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
@@ -306,13 +306,17 @@ var Schema = verify.Schema{
 			{Name: "incarnation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "timeout_ns", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		47: {Name: "SetRight", Slots: 4, Cost: 96, Fields: []verify.Field{
+		47: {Name: "SetLinkKey", Slots: 2, Cost: 72, Fields: []verify.Field{
+			{Name: "key", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
+			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
+		}},
+		48: {Name: "SetRight", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "user", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "domain", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "right", Slot: 2, Kind: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "revoke", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		48: {Name: "SetTransactionState", Slots: 6, Cost: 152, Fields: []verify.Field{
+		49: {Name: "SetTransactionState", Slots: 6, Cost: 152, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "to", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 7},
 			{Name: "failed_operation", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
@@ -320,27 +324,27 @@ var Schema = verify.Schema{
 			{Name: "frozen", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 23},
 			{Name: "report", Slot: 5, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		49: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 18, Cost: 376, Fields: []verify.Field{
+		50: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 18, Cost: 376, Fields: []verify.Field{
 			{Name: "limits", Slot: 0, Kind: verify.KindTable, Ref: 27, Rules: verify.Required},
 			{Name: "cluster", Slot: 1, Kind: verify.KindString, MaxBytes: 64},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "now_ns", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "fence_ms", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "swept_minute", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 60},
-			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 56},
-			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 68},
-			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 57},
-			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 65},
+			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 61},
+			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 57},
+			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 69},
+			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 58},
+			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 66},
 			{Name: "forgotten_ms", Slot: 11, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "last_node", Slot: 12, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "invites", Slot: 13, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 58},
+			{Name: "invites", Slot: 13, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 59},
 			{Name: "version", Slot: 14, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "failback_ns", Slot: 15, Kind: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "old_timeout_ns", Slot: 16, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "old_timeout_until", Slot: 17, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		50: {Name: "Start", Slots: 9, Cost: 184, Fields: []verify.Field{
+		51: {Name: "Start", Slots: 9, Cost: 184, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "restart_positions", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -351,29 +355,29 @@ var Schema = verify.Schema{
 			{Name: "authority_node", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		51: {Name: "StateReset", Slots: 5, Cost: 112, Fields: []verify.Field{
+		52: {Name: "StateReset", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "scope", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 5},
 			{Name: "branch", Slot: 2, Kind: verify.KindString, MaxBytes: 64},
 			{Name: "reason", Slot: 3, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 4},
 			{Name: "generation", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		52: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
+		53: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "through", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		53: {Name: "Stop", Slots: 4, Cost: 96, Fields: []verify.Field{
+		54: {Name: "Stop", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "unready", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "owned_before", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		54: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
+		55: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "branch", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 64},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "spent_epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		55: {Name: "StoredDefinition", Slots: 7, Cost: 152, Fields: []verify.Field{
+		56: {Name: "StoredDefinition", Slots: 7, Cost: 152, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 26, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -382,7 +386,7 @@ var Schema = verify.Schema{
 			{Name: "changed", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "descriptor", Slot: 6, Kind: verify.KindString},
 		}},
-		56: {Name: "StoredDomain", Slots: 25, Cost: 472, Fields: []verify.Field{
+		57: {Name: "StoredDomain", Slots: 25, Cost: 472, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -394,7 +398,7 @@ var Schema = verify.Schema{
 			{Name: "model", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "created", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "committing", Slot: 10, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
-			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 55},
+			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 56},
 			{Name: "schedule", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 3},
 			{Name: "period_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "skew_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -404,12 +408,12 @@ var Schema = verify.Schema{
 			{Name: "fence", Slot: 18, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_node", Slot: 19, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 20, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 63},
-			{Name: "lifetimes", Slot: 22, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 59},
-			{Name: "ownership", Slot: 23, Kind: verify.KindTable, Ref: 61},
+			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 64},
+			{Name: "lifetimes", Slot: 22, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 60},
+			{Name: "ownership", Slot: 23, Kind: verify.KindTable, Ref: 62},
 			{Name: "failed_starts", Slot: 24, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		57: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
+		58: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
@@ -418,25 +422,25 @@ var Schema = verify.Schema{
 			{Name: "pending", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "outcome", Slot: 6, Kind: verify.KindTable, Ref: 31, Rules: verify.Required},
 		}},
-		58: {Name: "StoredInvite", Slots: 4, Cost: 112, Fields: []verify.Field{
+		59: {Name: "StoredInvite", Slots: 4, Cost: 112, Fields: []verify.Field{
 			{Name: "hash", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "expires_ns", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "node", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "claim", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		59: {Name: "StoredLifetimes", Slots: 10, Cost: 208, Fields: []verify.Field{
+		60: {Name: "StoredLifetimes", Slots: 10, Cost: 208, Fields: []verify.Field{
 			{Name: "processor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "epoch", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "default_generation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "highest_generation", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
-			{Name: "branches", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 54},
-			{Name: "reset", Slot: 5, Kind: verify.KindTable, Ref: 51},
+			{Name: "branches", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 55},
+			{Name: "reset", Slot: 5, Kind: verify.KindTable, Ref: 52},
 			{Name: "publishing", Slot: 6, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "recoveries", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 41},
 			{Name: "attempts", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "carried_generation", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		60: {Name: "StoredNode", Slots: 9, Cost: 176, Fields: []verify.Field{
+		61: {Name: "StoredNode", Slots: 10, Cost: 200, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
@@ -446,8 +450,9 @@ var Schema = verify.Schema{
 			{Name: "cordoned", Slot: 6, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "terminating", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "failure_timeout_ns", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "link_key", Slot: 9, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		61: {Name: "StoredOwnership", Slots: 17, Cost: 328, Fields: []verify.Field{
+		62: {Name: "StoredOwnership", Slots: 17, Cost: 328, Fields: []verify.Field{
 			{Name: "waiting", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "tenure", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -457,7 +462,7 @@ var Schema = verify.Schema{
 			{Name: "sources", Slot: 6, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "recovering", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "recovered", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 40},
-			{Name: "replicas", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 62},
+			{Name: "replicas", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 63},
 			{Name: "successor", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "move", Slot: 11, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "failure_code", Slot: 12, Kind: verify.KindString},
@@ -466,28 +471,28 @@ var Schema = verify.Schema{
 			{Name: "permanent", Slot: 15, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "reason", Slot: 16, Kind: verify.KindString},
 		}},
-		62: {Name: "StoredReplica", Slots: 3, Cost: 80, Fields: []verify.Field{
+		63: {Name: "StoredReplica", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "since", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "complete", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		63: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
+		64: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "created", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "last", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 66},
+			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 67},
 		}},
-		64: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
+		65: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "text", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		65: {Name: "StoredTransaction", Slots: 18, Cost: 368, Fields: []verify.Field{
+		66: {Name: "StoredTransaction", Slots: 18, Cost: 368, Fields: []verify.Field{
 			{Name: "id", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain_created", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "state", Slot: 4, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 7},
-			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 64},
+			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 65},
 			{Name: "count", Slot: 6, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "source_bytes", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "progress", Slot: 8, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
@@ -501,7 +506,7 @@ var Schema = verify.Schema{
 			{Name: "staged", Slot: 16, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 28},
 			{Name: "report", Slot: 17, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		66: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
+		67: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "number", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
@@ -514,11 +519,11 @@ var Schema = verify.Schema{
 			{Name: "admitted_ns", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "completed_ns", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		67: {Name: "Terminate", Slots: 2, Cost: 64, Fields: []verify.Field{
+		68: {Name: "Terminate", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		68: {Name: "User", Slots: 5, Cost: 120, Fields: []verify.Field{
+		69: {Name: "User", Slots: 5, Cost: 120, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "phc", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 512},
 			{Name: "restricted", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -539,6 +544,6 @@ var Schema = verify.Schema{
 		9: {Name: "VersionState", Flags: false, Values: []uint64{0x1, 0x2, 0x3}},
 	},
 	Unions: []verify.Union{
-		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 6}, {Type: 2, Table: 29}, {Type: 3, Table: 14}, {Type: 4, Table: 16}, {Type: 5, Table: 28}, {Type: 6, Table: 50}, {Type: 7, Table: 53}, {Type: 8, Table: 35}, {Type: 9, Table: 18}, {Type: 10, Table: 4}, {Type: 11, Table: 2}, {Type: 12, Table: 48}, {Type: 13, Table: 11}, {Type: 14, Table: 1}, {Type: 15, Table: 10}, {Type: 16, Table: 22}, {Type: 17, Table: 38}, {Type: 18, Table: 30}, {Type: 19, Table: 33}, {Type: 20, Table: 9}, {Type: 21, Table: 39}, {Type: 22, Table: 25}, {Type: 23, Table: 0}, {Type: 24, Table: 32}, {Type: 25, Table: 17}, {Type: 26, Table: 37}, {Type: 27, Table: 8}, {Type: 28, Table: 20}, {Type: 29, Table: 19}, {Type: 30, Table: 13}, {Type: 31, Table: 67}, {Type: 32, Table: 47}, {Type: 33, Table: 36}, {Type: 34, Table: 45}, {Type: 35, Table: 46}, {Type: 36, Table: 21}}},
+		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 6}, {Type: 2, Table: 29}, {Type: 3, Table: 14}, {Type: 4, Table: 16}, {Type: 5, Table: 28}, {Type: 6, Table: 51}, {Type: 7, Table: 54}, {Type: 8, Table: 35}, {Type: 9, Table: 18}, {Type: 10, Table: 4}, {Type: 11, Table: 2}, {Type: 12, Table: 49}, {Type: 13, Table: 11}, {Type: 14, Table: 1}, {Type: 15, Table: 10}, {Type: 16, Table: 22}, {Type: 17, Table: 38}, {Type: 18, Table: 30}, {Type: 19, Table: 33}, {Type: 20, Table: 9}, {Type: 21, Table: 39}, {Type: 22, Table: 25}, {Type: 23, Table: 0}, {Type: 24, Table: 32}, {Type: 25, Table: 17}, {Type: 26, Table: 37}, {Type: 27, Table: 8}, {Type: 28, Table: 20}, {Type: 29, Table: 19}, {Type: 30, Table: 13}, {Type: 31, Table: 68}, {Type: 32, Table: 48}, {Type: 33, Table: 36}, {Type: 34, Table: 45}, {Type: 35, Table: 46}, {Type: 36, Table: 21}, {Type: 37, Table: 47}}},
 	},
 }

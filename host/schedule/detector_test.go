@@ -7,16 +7,17 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/schedule"
 )
 
-// TestStandings plays rounds of 100 ms against a peer: `a` it answers, `.` it does not, `x` nor does the read succeed, `t` a term begins,
-// `z` the witness stands still.
-func TestStandings(t *testing.T) {
+// TestStatus plays probe intervals against a peer: `a` it answers, `.` it does not, `x` the read
+// fails too, `t` a term begins, `z` the observer is frozen.
+func TestStatus(t *testing.T) {
 	// req: G-046 half: no probe is refused for capacity
 	// req: G-050 half: only the work of the unheard node is left alone, not all
 	n := strings.Repeat
-	for rounds, want := range map[string]schedule.Standing{
+	for rounds, want := range map[string]schedule.Status{
 		"a" + n(".", 9):               schedule.Up,
 		"a" + n(".", 10):              schedule.Lost,
 		n("a.........", 5):            schedule.Up,
@@ -24,20 +25,21 @@ func TestStandings(t *testing.T) {
 		"a" + n("x", 15):              schedule.Unknown,
 		"a" + n("x", 20) + n(".", 10): schedule.Unknown,
 		"a" + n("x", 20) + n(".", 11): schedule.Lost,
-		"a.....t" + n(".", 9):         schedule.Unknown,
-		"a.....t" + n(".", 10):        schedule.Lost,
+		"a........t...":               schedule.Unknown,
+		"a........t....":              schedule.Lost,
+		"a...t......":                 schedule.Lost,
 		n(".", 100):                   schedule.Unknown,
 		n(".", 50) + "t" + n(".", 50): schedule.Lost,
 		"a" + n(".", 299):             schedule.Lost,
 		"a" + n(".", 300):             schedule.Gone,
 	} {
-		w, now := schedule.NewWitness(1), vtime.BootFromNS(1e12)
+		w, now := schedule.NewFailureDetector(1), vtime.BootFromNS(1e12)
 		for i, round := range rounds {
-			if now = now.Add(schedule.Round); round == 'z' {
+			if now = now.Add(defaults.ProbeInterval); round == 'z' {
 				continue
 			}
 			if w.Probed(2); round != 'x' {
-				w.Read(now, now)
+				w.Read(registry.NewState(), now, now)
 			}
 			switch round {
 			case 'a':
@@ -46,7 +48,7 @@ func TestStandings(t *testing.T) {
 				w.Term(uint64(i), now)
 			}
 		}
-		if got := w.Standing(2, now); got != want {
+		if got := w.Status(2, now); got != want {
 			t.Errorf("%s: %d, want %d", rounds, got, want)
 		}
 	}

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package owners moves shards between nodes. Package schedule decides where they go.
+//
+// Every node runs a Controller. On the leader it replaces failed owners and replicas (failover.go)
+// and returns shards to their preferred owners (balance.go). A planned move has four steps:
+//
+//  1. Any node commits a successor, which becomes a replica (move.go).
+//  2. The owner waits until the successor has caught up and has verified that it can restore the
+//     state. The shard keeps running (release.go).
+//  3. The owner drains the shard and closes its sinks.
+//  4. The owner commits EndMove, which makes the successor the owner or cancels the move.
+//
+// All progress is in the log, so a move survives both its requester and a change of leader.
+package owners
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/peer"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/host/schedule"
+)
+
+// Log is this node's replica of the Raft log; dragon.Log documents the methods.
+type Log interface {
+	State() *registry.State
+	Watch(f func(*registry.State)) (stop func())
+	Leadership() (leader ident.Node, term uint64, changed <-chan struct{})
+	Propose(ctx context.Context, entry []byte) (registry.Result, error)
+	ProposeIn(ctx context.Context, term uint64, entry []byte) (registry.Result, error)
+	Resign(ctx context.Context, to ident.Node) error
+}
+
+// Lease is this node's lease and failure detector; lease.Holder documents the methods.
+type Lease interface {
+	Valid() bool
+	Condition(ident.Node) schedule.Condition
+	Refresh()
+}
+
+// Config holds the dependencies of a Controller. Its functions are called concurrently.
+type Config struct {
+	Self    peer.Caller
+	Log     Log
+	Lease   Lease
+	Network peer.Network
+	// Missing returns the connectors, directories and files that a shard needs and this node lacks.
+	Missing func(registry.Shard) []string
+	// Verify checks that this node, a complete replica, can restore the state of a shard.
+	Verify func(context.Context, registry.Shard) error
+	// Release drains a shard of this node and keeps it stopped until the move ends. After an error
+	// the shard keeps running.
+	Release func(context.Context, registry.Shard) error
+	// Instances returns the live instances of stateful operators for each shard that runs here.
+	// Capacity is this node's limit on their sum, or 0 for none.
+	Instances func() map[ident.ShardID]int
+	Capacity  int
+	Logger    *slog.Logger
+}
+
+const (
+	// pollInterval is how often state outside the log is checked: probes, lease and leadership.
+	pollInterval = 50 * time.Millisecond
+	// debounce is the least time between two passes over all shards, however fast entries commit.
+	debounce = 5 * time.Millisecond
+	// stepTimeout limits the preparation of a move and, separately, its drain.
+	stepTimeout = time.Minute
+)
+
+// Controller is one node's part in placing shards. It is safe for concurrent use.
+type Controller struct {
+	cfg     Config
+	stop    context.CancelFunc
+	unwatch func()
+	workers sync.WaitGroup
+	// committed is closed and replaced whenever a newer state is applied.
+	committed atomic.Pointer[chan struct{}]
+	// repairing is the set of shards that have a repair in progress.
+	repairing sync.Map
+	// balancing holds a token during an automatic move or a REBALANCE, which would undo each other.
+	balancing chan struct{}
+	usage     atomic.Pointer[schedule.Usage]
+	// handedOver and drained record the steps of a shutdown.
+	handedOver, drained atomic.Bool
+
+	mu struct {
+		sync.Mutex
+		// reserved holds targets that are chosen but may not be committed yet. Without it, concurrent
+		// moves would all choose the same least loaded node.
+		reserved map[ident.ShardID]ident.Node
+		balancer *schedule.Balancer
+	}
+}
+
+// Start starts a Controller, which follows the log until Close.
+func Start(cfg Config) *Controller {
+	ctx, stop := context.WithCancel(context.Background())
+	c := &Controller{cfg: cfg, stop: stop, balancing: make(chan struct{}, 1)}
+	c.mu.reserved, c.mu.balancer = map[ident.ShardID]ident.Node{}, schedule.NewBalancer()
+	c.usage.Store(&schedule.Usage{})
+	c.committed.Store(new(make(chan struct{})))
+	c.unwatch = cfg.Log.Watch(func(*registry.State) { close(*c.committed.Swap(new(make(chan struct{})))) })
+	c.serve()
+	c.workers.Go(func() { c.repairLoop(ctx) })
+	c.workers.Go(func() { c.releaseLoop(ctx) })
+	c.workers.Go(func() { c.balanceLoop(ctx) })
+	c.workers.Go(func() { osclock.Every(ctx, usageInterval, func() { c.collectUsage(ctx) }) })
+	return c
+}
+
+// Close cancels all background work and waits for it.
+func (c *Controller) Close() {
+	c.stop()
+	c.workers.Wait()
+	c.unwatch()
+}
+
+// until calls done after commits and every pollInterval, until it returns true or ctx ends.
+func (c *Controller) until(ctx context.Context, done func(*registry.State) bool) error {
+	alarm := osclock.NewAlarm(pollInterval)
+	defer alarm.Stop()
+	for {
+		committed := *c.committed.Load()
+		if done(c.cfg.Log.State()) {
+			return nil
+		}
+		alarm.Reset(pollInterval)
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-alarm.C():
+		case <-committed:
+			_ = osclock.Wait(ctx, debounce)
+		}
+	}
+}
+
+// while returns a context that is cancelled with the first error of check. The caller must call end.
+func (c *Controller) while(ctx context.Context, check func(*registry.State) error) (_ context.Context, end func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		var err error
+		_ = c.until(ctx, func(state *registry.State) bool { err = check(state); return err != nil })
+		cancel(err)
+	})
+	return ctx, func() { cancel(nil); watcher.Wait() }
+}
+
+func (c *Controller) status(n ident.Node) schedule.Status { return c.cfg.Lease.Condition(n).Status }
+
+func (c *Controller) timing() schedule.Timing { return schedule.TimingOf(c.cfg.Log.State()) }
+
+func (c *Controller) plan(state *registry.State) *schedule.Plan {
+	return schedule.New(state, c.cfg.Lease.Condition, *c.usage.Load())
+}
+
+// reserve returns a current plan in which the reservations of other shards count as load, and
+// reserves the best candidate for sh. The caller must call unreserve when the move has ended.
+func (c *Controller) reserve(sh registry.Shard) *schedule.Plan {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.mu.reserved, sh.ID)
+	state := c.cfg.Log.State()
+	plan := c.plan(state)
+	for id, to := range c.mu.reserved {
+		if other, exists := state.Shard(id); exists && other.Successor == 0 {
+			plan.Reserve(other, to)
+		}
+	}
+	if candidates := plan.Candidates(sh); len(candidates) > 0 {
+		c.mu.reserved[sh.ID] = candidates[0]
+	}
+	return plan
+}
+
+func (c *Controller) unreserve(id ident.ShardID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.mu.reserved, id)
+}
+
+func (c *Controller) logger(id ident.ShardID) *slog.Logger {
+	return c.cfg.Logger.With("domain", string(id.Domain))
+}
+
+func entry(b registry.Body) []byte {
+	return stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: b})
+}
+
+// commit proposes an idempotent command until it has a result or ctx ends. A stale result is not an
+// error.
+func (c *Controller) commit(ctx context.Context, b registry.Body) error {
+	for {
+		_, err := c.cfg.Log.Propose(ctx, entry(b))
+		if err == nil || osclock.Wait(ctx, pollInterval) != nil {
+			return err
+		}
+	}
+}
+
+func failed(code fault.Code, detail string) error {
+	return fault.New(code, "", ident.Ref{}, detail, nil)
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package owners
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/schedule"
+)
+
+// retryInterval is the time between two searches for a node that can take a waiting shard.
+const retryInterval = 500 * time.Millisecond
+
+// repairLoop reviews all shards while this node is the leader and has a lease. It skips the review
+// when neither the state nor any node has changed since one that found nothing to do.
+func (c *Controller) repairLoop(ctx context.Context) {
+	var clean *registry.State
+	var previous []schedule.Condition
+	_ = c.until(ctx, func(state *registry.State) bool {
+		leader, term, _ := c.cfg.Log.Leadership()
+		if !c.cfg.Lease.Valid() {
+			return false
+		}
+		var conditions []schedule.Condition
+		for _, n := range state.NodeIDs() {
+			conditions = append(conditions, c.cfg.Lease.Condition(n))
+		}
+		if leader != c.cfg.Self.Node {
+			if slices.ContainsFunc(conditions, func(n schedule.Condition) bool { return n.Status >= schedule.Lost }) {
+				c.replaceUnreachableReplicas(ctx, state)
+			}
+		} else if state != clean || !slices.Equal(conditions, previous) {
+			clean, previous = nil, conditions
+			if c.review(ctx, term, state) {
+				clean = state
+			}
+		}
+		return false
+	})
+}
+
+// review starts the repairs that state needs, and reports whether it needs none.
+func (c *Controller) review(ctx context.Context, term uint64, state *registry.State) (clean bool) {
+	plan, clean := c.plan(state), true
+	for sh := range state.Shards() {
+		if plan.NeedsFailover(sh) {
+			clean = false
+			c.startRepair(sh.ID, func() { c.failOver(ctx, term, sh) })
+		} else if change := plan.Review(sh, nil); change != nil {
+			clean = false
+			c.startRepair(sh.ID, func() { c.proposeRepair(ctx, term, sh, change) })
+		}
+	}
+	return clean
+}
+
+// startRepair runs repair unless the shard already has one in progress. Each repair has its own
+// goroutine, so that a slow preflight check delays no other shard.
+func (c *Controller) startRepair(id ident.ShardID, repair func()) {
+	if _, busy := c.repairing.LoadOrStore(id, nil); !busy {
+		c.workers.Go(func() {
+			defer c.repairing.Delete(id)
+			repair()
+		})
+	}
+}
+
+// replaceUnreachableReplicas replaces the replicas that this node, their owner, cannot reach. The
+// leader may reach both and see no fault. Only available nodes are chosen, since the leader would
+// undo any other choice.
+func (c *Controller) replaceUnreachableReplicas(ctx context.Context, state *registry.State) {
+	plan := c.plan(state)
+	unavailable := func(n ident.Node) bool { return !plan.Available(n) }
+	for sh := range state.Shards() {
+		if sh.Owner() != c.cfg.Self.Node || plan.NeedsFailover(sh) || !slices.ContainsFunc(sh.ReplicaNodes(), plan.Lost) {
+			continue
+		}
+		if change := plan.Review(sh, nil); change != nil && !slices.ContainsFunc(change.Replicas, unavailable) {
+			c.startRepair(sh.ID, func() {
+				ctx, cancel := osclock.WithTimeout(ctx, c.timing().Timeout)
+				defer cancel()
+				_ = c.commit(ctx, change) // the next pass retries
+			})
+		}
+	}
+}
+
+// failOver gives a shard to another node, or records why none can take it.
+func (c *Controller) failOver(ctx context.Context, term uint64, sh registry.Shard) {
+	var missing schedule.Missing
+	plan := c.reserve(sh)
+	if sh.Running() {
+		missing = c.preflight(ctx, sh, append(plan.Candidates(sh), sh.Owner()))
+		plan = c.plan(c.cfg.Log.State()) // the owner may have come back meanwhile
+	}
+	change := plan.Review(sh, missing)
+	if change != nil {
+		c.proposeRepair(ctx, term, sh, change)
+	}
+	c.unreserve(sh.ID)
+	if change == nil {
+		_ = osclock.Wait(ctx, retryInterval)
+	}
+}
+
+// proposeRepair proposes once, and only in the term in which the decision was made. If the command
+// is lost or stale, the next review decides again.
+func (c *Controller) proposeRepair(ctx context.Context, term uint64, sh registry.Shard, change *registry.Reassign) {
+	res, err := c.cfg.Log.ProposeIn(ctx, term, entry(change))
+	switch log := c.logger(sh.ID); {
+	case err != nil || res.Verdict != registry.Applied:
+	case change.Owner != sh.Owner():
+		log.Warn("domain failed over", "from", sh.Owner().String(), "to", change.Owner.String(),
+			"revision", uint64(res.Revision), "reason", change.Reason)
+	case change.Waiting != "":
+		log.Warn("domain is waiting for a node", "reason", change.Waiting)
+	case sh.HasRun():
+		log.Info("replicas assigned", "replicas", fmt.Sprint(change.Replicas))
+	}
+}

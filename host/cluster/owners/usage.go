@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package owners
+
+import (
+	"context"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/schedule"
+)
+
+// usageInterval is how often a node asks the others for their usage.
+const usageInterval = time.Second
+
+type usageReport struct {
+	Capacity int          `json:"capacity"`
+	Shards   []shardUsage `json:"shards"`
+}
+
+type shardUsage struct {
+	Domain    ident.Domain `json:"domain"`
+	Shard     ident.Shard  `json:"shard"`
+	Instances int          `json:"instances"`
+}
+
+func (c *Controller) localUsage() usageReport {
+	r := usageReport{Capacity: c.cfg.Capacity}
+	for id, instances := range c.cfg.Instances() {
+		if instances > 0 {
+			r.Shards = append(r.Shards, shardUsage{id.Domain, id.Shard, instances})
+		}
+	}
+	return r
+}
+
+// collectUsage updates c.usage from the nodes that are up. Every node collects, because any may be
+// the leader when an owner fails, and a failed owner can no longer be asked. A running shard that
+// reports no instances keeps its last count: after a move they may not have been restored yet.
+func (c *Controller) collectUsage(ctx context.Context) {
+	state, old := c.cfg.Log.State(), c.usage.Load()
+	usage := &schedule.Usage{Capacity: map[ident.Node]int{}, Instances: map[ident.ShardID]int{}}
+	for id, instances := range old.Instances {
+		if sh, exists := state.Shard(id); exists && sh.Running() {
+			usage.Instances[id] = instances
+		}
+	}
+	for n := range state.Nodes {
+		report := usageReport{Capacity: old.Capacity[n]}
+		if n == c.cfg.Self.Node {
+			report = c.localUsage()
+		} else if state.Upgraded() && c.status(n) == schedule.Up {
+			ctx, cancel := osclock.WithTimeout(ctx, c.timing().Timeout)
+			if answer, err := usageRequest.Call(ctx, c.cfg.Network, n, struct{}{}); err == nil {
+				report = answer
+			}
+			cancel()
+		}
+		usage.Capacity[n] = report.Capacity
+		for _, sh := range report.Shards {
+			usage.Instances[ident.ShardID{Domain: sh.Domain, Shard: sh.Shard}] = sh.Instances
+		}
+	}
+	c.usage.Store(usage)
+}
