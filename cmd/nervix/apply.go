@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/cmd/nervix/desired"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -140,12 +141,22 @@ func (a *application) plan(ctx context.Context, d *desired.Domain) (desired.Plan
 	if err != nil {
 		return desired.Plan{}, err
 	}
+	have.NoLiveChanges = have.Running && !a.supportsLiveChanges(ctx, d.Name)
 	plan, defects := d.Plan(have, a.prune)
 	if len(defects) > 0 {
 		a.print.defects(a.source, a.source.numbered(defects))
 		return plan, a.givenUp(exitFailed)
 	}
 	return plan, nil
+}
+
+// supportsLiveChanges reports whether every node can change a running domain. EXPLAIN came with
+// that ability: version 0.2 cannot parse it, and a partly upgraded cluster rejects it.
+func (a *application) supportsLiveChanges(ctx context.Context, domain ident.Domain) bool {
+	out, _ := a.node.Execute(ctx, client.Command{Text: "EXPLAIN STOP", Domain: string(domain)})
+	return !slices.ContainsFunc(out.Diagnostics, func(d fault.Diagnostic) bool {
+		return d.Code == fault.SyntaxUnexpected || d.Code == fault.ClusterUpgradePending
+	})
 }
 
 func (a *application) givenUp(code int) error {
@@ -160,6 +171,9 @@ func (a *application) givenUp(code int) error {
 
 func (a *application) carryOut(ctx context.Context, d *desired.Domain, plan desired.Plan) error {
 	a.domain = string(d.Name)
+	for _, w := range plan.Warnings {
+		fmt.Fprint(a.print.err, a.source.shown.Warning(w))
+	}
 	err := a.each(ctx, plan.Before)
 	if err == nil && !a.planOnly && slices.ContainsFunc(plan.Before, func(s desired.Step) bool { return s.Action == desired.Send }) {
 		if plan, err = a.plan(ctx, d); err == nil && len(plan.Before) > 0 {
@@ -210,7 +224,7 @@ type stepReport struct {
 func (a *application) tell(steps ...desired.Step) error {
 	out := &bytes.Buffer{}
 	for _, s := range steps {
-		if s.Action != desired.Keep {
+		if s.Action != desired.Keep && s.Action != desired.Pause {
 			a.changes++
 		}
 		if a.print.format == formatJSONL {

@@ -40,6 +40,9 @@ func (a *application) commit(ctx context.Context, plan desired.Plan) error {
 	}
 	out, err := a.send(ctx, "COMMIT")
 	if err == nil && out.Disposition == client.Completed {
+		for _, warning := range strings.Split(out.Text, "\n")[1:] {
+			a.print.notef("%s", warning)
+		}
 		return nil
 	}
 	return a.failedCommit(ctx, plan, out, err)

@@ -38,6 +38,9 @@ func (ld *Leader) change(h call) response {
 			return a
 		}
 		plan, bad := ld.preflight.Change(d, h.stmt)
+		if len(bad) == 0 {
+			bad = checkStepsSupported(ld.State(), plan).In(1)
+		}
 		if len(bad) > 0 {
 			return response{diagnostics: bad}
 		}
@@ -68,7 +71,7 @@ func (ld *Leader) change(h call) response {
 // mutate commits a planned statement, pausing the operators that it affects.
 func (ld *Leader) mutate(h call, d *registry.Domain, plan planner.Step, reply response) (a response, stale bool) {
 	cmd := &registry.Command{Body: ld.mutation(d, plan), Text: reply.text, Data: string(reply.json)}
-	if plan.Level == model.LevelDynamic {
+	if !plan.NeedsDrain() {
 		return ld.commitCommand(h, cmd)
 	}
 	resume, err := ld.quiesce(d, plan)
@@ -98,10 +101,11 @@ func (ld *Leader) mutation(d *registry.Domain, s planner.Step) *registry.MutateM
 // continue under the committed definitions. On shutdown it does nothing, because the outcome is
 // then unknown.
 func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), err error) {
-	if d.Status != registry.Running || s.Level == model.LevelDynamic {
+	if !s.NeedsDrain() {
 		return func() {}, nil
 	}
 	change := operator.Change{Domain: d.Name, Level: s.Level, Objects: s.Replaced(), Modules: s.Modules()}
+	change.Puts = ld.mutation(d, s).Puts
 	for _, key := range change.Objects {
 		if err := unfinishedReset(d, key.In(d.Name)); err != nil {
 			return nil, err
@@ -165,7 +169,10 @@ func replyTo(p planner.Step) response {
 	switch s := p.Statements[0].(type) {
 	case *ast.Rebind:
 		return rebindReply(p, s)
-	case *ast.AlterWASM:
+	case *ast.Alter:
+		if !ast.TraitsOf(s).Data {
+			break
+		}
 		a.json = marshal(struct {
 			Processor ident.Name `json:"processor"`
 			Level     string     `json:"level"`
@@ -217,10 +224,8 @@ func subject(s ast.Statement) string {
 	switch one := s.(type) {
 	case ast.Definition:
 		return object(one.DefKind(), one.DefName())
-	case *ast.AlterRelay:
-		return object(ident.KindRelay, one.Name.Name)
-	case *ast.AlterWASM:
-		return object(ident.KindWASM, one.Name.Name)
+	case *ast.Alter:
+		return object(one.Kind, one.Name.Name)
 	case *ast.Rebind:
 		return "REBIND of " + object(ident.KindResource, one.Resource.Name)
 	case *ast.ResetState:
@@ -239,7 +244,7 @@ func changedText(s ast.Statement) string {
 	switch s.(type) {
 	case *ast.Drop:
 		return subject(s) + " dropped"
-	case *ast.AlterRelay, *ast.AlterWASM:
+	case *ast.Alter:
 		return subject(s) + " altered"
 	default:
 		return subject(s) + " created"

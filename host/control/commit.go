@@ -5,6 +5,7 @@ package control
 import (
 	"fmt"
 
+	"github.com/nervix-go/nervix/host/control/impact"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -27,6 +28,9 @@ func (ld *Leader) commit(h call) response {
 	}
 	defer ld.unlock(t.Domain)
 	steps, rejected := ld.preflight.Commit(d, t)
+	if len(rejected) == 0 {
+		rejected = checkStepsSupported(ld.State(), steps...).In(0)
+	}
 	if len(rejected) > 0 {
 		list := fault.Diagnostics{diagnosticAt(fault.StagePlan, fault.TransactionIncomplete, h.span, "the transaction cannot be committed; nothing was applied, and it stays open")}
 		return response{diagnostics: append(list, rejected...)}
@@ -39,8 +43,10 @@ func (ld *Leader) commit(h call) response {
 		return response{diagnostics: bad.In(0)}
 	}
 	res, failed := ld.submit(h, &registry.Command{
-		Body: &registry.SetTransactionState{Transaction: t.ID, To: registry.TransactionCommitting, Frozen: frozen}, Pending: true,
-		Text: committedText(t.Count, frozen) + levelSuffix(level), Data: committedData(level),
+		Body: &registry.SetTransactionState{
+			Transaction: t.ID, To: registry.TransactionCommitting, Frozen: frozen, Report: ld.reportToStore(d, steps, nil),
+		},
+		Pending: true, Text: committedText(t.Count, frozen) + levelSuffix(level), Data: committedData(level),
 	})
 	if failed != nil {
 		return *failed
@@ -102,6 +108,7 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 		}
 		steps = planner.Cut(stmts)
 	}
+	end := ld.asAdmitted(ref)
 	for _, s := range steps {
 		if s.Last() <= int(t.Progress) {
 			if _, start := s.Statements[0].(*ast.Start); start && s.Last() == int(t.Progress) && !ld.started(t, ref, s) {
@@ -112,10 +119,16 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 		if !ld.applyStep(t, ref, s) {
 			return
 		}
+		// An incomplete drain does not fail the transaction, whose later steps may restart the domain.
+		if _, stop := s.Statements[0].(*ast.Stop); stop && end != nil {
+			if why := ld.drainError(t.Domain); why != "" {
+				end.Outcome.Text += "\nwarning: " + why
+			}
+		}
 	}
 	ld.proposeWithRetry(&registry.Command{
 		User: t.Owner, Domain: t.Domain, Body: &registry.SetTransactionState{Transaction: id, To: registry.TransactionCommitted},
-		Concludes: ld.asAdmitted(ref),
+		Concludes: end,
 	}, "the end of a transaction could not be stored", t.Domain)
 	if d := ld.State().Domains[t.Domain]; d != nil {
 		ld.preflight.Read(d) // so that the next statement does not pay for a large transaction
@@ -141,7 +154,7 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 		}
 		resume, err := ld.quiesce(d, planned)
 		if err != nil {
-			ld.fail(t, ref, s.First, fromError(fault.StageApply, fault.NodeFailed, err))
+			ld.fail(t, ref, s.First, fromError(fault.StageApply, fault.NodeFailed, err), failedPause(fault.CodeOf(err))...)
 			return false
 		}
 		res, ok := ld.storeStep(t, body, s.Last())
@@ -152,7 +165,11 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 		case res.Verdict == registry.Stale:
 			continue
 		case res.Outcome.Failed():
-			ld.fail(t, ref, s.First, fault.Diagnostics{diagnostic(fault.StageApply, res.Outcome.Code, res.Outcome.Text)})
+			var pause []impact.Engagement
+			if planned.NeedsDrain() {
+				pause = []impact.Engagement{impact.Requested, impact.Confirmed, impact.Released}
+			}
+			ld.fail(t, ref, s.First, fault.Diagnostics{diagnostic(fault.StageApply, res.Outcome.Code, res.Outcome.Text)}, pause...)
 			return false
 		}
 		if ld.members.Installed(ld.ctx, t.Domain, res.Revision) != nil {
@@ -252,8 +269,10 @@ func frozenStart(t *registry.Transaction, operation int) (registry.Opening, bool
 	return registry.Opening{}, false
 }
 
-// fail moves the transaction to FAILED, recording the operation that caused it.
-func (ld *Leader) fail(t *registry.Transaction, ref ident.Reference, operation int, why fault.Diagnostics) {
+// fail moves the transaction to FAILED, recording the operation that caused it and how far its pause got.
+func (ld *Leader) fail(
+	t *registry.Transaction, ref ident.Reference, operation int, why fault.Diagnostics, pause ...impact.Engagement,
+) {
 	applied := uint32(0)
 	if now, known := ld.State().Transaction(t.ID); known {
 		applied = now.Progress
@@ -265,6 +284,7 @@ func (ld *Leader) fail(t *registry.Transaction, ref ident.Reference, operation i
 		User: t.Owner, Domain: t.Domain,
 		Body: &registry.SetTransactionState{
 			Transaction: t.ID, To: registry.TransactionFailed, FailedOperation: uint32(operation), Failure: failure,
+			Report: reportWithEngagement(t, operation, pause),
 		},
 		Concludes: &registry.Conclusion{Reference: ref, Outcome: failure},
 	}, "the failure of a transaction could not be stored", t.Domain)

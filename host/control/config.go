@@ -46,6 +46,8 @@ type Config struct {
 	Modules Modules
 	// Runtime pauses and resets running operators. Nil means that this node runs none.
 	Runtime operator.Runtime
+	// StopError returns why the drain of a stopped generation was incomplete, or nil. It may be nil.
+	StopError func(ident.Domain, ident.Generation) error
 	// Clocks reads the domain time from which a plain START resumes. With nil, START begins at UTC.
 	Clocks Clocks
 	// Voters returns the live voters, from which the tick authority of a paced domain is chosen. It
@@ -86,6 +88,9 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.Runtime == nil {
 		cfg.Runtime = noRuntime{}
+	}
+	if cfg.StopError == nil {
+		cfg.StopError = func(ident.Domain, ident.Generation) error { return nil }
 	}
 	if cfg.UTC == nil {
 		cfg.UTC = osclock.UTC
@@ -202,6 +207,7 @@ type Members interface {
 // Owner calls the Installer and the operator.Runtime of the node that runs a domain.
 type Owner interface {
 	Ready(ctx context.Context, domain ident.Domain, generation ident.Generation) error
+	StopError(domain ident.Domain, generation ident.Generation) error
 	Quiesce(ctx context.Context, c operator.Change) (resume func(), err error)
 	PrepareReset(ctx context.Context, s *ast.ResetState) (operator.PreparedReset, error)
 }

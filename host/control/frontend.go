@@ -38,7 +38,13 @@ func (fe *Frontend) Execute(ctx context.Context, req Request) Outcome {
 	if len(bad) > 0 {
 		return req.outcome(response{diagnostics: bad})
 	}
-	if len(list) == 1 && ast.TraitsOf(list[0].Stmt).Reads() {
+	if s, ok := list[0].Stmt.(*ast.Explain); ok {
+		if bad := requireUpgraded(fe.State(), s, "EXPLAIN"); len(bad) > 0 {
+			return req.outcome(response{diagnostics: bad})
+		}
+		return fe.forward(ctx, req, list)
+	}
+	if ast.TraitsOf(list[0].Stmt).Reads() { // a read is always alone in its request
 		return req.outcome(fe.read(ctx, req, list[0]))
 	}
 	if req.Reference.IsZero() {

@@ -70,6 +70,9 @@ func (ld *Leader) execute(ctx context.Context, req Request, list []parse.Parsed)
 			return req.outcome(a)
 		}
 	}
+	if s, ok := h.stmt.(*ast.Explain); ok {
+		return req.outcome(ld.explain(h, s))
+	}
 	x, joined, bad := ld.admit(req, list)
 	if len(bad) > 0 {
 		return req.outcome(response{diagnostics: bad})
@@ -214,6 +217,9 @@ func (ld *Leader) recall(h call) (response, bool) {
 	}
 	if ast.TraitsOf(h.stmt).Class == ast.ClassReset {
 		return ld.joinReset(h, res), true
+	}
+	if _, stop := h.stmt.(*ast.Stop); stop && !h.drafts() {
+		return ld.withDrainError(h, ld.awaitOutcome(h, res)), true
 	}
 	return ld.awaitOutcome(h, res), true
 }

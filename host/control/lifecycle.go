@@ -186,5 +186,29 @@ func (ld *Leader) stop(h call) response {
 	}
 	defer ld.unlock(h.domain)
 	a, _ := ld.commitBody(h, &registry.Stop{Domain: h.domain}, "domain "+string(h.domain)+" stopped")
+	return ld.withDrainError(h, a)
+}
+
+// withDrainError turns the response to a completed STOP into a failure if a sink did not finish.
+func (ld *Leader) withDrainError(h call, a response) response {
+	if a.disposition() != Completed {
+		return a
+	}
+	if why := ld.drainError(h.domain); why != "" {
+		a.text, a.diagnostics = "", fault.Diagnostics{fault.At(fault.StageActivate, fault.NodeFailed, h.span, why,
+			"unacknowledged rows are redelivered after START; raise --drain-timeout to give sinks more time")}
+	}
 	return a
+}
+
+// drainError returns why the drain of a stopped domain was incomplete, or "".
+func (ld *Leader) drainError(name ident.Domain) string {
+	d := ld.State().Domains[name]
+	if d == nil || d.Status != registry.Stopped {
+		return ""
+	}
+	if err := ld.members.StopError(name, d.Generation); err != nil {
+		return "domain " + string(name) + " stopped, but its drain is incomplete: " + err.Error()
+	}
+	return ""
 }

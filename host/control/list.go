@@ -10,10 +10,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -166,4 +169,52 @@ func (p *page) add(line string, element []byte) {
 
 func (p *page) response() Inspection {
 	return Inspection{p.text.String(), slices.Concat([]byte("["), p.data, []byte("]"))}
+}
+
+type transactionEntry struct {
+	ID          string       `json:"id"`
+	Owner       ident.Name   `json:"owner"`
+	Domain      ident.Domain `json:"domain"`
+	State       string       `json:"state"`
+	Pending     uint32       `json:"pending"`
+	Applied     uint32       `json:"applied"`
+	Total       uint32       `json:"total"`
+	AgeSeconds  int64        `json:"age_seconds"`
+	IdleSeconds int64        `json:"idle_seconds"`
+}
+
+// maxFinishedListed bounds the finished transactions in SHOW TRANSACTIONS, so that it fits in a frame.
+const maxFinishedListed = 1024
+
+// listTransactions lists the user's transactions, or everyone's for an administrator, newest first.
+func listTransactions(s *registry.State, user ident.Name, format ast.Format) Inspection {
+	var p page
+	finished, now := 0, osclock.UTC()
+	since := func(t vtime.UTC) int64 { return max(0, now.NS()-t.NS()) / int64(time.Second) }
+	for _, t := range slices.Backward(s.Transactions()) {
+		if t.Owner != user && !s.May(user, ident.RightAdmin, "") {
+			continue
+		}
+		e := transactionEntry{
+			ID: t.ID.String(), Owner: t.Owner, Domain: t.Domain, State: t.State.String(),
+			Applied: t.Progress, Total: t.Count, AgeSeconds: since(t.Began), IdleSeconds: since(t.Active),
+		}
+		if t.State == registry.TransactionFailed {
+			e.Applied = keptOperations(t.Progress, t.FailedOperation)
+		}
+		if !t.State.Finished() {
+			e.Pending = t.Count - t.Progress
+		} else if finished++; finished > maxFinishedListed {
+			continue
+		}
+		p.add(fmt.Sprintf("%s owner=%s domain=%s state=%s pending=%d progress=%d/%d age=%ds idle=%ds",
+			e.ID, e.Owner, e.Domain, e.State, e.Pending, e.Applied, e.Total, e.AgeSeconds, e.IdleSeconds), encode(e))
+	}
+	if finished > maxFinishedListed {
+		fmt.Fprintf(&p.text, "%d older finished transactions are not listed\n", finished-maxFinishedListed)
+	}
+	if format != ast.FormatJSON {
+		return Inspection{Text: p.text.String()}
+	}
+	return p.response()
 }

@@ -43,6 +43,11 @@ func (fe *Frontend) read(ctx context.Context, req Request, p parse.Parsed) respo
 		return fe.list(h, s)
 	case *ast.ShowGrants:
 		return inspected(ListUsers(fe.State(), h.user), nil)
+	case *ast.DescribeTransaction:
+		h.transaction = req.Transaction
+		return fe.describeTransaction(h, s)
+	case *ast.ShowTransactions:
+		return inspected(listTransactions(fe.State(), h.user, s.Format), nil)
 	case *ast.ShowCreate:
 		return fe.showCreate(h, s)
 	case *ast.ShowClusterStatus:

@@ -244,7 +244,7 @@ func (ld *Leader) resetStep(t *registry.Transaction, ref ident.Reference, operat
 		}
 		a.diagnostics = fault.Diagnostics{{Stage: fault.StageActivate, Code: fault.WasmCheckpoint, Message: resetIncomplete, Hint: "DESCRIBE " + s.Target().Kind.String() + " shows the cause"}}
 	}
-	ld.fail(t, ref, operation, planner.At(operation, a.diagnostics).Of(operation))
+	ld.fail(t, ref, operation, planner.At(operation, a.diagnostics).Of(operation), failedPause(a.diagnostics[0].Code)...)
 	return false
 }
 

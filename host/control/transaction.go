@@ -77,7 +77,12 @@ func (ld *Leader) revertBound(h call) response {
 		dropped = t.Count
 	}
 	text := "transaction reverted; " + count(dropped, "statement") + " dropped"
-	a, _ := ld.commitBody(h, &registry.SetTransactionState{Transaction: h.transaction, To: registry.TransactionReverted}, text)
+	body := &registry.SetTransactionState{Transaction: h.transaction, To: registry.TransactionReverted}
+	if t, d, _, ok := ld.open(h); ok && t.Count <= maxListed {
+		steps, incomplete := ld.preflight.Preview(d, t)
+		body.Report = ld.reportToStore(d, steps, incomplete)
+	}
+	a, _ := ld.commitBody(h, body, text)
 	ld.preflight.Sweep()
 	return a
 }
@@ -130,10 +135,10 @@ func (ld *Leader) enqueue(h call) response {
 	stmts, texts := fitting(h.rest, t, ld.State().Limits)
 	queued, keep, bad := ld.preflight.Queue(d, t, stmts)
 	for i, q := range queued {
-		if q.Existed {
-			continue
+		if bad = checkStatementSupported(ld.State(), stmts[i]); len(bad) == 0 && !q.Existed {
+			bad = ld.checkModule(d, q.Statement)
 		}
-		if bad = ld.checkModule(d, q.Statement); len(bad) > 0 {
+		if len(bad) > 0 {
 			queued, keep = queued[:i], func() {}
 			break
 		}

@@ -21,10 +21,8 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 		switch one := s.(type) {
 		case ast.Definition:
 			existed[n], notices[n] = c.create(i, one)
-		case *ast.AlterRelay:
-			c.alterRelay(i, one)
-		case *ast.AlterWASM:
-			c.alterWASM(i, one)
+		case *ast.Alter:
+			c.alter(i, one)
 		case *ast.Rebind:
 			c.rebind(i, one)
 		case *ast.Drop:
@@ -84,31 +82,6 @@ func (c *candidate) drop(i int, s *ast.Drop) {
 func (c *candidate) unknownTarget(i int, ref ident.Ref, span fault.Span) {
 	hint := c.nearest(ref)
 	c.atChange(i, fault.At(fault.StageResolve, fault.ObjectUnknown, span, "there is no "+object(ref)+" in domain "+string(c.domain), hint))
-}
-
-// alterRelay replaces the entry by one with the operations applied in written order. The definition keeps the spans it had.
-func (c *candidate) alterRelay(i int, s *ast.AlterRelay) {
-	ref := c.ref(ident.KindRelay, s.Name.Name)
-	old := c.entry(ref)
-	if old == nil {
-		c.unknownTarget(i, ref, s.Name.Span)
-		return
-	}
-	next := *old.def.(*ast.CreateRelay)
-	for _, op := range s.Ops {
-		switch one := op.(type) {
-		case *ast.SetCapacity:
-			if one.Capacity.Value == 0 {
-				c.atChange(i, fault.At(fault.StageCheck, fault.ModelRange, one.Capacity.Span, capacityRange, ""))
-				return
-			}
-			next.Capacity = ast.Uint{Value: one.Capacity.Value}
-		default:
-			c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, op.Where(), "this operation of ALTER RELAY is not supported", ""))
-			return
-		}
-	}
-	c.put(i, &next, old.origin)
 }
 
 // nearest is the hint for an object that does not exist.

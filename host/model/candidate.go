@@ -24,6 +24,9 @@ type entry struct {
 	written ast.Definition
 	// origin is the index of the change whose text the spans of def belong to, or stored.
 	origin int
+	// altered is set if the last change to the entry was an ALTER. Its origin is then stored, but
+	// its nonempty spans point into that change.
+	altered bool
 }
 
 // drop is where a definition was dropped.
@@ -210,9 +213,7 @@ func nameSpan(s ast.Statement) fault.Span {
 	switch one := s.(type) {
 	case ast.Definition:
 		return one.Head().Name.Span
-	case *ast.AlterRelay:
-		return one.Name.Span
-	case *ast.AlterWASM:
+	case *ast.Alter:
 		return one.Name.Span
 	case *ast.Drop:
 		return one.Name.Span

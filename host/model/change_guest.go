@@ -12,29 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// alterWASM replaces the entry by one with the operations applied in written order.
-func (c *candidate) alterWASM(i int, s *ast.AlterWASM) {
-	next, ok := c.processor(i, s.Name)
-	if !ok {
-		return
-	}
-	for _, op := range s.Ops {
-		switch one := op.(type) {
-		case *ast.SetMaxFuel:
-			next.MaxFuel = one.Fuel
-		case *ast.SetMaxMemory:
-			next.MaxMemory = one.Memory
-		case *ast.SetRejectedState:
-			next.OnRejected = one.Policy
-		case *ast.SetGlobalError:
-			next.OnGlobal.Policy = one.Policy
-		case *ast.SetResource:
-			next.Resource, next.Version, next.File = one.Resource, one.Version, one.File
-		}
-	}
-	c.replace(i, &next)
-}
-
 // rebind gives the selected usages of a resource another version (nspl 13.1).
 func (c *candidate) rebind(i int, s *ast.Rebind) {
 	resource := c.ref(ident.KindResource, s.Resource.Name)
@@ -144,4 +121,30 @@ func CheckReset(definitions catalog.Catalog, s *ast.ResetState) (*batch.Key, fau
 		return p.Branch.key(s.Bindings, s.Name.Span)
 	}
 	return nil, nil
+}
+
+// StateLoss is stored state that a change discards.
+type StateLoss struct {
+	Ref    ident.Ref
+	Reason string
+}
+
+// StateLosses lists the operators that lose state, whether or not the domain is running.
+func (c *Candidate) StateLosses() (list []StateLoss) {
+	for _, r := range c.Renewals {
+		loss := StateLoss{ident.Ref{Domain: c.Catalog.Domain, Kind: ident.KindWASM, Name: r.Processor}, "its module changes"}
+		if !r.Rebound {
+			loss.Reason = "its input schema, output schemas or branch change"
+		}
+		list = append(list, loss)
+	}
+	for _, ref := range c.Drops {
+		switch ref.Kind {
+		case ident.KindWASM:
+			list = append(list, StateLoss{ref, "its state is deleted"})
+		case ident.KindIngestor:
+			list = append(list, StateLoss{ref, "its source position is deleted"})
+		}
+	}
+	return list
 }

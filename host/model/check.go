@@ -44,9 +44,9 @@ type Candidate struct {
 	Drops []ident.Ref
 	// Renewals are the WASM processors that stay and lose their saved state.
 	Renewals []Renewal
-	// Live says that a running domain takes the whole difference: capacities of relays, resources, and what ALTER sets of WASM processors
-	// (Q54, nspl 2.6). It is also true when there is no difference at all.
-	Live bool
+	// Legacy is set if version 0.2 can apply the whole difference to a running domain: it changes
+	// only capacities, resources, and the modules, limits and policies of WASM processors.
+	Legacy bool
 	// Existed tells for each change whether it was a CREATE IF NOT EXISTS whose object exists; Notices what to tell about it, mostly empty.
 	Existed []bool
 	Notices []string
@@ -70,6 +70,8 @@ type Put struct {
 	CapacityOnly bool
 	// Pauses says that it differs in nothing but the module, limits or policies of a WASM processor, which is paused for that if it runs.
 	Pauses bool
+	// Level is the pause that this definition needs in a running domain.
+	Level Level
 }
 
 // Level is the quiesce level of the change (nspl 2.6). A stopped domain has nothing to quiesce.
@@ -148,19 +150,21 @@ func (c *candidate) effect(ref ident.Ref) Effect {
 
 // difference compares the candidate with its base.
 func (c *candidate) difference(result *Candidate) {
-	result.Live = true
+	result.Legacy = true
 	for _, ref := range slices.SortedFunc(maps.Keys(c.touched), compareRefs) {
 		effect := c.effect(ref)
-		result.Live = result.Live && effect < Rebuilt
+		result.Legacy = result.Legacy && effect < Rebuilt
 		switch effect {
 		case Unchanged:
 		case Dropped:
 			result.Drops = append(result.Drops, ref)
 		default:
 			def := c.entry(ref).def
-			result.level = max(result.level, levelOf(c.base.Find(ref), def))
+			level := c.level(ref, effect)
+			result.level = max(result.level, level)
 			result.Puts = append(result.Puts, Put{
 				Ref: ref, Definition: def, Dependencies: c.dependencies(def), CapacityOnly: effect == Resized, Pauses: effect == Paused,
+				Level: level,
 			})
 		}
 	}

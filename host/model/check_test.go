@@ -166,8 +166,8 @@ func showCandidate(c *model.Candidate) string {
 		}
 	}
 	fmt.Fprintf(&b, "quiesce level: %s", c.Level(true))
-	if c.Live {
-		b.WriteString("; a running domain takes it")
+	if c.Legacy {
+		b.WriteString("; live in 0.2")
 	}
 	return b.String() + "\n"
 }

@@ -86,6 +86,8 @@ func (r *report) add(d fault.Diagnostic) {
 	change, ok := r.c.cause(r.e.ref)
 	if !ok {
 		d.Located, d.Span, change = false, fault.Span{}, stored
+	} else if r.inAlter(d.Span) {
+		change = r.c.touched[r.e.ref]
 	} else {
 		d.Located, d.Span = true, nameSpan(r.c.changes[change])
 	}
@@ -97,8 +99,13 @@ func (r *report) add(d fault.Diagnostic) {
 func (r *report) warn(d fault.Diagnostic) {
 	if r.e.origin != stored && !r.c.early {
 		r.c.warnings = append(r.c.warnings, finding{r.e.origin, r.e.ref, d})
+	} else if r.inAlter(d.Span) && !r.c.early {
+		r.c.warnings = append(r.c.warnings, finding{r.c.touched[r.e.ref], r.e.ref, d})
 	}
 }
+
+// inAlter reports whether span points into the ALTER that last changed the definition.
+func (r *report) inAlter(span fault.Span) bool { return r.e.altered && span.Offset > 0 }
 
 // name tells a defect at the definition's name.
 func (r *report) name() fault.Span { return r.e.def.Head().Name.Span }

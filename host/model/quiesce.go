@@ -2,7 +2,10 @@
 
 package model
 
-import "github.com/nervix-go/nervix/host/nspl/ast"
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
 
 // Level is how much of a running domain must be quiet before a change takes effect (nspl 2.6). Greater levels include smaller ones.
 type Level = ast.Level
@@ -14,9 +17,11 @@ const (
 	LevelDomainPause = ast.DomainPause
 )
 
-// levelOf is the level of one changed definition; old is nil for a new one.
-func levelOf(old, next ast.Definition) Level {
-	if old == nil || fixedShape(old) == fixedShape(next) {
+// level returns the pause that the changes need for one object. It follows from the difference
+// between the definitions, not from the statements that produced it.
+func (c *candidate) level(ref ident.Ref, effect Effect) Level {
+	old, next := c.base.Find(ref), c.now.Find(ref)
+	if old == nil || effect != Paused && effect != Rebuilt {
 		return LevelDynamic
 	}
 	kind := ast.KindOf(next.DefKind())

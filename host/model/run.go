@@ -56,10 +56,10 @@ func mendable(d fault.Diagnostic) bool {
 	return d.Code == fault.ResolveUnknown || d.Code != fault.ObjectExists && len(d.Related) > 0
 }
 
-// Effects yields what the last Add touched, with the effect that the whole run has on it.
-func (r *Run) Effects(yield func(ident.Ref, Effect) bool) {
+// Levels yields what the last Add touched, with the pause that the whole run needs for it.
+func (r *Run) Levels(yield func(ident.Ref, Level) bool) {
 	for _, ref := range r.c.recent {
-		if !yield(ref, r.c.effect(ref)) {
+		if !yield(ref, r.c.level(ref, r.c.effect(ref))) {
 			return
 		}
 	}

@@ -60,6 +60,11 @@ func writeShape(b *strings.Builder, v reflect.Value) {
 }
 
 func writeStruct(b *strings.Builder, v reflect.Value) {
+	if v.CanInterface() {
+		if n := normalized(v.Interface()); n != nil {
+			v = reflect.ValueOf(n)
+		}
+	}
 	t := v.Type()
 	b.WriteString(t.Name() + "{")
 	for i := range t.NumField() {

@@ -80,7 +80,7 @@ func TestTreesTheParserRefuses(t *testing.T) {
 		{"ALTER to 0", []ast.Statement{
 			&ast.CreateSchema{Create: named("s"), Fields: []ast.FieldDecl{field("a", text)}},
 			&ast.CreateRelay{Create: named("r"), Schema: ast.Ident{Name: "s"}, Capacity: ast.Uint{Value: 1}},
-			&ast.AlterRelay{Name: ast.Ident{Name: "r"}, Ops: []ast.RelayOp{&ast.SetCapacity{}}},
+			&ast.Alter{Kind: ident.KindRelay, Name: ast.Ident{Name: "r"}, Ops: []ast.AlterOp{{Verb: ast.SetCapacity, Value: ast.Uint{}}}},
 		}, fault.ModelRange, "1..18446744073709551615 batches"},
 		{"empty path", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: ast.ClientFile, Config: root()},

@@ -26,10 +26,9 @@ type openRun struct {
 	existed []bool
 	// settled counts the statements up to the last with which the run was complete.
 	settled int
-	// What the run does to a domain that runs.
-	effects map[ident.Ref]model.Effect
-	counts  [model.Dropped + 1]int
-	dropped []ident.Ref // processors; some may have come back
+	// levels has the pause for each touched object, and counts the number of objects per level.
+	levels map[ident.Ref]model.Level
+	counts [model.LevelDomainPause + 1]int
 }
 
 // Queued is what is known of a statement when it is queued. COMMIT judges it again.
@@ -111,7 +110,7 @@ func (t *Draft) finish(s Step) (Step, Findings) {
 
 func (t *Draft) extend(s Step) (q Queued, settled Step, bad Findings) {
 	if t.run == nil {
-		t.run = &openRun{Step: Step{First: s.First}, check: model.NewRun(t.at.Catalog, t.at.pace()), effects: map[ident.Ref]model.Effect{}}
+		t.run = &openRun{Step: Step{First: s.First}, check: model.NewRun(t.at.Catalog, t.at.pace()), levels: map[ident.Ref]model.Level{}}
 	}
 	r, now := t.run, t.at
 	now.Catalog = r.check.Catalog()
@@ -125,36 +124,27 @@ func (t *Draft) extend(s Step) (q Queued, settled Step, bad Findings) {
 	}
 	q = Queued{Statement: s.Statements[0], Resolved: s.Resolved, Existed: added.Existed[0], Notice: added.Notices[0], Level: t.level, Lack: r.check.Lack()}
 	if now.Running {
-		r.countEffects()
+		q.Level = max(q.Level, r.updateLevel())
 	}
-	switch {
-	case q.Lack != "":
+	if q.Lack != "" {
 		return q, settled, nil
-	case r.counts[model.Rebuilt] > 0:
-		return q, settled, now.needsStop(s)
-	case len(r.dropped) > 0: // the run may still create it again (G-078)
-		q.Lack, q.Level = now.misses(r.dropped[0].Name), model.LevelEntityPause
-		return q, settled, nil
-	case r.counts[model.Paused] > 0:
-		q.Level = model.LevelEntityPause
 	}
 	settled = Step{First: r.First + r.settled, Statements: now.expand(r.Statements[r.settled:]), After: now}
 	settled.Change.Existed, r.settled = slices.Clip(r.existed[r.settled:]), len(r.Statements)
 	return q, settled, nil
 }
 
-func (r *openRun) countEffects() {
-	for ref, effect := range r.check.Effects {
-		if effect == model.Dropped && ref.Kind == ident.KindWASM {
-			r.dropped = append(r.dropped, ref)
-		} else if effect == model.Dropped {
-			effect = model.Rebuilt
-		}
-		r.counts[r.effects[ref]]--
-		r.counts[effect]++
-		r.effects[ref] = effect
+// updateLevel accounts for the last statement and returns the level of the run. The level can fall,
+// because a statement may undo an earlier one.
+func (r *openRun) updateLevel() model.Level {
+	for ref, level := range r.check.Levels {
+		r.counts[r.levels[ref]]--
+		r.counts[level]++
+		r.levels[ref] = level
 	}
-	for len(r.dropped) > 0 && r.effects[r.dropped[0]] != model.Dropped {
-		r.dropped = r.dropped[1:]
+	level := model.LevelDomainPause
+	for level > model.LevelDynamic && r.counts[level] == 0 {
+		level--
 	}
+	return level
 }

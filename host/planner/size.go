@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
@@ -44,4 +45,22 @@ func shownBytes(p model.Put) int {
 		size += 2 * (len(used.Kind.String()) + len(used.Name) + len(`" ",`))
 	}
 	return size
+}
+
+// unparsable rejects an altered definition that could be stored but not read back. Repeated ALTERs
+// can grow a definition beyond the parser's limits for one statement.
+func (s Step) unparsable() Findings {
+	checked := map[ast.Definition]bool{}
+	for operation, def := range s.Definitions {
+		alter, ok := s.Statements[operation-s.First].(*ast.Alter)
+		if !ok || checked[def] {
+			continue
+		}
+		checked[def] = true
+		if _, bad := parse.Statement(print.Statement(def)); len(bad) > 0 {
+			bad[0].Span, bad[0].Message = alter.Span, "the altered definition is invalid: "+bad[0].Message
+			return At(operation, bad[:1])
+		}
+	}
+	return nil
 }

@@ -30,14 +30,42 @@ type Step struct {
 // Last is the operation number of the last statement.
 func (s Step) Last() int { return s.First + len(s.Statements) - 1 }
 
-// Bringing is the last operation of the step that creates an object; Last if none does.
+// Bringing returns the last operation of the step that creates or alters an object, or Last if none
+// does.
 func (s Step) Bringing(ref ident.Ref) int {
-	for i, stmt := range slices.Backward(s.Statements) {
-		if def, ok := stmt.(ast.Definition); ok && s.After.Catalog.Ref(def) == ref {
-			return s.First + i
+	last := s.Last()
+	for operation, def := range s.Definitions {
+		if s.After.Catalog.Ref(def) == ref {
+			last = operation
 		}
 	}
-	return s.Last()
+	return last
+}
+
+// Definitions yields each CREATE and ALTER of a planned step by operation number. For an ALTER it
+// yields the object's definition after the step, unless the step drops it.
+func (s Step) Definitions(yield func(int, ast.Definition) bool) {
+	for i, stmt := range s.Statements {
+		def, _ := stmt.(ast.Definition)
+		if a, ok := stmt.(*ast.Alter); ok {
+			def = s.After.Catalog.Find(ident.Ref{Kind: a.Kind, Name: a.Name.Name})
+		}
+		if def != nil && !yield(s.First+i, def) {
+			return
+		}
+	}
+}
+
+// NeedsLiveChange reports whether the step changes a running domain in a way that version 0.2 cannot.
+func (s Step) NeedsLiveChange() bool {
+	return s.Before.Running && len(s.Change.Puts)+len(s.Change.Drops) > 0 && !s.Change.Legacy
+}
+
+// NeedsDrain reports whether operators must drain before the step is committed. Dropping an
+// operator is DYNAMIC, but the operator first delivers the rows that it holds.
+func (s Step) NeedsDrain() bool {
+	isOperator := func(ref ident.Ref) bool { return ast.KindOf(ref.Kind) != nil }
+	return s.Before.Running && (s.Level > model.LevelDynamic || slices.ContainsFunc(s.Change.Drops, isOperator))
 }
 
 // ofRun says whether a statement commits together with its like. CREATE RESOURCE does not (nspl 2.2).
@@ -54,13 +82,9 @@ func Cut(stmts []ast.Statement) (steps []Step) {
 	return steps
 }
 
-// Change plans a CREATE, ALTER, REBIND or DROP outside a transaction, as operation 1.
+// Change plans a statement outside a transaction, as operation 1.
 func (d Domain) Change(stmt ast.Statement) (Step, Findings) {
-	s, bad := d.Plan(Step{First: 1, Statements: []ast.Statement{stmt}}, nil)
-	if len(bad) > 0 && bad[0].Code == fault.DomainRunning {
-		bad[0].Message = "domain " + string(d.Stored.Name) + " runs, and this change needs it stopped"
-	}
-	return s, bad
+	return d.Plan(Step{First: 1, Statements: []ast.Statement{stmt}}, nil)
 }
 
 // Batch plans a transaction as COMMIT would apply it. With findings, the last step is the one that was refused.
@@ -101,11 +125,9 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 	}
 	s.Change, s.After.Catalog = *change, change.Catalog
 	s.Statements = s.After.expand(s.Statements)
-	if d.Running && !change.Live {
-		return s, d.needsStop(s)
-	}
-	if d.Running && slices.ContainsFunc(change.Puts, func(p model.Put) bool { return p.Pauses }) {
-		s.Level = model.LevelEntityPause
+	s.Level = change.Level(d.Running)
+	if bad := s.unparsable(); len(bad) > 0 {
+		return s, bad
 	}
 	return s, s.oversized()
 }
@@ -121,25 +143,10 @@ func (s Step) locate(diagnostics fault.Diagnostics, at []int) Findings {
 	return list
 }
 
-func (d Domain) needsStop(s Step) Findings {
-	why := d.runs("this change needs it stopped")
-	if drops := s.Change.Drops; len(drops) > 0 && drops[0].Kind == ident.KindWASM {
-		why = d.misses(drops[0].Name)
-	}
-	return refusal(s.Last(), fault.StagePlan, fault.DomainRunning, s.Statements[len(s.Statements)-1].Where(), why)
-}
-
-func (d Domain) runs(why string) string {
-	return "domain " + string(d.Stored.Name) + " runs at this point, and " + why
-}
-
-func (d Domain) misses(processor ident.Name) string {
-	return d.runs(ident.Ref{Kind: ident.KindWASM, Name: processor}.String() + " is not created again")
-}
-
 // Mutation is the command that stores a planned change in d, as texts of a grammar version. The caller places the new runtime nodes.
 func (s Step) Mutation(d *registry.Domain, grammar uint32) (m *registry.MutateModels, unplaced []registry.Key) {
 	m = &registry.MutateModels{Domain: d.Name, Base: d.Model, Drops: keys(s.Change.Drops), Binds: slices.Clone(s.Binds)}
+	m.Live = s.NeedsLiveChange()
 	for _, r := range s.Change.Renewals {
 		m.Renew = append(m.Renew, registry.Renewal(r))
 	}
@@ -175,4 +182,25 @@ func (s Step) Replaced() []registry.Key {
 		}
 	}
 	return keys(refs)
+}
+
+// Targets returns the objects that one of the step's statements acts on. Their domain may be empty.
+func (s Step) Targets(stmt ast.Statement) []ident.Ref {
+	switch one := stmt.(type) {
+	case ast.Definition:
+		return []ident.Ref{s.Before.Catalog.Ref(one)}
+	case *ast.Alter:
+		return []ident.Ref{{Kind: one.Kind, Name: one.Name.Name}}
+	case *ast.Drop:
+		return []ident.Ref{{Kind: one.Kind, Name: one.Name.Name}}
+	case *ast.ResetState:
+		return []ident.Ref{one.Target()}
+	case *ast.Rebind:
+		refs := []ident.Ref{{Kind: ident.KindResource, Name: one.Resource.Name}}
+		for _, u := range s.After.Usages(one) {
+			refs = append(refs, StatefulOperator("", u.Name))
+		}
+		return refs
+	}
+	return []ident.Ref{{Kind: ident.KindDomain, Name: s.Before.Catalog.Domain}}
 }

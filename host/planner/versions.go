@@ -56,7 +56,7 @@ func (d Domain) bind(s Step, frozen []registry.Frozen) (_ Step, bad Findings) {
 		case *ast.Rebind:
 			bound := *one
 			bad, s.Statements[i] = append(bad, b.pin(one.Resource, &bound.Version, s.First+i)...), &bound
-		case *ast.AlterWASM:
+		case *ast.Alter:
 			bound := *one
 			bad, s.Statements[i] = append(bad, b.pinOperations(&bound, s.First+i)...), &bound
 		}
@@ -66,13 +66,12 @@ func (d Domain) bind(s Step, frozen []registry.Frozen) (_ Step, bad Findings) {
 }
 
 // pinOperations gives s operations of its own, with their versions pinned.
-func (b *binder) pinOperations(s *ast.AlterWASM, operation int) (bad Findings) {
+func (b *binder) pinOperations(s *ast.Alter, operation int) (bad Findings) {
 	s.Ops = slices.Clone(s.Ops)
 	for i, op := range s.Ops {
-		if set, binds := op.(*ast.SetResource); binds {
-			bound := *set
-			bad = append(bad, b.pin(set.Resource, &bound.Version, operation)...)
-			s.Ops[i] = &bound
+		if module, binds := op.Value.(ast.ModuleRef); binds {
+			bad = append(bad, b.pin(module.Resource, &module.Version, operation)...)
+			s.Ops[i].Value = module
 		}
 	}
 	return bad

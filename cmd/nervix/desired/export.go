@@ -21,6 +21,8 @@ type Actual struct {
 	Running, Started bool
 	// Halted says that it counts as running, and only a STOP and a START will make it move.
 	Halted bool
+	// NoLiveChanges is set if some node runs version 0.2, which needs a STOP for most changes.
+	NoLiveChanges bool
 	// Definitions stand after what they name.
 	Definitions []ast.Definition
 	// Versions are the completed ones of each resource, ascending.

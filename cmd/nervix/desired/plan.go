@@ -4,6 +4,7 @@ package desired
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
 // Action is what happens to an object.
@@ -26,6 +26,7 @@ const (
 	Send    Action = "upload"
 	Start   Action = "start"
 	Stop    Action = "stop"
+	Pause   Action = "pause"
 	Keep    Action = "keep"
 	Reset   Action = "reset"
 	Grant   Action = "grant"
@@ -64,6 +65,8 @@ type Plan struct {
 	Transaction []Operation
 	// Kept are objects that stay although the text lacks them.
 	Kept []Step
+	// Warnings are likely mistakes in the definitions that change.
+	Warnings fault.Diagnostics
 }
 
 type planning struct {
@@ -100,6 +103,7 @@ func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 		return Plan{}, p.blameKept(defects)
 	}
 	p.transaction(candidate)
+	p.Warnings = candidate.Warnings
 	return p.Plan, nil
 }
 
@@ -174,7 +178,7 @@ func (p *planning) differing() (changes []ast.Statement) {
 		switch old := p.stored[keyOf(def)]; {
 		case old == nil:
 			changes = append(changes, def)
-		case print.Statement(old) != print.Statement(def):
+		case !model.Equivalent(old, def):
 			changes = append(changes, dropping(keyOf(def), def.Head().Name.Span), def)
 		}
 	}
@@ -189,7 +193,7 @@ func (p *planning) equalButHidden(client *ast.CreateClient) bool {
 	}
 	seen := *client
 	seen.Config = client.Config.WithoutSecrets(client.DefName(), old.Terms().Client)
-	return print.Statement(&seen) == print.Statement(old)
+	return model.Equivalent(&seen, old)
 }
 
 // describe gives a client of the text the descriptor that the node would.
@@ -197,7 +201,7 @@ func (p *planning) describe(client *ast.CreateClient) {
 	bound, unknown := p.have.Connectors.Describe(client)
 	client.Descriptor = bound.Descriptor
 	switch old, _ := p.stored[keyOf(client)].(*ast.CreateClient); {
-	case old == nil || print.Statement(old) != print.Statement(client):
+	case old == nil || !model.Equivalent(old, client):
 		p.defects = append(p.defects, unknown...)
 	case unknown == nil && old.Terms().Stored() != client.Terms().Stored():
 		p.outdated = append(p.outdated, dropping(keyOf(client), client.Name.Span), client)
@@ -220,12 +224,18 @@ func (p *planning) blameKept(defects fault.Diagnostics) fault.Diagnostics {
 func (p *planning) transaction(c *model.Candidate) {
 	start, starts := p.want.lifecycle.(*ast.Start)
 	runs := starts || p.want.lifecycle == nil && p.have.Running
-	stops := p.have.Running && (p.have.Halted || !runs || !c.Live)
+	stops := p.have.Running && (p.have.Halted || !runs || p.have.NoLiveChanges && !c.Legacy)
 	if stops {
 		p.do(Step{Action: Stop, Kind: ident.KindDomain, Name: p.want.Name}, &ast.Stop{})
+	} else if p.have.Running {
+		p.pauses(c)
+	}
+	losses := map[ident.Ref]string{}
+	for _, loss := range c.StateLosses() {
+		losses[loss.Ref] = loss.Reason
 	}
 	for _, ref := range slices.Backward(c.Drops) {
-		p.do(Step{Action: Drop, Kind: ref.Kind, Name: ref.Name}, dropping(key{ref.Kind, ref.Name}, fault.Span{}))
+		p.do(Step{Action: Drop, Kind: ref.Kind, Name: ref.Name, Note: losses[ref]}, dropping(key{ref.Kind, ref.Name}, fault.Span{}))
 	}
 	// What is dropped and created in one transaction is one modification, and so keeps its position. All drops come first, so that no
 	// definition is ever judged against one that is about to go.
@@ -237,8 +247,11 @@ func (p *planning) transaction(c *model.Candidate) {
 	for _, put := range c.Puts {
 		p.put(put)
 	}
-	for _, r := range c.Renewals {
-		p.Changes = append(p.Changes, Step{Action: Reset, Kind: ident.KindWASM, Name: r.Processor, Note: "its guests begin anew, because their module or a schema changes"})
+	for _, loss := range c.StateLosses() {
+		if c.Catalog.Find(loss.Ref) != nil {
+			note := "its state is discarded, because " + loss.Reason
+			p.Changes = append(p.Changes, Step{Action: Reset, Kind: loss.Ref.Kind, Name: loss.Ref.Name, Note: note})
+		}
 	}
 	if !runs || p.have.Running && !stops {
 		return
@@ -253,15 +266,37 @@ func (p *planning) transaction(c *model.Candidate) {
 	p.do(step, start)
 }
 
+// pauses names what stops while a running domain is changed.
+func (p *planning) pauses(c *model.Candidate) {
+	level := c.Level(true)
+	for _, put := range c.Puts {
+		switch {
+		case put.Level < level:
+		case level == model.LevelEntityPause:
+			p.Changes = append(p.Changes, Step{Action: Pause, Kind: put.Ref.Kind, Name: put.Ref.Name, Note: level.String()})
+		case level == model.LevelDomainPause:
+			note := fmt.Sprintf("%s, because %s %s changes", level, put.Ref.Kind, put.Ref.Name)
+			p.Changes = append(p.Changes, Step{Action: Pause, Kind: ident.KindDomain, Name: p.want.Name, Note: note})
+			return
+		}
+	}
+}
+
 func (p *planning) put(put model.Put) {
 	k := keyOf(put.Definition)
 	step, statement := creation(p.written[k]), ast.Statement(put.Definition)
+	if k.kind != ident.KindWASM && !p.have.NoLiveChanges {
+		// The node fills in the same defaults, and its errors then point into the user's text. A WASM
+		// processor is sent with the version that the plan chose.
+		statement = p.written[k]
+	}
 	switch {
 	case k.kind == ident.KindResource:
 		return // planned with the containers
 	case put.CapacityOnly:
 		relay := put.Definition.(*ast.CreateRelay)
-		step.Action, statement = Alter, &ast.AlterRelay{Name: relay.Name, Ops: []ast.RelayOp{&ast.SetCapacity{Capacity: relay.Capacity}}}
+		ops := []ast.AlterOp{{Verb: ast.SetCapacity, Value: relay.Capacity}}
+		step.Action, statement = Alter, &ast.Alter{Kind: k.kind, Name: relay.Name, Ops: ops}
 	case put.Pauses:
 		step.Action, statement = Alter, alteration(put.Definition.(*ast.CreateWASM))
 	case p.stored[k] != nil:

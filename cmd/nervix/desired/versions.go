@@ -73,10 +73,13 @@ func (p *planning) bind(written *ast.CreateWASM) *ast.CreateWASM {
 	return &bound
 }
 
-// alteration sets all that ALTER can set of a processor.
-func alteration(p *ast.CreateWASM) *ast.AlterWASM {
-	return &ast.AlterWASM{Name: p.Name, Ops: []ast.WASMOp{
-		&ast.SetResource{Resource: p.Resource, Version: p.Version, File: p.File}, &ast.SetMaxFuel{Fuel: p.MaxFuel},
-		&ast.SetMaxMemory{Memory: p.MaxMemory}, &ast.SetRejectedState{Policy: p.OnRejected}, &ast.SetGlobalError{Policy: p.OnGlobal.Policy},
+// alteration returns an ALTER that sets the module, limits and policies of p.
+func alteration(p *ast.CreateWASM) *ast.Alter {
+	return &ast.Alter{Kind: p.Kind, Name: p.Name, Ops: []ast.AlterOp{
+		{Verb: ast.SetResource, Value: ast.ModuleRef{Resource: p.Resource, Version: p.Version, File: p.File}},
+		{Verb: ast.SetMaxFuel, Value: p.MaxFuel},
+		{Verb: ast.SetMaxMemory, Value: p.MaxMemory},
+		{Verb: ast.SetRejectedState, Value: p.OnRejected},
+		{Verb: ast.SetGlobalError, Value: p.OnGlobal.Policy},
 	}}
 }

@@ -31,14 +31,22 @@ const (
 func (v *Validator) checkCycles(s planner.Step) planner.Findings {
 	own := s.After.Catalog
 	var nodes []ident.Ref
-	for i, stmt := range slices.Backward(s.Statements) {
-		if def, ok := stmt.(ast.Definition); ok && !s.Change.Existed[i] && def.DefKind().Runtime() && def.DefKind() != ident.KindRelay {
+	_, allSources := s.Statements[0].(*ast.Start)
+	for operation, def := range s.Definitions {
+		switch {
+		case s.Change.Existed[operation-s.First]:
+		case ast.KindOf(def.DefKind()) != nil:
 			nodes = append(nodes, own.Ref(def))
+		case def.DefKind() == ident.KindClient && s.After.Running:
+			allSources = true // a new root moves the files of all its users
 		}
 	}
+	slices.Reverse(nodes) // blame the statement that closes the cycle
 	budget := budgetPerOperator * min(len(nodes), maxBudgetOperators)
-	if _, start := s.Statements[0].(*ast.Start); start {
+	if allSources || s.After.Running {
 		budget = math.MaxInt
+	}
+	if allSources {
 		for def := range own.OfKind(ident.KindIngestor) {
 			nodes = append(nodes, own.Ref(def))
 		}

@@ -7,6 +7,7 @@
 package preflight
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -142,6 +143,40 @@ func (v *Validator) Queue(d *registry.Domain, t *registry.Transaction, stmts []a
 	}, nil
 }
 
+// Preview plans an open transaction and any further statements, without asking a node. It returns
+// all steps, including those after an incomplete one.
+func (v *Validator) Preview(d *registry.Domain, t *registry.Transaction, more ...ast.Statement) ([]planner.Step, planner.Findings) {
+	at, stmts, unreadable := v.transaction(d, t)
+	stmts = append(stmts, more...)
+	steps := planner.Cut(stmts)
+	if len(unreadable) > 0 {
+		return steps, planner.At(1, unreadable)
+	}
+	planned, bad := at.Batch(stmts)
+	copy(steps, planned)
+	for i := 0; i < len(planned) && len(bad) == 0; i++ {
+		bad = v.checkWriters(planned[i])
+	}
+	return steps, bad
+}
+
+// Explain returns the step that stmt would be part of. t is the session's transaction, or nil.
+// rejected is why the statement would fail, and incomplete is what later statements of t would have
+// to fix.
+func (v *Validator) Explain(
+	d *registry.Domain, t *registry.Transaction, stmt ast.Statement,
+) (s planner.Step, incomplete planner.Findings, rejected fault.Diagnostics) {
+	if t == nil {
+		s, rejected = v.Change(d, stmt)
+		return s, nil, rejected
+	}
+	if _, _, rejected = v.Queue(d, t, []ast.Statement{stmt}); len(rejected) > 0 {
+		return s, nil, rejected
+	}
+	steps, incomplete := v.Preview(d, t, stmt)
+	return steps[len(steps)-1], incomplete, nil
+}
+
 // Sweep evicts dropped domains and finished transactions from the caches.
 func (v *Validator) Sweep() {
 	state := v.State()
@@ -169,20 +204,42 @@ func (v *Validator) Check(steps ...planner.Step) planner.Findings {
 	return nil
 }
 
-// CheckNode runs only the Checker.
+// CheckNode runs only the Checker. An error in a client is reported once, not again for each
+// ingestor and emitter that uses it.
 func (v *Validator) CheckNode(s planner.Step) planner.Findings {
 	var uses []Use
-	for i, stmt := range s.Statements {
-		switch stmt.(type) {
-		case *ast.CreateClient, *ast.CreateIngestor, *ast.CreateEmitter:
-			def := stmt.(ast.Definition)
-			uses = append(uses, Use{s.First + i, def, s.After.Catalog.Client(def)})
+	clients := map[int]*ast.CreateClient{} // by operation
+	for operation, def := range s.Definitions {
+		if c, _ := ast.ConnectionOf(def); c != nil || def.DefKind() == ident.KindClient {
+			clients[operation] = s.After.Catalog.Client(def)
+			uses = append(uses, Use{operation, def, clients[operation]})
 		}
 	}
 	if len(uses) == 0 {
 		return nil
 	}
-	return v.Checker.Check(s.After.Catalog.Domain, uses)
+	type cause struct {
+		client  ident.Name
+		message string
+	}
+	seen := map[cause]bool{}
+	return locateAlters(s, slices.DeleteFunc(v.Checker.Check(s.After.Catalog.Domain, uses), func(f planner.Finding) bool {
+		c := cause{cmp.Or(clients[f.Operation], &ast.CreateClient{}).DefName(), f.Message}
+		repeated := seen[c]
+		seen[c] = true
+		return repeated
+	}))
+}
+
+// locateAlters moves the findings about altered definitions to their ALTER statements. The spans of
+// such a definition may be empty or belong to another request.
+func locateAlters(s planner.Step, findings planner.Findings) planner.Findings {
+	for i, f := range findings {
+		if alter, ok := s.Statements[f.Operation-s.First].(*ast.Alter); ok {
+			findings[i].Span = alter.Span
+		}
+	}
+	return findings
 }
 
 // others returns the catalogs of all other domains, running or not. An unreadable one is empty.
@@ -202,8 +259,8 @@ func (v *Validator) others(s planner.Step) (list []catalog.Catalog) {
 // so.
 func (v *Validator) checkWriters(s planner.Step) (bad planner.Findings) {
 	others := sync.OnceValue(func() []catalog.Catalog { return v.others(s) })
-	for i, stmt := range s.Statements {
-		e, emits := stmt.(*ast.CreateEmitter)
+	for operation, def := range s.Definitions {
+		e, emits := def.(*ast.CreateEmitter)
 		if !emits {
 			continue
 		}
@@ -221,11 +278,11 @@ func (v *Validator) checkWriters(s planner.Step) (bad planner.Findings) {
 				d := fault.At(fault.StagePlan, fault.ModelWriter, e.Sink.Where(),
 					"EMITTER "+string(writer.Name)+" of domain "+string(writer.Domain)+" writes "+what+" already", "give each emitter its own path")
 				d.Related = []ident.Ref{writer}
-				bad = append(bad, planner.Finding{Operation: s.First + i, Diagnostic: d})
+				bad = append(bad, planner.Finding{Operation: operation, Diagnostic: d})
 			}
 		}
 	}
-	return bad
+	return locateAlters(s, bad)
 }
 
 // otherSpelling converts a relative path to an absolute one and vice versa.

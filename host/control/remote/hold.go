@@ -48,13 +48,15 @@ type holdRequest struct {
 	Reset   string
 	Level   model.Level
 	Objects []registry.Key
+	Puts    []registry.Put
 	Modules map[ident.Name]model.Module
 }
 
 // change returns the change to quiesce for. A leader of version 0.2 sends only Modules.
 func (e holdRequest) change() operator.Change {
-	c := operator.Change{Domain: e.Domain, Level: max(e.Level, model.LevelEntityPause), Objects: e.Objects, Modules: e.Modules}
+	c := operator.Change{Domain: e.Domain, Level: e.Level, Objects: e.Objects, Puts: e.Puts, Modules: e.Modules}
 	if len(c.Objects) == 0 {
+		c.Level = model.LevelEntityPause
 		for _, name := range slices.Sorted(maps.Keys(e.Modules)) {
 			c.Objects = append(c.Objects, registry.Key{Kind: planner.StatefulOperator(e.Domain, name).Kind, Name: name})
 		}
@@ -90,7 +92,7 @@ func (t *term) Quiesce(_ context.Context, c operator.Change) (resume func(), err
 	ctx, cancel := osclock.WithTimeout(t.ctx, control.DrainTimeout+responseGrace)
 	defer cancel()
 	held, err := t.hold(ctx, holdRequest{
-		domainAt: domainAt{Domain: c.Domain}, Level: c.Level, Objects: c.Objects, Modules: c.Modules,
+		domainAt: domainAt{Domain: c.Domain}, Level: c.Level, Objects: c.Objects, Puts: c.Puts, Modules: c.Modules,
 	})
 	return held.Resume, err
 }

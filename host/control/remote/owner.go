@@ -5,6 +5,7 @@ package remote
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -34,7 +35,7 @@ type domainAt struct {
 	Revision ident.Revision
 }
 
-type readyRequest struct {
+type generationAt struct {
 	domainAt
 	Generation ident.Generation
 }
@@ -46,7 +47,8 @@ type inspectRequest struct {
 
 var (
 	installedRPC = rpc[domainAt, nothing]{"installed", (*Node).installed}
-	readyRPC     = rpc[readyRequest, nothing]{"ready", (*Node).ready}
+	readyRPC     = rpc[generationAt, nothing]{"ready", (*Node).ready}
+	stopErrorRPC = rpc[generationAt, string]{"stop-error", (*Node).stopError}
 	inspectRPC   = rpc[inspectRequest, control.Inspection]{"inspect", (*Node).inspect}
 )
 
@@ -156,16 +158,35 @@ func (n *Node) installed(ctx context.Context, at domainAt) (nothing, error) {
 
 // Ready implements control.Term.
 func (t *term) Ready(ctx context.Context, domain ident.Domain, g ident.Generation) error {
-	_, err := readyRPC.callOwner(ctx, t.n, domain, func(at domainAt) readyRequest { return readyRequest{at, g} })
+	_, err := readyRPC.callOwner(ctx, t.n, domain, func(at domainAt) generationAt { return generationAt{at, g} })
 	return err
 }
 
-func (n *Node) ready(ctx context.Context, s readyRequest) (nothing, error) {
+func (n *Node) ready(ctx context.Context, s generationAt) (nothing, error) {
 	_, err := n.installed(ctx, s.domainAt)
 	if err == nil {
 		err = n.cfg.Control.Installer.Ready(ctx, s.Domain, s.Generation)
 	}
 	return nothing{}, cmp.Or(n.checkOwned(s.Domain), err)
+}
+
+// StopError implements control.Term. An owner that is unreachable or runs version 0.2 reports nothing.
+func (t *term) StopError(domain ident.Domain, g ident.Generation) error {
+	owner, _ := t.n.owner(t.State(), domain)
+	up := func() bool { return owner == t.n.self || t.n.cfg.Liveness.Health(owner).Up }
+	if why, _ := stopErrorRPC.call(t.ctx, t.n, owner, generationAt{domainAt{Domain: domain}, g}, up); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}
+
+func (n *Node) stopError(_ context.Context, at generationAt) (string, error) {
+	if f := n.cfg.Control.StopError; f != nil {
+		if err := f(at.Domain, at.Generation); err != nil {
+			return err.Error(), nil
+		}
+	}
+	return "", nil
 }
 
 // Inspect implements control.Cluster.

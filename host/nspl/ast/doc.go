@@ -10,7 +10,7 @@
 // Clauses that may be left out are pointers, nil interfaces or empty slices; clauses with a written default hold the default. What tells
 // two definitions apart is everything but the spans and IfNotExists.
 //
-// The interfaces Statement, Expr, CodecBody and RelayOp are closed: a new form is a new file of this package, one in parse
+// The interfaces Statement, Expr and CodecBody are closed: a new form is a new file of this package, one in parse
 // and one in print.
 //
 // A clause that was left out is zero or has Omitted set. The printer leaves it out too, and

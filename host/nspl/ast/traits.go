@@ -23,8 +23,7 @@ var Rows = []Row{
 	row(ClassModel, write, func(s *CreateIngestor, t *Traits) { s.Source.Connection.traits(t) }),
 	row(ClassModel, write, func(s *CreateEmitter, t *Traits) { s.Sink.Connection.traits(t) }),
 	row[CreateResource](ClassResource, write),
-	row[AlterRelay](ClassModel, write),
-	row(ClassModel, write, data[AlterWASM]),
+	row(ClassModel, write, (*Alter).traits),
 	row(ClassModel, write, data[Rebind]),
 	row(ClassModel, write, (*Drop).byKind),
 	row(ClassReset, write, data, func(s *ResetState, t *Traits) { t.Domain = s.Domain.Name }),
@@ -44,6 +43,10 @@ var Rows = []Row{
 	row(ClassRead, read, func(s *ShowIngestors, t *Traits) { t.Format = &s.Format }).words("SHOW INGESTORS"),
 	row(ClassRead, read, global, func(s *ShowClusterStatus, t *Traits) { t.Format = &s.Format }).words("SHOW CLUSTER STATUS"),
 	row(ClassRead, login, global[ShowGrants], data).words("SHOW GRANTS"),
+	// The control plane checks the privileges of the explained statement and of the transaction.
+	row(ClassRead, login, func(s *Explain, t *Traits) { t.Format = &s.Format }),
+	row(ClassRead, login, global, func(s *DescribeTransaction, t *Traits) { t.Format = &s.Format }),
+	row(ClassRead, login, global, func(s *ShowTransactions, t *Traits) { t.Format = &s.Format }).words("SHOW TRANSACTIONS"),
 }
 
 func global[S any](_ *S, t *Traits) { t.Global = true }

@@ -87,18 +87,14 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 		}
 		return s
 	},
-	"alter wasm processor": alterWASM,
+	"alter":                alter,
 	"rebind":               rebind,
 	"reset":                reset,
-	"alter relay": func(t *rapid.T) ast.Statement {
-		a := &ast.AlterRelay{Name: name(t)}
-		for range rapid.IntRange(1, 3).Draw(t, "ops") {
-			a.Ops = append(a.Ops, &ast.SetCapacity{Capacity: count(t)})
-		}
-		return a
-	},
-	"drop":        func(t *rapid.T) ast.Statement { return &ast.Drop{Kind: kind(t, ident.KindUser), Name: name(t)} },
-	"show create": func(t *rapid.T) ast.Statement { return &ast.ShowCreate{Kind: kind(t, ident.KindRelay), Name: name(t)} },
+	"explain":              func(t *rapid.T) ast.Statement { return &ast.Explain{Statement: alter(t), Format: format(t)} },
+	"describe transaction": describeTransaction,
+	"show transactions":    func(t *rapid.T) ast.Statement { return &ast.ShowTransactions{Format: format(t)} },
+	"drop":                 func(t *rapid.T) ast.Statement { return &ast.Drop{Kind: kind(t, ident.KindUser), Name: name(t)} },
+	"show create":          func(t *rapid.T) ast.Statement { return &ast.ShowCreate{Kind: kind(t, ident.KindRelay), Name: name(t)} },
 	"show ingestors": func(t *rapid.T) ast.Statement {
 		return &ast.ShowIngestors{Format: format(t)}
 	},
@@ -394,14 +390,6 @@ func messagePolicy(t *rapid.T) ast.MessagePolicy {
 
 func generalPolicy(t *rapid.T) ast.GeneralPolicy {
 	return ast.GeneralPolicy{Policy: ast.Policy(rapid.IntRange(0, 1).Draw(t, "policy"))}
-}
-
-func alterWASM(t *rapid.T) ast.Statement {
-	w := createNode(t, ast.KindOf(ident.KindWASM)).(*ast.CreateWASM)
-	return &ast.AlterWASM{Name: w.Name, Ops: rapid.SliceOfN(rapid.SampledFrom([]ast.WASMOp{
-		&ast.SetMaxFuel{Fuel: w.MaxFuel}, &ast.SetMaxMemory{Memory: w.MaxMemory}, &ast.SetRejectedState{Policy: w.OnRejected},
-		&ast.SetGlobalError{Policy: w.OnGlobal.Policy}, &ast.SetResource{Resource: w.Resource, Version: w.Version, File: w.File},
-	}), 1, 6).Draw(t, "ops")}
 }
 
 func rebind(t *rapid.T) ast.Statement {

@@ -92,10 +92,10 @@ func TestReservedRelayNames(t *testing.T) {
 
 func TestAlterRelayKeepsOrder(t *testing.T) {
 	// req: R-016 half: the operations come in written order; applying them belongs to the model
-	alter := mustParse(t, "ALTER RELAY beds SET CAPACITY 8, SET CAPACITY 3").(*ast.AlterRelay)
+	alter := mustParse(t, "ALTER RELAY beds SET CAPACITY 8, SET CAPACITY 3").(*ast.Alter)
 	var got []uint64
 	for _, op := range alter.Ops {
-		got = append(got, op.(*ast.SetCapacity).Capacity.Value)
+		got = append(got, op.Value.(ast.Uint).Value)
 	}
 	if len(got) != 2 || got[0] != 8 || got[1] != 3 {
 		t.Errorf("operations %v, want 8 then 3", got)
@@ -154,8 +154,8 @@ func TestNotInTheLanguageYet(t *testing.T) {
 		"CREATE JUNCTION j FROM a UNBRANCHED TO b WHERE a AS BYTES = b FLUSH IMMEDIATE ON MESSAGE ERROR LOG",
 		"CREATE EMITTER e FROM a TO FILE f PATH 'x' MODE ACK RETRY POLICY BACKOFF 1s MAX 1s ENCODE USING c BATCH MAX MESSAGES 1 MAX SIZE 1KB",
 		"CREATE CLIENT c TYPE KAFKA CONFIG {}",
-		"EXPLAIN DROP RELAY r",
-		"SHOW TRANSACTIONS",
+		"ALTER JUNCTION j SET COLLECT FOR 1s",
+		"ALTER RELAY r DROP MATERIALIZED STATE",
 		"PAUSE",
 	} {
 		if d := mustRefuse(t, src); d.Code != fault.SyntaxUnexpected || len(d.Expected) == 0 {

@@ -7,10 +7,14 @@ import "github.com/nervix-go/nervix/host/nspl/ast"
 // flush parses [FLUSH IMMEDIATE | FLUSH EACH duration MAX BATCH SIZE size].
 func (p *parser) flush() ast.Flush {
 	start := p.tok.Span.Offset
-	f := ast.Flush{}
 	if !p.accept("FLUSH") {
 		return ast.Flush{Omitted: true}
 	}
+	return p.flushBody(start)
+}
+
+// flushBody parses what follows FLUSH.
+func (p *parser) flushBody(start int) (f ast.Flush) {
 	if p.accept("IMMEDIATE") {
 		f.Immediate = true
 	} else {

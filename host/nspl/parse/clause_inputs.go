@@ -12,15 +12,18 @@ func (p *parser) inputs() ast.Inputs {
 	start := p.tok.Span.Offset
 	p.expect("FROM")
 	in := ast.Inputs{}
-	p.list(func() {
-		from := p.tok.Span.Offset
-		one := ast.Input{Relay: p.named(ident.KindRelay)}
-		if p.accept("WHERE") {
-			one.Where = p.expr()
-		}
-		one.Node = p.from(from)
-		in.From = append(in.From, one)
-	})
+	p.list(func() { in.From = append(in.From, p.input()) })
+	in.Node = p.from(start)
+	return in
+}
+
+// input parses relay [WHERE expr].
+func (p *parser) input() ast.Input {
+	start := p.tok.Span.Offset
+	in := ast.Input{Relay: p.named(ident.KindRelay)}
+	if p.accept("WHERE") {
+		in.Where = p.expr()
+	}
 	in.Node = p.from(start)
 	return in
 }

@@ -9,6 +9,11 @@ func (p *parser) timestamp() *ast.Timestamp {
 	if !p.accept("TIMESTAMP") {
 		return nil
 	}
+	return p.timestampBody(start)
+}
+
+// timestampBody parses what follows TIMESTAMP.
+func (p *parser) timestampBody(start int) *ast.Timestamp {
 	t := &ast.Timestamp{}
 	if !p.accept("NOW") {
 		p.expect("AT")

@@ -11,6 +11,9 @@ import (
 var describable = kindTable(describedKinds...)
 
 func parseDescribe(p *parser, start int) ast.Statement {
+	if p.accept("TRANSACTION") {
+		return parseDescribeTransaction(p, start)
+	}
 	for word, hint := range notDescribed {
 		p.note(word, hint)
 	}

@@ -12,9 +12,9 @@ import (
 )
 
 // planned are words of NSPL whose clauses and statements are not part of this version of the language.
-var planned = wordSet(`ARRAY BACKUP BATCH BYTES CBOR AVRO COLLECT DELETE ENDPOINT EXPLAIN
+var planned = wordSet(`ARRAY BACKUP BATCH BYTES CBOR AVRO COLLECT DELETE ENDPOINT
 	HASH INSTANCES INVOKE JSON_EXISTS JSON_VALUE KAFKA LOOKUP MOUNT MQTT NATS POOL RELOCATE
-	RESTORE SIGNALING SUBSCRIPTION TRANSACTION TRANSACTIONS TRY_JSON_VALUE UDF VEC VHOST` + plannedKinds())
+	RESTORE SIGNALING SUBSCRIPTION TRY_JSON_VALUE UDF VEC VHOST` + plannedKinds())
 
 // plannedKinds are the first words of the node kinds that have a number and no row.
 func plannedKinds() (words string) {

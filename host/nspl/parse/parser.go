@@ -29,6 +29,7 @@ type parser struct {
 	depth    int               // nesting of expressions
 	deepest  int               // greatest depth within the current operand, in its printed form
 	nodes    int               // expression nodes
+	altering bool              // the statement is an ALTER
 	secret   bool              // the statement holds a password
 	masked   bool              // a statement with a password was defective: what follows may be a part of it
 
@@ -50,7 +51,7 @@ func (p *parser) begin() {
 	clear(p.offered)
 	clear(p.notes)
 	p.advice, p.listHint, p.name = "", "", ""
-	p.depth, p.nodes = 0, 0
+	p.depth, p.nodes, p.altering = 0, 0, false
 	p.secret, p.tryCast = false, false
 }
 
@@ -85,6 +86,7 @@ func (p *parser) statement() (ast.Statement, *fault.Diagnostic) {
 	complete := false
 	defect := p.attempt(func() {
 		start := p.tok.Span.Offset
+		p.noteUnalterable()
 		stmt = choose(p, statements).parse(p, start)
 		complete = true
 		if !p.atEnd() {
@@ -198,7 +200,7 @@ func (p *parser) spanFrom(start int) fault.Span {
 // list reads items separated by commas.
 func (p *parser) list(item func()) {
 	item()
-	for p.acceptSign(",") {
+	for !p.atNextOperation() && p.acceptSign(",") {
 		item()
 	}
 }

@@ -15,16 +15,15 @@ type statementForm struct {
 }
 
 // statements is the language: one line a statement that has more than keywords. CREATE has a table of its own.
-var statements = withKeywordStatements([]choice[statementForm]{
+var statements = withKeywordStatements(append(alterations(), []choice[statementForm]{
 	{"ALTER CLUSTER", statementForm{parseAlterCluster}},
-	{"ALTER RELAY", statementForm{parseAlterRelay}},
 	{"ALTER USER", statementForm{parseAlterUser}},
-	{"ALTER WASM PROCESSOR", statementForm{parseAlterWASM}},
 	{"CORDON NODE", statementForm{changeNode(ast.CordonNode)}},
 	{"CREATE", statementForm{parseCreate}},
 	{"DESCRIBE", statementForm{parseDescribe}},
 	{"DRAIN NODE", statementForm{changeNode(ast.DrainNode)}},
 	{"DROP", statementForm{parseDrop}},
+	{"EXPLAIN", statementForm{parseExplain}},
 	{"GRANT", statementForm{grant("TO")}},
 	{"INVITE NODE", statementForm{parseInvite}},
 	{"LIST", statementForm{parseList}},
@@ -37,7 +36,7 @@ var statements = withKeywordStatements([]choice[statementForm]{
 	{"UNCORDON NODE", statementForm{changeNode(ast.UncordonNode)}},
 	{"UPLOAD RESOURCE", statementForm{parseUpload}},
 	{"USE", statementForm{parseUse}},
-})
+}...))
 
 // creations lists the objects that can be created: one line a kind, further lines for the words that may stand before it.
 var creations = append([]choice[creation]{

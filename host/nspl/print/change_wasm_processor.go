@@ -2,33 +2,7 @@
 
 package print
 
-import (
-	"fmt"
-	"strconv"
-
-	"github.com/nervix-go/nervix/host/nspl/ast"
-)
-
-func (p *printer) alterWASM(s *ast.AlterWASM) {
-	items := make([]string, len(s.Ops))
-	for i, op := range s.Ops {
-		switch o := op.(type) {
-		case *ast.SetMaxFuel:
-			items[i] = "SET MAX FUEL " + strconv.FormatUint(o.Fuel.Value, 10)
-		case *ast.SetMaxMemory:
-			items[i] = "SET MAX MEMORY " + o.Memory.Text
-		case *ast.SetRejectedState:
-			items[i] = "SET REJECTED STATE " + o.Policy.String()
-		case *ast.SetGlobalError:
-			items[i] = "SET GLOBAL ERROR " + o.Policy.String()
-		case *ast.SetResource:
-			items[i] = "SET RESOURCE " + name(o.Resource) + " " + version(o.Version) + " FILE " + text(o.File.Value)
-		default:
-			panic(fmt.Sprintf("print: no form for %T", op))
-		}
-	}
-	p.list(0, "ALTER WASM PROCESSOR "+name(s.Name), items)
-}
+import "github.com/nervix-go/nervix/host/nspl/ast"
 
 func (p *printer) rebind(s *ast.Rebind) {
 	line := "REBIND RESOURCE " + name(s.Resource) + " TO " + version(s.Version)
@@ -46,7 +20,7 @@ func (p *printer) rebind(s *ast.Rebind) {
 func (p *printer) reset(s *ast.ResetState) {
 	line := "RESET WASM PROCESSOR " + name(s.Name) + " STATE IN DOMAIN " + name(s.Domain) + " FOR " + s.Scope.String()
 	if s.Scope == ast.ResetBranch {
-		line += " { " + bindings(s.Bindings) + " }"
+		line += " { " + p.masked(bindings(s.Bindings)) + " }"
 	}
 	p.line(0, line)
 }

@@ -11,10 +11,7 @@ import (
 func (p *printer) inputs(in ast.Inputs) {
 	items := make([]string, len(in.From))
 	for i, one := range in.From {
-		items[i] = name(one.Relay)
-		if one.Where != nil {
-			items[i] += " WHERE " + Expr(one.Where)
-		}
+		items[i] = input(one)
 	}
 	p.list(2, "FROM", items)
 }
@@ -107,7 +104,7 @@ func (p *printer) route(r ast.Route, family ast.RouteFamily) {
 func (p *printer) configMap(indent int, word string, m ast.Map) {
 	items := make([]string, len(m.Entries))
 	for i, e := range m.Entries {
-		items[i] = text(e.Key.Value) + " = " + literal(e.Value)
+		items[i] = text(e.Key.Value) + " = " + p.masked(literal(e.Value))
 	}
 	switch len(items) {
 	case 0:
@@ -134,4 +131,12 @@ func version(v ast.Version) string {
 		return "VERSION LATEST"
 	}
 	return "VERSION " + strconv.FormatUint(v.Number, 10)
+}
+
+func input(one ast.Input) string {
+	s := name(one.Relay)
+	if one.Where != nil {
+		s += " WHERE " + Expr(one.Where)
+	}
+	return s
 }

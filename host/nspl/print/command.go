@@ -3,25 +3,11 @@
 package print
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
-
-func (p *printer) alterRelay(s *ast.AlterRelay) {
-	items := make([]string, len(s.Ops))
-	for i, op := range s.Ops {
-		switch o := op.(type) {
-		case *ast.SetCapacity:
-			items[i] = "SET CAPACITY " + strconv.FormatUint(o.Capacity.Value, 10)
-		default:
-			panic(fmt.Sprintf("print: no form for %T", op))
-		}
-	}
-	p.list(0, "ALTER RELAY "+name(s.Name), items)
-}
 
 func (p *printer) describe(s *ast.Describe) {
 	line := "DESCRIBE " + s.Kind.String() + " " + name(s.Name)

@@ -49,13 +49,7 @@ func (p *printer) password(s ast.Secret) {
 func (p *printer) createSchema(s *ast.CreateSchema) {
 	items := make([]string, len(s.Fields))
 	for i, f := range s.Fields {
-		items[i] = name(f.Name) + " " + f.Type.String()
-		if f.Optional {
-			items[i] += " OPTIONAL"
-		}
-		if f.Sensitive {
-			items[i] += " SENSITIVE"
-		}
+		items[i] = fieldDecl(f)
 	}
 	p.brackets(0, "CREATE SCHEMA "+name(s.Name), items)
 }
@@ -63,13 +57,7 @@ func (p *printer) createSchema(s *ast.CreateSchema) {
 func (p *printer) createWire(s *ast.CreateWire) {
 	items := make([]string, len(s.Fields))
 	for i, f := range s.Fields {
-		items[i] = spelling(f.Name) + " " + string(f.Type)
-		if f.Path != nil {
-			items[i] += " PATH " + text(f.Path.Value)
-		}
-		if f.Optional {
-			items[i] += " OPTIONAL"
-		}
+		items[i] = wireField(f)
 	}
 	p.line(0, "CREATE "+s.Kind.String()+" "+name(s.Name))
 	p.brackets(2, "MODE "+s.Mode.String(), items)
@@ -110,4 +98,26 @@ func (p *printer) createRelay(s *ast.CreateRelay) {
 	p.line(0, "CREATE RELAY "+name(s.Name)+" SCHEMA "+name(s.Schema))
 	p.line(2, branch(s.Branch))
 	p.line(2, "CAPACITY "+strconv.FormatUint(s.Capacity.Value, 10))
+}
+
+func fieldDecl(f ast.FieldDecl) string {
+	s := name(f.Name) + " " + f.Type.String()
+	if f.Optional {
+		s += " OPTIONAL"
+	}
+	if f.Sensitive {
+		s += " SENSITIVE"
+	}
+	return s
+}
+
+func wireField(f ast.WireField) string {
+	s := spelling(f.Name) + " " + string(f.Type)
+	if f.Path != nil {
+		s += " PATH " + text(f.Path.Value)
+	}
+	if f.Optional {
+		s += " OPTIONAL"
+	}
+	return s
 }

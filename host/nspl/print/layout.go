@@ -13,7 +13,8 @@ const width = 100
 // printer collects lines.
 type printer struct {
 	b      strings.Builder
-	redact bool
+	redact bool // hide passwords
+	mask   bool // hide option values and branch keys
 }
 
 // line begins a new line.
@@ -68,4 +69,11 @@ func (p *printer) tail(indent int, head string, items []string) {
 	}
 	p.line(indent, head)
 	p.list(indent+2, "SET", items)
+}
+
+func (p *printer) masked(value string) string {
+	if p.mask {
+		return "***"
+	}
+	return value
 }

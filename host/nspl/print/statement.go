@@ -10,13 +10,16 @@ import (
 
 // Statement is the canonical text. The text of CREATE USER and ALTER USER holds the password: use Redacted for everything that is shown,
 // logged or stored.
-func Statement(stmt ast.Statement) string { return write(stmt, false) }
+func Statement(stmt ast.Statement) string { return write(stmt, &printer{}) }
 
 // Redacted is the canonical text with passwords masked. A masked text does not parse, so that nobody sets a mask as a password.
-func Redacted(stmt ast.Statement) string { return write(stmt, true) }
+func Redacted(stmt ast.Statement) string { return write(stmt, &printer{redact: true}) }
 
-func write(stmt ast.Statement, redact bool) string {
-	p := &printer{redact: redact}
+// Masked is like Redacted, but also hides the values of CONFIG, OPTIONS and BRANCH VALUES, any of
+// which may be confidential.
+func Masked(stmt ast.Statement) string { return write(stmt, &printer{redact: true, mask: true}) }
+
+func write(stmt ast.Statement, p *printer) string {
 	switch s := stmt.(type) {
 	case *ast.CreateDomain:
 		p.createDomain(s)
@@ -47,10 +50,12 @@ func write(stmt ast.Statement, redact bool) string {
 // command prints the statements that take one line.
 func (p *printer) command(stmt ast.Statement) {
 	switch s := stmt.(type) {
-	case *ast.AlterRelay:
-		p.alterRelay(s)
-	case *ast.AlterWASM:
-		p.alterWASM(s)
+	case *ast.Alter:
+		p.alter(s)
+	case *ast.Explain:
+		p.line(0, "EXPLAIN "+write(s.Statement, &printer{mask: p.mask})+format(s.Format))
+	case *ast.DescribeTransaction:
+		p.line(0, describeTransaction(s))
 	case *ast.Rebind:
 		p.rebind(s)
 	case *ast.ResetState:

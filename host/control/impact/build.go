@@ -1,0 +1,305 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package impact
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/planner"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// maxItems bounds the operations, nodes and edges of a report. Many steps over a large graph would
+// otherwise cost their product, for a report that does not fit in a response.
+const maxItems = 10_000
+
+// ErrTooLarge is returned instead of a truncated report.
+var ErrTooLarge = errors.New("the impact report is too large to show")
+
+var scopes = [...]string{
+	model.LevelDynamic: "NO_PAUSE", model.LevelEntityPause: "SUBGRAPH", model.LevelDomainPause: "DOMAIN",
+}
+
+// Build returns the report for steps planned against d. If there are findings, the step of the
+// first one and all later steps are incomplete and need not be planned.
+func Build(d *registry.Domain, steps []planner.Step, findings planner.Findings) (*Report, error) {
+	r := &Report{Domain: d.Name, Completeness: Complete, Diagnostics: []Diagnostic{}, Operations: []Operation{}, Steps: []Step{}}
+	for _, f := range findings {
+		r.Completeness, r.Diagnostics = Incomplete, append(r.Diagnostics, Diagnostic{f.Operation, f.Code, f.Message})
+	}
+	basis := fmt.Append(nil, d.Created, d.Model, d.Status, d.Generation)
+	level, items := model.LevelDynamic, 0
+	for _, s := range steps {
+		if items += len(s.Statements); items > maxItems {
+			return nil, ErrTooLarge
+		}
+		b := newBuilder(s)
+		if len(findings) == 0 || s.Last() < findings[0].Operation {
+			b.build()
+			level = max(level, s.Level)
+		}
+		items += len(b.out.Before.Nodes) + len(b.out.Before.Edges) + len(b.out.After.Nodes) + len(b.out.After.Edges) +
+			len(b.out.Planned[Activations]) + len(b.out.Planned[Deactivations])
+		if items > maxItems {
+			return nil, ErrTooLarge
+		}
+		r.Steps, r.Operations = append(r.Steps, b.out), append(r.Operations, b.operations...)
+		for _, f := range s.Resolved {
+			basis = fmt.Append(basis, f.Resource, f.Version)
+		}
+	}
+	sum := sha256.Sum256(basis)
+	r.Basis = hex.EncodeToString(sum[:8])
+	r.Summary = Summary{union(r.Steps, level), level.String(), model.LevelDynamic.String()}
+	return r, nil
+}
+
+// union merges the pauses of steps whose highest level is given.
+func union(steps []Step, level model.Level) Pause {
+	p := Pause{Scope: scopes[level]}
+	if level != model.LevelEntityPause {
+		return p
+	}
+	seen := map[[2]string]bool{}
+	for _, s := range steps {
+		p.Gates = append(p.Gates, s.Pause.Gates...)
+		for _, n := range s.Pause.Nodes {
+			if key := [2]string{n.String(), n.Coverage}; !seen[key] {
+				seen[key], p.Nodes = true, append(p.Nodes, Node{Object: n.Object, Coverage: n.Coverage})
+			}
+		}
+	}
+	slices.Sort(p.Gates)
+	p.Gates = slices.Compact(p.Gates)
+	return p
+}
+
+// builder describes one step.
+type builder struct {
+	planner.Step
+	out        Step
+	operations []Operation
+	namedBy    map[Object][]int // the numbers of the operations that name an object
+}
+
+func newBuilder(s planner.Step) *builder {
+	b := &builder{Step: s, namedBy: map[Object][]int{}, out: Step{
+		First: s.First, Last: s.Last(), Completeness: Incomplete, Outcome: Unattempted,
+		Level: model.LevelDynamic.String(), Pause: Pause{Scope: scopes[model.LevelDynamic]},
+		Planned: Effects{}, Actual: Effects{}, Engagement: []Engagement{},
+	}}
+	for i, stmt := range s.Statements {
+		text := print.Masked(stmt)
+		kind, _, _ := strings.Cut(text, " ")
+		b.operations = append(b.operations, Operation{s.First + i, kind, text, []string{}, Effects{}})
+		for _, ref := range s.Targets(stmt) {
+			b.namedBy[objectOf(ref)] = append(b.namedBy[objectOf(ref)], s.First+i)
+		}
+	}
+	return b
+}
+
+func objectOf(ref ident.Ref) Object { return Object{ref.Kind.String(), ref.Name} }
+
+func (b *builder) domain() ident.Ref {
+	return ident.Ref{Kind: ident.KindDomain, Name: b.Before.Catalog.Domain}
+}
+
+// add records an effect for the step and for the operations that name its object.
+func (b *builder) add(c Category, ref ident.Ref, detail string) {
+	e := Effect{objectOf(ref), detail}
+	b.out.Planned[c] = append(b.out.Planned[c], e)
+	for _, n := range b.namedBy[e.Object] {
+		op := &b.operations[n-b.First]
+		op.Effects[c] = append(op.Effects[c], e)
+	}
+}
+
+// explain gives a reason to the operations that name ref.
+func (b *builder) explain(ref ident.Ref, reason string) {
+	for _, n := range b.namedBy[objectOf(ref)] {
+		op := &b.operations[n-b.First]
+		op.Reasons = append(op.Reasons, objectOf(ref).String()+" "+reason)
+	}
+}
+
+func (b *builder) build() {
+	b.out.Completeness, b.out.Level, b.out.Pause.Scope = Complete, b.Level.String(), scopes[b.Level]
+	switch s := b.Statements[0].(type) {
+	case *ast.Start:
+		b.lifecycle("started", Activations)
+	case *ast.Stop:
+		b.lifecycle("stopped", Deactivations)
+	case *ast.ResetState:
+		b.reset(s)
+	default:
+		b.definitions()
+	}
+}
+
+func (b *builder) lifecycle(event string, c Category) {
+	b.add(Lifecycle, b.domain(), event)
+	for _, k := range ast.Kinds {
+		for def := range b.Before.Catalog.OfKind(k.Kind) {
+			b.add(c, b.Before.Catalog.Ref(def), "")
+		}
+	}
+}
+
+func (b *builder) reset(s *ast.ResetState) {
+	target := []ident.Ref{s.Target()}
+	b.add(StateResets, target[0], "FOR "+s.Scope.String())
+	b.explain(target[0], "pauses the selected branches while their state is replaced")
+	b.pause(target, target)
+	if s.Scope == ast.ResetBranch {
+		b.out.Pause.Nodes[0].Coverage = "key"
+	}
+	b.out.Before = b.topology(b.Before.Catalog, target)
+	b.out.After = b.out.Before
+}
+
+func (b *builder) definitions() {
+	before, after := b.Before.Catalog, b.After.Catalog
+	affected := slices.Clone(b.Change.Drops)
+	var rebuilt, paused []ident.Ref
+	for _, p := range b.Change.Puts {
+		if affected = append(affected, p.Ref); before.Find(p.Ref) == nil {
+			b.add(Created, p.Ref, "")
+			b.addIfRunning(Activations, p.Ref)
+			continue
+		}
+		b.add(Changed, p.Ref, "")
+		if !p.CapacityOnly {
+			rebuilt = append(rebuilt, p.Ref)
+		}
+		if b.Before.Running && p.Level > model.LevelDynamic {
+			paused = append(paused, p.Ref)
+			b.explain(p.Ref, "changes in a way that needs "+p.Level.String())
+		}
+	}
+	for _, ref := range b.Change.Drops {
+		b.add(Dropped, ref, "")
+		b.addIfRunning(Deactivations, ref)
+	}
+	for _, bind := range b.Binds {
+		b.add(Bindings, ident.Ref{Kind: ident.KindResource, Name: bind.Resource}, fmt.Sprint("version ", bind.Version))
+	}
+	for _, loss := range b.Change.StateLosses() {
+		b.add(StateResets, loss.Ref, loss.Reason)
+	}
+	for _, ref := range reachable(rebuilt, after.Referrers) {
+		if affected = append(affected, ref); before.Find(ref) != nil {
+			b.addIfRunning(Rebuilds, ref)
+		}
+	}
+	switch b.Level {
+	case model.LevelEntityPause:
+		subgraph := reachable(paused, before.Downstream)
+		b.pause(paused, subgraph)
+		affected = append(affected, subgraph...)
+	case model.LevelDomainPause:
+		b.add(ForceFlushes, b.domain(), "")
+	}
+	b.out.Before, b.out.After = b.topology(before, affected), b.topology(after, affected)
+}
+
+func (b *builder) addIfRunning(c Category, ref ident.Ref) {
+	if b.Before.Running && ref.Kind.Runtime() {
+		b.add(c, ref, "")
+	}
+}
+
+// pause records a subgraph that is gated at the inputs of the given operators.
+func (b *builder) pause(operators, subgraph []ident.Ref) {
+	p := &b.out.Pause
+	for _, ref := range subgraph {
+		if p.Nodes = append(p.Nodes, b.node(b.Before.Catalog, ref)); ref.Kind != ident.KindRelay {
+			b.add(ForceFlushes, ref, "")
+		}
+	}
+	for _, ref := range operators {
+		inputs, _ := catalog.RelaysOf(b.Before.Catalog.Find(ref))
+		p.Gates = append(p.Gates, inputs...)
+	}
+	slices.Sort(p.Gates)
+	p.Gates = slices.Compact(p.Gates)
+}
+
+func (b *builder) node(c catalog.Catalog, ref ident.Ref) Node {
+	n := Node{objectOf(ref), "all", b.namedBy[objectOf(ref)]}
+	var branch *ast.Ident
+	if relay, ok := c.Find(ref).(*ast.CreateRelay); ok {
+		branch = relay.Branch.Branch
+	} else if k := ast.KindOf(ref.Kind); k != nil && k.Inputs == ast.OwnBranch {
+		branch = ast.ProcessorOf(c.Find(ref)).Branch.Branch
+	} else {
+		return n
+	}
+	if n.Coverage = "unbranched"; branch != nil {
+		n.Coverage = "branch " + string(branch.Name)
+	}
+	return n
+}
+
+// topology returns those of the objects that exist in c, with their edges and direct neighbors.
+func (b *builder) topology(c catalog.Catalog, objects []ident.Ref) (t Topology) {
+	hasNode, hasEdges := map[Object]bool{}, map[Object]bool{}
+	addNode := func(ref ident.Ref) Object {
+		o := objectOf(ref)
+		if !hasNode[o] {
+			hasNode[o], t.Nodes = true, append(t.Nodes, b.node(c, ref))
+		}
+		return o
+	}
+	for _, ref := range objects {
+		def := c.Find(ref)
+		if def == nil || hasEdges[objectOf(ref)] {
+			continue
+		}
+		from, seen := addNode(ref), map[ast.Reference]bool{}
+		hasEdges[from] = true
+		for _, r := range def.References() {
+			if r.Span = (fault.Span{}); seen[r] {
+				continue
+			}
+			seen[r] = true
+			e := Edge{edgeKinds[r.Flow], from, addNode(ident.Ref{Kind: r.Kind, Name: r.Name}), b.namedBy[from]}
+			if r.Flow == ast.Reads {
+				e.From, e.To = e.To, e.From
+			}
+			t.Edges = append(t.Edges, e)
+		}
+	}
+	return t
+}
+
+var edgeKinds = [...]string{0: "dependency", ast.Reads: "dataflow", ast.Writes: "dataflow", ast.WritesErrors: "message_error"}
+
+// reachable returns the distinct refs in from and all that next leads to, in breadth-first order.
+func reachable(from []ident.Ref, next func(ident.Ref) iter.Seq[ident.Ref]) (all []ident.Ref) {
+	seen := map[ident.Ref]bool{}
+	visit := func(refs iter.Seq[ident.Ref]) {
+		for ref := range refs {
+			if !seen[ref] {
+				seen[ref], all = true, append(all, ref)
+			}
+		}
+	}
+	visit(slices.Values(from))
+	for i := 0; i < len(all); i++ {
+		visit(next(all[i]))
+	}
+	return all
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/planner"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// During a rolling upgrade, any member may become the leader or a domain's owner. So nothing is
+// committed that a node of the previous version could not parse or apply.
+
+// checkStatementSupported rejects a statement that cannot be stored in a transaction yet.
+func checkStatementSupported(state *registry.State, stmt ast.Statement) fault.Diagnostics {
+	if state.Upgraded() {
+		return nil
+	}
+	if feature := model.NewSyntax(stmt); feature != "" {
+		return requireUpgraded(state, stmt, feature)
+	}
+	if alter, ok := stmt.(*ast.Alter); ok && !alter.Legacy() {
+		return requireUpgraded(state, stmt, "this form of ALTER "+alter.Kind.String())
+	}
+	return nil
+}
+
+// checkStepsSupported rejects the first step that cannot be committed yet.
+func checkStepsSupported(state *registry.State, steps ...planner.Step) planner.Findings {
+	if state.Upgraded() {
+		return nil
+	}
+	for _, s := range steps {
+		last := s.Statements[len(s.Statements)-1]
+		if s.Change.NewFeature != "" {
+			return planner.At(s.Last(), requireUpgraded(state, last, s.Change.NewFeature))
+		}
+		if s.NeedsLiveChange() {
+			bad := requireUpgraded(state, last, "changing a running domain")
+			bad[0].Hint = "finish the upgrade, or STOP the domain first"
+			return planner.At(s.Last(), bad)
+		}
+	}
+	return nil
+}
+
+func requireUpgraded(state *registry.State, stmt ast.Statement, feature string) fault.Diagnostics {
+	if err := state.RequireUpgraded(feature); err != nil {
+		return call{span: stmt.Where()}.locate(fromError(fault.StagePlan, fault.ClusterUpgradePending, err))
+	}
+	return nil
+}

@@ -1,0 +1,328 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// alter applies change i to a copy of its target. The copy is validated later, with the rest of the
+// candidate, exactly as if it had been written as a CREATE.
+func (c *candidate) alter(i int, s *ast.Alter) {
+	ref := c.ref(s.Kind, s.Name.Name)
+	old := c.entry(ref)
+	if old == nil {
+		c.unknownTarget(i, ref, s.Name.Span)
+		return
+	}
+	a := alteration{ref: ref, def: cloneWithoutSpans(cmp.Or(old.written, old.def))}
+	for n := 0; n < len(s.Ops) && a.err == nil; n++ {
+		a.op = s.Ops[n]
+		a.apply()
+	}
+	if e, ok := a.def.(*ast.CreateEmitter); ok && e.Sink.Encode == (ast.Coding{}) {
+		a.fail(fault.ModelCodec, "needs an encoding, because its sink writes bytes", "use SET ENCODE to choose another one")
+	}
+	if a.err != nil {
+		c.atChange(i, *a.err)
+		return
+	}
+	c.put(i, a.def, stored)
+	c.entries[ref].altered = true
+}
+
+// alteration is an ALTER in progress. def is a deep copy, so operations modify it in place.
+type alteration struct {
+	ref ident.Ref
+	def ast.Definition
+	op  ast.AlterOp       // the current operation
+	err *fault.Diagnostic // the first error
+}
+
+// fail rejects the current operation. The message continues a sentence about the altered object.
+func (a *alteration) fail(code fault.Code, message, hint string) {
+	if a.err == nil {
+		a.err = new(fault.At(fault.StageCheck, code, a.op.Span, object(a.ref)+" "+message, hint))
+	}
+}
+
+// missing rejects an operation on a part that the definition does not have.
+func (a *alteration) missing(part, hint string) {
+	a.fail(fault.ObjectUnknown, "has no "+part, cmp.Or(hint, "SHOW CREATE "+object(a.ref)+" prints its definition"))
+}
+
+func (a *alteration) apply() {
+	switch def := a.def.(type) {
+	case *ast.CreateSchema:
+		a.schema(def)
+	case *ast.CreateWire:
+		a.wire(def)
+	case *ast.CreateRelay:
+		a.relay(def)
+	default:
+		for _, c := range ast.KindOf(a.ref.Kind).Clauses {
+			if slices.Contains(c.Verbs(), a.op.Verb) {
+				a.clause(c.In(def))
+			}
+		}
+	}
+}
+
+// namedList edits a list whose items are addressed by name, ignoring case: fields, inputs or routes.
+type namedList[T any] struct {
+	*alteration
+	noun   string // precedes a name in messages
+	items  *[]T
+	nameOf func(T) string
+}
+
+// matches returns the indexes of the items with the given name.
+func (l namedList[T]) matches(name string) (found []int) {
+	for i, item := range *l.items {
+		if strings.EqualFold(l.nameOf(item), name) {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+// find returns the only item with the given name. Otherwise it fails the alteration and returns a
+// dummy, so that callers need no check.
+func (l namedList[T]) find(name string) *T {
+	switch found := l.matches(name); len(found) {
+	case 1:
+		return &(*l.items)[found[0]]
+	case 0:
+		names := make([]string, len(*l.items))
+		for i, item := range *l.items {
+			names[i] = l.nameOf(item)
+		}
+		l.missing(l.noun+" "+name, suggestion(name, names))
+	default:
+		l.fail(fault.ModelDuplicate, "has more than one "+l.noun+" "+name+", so the operation is ambiguous",
+			"DROP and CREATE it in one transaction, or use nervix apply")
+	}
+	return new(T)
+}
+
+func (l namedList[T]) target() *T { return l.find(l.op.Target.Value) }
+
+// requireUnique fails the alteration if a name occurs twice.
+func (l namedList[T]) requireUnique(name string) {
+	if len(l.matches(name)) > 1 {
+		l.fail(fault.ModelDuplicate, "already has the "+l.noun+" "+name, "alter the existing one, or choose another name")
+	}
+}
+
+func (l namedList[T]) addUnique() {
+	item := l.op.Value.(T)
+	*l.items = append(*l.items, item)
+	l.requireUnique(l.nameOf(item))
+}
+
+func (l namedList[T]) drop() {
+	name := l.op.Target.Value
+	l.find(name)
+	*l.items = slices.DeleteFunc(*l.items, func(item T) bool { return strings.EqualFold(l.nameOf(item), name) })
+	if len(*l.items) == 0 {
+		l.fail(fault.ModelEmpty, "cannot drop the "+l.noun+" "+name+", which is its only one",
+			"add the replacement first, in the same statement")
+	}
+}
+
+func (a *alteration) schema(s *ast.CreateSchema) {
+	fields := namedList[ast.FieldDecl]{a, "field", &s.Fields, func(f ast.FieldDecl) string { return string(f.Name.Name) }}
+	switch op := a.op; op.Verb {
+	case ast.AddField:
+		fields.addUnique()
+	case ast.DropField:
+		fields.drop()
+	case ast.RenameField:
+		to := op.Value.(ast.Text)
+		fields.target().Name = ast.Ident{Name: ident.Name(to.Value), Span: to.Span}
+		fields.requireUnique(to.Value)
+	case ast.SetType:
+		fields.target().Type = op.Value.(types.Type)
+	case ast.SetOptional, ast.DropOptional:
+		fields.target().Optional = op.Verb == ast.SetOptional
+	case ast.SetSensitive, ast.DropSensitive:
+		fields.target().Sensitive = op.Verb == ast.SetSensitive
+	}
+}
+
+func (a *alteration) wire(w *ast.CreateWire) {
+	fields := namedList[ast.WireField]{a, "field", &w.Fields, func(f ast.WireField) string { return f.Name }}
+	switch op := a.op; op.Verb {
+	case ast.SetWireMode:
+		w.Mode = op.Value.(ast.WireMode)
+	case ast.AddField:
+		fields.addUnique()
+	case ast.DropField:
+		fields.drop()
+	case ast.RenameField:
+		f, to := fields.target(), op.Value.(ast.Text)
+		f.Name, f.NameSpan = to.Value, to.Span
+		fields.requireUnique(to.Value)
+	case ast.SetType:
+		fields.target().Type = op.Value.(ast.WireType)
+	case ast.SetOptional, ast.DropOptional:
+		fields.target().Optional = op.Verb == ast.SetOptional
+	}
+}
+
+func (a *alteration) relay(r *ast.CreateRelay) {
+	switch a.op.Verb {
+	case ast.SetCapacity:
+		r.Capacity = a.op.Value.(ast.Uint)
+	case ast.SetSchema:
+		r.Schema = a.op.Value.(ast.Ident)
+	default:
+		a.clause(&r.Branch)
+	}
+}
+
+// clause applies the operation to the clause that the pointer refers to.
+func (a *alteration) clause(pointer any) {
+	op := a.op
+	switch c := pointer.(type) {
+	case *ast.Inputs:
+		a.inputs(c)
+	case *[]ast.Route:
+		a.routes(c)
+	case *ast.Sink:
+		a.sink(c)
+	case *ast.Expr:
+		a.predicate(c, "FILTER WHERE clause")
+	case *ast.BranchDecl:
+		if *c = (ast.BranchDecl{Node: op.Node}); op.Verb == ast.SetBranched {
+			c.Branch = new(op.Value.(ast.Ident))
+		}
+	case *ast.Source:
+		if op.Verb == ast.SetSource { // SET QUIESCE changes nothing while SUSPEND is the only mode
+			*c = op.Value.(ast.Source)
+		}
+	case **ast.Timestamp:
+		if op.Verb == ast.DropTimestamp && *c == nil {
+			a.missing("TIMESTAMP clause", "")
+		}
+		if *c = nil; op.Verb == ast.SetTimestamp {
+			*c = new(op.Value.(ast.Timestamp))
+		}
+	case *ast.GeneralPolicy:
+		*c = ast.GeneralPolicy{Node: op.Node, Policy: op.Value.(ast.Policy)}
+	case *ast.GuestPolicies:
+		if op.Verb == ast.SetRejectedState {
+			c.OnRejected = op.Value.(ast.RejectedPolicy)
+		} else {
+			c.OnGlobal.Policy = op.Value.(ast.Policy)
+		}
+	default:
+		if m, ok := op.Value.(ast.ModuleRef); ok {
+			w := a.def.(*ast.CreateWASM)
+			w.Resource, w.Version, w.File = m.Resource, m.Version, m.File
+		} else { // the value replaces the whole clause
+			reflect.ValueOf(pointer).Elem().Set(reflect.ValueOf(op.Value))
+		}
+	}
+}
+
+// predicate sets *where to the operation's expression, or removes it if there is none.
+func (a *alteration) predicate(where *ast.Expr, name string) {
+	if a.op.Value == nil && *where == nil {
+		a.missing(name, "")
+	}
+	*where, _ = a.op.Value.(ast.Expr)
+}
+
+func (a *alteration) inputs(in *ast.Inputs) {
+	inputs := namedList[ast.Input]{a, "input", &in.From, func(i ast.Input) string { return string(i.Relay.Name) }}
+	switch a.op.Verb {
+	case ast.AddInput:
+		inputs.addUnique()
+	case ast.DropInput:
+		inputs.drop()
+	case ast.SetInputWhere, ast.DropInputWhere:
+		a.predicate(&inputs.target().Where, "WHERE clause on input "+a.op.Target.Value)
+	case ast.SetAttached:
+		*ast.AttachmentOf(a.def) = ast.Attached
+	case ast.SetDetached:
+		*ast.AttachmentOf(a.def) = ast.Detached
+	}
+}
+
+func (a *alteration) routes(list *[]ast.Route) {
+	routes := namedList[ast.Route]{a, "route to", list, func(r ast.Route) string { return string(r.To.Name) }}
+	switch route, _ := a.op.Value.(ast.Route); a.op.Verb {
+	case ast.AddRoute:
+		*list = append(*list, route) // several routes may lead to one relay
+	case ast.DropRoute:
+		routes.drop()
+	case ast.ReplaceRoute:
+		*routes.find(string(route.To.Name)) = route
+	}
+}
+
+func (a *alteration) sink(s *ast.Sink) {
+	const hint = "use SET TO to replace the whole sink"
+	switch form := s.Form.Short(); a.op.Verb {
+	case ast.SetSink:
+		*s = a.op.Value.(ast.Sink)
+	case ast.SetMode:
+		m := a.op.Value.(ast.SinkMode)
+		if s.Form != "" && !slices.Contains(form.Sink.Modes, m.Mode) {
+			a.fail(fault.ModelClient, "writes to "+string(s.Form)+", which has no MODE "+string(m.Mode), hint)
+		}
+		s.Mode, s.Retry = m.Mode, m.Retry
+	case ast.SetClient:
+		if s.Form != "" && form.Descriptor == nil {
+			a.fail(fault.ModelClient, "writes to "+string(s.Form)+", which takes no client", hint)
+		}
+		s.Client = a.op.Value.(ast.Ident)
+	case ast.SetEncode, ast.DropEncode:
+		s.Encode, _ = a.op.Value.(ast.Coding)
+	}
+}
+
+// cloneWithoutSpans returns a deep copy of def with empty spans. After an ALTER, every nonempty
+// span therefore points into the text of that ALTER.
+func cloneWithoutSpans(def ast.Definition) ast.Definition {
+	detach(reflect.ValueOf(&def).Elem())
+	return def
+}
+
+// detach replaces everything that v refers to with a copy, and clears the spans.
+func detach(v reflect.Value) {
+	if !v.CanSet() || v.Kind() != reflect.Struct && v.IsZero() {
+		return
+	}
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		clone := reflect.New(v.Elem().Type())
+		clone.Elem().Set(v.Elem())
+		detach(clone.Elem())
+		if v.Kind() == reflect.Interface {
+			clone = clone.Elem()
+		}
+		v.Set(clone)
+	case reflect.Slice:
+		v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v))
+		for i := range v.Len() {
+			detach(v.Index(i))
+		}
+	case reflect.Struct:
+		if v.Type() == spanType {
+			v.SetZero()
+		}
+		for i := range v.NumField() {
+			detach(v.Field(i))
+		}
+	}
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// normalized returns a part of a definition without the details of spelling that do not affect its
+// meaning, such as the unit of a duration or the order of options. It returns nil if the type has
+// none.
+func normalized(part any) any {
+	switch v := part.(type) {
+	case ast.Duration:
+		return ast.Duration{NS: v.NS}
+	case ast.Size:
+		return ast.Size{Bytes: v.Bytes}
+	case ast.Literal:
+		if v.Kind == ast.LiteralFloat {
+			v.Text = ""
+		}
+		return v
+	case ast.Map:
+		return ast.Map{Entries: sortedBy(v.Entries, func(e ast.MapEntry) string { return e.Key.Value })}
+	case ast.MapEntry: // connectors get every value as a string
+		return ast.MapEntry{Key: v.Key, Value: &ast.Literal{Text: v.Text()}}
+	case ast.Connection:
+		if !v.Inline() { // a short form with a client is an abbreviation of PLUGIN
+			v.Form = ""
+		}
+		return v
+	case ast.Inherit:
+		v.Except = sortedBy(v.Except, func(f ast.Ident) ident.Name { return f.Name })
+		v.Fields = sortedBy(v.Fields, func(f ast.InheritField) ident.Name { return f.Field.Name })
+		return v
+	case ast.WireCodec:
+		v.Encode = sortedBy(v.Encode, func(e ast.FieldEncoding) ident.Name { return e.Field.Name })
+		return v
+	}
+	return nil
+}
+
+func sortedBy[T any, K cmp.Ordered](list []T, key func(T) K) []T {
+	return slices.SortedStableFunc(slices.Values(list), func(a, b T) int { return cmp.Compare(key(a), key(b)) })
+}
+
+// Equivalent reports whether two definitions with their defaults filled in differ at most in spelling.
+func Equivalent(a, b ast.Definition) bool { return shape(a) == shape(b) }

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// Alter is `ALTER kind name op {, op}`. The operations apply in order to the stored definition, and
+// the result is validated as a whole.
+type Alter struct {
+	Node
+	Kind ident.Kind
+	Name Ident
+	Ops  []AlterOp
+}
+
+// AlterOp is one operation of an Alter.
+type AlterOp struct {
+	Node
+	Verb Verb
+	// Target is the field or relay at the verb's "%". It is lower-case, except for a wire field.
+	Target Text
+	// Value follows the verb. Its type is noted beside each Verb; it is nil if none is noted.
+	Value any
+}
+
+// Verb is the keywords of an operation, with "%" in place of its target.
+type Verb string
+
+// The operations on schemas and wire schemas.
+const (
+	AddField      Verb = "ADD FIELD" // FieldDecl or WireField
+	DropField     Verb = "DROP FIELD %"
+	RenameField   Verb = "RENAME FIELD % TO"      // Text
+	SetType       Verb = "ALTER FIELD % SET TYPE" // types.Type or WireType
+	SetOptional   Verb = "ALTER FIELD % SET OPTIONAL"
+	DropOptional  Verb = "ALTER FIELD % DROP OPTIONAL"
+	SetSensitive  Verb = "ALTER FIELD % SET SENSITIVE"
+	DropSensitive Verb = "ALTER FIELD % DROP SENSITIVE"
+	SetWireMode   Verb = "MODE" // WireMode
+)
+
+// The operations on relays. Processors take the last two as well.
+const (
+	SetCapacity   Verb = "SET CAPACITY"    // Uint
+	SetSchema     Verb = "SET SCHEMA"      // Ident
+	SetBranched   Verb = "SET BRANCHED BY" // Ident
+	SetUnbranched Verb = "SET UNBRANCHED"
+)
+
+// The operations that several kinds of operators share.
+const (
+	AddInput        Verb = "ADD FROM" // Input
+	DropInput       Verb = "DROP FROM %"
+	SetInputWhere   Verb = "ALTER FROM % SET WHERE" // Expr
+	DropInputWhere  Verb = "ALTER FROM % DROP WHERE"
+	SetAttached     Verb = "SET ATTACHED"
+	SetDetached     Verb = "SET DETACHED"
+	SetFilter       Verb = "SET FILTER WHERE" // Expr
+	DropFilter      Verb = "DROP FILTER WHERE"
+	AddRoute        Verb = "ADD ROUTE" // Route
+	DropRoute       Verb = "DROP ROUTE TO %"
+	ReplaceRoute    Verb = "REPLACE ROUTE"     // Route
+	SetGeneralError Verb = "SET GENERAL ERROR" // Policy
+)
+
+// The operations on ingestors and emitters.
+const (
+	SetSource     Verb = "SET FROM" // Source
+	SetQuiesce    Verb = "SET QUIESCE SUSPEND"
+	SetDecode     Verb = "SET DECODE"    // Coding
+	SetTimestamp  Verb = "SET TIMESTAMP" // Timestamp
+	DropTimestamp Verb = "DROP TIMESTAMP"
+	SetSink       Verb = "SET TO"     // Sink
+	SetMode       Verb = "SET MODE"   // SinkMode
+	SetClient     Verb = "SET CLIENT" // Ident
+	SetEncode     Verb = "SET ENCODE" // Coding
+	DropEncode    Verb = "DROP ENCODE"
+	SetFlush      Verb = "SET FLUSH" // Flush
+)
+
+// The operations on WASM processors.
+const (
+	SetMaxFuel       Verb = "SET MAX FUEL"       // Uint
+	SetMaxMemory     Verb = "SET MAX MEMORY"     // Size
+	SetRejectedState Verb = "SET REJECTED STATE" // RejectedPolicy
+	SetGlobalError   Verb = "SET GLOBAL ERROR"   // Policy
+	SetResource      Verb = "SET RESOURCE"       // ModuleRef
+)
+
+// SinkMode is `mode [RETRY POLICY ..]`.
+type SinkMode struct {
+	Mode  descriptor.Mode
+	Retry Retry
+}
+
+// ModuleRef is `Resource VERSION (n | LATEST) FILE 'File'`.
+type ModuleRef struct {
+	Resource Ident
+	Version  Version
+	File     Text
+}
+
+// clauseVerbs maps Clause.Field to the operations on that clause. A kind of operator takes the
+// operations of all its clauses.
+var clauseVerbs = map[string][]Verb{
+	"Inputs":        {AddInput, DropInput, SetInputWhere, DropInputWhere, SetAttached, SetDetached},
+	"Filter":        {SetFilter, DropFilter},
+	"Branch":        {SetBranched, SetUnbranched},
+	"Routes":        {AddRoute, DropRoute, ReplaceRoute},
+	"OnGeneral":     {SetGeneralError},
+	"Source":        {SetSource, SetQuiesce},
+	"Decode":        {SetDecode},
+	"Timestamp":     {SetTimestamp, DropTimestamp},
+	"Sink":          {SetSink, SetMode, SetClient, SetEncode, DropEncode},
+	"Flush":         {SetFlush},
+	"Resource":      {SetResource},
+	"MaxFuel":       {SetMaxFuel},
+	"MaxMemory":     {SetMaxMemory},
+	"GuestPolicies": {SetRejectedState, SetGlobalError},
+}
+
+// Verbs returns the operations that alter the clause. The result must not be modified.
+func (c Clause) Verbs() []Verb { return clauseVerbs[c.Field] }
+
+// VerbsOf returns the operations that ALTER accepts for a kind, or nil if the kind has no ALTER.
+func VerbsOf(kind ident.Kind) (verbs []Verb) {
+	switch kind {
+	case ident.KindSchema:
+		return []Verb{AddField, DropField, RenameField, SetType, SetOptional, DropOptional, SetSensitive, DropSensitive}
+	case ident.KindWireJSON:
+		return []Verb{SetWireMode, AddField, DropField, RenameField, SetType, SetOptional, DropOptional}
+	case ident.KindRelay:
+		return []Verb{SetCapacity, SetSchema, SetBranched, SetUnbranched}
+	}
+	if k := KindOf(kind); k != nil {
+		for _, c := range k.Clauses {
+			verbs = append(verbs, c.Verbs()...)
+		}
+	}
+	return verbs
+}
+
+// Legacy reports whether version 0.2 has all operations of the statement.
+func (s *Alter) Legacy() bool {
+	known := []Verb{SetCapacity, SetMaxFuel, SetMaxMemory, SetRejectedState, SetGlobalError, SetResource}
+	return !slices.ContainsFunc(s.Ops, func(op AlterOp) bool { return !slices.Contains(known, op.Verb) })
+}
+
+// traits requires the same privilege for a new source or sink as CREATE does.
+func (s *Alter) traits(t *Traits) {
+	t.Data = s.Kind == ident.KindWASM
+	for _, op := range s.Ops {
+		if connection, ok := op.Value.(interface{ traits(*Traits) }); ok {
+			connection.traits(t)
+		}
+	}
+}
+
+func (*Alter) statement() {}

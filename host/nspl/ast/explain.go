@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+// Explain is `EXPLAIN statement [FORMAT ..]`. Statement is one that a transaction may hold.
+type Explain struct {
+	Node
+	Statement Statement
+	Format    Format
+}
+
+// DescribeTransaction is `DESCRIBE TRANSACTION ['id'] [OPERATION n] [FORMAT ..]`. Omitted parts are
+// nil.
+type DescribeTransaction struct {
+	Node
+	ID        *Text
+	Operation *Uint
+	Format    Format
+}
+
+// ShowTransactions is `SHOW TRANSACTIONS [FORMAT ..]`.
+type ShowTransactions struct {
+	Node
+	Format Format
+}
+
+func (*Explain) statement()             {}
+func (*DescribeTransaction) statement() {}
+func (*ShowTransactions) statement()    {}

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parse
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
+)
+
+// operationWords begin the next operation of an ALTER when they follow a comma.
+var operationWords = wordSet(ast.OperationWords + " SET")
+
+// alterations returns the rows of the statement table for the kinds that have an ALTER.
+func alterations() (table []choice[statementForm]) {
+	for _, kind := range definedKinds {
+		if ast.VerbsOf(kind) != nil {
+			form := statementForm{func(p *parser, start int) ast.Statement { return p.alter(kind, start) }}
+			table = append(table, choice[statementForm]{"ALTER " + kind.String(), form})
+		}
+	}
+	return table
+}
+
+const replaceHint = "to change it, DROP and CREATE it in one transaction, or use nervix apply"
+
+// noteUnalterable prepares a hint for an ALTER of a kind that has none.
+func (p *parser) noteUnalterable() {
+	if !p.is("ALTER") {
+		return
+	}
+	switch kind := strings.ToUpper(lex.Next(p.src, p.tok.Span.End()).Text); kind {
+	case "CODEC", "CLIENT", "BRANCH":
+		p.note(kind, "there is no ALTER "+kind+"; "+replaceHint)
+	}
+}
+
+func (p *parser) alter(kind ident.Kind, start int) ast.Statement {
+	s := &ast.Alter{Kind: kind, Name: p.named(kind)}
+	p.note("MATERIALIZED", notMaterialized)
+	p.note("COLUMN", "write FIELD instead of COLUMN")
+	switch s.Kind {
+	case ident.KindWASM:
+		p.note("ON", "the policies are set without ON: SET REJECTED STATE .., SET GLOBAL ERROR ..")
+	case ident.KindEmitter:
+		p.noteAll(notes{"INHERIT MESSAGE": "ALTER EMITTER has no operation for this clause; " + replaceHint})
+	}
+	p.altering = true
+	table := verbTable(s.Kind)
+	for more := true; more; more = p.acceptSign(",") {
+		s.Ops = append(s.Ops, p.alterOp(s.Kind, table))
+	}
+	s.Node = p.from(start)
+	return s
+}
+
+// verbChoice selects verbs in two stages: by their keywords before the target, then by those after it.
+type verbChoice = choice[[]choice[ast.Verb]]
+
+func verbTable(kind ident.Kind) (table []verbChoice) {
+	for _, verb := range ast.VerbsOf(kind) {
+		before, after, _ := strings.Cut(string(verb), " %")
+		i := slices.IndexFunc(table, func(c verbChoice) bool { return c.phrase == before })
+		if i < 0 {
+			i, table = len(table), append(table, verbChoice{phrase: before})
+		}
+		table[i].value = append(table[i].value, choice[ast.Verb]{strings.TrimSpace(after), verb})
+	}
+	return table
+}
+
+func (p *parser) alterOp(kind ident.Kind, table []verbChoice) ast.AlterOp {
+	start := p.tok.Span.Offset
+	clear(p.offered)
+	verbs := choose(p, table)
+	op := ast.AlterOp{Verb: verbs[0].value}
+	if strings.Contains(string(op.Verb), "%") {
+		op.Target = p.alterTarget(kind)
+	}
+	if verbs[0].phrase != "" {
+		op.Verb = choose(p, verbs)
+	}
+	if k := ast.KindOf(kind); k != nil {
+		op.Value = p.operatorValue(k, op.Verb)
+	} else {
+		op.Value = p.declarationValue(kind, op.Verb)
+	}
+	op.Node = p.from(start)
+	return op
+}
+
+// alterTarget parses the name of a field of a schema, or of a relay of an operator.
+func (p *parser) alterTarget(kind ident.Kind) ast.Text {
+	class := nameClass(ident.KindRelay)
+	switch kind {
+	case ident.KindWireJSON:
+		name, span := p.spelling("field")
+		return ast.Text{Value: name, Span: span}
+	case ident.KindSchema:
+		class = "field"
+	}
+	name := p.ident(class)
+	return ast.Text{Value: string(name.Name), Span: name.Span}
+}
+
+// declarationValue parses the value of an operation on a schema, wire schema or relay.
+func (p *parser) declarationValue(kind ident.Kind, verb ast.Verb) any {
+	switch verb {
+	case ast.AddField:
+		if kind == ident.KindSchema {
+			return p.fieldDecl()
+		}
+		return p.wireField(jsonWireTypes)
+	case ast.RenameField:
+		return p.alterTarget(kind)
+	case ast.SetType:
+		if kind == ident.KindSchema {
+			scalar, _ := p.scalar()
+			return types.Of(scalar)
+		}
+		return choose(p, jsonWireTypes)
+	case ast.SetWireMode:
+		return choose(p, wireModes)
+	case ast.SetCapacity:
+		return p.capacity()
+	case ast.SetSchema:
+		return p.named(ident.KindSchema)
+	case ast.SetBranched:
+		return p.named(ident.KindBranch)
+	}
+	return nil
+}
+
+// operatorValue parses the value of an operation on an operator, with the parsers of CREATE.
+func (p *parser) operatorValue(k *ast.Kind, verb ast.Verb) any {
+	switch start := p.tok.Span.Offset; verb {
+	case ast.AddInput:
+		return p.input()
+	case ast.SetInputWhere, ast.SetFilter:
+		return p.expr()
+	case ast.SetBranched:
+		return p.named(ident.KindBranch)
+	case ast.AddRoute, ast.ReplaceRoute:
+		return p.route(k)
+	case ast.SetGeneralError, ast.SetGlobalError:
+		return choose(p, generalPolicies)
+	case ast.SetSource:
+		return p.source()
+	case ast.SetDecode, ast.SetEncode:
+		return p.coding()
+	case ast.SetTimestamp:
+		return *p.timestampBody(start)
+	case ast.SetSink:
+		return p.sink()
+	case ast.SetMode:
+		return ast.SinkMode{Mode: p.mode(ast.SinkModes), Retry: p.retry()}
+	case ast.SetClient:
+		return p.named(ident.KindClient)
+	case ast.SetFlush:
+		return p.flushBody(start)
+	case ast.SetMaxFuel:
+		return p.count("MAX FUEL")
+	case ast.SetMaxMemory:
+		return p.size()
+	case ast.SetRejectedState:
+		return choose(p, rejectedPolicies)
+	case ast.SetResource:
+		m := ast.ModuleRef{Resource: p.named(ident.KindResource), Version: p.version()}
+		const hint = "FILE 'module.wasm' names the module inside the version; REBIND RESOURCE changes the version alone"
+		p.advising(hint, func() { p.expect("FILE") })
+		m.File = p.text()
+		return m
+	}
+	return nil
+}
+
+// atNextOperation reports whether the current token is a comma that ends an operation of an ALTER.
+// A comma inside an expression never does.
+func (p *parser) atNextOperation() bool {
+	if !p.altering || p.depth > 0 || p.tok.Kind != lex.Sign || p.tok.Text != "," {
+		return false
+	}
+	next := lex.Next(p.src, p.tok.Span.End())
+	return next.Kind == lex.Word && operationWords[strings.ToUpper(next.Text)]
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package print
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+func (p *printer) alter(s *ast.Alter) {
+	items := make([]string, len(s.Ops))
+	for i, op := range s.Ops {
+		items[i] = string(op.Verb)
+		if op.Target.Value != "" {
+			items[i] = strings.Replace(items[i], "%", spelling(op.Target.Value), 1)
+		}
+		if op.Value != nil {
+			items[i] += " " + p.alterValue(s.Kind, op.Value)
+		}
+	}
+	p.list(0, "ALTER "+s.Kind.String()+" "+name(s.Name), items)
+}
+
+func (p *printer) alterValue(kind ident.Kind, value any) string {
+	// Clauses are printed as in CREATE, less the leading keyword that the verb already has.
+	clause, keyword := printer{mask: p.mask}, ""
+	switch v := value.(type) {
+	case ast.Route:
+		clause.route(v, ast.KindOf(kind).Routes)
+	case ast.Source:
+		clause.source(v)
+		keyword = "FROM "
+	case ast.Sink:
+		clause.sink(v)
+		keyword = "TO "
+	case ast.SinkMode:
+		clause.delivery(v.Mode, nil, v.Retry)
+		keyword = "MODE "
+	case ast.Flush:
+		clause.flush(0, v)
+		keyword = "FLUSH "
+	default:
+		return simpleValue(value)
+	}
+	return strings.TrimPrefix(strings.TrimLeft(clause.b.String(), " "), keyword)
+}
+
+func simpleValue(value any) string {
+	switch v := value.(type) {
+	case ast.FieldDecl:
+		return fieldDecl(v)
+	case ast.WireField:
+		return wireField(v)
+	case ast.Text:
+		return spelling(v.Value)
+	case ast.Ident:
+		return name(v)
+	case ast.Uint:
+		return strconv.FormatUint(v.Value, 10)
+	case ast.Size:
+		return v.Text
+	case ast.Input:
+		return input(v)
+	case ast.Expr:
+		return Expr(v)
+	case ast.Coding:
+		return coding(v)
+	case ast.Timestamp:
+		return strings.TrimPrefix(timestamp(v), "TIMESTAMP ")
+	case ast.ModuleRef:
+		return name(v.Resource) + " " + version(v.Version) + " FILE " + text(v.File.Value)
+	case ast.WireType, fmt.Stringer:
+		return fmt.Sprint(v)
+	}
+	panic(fmt.Sprintf("print: no form for %T", value))
+}
+
+func describeTransaction(s *ast.DescribeTransaction) string {
+	line := "DESCRIBE TRANSACTION"
+	if s.ID != nil {
+		line += " " + text(s.ID.Value)
+	}
+	if s.Operation != nil {
+		line += " OPERATION " + strconv.FormatUint(s.Operation.Value, 10)
+	}
+	return line + format(s.Format)
+}
