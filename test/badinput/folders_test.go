@@ -24,7 +24,7 @@ func TestFoldersThatCannotBeUsed(t *testing.T) {
 		{"identity truncated", func(t *testing.T, data string) { cut(t, data+"/identity", 60) }, []string{"identity", "damaged"}},
 		{"identity empty", func(t *testing.T, data string) { cut(t, data+"/identity", 0) }, []string{"identity"}},
 		{"identity missing", func(t *testing.T, data string) { remove(t, data+"/identity") }, []string{"identity", "missing"}},
-		{"identity altered", func(t *testing.T, data string) { alter(t, data+"/identity", "node 1", "node 2") }, []string{"identity", "digest"}},
+		{"identity altered", func(t *testing.T, data string) { alter(t, data+"/identity", "node 1", "node 2") }, []string{"identity", "checksum"}},
 		{"incarnation damaged", func(t *testing.T, data string) { cut(t, data+"/incarnation", 5) }, []string{"incarnation"}},
 		{"newer format", func(t *testing.T, data string) { alter(t, data+"/identity", "format 1", "format 2") }, []string{"newer", "version 2"}},
 		{"raft missing", func(t *testing.T, data string) { remove(t, data+"/raft") }, []string{"raft", "missing"}},
