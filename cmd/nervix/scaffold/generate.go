@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scaffold
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/host/codec/jsonpath"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// Options say what the program reads and writes, and how the input is sampled.
+type Options struct {
+	// Input and Output are the paths in the program. If empty, it uses standard input and output.
+	Input, Output string
+	// SampleBytes is the amount of text to examine, or 0 for all of it.
+	SampleBytes int
+	// Each is the path of the array whose elements are the rows. If nil, Generate looks for one,
+	// unless NoEach is set.
+	Each   *jsonpath.Path
+	NoEach bool
+}
+
+// Generate reads JSON from r, which may be compressed, and returns a program that copies it to
+// NDJSON. The notes tell the user what the program skips or changes, and may accompany an error.
+func Generate(r io.Reader, o Options) (text string, notes []string, err error) {
+	s := &sample{note: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }}
+	name, extension := SplitName(o.Input)
+	if err = s.read(r, o.SampleBytes); s.root.values() == 0 {
+		format := s.otherFormat()
+		if extension == ".csv" || extension == ".tsv" {
+			format = "CSV"
+		}
+		switch {
+		case err != nil:
+			return "", notes, err
+		case format != "":
+			return "", nil, fmt.Errorf("the input looks like %s, which is not supported; convert it to JSON", format)
+		case s.malformed == 0:
+			return "", nil, errors.New("the input is empty")
+		}
+		return "", notes, errors.New("the input has no valid JSON record")
+	}
+	if err != nil {
+		s.note("the input cannot be read to its end, and the program will fail there too: %v", err)
+	}
+	if s.malformed > 0 {
+		s.note("malformed records: %d; the program skips them with a warning", s.malformed)
+	}
+	if o.Each == nil && !o.NoEach {
+		o.Each = s.guessEach(extension == ".ndjson" || extension == ".jsonl")
+	}
+	p := program{Options: o, domain: identifier(name, "data")}
+	if err := s.plan(&p); err != nil {
+		return "", notes, err
+	}
+	return p.String(), notes, nil
+}
+
+// SplitName returns the name of a file without directory and extensions, and the lower-case
+// extension of its content: "a" and ".json" for logs/a.json.gz.
+func SplitName(path string) (name, extension string) {
+	for _, name = filepath.Split(path); ; {
+		extension = filepath.Ext(name)
+		name, extension = strings.TrimSuffix(name, extension), strings.ToLower(extension)
+		if !slices.Contains([]string{".gz", ".gzip", ".zst", ".zstd", ".bz2"}, extension) {
+			return name, extension
+		}
+	}
+}
+
+// plan chooses the fields and settings of the program.
+func (s *sample) plan(p *program) (err error) {
+	rows, longest := &s.root, s.root.longest
+	var outside []string
+	if p.Each != nil {
+		if rows, outside, err = s.elementsAt(*p.Each); err != nil {
+			return err
+		}
+		if len(p.Each.Steps) == 0 { // the source splits a long top-level array
+			longest = rows.longest
+		}
+		if n := min(s.root.objects, s.root.arrays); n > 0 {
+			s.note("top-level values of another type: %d; the program skips them with a warning", n)
+		}
+	}
+	if len(outside) > 0 {
+		s.note("each element of '%s' becomes a row; not copied: %s. Add fields with these paths to keep them, "+
+			"or use --no-each to copy whole documents", p.Each, some(outside))
+	}
+	const margin = 1 << 10 // for whitespace around a value
+	usual, _ := strconv.Atoi(descriptor.MaxLineBytes.Default)
+	p.longRecords = longest+margin > usual
+	p.fields = fieldsOf(rows)
+	if len(p.fields[0].path.Steps) == 0 {
+		s.note("the records are not objects with a fixed set of keys, so each is copied whole as the field `value`")
+	} else if n := rows.values() + rows.nulls - rows.objects; n > 0 {
+		s.note("records that are not objects: %d; the program skips them with a warning", n)
+	}
+	if s.partial {
+		// STRICT would also reject the keys outside the rows.
+		p.strict = len(outside) == 0
+		effect := "a key that first appears later is not copied"
+		if p.strict {
+			effect = "a later record with other keys or types is skipped with a warning"
+		}
+		s.note("only the first %d records were examined, so %s; use --all to examine everything", rows.values(), effect)
+	}
+	s.noteChanges(p.fields)
+	return nil
+}
+
+// noteChanges reports the fields whose type or output may be a surprise.
+func (s *sample) noteChanges(fields []field) {
+	var mixed, huge, zoned, repeated, null []string
+	for _, f := range fields {
+		wire, scalar := f.shape.fieldTypes()
+		switch n := f.shape.values(); {
+		case scalar == types.Datetime && f.shape.zoned:
+			zoned = append(zoned, f.name)
+		case wire != jsoncodec.JSON || n == f.shape.arrays || n == f.shape.objects:
+		case n == f.shape.numbers:
+			huge = append(huge, f.name)
+		default:
+			mixed = append(mixed, f.name)
+		}
+		if f.repeated {
+			repeated = append(repeated, f.name)
+		}
+		if f.shape.nulls > 0 && len(f.path.Steps) > 0 {
+			null = append(null, f.name)
+		}
+	}
+	list := func(text string, names []string) {
+		if len(names) > 0 {
+			s.note("%s: %s", text, some(names))
+		}
+	}
+	list("values of mixed types are kept as JSON text", mixed)
+	list("numbers too large or precise for 64 bits are kept as JSON text", huge)
+	list("times are converted to UTC (use STRING to keep their offsets)", zoned)
+	list("a key appears twice in an object, and only its last value is read", repeated)
+	list("keys whose value is null are omitted from the output", null)
+}
+
+// some lists the first few names.
+func some(names []string) string {
+	if len(names) > maxReported {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxReported], ", "), len(names)-maxReported)
+	}
+	return strings.Join(names, ", ")
+}

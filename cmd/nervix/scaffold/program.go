@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scaffold
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// listWidth is the length up to which a list of fields stays on one line.
+const listWidth = 160
+
+// program is what Generate prints.
+type program struct {
+	Options
+	domain      string
+	fields      []field
+	strict      bool // reject unknown keys
+	longRecords bool // some record needs a higher max_line_bytes
+}
+
+// String returns the NSPL text. It uses the inline JSON format wherever that keeps the data intact.
+func (p *program) String() string {
+	var b strings.Builder
+	statement := func(format string, args ...any) { fmt.Fprintf(&b, format+";\n", args...) }
+	statement("CREATE DOMAIN %s", p.domain)
+	statement("USE %s", p.domain)
+	statement("CREATE SCHEMA record %s", p.list(schemaField))
+
+	decode, encode := "JSON", "JSON"
+	inline := !slices.ContainsFunc(p.fields, needsCodec)
+	if !inline || p.strict || p.Each != nil {
+		mode := "LOOSE"
+		if p.strict {
+			mode = "STRICT"
+		}
+		statement("CREATE WIRE JSON SCHEMA record_json MODE %s %s", mode, p.list(wireField))
+	}
+	const codec = "CREATE CODEC %s FROM WIRE JSON SCHEMA record_json TO SCHEMA record%s"
+	if !inline || p.strict && p.Each == nil {
+		statement(codec, "record_codec", p.times())
+		decode, encode = "USING record_codec", "USING record_codec"
+	}
+	if p.Each != nil {
+		statement(codec, "document_codec", " EACH "+quote(p.Each.String())+p.times())
+		decode = "USING document_codec"
+	}
+
+	source, sink := "FILE "+quote(p.Input), "FILE "+quote(p.Output)
+	if p.Input == "" {
+		source, sink = "STDIN", "STDOUT"
+	} else if p.longRecords {
+		statement("CREATE CLIENT files TYPE FILE CONFIG { 'root' = '.', 'max_line_bytes' = %d }", descriptor.MaxLineBytes.Max)
+		source = "FILE files PATH " + quote(p.Input)
+	}
+	statement("CREATE RELAY records SCHEMA record UNBRANCHED")
+	statement("CREATE INGESTOR reader FROM %s DECODE %s TO records", source, decode)
+	statement("CREATE EMITTER writer FROM records TO %s ENCODE %s", sink, encode)
+	statement("START")
+	return b.String()
+}
+
+func needsCodec(f field) bool {
+	wire, _ := f.shape.fieldTypes()
+	return wire == jsoncodec.JSON || f.key() != f.name
+}
+
+func schemaField(f field) string {
+	_, scalar := f.shape.fieldTypes()
+	return fieldName(f.name) + " " + scalar.String()
+}
+
+func wireField(f field) string {
+	wire, _ := f.shape.fieldTypes()
+	if key := f.key(); lex.IsWord(key) && strings.ToLower(key) == f.name {
+		return fieldName(key) + " " + wire.String()
+	}
+	return fieldName(f.name) + " " + wire.String() + " PATH " + quote(f.path.String())
+}
+
+func (p *program) list(declare func(field) string) string {
+	items := make([]string, len(p.fields))
+	for i, f := range p.fields {
+		if items[i] = declare(f); f.optional {
+			items[i] += " OPTIONAL"
+		}
+	}
+	if line := strings.Join(items, ", "); len(line) <= listWidth {
+		return "(" + line + ")"
+	}
+	return "(\n  " + strings.Join(items, ",\n  ") + "\n)"
+}
+
+// times returns the ENCODE clause of a codec, or "".
+func (p *program) times() string {
+	var items []string
+	for _, f := range p.fields {
+		if _, scalar := f.shape.fieldTypes(); scalar == types.Datetime {
+			items = append(items, fieldName(f.name)+" AS RFC3339")
+		}
+	}
+	if items == nil {
+		return ""
+	}
+	return " ENCODE " + strings.Join(items, ", ")
+}
+
+// fieldName puts a reserved word in backquotes, as an expression would need it.
+func fieldName(name string) string {
+	return print.Expr(&ast.Path{Field: ast.Ident{Name: ident.Name(name)}})
+}
+
+func quote(text string) string { return print.Expr(&ast.Literal{Kind: ast.LiteralString, Text: text}) }

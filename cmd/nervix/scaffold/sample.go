@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package scaffold infers a schema from JSON data and writes an NSPL program that copies the data.
+// Whatever the program would skip or change is reported in a note.
+package scaffold
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/nervix-go/nervix/host/codec/framing"
+	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/textstream"
+)
+
+// maxReported is the number of malformed records that are reported individually.
+const maxReported = 10
+
+// sample is what was learned from the input.
+type sample struct {
+	root      shape
+	malformed int
+	partial   bool   // the input continues after the sample
+	head      []byte // the start of the first record, to name a format other than JSON
+
+	note      func(format string, args ...any)
+	validator jsoncodec.Validator
+	walker    walker
+}
+
+// read samples about limit bytes of text, or all of it if limit is 0.
+func (s *sample) read(r io.Reader, limit int) error {
+	scanner := textstream.NewScanner(r, framing.Splitter{Kind: framing.JSONArrays, Limit: int(descriptor.MaxLineBytes.Max)})
+	for size := 0; ; {
+		records, err := scanner.Scan()
+		for _, record := range records {
+			if !record.TooLong && len(bytes.TrimSpace(record.Text)) == 0 {
+				continue
+			}
+			if s.partial = limit > 0 && size >= limit; s.partial {
+				return nil
+			}
+			size += len(record.Text)
+			s.add(record)
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+func (s *sample) add(r textstream.Record) {
+	if r.TooLong {
+		s.reject(r.Line, fmt.Sprintf("the record exceeds %d MiB; write one element per line, "+
+			"for example with jq -c '.items[]'", descriptor.MaxLineBytes.Max>>20))
+		return
+	}
+	text := bytes.TrimSpace(r.Text)
+	if s.head == nil {
+		s.head = bytes.Clone(text[:min(len(text), 1024)])
+	}
+	if text[0] != '{' && text[0] != '[' {
+		s.reject(r.Line, "not a JSON object or array")
+	} else if bad := s.validator.Validate(r.Text); bad != nil {
+		s.reject(r.Line+int64(bytes.Count(r.Text[:bad.Offset], []byte{'\n'})), "invalid JSON: "+bad.Text)
+	} else {
+		s.walker.text, s.walker.at = text, 0
+		s.walker.value(&s.root)
+	}
+}
+
+func (s *sample) reject(line int64, reason string) {
+	if s.malformed++; s.malformed <= maxReported {
+		s.note("line %d: %s", line, reason)
+	}
+}
+
+// otherFormat names the format that an input without a valid record appears to have, or returns "".
+func (s *sample) otherFormat() string {
+	switch {
+	case len(s.head) == 0 || s.head[0] == '{' || s.head[0] == '[':
+		return ""
+	case s.head[0] == '<':
+		return "XML or HTML"
+	case bytes.ContainsAny(s.head, ",;\t|") && !bytes.ContainsAny(s.head, "{["):
+		return "CSV"
+	}
+	return ""
+}
