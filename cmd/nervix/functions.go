@@ -21,7 +21,7 @@ func functionsCommand(t terminal, o *options) *cobra.Command {
 	var markdown bool
 	c := &cobra.Command{
 		Use:     "functions [NAME]",
-		Short:   "Explain the functions of expressions, or one of them",
+		Short:   "List the built-in functions, or describe one",
 		Example: "  nervix functions regexp_replace",
 		RunE: func(_ *cobra.Command, args []string) error {
 			list, err := namedFunctions(args)
@@ -41,7 +41,7 @@ func functionsCommand(t terminal, o *options) *cobra.Command {
 		},
 		ValidArgs: expr.FunctionNames(),
 	}
-	c.Flags().BoolVar(&markdown, "markdown", false, "print the page of the manual")
+	c.Flags().BoolVar(&markdown, "markdown", false, "print the reference page as Markdown")
 	return c
 }
 
@@ -84,7 +84,7 @@ func functionsPage(list []*expr.Function) string {
 	cell := strings.NewReplacer("|", `\|`).Replace
 	for i, f := range list {
 		if i == 0 || f.Topic != list[i-1].Topic {
-			fmt.Fprintf(&page, "\n## %s\n\n| function | gives | example |\n| --- | --- | --- |\n", f.Topic)
+			fmt.Fprintf(&page, "\n## %s\n\n| Function | Returns | Example |\n| --- | --- | --- |\n", f.Topic)
 		}
 		fmt.Fprintf(&page, "| `%s` | %s | `%s` |\n", f.Text, cell(summaryWithAliases(f)), cell(f.Example))
 	}

@@ -30,9 +30,9 @@ func newCast(a node, from, to types.Scalar, try, inList bool) node {
 	name := "conversion to " + to.String() + ": "
 	switch {
 	case from == types.String && to.Float():
-		x.text = name + "the text does not read as a finite number in the range of that type"
+		x.text = name + "the string is not a finite number in the range of that type"
 	case from == types.String:
-		x.text = name + "the text does not read as that type or is outside its range"
+		x.text = name + "the string is not a valid value of that type or is outside its range"
 	case from == types.Bool && to == types.Datetime, from == types.Datetime && to == types.Bool:
 		x.text = "conversion from " + from.String() + " to " + to.String() + ": no value converts"
 	default:

@@ -68,7 +68,7 @@ func CheckPredicate(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diag
 	checked, faults := Check(e, scope, opts)
 	if len(faults) == 0 && checked.Type.Scalar != types.Bool {
 		return nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.ExprType, e.Where(),
-			"the condition is "+checked.Type.String()+", not BOOL", "compare it with something")}
+			"the condition is "+checked.Type.String()+", not BOOL", "write a comparison, such as x > 0")}
 	}
 	return checked, faults
 }
@@ -257,11 +257,11 @@ func (c *checker) same(what string, span fault.Span, a, b operand) bool {
 	if a.typ.Equal(b.typ) {
 		return true
 	}
-	hint := "nothing converts by itself: write `x AS " + a.typ.String() + "`"
+	hint := "types are not converted implicitly: write `x AS " + a.typ.String() + "`"
 	if !a.typ.IsScalar() || !b.typ.IsScalar() {
 		hint = ""
 	} else if a.constant && !b.constant {
-		hint = "nothing converts by itself: write `x AS " + b.typ.String() + "`"
+		hint = "types are not converted implicitly: write `x AS " + b.typ.String() + "`"
 	}
 	if a.typ.Scalar.Numeric() && b.typ.Scalar.Numeric() && a.typ.Scalar.Float() != b.typ.Scalar.Float() {
 		float := a.typ
@@ -271,7 +271,7 @@ func (c *checker) same(what string, span fault.Span, a, b operand) bool {
 		hint = "convert the integer with `x AS " + float.String() + "`; only an integer literal that " +
 			float.String() + " holds exactly converts implicitly"
 	}
-	c.report(span, fault.ExprType, what+" needs one type on both sides, not "+a.typ.String()+" and "+b.typ.String(), hint)
+	c.report(span, fault.ExprType, what+" needs the same type on both sides, not "+a.typ.String()+" and "+b.typ.String(), hint)
 	return false
 }
 

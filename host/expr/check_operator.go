@@ -66,14 +66,14 @@ func (c *checker) logic(e *ast.Binary, x, y operand) operand {
 func (c *checker) comparison(e *ast.Binary, x, y operand) operand {
 	sign := "`" + e.Op.String() + "`"
 	if !x.typ.IsScalar() || !y.typ.IsScalar() {
-		return c.report(e.OpSpan, fault.ExprType, sign+" does not compare "+x.typ.String()+" and "+y.typ.String(), "lists have no comparison")
+		return c.report(e.OpSpan, fault.ExprType, sign+" cannot compare "+x.typ.String()+" and "+y.typ.String(), "lists cannot be compared")
 	}
 	if !c.same(sign, e.OpSpan, x, y) {
 		return bad(e.Where())
 	}
 	op := cmpOps[e.Op]
 	if op != opEQ && op != opNE && !x.typ.Scalar.Ordered() {
-		return c.report(e.OpSpan, fault.ExprType, sign+" has no meaning for "+x.typ.String(), "numbers, STRING and DATETIME have an order")
+		return c.report(e.OpSpan, fault.ExprType, sign+" is not defined for "+x.typ.String(), "numbers, STRING and DATETIME have an order")
 	}
 	return c.derived(boolType, &compare{a: x.node, b: y.node, op: op}, x, y)
 }
@@ -113,7 +113,7 @@ func (c *checker) cast(e ast.Expr, to types.Scalar, toSpan fault.Span, try bool)
 	from := x.typ.Scalar
 	switch {
 	case !x.typ.IsScalar():
-		return c.report(toSpan, fault.ExprType, "lists have no conversions: "+x.typ.String()+" to "+to.String(), ConversionHint(x.typ, types.Of(to)))
+		return c.report(toSpan, fault.ExprType, "lists cannot be converted: "+x.typ.String()+" to "+to.String(), ConversionHint(x.typ, types.Of(to)))
 	case (from == types.Bytes) != (to == types.Bytes):
 		return c.report(toSpan, fault.ExprType, from.String()+" does not convert to "+to.String(), "BYTES becomes text through functions only")
 	}
@@ -144,7 +144,7 @@ func (c *checker) distinct(e *ast.Distinct) operand {
 		return bad(e.Where())
 	}
 	if !x.typ.IsScalar() || !y.typ.IsScalar() {
-		return c.report(e.Where(), fault.ExprType, "IS DISTINCT FROM does not compare "+x.typ.String()+" and "+y.typ.String(), "lists have no comparison")
+		return c.report(e.Where(), fault.ExprType, "IS DISTINCT FROM cannot compare "+x.typ.String()+" and "+y.typ.String(), "lists cannot be compared")
 	}
 	c.unify(&x, &y)
 	if !c.same("IS DISTINCT FROM", e.Where(), x, y) {
@@ -221,7 +221,7 @@ func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr,
 	if operandExpr != nil {
 		value = c.expr(operandExpr)
 		if ok = c.typed(value); ok && !value.typ.IsScalar() {
-			c.report(value.span, fault.ExprType, "CASE does not compare "+value.typ.String(), "lists have no comparison")
+			c.report(value.span, fault.ExprType, "CASE cannot compare "+value.typ.String(), "lists cannot be compared")
 			ok = false
 		}
 		x.operand = value.node
@@ -279,7 +279,7 @@ func (c *checker) match(simple bool, value, match operand, what string) bool {
 	case simple:
 		return value.bad || value.null || c.same("CASE", match.span, value, match)
 	case match.typ.Scalar != types.Bool:
-		c.report(match.span, fault.ExprType, "a condition of "+what+" is BOOL, not "+match.typ.String(), "")
+		c.report(match.span, fault.ExprType, "a condition of "+what+" must be BOOL, not "+match.typ.String(), "")
 		return false
 	default:
 		return true
@@ -297,12 +297,12 @@ func (c *checker) results(results []operand, what string) (types.Type, bool) {
 		case result.null:
 			nulls++
 		case !result.typ.IsScalar():
-			c.report(result.span, fault.ExprType, "a result of "+what+" has a scalar type, not "+result.typ.String(), "")
+			c.report(result.span, fault.ExprType, "a result of "+what+" must have a scalar type, not "+result.typ.String(), "")
 			ok = false
 		case typ.Scalar == types.Invalid:
 			typ = result.typ
 		case !typ.Equal(result.typ):
-			c.report(result.span, fault.ExprType, "all results of "+what+" have one type, not "+typ.String()+" and "+result.typ.String(), "")
+			c.report(result.span, fault.ExprType, "all results of "+what+" must have the same type, not "+typ.String()+" and "+result.typ.String(), "")
 			ok = false
 		}
 	}

@@ -92,7 +92,7 @@ func (c *checker) list(e *ast.List) operand {
 		return bad(e.Where())
 	}
 	if len(items) == 0 || slices.ContainsFunc(items, func(o operand) bool { return o.typ.Scalar != types.String }) {
-		return c.report(e.Where(), fault.ExprType, "list literals are not available yet, but for those of STRING", "")
+		return c.report(e.Where(), fault.ExprType, "list literals can only hold STRING values", "")
 	}
 	typ := types.Type{Scalar: types.Array, Elem: new(types.Of(types.String)), Dims: []uint32{uint32(len(items))}}
 	return c.derived(typ, &call{site: newSite("list", typ, items), work: listOfArguments}, items...)
@@ -129,7 +129,7 @@ func (r *run) firstList(t types.Type, sel []byte, columns ...column) column {
 func ConversionHint(from, to types.Type) string {
 	switch {
 	case from.IsScalar() && to.IsScalar():
-		return "nothing converts by itself: write `... AS " + to.String() + "`"
+		return "types are not converted implicitly: write `... AS " + to.String() + "`"
 	case signature.IsTextList(from) && to.Scalar == types.String:
 		return "write `join(..., ', ')` for the list as text"
 	default:

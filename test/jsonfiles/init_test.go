@@ -21,10 +21,18 @@ import (
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
+func cli(t *testing.T) string {
+	path, err := nodes.CLI()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 // initAndRun generates a program for the input in dir, runs it there, and returns the program.
 func initAndRun(t *testing.T, dir, input string, runFlags ...string) string {
 	t.Helper()
-	made := nodes.RunCommand(t, dir, exec.Command(nodes.CLI(), "init", "--", input))
+	made := nodes.RunCommand(t, dir, exec.Command(cli(t), "init", "--", input))
 	nodes.WriteFile(t, dir+"/p.nspl", []byte(made.Stdout))
 	if ran := nodes.Run(t, dir, append([]string{"run", "p.nspl"}, runFlags...)...); made.Code != 0 || ran.Code != 0 {
 		t.Fatalf("init: %+v\nrun: %+v", made, ran)

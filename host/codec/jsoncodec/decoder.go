@@ -175,7 +175,7 @@ func (d *decoder) payload(i int) bool {
 		return d.nested(i)
 	}
 	if buf[i] != '{' {
-		return d.failFound(codec.Syntax, i, noField, "expected one JSON object per line (NDJSON)")
+		return d.failFound(codec.Syntax, i, noField, "expected a JSON object")
 	}
 	if i = d.skipSpace(i + 1); i >= d.end {
 		return d.failEnd(i)
@@ -185,7 +185,7 @@ func (d *decoder) payload(i int) bool {
 	}
 	if i < d.end {
 		if i = d.skipSpace(i); i < d.end {
-			return d.failFound(codec.Trailing, i, noField, "unexpected data after the object; expected one JSON object per line (NDJSON)")
+			return d.failFound(codec.Trailing, i, noField, "unexpected data after the object")
 		}
 	}
 	return true

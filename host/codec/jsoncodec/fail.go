@@ -42,7 +42,7 @@ func (d *decoder) failFound(reason codec.Reason, at, field int, text string) boo
 }
 
 func (d *decoder) failEnd(at int) bool {
-	return d.fail(codec.Truncated, min(at, d.end), "the payload ends inside its object; expected one whole JSON object per line (NDJSON)")
+	return d.fail(codec.Truncated, min(at, d.end), "the JSON value is incomplete")
 }
 
 // The following return -1 so that they can stand for a place.
@@ -122,11 +122,8 @@ func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
 		}
 	}
 	offset := b.at - begin
-	switch {
-	case d.end-begin == 1 && d.buf[begin]|0x20 == '{': // or '['
-		text += " (a file that is one document is read with PATH '..' WHOLE)"
-	case offset == 0 && b.found && d.buf[begin] == '[':
-		text += " (a list of rows is read with EACH '$' in the codec)"
+	if offset == 0 && b.found && d.buf[begin] == '[' {
+		text += " (to read an array of rows, use a codec with EACH '$'; nervix init generates one)"
 	}
 	text += ", at byte " + strconv.Itoa(offset)
 	r := codec.Reject{Row: row, Offset: offset, Reason: b.reason, Text: within + text}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-var negativeShift = &Defect{Text: "the number of places is negative"}
+var negativeShift = &Defect{Text: "the shift count is negative"}
 
 // BitCount counts the ones at the width of the type.
 func BitCount(r *Row, x uint64) int64 { return int64(bits.OnesCount64(x & r.ones())) }

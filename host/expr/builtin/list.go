@@ -12,7 +12,7 @@ const (
 
 var (
 	tooManyParts   = &Defect{Overflow: true, Text: "the text has more than 65,536 parts; shorten it, or take one with split_part"}
-	tooManyNeedles = &Defect{Text: "the list has more than 128 texts or more than 64 KiB; divide it among several calls"}
+	tooManyNeedles = &Defect{Text: "the list has more than 128 strings or more than 64 KiB; split it among several calls"}
 )
 
 // Split adds the parts between delimiters as items.

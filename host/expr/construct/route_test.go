@@ -160,7 +160,7 @@ func TestFailedRows(t *testing.T) {
 		t.Errorf("kept %q", got)
 	}
 	want := "1 set/2 evaluation division_by_zero [input.d input.n output.q]: field `q`: `/`: division by zero\n" +
-		"2 set/3 evaluation cast_failed [input.s output.r]: field `r`: conversion to I64: the text does not read as that type or is outside its range\n" +
+		"2 set/3 evaluation cast_failed [input.s output.r]: field `r`: conversion to I64: the string is not a valid value of that type or is outside its range\n" +
 		"3 route_where/-1 evaluation division_by_zero [input.d output.r]: `/`: division by zero\n"
 	if diff := cmp.Diff(want, failed); diff != "" {
 		t.Error(diff)
