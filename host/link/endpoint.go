@@ -114,7 +114,7 @@ func Start(cfg Config) (*Endpoint, error) {
 	e := &Endpoint{
 		cfg:        cfg,
 		identity:   &identity{cluster: cfg.Cluster, node: cfg.Self.Node, authority: cfg.Authority, key: cfg.Key, utc: cfg.Now},
-		transport:  &quic.Transport{Conn: cfg.Socket, StatelessResetKey: &reset},
+		transport:  &quic.Transport{Conn: withGRO(cfg.Socket), StatelessResetKey: &reset},
 		remotes:    map[ident.Node]*remote{},
 		operations: map[string]operation{},
 		topics:     map[string]func(peer.Caller, []byte){},
