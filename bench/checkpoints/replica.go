@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"runtime/pprof"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -56,16 +57,21 @@ func (b *bench) replica() {
 		b.inStore(func(first *state.Store, _ string) {
 			b.inStore(func(second *state.Store, _ string) {
 				b.replicate(&wire, forgetful{first}, forgetful{second})
-				b.replicate(&durable, first, second)
+				// Select this part of a profile with pprof -tagfocus durable.
+				pprof.Do(context.Background(), pprof.Labels("part", "durable"), func(context.Context) {
+					b.replicate(&durable, first, second)
+				})
 			})
 		})
 		b.inStore(func(s *state.Store, _ string) { alone.measure(b, checkpointsOf(s.PutCheckpoint)) })
 	}
 	fmt.Printf("| %d branches of %d KiB | MB/s | CPU-s/GB, both ends |\n| --- | --- | --- |\n", replicaBranches, replicaStateBytes>>10)
-	names := []string{"raw QUIC", "to a replica, without stores", "one store alone", "to a replica, synchronized in both stores"}
+	names := []string{"raw QUIC", "to a replica, without stores", "one store alone", "to a replica, fsynced in both stores"}
 	for i, t := range []traffic{raw, wire, alone, durable} {
 		fmt.Printf("| %s | %v | %s |\n", names[i], t.rate, t.cpu.fine())
 	}
+	fmt.Printf("\nDurable replication reaches %.2f of raw QUIC's throughput, and %.2f of its bytes per CPU-second.\n",
+		durable.rate.quantile(0.5)/raw.rate.quantile(0.5), raw.cpu.quantile(0.5)/durable.cpu.quantile(0.5))
 }
 
 func (b *bench) replicate(t *traffic, stores ...replica.Store) {

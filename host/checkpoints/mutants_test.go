@@ -18,8 +18,10 @@ var mutants = []struct{ name, file, right, wrong string }{
 	{"release before the write", "node/wasmproc/machine.go", "return doPersist", "return doRelease | doPersist"},
 	{"release after a failed write", "node/wasmproc/checkpoint.go", "kind: evStored, outcome: faulty", "kind: evStored"},
 	{"no wait for the write", "checkpoints/durable.go", "done)\n\treturn true, nil", "done)\n\treturn false, nil"},
-	{"the previous save is written", "checkpoints/durable.go", "s.captured, done", "operator.Checkpoint{State: s.committed.State, Revision: s.revision}"},
+	{"the previous save is written", "checkpoints/durable.go", "s.captured, done", "operator.Checkpoint{State: s.committed.State, Revision: s.revision}, done"},
 	{"no sync of the round", "state/checkpoint_round.go", "pebble.Sync", "pebble.NoSync"},
+	{"no sync of a pack", "state/checkpoint_pack.go", "f.SyncData(), ", ""},
+	{"no sync of a pack's name", "state/checkpoint_pack.go", "syncDir(d.fs, d.dir)", "nil"},
 	{"no sync of a file", "state/checkpoint_file.go", "f.SyncData()", "error(nil)"},
 	{"no sync of its name", "state/checkpoint_file.go", ", directory.Sync()", ""},
 }

@@ -45,6 +45,10 @@ type checkpointDB struct {
 	rejected atomic.Int64 // bytes of the last write that did not fit; see Store.DiskFull
 	stuck    atomic.Bool  // a worker panicked, perhaps under a lock of Pebble
 
+	packs       packSet
+	enablePacks func() error // raises the store format before the first pack
+	reclaiming  atomic.Bool
+
 	rounds, files, reads, sweeps queue
 	workers                      sync.WaitGroup
 	closing                      context.Context
@@ -66,6 +70,13 @@ func (s *Store) openCheckpoints(o Options) error {
 	d.closing, d.beginClosing = context.WithCancel(context.Background())
 	d.mu.last = make(map[string]*request)
 	d.create = sync.OnceValue(s.createCheckpoints)
+	d.packs.used = make(map[uint64]*pack)
+	d.enablePacks = sync.OnceValue(func() error {
+		return s.accept(func(r *round) error {
+			s.raiseFormatLocked(r, formatPacks)
+			return nil
+		}).Wait(context.Background())
+	})
 	s.checkpoints = d
 	_, err := o.FS.Stat(d.dir)
 	switch {
@@ -163,7 +174,7 @@ func (d *checkpointDB) read(key []byte) (Record, error) {
 	switch {
 	case e.inline():
 		state, err = d.get(valueKey(key))
-	case e.file != 0:
+	case e.file != 0 || e.pack.file != 0:
 		state, err = d.readFile(e)
 	}
 	if err != nil || len(state) != int(e.size) {

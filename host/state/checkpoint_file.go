@@ -3,11 +3,11 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"slices"
 	"strings"
 
@@ -63,27 +63,45 @@ func writeInSteps(f vfs.File, state []byte) error {
 	return nil
 }
 
+// readFile reads and verifies a state that is in its own file or in a pack.
 func (d *checkpointDB) readFile(e entry) ([]byte, error) {
-	f, err := d.fs.Open(d.path(e.file))
+	name, want := fileName(e.file), e.checksum
+	if e.pack.file != 0 {
+		name, want = packName(e.pack.file), e.pack.checksum
+	}
+	f, err := d.fs.Open(d.fs.PathJoin(d.dir, name))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	state := make([]byte, e.size)
-	if _, err := io.ReadFull(f, state); err != nil {
-		return nil, fmt.Errorf("file %s: %w", fileName(e.file), err)
+	if n, err := f.ReadAt(state, int64(e.pack.offset)); n < len(state) {
+		return nil, fmt.Errorf("file %s: %w", name, err)
 	}
-	if checksum(state) != e.checksum {
-		return nil, fmt.Errorf("file %s does not have its checksum", fileName(e.file))
+	if checksum(state) != want {
+		return nil, fmt.Errorf("file %s: checksum mismatch", name)
 	}
 	return state, nil
 }
+
+// release frees the file space of an entry that is not, or no longer, stored.
+func (d *checkpointDB) release(e entry) {
+	if e.file != 0 {
+		d.remove(d.path(e.file))
+	}
+	if e.pack.file != 0 && d.packs.release(e.pack.file, e.size) {
+		d.remove(d.packPath(e.pack.file))
+	}
+}
+
+// remove deletes a file. The freezer handles every error except a missing file, which is harmless.
+func (d *checkpointDB) remove(path string) { _ = d.fs.Remove(path) }
 
 // removeOrphans removes unreferenced files. A crash leaves one before its pointer is committed, or
 // after its pointer is replaced.
 func (d *checkpointDB) removeOrphans() error {
 	used := make(map[string]bool)
-	err := d.scan(partFile, func(key, _ []byte) error {
+	err := d.scan(partPrefix(partFile), func(key, _ []byte) error {
 		if len(key) != 10 {
 			return errors.New("the key of a file is unreadable")
 		}
@@ -92,12 +110,12 @@ func (d *checkpointDB) removeOrphans() error {
 		d.lastFile.Store(file)
 		return nil
 	})
-	if err != nil {
+	if err = cmp.Or(err, d.loadPacks(used)); err != nil {
 		return err
 	}
 	names, err := d.fs.List(d.dir)
 	for _, name := range names {
-		if strings.HasPrefix(name, filePrefix) && !used[name] {
+		if (strings.HasPrefix(name, filePrefix) || strings.HasPrefix(name, packPrefix)) && !used[name] {
 			err = errors.Join(err, d.fs.Remove(d.fs.PathJoin(d.dir, name)))
 		}
 	}

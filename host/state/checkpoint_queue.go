@@ -21,7 +21,9 @@ type request struct {
 	run   func(key []byte) error
 	entry entry
 	state []byte
-	force bool // the write also replaces a later revision
+	force bool  // the write also replaces a later revision
+	moved bool  // the write only moves the state out of a sparse pack
+	old   entry // the entry that the write replaces
 	err   error
 	done  func(error)
 	next  *request // the next request for the same key
@@ -59,6 +61,10 @@ func (d *checkpointDB) enter(r *request) {
 		return
 	}
 	defer d.mu.Unlock()
+	d.enterLocked(r)
+}
+
+func (d *checkpointDB) enterLocked(r *request) {
 	if last := d.mu.last[string(r.key)]; last != nil {
 		last.next = r
 	} else {

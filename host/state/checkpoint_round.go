@@ -41,46 +41,50 @@ func (d *checkpointDB) compactionBytes() uint64 {
 	return min(m.Table.Local.LiveSize+m.WAL.Size, rewriteBytes)
 }
 
-// admit rejects the writes of a round if the disk is full, and otherwise creates the database.
-func (d *checkpointDB) admit(round []*request) (bytes int, err error) {
+// batchBytes estimates the size of the batch for a round.
+func batchBytes(round []*request) (bytes int) {
 	for _, r := range round {
-		bytes += 2*len(r.key) + 2*entryBytes + len(r.state)
+		bytes += 2*len(r.key) + 2*packedEntryBytes + len(r.state)
 	}
-	full := d.checkSpace(bytes)
+	return bytes
+}
+
+// admit rejects the writes that are stale or do not fit on the disk, and looks up the entries that
+// the others replace. The first admitted write creates the database.
+func (d *checkpointDB) admit(round []*request) error {
+	full := d.checkSpace(batchBytes(round))
 	for _, r := range round {
-		if r.entry.revision == 0 || r.entry.file != 0 {
-			continue // a deletion, or a state that is already in its file
+		// Deletions and moves free space, and a state in its own file already has its space.
+		if r.entry.revision != 0 && r.entry.file == 0 && !r.moved {
+			if r.err = full; full != nil {
+				continue
+			}
+			if err := d.create(); err != nil {
+				return err
+			}
 		}
-		if r.err = full; full == nil {
-			err = d.create()
-		}
+		r.old, r.err = d.replaced(r)
 	}
-	return bytes, err
+	return nil
 }
 
 // commit writes one round as an atomic batch with one fsync. The keys in a round are distinct.
 // Files are released only after the batch that removes their last pointer is durable.
 func (d *checkpointDB) commit(round []*request) error {
-	bytes, err := d.admit(round)
-	db := d.db.Load()
-	if err != nil || db == nil {
+	if err := d.admit(round); err != nil || d.db.Load() == nil {
 		return err
 	}
-	b := db.NewBatchWithSize(bytes+64, pebble.WithMaxRetainedSizeBytes(2*roundBytes))
+	if err := d.packRound(round); err != nil {
+		return unusable(d.dir, err)
+	}
+	b := d.db.Load().NewBatchWithSize(batchBytes(round)+64, pebble.WithMaxRetainedSizeBytes(2*roundBytes))
 	sum := d.bytes.Load()
-	var unused []uint64
+	var err error
 	for _, r := range round {
-		var old entry
 		if r.err == nil {
-			old, r.err = d.replaced(r)
+			sum += uint64(r.entry.size) - uint64(r.old.size)
+			err = errors.Join(err, replace(b, r, r.old))
 		}
-		if r.err != nil {
-			unused = append(unused, r.entry.file)
-			continue
-		}
-		unused = append(unused, old.file)
-		sum += uint64(r.entry.size) - uint64(old.size)
-		err = errors.Join(err, replace(b, r, old))
 	}
 	if err == nil && !b.Empty() {
 		err = errors.Join(b.Set(bytesKey, binary.LittleEndian.AppendUint64(nil, sum), nil), b.Commit(pebble.Sync))
@@ -92,11 +96,14 @@ func (d *checkpointDB) commit(round []*request) error {
 		return err
 	}
 	d.bytes.Store(sum)
-	for _, file := range unused {
-		if file != 0 {
-			_ = d.fs.Remove(d.path(file)) // the freezer handles every error except a missing file
+	for _, r := range round {
+		if r.err == nil {
+			d.release(r.old)
+		} else if !r.moved {
+			d.release(r.entry)
 		}
 	}
+	d.maybeReclaim()
 	return b.Close()
 }
 
@@ -112,7 +119,7 @@ func (d *checkpointDB) replaced(r *request) (entry, error) {
 
 // replace adds the operations that turn the old entry into the request's entry to b.
 func replace(b *pebble.Batch, r *request, old entry) error {
-	var errs [4]error
+	var errs [6]error
 	if r.entry.revision != 0 {
 		errs[0] = b.Set(r.key, r.entry.encode(), nil)
 	} else if old.revision != 0 {
@@ -128,6 +135,12 @@ func replace(b *pebble.Batch, r *request, old entry) error {
 	}
 	if old.file != 0 {
 		errs[3] = b.Delete(fileKey(old.file), nil)
+	}
+	if r.entry.pack.file != 0 {
+		errs[4] = b.Set(r.entry.pack.memberKey(), append(binary.LittleEndian.AppendUint32(nil, r.entry.size), r.key...), nil)
+	}
+	if old.pack.file != 0 {
+		errs[5] = b.Delete(old.pack.memberKey(), nil)
 	}
 	return errors.Join(errs[:]...)
 }

@@ -45,7 +45,7 @@ func (d *checkpointDB) sweep(superseded func(operator.StateKey) bool) error {
 		}
 		open = keyRange{}
 	}
-	err := d.scan(partEntry, func(key, value []byte) error {
+	err := d.scan(partPrefix(partEntry), func(key, value []byte) error {
 		if !dead(key) {
 			cut()
 			return nil
@@ -56,7 +56,7 @@ func (d *checkpointDB) sweep(superseded func(operator.StateKey) bool) error {
 	})
 	cut()
 	del.wait()
-	return cmp.Or(err, del.err, d.compact(ranges))
+	return cmp.Or(err, del.err, d.shrinkPacks(), d.compact(ranges))
 }
 
 func (s *keyRange) extend(key, value []byte) {
@@ -84,15 +84,14 @@ func (d *checkpointDB) compact(ranges []keyRange) error {
 	return nil
 }
 
-// scan visits one part of the database in order, until visit fails or the store closes. No iterator
+// scan visits the keys with a prefix in order, until visit fails or the store closes. No iterator
 // is open during a visit. An iterator pins the tables that compactions replace, so a long sweep
 // would fill the disk that it is meant to free.
-func (d *checkpointDB) scan(part byte, visit func(key, value []byte) error) error {
+func (d *checkpointDB) scan(prefix []byte, visit func(key, value []byte) error) error {
 	db := d.db.Load()
 	if db == nil {
 		return nil
 	}
-	prefix := []byte{byte(spaceCheckpoints), part}
 	for from := prefix; from != nil; {
 		page, next, err := readPage(db, from, prefixEnd(prefix))
 		if err != nil {

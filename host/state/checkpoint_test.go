@@ -303,7 +303,10 @@ func TestTrafficLivesWithItsDomain(t *testing.T) {
 
 func FuzzCheckpointsAndTraffic(f *testing.F) {
 	traffic, _ := encodeTraffic([]Traffic{someTraffic})
-	for _, b := range [][]byte{entryKey(branchKey(1)), entry{1, 2, 3, 4, 0}.encode(), entry{1, 2, 3, 4, 5}.encode(), traffic} {
+	for _, b := range [][]byte{
+		entryKey(branchKey(1)), traffic, entry{1, 2, 3, 4, 0, packPointer{}}.encode(),
+		entry{1, 2, 3, 4, 5, packPointer{}}.encode(), entry{1, 2, 0, 4, 0, packPointer{6, 7, 8}}.encode(),
+	} {
 		for n := range len(b) + 1 {
 			f.Add(b[:n])
 		}

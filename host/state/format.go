@@ -28,6 +28,7 @@ const (
 	formatCheckpoints = 2 // checkpoints and traffic
 	formatCopies      = 3 // marks
 	formatShards      = 4 // marks and traffic of shards other than 0
+	formatPacks       = 4 // pack files
 )
 
 var headerMagic = []byte("NVXSTATE")

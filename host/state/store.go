@@ -99,11 +99,15 @@ func makeDir(dir string, filesystem vfs.FS) error {
 	if err := filesystem.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	parent, err := filesystem.OpenDir(above)
+	return syncDir(filesystem, above)
+}
+
+func syncDir(filesystem vfs.FS, dir string) error {
+	f, err := filesystem.OpenDir(dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(parent.Sync(), parent.Close())
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // openPebble turns Pebble's panics on unexpected files into errors. The caller must close a non-nil
