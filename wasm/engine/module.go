@@ -127,8 +127,9 @@ func (e *Engine) translate(wasm []byte) (code Code, stored []byte, err error) {
 		switch {
 		case e.builds.Err() != nil:
 			return nil, nil, compileFailureFrom(errStopping)
-		case ctx.Err() != nil:
-			return nil, nil, compileFailure(fault.WasmModule, "the module does not compile within %s", e.lim.CompileTime)
+		case err != nil && ctx.Err() != nil:
+			return nil, nil, compileFailure(fault.WasmCompileTimeout,
+				"the compiler did not finish within the compile timeout of %s; the machine may be too busy", e.lim.CompileTime)
 		case err == nil:
 			code, err = e.backend.Load(stored)
 		}

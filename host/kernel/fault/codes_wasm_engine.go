@@ -15,6 +15,8 @@ const (
 	WasmBudget  Code = "wasm.budget"
 	WasmStopped Code = "wasm.stopped"
 	WasmMisuse  Code = "wasm.misuse"
+
+	WasmCompileTimeout Code = "wasm.compile_timeout"
 )
 
 // wasmEngineCodes is the part of the catalogue that belongs to wasm/engine.
@@ -22,6 +24,8 @@ func wasmEngineCodes() []Entry {
 	return []Entry{
 		{WasmModule, ClassUser, RetryNever, "The file is not a WebAssembly module the host can use.",
 			"build the guest as a core wasm32 module without WASI"},
+		{WasmCompileTimeout, ClassCapacity, RetryAfterBackoff, "Compiling a module exceeded the compile timeout.",
+			"retry when the machine is less busy; if it also times out on an idle machine, make the module smaller"},
 		{WasmImport, ClassUser, RetryNever, "The module imports something the host does not provide.",
 			"import only the three functions of module env; do not link WASI"},
 		{WasmExport, ClassUser, RetryNever, "The module lacks an export of the guest ABI, or has it with another type.",

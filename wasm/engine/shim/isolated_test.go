@@ -51,7 +51,7 @@ func TestCompileBomb(t *testing.T) {
 	isolated(t, engine.ProfileGuard, engine.Limits{}, dir).module(watguest.Guest{}) // for the cache
 	w := isolated(t, engine.ProfileGuard, engine.Limits{CompileTime: 300 * time.Millisecond}, dir)
 	b := bomb(t)
-	w.refused("bomb", b, fault.WasmModule, "does not compile within 300ms")
+	w.refused("bomb", b, fault.WasmCompileTimeout, "the compile timeout of 300ms")
 	if _, err := w.batch(w.instance(watguest.Guest{}, plain), "x"); err != nil {
 		t.Error(err)
 	}
