@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -75,8 +76,9 @@ func (unreadable) As(target any) bool {
 
 // guestOptions are the flags about guests.
 type guestOptions struct {
-	max     int
-	profile string
+	max            int
+	profile        string
+	recoveryBudget time.Duration
 }
 
 func (o *guestOptions) flags(f *pflag.FlagSet) {
@@ -84,9 +86,14 @@ func (o *guestOptions) flags(f *pflag.FlagSet) {
 	lim.EnsureDefaults()
 	f.IntVar(&o.max, "max-guests", lim.Stores, "maximum number of guest instances; each branch of a WASM processor has one")
 	f.StringVar(&o.profile, "guest-profile", "auto", "layout of guest memory: guard (fastest code), dense (up to 100,000 guests) or auto")
+	f.DurationVar(&o.recoveryBudget, "recovery-budget", 0,
+		"after a failover, erase a processor's state if restoring its live branches takes more CPU time per core than this (0: no limit)")
 }
 
 func (o *guestOptions) check() error {
+	if o.recoveryBudget < 0 {
+		return usage("--recovery-budget must not be negative: use a duration such as 5s, or 0 for no limit")
+	}
 	if o.max < 1 {
 		return usage("--max-guests must be at least 1")
 	}
@@ -97,5 +104,5 @@ func (o *guestOptions) check() error {
 }
 
 func (o *guestOptions) options() daemon.GuestOptions {
-	return daemon.GuestOptions{Max: o.max, Profile: o.profile, Compiler: guestCompiler}
+	return daemon.GuestOptions{Max: o.max, Profile: o.profile, Compiler: guestCompiler, RecoveryBudget: o.recoveryBudget}
 }

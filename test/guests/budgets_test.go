@@ -42,7 +42,7 @@ func TestMoreBranchesThanGuests(t *testing.T) {
 		a.Do("STOP")
 		w.node.Stop()
 	}
-	for _, bad := range [][]string{{"--max-guests", "0"}, {"--max-guests", "-1"}, {"--guest-profile", "sparse"}} {
+	for _, bad := range [][]string{{"--max-guests", "0"}, {"--max-guests", "-1"}, {"--guest-profile", "sparse"}, {"--recovery-budget", "-1s"}} {
 		out := nodes.Run(t, t.TempDir(), append([]string{"dev", "--data", t.TempDir() + "/data"}, bad...)...)
 		if out.Code != 2 || !strings.Contains(out.Stderr, bad[0]) {
 			t.Errorf("%v: exit %d, %s", bad, out.Code, out.Stderr)

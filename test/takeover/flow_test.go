@@ -53,7 +53,7 @@ CREATE WIRE JSON SCHEMA item_wire MODE STRICT (id INTEGER);
 CREATE WIRE JSON SCHEMA tally_wire MODE STRICT (id INTEGER, n INTEGER);
 CREATE CODEC item_codec FROM WIRE JSON SCHEMA item_wire TO SCHEMA item;
 CREATE CODEC tally_codec FROM WIRE JSON SCHEMA tally_wire TO SCHEMA tally;
-CREATE BRANCH by_lane SCHEMA lane_key TTL 24h MAX INSTANCES 10000 EVICT LRU;
+CREATE BRANCH by_lane SCHEMA lane_key TTL 24h MAX INSTANCES 200000 EVICT LRU;
 CREATE RELAY readings SCHEMA reading BRANCHED BY by_lane CAPACITY 16;
 CREATE RELAY trends SCHEMA trend BRANCHED BY by_lane CAPACITY 16;
 CREATE CLIENT files TYPE FILE CONFIG { 'root' = '.' };
@@ -149,6 +149,13 @@ func (c *cluster) flow(name string) *flow {
 
 // countingFlow has a guest for each branch.
 func (c *cluster) countingFlow(name string, branches int) *flow {
+	f := c.startCounting(name, branches)
+	f.goesOn()
+	return f
+}
+
+// startCounting is countingFlow without the wait for a line in each branch.
+func (c *cluster) startCounting(name string, branches int) *flow {
 	f := &flow{feed: c.feed(name), ledger: newLedger(branches), output: c.share(name + ".out")}
 	f.counted = true
 	s, folder := c.dial(), c.t.TempDir()
@@ -159,7 +166,6 @@ func (c *cluster) countingFlow(name string, branches int) *flow {
 		c.t.Fatal(err)
 	}
 	s.Do(fmt.Sprintf(counting, name, branches))
-	f.goesOn()
 	return f
 }
 

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"time"
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -26,6 +27,8 @@ type GuestOptions struct {
 	Profile string // of memory; empty is auto
 	// Compiler makes the compiler for a resolved profile; nil compiles in this process.
 	Compiler func(engine.Profile, engine.Limits) engine.Compiler
+	// RecoveryBudget is standby.Config.Budget.
+	RecoveryBudget time.Duration
 }
 
 // openGuests opens the engine that runs guests. Compiled modules are kept in the data directory.

@@ -18,8 +18,9 @@ import (
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
-// withReplicas opens the copies of state and plugs them into the configuration of the engine. A node without a link has none. They rest until
-// the engine installs its first revision, so engine and log may open after them.
+// withReplicas starts replication, if the node has a link, and adds it to the engine's
+// configuration. Replication is idle until the first revision is installed, so the engine and the
+// log may open later.
 func (n *Node) withReplicas(c engine.Config) engine.Config {
 	if n.network == nil {
 		return c
@@ -36,7 +37,8 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 	}
 	n.standby = standby.New(standby.Config{
 		Node: c.Node, Copies: n.copies, Store: n.store, Operators: processors.Operators, Propose: n.commitFact, Log: c.Log,
-		Now: func(d *registry.Domain) (vtime.Logical, bool) { return n.clocks.Retain(d.Name, d.Generation).Now() },
+		Budget: n.options.Guests.RecoveryBudget,
+		Now:    func(d *registry.Domain) (vtime.Logical, bool) { return n.clocks.Retain(d.Name, d.Generation).Now() },
 	})
 	c.Standby = n.standby
 	c.Prepare = func(ctx context.Context, d *registry.Domain) error {
@@ -51,13 +53,14 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 	return c
 }
 
-// commitFact proposes what is void when it is stale, and so may be repeated.
+// commitFact proposes a command that has no effect when it is stale, and may therefore be retried.
 func (n *Node) commitFact(ctx context.Context, b registry.Body) error {
 	_, err := n.raft.Propose(ctx, stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: b}))
 	return err
 }
 
-// closeReplicas follows the end of the engine, which has interrupted all guests. It gives up with ctx: a failed store may never end a write.
+// closeReplicas stops replication. The engine must have stopped, which interrupts running restores.
+// It gives up when ctx ends, because a write to a failed store may never finish.
 func (n *Node) closeReplicas(ctx context.Context) error {
 	if n.copies == nil {
 		return nil
@@ -72,6 +75,6 @@ func (n *Node) closeReplicas(ctx context.Context) error {
 	case <-closed:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the copies of state did not close in time: %w", context.Cause(ctx))
+		return fmt.Errorf("replication did not stop in time: %w", context.Cause(ctx))
 	}
 }

@@ -4,8 +4,10 @@ package wasmproc_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/replica"
 	"github.com/nervix-go/nervix/host/cluster/standby"
 	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
@@ -25,6 +28,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
 	"github.com/nervix-go/nervix/host/state"
+	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // clusterFarm is three nodes with real stores and replication. Engine and control plane of the farm run on the owner, and the test is the leader.
@@ -34,7 +38,7 @@ type clusterFarm struct {
 	members    [4]*member // from 1
 	clockReads atomic.Int64
 	clockless  atomic.Bool  // the standbys cannot read it
-	rehearsed  atomic.Int64 // restores on trial until the recovery ended; later ones only measure their cost
+	validated  atomic.Int64 // restores on trial until the recovery ended; later ones only measure their cost
 }
 
 type member struct {
@@ -46,12 +50,18 @@ type member struct {
 // onClusterFarm begins with n1 as the owner and no replica.
 func onClusterFarm(t *testing.T, use func(f *clusterFarm), edits ...string) {
 	t.Helper()
+	onLimitedFarm(t, standby.Config{}, use, edits...)
+}
+
+// onLimitedFarm is onClusterFarm with the given Budget and RestoreLimit.
+func onLimitedFarm(t *testing.T, limits standby.Config, use func(f *clusterFarm), edits ...string) {
+	t.Helper()
 	onFarm(t, func(plain *farm) {
 		f := &clusterFarm{farm: plain, mesh: peertest.New(plain.t)}
 		f.close()
 		for id := ident.Node(1); id <= 3; id++ {
 			f.commit(&registry.NodeStarted{Node: registry.Node{ID: id, Incarnation: 1, Logical: id.String() + ".node"}})
-			f.members[id] = f.newMember(id)
+			f.members[id] = f.newMember(id, limits)
 		}
 		f.join = func(c *engine.Config) {
 			c.Node = f.domain().Owner()
@@ -65,7 +75,7 @@ func onClusterFarm(t *testing.T, use func(f *clusterFarm), edits ...string) {
 	}, edits...)
 }
 
-func (f *clusterFarm) newMember(id ident.Node) *member {
+func (f *clusterFarm) newMember(id ident.Node, limits standby.Config) *member {
 	store, err := state.Open("state", state.Options{Node: id, FS: vfs.NewMem()})
 	f.must(err)
 	m, log := &member{store: store, trials: &fakes{script: f.script()}}, slog.New(slog.NewTextHandler(&f.logs, nil))
@@ -76,7 +86,8 @@ func (f *clusterFarm) newMember(id ident.Node) *member {
 		},
 	})
 	m.standby = standby.New(standby.Config{
-		Node: id, Copies: copies, Store: store, Propose: f.propose, Log: log, Budget: trialBudget,
+		Node: id, Copies: copies, Store: store, Propose: f.propose, Log: log,
+		Budget: limits.Budget, RestoreLimit: limits.RestoreLimit,
 		Operators: wasmproc.Recovery{Modules: m.trials, Graph: f.engine.Graph}.Operators,
 		Now: func(*registry.Domain) (vtime.Logical, bool) {
 			f.clockReads.Add(1)
@@ -106,7 +117,7 @@ func (m *member) restores() int { return strings.Count(fmt.Sprint(m.trials.calls
 
 func (f *clusterFarm) propose(ctx context.Context, b registry.Body) error {
 	if _, ends := b.(*registry.EndRecovery); ends {
-		f.rehearsed.Store(int64(f.members[f.domain().Owner()].restores()))
+		f.validated.Store(int64(f.members[f.domain().Owner()].restores()))
 	}
 	_, err := f.log.Propose(ctx, stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: b}))
 	return err
@@ -168,7 +179,7 @@ func TestGuestsGoOnWithoutTheirOwner(t *testing.T) {
 		f.is("the replica has deleted as the owner has", f.members[2].store.CheckpointBytes() == f.members[1].store.CheckpointBytes(), "true")
 		f.is("compiled modules", []int{f.members[2].modules(), f.members[3].modules()}, "[1 0]")
 		f.loseOwner("")
-		f.is("live branches restored", f.rehearsed.Load(), "2")
+		f.is("live branches restored", f.validated.Load(), "2")
 		f.flow("a b idle", "a2 b3 idle2")
 		f.describes(`"generation":3..."generation":3..."generation":3..."checkpoint":"REPLICA_CONFIRMED","required_replicas":1,"confirmed_replicas":1`)
 		changed := f.domain().Ownership.Changed
@@ -228,8 +239,8 @@ func TestAConflictResetsOneBranch(t *testing.T) {
 		records, err := f.members[3].store.ListRecords(state.Scope{ShardID: ident.ShardID{Domain: "farm"}}, nil)
 		f.must(err)
 		for _, r := range records {
-			if place, _ := r.StateKey(); r.Stamp.Revision == 2 {
-				f.members[3].store.CopyRecord(state.NewRecord(place, r.Stamp.OwnerEpoch, operator.Checkpoint{State: []byte("7"), Revision: 2}), f.must)
+			if key, _ := r.StateKey(); r.Stamp.Revision == 2 {
+				f.members[3].store.CopyRecord(state.NewRecord(key, r.Stamp.OwnerEpoch, operator.Checkpoint{State: []byte("7"), Revision: 2}), f.must)
 			}
 		}
 		f.loseOwner("wasm_processor:conflict")
@@ -250,7 +261,7 @@ func laborious(d time.Duration) func(*guest, []byte) int32 {
 func TestAPreparationThatFailsResetsEveryBranch(t *testing.T) {
 	// req: W-137 half: one policy for rejected state, and a budget of the test's own
 	for _, load := range []func(*guest, []byte) int32{func(*guest, []byte) int32 { return -8 }, laborious(2 * trialBudget)} {
-		onClusterFarm(t, func(f *clusterFarm) {
+		onLimitedFarm(t, standby.Config{RestoreLimit: trialBudget}, func(f *clusterFarm) {
 			f.members[2].trials.script.load = load
 			f.assign(1, 0, 2)
 			f.flow("a b", "a1 b1")
@@ -262,9 +273,9 @@ func TestAPreparationThatFailsResetsEveryBranch(t *testing.T) {
 
 func TestAPreparationThatIsHeldUpResetsNothing(t *testing.T) {
 	// req: H-032 half: a missing preparation is no reset; neither fingerprint nor failed activation
-	onClusterFarm(t, func(f *clusterFarm) {
+	onLimitedFarm(t, standby.Config{Budget: trialBudget, RestoreLimit: trialBudget}, func(f *clusterFarm) {
 		trials := f.members[2].trials
-		trials.script.load, trials.refuse = laborious(0), context.DeadlineExceeded
+		trials.script.load, trials.refuse = laborious(0), fault.New(fault.WasmCompileTimeout, "", ident.Ref{}, "", nil)
 		f.assign(1, 0, 2)
 		f.flow("a", "a1")
 		time.AfterFunc(1500*time.Millisecond, func() {
@@ -277,16 +288,66 @@ func TestAPreparationThatIsHeldUpResetsNothing(t *testing.T) {
 	})
 }
 
+func TestOnlyARecoveryBudgetBoundsTheSumOfRestores(t *testing.T) {
+	// req: W-137
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	for _, c := range []struct {
+		budget         time.Duration
+		resets, counts string
+	}{
+		{0, "", "a2 b2 c2 d2 e2"},
+		{3 * trialBudget, "wasm_processor:missing_checkpoint", "a1 b1 c1 d1 e1"},
+	} {
+		onLimitedFarm(t, standby.Config{Budget: c.budget, RestoreLimit: 4 * trialBudget}, func(f *clusterFarm) {
+			f.members[2].trials.script.load = laborious(trialBudget * 3 / 2)
+			f.assign(1, 0, 2)
+			f.flow("a b c d e", "a1 b1 c1 d1 e1")
+			f.replaceOwner()
+			f.pass(5 * time.Second)
+			f.recovered(c.resets)
+			f.is("the failover waited for every branch", f.validated.Load() == 5, "false")
+			f.flow("a b c d e", c.counts)
+		})
+	}
+}
+
 func TestTheWarningAboutHalfTheBudget(t *testing.T) {
+	for want, limits := range map[string]standby.Config{
+		"1 live branches takes about...--recovery-budget": {Budget: trialBudget},
+		"one branch takes about...resets all":             {RestoreLimit: trialBudget},
+	} {
+		onLimitedFarm(t, limits, func(f *clusterFarm) {
+			f.members[1].trials.script.load = laborious(trialBudget * 6 / 10)
+			f.assign(1, 0, 2)
+			f.flow("a", "a1")
+			f.pass(time.Second)
+			f.describes(`"takeover_warning":"restoring ` + want)
+			f.is("log", f.logs.String(), "...slow to restore...")
+			f.pass(6 * time.Minute)
+			f.is("without branches", strings.Contains(f.do("DESCRIBE WASM PROCESSOR watch").Text, "takeover"), "false")
+		})
+	}
+}
+
+// timingOut is a module whose every instance exceeds the wall-time limit of a call.
+type timingOut struct{ protocol.Module }
+
+func (m timingOut) Acquire(context.Context, protocol.Pin) (protocol.Module, error) { return m, nil }
+
+func (timingOut) Instantiate(protocol.Limits, vtime.Logical) (protocol.Guest, error) {
+	return nil, &protocol.Failure{Cause: fault.New(fault.WasmTime, "", ident.Ref{}, "", nil)}
+}
+
+func TestACallTimeoutDoesNotMakeStateUnrestorable(t *testing.T) {
 	onClusterFarm(t, func(f *clusterFarm) {
-		f.members[1].trials.script.load = laborious(trialBudget * 6 / 10)
-		f.assign(1, 0, 2)
-		f.flow("a", "a1")
-		f.pass(time.Second)
-		f.describes(`"takeover_warning":"restoring 1 live branches takes about`)
-		f.is("log", f.logs.String(), "...slow to restore...")
-		f.pass(6 * time.Minute)
-		f.is("without branches", strings.Contains(f.do("DESCRIBE WASM PROCESSOR watch").Text, "takeover"), "false")
+		operators, err := wasmproc.Recovery{Modules: timingOut{}, Graph: f.engine.Graph}.Operators(f.domain())
+		f.must(err)
+		restorer, err := operators[0].Load(f.t.Context())
+		f.must(err)
+		err = restorer.Restore(nil, operator.Checkpoint{State: []byte("1"), Revision: 1}, vtime.Logical{})
+		if _, final := errors.AsType[*operator.UnrestorableError](err); final || !fault.Has(err, fault.WasmTime) {
+			f.t.Errorf("Restore returned %T: %v", err, err)
+		}
 	})
 }
 
