@@ -28,7 +28,9 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 	n.copies = replica.New(replica.Config{
 		Node: c.Node, Store: n.store, Network: n.network, Log: c.Log,
 		Complete: func(ctx context.Context, d *registry.Domain, shard ident.Shard, r registry.Replica) error {
-			return n.commitFact(ctx, &registry.CompleteReplica{Domain: d.Name, OwnerEpoch: d.Ownership.OwnerEpoch, Node: r.Node, Since: r.Since})
+			return n.commitFact(ctx, &registry.CompleteReplica{
+				Domain: d.Name, Shard: shard, OwnerEpoch: d.Shard(shard).OwnerEpoch, Node: r.Node, Since: r.Since,
+			})
 		},
 	})
 	processors := wasmproc.Recovery{

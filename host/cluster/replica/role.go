@@ -69,7 +69,7 @@ func (a *assignment) roleOf(node ident.Node) role {
 	if a.Ownership == nil {
 		return role{kind: roleDeleted}
 	}
-	r := role{kind: roleUnneeded, owner: max(a.Node, 1), epoch: epochOf(a.domain, a.Ownership)}
+	r := role{kind: roleUnneeded, owner: a.Owner(), epoch: epochOf(a.domain, a.Ownership)}
 	if r.owner == node {
 		r.kind = roleOwner
 		return r

@@ -44,7 +44,7 @@ func (s *Standby) assigned() map[any]operator.Recoverable {
 			continue
 		}
 		for shard, o := range s.config.Copies.Layout(d).Shards() {
-			if max(o.Node, 1) != s.config.Node && o.Replica(s.config.Node).Node == 0 {
+			if o.Owner() != s.config.Node && o.Replica(s.config.Node).Node == 0 {
 				continue
 			}
 			operators, _ := s.operators(d, shard) // the owner reports a graph that cannot be built

@@ -133,7 +133,7 @@ func (s *Standby) Prepare(ctx context.Context, d *registry.Domain, shard ident.S
 	if err != nil {
 		return err
 	}
-	end := &registry.EndRecovery{Domain: d.Name, OwnerEpoch: ownership.OwnerEpoch}
+	end := &registry.EndRecovery{Domain: d.Name, Shard: shard, OwnerEpoch: ownership.OwnerEpoch}
 	for _, op := range operators {
 		l := limits{branch: s.config.RestoreLimit, total: s.config.Budget}
 		if l.total == 0 {
