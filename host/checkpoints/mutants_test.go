@@ -26,7 +26,8 @@ var mutants = []struct{ name, file, right, wrong string }{
 	{"no sync of its name", "state/checkpoint_file.go", ", directory.Sync()", ""},
 }
 
-// Each mutant must fail the tests of crashes. That takes a build each, so outside a soak it is only checked that they still apply.
+// Each mutant must fail the tests of crashes. That takes a build each, so outside a soak it is only
+// checked that they still apply.
 func TestMutantsDie(t *testing.T) {
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {

@@ -25,8 +25,9 @@ func sizeOf(branch int, revision uint64) int {
 	return [...]int{8, 1 << 10, 0, 70 << 10, inlineBytes + 1, 300, 9}[(revision+uint64(branch))%7]
 }
 
-// Branches save and then store their position, as a node does, until power is lost or a write fails at a random operation. Afterwards each has a
-// whole state that covers its position and all that was reported durable. The second life goes on from what the first left.
+// Branches save and then store their position, as a node does, until power is lost or a write fails
+// at a random operation. Afterwards each has a whole state that covers its position and all that
+// was reported durable. The second life goes on from what the first left.
 func TestCheckpointsOverPowerLossAndWriteErrors(t *testing.T) {
 	// req: D03, D07, W-192, W-208, W-223
 	seeds := uint64(24)

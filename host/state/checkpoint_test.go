@@ -128,7 +128,8 @@ func TestEveryFieldOfAStateKeyCounts(t *testing.T) {
 	}
 }
 
-// While one checkpoint hangs in its synchronization, positions go on, and other checkpoints gather into as few rounds as their bytes allow.
+// While one checkpoint hangs in its fsync, positions go on, and other checkpoints gather into as
+// few rounds as their bytes allow.
 func TestRoundsOfCheckpoints(t *testing.T) {
 	// req: W-192
 	for size, rounds := range map[int]int64{1 << 10: 1, roundBytes / 32: 4} {

@@ -21,10 +21,12 @@ import (
 
 const writers = 4
 
-// promises holds, for each writer, the last sequence that was issued and the last that was reported durable.
+// promises holds, for each writer, the last sequence that was issued and the last that was reported
+// durable.
 type promises [writers]struct{ issued, durable atomic.Uint64 }
 
-// writeOn puts positions of one writer until its store fails or stop is closed; most are not waited for, as an ingestor would do it.
+// writeOn puts positions of one writer until its store fails or stop is closed; most are not waited
+// for, as an ingestor would do it.
 func writeOn(s *Store, p *promises, w int, r *rand.Rand, stop <-chan struct{}) {
 	for n := p[w].issued.Load() + 1; ; n++ {
 		select {
@@ -77,8 +79,9 @@ func (p *promises) durable() (n [writers]uint64) {
 	return n
 }
 
-// Power loss at random moments of a busy store, with none, some or all of the unsynchronized data surviving: whatever was reported
-// durable is there, and what is there is whole. Each generation goes on from the clone.
+// Power loss at random moments of a busy store, with none, some or all of the unsynchronized data
+// surviving: whatever was reported durable is there, and what is there is whole. Each generation
+// goes on from the clone.
 func TestPowerLoss(t *testing.T) {
 	// req: D05
 	// req: D07
@@ -158,8 +161,8 @@ func TestPowerLossWhileCreating(t *testing.T) {
 	}
 }
 
-// Any write or synchronization may fail once, at any point of a store's life. Then the store is failed for good, nothing is reported
-// durable that is not there after a power loss, and it opens again.
+// Any write or fsync may fail once, at any point of a store's life. Then the store is failed for
+// good, nothing is reported durable that is not there after a power loss, and it opens again.
 func TestInjectedErrors(t *testing.T) {
 	// req: D03 half: 100 seeds a run, not 1,000
 	// req: D04
@@ -283,7 +286,8 @@ func TestFailedSyncLatches(t *testing.T) {
 	}
 }
 
-// Pebble answers a log that cannot be made with a panic nobody can recover; here it is a failure like any other, and closing works.
+// Pebble answers a log that cannot be made with a panic nobody can recover; here it is a failure
+// like any other, and closing works.
 func TestFailedLogRotation(t *testing.T) {
 	// req: G-007 half: the orderly end of the process is the engine's
 	// req: D04

@@ -28,9 +28,11 @@ type Options struct {
 const (
 	// cacheBytes: reads happen only at open, and the operating system caches files as well.
 	cacheBytes = 1 << 20
-	// memtableBytes: a memtable of positions is mostly overwritten values, so a bigger one only makes replay after a kill longer.
+	// memtableBytes: a memtable of positions is mostly overwritten values, so a bigger one only
+	// makes replay after a kill longer.
 	memtableBytes = 1 << 20
-	// memtablesStop: one being filled and two being flushed; beyond that writes wait, which bounds memory when the disk is slow.
+	// memtablesStop: one being filled and two being flushed; beyond that writes wait, which bounds
+	// memory when the disk is slow.
 	memtablesStop = 3
 	// openFiles: the store has a few files at any time; the limit keeps it out of the way of sockets.
 	openFiles = 128

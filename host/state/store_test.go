@@ -19,7 +19,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Positions advance, epochs void older ones, deletions delete, and reopening or losing power changes nothing that was waited for.
+// Positions advance, epochs void older ones, deletions delete, and reopening or losing power
+// changes nothing that was waited for.
 func TestPositionScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		fs := vfs.NewCrashableMem()

@@ -7,8 +7,8 @@ import "github.com/nervix-go/nervix/wasm/protocol"
 // Export is a function the guest exports. The order is known to the C shim.
 type Export uint8
 
-// The exports of the ABI (W-035), the optional global-error channel (W-095), and the optional start of a reactor, which belongs to
-// instantiation.
+// The exports of the ABI, the optional global-error channel, and the optional start of a
+// reactor, which belongs to instantiation.
 const (
 	BufferPtr Export = iota
 	BufferLen
@@ -31,7 +31,8 @@ const (
 	NoExport
 )
 
-// requiredExports is the number of exports every guest has; the three after them come together or not at all.
+// requiredExports is the number of exports every guest has; the three after them come together or
+// not at all.
 const requiredExports = int(ResetState) + 1
 
 // memoryExport is the memory that pointers of the ABI refer to.
@@ -56,8 +57,8 @@ func (e Export) String() string {
 // Signature is the export's type. e is not NoExport.
 func (e Export) Signature() protocol.Function { return exportTable[e] }
 
-// opTable has the export that takes the message of an operation, and what the guest may ask the host for: a reset only in a callback, no timeout
-// during a save or restore (W-162, W-233).
+// opTable has the export that takes the message of an operation, and what the guest may ask the
+// host for: a reset only in a callback, no timeout during a save or restore.
 var opTable = [...]struct {
 	entry Export
 	allow uint8

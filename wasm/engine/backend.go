@@ -4,15 +4,16 @@ package engine
 
 import "github.com/nervix-go/nervix/wasm/protocol"
 
-// Backend compiles and runs modules of one profile. Engine gives it only modules that Inspect has accepted and calls it as documented
-// below; everything that both implementations have in common lives in Engine.
+// Backend compiles and runs modules of one profile. Engine gives it only modules that Inspect has
+// accepted and calls it as documented below; everything that both implementations have in common
+// lives in Engine.
 type Backend interface {
 	// Version names the library and its version; part of the cache key.
 	Version() string
 	// Compile turns a module into code. It may take seconds.
 	Compile(wasm []byte) (Code, error)
-	// Load takes back what Code.Serialize gave. An error means that the bytes fit another version or configuration. The bytes are
-	// native code: the caller vouches for them.
+	// Load is the inverse of Code.Serialize. It fails for another version or configuration. The
+	// bytes are native code and must be trusted.
 	Load(code []byte) (Code, error)
 	// Tick advances the epoch. Safe from any goroutine until Close.
 	Tick(epochs uint64)
@@ -32,7 +33,7 @@ type Code interface {
 
 // Store is one instance of a module. One caller at a time.
 type Store interface {
-	// Run performs one request. Ranges and slices in res die with the next Run or Close.
+	// Run executes one request. The slices in res are valid until the next Run or Close.
 	Run(req *Request, res *Result)
 	Close()
 }
@@ -61,8 +62,9 @@ const (
 	AllowReset
 )
 
-// Request is one crossing into the guest: begin the operation if asked to, get a buffer if asked to, copy a payload if there is one,
-// call Entry, and after it what the ABI wants read (global error, first emit, buffer pointer).
+// Request is one crossing into the guest: begin the operation if asked to, get a buffer if asked
+// to, copy a payload if there is one, call Entry, and after it what the ABI wants read (global
+// error, first emit, buffer pointer).
 type Request struct {
 	Begin      bool
 	Fuel       uint64 // refill, with Begin
@@ -80,7 +82,7 @@ type Request struct {
 	MaxBuffer uint32 // largest range accepted from the guest
 }
 
-// Result is what a request brought.
+// Result is the outcome of a Request.
 type Result struct {
 	Status  Status
 	Trap    int    // the library's trap code, -1 if none

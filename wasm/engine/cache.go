@@ -17,9 +17,9 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// cache keeps compiled modules as files. A file is native code that runs in this process, so it is believed only if its checksum holds
-// for exactly this module, profile and library; the checksum guards against damage, not against somebody who may write to the folder.
-// Anything unexpected is a miss.
+// cache stores compiled modules as files. They hold native code, so a file is used only if its
+// checksum matches this module, profile and library. The checksum detects corruption, not tampering.
+// Anything unexpected is a cache miss.
 //
 //	0   8  magic and format version
 //	8   8  length of the code, little-endian
@@ -67,7 +67,7 @@ func (c *cache) read(id Identity) ([]byte, error) {
 	return b[cacheHead:], nil
 }
 
-// write replaces the file as a whole. It is not synchronized: a torn file is a miss.
+// write replaces the file atomically. It needs no fsync, because a torn file is a miss.
 func (c *cache) write(id Identity, code []byte) error {
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (c *cache) write(id Identity, code []byte) error {
 
 func (c *cache) remove(id Identity) { _ = os.Remove(c.path(id)) }
 
-// prune removes the files unused for longest until the folder is small enough; keep stays.
+// prune removes the least recently used files, except keep, until the cache fits its limit.
 func (c *cache) prune(keep string) {
 	type entry struct {
 		path string

@@ -14,40 +14,42 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Config of an Engine. It does not change afterwards.
+// Config configures an Engine.
 type Config struct {
 	// Profile of linear memory. Auto is resolved by Limits.Stores.
 	Profile Profile
 	Limits  Limits
-	// CacheDir keeps compiled modules; empty: no cache. It holds native code, so nobody else may be able to write there.
+	// CacheDir stores compiled modules; empty disables the cache. It holds native code, so it must
+	// not be writable by other users.
 	CacheDir string
 	// CacheBytes is the size the cache is pruned to. Default 2 GiB.
 	CacheBytes int64
-	// Compiler compiles in another process; nil: in this one, where nothing bounds the time of a hostile module (half a megabyte of
-	// branches takes minutes) and a running compilation delays Close. shim.Isolated makes one.
+	// Compiler compiles in another process; see shim.Isolated. If it is nil, modules compile in this
+	// process without a timeout. A malicious module can then take minutes and delay Close.
 	Compiler Compiler
-	// Observe is told what became of each module; may be nil. It must not block.
+	// Observe, if not nil, receives the outcome of each compilation. It must not block.
 	Observe func(Event)
-	// Crowding tells how many long guest calls share each core now; may be nil. Above 1, Limits.OperationTime passes that many times slower, so that
-	// no guest runs out of time because others loop. It must not block.
+	// Crowding, if not nil, returns how many long guest calls currently share each core. Above 1, it
+	// extends Limits.OperationTime by that factor, so that no guest times out because others loop.
+	// It must not block.
 	Crowding func() float64
 }
 
-// Compiler gives the serialized code of a module for the backend and profile it was made for. It ends with ctx.
+// Compiler returns the serialized code of a module. It must return when ctx ends.
 type Compiler func(ctx context.Context, wasm []byte) ([]byte, error)
 
-// Event tells how the code of a module came to be.
+// Event describes the compilation of a module or its load from the cache.
 type Event struct {
 	Module Identity
 	// FromCache is false when the module was compiled.
 	FromCache bool
-	// Cause says why the cache was of no use; empty when it was, or when there is none.
+	// Cause is the reason for a cache miss, if any.
 	Cause string
 	Took  time.Duration
 	Err   error
 }
 
-// BackendOptions is what a backend is made from; New resolves it.
+// BackendOptions holds the resolved settings that New passes to a backend.
 type BackendOptions struct {
 	Dense       bool
 	StackBytes  uint64
@@ -70,7 +72,7 @@ type Engine struct {
 	wake     chan struct{} // the first store exists
 	ended    chan struct{} // the epoch's goroutine has ended
 	cancel   context.CancelFunc
-	builds   context.Context // ends the compilations outside
+	builds   context.Context // cancels external compilations
 	noBuilds context.CancelFunc
 	building sync.WaitGroup
 
@@ -113,7 +115,7 @@ func (e *Engine) Profile() Profile { return e.profile }
 // Limits are the limits in force, defaults filled in.
 func (e *Engine) Limits() Limits { return e.lim }
 
-// Usage is what the live stores hold.
+// Usage returns the resources that live instances hold.
 func (e *Engine) Usage() Usage {
 	u := e.backend.Usage()
 	e.mu.Lock()
@@ -122,7 +124,7 @@ func (e *Engine) Usage() Usage {
 	return u
 }
 
-// Modules is the number of modules that are compiled or being compiled; each is kept while a processor uses it (W-005).
+// Modules returns the number of modules that are in use or being compiled.
 func (e *Engine) Modules() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -153,7 +155,7 @@ func (e *Engine) advance(ctx context.Context) {
 	}
 }
 
-// share is how much of a core a running guest has.
+// share returns the fraction of a core that a running guest gets.
 func (e *Engine) share() float64 {
 	if e.crowding == nil {
 		return 1
@@ -167,7 +169,7 @@ func (e *Engine) empty() bool {
 	return e.mu.stores == 0
 }
 
-// admit lists a starting instance, or refuses it: too many stores, or the node stops.
+// admit registers a new instance. It fails at the instance limit and during shutdown.
 func (e *Engine) admit(i *Instance) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -207,7 +209,8 @@ func (e *Engine) forget(i *Instance) {
 	i.prev, i.next = nil, nil
 }
 
-// Instantiate makes a guest. now is the snapshot a start function sees. The failure's stage is `instantiation`.
+// Instantiate makes a guest. now is the snapshot a start function sees. The failure's stage is
+// `instantiation`.
 func (m *Module) Instantiate(spec protocol.Limits, now vtime.Logical) (*Instance, error) {
 	if err := m.Inspection.CheckMemory(spec.Memory); err != nil {
 		return nil, err
@@ -230,9 +233,9 @@ func (m *Module) Instantiate(spec protocol.Limits, now vtime.Logical) (*Instance
 // interruptEvery is how often a shutdown interrupts what still runs.
 const interruptEvery = 5 * time.Millisecond
 
-// Stop ends the calls of guests that run, and refuses those that come: wasm.stopped. A shutdown does it before it waits for whoever makes the
-// calls, since a call may last as long as an operation may. Instances stay until they are closed. It returns early with the cause of ctx; it may
-// be called again.
+// Stop interrupts running guest calls and rejects new ones with wasm.stopped. Call it before
+// waiting for callers, since a call can last up to Limits.OperationTime. Instances remain open. If
+// ctx ends first, Stop returns its cause and may be called again.
 func (e *Engine) Stop(ctx context.Context) error {
 	e.stopping.Store(true)
 	e.noBuilds()
@@ -245,9 +248,9 @@ func (e *Engine) Stop(ctx context.Context) error {
 	return nil
 }
 
-// Close stops every running guest, frees all instances and modules and ends the engine's goroutine. Who wants to flush or save guests
-// does so before. It returns early with the cause of ctx if a compilation or a guest does not end; then nothing was freed and Close may
-// be called again.
+// Close stops all guests without saving them, and frees all instances and modules. If ctx ends
+// before a compilation or a guest does, Close returns its cause, frees nothing and may be called
+// again.
 func (e *Engine) Close(ctx context.Context) error {
 	if err := e.Stop(ctx); err != nil {
 		return err

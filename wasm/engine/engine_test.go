@@ -117,7 +117,8 @@ func guestModule() []byte {
 	return out
 }
 
-// A compilation that fails is told to all who wait and tried again by the next; one whose caller gives up goes on.
+// A compilation that fails is told to all who wait and tried again by the next; one whose caller
+// gives up goes on.
 func TestAcquire(t *testing.T) {
 	f := &fake{}
 	gate := make(chan error)
@@ -261,7 +262,8 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// The cache of the library's next version stands beside this one's, is pruned by use, and a folder that cannot be written does no harm.
+// The cache of the library's next version stands beside this one's, is pruned by use, and a folder
+// that cannot be written does no harm.
 func TestCacheFolder(t *testing.T) {
 	dir := t.TempDir()
 	a := &cache{dir: dir, maxBytes: 1 << 20, suffix: "guard-1"}

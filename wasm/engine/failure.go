@@ -26,7 +26,7 @@ var trapTexts = map[int]string{
 	8: "invalid conversion to integer", 9: "unreachable executed",
 }
 
-// classify turns a failed result into a Failure. lim and spec supply the figures of the messages.
+// classify converts a failed result to a Failure. lim and spec supply the limits for the message.
 func classify(op protocol.Op, res *Result, spec *protocol.Limits, lim *Limits, stopping bool) *protocol.Failure {
 	cause, gone := cause(res, spec, lim, stopping)
 	f := &protocol.Failure{Stage: op.Stage(), Export: res.At.String(), Gone: gone, Cause: cause}
@@ -91,8 +91,9 @@ func because(f *protocol.Failure, res *Result) *protocol.Failure {
 	return f
 }
 
-// judge turns an answer of the guest into a failure: a negative code, one the ABI does not have, or a reason beside success (W-097).
-func judge(op protocol.Op, entry Export, res *Result) *protocol.Failure {
+// checkResult returns a failure if the guest returned a negative or unknown code, or reported an
+// error together with success.
+func checkResult(op protocol.Op, entry Export, res *Result) *protocol.Failure {
 	stage, code := op.Stage(), int32(res.Code)
 	var err error
 	switch {
@@ -116,7 +117,7 @@ func judge(op protocol.Op, entry Export, res *Result) *protocol.Failure {
 	return because(f, res)
 }
 
-// cutRune drops the started last rune of a text that was cut at a byte.
+// cutRune removes an incomplete rune from the end of b.
 func cutRune(b []byte) []byte {
 	for k := 1; k < utf8.UTFMax && k <= len(b); k++ {
 		if utf8.RuneStart(b[len(b)-k]) {
@@ -129,7 +130,7 @@ func cutRune(b []byte) []byte {
 	return b
 }
 
-// chain makes one line of the library's text, which has a cause a line; it is cut at 300 bytes.
+// chain joins the library's multi-line error into one line of at most 300 bytes.
 func chain(s string) string {
 	var parts []string
 	for line := range strings.Lines(s) {

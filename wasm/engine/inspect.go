@@ -21,17 +21,17 @@ func (i Identity) String() string { return hex.EncodeToString(i[:]) }
 // Inspection is what the checks before compilation found out about a module.
 type Inspection struct {
 	Identity Identity
-	// MemoryBytes is the initial size of all memories together (W-017).
+	// MemoryBytes is the initial size of all memories together.
 	MemoryBytes uint64
-	// HasStart says that instantiation runs guest code; it has one fuel budget and one time limit like any operation.
+	// HasStart reports that instantiation runs guest code, under the limits of one operation.
 	HasStart bool
-	// HasErrors says that the guest has the global-error channel.
+	// HasErrors reports that the guest exports the global-error channel.
 	HasErrors bool
 	// Functions is the number of functions the module defines.
 	Functions int
 }
 
-// CheckMemory refuses a module whose memories are larger than max from the start.
+// CheckMemory rejects a module whose initial memory exceeds max.
 func (i *Inspection) CheckMemory(max uint64) error {
 	if i.MemoryBytes <= max {
 		return nil
@@ -59,9 +59,10 @@ type module struct {
 	memory  bool
 }
 
-// Inspect checks a module file without compiling it: size, format, imports, exports and their types, and sizes that would make the
-// compilation costly. It reads each byte of the file's structure once, allocates in proportion to the file and never fails otherwise than
-// with a *Failure of stage `module compilation`. It does not validate code; the compiler does.
+// Inspect checks a module file without compiling it: size, format, imports, exports and their
+// types, and sizes that would make the compilation costly. It reads each byte of the file's
+// structure once, allocates in proportion to the file and never fails otherwise than with a
+// *Failure of stage `module compilation`. It does not validate code; the compiler does.
 func Inspect(wasm []byte, lim *Limits) (*Inspection, error) {
 	if f := checkHead(wasm, lim); f != nil {
 		return nil, f
@@ -92,7 +93,7 @@ func Inspect(wasm []byte, lim *Limits) (*Inspection, error) {
 	return m.ins, nil
 }
 
-// checkHead names what the file is, if it is not a module.
+// checkHead identifies a file that is not a module.
 func checkHead(wasm []byte, lim *Limits) *protocol.Failure {
 	switch {
 	case len(wasm) == 0:
@@ -154,7 +155,8 @@ func (m *module) readSection(id byte, r *reader, lim *Limits) *protocol.Failure 
 	return nil
 }
 
-// readTypes reads function types. The type forms of proposals that are switched off end the list; the compiler names them.
+// readTypes reads function types. The type forms of proposals that are switched off end the list;
+// the compiler names them.
 func (m *module) readTypes(r *reader) {
 	n := r.count()
 	m.types = slices.Grow(m.types, n/3) // three bytes are the least
@@ -223,14 +225,14 @@ func (m *module) readMemory(r *reader) *protocol.Failure {
 	return nil
 }
 
-// What a store may have beside its memory; the backends hold it to the same figures.
+// Limits of an instance other than its memory size. The backends enforce the same values.
 const (
 	maxMemories      = 4
 	maxTables        = 4
 	maxTableElements = 65536
 )
 
-// readTables refuses tables that no store may have. A form it does not know is the compiler's to name.
+// readTables rejects tables that exceed the limits. It leaves unknown forms to the compiler.
 func readTables(r *reader) *protocol.Failure {
 	n := r.count()
 	if n > maxTables {
@@ -314,7 +316,7 @@ func (m *module) checkExports() *protocol.Failure {
 	return nil
 }
 
-// quote shows a name of the module; names are the builder's text, not data, and are cut.
+// quote formats a name from the module for a message, truncating long ones.
 func quote(name string) string {
 	if len(name) > 64 {
 		name = name[:64] + "..."

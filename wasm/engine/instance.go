@@ -21,7 +21,7 @@ const (
 	closed
 )
 
-// Instance is one live guest: a store of its own, with shared code (W-007).
+// Instance is one live guest: a store of its own, with shared code.
 type Instance struct {
 	mod        *Module
 	store      Store
@@ -41,7 +41,7 @@ type Instance struct {
 	timeouts []protocol.Timeout // lent with an answer; a copy, as those of the store die with it
 }
 
-// crossing is the scratch of one call; 100,000 idle instances need none of it.
+// crossing is the scratch space of one call. It is separate so that idle instances do not hold it.
 type crossing struct {
 	req Request
 	res Result
@@ -66,7 +66,8 @@ func (i *Instance) Begin(op protocol.Op, now vtime.Logical) {
 	i.op, i.begun, i.now = op, false, now.NS()
 }
 
-// Alloc calls nervix_alloc(size) and lends the range to write into. The buffer may have moved since the last call.
+// Alloc calls nervix_alloc(size) and lends the range to write into. The buffer may have moved since
+// the last call.
 func (i *Instance) Alloc(size uint32) (View, error) {
 	if size > i.mod.engine.lim.MaxBuffer {
 		return View{}, i.tooLarge(uint64(size))
@@ -85,7 +86,7 @@ func (i *Instance) tooLarge(size uint64) error {
 		Cause: coded(fault.WasmBuffer, nil, "guest buffer size %d exceeds configured limit %d", size, i.mod.engine.lim.MaxBuffer)}
 }
 
-// Send implements protocol.Guest. The message is written where it stays: its size is exact, so there is no second copy (W-040).
+// Send implements protocol.Guest. It encodes the message directly into guest memory.
 func (i *Instance) Send(m protocol.Message) (protocol.Answer, error) {
 	size := uint32(m.Size())
 	grant, err := i.Alloc(size)
@@ -100,7 +101,8 @@ func (i *Instance) Send(m protocol.Message) (protocol.Answer, error) {
 	return i.SendGranted(opTable[i.op].entry, grant.At(), size)
 }
 
-// SendGranted calls Init, ProcessBatch or LoadState with a range inside the last grant. After an accepted batch the first emit is read too.
+// SendGranted calls Init, ProcessBatch or LoadState with a range inside the last grant. After an
+// accepted batch the first emit is read too.
 func (i *Instance) SendGranted(entry Export, at, size uint32) (protocol.Answer, error) {
 	if uint64(at) < uint64(i.grantAt) || uint64(at)+uint64(size) > uint64(i.grantAt)+uint64(i.grantLen) {
 		return i.answer(), i.misuse("a message of %d bytes at %d lies outside the granted range", size, at)
@@ -137,10 +139,10 @@ func (i *Instance) Dump() (protocol.Answer, error) { return i.call(Request{Entry
 // MemoryBytes is the linear memory that the instance holds.
 func (i *Instance) MemoryBytes() uint64 { return i.memory }
 
-// NextHandle is the handle of the next timeout; a successor of this instance starts there (W-234).
+// NextHandle is the handle of the next timeout; a successor of this instance starts there.
 func (i *Instance) NextHandle() int64 { return i.handle }
 
-// answer is what the instance tells whether or not a call ran.
+// answer returns the fields of an Answer that do not depend on a call.
 func (i *Instance) answer() protocol.Answer {
 	return protocol.Answer{Memory: i.memory, NextHandle: i.handle}
 }
@@ -159,7 +161,7 @@ func (i *Instance) call(req Request) (protocol.Answer, error) {
 	if err != nil {
 		return a, err
 	}
-	if f := judge(i.op, req.Entry, res); f != nil {
+	if f := checkResult(i.op, req.Entry, res); f != nil {
 		return a, f
 	}
 	switch {
@@ -173,7 +175,7 @@ func (i *Instance) call(req Request) (protocol.Answer, error) {
 	return a, nil
 }
 
-// run makes one crossing.
+// run executes one Request.
 func (i *Instance) run(c *crossing) error {
 	if err := i.enter(c.req.Entry); err != nil {
 		return err
@@ -253,7 +255,8 @@ func (i *Instance) Close() error {
 	return i.misuse("a guest instance was closed during a call")
 }
 
-// start makes the store. The instance is busy and listed already, so that a shutdown interrupts a start function.
+// start makes the store. The instance is busy and listed already, so that a shutdown interrupts a
+// start function.
 func (i *Instance) start(now vtime.Logical) error {
 	e := i.mod.engine
 	if e.stopping.Load() {

@@ -12,16 +12,17 @@ const pageBytes = 64 << 10
 // Profile is how linear memory is laid out. A module is compiled for one profile.
 type Profile uint8
 
-// ProfileGuard reserves 4 GiB of addresses per memory and needs no bounds checks: the fastest code, two memory maps a store, so for some
-// thousand stores. ProfileDense packs memories into shared maps and checks every access: for up to 100,000 stores. ProfileAuto picks by
-// the store limit.
+// ProfileGuard reserves 4 GiB of addresses per memory and needs no bounds checks: the fastest code,
+// two memory maps a store, so for some thousand stores. ProfileDense packs memories into shared
+// maps and checks every access: for up to 100,000 stores. ProfileAuto picks by the store limit.
 const (
 	ProfileAuto Profile = iota
 	ProfileGuard
 	ProfileDense
 )
 
-// guardStores is the largest store limit for which auto picks guard: a quarter of what the default vm.max_map_count carries.
+// guardStores is the largest store limit for which auto picks guard: a quarter of what the default
+// vm.max_map_count carries.
 const guardStores = 8000
 
 func (p Profile) String() string {
@@ -50,11 +51,13 @@ func (p Profile) Resolve(stores int) Profile {
 	}
 }
 
-// Limits bound what guests cost the node. The zero value of a field means its default. Fixed for the life of an Engine.
+// Limits bound what guests cost the node. The zero value of a field means its default. Fixed for
+// the life of an Engine.
 type Limits struct {
 	// ModuleBytes is the largest module file. Default 32 MiB.
 	ModuleBytes int
-	// FunctionBytes is the largest body of one function: compile time grows faster than its size. Default 1 MiB.
+	// FunctionBytes is the largest body of one function: compile time grows faster than its size.
+	// Default 1 MiB.
 	FunctionBytes int
 	// Stores is the largest number of live instances. Default 8,000.
 	Stores int
@@ -62,10 +65,10 @@ type Limits struct {
 	LinearBytes uint64
 	// Maps is the largest number of memory maps for guests. Default: MapBudget.
 	Maps uint64
-	// MaxBuffer is the largest guest buffer that is written or read (W-044). Default and maximum 64 MiB.
+	// MaxBuffer is the largest guest buffer that is written or read. Default and maximum 64 MiB.
 	MaxBuffer uint32
-	// OperationTime is the longest a logical operation may run. Fuel does not bound time: memory.fill of a gigabyte costs five units.
-	// Rounded up to EpochPeriod. Default 10 s.
+	// OperationTime is the longest a logical operation may run. Fuel does not bound time:
+	// memory.fill of a gigabyte costs five units. Rounded up to EpochPeriod. Default 10 s.
 	OperationTime time.Duration
 	// CompileTime is the longest a compilation in another process may take. Default 60 s.
 	CompileTime time.Duration
@@ -115,7 +118,8 @@ func (l *Limits) Validate() error {
 	return nil
 }
 
-// ticks is the epoch deadline of an operation: one more than the time, because the first tick may come at once.
+// ticks is the epoch deadline of an operation: one more than the time, because the first tick may
+// come at once.
 func (l *Limits) ticks() uint64 {
 	return uint64((l.OperationTime+l.EpochPeriod-1)/l.EpochPeriod) + 1
 }

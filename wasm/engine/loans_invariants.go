@@ -4,7 +4,8 @@
 
 package engine
 
-// loans lends copies of guest memory. What the host wrote goes to the guest when the next call begins, and then the copy is spoiled.
+// loans lends copies of guest memory. What the host wrote goes to the guest when the next call
+// begins, and then the copy is spoiled.
 type loans struct{ out []loan }
 
 type loan struct{ lent, guest []byte }

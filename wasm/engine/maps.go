@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// MapBudget is how many memory maps guests may have: 80 % of what the kernel allows this process, less those in use. Running into the
-// kernel's limit is not an error anybody can handle: the Go runtime dies on the next allocation.
+// MapBudget returns how many memory maps guests may use: 80% of the kernel's limit, less those in
+// use. At the limit itself, the Go runtime crashes on its next allocation.
 func MapBudget() uint64 {
 	const fallback = 65530 // the kernel's default
 	limit := uint64(fallback)
@@ -25,7 +25,7 @@ func MapBudget() uint64 {
 	return 0
 }
 
-// MapCount is the number of memory maps of this process now, 0 where the system does not tell.
+// MapCount returns the number of memory maps of this process, or 0 if it is unknown.
 func MapCount() int {
 	maps, err := os.ReadFile("/proc/self/maps")
 	if err != nil {

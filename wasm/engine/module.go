@@ -11,8 +11,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Module is the compiled code of one pinned file. It is held by those who acquired it and by its instances; the last one frees it
-// (W-005).
+// Module is compiled code. It is reference-counted by Acquire and by its instances.
 type Module struct {
 	Inspection Inspection
 	engine     *Engine
@@ -22,8 +21,8 @@ type Module struct {
 	refs       int // guarded by engine.mu
 }
 
-// Acquire checks the file and gives its code, compiled at most once however many ask (W-004). Each success needs one Release. It may
-// take seconds and belongs on no lane. When ctx ends, the compilation goes on for others and for the cache. wasm is not kept.
+// Acquire validates and compiles a module, which may take seconds. Concurrent calls share one
+// compilation, which continues if ctx ends. The caller must release the result.
 func (e *Engine) Acquire(ctx context.Context, wasm []byte) (*Module, error) {
 	ins, err := Inspect(wasm, &e.lim)
 	if err != nil {
@@ -74,14 +73,14 @@ func (e *Engine) build(m *Module, wasm []byte) {
 	event.Err = m.err
 	if m.err != nil {
 		e.mu.Lock()
-		delete(e.mu.modules, m.Inspection.Identity) // the next one asks again
+		delete(e.mu.modules, m.Inspection.Identity) // the next Acquire retries
 		e.mu.Unlock()
 	}
 	if e.observe != nil {
 		e.observe(event)
 	}
-	m.Release()    // before it is told, so that who is told is the only holder
-	close(m.ready) // whoever waits has counted itself; if nobody does, the code is gone with the build
+	m.Release()    // first, so that the waiters hold the only references
+	close(m.ready) // without waiters, the code is already freed
 }
 
 func (e *Engine) obtain(id Identity, wasm []byte) (code Code, fromCache bool, cause string, err error) {
@@ -111,12 +110,12 @@ func (e *Engine) obtain(id Identity, wasm []byte) (code Code, fromCache bool, ca
 		err = e.cache.write(id, stored)
 	}
 	if err != nil {
-		cause += "; " + err.Error() // the module runs all the same
+		cause += "; " + err.Error() // the module is still usable
 	}
 	return code, false, cause, nil
 }
 
-// translate compiles a module, in another process if the engine has a Compiler; then the serialized code is there too.
+// translate compiles a module. With an external Compiler it also returns the serialized code.
 func (e *Engine) translate(wasm []byte) (code Code, stored []byte, err error) {
 	if e.outside == nil {
 		code, err = e.backend.Compile(wasm)
@@ -146,7 +145,7 @@ func (m *Module) retain() {
 	m.engine.mu.Unlock()
 }
 
-// Release gives the module back. The last one frees the code.
+// Release drops a reference. The last one frees the code.
 func (m *Module) Release() {
 	e := m.engine
 	e.mu.Lock()

@@ -17,8 +17,8 @@ type Modules struct {
 
 var _ protocol.Modules = (*Modules)(nil)
 
-// NewModules makes a source of modules. read gives the bytes of a pinned file, of which no more than the engine's Limits.ModuleBytes are of use; it is
-// called from any goroutine. The engine stays the caller's.
+// NewModules returns Modules that run on e, which the caller still closes. read returns the
+// contents of a pinned file and is called concurrently.
 func NewModules(e *Engine, read func(context.Context, protocol.Pin) ([]byte, error)) *Modules {
 	return &Modules{engine: e, read: read}
 }
@@ -32,9 +32,9 @@ func (m *Modules) Acquire(ctx context.Context, pin protocol.Pin) (protocol.Modul
 	return pinned{code}, nil
 }
 
-// Prepare judges a file before a definition binds it: everything that Acquire checks, and that the memory it begins with fits under maxMemory
-// bytes (W-017). Its code is kept on disk, so that a later Acquire need not compile. The error is a *protocol.Failure of stage `module
-// compilation`, or of stage `instantiation` when the memory does not fit.
+// Prepare validates a module before a definition uses it. It compiles the module into the cache and
+// checks that its initial memory fits in maxMemory bytes. The error is a *protocol.Failure of stage
+// `module compilation`, or `instantiation` if the memory does not fit.
 func (m *Modules) Prepare(ctx context.Context, pin protocol.Pin, maxMemory uint64) error {
 	code, err := m.acquire(ctx, pin)
 	if err != nil {
@@ -52,7 +52,7 @@ func (m *Modules) acquire(ctx context.Context, pin protocol.Pin) (*Module, error
 	return m.engine.Acquire(ctx, bytes)
 }
 
-// pinned is a Module whose instances are known by their interface.
+// pinned adapts Module to protocol.Module.
 type pinned struct{ *Module }
 
 // Instantiate implements protocol.Module.

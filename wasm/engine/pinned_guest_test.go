@@ -18,7 +18,7 @@ import (
 
 var limits = protocol.Limits{Fuel: 1_000_000, Memory: 4 << 20, FirstHandle: 7}
 
-// An output is copied once and stays as it was, whatever the guest writes later (W-304).
+// An output is copied once and stays as it was, whatever the guest writes later.
 func TestOutputIsTheCallers(t *testing.T) {
 	// req: W-304 half: that the columns are slices of it is in host/node/wasmproc
 	// req: W-041

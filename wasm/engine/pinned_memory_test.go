@@ -19,8 +19,9 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// watch stands between the engine and the stores of its backend. All that the host gets to see of a guest's memory goes through it: the ranges of a
-// Result. It hands out copies, so that the host has nothing else in its hands, carries what was written into the guest when the next call begins, and
+// watch stands between the engine and the stores of its backend. All that the host gets to see of a
+// guest's memory goes through it: the ranges of a Result. It hands out copies, so that the host has
+// nothing else in its hands, carries what was written into the guest when the next call begins, and
 // compares every range with what the guest itself says of its buffer and of its error.
 type watch struct {
 	t                                testing.TB
@@ -95,7 +96,8 @@ func (s *watchedStore) lend(guest []byte, writable bool) []byte {
 	return l.lent
 }
 
-// end ends all leases before the guest runs again. From here on the host may neither read nor write them: what it reads is spoiled, what it writes shows.
+// end ends all leases before the guest runs again. From here on the host may neither read nor write
+// them: what it reads is spoiled, what it writes shows.
 func (s *watchedStore) end() {
 	for _, l := range s.out {
 		if l.writable {
@@ -209,8 +211,9 @@ func watched(t *testing.T, module []byte) (*watch, protocol.Module) {
 	return w, m
 }
 
-// A guest with heap, stack and data of its own: everything the host writes goes into its buffer, batches and state are read from there, and only a reason
-// comes from elsewhere. The buffer grows and moves with every larger message.
+// A guest with heap, stack and data of its own: everything the host writes goes into its buffer,
+// batches and state are read from there, and only a reason comes from elsewhere. The buffer grows
+// and moves with every larger message.
 func TestHostStaysInTheBuffer(t *testing.T) {
 	// req: W-002, W-043
 	counter, err := os.ReadFile("../guest/testdata/c_counter.wasm")
@@ -296,7 +299,8 @@ func TestHostStaysInTheBuffer(t *testing.T) {
 	}
 }
 
-// A guest whose memory grows and whose buffer moves at every nervix_alloc: the host has no range of it by then, and reads and writes where it lies afterwards.
+// A guest whose memory grows and whose buffer moves at every nervix_alloc: the host has no range of
+// it by then, and reads and writes where it lies afterwards.
 func TestAllocFindsNoViewInUse(t *testing.T) {
 	// req: W-043
 	mover := watguest.Guest{Memory: "2", Bodies: map[string]string{
@@ -337,7 +341,8 @@ func TestAllocFindsNoViewInUse(t *testing.T) {
 	}
 }
 
-// What a guest reads as domain time in an export is the snapshot that the operation began with, whichever it is.
+// What a guest reads as domain time in an export is the snapshot that the operation began with,
+// whichever it is.
 func TestOperationsHaveTheirSnapshots(t *testing.T) {
 	// req: W-023 half: which snapshot belongs to which operation is in host/node/wasmproc
 	note := func(k int) string {

@@ -74,7 +74,8 @@ func start(t testing.TB) *bench {
 	return b
 }
 
-// end ends what runs: first politely and for no time at all, then the engine stops the guests that are in a call.
+// end ends what runs: first politely and for no time at all, then the engine stops the guests that
+// are in a call.
 func (b *bench) end() {
 	for _, p := range []*wasmproc.Processor{b.counts, b.loops} {
 		p.Node().Close(errEnd)
@@ -146,7 +147,8 @@ func TestCounterGuest(t *testing.T) {
 	}
 }
 
-// A guest that loops without end holds up nobody: on the one lane there is, other branches and other processors go on; and it ends with its engine.
+// A guest that loops without end holds up nobody: on the one lane there is, other branches and
+// other processors go on; and it ends with its engine.
 func TestEndlessGuestHoldsUpNobody(t *testing.T) {
 	// req: W-302
 	b := start(t)

@@ -47,7 +47,8 @@ func (b *bench) third(module []byte, r wasmproc.Recycling, use func(p *wasmproc.
 	}
 }
 
-// A guest in C that one large batch made large goes back to what it began with, and counts on: no row is lost, none is counted twice.
+// A guest in C that one large batch made large goes back to what it began with, and counts on: no
+// row is lost, none is counted twice.
 func TestLargeGuestIsReplaced(t *testing.T) {
 	// req: A07, W-116, W-117
 	counter, err := os.ReadFile("../guest/testdata/c_counter.wasm")

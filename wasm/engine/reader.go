@@ -4,7 +4,8 @@ package engine
 
 import "fmt"
 
-// reader walks the bytes of a module. The first failure sticks; every length is checked against what is left before it is used.
+// reader walks the bytes of a module. The first failure sticks; every length is checked against
+// what is left before it is used.
 type reader struct {
 	b   []byte
 	at  int

@@ -2,9 +2,9 @@
 
 package engine
 
-// View is a lent range of guest memory. It dies with the next call into its instance, because the guest may move, grow or overwrite what
-// it names; a use after that panics. Under the invariants tag the bytes are a copy that is spoiled when the view dies, so that a kept
-// slice shows too.
+// View is a range of guest memory. It is valid until the next call into its instance, which may
+// move or overwrite it; later use panics. With the invariants tag, the bytes are a copy that is
+// then poisoned, so that retained slices are detected too.
 type View struct {
 	inst *Instance
 	turn uint64
@@ -18,7 +18,7 @@ func (v View) Len() int { return len(v.data) }
 // At is the guest's address of the first byte.
 func (v View) At() uint32 { return v.at }
 
-// Bytes lends the range until the next call into the instance. Nobody keeps the slice.
+// Bytes returns the range. The slice is valid until the next call into the instance.
 func (v View) Bytes() []byte {
 	if v.inst != nil && v.turn != v.inst.turn {
 		panic("wasm/engine: a view of guest memory was used after the next guest call")

@@ -23,8 +23,9 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// Any number of nodes is killed, loses power, is cut off or lags behind the log, and the leader gives the domain to any node at any time. No
-// lease holds a former owner back. The seed fixes the faults; goroutines that wake at the same instant still race.
+// Any number of nodes is killed, loses power, is cut off or lags behind the log, and the leader
+// gives the domain to any node at any time. No lease holds a former owner back. The seed fixes the
+// faults; goroutines that wake at the same instant still race.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
 	// req: W-193, W-222, W-224, H-038, D07
 	seeds := uint64(1)
@@ -115,8 +116,8 @@ func (c *cluster) strike(r *rand.Rand) {
 
 const branches = 6
 
-// ledger is the source: it knows what was acknowledged, and delivers a row until it is. The state of a branch lists its rows, each once, so a
-// row that comes again leaves it unchanged.
+// ledger is the source: it knows what was acknowledged, and delivers a row until it is. The state
+// of a branch lists its rows, each once, so a row that comes again leaves it unchanged.
 type ledger struct {
 	c    *cluster
 	mu   sync.Mutex

@@ -164,7 +164,8 @@ func (c *cluster) follow(ctx context.Context, n *node, s *registry.State, work f
 	}
 }
 
-// crash ends a node without a word. Of what was not synchronized some percent stay: all after a kill, fewer after a loss of power.
+// crash ends a node without a word. Of what was not synchronized some percent stay: all after a
+// kill, fewer after a power loss.
 func (c *cluster) crash(id ident.Node, percent int) {
 	n := c.nodes[id]
 	if n.stop == nil {

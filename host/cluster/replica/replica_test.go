@@ -83,7 +83,8 @@ func TestAPositionWaitsForTheSyncOfItsReplica(t *testing.T) {
 	})
 }
 
-// The domain goes away and comes back while its owner hears nothing of the log, so only the number of the ownership epoch differs.
+// The domain goes away and comes back while its owner hears nothing of the log, so only the number
+// of the ownership epoch differs.
 func TestAReplicaRejectsAnEarlierEpochOfItsOwner(t *testing.T) {
 	inCluster(t, 3, func(c *cluster) {
 		former := c.own()

@@ -17,7 +17,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// A start function and the first call take two thirds of MAX FUEL each. Both fit; with half of that budget the start does not.
+// A start function and the first call take two thirds of MAX FUEL each. Both fit; with half of that
+// budget the start does not.
 func TestFirstCallHasABudgetOfItsOwn(t *testing.T) {
 	// req: W-015
 	work := spin(10_000)
@@ -73,7 +74,8 @@ func TestEndlessRecursionTraps(t *testing.T) {
 	want(t, err, fault.WasmTrap)
 }
 
-// The same holds, and traps still arrive as signals, where the threads of the process have less stack than a guest may use.
+// The same holds, and traps still arrive as signals, where the threads of the process have less
+// stack than a guest may use.
 func TestSmallThreadStacks(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {

@@ -97,7 +97,7 @@ static bool call(nv_inst *i, nv_res *r, int export, wasmtime_val_raw_t *v, size_
   wasmtime_error_t *error = wasmtime_func_call_unchecked(i->ctx, &i->fn[export], v, n, &trap);
   if (error || trap) return failed(i, r, export, error, trap);
   r->at = export;
-  if (i->refused) { // W-017: a refused growth ends the operation, also when the guest went on
+  if (i->refused) { // a rejected growth ends the operation, also when the guest went on
     r->status = i->refused;
     return false;
   }

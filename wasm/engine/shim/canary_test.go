@@ -13,8 +13,9 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// A guest whose code writes nothing into its memory, which is full of one byte but for a reason: whatever else is in it afterwards was written by the host,
-// and whatever else comes out was read from another place. Each range that the host may write or read has the fill on both sides.
+// A guest whose code writes nothing into its memory, which is full of one byte but for a reason:
+// whatever else is in it afterwards was written by the host, and whatever else comes out was read
+// from another place. Each range that the host may write or read has the fill on both sides.
 func TestHostLeavesTheRestOfMemoryAlone(t *testing.T) {
 	// req: W-002
 	const fill, bufferAt, errorAt, reason, pages = 0xa5, 70_000, 30_000, "because it is so", 2

@@ -14,7 +14,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// What a branch costs is its linear memory, whatever the size of the code, of which there is one copy for all.
+// What a branch costs is its linear memory, whatever the size of the code, of which there is one
+// copy for all.
 func TestBranchesShareTheCode(t *testing.T) {
 	// req: W-008 half: as the engine accounts for it, and resident memory in orders of magnitude; no load is put on a node
 	const branches = 40
@@ -71,7 +72,8 @@ func TestBranchesShareTheCode(t *testing.T) {
 	}
 }
 
-// Declared memory costs nothing before it is written: 64 branches with 16 MiB each, of which a guest touches a page, hold a small part of that gigabyte.
+// Declared memory costs nothing before it is written: 64 branches with 16 MiB each, of which a
+// guest touches a page, hold a small part of that gigabyte.
 func TestUntouchedPagesCostNothing(t *testing.T) {
 	// req: W-008 half: see TestBranchesShareTheCode
 	resident := func() int64 {

@@ -18,7 +18,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// life runs a guest through all operations, with a new instance after each loss, and writes down everything the port shows.
+// life runs a guest through all operations, with a new instance after each loss, and writes down
+// everything the port shows.
 func (w world) life(m *engine.Module, spec protocol.Limits) []string {
 	var log []string
 	var i *engine.Instance
@@ -98,7 +99,8 @@ func outcome(err error) string {
 	return fmt.Sprintf("%v gone=%v", f, f.Gone)
 }
 
-// hostile are guests that break every rule of the ABI that a module can break while it runs. Parts named twice are combined below.
+// hostile are guests that break every rule of the ABI that a module can break while it runs. Parts
+// named twice are combined below.
 func hostile() map[string]watguest.Guest {
 	all := map[string]watguest.Guest{
 		"plain":         {},
@@ -165,8 +167,9 @@ func callSelf(name string) string {
 	return "call $deep"
 }
 
-// The shim and the reference show the same of every hostile guest, in both profiles: answers, outputs, fuel, codes, texts. No guest
-// harms the host, and the engine serves a good guest afterwards.
+// The shim and the reference show the same of every hostile guest, in both profiles: answers,
+// outputs, fuel, codes, texts. No guest harms the host, and the engine serves a good guest
+// afterwards.
 func TestDifferential(t *testing.T) {
 	// req: W-029, W-033, W-037, W-027 half: the error policy, W-100 half: the checkpoint that follows
 	// req: A03, A04, A05
@@ -233,7 +236,8 @@ func checkOutcomes(t *testing.T, logs map[string][]string) {
 	}
 }
 
-// The host reads the guest's reason wherever the chapter says, clears it once, and a reason fails an operation that answered 0.
+// The host reads the guest's reason wherever the chapter says, clears it once, and a reason fails
+// an operation that answered 0.
 func TestGlobalErrors(t *testing.T) {
 	// req: W-096, W-097 half: the error policy is the processor's
 	// req: A01 half: module hash, branch and row are the processor's to add

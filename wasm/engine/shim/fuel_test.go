@@ -13,13 +13,16 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// One operation of a guest uses the same fuel in every store, engine, profile and backend, and MAX FUEL is counted in the library's units: a budget of what
-// it used passes, and where one unit of work follows the library's last check, one less does not. The checks are at function entries and loop heads, so a
-// guest with a longer tail behind them passes with a budget that is smaller by just that.
+// One operation of a guest uses the same fuel in every store, engine, profile and backend, and MAX
+// FUEL is counted in the library's units: a budget of what it used passes, and where one unit of
+// work follows the library's last check, one less does not. The checks are at function entries and
+// loop heads, so a guest with a longer tail behind them passes with a budget that is smaller by
+// just that.
 func TestFuelIsTheLibrarysAndTheSameEverywhere(t *testing.T) {
 	// req: W-301 half: engines of one process stand for nodes
 	const message = "a message of some length"
-	// A loop, a call, a growth, bulk memory and SIMD; the tail is what follows the last check, and a block has a unit for each of its instructions.
+	// A loop, a call, a growth, bulk memory and SIMD; the tail is what follows the last check, and a
+	// block has a unit for each of its instructions.
 	work := `(local $k i32) (local.set $k (i32.const 40))
 	  (loop $l (i64.store (i32.const 512) (i64.add (i64.load (i32.const 512)) (i64.extend_i32_u (call $double (local.get $k)))))
 	    (br_if $l (local.tee $k (i32.sub (local.get $k) (i32.const 1)))))

@@ -18,11 +18,13 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine"
 )
 
-// compilerBytes is the address space of a compiling process: enough for the largest module, too little to harm the node.
+// compilerBytes is the address space of a compiling process: enough for the largest module, too
+// little to harm the node.
 const compilerBytes = 8 << 30
 
-// Isolated is an engine.Compiler that runs CompileMain in a process of its own, with a low priority, and kills it when its context ends.
-// path is a program that hands the last three arguments to CompileMain, args what comes before them. profile is a resolved one.
+// Isolated is an engine.Compiler that runs CompileMain in a process of its own, with a low
+// priority, and kills it when its context ends. path is a program that hands the last three
+// arguments to CompileMain, args what comes before them. profile is a resolved one.
 func (x Options) Isolated(profile engine.Profile, lim engine.Limits, path string, args ...string) engine.Compiler {
 	lim.EnsureDefaults()
 	args = append(args[:len(args):len(args)], profile.String(), strconv.FormatUint(lim.StackBytes, 10), strconv.FormatBool(x.Trusted))
@@ -41,8 +43,8 @@ func (x Options) Isolated(profile engine.Profile, lim engine.Limits, path string
 	}
 }
 
-// CompileMain is the process behind Isolated: it compiles the module it reads and writes the code. args are profile, stack and trust. The
-// error is for standard error and exit status 1.
+// CompileMain is the process behind Isolated: it compiles the module it reads and writes the code.
+// args are profile, stack and trust. The error is for standard error and exit status 1.
 func CompileMain(args []string, in io.Reader, out io.Writer) error {
 	if len(args) != 3 {
 		return errors.New("compiling a guest takes a profile, a stack size and a trust")

@@ -44,7 +44,8 @@ func TestIsolatedCompiler(t *testing.T) {
 	}
 }
 
-// A module that would compile for minutes is given up in time, delays nobody's shutdown, and leaves no process.
+// A module that would compile for minutes is given up in time, delays nobody's shutdown, and leaves
+// no process.
 func TestCompileBomb(t *testing.T) {
 	// req: A09
 	dir := t.TempDir()

@@ -43,8 +43,9 @@ func measure(t testing.TB) footprint {
 	return footprint{int64(shim.HeapBytes()), pages * int64(os.Getpagesize()), engine.MapCount(), runtime.NumGoroutine()}
 }
 
-// flat fails if n cycles leave something, every time they are run. The C heap is exact up to the caches of threads; what is resident is not, so it
-// may drift by 8 MiB, which is less than 100 bytes for each cycle of the long run.
+// flat fails if n cycles leave something, every time they are run. The C heap is exact up to the
+// caches of threads; what is resident is not, so it may drift by 8 MiB, which is less than 100
+// bytes for each cycle of the long run.
 func flat(t *testing.T, what string, n int, run func(n int)) { flatBut(t, what, n, 64<<10, run) }
 
 // flatBut allows the C heap so much: compilations run on changing threads, each with an arena of its own.
@@ -82,7 +83,8 @@ func leakVariants(t *testing.T, f func(world)) {
 	}
 }
 
-// A guest that traps, runs out of fuel or memory, or fails to start is replaced any number of times, and nothing stays behind.
+// A guest that traps, runs out of fuel or memory, or fails to start is replaced any number of
+// times, and nothing stays behind.
 func TestTrapAndRecreateIsFlat(t *testing.T) {
 	// req: W-020 half: the checkpoint the replacement starts from
 	// req: A04, A12 half: timeouts and tokens of the old instance are the processor's, A13

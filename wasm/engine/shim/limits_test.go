@@ -71,7 +71,8 @@ func TestFuelIsPerOperation(t *testing.T) {
 	})
 }
 
-// Instantiation has a budget of its own, which the start function and a reactor's start share; both end at each limit.
+// Instantiation has a budget of its own, which the start function and a reactor's start share; both
+// end at each limit.
 func TestStartFunctions(t *testing.T) {
 	// req: W-015
 	// req: A02
@@ -150,7 +151,8 @@ func TestTimeLimit(t *testing.T) {
 	})
 }
 
-// MAX MEMORY bounds all memories of a store together, from the start and in growth; a second store is not concerned.
+// MAX MEMORY bounds all memories of a store together, from the start and in growth; a second store
+// is not concerned.
 func TestMemoryCeiling(t *testing.T) {
 	// req: W-017 half: one step of growth past 4 GiB is answered by the library and looks like the guest's own limit, W-021
 	// req: A02, A05
@@ -195,7 +197,8 @@ func TestMemoryCeiling(t *testing.T) {
 	}
 }
 
-// The ceiling counts the guest's pages and nothing of the host: a store whose pages just fit carries messages of any size that fits.
+// The ceiling counts the guest's pages and nothing of the host: a store whose pages just fit
+// carries messages of any size that fits.
 func TestCeilingCountsGuestPages(t *testing.T) {
 	// req: W-018
 	each(t, engine.Limits{}, func(w world) {

@@ -177,8 +177,9 @@ func TestProposals(t *testing.T) {
 	}
 }
 
-// What Inspect accepts and the compiler accepts is the same module: the checks here and the library's own view of the types agree.
-// Mutated modules harm nobody: each is refused with a code, or runs within its limits.
+// What Inspect accepts and the compiler accepts is the same module: the checks here and the
+// library's own view of the types agree. Mutated modules harm nobody: each is rejected with a code,
+// or runs within its limits.
 func TestMutatedModules(t *testing.T) {
 	// req: A09
 	for _, v := range variants[:2] {
@@ -293,7 +294,8 @@ func TestCompiledOnce(t *testing.T) {
 	}
 }
 
-// The cache is believed only as a whole: damage anywhere, another profile and another version are misses, and never a crash.
+// The cache is believed only as a whole: damage anywhere, another profile and another version are
+// misses, and never a crash.
 func TestCache(t *testing.T) {
 	// req: A18
 	dir := t.TempDir()
@@ -433,7 +435,8 @@ func layoutProgram(own string) string {
 	return b.String()
 }
 
-// prototypes are the function and callback declarations; a second declaration that differs does not compile.
+// prototypes are the function and callback declarations; a second declaration that differs does not
+// compile.
 func prototypes(own string) []string {
 	begin := strings.Index(own, "typedef uint8_t *(*wasmtime_memory_get_callback_t)")
 	rest := own[begin:strings.Index(own, "#endif\n")]

@@ -23,7 +23,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Traps arrive as signals on whatever thread runs the guest, between migrations and the profiler's own signals.
+// Traps arrive as signals on whatever thread runs the guest, between migrations and the profiler's
+// own signals.
 func TestTrapsAcrossThreads(t *testing.T) {
 	// req: A14
 	if err := pprof.StartCPUProfile(io.Discard); err != nil {
@@ -132,7 +133,8 @@ func limit(_ engine.Profile, m *engine.Module) {
 	os.Exit(0)
 }
 
-// A small address space ends in a coded refusal of a store in the guard profile, and holds 10,000 stores in the dense one.
+// A small address space ends in a coded refusal of a store in the guard profile, and holds 10,000
+// stores in the dense one.
 func TestAddressSpaceLimit(t *testing.T) {
 	// req: A17
 	for profile, text := range map[string]string{"guard": `made 3, then "wasm.budget", 64`, "dense": `made 10000, then "", 64`} {
@@ -163,7 +165,8 @@ func crash(_ engine.Profile, m *engine.Module) {
 	page[7]++ // a genuine fault of the host
 }
 
-// The library's signal handlers take their own traps and nothing else: a fault of the host still ends with Go's report.
+// The library's signal handlers take their own traps and nothing else: a fault of the host still
+// ends with Go's report.
 func TestHostCrash(t *testing.T) {
 	// req: A15 half: the core file is the system's
 	for _, profile := range []string{"guard", "dense"} {

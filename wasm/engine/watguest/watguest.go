@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package watguest writes guest modules as WebAssembly text, for tests and measurements of the engine. The plain guest answers a batch
-// with the same bytes; single exports can be replaced, removed or mistyped to get a hostile one.
+// Package watguest writes guest modules as WebAssembly text, for tests and measurements of the
+// engine. The plain guest answers a batch with the same bytes; single exports can be replaced,
+// removed or mistyped to get a hostile one.
 package watguest
 
 import "strings"
@@ -24,7 +25,8 @@ type Guest struct {
 
 type function struct{ name, typ, body string }
 
-// The plain guest's buffer begins at 1024; $ptr moves only if a body says so. $emit is what the next read_emit answers.
+// The plain guest's buffer begins at 1024; $ptr moves only if a body says so. $emit is what the
+// next read_emit answers.
 var functions = []function{
 	{"nervix_buffer_ptr", "(result i32)", "global.get $ptr"},
 	{"nervix_buffer_len", "(result i32)", "global.get $emit"},
