@@ -45,6 +45,9 @@ func TestRefusalsAreToldOnBothSidesOnceAMinute(t *testing.T) {
 		{"not yet valid", clockOff(2 * day), []ident.Node{1, 2}},
 		{"expired", clockOff(-400 * day), []ident.Node{1}},
 		{"another wire contract", func(cfg *link.Config) { cfg.Contract = "later" }, []ident.Node{1, 2}},
+		{"another key", func(cfg *link.Config) {
+			cfg.CheckKey = func(ident.Node, [32]byte) error { return errors.New("n1 has another key") }
+		}, []ident.Node{1, 2}},
 		{"was dropped", func(cfg *link.Config) { cfg.Admit = func(peer.Caller) error { return errors.New("n1 was dropped") } }, []ident.Node{1, 2}},
 	} {
 		for _, from := range one.dialers {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -120,4 +121,36 @@ func TestTheHaltOfAFormerOwnerStopsNothing(t *testing.T) {
 		t.Fatal("it stopped the next tenure")
 	}
 	w.ends(registry.Applied, halt())
+}
+
+func TestThePreferredOwnerIsRecordedOnlyAfterTheUpgrade(t *testing.T) {
+	w := replicatedWorld(t)
+	failOver := func(to, wantPreferred ident.Node) {
+		t.Helper()
+		if w.once(w.reassignment(to, 0)); w.ownership().PreferredOwner() != wantPreferred {
+			t.Fatalf("%+v, want %v preferred", w.ownership(), wantPreferred)
+		}
+	}
+	failOver(2, 2)
+	w.ends(registry.Applied, &registry.RaiseVersion{Version: registry.CurrentVersion})
+	failOver(3, 2)
+	failOver(1, 2)
+	w.ends(registry.Applied, &registry.DropNode{Node: 2, Incarnation: w.state.Nodes[2].Incarnation})
+	failOver(3, 1)
+
+	otherShard := w.reassignment(1, 0)
+	otherShard.Shard = 1
+	w.ends(registry.Stale, otherShard)
+}
+
+func TestFailbackSurvivesASnapshot(t *testing.T) {
+	w := replicatedWorld(t)
+	if w.state.Failback != registry.DefaultFailback {
+		t.Errorf("default %v", w.state.Failback)
+	}
+	for _, delay := range []time.Duration{0, registry.FailbackOff, time.Minute} {
+		if w.ends(registry.Applied, &registry.SetFailback{Delay: delay}); w.state.Failback != delay {
+			t.Errorf("got %v, want %v", w.state.Failback, delay)
+		}
+	}
 }

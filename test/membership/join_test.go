@@ -121,6 +121,8 @@ func TestFlagsThatDoNotGoTogether(t *testing.T) {
 		"--link-listen 127.0.0.1:0 --link-advertise 0.0.0.0": "cannot connect to this",
 		"--link-listen 127.0.0.1:0 --join gone":              "gone",
 		"--join -":                                           "--link-listen",
+		"--failure-timeout 0":                                "250ms to 1m",
+		"--nodes 3 --failure-timeout 1h":                     "250ms to 1m",
 		"--nodes 2":                                          "1, 3 or 5",
 		"--nodes 3 --join -":                                 "--join",
 		"--nodes 3 --link-listen 0.0.0.0:0":                  "127.0.0.1:PORT",
