@@ -1,11 +1,11 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Runs programs of this folder, all of them or those named, and shows what came out. Writes below tour-out/ only.
-# Usage, after `make build`: examples/tour/run.sh [first] [ingestor] [junction] [emitter]
+# Usage, after `make build`: examples/tour/run.sh [short] [first] [ingestor] [junction] [reingestor] [emitter]
 set -eu
 cd "$(dirname "$0")/../.."
 [ -x bin/nervixd ] || { echo "bin/nervixd is missing: run make build first" >&2; exit 2; }
-[ $# -gt 0 ] || set -- first ingestor junction emitter
+[ $# -gt 0 ] || set -- short first ingestor junction reingestor emitter
 for name in "$@"; do
   program=examples/tour/$name.nspl
   [ -f "$program" ] || { echo "there is no $program" >&2; exit 2; }

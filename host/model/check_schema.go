@@ -105,6 +105,7 @@ func (b *builder) codec(r *report, e *entry) {
 	if r.failed {
 		return
 	}
+	r.newFeature(plan.NewFeature())
 	var newEncoder func() codec.Encoder
 	if plan.Encodes() {
 		newEncoder = plan.NewEncoder

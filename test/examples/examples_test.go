@@ -22,10 +22,15 @@ const examples = "../../examples/"
 // run runs a program beside its data and gives the sorted lines of each file it wrote.
 func run(t *testing.T, program, data string, flags ...string) map[string][]string {
 	t.Helper()
+	return runText(t, string(nodes.ReadFile(t, examples+program)), data, flags...)
+}
+
+func runText(t *testing.T, program, data string, flags ...string) map[string][]string {
+	t.Helper()
 	root := t.TempDir()
 	nodes.WriteFile(t, filepath.Join(root, filepath.Base(data)), nodes.ReadFile(t, examples+data))
 	file := filepath.Join(root, "program.nspl")
-	nodes.WriteFile(t, file, nodes.ReadFile(t, examples+program))
+	nodes.WriteFile(t, file, []byte(program))
 	done := nodes.Run(t, root, append([]string{"run", file, "--file-root", root}, flags...)...)
 	if done.Code != 0 {
 		t.Fatalf("exit %d\n%s%s", done.Code, done.Stdout, done.Stderr)
@@ -56,7 +61,7 @@ func compare(t *testing.T, got, want map[string][]string) {
 	}
 }
 
-// TestTour runs the programs of docs/reference/language.md.
+// TestTour runs the programs of examples/tour.
 func TestTour(t *testing.T) {
 	for name, want := range map[string]map[string][]string{
 		"first": {"first.ndjson": {
@@ -116,43 +121,29 @@ func TestConnector(t *testing.T) {
 	})
 }
 
-// TestPages: the program that the tour shows as complete is the file, what it and the other pages quote of a file is in that file, and links lead somewhere.
+// TestLanguagePage runs the snippets of the language reference as one program.
+func TestLanguagePage(t *testing.T) {
+	page, program := string(nodes.ReadFile(t, "../../docs/reference/language.md")), ""
+	for _, block := range regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(page, -1) {
+		program += block[1]
+	}
+	if !strings.HasPrefix(program, string(nodes.ReadFile(t, examples+"tour/short.nspl"))) {
+		t.Error("the page does not begin with examples/tour/short.nspl")
+	}
+	all := []string{`{"order":1,`, `{"order":2,`, `{"order":3,`, `{"order":5,`, `{"order":6,`, `{"order":7,`}
+	compare(t, runText(t, strings.Replace(program, "START;", "", 1)+"START;", "tour/orders.ndjson"), map[string][]string{
+		"first.ndjson": all, "keyed.ndjson": all, "ratios.ndjson": all[:5],
+		"large.ndjson":    {`{"order":2,"cents":25000}`, `{"order":5,"cents":100001}`},
+		"problems.ndjson": {`{"order":7,"why":"EMITTER ratios: set: `},
+	})
+}
+
+// TestPages checks that the links of some pages resolve in the source tree.
 func TestPages(t *testing.T) {
-	tour := string(nodes.ReadFile(t, "../../docs/reference/language.md"))
-	_, first, _ := strings.Cut(string(nodes.ReadFile(t, examples+"tour/first.nspl")), "\n")
-	if !strings.Contains(tour, first) {
-		t.Error("docs/reference/language.md does not show examples/tour/first.nspl as it is")
-	}
-	var programs strings.Builder
-	for _, name := range []string{"first", "ingestor", "junction", "reingestor", "emitter"} {
-		programs.Write(nodes.ReadFile(t, examples+"tour/"+name+".nspl"))
-	}
-	quoted(t, tour, "```sql", programs.String())
 	for _, page := range []string{"README.md", "docs/reference/language.md", "docs/reference/server.md", "docs/reference/benchmarks.md", "docs/how-to/write-a-connector.md", "docs/internals/record-path.md"} {
 		for _, link := range regexp.MustCompile(`\]\(([^)#:]+)\)`).FindAllStringSubmatch(string(nodes.ReadFile(t, "../../"+page)), -1) {
 			if _, err := os.Stat(filepath.Join("../..", filepath.Dir(page), link[1])); err != nil {
 				t.Errorf("%s: %v", page, err)
-			}
-		}
-	}
-}
-
-// quoted checks that each line of the blocks of a page stands in the text, remarks at its end and spaces aside.
-func quoted(t *testing.T, page, fence, text string) {
-	t.Helper()
-	lines := map[string]bool{}
-	plain := func(line string) string {
-		line, _, _ = strings.Cut(line, "--")
-		return strings.TrimSpace(line)
-	}
-	for line := range strings.Lines(text) {
-		lines[plain(line)] = true
-	}
-	for _, block := range strings.Split(page, fence)[1:] {
-		block, _, _ = strings.Cut(block, "```")
-		for line := range strings.Lines(block) {
-			if line = plain(line); !lines[line] {
-				t.Errorf("%q is in no example", line)
 			}
 		}
 	}
