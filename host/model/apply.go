@@ -11,7 +11,7 @@ import (
 )
 
 // apply runs the changes over the base in written order. existed tells for each change whether it was an IF NOT EXISTS that found its
-// object, and notices what to tell about it (Q41).
+// object, and notices what to tell about it.
 func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []string) {
 	first := len(c.changes)
 	c.changes, c.recent = append(c.changes, changes...), nil
@@ -38,7 +38,7 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 func (c *candidate) create(i int, def ast.Definition) (existed bool, notice string) {
 	head := def.Head()
 	if !modelKind(def.DefKind()) {
-		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, head.Name.Span, def.DefKind().String()+" belongs to no domain", ""))
+		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, head.Name.Span, def.DefKind().String()+" is not part of a domain", ""))
 		return false, ""
 	}
 	ref := c.ref(def.DefKind(), def.DefName())
@@ -50,7 +50,7 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 			return false, ""
 		}
 		if shape(Expand(c.now, old.def)) != shape(Expand(c.now, def)) {
-			notice = object(ref) + " exists with another definition; it was left as it is"
+			notice = object(ref) + " already exists with a different definition and was not changed"
 		}
 		return true, notice
 	}
@@ -61,7 +61,7 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 func (c *candidate) drop(i int, s *ast.Drop) {
 	ref := c.ref(s.Kind, s.Name.Name)
 	if !modelKind(s.Kind) {
-		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span, s.Kind.String()+" belongs to no domain", ""))
+		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span, s.Kind.String()+" is not part of a domain", ""))
 		return
 	}
 	if c.entry(ref) == nil {
@@ -70,7 +70,7 @@ func (c *candidate) drop(i int, s *ast.Drop) {
 	}
 	if s.Kind == ident.KindResource {
 		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span, "versions of a resource are never deleted, so "+object(ref)+" is not dropped",
-			"an unused resource costs nothing but its files; DROP DOMAIN removes all resources of a domain")) // nspl 2.7
+			"an unused resource costs nothing but its files; DROP DOMAIN removes all resources of a domain"))
 		return
 	}
 	delete(c.entries, ref)
@@ -78,7 +78,7 @@ func (c *candidate) drop(i int, s *ast.Drop) {
 	c.now, c.touched[ref], c.recent = c.now.Without(ref), i, append(c.recent, ref)
 }
 
-// unknownTarget tells that an ALTER or DROP names nothing.
+// unknownTarget reports that an ALTER or DROP names nothing.
 func (c *candidate) unknownTarget(i int, ref ident.Ref, span fault.Span) {
 	hint := c.nearest(ref)
 	c.atChange(i, fault.At(fault.StageResolve, fault.ObjectUnknown, span, "there is no "+object(ref)+" in domain "+string(c.domain), hint))
@@ -97,8 +97,8 @@ func (c *candidate) nearest(ref ident.Ref) string {
 	return suggestion(string(ref.Name), names)
 }
 
-// modelKind says whether objects of the kind belong to a domain, so that a candidate holds them (nspl 2.1). A resource is no model and
-// a step of its own in a transaction (nspl 2.2), which the caller knows; its definition is checked here like the others.
+// modelKind reports whether objects of the kind belong to a domain, so that a candidate holds them. A resource is no model and
+// a step of its own in a transaction, which the caller knows; its definition is checked here like the others.
 func modelKind(kind ident.Kind) bool {
 	switch kind {
 	case ident.KindNone, ident.KindDomain, ident.KindUser, ident.KindNode:

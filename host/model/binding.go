@@ -18,9 +18,9 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Key builds the concrete branch that `WHERE (field = literal, ..)` of DESCRIBE RELAY names: every key field exactly once (Q35). Integers
+// Key builds the concrete branch that `WHERE (field = literal, ..)` of DESCRIBE RELAY names: every key field exactly once. Integers
 // fit any integer field in range, strings fit STRING and, as RFC 3339, DATETIME, TRUE and FALSE fit BOOL, NULL fits optional fields;
-// nothing else fits. Defects without a place of their own are told at span, the name of the relay. No message repeats a value.
+// nothing else fits. Errors without a place of their own are reported at span, the name of the relay. No message repeats a value.
 func (r *Relay) Key(bindings []ast.Binding, span fault.Span) (*batch.Key, fault.Diagnostics) {
 	if r.Branch == nil {
 		return nil, fault.Diagnostics{keyFault(span, object(r.Ref)+" is UNBRANCHED: it has no branches to describe", "leave out WHERE")}
@@ -68,14 +68,14 @@ func (b *Branch) key(bindings []ast.Binding, span fault.Span) (*batch.Key, fault
 
 func keyFault(span fault.Span, message, hint string) fault.Diagnostic {
 	if hint == "" {
-		hint = "every key field is bound exactly once"
+		hint = "give each key field exactly one value"
 	}
 	return fault.At(fault.StageCheck, fault.ModelKey, span, message, hint)
 }
 
 // appendBinding appends the value of one binding to its column; problem says why it does not fit.
 func appendBinding(column array.Builder, field types.Field, b *ast.Binding) (problem string) {
-	misfit := "is " + field.Type.String() + " and takes no such literal"
+	misfit := "is " + field.Type.String() + " and cannot take this value"
 	if b.Value.Kind == ast.LiteralNull {
 		if !field.Optional {
 			return "is not optional and cannot be NULL"

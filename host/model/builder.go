@@ -21,7 +21,7 @@ type builder struct {
 	broken map[ident.Ref]bool
 }
 
-// build checks some objects of the candidate and makes the graph of their scope. Defects are in c.found; then the graph is incomplete.
+// build checks some objects of the candidate and makes the graph of their scope. Errors are in c.found; then the graph is incomplete.
 func build(c *candidate, objects []ident.Ref) *Graph {
 	c.focus(objects)
 	b := &builder{
@@ -67,7 +67,7 @@ func (b *builder) each(kind ident.Kind, check func(*report, *entry)) {
 	}
 }
 
-// resolve finds references that name nothing. A stored definition that lost something to a DROP is told at the DROP, all referrers
+// resolve finds references that name nothing. A stored definition that lost something to a DROP is reported at the DROP, all referrers
 // together; everything else where the name stands.
 func (b *builder) resolve() {
 	referrers := make(map[ident.Ref][]ident.Ref)
@@ -103,7 +103,7 @@ func (b *builder) resolve() {
 	}
 }
 
-// unknown tells a reference to nothing: to a dropped object, to a name that another kind has, or to no name at all.
+// unknown reports a reference to nothing: to a dropped object, to a name that another kind has, or to no name at all.
 func (b *builder) unknown(r *report, reference ast.Reference) {
 	target := b.c.ref(reference.Kind, reference.Name)
 	if _, dropped := b.c.drops[target]; dropped {

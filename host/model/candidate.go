@@ -64,10 +64,10 @@ type candidate struct {
 	paced bool
 }
 
-// Option tells a check what it needs to know of the domain beside its definitions.
+// Option reports a check what it needs to know of the domain beside its definitions.
 type Option func(*candidate)
 
-// Paced tells whether the domain is paced. In a paced domain every ingestor declares TIMESTAMP (nspl 11.4, C-134); without this option
+// Paced reports whether the domain is paced. In a paced domain every ingestor declares TIMESTAMP; without this option
 // a domain counts as unpaced.
 func Paced(paced bool) Option { return func(c *candidate) { c.paced = paced } }
 
@@ -134,7 +134,7 @@ func (c *candidate) affected() []ident.Ref {
 	})
 }
 
-// focus sets the scope to what it takes to judge some objects: their dependencies, and other writers of their files.
+// focus sets the scope to what it takes to validate some objects: their dependencies, and other writers of their files.
 func (c *candidate) focus(on []ident.Ref) {
 	c.scope = nil
 	files := map[string]bool{"": true}

@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// rebind gives the selected usages of a resource another version (nspl 13.1).
+// rebind returns the selected usages of a resource another version.
 func (c *candidate) rebind(i int, s *ast.Rebind) {
 	resource := c.ref(ident.KindResource, s.Resource.Name)
 	if c.entry(resource) == nil {
@@ -45,7 +45,7 @@ func (c *candidate) processor(i int, name ast.Ident) (ast.CreateWASM, bool) {
 	return *c.entry(ref).def.(*ast.CreateWASM), true
 }
 
-// replace stores what change i made of a processor. Its spans are of several texts, so defects are told at that change as a whole.
+// replace stores what change i made of a processor. Its spans are of several texts, so errors are reported at that change as a whole.
 func (c *candidate) replace(i int, def *ast.CreateWASM) {
 	c.put(i, def, stored)
 }
@@ -75,7 +75,7 @@ func (p *WASM) Schemas() [32]byte {
 	return sha256.Sum256([]byte(text))
 }
 
-// Renewal is a WASM processor whose saved state a change ends: it gets other Schemas, or with Rebound another module (W-139).
+// Renewal is a WASM processor whose saved state a change ends: it gets other Schemas, or with Rebound another module.
 type Renewal struct {
 	Processor ident.Name
 	Rebound   bool
@@ -99,7 +99,7 @@ func (c *candidate) renewals(graph *Graph) (list []Renewal) {
 	return list
 }
 
-// CheckReset judges a RESET against the definitions of its domain. The key is that of BRANCH VALUES, built as by Relay.Key, and nil for the other scopes.
+// CheckReset validates a RESET against the definitions of its domain. The key is that of BRANCH VALUES, built as by Relay.Key, and nil for the other scopes.
 func CheckReset(definitions catalog.Catalog, s *ast.ResetState) (*batch.Key, fault.Diagnostics) {
 	c := newCandidate(definitions, nil)
 	c.changes = []ast.Statement{s}

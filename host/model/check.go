@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Build makes the graph of a domain from its stored definitions, in any order. Diagnostics are told without a place, because no statement
+// Build makes the graph of a domain from its stored definitions, in any order. Diagnostics are reported without a place, because no statement
 // was submitted; then there is no graph.
 func Build(domain ident.Domain, definitions []ast.Definition, options ...Option) (*Graph, fault.Diagnostics) {
 	c, all := newWhole(domain, definitions, options)
@@ -74,7 +74,7 @@ type Put struct {
 	Level Level
 }
 
-// Level is the quiesce level of the change (nspl 2.6). A stopped domain has nothing to quiesce.
+// Level is the quiesce level of the change. A stopped domain has nothing to quiesce.
 func (c *Candidate) Level(running bool) Level {
 	if !running {
 		return LevelDynamic
@@ -83,7 +83,7 @@ func (c *Candidate) Level(running bool) Level {
 }
 
 // Check applies CREATE, ALTER and DROP statements of one model run to the base in written order and validates the result as one graph. The
-// spans of every diagnostic count bytes of the text that the change at Candidate.At was parsed from; a defect of a stored definition is
+// spans of every diagnostic count bytes of the text that the change at Candidate.At was parsed from; an error of a stored definition is
 // told at the change that caused it, with the stored object in Related. The result is never nil. Statements are only read.
 func Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement, options ...Option) (*Candidate, fault.Diagnostics) {
 	c, all := newWhole(domain, base, options)

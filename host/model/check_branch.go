@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// branch checks a branch declaration (nspl 12.1).
+// branch checks a branch declaration.
 func (b *builder) branch(r *report, e *entry) {
 	def := e.def.(*ast.CreateBranch)
 	schema := b.g.Schema(def.Schema.Name)
@@ -36,7 +36,7 @@ func (b *builder) branch(r *report, e *entry) {
 	}
 	if def.MaxInstances != nil {
 		if plan.MaxInstances = def.MaxInstances.Value; plan.MaxInstances == 0 {
-			r.check(fault.ModelRange, def.MaxInstances.Span, "MAX INSTANCES of a branch is at least 1")
+			r.check(fault.ModelRange, def.MaxInstances.Span, "MAX INSTANCES of a branch must be at least 1")
 		}
 	}
 	if !r.failed {
@@ -44,7 +44,7 @@ func (b *builder) branch(r *report, e *entry) {
 	}
 }
 
-// holds says whether a type is the scalar or has it as an element.
+// holds reports whether a type is the scalar or has it as an element.
 func holds(t types.Type, s types.Scalar) bool {
 	return t.Scalar == s || (t.Elem != nil && holds(*t.Elem, s))
 }
@@ -54,7 +54,7 @@ func duration(d ast.Duration) time.Duration {
 	return time.Duration(min(d.NS, math.MaxInt64))
 }
 
-// relay checks a relay (nspl 12.2).
+// relay checks a relay.
 func (b *builder) relay(r *report, e *entry) {
 	def := e.def.(*ast.CreateRelay)
 	if e.ref.Name == "branch" {
@@ -71,7 +71,7 @@ func (b *builder) relay(r *report, e *entry) {
 	b.g.Relays = append(b.g.Relays, &Relay{Ref: e.ref, Fingerprint: b.prints.of(e), Schema: schema, Branch: branch, Capacity: def.Capacity.Value})
 }
 
-// declared finds the branch of a branch clause, nil for UNBRANCHED; ok is false when the branch itself is defective.
+// declared finds the branch of a branch clause, nil for UNBRANCHED; ok is false when the branch itself is invalid.
 func (b *builder) declared(d ast.BranchDecl) (branch *Branch, ok bool) {
 	if d.Branch == nil {
 		return nil, !d.Omitted

@@ -15,10 +15,10 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// client checks a client (nspl 13.2). Away from a node its descriptor may be unknown; then all options pass.
+// client checks a client. Away from a node its descriptor may be unknown; then all options pass.
 func (b *builder) client(r *report, e *entry) {
 	def := e.def.(*ast.CreateClient)
-	if d := def.Terms(); d != nil && e.origin != stored { // 10f396b stored a max_line_bytes of up to 1 GiB
+	if d := def.Terms(); d != nil && e.origin != stored { // version 0.1 stored a max_line_bytes of up to 1 GiB
 		checkOptions(r, "CONFIG", "a "+string(def.Type)+" client", def.Config, d.Client, func(o descriptor.Option, given ast.MapEntry) string {
 			if o.Name == descriptor.Root && d.Rooted() {
 				return rootFolder(given.Value)
@@ -45,7 +45,7 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 		n.r.check(fault.ModelClient, c.Client.Span, object(ref)+" is of type "+string(def.Type)+"; a client of type "+string(c.Form)+" is needed here", ref)
 		return nil, nil
 	case d != nil && !has:
-		n.r.check(fault.PluginUnknown, c.Span, "the connector `"+d.Kind+"` is no "+word, ref)
+		n.r.check(fault.PluginUnknown, c.Span, "the connector `"+d.Kind+"` cannot be used as a "+word, ref)
 		return nil, nil
 	case d == nil, n.e.written == nil && (c.Inline() || n.b.c.entry(ref).written == nil):
 		return client, d
@@ -94,7 +94,7 @@ func checkOptions(r *report, word, owner string, m ast.Map, known []descriptor.O
 			hint := cmp.Or(suggestion(key, names), "its keys are "+cmp.Or(strings.Join(names, ", "), "none"))
 			r.at(fault.StageCheck, fault.ModelOption, given.Key.Span, word+" of "+owner+" has no key '"+key+"'", hint)
 		} else if o.Secret && given.Hidden() {
-			r.at(fault.StageCheck, fault.ModelOption, given.Value.Span, "'"+key+"' is the placeholder of a secret", "write the value; the export of an administrator has it")
+			r.at(fault.StageCheck, fault.ModelOption, given.Value.Span, "'"+key+"' is the placeholder of a secret", "write the real value; an administrator's export includes it")
 		} else if text := problem(*o, given); text != "" {
 			r.check(fault.ModelOption, given.Value.Span, "'"+key+"' "+text)
 		}
@@ -118,7 +118,7 @@ func valueProblem(o descriptor.Option, given ast.MapEntry) string {
 // rootFolder checks the root of a client. Whether it lies below the node's --file-root is for the node to say.
 func rootFolder(v *ast.Literal) string {
 	if v.Kind != ast.LiteralString || v.Text == "" {
-		return "must be a string with a folder: absolute, or from the file root, which is '.'"
+		return "must be a directory in quotes, either absolute or relative to the file root ('.')"
 	}
 	return pathProblem(v.Text)
 }
@@ -139,17 +139,17 @@ func relativePath(text, root string) string {
 
 func pathProblem(text string) string {
 	if strings.ContainsRune(text, 0) {
-		return "must not hold a NUL character"
+		return "must not contain a NUL character"
 	}
 	for _, part := range strings.Split(text, "/") {
 		if part == ".." {
-			return "must not hold .."
+			return "must not contain .."
 		}
 	}
 	return ""
 }
 
-// checkRetry checks that the backoff can grow (nspl 14.2).
+// checkRetry checks that the backoff can grow.
 func checkRetry(r *report, retry ast.Retry) Retry {
 	if retry.Max.NS < retry.Backoff.NS {
 		r.check(fault.ModelRetry, retry.Span, "MAX "+retry.Max.Text+" of the retry policy is shorter than BACKOFF "+retry.Backoff.Text)
@@ -157,7 +157,7 @@ func checkRetry(r *report, retry ast.Retry) Retry {
 	return Retry{Backoff: duration(retry.Backoff), MaxBackoff: duration(retry.Max)}
 }
 
-// checkWriters refuses two emitters with one target: two writers would tear each other's lines (nspl 14.6).
+// checkWriters rejects two emitters with one target: two writers would tear each other's lines.
 func (b *builder) checkWriters() {
 	first := make(map[string]*Emitter, len(b.g.Emitters))
 	for _, e := range b.g.Emitters {
@@ -174,7 +174,7 @@ func (b *builder) checkWriters() {
 	}
 }
 
-// tellWriters tells the conflict at the emitter that the request brought, or that is later in the alphabet.
+// tellWriters reports the conflict at the emitter that the request brought, or that is later in the alphabet.
 func (b *builder) tellWriters(one, two *Emitter) {
 	a, z := b.c.entries[one.Ref], b.c.entries[two.Ref]
 	if a.origin > z.origin {

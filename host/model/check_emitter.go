@@ -7,7 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// emitter checks an emitter (nspl 18). Its inputs may have different branches, which end here: success expressions do not see them.
+// emitter checks an emitter. Its inputs may have different branches, which end here: success expressions do not see them.
 func (n *node) emitter() {
 	b, def := n.b, n.e.def.(*ast.CreateEmitter)
 	plan := &Emitter{Definition: def, GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Flush: flush(def.Flush)}
@@ -25,7 +25,7 @@ func (n *node) emitter() {
 	b.g.Emitters = append(b.g.Emitters, plan)
 }
 
-// emitterPolicy checks the error policy: the error relay must fit the branch of every input (nspl 18.2). Error records may read it.
+// emitterPolicy checks the error policy: the error relay must fit the branch of every input. Error records may read it.
 func (n *node) emitterPolicy(def *ast.CreateEmitter, plan *Emitter) Policy {
 	branches := make([]*Branch, len(plan.Inputs))
 	for i, in := range plan.Inputs {
@@ -43,7 +43,7 @@ func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) {
 	plan.Retry = checkRetry(n.r, def.Sink.Retry)
 }
 
-// encoder finds the codec, which must encode (nspl 5.2).
+// encoder finds the codec, which must encode.
 func (n *node) encoder(def *ast.CreateEmitter, plan *Emitter) {
 	codec := n.codec(def.Sink.Encode)
 	if codec == nil {

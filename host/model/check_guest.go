@@ -16,7 +16,7 @@ func (b *builder) resource(_ *report, e *entry) {
 	b.g.Resources = append(b.g.Resources, &Resource{Ref: e.ref, Fingerprint: b.prints.of(e)})
 }
 
-// wasm checks a WASM processor (nspl 15.7): inputs, outputs and error relays have exactly its branch, and routes are set-only.
+// wasm checks a WASM processor: inputs, outputs and error relays have exactly its branch, and routes are set-only.
 func (n *node) wasm() {
 	def := n.e.def.(*ast.CreateWASM)
 	if _, ok := n.b.declared(def.Branch); !ok {
@@ -46,10 +46,10 @@ func (n *node) module(def *ast.CreateWASM, plan *WASM) {
 		n.r.at(fault.StageCheck, fault.ModelPath, def.File.Span, "FILE "+problem, "FILE is the path of the module inside the uploaded directory, for example 'guests/leak.wasm'")
 	}
 	if plan.MaxFuel == 0 {
-		n.r.check(fault.ModelRange, def.MaxFuel.Span, "MAX FUEL is at least 1")
+		n.r.check(fault.ModelRange, def.MaxFuel.Span, "MAX FUEL must be at least 1")
 	}
 	if plan.MaxMemory == 0 {
-		n.r.check(fault.ModelRange, def.MaxMemory.Span, "MAX MEMORY is at least 1 byte")
+		n.r.check(fault.ModelRange, def.MaxMemory.Span, "MAX MEMORY must be at least 1 byte")
 	}
 }
 
@@ -59,7 +59,7 @@ func modulePath(text string) string {
 	case text == "":
 		return "must not be empty"
 	case strings.ContainsRune(text, '\\'):
-		return "is written with slashes, not backslashes"
+		return "must use slashes, not backslashes"
 	case strings.HasPrefix(text, "/"):
 		return "must be relative to the uploaded directory"
 	case strings.HasSuffix(text, "/") || text == ".":
@@ -74,12 +74,12 @@ func modulePath(text string) string {
 	return ""
 }
 
-// distinct demands one route for a relay.
+// distinct requires one route for a relay.
 func (n *node) distinct(routes []ast.Route) {
 	seen := make(map[ident.Name]bool, len(routes))
 	for _, route := range routes {
 		if seen[route.To.Name] {
-			n.r.at(fault.StageCheck, fault.ModelDuplicate, route.To.Span, "RELAY "+string(route.To.Name)+" has two routes, but a guest names a relay to say where rows go",
+			n.r.at(fault.StageCheck, fault.ModelDuplicate, route.To.Span, "RELAY "+string(route.To.Name)+" has two routes, but a guest selects a route by its relay",
 				"write one route for each relay, or let a junction split what the guest sends")
 		}
 		seen[route.To.Name] = true

@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// ingestor checks an ingestor (nspl 14). Its failures happen before a branch exists, so its expressions and error records have none.
+// ingestor checks an ingestor. Its failures happen before a branch exists, so its expressions and error records have none.
 func (n *node) ingestor() {
 	b, def := n.b, n.e.def.(*ast.CreateIngestor)
 	plan := &Ingestor{Definition: def, GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Timestamp: Timestamp{At: -1}}
@@ -43,7 +43,7 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 	case s.Mode == descriptor.NoAckParallel:
 		plan.Mode = SourceMode{Parallel: true, Max: unacknowledged, AckTimeout: time.Minute}
 	case s.MaxParallel.Value == 0:
-		n.r.check(fault.ModelRange, s.MaxParallel.Span, "PARALLEL MAX is at least 1")
+		n.r.check(fault.ModelRange, s.MaxParallel.Span, "PARALLEL MAX must be at least 1")
 	}
 	client, d := n.connection("source")
 	if plan.Client = client; d == nil {
@@ -60,7 +60,7 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 	plan.Source.Endless = !d.Source.Finite || descriptor.Value(d.Source.Options, plan.Source.Options, descriptor.Follow) == "true"
 }
 
-// decoder finds the codec, which must decode (nspl 5.2).
+// decoder finds the codec, which must decode.
 func (n *node) decoder(def *ast.CreateIngestor, plan *Ingestor) {
 	if def.Decode == (ast.Coding{}) {
 		n.r.check(fault.ModelEmpty, def.Source.Where(), n.word()+" needs DECODE USING")
@@ -80,11 +80,11 @@ func (n *node) decoder(def *ast.CreateIngestor, plan *Ingestor) {
 	plan.Codec, n.input = codec, codec.Schema
 }
 
-// timestamp checks TIMESTAMP AT against the schema of the codec (nspl 14.2). A paced domain admits rows by time, so it needs one (nspl 11.4).
+// timestamp checks TIMESTAMP AT against the schema of the codec. A paced domain admits rows by time, so it needs one.
 func (n *node) timestamp(def *ast.CreateIngestor, plan *Ingestor) {
 	if def.Timestamp == nil {
 		if n.b.c.paced {
-			n.r.at(fault.StageCheck, fault.ModelTimestamp, n.r.name(), "the domain is PACED, and "+n.word()+" does not say when its records happened",
+			n.r.at(fault.StageCheck, fault.ModelTimestamp, n.r.name(), "the domain is PACED, and "+n.word()+" has no TIMESTAMP clause",
 				"write TIMESTAMP AT field or TIMESTAMP NOW before the first TO")
 		}
 		return

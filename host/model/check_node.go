@@ -42,7 +42,7 @@ func (b *builder) node(r *report, e *entry) {
 	}
 }
 
-// processor checks what all nodes between relays have. It is false when something they need is defective itself.
+// processor checks what all nodes between relays have. It is false when something they need is invalid itself.
 func (n *node) processor(plan *Node) (complete bool) {
 	def := ast.ProcessorOf(n.e.def)
 	if n.branch, complete = n.b.declared(def.Branch); !complete {
@@ -59,7 +59,7 @@ func (n *node) processor(plan *Node) (complete bool) {
 	return n.routes(plan, def.Filter, def.Routes)
 }
 
-// add completes a plan and puts it into the graph, unless a defect was told.
+// add completes a plan and puts it into the graph, unless an error was reported.
 func (n *node) add(plan *Node) bool {
 	if n.r.failed {
 		return false

@@ -20,7 +20,7 @@ func flush(f ast.Flush) Flush {
 	return Flush{Each: duration(f.Each), MaxBytes: int64(min(f.MaxBatch.Bytes, math.MaxInt64))}
 }
 
-// inputs checks the FROM clause: no relay twice, one schema by name (nspl 10.1). Branches follow the rule of the kind.
+// inputs checks the FROM clause: no relay twice, one schema by name. Branches follow the rule of the kind.
 // It also finds the input schema; nil when the inputs do not agree.
 func (n *node) inputs(from ast.Inputs) []Input {
 	if len(from.From) == 0 {
@@ -50,7 +50,7 @@ func (n *node) inputs(from ast.Inputs) []Input {
 		case ast.OwnBranch:
 			n.sameBranch(relay, n.branch, in.Relay.Span, "")
 		case ast.OneBranch:
-			n.sameBranch(relay, n.branch, in.Relay.Span, "all inputs have the branch of the first; write one "+n.kind.Noun()+" for each branch")
+			n.sameBranch(relay, n.branch, in.Relay.Span, "all inputs must have the same branch; write one "+n.kind.Noun()+" for each branch")
 		}
 		inputs = append(inputs, Input{Relay: relay})
 	}
@@ -66,7 +66,7 @@ func (n *node) inputs(from ast.Inputs) []Input {
 	return inputs
 }
 
-// sameBranch demands that a relay has exactly the branch of the node that uses it; the text names both (nspl 10.3). An empty hint takes that
+// sameBranch requires that a relay has exactly the branch of the node that uses it; the text names both. An empty hint takes that
 // of the catalogue.
 func (n *node) sameBranch(relay *Relay, branch *Branch, span fault.Span, hint string) bool {
 	if relay.Branch.same(branch) {
@@ -83,7 +83,7 @@ func (n *node) sameBranch(relay *Relay, branch *Branch, span fault.Span, hint st
 	return false
 }
 
-// routes checks FILTER WHERE and the routes. It is false when something they need is defective itself.
+// routes checks FILTER WHERE and the routes. It is false when something they need is invalid itself.
 func (n *node) routes(plan *Node, filter ast.Expr, routes []ast.Route) (complete bool) {
 	if complete = n.input != nil; complete && filter != nil {
 		plan.Filter = n.predicate(filter)
@@ -119,14 +119,14 @@ func (n *node) route(index int, route ast.Route) (Route, bool) {
 	return plan, ok && (route.OnError.Policy != ast.PolicySendTo || plan.Policy.Relay != nil)
 }
 
-// routeBranch demands that a bound route declares exactly the branch of its relay, and compiles the key unless the rows have it already.
+// routeBranch requires that a bound route declares exactly the branch of its relay, and compiles the key unless the rows have it already.
 func (n *node) routeBranch(clause ast.RouteBranch, relay *Relay) (key *construct.Plan, ok bool) {
 	span := clause.Span
 	if clause.Branch != nil {
 		span = clause.Branch.Span
 	}
 	branch, ok := n.b.declared(clause.BranchDecl)
-	ok = ok && n.sameBranch(relay, branch, span, "a route declares the branch of its relay")
+	ok = ok && n.sameBranch(relay, branch, span, "a route must have the branch of its relay; omit the clause to use it")
 	switch {
 	case !ok || branch == nil || n.input == nil:
 	case !branch.same(n.branch):
@@ -139,7 +139,7 @@ func (n *node) routeBranch(clause ast.RouteBranch, relay *Relay) (key *construct
 }
 
 // policy checks a message-error policy. Error records go to a relay with exactly the branch of the failing operation, given by each of
-// at, and read the output that failed (nspl 9.5).
+// at, and read the output that failed.
 func (n *node) policy(p ast.MessagePolicy, output *types.Schema, at []*Branch) Policy {
 	plan := Policy{Kind: PolicyKind(p.Policy)}
 	if p.Policy != ast.PolicySendTo {
@@ -165,12 +165,12 @@ func (n *node) policy(p ast.MessagePolicy, output *types.Schema, at []*Branch) P
 func (n *node) errorHint() string {
 	switch n.kind.Inputs {
 	case ast.NoRelays:
-		return "rows fail before they have a branch: the error relay of an ingestor is UNBRANCHED"
+		return "rows fail before they have a branch: the error relay of an ingestor must be UNBRANCHED"
 	case ast.OneBranch:
-		return "rows fail before they change their branch: the error relay has the branch of the inputs"
+		return "rows fail before they change their branch: the error relay must have the branch of the inputs"
 	case ast.AnyBranches:
-		return "the error relay of an emitter has the branch of every input"
+		return "the error relay of an emitter must have the branch of every input"
 	default:
-		return "the error relay has the branch of the node"
+		return "the error relay must have the branch of the operator"
 	}
 }

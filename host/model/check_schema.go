@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// schema checks an internal schema (nspl 4).
+// schema checks an internal schema.
 func (b *builder) schema(r *report, e *entry) {
 	def := e.def.(*ast.CreateSchema)
 	if len(def.Fields) == 0 {
@@ -50,7 +50,7 @@ func checkBounds(r *report, t types.Type, f ast.FieldDecl) {
 	}
 }
 
-// wire checks a WIRE JSON SCHEMA (nspl 5.1). Names differ by spelling: payload keys are matched exactly (Q51).
+// wire checks a WIRE JSON SCHEMA. Names differ by spelling: payload keys are matched exactly.
 func (b *builder) wire(r *report, e *entry) {
 	def := e.def.(*ast.CreateWire)
 	if len(def.Fields) == 0 {
@@ -65,7 +65,7 @@ func (b *builder) wire(r *report, e *entry) {
 		seen[f.Name] = f.NameSpan
 		kind, ok := jsoncodec.ParseWireType(string(f.Type))
 		if !ok {
-			r.check(fault.ModelCodec, f.TypeSpan, string(f.Type)+" is no type of a JSON wire schema")
+			r.check(fault.ModelCodec, f.TypeSpan, string(f.Type)+" is not a JSON wire type")
 		}
 		plan.fields = append(plan.fields, jsoncodec.WireField{Name: f.Name, Type: kind, Optional: f.Optional, Path: jsonPath(r, f.Path)})
 	}
@@ -79,7 +79,7 @@ func (b *builder) wire(r *report, e *entry) {
 	}
 }
 
-// codec binds a wire schema to a schema, field by field (nspl 5.1, 5.2).
+// codec binds a wire schema to a schema, field by field.
 func (b *builder) codec(r *report, e *entry) {
 	body, ok := e.def.(*ast.CreateCodec).Body.(*ast.WireCodec)
 	if !ok || body.WireKind != ident.KindWireJSON {
@@ -122,7 +122,7 @@ var epochUnits = map[ast.EpochUnit]jsoncodec.Unit{
 	ast.EpochMicroseconds: jsoncodec.Microseconds, ast.EpochNanoseconds: jsoncodec.Nanoseconds,
 }
 
-// jsonPath reads the text of PATH or EACH; nil if there is none or it is refused.
+// jsonPath reads the text of PATH or EACH; nil if there is none or it is rejected.
 func jsonPath(r *report, text *ast.Text) *jsonpath.Path {
 	if text == nil {
 		return nil

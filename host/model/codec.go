@@ -13,7 +13,7 @@ import (
 type Wire struct {
 	Ref         ident.Ref
 	Fingerprint Fingerprint
-	// Strict refuses payload fields that the schema does not name.
+	// Strict rejects payload fields that the schema does not name.
 	Strict bool
 
 	fields []jsoncodec.WireField

@@ -8,16 +8,16 @@
 //	CheckChanges(catalog, changes) -> *Candidate  the same verdict from only what the changes concern; the planner asks this
 //	Run                                           early answers while a transaction is written
 //
-// All run the same checks (nspl 24), over the domain or a part of it. So a check may read only its own definition and what that names; one
+// All run the same checks, over the domain or a part of it. So a check may read only its own definition and what that names; one
 // that compares strangers, as those of cycles and writers do, needs an index in package catalog.
 //
 // Build expects definitions that Check accepted
 // earlier. Check applies CREATE, ALTER and DROP statements in written order, then validates the result as one graph, so statements of one
-// run may refer to each other in any direction.
+// run may refer to each other in any direction.
 //
 // A plan is never changed. Its Fingerprint covers everything it was made from, so an installer that finds the same reference with the same
 // fingerprint in the next revision keeps what runs (data-plane page, section 2). The capacity of a relay is left out of every
-// fingerprint, because it is applied to the live buffer.
+// fingerprint, because it is applied to the live buffer.
 //
 // One file a concept: the plan types have the names of the kinds, or are Node; what checks and builds them is in the check_*.go files.
 package model

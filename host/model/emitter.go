@@ -8,7 +8,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// Emitter is the plan of an emitter (nspl 18).
+// Emitter is the plan of an emitter.
 type Emitter struct {
 	Node
 	// Definition is that of Node, with its type.

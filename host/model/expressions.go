@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// records is what the expressions of the node can read (nspl 6.3). It is called after the input schema was found.
+// records is what the expressions of the node can read. It is called after the input schema was found.
 func (n *node) records() construct.Records {
 	rec := construct.Records{
 		Place: n.kind.Noun(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead,
@@ -25,7 +25,7 @@ func (n *node) records() construct.Records {
 
 func (n *node) emits() bool { return n.e.ref.Kind == ident.KindEmitter }
 
-// predicate compiles a source WHERE or a FILTER WHERE; nil when it is defective.
+// predicate compiles a source WHERE or a FILTER WHERE; nil when it is invalid.
 func (n *node) predicate(x ast.Expr) *expr.Program {
 	scope := construct.FilterScope(n.records())
 	if n.emits() {
@@ -36,14 +36,14 @@ func (n *node) predicate(x ast.Expr) *expr.Program {
 	return program
 }
 
-// construct compiles the construction of a route. An unset required field is told at span, the name of the target.
+// construct compiles the construction of a route. An unset required field is reported at span, the name of the target.
 func (n *node) construct(c ast.Construct, output *types.Schema, span fault.Span) *construct.Plan {
 	plan, faults := construct.Check(construct.Route{Construct: c, Records: n.records(), Output: output, Span: span, Leaving: n.emits()})
 	n.r.all(faults)
 	return plan
 }
 
-// generated compiles SET and WHERE of a route whose rows a guest builds: set-only, over columns of the output schema (nspl 15.7).
+// generated compiles SET and WHERE of a route whose rows a guest builds: set-only, over columns of the output schema.
 func (n *node) generated(route ast.Route, output *types.Schema) *construct.Plan {
 	rec := n.records()
 	rec.Input = nil
@@ -52,7 +52,7 @@ func (n *node) generated(route ast.Route, output *types.Schema) *construct.Plan 
 	return plan
 }
 
-// branchKey compiles BRANCHED BY .. SET: every key field, with its exact type (nspl 14.2).
+// branchKey compiles BRANCHED BY .. SET: every key field, with its exact type.
 func (n *node) branchKey(clause ast.RouteBranch, branch *Branch, output *types.Schema) *construct.Plan {
 	plan, faults := construct.CheckKey(clause.Set, n.records(), output, branch.Schema, clause.Branch.Span)
 	if len(clause.Set) > 0 && clause.Set[0].Span == clause.Branch.Span { // the key is the default one
@@ -65,8 +65,8 @@ func (n *node) branchKey(clause ast.RouteBranch, branch *Branch, output *types.S
 	return plan
 }
 
-// errorRecord compiles ON MESSAGE ERROR SEND TO .. SET. The rows of an ingestor may have failed in decoding (nspl 9.4), and a guest
-// may make rows without a source (Q39); their input is null then.
+// errorRecord compiles ON MESSAGE ERROR SEND TO .. SET. The rows of an ingestor may have failed in decoding, and a guest
+// may make rows without a source; their input is null then.
 func (n *node) errorRecord(p ast.MessagePolicy, relay *Relay, output *types.Schema) *construct.Plan {
 	rec := construct.ErrorRecords{Records: n.records(), Output: output, OptionalInput: n.kind.Inputs == ast.NoRelays || n.kind.Routes == ast.GuestRoutes}
 	plan, faults := construct.CheckErrorRecord(p.Set, rec, relay.Schema, p.To.Span)

@@ -11,17 +11,17 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// finding is a diagnostic with the change it is told at; stored when there is none.
+// finding is a diagnostic with the change it is reported at; stored when there is none.
 type finding struct {
 	change int
-	// subject is the object that has the defect; zero if the change itself has.
+	// subject is the object that has the error; zero if the change itself has.
 	subject ident.Ref
 	fault.Diagnostic
 }
 
 type findings []finding
 
-// sorted gives the diagnostics by change and place, and beside each the index of its change.
+// sorted returns the diagnostics by change and place, and beside each the index of its change.
 func (f findings) sorted() (fault.Diagnostics, []int) {
 	list := slices.Clone(f)
 	slices.SortStableFunc(list, func(a, b finding) int {
@@ -39,21 +39,21 @@ func (f findings) sorted() (fault.Diagnostics, []int) {
 	return diagnostics, at
 }
 
-// atChange tells a defect at a place of a change.
+// atChange reports an error at a place of a change.
 func (c *candidate) atChange(change int, d fault.Diagnostic) {
 	c.found = append(c.found, finding{change: change, Diagnostic: d})
 }
 
-// report tells a defect of one definition. A defect of a stored definition has no place in the submitted text: it is told at the change
+// report reports an error of one definition. An error of a stored definition has no place in the submitted text: it is reported at the change
 // that caused it, with the stored object related.
 type report struct {
 	c *candidate
 	e *entry
-	// failed says whether a defect was told.
+	// failed says whether an error was reported.
 	failed bool
 }
 
-// at tells a defect. An empty hint takes that of the catalogue.
+// at reports an error. An empty hint takes that of the catalogue.
 func (r *report) at(stage fault.Stage, code fault.Code, span fault.Span, message, hint string, related ...ident.Ref) {
 	if hint == "" {
 		hint = fault.Lookup(code).Hint
@@ -68,7 +68,7 @@ func (r *report) check(code fault.Code, span fault.Span, message string, related
 	r.at(fault.StageCheck, code, span, message, "", related...)
 }
 
-// all tells the defects that the checker of expressions found in a part of the definition.
+// all reports the errors that the checker of expressions found in a part of the definition.
 func (r *report) all(list fault.Diagnostics) {
 	for _, d := range list {
 		r.add(d)
@@ -107,7 +107,7 @@ func (r *report) warn(d fault.Diagnostic) {
 // inAlter reports whether span points into the ALTER that last changed the definition.
 func (r *report) inAlter(span fault.Span) bool { return r.e.altered && span.Offset > 0 }
 
-// name tells a defect at the definition's name.
+// name reports an error at the definition's name.
 func (r *report) name() fault.Span { return r.e.def.Head().Name.Span }
 
 // suggestion is the hint for a name that does not exist: the nearest of the names there are, in words; empty when nothing is near.

@@ -107,7 +107,7 @@ func (g *Graph) Emitter(name ident.Name) *Emitter {
 }
 
 // Readers lists the nodes that consume a relay, sorted by kind and name. A relay without attached readers fails the acknowledgements of
-// what is routed to it (Q24).
+// what is routed to it.
 func (g *Graph) Readers(relay ident.Name) []Reader { return g.readers[relay] }
 
 // Runtime lists every runtime node in the order in which it can be started: a node stands before everything that writes to a relay it
@@ -127,7 +127,7 @@ func (g *Graph) Runtime() []ident.Ref {
 	return refs
 }
 
-// downstreamFirst orders the nodes between relays so that one stands before the nodes that feed it. The graph has no cycle (Q53).
+// downstreamFirst orders the nodes between relays so that one stands before the nodes that feed it. The graph has no cycle.
 func (g *Graph) downstreamFirst() []ident.Ref {
 	outputs := make(map[ident.Ref][]ident.Name, len(g.Nodes))
 	var all, order []ident.Ref

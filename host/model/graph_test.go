@@ -234,8 +234,8 @@ func TestKeyOfARelay(t *testing.T) {
 		{"r WHERE (row = 1, name = '', big = 0, seen = '2024-01-02 03:04:05z', open = FALSE)", `{"big":0,"name":"","open":false,"row":1,"seen":"2024-01-02T03:04:05+00:00"}`},
 		{"r WHERE (row = 1, name = '', big = 0, seen = '2024-01-02T3:04:05,5Z', open = FALSE)", "key field seen is DATETIME and needs an RFC 3339 time"},
 		{"r WHERE (row = 32768, name = 5, big = -1, seen = 'now', open = 1)",
-			"key field name is STRING and takes no such literal; key field row is I16 and the number is out of its range; key field big is U64 and cannot be negative; " +
-				"key field seen is DATETIME and needs an RFC 3339 time; key field open is BOOL and takes no such literal"},
+			"key field name is STRING and cannot take this value; key field row is I16 and the number is out of its range; key field big is U64 and cannot be negative; " +
+				"key field seen is DATETIME and needs an RFC 3339 time; key field open is BOOL and cannot take this value"},
 		{"r WHERE (nme = 'a', row = 1, row = 2, name = NULL)",
 			"BRANCH b has no key field nme; key field row is bound twice; key field name is not optional and cannot be NULL; key field big is not bound; " +
 				"key field seen is not bound; key field open is not bound"},

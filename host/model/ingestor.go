@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Ingestor is the plan of an ingestor (nspl 14).
+// Ingestor is the plan of an ingestor.
 type Ingestor struct {
 	Node
 	// Definition is that of Node, with its type.
@@ -39,7 +39,7 @@ type Source struct {
 	MetadataRead []bool
 }
 
-// SourceMode says how deliveries are admitted and acknowledged (nspl 19.2).
+// SourceMode says how deliveries are admitted and acknowledged.
 type SourceMode struct {
 	// Ack says whether the source gets acknowledgements.
 	Ack bool
@@ -52,7 +52,7 @@ type SourceMode struct {
 	Retry      Retry
 }
 
-// Quiesce is what a source does while it is held (nspl 14.3).
+// Quiesce is what a source does while it is held.
 type Quiesce uint8
 
 // The quiesce modes. Under QuiesceSuspend nothing is taken and the data waits at the source.

@@ -37,14 +37,14 @@ type Input struct {
 }
 
 // Flush says when the buffered rows of a route leave: at a size or a deadline of domain time, or, when Immediate, after a physical window
-// of 100 microseconds (nspl 10.5).
+// of 100 microseconds.
 type Flush struct {
 	Immediate bool
 	Each      time.Duration
 	MaxBytes  int64
 }
 
-// PolicyKind says what happens to a failed row (nspl 9.5).
+// PolicyKind says what happens to a failed row.
 type PolicyKind uint8
 
 // The policies.
@@ -71,7 +71,7 @@ type Route struct {
 	Construct *construct.Plan
 	Flush     Flush
 	Policy    Policy
-	// Key builds the key of the relay's branch; nil where rows keep their key, or the relay is unbranched.
+	// Key builds the key of the relay's branch; nil where rows keep their key, or the relay is unbranched.
 	Key *construct.Plan
 }
 

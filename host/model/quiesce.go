@@ -7,7 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Level is how much of a running domain must be quiet before a change takes effect (nspl 2.6). Greater levels include smaller ones.
+// Level is how much of a running domain must be quiet before a change takes effect. Greater levels include smaller ones.
 type Level = ast.Level
 
 // The levels.

@@ -9,18 +9,18 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// Relay is the plan of a relay: one buffer with one owner.
+// Relay is the plan of a relay: one buffer with one owner.
 type Relay struct {
 	Ref         ident.Ref
 	Fingerprint Fingerprint
 	Schema      *types.Schema
 	// Branch is nil for an unbranched relay.
 	Branch *Branch
-	// Capacity counts batches, at least 1. The fingerprint does not cover it.
+	// Capacity counts batches, at least 1. The fingerprint does not cover it.
 	Capacity uint64
 }
 
-// Branch is a branch declaration: the shape of its keys and their lifetime. Its name is its identity.
+// Branch is a branch declaration: the shape of its keys and their lifetime. Its name is its identity.
 type Branch struct {
 	Ref         ident.Ref
 	Fingerprint Fingerprint
@@ -31,7 +31,7 @@ type Branch struct {
 	MaxInstances uint64
 }
 
-// same says whether two relays or nodes have exactly the same branch; nil is UNBRANCHED (nspl 10.3).
+// same reports whether two relays or nodes have exactly the same branch; nil is UNBRANCHED.
 func (b *Branch) same(o *Branch) bool {
 	if b == nil || o == nil {
 		return b == o

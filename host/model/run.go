@@ -16,7 +16,7 @@ import (
 // what is stored is decided by CheckChanges over the finished run. It belongs to one goroutine.
 type Run struct {
 	c *candidate
-	// suspects had a defect when they were last looked at, oldest first. Only the first is looked at again.
+	// suspects had an error when they were last looked at, oldest first. Only the first is looked at again.
 	suspects  []ident.Ref
 	suspected map[ident.Ref]bool
 }
@@ -31,7 +31,7 @@ func NewRun(base catalog.Catalog, options ...Option) *Run {
 // Catalog has the definitions after the changes so far.
 func (r *Run) Catalog() catalog.Catalog { return r.c.now }
 
-// Add appends changes and tells the defects that no later change can mend; after one, the run is of no further use. Of the result, only Existed
+// Add appends changes and tells the errors that no later change can fix; after one, the run is of no further use. Of the result, only Existed
 // and Notices of these changes are set, and At, which counts from the first change of the run.
 func (r *Run) Add(changes []ast.Statement) (result Candidate, refused fault.Diagnostics) {
 	r.c.found, r.c.hints = nil, maxHints
@@ -51,7 +51,7 @@ func (r *Run) Add(changes []ast.Statement) (result Candidate, refused fault.Diag
 	return result, refused
 }
 
-// mendable says that a defect involves other objects, so that another statement may end it.
+// mendable says that an error involves other objects, so that another statement may end it.
 func mendable(d fault.Diagnostic) bool {
 	return d.Code == fault.ResolveUnknown || d.Code != fault.ObjectExists && len(d.Related) > 0
 }
@@ -65,7 +65,7 @@ func (r *Run) Levels(yield func(ident.Ref, Level) bool) {
 	}
 }
 
-// Lack is the message of the oldest defect that is not mended yet; empty if the run is complete.
+// Lack is the message of the oldest error that is not fixed yet; empty if the run is complete.
 func (r *Run) Lack() string {
 	for ; len(r.suspects) > 0; r.suspects = r.suspects[1:] {
 		objects := r.suspects[:1]

@@ -79,7 +79,7 @@ func writeStruct(b *strings.Builder, v reflect.Value) {
 	b.WriteByte('}')
 }
 
-// fixedShape is shape without what may change while a node runs: the capacity of a relay.
+// fixedShape is shape without what may change while a node runs: the capacity of a relay.
 func fixedShape(def ast.Definition) string {
 	if relay, ok := def.(*ast.CreateRelay); ok {
 		bare := *relay

@@ -44,7 +44,7 @@ func TestTreesTheParserRefuses(t *testing.T) {
 		{"empty wire schema", []ast.Statement{&ast.CreateWire{Create: named("w"), Kind: ident.KindWireJSON}}, fault.ModelEmpty, "at least one field"},
 		{"unknown wire type", []ast.Statement{
 			&ast.CreateWire{Create: named("w"), Kind: ident.KindWireJSON, Fields: []ast.WireField{{Name: "a", Type: "DECIMAL"}}},
-		}, fault.ModelCodec, "DECIMAL is no type of a JSON wire schema"},
+		}, fault.ModelCodec, "DECIMAL is not a JSON wire type"},
 		{"array axis 0", []ast.Statement{
 			&ast.CreateSchema{Create: named("s"), Fields: []ast.FieldDecl{field("a", types.Type{Scalar: types.Array, Elem: &text, Dims: []uint32{2, 0}})}},
 		}, fault.ModelBound, "array axis of field a is 0"},
@@ -72,7 +72,7 @@ func TestTreesTheParserRefuses(t *testing.T) {
 		{"no window", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: ast.ClientFile, Config: root()},
 			&ast.CreateIngestor{Create: named("i"), Source: ast.Source{Connection: ast.Connection{Client: ast.Ident{Name: "c"}, Mode: "ACK PARALLEL"}}},
-		}, fault.ModelRange, "PARALLEL MAX is at least 1"},
+		}, fault.ModelRange, "PARALLEL MAX must be at least 1"},
 		{"client of another type", []ast.Statement{
 			&ast.CreateClient{Create: named("c"), Type: "KAFKA"},
 			&ast.CreateIngestor{Create: named("i"), Source: ast.Source{Connection: ast.Connection{Form: ast.ClientFile, Client: ast.Ident{Name: "c"}}}},

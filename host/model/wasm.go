@@ -7,15 +7,15 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Resource is a named sequence of uploaded versions (nspl 13.1). The versions are committed apart from the definition.
+// Resource is a named sequence of uploaded versions. The versions are committed apart from the definition.
 type Resource struct {
 	Ref         ident.Ref
 	Fingerprint Fingerprint
 }
 
-// WASM is the plan of a WASM processor (nspl 15.7). Guests build the rows of its routes and name the relay, so no two routes have the same.
-// Their Construct is run over the guest's columns (construct.Plan.RunOver); without SET and WHERE it still finishes them (W-081, W-082).
-// Error records read input.f of the row's source, all null for a row without one (W-089).
+// WASM is the plan of a WASM processor. Guests build the rows of its routes and name the relay, so no two routes have the same.
+// Their Construct is run over the guest's columns (construct.Plan.RunOver); without SET and WHERE it still finishes them.
+// Error records read input.f of the row's source, all null for a row without one.
 type WASM struct {
 	Node
 	// Definition is that of Node, with its type.

@@ -2,7 +2,7 @@
 
 // Package planner says what statements would do to a domain, without doing it. A node plans each change and each COMMIT with it, and
 // `nervix check` a file. The work follows what the statements concern, not the size of the domain. What depends on a machine (connectors, links,
-// modules) the caller judges afterwards, from the planned steps.
+// modules) the caller validates afterwards, from the planned steps.
 package planner
 
 import (

@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Draft is the plan of an open transaction. It judges a further statement without planning the earlier ones again. It belongs to one goroutine.
+// Draft is the plan of an open transaction. It validates a further statement without planning the earlier ones again. It belongs to one goroutine.
 type Draft struct {
 	at    Domain      // before the open run
 	level model.Level // the highest of the steps before it
@@ -19,7 +19,7 @@ type Draft struct {
 	run   *openRun    // nil unless the last operation is a model statement
 }
 
-// openRun is the last step of a draft while later statements may still join and mend it.
+// openRun is the last step of a draft while later statements may still join and fix it.
 type openRun struct {
 	Step
 	check   *model.Run
@@ -31,7 +31,7 @@ type openRun struct {
 	counts [model.LevelDomainPause + 1]int
 }
 
-// Queued is what is known of a statement when it is queued. COMMIT judges it again.
+// Queued is what is known of a statement when it is queued. COMMIT validates it again.
 type Queued struct {
 	// Statement has a number for LATEST.
 	Statement ast.Statement
@@ -41,7 +41,7 @@ type Queued struct {
 	Notice  string
 	// Level is the highest of the transaction so far.
 	Level model.Level
-	// Lack is what a later statement must mend; empty if the transaction could be committed.
+	// Lack is what a later statement must fix; empty if the transaction could be committed.
 	Lack string
 }
 

@@ -15,10 +15,10 @@ type Finding struct {
 	fault.Diagnostic
 }
 
-// Findings are why a plan is refused.
+// Findings are why a plan is rejected.
 type Findings []Finding
 
-// At tells diagnostics at one operation.
+// At reports diagnostics at one operation.
 func At(operation int, list fault.Diagnostics) Findings {
 	var all Findings
 	for _, d := range list {
@@ -36,12 +36,12 @@ func (l Findings) first() Findings {
 		return l
 	}
 	cut := slices.Clone(l[:maxFindings])
-	cut[maxFindings-1].Message += fmt.Sprintf(" (and %d more defects)", len(l)-maxFindings)
+	cut[maxFindings-1].Message += fmt.Sprintf(" (and %d more errors)", len(l)-maxFindings)
 	return cut
 }
 
-// In gives the diagnostics for the request that brought operation number current: only its spans are places of the submitted text, all
-// others are told by number.
+// In returns the diagnostics for the request that brought operation number current: only its spans are places of the submitted text, all
+// others are reported by number.
 func (l Findings) In(current int) fault.Diagnostics {
 	var list fault.Diagnostics
 	for _, one := range l.first() {
@@ -55,7 +55,7 @@ func (l Findings) In(current int) fault.Diagnostics {
 	return list
 }
 
-// Of gives the diagnostics of an operation that failed at COMMIT. None is a place of a submitted text; those told at other operations of the
+// Of returns the diagnostics of an operation that failed at COMMIT. None is a place of a submitted text; those told at other operations of the
 // same step say so.
 func (l Findings) Of(operation int) fault.Diagnostics {
 	list := l.In(operation)

@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// lifecycle judges START and STOP. Of a START it finds what no time of day mends: an origin or a rate in an unpaced domain, or a bad rate.
+// lifecycle validates START and STOP. Of a START it finds what no time of day mends: an origin or a rate in an unpaced domain, or a bad rate.
 func (d Domain) lifecycle(operation int, stmt ast.Statement) Findings {
 	s, start := stmt.(*ast.Start)
 	of := " of the transaction"
@@ -35,7 +35,7 @@ func (d Domain) lifecycle(operation int, stmt ast.Statement) Findings {
 	return nil
 }
 
-// Open turns a START into the transition to commit: where domain time begins, its rate, and who ticks (C-020..C-023). d may still run: in a
+// Open turns a START into the transition to commit: where domain time begins, its rate, and who ticks. d may still run: in a
 // transaction a STOP stands before the START.
 func Open(d *registry.Domain, s *ast.Start, seen clock.StartInputs) (registry.Opening, fault.Diagnostics) {
 	next, err := clock.Start(clock.Stop(d.Clock()), requested(s), seen)
@@ -59,7 +59,7 @@ func requested(s *ast.Start) clock.StartRequest {
 	return r
 }
 
-// startRefusal tells why a START is refused, at the clause that is the cause.
+// startRefusal reports why a START is rejected, at the clause that is the cause.
 func startRefusal(s *ast.Start, err error) fault.Diagnostic {
 	span := s.Where()
 	switch {

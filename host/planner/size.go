@@ -18,14 +18,14 @@ import (
 // statement, and has to fit a frame of 4 MiB.
 const MaxDefinitionBytes = 2_090_000
 
-// oversized refuses a definition that could be stored and never shown.
+// oversized rejects a definition that could be stored and never shown.
 func (s Step) oversized() Findings {
 	for _, p := range s.Change.Puts {
 		if size := shownBytes(p); size > MaxDefinitionBytes {
 			operation := s.Bringing(p.Ref)
 			why := fmt.Sprintf("%s takes %d bytes when it is shown, and a definition may take %d", p.Ref, size, MaxDefinitionBytes)
 			return At(operation, fault.Diagnostics{fault.At(fault.StagePlan, fault.SyntaxLimit, s.Statements[operation-s.First].Where(), why,
-				"divide it into several definitions; long tables of values belong into a guest")})
+				"divide it into several definitions; put long tables of values in a WASM module")})
 		}
 	}
 	return nil

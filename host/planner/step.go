@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Step is a part of a batch that commits as one: a maximal run of model statements, or one other statement (nspl 2.5, rule 5).
+// Step is a part of a batch that commits as one: a maximal run of model statements, or one other statement.
 type Step struct {
 	// First is the operation number of the first statement, from 1.
 	First int
@@ -68,7 +68,7 @@ func (s Step) NeedsDrain() bool {
 	return s.Before.Running && (s.Level > model.LevelDynamic || slices.ContainsFunc(s.Change.Drops, isOperator))
 }
 
-// ofRun says whether a statement commits together with its like. CREATE RESOURCE does not (nspl 2.2).
+// ofRun reports whether a statement commits together with its like. CREATE RESOURCE does not.
 func ofRun(s ast.Statement) bool { return ast.TraitsOf(s).Class == ast.ClassModel }
 
 // Cut divides statements that a transaction may hold into steps, and plans none.
@@ -87,7 +87,7 @@ func (d Domain) Change(stmt ast.Statement) (Step, Findings) {
 	return d.Plan(Step{First: 1, Statements: []ast.Statement{stmt}}, nil)
 }
 
-// Batch plans a transaction as COMMIT would apply it. With findings, the last step is the one that was refused.
+// Batch plans a transaction as COMMIT would apply it. With findings, the last step is the one that was rejected.
 func (d Domain) Batch(stmts []ast.Statement) ([]Step, Findings) {
 	steps := Cut(stmts)
 	for i := range steps {
@@ -132,7 +132,7 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 	return s, s.oversized()
 }
 
-// locate tells the diagnostics of the model at their operations; one that no change caused at the last.
+// locate reports the diagnostics of the model at their operations; one that no change caused at the last.
 func (s Step) locate(diagnostics fault.Diagnostics, at []int) Findings {
 	list := At(s.Last(), diagnostics)
 	for i, change := range at {

@@ -19,7 +19,7 @@ func (d Domain) Unread() (warnings fault.Diagnostics) {
 			continue
 		}
 		w := fault.At(fault.StagePlan, fault.RelayNoConsumer, relay.Head().Name.Span,
-			"nobody reads RELAY "+string(ref.Name)+" of domain "+string(ref.Domain)+": a row that is sent to it fails",
+			"nobody reads RELAY "+string(ref.Name)+" of domain "+string(ref.Domain)+": rows sent to it will fail",
 			"name it in the FROM of an emitter or junction, or remove it and the routes to it")
 		w.Located = d.offline // stored definitions have no place in a text
 		if warnings = append(warnings, w); len(warnings) == parse.MaxDiagnostics {

@@ -26,7 +26,7 @@ type binder struct {
 	frozen []registry.Frozen
 }
 
-// bind gives the step with descriptors for its clients and numbers in place of LATEST. An IF NOT EXISTS whose object exists binds nothing (nspl 2.3).
+// bind returns the step with descriptors for its clients and numbers in place of LATEST. An IF NOT EXISTS whose object exists binds nothing.
 func (d Domain) bind(s Step, frozen []registry.Frozen) (_ Step, bad Findings) {
 	s.Statements = slices.Clone(s.Statements)
 	for i, stmt := range s.Statements {
@@ -65,7 +65,7 @@ func (d Domain) bind(s Step, frozen []registry.Frozen) (_ Step, bad Findings) {
 	return s, bad
 }
 
-// pinOperations gives s operations of its own, with their versions pinned.
+// pinOperations returns s operations of its own, with their versions pinned.
 func (b *binder) pinOperations(s *ast.Alter, operation int) (bad Findings) {
 	s.Ops = slices.Clone(s.Ops)
 	for i, op := range s.Ops {

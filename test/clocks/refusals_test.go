@@ -17,13 +17,13 @@ func refusals(t *testing.T, w *world) {
 	const (
 		pace     = "PACED DOMAIN"
 		rate     = "TIME RATE is a positive number such as 2, 0.25 or 1e-3"
-		reach    = "instants reach from 1677-09-21T00:12:43.145224192Z to 2262-04-11T23:47:16.854775807Z"
+		reach    = "the range is 1677-09-21T00:12:43.145224192Z to 2262-04-11T23:47:16.854775807Z"
 		rfc      = "write date, time and offset"
 		unpaced  = "use START or START AT NOW, or create a PACED domain"
 		instant  = "START AT '2012-01-01T00:00:00Z'"
 		longest  = "a duration is at most 18446744073709551615 nanoseconds"
 		ordered  = "WITH PERIOD duration SKEW duration, in this order"
-		timeRate = "TIME RATE stands directly after START AT"
+		timeRate = "put TIME RATE directly after START AT"
 	)
 	for _, c := range []struct {
 		domain, text string
@@ -33,7 +33,7 @@ func refusals(t *testing.T, w *world) {
 		{"", "CREATE " + pace + " x WITH PERIOD 1s SKEW -1s", []string{"a skew is a duration from 0ns"}},
 		{"", "CREATE " + pace + " x WITH PERIOD 18446744073709551616ns SKEW 0s", []string{"too long", longest}},
 		{"", "CREATE " + pace + " x WITH PERIOD 1s SKEW 300000d", []string{"too long", longest}},
-		{"", "CREATE " + pace + " x WITH PERIOD 1.5s SKEW 0s", []string{"1500ms in place of 1.5s"}},
+		{"", "CREATE " + pace + " x WITH PERIOD 1.5s SKEW 0s", []string{"1500ms instead of 1.5s"}},
 		{"", "CREATE " + pace + " x WITH PERIOD 1s", []string{"SKEW", ordered}},
 		{"", "CREATE " + pace + " x WITH SKEW 1s PERIOD 1s", []string{"PERIOD", ordered}},
 		{"", "CREATE " + pace + " x", []string{"WITH PERIOD", ordered}},

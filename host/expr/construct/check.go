@@ -20,13 +20,13 @@ type Route struct {
 	// Span is where an unset required field is reported: the target's name.
 	Span fault.Span
 	// Leaving says that the output leaves the system, so that a sensitive value needs an explicit leak even for a sensitive field
-	// (nspl 3.3).
+	//.
 	Leaving bool
 	// KeepConstants is expr.Options.KeepConstants.
 	KeepConstants bool
 }
 
-// Check checks all rules of nspl 9.2 and compiles the construction of a transforming route. All defects are reported.
+// Check validates and compiles the construction of a transforming route. All errors are reported.
 func Check(r Route) (*Plan, fault.Diagnostics) {
 	c := &checker{
 		scope: NewTransformScope(r.Records, r.Output), target: r.Output, input: r.Records.Input, leaving: r.Leaving,
@@ -45,8 +45,8 @@ func Check(r Route) (*Plan, fault.Diagnostics) {
 	return c.done()
 }
 
-// CheckGenerated checks and compiles the SET and WHERE of a set-only route over a record that the node made (nspl 9.1, 15.7); the package
-// comment has the rules. Output is the schema of both the record and the target relay; an INHERIT is refused. The plan runs with RunOver.
+// CheckGenerated checks and compiles the SET and WHERE of a set-only route over a record that the node made; the package
+// comment has the rules. Output is the schema of both the record and the target relay; an INHERIT is rejected. The plan runs with RunOver.
 func CheckGenerated(r Route) (*Plan, fault.Diagnostics) {
 	c := &checker{
 		scope: GeneratedScope(r.Records, r.Output), target: r.Output, leaving: r.Leaving, keepConstants: r.KeepConstants,
@@ -111,7 +111,7 @@ func (c *checker) done() (*Plan, fault.Diagnostics) {
 	return c.plan, nil
 }
 
-// sensitive refuses a sensitive value for a plain field, and for any field of a record that leaves the system.
+// sensitive rejects a sensitive value for a plain field, and for any field of a record that leaves the system.
 func (c *checker) sensitive(span fault.Span, name string, sensitive bool, field int, hint string) {
 	switch {
 	case !sensitive:
@@ -130,7 +130,7 @@ func (c *checker) assigned(name string) string {
 	return expr.RecordOutput.String() + "." + name
 }
 
-// assignments is rule 3: left to right, a target may repeat.
+// assignments compiles SET from left to right. A field may be assigned more than once.
 func (c *checker) assignments(set []ast.Assignment) {
 	for _, a := range set {
 		name := string(a.Field.Name)
@@ -203,7 +203,7 @@ func (c *checker) reading(checked *expr.Checked) {
 	}
 }
 
-// unset is rule 6: required fields that are never set. All asks for optional fields too, as a branch key does.
+// unset reports required fields that are never set. With all, as for a key, optional ones count too.
 func (c *checker) unset(span fault.Span, all bool) {
 	var missing []string
 	for i, f := range c.target.Fields() {
@@ -224,7 +224,7 @@ func (c *checker) unset(span fault.Span, all bool) {
 	c.report(span, fault.ConstructUninitialised, what+" "+strings.Join(missing, ", ")+" of schema `"+string(c.target.Name())+"` never set", c.unsetHint)
 }
 
-// where is rule 7: it reads the finished output.
+// where compiles WHERE, which reads the finished output.
 func (c *checker) where(e ast.Expr) {
 	if e == nil {
 		return

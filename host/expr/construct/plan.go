@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// Operation is the word of error.operation for a failure of a construction (nspl 9.5).
+// Operation is the word of error.operation for a failure of a construction.
 type Operation string
 
 // The operations of this package.
@@ -52,7 +52,7 @@ type step struct {
 // Target is the schema the plan builds.
 func (p *Plan) Target() *types.Schema { return p.target }
 
-// Filtered says whether the construction has a WHERE.
+// Filtered reports whether the construction has a WHERE.
 func (p *Plan) Filtered() bool { return p.where != nil }
 
 // paths joins the assigned field with the fields read.

@@ -17,7 +17,7 @@ type Records struct {
 	Input *types.Schema
 	// Branch is the key of the concrete branch. It is nil in unbranched execution and in the success expressions of emitters.
 	Branch *types.Schema
-	// Metadata is what the source of an ingestor tells about a record (nspl 6.3).
+	// Metadata is what the source of an ingestor tells about a record.
 	Metadata *types.Schema
 	// MetadataRead, unless nil, has a place for each field of Metadata; checking an expression sets those that it reads.
 	MetadataRead []bool
@@ -95,13 +95,13 @@ func KeyScope(rec Records, output, key *types.Schema) TransformScope {
 	return TransformScope{s}
 }
 
-// ErrorRecords is what the SET of ON MESSAGE ERROR SEND TO can read (nspl 9.5).
+// ErrorRecords is what the SET of ON MESSAGE ERROR SEND TO can read.
 type ErrorRecords struct {
 	Records
 	// Output is the schema of the failed operation's output; partial_output has its fields, all optional. Nil: there is no output.
 	Output *types.Schema
-	// OptionalInput says that a row may have no input record, so that every input field may be null: it failed in decoding (nspl 9.4), or a
-	// guest made it without a source token (Q39).
+	// OptionalInput says that a row may have no input record, so that every input field may be null: it failed in decoding, or a
+	// guest made it without a source token.
 	OptionalInput bool
 }
 
@@ -144,7 +144,7 @@ const (
 	ErrorMessage
 )
 
-// ErrorSchema is the record behind `error.f` (nspl 9.5).
+// ErrorSchema is the record behind `error.f`.
 var ErrorSchema = types.NewSchema("error", []types.Field{
 	{Name: "reference", Type: types.Of(types.String)},
 	{Name: "code", Type: types.Of(types.String)},

@@ -25,7 +25,7 @@ type Failure struct {
 	Kind expr.Kind
 	// Fields are the paths assigned or read, sorted. Shared; must not be changed.
 	Fields []string
-	// Reason names the field that was computed, the function and the defect.
+	// Reason names the field that was computed, the function and the error.
 	Reason string
 
 	// shot is the state of the output when the row failed.
@@ -40,7 +40,7 @@ func (f Failure) Code() string {
 	return "evaluation"
 }
 
-// Message is error.message (nspl 9.5): node names kind and name of the node, for example `JUNCTION sort`.
+// Message is error.message: node names kind and name of the node, for example `JUNCTION sort`.
 func (f Failure) Message(node string) string {
 	kind := f.Code()
 	if f.Kind != 0 {
@@ -70,7 +70,7 @@ type Outcome struct {
 	absent []bool
 }
 
-// Release gives up the columns.
+// Release returns up the columns.
 func (o *Outcome) Release() {
 	releaseAll(o.Columns)
 	for _, s := range o.shots {
@@ -94,7 +94,7 @@ func releaseAll(columns []arrow.Array) {
 // env.Columns of RecordOutput. The columns of out are released first, so base must not be out.Columns.
 //
 // A required column that is uninitialised and not assigned fails every row, one that is null in a row fails that row (finalize,
-// validation; W-082).
+// validation).
 func (p *Plan) RunOver(env *expr.Env, base []arrow.Array, out *Outcome) {
 	out.start(p.target.Len(), env.Rows)
 	out.absent = slices.Grow(out.absent[:0], p.target.Len())[:p.target.Len()]
@@ -197,7 +197,7 @@ func (o *Outcome) shoot() int {
 	return len(o.shots) - 1
 }
 
-// finalise is rule 6 of nspl 9.2: unset optional fields become nulls. A required field that is null in a row that did not fail breaks
+// finalise fills unset optional fields with nulls. A required field that is null in a row that did not fail breaks
 // its declaration; such a row fails instead of going on.
 func (p *Plan) finalise(env *expr.Env, out *Outcome) {
 	for i := range out.Columns {
@@ -264,7 +264,7 @@ func (o *Outcome) keep(mask []byte) {
 	o.All = o.Kept == o.rows
 }
 
-// Partial gives the columns of partial_output: one row per failure, in the order of Failures, holding what was set when the row
+// Partial returns the columns of partial_output: one row per failure, in the order of Failures, holding what was set when the row
 // failed and nulls elsewhere. The caller releases them.
 func (p *Plan) Partial(env *expr.Env, out *Outcome) ([]arrow.Array, error) {
 	columns := make([]arrow.Array, p.target.Len())

@@ -18,7 +18,7 @@ const (
 	readNone reading = iota
 	// readInput reads the original record.
 	readInput
-	// readLive reads a target field once it is set, before that the same-named input field of equal shape (nspl 9.2 rule 4).
+	// readLive reads a target field once it is set, before that the same-named input field of equal shape.
 	readLive
 	// readTarget reads the finished target only.
 	readTarget
@@ -81,7 +81,7 @@ func (s *scope) Resolve(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 		return s.unknown(p, s.records[record])
 	}
 	if s.target != nil && record == s.targetRecord && !s.set[i] {
-		return s.unreadable(p, "`output."+string(p.Field.Name)+"` is not set yet at this point", "assignments run in order: set it before, or read input."+string(p.Field.Name))
+		return s.unreadable(p, "`output."+string(p.Field.Name)+"` is not set yet at this point", "assignments run in order: set it first, or read input."+string(p.Field.Name))
 	}
 	s.noteWidening(s.bare == readLive && record == s.targetRecord && s.widened != nil && s.widened[i])
 	if record == expr.RecordMetadata && s.metadataRead != nil {
@@ -134,9 +134,9 @@ func (s *scope) live(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 		return refer(expr.RecordInput, input, i), nil
 	case inInput:
 		return s.unreadable(p, "`"+string(name)+"` is not set yet, and the input field of that name is "+shape(input.Field(i))+", not "+shape(s.target.Field(t)),
-			"read input."+string(name)+", or set it before")
+			"read input."+string(name)+", or set it first")
 	case inTarget:
-		return s.unreadable(p, "`"+string(name)+"` is not set yet at this point", "assignments run in order: set it before")
+		return s.unreadable(p, "`"+string(name)+"` is not set yet at this point", "assignments run in order: set it first")
 	case input != nil:
 		return s.unknown(p, input)
 	default:
@@ -166,13 +166,13 @@ func shape(f types.Field) string {
 }
 
 func (s *scope) unavailable(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
-	message := "`" + string(p.Scope) + "` cannot be read in this place of " + article(s.place)
+	message := "`" + string(p.Scope) + "` is not available in this clause of " + article(s.place)
 	if p.Scope == ast.ScopeBare {
-		message = "a field without a scope cannot be read in this place of " + article(s.place)
+		message = "a field without a scope is not available in this clause of " + article(s.place)
 	}
-	hint := "readable here: " + s.readable()
+	hint := "available here: " + s.readable()
 	if s.generated && p.Scope == ast.ScopeInput {
-		hint += "; a route reads what the node made, and only ON MESSAGE ERROR SEND TO reads input." + string(p.Field.Name)
+		hint += "; a route reads the guest's output, and only ON MESSAGE ERROR SEND TO reads input." + string(p.Field.Name)
 	}
 	d := fault.At(fault.StageResolve, fault.ExprScope, p.Where(), message, hint)
 	return expr.Ref{}, &d
@@ -185,7 +185,7 @@ func article(place string) string {
 	return "a " + place
 }
 
-// readable lists the scopes of the place in the order of nspl 6.3.
+// readable lists the scopes that the clause can read.
 func (s *scope) readable() string {
 	var names []string
 	if s.bare != readNone {

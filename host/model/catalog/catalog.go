@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package catalog holds the definitions of a domain with the indexes by which a change finds what it concerns. It judges nothing: a definition
+// Package catalog holds the definitions of a domain with the indexes by which a change finds what it concerns. It validates nothing: a definition
 // may name what does not exist.
 package catalog
 
@@ -73,7 +73,7 @@ func (c Catalog) Ref(def ast.Definition) ident.Ref { return c.ref(key{def.DefKin
 
 func (c Catalog) ref(k key) ident.Ref { return ident.Ref{Domain: c.Domain, Kind: k.kind, Name: k.name} }
 
-// Find gives a definition; nil if there is none.
+// Find returns a definition; nil if there is none.
 func (c Catalog) Find(ref ident.Ref) ast.Definition { return c.definitions.At(keyOf(ref)) }
 
 // OfKind yields the definitions of a kind by name.

@@ -34,7 +34,7 @@ func (c Catalog) Client(def ast.Definition) *ast.CreateClient {
 	return client
 }
 
-// File gives the file that a definition reads or writes, and the root that it counts from; both are empty if there is none.
+// File returns the file that a definition reads or writes, and the root that it counts from; both are empty if there is none.
 func (c Catalog) File(def ast.Definition) (root, name string) {
 	client := c.Client(def)
 	if file := ast.FileOf(def, client.Terms()); file != nil {

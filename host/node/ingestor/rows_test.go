@@ -322,7 +322,7 @@ func TestLoggedLineBlocksTheSource(t *testing.T) {
 		if nodetest.LineAt(o.BlockedAt) != 2 || o.BlockedAttempts != 3 || !strings.Contains(o.BlockedWhy, "line 2, offset 20: ") || strings.Contains(o.BlockedWhy, secret) {
 			b.T.Fatalf("%+v", o)
 		}
-		b.pass(300 * time.Millisecond) // it keeps trying, at the greatest backoff
+		b.pass(300 * time.Millisecond) // it keeps trying, at the maximum backoff
 		b.want(1, 1, ingestor.Blocked)
 		if got := b.src.Rejects(); !slices.Equal(got, []int{2, 2, 2}) || b.in.Observe().BlockedAttempts != 4 {
 			b.T.Fatalf("asked again for %v", got)

@@ -2,7 +2,7 @@
 
 package ast
 
-// Attachment says whether a node's outcome is part of the upstream acknowledgement (nspl 10.6).
+// Attachment reports whether a node's outcome is part of the upstream acknowledgement.
 type Attachment uint8
 
 // The attachments; ATTACHED is the default and always printed.

@@ -65,7 +65,7 @@ func (s Sink) references() []Reference {
 	return append(s.Connection.references(), s.Encode.references()...)
 }
 
-// ConnectionOf gives that of an ingestor or emitter, else nil, and says whether it is a sink's.
+// ConnectionOf returns that of an ingestor or emitter, else nil, and says whether it is a sink's.
 func ConnectionOf(s Statement) (c *Connection, sink bool) {
 	switch one := s.(type) {
 	case *CreateIngestor:

@@ -17,7 +17,7 @@ type MapEntry struct {
 	Value *Literal
 }
 
-// Find gives the first value of a key, nil if there is none.
+// Find returns the first value of a key, nil if there is none.
 func (m Map) Find(key string) *Literal {
 	for _, e := range m.Entries {
 		if e.Key.Value == key {
@@ -27,7 +27,7 @@ func (m Map) Find(key string) *Literal {
 	return nil
 }
 
-// Texts gives the values as connectors get them: strings as they are, numbers as they were written, TRUE and FALSE in lower case.
+// Texts returns the values as connectors get them: strings as they are, numbers as they were written, TRUE and FALSE in lower case.
 func (m Map) Texts() map[string]string {
 	texts := make(map[string]string, len(m.Entries))
 	for _, e := range m.Entries {

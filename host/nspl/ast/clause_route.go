@@ -2,7 +2,7 @@
 
 package ast
 
-// Route is one output of a node: `TO relay construct branch flush policy` (nspl 10). What its RouteFamily lacks is zero.
+// Route is one output of a node: `TO relay construct branch flush policy`. What its RouteFamily lacks is zero.
 type Route struct {
 	Node
 	To        Ident

@@ -2,7 +2,7 @@
 
 package ast
 
-// Version says which version of a resource is bound: `VERSION n` or `VERSION LATEST`. One of them is always written (nspl 13.1). A stored
+// Version says which version of a resource is bound: `VERSION n` or `VERSION LATEST`. One of them is always written. A stored
 // definition never has Latest: control replaces it by the number it resolved.
 type Version struct {
 	Node

@@ -2,7 +2,7 @@
 
 package ast
 
-// AttachDomainClock is `ATTACH DOMAIN CLOCK`: the session follows the clock of the selected domain (nspl 21.5).
+// AttachDomainClock is `ATTACH DOMAIN CLOCK`: the session follows the clock of the selected domain.
 type AttachDomainClock struct {
 	Node
 }

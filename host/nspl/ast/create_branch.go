@@ -4,7 +4,7 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// CreateBranch is `CREATE BRANCH name SCHEMA schema TTL dur [MAX INSTANCES n EVICT LRU]` (nspl 12.1).
+// CreateBranch is `CREATE BRANCH name SCHEMA schema TTL dur [MAX INSTANCES n EVICT LRU]`.
 type CreateBranch struct {
 	Create
 	Schema Ident

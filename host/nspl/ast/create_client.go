@@ -16,7 +16,7 @@ type ClientType string
 // Kind is the type as connectors spell it.
 func (t ClientType) Kind() string { return strings.ToLower(string(t)) }
 
-// CreateClient is `CREATE CLIENT name TYPE (FILE | PLUGIN 'kind') CONFIG map` (nspl 13.2).
+// CreateClient is `CREATE CLIENT name TYPE (FILE | PLUGIN 'kind') CONFIG map`.
 type CreateClient struct {
 	Create
 	Type   ClientType
@@ -25,7 +25,7 @@ type CreateClient struct {
 	Descriptor *descriptor.Descriptor
 }
 
-// Terms is the descriptor that the client and its users are judged by; nil if none is known, or c is nil.
+// Terms is the descriptor that the client and its users are validated by; nil if none is known, or c is nil.
 func (c *CreateClient) Terms() *descriptor.Descriptor {
 	if c == nil {
 		return nil

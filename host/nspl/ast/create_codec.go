@@ -4,7 +4,7 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// CreateCodec is `CREATE CODEC name body` (nspl 5.2).
+// CreateCodec is `CREATE CODEC name body`.
 type CreateCodec struct {
 	Create
 	Body CodecBody

@@ -13,7 +13,7 @@ const (
 	Paced
 )
 
-// Placement is a placement policy (nspl 11.1).
+// Placement is a placement policy.
 type Placement uint8
 
 // The placement policies; NEUTRAL is the default and always printed.
@@ -33,7 +33,7 @@ func (p Placement) String() string {
 type CreateDomain struct {
 	Create
 	Pace Pace
-	// Period and Skew are set in a paced domain only; Skew may be zero (Q48).
+	// Period and Skew are set in a paced domain only; Skew may be zero.
 	Period, Skew Duration
 	Placement    Placement
 }

@@ -4,7 +4,7 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// CreateEmitter is `CREATE [ATTACHED|DETACHED] EMITTER name inputs TO sink construct flush policies` (nspl 18.1).
+// CreateEmitter is `CREATE [ATTACHED|DETACHED] EMITTER name inputs TO sink construct flush policies`.
 type CreateEmitter struct {
 	Create
 	Attachment Attachment

@@ -30,7 +30,7 @@ func (c *CreateProcessor) References() []Reference { return nodeReferences(c) }
 
 func (c *CreateProcessor) processor() *CreateProcessor { return c }
 
-// ProcessorOf gives the part that all nodes between relays have; nil for other definitions.
+// ProcessorOf returns the part that all nodes between relays have; nil for other definitions.
 func ProcessorOf(def Definition) *CreateProcessor {
 	if p, ok := def.(interface{ processor() *CreateProcessor }); ok {
 		return p.processor()

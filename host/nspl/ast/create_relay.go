@@ -4,10 +4,10 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// DefaultCapacity is the capacity of a relay that does not state one, in batches (R-045, Q22).
+// DefaultCapacity is the capacity of a relay that does not state one, in batches.
 const DefaultCapacity = 1
 
-// CreateRelay is `CREATE RELAY name SCHEMA schema branch_decl [CAPACITY n]` (nspl 12.2).
+// CreateRelay is `CREATE RELAY name SCHEMA schema branch_decl [CAPACITY n]`.
 type CreateRelay struct {
 	Create
 	Schema Ident

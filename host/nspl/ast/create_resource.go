@@ -4,7 +4,7 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// CreateResource is `CREATE RESOURCE name` (nspl 13.1).
+// CreateResource is `CREATE RESOURCE name`.
 type CreateResource struct {
 	Create
 }

@@ -3,7 +3,7 @@
 package ast
 
 // CreateWASM is `CREATE [ATTACHED|DETACHED] WASM PROCESSOR name inputs [FILTER WHERE ..] USING RESOURCE r VERSION v FILE 'f' MAX FUEL n
-// MAX MEMORY size branch_decl routes [ON REJECTED STATE ..] ON GLOBAL ERROR ..` (nspl 15.7).
+// MAX MEMORY size branch_decl routes [ON REJECTED STATE ..] ON GLOBAL ERROR ..`.
 type CreateWASM struct {
 	CreateProcessor
 	Resource Ident
@@ -17,14 +17,14 @@ type CreateWASM struct {
 	GuestPolicies
 }
 
-// GuestPolicies are the clauses behind the last route of a WASM processor.
+// GuestPolicies are the clauses after the last route of a WASM processor.
 type GuestPolicies struct {
 	// OnRejected is PRESERVE when it was left out, and always printed.
 	OnRejected RejectedPolicy
 	OnGlobal   GlobalPolicy
 }
 
-// RejectedPolicy is the answer to a guest that refuses its saved state (W13).
+// RejectedPolicy is the answer to a guest that rejects its saved state.
 type RejectedPolicy uint8
 
 // The policies for rejected state.

@@ -7,10 +7,10 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// WireMode says what happens to a payload field that the wire schema does not name (nspl 5.1).
+// WireMode says what happens to a payload field that the wire schema does not name.
 type WireMode uint8
 
-// The modes: STRICT refuses the payload, LOOSE drops the field.
+// The modes: STRICT rejects the payload, LOOSE drops the field.
 const (
 	WireStrict WireMode = iota
 	WireLoose
@@ -45,7 +45,7 @@ type CreateWire struct {
 	Fields []WireField
 }
 
-// WireField declares one payload field. Name keeps its spelling, because it is matched with payload keys exactly (Q51).
+// WireField declares one payload field. Name keeps its spelling, because it is matched with payload keys exactly.
 type WireField struct {
 	Node
 	Name     string

@@ -4,7 +4,7 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// Describe is `DESCRIBE kind name [WHERE (bindings)] [FORMAT ..]` (nspl 23.1).
+// Describe is `DESCRIBE kind name [WHERE (bindings)] [FORMAT ..]`.
 type Describe struct {
 	Node
 	Kind ident.Kind
@@ -16,7 +16,7 @@ type Describe struct {
 	Format  Format
 }
 
-// Binding fixes one key field of a branch: `field = [-] literal` (Q35). An integer may be as large as a U64.
+// Binding fixes one key field of a branch: `field = [-] literal`. An integer may be as large as a U64.
 type Binding struct {
 	Node
 	Field    Ident

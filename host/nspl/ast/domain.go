@@ -15,7 +15,7 @@ type ListDomains struct {
 	Node
 }
 
-// Start is `START [AT (NOW | 'instant') [TIME RATE rate]]` (nspl 11.2).
+// Start is `START [AT (NOW | 'instant') [TIME RATE rate]]`.
 type Start struct {
 	Node
 	// AtNow makes sources forget their positions; in a paced domain the sampled UTC becomes the logical origin.

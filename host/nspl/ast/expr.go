@@ -7,7 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// Expr is an expression (nspl 6.1). All expressions are pointers. Parentheses leave no node; the span of an expression does not hold the
+// Expr is an expression. All expressions are pointers. Parentheses leave no node; the span of an expression does not hold the
 // parentheses around it.
 type Expr interface {
 	Where() fault.Span
@@ -38,7 +38,7 @@ type Literal struct {
 	Text string
 }
 
-// Scope is the qualifier of a path (nspl 6.3); ScopeBare stands for none.
+// Scope is the qualifier of a path; ScopeBare stands for none.
 type Scope string
 
 // The scopes.
@@ -56,7 +56,7 @@ const (
 	ScopeRelayState    Scope = "relay_state"
 )
 
-// Scopes lists the qualifiers in the order of nspl 6.3.
+// Scopes lists the qualifiers in the order that messages use.
 func Scopes() []Scope {
 	return []Scope{ScopeInput, ScopeMessage, ScopeOutput, ScopeBranch, ScopeLeft, ScopeRight, ScopeRelayState, ScopeMetadata, ScopeError, ScopePartialOutput}
 }
@@ -113,7 +113,7 @@ func (o Op) String() string {
 	return "?"
 }
 
-// Comparison says whether o is one of the six comparison signs.
+// Comparison reports whether o is one of the six comparison signs.
 func (o Op) Comparison() bool { return o >= OpEq && o <= OpGe }
 
 // Unary applies OpNeg or OpNot.

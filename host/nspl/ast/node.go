@@ -33,14 +33,14 @@ type Uint struct {
 	Span  fault.Span
 }
 
-// Duration is a duration as it was written; NS is never zero where the language refuses zero (nspl 1.6).
+// Duration is a duration as it was written; NS is never zero where the language rejects zero.
 type Duration struct {
 	NS   uint64
 	Text string
 	Span fault.Span
 }
 
-// Size is a byte size as it was written; Bytes is never zero (nspl 1.7).
+// Size is a byte size as it was written; Bytes is never zero.
 type Size struct {
 	Bytes uint64
 	Text  string

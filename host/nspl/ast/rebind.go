@@ -4,7 +4,7 @@ package ast
 
 import "slices"
 
-// Rebind is `REBIND RESOURCE name TO VERSION (n | LATEST) [FOR WASM PROCESSOR name {, WASM PROCESSOR name}]` (nspl 13.1).
+// Rebind is `REBIND RESOURCE name TO VERSION (n | LATEST) [FOR WASM PROCESSOR name {, WASM PROCESSOR name}]`.
 type Rebind struct {
 	Node
 	Resource Ident
@@ -13,7 +13,7 @@ type Rebind struct {
 	For []Ident
 }
 
-// Selects says whether a processor is one of the usages that the statement binds.
+// Selects reports whether a processor is one of the usages that the statement binds.
 func (r *Rebind) Selects(p *CreateWASM) bool {
 	named := func(i Ident) bool { return i.Name == p.Name.Name }
 	return p.Resource.Name == r.Resource.Name && (r.For == nil || slices.ContainsFunc(r.For, named))

@@ -4,7 +4,7 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// ResetState is `RESET WASM PROCESSOR name STATE IN DOMAIN name FOR (UNBRANCHED | ALL BRANCHES | BRANCH VALUES { bindings })` (nspl 15.7).
+// ResetState is `RESET WASM PROCESSOR name STATE IN DOMAIN name FOR (UNBRANCHED | ALL BRANCHES | BRANCH VALUES { bindings })`.
 type ResetState struct {
 	Node
 	Name, Domain Ident

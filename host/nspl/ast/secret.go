@@ -14,7 +14,7 @@ type Secret struct {
 // NewSecret wraps a password.
 func NewSecret(value string) Secret { return Secret{value} }
 
-// Reveal gives the password. Its result must not be logged, stored or put into an error.
+// Reveal returns the password. Its result must not be logged, stored or put into an error.
 func (s Secret) Reveal() string { return s.value }
 
 // Equal compares two passwords; for tests of round trips, not for logins.
@@ -29,5 +29,5 @@ func (s Secret) GoString() string { return mask }
 // Format prints a mask for every verb.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(mask)) }
 
-// MarshalText gives a mask, so that encoders cannot leak the value.
+// MarshalText returns a mask, so that encoders cannot leak the value.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(mask), nil }

@@ -4,7 +4,7 @@ package ast
 
 import "github.com/nervix-go/nervix/plugins/descriptor"
 
-// ShortForm gives a connector its own keywords: `FROM FILE c PATH 'x' FOLLOW` means
+// ShortForm returns a connector its own keywords: `FROM FILE c PATH 'x' FOLLOW` means
 // `FROM PLUGIN c OPTIONS {'path' = 'x', 'follow' = TRUE}`.
 type ShortForm struct {
 	Type         ClientType

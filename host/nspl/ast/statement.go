@@ -56,7 +56,7 @@ func refer(kind ident.Kind, name Ident) Reference {
 type Create struct {
 	Node
 	Name Ident
-	// IfNotExists belongs to the request, not to the definition: it is never stored or printed (nspl 1.11, 2.3).
+	// IfNotExists belongs to the request, not to the definition: it is never stored or printed.
 	IfNotExists bool
 }
 

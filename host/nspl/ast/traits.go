@@ -166,10 +166,10 @@ const (
 	ClassClient // executed by the client
 )
 
-// Queueable says whether a transaction may hold the statement.
+// Queueable reports whether a transaction may hold the statement.
 func (c Class) Queueable() bool { return c >= ClassModel && c <= ClassReset }
 
-// Defines says whether it changes definitions.
+// Defines reports whether it changes definitions.
 func (c Class) Defines() bool { return c == ClassModel || c == ClassResource }
 
 // Reads says that it has no effect on the node, and so needs no execution reference.

@@ -3,7 +3,7 @@
 package ast
 
 // Upload is `UPLOAD RESOURCE name VERSION 'directory'`. The directory lies on the client's machine, so the client executes the statement: it
-// sends the files, and the number of the new version comes back (nspl 13.1).
+// sends the files, and the number of the new version comes back.
 type Upload struct {
 	Node
 	Resource  Ident

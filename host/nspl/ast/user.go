@@ -4,7 +4,7 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// CreateUser is `CREATE USER name WITH PASSWORD string [RESTRICTED]` (nspl 21.1). It is no Definition: its text is never stored or shown.
+// CreateUser is `CREATE USER name WITH PASSWORD string [RESTRICTED]`. It is no Definition: its text is never stored or shown.
 type CreateUser struct {
 	Create
 	Password Secret

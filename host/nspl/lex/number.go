@@ -43,7 +43,7 @@ func isMantissaE(text string) bool {
 	return len(mantissa) == len(text)-1 && isDecimal(mantissa)
 }
 
-// isDecimal says whether text is digits with an optional fraction.
+// isDecimal reports whether text is digits with an optional fraction.
 func isDecimal(text string) bool {
 	whole, fraction, dotted := strings.Cut(text, ".")
 	return whole != "" && allBytes(whole, isDigit) && (!dotted || fraction != "" && allBytes(fraction, isDigit))
@@ -58,11 +58,11 @@ func classify(text string) Token {
 	case isExponent(text):
 		return Token{Kind: Exponent, Text: text}
 	case strings.Contains(text, "."):
-		return invalid("`"+shorten(text)+"` is no number", "durations and sizes take whole numbers, such as 1500ms in place of 1.5s")
+		return invalid("`"+shorten(text)+"` is not a valid number", "durations and sizes take whole numbers, such as 1500ms instead of 1.5s")
 	case strings.Contains(text, "_"):
-		return invalid("`"+shorten(text)+"` is no number", "digits are written without separators")
+		return invalid("`"+shorten(text)+"` is not a valid number", "digits are written without separators")
 	case len(text) > 1 && text[0] == '0' && text[1]|0x20 == 'x':
-		return invalid("`"+shorten(text)+"` is no number", "only decimal numbers are read")
+		return invalid("`"+shorten(text)+"` is not a valid number", "only decimal numbers are supported")
 	}
 	if isSizeWord(text) {
 		return sizeToken(text)
@@ -87,7 +87,7 @@ func intToken(text string) Token {
 	return Token{Kind: Int, Text: text, Value: v}
 }
 
-// sizeUnits are written in any case (nspl 1.7).
+// sizeUnits are written in any case.
 var sizeUnits = map[string]uint64{
 	"b": 1, "kb": 1e3, "kib": 1 << 10, "mb": 1e6, "mib": 1 << 20, "gb": 1e9, "gib": 1 << 30, "tb": 1e12, "tib": 1 << 40,
 }
@@ -113,7 +113,7 @@ func sizeToken(text string) Token {
 	case !ok:
 		return invalid("the size `"+shorten(text)+"` is too large", "a size is at most 18446744073709551615 bytes")
 	case n == 0:
-		return invalid("the size `"+shorten(text)+"` is zero", "a size is positive")
+		return invalid("the size `"+shorten(text)+"` is zero", "a size must be positive")
 	}
 	return Token{Kind: Size, Text: text, Value: n}
 }
@@ -124,14 +124,14 @@ type durationUnit struct {
 	rank int
 }
 
-// durationUnits are in descending order; compound durations name each at most once and in this order (nspl 1.6).
+// durationUnits are in descending order; compound durations name each at most once and in this order.
 var durationUnits = []durationUnit{
 	{"d", 86400e9, 0}, {"h", 3600e9, 1}, {"m", 60e9, 2}, {"s", 1e9, 3}, {"ms", 1e6, 4}, {"us", 1e3, 5}, {"µs", 1e3, 5}, {"ns", 1, 6},
 }
 
 const (
 	unitHint     = "durations end in ns, us, ms, s, m, h or d; sizes in B, KB, KiB, MB, MiB, GB, GiB, TB or TiB"
-	compoundHint = "a compound duration names each unit once, the greatest first, as in 1h30m"
+	compoundHint = "a compound duration names each unit once, largest first, as in 1h30m"
 )
 
 func durationToken(text string) Token {
@@ -147,7 +147,7 @@ func durationToken(text string) Token {
 			return unknownUnit(text, tail[:end])
 		}
 		if unit.rank <= rank {
-			return invalid("`"+shorten(text)+"` is no duration", compoundHint)
+			return invalid("`"+shorten(text)+"` is not a valid duration", compoundHint)
 		}
 		part, fits := scaled(digits, unit.ns)
 		sum, carry := bits.Add64(total, part, 0)
@@ -161,7 +161,7 @@ func durationToken(text string) Token {
 
 func unknownUnit(text, unit string) Token {
 	if unit == "" {
-		return invalid("`"+shorten(text)+"` is no duration", "the last number has no unit; "+compoundHint)
+		return invalid("`"+shorten(text)+"` is not a valid duration", "the last number has no unit; "+compoundHint)
 	}
 	if lower, ok := findUnit(strings.ToLower(unit)); ok {
 		return invalid("`"+shorten(text)+"` has an unknown unit `"+shorten(unit)+"`", "units of durations are lower-case: `"+lower.word+"`")

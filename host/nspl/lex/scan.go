@@ -17,7 +17,7 @@ type scanner struct {
 	start, pos int
 }
 
-// skipTrivia gives the offset of the next token, and whether the text ended inside a comment.
+// skipTrivia returns the offset of the next token, and whether the text ended inside a comment.
 func skipTrivia(src string, offset int) (start int, inComment bool) {
 	i := offset
 	if i == 0 && strings.HasPrefix(src, byteOrderMark) {
@@ -84,11 +84,11 @@ func (s *scanner) backquoted() Token {
 		return Token{Kind: Backquoted, Text: content}
 	case s.pos < len(s.src) && s.src[s.pos] == '`':
 		s.pos++
-		return invalid("a backquoted name is empty", "a name has 1 to 255 of the characters A-Z a-z 0-9 _ - ~ .")
+		return invalid("a backquoted name is empty", "a name consists of 1 to 255 of the characters A-Z a-z 0-9 _ - ~ .")
 	}
 	if end := strings.IndexAny(s.src[s.pos:], "`\r\n"); end >= 0 && s.src[s.pos+end] == '`' {
 		s.pos += end + 1
-		return invalid("a backquoted name holds a character that names do not have", "names are made of A-Z a-z 0-9 _ - ~ .")
+		return invalid("a backquoted name contains an invalid character", "names are made of A-Z a-z 0-9 _ - ~ .")
 	}
 	return invalid("a backquoted name has no closing backquote", "close it with ` on the same line")
 }
@@ -106,7 +106,7 @@ func (s *scanner) quoted(quote byte) Token {
 	}
 	s.pos += end
 	return invalid("the string has no closing "+string(rune(quote))+" on its line",
-		"a text of several lines, or one that holds both quotes, is written $$...$$")
+		"use $$...$$ for a string that spans lines or contains both kinds of quote")
 }
 
 // escaped reads `U&'...'`, in which a backslash and four hexadecimal digits stand for a character.
@@ -158,9 +158,9 @@ const oneByteSigns = "(){}[]<>,;.=+-*/%"
 var mistakes = []struct{ sign, hint string }{
 	{"==", "write `=`"},
 	{"&&", "write `AND`"},
-	{"||", "write `OR`; texts are joined by concat(a, b)"},
-	{"/*", "comments begin with -- or // and end with the line"},
-	{"!", "write `NOT`, or `!=` for unequal"},
+	{"||", "write `OR`; join strings with concat(a, b)"},
+	{"/*", "comments begin with -- or // and run to the end of the line"},
+	{"!", "write `NOT`, or `!=` for inequality"},
 	{"#", "comments begin with -- or //"},
 	{":", "entries of a map are written 'key' = value"},
 	{"\u2018", "quote strings with ' or \""},
@@ -170,7 +170,7 @@ var mistakes = []struct{ sign, hint string }{
 	{"\u2013", "write the minus sign -"},
 	{"\u2212", "write the minus sign -"},
 	{"\u00a0", "replace the no-break space by a space"},
-	{byteOrderMark, "a byte order mark may stand only at the very beginning of the text"},
+	{byteOrderMark, "a byte order mark is allowed only at the start of the file"},
 }
 
 func (s *scanner) sign() Token {
@@ -190,7 +190,7 @@ func (s *scanner) sign() Token {
 	if len(rest) > 1 && rest[0] == '.' && isDigit(rest[1]) {
 		s.pos++
 		s.take(isWordByte)
-		return invalid("a number may not begin with a dot", "write a digit before the dot, as in 0.5; a field that begins with a digit stands in backquotes")
+		return invalid("a number may not begin with a dot", "write a digit before the dot, as in 0.5; put a field name that begins with a digit in backquotes")
 	}
 	if strings.IndexByte(oneByteSigns, rest[0]) >= 0 {
 		s.pos++
@@ -199,10 +199,10 @@ func (s *scanner) sign() Token {
 	r, n := utf8.DecodeRuneInString(rest)
 	s.pos += n
 	if r < 0x20 {
-		return invalid("stray "+visible(string(r)), "control characters other than tab, line feed and carriage return stand only in strings and comments")
+		return invalid("stray "+visible(string(r)), "control characters other than tab, line feed and carriage return are allowed only in strings and comments")
 	}
 	if r >= utf8.RuneSelf {
-		return invalid("stray "+visible(string(r)), "outside strings and comments only ASCII is used; names are made of A-Z a-z 0-9 _ - ~ .")
+		return invalid("stray "+visible(string(r)), "only ASCII is allowed outside strings and comments; names are made of A-Z a-z 0-9 _ - ~ .")
 	}
 	return invalid("stray "+visible(string(r)), "")
 }

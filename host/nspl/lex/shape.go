@@ -4,7 +4,7 @@ package lex
 
 import "strings"
 
-// IsWord says whether text reads back as one `word`.
+// IsWord reports whether text reads back as one `word`.
 func IsWord(text string) bool {
 	if text == "" || !isLetter(text[0]) {
 		return false
@@ -12,7 +12,7 @@ func IsWord(text string) bool {
 	return allBytes(text, isWordByte)
 }
 
-// IsNameWord says whether text reads back as one `name_word` in a name position.
+// IsNameWord reports whether text reads back as one `name_word` in a name position.
 func IsNameWord(text string) bool {
 	return text != "" && isWordByte(text[0]) && allBytes(text, isNameByte) && !strings.Contains(text, "--")
 }

@@ -50,7 +50,7 @@ type Problem struct {
 // Next scans the token after offset, reading the longest `word` where a word stands.
 func Next(src string, offset int) Token { return scan(src, offset, false) }
 
-// Name scans the token after offset, reading a `name_word` where a word or a number stands (nspl 1.3).
+// Name scans the token after offset, reading a `name_word` where a word or a number stands.
 func Name(src string, offset int) Token { return scan(src, offset, true) }
 
 // FirstInvalidByte finds the first byte that is not UTF-8, or -1.

@@ -31,9 +31,9 @@ func TestGuestRoutesHaveNoFlush(t *testing.T) {
 	mustParse(t, guestHead+guestLimits+" UNBRANCHED TO b"+guestTail)
 	for _, flush := range []string{" FLUSH IMMEDIATE", " FLUSH EACH 1s MAX BATCH SIZE 1MiB"} {
 		for _, before := range []string{" TO b", " TO b SET x = 1", " TO b WHERE y", " TO b ON MESSAGE ERROR LOG TO c"} {
-			refusedAt(t, guestHead+guestLimits+" UNBRANCHED"+before+flush+guestTail, "FLUSH", "the guest decides when rows leave")
+			refusedAt(t, guestHead+guestLimits+" UNBRANCHED"+before+flush+guestTail, "FLUSH", "the guest decides when to emit rows")
 		}
-		refusedAt(t, guestHead+guestLimits+" UNBRANCHED TO b ON MESSAGE ERROR LOG"+flush+" ON GLOBAL ERROR LOG", "FLUSH", "the guest decides when rows leave")
+		refusedAt(t, guestHead+guestLimits+" UNBRANCHED TO b ON MESSAGE ERROR LOG"+flush+" ON GLOBAL ERROR LOG", "FLUSH", "the guest decides when to emit rows")
 	}
 	refusedAt(t, guestHead+guestLimits+" UNBRANCHED TO b INHERIT ALL"+guestTail, "INHERIT", "inherits nothing")
 	refusedAt(t, guestHead+guestLimits+" UNBRANCHED TO b UNSET x"+guestTail, "UNSET", "no UNSET")
@@ -46,7 +46,7 @@ func TestGuestLimitsAreWritten(t *testing.T) {
 	if w.MaxFuel.Value != 400 || w.MaxMemory.Bytes != 32<<20 {
 		t.Errorf("fuel %d, memory %d", w.MaxFuel.Value, w.MaxMemory.Bytes)
 	}
-	const order = "MAX FUEL n and then MAX MEMORY size stand directly after FILE"
+	const order = "MAX FUEL n and then MAX MEMORY size directly after FILE"
 	refusedAt(t, guestHead+rest, "UNBRANCHED", order)
 	refusedAt(t, guestHead+" MAX FUEL 400"+rest, "UNBRANCHED", order)
 	refusedAt(t, guestHead+" MAX MEMORY 32MiB"+rest, "MEMORY", order)
@@ -59,7 +59,7 @@ func TestGuestLimitsAreWritten(t *testing.T) {
 
 func TestGuestLimitsStandAfterFile(t *testing.T) {
 	// req: W-012
-	const order = "MAX FUEL n and then MAX MEMORY size stand directly after FILE"
+	const order = "MAX FUEL n and then MAX MEMORY size directly after FILE"
 	refusedAt(t, guestHead+" MAX MEMORY 32MiB MAX FUEL 400 UNBRANCHED TO b"+guestTail, "MEMORY", order)
 	refusedAt(t, "CREATE WASM PROCESSOR w FROM a"+guestLimits+" USING RESOURCE r VERSION 2 FILE 'm' UNBRANCHED TO b"+guestTail, "MAX", order)
 	refusedAt(t, "CREATE WASM PROCESSOR w FROM a USING RESOURCE r VERSION 2"+guestLimits+" FILE 'm' UNBRANCHED TO b"+guestTail, "MAX", order)
@@ -74,10 +74,10 @@ func TestGuestHasNoLimitInTime(t *testing.T) {
 	// req: W-022
 	for _, clause := range []string{"MAX TIME 1s", "TIMEOUT 1s"} {
 		word, _, _ := strings.Cut(clause, " ")
-		refusedAt(t, guestHead+guestLimits+" "+clause+" UNBRANCHED TO b"+guestTail, word, "a guest has no limit in time")
-		refusedAt(t, guestHead+guestLimits+" UNBRANCHED "+clause+" TO b"+guestTail, word, "a guest has no limit in time")
+		refusedAt(t, guestHead+guestLimits+" "+clause+" UNBRANCHED TO b"+guestTail, word, "there is no time limit")
+		refusedAt(t, guestHead+guestLimits+" UNBRANCHED "+clause+" TO b"+guestTail, word, "there is no time limit")
 	}
-	refusedAt(t, guestHead+" MAX FUEL 1 MAX TIME 1s UNBRANCHED TO b"+guestTail, "TIME", "a guest has no limit in time")
+	refusedAt(t, guestHead+" MAX FUEL 1 MAX TIME 1s UNBRANCHED TO b"+guestTail, "TIME", "there is no time limit")
 }
 
 // TestRejectedStateIsPrinted: its default too, always between the last route and ON GLOBAL ERROR.

@@ -82,6 +82,7 @@ func (p *parser) coding() (c ast.Coding) {
 // connection parses the client, options and mode of a source or sink.
 func (p *parser) connection(form ast.ShortForm, side ast.ShortSide) ast.Connection {
 	c := ast.Connection{Form: form.Type}
+	p.advice = "" // it was about the choice of form
 	switch {
 	case form.Type == "":
 		c.Client, c.Options = p.named(ident.KindClient), p.optionalMap("OPTIONS")

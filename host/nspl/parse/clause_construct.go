@@ -50,6 +50,6 @@ func (p *parser) assignments() []ast.Assignment {
 		a.Node = p.from(start)
 		list = append(list, a)
 	})
-	p.note("SET", "further assignments follow after a comma, without another SET")
+	p.note("SET", "separate assignments with commas instead of repeating SET")
 	return list
 }

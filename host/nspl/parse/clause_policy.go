@@ -50,7 +50,7 @@ func (p *parser) retry() ast.Retry {
 	}
 	r := ast.Retry{Backoff: p.duration("the backoff")}
 	p.expect("MAX")
-	r.Max = p.duration("the greatest backoff")
+	r.Max = p.duration("the maximum backoff")
 	r.Node = p.from(start)
 	return r
 }
@@ -69,26 +69,26 @@ func (p *parser) ackTail() ast.AckTail {
 
 var rejectedPolicies = []choice[ast.RejectedPolicy]{{"PRESERVE", ast.RejectedPreserve}, {"RESET", ast.RejectedReset}}
 
-// guestTails are the clauses behind the last route; the value says whether it is the first of them.
+// guestTails are the clauses after the last route; the value says whether it is the first of them.
 var guestTails = []choice[bool]{{"ON REJECTED STATE", true}, {"ON GLOBAL ERROR", false}}
 
 // guestPolicies reads [ON REJECTED STATE (PRESERVE|RESET)] ON GLOBAL ERROR (IGNORE|LOG).
 func (p *parser) guestPolicies(s *ast.GuestPolicies) {
 	const last = "ON GLOBAL ERROR IGNORE or LOG is required at the end"
-	p.note("MESSAGE", "a route has one ON MESSAGE ERROR; after the last route follow ON REJECTED STATE and ON GLOBAL ERROR")
+	p.note("MESSAGE", "a route has one ON MESSAGE ERROR; ON REJECTED STATE and ON GLOBAL ERROR follow the last route")
 	p.note("GENERAL", "a WASM processor has ON GLOBAL ERROR")
 	p.note("SEND", "SEND TO belongs to ON MESSAGE ERROR; a global error has no record to send")
 	start := p.tok.Span.Offset
 	rejected := false
 	p.advising(last, func() { rejected = choose(p, guestTails) })
 	if rejected {
-		p.note("TO", "ON REJECTED STATE stands after the last route")
-		p.advising("PRESERVE keeps state that the guest refuses, RESET begins anew", func() { s.OnRejected = choose(p, rejectedPolicies) })
+		p.note("TO", "put ON REJECTED STATE after the last route")
+		p.advising("PRESERVE keeps state that the guest rejects; RESET discards it", func() { s.OnRejected = choose(p, rejectedPolicies) })
 		start = p.tok.Span.Offset
 		p.advising(last, func() { p.expect("ON GLOBAL ERROR") })
 	}
 	s.OnGlobal.Policy = choose(p, generalPolicies)
 	s.OnGlobal.Node = p.from(start)
-	p.note("TO", "routes stand before ON REJECTED STATE and ON GLOBAL ERROR")
-	p.note("ON", "ON GLOBAL ERROR is the last clause; ON REJECTED STATE stands before it")
+	p.note("TO", "put routes before ON REJECTED STATE and ON GLOBAL ERROR")
+	p.note("ON", "ON GLOBAL ERROR is the last clause; put ON REJECTED STATE before it")
 }

@@ -8,7 +8,7 @@ import "github.com/nervix-go/nervix/host/nspl/ast"
 func (p *parser) version() ast.Version {
 	start := p.tok.Span.Offset
 	v := ast.Version{}
-	p.advising("every use of a resource says VERSION n or VERSION LATEST", func() { p.expect("VERSION") })
+	p.advising("a resource must be followed by VERSION n or VERSION LATEST", func() { p.expect("VERSION") })
 	if p.accept("LATEST") {
 		v.Latest = true
 	} else {

@@ -21,7 +21,7 @@ type created interface {
 
 func parseCreate(p *parser, start int) ast.Statement {
 	head := ast.Create{IfNotExists: p.accept("IF NOT EXISTS")}
-	p.note("OR", "definitions are not replaced: DROP the object and CREATE it again in one transaction")
+	p.note("OR", "there is no OR REPLACE: use ALTER or nervix apply, or DROP and CREATE in one transaction")
 	c := choose(p, creations)
 	head.Name = p.named(c.kind)
 	stmt := c.body(p, head.Name)

@@ -16,7 +16,7 @@ func parseCreateClient(p *parser, _ ast.Ident) created {
 	if s.Type = choose(p, clientForms).Type; s.Type == "" {
 		kind := p.text()
 		if s.Type = ast.ClientType(strings.ToUpper(kind.Value)); !descriptor.ValidKind(s.Type.Kind()) {
-			p.refuse(fault.SyntaxUnexpected, kind.Span, "this is no kind of a connector", "a kind is a letter and up to 62 letters, digits and _, for example 'csv'")
+			p.refuse(fault.SyntaxUnexpected, kind.Span, "invalid connector kind", "a kind is a letter and up to 62 letters, digits and _, for example 'csv'")
 		}
 	}
 	s.Config = p.optionalMap("CONFIG")

@@ -28,7 +28,7 @@ func wireCodec(kind ident.Kind) func(*parser, int) ast.CodecBody {
 		c := &ast.WireCodec{WireKind: kind, Wire: p.named(kind)}
 		p.expect("TO SCHEMA")
 		c.Schema = p.named(ident.KindSchema)
-		p.note("EACH", "EACH stands once, before ENCODE")
+		p.note("EACH", "write EACH once, before ENCODE")
 		c.Each = p.textAfter("EACH")
 		if p.accept("ENCODE") {
 			p.list(func() { c.Encode = append(c.Encode, p.fieldEncoding()) })

@@ -22,7 +22,7 @@ func parseCreateDomain(p *parser, _ ast.Ident) created {
 
 // parseCreatePacedDomain reads WITH PERIOD dur SKEW dur [PLACEMENT policy].
 func parseCreatePacedDomain(p *parser, _ ast.Ident) created {
-	const clauses = "a paced domain says WITH PERIOD duration SKEW duration, in this order, directly after its name"
+	const clauses = "a paced domain requires WITH PERIOD duration SKEW duration, in this order, directly after its name"
 	p.note("PERIOD", clauses)
 	p.note("SKEW", clauses)
 	p.noteRate()
@@ -35,10 +35,10 @@ func parseCreatePacedDomain(p *parser, _ ast.Ident) created {
 	return s
 }
 
-// noteRate gives the hint for a rate that was written at the domain.
+// noteRate returns the hint for a rate that was written at the domain.
 func (p *parser) noteRate() {
-	p.note("TIME", "a rate belongs to a start: START AT NOW TIME RATE 2.5")
-	p.note("RATE", "a rate belongs to a start: START AT NOW TIME RATE 2.5")
+	p.note("TIME", "set the rate when starting: START AT NOW TIME RATE 2.5")
+	p.note("RATE", "set the rate when starting: START AT NOW TIME RATE 2.5")
 }
 
 func (p *parser) placement() ast.Placement {

@@ -19,7 +19,7 @@ func parseCreateResource(p *parser, _ ast.Ident) created {
 func parseUpload(p *parser, start int) ast.Statement {
 	s := &ast.Upload{Resource: p.named(ident.KindResource)}
 	p.advising("UPLOAD RESOURCE name VERSION 'directory' uploads a new version", func() { p.expect("VERSION") })
-	const directory = "the directory to upload stands here, in quotes; its version gets the next number"
+	const directory = "write the directory to upload in quotes; the server assigns the version number"
 	p.note("LATEST", directory)
 	p.advising(directory, func() { s.Directory = p.text() })
 	if p.accept("CHECKSUM") {

@@ -25,7 +25,7 @@ func parseCreateWireJSON(p *parser, _ ast.Ident) created {
 func (p *parser) wire(kind ident.Kind, types []choice[ast.WireType]) *ast.CreateWire {
 	s := &ast.CreateWire{Kind: kind}
 	p.note("SENSITIVE", "sensitivity belongs to the SCHEMA, not to the wire schema")
-	p.note("DATETIME", "JSON has no points in time: the wire type is STRING, and the codec says ENCODE field AS RFC3339")
+	p.note("DATETIME", "JSON has no timestamp type: use STRING, and add ENCODE field AS RFC3339 to the codec")
 	p.note("BOOL", "the wire type is BOOLEAN")
 	p.note("NOT", "fields are required unless they are marked OPTIONAL")
 	for _, s := range scalarWords {
@@ -49,7 +49,7 @@ func (p *parser) wireField(types []choice[ast.WireType]) ast.WireField {
 	start := p.tok.Span.Offset
 	f := ast.WireField{}
 	if rest := p.src[start:]; p.tok.Kind == lex.String || p.tok.Kind == lex.Invalid && strings.IndexAny(rest, "@$`") == 0 {
-		p.refuse(fault.SyntaxName, p.tok.Span, "this is no name of a field", `give the field a plain name and its key as a path: at STRING PATH '["@timestamp"]'`)
+		p.refuse(fault.SyntaxName, p.tok.Span, "invalid field name", `give the field a plain name and its key as a path: at STRING PATH '["@timestamp"]'`)
 	}
 	f.Name, f.NameSpan = p.spelling("field")
 	f.TypeSpan = p.tok.Span

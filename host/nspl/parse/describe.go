@@ -47,7 +47,7 @@ func (p *parser) binding() ast.Binding {
 		p.fail()
 	}
 	if number := b.Value.Kind == ast.LiteralInt || b.Value.Kind == ast.LiteralFloat; b.Negative && !number {
-		p.refuse(fault.SyntaxUnexpected, p.spanFrom(valueStart), "only a number has a sign", "")
+		p.refuse(fault.SyntaxUnexpected, p.spanFrom(valueStart), "only a number can have a sign", "")
 	}
 	b.Node = p.from(start)
 	return b

@@ -25,7 +25,7 @@ type expectation struct {
 	group group
 }
 
-// expectedSet is what could stand at the current token, in the order of asking, without repetition.
+// expectedSet is what could appear at the current token, in the order of asking, without repetition.
 type expectedSet []expectation
 
 func (s *expectedSet) add(text string, g group) {
@@ -135,14 +135,14 @@ func (p *parser) fail() {
 func (p *parser) failLexical() {
 	problem := p.tok.Problem
 	if p.hides() {
-		problem = lex.Problem{Message: "this is no token", Hint: "strings stand in single, double or dollar quotes"}
+		problem = lex.Problem{Message: "invalid token", Hint: "put strings in single, double or dollar quotes"}
 	}
 	d := fault.At(fault.StageLex, fault.LexInvalid, p.tok.Span, problem.Message, problem.Hint)
 	d.Expected = p.expected.texts()
 	panic(bailout{d})
 }
 
-// refuse reports a defect that is not about expected tokens.
+// refuse reports an error that is not about expected tokens.
 func (p *parser) refuse(code fault.Code, span fault.Span, message, hint string) {
 	panic(bailout{fault.At(fault.StageParse, code, span, message, hint)})
 }

@@ -17,7 +17,7 @@ const (
 	MaxNodes = 65536
 )
 
-// The levels of binding, loosest first (nspl 6.1). Unary signs, AS and primaries bind tighter than all of them.
+// The levels of binding, loosest first. Unary signs, AS and primaries bind tighter than all of them.
 const (
 	levelOr = iota + 1
 	levelAnd
@@ -45,7 +45,7 @@ var operators = []operator{
 // predicates are the comparisons with a form of their own.
 var predicates = []string{"IS", "IN", "BETWEEN", "LIKE", "ILIKE", "NOT"}
 
-// expr reads an expression as far as one can go on (nspl 1.10).
+// expr reads an expression as far as one can go on.
 func (p *parser) expr() ast.Expr {
 	p.enter()
 	x := p.binary(levelOr)
@@ -64,7 +64,7 @@ func (p *parser) reach(depth int) {
 	p.deepest = max(p.deepest, depth)
 	if depth > MaxDepth {
 		p.refuse(fault.SyntaxLimit, p.tok.Span, "the expression is nested more than "+strconv.Itoa(MaxDepth)+" levels deep",
-			"compute parts of it in SET assignments of their own")
+			"compute parts of it in separate SET assignments")
 	}
 }
 
@@ -218,7 +218,7 @@ func (p *parser) casts(start int, x ast.Expr) ast.Expr {
 	}
 }
 
-// lastAs says whether the AS at the current token is the one of the CAST or TRY_CAST around it: only a type and the `)` follow.
+// lastAs reports whether the AS at the current token is the one of the CAST or TRY_CAST around it: only a type and the `)` follow.
 func (p *parser) lastAs() bool {
 	word := lex.Next(p.src, p.tok.Span.End())
 	after := lex.Next(p.src, word.Span.End())

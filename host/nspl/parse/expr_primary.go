@@ -72,11 +72,11 @@ func (p *parser) literal() *ast.Literal {
 	return lit
 }
 
-// checkInteger refuses what does not fit I64, the type of an integer literal (nspl 1.5).
+// checkInteger rejects what does not fit I64, the type of an integer literal.
 func (p *parser) checkInteger(lit *ast.Literal) {
 	if lit.Kind == ast.LiteralInt && lit.Int > math.MaxInt64 {
 		p.refuse(fault.SyntaxNumber, lit.Span, "the number is too large for I64, the type of an integer literal",
-			"the largest is 9223372036854775807; a greater U64 is written as a text: '"+lit.Text+"' AS U64")
+			"the largest is 9223372036854775807; write a larger U64 as a string: '"+lit.Text+"' AS U64")
 	}
 }
 
@@ -104,7 +104,7 @@ func (p *parser) listLiteral(start int) ast.Expr {
 	return l
 }
 
-// acceptedEarly says whether a list with a comma at its end closes here; the sign stays.
+// acceptedEarly reports whether a list with a comma at its end closes here; the sign stays.
 func (p *parser) acceptedEarly(sign string) bool {
 	p.expected.add(sign, groupNone)
 	return p.tok.Kind == lex.Sign && p.tok.Text == sign
@@ -116,7 +116,7 @@ func (p *parser) conditional(start int) ast.Expr {
 	x.Cond = p.expr()
 	p.expect("THEN")
 	x.Then = p.expr()
-	p.advising("an IF always has an ELSE", func() { p.expect("ELSE") })
+	p.advising("IF requires an ELSE", func() { p.expect("ELSE") })
 	x.Else = p.expr()
 	p.expect("END")
 	x.Node = p.counted(start)
@@ -221,18 +221,18 @@ func isScope(s ast.Scope) bool {
 	return false
 }
 
-// noScope refuses a qualifier that is none.
+// noScope rejects a qualifier that is none.
 func (p *parser) noScope(word lex.Token) {
 	var upper, lower []string
 	for _, s := range ast.Scopes() {
 		lower = append(lower, string(s))
 		upper = append(upper, strings.ToUpper(string(s)))
 	}
-	hint := "scopes are " + strings.Join(lower, ", ") + "; relay names are no qualifiers"
+	hint := "scopes are " + strings.Join(lower, ", ") + "; a relay name cannot qualify a field"
 	if near := nearest(strings.ToUpper(word.Text), upper); near != "" {
 		hint = "did you mean `" + strings.ToLower(near) + "`?"
 	}
-	d := fault.At(fault.StageParse, fault.SyntaxUnexpected, word.Span, "`"+shorten(word.Text)+"` is no scope", hint)
+	d := fault.At(fault.StageParse, fault.SyntaxUnexpected, word.Span, "`"+shorten(word.Text)+"` is not a scope", hint)
 	d.Expected = lower
 	panic(bailout{d})
 }

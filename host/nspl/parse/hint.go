@@ -26,36 +26,36 @@ func plannedKinds() (words string) {
 	return words
 }
 
-// notMaterialized is the hint where materialized state could stand in later versions of the language.
-const notMaterialized = "materialized state is not part of this version of the language"
+// notMaterialized is the hint where materialized state could appear in later versions of the language.
+const notMaterialized = "materialized state is not supported in this version"
 
 // Words people bring from other languages, with what NSPL has for them: where a statement or a kind is expected, where an operator is, and
 // where a type is.
 var (
 	foreignStatements = map[string]string{
-		"SELECT":   "NSPL has no queries: CREATE JUNCTION selects and computes, DESCRIBE and SHOW look",
+		"SELECT":   "NSPL has no queries: filter and transform with CREATE JUNCTION; inspect with DESCRIBE and SHOW",
 		"INSERT":   "records enter through an ingestor: CREATE INGESTOR",
-		"PAUSE":    "a domain is halted with STOP and resumed with START",
-		"RESUME":   "a domain is halted with STOP and resumed with START",
-		"ROLLBACK": "a transaction is abandoned with REVERT",
-		"TABLE":    "records live in relays: CREATE RELAY",
+		"PAUSE":    "use STOP and START",
+		"RESUME":   "use STOP and START",
+		"ROLLBACK": "use REVERT to roll back a transaction",
+		"TABLE":    "NSPL has no tables; rows flow through relays: CREATE RELAY",
 		"STREAM":   "streams are relays: CREATE RELAY",
 		"TOPIC":    "streams are relays: CREATE RELAY",
-		"DATABASE": "the unit of a graph is a domain: CREATE DOMAIN",
-		"TYPE":     "the shape of records is a schema: CREATE SCHEMA",
+		"DATABASE": "a pipeline is called a domain: CREATE DOMAIN",
+		"TYPE":     "a row type is called a schema: CREATE SCHEMA",
 		"MODULE":   "modules are files of a resource: CREATE RESOURCE, then UPLOAD RESOURCE",
-		"FUNCTION": "computations are expressions of a JUNCTION, or guests of a WASM PROCESSOR",
+		"FUNCTION": "use an expression in a JUNCTION, or a module in a WASM PROCESSOR",
 	}
 	foreignOperators = map[string]string{
 		"ESCAPE": "the escape character of LIKE is always a backslash",
 		"REGEXP": "write regexp_like(s, pattern)",
 		"RLIKE":  "write regexp_like(s, pattern)",
 		"MOD":    "the remainder is written `%`",
-		"XOR":    "NSPL has AND, OR and NOT; for two conditions unequal is `!=`",
+		"XOR":    "NSPL has AND, OR and NOT; use `!=` for the XOR of two conditions",
 		"ISNULL": "write x IS NULL",
 	}
 	foreignTypes = func() map[string]string {
-		const text, integer, float, when = "text is STRING", "integers are I8 to I64 and U8 to U64", "floats are F32 and F64", "points in time are DATETIME"
+		const text, integer, float, when = "text is STRING", "integers are I8 to I64 and U8 to U64", "floats are F32 and F64", "timestamps are DATETIME"
 		return map[string]string{
 			"VARCHAR": text, "TEXT": text, "CHAR": text, "STR": text, "INT": integer, "INTEGER": integer, "BIGINT": integer, "SMALLINT": integer, "LONG": integer,
 			"FLOAT": float, "DOUBLE": float, "DECIMAL": float, "REAL": float, "NUMBER": "numbers are I8 to I64, U8 to U64, F32 and F64",
@@ -84,11 +84,14 @@ func (p *parser) hint() string {
 	if note := p.notes[word]; note != "" {
 		return note
 	}
+	if word == "WHERE" && p.expected.hasClass("FILTER WHERE") {
+		return "write FILTER WHERE here, or put WHERE after TO relay"
+	}
 	if p.wantsField() && reserved[word] && !planned[word] {
-		return "`" + p.tok.Text + "` is a keyword in expressions; the field of that name is written in backquotes"
+		return "`" + p.tok.Text + "` is a keyword in expressions; put a field of that name in backquotes"
 	}
 	if p.expected.hasClass("string") {
-		return "a string stands in quotes: '..'"
+		return "put the string in quotes: '..'"
 	}
 	if p.listHint != "" && p.expected.hasClass(",") {
 		return p.hintInList(word)
@@ -102,7 +105,7 @@ func (p *parser) hint() string {
 		return "did you mean `" + near + "`?"
 	}
 	if p.offered[word] {
-		return "clauses have a fixed order and stand at most once: " + word + " would have to stand earlier"
+		return "clauses have a fixed order and appear at most once: " + word + " must come earlier"
 	}
 	if p.advice != "" {
 		return p.advice
@@ -114,7 +117,7 @@ func (p *parser) hint() string {
 }
 
 var ifHints = map[string]string{
-	"NOT":    "IF NOT EXISTS stands directly after CREATE",
+	"NOT":    "put IF NOT EXISTS directly after CREATE",
 	"EXISTS": "DROP has no IF EXISTS; dropping what does not exist is an error",
 }
 
@@ -148,7 +151,7 @@ func (p *parser) hintForForeign(word string) string {
 	case p.expected.hasClass("CLUSTER STATUS") && slices.ContainsFunc(ast.Kinds, func(k *ast.Kind) bool { return k.Plural() == word }):
 		return listed
 	case planned[word]:
-		return "`" + word + "` is not part of this version of the language"
+		return "`" + word + "` is not supported in this version"
 	}
 	return ""
 }
@@ -159,7 +162,7 @@ func (p *parser) hintForClass() string {
 	case p.expected.hasGroup(groupType):
 		return typeHint
 	case p.expected.hasClass("constant"):
-		return "only constants may stand here: numbers, strings, TRUE, FALSE, and casts of these"
+		return "only constants are allowed here: numbers, strings, TRUE, FALSE, and casts of these"
 	}
 	return ""
 }
@@ -195,11 +198,13 @@ func (p *parser) swallowedName() bool {
 func (p *parser) hintForSign() string {
 	switch {
 	case p.tok.Kind == lex.String && p.expectsName():
-		return "names stand without quotes, or in backquotes"
+		return "write names without quotes, or in backquotes"
 	case p.tok.Kind == lex.String && p.expected.hasClass("field"):
-		return "field names stand without quotes, or in backquotes"
+		return "write field names without quotes, or in backquotes"
 	case p.tok.Kind == lex.Sign && strings.Contains(")]};", p.tok.Text) && p.afterComma():
-		return "a list does not end with a comma"
+		return "remove the trailing comma"
+	case p.tok.Kind == lex.Sign && p.tok.Text == "," && p.expected.hasClass("TO") && p.expected.hasClass("INHERIT"):
+		return "each route has its own TO, without a comma: TO a TO b"
 	case p.swallowedName():
 		return "is the name missing? `" + p.name + "` was read as the name"
 	case p.tok.Kind == lex.Int && p.expected.hasClass("duration"):
@@ -209,7 +214,7 @@ func (p *parser) hintForSign() string {
 	case p.tok.Kind == lex.Exponent && p.expected.hasGroup(groupExpression):
 		return "numbers in expressions have no exponent: write the digits, or '" + p.tok.Text + "' AS F64"
 	case p.tok.Kind == lex.Duration && p.expected.hasGroup(groupExpression):
-		return "expressions have no durations"
+		return "durations are not allowed in expressions"
 	}
 	if p.advice != "" {
 		return p.advice

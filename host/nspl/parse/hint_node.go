@@ -26,10 +26,10 @@ func (p *parser) noteAll(all notes) {
 	}
 }
 
-// atEnd stands for the place behind the last clause.
+// atEnd stands for the place after the last clause.
 const atEnd = ""
 
-// hintsOf gives the hints of a kind by ast.Clause.Field. A kind needs none of its own.
+// hintsOf returns the hints of a kind by ast.Clause.Field. A kind needs none of its own.
 func hintsOf(k *ast.Kind) map[string]clauseHints {
 	if own, ok := ownHints[k.Kind]; ok {
 		return own
@@ -41,10 +41,12 @@ func hintsOf(k *ast.Kind) map[string]clauseHints {
 	}
 }
 
-const guestLimits = "MAX FUEL n and then MAX MEMORY size stand directly after FILE, once and in this order; a guest has no limit in time"
+const guestLimits = "write MAX FUEL n and then MAX MEMORY size directly after FILE; there is no time limit to set"
 
 var ownHints = map[ident.Kind]map[string]clauseHints{
 	ident.KindIngestor: {
+		"Source": {value: "a source is FILE 'path', STDIN or PLUGIN client"},
+		atEnd:    {misplaced: notes{"ON": "ON GENERAL ERROR is the last clause; ON MESSAGE ERROR ends each route"}},
 		"Decode": {missing: "name the format of the input: DECODE JSON or DECODE USING codec"},
 		"Routes": {misplaced: notes{"FILTER": "put FILTER WHERE before the first TO, or use WHERE in the route"}},
 	},
@@ -58,22 +60,22 @@ var ownHints = map[ident.Kind]map[string]clauseHints{
 	ident.KindWASM: {
 		"Inputs": {misplaced: notes{
 			"MAX MEMORY FUEL TIME TIMEOUT": guestLimits,
-			"ON":                           "ON REJECTED STATE and ON GLOBAL ERROR stand after the last route",
+			"ON":                           "put ON REJECTED STATE and ON GLOBAL ERROR after the last route",
 			"MATERIALIZED":                 notMaterialized,
 			"DECODE":                       "a guest reads records of the input schema; there is no codec",
 		}},
 		"Resource":  {missing: "USING RESOURCE name VERSION n FILE 'module.wasm' names the module, directly after the inputs and their FILTER WHERE"},
-		"Version":   {misplaced: notes{"FILTER": "FILTER WHERE stands directly after the inputs, before USING RESOURCE"}},
+		"Version":   {misplaced: notes{"FILTER": "put FILTER WHERE directly after the inputs, before USING RESOURCE"}},
 		"File":      {missing: "FILE 'module.wasm' names the module inside the version"},
-		"MaxFuel":   {missing: guestLimits, value: "MAX FUEL is a whole number without unit: the instructions of one guest operation"},
+		"MaxFuel":   {missing: guestLimits, value: "MAX FUEL is a whole number without a unit: the instruction budget of one guest call"},
 		"MaxMemory": {missing: guestLimits},
 		"Branch": {
-			misplaced: notes{"USING": "USING RESOURCE stands once, before FILE; " + notMaterialized},
+			misplaced: notes{"USING": "write USING RESOURCE once, before FILE; " + notMaterialized},
 		},
 		"Routes": {misplaced: notes{
-			"FLUSH":               "a route of a WASM processor has no FLUSH: the guest decides when rows leave",
-			"INHERIT":             "a route of a WASM processor inherits nothing: a column without SET is passed on as the guest made it",
-			"UNSET":               "there is no UNSET: a column without SET is passed on as the guest made it",
+			"FLUSH":               "a route of a WASM processor has no FLUSH: the guest decides when to emit rows",
+			"INHERIT":             "a route of a WASM processor inherits nothing: a column without SET keeps the guest's value",
+			"UNSET":               "there is no UNSET: a column without SET keeps the guest's value",
 			"BRANCHED UNBRANCHED": "the branch of a WASM processor is declared once, directly after MAX MEMORY",
 		}},
 	},

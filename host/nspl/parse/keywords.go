@@ -9,9 +9,9 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// needless are words that people write behind a statement, with the hint for them.
+// needless are words that people write after a statement, with the hint for them.
 var needless = map[string][2]string{
-	"BEGIN": {"TRANSACTION", "BEGIN stands alone"}, "STOP": {"DOMAIN", "START and STOP take no name: USE the domain first"},
+	"BEGIN": {"TRANSACTION", "write BEGIN without TRANSACTION"}, "STOP": {"DOMAIN", "START and STOP take no name: USE the domain first"},
 }
 
 // withKeywordStatements adds the forms that ast.Rows spells out. Messages and completion show first words in the order of the result.

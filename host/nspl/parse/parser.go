@@ -36,7 +36,7 @@ type parser struct {
 	tryCast bool // inside TRY_CAST( .. ): the AS before `)` is not ours
 }
 
-// bailout carries the first defect of a statement up to attempt.
+// bailout carries the first error of a statement up to attempt.
 type bailout struct{ defect fault.Diagnostic }
 
 func newParser(src string) *parser {
@@ -55,7 +55,7 @@ func (p *parser) begin() {
 	p.secret, p.tryCast = false, false
 }
 
-// attempt runs f and gives the defect it failed with.
+// attempt runs f and gives the error it failed with.
 func (p *parser) attempt(f func()) (defect *fault.Diagnostic) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -78,7 +78,7 @@ func (p *parser) skipEmpty() bool {
 	return p.tok.Kind != lex.EOF
 }
 
-// statement parses one statement up to its `;`. After a defect the cursor stands at the next `;`, or, when only a `;` was missing, at the
+// statement parses one statement up to its `;`. After an error the cursor stands at the next `;`, or, when only a `;` was missing, at the
 // statement that follows.
 func (p *parser) statement() (ast.Statement, *fault.Diagnostic) {
 	p.begin()
@@ -107,7 +107,7 @@ func (p *parser) statement() (ast.Statement, *fault.Diagnostic) {
 	return nil, defect
 }
 
-// beginsLine says whether the current token is the first of its line.
+// beginsLine reports whether the current token is the first of its line.
 func (p *parser) beginsLine() bool {
 	t := p.tok.Trivia
 	return strings.ContainsAny(p.src[t.Offset:t.End()], "\r\n")
@@ -120,7 +120,7 @@ func (p *parser) recover() {
 	}
 }
 
-// atEnd says whether the statement may end here.
+// atEnd reports whether the statement may end here.
 func (p *parser) atEnd() bool {
 	p.expected.add(";", groupNone)
 	p.expected.add("end of input", groupNone)
@@ -145,7 +145,7 @@ func (p *parser) keyword() string {
 	return strings.ToUpper(p.tok.Text)
 }
 
-// is says whether the current token is the keyword; nothing is noted.
+// is reports whether the current token is the keyword; nothing is noted.
 func (p *parser) is(word string) bool {
 	return p.tok.Kind == lex.Word && strings.EqualFold(p.tok.Text, word)
 }
@@ -165,7 +165,7 @@ func (p *parser) accept(phrase string) bool {
 	return true
 }
 
-// expect reads a phrase of keywords that must stand here.
+// expect reads a phrase of keywords that must appear here.
 func (p *parser) expect(phrase string) {
 	if !p.accept(phrase) {
 		p.fail()
@@ -205,7 +205,7 @@ func (p *parser) list(item func()) {
 	}
 }
 
-// note gives a hint for a keyword that does not belong into this statement.
+// note returns a hint for a keyword that does not belong into this statement.
 func (p *parser) note(word, hint string) {
 	if p.notes == nil {
 		p.notes = map[string]string{}

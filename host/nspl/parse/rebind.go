@@ -15,10 +15,10 @@ func parseRebind(p *parser, start int) ast.Statement {
 	if p.accept("FOR") {
 		seen := map[ident.Name]bool{}
 		p.list(func() {
-			p.advising("each usage stands with its kind: FOR WASM PROCESSOR a, WASM PROCESSOR b", func() { p.expect("WASM PROCESSOR") })
+			p.advising("repeat the kind before each name: FOR WASM PROCESSOR a, WASM PROCESSOR b", func() { p.expect("WASM PROCESSOR") })
 			one := p.named(ident.KindWASM)
 			if seen[one.Name] {
-				p.refuse(fault.SyntaxUnexpected, one.Span, "WASM PROCESSOR "+string(one.Name)+" is named twice", "name each usage once")
+				p.refuse(fault.SyntaxUnexpected, one.Span, "WASM PROCESSOR "+string(one.Name)+" is named twice", "list each processor once")
 			}
 			seen[one.Name] = true
 			s.For = append(s.For, one)

@@ -4,5 +4,5 @@ package parse
 
 import "github.com/nervix-go/nervix/host/nspl/ast"
 
-// reserved are the words that read as keywords in expressions (nspl 1.3).
+// reserved are the words that read as keywords in expressions.
 var reserved = wordSet(ast.ReservedWords)

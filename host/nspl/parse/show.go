@@ -11,9 +11,9 @@ var notShown = map[string]string{
 	"DOMAINS": "domains are listed with LIST DOMAINS", "NODES": allNodes, "RELAYS": listed, "SCHEMAS": listed, "USERS": listed,
 }
 
-const listed = "write LIST in place of SHOW"
+const listed = "write LIST instead of SHOW"
 
-const allNodes = "SHOW CLUSTER STATUS lists the nodes of the cluster, and those of all domains"
+const allNodes = "SHOW CLUSTER STATUS lists the nodes and the operators of all domains"
 
 // notDescribed are kinds without a state of their own, with what shows them.
 var notDescribed = map[string]string{
@@ -21,7 +21,7 @@ var notDescribed = map[string]string{
 	"CODEC": definitionOnly, "BRANCH": definitionOnly, "CLIENT": definitionOnly,
 }
 
-const definitionOnly = "it has a definition and no state of its own: SHOW CREATE shows it"
+const definitionOnly = "this kind of object has no runtime state; use SHOW CREATE"
 
 func parseShowCreate(p *parser, start int) ast.Statement {
 	p.note("USER", "a user has no definition to show, because it holds a password")

@@ -15,11 +15,11 @@ import (
 // parseStart reads START [AT (NOW | 'instant') [TIME RATE rate]].
 func parseStart(p *parser, start int) ast.Statement {
 	p.note("DOMAIN", "START and STOP take no name: USE the domain first")
-	p.note("TIME", "TIME RATE stands directly after START AT NOW or START AT 'instant'")
+	p.note("TIME", "put TIME RATE directly after START AT NOW or START AT 'instant'")
 	p.note("RATE", "a rate is written TIME RATE 2.5, after START AT NOW or START AT 'instant'")
 	s := &ast.Start{}
 	if !p.accept("AT") {
-		p.advice = "START stands alone, or says AT NOW or AT 'instant'; the domain is the selected one"
+		p.advice = "write START, START AT NOW or START AT 'instant'; USE selects the domain"
 		s.Node = p.from(start)
 		return s
 	}
@@ -27,7 +27,7 @@ func parseStart(p *parser, start int) ast.Statement {
 	if p.accept("TIME RATE") {
 		s.Rate = p.rate()
 	} else {
-		p.advice = "only TIME RATE follows, for example TIME RATE 2.5"
+		p.advice = "only TIME RATE may follow, for example TIME RATE 2.5"
 	}
 	s.Node = p.from(start)
 	return s
@@ -53,9 +53,9 @@ func (p *parser) origin(s *ast.Start) {
 	s.At, s.AtNS = &at, ns
 }
 
-// rate reads a positive finite number: digits with an optional fraction and exponent (nspl 1.5).
+// rate reads a positive finite number: digits with an optional fraction and exponent.
 func (p *parser) rate() *ast.Float {
-	const hint = "TIME RATE is a positive number such as 2, 0.25 or 1e-3: the logical seconds of one second"
+	const hint = "TIME RATE is a positive number such as 2, 0.25 or 1e-3: seconds of domain time per real second"
 	f := &ast.Float{Text: p.src[p.tok.Span.Offset:p.tok.Span.End()], Span: p.tok.Span}
 	long := p.tok.Kind == lex.Invalid && strings.Trim(f.Text, "0123456789") == "" // digits beyond 64 bits, which a float holds
 	p.advising(hint, func() {
@@ -71,14 +71,14 @@ func (p *parser) rate() *ast.Float {
 	case err != nil || value == 0 && nonzero(f.Text):
 		p.refuse(fault.SyntaxNumber, f.Span, "the rate is so small that it becomes 0", "the smallest rate is 5e-324")
 	case value == 0:
-		p.refuse(fault.SyntaxNumber, f.Span, "the rate must not be 0", "time that stands still is a stopped domain; "+hint)
+		p.refuse(fault.SyntaxNumber, f.Span, "the rate must not be 0", "use STOP to pause the clock; "+hint)
 	}
 	f.Value = value
 	p.advance()
 	return f
 }
 
-// nonzero says whether the mantissa of a number has a digit other than 0.
+// nonzero reports whether the mantissa of a number has a digit other than 0.
 func nonzero(text string) bool {
 	for i := range len(text) {
 		switch c := text[i]; {

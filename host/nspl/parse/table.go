@@ -38,7 +38,7 @@ var statements = withKeywordStatements(append(alterations(), []choice[statementF
 	{"USE", statementForm{parseUse}},
 }...))
 
-// creations lists the objects that can be created: one line a kind, further lines for the words that may stand before it.
+// creations lists the objects that can be created: one line a kind, further lines for the words that may appear before it.
 var creations = append([]choice[creation]{
 	{"DOMAIN", creation{ident.KindDomain, parseCreateDomain}},
 	{"UNPACED DOMAIN", creation{ident.KindDomain, parseCreateDomain}},

@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
 
-// MaxDiagnostics is the number of defects reported for one text; one more diagnostic says that the rest was left out.
+// MaxDiagnostics is the number of errors reported for one text; one more diagnostic says that the rest was left out.
 const MaxDiagnostics = 50
 
 // Parsed is one statement of a text. The span does not hold the `;`.
@@ -81,10 +81,10 @@ func invalidEncoding(src string) fault.Diagnostics {
 		return nil
 	}
 	return fault.Diagnostics{fault.At(fault.StageLex, fault.LexInvalid, fault.Span{Offset: i, Length: 1},
-		"the text is not UTF-8", "save the file in UTF-8")}
+		"the input is not valid UTF-8", "save the file in UTF-8")}
 }
 
-// numbered collects defects and, when the text has several statements, says in which one each stands.
+// numbered collects errors and, when the text has several statements, says in which one each stands.
 type numbered struct {
 	statement int
 	list      fault.Diagnostics

@@ -40,7 +40,7 @@ func (p *parser) checkLength(tok lex.Token) {
 	}
 }
 
-// field reads a field where an expression could stand: a word that is not reserved, or a backquoted name.
+// field reads a field where an expression could appear: a word that is not reserved, or a backquoted name.
 func (p *parser) field() ast.Ident {
 	p.expected.add("field", groupClass)
 	if p.tok.Kind != lex.Backquoted && (p.tok.Kind != lex.Word || reserved[p.keyword()]) {
@@ -49,7 +49,7 @@ func (p *parser) field() ast.Ident {
 	return p.takeField()
 }
 
-// anyField reads a field where no keyword can stand, as after `scope.`.
+// anyField reads a field where no keyword can appear, as after `scope.`.
 func (p *parser) anyField() ast.Ident {
 	p.expected.add("field", groupClass)
 	if p.tok.Kind != lex.Backquoted && p.tok.Kind != lex.Word {

@@ -125,7 +125,7 @@ func format(f ast.Format) string {
 	return ""
 }
 
-// version prints LATEST only for a definition that was not stored (nspl 1.11).
+// version prints LATEST only for a definition that was not stored.
 func version(v ast.Version) string {
 	if v.Latest {
 		return "VERSION LATEST"

@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// The levels of binding, loosest first (nspl 6.1).
+// The levels of binding, loosest first.
 const (
 	levelOr = iota + 1
 	levelAnd

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// width is the number of characters a line with list items may have (nspl 1.11).
+// width is the number of characters a line with list items may have.
 const width = 100
 
 // printer collects lines.
@@ -26,7 +26,7 @@ func (p *printer) line(indent int, text string) {
 	p.b.WriteString(text)
 }
 
-// fits says whether a text stays on one line.
+// fits reports whether a text stays on one line.
 func fits(indent int, text string) bool {
 	return !strings.ContainsAny(text, "\r\n") && indent+utf8.RuneCountInString(text) <= width
 }

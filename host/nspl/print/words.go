@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
 
-// quoted holds the words that a bare field is backquoted for (nspl 1.3).
+// quoted holds the words that a bare field is backquoted for.
 var quoted = func() map[string]bool {
 	set := map[string]bool{}
 	for _, w := range strings.Fields(ast.ReservedWords + " " + ast.OperationWords) {
@@ -31,7 +31,7 @@ func spelling(text string) string {
 	return "`" + text + "`"
 }
 
-// field prints a field where a keyword could stand.
+// field prints a field where a keyword could appear.
 func field(n ident.Name) string {
 	if quoted[string(n)] {
 		return "`" + string(n) + "`"
@@ -39,7 +39,7 @@ func field(n ident.Name) string {
 	return anyField(n)
 }
 
-// anyField prints a field where no keyword can stand, as after `scope.`.
+// anyField prints a field where no keyword can appear, as after `scope.`.
 func anyField(n ident.Name) string {
 	if lex.IsWord(string(n)) {
 		return string(n)
@@ -55,7 +55,7 @@ func fields(list []ast.Ident) []string {
 	return texts
 }
 
-// text prints a string with the plainest quotes that hold it (nspl 1.4).
+// text prints a string with the plainest quotes that hold it.
 func text(value string) string {
 	broken := strings.ContainsAny(value, "\r\n")
 	switch {
@@ -86,7 +86,7 @@ func escaped(value string) string {
 	return "U&'" + b.String() + "'"
 }
 
-// closes says whether the first delimiter after the value is the one that is meant to end it.
+// closes reports whether the first delimiter after the value is the one that is meant to end it.
 func closes(value, delimiter string) bool {
 	return strings.Index(value+delimiter, delimiter) == len(value)
 }
