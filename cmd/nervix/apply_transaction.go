@@ -40,9 +40,6 @@ func (a *application) commit(ctx context.Context, plan desired.Plan) error {
 	}
 	out, err := a.send(ctx, "COMMIT")
 	if err == nil && out.Disposition == client.Completed {
-		for _, warning := range strings.Split(out.Text, "\n")[1:] {
-			a.print.notef("%s", warning)
-		}
 		return nil
 	}
 	return a.failedCommit(ctx, plan, out, err)
@@ -93,6 +90,10 @@ func (a *application) failedCommit(ctx context.Context, plan desired.Plan, out c
 			applied = plan.Changes[:last]
 		}
 		if err := a.tell(applied...); err != nil {
+			return err
+		}
+	} else if c != nil && c.Applied == len(plan.Transaction) { // committed, but a source or sink failed
+		if err := a.tell(plan.Changes...); err != nil {
 			return err
 		}
 	}

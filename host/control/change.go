@@ -61,9 +61,16 @@ func (ld *Leader) change(h call) response {
 			return response{diagnostics: bad}
 		}
 		a, stale := ld.mutate(h, d, plan, replyTo(plan))
-		if !stale {
+		if stale {
+			continue
+		}
+		if a.disposition() != Completed {
 			return a
 		}
+		if bad := ld.activationErrors(plan); len(bad) > 0 {
+			a.text, a.diagnostics = "", h.locate(bad)
+		}
+		return a
 	}
 	return reject(fault.StagePlan, fault.ControlPlanning, h.span, "domain "+string(h.domain)+" kept changing while the statement was planned")
 }
@@ -87,6 +94,32 @@ func (ld *Leader) mutate(h call, d *registry.Domain, plan planner.Step, reply re
 		return response{}, true
 	}
 	return ld.awaitOutcome(h, res), false
+}
+
+// activationTimeout bounds the wait for the sources and sinks of a live change to open.
+const activationTimeout = 30 * time.Second
+
+// activationErrors waits for the sources and sinks that an installed step opens, and returns their
+// errors. Unlike a failed START, this does not stop the domain: its other operators are healthy.
+func (ld *Leader) activationErrors(s planner.Step) fault.Diagnostics {
+	if !s.NeedsLiveChange() {
+		return nil
+	}
+	var objects []registry.Key
+	for _, p := range s.Change.Puts {
+		objects = append(objects, registry.Key{Kind: p.Ref.Kind, Name: p.Ref.Name})
+	}
+	ctx, cancel := osclock.WithTimeout(ld.ctx, activationTimeout)
+	defer cancel()
+	err := ld.members.Activated(ctx, s.After.Catalog.Domain, objects)
+	if err == nil || ld.ctx.Err() != nil {
+		return nil
+	}
+	return append(fault.Diagnostics{{
+		Stage: fault.StageActivate, Code: fault.NodeFailed,
+		Message: "the change is committed, but a source or sink is not ready",
+		Hint:    "the domain is running and keeps retrying; fix the cause, or change the definition again",
+	}}, fromError(fault.StageActivate, fault.NodeFailed, err)...)
 }
 
 // mutation returns the command body for a step, with node assignments for its new operators.

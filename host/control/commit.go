@@ -108,7 +108,9 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 		}
 		steps = planner.Cut(stmts)
 	}
-	end := ld.asAdmitted(ref)
+	// Errors of sources and sinks come after their step is committed. They do not stop the
+	// transaction, whose later steps may restart the domain, but COMMIT reports them as its failure.
+	var late fault.Diagnostics
 	for _, s := range steps {
 		if s.Last() <= int(t.Progress) {
 			if _, start := s.Statements[0].(*ast.Start); start && s.Last() == int(t.Progress) && !ld.started(t, ref, s) {
@@ -119,12 +121,14 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 		if !ld.applyStep(t, ref, s) {
 			return
 		}
-		// An incomplete drain does not fail the transaction, whose later steps may restart the domain.
-		if _, stop := s.Statements[0].(*ast.Stop); stop && end != nil {
-			if why := ld.drainError(t.Domain); why != "" {
-				end.Outcome.Text += "\nwarning: " + why
-			}
+		if _, stop := s.Statements[0].(*ast.Stop); stop {
+			late = append(late, ld.drainErrors(t.Domain)...)
 		}
+		late = append(late, ld.activationErrors(s)...)
+	}
+	end := ld.asAdmitted(ref)
+	if end != nil && len(late) > 0 {
+		end.Outcome = registry.Outcome{Code: fault.NodeFailed, Text: late[0].Message, Transaction: id, Diagnostics: late}
 	}
 	ld.proposeWithRetry(&registry.Command{
 		User: t.Owner, Domain: t.Domain, Body: &registry.SetTransactionState{Transaction: id, To: registry.TransactionCommitted},

@@ -48,6 +48,9 @@ type Config struct {
 	Runtime operator.Runtime
 	// StopError returns why the drain of a stopped generation was incomplete, or nil. It may be nil.
 	StopError func(ident.Domain, ident.Generation) error
+	// Activated waits for the first attempt to open the sources and sinks that a live change to the
+	// given objects restarted, and returns its error. It may be nil.
+	Activated func(context.Context, ident.Domain, []registry.Key) error
 	// Clocks reads the domain time from which a plain START resumes. With nil, START begins at UTC.
 	Clocks Clocks
 	// Voters returns the live voters, from which the tick authority of a paced domain is chosen. It
@@ -91,6 +94,9 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.StopError == nil {
 		cfg.StopError = func(ident.Domain, ident.Generation) error { return nil }
+	}
+	if cfg.Activated == nil {
+		cfg.Activated = func(context.Context, ident.Domain, []registry.Key) error { return nil }
 	}
 	if cfg.UTC == nil {
 		cfg.UTC = osclock.UTC
@@ -207,6 +213,7 @@ type Members interface {
 // Owner calls the Installer and the operator.Runtime of the node that runs a domain.
 type Owner interface {
 	Ready(ctx context.Context, domain ident.Domain, generation ident.Generation) error
+	Activated(ctx context.Context, domain ident.Domain, objects []registry.Key) error
 	StopError(domain ident.Domain, generation ident.Generation) error
 	Quiesce(ctx context.Context, c operator.Change) (resume func(), err error)
 	PrepareReset(ctx context.Context, s *ast.ResetState) (operator.PreparedReset, error)

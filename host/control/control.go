@@ -100,6 +100,10 @@ func (n singleNode) Ready(ctx context.Context, domain ident.Domain, g ident.Gene
 	return n.c.cfg.Installer.Ready(ctx, domain, g)
 }
 
+func (n singleNode) Activated(ctx context.Context, domain ident.Domain, objects []registry.Key) error {
+	return n.c.cfg.Activated(ctx, domain, objects)
+}
+
 func (n singleNode) StopError(domain ident.Domain, g ident.Generation) error {
 	return n.c.cfg.StopError(domain, g)
 }

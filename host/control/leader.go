@@ -322,6 +322,7 @@ func (ld *Leader) awaitOutcome(h call, res registry.Result) response {
 	}
 	a := h.response(res.Outcome)
 	a.recovered, a.commit = res.Verdict == registry.Kept, ld.report(h, res.Outcome)
+	a.ended = a.ended || a.commit != nil
 	if !res.Outcome.Failed() && !h.drafts() && ld.members.Installed(ld.ctx, ast.TraitsOf(h.stmt).In(h.domain), res.Revision) != nil {
 		return uncertain("the node stopped before the command was usable")
 	}

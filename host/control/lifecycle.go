@@ -194,21 +194,25 @@ func (ld *Leader) withDrainError(h call, a response) response {
 	if a.disposition() != Completed {
 		return a
 	}
-	if why := ld.drainError(h.domain); why != "" {
-		a.text, a.diagnostics = "", fault.Diagnostics{fault.At(fault.StageActivate, fault.NodeFailed, h.span, why,
-			"unacknowledged rows are redelivered after START; raise --drain-timeout to give sinks more time")}
+	if bad := ld.drainErrors(h.domain); len(bad) > 0 {
+		a.text, a.diagnostics = "", h.locate(bad)
 	}
 	return a
 }
 
-// drainError returns why the drain of a stopped domain was incomplete, or "".
-func (ld *Leader) drainError(name ident.Domain) string {
+// drainErrors returns why the drain of a stopped domain was incomplete, if it was.
+func (ld *Leader) drainErrors(name ident.Domain) fault.Diagnostics {
 	d := ld.State().Domains[name]
 	if d == nil || d.Status != registry.Stopped {
-		return ""
+		return nil
 	}
-	if err := ld.members.StopError(name, d.Generation); err != nil {
-		return "domain " + string(name) + " stopped, but its drain is incomplete: " + err.Error()
+	err := ld.members.StopError(name, d.Generation)
+	if err == nil {
+		return nil
 	}
-	return ""
+	return fault.Diagnostics{{
+		Stage: fault.StageActivate, Code: fault.NodeFailed,
+		Message: "domain " + string(name) + " stopped, but its drain is incomplete: " + err.Error(),
+		Hint:    "unacknowledged rows are redelivered after START; raise --drain-timeout to give sinks more time",
+	}}
 }

@@ -50,6 +50,7 @@ type node struct {
 	reading   *vtime.Logical
 	samples   int // of UTC
 	utc       int64
+	fakeRuntime
 }
 
 // epoch is what the clock of a script shows until it is set: 2023-11-14T22:13:20Z.
@@ -179,6 +180,7 @@ func (s *script) open(t *testing.T) {
 	}
 	c, err := control.Open(t.Context(), control.Config{
 		Log: s.log, Checker: s.checker, Installer: s.node, Inspector: s.node, Hasher: s.node, Cluster: "c",
+		Runtime: s.node, Activated: s.node.activated, StopError: s.node.stopError,
 		Users: []registry.User{{Name: "ann", PHC: "$h"}},
 		Node:  registry.Node{ID: 1, Incarnation: s.incarnation, Logical: "n1.node"}, Modules: s.node, Clocks: s.node, UTC: s.node.sample, Voters: s.candidates(), Leads: s.leads, Scheduler: s.scheduler,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError + 1})),
@@ -225,6 +227,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		return s.fault(d)
 	case "refuse-conclusions", "accept": // an execution whose conclusion is refused counts as waiting
 		return s.conclusions(d)
+	case "pauses", "fail":
+		return s.node.runtimeCommand(d)
 	case "state":
 		return s.state()
 	}
@@ -305,6 +309,7 @@ func (s *script) request(d *datadriven.TestData) control.Request {
 	d.MaybeScanArgs(s.t, "domain", &domain)
 	d.MaybeScanArgs(s.t, "ref", &ref)
 	req.User, req.Domain, req.Text = ident.Name(user), ident.Name(domain), d.Input
+	req.Text = strings.ReplaceAll(req.Text, "$tx", s.refs["tx"].String())
 	s.requests++ // references ascend, so that transactions are listed in the order of the script
 	req.Reference = ident.NewReference(osclock.UTC().UnixMilli(), [10]byte{1: s.requests})
 	if ref != "" {
@@ -317,6 +322,8 @@ func (s *script) request(d *datadriven.TestData) control.Request {
 }
 
 var uuid = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}`)
+
+var varying = regexp.MustCompile(`(age=|idle=|basis: )\w+`)
 
 // expectations are what the grammar would accept, which other tests pin down.
 var expectations = regexp.MustCompile("expected `.*, found")
@@ -360,7 +367,7 @@ func (s *script) finish(d *datadriven.TestData, out control.Outcome) string {
 	if !out.Transaction.IsZero() {
 		b.WriteString("in transaction\n")
 	}
-	return expectations.ReplaceAllString(uuid.ReplaceAllString(b.String(), "<reference>"), "expected <words>, found")
+	return expectations.ReplaceAllString(uuid.ReplaceAllString(varying.ReplaceAllString(b.String(), "$1.."), "<reference>"), "expected <words>, found")
 }
 
 func (s *script) state() string {

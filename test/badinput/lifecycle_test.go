@@ -104,16 +104,17 @@ func TestPositions(t *testing.T) {
 	b.n.Stop()
 }
 
-// TestChangesOfARunningDomain refuses everything but the capacity of a relay, which changes at once.
+// TestChangesOfARunningDomain checks that invalid changes leave the pipeline running.
 func TestChangesOfARunningDomain(t *testing.T) {
 	// req: R-020 half: the level is DYNAMIC and the change takes; what is buffered is a test of host/relay/owner
 	b := newBench(t, goods(1, 20))
 	b.s.Do("START")
 	for _, text := range []string{
-		"CREATE SCHEMA more (a I64)", "DROP EMITTER out", "CREATE RELAY further SCHEMA item UNBRANCHED", "DROP INGESTOR feed",
+		"DROP RELAY items", "ALTER EMITTER out DROP FROM items", "ALTER INGESTOR feed DROP ROUTE TO items",
 	} {
-		expect(t, b.s.Refused(text), "domain.running", "STOP")
+		expect(t, b.s.Refused(text), "items")
 	}
+	b.s.Do("CREATE SCHEMA more (a I64)", "CREATE RELAY further SCHEMA item UNBRANCHED")
 	expect(t, b.s.Refused("START"), "running")
 	out := b.s.Do("ALTER RELAY items SET CAPACITY 8, SET CAPACITY 3")
 	if !strings.Contains(out.Text+out.Data, "DYNAMIC") {

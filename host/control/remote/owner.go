@@ -40,6 +40,11 @@ type generationAt struct {
 	Generation ident.Generation
 }
 
+type objectsAt struct {
+	domainAt
+	Objects []registry.Key
+}
+
 type inspectRequest struct {
 	domainAt
 	Text string
@@ -48,6 +53,7 @@ type inspectRequest struct {
 var (
 	installedRPC = rpc[domainAt, nothing]{"installed", (*Node).installed}
 	readyRPC     = rpc[generationAt, nothing]{"ready", (*Node).ready}
+	activatedRPC = rpc[objectsAt, nothing]{"activated", (*Node).activated}
 	stopErrorRPC = rpc[generationAt, string]{"stop-error", (*Node).stopError}
 	inspectRPC   = rpc[inspectRequest, control.Inspection]{"inspect", (*Node).inspect}
 )
@@ -168,6 +174,20 @@ func (n *Node) ready(ctx context.Context, s generationAt) (nothing, error) {
 		err = n.cfg.Control.Installer.Ready(ctx, s.Domain, s.Generation)
 	}
 	return nothing{}, cmp.Or(n.checkOwned(s.Domain), err)
+}
+
+// Activated implements control.Term.
+func (t *term) Activated(ctx context.Context, domain ident.Domain, objects []registry.Key) error {
+	_, err := activatedRPC.callOwner(ctx, t.n, domain, func(at domainAt) objectsAt { return objectsAt{at, objects} })
+	return err
+}
+
+func (n *Node) activated(ctx context.Context, at objectsAt) (nothing, error) {
+	_, err := n.installed(ctx, at.domainAt)
+	if f := n.cfg.Control.Activated; err == nil && f != nil {
+		err = f(ctx, at.Domain, at.Objects)
+	}
+	return nothing{}, cmp.Or(n.checkOwned(at.Domain), err)
 }
 
 // StopError implements control.Term. An owner that is unreachable or runs version 0.2 reports nothing.

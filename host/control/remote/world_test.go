@@ -271,7 +271,10 @@ func (m machine) Prepare(ctx context.Context, _ control.ModuleBinding) error {
 	return m.event(ctx, "module")
 }
 
-func (m machine) Quiesce(ctx context.Context, _ operator.Change) (func(), error) {
+func (m machine) Quiesce(ctx context.Context, c operator.Change) (func(), error) {
+	if m.hook(ctx, "drain"); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return nil, fault.New(fault.DomainBusy, "test", c.Objects[0].In(c.Domain), "it still holds rows", nil)
+	}
 	if m.w.unbuilt.Swap(false) {
 		return nil, fault.New(fault.DomainStopped, "test", ident.Ref{}, "", nil)
 	}

@@ -1,0 +1,4 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package alter changes pipelines on real nodes while rows flow through them.
+package alter
