@@ -58,7 +58,7 @@ var (
 // inspections are the cases of testdata/inspections.txt.
 func inspections(t *testing.T) map[string]rendering {
 	g := graph(t)
-	buffer := &describe.RelayObservation{Node: "n1", Buffered: 3, Branches: 2, Wall: describe.Percentiles{P50Of1m: known(1), P99Of15m: known(31.5)}}
+	buffer := []describe.RelayObservation{{Node: "n1", Buffered: 3, Branches: 2, Wall: describe.Percentiles{P50Of1m: known(1), P99Of15m: known(31.5)}}}
 	running := describe.IngestorObservation{
 		Status: describe.StatusRunning, Ready: true, Position: []describe.PositionField{{Name: "offset", Value: 4096}, {Name: "line", Value: 57}},
 		Unresolved: 12, Rejected: map[string]uint64{"malformed": 2, "type": 1}, Sent: sent,
@@ -72,8 +72,8 @@ func inspections(t *testing.T) map[string]rendering {
 		"relay":                  describe.Relay(g.Relay("readings"), here, buffer),
 		"relay unbranched":       describe.Relay(g.Relay("flaws"), copied, nil),
 		"relay not scheduled":    describe.Relay(g.Relay("flaws"), describe.Placement{}, nil),
-		"branch exists":          describe.RelayBranch(g.Relay("readings"), here, describe.BranchObservation{Key: "0f0f", Exists: true, Buffer: buffer}),
-		"branch does not exist":  describe.RelayBranch(g.Relay("readings"), here, describe.BranchObservation{Key: "0f0f"}),
+		"branch exists":          describe.RelayBranch(g.Relay("readings"), here, "0f0f", buffer),
+		"branch does not exist":  describe.RelayBranch(g.Relay("readings"), here, "0f0f", nil),
 		"ingestor":               describe.Ingestor(g.Ingestor("probes"), here, running),
 		"ingestor blocked":       describe.Ingestor(g.Ingestor("probes"), here, blocked),
 		"ingestor stopped":       describe.Ingestor(g.Ingestor("probes"), here, describe.IngestorObservation{TransientError: "/data/in/probes.ndjson does not exist"}),

@@ -14,16 +14,23 @@ type Placement struct {
 	Owner string
 	// Replicas are the names of the state replicas.
 	Replicas []string
+	// Shard and the name of its preferred owner are shown if the latter is not empty.
+	Shard          ident.Shard
+	PreferredOwner string
 }
 
 // head is the common head of DESCRIBE (nspl 23.2).
 func head(ref ident.Ref, at Placement) section {
-	return section{
+	lines := section{
 		{kindWord(ref.Kind), string(ref.Name)},
 		{"kind", ref.Kind.String()},
 		{"owner", optional(at.Owner)},
 		{"replicas", replicas(at)},
 	}
+	if at.PreferredOwner != "" {
+		lines = append(lines, pair{"shard", uint64(at.Shard)}, pair{"preferred owner", at.PreferredOwner})
+	}
+	return lines
 }
 
 // replicas is nil when there are none, so that both forms say `not available` instead of an empty list.

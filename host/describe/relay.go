@@ -3,6 +3,8 @@
 package describe
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/model"
 )
 
@@ -18,17 +20,8 @@ type RelayObservation struct {
 	Domain   Percentiles
 }
 
-// BranchObservation is what the owner knows about one concrete branch.
-type BranchObservation struct {
-	// Key is the fingerprint of the branch key.
-	Key    string
-	Exists bool
-	// Buffer is nil when the branch does not exist.
-	Buffer *RelayObservation
-}
-
-// Relay describes a relay. seen is nil when the owner could not be asked.
-func Relay(plan *model.Relay, at Placement, seen *RelayObservation) Inspection {
+// Relay describes a relay and its buffers. It has none while it is not running.
+func Relay(plan *model.Relay, at Placement, seen []RelayObservation) Inspection {
 	lines := append(head(plan.Ref, at),
 		pair{"schema", string(plan.Schema.Name())},
 		pair{"branch", branchWords(plan.Branch)},
@@ -40,23 +33,27 @@ func Relay(plan *model.Relay, at Placement, seen *RelayObservation) Inspection {
 }
 
 // RelayBranch describes one concrete branch of a relay, as DESCRIBE RELAY .. WHERE asks for it.
-func RelayBranch(plan *model.Relay, at Placement, seen BranchObservation) Inspection {
+// seen has the buffers in which the branch is live.
+func RelayBranch(plan *model.Relay, at Placement, fingerprint string, seen []RelayObservation) Inspection {
 	lines := append(head(plan.Ref, at),
 		pair{"branch", branchWords(plan.Branch)},
-		pair{"key fingerprint", optional(seen.Key)},
-		pair{"exists", bare{seen.Exists, "exists", "does not exist"}},
+		pair{"key fingerprint", optional(fingerprint)},
+		pair{"exists", bare{len(seen) > 0, "exists", "does not exist"}},
 	)
-	return Inspection{append(lines, pair{"metrics", section{{"relay_buffers", buffers(plan, seen.Buffer)}}})}
+	return Inspection{append(lines, pair{"metrics", section{{"relay_buffers", buffers(plan, seen)}}})}
 }
 
-// buffers is the utilisation of the owner's buffer, nil when it is not known; traffic is told by the nodes at its edges.
-func buffers(plan *model.Relay, seen *RelayObservation) any {
-	if seen == nil {
+// buffers returns one row per buffer, or nil if there is none.
+func buffers(plan *model.Relay, seen []RelayObservation) any {
+	if len(seen) == 0 {
 		return nil
 	}
-	line := record{{"physical_node", seen.Node}, {"buffered", seen.Buffered}, {"capacity", plan.Capacity}, {"branches", seen.Branches}}
-	line = append(line, seen.Wall.pairs("")...)
-	return rows{append(line, seen.Domain.pairs("domain_")...)}
+	var list rows
+	for _, b := range seen {
+		line := record{{"physical_node", b.Node}, {"buffered", b.Buffered}, {"capacity", plan.Capacity}, {"branches", b.Branches}}
+		list = append(list, slices.Concat(line, b.Wall.pairs(""), b.Domain.pairs("domain_")))
+	}
+	return list
 }
 
 func branchWords(b *model.Branch) string {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/memlog"
+	"github.com/nervix-go/nervix/host/inspect"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/nodetest"
@@ -103,7 +104,7 @@ func (m *member) join() {
 	m.incarnation++
 	m.view = &divided{Log: m.log}
 	c, err := control.Open(context.Background(), control.Config{
-		Log: m.view, Checker: control.ModelChecker{}, Installer: m.e, Inspector: m.e, Hasher: m, Cluster: "c", Users: []registry.User{{Name: "ann", PHC: "$h"}},
+		Log: m.view, Checker: control.ModelChecker{}, Installer: m.e, Inspector: inspect.New(m.e), Hasher: m, Cluster: "c", Users: []registry.User{{Name: "ann", PHC: "$h"}},
 		Node: registry.Node{ID: self, Incarnation: m.incarnation, Logical: "n1.node"}, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	})
 	m.must(err)
@@ -278,7 +279,7 @@ func (m *member) agrees() (running int) {
 		domain := ident.Domain(name)
 		d, x := s.Domains[domain], m.e.execution(domain)
 		want := d != nil && d.Status == registry.Running
-		if want != (x != nil) || want && x.generation != d.Generation {
+		if want != (x != nil) || want && x.built.Generation != d.Generation {
 			m.t.Fatalf("revision %d: domain %s is committed as %+v, its execution is %+v", s.Revision, domain, d, x)
 		}
 		sources := 0
@@ -294,8 +295,8 @@ func (m *member) agrees() (running int) {
 			m.t.Fatalf("revision %d: %d sources of domain %s are open, want %d", s.Revision, n, domain, sources)
 		}
 	}
-	if len(m.e.all()) != running || m.sink.Opened() != sinks {
-		m.t.Fatalf("revision %d: %d executions, %d sinks; want %d and %d", s.Revision, len(m.e.all()), m.sink.Opened(), running, sinks)
+	if len(m.e.executions()) != running || m.sink.Opened() != sinks {
+		m.t.Fatalf("revision %d: %d executions, %d sinks; want %d and %d", s.Revision, len(m.e.executions()), m.sink.Opened(), running, sinks)
 	}
 	return running
 }
@@ -307,21 +308,21 @@ func (m *member) same(d *registry.Domain, x *execution) {
 	for key := range d.Schedule.All() {
 		placed = append(placed, key.In(d.Name).String())
 	}
-	for _, r := range x.relays {
+	for _, r := range x.current().relays {
 		executed = append(executed, r.Ref().String())
 	}
-	for _, plan := range x.graph.Ingestors {
+	for _, plan := range x.current().graph.Ingestors {
 		executed = append(executed, plan.Ref.String())
 	}
-	for _, plan := range x.graph.OfKind(ident.KindJunction) {
+	for _, plan := range x.current().graph.OfKind(ident.KindJunction) {
 		executed = append(executed, plan.Ref.String())
 	}
-	for _, plan := range x.graph.Emitters {
+	for _, plan := range x.current().graph.Emitters {
 		executed = append(executed, plan.Ref.String())
 	}
 	slices.Sort(placed)
 	slices.Sort(executed)
-	if !slices.Equal(placed, executed) || len(x.components) != len(x.graph.Nodes) {
+	if !slices.Equal(placed, executed) || len(x.current().components) != len(x.current().graph.Nodes) {
 		m.t.Fatalf("domain %s: placed here\n%q\nexecuted\n%q", d.Name, placed, executed)
 	}
 }

@@ -45,7 +45,7 @@ func (o *order) Installed(l clock.Lifecycle, _ ident.Revision) {
 	}
 	made := "nothing of it is there"
 	if x := o.n.e.execution(l.Domain); x != nil {
-		made = fmt.Sprintf("generation %d is wired", x.generation)
+		made = fmt.Sprintf("generation %d is wired", x.built.Generation)
 	}
 	o.note(fmt.Sprintf("clock %d: %s", l.Generation, made))
 }
@@ -59,14 +59,14 @@ func (*order) Advertised(ident.Revision) {}
 // task is what a task of a generation finds: whether the clock of its generation reads.
 func (o *order) task(what string) {
 	x := o.n.e.execution(nodetest.Domain)
-	h, err := o.n.e.config.Clocks.Bind(nodetest.Domain, x.generation)
+	h, err := o.n.e.config.Clocks.Bind(nodetest.Domain, x.built.Generation)
 	if err != nil {
-		o.note(fmt.Sprintf("%s of %d: %v", what, x.generation, err))
+		o.note(fmt.Sprintf("%s of %d: %v", what, x.built.Generation, err))
 		return
 	}
 	defer h.End()
 	s, err := h.Snapshot()
-	o.note(fmt.Sprintf("%s of %d: clock %d, %v", what, x.generation, s.Generation, err))
+	o.note(fmt.Sprintf("%s of %d: clock %d, %v", what, x.built.Generation, s.Generation, err))
 }
 
 type orderedSources struct {

@@ -4,23 +4,27 @@ package engine
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/ingestor"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// A drain that has not come to rest after urgeAfter asks all guests to flush, and again every urgeEvery those that got input since: one stuck sink
-// or looping branch must not keep the rows of all others in their guests.
 const (
-	urgeAfter = 2 * time.Second
-	urgeEvery = 100 * time.Millisecond
+	drainPollInterval = 2 * time.Millisecond
+	// A drain normally empties the stateful operators one by one, each when nothing else moves. After
+	// forceDrainAfter it asks all of them, every forceDrainInterval, so that one stalled sink or branch
+	// does not keep the rows of all others from being emitted.
+	forceDrainAfter    = 2 * time.Second
+	forceDrainInterval = 100 * time.Millisecond
 )
 
-// drain stops intake for good and settles.
+// drain closes the sources for good and then calls settle.
 func (x *execution) drain(ctx context.Context) bool {
 	if x.failed() == nil {
 		x.stopIntake(ctx)
@@ -28,63 +32,185 @@ func (x *execution) drain(ctx context.Context) bool {
 	return x.settle(ctx)
 }
 
-// settle flushes until nothing admitted is left. It returns false when ctx, or the execution, ends before, and when all that is
-// left are rows that guests keep though they were asked for them.
-func (x *execution) settle(ctx context.Context) bool {
-	if x.failed() != nil {
-		return false
-	}
-	defer x.contain()
-	urgeAt := osclock.Mono().Add(urgeAfter)
-	for rested := false; x.ctx.Err() == nil && x.engine.config.Store.Err() == nil; { // nothing settles on a failed store
-		x.flush()
-		rests := x.still() && !x.askGuests()
-		switch now := osclock.Mono(); {
-		case rests && x.quiet():
-			return true
-		case rests && rested && slices.ContainsFunc(x.guests(), (*wasmproc.Processor).Holds):
-			return false // at the second look, so that the position of what settled during the first is stored
-		case urgeAt.Before(now):
-			urgeAt = now.Add(urgeEvery)
-			for _, p := range x.guests() {
-				p.Quiesce()
+// drainForStop drains for stopDrain, and beyond that until deadline while a sink is slow but working.
+func (x *execution) drainForStop(deadline osclock.Deadline) bool {
+	ctx, cancel := osclock.WithTimeout(x.tasks.ctx, deadline.Left())
+	defer cancel()
+	x.tasks.spawn(func(context.Context) {
+		defer cancel()
+		// A working sink is briefly idle between two flushes, so allow it one more interval.
+		delivering := false
+		for wait := stopDrain; osclock.Wait(ctx, wait) == nil; wait = time.Second {
+			was := delivering
+			if delivering = x.current().delivering(); !delivering && !was {
+				return
 			}
 		}
-		rested = rests
-		if osclock.Wait(ctx, drainPoll) != nil {
-			return x.quiet()
-		}
-	}
-	return false // what was left has failed
+	})
+	return x.drain(ctx)
 }
 
-// askGuests asks the guests of the first processor that has some to flush (W-239), processors in the order of the graph. It is called when all is
-// still, so that each guest flushes once, after everything before it is through.
-func (x *execution) askGuests() bool {
-	for _, ref := range slices.Backward(x.graph.Runtime()) { // upstream first
-		if ref.Kind == ident.KindWASM && x.guest(ref.Name).Quiesce() {
+func (t *topology) delivering() bool {
+	for _, e := range t.emitters {
+		if e.Delivering() {
 			return true
 		}
 	}
 	return false
 }
 
-// deadlock says that guests wait for more rows while the sources wait for the rows that those guests hold; it is empty when they do not.
-func (x *execution) deadlock() string {
-	at := slices.IndexFunc(x.guests(), (*wasmproc.Processor).Holds)
-	if at < 0 || slices.ContainsFunc(x.guests(), (*wasmproc.Processor).Timed) || !x.still() || x.quiet() {
+// settle flushes the whole graph until no row is in flight, and reports whether it got there. It
+// gives up when ctx or the execution ends, or when stateful operators retain rows although they were
+// drained. Unlike a pause it does not stop at a stalled operator, so that it delivers all it can.
+func (x *execution) settle(ctx context.Context) bool {
+	defer x.contain()
+	forceAt := osclock.Mono().Add(forceDrainAfter)
+	// Nothing is acknowledged once the store has failed.
+	for wasIdle := false; !x.ended() && x.engine.config.Store.Err() == nil; {
+		t := x.current()
+		t.flush()
+		idle := t.idle() && !t.drainNextStateful()
+		switch now := osclock.Mono(); {
+		case idle && t.empty():
+			return true
+		case idle && wasIdle && slices.ContainsFunc(t.components, (*component).retains):
+			return false // only at the second poll, so that positions reached during the first are stored
+		case forceAt.Before(now):
+			forceAt = now.Add(forceDrainInterval)
+			for _, c := range t.components {
+				if s := c.stateful(); s != nil {
+					s.Drain()
+				}
+			}
+		}
+		wasIdle = idle
+		if osclock.Wait(ctx, drainPollInterval) != nil {
+			return x.failed() == nil && t.empty()
+		}
+	}
+	return false
+}
+
+func (t *topology) flush() {
+	for _, c := range t.components {
+		c.op.Flush()
+	}
+}
+
+// drainNextStateful drains the first stateful operator that needs it and reports whether there was
+// one. Calling it only when the graph is idle drains each operator once, after all upstream of it.
+func (t *topology) drainNextStateful() bool {
+	return slices.ContainsFunc(t.upstreamFirst, func(c *component) bool {
+		s := c.stateful()
+		return s != nil && s.Drain()
+	})
+}
+
+// empty reports whether no row is in flight.
+func (t *topology) empty() bool {
+	return settled(t.probes(func(c *component) bool { return c.op.Busy() }), t.admissions)
+}
+
+// idle reports whether no row is moving. Stateful operators may still retain some.
+func (t *topology) idle() bool { return settled(t.probes((*component).moving), t.admissions) }
+
+// settled reports whether no probe finds a row, although rows move while it looks.
+//
+// The probes cover the sources, then the relays, then the other operators. Each place counts a row
+// before the previous one stops counting it, so a row can escape only by entering a relay that was
+// already probed. That changes the number of admissions.
+func settled(probes []func() (busy bool), admissions func() uint64) bool {
+	before := admissions()
+	for _, busy := range probes {
+		if busy() {
+			return false
+		}
+	}
+	return before == admissions()
+}
+
+func (t *topology) probes(sourceBusy func(*component) bool) (all []func() bool) {
+	for _, c := range t.withRole(source) {
+		all = append(all, func() bool { return sourceBusy(c) })
+	}
+	for _, r := range t.relays {
+		all = append(all, func() bool {
+			o := r.Observe()
+			return o.Depth > 0 || o.Waiting > 0
+		})
+	}
+	for _, c := range t.components {
+		if c.role != source {
+			all = append(all, c.op.Busy)
+		}
+	}
+	return all
+}
+
+// admissions returns the number of batches that all relays have admitted.
+func (t *topology) admissions() (n uint64) {
+	for _, r := range t.relays {
+		n += r.Observe().Batches
+	}
+	return n
+}
+
+// outstanding describes where the rows in flight are. x may be nil.
+func (x *execution) outstanding() string {
+	if x == nil || x.ended() {
+		return "the execution has ended"
+	}
+	defer x.contain()
+	t := x.current()
+	if t.empty() {
+		return "no rows were found, but no flush has confirmed that"
+	}
+	var buffered, waiting uint64
+	for _, r := range t.relays {
+		o := r.Observe()
+		buffered, waiting = buffered+o.Depth, waiting+uint64(o.Waiting)
+	}
+	unsettled, retaining, moving := 0, 0, make(map[ident.Kind]int)
+	for _, c := range t.components {
+		if c.role == source && c.op.Busy() {
+			unsettled++
+		}
+		if c.retains() {
+			retaining++
+		}
+		if c.moving() {
+			moving[c.ref.Kind]++
+		}
+	}
+	text := fmt.Sprintf("ingestors_unsettled=%d ingestors_busy=%d relay_batches=%d relay_waiters=%d",
+		unsettled, moving[ident.KindIngestor], buffered, waiting)
+	for _, k := range ast.Kinds {
+		if words := strings.Fields(k.Noun()); k.Kind != ident.KindIngestor {
+			text += fmt.Sprintf(" %ss_busy=%d", words[len(words)-1], moving[k.Kind])
+		}
+	}
+	return text + fmt.Sprintf(" processors_holding=%d", retaining)
+}
+
+// deadlock returns a diagnosis if a stateful operator waits for more rows while every source waits
+// for the rows that it retains, and "" otherwise.
+func (t *topology) deadlock() string {
+	at := slices.IndexFunc(t.components, (*component).retains)
+	timers := func(c *component) bool { return c.stateful() != nil && c.stateful().Retention().Timers }
+	if at < 0 || slices.ContainsFunc(t.components, timers) || !t.idle() || t.empty() {
 		return ""
 	}
-	why := "its guests keep rows after nervix_flush; emit or decide every held row there"
-	for n, i := range x.ingestors() {
+	retention := t.components[at].stateful().Retention()
+	why := retention.DrainHint
+	for c, i := range t.ingestors {
 		if i.Observe().Status == ingestor.Finished {
 			continue
 		}
 		if !i.Full() {
 			return ""
 		}
-		why = "its guests hold rows and wait for no timeout, and " + x.graph.Ingestors[n].Ref.String() +
-			" reads no more until these are acknowledged; raise its PARALLEL MAX, or let the guest give rows up on a timeout"
+		why = "it holds rows and waits for no timeout, and " + c.ref.String() +
+			" reads no more until these are acknowledged; raise its PARALLEL MAX, or " + retention.TimerHint
 	}
-	return x.graph.WASMs[at].Ref.String() + ": " + why
+	return t.components[at].ref.String() + ": " + why
 }

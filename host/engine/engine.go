@@ -1,14 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package engine assembles a node from its ports and runs the graphs that committed revisions name on it. wire.go is the record's path
-// from top to bottom: read it first.
-//
-// An execution is one generation of one running domain. It is built completely before anything flows, and it ends as a whole; nothing in it
-// is ever attached to a successor. While it runs, relays change their capacity, and WASM processors their module, limits, policies and
-// state lifetimes (alter.go, reset.go).
-//
-// Each domain has a seat, whose goroutine alone begins and ends its executions (seat.go). In a cluster they also need a tenure and a lease
-// (tenure.go), which a planned move gives up (release.go).
 package engine
 
 import (
@@ -22,212 +13,244 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/budget"
-	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/cluster/standby"
-	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/connector"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/recycler"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 	"github.com/nervix-go/nervix/host/timekeeper"
-	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// stopDrain is how long STOP lets admitted work settle before it fails the rest; failed rows stay unacknowledged at their source.
-const stopDrain = 5 * time.Second
+const (
+	// stopDrain is how long STOP waits for rows in flight, unless a sink is slow but working. The
+	// remaining rows fail and stay unacknowledged at their source.
+	stopDrain = 5 * time.Second
+	// closeTimeout is the least time that connectors get to close, and the most during shutdown.
+	closeTimeout = 3 * time.Second
+	// Failed builds, preparations and starts are retried with exponential backoff in this range.
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 5 * time.Second
+)
 
-// Config is what a node's engine is built from.
+// Config configures an Engine.
 type Config struct {
 	Node    ident.Node
 	Sources connector.Sources
 	Sinks   connector.Sinks
 	Store   *state.Store
 	Log     *slog.Logger
-	// Clocks is domain time on this node; nil makes a keeper of its own.
+	// Kinds configures individual kinds of operators.
+	Kinds KindConfig
+	// Clocks provides domain time. If it is nil, the engine creates its own.
 	Clocks *timekeeper.Keeper
-	// Modules gives compiled guest modules; Checkpoints keeps guest state, nil in Store.
-	Modules     protocol.Modules
-	Checkpoints wasmproc.Checkpoints
-	// Transient says that Store is thrown away with the node: guest state stays in memory, and totals are not kept.
+	// Transient is set if Store is discarded with the process. Operator state then stays in memory,
+	// and traffic totals are not stored.
 	Transient bool
-	// Outdated, if set, is asked once of each domain that runs in the first revision. True keeps it from resuming: it waits for a STOP.
+	// Outdated, if set, is called once for each domain that is running when the process starts. If it
+	// returns true, that generation of the domain is not resumed.
 	Outdated func(*registry.Domain) bool
-	// StopGuests interrupts guests that still run when the node closes; nil where there are none.
-	StopGuests func(context.Context) error
-	// PositionFields names the numbers in a position of a connector kind, in order; nil for an unknown kind.
+	// PositionFields returns the names of the numbers in a connector's positions, or nil.
 	PositionFields func(kind string) []string
-	// Members adds leader, nodes and links to SHOW CLUSTER STATUS; nil adds nothing.
-	Members func(*registry.State, *describe.ClusterStatus)
-	// Lanes is the number of lanes of each execution; 0 means GOMAXPROCS.
+	// Lanes is the number of lanes of each execution. The default is GOMAXPROCS.
 	Lanes int
-	// RowBudget is the bytes of rows beyond which the node stops buffering; 0 means budget.DefaultRows.
+	// RowBudget is the number of bytes of rows above which the node stops buffering. The default is
+	// budget.DefaultRows.
 	RowBudget int64
-	// Standby replicates what executions store, and is told every revision; nil without peers. Prepare must call its Prepare.
-	Standby *standby.Standby
-	// Leased says that the node has peers: a domain runs only under a lease that Renew keeps.
+	// DrainTimeout limits how long a slow sink may delay STOP. The default is five seconds.
+	DrainTimeout time.Duration
+
+	// Leased is set if the node has peers. A shard then runs only under a lease that Renew extends.
 	Leased bool
-	// Prepare makes the positions and checkpoints of a domain usable on its owner, and ends Ownership.Recovering. It is called once for a tenure in
-	// each process, for stopped domains too, and again after an error; ctx ends with the tenure. Nil: there is nothing to prepare.
-	Prepare func(ctx context.Context, d *registry.Domain) error
-	// Replicated waits until the replicas have all that is stored of a domain. Nil: there are none.
-	Replicated func(ctx context.Context, d *registry.Domain) error
+	// Standby replicates what executions store. It is nil on a node without peers.
+	Standby *standby.Standby
+	// Prepare, if set, makes the stored state of a shard usable on its owner and ends its recovery. It
+	// is called once per ownership epoch and process, even for a stopped domain, and again after an
+	// error. ctx ends with the epoch.
+	Prepare func(ctx context.Context, d *registry.Domain, shard ident.Shard) error
+	// Replicated, if set, waits until the replicas have everything that is stored for a shard.
+	Replicated func(ctx context.Context, d *registry.Domain, shard ident.Shard) error
 }
 
-// sessionsEnd is how long Close waits for connectors to let go; who hangs is killed later, and the lanes still have time to end.
-const sessionsEnd = 3 * time.Second
-
-// Engine runs executions. Install, Installed and Ready implement control's installer.
+// Engine runs the shards of one node. It is safe for concurrent use.
 type Engine struct {
-	config      Config
-	outdated    []*registry.Domain // written before there is a seat
-	halts       chan operator.Halt
-	supervisors sync.WaitGroup // one an execution
-	installers  sync.WaitGroup // one a seat, and its preparations
-	budget      *budget.Budget
+	config Config
+	kinds  map[ident.Kind]kind
+	budget *budget.Budget
+	halts  chan operator.Halt
+	resets resetQueue
 
-	// starting bounds the life of start attempts.
-	ctx    context.Context
-	cancel context.CancelFunc
+	ctx         context.Context // ends with Close
+	cancel      context.CancelFunc
+	reconciling sync.WaitGroup // reconcilers and their preparations
+	supervising sync.WaitGroup // one goroutine per execution
 
-	resets resetRequests
-
-	unclosed atomic.Bool // see SinkUnclosed
+	sinkUnclosed atomic.Bool
 
 	mu struct {
 		sync.Mutex
-		executions map[ident.Domain]*execution
-		graphs     map[ident.Domain]graphAt
-		failures   map[ident.Domain]error
-		seats      map[ident.Domain]*seat
-		handed     ident.Revision  // the newest that Install has brought
-		changed    chan struct{}   // closed when that has moved, or a seat has made a step
-		read       *registry.State // of the newest good read
-		until      vtime.Boot      // the end of the lease that it gave
-		retired    bool            // nothing begins any more
+		shards   map[ident.ShardID]*reconciler
+		graphs   map[ident.Domain]cachedGraph
+		failures map[ident.Domain]error
+		revision ident.Revision // the newest one passed to Install
+		fence    time.Duration  // of that revision, which a machine sees only if it changes its domain
+		changed  chan struct{}  // closed and replaced whenever a condition of await may have changed
+
+		// Events that a new reconciler has to be told about.
+		read      *registry.State
+		readUntil vtime.Boot
+		retired   bool
 	}
 }
 
-// New starts an engine without executions.
+var _ operator.Runtime = (*Engine)(nil)
+
+// New returns an engine that runs nothing until Install is called. The caller must call Close.
 func New(c Config) *Engine {
 	if c.Clocks == nil {
 		c.Clocks = timekeeper.New(timekeeper.Config{})
 	}
-	switch {
-	case c.Checkpoints != nil:
-	case c.Transient:
-		c.Checkpoints = wasmproc.NewMemory()
-	default:
-		c.Checkpoints = checkpoints.New(c.Store, c.Log)
+	c.DrainTimeout = cmp.Or(c.DrainTimeout, stopDrain)
+	e := &Engine{
+		config: c, kinds: newKinds(c), halts: make(chan operator.Halt),
+		budget: budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{}),
 	}
-	e := &Engine{config: c, halts: make(chan operator.Halt), budget: budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{})}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
-	e.resets.some = make(chan struct{}, 1)
-	e.mu.executions = make(map[ident.Domain]*execution)
-	e.mu.graphs = make(map[ident.Domain]graphAt)
+	e.resets.wake = make(chan struct{}, 1)
+	e.mu.shards = make(map[ident.ShardID]*reconciler)
+	e.mu.graphs = make(map[ident.Domain]cachedGraph)
 	e.mu.failures = make(map[ident.Domain]error)
-	e.mu.seats = make(map[ident.Domain]*seat)
 	e.mu.changed = make(chan struct{})
 	return e
 }
 
-// Budget counts the rows of all executions.
+// Budget returns the memory budget that all executions share.
 func (e *Engine) Budget() *budget.Budget { return e.budget }
 
-// NodeName is the name of this node in inspections and metrics.
+// NodeName returns the name of this node in inspections and metrics.
 func (e *Engine) NodeName() string { return e.config.Node.String() }
 
-// Retire lets no further execution begin, whatever is committed or renewed (D-015). Those that run go on.
+// Retire prevents new executions from starting. Running ones continue.
 func (e *Engine) Retire() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.mu.retired = true
-	e.announceLocked()
+	for _, r := range e.mu.shards {
+		r.machine.Retire()
+	}
+	e.broadcastLocked()
 }
 
-// Outstanding says where the work of a domain is that a drain has left.
-func (e *Engine) Outstanding(domain ident.Domain) string { return e.execution(domain).outstanding() }
-
-// Drain stops intake everywhere and lets admitted work settle until ctx ends. It reports what did not settle, by domain.
-func (e *Engine) Drain(ctx context.Context) []ident.Domain {
-	all := e.all()
+// Drain closes all sources, waits for the rows in flight and closes the sinks, until ctx ends. It
+// returns the domains that still have rows.
+func (e *Engine) Drain(ctx context.Context) (incomplete []ident.Domain) {
+	all := e.executions()
 	drained := make([]bool, len(all))
-	var wait sync.WaitGroup
-	for i, x := range all { // side by side: a sink that stands still must not use up the time of other domains
-		wait.Go(func() { drained[i] = x.drain(ctx) })
+	var wg sync.WaitGroup
+	for i, x := range all { // concurrently, so that a stalled sink does not use up the time of other domains
+		wg.Go(func() {
+			if drained[i] = x.drain(ctx); drained[i] {
+				_ = x.stopComponents(ctx, x.current().withRole(sink)) // logged, and reported by SinkUnclosed
+			}
+		})
 	}
-	wait.Wait()
-	var unsettled []ident.Domain
+	wg.Wait()
 	for i, x := range all {
 		if !drained[i] {
-			unsettled = append(unsettled, x.domain)
+			incomplete = append(incomplete, x.shard.Domain)
 		}
 	}
-	return unsettled
+	return incomplete
 }
 
-// Close ends every execution and the lanes. What had not settled fails: it stays unacknowledged at its source.
+// Outstanding describes where the rows are that a drain of the domain has left.
+func (e *Engine) Outstanding(domain ident.Domain) string { return e.execution(domain).outstanding() }
+
+// SinkUnclosed reports whether any sink has failed to close, so that its output may be incomplete.
+// The log has the reason.
+func (e *Engine) SinkUnclosed() bool { return e.sinkUnclosed.Load() }
+
+// Close stops every execution without a drain. Rows in flight stay unacknowledged at their source.
 func (e *Engine) Close(ctx context.Context) error {
 	e.cancel()
-	ended := within(ctx, e.installers.Wait)
-	var guests error
-	if e.config.StopGuests != nil {
-		guests = e.config.StopGuests(ctx) // before the lanes, which wait for calls under way
+	stopped := waitFor(ctx, e.reconciling.Wait)
+	var interrupted error
+	for b := range e.backends { // before waiting for the lanes, which wait for calls into user code
+		interrupted = errors.Join(interrupted, b.Interrupt(ctx))
 	}
-	if err := cmp.Or(ended, errors.Join(guests, within(ctx, e.supervisors.Wait))); err != nil {
-		return fmt.Errorf("guests or lanes did not end in time: %w", err)
+	if err := cmp.Or(stopped, errors.Join(interrupted, waitFor(ctx, e.supervising.Wait))); err != nil {
+		return fmt.Errorf("operators did not stop in time: %w", err)
 	}
 	return nil
 }
 
-// within waits for f until ctx ends; then f goes on by itself.
-func within(ctx context.Context, f func()) error {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		f()
-	}()
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
+// backends yields the backend of each stateful kind.
+func (e *Engine) backends(yield func(operator.Backend) bool) {
+	for _, k := range e.kinds {
+		if k.backend != nil && !yield(k.backend) {
+			return
+		}
 	}
 }
 
-// remove forgets an execution that has ended.
-func (e *Engine) remove(x *execution) {
+func (e *Engine) executions() (all []*execution) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.mu.executions[x.domain] == x {
-		delete(e.mu.executions, x.domain)
-		close(x.removed)
+	for _, r := range e.mu.shards {
+		if r.execution != nil {
+			all = append(all, r.execution)
+		}
 	}
+	return all
 }
 
-func (e *Engine) all() []*execution {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	out := make([]*execution, 0, len(e.mu.executions))
-	for _, x := range e.mu.executions {
-		out = append(out, x)
-	}
-	return out
+// reconcilerLocked returns the reconciler that serves requests for a whole domain, or nil. No command
+// splits a domain, so that is the one of shard 0.
+func (e *Engine) reconcilerLocked(domain ident.Domain) *reconciler {
+	return e.mu.shards[ident.ShardID{Domain: domain}]
 }
 
+// execution returns the execution of a domain, or nil if it does not run here.
 func (e *Engine) execution(domain ident.Domain) *execution {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.mu.executions[domain]
+	if r := e.reconcilerLocked(domain); r != nil {
+		return r.execution
+	}
+	return nil
 }
 
-// domainOf finds a domain in a state; nil if there is none.
-func domainOf(s *registry.State, name ident.Domain) *registry.Domain {
-	if s == nil {
-		return nil
+// await waits until cond returns true. cond is called with e.mu held.
+func (e *Engine) await(ctx context.Context, cond func() bool) error {
+	for {
+		e.mu.Lock()
+		done, changed := cond(), e.mu.changed
+		e.mu.Unlock()
+		if done {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-e.ctx.Done():
+			return fault.New(fault.ControlClosed, "engine", ident.Ref{}, "", nil)
+		}
 	}
-	return s.Domains[name]
+}
+
+func (e *Engine) broadcastLocked() {
+	close(e.mu.changed)
+	e.mu.changed = make(chan struct{})
+}
+
+func domainRef(name ident.Domain) ident.Ref { return ident.Ref{Kind: ident.KindDomain, Name: name} }
+
+func keyOf(ref ident.Ref) registry.Key { return registry.Key{Kind: ref.Kind, Name: ref.Name} }
+
+func errNotRunning(domain ident.Domain) error {
+	return fault.New(fault.DomainStopped, "engine", domainRef(domain), "it does not run here", nil)
 }

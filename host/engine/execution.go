@@ -20,253 +20,280 @@ import (
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
-	"github.com/nervix-go/nervix/host/relay/owner"
+	"github.com/nervix-go/nervix/host/state"
 	"github.com/nervix-go/nervix/host/timekeeper"
 )
 
-// The physical intervals of an execution.
-const (
-	upkeepEvery  = 100 * time.Millisecond // reports of life and the TTL scan
-	drainPoll    = 2 * time.Millisecond
-	resumeFirst  = 100 * time.Millisecond // backoff of sources that are missing when a running domain resumes (Q57)
-	resumeLatest = 5 * time.Second
-)
+// upkeepInterval is how often waiting rows are reported as alive and expired branches are evicted.
+const upkeepInterval = 100 * time.Millisecond
 
 var errStopped = errors.New("the domain has stopped")
 
-// execution is one generation of one domain on this node.
+// execution is one run of a shard on this node. Nothing in it is reused by a later execution.
 type execution struct {
-	engine     *Engine
-	domain     ident.Domain
-	generation ident.Generation
-	graph      *model.Graph
-	clock      *timekeeper.Handle
+	engine *Engine
+	shard  ident.ShardID
+	built  *registry.Domain // the revision it began with, which fixes its generation and ownership epoch
+	clock  *timekeeper.Handle
 
-	seat    *seat
-	built   *registry.Domain // as it was then
-	tenure  ident.Revision
-	lease   *connector.Lease       // nil on a node without peers
-	sinksAt osclock.Deadline       // no sink is opened before
-	revoked atomic.Pointer[string] // why
+	lease        *connector.Lease // nil on a node without peers
+	leaseExpired func()
 
-	// Lanes and their working memory are its own, so that a panic leaves nothing half done that another domain uses.
+	// Lanes and their working memory are not shared, so a panic cannot corrupt another domain.
 	exec    *lanes.Executor
 	benches runtime.Benches
 	alloc   *budget.Account
 	failure atomic.Pointer[fault.Error]
 
-	relays     map[ident.Name]*owner.Owner
-	components []placed            // in the order of graph.Nodes
-	saves      []*guestCheckpoints // one a guest
-	history    *history
+	topology atomic.Pointer[topology] // stored by the reconciler, with traffic.mu held
+	quiesced atomic.Pointer[diff]     // the change that Quiesce has drained for, until it resumes
+	traffic  traffic
 
-	ctx    context.Context
-	cancel context.CancelFunc
-	work   sync.WaitGroup
+	// Each context ends no later than the one before it.
+	authority context.Context // ends when the execution is revoked or the engine closes
+	abort     context.CancelFunc
+	tasks     *taskGroup // ends when the execution starts to close or panics
+	intake    *taskGroup // ends when it stops accepting rows
 
-	// opening bounds the attempts to open sinks and sources; none of them outlives stopOpening.
-	opening     context.Context
-	stopOpening context.CancelFunc
-	openers     sync.WaitGroup
+	started <-chan struct{} // closed when result is final
+	result  startResult
 
-	ready       chan struct{} // closed when the start has an outcome
-	missing     error         // what a resumed execution could not open at first; written before ready is closed
-	startErr    error         // written before ready is closed
-	interrupted atomic.Bool   // the start was cut short, which says nothing about the domain
-	opened      atomic.Bool   // the start succeeded
-	sinksClosed atomic.Bool   // every connector has said so
-	ending      atomic.Bool
-	ended       chan struct{} // closed when end is through
-	removed     chan struct{} // closed when the engine has forgotten it
+	closing      sync.Once
+	closed       <-chan struct{} // closed when closeErr is final
+	closeErr     error
+	sinkUnclosed atomic.Bool   // a sink may still be writing
+	removed      chan struct{} // closed when the reconciler has let go of the execution
 }
 
-func newExecution(e *Engine, graph *model.Graph, d *registry.Domain) *execution {
-	x := &execution{
-		engine: e, domain: graph.Domain, generation: d.Generation, built: d, tenure: d.Ownership.OwnerEpoch, graph: graph,
-		relays: make(map[ident.Name]*owner.Owner, len(graph.Relays)),
-		ready:  make(chan struct{}), ended: make(chan struct{}), removed: make(chan struct{}),
-	}
+// startResult is the outcome of opening an execution's components. It is zero if the start was
+// interrupted, which says nothing about the domain.
+type startResult struct {
+	opened   bool
+	err      error
+	retrying error // what a resumed execution could not open at the first attempt
+}
+
+func newExecution(e *Engine, shard ident.ShardID, d *registry.Domain) *execution {
+	x := &execution{engine: e, shard: shard, built: d, removed: make(chan struct{})}
 	if e.config.Leased {
 		x.lease = connector.NewLease(vtime.Boot{})
 	}
+	x.clock = e.config.Clocks.Retain(shard.Domain, d.Generation)
 	x.exec = lanes.Recovering(e.config.Lanes, x.panicked)
 	x.alloc = e.budget.Open()
 	x.benches = runtime.NewBenches(x.exec, x.alloc, func(b []byte) { _, _ = rand.Read(b) })
-	x.history = newHistory()
-	x.ctx, x.cancel = context.WithCancel(e.ctx)
-	x.opening, x.stopOpening = context.WithCancel(x.ctx)
+	x.authority, x.abort = context.WithCancel(e.ctx)
+	x.tasks = x.newTaskGroup(x.authority)
+	x.intake = x.newTaskGroup(x.tasks.ctx)
+	x.topology.Store(&topology{graph: &model.Graph{}})
 	return x
 }
 
-// start opens sinks, then sources, in the background. With resume a source that is missing is tried again until it is there.
-func (x *execution) start(resume bool) {
-	x.keepRosters()
-	x.work.Go(func() {
-		defer x.contain()
-		osclock.Every(x.ctx, upkeepEvery, x.upkeep)
+// current returns the topology that runs now.
+func (x *execution) current() *topology { return x.topology.Load() }
+
+// find returns a running component, or nil. x may be nil.
+func (x *execution) find(ref ident.Ref) *component {
+	if x == nil {
+		return nil
+	}
+	return x.current().byRef[ref]
+}
+
+func (x *execution) ended() bool { return x.tasks.ctx.Err() != nil }
+
+// start opens the components in the background. With resume, one that cannot be opened is retried
+// instead of failing the start. No sink is opened before sinksAt.
+func (x *execution) start(resume bool, sinksAt vtime.Boot) {
+	t := x.current()
+	x.tasks.spawn(func(ctx context.Context) { osclock.Every(ctx, upkeepInterval, x.upkeep) })
+	x.started = x.intake.spawn(func(ctx context.Context) {
+		if result := t.open(ctx, resume, deadlineAt(sinksAt)); result.opened || ctx.Err() == nil {
+			x.result = result
+		}
 	})
-	x.openers.Go(func() {
-		defer close(x.ready)
-		defer x.contain()
-		if x.failed() == nil {
-			x.startErr = x.open(resume)
-			x.opened.Store(x.startErr == nil)
-			x.interrupted.Store(x.startErr != nil && x.opening.Err() != nil && x.failed() == nil)
-		}
-	})
 }
 
-func (x *execution) open(resume bool) error {
-	steps := []func() error{
-		func() error { return osclock.WaitUntil(x.opening, x.sinksAt) },
-		func() error { return x.beginEach(resume, hasSink) },
-		func() error { return x.beginEach(resume, hasModule) },
-		func() error { return x.beginEach(resume, hasSource) },
+// open starts the sinks first and the sources last, so that no row waits for a component to open.
+func (t *topology) open(ctx context.Context, resume bool, sinksAt osclock.Deadline) (result startResult) {
+	order := []role{sink, processor, source}
+	if sinksAt.Left() > 0 { // use the wait to load the processors' code
+		order = []role{processor, sink, source}
 	}
-	if x.sinksAt.Left() > 0 { // modules are compiled while a former owner may still write
-		steps[0], steps[1], steps[2] = steps[2], steps[0], steps[1]
-	}
-	for _, step := range steps {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (x *execution) beginEach(resume bool, r role) error {
-	for _, m := range x.components {
-		if m.role() != r {
-			continue
-		}
-		if err := x.begin(resume, string(r), m.Start); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// begin opens one source or sink. What is refused when a running domain resumes is no failed start: it is tried until it is there (Q57).
-func (x *execution) begin(resume bool, what string, start func(context.Context) error) error {
-	err := start(x.opening)
-	if err == nil || !resume || x.opening.Err() != nil {
-		return err
-	}
-	x.missing = errors.Join(x.missing, err)
-	x.engine.config.Log.Warn("a "+what+" is missing and is tried again", "domain", x.domain, "error", err)
-	x.openers.Go(func() {
-		defer x.contain()
-		for wait := resumeFirst; ; wait = min(2*wait, resumeLatest) {
-			if osclock.Wait(x.opening, wait) != nil || start(x.opening) == nil {
-				return
+	for _, r := range order {
+		if r == sink {
+			if err := osclock.WaitUntil(ctx, sinksAt); err != nil {
+				return startResult{err: err}
 			}
 		}
-	})
-	return nil
+		for _, c := range t.withRole(r) {
+			if err := c.open(); err != nil {
+				if !resume || ctx.Err() != nil {
+					return startResult{err: err}
+				}
+				result.retrying = errors.Join(result.retrying, err)
+				c.retryOpen(err)
+			}
+		}
+	}
+	for _, c := range t.components {
+		c.restore()
+	}
+	result.opened = true
+	return result
 }
 
-// upkeep reports waiting rows as alive and releases branches whose TTL is over.
+// startResult returns the outcome of the start, if there is one yet.
+func (x *execution) startResult() (_ startResult, done bool) {
+	select {
+	case <-x.started:
+		return x.result, true
+	default:
+		return startResult{}, false
+	}
+}
+
+// interrupted reports whether the execution was stopped before its start had an outcome.
+func (x *execution) interrupted() bool {
+	result, done := x.startResult()
+	return done && !result.opened && result.err == nil && x.failed() == nil
+}
+
 func (x *execution) upkeep() {
 	if x.lease.Lapsed() {
-		x.revoke("its lease has run out, as no quorum answers in time")
+		x.leaseExpired()
 		return
 	}
-	if err := x.alloc.Err(); err != nil && x.failure.CompareAndSwap(nil, err) {
-		x.engine.config.Log.Error("the domain is stopped because it exceeds the memory budget", "domain", x.domain, "error", err)
-		x.engine.mu.Lock()
-		x.engine.mu.failures[x.domain] = err
-		x.engine.mu.Unlock()
-		x.cancel()
+	if err := x.alloc.Err(); err != nil {
+		x.fail(err, "the domain is stopped because it exceeds the memory budget")
 		return
 	}
-	at := osclock.Mono()
-	now := at.NS()
-	x.sample(at)
-	for _, r := range x.relays {
-		r.Touch(now)
+	now, t := osclock.Mono(), x.current()
+	x.sampleTraffic(now)
+	for _, r := range t.relays {
+		r.Touch(now.NS())
 		r.Scan()
 	}
-	for _, m := range x.components {
-		m.Touch(now)
-		if r, ok := m.component.(reader); ok {
-			r.Node().Scan()
+	for _, c := range t.components {
+		c.op.Touch(now.NS())
+		if n := c.node(); n != nil {
+			n.Scan()
 		}
 	}
 }
 
-// stopIntake ends the source sessions, and the attempts to open more; admitted rows go on.
-func (x *execution) stopIntake(ctx context.Context) {
-	x.stopOpening()
-	x.openers.Wait()
-	var wait sync.WaitGroup
-	for _, i := range x.ingestors() {
-		wait.Go(func() {
-			defer x.contain()
-			if err := i.StopIntake(ctx); err != nil {
-				x.engine.config.Log.Warn("a source did not close in time", "domain", x.domain, "error", err)
-			}
-		})
-	}
-	wait.Wait()
-}
-
-// flush publishes what routes and emitters hold, without waiting for their size or deadline.
-func (x *execution) flush() {
-	for _, m := range x.components {
-		m.Flush()
+func (x *execution) extendLease(until vtime.Boot) {
+	if x.lease != nil {
+		x.lease.Extend(until)
 	}
 }
 
-// end fails what is left and lets go of everything. It is final; a second caller waits for the first. Each step stands
-// alone, so that after a panic every sink and source is still let go of.
-func (x *execution) end(ctx context.Context) {
-	if x.ending.Swap(true) {
-		select {
-		case <-x.ended:
-		case <-ctx.Done():
-		}
-		return
+// revoke stops the sources and sinks from working and interrupts any drain. It does not block.
+func (x *execution) revoke() {
+	x.abort()
+	if x.lease != nil {
+		x.lease.Revoke()
 	}
-	defer close(x.ended)
+}
+
+// closeContext returns a context for closing connectors. It lasts for timeout, but at least for
+// closeTimeout, and ends closeTimeout after the execution loses its authority.
+func (x *execution) closeContext(timeout time.Duration) (context.Context, func()) {
+	ctx, cancel := osclock.WithTimeout(context.Background(), max(timeout, closeTimeout))
+	stop := context.AfterFunc(x.authority, func() {
+		_ = osclock.Wait(ctx, closeTimeout)
+		cancel()
+	})
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// close fails the remaining rows and releases everything but the lanes. It returns the errors of the
+// sinks that did not finish within timeout. It may be called more than once.
+func (x *execution) close(timeout time.Duration) error {
+	ctx, cancel := x.closeContext(timeout)
+	defer cancel()
+	defer x.revoke()
+	x.closing.Do(func() {
+		closed := make(chan struct{})
+		x.closed = closed
+		go func() {
+			defer close(closed)
+			x.closeErr = x.teardown(ctx)
+		}()
+	})
+	// A panic may have left a lock held, in which case the teardown never finishes.
+	if err := receive(ctx, x.closed); err != nil && x.failed() != nil {
+		return err
+	}
+	<-x.closed
+	return x.closeErr
+}
+
+// teardown guards each step separately, so that every connector is closed even after a panic.
+func (x *execution) teardown(ctx context.Context) error {
 	defer x.alloc.Close()
-	x.cancel()
+	x.tasks.cancel()
 	x.stopIntake(ctx)
-	closed := true
-	for _, m := range x.components {
-		if r, ok := m.component.(reader); ok {
-			x.abandon(r.Node())
-		}
-		err := errStopped // stays after a panic
-		if x.guarded(func() { err = m.End(ctx, errStopped) }); err != nil {
-			if m.role() == hasSink {
-				closed = false
-				x.engine.unclosed.Store(true)
-			}
-			x.engine.config.Log.Warn("a "+string(m.role())+" did not close in time", "domain", x.domain, "error", err)
-		}
-	}
-	x.sinksClosed.Store(closed)
-	for _, r := range x.relays {
+	t := x.current()
+	err := x.stopComponents(ctx, t.components)
+	for _, r := range t.relays {
 		x.guarded(r.Close)
 	}
 	x.clock.End()
-	x.work.Wait()
-	x.guarded(x.keepFinalTraffic)
+	x.tasks.stop()
+	x.guarded(x.storeFinalTraffic)
+	return err
 }
 
-// abandon takes a node off its relays and fails the rows that it has.
-func (x *execution) abandon(n *runtime.Node) {
-	defer x.contain()
-	n.Close(errStopped)
-	n.Abandon(errStopped)
+// stopIntake closes the sources and ends all attempts to open components. Rows in flight continue.
+func (x *execution) stopIntake(ctx context.Context) {
+	x.intake.stop()
+	var wg sync.WaitGroup
+	for _, c := range x.current().components {
+		wg.Go(func() { c.stopIntake(ctx) })
+	}
+	wg.Wait()
 }
 
-// setCapacities brings the relays to the capacities of a newer graph.
-func (x *execution) setCapacities(graph *model.Graph) {
-	defer x.contain()
-	for _, plan := range graph.Relays {
-		if r := x.relays[plan.Ref.Name]; r != nil {
-			r.SetCapacity(plan.Capacity)
+// stopComponents stops components and returns the errors of the sinks among them. The sinks stop last
+// and concurrently, because each may need all the time that ctx allows.
+func (x *execution) stopComponents(ctx context.Context, components []*component) error {
+	for _, c := range components {
+		if c.role != sink {
+			_ = c.stop(ctx) // logged; only sinks have effects that outlast the execution
 		}
 	}
+	errs := make([]error, len(components))
+	var wg sync.WaitGroup
+	for i, c := range components {
+		if c.role == sink {
+			wg.Go(func() { errs[i] = c.stop(ctx) })
+		}
+	}
+	wg.Wait()
+	err := errors.Join(errs...)
+	if err != nil {
+		x.sinkUnclosed.Store(true)
+		x.engine.sinkUnclosed.Store(true)
+	}
+	return err
+}
+
+// save calls write to store positions or traffic, and calls durable when this node and the shard's
+// replicas have the result. If the ownership epoch has ended, durable is never called: the execution
+// is about to be revoked, and its sources must not be acknowledged.
+func (x *execution) save(changed state.Selection, write func() state.Ticket, durable func(error)) {
+	replicas := x.engine.config.Standby
+	if replicas == nil {
+		write().Notify(durable)
+		return
+	}
+	replicas.Primary(x.built, x.shard.Shard).Save(changed, write, func(err error) {
+		if !fault.Has(err, fault.StateNotOwner) {
+			durable(err)
+		}
+	})
 }

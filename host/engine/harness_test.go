@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/goleak"
 
+	"github.com/nervix-go/nervix/host/inspect"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/node/connector"
@@ -210,7 +212,7 @@ func (n *node) ask(text string) (string, error) {
 	if len(faults) > 0 {
 		n.t.Fatalf("%s: %v", text, faults)
 	}
-	got, err := n.e.Inspect(context.Background(), n.state, nodetest.Domain, stmt)
+	got, err := inspect.New(n.e).Inspect(context.Background(), n.state, nodetest.Domain, stmt)
 	if got.JSON != nil {
 		return string(got.JSON), err
 	}
@@ -268,7 +270,7 @@ func replace(t *testing.T, text, old, by string) string {
 // install hands a revision over and waits for every domain.
 func install(e *Engine, prev, next *registry.State) error {
 	err := e.Install(context.Background(), prev, next)
-	for _, name := range known(prev, next) {
+	for _, name := range slices.Concat(cmp.Or(prev, next).DomainNames(), next.DomainNames()) {
 		err = cmp.Or(err, e.Installed(context.Background(), name, next.Revision))
 	}
 	return err

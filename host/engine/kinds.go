@@ -3,108 +3,78 @@
 package engine
 
 import (
-	"cmp"
-	"context"
-	"slices"
-
-	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/engine/wasmop"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/node/emitter"
-	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/node/junction"
 	"github.com/nervix-go/nervix/host/node/reingestor"
 	"github.com/nervix-go/nervix/host/node/runtime"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
-	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 )
 
-// kinds says how each row of ast.Kinds is built and described.
-var kinds = map[ident.Kind]kind{
-	ident.KindIngestor: {build: (*execution).newIngestor, describe: inspection.describeIngestor},
-	ident.KindJunction: {build: plain(junction.New), describe: inspection.describeProcessor},
-	ident.KindWASM:     {build: (*execution).newProcessor, describe: inspection.describeGuest},
-	ident.KindEmitter:  {build: (*execution).newEmitter, describe: inspection.describeEmitter},
-
-	ident.KindReingestor: {build: plain(reingestor.New), describe: inspection.describeProcessor},
+// KindConfig configures the kinds of operators that need more than Config provides.
+type KindConfig struct {
+	WASM wasmop.Config
 }
 
+// kind tells the engine how to run the operators of one row of ast.Kinds.
 type kind struct {
-	build    func(*execution, runtime.Setup) (component, error)
-	describe func(inspection, *model.Node, ast.Format) control.Inspection
+	build func(site) (runner, error)
+	// compare returns how a running operator follows a change of its plan.
+	compare func(old, next *model.Graph, ref ident.Ref) action
+	// reconfigure switches a running operator to a new plan. All lanes are stopped during the call.
+	reconfigure func(site)
+	// observe, if set, adds to what DESCRIBE shows for every operator.
+	observe func(inspection, ident.Ref, *describe.Observation)
+	// backend is set if the operators implement operator.Stateful.
+	backend operator.Backend
 }
 
-// plain builds a kind that needs no port of its own.
-func plain[C component](build func(runtime.Setup) C) func(*execution, runtime.Setup) (component, error) {
-	return func(_ *execution, s runtime.Setup) (component, error) { return build(s), nil }
-}
-
-// component is a running node of any kind; runtime.Base is one.
-type component interface {
-	// Start opens what it needs from outside; after an error it may be called again.
-	Start(ctx context.Context) error
-	// Touch reports the rows that it holds as alive.
-	Touch(monoNS int64)
-	// Flush passes on what waits for a size or a deadline.
-	Flush()
-	// Busy says that it has rows. It counts them before the place that they come from lets go.
-	Busy() bool
-	// End fails what is left and closes what Start opened. A reader has been taken off its relays before.
-	End(ctx context.Context, reason error) error
-	Counts() runtime.Counts
-}
-
-// reader is a component with inputs.
-type reader interface{ Node() *runtime.Node }
-
-// placed is a component in its execution.
-type placed struct {
-	component
-	plan *model.Node
-}
-
-// role is what a component has outside the graph, in the words of the log.
-type role string
-
-const (
-	hasSource role = "source"
-	hasModule role = "guest module" // if anything
-	hasSink   role = "sink"
-)
-
-func (m placed) role() role {
-	switch {
-	case len(m.plan.Inputs) == 0:
-		return hasSource
-	case len(m.plan.Routes) == 0:
-		return hasSink
+// newKinds registers the kinds of operators.
+func newKinds(c Config) map[ident.Kind]kind {
+	return map[ident.Kind]kind{
+		ident.KindIngestor:   ingestorKind(),
+		ident.KindJunction:   statelessKind(junction.New),
+		ident.KindReingestor: statelessKind(reingestor.New),
+		ident.KindWASM:       wasmKind(c),
+		ident.KindEmitter:    emitterKind(),
 	}
-	return hasModule
 }
 
-// running finds a component; it is nil if there is no such node, or no execution.
-func running[C component](x *execution, ref ident.Ref) (c C) {
-	if x == nil {
-		return c
+// statelessKind returns a kind of processor that needs nothing beyond runtime.Base.
+func statelessKind[R runner](build func(runtime.Setup) R) kind {
+	return kind{
+		build:       func(s site) (runner, error) { return build(s.setup()), nil },
+		compare:     compareWiring,
+		reconfigure: reconfigureBase,
 	}
-	if i, ok := slices.BinarySearchFunc(x.components, ref, func(m placed, want ident.Ref) int {
-		return cmp.Or(cmp.Compare(m.plan.Ref.Kind, want.Kind), cmp.Compare(m.plan.Ref.Name, want.Name))
-	}); ok {
-		c = x.components[i].component.(C)
-	}
-	return c
 }
 
-// allOf lists the components of one type, in the order of their plans in the graph.
-func allOf[C component](x *execution) (all []C) {
-	for _, m := range x.components {
-		if c, ok := m.component.(C); ok {
-			all = append(all, c)
-		}
+func wasmKind(c Config) kind {
+	backend := wasmop.NewBackend(c.Kinds.WASM, wasmop.Node{
+		ID: c.Node, Store: c.Store, Transient: c.Transient, Standby: c.Standby, Log: c.Log,
+	})
+	return kind{
+		build: func(s site) (runner, error) { return backend.New(s.graph.WASM(s.ref.Name), s.setup(), s.env()) },
+		compare: func(old, next *model.Graph, ref ident.Ref) action {
+			a := compareWiring(old, next, ref)
+			if a == reconfigure && wasmop.NeedsPause(old.WASM(ref.Name), next.WASM(ref.Name)) {
+				return reconfigurePaused
+			}
+			return a
+		},
+		reconfigure: reconfigureBase,
+		backend:     backend,
 	}
-	return all
 }
 
-func (x *execution) ingestors() []*ingestor.Ingestor { return allOf[*ingestor.Ingestor](x) }
-func (x *execution) guests() []*wasmproc.Processor   { return allOf[*wasmproc.Processor](x) }
-func (x *execution) emitters() []*emitter.Emitter    { return allOf[*emitter.Emitter](x) }
+// compareWiring keeps an operator as long as it reads and writes the same relays.
+func compareWiring(old, next *model.Graph, ref ident.Ref) action {
+	if old.Node(ref.Kind, ref.Name).SameWiring(next.Node(ref.Kind, ref.Name)) {
+		return reconfigure
+	}
+	return recreate
+}
+
+func reconfigureBase(s site) { s.op.(interface{ Reconfigure(*model.Node) }).Reconfigure(s.plan) }

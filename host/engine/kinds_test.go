@@ -10,7 +10,7 @@ import (
 
 func TestEveryKindOfTheLanguageRuns(t *testing.T) {
 	for i, k := range ast.Kinds {
-		if row := kinds[k.Kind]; row.build == nil || row.describe == nil {
+		if row := newKinds(Config{Transient: true})[k.Kind]; row.build == nil || row.compare == nil || row.reconfigure == nil {
 			t.Errorf("%s has no line in kinds.go", k)
 		}
 		if i > 0 && ast.Kinds[i-1].Kind >= k.Kind {

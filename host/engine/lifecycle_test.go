@@ -40,7 +40,7 @@ func TestDomainRunsStopsAndResumes(t *testing.T) {
 		n.wantEmitted(item("a", 1), item("a", 2))
 
 		n.stopDomain()
-		if src.Opened() != 0 || n.sink.Opened() != 0 || len(n.e.all()) != 0 {
+		if src.Opened() != 0 || n.sink.Opened() != 0 || len(n.e.executions()) != 0 {
 			n.t.Fatal("a stopped domain keeps something open")
 		}
 		src.Add(item("a", 3))
@@ -128,7 +128,7 @@ func TestDropForgetsPositions(t *testing.T) {
 		n.define(short)
 		n.must(n.startDomain(false))
 		pass(time.Second)
-		key := state.PositionKey{Domain: nodetest.Domain, Ingestor: "probes", Epoch: positionEpoch(n.state.Domains[nodetest.Domain], "probes")}
+		key := state.PositionKey{Domain: nodetest.Domain, Ingestor: "probes", Epoch: positionKey(n.state.Domains[nodetest.Domain], "probes").Epoch}
 		if _, found, err := n.store.GetPosition(key); err != nil || !found {
 			n.t.Fatalf("found %v, %v", found, err)
 		}
@@ -169,7 +169,7 @@ func TestMissingSource(t *testing.T) {
 			n.t.Fatal(err)
 		}
 		n.must(n.apply(&registry.Stop{Domain: nodetest.Domain, Generation: 1}))
-		if n.sink.Opened() != 0 || src.Opened() != 0 || len(n.e.all()) != 0 {
+		if n.sink.Opened() != 0 || src.Opened() != 0 || len(n.e.executions()) != 0 {
 			n.t.Fatal("a failed start left something open")
 		}
 		pass(time.Hour)
@@ -259,13 +259,13 @@ func TestCapacityChangesTheLiveRelay(t *testing.T) {
 			pass(time.Millisecond)
 		}
 		x := n.e.execution(nodetest.Domain)
-		outs := x.relays["outs"]
+		outs := x.current().relays["outs"]
 		if o := outs.Observe(); o.Depth != 2 || o.Waiting != 1 || o.Capacity != 2 {
 			n.t.Fatalf("%+v", o)
 		}
 		n.must(n.apply(n.puts("CREATE RELAY outs SCHEMA reading BRANCHED BY by_bed CAPACITY 4;", true)))
 		pass(time.Millisecond)
-		if n.e.execution(nodetest.Domain) != x || x.relays["outs"] != outs {
+		if n.e.execution(nodetest.Domain) != x || x.current().relays["outs"] != outs {
 			n.t.Fatal("the running relay was replaced")
 		}
 		if o := outs.Observe(); o.Depth != 4 || o.Waiting != 1 || o.Capacity != 4 || !outs.Exists(`{"bed":"a"}`) {
@@ -304,8 +304,8 @@ func TestRowsOnTheirWayAreAlive(t *testing.T) {
 			pass(8 * time.Second)
 		}
 		x := n.e.execution(nodetest.Domain)
-		if x.relays["outs"].Observe().Depth == 0 || n.e.Progress().Moved != 10 {
-			n.t.Fatalf("outs %+v", x.relays["outs"].Observe())
+		if x.current().relays["outs"].Observe().Depth == 0 || n.e.Progress().Moved != 10 {
+			n.t.Fatalf("outs %+v", x.current().relays["outs"].Observe())
 		}
 		pass(time.Minute)
 		if got := src.Rejects(); len(got) != 0 {

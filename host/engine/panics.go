@@ -5,48 +5,56 @@ package engine
 import (
 	"context"
 	"fmt"
+	"maps"
 	"runtime"
 	"runtime/debug"
+	"slices"
 
+	"github.com/nervix-go/nervix/host/engine/lifecycle"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator"
-	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// A panic in the work of a domain ends that domain's execution and nothing else (ADR 0011). Its lanes recover by themselves; every other goroutine
-// that enters an execution defers contain.
+// A panic in the work of a domain ends that domain's execution and nothing else. Lanes recover by
+// themselves; every other goroutine that enters an execution defers contain.
 
-// contain turns a panic of the calling goroutine into the failure of the execution. It must be deferred directly.
+// contain turns a panic of the calling goroutine into a failure of the execution. It must be deferred
+// directly.
 func (x *execution) contain() {
 	if value := recover(); value != nil {
 		x.panicked(value)
 	}
 }
 
-// guarded runs f under contain.
+// guarded calls f under contain.
 func (x *execution) guarded(f func()) {
 	defer x.contain()
 	f()
 }
 
-// panicked fails the execution; it is called on the stack of the panic. From here on no position is stored, because what the counters of
-// acknowledgements say may be wrong. Later panics follow from the first and are not told.
+// panicked fails the execution. It must be called on the panicking stack.
 func (x *execution) panicked(value any) {
-	e := x.engine
-	err := fault.New(fault.DomainPanicked, "engine", ident.Ref{Kind: ident.KindDomain, Name: x.domain}, "stopped by a panic: "+panicText(value), nil)
+	err := fault.New(fault.DomainPanicked, "engine", domainRef(x.shard.Domain), "stopped by a panic: "+panicText(value), nil)
+	x.fail(err, "a bug in Nervix stopped the domain; START redelivers unacknowledged rows; please report this entry",
+		"stack", string(debug.Stack()))
+}
+
+// fail ends the execution and has its domain stopped. Nothing is stored from here on, because the
+// acknowledgement counters may be wrong. Later failures follow from the first and are not logged.
+func (x *execution) fail(err *fault.Error, message string, attrs ...any) {
+	e, domain := x.engine, x.shard.Domain
 	if !x.failure.CompareAndSwap(nil, err) {
 		return
 	}
-	e.config.Log.Error("a defect of Nervix stopped the domain; START reads again what was not acknowledged; please report this entry",
-		"domain", x.domain, "error", err, "stack", string(debug.Stack()))
+	e.config.Log.With("domain", domain, "error", err).Error(message, attrs...)
 	e.mu.Lock()
-	e.mu.failures[x.domain] = err
+	e.mu.failures[domain] = err
 	e.mu.Unlock()
-	x.cancel()
+	x.tasks.cancel()
 }
 
-// panicText leaves out values that may quote a row: errors of parsers do.
+// panicText omits values that may quote a row, as the errors of parsers do.
 func panicText(value any) string {
 	switch v := value.(type) {
 	case runtime.Error:
@@ -58,7 +66,7 @@ func panicText(value any) string {
 	}
 }
 
-// failed is why the execution failed; nil if it did not.
+// failed returns the error that ended the execution, or nil.
 func (x *execution) failed() error {
 	if err := x.failure.Load(); err != nil {
 		return err
@@ -66,52 +74,49 @@ func (x *execution) failed() error {
 	return nil
 }
 
-// supervise owns the lanes of an execution. It ends one that failed and has its domain stopped; the lanes go when the last guest call has returned.
+// supervise owns the lanes of an execution. After a failure it closes the execution and asks the control
+// plane to stop the domain. It stops the lanes when the last call into user code has returned.
 func (x *execution) supervise() {
 	e := x.engine
-	<-x.ctx.Done()
+	<-x.tasks.ctx.Done()
 	if x.failed() != nil {
-		ending, cancel := osclock.WithTimeout(context.Background(), sessionsEnd)
-		_ = within(ending, func() { x.end(ending) }) // the panic may have left a lock held
-		cancel()
+		_ = x.close(closeTimeout) // the reconciler gets the same error
+		epoch := lifecycle.EpochOf(x.built, x.shard.Shard)
 		select {
-		case e.halts <- operator.Halt{Domain: x.domain, Generation: x.generation, OwnerEpoch: x.tenure}:
+		case e.halts <- operator.Halt{Domain: x.shard.Domain, Generation: x.built.Generation, OwnerEpoch: epoch.Since}:
 		case <-x.removed:
 		}
 	}
 	<-x.removed
-	for _, p := range x.guests() {
-		x.guarded(func() { _ = p.End(e.ctx, errStopped) })
+	for _, c := range x.current().components {
+		if c.stateful() != nil {
+			x.guarded(func() { _ = c.op.End(e.ctx, errStopped) })
+		}
 	}
 	_ = x.exec.Close(context.Background())
 }
 
-// Halts tells the generations whose executions failed, each once, for control to stop their domains.
+// Halts delivers each execution that has failed once, so that the control plane stops its domain.
 func (e *Engine) Halts() <-chan operator.Halt { return e.halts }
 
-// Failure says why a panic stopped a domain on this node; nil if none did. It is kept until the next START, in memory.
+// Failure returns the error that stopped a domain on this node, or nil. It is kept in memory until
+// the next START.
 func (e *Engine) Failure(domain ident.Domain) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.mu.failures[domain]
 }
 
-// Failures lists Failure of every domain that has one.
-func (e *Engine) Failures() (all []error) {
+// Failures returns the Failure of every domain that has one.
+func (e *Engine) Failures() []error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, err := range e.mu.failures {
-		all = append(all, err)
-	}
-	return all
+	return slices.Collect(maps.Values(e.mu.failures))
 }
 
-// SinkUnclosed says whether a sink has ever failed to close, so that its output may be unfinished. The log says why.
-func (e *Engine) SinkUnclosed() bool { return e.unclosed.Load() }
-
-// eachSound visits the executions that have not failed, under contain.
-func (e *Engine) eachSound(visit func(*execution)) {
-	for _, x := range e.all() {
+// eachHealthy calls visit, under contain, for each execution that has not failed.
+func (e *Engine) eachHealthy(visit func(*execution)) {
+	for _, x := range e.executions() {
 		if x.failed() == nil {
 			x.guarded(func() { visit(x) })
 		}

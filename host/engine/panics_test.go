@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/node/nodetest"
@@ -40,8 +41,8 @@ func TestAPanicEndsItsDomainOnly(t *testing.T) {
 				task(l)
 			})
 		},
-		"under an ingestor's flush": func(x *execution) { x.relays["ins"].Attach(broken{}, true) },
-		"under a junction's flush":  func(x *execution) { x.relays["outs"].Attach(broken{}, true) },
+		"under an ingestor's flush": func(x *execution) { x.current().relays["ins"].Attach(broken{}, true) },
+		"under a junction's flush":  func(x *execution) { x.current().relays["outs"].Attach(broken{}, true) },
 	} {
 		t.Run(name, func(t *testing.T) { bubble(t, func(n *node) { survive(n, strike) }) })
 	}
@@ -67,7 +68,7 @@ func survive(n *node, strike func(*execution)) {
 		n.t.Fatalf("halt %v, open: %d sources, %d sinks; acknowledged %v, in the other domain %v", halt, src.Opened(), n.sink.Opened(), src.Acks(), other.Acks())
 	}
 	told := n.show("DESCRIBE INGESTOR probes", "stopped by a panic") + n.logs.String()
-	if n.logs.Count("a defect of Nervix", "panics_test.go") != 1 || strings.Contains(told, "secret-payload") {
+	if n.logs.Count("a bug in Nervix", "panics_test.go") != 1 || strings.Contains(told, "secret-payload") {
 		n.t.Errorf("told: %s", told)
 	}
 
@@ -101,7 +102,7 @@ func TestNoPositionMovesAfterAPanic(t *testing.T) {
 		n.must(n.startDomain(false))
 		x := n.e.execution(nodetest.Domain)
 		x.guarded(func() { panic("an invariant") })
-		x.newPositions(x.graph.Ingestors[0].Ref, 1<<20).Save([]byte("file"), nodetest.Position(1), func(error) { n.t.Error("the position was stored") })
+		x.newPositions(positionKey(x.built, "probes")).Save([]byte("file"), nodetest.Position(1), func(error) { n.t.Error("the position was stored") })
 		pass(time.Second)
 	})
 }
@@ -122,15 +123,16 @@ func TestAPanicUnderALookEndsTheDomainOnly(t *testing.T) {
 			n.source("probes")
 			n.define(short)
 			n.must(n.startDomain(false))
-			sound := n.e.execution(nodetest.Domain)
-			put := func(x *execution) {
-				n.e.mu.Lock()
-				defer n.e.mu.Unlock()
-				n.e.mu.executions[x.domain] = x
-			}
-			defer put(sound)
-			put(&execution{engine: n.e, domain: sound.domain, generation: sound.generation, graph: sound.graph, cancel: func() {}, components: []placed{{component: (*ingestor.Ingestor)(nil)}}})
-			if look(n); !fault.Has(n.e.Failure(sound.domain), fault.DomainPanicked) {
+			pass(time.Millisecond)
+			x := n.e.execution(nodetest.Domain)
+			intact := x.current()
+			damaged, probes := *intact, *intact.withRole(source)[0]
+			probes.instance = x.newInstance(probes.plan, x.built)
+			probes.op = (*ingestor.Ingestor)(nil)
+			damaged.components = append([]*component{&probes}, intact.components...)
+			damaged.byRef = map[ident.Ref]*component{probes.ref: &probes}
+			x.topology.Store(&damaged)
+			if look(n); !fault.Has(n.e.Failure(nodetest.Domain), fault.DomainPanicked) {
 				n.t.Errorf("%s did not fail the domain", name)
 			}
 		})

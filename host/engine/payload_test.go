@@ -67,7 +67,7 @@ func TestWhatTravelsOnARelay(t *testing.T) {
 		bad := errors.New("the second row is bad")
 		look := func(b *batch.Batch) {
 			// An Arrow record of the relay's schema.
-			if want := x.graph.Relay("outs").Schema.Arrow(); !b.Record.Schema().Equal(want) || b.Sole().Text != `{"bed":"a"}` {
+			if want := x.current().graph.Relay("outs").Schema.Arrow(); !b.Record.Schema().Equal(want) || b.Sole().Text != `{"bed":"a"}` {
 				t.Errorf("schema %s, branch %s", b.Record.Schema(), b.Sole().Text)
 			}
 			if len(sent) == 0 { // the second row, once more
@@ -102,7 +102,7 @@ func TestWhatTravelsOnARelay(t *testing.T) {
 			sent = nil
 			b.Lineage.FailRows([]uint32{1}, bad)
 		}
-		c := (&tap{look: look}).attach(x.relays["outs"])
+		c := (&tap{look: look}).attach(x.current().relays["outs"])
 		for i := range 3 {
 			c.do(func() { sent = append(sent, time.Now().UnixNano()) })
 			src.Add(item("a", i+1))
@@ -143,7 +143,7 @@ func TestNoObjectExistsForARow(t *testing.T) {
 			n.define(short)
 			n.must(n.apply(n.puts("CREATE RELAY bare SCHEMA reading UNBRANCHED CAPACITY 2;", false)))
 			n.must(n.startDomain(false))
-			relay := n.e.execution(nodetest.Domain).relays["bare"]
+			relay := n.e.execution(nodetest.Domain).current().relays["bare"]
 			seen := 0
 			(&tap{look: func(b *batch.Batch) {
 				for i := range b.Low {

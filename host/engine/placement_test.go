@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/nervix-go/nervix/host/inspect"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -71,13 +72,13 @@ func TestRelayExistsOnItsOwnerOnly(t *testing.T) {
 					t.Errorf("%s exports metric %d of the relay: %v", at.e.NodeName(), metric, !at.owner)
 				}
 			}
-			if x := at.e.execution(nodetest.Domain); (x != nil) != at.owner || x != nil && x.relays["ins"].Observe().Consumers != 1 {
+			if x := at.e.execution(nodetest.Domain); (x != nil) != at.owner || x != nil && x.current().relays["ins"].Observe().Consumers != 1 {
 				t.Errorf("%s: buffer and consumers", at.e.NodeName())
 			}
 			// Both know whose the relay is.
-			expect(t, inspect(t, at.e, n.state, "DESCRIBE RELAY ins"), "owner: "+self.String(), at.buffers)
+			expect(t, describeOn(t, at.e, n.state, "DESCRIBE RELAY ins"), "owner: "+self.String(), at.buffers)
 			exists := map[bool]string{true: "\nexists\n", false: "\ndoes not exist\n"}[at.owner]
-			expect(t, inspect(t, at.e, n.state, "DESCRIBE RELAY ins WHERE (bed = 'a')"), exists)
+			expect(t, describeOn(t, at.e, n.state, "DESCRIBE RELAY ins WHERE (bed = 'a')"), exists)
 		}
 		if src := n.fleet.sources["probes"]; len(src.Plans) != 1 || len(n.sink.Plans) != 1 {
 			t.Errorf("opened %d sources and %d sinks", len(src.Plans), len(n.sink.Plans))
@@ -109,19 +110,19 @@ func TestOwnershipDecidesWhoExecutes(t *testing.T) {
 		pass(time.Second)
 		n.wantEmitted(item("a", 1))
 		n.own(registry.Ownership{Node: 2})
-		if src.Opened() != 0 || n.sink.Opened() != 0 || len(n.e.all()) != 0 {
+		if src.Opened() != 0 || n.sink.Opened() != 0 || len(n.e.executions()) != 0 {
 			t.Fatal("the node goes on with what is another's now")
 		}
 	})
 }
 
-func inspect(t *testing.T, e *Engine, s *registry.State, text string) string {
+func describeOn(t *testing.T, e *Engine, s *registry.State, text string) string {
 	t.Helper()
 	stmt, faults := parse.Statement(text)
 	if len(faults) > 0 {
 		t.Fatal(faults)
 	}
-	got, err := e.Inspect(context.Background(), s, nodetest.Domain, stmt)
+	got, err := inspect.New(e).Inspect(context.Background(), s, nodetest.Domain, stmt)
 	if err != nil {
 		t.Fatal(err)
 	}

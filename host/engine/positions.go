@@ -3,44 +3,39 @@
 package engine
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
+	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// positions is the durable position of one ingestor in the node's store.
+// positions stores the source positions of one ingestor. It implements ingestor.Positions. The
+// ingestor has one write in flight at a time.
+//
+// After a panic nothing is stored and durable is never called, so the source is not acknowledged.
 type positions struct {
+	x        *execution
 	store    *state.Store
 	key      state.PositionKey
 	sequence uint64
-	x        *execution
 }
 
-func (x *execution) newPositions(ingestor ident.Ref, epoch state.Epoch) *positions {
-	return &positions{store: x.engine.config.Store, x: x, key: state.PositionKey{Domain: ingestor.Domain, Ingestor: ingestor.Name, Epoch: epoch}}
+func (x *execution) newPositions(key state.PositionKey) *positions {
+	return &positions{x: x, store: x.engine.config.Store, key: key}
 }
 
-// positionEpoch is the committed life of an ingestor's positions: it begins when the ingestor is created and anew with START AT NOW. It does not
-// depend on what this process saw, so a position outlives no DROP, also when the process died before it could delete it.
-func positionEpoch(d *registry.Domain, ingestor ident.Name) state.Epoch {
+// positionKey returns the key of an ingestor's positions. Its epoch changes when the ingestor is
+// created and with START AT NOW. It depends only on committed state, so a position cannot outlive a
+// DROP even if the process dies before deleting it.
+func positionKey(d *registry.Domain, name ident.Name) state.PositionKey {
 	epoch := d.PositionEpoch
-	if def := d.Definitions.At(registry.Key{Kind: ident.KindIngestor, Name: ingestor}); def != nil {
+	if def := d.Definitions.At(registry.Key{Kind: ident.KindIngestor, Name: name}); def != nil {
 		epoch = max(epoch, uint64(def.Created))
 	}
-	return state.Epoch(epoch)
-}
-
-// AtNoPartition says that an ingestor of a running domain has a position in no partition, so that a node which finds none forgets nothing. Only
-// a node with all state of the domain can know that.
-func (e *Engine) AtNoPartition(d *registry.Domain, ingestor ident.Name) bool {
-	if d.Status != registry.Running || !slices.Contains(d.Holders(), e.config.Node) {
-		return false
-	}
-	stored, err := e.config.Store.GetPartitions(state.PositionKey{Domain: d.Name, Ingestor: ingestor, Epoch: positionEpoch(d, ingestor)})
-	return err == nil && !slices.ContainsFunc(stored, func(p state.Partition) bool { return p.Name != "" }) // one without a name is a note of the source
+	return state.PositionKey{Domain: d.Name, Ingestor: name, Epoch: state.Epoch(epoch)}
 }
 
 // Load implements ingestor.Positions.
@@ -53,10 +48,10 @@ func (p *positions) Load() (identity, position []byte, err error) {
 	return stored.Identity, stored.Bytes, nil
 }
 
-// Save implements ingestor.Positions. The ingestor has one write under way at a time.
+// Save implements ingestor.Positions.
 func (p *positions) Save(identity, position []byte, durable func(error)) {
 	if p.x.failed() != nil {
-		return // never durable, so the source is told nothing either
+		return
 	}
 	p.sequence++
 	p.x.save(state.Selection{Positions: []state.PositionKey{p.key}}, func() state.Ticket {
@@ -64,14 +59,81 @@ func (p *positions) Save(identity, position []byte, durable func(error)) {
 	}, durable)
 }
 
-// positionNumbers reads the numbers of a position: consecutive little-endian int64 values. What follows them is not shown.
-func positionNumbers(position []byte, fields []string) []uint64 {
-	if len(position) < 8*len(fields) {
-		return nil
+// LoadPartitions implements ingestor.Positions.
+func (p *positions) LoadPartitions() (all []connector.Partition, err error) {
+	stored, err := p.store.GetPartitions(p.key)
+	for _, s := range stored {
+		all = append(all, connector.Partition{Number: uint32(s.Instance), Name: s.Name, Identity: s.Identity, Position: s.Bytes})
 	}
-	out := make([]uint64, len(fields))
-	for i := range out {
-		out[i] = binary.LittleEndian.Uint64(position[8*i:])
+	return all, err
+}
+
+// SavePartitions implements ingestor.Positions.
+func (p *positions) SavePartitions(changed []connector.Partition, retired []uint32, durable func(error)) {
+	if p.x.failed() != nil {
+		return
 	}
-	return out
+	put, deleted := make([]state.Partition, len(changed)), make([]state.Instance, len(retired))
+	var touched state.Selection
+	touch := func(number uint32) state.Instance {
+		key := p.key
+		key.Instance = state.Instance(number)
+		touched.Positions = append(touched.Positions, key)
+		return key.Instance
+	}
+	for i, c := range changed {
+		put[i] = state.Partition{Instance: touch(c.Number), Name: c.Name, Identity: c.Identity, Bytes: c.Position}
+	}
+	for i, number := range retired {
+		deleted[i] = touch(number)
+	}
+	p.x.save(touched, func() state.Ticket { return p.store.PutPartitions(p.key, put, deleted) }, durable)
+}
+
+// loadPosition returns the stored position in the newest partition with the given name, or else the
+// position of an unpartitioned source.
+func (e *Engine) loadPosition(key state.PositionKey, partition string) ([]byte, error) {
+	partitions, err := e.config.Store.GetPartitions(key)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range slices.Backward(partitions) {
+		if p.Name != "" && p.Name == partition {
+			return p.Bytes, nil
+		}
+	}
+	stored, _, err := e.config.Store.GetPosition(key)
+	return stored.Bytes, err
+}
+
+// AtNoPartition reports whether an ingestor of a running domain has no position in any partition, so
+// that it loses nothing on a node where it finds none. It returns false on a node that does not hold
+// all state of the domain.
+func (e *Engine) AtNoPartition(d *registry.Domain, name ident.Name) bool {
+	if d.Status != registry.Running || !slices.Contains(d.Holders(), e.config.Node) {
+		return false
+	}
+	stored, err := e.config.Store.GetPartitions(positionKey(d, name))
+	// An entry without a name is the source's own metadata.
+	return err == nil && !slices.ContainsFunc(stored, func(p state.Partition) bool { return p.Name != "" })
+}
+
+// deletePositions deletes what is stored for a dropped domain or its dropped ingestors. now may be nil.
+func (e *Engine) deletePositions(before, now *registry.Domain) {
+	if before.Owner() != e.config.Node { // replication deletes the copies
+		return
+	}
+	if now == nil || now.Created != before.Created {
+		e.config.Store.DeleteDomain(before.Name)
+		return
+	}
+	for key := range sorted.Changed(before.Definitions, now.Definitions) {
+		old := before.Definitions.At(key)
+		if key.Kind != ident.KindIngestor || old == nil {
+			continue
+		}
+		if def := now.Definitions.At(key); def == nil || def.Created != old.Created {
+			e.config.Store.DeletePositions(before.Name, key.Name)
+		}
+	}
 }

@@ -13,15 +13,14 @@ import (
 
 	"github.com/nervix-go/nervix/host/branch"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/relay/owner"
-	"github.com/nervix-go/nervix/host/timekeeper"
 )
 
 // three is one relay, all, that two ingestors and a junction write; a branch of it holds two instances.
@@ -41,7 +40,7 @@ func TestOwnerCountsBranchesOfAllProducers(t *testing.T) {
 		sources := map[string]*nodetest.Source{"one": n.source("one"), "two": n.source("two"), "third": n.source("third")}
 		n.define(three)
 		n.must(n.startDomain(false))
-		all := n.e.execution(nodetest.Domain).relays["all"]
+		all := n.e.execution(nodetest.Domain).current().relays["all"]
 		send := func(producer, bed string) {
 			t.Helper()
 			sources[producer].Add(item(bed, 1))
@@ -117,15 +116,14 @@ func TestScansArePhysicalAndTTLIsDomainTime(t *testing.T) {
 	for _, rate := range []struct{ mul, div time.Duration }{{1, 4}, {1, 1}, {8, 1}, {1000, 1}} {
 		bubble(t, func(n *node) {
 			began := time.Now()
-			x := newExecution(n.e, &model.Graph{Domain: nodetest.Domain}, &registry.Domain{Generation: 1})
-			x.clock = timekeeper.Unpaced(nodetest.Domain, 1)
+			x := newExecution(n.e, ident.ShardID{Domain: nodetest.Domain}, &registry.Domain{Generation: 1})
 			domain := func(physical time.Duration) time.Duration { return physical * rate.mul / rate.div }
 			relay := owner.New(owner.Config{Capacity: 1, TTL: ttl, Now: func() (vtime.Logical, bool) {
 				return vtime.LogicalFromNS(int64(domain(time.Since(began)))), true
 			}})
-			x.relays["r"] = relay
-			x.start(false)
-			defer x.end(t.Context())
+			x.publish(&topology{relays: map[ident.Name]*owner.Owner{"r": relay}}, nil, nil)
+			x.start(false, vtime.Boot{})
+			defer x.close(0)
 			boundary := ttl * rate.div / rate.mul
 			for i, after := range []time.Duration{0, 1, 49 * time.Millisecond, 100*time.Millisecond - 1, 100*time.Millisecond - boundary%scanTick} {
 				pass(firstScan(time.Since(began)+1) - time.Since(began) + after)
@@ -157,7 +155,7 @@ func TestBranchIsReleasedByTheFirstScan(t *testing.T) {
 		n.define(short)
 		pass(1234567 * time.Nanosecond)
 		n.must(n.startDomain(false))
-		began, ins := time.Now(), n.e.execution(nodetest.Domain).relays["ins"]
+		began, ins := time.Now(), n.e.execution(nodetest.Domain).current().relays["ins"]
 		for _, after := range []time.Duration{0, 37 * time.Millisecond, scanTick - 2*runtime.ImmediateWindow} {
 			pass(firstScan(time.Since(began)+1) - time.Since(began) + after)
 			src.Add(item("a", 1))

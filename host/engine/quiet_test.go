@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/node/emitter"
+	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 )
 
@@ -115,14 +117,14 @@ func TestQuietIsExact(t *testing.T) {
 			sent++
 			src.Add(item(string(rune('a'+r.IntN(5))), int(sent)))
 		}
-		for x.ingestors()[0].Observe().Read < sent {
+		for x.current().withRole(source)[0].op.(*ingestor.Ingestor).Observe().Read < sent {
 			runtime.Gosched()
 		}
-		x.flush() // the ingestor's window is 100 µs
-		for !x.quiet() {
+		x.current().flush() // the ingestor's window is 100 µs
+		for !x.current().empty() {
 			runtime.Gosched()
 		}
-		if got := x.emitters()[0].Observe().Emitted; got != sent {
+		if got := x.current().withRole(sink)[0].op.(*emitter.Emitter).Observe().Emitted; got != sent {
 			t.Fatalf("quiet with %d of %d rows at the sink", got, sent)
 		}
 	}

@@ -6,110 +6,104 @@ import (
 	"context"
 	"errors"
 
+	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/engine/lifecycle"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Release brings a domain to rest for its committed Successor: admitted rows are settled, guests flushed, positions and checkpoints replicated,
-// sources and sinks closed. The caller then proposes the release. Because it cannot always know what became of that, the domain stands still until
-// a revision shows another tenure or successor. After an error, such as the end of ctx, the domain runs on. Release may be repeated.
-func (e *Engine) Release(ctx context.Context, domain ident.Domain, since ident.Revision) error {
-	r := release{engine: e}
-	refuse := func(why string, cause error) error {
-		return fault.New(fault.DomainBusy, "engine.Release", ident.Ref{Kind: ident.KindDomain, Name: domain}, why, cause)
+var errMoveCancelled = errors.New("the move was cancelled")
+
+// Release stops a shard for a planned move to its committed successor. since is the revision that
+// began this node's ownership epoch. The steps are:
+//
+//  1. Hold the sources and drain. The sources stay open, so that giving up costs nothing.
+//  2. Snapshot the stateful operators.
+//  3. Stop the execution, which closes sources and sinks.
+//  4. Wait until the replicas have all state and no earlier writer can still be active.
+//
+// The caller then proposes the move. Because it cannot always learn the outcome, the shard stays
+// stopped until a revision shows another epoch or successor. After an error the shard keeps running.
+// Release may be repeated.
+func (e *Engine) Release(ctx context.Context, shard ident.ShardID, since ident.Revision) error {
+	reject := func(why string, cause error) error {
+		return fault.New(fault.DomainBusy, "engine.Release", domainRef(shard.Domain), why, cause)
 	}
-	if err := e.await(ctx, func() bool { return r.findLocked(domain, since) }); err != nil {
-		return refuse("it has no successor, or its state is still being prepared", err)
+	var r *reconciler
+	var d *registry.Domain
+	err := e.await(ctx, func() bool {
+		r = e.mu.shards[shard]
+		if r == nil || r.machine.Role() == lifecycle.Unowned || r.machine.Epoch().Since != since {
+			r = nil
+			return e.mu.revision > since // otherwise the epoch may be yet to come
+		}
+		d = r.machine.Domain()
+		return r.machine.Role() >= lifecycle.Owner && d.Shard(shard.Shard).Successor != 0
+	})
+	if err != nil {
+		return reject("it has no successor, or its state is still being prepared", err)
 	}
-	if r.tenure == nil {
-		return errNotRunning(domain)
+	if r == nil {
+		return errNotRunning(shard.Domain)
 	}
 	select {
-	case r.tenure.turn <- struct{}{}:
-		defer func() { <-r.tenure.turn }()
+	case r.releasing <- struct{}{}:
+		defer func() { <-r.releasing }()
 	case <-ctx.Done():
-		return refuse("another move is under way", context.Cause(ctx))
+		return reject("another move is in progress", context.Cause(ctx))
 	}
-	// Sources stay open until all has settled, so that giving up costs nothing.
-	if x := e.execution(domain); x != nil {
-		x.hold(true)
-		defer x.hold(false)
-		if !x.settle(ctx) && x.ctx.Err() == nil {
-			return refuse("it stays where it runs, because its rows did not settle: "+x.outstanding(), context.Cause(ctx))
+
+	e.mu.Lock()
+	x := r.execution
+	e.mu.Unlock()
+	if x != nil {
+		for _, c := range x.current().withRole(source) {
+			defer c.hold(describe.QuiesceHandoff)()
 		}
-		x.flushRosters(ctx)
+		if !x.settle(ctx) && !x.ended() {
+			return reject("it was not moved, because its rows did not drain: "+x.outstanding(), context.Cause(ctx))
+		}
+		for _, c := range x.current().components {
+			if s := c.stateful(); s != nil && !x.ended() {
+				s.Snapshot(ctx)
+			}
+		}
 	}
-	if err := r.letGo(ctx); err != nil {
-		return refuse("it stays where it runs: closing its sinks and waiting for its replicas was not finished", err)
+	if err := r.release(ctx, d); err != nil {
+		return reject("it was not moved, because its sinks did not close or its replicas did not catch up", err)
 	}
 	return nil
 }
 
-// release is one call of Release.
-type release struct {
-	engine *Engine
-	seat   *seat
-	tenure *tenure
-	domain *registry.Domain
-}
+// release performs steps 3 and 4 of Release for the move that d shows.
+func (r *reconciler) release(ctx context.Context, d *registry.Domain) error {
+	e, epoch, successor := r.engine, lifecycle.EpochOf(d, r.shard.Shard), d.Shard(r.shard.Shard).Successor
+	cancelled := func() bool { return r.machine.Epoch() != epoch || r.machine.ReleasedTo() != successor }
+	var first bool
+	r.event(func(m *lifecycle.Machine) { first = m.Release(epoch, successor) })
 
-// findLocked says whether the move can begin, or never will: then there is no tenure.
-func (r *release) findLocked(domain ident.Domain, since ident.Revision) bool {
-	s := r.engine.mu.seats[domain]
-	if s == nil || s.tenure == nil || s.committed.Ownership.OwnerEpoch != since {
-		r.tenure = nil
-		return r.engine.mu.handed > since
-	}
-	r.seat, r.tenure, r.domain = s, s.tenure, s.committed
-	return s.tenure.prepared && s.committed.Ownership.Successor != 0
-}
-
-// letGo has the seat end the execution and begin no other, and waits until nobody can write any more.
-func (r *release) letGo(ctx context.Context) error {
-	e, s, t, successor := r.engine, r.seat, r.tenure, r.domain.Ownership.Successor
-	e.mu.Lock()
-	repeated := t.releasedTo == successor
-	if s.tenure == t && s.committed.Ownership.Successor == successor {
-		t.releasedTo = successor
-	}
-	e.mu.Unlock()
-	s.poke()
-
-	var silentAt osclock.Deadline
-	calledOff := func() bool { return s.tenure != t || t.releasedTo != successor }
-	err := e.await(ctx, func() bool {
-		silentAt = t.silentAt
-		return calledOff() || !s.stepping && e.mu.executions[s.name] == nil
+	var quietAt vtime.Boot
+	err := e.await(ctx, func() (stopped bool) {
+		quietAt, stopped = r.machine.Quiet()
+		return stopped || cancelled()
 	})
 	if err == nil && e.config.Replicated != nil {
-		err = e.config.Replicated(ctx, r.domain)
+		err = e.config.Replicated(ctx, d, r.shard.Shard)
 	}
 	if err == nil {
-		err = osclock.WaitUntil(ctx, silentAt)
+		err = osclock.WaitUntil(ctx, deadlineAt(quietAt))
 	}
-
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if calledOff() {
-		return errCalledOff
-	}
-	if err != nil && !repeated { // else the release may be proposed already
-		t.releasedTo = 0
-		s.poke()
-	}
+	r.event(func(m *lifecycle.Machine) {
+		if cancelled() {
+			err = errMoveCancelled
+		} else if err != nil && first { // after an earlier call, the move may already be proposed
+			m.CancelRelease()
+		}
+	})
 	return err
 }
 
-var errCalledOff = errors.New("the move was called off")
-
-// hold keeps all ingestors from taking payloads up, or lets them.
-func (x *execution) hold(on bool) {
-	defer x.contain()
-	for _, i := range x.ingestors() {
-		if x.ctx.Err() == nil {
-			i.Hold(on)
-		}
-	}
-}
+func deadlineAt(t vtime.Boot) osclock.Deadline { return osclock.After(max(0, t.Sub(osclock.Boot()))) }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/nervix-go/nervix/host/node/ingestor"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
@@ -40,11 +41,11 @@ func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 			src.Add("?") // and one that failed
 			pass(time.Second)
 			x := n.e.execution(nodetest.Domain)
-			if o := x.ingestors()[0].Observe(); o.Unresolved < min(rows+1, 7) || len(src.Acks()) != 0 {
+			if o := x.current().withRole(source)[0].op.(*ingestor.Ingestor).Observe(); o.Unresolved < min(rows+1, 7) || len(src.Acks()) != 0 {
 				t.Fatalf("%d rows are unresolved, acknowledged %v", o.Unresolved, src.Acks())
 			}
-			if rows > 20 && (x.relays["ins"].Observe().Depth != 2 || x.relays["ins"].Observe().Waiting == 0 || x.relays["outs"].Observe().Depth != 2) {
-				t.Fatalf("%+v\n%+v", x.relays["ins"].Observe(), x.relays["outs"].Observe())
+			if rows > 20 && (x.current().relays["ins"].Observe().Depth != 2 || x.current().relays["ins"].Observe().Waiting == 0 || x.current().relays["outs"].Observe().Depth != 2) {
+				t.Fatalf("%+v\n%+v", x.current().relays["ins"].Observe(), x.current().relays["outs"].Observe())
 			}
 			if !bytes.Equal(stored.EncodeSnapshot(n.state), replicated) {
 				t.Error("rows changed the replicated state")

@@ -3,130 +3,229 @@
 package engine
 
 import (
+	"slices"
+	"sync"
+	"time"
+
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe"
-	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/relay/owner"
 	"github.com/nervix-go/nervix/host/state"
+	"github.com/nervix-go/nervix/host/timekeeper"
 )
 
-// keepEvery is how often the traffic of a domain is stored while it changes, in samples.
-const keepEvery = 5
+const (
+	upkeepsPerSample = 10 // rates and buffer depths are sampled once a second
+	samplesPerStore  = 5  // and stored every five seconds while they change
+)
 
-// edgeTraffic is the past of one edge, over all executions of its node.
-type edgeTraffic struct {
-	name state.Edge
-	// before counts the rows of earlier executions, rows those of this one at the last sample.
-	before, rows uint64
-	// The rates are by a second of physical and a second of domain time.
+// traffic is the recent history of an execution, for DESCRIBE. It samples counters that the data
+// path maintains anyway.
+type traffic struct {
+	// mu guards the fields below and all edges. While it is held, the Counts of each operator in the
+	// current topology correspond to the inputs and routes of its plan.
+	mu        sync.Mutex
+	upkeeps   int
+	sampledAt vtime.Mono
+	domainAt  vtime.Logical
+	storesDue int // one for the latest rows, and one for the rates after traffic has ceased
+	depths    map[ident.Name]*observe.Window[owner.Depths]
+}
+
+// edge is the history of one input or route, across executions and changes of its operator.
+type edge struct {
+	name   state.Edge
+	stored uint64 // rows of earlier executions
+	rows   uint64 // rows of this execution when it was last counted
+	offset uint64 // rows minus the operator's counter, which restarts when the operator is replaced
+	// wall and domain are the rates per second of physical time and of domain time.
 	wall, domain observe.Rate
 }
 
-// recall gives every edge of a graph, with what the store has of it. A node that was created anew begins at 0.
-func (e *Engine) recall(graph *model.Graph, d *registry.Domain) map[edgeKey]*edgeTraffic {
+func (e *Engine) storedTraffic(shard ident.ShardID) map[state.Edge]state.Traffic {
 	stored := make(map[state.Edge]state.Traffic)
-	for _, t := range e.config.Store.GetTraffic(ident.ShardID{Domain: d.Name}) {
+	for _, t := range e.config.Store.GetTraffic(shard) {
 		stored[t.Edge] = t
 	}
-	edges := make(map[edgeKey]*edgeTraffic)
-	eachEdge(graph, func(key edgeKey, relay *model.Relay) {
-		name := state.Edge{Kind: ident.Name(key.ref.Kind.String()), Node: key.ref.Name, Relay: relay.Ref.Name, Out: key.out, Index: uint32(key.i)}
-		name.Created = uint64(d.Definitions.At(registry.Key{Kind: key.ref.Kind, Name: key.ref.Name}).Created)
+	return stored
+}
+
+// loadEdges returns the edges of an operator with their stored history. An operator that was dropped
+// and created again starts at zero.
+func loadEdges(plan *model.Node, created ident.Revision, stored map[state.Edge]state.Traffic) (received, sent []*edge) {
+	load := func(relay *model.Relay, out bool, index int) *edge {
+		name := state.Edge{
+			Kind: ident.Name(plan.Ref.Kind.String()), Node: plan.Ref.Name, Created: uint64(created),
+			Relay: relay.Ref.Name, Out: out, Index: uint32(index),
+		}
 		t := stored[name]
-		edges[key] = &edgeTraffic{name: name, before: t.Total, wall: resumed(t.Wall), domain: resumed(t.Domain)}
-	})
-	return edges
-}
-
-func eachEdge(graph *model.Graph, visit func(edgeKey, *model.Relay)) {
-	for _, plan := range graph.Nodes {
-		for i, in := range plan.Inputs {
-			visit(edgeKey{plan.Ref, false, i}, in.Relay)
-		}
-		for i, r := range plan.Routes {
-			visit(edgeKey{plan.Ref, true, i}, r.Relay)
-		}
+		return &edge{name: name, stored: t.Total, wall: loadRate(t.Wall), domain: loadRate(t.Domain)}
 	}
+	for i, in := range plan.Inputs {
+		received = append(received, load(in.Relay, false, i))
+	}
+	for i, r := range plan.Routes {
+		sent = append(sent, load(r.Relay, true, i))
+	}
+	return received, sent
 }
 
-func resumed(r state.Rates) observe.Rate {
+func loadRate(r state.Rates) observe.Rate {
 	if !r.Measured {
 		return observe.Rate{}
 	}
 	return observe.ResumeRate(r.Now, r.Over1m, r.Over15m)
 }
 
-func storedRates(r *observe.Rate) (s state.Rates) {
+func storedRate(r *observe.Rate) (s state.Rates) {
 	s.Now, s.Over1m, s.Over15m, s.Measured = r.Rates()
 	return s
 }
 
-// keepTrafficLocked stores the last sample. Nobody waits for it: no acknowledgement depends on it.
-func (x *execution) keepTrafficLocked() {
+// eachEdge calls visit with each edge and the operator's counter for it. traffic.mu must be held.
+func (c *component) eachEdge(visit func(e *edge, counter uint64)) {
+	counts := c.op.Counts()
+	for i, e := range c.received {
+		visit(e, counts.Received[i].Rows)
+	}
+	for i, e := range c.sent {
+		visit(e, counts.Sent[i].Rows)
+	}
+}
+
+// publish reconfigures operators by calling updates, and makes next the current topology. An edge
+// keeps its history as long as it connects the same operator and relay. The lanes must not be running.
+func (x *execution) publish(next *topology, stored map[state.Edge]state.Traffic, updates []func()) {
+	h := &x.traffic
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	endpoints := func(name state.Edge) state.Edge {
+		name.Index = 0
+		return name
+	}
+	previous := make(map[state.Edge][]*edge)
+	for _, c := range x.current().components {
+		c.eachEdge(func(e *edge, counter uint64) {
+			e.rows, h.storesDue = e.offset+counter, 2
+			previous[endpoints(e.name)] = append(previous[endpoints(e.name)], e)
+		})
+	}
+	for _, update := range updates {
+		update()
+	}
+	for _, c := range next.components {
+		c.received, c.sent = loadEdges(c.plan, c.created, stored)
+		c.eachEdge(func(e *edge, counter uint64) {
+			if name, old := e.name, previous[endpoints(e.name)]; len(old) > 0 {
+				*e, previous[endpoints(name)] = *old[0], old[1:]
+				e.name = name
+			}
+			e.offset = e.rows - counter
+		})
+	}
+	depths := make(map[ident.Name]*observe.Window[owner.Depths], len(next.relays))
+	for name := range next.relays {
+		if depths[name] = h.depths[name]; depths[name] == nil {
+			depths[name] = &observe.Window[owner.Depths]{}
+		}
+	}
+	h.depths = depths
+	x.topology.Store(next)
+}
+
+// sampleTraffic is called at every upkeep.
+func (x *execution) sampleTraffic(now vtime.Mono) {
+	h := &x.traffic
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.upkeeps++; h.upkeeps%upkeepsPerSample != 1 {
+		return
+	}
+	for name, r := range x.current().relays {
+		h.depths[name].Sample(r.Observe().Depths, now)
+	}
+	x.sampleEdgesLocked(h.advanceLocked(now, x.clock))
+	if h.storesDue > 0 && h.upkeeps/upkeepsPerSample%samplesPerStore == 1 {
+		h.storesDue--
+		x.storeTrafficLocked()
+	}
+}
+
+// advanceLocked returns the physical and the domain time since the previous sample. Domain time does
+// not advance while its clock cannot be read.
+func (h *traffic) advanceLocked(at vtime.Mono, domainClock *timekeeper.Handle) (wall, domain time.Duration) {
+	now, ok := domainClock.Now()
+	if h.upkeeps > 1 {
+		wall = at.Sub(h.sampledAt)
+		if d, err := now.Sub(h.domainAt); ok && err == nil {
+			domain = d
+		}
+	}
+	h.sampledAt = at
+	if ok {
+		h.domainAt = now
+	}
+	return wall, domain
+}
+
+func (x *execution) sampleEdgesLocked(wall, domain time.Duration) {
+	for _, c := range x.current().components {
+		c.eachEdge(func(e *edge, counter uint64) {
+			if rows := e.offset + counter; rows != e.rows {
+				e.rows, x.traffic.storesDue = rows, 2
+			}
+			e.wall.Sample(e.rows, wall)
+			e.domain.Sample(e.rows, domain)
+		})
+	}
+}
+
+// storeTrafficLocked stores the last sample without waiting, since no acknowledgement depends on it.
+func (x *execution) storeTrafficLocked() {
 	if x.engine.config.Transient || x.failed() != nil {
 		return
 	}
-	all := make([]state.Traffic, 0, len(x.history.edges))
-	for _, t := range x.history.edges {
-		all = append(all, state.Traffic{Edge: t.name, Total: t.before + t.rows, Wall: storedRates(&t.wall), Domain: storedRates(&t.domain)})
+	var all []state.Traffic
+	for _, c := range x.current().components {
+		for _, e := range slices.Concat(c.received, c.sent) {
+			all = append(all, state.Traffic{Edge: e.name, Total: e.stored + e.rows, Wall: storedRate(&e.wall), Domain: storedRate(&e.domain)})
+		}
 	}
-	x.save(state.Selection{Traffic: true}, func() state.Ticket { return x.engine.config.Store.PutTraffic(ident.ShardID{Domain: x.domain}, all) }, func(error) {})
+	x.save(state.Selection{Traffic: true}, func() state.Ticket { return x.engine.config.Store.PutTraffic(x.shard, all) }, func(error) {})
 }
 
-// keepFinalTraffic stores the totals of an execution that has ended, with the rates of its last sample.
-func (x *execution) keepFinalTraffic() {
-	if x.failed() != nil {
-		return // the panic may have left a lock held
+// storeFinalTraffic stores the totals of an execution that has ended, with the last sampled rates.
+func (x *execution) storeFinalTraffic() {
+	if x.failed() != nil || x.started == nil { // a panic may have left a lock held
+		return
 	}
-	x.history.mu.Lock()
-	defer x.history.mu.Unlock()
+	x.traffic.mu.Lock()
+	defer x.traffic.mu.Unlock()
 	x.sampleEdgesLocked(0, 0)
-	x.keepTrafficLocked()
+	x.storeTrafficLocked()
 }
 
-// observation describes the edge when the running execution has counted this many rows.
-func (t *edgeTraffic) observation(node string, rows uint64) describe.EdgeObservation {
-	o := describe.EdgeObservation{Relay: string(t.name.Relay), Node: node, Total: t.before + rows}
-	if now, m1, m15, ok := t.wall.Rates(); ok {
-		o.Rates.Wall, o.Rates.Wall1m, o.Rates.Wall15m = &now, &m1, &m15
-	}
-	if now, m1, m15, ok := t.domain.Rates(); ok {
-		o.Rates.Domain, o.Rates.Domain1m, o.Rates.Domain15m = &now, &m1, &m15
-	}
-	return o
-}
-
-// edges describes the inputs and routes of a node, whether it runs or not.
-func (in inspection) edges(plan *model.Node) (received, sent []describe.EdgeObservation) {
-	node := running[component](in.x, plan.Ref)
-	if node == nil {
-		return in.e.PastEdges(in.graph, in.d, plan.Ref)
-	}
-	c, h := node.Counts(), in.x.history
+// percentiles describes how full a relay was at each admission in the last one and fifteen minutes.
+func (h *traffic) percentiles(relay ident.Name, current owner.Depths) (p describe.Percentiles) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for i := range plan.Inputs {
-		received = append(received, h.edges[edgeKey{plan.Ref, false, i}].observation(in.e.NodeName(), c.Received[i].Rows))
+	w, now := h.depths[relay], osclock.Mono()
+	if w == nil {
+		return p
 	}
-	for i := range plan.Routes {
-		sent = append(sent, h.edges[edgeKey{plan.Ref, true, i}].observation(in.e.NodeName(), c.Sent[i].Rows))
-	}
-	return received, sent
-}
-
-// PastEdges describes the edges of a node that does not run; none if no row ever passed it.
-func (e *Engine) PastEdges(graph *model.Graph, d *registry.Domain, ref ident.Ref) (received, sent []describe.EdgeObservation) {
-	edges, used := e.recall(graph, d), false
-	side := func(out bool) (all []describe.EdgeObservation) {
-		for key := (edgeKey{ref, out, 0}); edges[key] != nil; key.i++ {
-			all = append(all, edges[key].observation(e.NodeName(), 0))
-			used = used || edges[key].before > 0
+	over := func(span time.Duration) (p50, p90, p99 *float64) {
+		before, ok := w.Since(span, now)
+		part := current.Since(before)
+		if !ok || part.Count == 0 {
+			return nil, nil, nil
 		}
-		return all
+		return new(float64(part.Quantile(0.5))), new(float64(part.Quantile(0.9))), new(float64(part.Quantile(0.99)))
 	}
-	if received, sent = side(false), side(true); !used {
-		return nil, nil
-	}
-	return received, sent
+	p.P50Of1m, p.P90Of1m, p.P99Of1m = over(time.Minute)
+	p.P50Of15m, p.P90Of15m, p.P99Of15m = over(15 * time.Minute)
+	return p
 }

@@ -3,83 +3,249 @@
 package engine
 
 import (
-	"github.com/nervix-go/nervix/host/budget"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/node/emitter"
-	"github.com/nervix-go/nervix/host/node/ingestor"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/node/runtime"
+	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/relay/owner"
-	"github.com/nervix-go/nervix/host/timekeeper"
 )
 
-// wire builds the graph of the generation in which a domain runs, in the order in which a record passes it. docs/internals/record-path.md has a row for each hop.
-//
-//	source process -> ingestor -> relay -> processor -> relay -> ... -> emitter -> sink process
-//
-// Nothing flows yet: start opens the sinks first and the sources last. After an error the caller ends what there is.
-func (e *Engine) wire(graph *model.Graph, d *registry.Domain) (x *execution, _ error) {
-	x = newExecution(e, graph, d)
+// openWait is how long a change waits for its new operators to open. They keep trying afterwards.
+const openWait = 5 * time.Second
+
+// build creates the first topology. Nothing flows until start. A panic is not returned as an error,
+// because it must stop the domain instead of being retried.
+func (x *execution) build() error {
 	defer x.contain()
-
-	// 1. The clock handle that every unit of work of this generation reads.
-	x.clock = e.config.Clocks.Retain(graph.Domain, d.Generation)
-	x.history.edges = e.recall(graph, d)
-
-	// 2. Relays: each has one owner with one buffer. They come first because every hop ends in one.
-	for _, plan := range graph.Relays {
-		x.relays[plan.Ref.Name] = newOwner(plan, x.clock, x.alloc)
+	graph, err := x.engine.Graph(x.built)
+	if err != nil {
+		return err
 	}
+	_, err = x.wire(x.diff(x.built, graph), x.built)
+	return err
+}
 
-	// 3. Nodes, each with its place at the relays that it reads.
-	for _, plan := range graph.Nodes {
-		setup := runtime.Setup{Plan: plan, Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: e.config.Log}
-		for _, r := range plan.Routes {
-			setup.Targets = append(setup.Targets, runtime.Targets{Relay: x.target(r.Relay), Error: x.target(r.Policy.Relay)})
-		}
-		c, err := kinds[plan.Ref.Kind].build(x, setup)
+// install makes the running graph equal to a committed revision:
+//
+//  1. Drain the operators that need it, unless Quiesce has done so for this very change.
+//  2. Stop the operators that are removed or replaced.
+//  3. Call stopped, which may delete their state.
+//  4. Build the new operators and switch to the new topology.
+//  5. Open the new operators.
+//
+// After an error the execution must be stopped.
+func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
+	err = errStopped // remains after a panic
+	defer x.contain()
+	t := x.current()
+	change := &diff{from: t, to: t.graph}
+	if d.Model != t.domain.Model {
+		graph, err := x.engine.Graph(d)
 		if err != nil {
-			return x, err
+			return err
 		}
-		for i, in := range plan.Inputs {
-			input := c.(reader).Node().Input(i)
-			input.Connect(x.relays[in.Relay.Ref.Name].Attach(input, plan.Attached))
+		change = x.diff(d, graph)
+	}
+	var surviving []operator.Stateful
+	for _, c := range t.components {
+		if s := c.stateful(); s != nil && !change.actions[c.ref].stops() {
+			if !s.CanInstall(d, change.to) {
+				return fmt.Errorf("%s is not paused", c.ref)
+			}
+			surviving = append(surviving, s)
 		}
-		x.components = append(x.components, placed{c, plan})
 	}
-	return x, nil
-}
-
-func (x *execution) newIngestor(s runtime.Setup) (component, error) {
-	ref := s.Plan.Ref
-	return ingestor.New(ingestor.Config{
-		Plan: x.graph.Ingestor(ref.Name), Targets: s.Targets, Sources: x.engine.config.Sources, Lease: x.lease,
-		Positions: x.newPositions(ref, positionEpoch(x.built, ref.Name)),
-		Clock:     x.clock, Lanes: s.Lanes, Benches: s.Benches, Alloc: s.Alloc, Log: s.Log,
-	}), nil
-}
-
-func (x *execution) newEmitter(s runtime.Setup) (component, error) {
-	plan := x.graph.Emitter(s.Plan.Ref.Name)
-	return emitter.New(emitter.Config{
-		Plan: plan, Error: x.target(plan.Policy.Relay), Sinks: x.engine.config.Sinks, Lease: x.lease,
-		Clock: s.Clock, Lanes: s.Lanes, Benches: s.Benches, Alloc: s.Alloc, Log: s.Log,
-	}), nil
-}
-
-// newOwner builds a relay from its plan.
-func newOwner(plan *model.Relay, clock *timekeeper.Handle, account *budget.Account) *owner.Owner {
-	c := owner.Config{Ref: plan.Ref, Capacity: plan.Capacity, Now: clock.Now, Tight: account.Tight, Keys: account.RelayKeys(plan.Ref)}
-	if plan.Branch != nil {
-		c.TTL, c.MaxInstances = plan.Branch.TTL, plan.Branch.MaxInstances
+	if (change.has(action.drains) || change.has(action.starts)) && !change.equal(x.quiesced.Load()) {
+		ctx, cancel := osclock.WithTimeout(x.tasks.ctx, stopDrain)
+		defer cancel()
+		p := &pause{x: x, diff: change}
+		if err := p.engage(ctx); err != nil {
+			return err
+		}
+		defer p.resume()
 	}
-	return owner.New(c)
+	x.stopDrained(change.components(action.stops))
+	stopped()
+	for _, s := range surviving {
+		s.Install(d, change.to)
+	}
+	if change.to == t.graph {
+		return nil
+	}
+	added, wireErr := x.wire(change, d)
+	x.openAdded(added)
+	return wireErr
 }
 
-// target gives the relay as somewhere to publish; nil for no relay.
-func (x *execution) target(relay *model.Relay) runtime.Target {
+func (x *execution) stopDrained(components []*component) {
+	if len(components) == 0 {
+		return
+	}
+	ctx, cancel := x.closeContext(x.engine.config.DrainTimeout)
+	defer cancel()
+	for _, c := range components {
+		c.stopIntake(ctx)
+	}
+	_ = x.stopComponents(ctx, components) // logged; the change is committed and must proceed
+}
+
+// openAdded opens the operators of a committed change. One that fails is retried in the background.
+func (x *execution) openAdded(added []*component) {
+	var attempts []<-chan struct{}
+	for _, c := range added {
+		attempts = append(attempts, c.opening.spawn(func(context.Context) {
+			if err := c.open(); err != nil {
+				c.retryOpen(err)
+			}
+			c.restore()
+		}))
+	}
+	ctx, cancel := osclock.WithTimeout(x.tasks.ctx, openWait)
+	defer cancel()
+	for _, done := range attempts {
+		_ = receive(ctx, done)
+	}
+}
+
+// wire builds the topology after a change and switches to it. It returns the new components, which
+// are not open yet. A row passes them in this order:
+//
+//	source -> ingestor -> relay -> processor -> relay -> ... -> emitter -> sink
+func (x *execution) wire(change *diff, d *registry.Domain) (added []*component, _ error) {
+	next := &topology{domain: d, graph: change.to, relays: x.wireRelays(change)}
+	var updates []func()
+	for _, plan := range next.graph.Nodes {
+		a, old, k := change.actions[plan.Ref], change.from.byRef[plan.Ref], x.engine.kinds[plan.Ref.Kind]
+		if a == remove || old == nil && a != add { // in another shard
+			continue
+		}
+		c := &component{plan: plan}
+		s := site{x: x, topology: next, component: c, old: old}
+		if a.starts() {
+			c.instance, c.outputs = x.newInstance(plan, d), next.routesOf(plan, nil)
+			if old != nil && old.created == c.created {
+				c.earlier = old.totals()
+			}
+			var err error
+			if c.op, err = k.build(s); err != nil {
+				return nil, err
+			}
+			added = append(added, c)
+		} else {
+			c.instance, c.outputs = old.instance, next.routesOf(plan, old.outputs)
+			if a.inPlace() {
+				updates = append(updates, func() { k.reconfigure(s) })
+			}
+		}
+		next.components = append(next.components, c)
+	}
+	next.index()
+
+	// The switch happens between two tasks of every lane, so no batch sees a part of the change.
+	stored := x.engine.storedTraffic(x.shard)
+	swap := func() {
+		for _, c := range added {
+			next.subscribe(c)
+		}
+		x.publish(next, stored, updates)
+	}
+	if change.from.domain == nil {
+		swap() // no lane has work yet
+	} else if err := x.exec.Exclusive(x.tasks.ctx, swap); err != nil {
+		return nil, err
+	}
+	for name, r := range change.from.relays {
+		if next.relays[name] == nil {
+			r.Close()
+		}
+	}
+	return added, nil
+}
+
+// wireRelays returns the relays after a change. A relay keeps its buffer and counters as long as its
+// name exists. If its schema or branching changes, so do all its readers and writers, and it is empty.
+func (x *execution) wireRelays(change *diff) map[ident.Name]*owner.Owner {
+	relays := make(map[ident.Name]*owner.Owner, len(change.to.Relays))
+	for _, plan := range change.to.Relays {
+		name := plan.Ref.Name
+		c := owner.Config{Ref: plan.Ref, Capacity: plan.Capacity, Now: x.clock.Now, Tight: x.alloc.Tight}
+		if plan.Branch != nil {
+			c.TTL, c.MaxInstances = plan.Branch.TTL, plan.Branch.MaxInstances
+		}
+		r := change.from.relays[name]
+		if r == nil {
+			c.Keys = x.alloc.RelayKeys(plan.Ref)
+			r = owner.New(c)
+		} else if old := change.from.graph.Relay(name); !old.Same(plan) {
+			r.SetBranching(c.TTL, c.MaxInstances, old.Branch.SameKeys(plan.Branch))
+		}
+		r.SetCapacity(plan.Capacity)
+		relays[name] = r
+	}
+	return relays
+}
+
+// routesOf returns a route into each relay that an operator writes to, reusing the existing ones.
+func (t *topology) routesOf(plan *model.Node, existing map[ident.Name]*owner.Producer) map[ident.Name]*owner.Producer {
+	_, written := catalog.RelaysOf(plan.Definition)
+	routes := make(map[ident.Name]*owner.Producer, len(written))
+	for _, name := range written {
+		routes[name] = cmp.Or(existing[name], t.relays[name].NewProducer())
+	}
+	return routes
+}
+
+// subscribe attaches an operator to its input relays. The lanes must not run meanwhile, because the
+// operator cannot process a batch before its input is connected.
+func (t *topology) subscribe(c *component) {
+	for i, relay := range inputsOf(c.plan) {
+		input := c.node().Input(i)
+		subscription := t.relays[relay].Attach(input, c.plan.Attached)
+		input.Connect(subscription)
+		c.inputs = append(c.inputs, subscription)
+	}
+}
+
+// site is what a kind needs to build or reconfigure an operator.
+type site struct {
+	x *execution
+	*topology
+	*component
+	old *component // in the previous topology, or nil
+}
+
+// setup returns the operator's surroundings, with a copy of its plan that it may overwrite.
+func (s site) setup() runtime.Setup {
+	x, plan := s.x, *s.plan
+	plan.Inputs, plan.Routes = slices.Clone(plan.Inputs), slices.Clone(plan.Routes)
+	out := runtime.Setup{Plan: &plan, Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: x.engine.config.Log}
+	for _, r := range plan.Routes {
+		out.Targets = append(out.Targets, runtime.Targets{Relay: s.target(r.Relay), Error: s.target(r.Policy.Relay)})
+	}
+	return out
+}
+
+// target returns the operator's route into a relay, or nil if relay is nil.
+func (s site) target(relay *model.Relay) runtime.Target {
 	if relay == nil {
 		return nil
 	}
-	return x.relays[relay.Ref.Name]
+	return s.outputs[relay.Ref.Name]
+}
+
+// env returns what a stateful operator needs in addition to setup.
+func (s site) env() operator.Env {
+	return operator.Env{
+		Context: s.tasks.ctx, Domain: s.domain, Shard: s.x.shard.Shard, Clock: s.x.clock,
+		Predecessor: s.old.stateful(), Failed: s.x.failed, RequestReset: s.requestReset,
+	}
 }

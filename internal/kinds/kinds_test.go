@@ -25,12 +25,12 @@ var outside = []string{"bench/", "test/", "internal/", "examples/", "plugins/con
 
 // beyond lists who may name the three kinds that have something outside the graph: connectors and their positions, modules and their state.
 var beyond = map[ident.Kind][]string{
-	ident.KindIngestor: append([]string{"host/registry/", "host/state/"}, commandPath...),
-	ident.KindEmitter:  commandPath,
-	ident.KindWASM:     append([]string{"host/registry/", "host/state/", "host/cluster/", "host/checkpoints/", "wasm/"}, commandPath...),
+	ident.KindIngestor: append([]string{"host/engine/", "host/registry/", "host/state/"}, commandPath...),
+	ident.KindEmitter:  append([]string{"host/engine/"}, commandPath...),
+	ident.KindWASM:     append([]string{"host/registry/", "host/state/", "host/cluster/", "host/checkpoints/", "wasm/", "host/engine/wasmop/"}, commandPath...),
 }
 
-var commandPath = []string{"cmd/", "host/nspl/", "host/model/", "host/planner/", "host/control/", "host/engine/"}
+var commandPath = []string{"cmd/", "host/nspl/", "host/model/", "host/planner/", "host/control/", "host/inspect/"}
 
 // names finds the ways in which code names a kind: its constant, its tree, its package, or its keyword as a string.
 func names(k *ast.Kind) (folder string, pattern *regexp.Regexp) {

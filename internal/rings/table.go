@@ -69,6 +69,10 @@ var edges = []edge{
 	{"host/control/preflight", "plugins/fileroot", "links and patterns are read as the FILE connector reads them"},
 	{"host", "host/osclock", "the only reader of the clock serves every driver"},
 	{"host", "host/operator", "the contracts of running operators"},
+	{"host/operator", "host/describe", "stateful operators report typed observations"},
+	{"host/operator", "host/observe", "and metrics"},
+	{"host/inspect", "host/describe", "it renders observations"},
+	{"host/inspect", "host/control", "it implements the Inspector port"},
 	{"host", "host/peer", "the port to other nodes"},
 	{"host/cluster/ticks", "host/timekeeper", "it implements the link of the production and feeds the keeper"},
 	{"host/cluster/mirror", "host/resource", "the store that it fills"},
@@ -84,6 +88,8 @@ var edges = []edge{
 	{"host/session", "host/session", "transport, lanes, commands and subscriptions of one session"},
 	{"host/edge", "host/edge", "endpoints share their listener"},
 	{"host/control", "host/control", "its parts"},
+	// Ring 4.
+	{"host/engine", "host/engine/wasmop", "the registration of WASM processors"},
 }
 
 // kits are packages of test helpers: they may import anything, and only tests and other kits import them.

@@ -34,6 +34,8 @@ import (
 	"github.com/nervix-go/nervix/host/datadir"
 	"github.com/nervix-go/nervix/host/edge/admin"
 	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/engine/wasmop"
+	"github.com/nervix-go/nervix/host/inspect"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/link"
@@ -183,8 +185,9 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	}
 	n.openClocks(clock.Authority{Node: identity.Node, Incarnation: n.dir.Incarnation()})
 	n.engine = engine.New(n.withReplicas(engine.Config{
-		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.Log, Clocks: n.clocks, Modules: n.modules, StopGuests: n.guests.Stop,
-		PositionFields: n.positionFields, Members: n.describeMembers, Transient: o.Temporary, Leased: n.network != nil, RowBudget: budget.LimitProcess(o.Log),
+		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.Log, Clocks: n.clocks,
+		Kinds:          engine.KindConfig{WASM: wasmop.Config{Modules: n.modules, Interrupt: n.guests.Stop}},
+		PositionFields: n.positionFields, Transient: o.Temporary, Leased: n.network != nil, RowBudget: budget.LimitProcess(o.Log),
 		Outdated: o.Outdated,
 	}))
 	n.engine.Budget().LimitKeys(budget.KeyLimit(), o.Log)
@@ -201,8 +204,8 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	machine := installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}
 	err = n.openControl(ctx, control.Config{
 		Log: n.raft, Checker: machine, Connectors: machine.Connectors, Installer: n.engine, Halts: n.engine.Halts(),
-		Inspector: inspector{n}, Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
-		Modules: moduleJudge{n.modules}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: engine.ListDomains,
+		Inspector: n.newInspector(), Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
+		Modules: moduleJudge{n.modules}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: inspect.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,
 		Node:   n.announced(),
 		Logger: o.Log,

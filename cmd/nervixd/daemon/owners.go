@@ -13,7 +13,6 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/lease"
 	"github.com/nervix-go/nervix/host/cluster/owners"
 	"github.com/nervix-go/nervix/host/control"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
@@ -38,13 +37,13 @@ func (n *Node) openOwners() {
 	machine := installation.Checker{Plugins: n.plugins, FileRoot: n.options.FileRoot}
 	n.owners = owners.Start(owners.Config{
 		Self: self, Log: log, Lease: n.lease, Network: n.network, Logger: n.options.Log,
-		Capacity: n.guests.Limits().Stores, Instances: func() map[ident.ShardID]int { return nil },
+		Capacity: n.guests.Limits().Stores, Instances: n.engine.Instances,
 		Missing: func(sh registry.Shard) []string { return machine.Lacks(sh.Domain, n.engine.AtNoPartition) },
 		Verify: func(ctx context.Context, sh registry.Shard) error {
 			return n.standby.Prove(ctx, sh.Domain, sh.ID.Shard)
 		},
 		Release: func(ctx context.Context, sh registry.Shard) error {
-			return n.engine.Release(ctx, sh.ID.Domain, sh.OwnerEpoch)
+			return n.engine.Release(ctx, sh.ID, sh.OwnerEpoch)
 		},
 	})
 	n.statements[ast.CordonNode] = cordon(true, "cordoned")

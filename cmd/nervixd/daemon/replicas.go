@@ -43,15 +43,17 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 		Now:    func(d *registry.Domain) (vtime.Logical, bool) { return n.clocks.Retain(d.Name, d.Generation).Now() },
 	})
 	c.Standby = n.standby
-	c.Prepare = func(ctx context.Context, d *registry.Domain) error {
+	c.Prepare = func(ctx context.Context, d *registry.Domain, shard ident.Shard) error {
 		if d.Status == registry.Running {
-			if err := n.lease.CatchUp(ctx, d.Name, d.Ownership.From); err != nil {
+			if err := n.lease.CatchUp(ctx, d.Name, d.Shard(shard).From); err != nil {
 				return err
 			}
 		}
-		return n.standby.Prepare(ctx, d, 0)
+		return n.standby.Prepare(ctx, d, shard)
 	}
-	c.Replicated = func(ctx context.Context, d *registry.Domain) error { return n.copies.Primary(d, 0).Flush(ctx) }
+	c.Replicated = func(ctx context.Context, d *registry.Domain, shard ident.Shard) error {
+		return n.copies.Primary(d, shard).Flush(ctx)
+	}
 	return c
 }
 

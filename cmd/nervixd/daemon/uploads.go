@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/mirror"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/inspect"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -175,30 +176,29 @@ func (n *Node) UploadFolder(ctx context.Context, r uploads.Request, directory st
 	return stored, err
 }
 
-// inspector answers DESCRIBE RESOURCE and DESCRIBE INGESTOR of what does not run, and leaves the rest to the engine.
-type inspector struct{ n *Node }
+// inspector adds DESCRIBE RESOURCE, which needs the node's resource store, to package inspect.
+type inspector struct {
+	*inspect.Inspector
+	n *Node
+}
+
+func (n *Node) newInspector() inspector {
+	i := inspector{inspect.New(n.engine), n}
+	i.Members = n.describeMembers
+	return i
+}
 
 // Inspect implements control.Inspector.
 func (i inspector) Inspect(ctx context.Context, s *registry.State, domain ident.Domain, stmt ast.Statement) (control.Inspection, error) {
 	d, ok := stmt.(*ast.Describe)
-	if ok && s.Domains[domain] != nil {
-		if shown, ok := i.n.stoppedIngestor(s.Domains[domain], d); ok {
-			return shown, nil
-		}
-	}
 	if !ok || d.Kind != ident.KindResource || s.Domains[domain] == nil {
-		return i.n.engine.Inspect(ctx, s, domain, stmt)
+		return i.Inspector.Inspect(ctx, s, domain, stmt)
 	}
 	seen, err := i.n.observeResource(ctx, s.Domains[domain], d)
 	if err != nil {
 		return control.Inspection{}, err
 	}
-	shown := describe.Resource(d.Name.Name, seen)
-	out := control.Inspection{Text: shown.Text()}
-	if d.Format == ast.FormatJSON {
-		out.JSON = shown.JSON()
-	}
-	return out, nil
+	return inspect.Render(describe.Resource(d.Name.Name, seen), d.Format), nil
 }
 
 // observeResource gathers what DESCRIBE RESOURCE shows.

@@ -144,12 +144,14 @@ func (i *Ingestor) Start(ctx context.Context) error {
 		return err
 	}
 	i.stats.setPosition(identity, position)
+	var plan connector.SourcePlan
 	i.onLane(func(l *lanes.Lane) {
+		plan = i.sourcePlan(identity, position) // reads the codec, which Reconfigure replaces
 		i.identity, i.position, i.commit.stored = identity, position, identity
 		i.partitions.load(stored)
 		i.armCheck(l)
 	})
-	session, err := i.config.Sources.OpenSource(ctx, i.sourcePlan(identity, position), events{i: i})
+	session, err := i.config.Sources.OpenSource(ctx, plan, events{i: i})
 	if err != nil {
 		i.stats.setTransient(err.Error())
 		var named *fault.Error

@@ -212,6 +212,8 @@ func (i *Ingestor) Counts() runtime.Counts {
 	o := i.Observe()
 	c := runtime.Counts{Received: []runtime.Passed{{Rows: o.Read, Batches: o.Batches}}, Sent: o.Sent, Filtered: o.Filtered, Rejected: o.Rejected}
 	c.Warned, c.LastWarning = i.warnings.Read()
+	i.stats.mu.Lock() // Reconfigure replaces the routes
+	defer i.stats.mu.Unlock()
 	for _, r := range i.routes {
 		c.RouteFiltered = append(c.RouteFiltered, r.shared.Filtered.Load())
 	}

@@ -66,8 +66,8 @@ func onLimitedFarm(t *testing.T, limits standby.Config, use func(f *clusterFarm)
 		f.join = func(c *engine.Config) {
 			c.Node = f.domain().Owner()
 			m := f.members[c.Node]
-			c.Store, c.Checkpoints, c.Standby = m.store, nil, m.standby
-			c.Prepare = func(ctx context.Context, d *registry.Domain) error { return m.standby.Prepare(ctx, d, 0) }
+			c.Store, c.Kinds.WASM.Checkpoints, c.Standby = m.store, nil, m.standby
+			c.Prepare = m.standby.Prepare
 		}
 		f.open()
 		f.pass(time.Second)

@@ -15,12 +15,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/nervix-go/nervix/host/checkpoints"
-	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/sorted"
+	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/inspect"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe"
-	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 )
 
@@ -344,11 +343,9 @@ func TestOnlyAnUnscheduledProcessorIsNull(t *testing.T) {
 	// req: W-221
 	onFarm(t, func(f *farm) {
 		f.describes(`"state_default_generation":1`)
-		d := *f.log.State().Domains["farm"]
-		d.Schedule = sorted.Map[registry.Key, ident.Node]{}
-		stmt, _ := parse.Statement("DESCRIBE WASM PROCESSOR watch FORMAT JSON")
-		out, err := f.engine.Inspect(f.t.Context(), &registry.State{Domains: map[ident.Domain]*registry.Domain{"farm": &d}}, "farm", stmt)
+		graph, err := f.engine.Graph(f.log.State().Domains["farm"])
 		f.must(err)
+		out := inspect.RenderOperator(graph, graph.WASM("watch").Ref, describe.Placement{}, describe.Observation{}, ast.FormatJSON)
 		f.is("data", string(out.JSON), "null")
 	}, " START;", "")
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/control/memlog"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -48,7 +49,7 @@ func TestReleaseFlushesGuestsAndKeepsTheirState(t *testing.T) {
 		moving.Domains = maps.Clone(moving.Domains)
 		moving.Domains["farm"] = &d
 		f.must(f.engine.Install(f.t.Context(), f.log.State(), &moving))
-		f.must(f.engine.Release(f.t.Context(), "farm", d.Ownership.OwnerEpoch))
+		f.must(f.engine.Release(f.t.Context(), ident.ShardID{Domain: "farm"}, d.Ownership.OwnerEpoch))
 		f.flow("a", "flushed2")
 		f.restartLeased(time.Hour)
 		f.flow("", "a3")

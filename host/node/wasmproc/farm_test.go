@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/memlog"
 	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/inspect"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/nodetest"
@@ -176,8 +177,10 @@ func (f *farm) open() {
 	logger := slog.New(slog.NewTextHandler(&f.logs, nil))
 	config := engine.Config{
 		Leased: f.leased,
-		Node:   1, Sources: f.source, Sinks: f.sink, Store: f.disk, Log: logger, Lanes: 2, Modules: f.fakes, Checkpoints: mortalStore{cmp.Or[wasmproc.Checkpoints](f.durable, f.store), f},
+		Node:   1, Sources: f.source, Sinks: f.sink, Store: f.disk, Log: logger, Lanes: 2,
 	}
+	config.Kinds.WASM.Modules = f.fakes
+	config.Kinds.WASM.Checkpoints = mortalStore{cmp.Or[wasmproc.Checkpoints](f.durable, f.store), f}
 	if f.join != nil {
 		f.join(&config)
 	}
@@ -185,7 +188,7 @@ func (f *farm) open() {
 	var err error
 	f.control, err = control.Open(f.t.Context(), control.Config{
 		Users: []registry.User{{Name: "ann", PHC: "$h"}},
-		Log:   mortalLog{f.log, f}, Checker: control.ModelChecker{}, Installer: f.engine, Inspector: f.engine, Runtime: f.engine, Cluster: "c",
+		Log:   mortalLog{f.log, f}, Checker: control.ModelChecker{}, Installer: f.engine, Inspector: inspect.New(f.engine), Runtime: f.engine, Cluster: "c",
 		Node: registry.Node{ID: config.Node, Incarnation: f.starts, Logical: "n1.node"}, Logger: logger,
 	})
 	f.must(err)

@@ -31,7 +31,7 @@ type Consumer interface {
 	Offer(b *batch.Batch, seq uint64) bool
 }
 
-// Config describes a relay; everything but Capacity is fixed.
+// Config describes a relay; SetCapacity and SetBranching change it later.
 type Config struct {
 	Ref      ident.Ref
 	Capacity uint64
@@ -63,7 +63,8 @@ type Owner struct {
 		depth     uint64 // batches that some consumer has not started
 		base      uint64 // sequence number of buffer[0]
 		buffer    []entry
-		waiting   []*batch.Publication
+		waiting   []waiter // for room in the buffer, in order of arrival
+		paused    []waiter // for their producers to resume
 		subs      []*Subscription
 		branches  *branch.Presence
 		evictions map[branch.Reason]uint64

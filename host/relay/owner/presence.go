@@ -3,6 +3,8 @@
 package owner
 
 import (
+	"time"
+
 	"github.com/nervix-go/nervix/host/branch"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 )
@@ -30,6 +32,18 @@ func (o *Owner) limitKeysLocked() {
 	for o.keys != nil && o.keys(o.mu.branches.Bytes()) {
 		o.mu.evictions[branch.Evicted] += uint64(o.mu.branches.EvictOldest())
 	}
+}
+
+// SetBranching changes the TTL and the limit of live branches. The live branches are kept if
+// sameKeys is set, and forgotten otherwise.
+func (o *Owner) SetBranching(ttl time.Duration, maxInstances uint64, sameKeys bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	next := branch.NewPresence(ttl, maxInstances)
+	if sameKeys {
+		o.mu.evictions[branch.Evicted] += uint64(next.Inherit(o.mu.branches))
+	}
+	o.mu.branches = next
 }
 
 // Scan releases the branches whose TTL is over. The engine calls it on a physical interval; domain time decides.
@@ -60,6 +74,9 @@ func (o *Owner) Touch(monoNS int64) {
 			b.Lineage.Touch(monoNS)
 		}
 	}
+	for _, p := range o.mu.paused {
+		p.Batch.Lineage.Touch(monoNS)
+	}
 	for _, p := range o.mu.waiting {
 		p.Batch.Lineage.Touch(monoNS)
 	}
@@ -87,7 +104,7 @@ func (o *Owner) Observe() Observation {
 		ev[k] = v
 	}
 	return Observation{
-		Capacity: o.mu.capacity, Depth: o.mu.depth, Waiting: len(o.mu.waiting), Branches: o.mu.branches.Len(), Consumers: len(o.mu.subs),
+		Capacity: o.mu.capacity, Depth: o.mu.depth, Waiting: len(o.mu.waiting) + len(o.mu.paused), Branches: o.mu.branches.Len(), Consumers: len(o.mu.subs),
 		Batches: o.batches.Load(), Rows: o.rows.Load(), Evictions: ev, Depths: o.mu.depths,
 	}
 }
@@ -100,6 +117,7 @@ func (o *Owner) Close() {
 		o.keys(0)
 		o.keys = nil
 	}
+	o.mu.waiting, o.mu.paused = append(o.mu.waiting, o.mu.paused...), nil
 	o.mu.Unlock()
 	o.admitWaiting()
 }

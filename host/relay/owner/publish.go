@@ -7,15 +7,23 @@ import "github.com/nervix-go/nervix/host/kernel/batch"
 // Publish moves the batch into the relay. It returns true if the batch was admitted (or ended, when nothing reads the relay); otherwise the
 // publication waits in order of arrival and Admitted is called later. There is no inbound queue besides: a waiting batch stays the
 // producer's.
-func (o *Owner) Publish(p *batch.Publication) bool {
+func (o *Owner) Publish(p *batch.Publication) bool { return o.publish(p, nil) }
+
+// publish is Publish on behalf of a producer, which may be nil.
+func (o *Owner) publish(p *batch.Publication, from *Producer) bool {
 	o.mu.Lock()
 	if o.mu.closed {
 		o.mu.Unlock()
 		p.Batch.Fail(o.errClosed())
 		return true
 	}
+	if from != nil && from.pauses > 0 {
+		o.mu.paused = append(o.mu.paused, waiter{p, from})
+		o.mu.Unlock()
+		return false
+	}
 	if len(o.mu.waiting) > 0 || o.fullLocked() {
-		o.mu.waiting = append(o.mu.waiting, p)
+		o.mu.waiting = append(o.mu.waiting, waiter{p, from})
 		o.mu.Unlock()
 		return false
 	}
@@ -87,7 +95,7 @@ func (o *Owner) admitWaiting() {
 			return
 		}
 		p := o.mu.waiting[0]
-		o.mu.waiting[0] = nil
+		o.mu.waiting[0] = waiter{}
 		o.mu.waiting = o.mu.waiting[1:]
 		admitted, b := p.Admitted, p.Batch
 		if o.mu.closed {

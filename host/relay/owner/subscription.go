@@ -28,6 +28,15 @@ func (o *Owner) Attach(c Consumer, attached bool) *Subscription {
 	return s
 }
 
+// CaughtUp reports whether the consumer has taken every batch that the relay admitted.
+func (s *Subscription) CaughtUp() bool {
+	o := s.owner
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	// The cursor advances before an offer, which the consumer may still refuse.
+	return !s.pumping && s.cursor == o.mu.base+uint64(len(o.mu.buffer))
+}
+
 // Started tells that work on the batch of this sequence number has begun. The batch leaves CAPACITY with the last consumer that
 // starts it.
 func (s *Subscription) Started(seq uint64) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/memlog"
+	"github.com/nervix-go/nervix/host/inspect"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/nodetest"
@@ -21,7 +22,7 @@ func TestStopOfOneDomainHoldsUpNoOther(t *testing.T) {
 		n.sink.Respond = silent
 		n.source("probes", item("a", 1))
 		c, err := control.Open(context.Background(), control.Config{
-			Log: memlog.New(), Checker: control.ModelChecker{}, Installer: n.e, Inspector: n.e, Cluster: "c",
+			Log: memlog.New(), Checker: control.ModelChecker{}, Installer: n.e, Inspector: inspect.New(n.e), Cluster: "c",
 			Users: []registry.User{{Name: "ann", PHC: "$h"}}, Node: registry.Node{ID: self, Incarnation: 1, Logical: "n1.node"},
 		})
 		n.must(err)

@@ -12,9 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/schedule"
 )
 
 // edit installs a revision in which the domain is changed by hand.
@@ -28,7 +30,7 @@ func (n *node) edit(change func(*registry.Domain)) {
 	n.must(install(n.e, prev, n.state))
 }
 
-// own sets the ownership; without a tenure it begins one.
+// own sets the ownership; without an epoch it begins one.
 func (n *node) own(o registry.Ownership) {
 	n.t.Helper()
 	o.OwnerEpoch = cmp.Or(o.OwnerEpoch, n.at+1)
@@ -98,7 +100,7 @@ func TestNothingRunsWithoutAGoodRead(t *testing.T) {
 	})
 }
 
-func TestLostTenureEndsWithoutADrain(t *testing.T) {
+func TestLostOwnershipEndsWithoutADrain(t *testing.T) {
 	// req: H-031
 	bubble(t, func(n *node) {
 		n.leased(hoarding, item("a", 1))
@@ -118,7 +120,7 @@ func TestLostTenureEndsWithoutADrain(t *testing.T) {
 	})
 }
 
-func TestLostTenureCutsADrainShort(t *testing.T) {
+func TestLostOwnershipCutsADrainShort(t *testing.T) {
 	bubble(t, func(n *node) {
 		n.sink.Respond = silent
 		n.leased(short, item("a", 1))
@@ -152,7 +154,7 @@ func TestSinksWaitForAFormerOwner(t *testing.T) {
 func TestStateIsPreparedBeforeAStart(t *testing.T) {
 	bubble(t, func(n *node) {
 		var there atomic.Bool
-		n.e.config.Prepare = func(context.Context, *registry.Domain) error {
+		n.e.config.Prepare = func(context.Context, *registry.Domain, ident.Shard) error {
 			if !there.Load() {
 				return errors.New("no copy answers")
 			}
@@ -171,18 +173,18 @@ func TestStateIsPreparedBeforeAStart(t *testing.T) {
 	})
 }
 
-func (n *node) release(patience time.Duration) error {
+func (n *node) release(timeout time.Duration) error {
 	n.edit(func(d *registry.Domain) { d.Ownership.Successor = 2 })
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return n.e.Release(ctx, nodetest.Domain, n.state.Domains[nodetest.Domain].Ownership.OwnerEpoch)
+	return n.e.Release(ctx, ident.ShardID{Domain: nodetest.Domain}, n.state.Domains[nodetest.Domain].Ownership.OwnerEpoch)
 }
 
 func TestReleaseLeavesNothingToRepeat(t *testing.T) {
 	// req: H-015 half: guests, and parts of a domain
 	bubble(t, func(n *node) {
 		asked := 0
-		n.e.config.Replicated = func(context.Context, *registry.Domain) error {
+		n.e.config.Replicated = func(context.Context, *registry.Domain, ident.Shard) error {
 			asked++
 			n.wantOpen(0, 0)
 			return nil
@@ -215,7 +217,7 @@ func TestDomainRunsOnAfterAFailedRelease(t *testing.T) {
 			}
 			return nodetest.All(a)
 		}
-		n.e.config.Replicated = func(context.Context, *registry.Domain) error { return errors.New("n2 is silent") }
+		n.e.config.Replicated = func(context.Context, *registry.Domain, ident.Shard) error { return errors.New("n2 is silent") }
 		src := n.leased(replace(n.t, short, "MAX 1000", "MAX 1"), item("a", 1), item("a", 2))
 		n.renew(time.Hour)
 		pass(time.Second)
@@ -240,7 +242,7 @@ func TestReleaseWaitsForAFormerOwner(t *testing.T) {
 		n.renew(time.Hour)
 		began := time.Now()
 		n.must(n.release(time.Minute))
-		if took := time.Since(began); took != 1750*time.Millisecond {
+		if took := time.Since(began); took != schedule.TimingOf(n.state).Fence {
 			n.t.Errorf("released after %v", took)
 		}
 	})

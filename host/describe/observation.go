@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package describe
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// Query asks a node what it knows about an object of a domain.
+type Query struct {
+	Kind ident.Kind
+	// Name is empty to list all ingestors.
+	Name ident.Name
+	// Branch, if set, is the canonical key text of the one branch of a relay to look for.
+	Branch string
+}
+
+// Observation is the response of one or more nodes to a Query. It is plain data that can be encoded
+// as JSON. Only the fields that apply to the object's kind are set.
+type Observation struct {
+	// Traffic has the edges of any operator, and Buffers the buffers of a relay, by node.
+	Traffic Traffic
+	Buffers []RelayObservation
+	// Warned counts the rows that ON MESSAGE ERROR WARN skipped, and LastWarning explains one of them.
+	Warned      uint64
+	LastWarning string
+
+	Ingestor  *IngestorObservation
+	Emitter   *EmitterObservation
+	WASM      *WASMObservation
+	Ingestors map[ident.Name]IngestorEntry
+}
+
+// maxBranches is the number of branches that an observation lists.
+const maxBranches = 128
+
+// Merge adds the observation of another node and takes ownership of it. Counters are summed, lists
+// are joined, and the status that most needs attention wins, together with its details.
+func (o *Observation) Merge(other Observation) {
+	o.Traffic.Received = append(o.Traffic.Received, other.Traffic.Received...)
+	o.Traffic.Sent = append(o.Traffic.Sent, other.Traffic.Sent...)
+	o.Buffers = append(o.Buffers, other.Buffers...)
+	o.Warned, o.LastWarning = o.Warned+other.Warned, cmp.Or(o.LastWarning, other.LastWarning)
+	o.Ingestor = mergeOptional(o.Ingestor, other.Ingestor, mergeIngestors)
+	o.Emitter = mergeOptional(o.Emitter, other.Emitter, mergeEmitters)
+	o.WASM = mergeOptional(o.WASM, other.WASM, mergeWASM)
+	if o.Ingestors == nil {
+		o.Ingestors = other.Ingestors
+		return
+	}
+	for name, b := range other.Ingestors {
+		a := o.Ingestors[name]
+		if a.Status.urgency() < b.Status.urgency() {
+			a, b = b, a
+		}
+		a.Unresolved += b.Unresolved
+		o.Ingestors[name] = a
+	}
+}
+
+func mergeOptional[T any](a, b *T, merge func(a, b T) T) *T {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	return new(merge(*a, *b))
+}
+
+func (s IngestorStatus) urgency() int {
+	return slices.Index([]IngestorStatus{StatusStopped, StatusFinished, StatusRunning, StatusQuiesced, StatusBlocked}, s)
+}
+
+func (s EmitterStatus) urgency() int {
+	return slices.Index([]EmitterStatus{EmitterOK, EmitterWaiting, EmitterError}, s)
+}
+
+func mergeIngestors(a, b IngestorObservation) IngestorObservation {
+	if a.Status.urgency() < b.Status.urgency() {
+		a, b = b, a
+	}
+	a.Ready = a.Ready && (b.Ready || b.Status == "")
+	a.TransientError = cmp.Or(a.TransientError, b.TransientError)
+	a.Files = append(a.Files, b.Files...)
+	slices.SortFunc(a.Files, func(x, y File) int { return cmp.Compare(x.Path, y.Path) })
+	if a.Unread == nil {
+		a.Unread = b.Unread
+	} else {
+		maps.Copy(a.Unread, b.Unread)
+	}
+	a.Rejected = SumCounts(a.Rejected, b.Rejected)
+	a.Unresolved += b.Unresolved
+	a.Skipped += b.Skipped
+	a.Holds += b.Holds
+	a.Buffered += b.Buffered
+	a.Dropped += b.Dropped
+	a.Refused += b.Refused
+	return a
+}
+
+func mergeEmitters(a, b EmitterObservation) EmitterObservation {
+	if a.Status.urgency() < b.Status.urgency() {
+		a, b = b, a
+	}
+	a.Published += b.Published
+	return a
+}
+
+func mergeWASM(a, b WASMObservation) WASMObservation {
+	// Lifetimes are committed and equal on all nodes, but only the branch's owner can confirm a reset.
+	if r := b.Lifetimes.Reset; r != nil && r.Confirmed {
+		a.Lifetimes = b.Lifetimes
+	}
+	all := append(a.Branches, b.Branches...)
+	slices.SortFunc(all, func(x, y WASMBranch) int { return cmp.Compare(x.Fingerprint, y.Fingerprint) })
+	a.Branches = all[:min(len(all), maxBranches)]
+	a.Omitted += b.Omitted + uint64(len(all)-len(a.Branches))
+	a.Errors = append(a.Errors, b.Errors...)
+	slices.SortStableFunc(a.Errors, func(x, y WASMError) int { return cmp.Compare(y.At.NS(), x.At.NS()) })
+	a.Rejected = SumCounts(a.Rejected, b.Rejected)
+	a.TakeoverWarning = cmp.Or(a.TakeoverWarning, b.TakeoverWarning)
+	a.Rows.Given += b.Rows.Given
+	a.Rows.Acked += b.Rows.Acked
+	a.Rows.Nacked += b.Rows.Nacked
+	a.Rows.Failed += b.Rows.Failed
+	a.Restarts += b.Restarts
+	a.Recycled += b.Recycled
+	return a
+}
+
+// SumCounts returns a new map with the sum of a and b for each key.
+func SumCounts(a, b map[string]uint64) map[string]uint64 {
+	total := make(map[string]uint64, len(a))
+	maps.Copy(total, a)
+	for key, n := range b {
+		total[key] += n
+	}
+	return total
+}

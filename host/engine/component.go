@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/runtime"
+	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/relay/owner"
+)
+
+// runner is a running operator of any kind. runtime.Base implements it.
+type runner interface {
+	// Start opens the operator's external resources. It may be called again after an error.
+	Start(ctx context.Context) error
+	// Touch reports the rows that the operator holds as alive, so that they do not time out.
+	Touch(monoNS int64)
+	// Flush sends the rows that wait for a batch size or deadline. It does not block.
+	Flush()
+	// Busy reports whether the operator has rows to process. A row is counted here before the relay
+	// that it came from stops counting it.
+	Busy() bool
+	// End fails the remaining rows and closes what Start opened. The operator has left its relays by
+	// then. End may be called more than once.
+	End(ctx context.Context, reason error) error
+	Counts() runtime.Counts
+}
+
+// sourceRunner is a runner that brings rows into the graph. It is Busy until they are acknowledged.
+type sourceRunner interface {
+	// Hold suspends or resumes reading. The source stays open.
+	Hold(on bool)
+	// StopIntake closes the source. Rows in flight continue.
+	StopIntake(ctx context.Context) error
+	// Moving is like Busy, but ignores the rows that have reached a relay.
+	Moving() bool
+}
+
+// role is the position of an operator in the graph, as log messages name it.
+type role string
+
+const (
+	source    role = "source"
+	processor role = "processor"
+	sink      role = "sink"
+)
+
+func roleOf(plan *model.Node) role {
+	switch {
+	case len(plan.Inputs) == 0:
+		return source
+	case len(plan.Routes) == 0:
+		return sink
+	}
+	return processor
+}
+
+// component is an operator as one topology sees it. It is immutable once the topology is published.
+type component struct {
+	*instance
+	plan *model.Node
+	// outputs has one route for each relay that the operator writes rows or error records to.
+	outputs map[ident.Name]*owner.Producer
+	// received and sent correspond to plan.Inputs and plan.Routes.
+	received, sent []*edge
+}
+
+// instance is the part of a component that survives reconfiguration.
+type instance struct {
+	x       *execution
+	ref     ident.Ref
+	role    role
+	created ident.Revision // of its definition
+	op      runner
+	inputs  []*owner.Subscription
+	// earlier counts the work of the instances that this one replaced in the same execution.
+	earlier totals
+
+	tasks   *taskGroup // ends when the operator stops
+	opening *taskGroup // also ends with the execution's intake
+	openErr atomic.Pointer[error]
+
+	holding chan struct{} // holds a token while the source is being held or released
+	holds   atomic.Pointer[holds]
+}
+
+type totals struct {
+	sent, warned uint64
+	lastWarning  string
+	rejected     map[string]uint64
+}
+
+// holds lists why a source is held, oldest first, and counts all holds so far. It is immutable.
+type holds struct {
+	reasons []describe.QuiesceState
+	total   uint64
+}
+
+func (x *execution) newInstance(plan *model.Node, d *registry.Domain) *instance {
+	i := &instance{
+		x: x, ref: plan.Ref, role: roleOf(plan), created: d.Definitions.At(keyOf(plan.Ref)).Created,
+		tasks: x.newTaskGroup(x.tasks.ctx), opening: x.newTaskGroup(x.intake.ctx), holding: make(chan struct{}, 1),
+	}
+	i.holds.Store(&holds{})
+	return i
+}
+
+// stateful returns the operator if it has state, and nil otherwise. c may be nil.
+func (c *component) stateful() operator.Stateful {
+	if c == nil {
+		return nil
+	}
+	s, _ := c.op.(operator.Stateful)
+	return s
+}
+
+// node returns the part of the operator that reads relays, or nil for a source.
+func (i *instance) node() *runtime.Node {
+	if reader, ok := i.op.(interface{ Node() *runtime.Node }); ok {
+		return reader.Node()
+	}
+	return nil
+}
+
+// moving reports whether the operator itself has rows to process.
+func (i *instance) moving() bool {
+	if s, ok := i.op.(sourceRunner); ok {
+		return s.Moving()
+	}
+	return i.op.Busy()
+}
+
+// retains reports whether the operator keeps unacknowledged rows in its state.
+func (c *component) retains() bool {
+	s := c.stateful()
+	return s != nil && s.Retention().Rows
+}
+
+// totals returns the work of the operator and of those that it replaced.
+func (i *instance) totals() totals {
+	counts := i.op.Counts()
+	sent, _ := sum(counts.Sent)
+	return totals{
+		sent: i.earlier.sent + sent, rejected: describe.SumCounts(i.earlier.rejected, counts.Rejected),
+		warned: i.earlier.warned + counts.Warned, lastWarning: cmp.Or(counts.LastWarning, i.earlier.lastWarning),
+	}
+}
+
+// open makes one attempt to start the operator.
+func (i *instance) open() error {
+	err := i.op.Start(i.opening.ctx)
+	i.openErr.Store(&err)
+	return err
+}
+
+// retryOpen keeps trying to start the operator in the background after open returned err.
+func (i *instance) retryOpen(err error) {
+	i.opening.spawn(func(ctx context.Context) {
+		i.x.engine.config.Log.Warn("a "+string(i.role)+" is missing; retrying", "domain", i.ref.Domain, "error", err)
+		for backoff := minBackoff; osclock.Wait(ctx, backoff) == nil && i.open() != nil; {
+			backoff = min(2*backoff, maxBackoff)
+		}
+	})
+}
+
+// restore runs Stateful.Restore in the background.
+func (c *component) restore() {
+	if s := c.stateful(); s != nil {
+		c.tasks.spawn(func(ctx context.Context) { s.Restore(ctx, c.opening.ctx) })
+	}
+}
+
+// hold suspends a source until release is called. Holds may overlap, as a move and a change can.
+func (i *instance) hold(reason describe.QuiesceState) (release func()) {
+	update := func(change func(*holds)) {
+		i.holding <- struct{}{}
+		defer func() { <-i.holding }()
+		defer i.x.contain()
+		h := *i.holds.Load()
+		h.reasons = slices.Clone(h.reasons)
+		change(&h)
+		i.holds.Store(&h)
+		if i.tasks.ctx.Err() == nil {
+			i.op.(sourceRunner).Hold(len(h.reasons) > 0)
+		}
+	}
+	update(func(h *holds) { h.reasons, h.total = append(h.reasons, reason), h.total+1 })
+	return func() {
+		update(func(h *holds) {
+			at := slices.Index(h.reasons, reason)
+			h.reasons = slices.Delete(h.reasons, at, at+1)
+		})
+	}
+}
+
+// call runs f with a context that also ends with the operator, and turns a panic into an error.
+func (i *instance) call(ctx context.Context, f func(context.Context) error) (err error) {
+	ctx, release := i.tasks.bind(ctx)
+	defer release()
+	i.x.guarded(func() { err = f(ctx) })
+	if i.tasks.ctx.Err() != nil {
+		err = errNotRunning(i.ref.Domain)
+	}
+	return cmp.Or(i.x.failed(), err)
+}
+
+// stopIntake ends the attempts to open the operator and, if it is a source, closes it.
+func (i *instance) stopIntake(ctx context.Context) {
+	defer i.x.contain()
+	i.opening.stop()
+	if s, ok := i.op.(sourceRunner); ok {
+		i.warnUnclosed(s.StopIntake(ctx))
+	}
+}
+
+// stop detaches the operator from its relays, fails the rows that it still has and closes it.
+// stopIntake must have been called.
+func (i *instance) stop(ctx context.Context) error {
+	i.tasks.cancel()
+	i.x.guarded(func() {
+		if n := i.node(); n != nil {
+			n.Close(errStopped)
+			n.Abandon(errStopped)
+		}
+	})
+	err := errStopped // remains if End panics
+	i.x.guarded(func() { err = i.op.End(ctx, errStopped) })
+	i.warnUnclosed(err)
+	i.tasks.stop()
+	return err
+}
+
+func (i *instance) warnUnclosed(err error) {
+	if err != nil {
+		i.x.engine.config.Log.Warn("a "+string(i.role)+" did not close in time", "domain", i.ref.Domain, "name", i.ref.Name, "error", err)
+	}
+}

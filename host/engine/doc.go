@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package engine runs the graphs that committed revisions assign to this node.
+//
+// Four concepts build on each other:
+//
+//   - A reconciler (reconciler.go) exists for every shard, on every node. Its goroutine performs the
+//     actions of a lifecycle.Machine, so no shard waits for another.
+//   - An execution (execution.go) is one run of a shard, within one generation and one ownership
+//     epoch. It owns lanes, a memory account, a clock handle and a lease.
+//   - A topology (topology.go) is the immutable set of relays and components that an execution
+//     currently runs.
+//   - A component (component.go) is one operator. Components start and stop individually. Those with
+//     state implement operator.Stateful; kinds.go registers the kinds.
+//
+// A change to a running graph is computed in diff.go, drained in quiesce.go and applied in wire.go.
+// The first build is the same change, starting from an empty topology.
+//
+// Engine.mu guards the state machines and the maps of the engine. It is never held while waiting for
+// a lane, a connector or the disk. Rows never take it.
+package engine

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"maps"
+	"reflect"
+
+	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/emitter"
+)
+
+func emitterKind() kind {
+	return kind{
+		build:       buildEmitter,
+		compare:     compareEmitters,
+		reconfigure: func(s site) { s.op.(*emitter.Emitter).Reconfigure(s.graph.Emitter(s.ref.Name)) },
+		observe:     inspection.observeEmitter,
+	}
+}
+
+func buildEmitter(s site) (runner, error) {
+	setup, plan := s.setup(), *s.graph.Emitter(s.ref.Name)
+	plan.Node = *setup.Plan
+	return emitter.New(emitter.Config{
+		Plan: &plan, Error: s.target(plan.Policy.Relay), Sinks: s.x.engine.config.Sinks, Lease: s.x.lease,
+		Clock: setup.Clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
+	}), nil
+}
+
+// compareEmitters keeps the sink session unless the sink or the relays change.
+func compareEmitters(old, next *model.Graph, ref ident.Ref) action {
+	a, b := old.Emitter(ref.Name), next.Emitter(ref.Name)
+	if !maps.Equal(a.Client.Config, b.Client.Config) || !reflect.DeepEqual(a.Sink, b.Sink) || !a.Policy.Relay.Same(b.Policy.Relay) {
+		return recreate
+	}
+	return compareWiring(old, next, ref)
+}
+
+// emitters yields the running emitters, ordered by name.
+func (t *topology) emitters(yield func(*component, *emitter.Emitter) bool) {
+	for _, c := range t.components {
+		if e, ok := c.op.(*emitter.Emitter); ok && !yield(c, e) {
+			return
+		}
+	}
+}
+
+func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
+	c := in.x.find(ref)
+	if c == nil {
+		return
+	}
+	o := c.op.(*emitter.Emitter).Observe()
+	seen := &describe.EmitterObservation{
+		Status: describe.EmitterStatus(o.Status), Detail: o.Detail, TransientError: o.Transient,
+		ReconnectBackoff: o.Backoff, Published: c.earlier.sent + o.Emitted,
+	}
+	if err := c.openErr.Load(); err != nil && *err != nil {
+		seen.Status, seen.Detail, seen.TransientError = describe.EmitterError, (*err).Error(), (*err).Error()
+	}
+	into.Emitter = seen
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/host/node/ingestor"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+func ingestorKind() kind {
+	return kind{
+		build:   buildIngestor,
+		compare: compareIngestors,
+		reconfigure: func(s site) {
+			s.op.(*ingestor.Ingestor).Reconfigure(s.graph.Ingestor(s.ref.Name), s.setup().Targets)
+		},
+		observe: inspection.observeIngestor,
+	}
+}
+
+func buildIngestor(s site) (runner, error) {
+	setup, plan := s.setup(), *s.graph.Ingestor(s.ref.Name)
+	return ingestor.New(ingestor.Config{
+		Plan: &plan, Targets: setup.Targets, Sources: s.x.engine.config.Sources, Lease: s.x.lease,
+		Positions: s.x.newPositions(positionKey(s.domain, s.ref.Name)),
+		Clock:     s.x.clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
+	}), nil
+}
+
+// compareIngestors keeps the source session unless something changes that it was opened with.
+func compareIngestors(old, next *model.Graph, ref ident.Ref) action {
+	if !ingestor.SameSession(old.Ingestor(ref.Name), next.Ingestor(ref.Name)) {
+		return recreate
+	}
+	return reconfigureDrained
+}
+
+// ingestors yields the running ingestors, ordered by name.
+func (t *topology) ingestors(yield func(*component, *ingestor.Ingestor) bool) {
+	for _, c := range t.components {
+		if i, ok := c.op.(*ingestor.Ingestor); ok && !yield(c, i) {
+			return
+		}
+	}
+}
+
+func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) {
+	plan := in.graph.Ingestor(ref.Name)
+	fields, c := in.e.positionFields(plan), in.x.find(ref)
+	if c == nil {
+		into.Ingestor = in.stoppedIngestor(plan, fields)
+		return
+	}
+	i := c.op.(*ingestor.Ingestor)
+	o, h := i.Observe(), c.holds.Load()
+	seen := &describe.IngestorObservation{
+		Status: ingestorStatus(o, h), Ready: o.Ready, Position: storedPosition(o.Position, fields),
+		Unresolved: uint64(o.Unresolved), Rejected: describe.SumCounts(c.earlier.rejected, o.Rejected), Skipped: o.Skipped,
+		TransientError: o.Transient, Unread: i.Unread(), Holds: h.total,
+	}
+	if len(h.reasons) > 0 {
+		seen.Quiesce = h.reasons[0]
+	}
+	if o.BlockedWhy != "" {
+		seen.Blocked = &describe.Blocked{
+			Path: i.PartitionName(o.BlockedAt), At: decodePosition(o.BlockedAt, fields),
+			Attempt: uint64(o.BlockedAttempts), Reason: o.BlockedWhy,
+		}
+	}
+	if partitions, ok := i.Partitions(); ok {
+		seen.Position, seen.Files = nil, make([]describe.File, len(partitions))
+		for n, p := range partitions {
+			if len(p.Position) == 0 {
+				p.Position = make([]byte, connector.MaxPositionBytes) // every number is 0 before the first row
+			}
+			seen.Files[n] = describe.File{Path: p.Name, Position: storedPosition(p.Position, fields)}
+		}
+		if n := len(partitions) - 1; n >= 0 && partitions[n].Name == plan.Source.Options["path"] {
+			seen.Position = seen.Files[n].Position // a literal path has one current file
+		}
+	}
+	into.Ingestor = seen
+}
+
+// stoppedIngestor returns the position at which START would resume, and why the domain stopped.
+func (in inspection) stoppedIngestor(plan *model.Ingestor, fields []string) *describe.IngestorObservation {
+	seen, failure := &describe.IngestorObservation{}, in.e.Failure(in.d.Name)
+	if in.d.Status != registry.Running {
+		position, err := in.e.loadPosition(positionKey(in.d, plan.Ref.Name), plan.Source.Options["path"])
+		seen.Position, failure = storedPosition(position, fields), cmp.Or(failure, err)
+	}
+	if failure != nil {
+		seen.TransientError = failure.Error()
+	}
+	return seen
+}
+
+func ingestorStatus(o ingestor.Observation, h *holds) describe.IngestorStatus {
+	if o.Status == ingestor.Running && len(h.reasons) > 0 {
+		return describe.StatusQuiesced
+	}
+	return describe.IngestorStatus(o.Status)
+}
+
+// listIngestors returns the entries of SHOW INGESTORS for the ingestors that run here.
+func (in inspection) listIngestors() map[ident.Name]describe.IngestorEntry {
+	entries := make(map[ident.Name]describe.IngestorEntry)
+	if in.x != nil {
+		for c, i := range in.x.current().ingestors {
+			o := i.Observe()
+			entries[c.ref.Name] = describe.IngestorEntry{Status: ingestorStatus(o, c.holds.Load()), Unresolved: uint64(o.Unresolved)}
+		}
+	}
+	return entries
+}
+
+func (e *Engine) positionFields(plan *model.Ingestor) []string {
+	if e.config.PositionFields == nil {
+		return nil
+	}
+	return e.config.PositionFields(plan.Source.Kind)
+}
+
+// decodePosition reads one little-endian 64-bit number per field and ignores the remaining bytes.
+func decodePosition(position []byte, fields []string) (out []describe.PositionField) {
+	if len(position) < 8*len(fields) {
+		return nil
+	}
+	for i, name := range fields {
+		out = append(out, describe.PositionField{Name: name, Value: binary.LittleEndian.Uint64(position[8*i:])})
+	}
+	return out
+}
+
+// storedPosition is decodePosition without the field "start", which matters only for redelivery.
+func storedPosition(position []byte, fields []string) []describe.PositionField {
+	return slices.DeleteFunc(decodePosition(position, fields), func(f describe.PositionField) bool { return f.Name == "start" })
+}

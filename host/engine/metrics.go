@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/node/runtime"
+	"github.com/nervix-go/nervix/host/observe"
+)
+
+// Readings returns the current metrics of all relays and operators.
+func (e *Engine) Readings() (out []observe.Reading) {
+	e.eachHealthy(func(x *execution) { out = x.current().appendReadings(out, e.NodeName()) })
+	return out
+}
+
+func (t *topology) appendReadings(out []observe.Reading, node string) []observe.Reading {
+	put := func(m observe.Metric, ref ident.Ref, value uint64, more ...string) {
+		labels := append([]string{string(ref.Domain), ref.Kind.String(), string(ref.Name), node}, more...)
+		out = append(out, observe.Reading{Metric: m, Value: float64(value), Labels: labels})
+	}
+	putTraffic := func(ref ident.Ref, direction string, edges ...runtime.Passed) {
+		rows, batches := sum(edges)
+		put(observe.MessagesTotal, ref, rows, direction)
+		put(observe.BatchesTotal, ref, batches, direction)
+	}
+	for _, r := range t.relays {
+		o := r.Observe()
+		putTraffic(r.Ref(), "in", runtime.Passed{Rows: o.Rows, Batches: o.Batches})
+		put(observe.RelayBufferLen, r.Ref(), o.Depth)
+		put(observe.BranchInstances, r.Ref(), uint64(o.Branches))
+		for reason, n := range o.Evictions {
+			put(observe.BranchEvictionsTotal, r.Ref(), n, string(reason))
+		}
+	}
+	for _, c := range t.components {
+		counts := c.op.Counts()
+		putTraffic(c.ref, "in", counts.Received...)
+		putTraffic(c.ref, "out", counts.Sent...)
+		for reason, n := range counts.Rejected {
+			put(observe.RejectedTotal, c.ref, n, reason)
+		}
+		if s := c.stateful(); s != nil {
+			out = append(out, s.Metrics()...)
+		}
+	}
+	return out
+}
+
+// Instances returns the number of live branches of stateful operators in each shard that runs here.
+func (e *Engine) Instances() map[ident.ShardID]int {
+	counts := make(map[ident.ShardID]int)
+	e.eachHealthy(func(x *execution) {
+		for _, c := range x.current().components {
+			if s := c.stateful(); s != nil {
+				counts[x.shard] += s.Instances()
+			}
+		}
+	})
+	return counts
+}
+
+func sum(edges []runtime.Passed) (rows, batches uint64) {
+	for _, e := range edges {
+		rows += e.Rows
+		batches += e.Batches
+	}
+	return rows, batches
+}

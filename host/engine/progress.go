@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/host/node/ingestor"
+)
+
+// Progress describes how far the finite sources of all executions have been processed.
+type Progress struct {
+	// Finite counts the ingestors whose sources end by themselves. Of those, Ended are read to their end,
+	// Finished are also fully acknowledged, and Blocked are stuck on a failing row.
+	Finite, Finished, Blocked, Ended int
+	// Busy is set if rows are in flight in an execution whose sources are all finite.
+	Busy bool
+	// Read counts the payloads read from finite sources, without redeliveries. Moved adds those emitted.
+	Read, Moved uint64
+	// SinkWait is the longest time for which a sink has been keeping its emitter waiting.
+	SinkWait time.Duration
+	// Failing is the error of a failing sink, or describes a deadlock between a stateful operator and
+	// its sources. Otherwise it is empty.
+	Failing string
+}
+
+// Progress polls all running operators. It must not be called on a lane.
+func (e *Engine) Progress() (p Progress) {
+	e.eachHealthy(func(x *execution) { p.add(x.current()) })
+	return p
+}
+
+func (p *Progress) add(t *topology) {
+	endless := false
+	for c, i := range t.ingestors {
+		if t.graph.Ingestor(c.ref.Name).Source.Endless {
+			endless = true
+			continue
+		}
+		o := i.Observe()
+		p.Finite++
+		p.Moved += o.Read - o.Redelivered
+		p.Read += o.Read - o.Redelivered
+		switch o.Status {
+		case ingestor.Finished:
+			p.Ended++
+			if o.Unresolved == 0 {
+				p.Finished++
+			}
+		case ingestor.Blocked:
+			p.Blocked++
+		}
+	}
+	for c, e := range t.emitters {
+		o := e.Observe()
+		p.Moved += o.Emitted
+		p.SinkWait = max(p.SinkWait, o.Waiting)
+		if o.Failing() {
+			prefix := c.ref.String() + ": "
+			p.Failing = prefix + strings.TrimPrefix(o.Detail, prefix)
+		}
+	}
+	if p.Failing == "" && !endless {
+		p.Failing = t.deadlock()
+	}
+	p.Busy = p.Busy || !endless && !t.empty()
+}
+
+// Flush sends all buffered rows. Once no row is moving, each call also drains one stateful operator.
+func (e *Engine) Flush() {
+	e.eachHealthy(func(x *execution) {
+		t := x.current()
+		if t.flush(); t.idle() {
+			t.drainNextStateful()
+		}
+	})
+}

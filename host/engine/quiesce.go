@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/emitter"
+	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/osclock"
+)
+
+// Quiesce implements operator.Runtime. If the domain has no execution, there is nothing to drain: the
+// next one is built from whatever is committed by then.
+func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(), err error) {
+	x := e.execution(c.Domain)
+	if x == nil {
+		return func() {}, nil
+	}
+	if x.ended() {
+		return nil, cmp.Or(x.failed(), errNotRunning(c.Domain))
+	}
+	d := x.current().domain
+	graph, err := buildGraph(d, c)
+	if err != nil {
+		return nil, err
+	}
+	change := x.diff(d, graph)
+	if modulesOnly(c) {
+		for _, op := range change.from.components {
+			if _, ok := c.Modules[op.ref.Name]; ok && op.stateful() != nil {
+				change.actions[op.ref] = reconfigurePaused
+			}
+		}
+	}
+	p := &pause{x: x, diff: change, level: c.Level, modules: c.Modules}
+	if err := p.engage(ctx); err != nil {
+		return nil, err
+	}
+	x.quiesced.Store(change)
+	return func() {
+		x.quiesced.CompareAndSwap(change, nil)
+		p.resume()
+	}, nil
+}
+
+// pause drains the part of a graph that a change affects and keeps it empty until resume.
+//
+// It visits the operators in topological order. For each, it pauses every route into the operator's
+// input relays and waits until the operator has passed on all that those relays had admitted. Two
+// properties follow from that order:
+//
+//   - A visited operator stays empty, because nothing can reach it. No consistent snapshot of the
+//     graph is needed, and traffic from outside the scope cannot prolong the drain.
+//   - The drain cannot deadlock. The operator being drained waits only for operators downstream of
+//     it, and no route of theirs is paused yet.
+//
+// Operators outside the scope keep running. One that writes to a paused route sees a full relay.
+type pause struct {
+	x       *execution
+	diff    *diff
+	level   model.Level
+	modules map[ident.Name]model.Module
+
+	gated map[ident.Name]bool // relays whose routes are paused
+	undo  []func()
+}
+
+// engage drains the operators. After an error they are all running again.
+func (p *pause) engage(ctx context.Context) (err error) {
+	x := p.x
+	ctx, release := x.tasks.bind(ctx)
+	defer release()
+	x.guarded(func() { err = p.drainAll(ctx) })
+	if x.ended() {
+		err = cmp.Or(x.failed(), errNotRunning(x.shard.Domain))
+	}
+	if err != nil {
+		p.resume()
+	}
+	return err
+}
+
+// resume reopens the graph, downstream first.
+func (p *pause) resume() {
+	for _, undo := range slices.Backward(p.undo) {
+		p.x.guarded(undo)
+	}
+	p.undo = nil
+}
+
+func (p *pause) drainAll(ctx context.Context) error {
+	// Components must not come or go while the execution opens them. This also keeps a new sink from
+	// opening while a former owner may still write.
+	if p.diff.has(action.starts) || p.diff.has(action.drains) {
+		if err := receive(ctx, p.x.started); err != nil {
+			return fault.New(fault.DomainBusy, "engine.Quiesce", domainRef(p.x.shard.Domain), "it is still starting", err)
+		}
+	}
+	t, scope := p.diff.from, p.diff.scope(p.level)
+	p.gated = make(map[ident.Name]bool)
+	reason := describe.QuiesceEntity
+	if p.level == model.LevelDomainPause {
+		reason = describe.QuiesceDomain
+	}
+	for _, c := range t.withRole(source) {
+		if scope[c] != notDrained {
+			p.undo = append(p.undo, c.hold(reason))
+		}
+	}
+	for _, c := range t.upstreamFirst {
+		if err := p.drain(ctx, c, scope[c]); err != nil {
+			return err
+		}
+	}
+	// A source that stops must first store the position of the rows that have just drained.
+	for _, c := range p.diff.components(action.stops) {
+		if c.role == source && !poll(ctx, func() bool { return !c.op.Busy() }) {
+			return p.timeout(c)
+		}
+	}
+	return nil
+}
+
+// drain empties one operator, and pauses it if it has state and is about to change.
+func (p *pause) drain(ctx context.Context, c *component, to depth) error {
+	s, a := c.stateful(), p.diff.actions[c.ref]
+	pauses := s != nil && (a == reconfigurePaused || a.drains())
+	if to != notDrained {
+		p.gateInputs(c)
+		// Stateful.Pause drains by itself, and user code should be asked only once.
+		emit := s != nil && to == drainRetained && !pauses
+		if !poll(ctx, func() bool { return c.flushed() && !(emit && s.Drain()) }) {
+			return p.timeout(c)
+		}
+	}
+	if !pauses {
+		return nil
+	}
+	resume, err := s.Pause(ctx, p.modules[c.ref.Name])
+	if err == nil {
+		p.undo = append(p.undo, resume)
+	}
+	return err
+}
+
+func (p *pause) gateInputs(c *component) {
+	for _, relay := range inputsOf(c.plan) {
+		if p.gated[relay] {
+			continue
+		}
+		p.gated[relay] = true
+		for _, writer := range p.diff.from.writers[relay] {
+			route := writer.outputs[relay]
+			route.Pause()
+			p.undo = append(p.undo, route.Resume)
+		}
+	}
+}
+
+// flushed reports whether the operator has passed on all its input, and otherwise flushes it. It
+// flushes only once the relays are empty, because each flush may cost a sink an fsync.
+func (c *component) flushed() bool {
+	for _, in := range c.inputs {
+		if !in.CaughtUp() {
+			return false
+		}
+	}
+	if c.moving() {
+		c.op.Flush()
+		return false
+	}
+	return true
+}
+
+// timeout returns the error for an operator that did not drain. It also names the operators
+// downstream that hold rows, since backpressure from one of them is the usual cause.
+func (p *pause) timeout(c *component) error {
+	if p.x.ended() {
+		return errStopped
+	}
+	const maxNamed = 3
+	text, named := "it did not drain in time", 0
+	for _, other := range p.diff.from.downstream([]*component{c}) { // the last in the graph come first
+		why := other.stallReason()
+		if other != c && (other.moving() || other.retains()) && named < maxNamed {
+			text += "; " + keyOf(other.ref).In("").String() + " still holds rows"
+			named++
+		} else if other != c {
+			continue
+		}
+		if why != "" {
+			text += " (" + why + ")"
+		}
+	}
+	return fault.New(fault.DomainBusy, "engine.Quiesce", c.ref, text+"; nothing was changed", nil)
+}
+
+// stallReason returns what is known about why the operator holds rows, or "".
+func (c *component) stallReason() string {
+	if e, ok := c.op.(*emitter.Emitter); ok {
+		return e.Observe().Detail
+	}
+	if c.retains() && !c.moving() {
+		return "in its state"
+	}
+	return ""
+}
+
+// poll calls done until it returns true, and reports whether it did before ctx ended. Polling keeps
+// notifications off the data path. The interval is an eighth of the time waited so far, within fixed
+// bounds, so it adds little to a short drain and costs little in a long one.
+func poll(ctx context.Context, done func() bool) bool {
+	const minInterval, maxInterval = 100 * time.Microsecond, 10 * time.Millisecond
+	for began := osclock.Mono(); !done(); {
+		if osclock.Wait(ctx, min(max(osclock.Mono().Sub(began)/8, minInterval), maxInterval)) != nil {
+			return false
+		}
+	}
+	return true
+}

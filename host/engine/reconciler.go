@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/nervix-go/nervix/host/engine/lifecycle"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// reconciler drives the lifecycle of one shard on this node, whichever node owns the shard. Only its
+// goroutine builds, changes and stops the shard's executions.
+type reconciler struct {
+	engine    *Engine
+	shard     ident.ShardID
+	wake      chan struct{}
+	releasing chan struct{} // holds a token during Release
+
+	// The remaining fields are guarded by engine.mu. The goroutine is the only writer of execution and
+	// reads it without the lock.
+	machine   *lifecycle.Machine
+	execution *execution
+
+	// While behind is set, reached is the newest revision for which Installed may return.
+	behind  bool
+	reached ident.Revision
+
+	preparing     lifecycle.Epoch
+	cancelPrepare context.CancelFunc
+
+	buildErr error            // of the last build
+	stopErr  error            // of the last stop
+	stopped  ident.Generation // that stopErr belongs to
+}
+
+func (e *Engine) startReconcilerLocked(shard ident.ShardID) {
+	r := &reconciler{
+		engine: e, shard: shard, wake: make(chan struct{}, 1), releasing: make(chan struct{}, 1), cancelPrepare: func() {},
+		machine: lifecycle.New(lifecycle.Config{
+			Node: e.config.Node, Shard: shard, Leased: e.config.Leased, Prepares: e.config.Prepare != nil,
+			Fence: func(*registry.State) time.Duration { return e.mu.fence },
+		}),
+	}
+	r.machine.Renew(e.mu.read, e.mu.readUntil)
+	if e.mu.retired {
+		r.machine.Retire()
+	}
+	e.mu.shards[shard] = r
+	e.reconciling.Go(r.run)
+}
+
+// event reports something to the state machine.
+func (r *reconciler) event(f func(*lifecycle.Machine)) {
+	r.engine.mu.Lock()
+	defer r.engine.mu.Unlock()
+	f(r.machine)
+	r.notifyLocked()
+}
+
+// notifyLocked follows every event. It applies the decisions that cannot wait for the goroutine,
+// which may be in the middle of a drain, and wakes it for the rest.
+func (r *reconciler) notifyLocked() {
+	if r.execution != nil && r.machine.Revoked() != "" {
+		r.execution.revoke()
+	}
+	if r.preparing != r.machine.Epoch() {
+		r.cancelPrepare()
+	}
+	signal(r.wake)
+}
+
+// run performs the machine's actions until the domain is dropped or the engine closes.
+func (r *reconciler) run() {
+	e := r.engine
+	retry := osclock.NewAlarm(time.Hour)
+	defer retry.Stop()
+	var installed ident.Revision
+	for backoff := minBackoff; e.ctx.Err() == nil; {
+		action, dropped := r.next(installed)
+		if dropped {
+			return
+		}
+		switch action.Step {
+		case lifecycle.None:
+			select {
+			case <-r.wake:
+			case <-retry.C():
+				r.event((*lifecycle.Machine).Retry)
+			case <-e.ctx.Done():
+			}
+		case lifecycle.Install:
+			if r.install(action) {
+				installed = action.State.Revision
+			}
+		case lifecycle.Prepare:
+			r.startPrepare(action.Epoch)
+		case lifecycle.Build:
+			if err := r.build(action); err != nil {
+				e.config.Log.Error("cannot build the domain; retrying", "domain", r.shard.Domain, "error", err)
+				retry.Reset(backoff)
+				backoff = min(2*backoff, maxBackoff)
+			} else {
+				backoff = minBackoff
+			}
+		case lifecycle.Stop:
+			r.stop()
+		}
+	}
+	if r.execution != nil {
+		r.close(closeTimeout)
+	}
+}
+
+// next publishes the progress so far and returns the next action. If the domain was dropped and
+// nothing is left to do, it unregisters the reconciler.
+func (r *reconciler) next(installed ident.Revision) (action lifecycle.Action, dropped bool) {
+	e := r.engine
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	defer e.broadcastLocked()
+	action = r.machine.Next(osclock.Boot())
+	switch {
+	case action.Step == lifecycle.None:
+		r.behind = false
+		if dropped = r.machine.Domain() == nil; dropped {
+			delete(e.mu.shards, r.shard)
+		}
+	case r.execution != nil: // otherwise the revision may still need a build
+		r.reached = max(r.reached, installed)
+	}
+	return action, dropped
+}
+
+// install applies a revision and reports whether it succeeded. Stored state is deleted after the
+// operators that use it have stopped, and before new operators of the same name start.
+func (r *reconciler) install(a lifecycle.Action) bool {
+	if x := r.execution; x == nil || x.failed() != nil {
+		r.installDomain(a)
+	} else if err := x.install(a.Domain, func() { r.installDomain(a) }); err != nil {
+		if x.failed() != nil {
+			return false // repeated without the execution, which the control plane will stop
+		}
+		if !x.ended() {
+			r.engine.config.Log.Warn("the change cannot be applied in place, so the domain restarts", "domain", r.shard.Domain, "reason", err)
+		}
+		r.event((*lifecycle.Machine).Rebuild)
+		return false
+	}
+	r.event(func(m *lifecycle.Machine) { m.Installed(a.State) })
+	return true
+}
+
+// installDomain installs the clock of a revision and deletes the state that it makes unreachable.
+// Both belong to the whole domain, so shard 0 takes care of them.
+func (r *reconciler) installDomain(a lifecycle.Action) {
+	e, name := r.engine, r.shard.Domain
+	if r.shard.Shard != 0 {
+		return
+	}
+	if a.Previous != nil {
+		for b := range e.backends {
+			b.Collect(a.Previous, a.State, func(ref ident.Ref) operator.Stateful { return r.execution.find(ref).stateful() })
+		}
+		e.deletePositions(a.Previous, a.Domain)
+	}
+	if a.Domain != nil {
+		e.config.Clocks.InstallDomain(name, new(a.Domain.Clock()), a.State.Revision)
+		return
+	}
+	e.config.Clocks.InstallDomain(name, nil, a.State.Revision)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.mu.graphs, name)
+	delete(e.mu.failures, name)
+}
+
+// startPrepare calls Config.Prepare in the background until it succeeds or the epoch ends.
+func (r *reconciler) startPrepare(epoch lifecycle.Epoch) {
+	e := r.engine
+	ctx, cancel := context.WithCancel(e.ctx)
+	r.event(func(*lifecycle.Machine) { r.preparing, r.cancelPrepare = epoch, cancel })
+	e.reconciling.Go(func() {
+		for backoff := minBackoff; ; backoff = min(2*backoff, time.Second) {
+			e.mu.Lock()
+			d := r.machine.Domain()
+			e.mu.Unlock()
+			if ctx.Err() != nil { // checked after reading d, so that d belongs to the epoch
+				return
+			}
+			err := e.config.Prepare(ctx, d, r.shard.Shard)
+			if err == nil {
+				r.event(func(m *lifecycle.Machine) { m.Prepared(epoch) })
+				return
+			}
+			if osclock.Wait(ctx, backoff) == nil {
+				e.config.Log.Warn("cannot prepare the state of the domain; retrying", "domain", r.shard.Domain, "error", err)
+			}
+		}
+	})
+}
+
+// build creates an execution and starts it, if the machine still allows that afterwards.
+func (r *reconciler) build(a lifecycle.Action) error {
+	e := r.engine
+	e.mu.Lock()
+	delete(e.mu.failures, r.shard.Domain)
+	e.mu.Unlock()
+
+	x := newExecution(e, r.shard, a.Domain)
+	x.leaseExpired = func() { r.event(func(m *lifecycle.Machine) { m.Tick(osclock.Boot()) }) }
+	err := x.build()
+	r.event(func(m *lifecycle.Machine) {
+		if r.buildErr = err; err != nil {
+			m.BuildFailed()
+		} else if m.Built(osclock.Boot()) {
+			r.execution = x
+			x.extendLease(m.LeaseEnd())
+			x.start(a.Resume, a.SinksAt)
+		}
+	})
+	e.supervising.Go(x.supervise)
+	if r.execution == nil {
+		_ = x.close(closeTimeout) // no sink was opened
+		close(x.removed)
+	}
+	return err
+}
+
+// stop drains the execution, unless it is revoked, and closes it.
+func (r *reconciler) stop() {
+	e, x := r.engine, r.execution
+	deadline := osclock.After(e.config.DrainTimeout)
+	var revoked string
+	r.event(func(m *lifecycle.Machine) { revoked = m.Revoked() })
+	if revoked != "" {
+		e.config.Log.Warn("the domain ends on this node; unacknowledged rows will be redelivered", "domain", r.shard.Domain, "reason", revoked)
+	} else if !x.drainForStop(deadline) {
+		e.config.Log.Warn("the domain stopped with rows in flight; they will be redelivered after START", "domain", r.shard.Domain)
+	}
+	r.close(deadline.Left())
+}
+
+func (r *reconciler) close(timeout time.Duration) {
+	x := r.execution
+	err := x.close(timeout)
+	r.event(func(m *lifecycle.Machine) {
+		result, _ := x.startResult()
+		m.Stopped(lifecycle.Outcome{Started: result.opened, SinksClosed: err == nil && !x.sinkUnclosed.Load()}, osclock.Boot())
+		r.execution, r.stopErr, r.stopped = nil, err, x.built.Generation
+	})
+	close(x.removed)
+}

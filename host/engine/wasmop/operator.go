@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package wasmop
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/checkpoints"
+	"github.com/nervix-go/nervix/host/cluster/standby"
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/runtime"
+	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// Operator is a running WASM processor.
+type Operator struct {
+	*wasmproc.Processor
+	backend *Backend
+	ref     ident.Ref
+	env     operator.Env
+	store   *timedStore
+	tracker *standby.Tracker // nil on a node without peers
+
+	installed atomic.Pointer[revision]
+	// pausedKeys are the branches that were live at the last pause. A replacement inherits them.
+	pausedKeys atomic.Pointer[[]*batch.Key]
+	inherited  []*batch.Key
+}
+
+var _ operator.Stateful = (*Operator)(nil)
+
+// revision is what one committed revision says about a processor.
+type revision struct {
+	plan      *model.WASM
+	lifetimes *registry.Lifetimes
+}
+
+// New builds a processor that has no inputs attached yet.
+func (b *Backend) New(plan *model.WASM, s runtime.Setup, env operator.Env) (*Operator, error) {
+	d, ref := env.Domain, plan.Ref
+	o := &Operator{backend: b, ref: ref, env: env, store: &timedStore{Checkpoints: b.config.Checkpoints, failed: env.Failed}}
+	if old, ok := env.Predecessor.(*Operator); ok && old.installed.Load().plan.Branch.SameKeys(plan.Branch) {
+		if keys := old.pausedKeys.Load(); keys != nil {
+			o.inherited = *keys
+		}
+	}
+	o.env.Predecessor = nil // a chain of replaced operators must not stay reachable
+	if b.node.Standby != nil {
+		o.store.Checkpoints = checkpoints.New(b.node.Store, b.node.Log).During(b.node.Standby.Primary(d, env.Shard))
+	}
+	private := *plan
+	private.Node = *s.Plan
+	var err error
+	o.Processor, err = wasmproc.New(wasmproc.Config{
+		Plan: &private, Targets: s.Targets, Modules: b.config.Modules, Checkpoints: o.store, Resets: resets{o},
+		DomainCreated: uint64(d.Created), DomainType: d.Pace.String(),
+		Created: uint64(d.Definitions.At(registry.Key{Kind: ref.Kind, Name: ref.Name}).Created),
+		Schemas: plan.Schemas(), Lifetimes: d.Lifetimes(ref.Name),
+		Clock: s.Clock, Now: env.Clock.Now, Lanes: s.Lanes, Benches: s.Benches, Alloc: s.Alloc, Log: s.Log,
+		Random: func(b []byte) { _, _ = rand.Read(b) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	o.installed.Store(&revision{plan, d.Lifetimes(ref.Name)})
+	context.AfterFunc(env.Context, env.Clock.Notify(o.Recheck))
+	if b.node.Standby != nil {
+		o.tracker = b.node.Standby.Track(d, ref, o.Processor)
+	}
+	return o, nil
+}
+
+// NeedsPause reports whether a change of plan replaces the processor's guests, which must be paused
+// for that.
+func NeedsPause(old, next *model.WASM) bool {
+	return old.Module != next.Module || old.MaxFuel != next.MaxFuel || old.MaxMemory != next.MaxMemory ||
+		old.GlobalLog != next.GlobalLog || old.ResetRejected != next.ResetRejected
+}
+
+// Pause implements operator.Stateful.
+func (o *Operator) Pause(ctx context.Context, next model.Module) (resume func(), err error) {
+	p, err := o.Processor.Pause(ctx)
+	if err != nil {
+		return nil, err
+	}
+	resume = func() {
+		o.pausedKeys.Store(nil)
+		p.Resume(o.env.Context)
+	}
+	if err := p.Alter(ctx, cmp.Or(next, o.installed.Load().plan.Module)); err != nil {
+		resume()
+		return nil, err
+	}
+	o.pausedKeys.Store(new(o.Processor.Instances()))
+	return resume, nil
+}
+
+// Drain implements operator.Stateful.
+func (o *Operator) Drain() bool { return o.Quiesce() }
+
+// Retention implements operator.Stateful.
+func (o *Operator) Retention() operator.Retention {
+	return operator.Retention{
+		Rows: o.Holds(), Timers: o.Timed(),
+		DrainHint: "its guests keep rows after nervix_flush; emit or decide every held row there",
+		TimerHint: "let the guest release rows on a timeout",
+	}
+}
+
+// Snapshot implements operator.Stateful. Guest state is checkpointed after every callback, so only
+// the list of live branches remains to be stored.
+func (o *Operator) Snapshot(ctx context.Context) {
+	if o.tracker != nil {
+		o.tracker.Flush(ctx)
+	}
+}
+
+// Restore implements operator.Stateful. A branch that is not restored here is restored by its next row.
+func (o *Operator) Restore(ctx, intake context.Context) {
+	if len(o.inherited) > 0 {
+		retry(intake, func(ctx context.Context) error { return o.Revive(ctx, o.inherited) })
+		o.inherited = nil
+	}
+	if o.tracker != nil {
+		o.tracker.Run(ctx, intake)
+	}
+}
+
+// CanInstall implements operator.Stateful. A change finds the processor unpaused if the pause was
+// made on an earlier execution, or for a leader that has since been replaced.
+func (o *Operator) CanInstall(d *registry.Domain, g *model.Graph) bool {
+	old, l := o.installed.Load(), d.Lifetimes(o.ref.Name)
+	sameState := old.lifetimes.Epoch() == l.Epoch() && old.lifetimes.Highest == l.Highest
+	return o.Paused() || sameState && !NeedsPause(old.plan, g.WASM(o.ref.Name))
+}
+
+// Install implements operator.Stateful.
+func (o *Operator) Install(d *registry.Domain, g *model.Graph) {
+	next := &revision{g.WASM(o.ref.Name), d.Lifetimes(o.ref.Name)}
+	o.installed.Store(next)
+	o.Follow(next.plan, next.lifetimes)
+}
+
+// Instances implements operator.Stateful.
+func (o *Operator) Instances() int { return o.Node().Branches() }
+
+// retry calls f with exponential backoff until it succeeds or ctx ends.
+func retry(ctx context.Context, f func(context.Context) error) {
+	const minBackoff, maxBackoff = 100 * time.Millisecond, 5 * time.Second
+	for delay := minBackoff; f(ctx) != nil && osclock.Wait(ctx, delay) == nil; {
+		delay = min(2*delay, maxBackoff)
+	}
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package inspect
+
+import (
+	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// ListDomains renders LIST DOMAINS.
+func ListDomains(s *registry.State) control.Inspection {
+	var list describe.DomainList
+	for _, name := range s.DomainNames() {
+		list = append(list, domainStatus(s.Domains[name]))
+	}
+	return control.Inspection{Text: list.Text(), JSON: list.JSON()}
+}
+
+func domainStatus(d *registry.Domain) describe.DomainStatus {
+	out := describe.DomainStatus{
+		Name: d.Name, Pace: d.Pace.String(), Status: d.Status.String(), Generation: d.Generation,
+		Waiting: d.Ownership.Waiting, FailedStarts: d.FailedStarts,
+	}
+	if d.Pace == registry.Paced {
+		out.Cadence = &d.Pacing
+	}
+	return out
+}
+
+func (i *Inspector) clusterStatus(s *registry.State) (out describe.ClusterStatus) {
+	if i.Members != nil {
+		i.Members(s, &out)
+	}
+	for _, name := range s.DomainNames() {
+		d := s.Domains[name]
+		out.Domains = append(out.Domains, domainStatus(d))
+		for a := range d.Assignments() {
+			out.Scheduled = append(out.Scheduled, describe.Scheduled{Ref: a.Key.In(name), At: placement(d, a.Key.In(name))})
+		}
+		for _, r := range d.Ownership.Recovered {
+			recovery := describe.Recovery{Ref: r.Key.In(name), Outcome: "recovered", Resets: r.Resets}
+			if len(r.Resets) > 0 {
+				recovery.Outcome = "reset"
+			}
+			out.Recoveries = append(out.Recoveries, recovery)
+		}
+	}
+	return out
+}
+
+// placement returns where an operator or relay runs, or zero if it is not assigned.
+func placement(d *registry.Domain, ref ident.Ref) describe.Placement {
+	a, ok := d.Assignment(registry.Key{Kind: ref.Kind, Name: ref.Name})
+	if !ok {
+		return describe.Placement{}
+	}
+	at := describe.Placement{Owner: a.Node.String(), Shard: a.Shard, PreferredOwner: a.Preferred.String()}
+	for _, node := range a.Replicas {
+		at.Replicas = append(at.Replicas, node.String())
+	}
+	return at
+}

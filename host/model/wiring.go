@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import "slices"
+
+// SameKeys reports whether two branch declarations have interchangeable keys. Their TTLs and limits
+// may differ. Nil means unbranched.
+func (b *Branch) SameKeys(o *Branch) bool {
+	return b.same(o) && (b == nil || b.Schema.Fingerprint() == o.Schema.Fingerprint())
+}
+
+// Same reports whether two plans describe the same relay, apart from its capacity. Either may be nil.
+func (r *Relay) Same(o *Relay) bool {
+	if r == nil || o == nil {
+		return r == o
+	}
+	return r.Ref == o.Ref && r.Fingerprint == o.Fingerprint
+}
+
+// SameWiring reports whether two plans of an operator read and write the same relays in the same
+// way. Their predicates, constructions, flush settings and error policies may differ.
+func (n *Node) SameWiring(o *Node) bool {
+	return n.Attached == o.Attached &&
+		slices.EqualFunc(n.Inputs, o.Inputs, func(a, b Input) bool { return a.Relay.Same(b.Relay) }) &&
+		slices.EqualFunc(n.Routes, o.Routes, func(a, b Route) bool {
+			return a.Relay.Same(b.Relay) && a.Policy.Relay.Same(b.Policy.Relay) && (a.Key == nil) == (b.Key == nil)
+		})
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package emitter
+
+import (
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/runtime"
+)
+
+// Reconfigure switches the emitter to a plan with the same relays, client and sink. The sink session
+// stays open, and payloads that are already encoded are flushed as they are. The conditions of
+// runtime.Base.Reconfigure apply.
+func (e *Emitter) Reconfigure(next *model.Emitter) {
+	e.Base.Reconfigure(&next.Node)
+	e.SetGrowth(runtime.Growth(&next.Node) + runtime.RouteGrowth(next.Construct, next.Policy.Record) +
+		next.Construct.Growth().Result)
+	p := e.plan
+	p.Codec, p.Construct, p.Flush = next.Codec, next.Construct, next.Flush
+	p.Retry, p.Policy, p.GeneralLog = next.Retry, next.Policy, next.GeneralLog
+	e.encoder = next.Codec.NewEncoder()
+	if e.faults != nil {
+		e.faults.Output = next.Codec.Schema
+	}
+	if e.errors != nil {
+		e.errors.Flush = next.Flush
+	}
+	e.Flush()
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ingestor
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/runtime"
+)
+
+// SameSession reports whether a source session that was opened for one plan can serve the other.
+func SameSession(a, b *model.Ingestor) bool {
+	return a.Source.Kind == b.Source.Kind && maps.Equal(a.Source.Options, b.Source.Options) &&
+		maps.Equal(a.Client.Config, b.Client.Config) && slices.Equal(a.Source.MetadataRead, b.Source.MetadataRead) &&
+		a.Mode == b.Mode && a.Quiesce == b.Quiesce && a.GeneralLog == b.GeneralLog &&
+		framingOf(a.Codec.NewDecoder()) == framingOf(b.Codec.NewDecoder())
+}
+
+// Reconfigure switches the ingestor to the codec, timestamp, filter and routes of next, which must
+// satisfy SameSession. The source session and the acknowledgement window are kept, so nothing is
+// read twice, and payloads that await redelivery are processed under the new plan.
+//
+// The ingestor must be held and its routes empty. The conditions of runtime.Base.Reconfigure apply.
+func (i *Ingestor) Reconfigure(next *model.Ingestor, targets []Target) {
+	p := i.plan
+	p.Codec, p.InputSchema, p.Timestamp = next.Codec, next.InputSchema, next.Timestamp
+	p.Filter, p.Routes = next.Filter, next.Routes
+	i.config.Targets, i.growth = targets, runtime.Growth(&next.Node)
+	i.group.decoder = next.Codec.NewDecoder()
+
+	i.stats.mu.Lock() // Observe and Counts read the routes from other goroutines
+	defer i.stats.mu.Unlock()
+	i.routes = nil
+	i.openRoutes()
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import "github.com/nervix-go/nervix/host/model"
+
+// Reconfigure switches a running operator to the predicates, constructions, flush settings and error
+// policies of next, which must read and write the same relays. Buffered rows and counters are kept.
+//
+// The caller must have stopped all lanes (lanes.Executor.Exclusive). The operator's plan is
+// overwritten in place, because units of work point into it, so it must not be shared.
+func (b *Base) Reconfigure(next *model.Node) {
+	b.Plan.Filter = next.Filter
+	copy(b.Plan.Inputs, next.Inputs)
+	copy(b.Plan.Routes, next.Routes)
+	b.SetGrowth(Growth(next))
+	flushChanged := false
+	for i, r := range next.Routes {
+		flushChanged = flushChanged || b.Routes[i].Flush != r.Flush
+		b.Routes[i].Flush = r.Flush
+		if b.ErrorRoutes[i] != nil {
+			b.ErrorRoutes[i].Flush = r.Flush
+		}
+	}
+	if flushChanged { // buffered rows would otherwise wait for the old deadline
+		b.node.ForceFlush()
+	}
+}
+
+// SetGrowth replaces the estimate by which batches are split into portions. The caller must have
+// stopped all lanes.
+func (b *Base) SetGrowth(growth float64) {
+	// Zero disables portions altogether, which would repeat the rows of a partly processed batch.
+	if growth > 0 {
+		b.node.growth = growth
+	}
+}
