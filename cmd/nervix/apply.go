@@ -17,14 +17,17 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-const applyHelp = `apply makes the domains that a file names equal to it, and does nothing the second time. FILE is - for standard input.
+const applyHelp = `Create or update the domains in FILE to match it. Use - to read standard input.
 
-It creates what is missing and replaces what differs, in one transaction a domain; what is replaced keeps its position. What the file
-lacks stays, unless --prune is given. START and STOP are the wanted state; without them a domain stays as it is. A running domain is
-stopped for a change that needs it, and started again.
+apply creates missing objects and replaces changed ones, in one transaction per domain. A running
+domain is changed without a restart, and sources keep their positions. Objects that are not in the
+file are kept unless you pass --prune. START or STOP in the file sets the desired state.
 
-Exits: 0 done or nothing to do, 1 refused or failed, 2 usage, syntax, or a step like BEGIN, ALTER or DROP in the file, 3 uncertain
-(run it again), 4 cannot connect, 5 authentication, 6 --plan found changes.`
+Use --plan to see every change, pause and state reset first.
+
+Exit codes: 0 done or nothing to do; 1 rejected or failed; 2 usage or syntax error, or a command such
+as BEGIN, ALTER or DROP in the file; 3 outcome unknown (run it again); 4 cannot connect;
+5 authentication failed; 6 --plan found changes.`
 
 // application is one run of apply.
 type application struct {
@@ -37,7 +40,7 @@ func applyCommand(t terminal, o *options) *cobra.Command {
 	var a application
 	c := &cobra.Command{
 		Use:   "apply FILE",
-		Short: "Make domains equal to a file",
+		Short: "Create or update pipelines to match a file",
 		Long:  applyHelp,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) != 1 {
@@ -47,9 +50,9 @@ func applyCommand(t terminal, o *options) *cobra.Command {
 			if a.source, err = a.print.readSource(args[0]); err != nil {
 				return err
 			}
-			program, defects := desired.Read(a.source.statements, o.selected())
-			if len(defects) > 0 {
-				a.print.defects(a.source, a.source.numbered(defects))
+			program, errs := desired.Read(a.source.statements, o.selected())
+			if len(errs) > 0 {
+				a.print.defects(a.source, a.source.numbered(errs))
 				return exit(exitUsage, "nothing was sent")
 			}
 			session, err := connect(cmd.Context(), t, *o)
@@ -62,7 +65,7 @@ func applyCommand(t terminal, o *options) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&a.planOnly, "plan", false, "print what would be done and change nothing")
-	c.Flags().BoolVar(&a.prune, "prune", false, "drop what the file lacks, in the domains that it names")
+	c.Flags().BoolVar(&a.prune, "prune", false, "drop objects that are not in the file, in the domains that it names")
 	return c
 }
 
@@ -71,11 +74,11 @@ func (a *application) apply(ctx context.Context, program *desired.Program) error
 	users, err := a.planUsers(ctx, program)
 	plans := make([]desired.Plan, len(program.Domains))
 	for i := 0; i < len(plans) && err == nil; i++ {
-		sumFolders(ctx, program.Domains[i].Uploads)
+		checksumUploads(ctx, program.Domains[i].Uploads)
 		plans[i], err = a.plan(ctx, program.Domains[i])
 	}
 	for i := 0; i < len(plans) && err == nil; i++ {
-		err = a.carryOut(ctx, program.Domains[i], plans[i])
+		err = a.applyDomain(ctx, program.Domains[i], plans[i])
 	}
 	if a.domain = ""; err == nil {
 		err = a.each(ctx, users)
@@ -102,19 +105,19 @@ func (a *application) planUsers(ctx context.Context, program *desired.Program) (
 	_, err := catalog{a.node}.ask(ctx, "", &ast.ShowGrants{}, &users)
 	if err == nil && (len(users) == 0 || !program.NamesOnly(users[0].Name)) {
 		if len(users) > 0 && !users[0].Admin {
-			return nil, exit(exitFailed, "the file names other users, which needs the right ADMIN; nothing was changed\n  hint: keep users and grants in a file of their own")
+			return nil, exit(exitFailed, "the file names other users, which needs the ADMIN privilege; nothing was changed\n  hint: keep users and grants in a file of their own")
 		}
 		_, err = catalog{a.node}.ask(ctx, "", &ast.ListObjects{Kind: ident.KindUser}, &users)
 	}
-	steps, defects := program.PlanUsers(users)
-	if err == nil && len(defects) > 0 {
-		a.print.defects(a.source, a.source.numbered(defects))
-		err = a.givenUp(exitFailed)
+	steps, errs := program.PlanUsers(users)
+	if err == nil && len(errs) > 0 {
+		a.print.defects(a.source, a.source.numbered(errs))
+		err = a.abort(exitFailed)
 	}
 	return steps, err
 }
 
-func sumFolders(ctx context.Context, uploads []*desired.Upload) {
+func checksumUploads(ctx context.Context, uploads []*desired.Upload) {
 	for _, u := range uploads {
 		var want string
 		if u.Checksum != nil {
@@ -142,10 +145,10 @@ func (a *application) plan(ctx context.Context, d *desired.Domain) (desired.Plan
 		return desired.Plan{}, err
 	}
 	have.NoLiveChanges = have.Running && !a.supportsLiveChanges(ctx, d.Name)
-	plan, defects := d.Plan(have, a.prune)
-	if len(defects) > 0 {
-		a.print.defects(a.source, a.source.numbered(defects))
-		return plan, a.givenUp(exitFailed)
+	plan, errs := d.Plan(have, a.prune)
+	if len(errs) > 0 {
+		a.print.defects(a.source, a.source.numbered(errs))
+		return plan, a.abort(exitFailed)
 	}
 	return plan, nil
 }
@@ -159,17 +162,17 @@ func (a *application) supportsLiveChanges(ctx context.Context, domain ident.Doma
 	})
 }
 
-func (a *application) givenUp(code int) error {
+func (a *application) abort(code int) error {
 	switch {
 	case code == exitUncertain:
-		return exit(code, "run apply again: it does what is left")
+		return exit(code, "run apply again to finish the remaining changes")
 	case a.changes == 0:
 		return exit(code, "nothing was changed")
 	}
-	return exit(code, "what is listed stays applied; mend the cause and run apply again")
+	return exit(code, "the listed changes stay applied; fix the cause and run apply again")
 }
 
-func (a *application) carryOut(ctx context.Context, d *desired.Domain, plan desired.Plan) error {
+func (a *application) applyDomain(ctx context.Context, d *desired.Domain, plan desired.Plan) error {
 	a.domain = string(d.Name)
 	for _, w := range plan.Warnings {
 		fmt.Fprint(a.print.err, a.source.shown.Warning(w))
@@ -177,7 +180,7 @@ func (a *application) carryOut(ctx context.Context, d *desired.Domain, plan desi
 	err := a.each(ctx, plan.Before)
 	if err == nil && !a.planOnly && slices.ContainsFunc(plan.Before, func(s desired.Step) bool { return s.Action == desired.Send }) {
 		if plan, err = a.plan(ctx, d); err == nil && len(plan.Before) > 0 {
-			err = exit(exitFailed, "a folder or a resource of domain %s changed meanwhile; run apply again", d.Name)
+			err = exit(exitFailed, "a directory or resource of domain %s changed concurrently; run apply again", d.Name)
 		}
 	}
 	if err == nil && !a.planOnly && len(plan.Transaction) > 0 {
@@ -186,10 +189,10 @@ func (a *application) carryOut(ctx context.Context, d *desired.Domain, plan desi
 	if err != nil {
 		return err
 	}
-	return a.tell(append(plan.Changes, plan.Kept...)...)
+	return a.report(append(plan.Changes, plan.Kept...)...)
 }
 
-// each does steps that are requests of their own.
+// each executes steps that cannot be part of a transaction, one request each.
 func (a *application) each(ctx context.Context, steps []desired.Step) error {
 	for _, s := range steps {
 		if !a.planOnly && s.Action != desired.Keep {
@@ -197,7 +200,7 @@ func (a *application) each(ctx context.Context, steps []desired.Step) error {
 				return a.failed(r)
 			}
 		}
-		if err := a.tell(s); err != nil {
+		if err := a.report(s); err != nil {
 			return err
 		}
 	}
@@ -208,7 +211,7 @@ func (a *application) failed(r result) error {
 	if err := a.print.result(a.source, r); err != nil {
 		return err
 	}
-	return a.givenUp(r.exit)
+	return a.abort(r.exit)
 }
 
 // stepReport is a line of `nervix apply --format jsonl`.
@@ -220,8 +223,8 @@ type stepReport struct {
 	Note   string         `json:"note"`
 }
 
-// tell prints and counts steps.
-func (a *application) tell(steps ...desired.Step) error {
+// report prints and counts steps.
+func (a *application) report(steps ...desired.Step) error {
 	out := &bytes.Buffer{}
 	for _, s := range steps {
 		if s.Action != desired.Keep && s.Action != desired.Pause {

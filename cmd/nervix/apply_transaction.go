@@ -20,7 +20,7 @@ const (
 	requestOperations = 4000
 )
 
-// commit sends the transaction of a plan. After a refusal the end of the session reverts it.
+// commit sends the transaction of a plan. After a rejection, closing the session reverts it.
 func (a *application) commit(ctx context.Context, plan desired.Plan) error {
 	operations := plan.Transaction
 	if out, err := a.send(ctx, "BEGIN"); err != nil || out.Disposition != client.Completed {
@@ -45,7 +45,7 @@ func (a *application) commit(ctx context.Context, plan desired.Plan) error {
 	return a.failedCommit(ctx, plan, out, err)
 }
 
-// request writes the first operations as one text, and tells where each begins.
+// request joins as many operations as fit in one request and returns the offset of each.
 func (a *application) request(operations []desired.Operation) (text string, starts []int) {
 	var b strings.Builder
 	for _, o := range operations[:min(len(operations), requestOperations)] {
@@ -64,7 +64,7 @@ func (a *application) request(operations []desired.Operation) (text string, star
 	return b.String(), starts
 }
 
-// blame tells an outcome at the statement of the file that an operation comes from.
+// blame locates an outcome at the statement of the file that the operation comes from.
 func (a *application) blame(ctx context.Context, o desired.Operation, out client.Outcome, err error) result {
 	if o.Statement != o.Origin {
 		out = placeless(out)
@@ -77,7 +77,8 @@ func (a *application) blame(ctx context.Context, o desired.Operation, out client
 	return r
 }
 
-// failedCommit tells what stays applied: STOP, the changes together and START commit one after the other.
+// failedCommit reports a failed COMMIT and what it left applied. STOP, the definitions and START
+// are separate steps.
 func (a *application) failedCommit(ctx context.Context, plan desired.Plan, out client.Outcome, err error) error {
 	failed := desired.Operation{Statement: plan.Transaction[0].Statement}
 	if c := out.Commit; c != nil && c.Failed > 0 && c.Failed <= min(len(plan.Transaction), len(c.Operations)) {
@@ -89,11 +90,11 @@ func (a *application) failedCommit(ctx context.Context, plan desired.Plan, out c
 		if last := len(plan.Changes) - 1; c.Failed == len(plan.Transaction) && plan.Changes[last].Action == desired.Start {
 			applied = plan.Changes[:last]
 		}
-		if err := a.tell(applied...); err != nil {
+		if err := a.report(applied...); err != nil {
 			return err
 		}
 	} else if c != nil && c.Applied == len(plan.Transaction) { // committed, but a source or sink failed
-		if err := a.tell(plan.Changes...); err != nil {
+		if err := a.report(plan.Changes...); err != nil {
 			return err
 		}
 	}

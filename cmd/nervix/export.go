@@ -20,7 +20,7 @@ Versions of resources are named by their checksums. Their files, users, position
 func exportCommand(t terminal, o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "export",
-		Short: "Print domains as a text that apply takes",
+		Short: "Print pipelines as a file for apply",
 		Long:  exportHelp,
 		Args:  none("export takes none; name a domain with --domain"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -25,9 +25,9 @@ func denial(s *registry.State, user ident.Name, right ident.Right, domain ident.
 	case right == ident.RightAdmin:
 		domain = ""
 	case domain == "":
-		return "user " + string(user) + " has the right " + right.String() + " on no domain"
+		return "user " + string(user) + " has the privilege " + right.String() + " on no domain"
 	}
-	return "user " + string(user) + " lacks the right " + right.On(domain)
+	return "user " + string(user) + " lacks the privilege " + right.On(domain)
 }
 
 // Permit checks a privilege for an action that is not a statement. An empty domain means any
@@ -54,7 +54,7 @@ func (c *core) denied(h call) (response, bool) {
 		return response{}, false
 	}
 	if e, known := s.Execution(h.reference); known && e.Owner == h.user {
-		why += "; what an earlier attempt under this reference did stays done"
+		why += "; the effects of an earlier attempt with this reference remain"
 	}
 	return reject(fault.StageAdmit, fault.UserDenied, h.span, why), true
 }
@@ -98,7 +98,8 @@ func (ld *Leader) grant(h call, s *ast.Grant) response {
 	if s.Right != ident.RightAdmin && ld.State().May(s.User.Name, ident.RightAdmin, "") {
 		text += ", who may do everything until REVOKE ADMIN"
 	}
-	a, _ := ld.commitBody(h, &registry.SetRight{User: s.User.Name, Right: s.Right, Domain: s.Domain.Name, Revoke: s.Revoke}, text)
+	a, _ := ld.commitBody(h, &registry.SetRight{User: s.User.Name, Right: s.Right, Domain: s.Domain.Name,
+		Revoke: s.Revoke}, text)
 	return a
 }
 
@@ -110,7 +111,8 @@ func (fe *Frontend) RestoreAdministrator(ctx context.Context, name ident.Name, p
 	defer cancel()
 	u := registry.User{Name: name, PHC: phc, Serial: rand.Uint64()}
 	for _, b := range []registry.Body{
-		&registry.PutUser{User: u, IfNotExists: true}, &registry.PutUser{User: u, Alter: true}, &registry.SetRight{User: name, Right: ident.RightAdmin},
+		&registry.PutUser{User: u, IfNotExists: true}, &registry.PutUser{User: u, Alter: true},
+		&registry.SetRight{User: name, Right: ident.RightAdmin},
 	} {
 		res, err := fe.propose(ctx, &registry.Command{Body: b})
 		if err != nil {

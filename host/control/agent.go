@@ -33,7 +33,8 @@ func (ag *Agent) join(ctx context.Context) error {
 		return err
 	}
 	for _, b := range []registry.Body{
-		&registry.Bootstrap{Cluster: ag.cfg.Cluster, Limits: ag.cfg.Limits, Users: ag.cfg.Users}, &registry.NodeStarted{Node: ag.cfg.Node},
+		&registry.Bootstrap{Cluster: ag.cfg.Cluster, Limits: ag.cfg.Limits, Users: ag.cfg.Users},
+		&registry.NodeStarted{Node: ag.cfg.Node},
 	} {
 		res, err := ag.propose(ctx, &registry.Command{Body: b})
 		if err != nil {
@@ -86,7 +87,8 @@ func (ag *Agent) install() {
 			if ag.ctx.Err() != nil {
 				return
 			}
-			ag.cfg.Logger.Error("a committed revision could not be installed; it is tried again", "revision", uint64(next.Revision), "error", err)
+			ag.cfg.Logger.Error("a committed revision could not be installed; retrying", "revision",
+				uint64(next.Revision), "error", err)
 			if osclock.Wait(ag.ctx, backoff) != nil {
 				return
 			}

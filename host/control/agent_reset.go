@@ -80,7 +80,7 @@ func (ag *Agent) completeResets(ctx context.Context) error {
 		if _, err := ag.propose(ctx, completion(op, r)); err != nil {
 			return err
 		}
-		ag.logReset("a reset of guest state is ready", op, r)
+		ag.logReset("a state reset is complete", op, r)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ const adoptInterval = time.Second
 
 func (ag *Agent) adoptResets() {
 	osclock.Every(ag.ctx, adoptInterval, func() {
-		_ = ag.completeResets(ag.ctx) // tried again the next time
+		_ = ag.completeResets(ag.ctx) // retried at the next tick
 		ag.preflight.Sweep()
 	})
 }
@@ -120,7 +120,7 @@ func (ag *Agent) serveReset(r operator.ResetRequest) error {
 		return context.Cause(ag.ctx)
 	}
 	what := resetOf(r)
-	ag.logReset("a branch asks for a reset of its guest state", r.Processor, what)
+	ag.logReset("a branch requested a state reset", r.Processor, what)
 	if err := ag.recordRecovery(r, registry.RecoveryAttempted); err != nil {
 		return err
 	}
@@ -155,7 +155,8 @@ func resetOf(r operator.ResetRequest) registry.Reset {
 		out.Scope = registry.ScopeUnbranched
 	}
 	if r.Rejection != 0 {
-		out.Reason, out.Reference = registry.ReasonRejectedState, fmt.Sprintf("wasm-recovery.%d.%s", r.Generation, cmp.Or(r.Branch, "unbranched"))
+		out.Reason, out.Reference = registry.ReasonRejectedState, fmt.Sprintf("wasm-recovery.%d.%s", r.Generation,
+			cmp.Or(r.Branch, "unbranched"))
 		return out
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s\x00%s\x00%d", r.Processor.Domain, r.Processor.Name, r.Branch, r.Generation))
@@ -170,7 +171,8 @@ func (ag *Agent) recordRecovery(r operator.ResetRequest, outcome registry.Recove
 		return nil
 	}
 	if outcome == registry.RecoveryAttempted && !ag.mayRecover(r) {
-		return fault.New(fault.WasmReset, "control.reset", ident.Ref{}, "the policy is no longer RESET, or the one attempt of this lifetime is spent", nil)
+		return fault.New(fault.WasmReset, "control.reset", ident.Ref{},
+			"the policy is no longer RESET, or this state generation has used its one attempt", nil)
 	}
 	res, ok := ag.proposeWithRetry(&registry.Command{Body: &registry.RecordRecovery{
 		Domain: r.Processor.Domain, Processor: r.Processor.Name, Epoch: r.Epoch,

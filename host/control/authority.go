@@ -98,7 +98,7 @@ func (ld *Leader) move(part []*registry.ReconcileAuthority) bool {
 	group.Wait()
 	failed := slices.IndexFunc(errs, func(err error) bool { return err != nil })
 	if failed >= 0 && ld.ctx.Err() == nil {
-		ld.cfg.Logger.Warn("the tick authority of a domain could not be committed; it is tried again",
+		ld.cfg.Logger.Warn("the tick authority of a domain could not be committed; retrying",
 			"domain", string(part[failed].Domain), "error", errs[failed])
 	}
 	return failed < 0

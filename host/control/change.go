@@ -72,7 +72,8 @@ func (ld *Leader) change(h call) response {
 		}
 		return a
 	}
-	return reject(fault.StagePlan, fault.ControlPlanning, h.span, "domain "+string(h.domain)+" kept changing while the statement was planned")
+	return reject(fault.StagePlan, fault.ControlPlanning, h.span,
+		"domain "+string(h.domain)+" kept changing while the statement was planned")
 }
 
 // mutate commits a planned statement, pausing the operators that it affects.
@@ -197,7 +198,7 @@ func (c *core) checkModule(d *registry.Domain, s ast.Statement) fault.Diagnostic
 func replyTo(p planner.Step) response {
 	a := response{text: changedText(p.Statements[0]) + versionSuffix(p.Resolved) + levelSuffix(p.Level)}
 	if isNoOp(p) {
-		a.text = subject(p.Statements[0]) + " is so already; nothing changed" + levelSuffix(p.Level)
+		a.text = subject(p.Statements[0]) + " already has this definition; nothing changed" + levelSuffix(p.Level)
 	}
 	switch s := p.Statements[0].(type) {
 	case *ast.Rebind:
@@ -223,7 +224,8 @@ func levelSuffix(l model.Level) string { return "; quiesce level: " + l.String()
 // versionSuffix lists the versions that LATEST resolved to, each once.
 func versionSuffix(list []registry.Frozen) (text string) {
 	for _, f := range list {
-		if one := fmt.Sprintf("; resource '%s' version %d (latest)", f.Resource, f.Version); f.Version > 0 && !strings.Contains(text, one) {
+		if one := fmt.Sprintf("; resource '%s' version %d (latest)", f.Resource, f.Version); f.Version > 0 &&
+			!strings.Contains(text, one) {
 			text += one
 		}
 	}
@@ -240,7 +242,8 @@ func rebindReply(p planner.Step, s *ast.Rebind) response {
 			lines.WriteString(" unchanged")
 		}
 	}
-	text := fmt.Sprintf("rebound %d of %d usage(s) of resource '%s' to version %d", len(p.Change.Puts), len(usages), s.Resource.Name, s.Version.Number)
+	text := fmt.Sprintf("rebound %d of %d usage(s) of resource '%s' to version %d", len(p.Change.Puts), len(usages),
+		s.Resource.Name, s.Version.Number)
 	if len(p.Resolved) > 0 {
 		text += " (latest)"
 	}

@@ -18,7 +18,8 @@ import (
 
 func (ld *Leader) createDomain(h call, s *ast.CreateDomain) response {
 	body := &registry.CreateDomain{
-		Name: s.Name.Name, Text: print.Statement(s), Grammar: GrammarVersion, Pace: registry.Unpaced, Placement: placement(s.Placement),
+		Name: s.Name.Name, Text: print.Statement(s), Grammar: GrammarVersion, Pace: registry.Unpaced,
+		Placement:   placement(s.Placement),
 		IfNotExists: s.IfNotExists,
 	}
 	if s.Pace == ast.Paced {
@@ -54,7 +55,8 @@ func (ld *Leader) dropCluster(h call, s *ast.Drop) response {
 		return a
 	}
 	if !ld.lock(s.Name.Name) {
-		return reject(fault.StageAdmit, fault.DomainBusy, h.span, "another change of domain "+string(s.Name.Name)+" is under way")
+		return reject(fault.StageAdmit, fault.DomainBusy, h.span,
+			"another change of domain "+string(s.Name.Name)+" is in progress")
 	}
 	defer ld.unlock(s.Name.Name)
 	a, _ := ld.commitBody(h, &registry.DropDomain{Name: s.Name.Name}, subject(s)+" dropped")
@@ -129,9 +131,11 @@ func (ld *Leader) changeNode(h call, s *ast.ChangeNode) response {
 func (ld *Leader) nodeRequest(s *ast.ChangeNode) (r NodeRequest, rejection response, ok bool) {
 	switch {
 	case ld.cfg.Nodes[s.Verb] == nil:
-		return r, reject(fault.StageAdmit, fault.ClusterNoLink, s.Span, "this statement needs a link to other nodes, and this node has none"), false
+		return r, reject(fault.StageAdmit, fault.ClusterNoLink, s.Span,
+			"this statement needs a link to other nodes, and this node has none"), false
 	case s.Valid != nil && s.Valid.NS > uint64(maxInviteValidity):
-		return r, response{diagnostics: fault.Diagnostics{fault.At(fault.StageCheck, fault.ClusterInvite, s.Valid.Span, "an invite is valid for at most 365d", "write a shorter time")}}, false
+		return r, response{diagnostics: fault.Diagnostics{fault.At(fault.StageCheck, fault.ClusterInvite,
+			s.Valid.Span, "an invite is valid for at most 365d", "write a shorter time")}}, false
 	case s.Valid != nil:
 		return NodeRequest{Valid: time.Duration(s.Valid.NS)}, rejection, true
 	case s.After != nil:
@@ -150,5 +154,6 @@ func (ld *Leader) nodeRequest(s *ast.ChangeNode) (r NodeRequest, rejection respo
 		}
 		names = append(names, id.String())
 	}
-	return r, reject(fault.StageResolve, fault.ClusterNodeUnknown, s.Name.Span, "there is no node "+string(s.Name.Name)+"; the cluster has "+strings.Join(names, ", ")), false
+	return r, reject(fault.StageResolve, fault.ClusterNodeUnknown, s.Name.Span,
+		"there is no node "+string(s.Name.Name)+"; the cluster has "+strings.Join(names, ", ")), false
 }

@@ -24,7 +24,8 @@ func (ld *Leader) commit(h call) response {
 		return a
 	}
 	if !ld.lock(t.Domain) {
-		return reject(fault.StageAdmit, fault.DomainBusy, h.span, "another change of domain "+string(t.Domain)+" is under way")
+		return reject(fault.StageAdmit, fault.DomainBusy, h.span,
+			"another change of domain "+string(t.Domain)+" is in progress")
 	}
 	defer ld.unlock(t.Domain)
 	steps, rejected := ld.preflight.Commit(d, t)
@@ -32,7 +33,8 @@ func (ld *Leader) commit(h call) response {
 		rejected = checkStepsSupported(ld.State(), steps...).In(0)
 	}
 	if len(rejected) > 0 {
-		list := fault.Diagnostics{diagnosticAt(fault.StagePlan, fault.TransactionIncomplete, h.span, "the transaction cannot be committed; nothing was applied, and it stays open")}
+		list := fault.Diagnostics{diagnosticAt(fault.StagePlan, fault.TransactionIncomplete, h.span,
+			"the transaction cannot be committed; nothing was applied, and it stays open")}
 		return response{diagnostics: append(list, rejected...)}
 	}
 	if a, denied := ld.deniedOperation(h, steps); denied {
@@ -74,7 +76,9 @@ func committedData(level model.Level) string {
 
 // freeze compiles modules and makes the decisions that are stored with COMMITTING: the version for
 // each LATEST and the clock for each START. A leader that takes over uses them unchanged.
-func (ld *Leader) freeze(d *registry.Domain, steps []planner.Step) (frozen []registry.Frozen, level model.Level, _ planner.Findings) {
+func (ld *Leader) freeze(
+	d *registry.Domain, steps []planner.Step,
+) (frozen []registry.Frozen, level model.Level, _ planner.Findings) {
 	for _, s := range steps { // first, because it takes time, and the anchors should be fresh
 		if bad := ld.checkModules(d, s); len(bad) > 0 {
 			return nil, 0, bad
@@ -131,7 +135,8 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 		end.Outcome = registry.Outcome{Code: fault.NodeFailed, Text: late[0].Message, Transaction: id, Diagnostics: late}
 	}
 	ld.proposeWithRetry(&registry.Command{
-		User: t.Owner, Domain: t.Domain, Body: &registry.SetTransactionState{Transaction: id, To: registry.TransactionCommitted},
+		User: t.Owner, Domain: t.Domain, Body: &registry.SetTransactionState{Transaction: id,
+			To: registry.TransactionCommitted},
 		Concludes: end,
 	}, "the end of a transaction could not be stored", t.Domain)
 	if d := ld.State().Domains[t.Domain]; d != nil {
@@ -173,7 +178,8 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 			if planned.NeedsDrain() {
 				pause = []impact.Engagement{impact.Requested, impact.Confirmed, impact.Released}
 			}
-			ld.fail(t, ref, s.First, fault.Diagnostics{diagnostic(fault.StageApply, res.Outcome.Code, res.Outcome.Text)}, pause...)
+			ld.fail(t, ref, s.First, fault.Diagnostics{diagnostic(fault.StageApply, res.Outcome.Code,
+				res.Outcome.Text)}, pause...)
 			return false
 		}
 		if ld.members.Installed(ld.ctx, t.Domain, res.Revision) != nil {
@@ -216,7 +222,8 @@ func (ld *Leader) storeStep(t *registry.Transaction, body registry.Body, through
 func (ld *Leader) started(t *registry.Transaction, ref ident.Reference, s planner.Step) bool {
 	d := ld.State().Domains[t.Domain]
 	if d == nil || d.Status != registry.Running {
-		ld.fail(t, ref, s.First, fault.Diagnostics{diagnostic(fault.StageActivate, fault.DomainSuperseded, "the domain was stopped")})
+		ld.fail(t, ref, s.First, fault.Diagnostics{diagnostic(fault.StageActivate, fault.DomainSuperseded,
+			"the domain was stopped")})
 		return false
 	}
 	err := ld.ready(t.Domain, d.Generation)
@@ -226,19 +233,23 @@ func (ld *Leader) started(t *registry.Transaction, ref ident.Reference, s planne
 	if err == nil {
 		return true
 	}
-	if _, ok := ld.proposeWithRetry(&registry.Command{Body: &registry.Stop{Domain: t.Domain, Generation: d.Generation, Unready: true}}, "a failed start could not be stopped", t.Domain); ok {
+	if _, ok := ld.proposeWithRetry(&registry.Command{Body: &registry.Stop{Domain: t.Domain, Generation: d.Generation,
+		Unready: true}}, "a failed start could not be stopped", t.Domain); ok {
 		ld.fail(t, ref, s.First, fromError(fault.StageActivate, fault.DomainFailed, err))
 	}
 	return false
 }
 
 // stepBody returns the command body and the plan of a step, using the frozen decisions.
-func (ld *Leader) stepBody(d *registry.Domain, t *registry.Transaction, s planner.Step) (registry.Body, planner.Step, planner.Findings) {
+func (ld *Leader) stepBody(
+	d *registry.Domain, t *registry.Transaction, s planner.Step,
+) (registry.Body, planner.Step, planner.Findings) {
 	switch s.Statements[0].(type) {
 	case *ast.Start:
 		opening, ok := frozenStart(t, s.First)
 		if !ok {
-			return nil, s, planner.Findings{{Operation: s.First, Diagnostic: diagnostic(fault.StageApply, fault.ControlCorrupt, "the COMMIT was admitted without a decision about this START")}}
+			return nil, s, planner.Findings{{Operation: s.First, Diagnostic: diagnostic(fault.StageApply,
+				fault.ControlCorrupt, "the COMMIT stored no clock for this START")}}
 		}
 		ld.place(d.Name)
 		return ld.starting(d, opening), s, nil
@@ -273,7 +284,8 @@ func frozenStart(t *registry.Transaction, operation int) (registry.Opening, bool
 	return registry.Opening{}, false
 }
 
-// fail moves the transaction to FAILED, recording the operation that caused it and how far its pause got.
+// fail moves the transaction to FAILED, recording the operation that caused it and how far its
+// pause got.
 func (ld *Leader) fail(
 	t *registry.Transaction, ref ident.Reference, operation int, why fault.Diagnostics, pause ...impact.Engagement,
 ) {
@@ -281,7 +293,8 @@ func (ld *Leader) fail(
 	if now, known := ld.State().Transaction(t.ID); known {
 		applied = now.Progress
 	}
-	text := fmt.Sprintf("operation %d of %d failed: %s; %s", operation, t.Count, why[0].Message, keptText(keptOperations(applied, uint32(operation))))
+	text := fmt.Sprintf("operation %d of %d failed: %s; %s", operation, t.Count, why[0].Message,
+		keptText(keptOperations(applied, uint32(operation))))
 	list := append(fault.Diagnostics{diagnostic(fault.StageApply, fault.TransactionFailed, text)}, why...)
 	failure := registry.Outcome{Code: fault.TransactionFailed, Text: text, Transaction: t.ID, Diagnostics: list}
 	ld.proposeWithRetry(&registry.Command{

@@ -45,7 +45,8 @@ func Open(ctx context.Context, cfg Config) (*Control, error) {
 	}
 	if err := c.Agent.start(ctx); err != nil {
 		c.Close()
-		return nil, fault.New(fault.ControlClosed, "control.Open", ident.Ref{}, "the committed revision could not be installed in time", err)
+		return nil, fault.New(fault.ControlClosed, "control.Open", ident.Ref{},
+			"the committed revision could not be installed in time", err)
 	}
 	if c.leader != nil {
 		c.leader.recoverPending()
@@ -189,7 +190,8 @@ func (c *core) propose(ctx context.Context, cmd *registry.Command) (registry.Res
 	cmd.UTC = osclock.UTC()
 	entry := stored.EncodeCommand(cmd)
 	if _, err := stored.DecodeCommand(entry); err != nil {
-		return registry.Result{}, fault.New(fault.ControlCorrupt, "control.propose", ident.Ref{}, "the command cannot be stored", err)
+		return registry.Result{}, fault.New(fault.ControlCorrupt, "control.propose", ident.Ref{},
+			"the command cannot be stored", err)
 	}
 	return c.cfg.Log.Propose(ctx, entry)
 }
@@ -207,7 +209,7 @@ func (c *core) proposeWithRetry(cmd *registry.Command, failure string, name iden
 		if osclock.Wait(c.ctx, minBackoff) != nil {
 			break
 		}
-		c.cfg.Logger.Warn(failure+"; it is tried again", "domain", string(name), "error", err)
+		c.cfg.Logger.Warn(failure+"; retrying", "domain", string(name), "error", err)
 	}
 	return registry.Result{}, false
 }
@@ -220,7 +222,7 @@ func (c *core) proposeUntilCertain(cmd *registry.Command) (registry.Result, erro
 	defer cancel()
 	res, err := c.propose(ctx, cmd)
 	if fault.Has(err, fault.ControlUncertain) {
-		if res, ok := c.proposeWithRetry(cmd, "the change of a paused processor could not be stored", cmd.Domain); ok {
+		if res, ok := c.proposeWithRetry(cmd, "the change to a paused operator could not be stored", cmd.Domain); ok {
 			return res, nil
 		}
 	}

@@ -68,7 +68,7 @@ func (fe *Frontend) forward(ctx context.Context, req Request, list []parse.Parse
 	out, err := fe.cfg.Others.Execute(ctx, req)
 	switch {
 	case fault.Has(err, fault.ControlUncertain):
-		a := uncertain("the leader's answer did not arrive")
+		a := uncertain("the leader did not respond")
 		a.diagnostics = append(a.diagnostics, fromError(fault.StageApply, fault.ControlUnavailable, errors.Unwrap(err))...)
 		a.diagnostics[1].Hint = "" // the usual hint says that nothing was stored
 		return req.outcome(a)
@@ -162,7 +162,8 @@ func validateRequest(list []parse.Parsed, bound bool) fault.Diagnostics {
 		k := ast.TraitsOf(p.Stmt).Class
 		switch {
 		case k == ast.ClassBegin && (i > 0 || bound):
-			return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.TransactionActive, p.Span, fmt.Sprintf("statement %d: a transaction is open already", i+1))}
+			return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.TransactionActive, p.Span,
+				fmt.Sprintf("statement %d: a transaction is already open", i+1))}
 		case k == ast.ClassBegin:
 		case k == ast.ClassEnd && i < len(list)-1:
 			return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.RequestSeveral, list[i+1].Span,
@@ -180,18 +181,22 @@ func validateRequest(list []parse.Parsed, bound bool) fault.Diagnostics {
 func validateSingle(p parse.Parsed, bound bool) fault.Diagnostics {
 	switch k := ast.TraitsOf(p.Stmt).Class; {
 	case k == ast.ClassOther:
-		return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.RequestUnsupported, p.Span, "this statement cannot be executed here")}
+		return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.RequestUnsupported, p.Span,
+			"this statement cannot be executed here")}
 	case bound && k == ast.ClassBegin:
-		return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.TransactionActive, p.Span, "a transaction is open already")}
+		return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.TransactionActive, p.Span,
+			"a transaction is already open")}
 	case k.Elsewhere():
 		return fault.Diagnostics{misplaced(p, bound)}
 	case bound && k == ast.ClassCluster:
 		return fault.Diagnostics{notQueueable(0, p)}
 	case !bound && k == ast.ClassEnd:
-		return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.TransactionNone, p.Span, "no transaction is open in this session")}
+		return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.TransactionNone, p.Span,
+			"no transaction is open in this session")}
 	}
 	if _, use := p.Stmt.(*ast.Use); use && bound {
-		return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.TransactionActive, p.Span, "USE is refused while a transaction is open")}
+		return fault.Diagnostics{diagnosticAt(fault.StageAdmit, fault.TransactionActive, p.Span,
+			"USE is not allowed while a transaction is open")}
 	}
 	return nil
 }
@@ -211,15 +216,19 @@ func misplaced(p parse.Parsed, bound bool) fault.Diagnostic {
 
 func clockRequest(p parse.Parsed, word string, bound bool) fault.Diagnostic {
 	if bound {
-		return diagnosticAt(fault.StageAdmit, fault.TransactionActive, p.Span, word+" DOMAIN CLOCK is refused while a transaction is open")
+		return diagnosticAt(fault.StageAdmit, fault.TransactionActive, p.Span,
+			word+" DOMAIN CLOCK is not allowed while a transaction is open")
 	}
-	return diagnosticAt(fault.StageAdmit, fault.RequestSession, p.Span, word+" DOMAIN CLOCK is a request of the session, not a command")
+	return diagnosticAt(fault.StageAdmit, fault.RequestSession, p.Span,
+		word+" DOMAIN CLOCK is a request of the session, not a command")
 }
 
 func mustBeAlone(i int, p parse.Parsed) fault.Diagnostic {
-	return diagnosticAt(fault.StageAdmit, fault.RequestAlone, p.Span, fmt.Sprintf("statement %d must be the only one of its request; nothing was applied", i+1))
+	return diagnosticAt(fault.StageAdmit, fault.RequestAlone, p.Span,
+		fmt.Sprintf("statement %d must be the only one of its request; nothing was applied", i+1))
 }
 
 func notQueueable(i int, p parse.Parsed) fault.Diagnostic {
-	return diagnosticAt(fault.StageAdmit, fault.TransactionContent, p.Span, fmt.Sprintf("statement %d cannot be part of a transaction; nothing was applied", i+1))
+	return diagnosticAt(fault.StageAdmit, fault.TransactionContent, p.Span,
+		fmt.Sprintf("statement %d cannot be part of a transaction; nothing was applied", i+1))
 }

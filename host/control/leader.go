@@ -140,7 +140,8 @@ func (ld *Leader) perform(req Request, list []parse.Parsed) Outcome {
 	for i := 0; i < len(list); i = len(responses) {
 		p := list[i]
 		h := call{
-			reference: subReference(req.Reference, i), user: req.User, domain: req.Domain, digest: digestOf(req, list, i), span: p.Span, stmt: p.Stmt,
+			reference: subReference(req.Reference, i), user: req.User, domain: req.Domain, digest: digestOf(req, list,
+				i), span: p.Span, stmt: p.Stmt,
 			transaction: session.Transaction, rest: list[i:],
 		}
 		a := ld.dispatch(h)
@@ -263,7 +264,8 @@ func (ld *Leader) lockSelected(h call) (response, bool) {
 		return a, false
 	}
 	if !ld.lock(h.domain) {
-		return reject(fault.StageAdmit, fault.DomainBusy, h.span, "another change of domain "+string(h.domain)+" is under way"), false
+		return reject(fault.StageAdmit, fault.DomainBusy, h.span,
+			"another change of domain "+string(h.domain)+" is in progress"), false
 	}
 	return response{}, true
 }
@@ -294,7 +296,8 @@ func (ld *Leader) submit(h call, cmd *registry.Command) (res registry.Result, fa
 	defer cancel()
 	res, err := ld.propose(ctx, h.sign(cmd))
 	if err != nil {
-		a := response{diagnostics: fromError(fault.StageApply, fault.ControlUncertain, err), unknown: fault.Has(err, fault.ControlUncertain)}
+		a := response{diagnostics: fromError(fault.StageApply, fault.ControlUncertain, err),
+			unknown: fault.Has(err, fault.ControlUncertain)}
 		return res, &a
 	}
 	return res, nil
@@ -323,8 +326,9 @@ func (ld *Leader) awaitOutcome(h call, res registry.Result) response {
 	a := h.response(res.Outcome)
 	a.recovered, a.commit = res.Verdict == registry.Kept, ld.report(h, res.Outcome)
 	a.ended = a.ended || a.commit != nil
-	if !res.Outcome.Failed() && !h.drafts() && ld.members.Installed(ld.ctx, ast.TraitsOf(h.stmt).In(h.domain), res.Revision) != nil {
-		return uncertain("the node stopped before the command was usable")
+	if !res.Outcome.Failed() && !h.drafts() && ld.members.Installed(ld.ctx, ast.TraitsOf(h.stmt).In(h.domain),
+		res.Revision) != nil {
+		return uncertain("the node stopped before the command was installed")
 	}
 	return a
 }

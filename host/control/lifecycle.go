@@ -51,7 +51,8 @@ func (ld *Leader) commitStart(h call, s *ast.Start) (registry.Result, ident.Gene
 		if len(bad) > 0 {
 			return registry.Result{}, 0, response{diagnostics: bad}, false
 		}
-		res, failed := ld.submit(h, &registry.Command{Body: ld.starting(d, opening), Pending: true, Text: startedText(h.domain)})
+		res, failed := ld.submit(h, &registry.Command{Body: ld.starting(d, opening), Pending: true,
+			Text: startedText(h.domain)})
 		if failed != nil {
 			return res, 0, *failed, false
 		}
@@ -59,7 +60,8 @@ func (ld *Leader) commitStart(h call, s *ast.Start) (registry.Result, ident.Gene
 			return res, ld.generation(res.Revision, h.domain), response{}, true
 		}
 	}
-	return registry.Result{}, 0, reject(fault.StagePlan, fault.ControlPlanning, h.span, "domain "+string(h.domain)+" kept changing"), false
+	return registry.Result{}, 0, reject(fault.StagePlan, fault.ControlPlanning, h.span,
+		"domain "+string(h.domain)+" kept changing"), false
 }
 
 // clockSample holds the times that a START reads: the anchor, and the domain time from which to resume.

@@ -94,7 +94,8 @@ func (fe *Frontend) list(h call, s *ast.ListObjects) response {
 func (fe *Frontend) showCreate(h call, s *ast.ShowCreate) response {
 	switch s.Kind {
 	case ident.KindUser:
-		return reject(fault.StageCheck, fault.RequestUnsupported, h.span, "SHOW CREATE does not show users, because their text holds a password")
+		return reject(fault.StageCheck, fault.RequestUnsupported, h.span,
+			"SHOW CREATE does not show users, because their text holds a password")
 	case ident.KindDomain:
 		d := fe.State().Domains[s.Name.Name]
 		if d == nil {

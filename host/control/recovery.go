@@ -40,7 +40,8 @@ func (ld *Leader) recoverPending() {
 			}
 			if e.Outcome.Data != "" { // a RESET, which the owner finishes
 				ld.awaitOwner(ld.ctx, e.Reference)
-				ld.proposeWithRetry(&registry.Command{Body: &registry.Conclude{}, Concludes: ld.asAdmitted(e.Reference)}, "the outcome of a RESET could not be stored", e.Domain)
+				ld.proposeWithRetry(&registry.Command{Body: &registry.Conclude{},
+					Concludes: ld.asAdmitted(e.Reference)}, "the outcome of a RESET could not be stored", e.Domain)
 				return
 			}
 			ld.resumeStart(e)
@@ -55,7 +56,8 @@ func (ld *Leader) resumeStart(e *registry.Execution) {
 	}
 	gone := fault.New(fault.DomainSuperseded, "control.resume", ident.Ref{Kind: ident.KindDomain, Name: e.Domain}, "", nil)
 	ld.proposeWithRetry(&registry.Command{
-		Body: &registry.Conclude{}, Concludes: &registry.Conclusion{Reference: e.Reference, Outcome: startFailure(e.Domain, gone)},
+		Body: &registry.Conclude{}, Concludes: &registry.Conclusion{Reference: e.Reference,
+			Outcome: startFailure(e.Domain, gone)},
 	}, "the outcome of a START could not be stored", e.Domain)
 }
 
@@ -66,7 +68,8 @@ func (ld *Leader) resumeCommit(t *registry.Transaction) {
 	if ld.awaitOwner(ctx, subReference(t.Commit, int(t.Progress))) {
 		ld.apply(t.ID, t.Commit)
 	} else {
-		ld.fail(t, t.Commit, int(t.Progress), fault.Diagnostics{diagnostic(fault.StageActivate, fault.WasmCheckpoint, resetIncomplete)})
+		ld.fail(t, t.Commit, int(t.Progress),
+			fault.Diagnostics{diagnostic(fault.StageActivate, fault.WasmCheckpoint, resetIncomplete)})
 	}
 }
 
@@ -75,7 +78,10 @@ func (ld *Leader) resumeCommit(t *registry.Transaction) {
 func (ld *Leader) awaitOwner(ctx context.Context, reset ident.Reference) bool {
 	for op, r := range unfinishedResets(ld.State()) {
 		if r.Reference == reset.String() {
-			return ld.states.wait(ctx, func(s *registry.State) bool { return publishing(s, op).Reference != r.Reference }) == nil
+			return ld.states.wait(ctx, func(s *registry.State) bool {
+				return publishing(s,
+					op).Reference != r.Reference
+			}) == nil
 		}
 	}
 	return true

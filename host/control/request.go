@@ -102,7 +102,8 @@ func (req Request) outcome(responses ...response) Outcome {
 	for i, a := range responses {
 		out.Statements = out.Statements[:min(i, maxListed-1)]
 		out.Statements = append(out.Statements, StatementOutcome{
-			Number: i + 1, Disposition: a.disposition(), Text: a.text, JSON: a.json, AlreadyExisted: a.alreadyExisted, Operation: a.operation,
+			Number: i + 1, Disposition: a.disposition(), Text: a.text, JSON: a.json, AlreadyExisted: a.alreadyExisted,
+			Operation:   a.operation,
 			Diagnostics: a.diagnostics,
 		})
 		out.Disposition, out.Text, out.JSON = a.disposition(), a.text, a.json
@@ -146,7 +147,8 @@ func reject(stage fault.Stage, code fault.Code, span fault.Span, message string)
 }
 
 func uncertain(why string) response {
-	return response{unknown: true, diagnostics: fault.Diagnostics{diagnostic(fault.StageApply, fault.ControlUncertain, why+"; it is not known whether the command took effect")}}
+	return response{unknown: true, diagnostics: fault.Diagnostics{diagnostic(fault.StageApply, fault.ControlUncertain,
+		why+"; it is not known whether the command took effect")}}
 }
 
 // diagnostic returns a diagnostic with the default hint of its code and no location.
@@ -231,7 +233,8 @@ func endsTransaction(code fault.Code) bool {
 
 // failure returns the response for err, located at the statement.
 func (h call) failure(err error) response {
-	return response{diagnostics: h.locate(fromError(fault.StageApply, fault.NodeFailed, err)), unknown: fault.Has(err, fault.ControlUncertain)}
+	return response{diagnostics: h.locate(fromError(fault.StageApply, fault.NodeFailed, err)),
+		unknown: fault.Has(err, fault.ControlUncertain)}
 }
 
 // locate points the diagnostics at the whole statement.

@@ -73,7 +73,7 @@ func (c *core) publish(r reset, cmd *registry.Command) (res registry.Result, rea
 		}
 		return res, nil, err
 	}
-	c.logReset("a generation of guest state is published", r.op, r.what)
+	c.logReset("a new state generation is published", r.op, r.what)
 	done := make(chan struct{})
 	c.spawn(func() {
 		if r.nodes.Installed(c.ctx, r.op.Domain, res.Revision) == nil && c.finishReset(r, prepared, cmd.Reference) {
@@ -89,7 +89,7 @@ func notApplied(res registry.Result) error {
 	case res.Outcome.Failed():
 		return fault.New(res.Outcome.Code, "control.reset", ident.Ref{}, res.Outcome.Text, nil)
 	case res.Verdict == registry.Stale:
-		return fault.New(fault.WasmReset, "control.reset", ident.Ref{}, "the processor changed meanwhile", nil)
+		return fault.New(fault.WasmReset, "control.reset", ident.Ref{}, "the operator was changed concurrently", nil)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func (c *core) finishReset(r reset, prepared operator.PreparedReset, execution i
 		return false
 	}
 	prepared.Resume()
-	c.logReset("a reset of guest state is ready", r.op, r.what)
+	c.logReset("a state reset is complete", r.op, r.what)
 	return true
 }
 
@@ -176,7 +176,9 @@ func (ld *Leader) resetState(h call, s *ast.ResetState) response {
 
 // publishStatement validates and publishes a RESET. If ready is nil, the response says why it
 // failed. The caller holds the domain lock.
-func (ld *Leader) publishStatement(h call, s *ast.ResetState, cmd *registry.Command) (res registry.Result, ready <-chan struct{}, a response) {
+func (ld *Leader) publishStatement(
+	h call, s *ast.ResetState, cmd *registry.Command,
+) (res registry.Result, ready <-chan struct{}, a response) {
 	h.domain = s.Domain.Name
 	d, a, ok := ld.selected(h)
 	if !ok {
@@ -229,7 +231,8 @@ func (ld *Leader) joinReset(h call, res registry.Result) response {
 }
 
 func resetTimedOut() response {
-	return response{unknown: true, diagnostics: fault.Diagnostics{diagnostic(fault.StageActivate, fault.ControlUncertain, resetIncomplete)}}
+	return response{unknown: true, diagnostics: fault.Diagnostics{diagnostic(fault.StageActivate,
+		fault.ControlUncertain, resetIncomplete)}}
 }
 
 // resetStep is applyStep for a RESET. A timeout fails the transaction, because a committing
@@ -242,7 +245,8 @@ func (ld *Leader) resetStep(t *registry.Transaction, ref ident.Reference, operat
 		if ld.awaitReset(ready) {
 			return true
 		}
-		a.diagnostics = fault.Diagnostics{{Stage: fault.StageActivate, Code: fault.WasmCheckpoint, Message: resetIncomplete, Hint: "DESCRIBE " + s.Target().Kind.String() + " shows the cause"}}
+		a.diagnostics = fault.Diagnostics{{Stage: fault.StageActivate, Code: fault.WasmCheckpoint,
+			Message: resetIncomplete, Hint: "DESCRIBE " + s.Target().Kind.String() + " shows the cause"}}
 	}
 	ld.fail(t, ref, operation, planner.At(operation, a.diagnostics).Of(operation), failedPause(a.diagnostics[0].Code)...)
 	return false
@@ -250,7 +254,8 @@ func (ld *Leader) resetStep(t *registry.Transaction, ref ident.Reference, operat
 
 // resetReply returns the response to a completed RESET.
 func resetReply(op ident.Ref, r registry.Reset, branches int) (text, asData string) {
-	text = fmt.Sprintf("state of %s reset: READY, %s, generation %d, %d branch(es)", object(op.Kind, op.Name), r.Scope, r.Generation, branches)
+	text = fmt.Sprintf("state of %s reset: READY, %s, generation %d, %d branch(es)", object(op.Kind, op.Name),
+		r.Scope, r.Generation, branches)
 	return text + levelSuffix(model.LevelEntityPause), string(marshal(struct {
 		Processor  ident.Name `json:"processor"`
 		Scope      string     `json:"scope"`

@@ -22,14 +22,14 @@ type fakeRuntime struct {
 	failing          string // "open", "stop" or ""
 }
 
-// runtimeCommand runs "pauses", which prints the pauses since its last use, and "fail open|stop".
+// runtimeCommand runs "pauses", which prints the pauses since its last use, and "cannot open|stop".
 //
 // req: R-019
 // req: R-021
 func (n *node) runtimeCommand(d *datadriven.TestData) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if d.Cmd == "fail" {
+	if d.Cmd == "cannot" {
 		n.failing = d.CmdArgs[0].Key
 		return "ok"
 	}

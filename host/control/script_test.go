@@ -227,7 +227,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		return s.fault(d)
 	case "refuse-conclusions", "accept": // an execution whose conclusion is refused counts as waiting
 		return s.conclusions(d)
-	case "pauses", "fail":
+	case "pauses", "cannot":
 		return s.node.runtimeCommand(d)
 	case "state":
 		return s.state()

@@ -23,7 +23,8 @@ func (ld *Leader) begin(h call) response {
 	if _, a, ok := ld.selected(h); !ok {
 		return a
 	}
-	a, _ := ld.commitBody(h, &registry.BeginTransaction{}, "transaction "+h.reference.String()+" begun in domain "+string(h.domain))
+	a, _ := ld.commitBody(h, &registry.BeginTransaction{},
+		"transaction "+h.reference.String()+" begun in domain "+string(h.domain))
 	return a
 }
 
@@ -43,7 +44,8 @@ func (c *core) open(h call) (*registry.Transaction, *registry.Domain, response, 
 		return end(code, why)
 	}
 	if t.Domain != h.domain && ast.TraitsOf(h.stmt).Queueable() {
-		return end(fault.TransactionContent, fmt.Sprintf("the transaction is bound to domain %s, and domain %s is selected", t.Domain, orNone(h.domain)))
+		return end(fault.TransactionContent,
+			fmt.Sprintf("the transaction is bound to domain %s, and domain %s is selected", t.Domain, orNone(h.domain)))
 	}
 	d := c.State().Domains[t.Domain]
 	if d == nil || d.Created != t.DomainCreated {
@@ -95,7 +97,8 @@ func (ld *Leader) revert(session Request) {
 		Transaction: session.Transaction, To: registry.TransactionReverted,
 	}})
 	if err != nil {
-		ld.cfg.Logger.Warn("a transaction could not be reverted; it expires when it is idle", "transaction", session.Transaction.String(), "error", err)
+		ld.cfg.Logger.Warn("a transaction could not be reverted; it expires when it is idle", "transaction",
+			session.Transaction.String(), "error", err)
 	}
 }
 
@@ -109,7 +112,8 @@ func (ld *Leader) expireIdle() {
 		ld.preflight.Sweep()
 		now := osclock.UTC()
 		for _, t := range ld.State().Transactions() {
-			if t.State != registry.TransactionOpen || now.NS()-t.Active.NS() < int64(ld.State().Limits.Idle) || ld.members.Bound(ld.ctx, t.ID) {
+			if t.State != registry.TransactionOpen || now.NS()-t.Active.NS() < int64(ld.State().Limits.Idle) ||
+				ld.members.Bound(ld.ctx, t.ID) {
 				continue
 			}
 			ctx, cancel := ld.proposeContext()
@@ -147,9 +151,10 @@ func (ld *Leader) enqueue(h call) response {
 		return response{diagnostics: bad}
 	}
 	remarks := remarksOn(queued)
-	cmd := &registry.Command{Text: remarks[0].response(t.Count+1, h.stmt).text, Pending: queued[0].Existed, Body: &registry.AppendStatement{
-		Transaction: t.ID, Position: t.Count + 1, Text: texts[0], More: texts[1:len(queued)], Grammar: GrammarVersion,
-	}}
+	cmd := &registry.Command{Text: remarks[0].response(t.Count+1, h.stmt).text, Pending: queued[0].Existed,
+		Body: &registry.AppendStatement{
+			Transaction: t.ID, Position: t.Count + 1, Text: texts[0], More: texts[1:len(queued)], Grammar: GrammarVersion,
+		}}
 	if len(queued) > 1 {
 		cmd.Data, cmd.Pending = string(marshal(remarks)), false
 	}
@@ -208,7 +213,8 @@ func remarksOn(queued []planner.Queued) (list []remark) {
 }
 
 func (r remark) response(operation uint32, stmt ast.Statement) response {
-	return response{text: fmt.Sprintf("operation %d: %s queued%s", operation, subject(stmt), r.Text), operation: operation, alreadyExisted: r.Existed}
+	return response{text: fmt.Sprintf("operation %d: %s queued%s", operation, subject(stmt), r.Text),
+		operation: operation, alreadyExisted: r.Existed}
 }
 
 // spread expands the response to a batched append into one response per statement.

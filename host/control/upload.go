@@ -43,12 +43,13 @@ type UploadedVersion struct {
 // control.reference and those of the Log.
 func (fe *Frontend) AdmitUpload(ctx context.Context, u UploadRequest) (Upload, error) {
 	if u.Reference.IsZero() {
-		return Upload{}, u.fault(fault.ControlReference, "an upload needs an identity")
+		return Upload{}, u.fault(fault.ControlReference, "an upload needs a reference")
 	}
 	if err := fe.Permit(ctx, u.User, ident.RightWrite, u.Domain); err != nil {
 		return Upload{}, err
 	}
-	if err := fe.proposeUpload(ctx, u, &registry.AdmitVersion{Domain: u.Domain, Resource: u.Resource, Upload: u.Reference, Node: fe.cfg.Node.ID}); err != nil {
+	if err := fe.proposeUpload(ctx, u, &registry.AdmitVersion{Domain: u.Domain, Resource: u.Resource,
+		Upload: u.Reference, Node: fe.cfg.Node.ID}); err != nil {
 		return Upload{}, err
 	}
 	d := fe.State().Domains[u.Domain]
@@ -57,7 +58,7 @@ func (fe *Frontend) AdmitUpload(ctx context.Context, u UploadRequest) (Upload, e
 	}
 	v := d.Resources[u.Resource].Upload(u.User, u.Reference)
 	if v == nil {
-		return Upload{}, u.fault(fault.ResourceConflict, "the version was given up meanwhile")
+		return Upload{}, u.fault(fault.ResourceConflict, "the version was abandoned concurrently")
 	}
 	return Upload{Version: v.Number, Completed: v.State == registry.VersionCompleted, Digest: v.Digest}, nil
 }
@@ -78,7 +79,8 @@ func (fe *Frontend) CompleteUpload(ctx context.Context, u UploadRequest, done Up
 // FailUpload abandons a version that is not complete. It is idempotent. Uploads interrupted by a
 // crash are abandoned when their node starts again.
 func (fe *Frontend) FailUpload(ctx context.Context, u UploadRequest, version uint64) error {
-	return fe.proposeUpload(ctx, u, &registry.FailVersion{Domain: u.Domain, Resource: u.Resource, Upload: u.Reference, Version: version})
+	return fe.proposeUpload(ctx, u, &registry.FailVersion{Domain: u.Domain, Resource: u.Resource,
+		Upload: u.Reference, Version: version})
 }
 
 func (fe *Frontend) proposeUpload(ctx context.Context, u UploadRequest, body registry.Body) error {
@@ -99,5 +101,6 @@ func (fe *Frontend) proposeUpload(ctx context.Context, u UploadRequest, body reg
 }
 
 func (u UploadRequest) fault(code fault.Code, detail string) error {
-	return fault.New(code, "control.Upload", ident.Ref{Domain: u.Domain, Kind: ident.KindResource, Name: u.Resource}, detail, nil)
+	return fault.New(code, "control.Upload",
+		ident.Ref{Domain: u.Domain, Kind: ident.KindResource, Name: u.Resource}, detail, nil)
 }

@@ -62,6 +62,8 @@ type candidate struct {
 	newFeature string
 	// paced says that the domain is paced: its ingestors declare a timestamp.
 	paced bool
+	// respell is set by StoreSpelling.
+	respell bool
 }
 
 // Option reports a check what it needs to know of the domain beside its definitions.
@@ -70,6 +72,11 @@ type Option func(*candidate)
 // Paced reports whether the domain is paced. In a paced domain every ingestor declares TIMESTAMP; without this option
 // a domain counts as unpaced.
 func Paced(paced bool) Option { return func(c *candidate) { c.paced = paced } }
+
+// StoreSpelling makes a definition count as changed even if it differs only in spelling. A stopped
+// domain stores what was written, at no cost. The apply of version 0.2 relies on that, because it
+// compares texts.
+func StoreSpelling(on bool) Option { return func(c *candidate) { c.respell = on } }
 
 // maxHints bounds the suggestions of one check.
 const maxHints = 32

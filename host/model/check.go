@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
 // Build makes the graph of a domain from its stored definitions, in any order. Diagnostics are reported without a place, because no statement
@@ -139,6 +140,9 @@ func (c *candidate) effect(ref ident.Ref) Effect {
 	case old == nil, ref.Kind == ident.KindClient && c.base.Client(old).Terms().Stored() != c.now.Client(next).Terms().Stored():
 		return Rebuilt
 	case shape(old) == shape(next):
+		if c.respell && print.Statement(old) != print.Statement(next) {
+			return Rebuilt
+		}
 		return Unchanged
 	case fixedShape(old) == fixedShape(next):
 		return Resized

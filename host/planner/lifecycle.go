@@ -19,15 +19,11 @@ import (
 // lifecycle validates START and STOP. Of a START it finds what no time of day mends: an origin or a rate in an unpaced domain, or a bad rate.
 func (d Domain) lifecycle(operation int, stmt ast.Statement) Findings {
 	s, start := stmt.(*ast.Start)
-	of := " of the transaction"
-	if d.offline {
-		of = " of the text"
-	}
 	switch {
 	case start && d.Running:
-		return refusal(operation, fault.StagePlan, fault.DomainRunning, stmt.Where(), "the domain is running at this point"+of)
+		return refusal(operation, fault.StagePlan, fault.DomainRunning, stmt.Where(), "the domain is already running at this point")
 	case !start && !d.Running:
-		return refusal(operation, fault.StagePlan, fault.DomainStopped, stmt.Where(), "the domain is stopped at this point"+of)
+		return refusal(operation, fault.StagePlan, fault.DomainStopped, stmt.Where(), "the domain is already stopped at this point")
 	case start:
 		_, bad := Open(d.Stored, s, clock.StartInputs{Candidates: []clock.Authority{{Node: 1, Incarnation: 1}}})
 		return At(operation, bad)

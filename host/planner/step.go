@@ -119,7 +119,7 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 	if len(bad) > 0 {
 		return s, bad
 	}
-	change, diagnostics := model.CheckChanges(d.Catalog, s.Statements, d.pace())
+	change, diagnostics := model.CheckChanges(d.Catalog, s.Statements, d.pace(), model.StoreSpelling(!d.Running))
 	if len(diagnostics) > 0 {
 		return s, d.outdated(s, s.locate(diagnostics, change.At))
 	}

@@ -44,7 +44,7 @@ func (s *State) admitVersion(c *Command, b *AdmitVersion) (*State, Result) {
 	case !ok:
 		return s, res
 	case b.Upload.IsZero():
-		return s, refused(fault.ControlReference, "an upload needs an identity")
+		return s, refused(fault.ControlReference, "an upload needs a reference")
 	case r.Upload(c.User, b.Upload) != nil:
 		v := *r.Upload(c.User, b.Upload)
 		if v.State != VersionUploading || v.Node == b.Node {

@@ -50,7 +50,7 @@ func (s *State) Administrators() []ident.Name {
 // applyUsers judges the asker once more, so that an entry which was under way cannot undo a REVOKE ADMIN.
 func (s *State) applyUsers(c *Command) (*State, Result) {
 	if s.Users[c.User].Restricted {
-		return s, refused(fault.UserDenied, "user "+string(c.User)+" lacks the right ADMIN")
+		return s, refused(fault.UserDenied, "user "+string(c.User)+" lacks the privilege ADMIN")
 	}
 	switch b := c.Body.(type) {
 	case *PutUser:

@@ -120,7 +120,7 @@ func (s stage) as(user string) *nodes.Session {
 func (s stage) judged(what string, denied bool, answer ...any) {
 	s.Helper()
 	text := fmt.Sprint(answer...)
-	if got := strings.Contains(text, "user.denied") || strings.Contains(text, "lacks the right"); got != denied {
+	if got := strings.Contains(text, "user.denied") || strings.Contains(text, "lacks the privilege"); got != denied {
 		s.Errorf("%s: denied is %v: %s", what, got, text)
 	}
 }

@@ -42,7 +42,7 @@ func TestChangesUnderKills(t *testing.T) {
 		if got := a.counter("north"); got != want || a.lifetimes().Reset.Phase == "PUBLISHING" {
 			t.Fatalf("%s: counted %d after the restart, want %d; %+v", c.Text, got, want, a.lifetimes())
 		}
-		unfinished := strings.Contains(w.node.Log(), "a reset of guest state is ready")
+		unfinished := strings.Contains(w.node.Log(), "a state reset is complete")
 		out, err := a.Execute(t.Context(), c)
 		if verb != "ALTER" {
 			before++

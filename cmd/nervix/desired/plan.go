@@ -43,7 +43,7 @@ type Step struct {
 	Origin ast.Statement
 }
 
-// String is the step for people, without its domain.
+// String formats the step without its domain.
 func (s Step) String() string {
 	line := string(s.Action) + " " + s.Kind.String() + " " + string(s.Name)
 	if s.Note != "" {
@@ -52,12 +52,14 @@ func (s Step) String() string {
 	return line
 }
 
-// Operation is a statement of a transaction. When Statement is Origin, it can be sent as it was written.
+// Operation is a statement of a transaction. When Statement is Origin, it can be sent as it was
+// written.
 type Operation struct{ Statement, Origin ast.Statement }
 
-// Plan leads from what a node has of a domain to what a text wants.
+// Plan holds the steps that bring a domain from its stored state to the desired one.
 type Plan struct {
-	// Before are the steps that no transaction takes; each is done by executing its Origin. The numbers of uploaded versions are guesses, so
+	// Before are the steps that no transaction takes; each is done by executing its Origin. The
+	// numbers of uploaded versions are guesses, so
 	// plan again after an upload.
 	Before []Step
 	// Changes tell what Transaction does.
@@ -76,11 +78,13 @@ type planning struct {
 	stored  map[key]ast.Definition
 	written map[key]ast.Definition
 	defects fault.Diagnostics
-	// outdated creates anew the clients that differ in their descriptors alone. That is done only for a text that needs it.
+	// outdated creates anew the clients that differ in their descriptors alone. That is done only
+	// for a text that needs it.
 	outdated []ast.Statement
 }
 
-// Plan compares the domain with what the node has; with prune, what the text lacks is dropped. With diagnostics the plan is void.
+// Plan compares the domain with its stored state. With prune it drops objects that are not in the
+// file. The plan is empty if there are diagnostics.
 func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 	p := planning{want: d, have: have, stored: byKey(have.Definitions), written: byKey(d.definitions)}
 	p.have.Versions = map[ident.Name][]Version{}
@@ -127,8 +131,10 @@ func (p *planning) containers() {
 		p.refuse(fault.DomainUnknown, p.want.named, "there is no domain "+name, "begin the file with CREATE DOMAIN "+name)
 	case have == nil:
 		p.Before = append(p.Before, creation(want))
-	case want != nil && (want.Pace != have.Pace || want.Period.NS != have.Period.NS || want.Skew.NS != have.Skew.NS || want.Placement != have.Placement):
-		p.refuse(fault.DomainExists, want.Span, "domain "+name+" exists with another pace or placement, and those cannot change",
+	case want != nil && (want.Pace != have.Pace || want.Period.NS != have.Period.NS || want.Skew.NS != have.Skew.NS ||
+		want.Placement != have.Placement):
+		p.refuse(fault.DomainExists, want.Span,
+			"domain "+name+" exists with another pace or placement, and those cannot change",
 			"STOP it and DROP DOMAIN "+name+" first, which forgets its positions and guest state; or choose another name")
 	}
 	for _, def := range p.want.definitions {
@@ -142,18 +148,19 @@ func creation(def ast.Definition) Step {
 	return Step{Action: Create, Kind: def.DefKind(), Name: def.DefName(), Origin: def}
 }
 
-// dropping is a DROP whose defects are told at a place of the text.
+// dropping returns a DROP whose errors are reported at the given span.
 func dropping(k key, at fault.Span) *ast.Drop {
 	return &ast.Drop{Node: ast.Node{Span: at}, Kind: k.kind, Name: ast.Ident{Name: k.name, Span: at}}
 }
 
-// surplus drops or keeps what the text lacks.
+// surplus drops or keeps the objects that are not in the file.
 func (p *planning) surplus(prune bool) (drops []ast.Statement) {
 	for _, def := range p.have.Definitions {
 		switch k := keyOf(def); {
 		case p.want.defined[k]:
 		case k.kind == ident.KindResource:
-			p.Kept = append(p.Kept, Step{Action: Keep, Kind: k.kind, Name: k.name, Note: "not in the file; a resource goes only with its domain"})
+			p.Kept = append(p.Kept, Step{Action: Keep, Kind: k.kind, Name: k.name,
+				Note: "not in the file; a resource is dropped only with its domain"})
 		case prune:
 			drops = append(drops, dropping(k, p.want.named))
 		default:
@@ -163,14 +170,16 @@ func (p *planning) surplus(prune bool) (drops []ast.Statement) {
 	return drops
 }
 
-// differing defines anew what is written otherwise than it is stored. Whether it also means something else, the model says.
+// differing returns statements that create or replace every definition that may have changed. The
+// model then fills in defaults and discards those that have not.
 func (p *planning) differing() (changes []ast.Statement) {
 	for _, def := range p.want.definitions {
 		if processor, ok := def.(*ast.CreateWASM); ok {
 			def = p.bind(processor)
 		}
 		if client, ok := def.(*ast.CreateClient); ok && p.equalButHidden(client) {
-			p.Kept = append(p.Kept, Step{Action: Keep, Kind: ident.KindClient, Name: def.DefName(), Note: "its secrets are not compared: only an administrator sees and changes them"})
+			p.Kept = append(p.Kept, Step{Action: Keep, Kind: ident.KindClient, Name: def.DefName(),
+				Note: "its secrets are not compared: only an administrator sees and changes them"})
 			continue
 		} else if ok && p.have.Connectors != nil {
 			p.describe(client)
@@ -185,7 +194,7 @@ func (p *planning) differing() (changes []ast.Statement) {
 	return changes
 }
 
-// equalButHidden says that the node hides secrets of a client from this user, and all else is as written.
+// equalButHidden reports whether a client is unchanged apart from secrets that this user cannot see.
 func (p *planning) equalButHidden(client *ast.CreateClient) bool {
 	old, _ := p.stored[keyOf(client)].(*ast.CreateClient)
 	if old == nil || !slices.ContainsFunc(old.Config.Entries, ast.MapEntry.Hidden) {
@@ -196,7 +205,7 @@ func (p *planning) equalButHidden(client *ast.CreateClient) bool {
 	return model.Equivalent(&seen, old)
 }
 
-// describe gives a client of the text the descriptor that the node would.
+// describe gives a client the descriptor that the node would give it.
 func (p *planning) describe(client *ast.CreateClient) {
 	bound, unknown := p.have.Connectors.Describe(client)
 	client.Descriptor = bound.Descriptor
@@ -208,19 +217,21 @@ func (p *planning) describe(client *ast.CreateClient) {
 	}
 }
 
-// blameKept says of defects that involve an object outside the text what to do about it.
+// blameKept adds a hint to errors that involve an object that is not in the file.
 func (p *planning) blameKept(defects fault.Diagnostics) fault.Diagnostics {
 	for i, d := range defects {
 		for _, ref := range d.Related {
 			if k := (key{ref.Kind, ref.Name}); p.stored[k] != nil && !p.want.defined[k] {
-				defects[i].Hint = ref.Kind.String() + " " + string(ref.Name) + " is on the node and not in the file: write it there, or let --prune drop it and what uses it"
+				defects[i].Hint = ref.Kind.String() + " " + string(ref.Name) +
+					" is on the node and not in the file: write it there, or let --prune drop it and what uses it"
 			}
 		}
 	}
 	return defects
 }
 
-// transaction stops the domain where that is needed or wanted, changes it, and starts it.
+// transaction plans the statements for a validated change. It stops a running domain only if the
+// file asks for that or the domain cannot be changed live.
 func (p *planning) transaction(c *model.Candidate) {
 	start, starts := p.want.lifecycle.(*ast.Start)
 	runs := starts || p.want.lifecycle == nil && p.have.Running
@@ -235,9 +246,11 @@ func (p *planning) transaction(c *model.Candidate) {
 		losses[loss.Ref] = loss.Reason
 	}
 	for _, ref := range slices.Backward(c.Drops) {
-		p.do(Step{Action: Drop, Kind: ref.Kind, Name: ref.Name, Note: losses[ref]}, dropping(key{ref.Kind, ref.Name}, fault.Span{}))
+		p.do(Step{Action: Drop, Kind: ref.Kind, Name: ref.Name, Note: losses[ref]},
+			dropping(key{ref.Kind, ref.Name}, fault.Span{}))
 	}
-	// What is dropped and created in one transaction is one modification, and so keeps its position. All drops come first, so that no
+	// What is dropped and created in one transaction is one modification, and so keeps its position.
+	// All drops come first, so that no
 	// definition is ever judged against one that is about to go.
 	for _, put := range slices.Backward(c.Puts) {
 		if k := keyOf(put.Definition); p.stored[k] != nil && !put.CapacityOnly && !put.Pauses {
@@ -259,7 +272,7 @@ func (p *planning) transaction(c *model.Candidate) {
 	step := Step{Action: Start, Kind: ident.KindDomain, Name: p.want.Name, Origin: p.want.lifecycle}
 	if p.have.Started {
 		if starts && (start.AtNow || start.At != nil) {
-			step.Note = "a plain START: AT and TIME RATE count for the first start only"
+			step.Note = "a plain START: AT and TIME RATE apply only to the first start"
 		}
 		start = &ast.Start{}
 	}

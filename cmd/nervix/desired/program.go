@@ -96,7 +96,7 @@ func (r *reader) statement(stmt ast.Statement) {
 		r.domain(r.selected, s).lifecycle = s
 	default:
 		if !ast.TraitsOf(s).Reads() {
-			r.refuse(fault.CLIApply, s.Where(), "this statement is a step, and the file of apply describes a state")
+			r.refuse(fault.CLIApply, s.Where(), "apply takes a file of definitions, and this statement is a command")
 		}
 	}
 }

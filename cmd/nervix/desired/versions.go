@@ -24,7 +24,7 @@ func (p *planning) uploads() {
 		case u.version > 0:
 		case u.Unusable != "" && u.Checksum != nil:
 			p.refuse(fault.ResourceFolder, u.Directory.Span, fmt.Sprintf("RESOURCE %s has no version with this checksum, and %s", name, u.Unusable),
-				fmt.Sprintf("put the files of that version into the folder %q, or name their folder here; apply then uploads it", u.Directory.Value))
+				fmt.Sprintf("put the files of that version into the directory %q, or name their directory here; apply then uploads it", u.Directory.Value))
 		case u.Unusable != "":
 			p.refuse(fault.ResourceFolder, u.Directory.Span, u.Unusable, fault.Lookup(fault.ResourceFolder).Hint)
 		default:
@@ -68,7 +68,7 @@ func (p *planning) bind(written *ast.CreateWASM) *ast.CreateWASM {
 	}
 	if p.have.checksum(name, bound.Version.Number) == "" {
 		p.refuse(fault.ResourceVersionUnknown, written.Version.Span, "RESOURCE "+string(name)+" has no such version",
-			fmt.Sprintf("upload the folder that holds %q: write UPLOAD RESOURCE %s VERSION 'folder' before this, and VERSION LATEST here", written.File.Value, name))
+			fmt.Sprintf("upload the directory that holds %q: write UPLOAD RESOURCE %s VERSION 'directory' before this, and VERSION LATEST here", written.File.Value, name))
 	}
 	return &bound
 }

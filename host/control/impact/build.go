@@ -35,7 +35,8 @@ var scopes = [...]string{
 // Build returns the report for steps planned against d. If there are findings, the step of the
 // first one and all later steps are incomplete and need not be planned.
 func Build(d *registry.Domain, steps []planner.Step, findings planner.Findings) (*Report, error) {
-	r := &Report{Domain: d.Name, Completeness: Complete, Diagnostics: []Diagnostic{}, Operations: []Operation{}, Steps: []Step{}}
+	r := &Report{Domain: d.Name, Completeness: Complete, Diagnostics: []Diagnostic{},
+		Operations: []Operation{}, Steps: []Step{}}
 	for _, f := range findings {
 		r.Completeness, r.Diagnostics = Incomplete, append(r.Diagnostics, Diagnostic{f.Operation, f.Code, f.Message})
 	}

@@ -19,7 +19,8 @@ import (
 // Fault is what happens to one proposal.
 type Fault uint8
 
-// The faults. Refuse: nothing is stored, `control.unavailable`. LoseReply: the entry takes effect and the answer is `control.uncertain`.
+// The faults. Refuse: nothing is stored, `control.unavailable`. LoseReply: the entry takes effect
+// and the answer is `control.uncertain`.
 // Hang: nothing is stored before ctx ends.
 const (
 	None Fault = iota

@@ -203,8 +203,8 @@ func (f *flowGraph) describeCycle(node ident.Ref, before map[ident.Ref]ident.Ref
 		words = append(words, word)
 	}
 	d := fault.At(fault.StagePlan, fault.ModelCycle, fault.Span{},
-		"a file is read and written in a circle, and would grow until the disk is full: "+strings.Join(words, " -> "),
-		"let the emitter write a file that no source before it reads, be it by name, by pattern or through a link")
+		"a file is read and written in a cycle, and would grow until the disk is full: "+strings.Join(words, " -> "),
+		"write to a file that no upstream source reads by name, by glob or through a link")
 	d.Related = cycle[:len(cycle)-1]
 	return d
 }

@@ -35,7 +35,7 @@ CREATE EMITTER e FROM b TO FILE f PATH '%s' MODE ACK RETRY POLICY BACKOFF 1s MAX
 	return definitions
 }
 
-func TestCircles(t *testing.T) {
+func TestCycles(t *testing.T) {
 	for _, c := range []struct {
 		name, setup, copies string
 		cycle               bool
@@ -44,7 +44,7 @@ func TestCircles(t *testing.T) {
 		{"another spelling", "", "x/a>./x//a", true},
 		{"a chain", "touch a b c", "a>b b>c", false},
 		{"three domains", "", "a>b b>c c>a", true},
-		{"a circle further down", "", "a>b b>c c>b", false},
+		{"a cycle further down", "", "a>b b>c c>b", false},
 		{"a hard link", "touch a; ln a b", "a>b", true},
 		{"a link to a file to come", "ln -s b a", "a>b", true},
 		{"an absolute link to a folder", `mkdir x; ln -s "$PWD/x" y`, "x/a>y/a", true},
@@ -77,7 +77,7 @@ func TestCircles(t *testing.T) {
 				domains = append(domains, catalog.New(ident.Domain(fmt.Sprint("d", i)), copier(t, root, from, to)))
 			}
 			if at, got := newFlowGraph(domains, math.MaxInt, feeds).firstOnCycle([]ident.Ref{{Domain: "d0", Kind: ident.KindJunction, Name: "j"}}); (at == 0) != c.cycle {
-				t.Errorf("circle wanted: %v, got %v", c.cycle, got)
+				t.Errorf("cycle wanted: %v, got %v", c.cycle, got)
 			}
 		})
 	}

@@ -28,7 +28,8 @@ func CheckOffline(domains []catalog.Catalog) fault.Diagnostics {
 			target, name := c.Target(def), def.Head().Name.Span
 			if other, taken := writers[target]; taken && target != "" {
 				message := fmt.Sprintf("EMITTER %s of domain %s writes to the same target", other.Name, other.Domain)
-				return fault.Diagnostics{fault.At(fault.StagePlan, fault.ModelWriter, name, message, "give each emitter its own path")}
+				return fault.Diagnostics{fault.At(fault.StagePlan, fault.ModelWriter, name, message,
+					"give each emitter its own path")}
 			}
 			writers[target], emitters, names = c.Ref(def), append(emitters, c.Ref(def)), append(names, name)
 		}

@@ -101,7 +101,9 @@ func (v *Validator) Commit(d *registry.Domain, t *registry.Transaction) ([]plann
 	return steps, bad.In(0)
 }
 
-func (v *Validator) transaction(d *registry.Domain, t *registry.Transaction) (planner.Domain, []ast.Statement, fault.Diagnostics) {
+func (v *Validator) transaction(
+	d *registry.Domain, t *registry.Transaction,
+) (planner.Domain, []ast.Statement, fault.Diagnostics) {
 	at, unreadable := v.Read(d)
 	stmts, bad := planner.Operations(t)
 	return at, stmts, append(unreadable, bad...)
@@ -110,7 +112,9 @@ func (v *Validator) transaction(d *registry.Domain, t *registry.Transaction) (pl
 // Queue plans and checks further operations of a transaction. It returns those before the first
 // invalid one, or diagnostics if there are none. Calling keep after they are stored caches the
 // plan.
-func (v *Validator) Queue(d *registry.Domain, t *registry.Transaction, stmts []ast.Statement) (queued []planner.Queued, keep func(), _ fault.Diagnostics) {
+func (v *Validator) Queue(
+	d *registry.Domain, t *registry.Transaction, stmts []ast.Statement,
+) (queued []planner.Queued, keep func(), _ fault.Diagnostics) {
 	first := int(t.Count) + 1
 	cached, _ := v.drafts.LoadAndDelete(t.ID)
 	draft, _ := cached.(*planner.Draft)
@@ -127,7 +131,7 @@ func (v *Validator) Queue(d *registry.Domain, t *registry.Transaction, stmts []a
 	queued, settled, bad := draft.Add(stmts)
 	if found := v.Check(settled...); len(found) > 0 {
 		at := max(0, found[0].Operation-first)
-		if found[0].Code == fault.ModelWriter { // the other domain may still give the file up
+		if found[0].Code == fault.ModelWriter { // the other domain may release the file before COMMIT
 			queued[at].Lack = found[0].Message
 		} else {
 			queued, bad = queued[:at], found
@@ -145,7 +149,9 @@ func (v *Validator) Queue(d *registry.Domain, t *registry.Transaction, stmts []a
 
 // Preview plans an open transaction and any further statements, without asking a node. It returns
 // all steps, including those after an incomplete one.
-func (v *Validator) Preview(d *registry.Domain, t *registry.Transaction, more ...ast.Statement) ([]planner.Step, planner.Findings) {
+func (v *Validator) Preview(
+	d *registry.Domain, t *registry.Transaction, more ...ast.Statement,
+) ([]planner.Step, planner.Findings) {
 	at, stmts, unreadable := v.transaction(d, t)
 	stmts = append(stmts, more...)
 	steps := planner.Cut(stmts)
@@ -276,7 +282,8 @@ func (v *Validator) checkWriters(s planner.Step) (bad planner.Findings) {
 		for _, writer := range writers {
 			if writer != s.After.Catalog.Ref(e) {
 				d := fault.At(fault.StagePlan, fault.ModelWriter, e.Sink.Where(),
-					"EMITTER "+string(writer.Name)+" of domain "+string(writer.Domain)+" writes "+what+" already", "give each emitter its own path")
+					"EMITTER "+string(writer.Name)+" of domain "+string(writer.Domain)+" writes "+what+" already",
+					"give each emitter its own path")
 				d.Related = []ident.Ref{writer}
 				bad = append(bad, planner.Finding{Operation: operation, Diagnostic: d})
 			}
@@ -290,6 +297,6 @@ func (v *Validator) otherSpelling(file string) string {
 	if !filepath.IsAbs(file) {
 		return filepath.Join(v.FileRoot, file)
 	}
-	relative, _ := filepath.Rel(v.FileRoot, file) // empty, which nobody writes, if there is none
+	relative, _ := filepath.Rel(v.FileRoot, file) // on error it is empty and matches no writer
 	return relative
 }

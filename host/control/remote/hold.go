@@ -128,7 +128,8 @@ func (t *term) hold(ctx context.Context, e holdRequest) (operator.PreparedReset,
 // engage starts a hold, or joins the one that an earlier attempt started.
 func (n *Node) engage(ctx context.Context, e holdRequest) (holdResponse, error) {
 	if _, term, _ := n.cfg.Log.Leadership(); e.ID.Term < term { // the change can no longer commit
-		return holdResponse{}, fault.New(fault.ControlUnavailable, "remote.engage", ident.Ref{}, "the term of the leader that asks is over", nil)
+		return holdResponse{}, fault.New(fault.ControlUnavailable, "remote.engage", ident.Ref{},
+			"the requesting leader's term has ended", nil)
 	}
 	n.mu.Lock()
 	h := n.mu.holds[e.ID]
@@ -142,12 +143,14 @@ func (n *Node) engage(ctx context.Context, e holdRequest) (holdResponse, error) 
 	}
 	n.mu.Unlock()
 	if h.Domain != e.Domain || h.Reset != e.Reset || !maps.Equal(h.Modules, e.Modules) || !slices.Equal(h.Objects, e.Objects) {
-		return holdResponse{}, fault.New(fault.ControlConflict, "remote.engage", ident.Ref{}, "this pause was begun for something else", nil)
+		return holdResponse{}, fault.New(fault.ControlConflict, "remote.engage", ident.Ref{},
+			"this pause belongs to a different change", nil)
 	}
 	if err := await(ctx, h.paused); err != nil {
 		return holdResponse{}, err
 	}
-	if d := n.cfg.Log.State().Domains[e.Domain]; fault.Has(h.err, fault.DomainStopped) && d != nil && d.Status == registry.Running {
+	if d := n.cfg.Log.State().Domains[e.Domain]; fault.Has(h.err, fault.DomainStopped) && d != nil &&
+		d.Status == registry.Running {
 		// The domain has just moved, or is still starting after a failover. Make the leader retry.
 		return holdResponse{}, fault.New(fault.LinkUnreachable, "remote.engage", ident.Ref{}, "", h.err)
 	}

@@ -158,7 +158,8 @@ type nothing = struct{}
 // other RPCs. The caller's context is the effective timeout.
 func (q rpc[Q, A]) request() peer.Request[Q, envelope[A]] {
 	return peer.Request[Q, envelope[A]]{
-		Operation: peer.Operation{Name: "control." + q.name, Class: peer.Control, Slots: 256}, Timeout: 24 * time.Hour, MaxBytes: 64 << 20,
+		Operation: peer.Operation{Name: "control." + q.name, Class: peer.Control, Slots: 256},
+		Timeout:   24 * time.Hour, MaxBytes: 64 << 20,
 	}
 }
 
@@ -182,7 +183,7 @@ func (q rpc[Q, A]) callLocal(ctx context.Context, n *Node, req Q) (a A, err erro
 	defer context.AfterFunc(n.ctx, cancel)()
 	a, err = q.handle(n, ctx, req)
 	if err != nil && (ctx.Err() != nil || n.ctx.Err() != nil) {
-		err = fault.New(fault.LinkBroken, q.name, ident.Ref{}, "node "+n.self.String()+" did not come to an end", err)
+		err = fault.New(fault.LinkBroken, q.name, ident.Ref{}, "node "+n.self.String()+" did not finish the request", err)
 	}
 	return a, err
 }

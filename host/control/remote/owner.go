@@ -91,8 +91,9 @@ func (q rpc[Q, A]) callOwner(ctx context.Context, n *Node, domain ident.Domain, 
 		if now, _ := n.owner(n.cfg.Log.State(), domain); now != owner {
 			lastAlive = osclock.Mono()
 		} else if !inTime() {
-			text := "its owner " + owner.String() + " does not answer for it, and no other node has taken it over"
-			return a, fault.New(fault.ClusterOwnerAway, q.name, ident.Ref{Kind: ident.KindDomain, Name: domain}, strings.TrimSuffix(text+": "+waiting, ": "), nil)
+			text := "its owner " + owner.String() + " does not respond, and the domain has not failed over"
+			return a, fault.New(fault.ClusterOwnerAway, q.name, ident.Ref{Kind: ident.KindDomain, Name: domain},
+				strings.TrimSuffix(text+": "+waiting, ": "), nil)
 		}
 	}
 }
@@ -102,7 +103,8 @@ func always[Q any](q Q) func(domainAt) Q { return func(domainAt) Q { return q } 
 // checkOwned returns an error that makes callOwner retry if the domain has moved to another node.
 func (n *Node) checkOwned(domain ident.Domain) error {
 	if owner, _ := n.owner(n.cfg.Log.State(), domain); owner != n.self {
-		return fault.New(fault.LinkUnreachable, "remote", ident.Ref{Kind: ident.KindDomain, Name: domain}, "it has moved to node "+owner.String(), nil)
+		return fault.New(fault.LinkUnreachable, "remote", ident.Ref{Kind: ident.KindDomain, Name: domain},
+			"it has moved to node "+owner.String(), nil)
 	}
 	return nil
 }
@@ -229,5 +231,6 @@ func statement[S ast.Statement](text string) (s S, err error) {
 			return s, nil
 		}
 	}
-	return s, fault.New(fault.RequestUnsupported, "remote", ident.Ref{}, "the owner of the domain runs a build that cannot read this statement", nil)
+	return s, fault.New(fault.RequestUnsupported, "remote", ident.Ref{},
+		"the owner of the domain runs a build that cannot read this statement", nil)
 }

@@ -21,9 +21,10 @@ import (
 // on the leader, so that the definitions can still be fixed.
 var (
 	checkRPC      = rpc[checkRequest, []checkError]{"check", (*Node).check}
-	connectorsRPC = rpc[ident.Domain, planner.Connectors]{"connectors", func(n *Node, _ context.Context, d ident.Domain) (planner.Connectors, error) {
-		return n.cfg.Control.Connectors(d), nil
-	}}
+	connectorsRPC = rpc[ident.Domain, planner.Connectors]{"connectors",
+		func(n *Node, _ context.Context, d ident.Domain) (planner.Connectors, error) {
+			return n.cfg.Control.Connectors(d), nil
+		}}
 	feedsRPC  = rpc[feedsRequest, [][]int]{"feeds", (*Node).feeds}
 	moduleRPC = rpc[moduleRequest, nothing]{"module", func(n *Node, ctx context.Context, m moduleRequest) (nothing, error) {
 		if err := n.control.Agent.Applied(ctx, m.Revision); err != nil {
@@ -40,7 +41,8 @@ type moduleRequest struct {
 
 // Prepare implements control.Modules.
 func (t *term) Prepare(ctx context.Context, m control.ModuleBinding) error {
-	_, err := moduleRPC.callOwner(ctx, t.n, m.Processor.Domain, func(at domainAt) moduleRequest { return moduleRequest{at.Revision, m} })
+	_, err := moduleRPC.callOwner(ctx, t.n, m.Processor.Domain,
+		func(at domainAt) moduleRequest { return moduleRequest{at.Revision, m} })
 	if fault.Has(err, fault.ClusterOwnerAway) {
 		return t.n.cfg.Control.Modules.Prepare(ctx, m)
 	}
@@ -167,7 +169,8 @@ func (n *Node) check(_ context.Context, req checkRequest) (errs []checkError, er
 		}
 	}
 	for _, f := range n.cfg.Control.Checker.Check(req.Domain, list) {
-		errs = append(errs, checkError{f.Operation, max(0, slices.Index(errorSpans(list[f.Operation].Definition), f.Span)), f.Diagnostic})
+		errs = append(errs, checkError{f.Operation,
+			max(0, slices.Index(errorSpans(list[f.Operation].Definition), f.Span)), f.Diagnostic})
 	}
 	return errs, nil
 }

@@ -80,7 +80,7 @@ func (r *Reply) text() string {
 	case fault.SessionInTransaction:
 		return "the clock of domain " + name + " can be neither attached nor detached while a transaction is open"
 	case fault.UserDenied:
-		return "the user lacks the right READ ON DOMAIN " + name
+		return "the user lacks the privilege READ ON DOMAIN " + name
 	case fault.SessionOver:
 		return "the node stops"
 	}
