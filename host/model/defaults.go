@@ -166,8 +166,7 @@ func (x *expansion) inherit(outputs *[]emptyOutput) bool {
 // defaults and wrote rows of nulls to an output without INHERIT or SET, provided that all its fields
 // were optional. Such a definition keeps its meaning and gets a warning.
 func (x *expansion) writesNulls(outputs []emptyOutput) bool {
-	released := []ident.Kind{ident.KindIngestor, ident.KindJunction, ident.KindReingestor, ident.KindEmitter}
-	if x.changed || !slices.Contains(released, x.def.DefKind()) || x.newClause() != "" {
+	if x.changed || x.newClause() != "" {
 		return false
 	}
 	return !slices.ContainsFunc(outputs, func(o emptyOutput) bool {

@@ -26,6 +26,8 @@ func NewSyntax(stmt ast.Statement) string {
 
 const omittedClause = "omitting a clause that has a default"
 
+// newClause names the first part that version 0.2 cannot parse. Every clause or kind of operator
+// added to the language needs a case here.
 func (x *expansion) newClause() string {
 	for _, part := range x.parts {
 		switch v := part.(type) {
