@@ -40,9 +40,10 @@ func (b *Budget) Open() *Account { return &Account{budget: b} }
 
 // Account is the allocator of one execution. It is safe for concurrent use.
 type Account struct {
-	budget *Budget
-	held   atomic.Int64
-	err    atomic.Pointer[fault.Error]
+	budget   *Budget
+	held     atomic.Int64
+	err      atomic.Pointer[fault.Error]
+	evicting atomic.Int32 // relays that have recently exceeded the key budget
 }
 
 const (
@@ -52,10 +53,11 @@ const (
 	modestPart = 64
 )
 
-// Tight says that the node's rows are over their budget and that this account has a share in it.
+// Tight reports whether the domain must stop buffering, because it contributes to an overrun of the
+// row or key budget.
 func (a *Account) Tight() bool {
 	b := a.budget
-	return b.held.Load() > b.limit && a.held.Load() > b.limit/modestPart
+	return b.held.Load() > b.limit && a.held.Load() > b.limit/modestPart || a.evicting.Load() > 0
 }
 
 // Close writes off what the account holds: an execution that broke off may never release it. The account still allocates, uncounted.

@@ -89,10 +89,15 @@ func TestOnlyTheOffenderPaysForKeys(t *testing.T) {
 	if bigRelay(950) || smallRelay(100) || !bigRelay(950) {
 		t.Error("the largest relay must evict, and only over the budget")
 	}
+	if !big.Tight() || small.Tight() {
+		t.Error("only the offender must stop buffering")
+	}
 	if bigState(500); big.Err() != nil {
 		t.Error("a domain fails although eviction would help")
 	}
-	bigRelay(0)
+	if bigRelay(0); big.Tight() {
+		t.Error("still tight without keys")
+	}
 	bigState(950)
 	if smallState(50); smallRelay(100) || small.Err() != nil {
 		t.Error("the small domain is affected")

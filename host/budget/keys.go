@@ -22,11 +22,17 @@ type keyBudget struct {
 	log         *slog.Logger
 }
 
+// evictionHold is how long an account stays tight after an eviction.
+const evictionHold = 10 * time.Second
+
 type keyTable struct {
-	account    *Account
-	bytes      int64
-	pinned     bool
-	quietUntil osclock.Deadline
+	account *Account
+	bytes   int64
+	pinned  bool
+
+	// Used only by the table's owner.
+	evicting                  bool
+	evictingUntil, quietUntil osclock.Deadline
 }
 
 // LimitKeys sets the budget for branch keys in bytes. It must be called before any account is opened.
@@ -46,7 +52,16 @@ func (a *Account) RelayKeys(relay ident.Ref) func(bytes int64) (evict bool) {
 	return func(bytes int64) bool {
 		// Relays in a chain hold the same keys, so those close to the largest must shrink with it.
 		if largest := k.set(t, bytes); largest == 0 || bytes <= largest/4*3 {
+			if t.evicting && (bytes == 0 || t.evictingUntil.Left() <= 0) {
+				t.evicting = false
+				a.evicting.Add(-1)
+			}
 			return false
+		}
+		// Buffered rows keep evicted keys alive, so the domain stops buffering for a while.
+		if t.evictingUntil = osclock.After(evictionHold); !t.evicting {
+			t.evicting = true
+			a.evicting.Add(1)
 		}
 		if t.quietUntil.Left() <= 0 {
 			t.quietUntil = osclock.After(time.Minute)

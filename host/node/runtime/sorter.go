@@ -127,6 +127,16 @@ func (s *sorter) place(pieces []batch.Piece, deliveries []uint64) []uint64 {
 	return sorted
 }
 
+// maxBufferedKeyBytes bounds the key text of one flush. Computed keys are not part of their rows, so
+// MAX BATCH SIZE does not cover them.
+const maxBufferedKeyBytes = 8 << 20
+
+// full estimates the buffered key text from the newest key; reading all would cost a cache miss each.
+func (s *sorter) full() bool {
+	round := s.keys.Round()
+	return len(round) > 0 && len(round)*len(round[len(round)-1].Key.Text) > maxBufferedKeyBytes
+}
+
 func (s *sorter) reset() {
 	s.numbers = s.numbers[:0]
 	s.keys.NextRound()
