@@ -139,7 +139,8 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	n, err := daemon.Open(ctx, daemon.Options{
 		Data: o.data, Temporary: temporary, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(),
 		Log: o.nodeLog(r.log), LogFailed: logFailed, Outdated: func(d *registry.Domain) bool { return again.outdated(ctx, d) },
-		BuiltIn: builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
+		DrainTimeout: o.drain,
+		BuiltIn:      builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
 	})
 	if err != nil {
 		return err
@@ -161,16 +162,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	}
 	outcome := r.watch(ctx, o)
 	report := n.Engine().Report() // before the drain, which stops the sources
-	if errors.Is(outcome, errStalled) || errors.Is(outcome, errOutputClosed) {
-		o.drain = min(o.drain, stuckDrain) // the rows in flight cannot be delivered
-	}
-	draining, cancel := osclock.WithTimeout(context.Background(), o.drain)
-	defer cancel()
-	n.Engine().Retire()
-	if undrained := n.Engine().Drain(draining); len(undrained) > 0 && outcome == nil && len(n.Engine().Failures()) == 0 {
-		outcome = fmt.Errorf("domain %s still had rows in flight at the end of the drain (--drain-timeout %v); "+
-			"they are not acknowledged, so a source that can redeliver them will", undrained[0], o.drain)
-	}
+	outcome = r.drain(outcome, o.drain)
 	report = report.Refresh(n.Engine().Report())
 	if outcome == nil {
 		outcome = checkSkipped(report, r.dropsFailedRows, o.strict)
@@ -180,6 +172,27 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 		err = errors.Join(err, e)
 	}
 	return errors.Join(outcome, incomplete(report), err)
+}
+
+// drain ends the pipelines and returns the outcome of the run: that of watch, or an incomplete drain.
+func (r *fileRun) drain(outcome error, timeout time.Duration) error {
+	if errors.Is(outcome, errSinkTimeout) {
+		timeout = min(timeout, stuckDrain) // the sink has had its time
+	}
+	sinks, cancel := osclock.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	rows := sinks
+	if errors.Is(outcome, errStalled) || errors.Is(outcome, errOutputClosed) {
+		rows, cancel = osclock.WithTimeout(sinks, stuckDrain) // some rows cannot be delivered
+		defer cancel()
+	}
+	e := r.node.Engine()
+	e.Retire()
+	if left := e.DrainUntil(rows, sinks); len(left) > 0 && outcome == nil && len(e.Failures()) == 0 {
+		return fmt.Errorf("domain %s still had rows in flight at the end of the drain (--drain-timeout %v); "+
+			"they were not acknowledged", left[0], timeout)
+	}
+	return outcome
 }
 
 // startProfile begins a CPU profile; an empty path does nothing.
@@ -293,7 +306,7 @@ func (r *fileRun) checkRunning(path string) error {
 // node failed, or when a signal came.
 func (r *fileRun) watch(ctx context.Context, o runOptions) error {
 	var moved engine.Progress
-	movedAt, blockedSince := osclock.Mono(), osclock.Mono()
+	movedAt, blockedSince, pausedAt := osclock.Mono(), osclock.Mono(), osclock.Mono()
 	for {
 		p := r.node.Engine().Progress()
 		now := osclock.Mono()
@@ -302,6 +315,9 @@ func (r *fileRun) watch(ctx context.Context, o runOptions) error {
 		}
 		if p.Blocked == 0 || p.Read != moved.Read {
 			blockedSince = now // retries of the blocked line may emit its good rows again, and do not prolong the wait
+		}
+		if p.SinkWait > 0 && o.piped.Load() && outputPaused() {
+			pausedAt = now
 		}
 		moved = p
 		switch {
@@ -315,6 +331,8 @@ func (r *fileRun) watch(ctx context.Context, o runOptions) error {
 			return errOutputClosed
 		case p.Failing != "" && now.Sub(movedAt) >= stuckAfter:
 			return fmt.Errorf("%w: %s", errStalled, p.Failing)
+		case p.Finite > 0 && p.Ended+p.Blocked == p.Finite && p.SinkWait > o.drain && now.Sub(pausedAt) > o.drain:
+			return errSinkTimeout
 		}
 		if p.Finite > 0 && p.Ended+p.Blocked == p.Finite {
 			r.node.Engine().Flush() // no more rows come, so none waits for the end of a FLUSH EACH

@@ -15,6 +15,7 @@ import (
 
 var (
 	errStalled      = errors.New("the pipeline has stalled")
+	errSinkTimeout  = errors.New("all input is read, but a sink has accepted no rows within --drain-timeout")
 	errOutputClosed = errors.New("standard output was closed before the end of the input")
 )
 

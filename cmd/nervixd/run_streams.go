@@ -26,6 +26,13 @@ func outputGone() bool {
 	return out[0].Revents&unix.POLLERR != 0
 }
 
+// outputPaused reports whether standard output is full, as under a pager, which may pause indefinitely.
+func outputPaused() bool {
+	out := []unix.PollFd{{Fd: int32(unix.Stdout), Events: unix.POLLOUT}}
+	_, _ = unix.Poll(out, 0)
+	return out[0].Revents == 0
+}
+
 // unclosed fails a run whose sink took all rows and failed afterwards, as a program can.
 func unclosed(e *engine.Engine) error {
 	if e.SinkUnclosed() {

@@ -97,8 +97,9 @@ func serve(o serveOptions) error {
 	}
 	n, err := daemon.Open(opening, daemon.Options{
 		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
-		BuiltIn: builtin.Set{Processes: true, AllowExec: o.allowExec},
-		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
+		DrainTimeout: o.drain,
+		BuiltIn:      builtin.Set{Processes: true, AllowExec: o.allowExec},
+		Session:      o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite, Private: o.private,
 		FailureTimeout: o.failureTimeout,
 	})

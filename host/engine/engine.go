@@ -147,13 +147,19 @@ func (e *Engine) Retire() {
 // Drain closes all sources, waits for the rows in flight and closes the sinks, until ctx ends. It
 // returns the domains that still have rows.
 func (e *Engine) Drain(ctx context.Context) (incomplete []ident.Domain) {
+	return e.DrainUntil(ctx, ctx)
+}
+
+// DrainUntil is Drain with separate deadlines for the rows and the sinks. A caller that gives up on a
+// broken sink can thus let the others finish what they have accepted.
+func (e *Engine) DrainUntil(rows, sinks context.Context) (incomplete []ident.Domain) {
 	all := e.executions()
 	drained := make([]bool, len(all))
 	var wg sync.WaitGroup
 	for i, x := range all { // concurrently, so that a stalled sink does not use up the time of other domains
 		wg.Go(func() {
-			if drained[i] = x.drain(ctx); drained[i] {
-				_ = x.stopComponents(ctx, x.current().withRole(sink)) // logged, and reported by SinkUnclosed
+			if drained[i] = x.drain(rows); sinks.Err() == nil && !x.ended() {
+				_ = x.stopComponents(sinks, x.current().withRole(sink)) // logged, and reported by SinkUnclosed
 			}
 		})
 	}

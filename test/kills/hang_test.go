@@ -100,3 +100,25 @@ func TestHungConnectorDoesNotHoldUpTheEnd(t *testing.T) {
 	}
 	nodes.Within(t, gone, "the hung connector is gone", func() bool { return !slices.Contains(nodes.Connectors(), hung) })
 }
+
+// A stopped connector must not keep the output locked after its node is killed.
+func TestFrozenConnectorEndsWithItsNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("freezes a process")
+	}
+	t.Parallel()
+	const lines = 20_000
+	o := folders(t, lines)
+	n := nodes.Start(t, o)
+	s := n.Dial()
+	s.Do(pipeline(o.Root))
+	nodes.Eventually(t, "lines flow", func() bool { return s.Ingestor("feed").Position.Line > 0 })
+	frozen := nodes.ConnectorsOf(n.PID())[0]
+	_ = syscall.Kill(frozen, syscall.SIGSTOP)
+	n.Kill()
+	nodes.Eventually(t, "the connector is gone", func() bool { return !slices.Contains(nodes.Connectors(), frozen) })
+	n = nodes.Start(t, o)
+	n.Dial().Finish("feed")
+	n.Stop()
+	read(t, nodes.ReadFile(t, o.Root+"/out.ndjson")).complete(t, lines)
+}

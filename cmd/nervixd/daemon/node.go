@@ -71,6 +71,9 @@ type Options struct {
 	Log        *slog.Logger
 	Outdated   func(*registry.Domain) bool // see engine.Config
 
+	// DrainTimeout is how long a slow sink may delay STOP; 0 selects the engine's default.
+	DrainTimeout time.Duration
+
 	// Session, HTTP and Admin are the addresses that Open binds, unless Session is empty; Reach is how clients come to the first.
 	Session, HTTP, Admin string
 	Reach                reach.Names
@@ -188,7 +191,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.Log, Clocks: n.clocks,
 		Kinds:          engine.KindConfig{WASM: wasmop.Config{Modules: n.modules, Interrupt: n.guests.Stop}},
 		PositionFields: n.positionFields, Transient: o.Temporary, Leased: n.network != nil, RowBudget: budget.LimitProcess(o.Log),
-		Outdated: o.Outdated,
+		Outdated: o.Outdated, DrainTimeout: o.DrainTimeout,
 	}))
 	n.engine.Budget().LimitKeys(budget.KeyLimit(), o.Log)
 
@@ -204,6 +207,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	machine := installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}
 	err = n.openControl(ctx, control.Config{
 		Log: n.raft, Checker: machine, Connectors: machine.Connectors, Installer: n.engine, Halts: n.engine.Halts(),
+		StopError: n.engine.StopError,
 		Inspector: n.newInspector(), Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
 		Modules: moduleJudge{n.modules}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: inspect.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,

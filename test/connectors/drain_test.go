@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connectors
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/nervix-go/nervix/test/nodes"
+)
+
+func TestSlowCommandsGetTheDrainTimeout(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for slow commands")
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for name, c := range map[string]struct{ command, timeout, failure string }{
+		"reads slowly":   {`while read -r l; do echo "$l" >>part; sleep 2; done; mv part out`, "1m", ""},
+		"finishes late":  {"cat >part; sleep 11; mv part out", "1m", ""},
+		"never finishes": {"cat >part; sleep 600", "1s", "did not finish"},
+		"stops reading":  {`read -r l; echo "$l" >part; sleep 600`, "1s", "did not finish"},
+	} {
+		// The subtests only wait, so they are not limited to one per CPU as with t.Parallel.
+		parallel := func(name string, test func(*testing.T)) { wg.Go(func() { t.Run(name, test) }) }
+		program := command("p", "sh sink") + fromFile + emitter("PLUGIN p OPTIONS {}")
+		parallel("run/"+name, func(t *testing.T) {
+			done := runShell(t, program, rows(5), fmt.Sprintf("echo '%s' >sink; run --drain-timeout %s >&2 && cat out", c.command, c.timeout))
+			if says(t, done.Stderr, c.failure); done.Code != min(len(c.failure), 1) || c.failure == "" && done.Stdout != rows(5) {
+				t.Errorf("exit %d, output %q\n%s", done.Code, done.Stdout, done.Stderr)
+			}
+		})
+		parallel("STOP/"+name, func(t *testing.T) {
+			o := nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir(), Flags: []string{"--allow-exec", "--drain-timeout", c.timeout}}
+			nodes.WriteFile(t, o.Root+"/in", []byte(rows(5)))
+			nodes.WriteFile(t, o.Root+"/sink", []byte(c.command))
+			s := nodes.Start(t, o).Dial()
+			do(s, head, program, "START")
+			await(t, o.Root+"/part", rows(1))
+			if c.failure != "" {
+				says(t, s.Refused("STOP"), c.failure)
+				says(t, s.Do("LIST DOMAINS").Text, "STOPPED")
+			} else if s.Do("STOP"); string(nodes.ReadFile(t, o.Root+"/out")) != rows(5) {
+				t.Error("rows are missing after STOP")
+			}
+		})
+	}
+}
