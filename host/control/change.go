@@ -78,7 +78,7 @@ func (ld *Leader) change(h call) response {
 
 // mutate commits a planned statement, pausing the operators that it affects.
 func (ld *Leader) mutate(h call, d *registry.Domain, plan planner.Step, reply response) (a response, stale bool) {
-	cmd := &registry.Command{Body: ld.mutation(d, plan), Text: reply.text, Data: string(reply.json)}
+	cmd := &registry.Command{Body: plan.Mutation(d, GrammarVersion), Text: reply.text, Data: string(reply.json)}
 	if !plan.NeedsDrain() {
 		return ld.commitCommand(h, cmd)
 	}
@@ -123,13 +123,6 @@ func (ld *Leader) activationErrors(s planner.Step) fault.Diagnostics {
 	}}, fromError(fault.StageActivate, fault.NodeFailed, err)...)
 }
 
-// mutation returns the command body for a step, with node assignments for its new operators.
-func (ld *Leader) mutation(d *registry.Domain, s planner.Step) *registry.MutateModels {
-	m, place := s.Mutation(d, GrammarVersion)
-	m.Assign = ld.cfg.Scheduler.Schedule(ld.State(), d.Name, place)
-	return m
-}
-
 // quiesce pauses and drains what a step affects. The caller must call resume once it is certain
 // whether the step was committed. resume first waits for the installation, so that operators
 // continue under the committed definitions. On shutdown it does nothing, because the outcome is
@@ -139,7 +132,7 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), er
 		return func() {}, nil
 	}
 	change := operator.Change{Domain: d.Name, Level: s.Level, Objects: s.Replaced(), Modules: s.Modules()}
-	change.Puts = ld.mutation(d, s).Puts
+	change.Puts = s.Mutation(d, GrammarVersion).Puts
 	for _, key := range change.Objects {
 		if err := unfinishedReset(d, key.In(d.Name)); err != nil {
 			return nil, err

@@ -252,7 +252,7 @@ func (ld *Leader) stepBody(
 				fault.ControlCorrupt, "the COMMIT stored no clock for this START")}}
 		}
 		ld.place(d.Name)
-		return ld.starting(d, opening), s, nil
+		return opening.Start(d.Name, d.Model, nil), s, nil
 	case *ast.Stop:
 		return &registry.Stop{Domain: d.Name}, s, nil
 	}
@@ -267,7 +267,7 @@ func (ld *Leader) stepBody(
 	if len(bad) == 0 && (!fresh || s.First > 1) { // files and connectors may have changed since the check
 		bad = ld.preflight.CheckNode(s)
 	}
-	m := ld.mutation(d, s)
+	m := s.Mutation(d, GrammarVersion)
 	for i := range m.Binds {
 		m.Binds[i].Latest = false // it is frozen, and no longer compared with the latest version
 	}

@@ -36,8 +36,6 @@ type Config struct {
 	Others Cluster
 	// Halts delivers permanent failures, whose domains are then stopped. It may be nil.
 	Halts <-chan operator.Halt
-	// Scheduler assigns operators to nodes. Nil assigns all of them to Node.
-	Scheduler Scheduler
 	// Placer chooses the owners of domains. Nil leaves all domains on the first node.
 	Placer Placer
 	// Connectors returns the connectors available to a domain. Nil means only those with a short form.
@@ -78,9 +76,6 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.Limits == (registry.Limits{}) {
 		cfg.Limits = registry.DefaultLimits()
-	}
-	if cfg.Scheduler == nil {
-		cfg.Scheduler = onNode(cfg.Node.ID)
 	}
 	if cfg.Voters == nil {
 		self := []clock.Authority{{Node: cfg.Node.ID, Incarnation: cfg.Node.Incarnation}}
@@ -160,11 +155,6 @@ type PasswordHasher interface {
 	Hash(password string) (phc string, err error)
 }
 
-// Scheduler assigns a domain's operators to nodes. Its result is committed with the change.
-type Scheduler interface {
-	Schedule(state *registry.State, domain ident.Domain, nodes []registry.Key) []registry.Assignment
-}
-
 // Placer chooses the owners of domains.
 type Placer interface {
 	// FirstOwner returns the owner for a new domain. It does not block.
@@ -229,17 +219,6 @@ type Term interface {
 	// Feeds and Voters replace the fields of Config with the same names.
 	Feeds(domain ident.Domain, sources []preflight.Source, sinks []string) [][]int
 	Voters() []clock.Authority
-}
-
-// onNode is the Scheduler of a single node.
-type onNode ident.Node
-
-func (n onNode) Schedule(_ *registry.State, _ ident.Domain, nodes []registry.Key) []registry.Assignment {
-	list := make([]registry.Assignment, len(nodes))
-	for i, k := range nodes {
-		list[i] = registry.Assignment{Key: k, Node: ident.Node(n)}
-	}
-	return list
 }
 
 // noRuntime is the operator.Runtime of a node that runs no operators.

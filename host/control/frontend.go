@@ -65,6 +65,9 @@ func (fe *Frontend) forward(ctx context.Context, req Request, list []parse.Parse
 	if fe.leader != nil {
 		return fe.leader.execute(ctx, req, list)
 	}
+	if bad := fe.checkForwardable(ctx, list); len(bad) > 0 {
+		return req.outcome(response{diagnostics: bad})
+	}
 	out, err := fe.cfg.Others.Execute(ctx, req)
 	switch {
 	case fault.Has(err, fault.ControlUncertain):

@@ -164,30 +164,25 @@ func TestStartIsOneKindOfTransition(t *testing.T) {
 	}
 }
 
-// meddler changes the models of the domain while a START is being planned, once.
-type meddler struct {
-	log  *memlog.Log
-	done bool
-}
-
-func (m *meddler) Schedule(st *registry.State, d ident.Domain, nodes []registry.Key) []registry.Assignment {
-	if !m.done {
-		m.done = true
-		put := registry.Put{Key: registry.Key{Kind: ident.KindSchema, Name: "other"}, Text: "CREATE SCHEMA other (x I64);", Grammar: 1}
-		_, err := m.log.Propose(context.Background(), stored.EncodeCommand(&registry.Command{
-			Body: &registry.MutateModels{Domain: d, Base: st.Domains[d].Model, Puts: []registry.Put{put}},
-		}))
-		if err != nil {
-			panic(err)
-		}
+func (s *script) sample() vtime.UTC {
+	if s.onSample != nil {
+		s.onSample()
 	}
-	return nil
+	return s.node.sample()
 }
 
 func TestAReplannedStartSamplesOnce(t *testing.T) {
 	// req: C-019
 	s := &script{t: t, log: memlog.New(), node: &node{waiting: make(chan struct{}, 1)}}
-	s.scheduler = &meddler{log: s.log}
+	s.onSample = func() { // change the domain while its START is being planned
+		put := registry.Put{Key: registry.Key{Kind: ident.KindSchema, Name: "other"}, Text: "CREATE SCHEMA other (x I64);", Grammar: 1}
+		_, err := s.log.Propose(context.Background(), stored.EncodeCommand(&registry.Command{
+			Body: &registry.MutateModels{Domain: "d", Base: s.log.State().Domains["d"].Model, Puts: []registry.Put{put}},
+		}))
+		if err != nil {
+			t.Error(err)
+		}
+	}
 	s.open(t)
 	defer s.control.Close()
 	s.must(t, control.Request{User: "ann", Text: "CREATE PACED DOMAIN d WITH PERIOD 1s SKEW 0s"})

@@ -51,7 +51,7 @@ func (ld *Leader) commitStart(h call, s *ast.Start) (registry.Result, ident.Gene
 		if len(bad) > 0 {
 			return registry.Result{}, 0, response{diagnostics: bad}, false
 		}
-		res, failed := ld.submit(h, &registry.Command{Body: ld.starting(d, opening), Pending: true,
+		res, failed := ld.submit(h, &registry.Command{Body: opening.Start(d.Name, d.Model, nil), Pending: true,
 			Text: startedText(h.domain)})
 		if failed != nil {
 			return res, 0, *failed, false
@@ -95,17 +95,6 @@ func (ld *Leader) place(d ident.Domain) {
 }
 
 func startedText(d ident.Domain) string { return "domain " + string(d) + " started" }
-
-// starting returns the command body of a START, assigning operators that have no node yet.
-func (ld *Leader) starting(d *registry.Domain, o registry.Opening) *registry.Start {
-	var place []registry.Key
-	for _, k := range d.Keys() {
-		if !d.Schedule.Has(k) && k.Kind.Runtime() {
-			place = append(place, k)
-		}
-	}
-	return o.Start(d.Name, d.Model, ld.cfg.Scheduler.Schedule(ld.State(), d.Name, place))
-}
 
 // generation returns the generation that a START at the given revision began. The caller holds the
 // domain lock, so no later START can have replaced it.

@@ -158,7 +158,7 @@ type script struct {
 	checker     control.Checker // ModelChecker when nil
 	voters      atomic.Pointer[[]clock.Authority]
 	leads       func() bool
-	scheduler   control.Scheduler
+	onSample    func() // called whenever UTC is sampled
 }
 
 func TestScripts(t *testing.T) {
@@ -182,7 +182,7 @@ func (s *script) open(t *testing.T) {
 		Log: s.log, Checker: s.checker, Installer: s.node, Inspector: s.node, Hasher: s.node, Cluster: "c",
 		Runtime: s.node, Activated: s.node.activated, StopError: s.node.stopError,
 		Users: []registry.User{{Name: "ann", PHC: "$h"}},
-		Node:  registry.Node{ID: 1, Incarnation: s.incarnation, Logical: "n1.node"}, Modules: s.node, Clocks: s.node, UTC: s.node.sample, Voters: s.candidates(), Leads: s.leads, Scheduler: s.scheduler,
+		Node:  registry.Node{ID: 1, Incarnation: s.incarnation, Logical: "n1.node"}, Modules: s.node, Clocks: s.node, UTC: s.sample, Voters: s.candidates(), Leads: s.leads,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError + 1})),
 	})
 	if err != nil {
@@ -378,8 +378,8 @@ func (s *script) state() string {
 		fmt.Fprintf(&b, "domain %s %s generation %d%s\n", name, d.Status, d.Generation, pacing(d))
 		for _, k := range d.Keys() {
 			fmt.Fprintf(&b, "  %s", k.In(""))
-			if n := d.Schedule.At(k); n != 0 {
-				fmt.Fprintf(&b, " on %s", n)
+			if a, ok := d.Assignment(k); ok {
+				fmt.Fprintf(&b, " on %s", a.Node)
 			}
 			b.WriteString(versions(d, k))
 			b.WriteByte('\n')

@@ -3,9 +3,12 @@
 package control
 
 import (
+	"context"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -13,7 +16,7 @@ import (
 // During a rolling upgrade, any member may become the leader or a domain's owner. So nothing is
 // committed that a node of the previous version could not parse or apply.
 
-// checkStatementSupported rejects a statement that cannot be stored in a transaction yet.
+// checkStatementSupported rejects a statement that a node of the previous version cannot parse.
 func checkStatementSupported(state *registry.State, stmt ast.Statement) fault.Diagnostics {
 	if state.Upgraded() {
 		return nil
@@ -21,8 +24,23 @@ func checkStatementSupported(state *registry.State, stmt ast.Statement) fault.Di
 	if feature := model.NewSyntax(stmt); feature != "" {
 		return requireUpgraded(state, stmt, feature)
 	}
+	if s, ok := stmt.(*ast.ChangeNode); ok && (s.Verb == ast.Rebalance || s.Verb == ast.AlterCluster) {
+		return requireUpgraded(state, stmt, string(s.Verb))
+	}
 	if alter, ok := stmt.(*ast.Alter); ok && !alter.Legacy() {
 		return requireUpgraded(state, stmt, "this form of ALTER "+alter.Kind.String())
+	}
+	return nil
+}
+
+// checkForwardable rejects new syntax before it reaches the leader, which may be too old to say more
+// than "syntax error".
+func (fe *Frontend) checkForwardable(ctx context.Context, list []parse.Parsed) fault.Diagnostics {
+	for _, p := range list {
+		if len(checkStatementSupported(fe.State(), p.Stmt)) > 0 {
+			fe.cfg.Others.CatchUp(ctx) // the upgrade may have just finished
+			return checkStatementSupported(fe.State(), p.Stmt)
+		}
 	}
 	return nil
 }

@@ -305,8 +305,8 @@ func (m *member) agrees() (running int) {
 func (m *member) same(d *registry.Domain, x *execution) {
 	m.t.Helper()
 	var placed, executed []string
-	for key := range d.Schedule.All() {
-		placed = append(placed, key.In(d.Name).String())
+	for a := range d.Assignments() {
+		placed = append(placed, a.Key.In(d.Name).String())
 	}
 	for _, r := range x.current().relays {
 		executed = append(executed, r.Ref().String())

@@ -103,8 +103,8 @@ func TestReplicatedStateHasNoPlaceForRows(t *testing.T) {
 		n.define(short)
 		n.must(n.startDomain(false))
 		var placed []string
-		for key := range n.state.Domains[nodetest.Domain].Schedule.All() {
-			placed = append(placed, key.Kind.String()+" "+string(key.Name))
+		for a := range n.state.Domains[nodetest.Domain].Assignments() {
+			placed = append(placed, a.Key.Kind.String()+" "+string(a.Key.Name))
 		}
 		slices.Sort(placed)
 		if want := []string{"EMITTER sink", "INGESTOR probes", "JUNCTION watch", "RELAY ins", "RELAY outs"}; !slices.Equal(placed, want) {

@@ -143,9 +143,9 @@ func (s Step) locate(diagnostics fault.Diagnostics, at []int) Findings {
 	return list
 }
 
-// Mutation is the command that stores a planned change in d, as texts of a grammar version. The caller places the new runtime nodes.
-func (s Step) Mutation(d *registry.Domain, grammar uint32) (m *registry.MutateModels, unplaced []registry.Key) {
-	m = &registry.MutateModels{Domain: d.Name, Base: d.Model, Drops: keys(s.Change.Drops), Binds: slices.Clone(s.Binds)}
+// Mutation returns the command that stores a planned change in d, as texts of a grammar version.
+func (s Step) Mutation(d *registry.Domain, grammar uint32) *registry.MutateModels {
+	m := &registry.MutateModels{Domain: d.Name, Base: d.Model, Drops: keys(s.Change.Drops), Binds: slices.Clone(s.Binds)}
 	m.Live = s.NeedsLiveChange()
 	for _, r := range s.Change.Renewals {
 		m.Renew = append(m.Renew, registry.Renewal(r))
@@ -158,11 +158,11 @@ func (s Step) Mutation(d *registry.Domain, grammar uint32) (m *registry.MutateMo
 		if client, ok := p.Definition.(*ast.CreateClient); ok {
 			m.Puts[len(m.Puts)-1].Descriptor = client.Terms().Stored()
 		}
-		if key.Kind.Runtime() && !d.Schedule.Has(key) {
-			unplaced = append(unplaced, key)
+		if key.Kind.Runtime() && !d.Definitions.Has(key) {
+			m.Assign = append(m.Assign, registry.Assignment{Key: key, Node: d.Owner()})
 		}
 	}
-	return m, unplaced
+	return m
 }
 
 func keys(refs []ident.Ref) []registry.Key {

@@ -98,7 +98,7 @@ func (s *State) mutateModels(c *Command, b *MutateModels) (*State, Result) {
 	if res, ok := s.bindable(&next, b.Binds); !ok {
 		return s, res
 	}
-	if res, ok := s.assign(&next, b.Assign); !ok {
+	if res, ok := s.checkAssignments(&next, b.Assign); !ok {
 		return s, res
 	}
 	after := s.withDomain(&next)
@@ -120,8 +120,6 @@ func (d *Domain) change(b *MutateModels, at ident.Revision) (Result, bool) {
 			return refused(fault.ObjectUnknown, "there is no "+k.In(b.Domain).String()), false
 		}
 		d.undefine(k)
-		d.Schedule = d.Schedule.Without(k)
-		d.Replicas = d.Replicas.Without(k)
 		d.lifetimes = d.lifetimes.Without(k)
 		if k.Kind == ident.KindResource {
 			delete(d.Resources, k.Name)
@@ -170,14 +168,14 @@ func (b *MutateModels) needsStop(d *Domain) string {
 	return ""
 }
 
-// assign places runtime nodes of d, which is the candidate and still private to the caller.
-func (s *State) assign(d *Domain, list []Assignment) (Result, bool) {
+// checkAssignments validates the assignments of a command. They have no effect, but members of
+// cluster version 0 store them, and every member must reject the same commands.
+func (s *State) checkAssignments(d *Domain, list []Assignment) (Result, bool) {
 	for _, a := range list {
 		if !d.Definitions.Has(a.Key) {
 			return refused(fault.ObjectUnknown, "the schedule places "+a.Key.In(d.Name).String()+", which is not defined"), false
 		}
 		if d.Ownership.Node != 0 { // it may have changed since the proposer looked
-			d.place(d.Ownership.assignment(a.Key))
 			continue
 		}
 		for _, node := range append([]ident.Node{a.Node}, a.Replicas...) {
@@ -185,16 +183,6 @@ func (s *State) assign(d *Domain, list []Assignment) (Result, bool) {
 				return refused(fault.ControlIncarnation, fmt.Sprintf("the schedule names node %s, which is no member", node)), false
 			}
 		}
-		d.place(a)
 	}
 	return Result{}, true
-}
-
-// place enters an assignment in d, which is private to the caller.
-func (d *Domain) place(a Assignment) {
-	d.Schedule = d.Schedule.With(a.Key, a.Node)
-	d.Replicas = d.Replicas.Without(a.Key)
-	if len(a.Replicas) > 0 {
-		d.Replicas = d.Replicas.With(a.Key, a.Replicas)
-	}
 }

@@ -28,7 +28,7 @@ func (s *State) start(c *Command, b *Start) (*State, Result) {
 	if res, ok := next.open(b); !ok {
 		return s, res
 	}
-	if res, ok := s.assign(&next, b.Assign); !ok {
+	if res, ok := s.checkAssignments(&next, b.Assign); !ok {
 		return s, res
 	}
 	return s.withDomain(&next), applied()

@@ -193,17 +193,5 @@ func (s *State) withOwnership(sh Shard, o Ownership) *State {
 	next := *sh.Domain
 	o.Changed = s.Revision
 	*next.Shard(sh.ID.Shard) = o
-	for k := range next.Schedule.Keys() {
-		next.place(o.assignment(k))
-	}
 	return s.withDomain(&next)
-}
-
-// assignment is the place of a runtime node. Only what has stored state has replicas (H-004).
-func (o Ownership) assignment(k Key) Assignment {
-	a := Assignment{Key: k, Node: o.Node}
-	if k.Kind == ident.KindIngestor || k.Kind == ident.KindWASM {
-		a.Replicas = o.ReplicaNodes()
-	}
-	return a
 }

@@ -84,7 +84,7 @@ type Put struct {
 	Descriptor string
 }
 
-// Assignment places one runtime node.
+// Assignment says where an operator or relay runs.
 type Assignment struct {
 	Key  Key
 	Node ident.Node
@@ -95,8 +95,9 @@ type Assignment struct {
 	Preferred ident.Node
 }
 
-// MutateModels changes the definitions of a domain as one candidate, planned against revision Base of its models. Drops come first. A
-// dropped key loses its assignment; Assign adds or moves assignments. Binds are the versions of resources that the puts name: a mutation that
+// MutateModels changes the definitions of a domain as one candidate, planned against revision Base of its models. Drops come first.
+// Assign lists the new operators and relays, for members of cluster version 0.
+// Binds are the versions of resources that the puts name: a mutation that
 // binds a version which is not completed is refused, and one whose LATEST is no longer the latest is stale.
 type MutateModels struct {
 	Domain ident.Domain
@@ -128,7 +129,7 @@ type Binding struct {
 	Latest   bool
 }
 
-// Start runs a stopped domain. Base is the revision of the models the schedule in Assign was computed for. The other members are those of
+// Start runs a stopped domain. Base is the revision of the models that it was planned against. The other members are those of
 // Opening: a START has one kind of transition, whether it stands alone or is a step of a transaction (C-201).
 type Start struct {
 	Domain           ident.Domain

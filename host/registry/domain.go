@@ -128,11 +128,8 @@ type Domain struct {
 	// Committing is the transaction that holds the mutation fence; zero when none does.
 	Committing  ident.Reference
 	Definitions sorted.Map[Key, *Definition]
-	Ownership   Ownership
-	// Schedule places each runtime node; all of them are on the owner.
-	Schedule sorted.Map[Key, ident.Node]
-	// Replicas are the nodes beside the scheduled one that hold the state of a runtime node; no entry for none.
-	Replicas sorted.Map[Key, []ident.Node]
+	// Ownership is that of shard 0; see Shards and Assignment.
+	Ownership Ownership
 	// Resources are the versions beside the definitions of kind RESOURCE: one entry for each, created and dropped with it.
 	Resources map[ident.Name]*Resource
 

@@ -59,7 +59,8 @@ func TestAForcedChangeIsOneEntry(t *testing.T) {
 	w.want(w.reset("aa"), "")
 	w.once(w.reassignment(2, 0, 3))
 	o, l, d := w.ownership(), w.lifetimes(), w.state.Domains["d"]
-	if got := fmt.Sprint(o.From, o.Forced, o.Recovering, o.Sources, d.Schedule.At(watchKey), d.Replicas.At(watchKey)); got != "n1 true true [n1 n2] n2 [n3]" {
+	a, _ := d.Assignment(watchKey)
+	if got := fmt.Sprint(o.From, o.Forced, o.Recovering, o.Sources, a.Node, a.Replicas); got != "n1 true true [n1 n2] n2 [n3]" {
 		t.Error(got)
 	}
 	if got := fmt.Sprint(l.Generation("aa"), l.Generation("bb"), l.Origin("aa"), l.Origin("bb")); got != "3 3 2 1" {

@@ -63,9 +63,6 @@ func (d *Domain) RestoreLifetimes(renewed map[ident.Name]*Lifetimes) {
 	}
 }
 
-// RestoreAssignment enters one line of the schedule.
-func (d *Domain) RestoreAssignment(a Assignment) { d.place(a) }
-
 // BranchLifetime is a branch that has a generation or a spent recovery attempt of its own.
 type BranchLifetime struct {
 	Branch     string

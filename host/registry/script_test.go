@@ -273,7 +273,8 @@ func (s *script) show() string {
 		b.WriteString(showClock(d))
 		for _, k := range d.Keys() {
 			def := d.Definitions.At(k)
-			fmt.Fprintf(&b, "  %s created %d changed %d on %s: %s\n", k.In(""), def.Created, def.Changed, d.Schedule.At(k), def.Text)
+			a, _ := d.Assignment(k)
+			fmt.Fprintf(&b, "  %s created %d changed %d on %s: %s\n", k.In(""), def.Created, def.Changed, a.Node, def.Text)
 			if r := d.Resources[k.Name]; k.Kind == ident.KindResource {
 				b.WriteString(showVersions(r))
 			}

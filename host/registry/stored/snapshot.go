@@ -108,8 +108,8 @@ func packDomain(d *registry.Domain) *wire.ControlStoredDomain {
 			Created: uint64(def.Created), Changed: uint64(def.Changed),
 		})
 	}
-	for k := range d.Schedule.Keys() {
-		w.Schedule = append(w.Schedule, packAssignment(registry.Assignment{Key: k, Node: d.Schedule.At(k), Replicas: d.Replicas.At(k)}))
+	for a := range d.Assignments() { // only members of cluster version 0 use them
+		w.Schedule = append(w.Schedule, packAssignment(a))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Resources)) {
 		w.Resources = append(w.Resources, packResource(d.Resources[name]))
@@ -197,7 +197,6 @@ func (r *reader) domain(w *wire.ControlStoredDomain) *registry.Domain {
 		if !d.Definitions.Has(one.Key) {
 			r.fail("the schedule of domain %s places an object that is not defined", w.Name)
 		}
-		d.RestoreAssignment(one)
 	}
 	r.resources(d, w.Resources)
 	r.lifetimes(d, w.Lifetimes)
