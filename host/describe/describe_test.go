@@ -15,7 +15,6 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -103,10 +102,10 @@ func guests(edges []describe.EdgeObservation) describe.WASMObservation {
 		},
 		Errors: []describe.WASMError{
 			{
-				At: vtime.UTCFromNS(1_780_000_000_000_000_000), Text: "wasm processor 'leak_model' batch processing failed (unbranched): the guest answered -3",
+				At: time.Unix(0, 1_780_000_000_000_000_000), Text: "wasm processor 'leak_model' batch processing failed (unbranched): the guest answered -3",
 				Module: strings.Repeat("c4", 16), FirstRow: 65,
 			},
-			{At: vtime.UTCFromNS(1_780_000_000_000_000_000), Text: "wasm processor 'leak_model' module compilation failed (): the file is empty"},
+			{At: time.Unix(0, 1_780_000_000_000_000_000), Text: "wasm processor 'leak_model' module compilation failed (): the file is empty"},
 		},
 	}
 }

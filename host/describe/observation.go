@@ -118,7 +118,7 @@ func mergeWASM(a, b WASMObservation) WASMObservation {
 	a.Branches = all[:min(len(all), maxBranches)]
 	a.Omitted += b.Omitted + uint64(len(all)-len(a.Branches))
 	a.Errors = append(a.Errors, b.Errors...)
-	slices.SortStableFunc(a.Errors, func(x, y WASMError) int { return cmp.Compare(y.At.NS(), x.At.NS()) })
+	slices.SortStableFunc(a.Errors, func(x, y WASMError) int { return y.At.Compare(x.At) })
 	a.Rejected = SumCounts(a.Rejected, b.Rejected)
 	a.TakeoverWarning = cmp.Or(a.TakeoverWarning, b.TakeoverWarning)
 	a.Rows.Given += b.Rows.Given

@@ -8,7 +8,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -36,7 +35,7 @@ type WASMBranch struct {
 
 // WASMError is one reported failure. Text is the whole diagnostic (W-246) and holds no payload.
 type WASMError struct {
-	At   vtime.UTC
+	At   time.Time
 	Code fault.Code
 	Text string
 	// Module is the first half of the SHA-256 of the module file in hexadecimal digits; empty when it is not known (A01).
@@ -157,7 +156,7 @@ func lastErrors(list []WASMError) rows {
 			module = e.Module
 		}
 		out = append(out, record{
-			{"at", time.Unix(0, e.At.NS()).UTC().Format(time.RFC3339Nano)}, {"code", string(e.Code)}, {"module", module}, {"first_row", known(e.FirstRow)},
+			{"at", e.At.UTC().Format(time.RFC3339Nano)}, {"code", string(e.Code)}, {"module", module}, {"first_row", known(e.FirstRow)},
 			{"message", e.Text},
 		})
 	}

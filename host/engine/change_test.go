@@ -307,6 +307,7 @@ func TestNewSinkThatCannotOpenIsRetried(t *testing.T) {
 		others.Refuse = errors.New("permission denied")
 		src := n.run(short)
 		n.must(n.change(model.LevelDynamic, short+tapOn("tap", "outs")))
+		expect(n.t, fmt.Sprint(n.e.Activated(context.Background(), nodetest.Domain, nil)), "permission denied")
 		n.show("DESCRIBE EMITTER tap", "status: ERROR", "permission denied")
 		src.Add(item("a", 1))
 		others.Do(func() { others.Refuse = nil })

@@ -85,9 +85,10 @@ type instance struct {
 	// earlier counts the work of the instances that this one replaced in the same execution.
 	earlier totals
 
-	tasks   *taskGroup // ends when the operator stops
-	opening *taskGroup // also ends with the execution's intake
-	openErr atomic.Pointer[error]
+	tasks     *taskGroup            // ends when the operator stops
+	opening   *taskGroup            // also ends with the execution's intake
+	openErr   atomic.Pointer[error] // of the last attempt to open it
+	attempted chan struct{}         // closed after the first attempt
 
 	holding chan struct{} // holds a token while the source is being held or released
 	holds   atomic.Pointer[holds]
@@ -108,7 +109,8 @@ type holds struct {
 func (x *execution) newInstance(plan *model.Node, d *registry.Domain) *instance {
 	i := &instance{
 		x: x, ref: plan.Ref, role: roleOf(plan), created: d.Definitions.At(keyOf(plan.Ref)).Created,
-		tasks: x.newTaskGroup(x.tasks.ctx), opening: x.newTaskGroup(x.intake.ctx), holding: make(chan struct{}, 1),
+		tasks: x.newTaskGroup(x.tasks.ctx), opening: x.newTaskGroup(x.intake.ctx),
+		attempted: make(chan struct{}), holding: make(chan struct{}, 1),
 	}
 	i.holds.Store(&holds{})
 	return i
@@ -158,9 +160,14 @@ func (i *instance) totals() totals {
 // open makes one attempt to start the operator.
 func (i *instance) open() error {
 	err := i.op.Start(i.opening.ctx)
-	i.openErr.Store(&err)
+	if i.openErr.Swap(&err) == nil {
+		close(i.attempted)
+	}
 	return err
 }
+
+// openError returns the error of the last attempt to start the operator, or nil.
+func (i *instance) openError() error { return *cmp.Or(i.openErr.Load(), new(error)) }
 
 // retryOpen keeps trying to start the operator in the background after open returned err.
 func (i *instance) retryOpen(err error) {

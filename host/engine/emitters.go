@@ -58,8 +58,8 @@ func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 		Status: describe.EmitterStatus(o.Status), Detail: o.Detail, TransientError: o.Transient,
 		ReconnectBackoff: o.Backoff, Published: c.earlier.sent + o.Emitted,
 	}
-	if err := c.openErr.Load(); err != nil && *err != nil {
-		seen.Status, seen.Detail, seen.TransientError = describe.EmitterError, (*err).Error(), (*err).Error()
+	if err := c.openError(); err != nil {
+		seen.Status, seen.Detail, seen.TransientError = describe.EmitterError, err.Error(), err.Error()
 	}
 	into.Emitter = seen
 }

@@ -96,7 +96,6 @@ type Engine struct {
 		graphs   map[ident.Domain]cachedGraph
 		failures map[ident.Domain]error
 		revision ident.Revision // the newest one passed to Install
-		fence    time.Duration  // of that revision, which a machine sees only if it changes its domain
 		changed  chan struct{}  // closed and replaced whenever a condition of await may have changed
 
 		// Events that a new reconciler has to be told about.

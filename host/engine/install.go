@@ -13,7 +13,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
-	"github.com/nervix-go/nervix/host/schedule"
 )
 
 // Install passes a committed revision to the reconcilers of the domains that it changes, without
@@ -31,7 +30,6 @@ func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.mu.fence = schedule.TimingOf(next).Fence
 	for name, d := range next.Domains {
 		for shard := range d.Shards() {
 			if id := (ident.ShardID{Domain: name, Shard: shard}); e.mu.shards[id] == nil {
@@ -41,12 +39,13 @@ func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 	}
 	now := osclock.Boot()
 	for id, r := range e.mu.shards {
-		switch {
-		case prev == nil:
+		unchanged := r.machine.Domain() == next.Domains[id.Domain]
+		if prev == nil {
 			r.machine.Recover(next, now)
-		case r.machine.Domain() != next.Domains[id.Domain]:
+		} else {
 			r.machine.Commit(next, now)
-		default:
+		}
+		if unchanged {
 			continue
 		}
 		if outdated[id.Domain] {
@@ -169,6 +168,27 @@ func (e *Engine) startingLocked(domain ident.Domain, generation ident.Generation
 		return nil, r.buildErr
 	}
 	return nil, nil
+}
+
+// Activated waits for the first attempt to open each operator that the last live change to a domain
+// started, and returns the first error. The domain keeps running, and failed operators are retried.
+func (e *Engine) Activated(ctx context.Context, domain ident.Domain, _ []registry.Key) error {
+	x := e.execution(domain)
+	if x == nil {
+		return nil
+	}
+	for _, c := range x.current().added {
+		select {
+		case <-c.attempted:
+		case <-c.opening.ctx.Done():
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		if err := c.openError(); err != nil && c.opening.ctx.Err() == nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // StopError returns the errors of the sinks that did not finish when a generation was last stopped

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/describe"
@@ -129,19 +130,17 @@ func (p *pause) drainAll(ctx context.Context) error {
 	return nil
 }
 
-// drain empties one operator, and pauses it if it has state and is about to change.
+// drain empties one operator. A stateful one is then paused if it is about to change or must emit
+// the rows that it retains.
 func (p *pause) drain(ctx context.Context, c *component, to depth) error {
-	s, a := c.stateful(), p.diff.actions[c.ref]
-	pauses := s != nil && (a == reconfigurePaused || a.drains())
 	if to != notDrained {
 		p.gateInputs(c)
-		// Stateful.Pause drains by itself, and user code should be asked only once.
-		emit := s != nil && to == drainRetained && !pauses
-		if !poll(ctx, func() bool { return c.flushed() && !(emit && s.Drain()) }) {
+		if !poll(ctx, c.flushed) {
 			return p.timeout(c)
 		}
 	}
-	if !pauses {
+	s, a := c.stateful(), p.diff.actions[c.ref]
+	if needed := a == reconfigurePaused || a.drains() || to == drainRetained; s == nil || !needed {
 		return nil
 	}
 	resume, err := s.Pause(ctx, p.modules[c.ref.Name])
@@ -173,7 +172,11 @@ func (c *component) flushed() bool {
 			return false
 		}
 	}
-	if c.moving() {
+	busy := c.moving
+	if c.stateful() != nil {
+		busy = c.node().Busy // ignores the work of timers, which may never cease
+	}
+	if busy() {
 		c.op.Flush()
 		return false
 	}
@@ -187,29 +190,34 @@ func (p *pause) timeout(c *component) error {
 		return errStopped
 	}
 	const maxNamed = 3
-	text, named := "it did not drain in time", 0
+	clauses := []string{"it did not drain in time" + c.stallReason()}
 	for _, other := range p.diff.from.downstream([]*component{c}) { // the last in the graph come first
-		why := other.stallReason()
-		if other != c && (other.moving() || other.retains()) && named < maxNamed {
-			text += "; " + keyOf(other.ref).In("").String() + " still holds rows"
-			named++
-		} else if other != c {
-			continue
-		}
-		if why != "" {
-			text += " (" + why + ")"
+		if other != c && len(clauses) <= maxNamed && other.holdsRows() {
+			clauses = append(clauses, keyOf(other.ref).In("").String()+" still holds rows"+other.stallReason())
 		}
 	}
+	text := strings.Join(clauses, "; ")
 	return fault.New(fault.DomainBusy, "engine.Quiesce", c.ref, text+"; nothing was changed", nil)
 }
 
-// stallReason returns what is known about why the operator holds rows, or "".
-func (c *component) stallReason() string {
-	if e, ok := c.op.(*emitter.Emitter); ok {
-		return e.Observe().Detail
+// holdsRows reports whether an operator that reads relays has rows. A paused one counts as busy even
+// without any.
+func (c *component) holdsRows() bool {
+	if c.stateful() != nil {
+		return c.retains() || c.node().Busy()
 	}
-	if c.retains() && !c.moving() {
-		return "in its state"
+	return c.op.Busy()
+}
+
+// stallReason returns the error of the operator's connector in parentheses, or "".
+func (c *component) stallReason() string {
+	if err := c.openError(); err != nil {
+		return " (" + err.Error() + ")"
+	}
+	if e, ok := c.op.(*emitter.Emitter); ok {
+		if detail := e.Observe().Detail; detail != "" {
+			return " (" + detail + ")"
+		}
 	}
 	return ""
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/schedule"
 )
 
 // reconciler drives the lifecycle of one shard on this node, whichever node owns the shard. Only its
@@ -43,7 +44,7 @@ func (e *Engine) startReconcilerLocked(shard ident.ShardID) {
 		engine: e, shard: shard, wake: make(chan struct{}, 1), releasing: make(chan struct{}, 1), cancelPrepare: func() {},
 		machine: lifecycle.New(lifecycle.Config{
 			Node: e.config.Node, Shard: shard, Leased: e.config.Leased, Prepares: e.config.Prepare != nil,
-			Fence: func(*registry.State) time.Duration { return e.mu.fence },
+			Fence: func(s *registry.State) time.Duration { return schedule.TimingOf(s).Fence },
 		}),
 	}
 	r.machine.Renew(e.mu.read, e.mu.readUntil)

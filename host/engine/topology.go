@@ -19,6 +19,7 @@ type topology struct {
 	graph      *model.Graph
 	relays     map[ident.Name]*owner.Owner
 	components []*component // by kind and name
+	added      []*component // those that the previous topology did not have
 
 	// Derived by index.
 	byRef            map[ident.Ref]*component

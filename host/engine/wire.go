@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -19,9 +18,6 @@ import (
 	"github.com/nervix-go/nervix/host/relay/owner"
 )
 
-// openWait is how long a change waits for its new operators to open. They keep trying afterwards.
-const openWait = 5 * time.Second
-
 // build creates the first topology. Nothing flows until start. A panic is not returned as an error,
 // because it must stop the domain instead of being retried.
 func (x *execution) build() error {
@@ -30,8 +26,7 @@ func (x *execution) build() error {
 	if err != nil {
 		return err
 	}
-	_, err = x.wire(x.diff(x.built, graph), x.built)
-	return err
+	return x.wire(x.diff(x.built, graph), x.built)
 }
 
 // install makes the running graph equal to a committed revision:
@@ -40,7 +35,7 @@ func (x *execution) build() error {
 //  2. Stop the operators that are removed or replaced.
 //  3. Call stopped, which may delete their state.
 //  4. Build the new operators and switch to the new topology.
-//  5. Open the new operators.
+//  5. Open the new operators in the background. Their rows wait until then.
 //
 // After an error the execution must be stopped.
 func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
@@ -81,9 +76,18 @@ func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 	if change.to == t.graph {
 		return nil
 	}
-	added, wireErr := x.wire(change, d)
-	x.openAdded(added)
-	return wireErr
+	if err := x.wire(change, d); err != nil {
+		return err
+	}
+	for _, c := range x.current().added {
+		c.opening.spawn(func(context.Context) {
+			if err := c.open(); err != nil {
+				c.retryOpen(err)
+			}
+			c.restore()
+		})
+	}
+	return nil
 }
 
 func (x *execution) stopDrained(components []*component) {
@@ -98,29 +102,11 @@ func (x *execution) stopDrained(components []*component) {
 	_ = x.stopComponents(ctx, components) // logged; the change is committed and must proceed
 }
 
-// openAdded opens the operators of a committed change. One that fails is retried in the background.
-func (x *execution) openAdded(added []*component) {
-	var attempts []<-chan struct{}
-	for _, c := range added {
-		attempts = append(attempts, c.opening.spawn(func(context.Context) {
-			if err := c.open(); err != nil {
-				c.retryOpen(err)
-			}
-			c.restore()
-		}))
-	}
-	ctx, cancel := osclock.WithTimeout(x.tasks.ctx, openWait)
-	defer cancel()
-	for _, done := range attempts {
-		_ = receive(ctx, done)
-	}
-}
-
-// wire builds the topology after a change and switches to it. It returns the new components, which
-// are not open yet. A row passes them in this order:
+// wire builds the topology after a change and switches to it. The new components are not open yet.
+// A row passes the components in this order:
 //
 //	source -> ingestor -> relay -> processor -> relay -> ... -> emitter -> sink
-func (x *execution) wire(change *diff, d *registry.Domain) (added []*component, _ error) {
+func (x *execution) wire(change *diff, d *registry.Domain) error {
 	next := &topology{domain: d, graph: change.to, relays: x.wireRelays(change)}
 	var updates []func()
 	for _, plan := range next.graph.Nodes {
@@ -137,9 +123,9 @@ func (x *execution) wire(change *diff, d *registry.Domain) (added []*component, 
 			}
 			var err error
 			if c.op, err = k.build(s); err != nil {
-				return nil, err
+				return err
 			}
-			added = append(added, c)
+			next.added = append(next.added, c)
 		} else {
 			c.instance, c.outputs = old.instance, next.routesOf(plan, old.outputs)
 			if a.inPlace() {
@@ -153,7 +139,7 @@ func (x *execution) wire(change *diff, d *registry.Domain) (added []*component, 
 	// The switch happens between two tasks of every lane, so no batch sees a part of the change.
 	stored := x.engine.storedTraffic(x.shard)
 	swap := func() {
-		for _, c := range added {
+		for _, c := range next.added {
 			next.subscribe(c)
 		}
 		x.publish(next, stored, updates)
@@ -161,14 +147,14 @@ func (x *execution) wire(change *diff, d *registry.Domain) (added []*component, 
 	if change.from.domain == nil {
 		swap() // no lane has work yet
 	} else if err := x.exec.Exclusive(x.tasks.ctx, swap); err != nil {
-		return nil, err
+		return err
 	}
 	for name, r := range change.from.relays {
 		if next.relays[name] == nil {
 			r.Close()
 		}
 	}
-	return added, nil
+	return nil
 }
 
 // wireRelays returns the relays after a change. A relay keeps its buffer and counters as long as its

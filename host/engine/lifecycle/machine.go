@@ -46,10 +46,12 @@ type Config struct {
 type Machine struct {
 	config Config
 
-	committed *registry.State // the newest revision that changed the domain
-	installed *registry.State // the last revision that the driver installed
-	read      *registry.State // the linearizable read that gave the longest lease
-	readUntil vtime.Boot      // the end of that lease
+	committed *registry.State  // the newest revision
+	installed *registry.Domain // as the driver last installed it
+	read      *registry.State  // the linearizable read that gave the longest lease
+	readUntil vtime.Boot       // the end of that lease
+	// firstInstallDue ensures that a drop is installed even if the domain itself never was.
+	firstInstallDue bool
 
 	own ownership
 	run run
@@ -94,7 +96,11 @@ func (m *Machine) Recover(s *registry.State, now vtime.Boot) {
 func (m *Machine) Commit(s *registry.State, now vtime.Boot) {
 	before, d := m.Domain(), m.domainIn(s)
 	epoch := m.epochOf(d)
-	m.committed = s
+	known := m.committed != nil
+	if m.committed = s; known && d == before {
+		return
+	}
+	m.firstInstallDue = m.firstInstallDue || !known
 	m.Retry()
 	if !sameGeneration(before, d) {
 		m.resume = false
@@ -165,8 +171,8 @@ func (m *Machine) Next(now vtime.Boot) Action {
 	case phase == Stale || phase == Running && !m.mayContinue():
 		m.run.phase = Stopping
 		return Action{Step: Stop}
-	case m.installed != m.committed:
-		return Action{Step: Install, State: m.committed, Previous: m.domainIn(m.installed), Domain: d}
+	case m.installed != d || m.firstInstallDue:
+		return Action{Step: Install, State: m.committed, Previous: m.installed, Domain: d}
 	case m.own.role == Assigned:
 		m.own.role = Preparing
 		return Action{Step: Prepare, Domain: d, Epoch: m.own.epoch}
@@ -197,7 +203,7 @@ func (m *Machine) mayStart(now vtime.Boot) bool {
 }
 
 // Installed completes an Install action for s.
-func (m *Machine) Installed(s *registry.State) { m.installed = s }
+func (m *Machine) Installed(s *registry.State) { m.installed, m.firstInstallDue = m.domainIn(s), false }
 
 // Rebuild ends an Install action that the execution cannot follow. The machine stops the execution,
 // repeats the installation and builds a new one.
@@ -228,7 +234,7 @@ func (m *Machine) Built(now vtime.Boot) bool {
 // BuildFailed completes a Build action that failed. The driver calls Retry after a delay.
 func (m *Machine) BuildFailed() {
 	m.run = run{}
-	if m.installed == m.committed { // otherwise a newer revision may have fixed the cause
+	if m.installed == m.Domain() { // otherwise a newer revision may have fixed the cause
 		m.run.phase = Backoff
 	}
 }

@@ -3,6 +3,8 @@
 package wasmop
 
 import (
+	"time"
+
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
@@ -47,7 +49,7 @@ func (o *Operator) Inspect(d *registry.Domain, into *describe.Observation) {
 	}
 	for _, err := range live.Errors {
 		out.Errors = append(out.Errors, describe.WASMError{
-			At: err.At, Code: err.Code, Text: err.Message, Module: err.Module, FirstRow: err.FirstRow,
+			At: time.Unix(0, err.At.NS()), Code: err.Code, Text: err.Message, Module: err.Module, FirstRow: err.FirstRow,
 		})
 	}
 	if o.tracker != nil {

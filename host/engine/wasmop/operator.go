@@ -139,7 +139,9 @@ func (o *Operator) Restore(ctx, intake context.Context) {
 // made on an earlier execution, or for a leader that has since been replaced.
 func (o *Operator) CanInstall(d *registry.Domain, g *model.Graph) bool {
 	old, l := o.installed.Load(), d.Lifetimes(o.ref.Name)
-	sameState := old.lifetimes.Epoch() == l.Epoch() && old.lifetimes.Highest == l.Highest
+	// Without peers no pause is ever lost. Should a reset arrive unannounced all the same, each stale
+	// instance is discarded at its next checkpoint.
+	sameState := old.lifetimes.Epoch() == l.Epoch() && (old.lifetimes.Highest == l.Highest || o.tracker == nil)
 	return o.Paused() || sameState && !NeedsPause(old.plan, g.WASM(o.ref.Name))
 }
 

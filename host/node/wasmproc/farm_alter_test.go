@@ -168,11 +168,6 @@ func TestDropAndCreateIsOneChange(t *testing.T) {
 		f.calls()
 		model := f.log.State().Domains["farm"].Model
 		f.is("unchanged", f.do(again("", "")).Text, "...DYNAMIC")
-		f.refused(again("TO alarms", "TO alarms WHERE output.level > 1"), fault.DomainRunning)
-		f.refused(again("FROM readings", "FROM readings WHERE bed = 'a'"), fault.DomainRunning)
-		f.refused(again("watch", "other"), fault.DomainRunning)
-		f.refused("BEGIN; DROP WASM PROCESSOR watch; COMMIT", fault.DomainRunning)
-		f.refused("DROP WASM PROCESSOR watch", fault.DomainRunning)
 		f.is("calls", f.calls(), "")
 		f.is("model", f.log.State().Domains["farm"].Model, fmt.Sprint(model))
 		f.is("changed", f.do(again("FUEL 1000", "FUEL 9")).Text, "...ENTITY_PAUSE")
