@@ -132,7 +132,7 @@ func TestUploadCommand(t *testing.T) {
 		"old node":   {formatTable, &client.Error{Kind: client.ErrRejected, Detail: "this node takes no uploads"}, exitFailed, "this node takes no uploads"},
 		"cancelled":  {formatTable, &client.Error{Kind: client.ErrCancelled, Cause: context.Canceled}, exitFailed, "interrupted: the upload to resource models was given up, and no version was made; a number that it had is not used again\n  hint: send the folder again"},
 		"uncertain":  {formatTable, &client.Error{Kind: client.ErrUncertain, Reference: "ref-u"}, exitUncertain, "repeat the command with --reference ref-u"},
-		"no node":    {formatTable, &client.Error{Kind: client.ErrConnect}, exitConnect, "check that the node runs"},
+		"no node":    {formatTable, &client.Error{Kind: client.ErrConnect}, exitConnect, "check that the node is running"},
 		"logged out": {formatTable, &client.Error{Kind: client.ErrAuthentication}, exitAuthentication, "authentication failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
