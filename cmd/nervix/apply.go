@@ -32,8 +32,8 @@ as BEGIN, ALTER or DROP in the file; 3 outcome unknown (run it again); 4 cannot 
 // application is one run of apply.
 type application struct {
 	batch
-	planOnly, prune bool
-	changes         int
+	planOnly, prune, restart bool
+	changes                  int
 }
 
 func applyCommand(t terminal, o *options) *cobra.Command {
@@ -66,6 +66,7 @@ func applyCommand(t terminal, o *options) *cobra.Command {
 	}
 	c.Flags().BoolVar(&a.planOnly, "plan", false, "print what would be done and change nothing")
 	c.Flags().BoolVar(&a.prune, "prune", false, "drop objects that are not in the file, in the domains that it names")
+	c.Flags().BoolVar(&a.restart, "restart", false, "stop and restart a domain to change it, for example if it cannot drain")
 	return c
 }
 
@@ -144,6 +145,7 @@ func (a *application) plan(ctx context.Context, d *desired.Domain) (desired.Plan
 	if err != nil {
 		return desired.Plan{}, err
 	}
+	have.Restart = a.restart
 	have.NoLiveChanges = have.Running && !a.supportsLiveChanges(ctx, d.Name)
 	plan, errs := d.Plan(have, a.prune)
 	if len(errs) > 0 {

@@ -144,6 +144,11 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), er
 	ctx, cancel := osclock.WithTimeout(ld.ctx, DrainTimeout)
 	defer cancel()
 	release, err := ld.members.Quiesce(ctx, change)
+	if fault.Has(err, fault.DomainBusy) {
+		bad := fromError(fault.StageApply, fault.DomainBusy, err)
+		bad[0].Hint = "fix what blocks the operator, or STOP the domain to change it (nervix apply --restart)"
+		return nil, bad
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -90,8 +90,8 @@ func startPipeline(t testing.TB, size, rate int) *pipeline {
 			out, err := p.Try("EXPLAIN STOP")
 			return err == nil && out.Diagnostics[0].Code != fault.ClusterUpgradePending
 		})
-		p.Do("CORDON NODE "+leader.Name, "CORDON NODE "+entry.Name, "CREATE DOMAIN d")
-		p.Do("UNCORDON NODE "+leader.Name, "UNCORDON NODE "+entry.Name)
+		p.Do("CORDON NODE "+leader.Name+";", "CORDON NODE "+entry.Name+";", "CREATE DOMAIN d")
+		p.Do("UNCORDON NODE "+leader.Name+";", "UNCORDON NODE "+entry.Name)
 		defer entry.AwaitReplicas()
 	}
 	p.Use("d")

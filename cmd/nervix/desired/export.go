@@ -23,6 +23,8 @@ type Actual struct {
 	Halted bool
 	// NoLiveChanges is set if some node runs version 0.2, which needs a STOP for most changes.
 	NoLiveChanges bool
+	// Restart is set if the user wants a STOP and START around any change.
+	Restart bool
 	// Definitions stand after what they name.
 	Definitions []ast.Definition
 	// Versions are the completed ones of each resource, ascending.

@@ -235,7 +235,8 @@ func (p *planning) blameKept(defects fault.Diagnostics) fault.Diagnostics {
 func (p *planning) transaction(c *model.Candidate) {
 	start, starts := p.want.lifecycle.(*ast.Start)
 	runs := starts || p.want.lifecycle == nil && p.have.Running
-	stops := p.have.Running && (p.have.Halted || !runs || p.have.NoLiveChanges && !c.Legacy)
+	restarts := p.have.Restart && len(c.Puts)+len(c.Drops) > 0 || p.have.NoLiveChanges && !c.Legacy
+	stops := p.have.Running && (p.have.Halted || !runs || restarts)
 	if stops {
 		p.do(Step{Action: Stop, Kind: ident.KindDomain, Name: p.want.Name}, &ast.Stop{})
 	} else if p.have.Running {
