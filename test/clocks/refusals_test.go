@@ -53,7 +53,7 @@ func refusals(t *testing.T, w *world) {
 		{"strict", "START AT '2016-12-31T23:59:60Z'", []string{"there is no second 60"}},
 		{"strict", "START AT '2012-01-01'", []string{"RFC 3339", rfc}},
 		{"strict", "START AT '2012-01-01T00:00:00'", []string{"RFC 3339", rfc}},
-		{"strict", "START AT '2012-01-01T00:00:00.0000000001Z'", []string{"nothing is rounded"}},
+		{"strict", "START AT '2012-01-01T00:00:00.0000000001Z'", []string{"at most nine digits"}},
 		{"strict", "START AT '2012-01-01T00:00:00+24:00'", []string{"an offset is Z, or -23:59 to +23:59"}},
 		{"strict", "START AT 5", []string{"an RFC 3339 instant in quotes"}},
 		{"strict", "STOP", []string{"domain.stopped", "strict"}},
