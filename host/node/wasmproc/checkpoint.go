@@ -30,8 +30,13 @@ func (s *state) load() (next event, more bool) {
 	mine := s.storage.epoch
 	saved, pending, err := s.storage.slot.Load(func(saved Saved, err error) {
 		s.lane.Post(lanes.Func(func(l *lanes.Lane) {
-			if s.storage.epoch == mine && s.m.phase == loading {
-				s.advance(l, s.loaded(l, saved, err))
+			if s.storage.epoch != mine || s.m.phase != loading {
+				return
+			}
+			if e := s.loaded(l, saved, err); err != nil {
+				s.advance(l, e)
+			} else {
+				s.admitRestore(l)
 			}
 		}))
 	})
@@ -39,6 +44,19 @@ func (s *state) load() (next event, more bool) {
 		return event{}, false
 	}
 	return s.loaded(s.lane, saved, err), true
+}
+
+// admitRestore creates the instance after an asynchronous read, or queues the branch. The admission
+// before the read bounds nothing, because any number of branches pass it while no guest is running.
+func (s *state) admitRestore(l *lanes.Lane) {
+	if s.turn.standing == regular {
+		s.turn.standing = restoring
+	}
+	if s.turn.restore = !s.p.ready(s.turn.standing); s.turn.restore {
+		s.p.enqueue(l, s)
+		return
+	}
+	s.advance(l, event{kind: evLoaded, now: l.Now()})
 }
 
 func (s *state) loaded(l *lanes.Lane, saved Saved, err error) event {

@@ -20,6 +20,9 @@ type instance struct {
 // create makes an instance, initialises it and restores it.
 func (s *state) create(l *lanes.Lane) event {
 	guest, memory, out := s.spawn(l, s.storage.saved)
+	if s.turn.standing == restoring {
+		s.turn.standing = regular
+	}
 	s.trouble.verdict = s.recoverable(out)
 	if out != fine {
 		return event{kind: evCreated, outcome: out, reset: s.trouble.verdict != "", now: l.Now()}

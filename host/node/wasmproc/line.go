@@ -22,6 +22,13 @@ const (
 	mostCalls = 64
 )
 
+// After a restart or failover, all branches are restored at once. A thread for each would starve
+// lease renewal, and losing the lease restarts every restore. Restores therefore have tighter bounds.
+const (
+	restoreOverdue = 500 * time.Millisecond
+	mostRestores   = 16
+)
+
 // standing says in which line a branch waits.
 type standing uint8
 
@@ -30,6 +37,8 @@ const (
 	// runaway is a branch whose last work used up its fuel or time. Its input comes again and will most likely do the same, so all of these
 	// together get half of the cores.
 	runaway
+	// restoring is a regular branch between reading its checkpoint and having an instance.
+	restoring
 	standings
 )
 
@@ -47,6 +56,7 @@ func standingAfter(f *protocol.Failure) standing {
 type line struct {
 	gate         lanes.Gate
 	recent, most int // bounds: of the calls that are not overdue, and of all
+	overdue      time.Duration
 
 	queued  atomic.Int64 // len(waiting)
 	mu      sync.Mutex
@@ -56,6 +66,8 @@ type line struct {
 func (p *Processor) openLines(cores int) {
 	p.lines[regular].recent, p.lines[regular].most = max(2, cores), max(mostCalls, 2*cores)
 	p.lines[runaway].recent, p.lines[runaway].most = max(1, cores/2), max(1, cores/2)
+	p.lines[restoring].recent, p.lines[restoring].most = cores, max(mostRestores, 2*cores)
+	p.lines[regular].overdue, p.lines[restoring].overdue = overdue, restoreOverdue
 }
 
 // gate counts the long calls of the branch.
@@ -65,7 +77,7 @@ func (s *state) gate() *lanes.Gate { return &s.p.lines[s.turn.standing].gate }
 func (p *Processor) ready(of standing) bool {
 	n := &p.lines[of]
 	away := n.gate.Away()
-	return p.module.Load() != nil && (away < n.recent || away < n.most && n.gate.Recent(overdue) < n.recent)
+	return p.module.Load() != nil && (away < n.recent || away < n.most && n.gate.Recent(n.overdue) < n.recent)
 }
 
 // enqueue makes a branch wait until ready: register first, then look again.
@@ -81,10 +93,10 @@ func (p *Processor) enqueue(l *lanes.Lane, s *state) {
 	p.look(l)
 }
 
-// look moves the lines, and comes back while regular branches wait: no event tells that a call has become overdue.
+// look moves the lines, and comes back while branches wait: no event tells that a call has become overdue.
 func (p *Processor) look(l *lanes.Lane) {
 	p.passOn()
-	if p.lines[regular].queued.Load() > 0 && p.module.Load() != nil {
+	if p.lines[regular].queued.Load()+p.lines[restoring].queued.Load() > 0 && p.module.Load() != nil {
 		l.Arm(&p.kit(l).look, lookEvery, lanes.Func(p.look))
 	}
 }

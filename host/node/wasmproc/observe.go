@@ -90,7 +90,10 @@ type Observation struct {
 
 // Observe copies the state. It may be called from anywhere and makes no guest call (W-209).
 func (p *Processor) Observe() Observation {
-	o := Observation{Counts: p.Counts(), LongCalls: p.lines[regular].gate.Away() + p.lines[runaway].gate.Away()}
+	o := Observation{Counts: p.Counts()}
+	for of := range standings {
+		o.LongCalls += p.lines[of].gate.Away()
+	}
 	o.Rows = Rows{Given: p.rows.given.Load(), Acked: p.rows.acked.Load(), Nacked: p.rows.nacked.Load(), Failed: p.rows.failed.Load()}
 	o.Instances, o.Made, o.Lost, o.Recycled = p.instances.Load(), p.made.Load(), p.lost.Load(), p.recycled.Load()
 	o.Unsaved = CheckpointFailures{p.unsaved.authority.Load(), p.unsaved.snapshot.Load(), p.unsaved.persistence.Load(), p.unsaved.replication.Load()}

@@ -30,7 +30,7 @@ func (p *Processor) Turnover() uint64 { return 2*p.made.Load() - p.instances.Loa
 
 // Revive restores reviveAtOnce branches at a time, so that rows do not queue behind all of them.
 const (
-	reviveAtOnce       = 256
+	reviveAtOnce       = 32
 	revivePollInterval = 2 * time.Millisecond
 )
 

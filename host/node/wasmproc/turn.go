@@ -19,6 +19,7 @@ type turn struct {
 	pause    *Pause // that selects it
 	stopping bool   // the pause waits for it
 	revive   bool   // its instance was retired, and the successor is due
+	restore  bool   // its checkpoint is read, and it is queued to create its instance
 	flush    bool   // a flush was asked for
 
 	now      vtime.Logical // of the work at hand
@@ -29,6 +30,14 @@ type turn struct {
 func (s *state) Run(l *lanes.Lane) {
 	s.turn.posted = false
 	s.p.look(l)
+	if s.turn.restore && !s.closed {
+		// The wait may have been long, and the guest must not see a stale time.
+		if snapshot, err := s.p.config.Clock.Snapshot(); err == nil {
+			s.turn.now = snapshot.Now
+		}
+		s.admitRestore(l)
+		return
+	}
 	s.next(l)
 }
 
