@@ -158,11 +158,16 @@ func TestFileAndStdinReadTheSame(t *testing.T) {
 
 func TestArrayLongerThanMaxLineBytes(t *testing.T) {
 	text, want := records(5000, ",\n")
-	for _, source := range []string{"FILE files PATH 'in'", "FILE files PATH 'in' WHOLE"} {
-		t.Run(source, func(t *testing.T) {
+	for _, c := range []struct{ whole, each, before, after string }{
+		{"", "$", "", ""},
+		{"WHOLE", "$", "", ""},
+		{"WHOLE", "a.b", `{"b":[1,2],"a":{"b":`, `},"c":[1,2]}`},
+	} {
+		source := "FILE files PATH 'in' " + c.whole
+		t.Run(c.whole+c.each, func(t *testing.T) {
 			j := newJob(t)
-			j.each = "EACH '$'"
-			nodes.WriteFile(t, j.root+"/in", slices.Concat([]byte("[\n"), text, []byte(",\ntrue]\n")))
+			j.each = "EACH '" + c.each + "'"
+			nodes.WriteFile(t, j.root+"/in", slices.Concat([]byte(c.before+"[\n"), text, []byte(",\ntrue]\n"+c.after)))
 			if got, done := j.run(source, nil); got != want || !strings.Contains(done.Stderr, "line 5002,") {
 				t.Errorf("got %d bytes of ids, want %d\n%s", len(got), len(want), done.Stderr)
 			}

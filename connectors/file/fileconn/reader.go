@@ -165,11 +165,12 @@ func (r *reader) repeatWhole(f *input, at position, limit int, b *sdk.Batch) err
 
 // oversizedArray reports whether f is too long for one payload but can be divided by split.
 func oversizedArray(f *input, split *framing.Splitter) bool {
-	if split.Kind != framing.JSONArrays {
+	if !split.Kind.Divides() {
 		return false
 	}
-	head := make([]byte, hashedBytes)
-	n, _ := f.ReadAt(head, 0) // an error recurs when the file is read
-	text := bytes.TrimPrefix(head[:n], bom)
-	return bytes.HasPrefix(bytes.TrimSpace(text), []byte{'['}) && !endsAt(f, int64(split.Limit+n-len(text)))
+	limit := split.Limit
+	if startsLike(f, bom) {
+		limit += len(bom)
+	}
+	return !endsAt(f, int64(limit))
 }

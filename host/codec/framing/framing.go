@@ -23,8 +23,8 @@ const (
 	JSONArrays Kind = "json-arrays"
 )
 
-// IsJSON reports whether k is JSON or JSONArrays.
-func (k Kind) IsJSON() bool { return k == JSON || k == JSONArrays }
+// IsJSON reports whether k splits JSON values.
+func (k Kind) IsJSON() bool { return k == JSON || k.Divides() }
 
 // Input says what follows the bytes passed to Next.
 type Input uint8
@@ -74,6 +74,7 @@ type Splitter struct {
 	regular  bool  // the last record was one value on a line of its own
 	replay   int64 // if positive, the size of the next record
 
+	parsed *envelope // see the method envelope
 	record Record
 	search search
 }
@@ -146,7 +147,7 @@ type cut struct {
 	found      bool
 	unfinished bool
 	oneLine    bool // known to have no newline before its last byte
-	openArray  bool // ends with a comma of a top-level array
+	openArray  bool // ends with a comma of the array that is being divided
 }
 
 func (s *Splitter) nextLine(data []byte, input Input) cut {
@@ -168,7 +169,7 @@ func (s *Splitter) replayed(data []byte, input Input) cut {
 		return cut{}
 	}
 	// An array is only ever cut at a comma that more input follows.
-	open := s.Kind == JSONArrays && size > 0 && data[size-1] == ',' && int64(len(data)) > size
+	open := s.Kind.Divides() && size > 0 && data[size-1] == ',' && int64(len(data)) > size
 	return cut{size: int(size), found: true, openArray: open}
 }
 
@@ -196,10 +197,10 @@ func (s *Splitter) emit(raw []byte, c cut) *Record {
 		text = bytes.TrimSuffix(line, []byte{'\r'})
 	}
 	if c.openArray {
-		text = slices.Concat(text[:len(text)-1], []byte{']'})
+		text = slices.Concat(text[:len(text)-1], s.envelope().suffix)
 	}
 	if s.inArray() {
-		text = slices.Concat([]byte{'['}, text)
+		text = slices.Concat(s.envelope().prefix, text)
 	}
 	// The terminator of a line whose record was already delivered is not a blank line.
 	terminator := len(text) == 0 && s.midLine() && !s.Skipping()

@@ -109,11 +109,28 @@ func TestOversizedArrayIsDivided(t *testing.T) {
 	}
 }
 
+func TestOversizedNestedArrayIsDivided(t *testing.T) {
+	text := bom + `{"x":{"a":[7,7]},"a":[` + strings.Repeat("1,", 499) + `1],"y":[7,7]}`
+	for _, step := range []int{1, 1 << 20} {
+		var got []int
+		for _, r := range split(t, Splitter{Kind: JSONArraysAt("a"), Limit: 60}, text+text, step, Ended) {
+			var part struct{ A []int }
+			if err := json.Unmarshal(r.Text, &part); err != nil {
+				t.Fatalf("%q: %v", r.Text, err)
+			}
+			got = append(got, part.A...)
+		}
+		if !slices.Equal(got, slices.Repeat([]int{1}, 1000)) {
+			t.Errorf("step %d: got %v", step, got)
+		}
+	}
+}
+
 // Whatever the input, records can be replayed and nothing but line terminators lies between them.
 func FuzzNothingIsLost(f *testing.F) {
 	f.Add("{\n \"a\":[{}\n}\n{}{}\n[1,2,3,4,5,6,7,8,9,10,11,12,13,{]\nx", uint8(2))
 	f.Fuzz(func(t *testing.T, text string, step uint8) {
-		for _, kind := range []Kind{Lines, JSON, JSONArrays} {
+		for _, kind := range []Kind{Lines, JSON, JSONArrays, JSONArraysAt("a")} {
 			missing := len(text)
 			for _, r := range split(t, Splitter{Kind: kind, Limit: 20}, text, int(step)+1, Ended) {
 				missing -= int(r.Size)

@@ -8,8 +8,6 @@ const (
 	// maxDepth exceeds the codec's nesting limit. It also bounds how often a byte is scanned again
 	// after truncated lines, because each of those adds a level.
 	maxDepth = 192
-	// partBytes is the target size of the parts of an oversized array.
-	partBytes = 256 << 10
 )
 
 // LooksWhole reports whether a line, including its LF, starts and ends like one JSON value.
@@ -57,13 +55,16 @@ type jsonSearch struct {
 	at      int // next byte to examine
 	indent  int // whitespace before the value
 	column  int // in toOutdent, whitespace seen on this line; -1 after other text
-	comma   int // offset after the top-level comma at which to cut an array
+	comma   int // offset after the comma at which to cut the array
 	objects [maxDepth / 64]uint64
 	depth   uint8
-	last    byte // last byte outside strings that is not whitespace
+	array   uint8 // depth of the array to divide, while it is open; otherwise 0
+	last    byte  // last byte outside strings that is not whitespace
 	phase   phase
 
 	inString, escaped, multiline bool
+	// located reports that the array to divide has been searched for.
+	located bool
 }
 
 func (j *jsonSearch) isObject(level uint8) bool { return j.objects[level/64]>>(level%64)&1 != 0 }
@@ -97,7 +98,7 @@ func (j *jsonSearch) begin(data []byte) {
 }
 
 // scan advances until the value ends, proves malformed, or data is exhausted. It remembers the
-// last top-level comma within part bytes, or the first one if there is none that early.
+// last comma of j.array within part bytes, or the first one if there is none that early.
 func (j *jsonSearch) scan(data []byte, part int) {
 	i := j.at
 	for ; i < len(data) && j.phase == inValue; i++ {
@@ -109,7 +110,7 @@ func (j *jsonSearch) scan(data []byte, part int) {
 		case c == '\n':
 			j.multiline = true
 		case !isSpace(c):
-			if c == ',' && j.depth == 1 && (i < part || j.comma == 0) {
+			if c == ',' && j.depth == j.array && (i < part || j.comma == 0) {
 				j.comma = i + 1
 			}
 			j.token(c)
@@ -141,14 +142,14 @@ func (j *jsonSearch) token(c byte) {
 		} else if j.depth == 0 {
 			j.phase = afterValue
 		}
+		if j.depth < j.array {
+			j.array = 0
+		}
 	case 0:
 		j.phase = malformed
 	}
 	j.last = c
 }
-
-// inArray reports whether the previous record was a part of an array that continues.
-func (s *Splitter) inArray() bool { return s.previous == ',' && s.Kind == JSONArrays && !s.Skipping() }
 
 func (s *Splitter) nextJSON(data []byte, input Input) cut {
 	j := &s.search.json
@@ -160,7 +161,7 @@ func (s *Splitter) nextJSON(data []byte, input Input) cut {
 	}
 	s.regular = false
 	if j.phase == beforeValue && s.inArray() {
-		j.phase, j.depth, j.last = inValue, 1, '['
+		j.enter(s.envelope(), 0)
 	} else if j.phase == beforeValue {
 		j.begin(data)
 	}
@@ -196,25 +197,6 @@ func (s *Splitter) nextJSON(data []byte, input Input) cut {
 	}
 	j.at = len(data)
 	return rest(data, input)
-}
-
-// scanValue continues the scan and returns a cut if a part of an array is due.
-func (s *Splitter) scanValue(data []byte, input Input) cut {
-	j, part := &s.search.json, min(partBytes, s.Limit-slack)
-	most := s.Limit
-	if s.inArray() {
-		most = part
-	}
-	for j.phase == inValue && j.at < len(data) {
-		// Scanning in steps keeps the work for one part independent of how much is buffered.
-		j.scan(data[:min(len(data), j.at+4<<10)], part)
-		broken := s.inArray() && (j.phase == malformed || j.phase == inValue && j.at == len(data) && input == Ended)
-		divisible := s.Kind == JSONArrays && !j.isObject(0) && !s.Skipping() && j.comma > 0 && j.comma < len(data)
-		if divisible && (j.at > most || broken) {
-			return cut{size: j.comma, found: true, openArray: true}
-		}
-	}
-	return cut{}
 }
 
 // prettyPrinted reports whether a record of several lines was meant to have more than one: its

@@ -7,10 +7,14 @@ import "github.com/nervix-go/nervix/host/codec/framing"
 // Framing tells a source that reads a byte stream where payloads end.
 func (d *decoder) Framing() framing.Kind { return framing.JSON }
 
-// Framing allows a source to split a long top-level array if no row depends on the whole payload.
+// Framing allows a source to split the array of EACH if no field reads from outside that array.
 func (u *unfolder) Framing() framing.Kind {
-	if root := u.envelope.plan.tree.root; root.field == eachList || root.wildcard {
-		return framing.JSONArrays // no field can read from $ here: its path would conflict with EACH
+	var keys []string
+	for n := u.envelope.plan.tree.root; n.field != eachList && !n.wildcard; n = n.children[0] {
+		if n.array || len(n.children) != 1 {
+			return framing.JSON
+		}
+		keys = append(keys, n.children[0].path.Steps[len(keys)].Key)
 	}
-	return framing.JSON
+	return framing.JSONArraysAt(keys...)
 }

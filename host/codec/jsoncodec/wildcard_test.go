@@ -120,7 +120,9 @@ func TestFramingAndNewFeature(t *testing.T) {
 		{"$", "t INTEGER s", framing.JSONArrays, false},
 		{"$[*].l", "t INTEGER s", framing.JSONArrays, true},
 		{"$[0]", "t INTEGER s", framing.JSON, false},
-		{"l", "$.l[*].t INTEGER s", framing.JSON, true},
+		{"l", "$.l[*].t INTEGER s", framing.JSONArraysAt("l"), true},
+		{"a.l", "t INTEGER s", framing.JSONArraysAt("a", "l"), false},
+		{"a.l", "$.a.t INTEGER s", framing.JSON, false},
 	} {
 		p := bindPaths(t, Loose, c.each, c.fields).plan
 		kind := p.NewDecoder().(interface{ Framing() framing.Kind }).Framing()
