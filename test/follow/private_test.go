@@ -71,7 +71,7 @@ func TestProgramsBelowTheFileRoot(t *testing.T) {
 	}{{"nervixd", "", 1}, {"connectors/file", "", 1}, {"connectors/more.json", "", 1}, {"file.json", ".", 1}, {"rows", ".", 0}} {
 		nodes.WriteFile(t, root+"/graph.nspl", []byte(strings.Replace(graphOf(root, "'in'"), "out.ndjson", c.sink, 1)))
 		f := nodes.RunCommand(t, root, exec.Command(root+"/nervixd", "run", "graph.nspl", "--connectors="+c.connectors))
-		if f.Code != c.refusals || strings.Count(f.Stderr, "no source and no sink") != c.refusals {
+		if f.Code != c.refusals || strings.Count(f.Stderr, "cannot be used as a source or sink") != c.refusals {
 			t.Errorf("%+v: exit %d\n%s", c, f.Code, f.Stderr)
 		}
 	}

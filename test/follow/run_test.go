@@ -68,7 +68,7 @@ func TestRunOfFollowedFiles(t *testing.T) {
 	}
 	_ = c.Process.Signal(syscall.SIGINT)
 	f := wait()
-	if f.Code != 0 || !strings.Contains(f.Stderr, "no finite source runs") || !strings.Contains(f.Stderr, "press Ctrl-C to stop") || !strings.Contains(f.Stderr, "(FOLLOW)") {
+	if f.Code != 0 || !strings.Contains(f.Stderr, "no finite source runs") || !strings.Contains(f.Stderr, "press Ctrl-C to stop") || !strings.Contains(f.Stderr, "FOLLOW") {
 		t.Errorf("exit %d\n%s\n%s", f.Code, f.Stdout, f.Stderr)
 	}
 }

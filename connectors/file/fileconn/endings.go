@@ -14,7 +14,7 @@ type endings struct {
 // ending is how a file ended for its reader.
 type ending struct {
 	id identity
-	// shorter says that the file was cut or written anew: what was read is not in it any more. Otherwise it was renamed and is complete.
+	// shorter says that the file was truncated or overwritten: what was read is not in it any more. Otherwise it was renamed and is complete.
 	shorter bool
 	// size is that of a complete file; last is the end of its last line.
 	size, last int64

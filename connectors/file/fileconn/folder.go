@@ -41,7 +41,7 @@ func (d folder) home() folder {
 }
 
 // errChanging says that files changed their names while they were looked at.
-var errChanging = errors.New("the files beside it keep changing their names")
+var errChanging = errors.New("files in its directory keep being renamed")
 
 // open opens a file by name; it must be regular.
 func (d folder) open(name string) (*input, fs.FileInfo, error) {

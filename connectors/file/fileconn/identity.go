@@ -49,7 +49,7 @@ func identityOf(f *input, hashed int64) (identity, error) {
 	}
 	dev, ino := numbers(info)
 	if ino == 0 {
-		return id, errors.New("the file system tells no inode")
+		return id, errors.New("the file system does not provide inode numbers")
 	}
 	head, err := headOf(f, hashed)
 	if err != nil {
@@ -108,13 +108,14 @@ func parseIdentity(b []byte) (id identity, ok bool) {
 	return id, id.hashed <= hashedBytes
 }
 
-// inode says whether both name one inode in one life.
+// inode reports whether both identify the same file, allowing for inode reuse.
 func (id identity) inode(other identity) bool {
 	return id.dev == other.dev && id.ino == other.ino && (id.born == other.born || id.born == 0 || other.born == 0)
 }
 
-// fits says whether the file holds what was read of the one with this identity, up to a position. Device, inode and birth do not count: they change
-// with a mount or a restored backup, and stay when a file is written anew. Nor does what lies behind the position, such as a line that was mended.
+// fits reports whether f contains what was read up to a position. It ignores device, inode and
+// creation time, which change with a remount or restore but survive overwriting. It also ignores
+// anything after the position.
 func (id identity) fits(f io.ReaderAt, at position) (bool, error) {
 	if !at.checked || int64(id.hashed) <= at.end {
 		head, err := headOf(f, int64(id.hashed))
@@ -125,15 +126,15 @@ func (id identity) fits(f io.ReaderAt, at position) (bool, error) {
 	return at.standsIn(f)
 }
 
-// telling says whether fits compares anything, so that it can pick the file out from others.
+// telling reports whether fits compares any bytes and can therefore distinguish files.
 func (id identity) telling(at position) bool { return at.checked || id.hashed > 0 }
 
 // age orders rotated files: the birth, in ns of UTC, or 0 where it is not known. A file from a backup is born when it is restored, but keeps the
 // time of its last change. The age of a compressed file may lie behind the birth of its successor, so there names decide.
 func age(born int64, info os.FileInfo) int64 { return min(born, info.ModTime().UnixNano()) }
 
-// recognize gives the identity of f and, if the given one and the position fit it, where to resume. why is set when reading begins anew although a
-// position was given.
+// recognize returns the identity of f and where to resume. why is set if a stored position does not
+// apply.
 func recognize(f *input, size int64, given, pos []byte) (id identity, at position, why string, err error) {
 	if id, err = identityOf(f, min(size, hashedBytes)); err != nil || len(given) == 0 {
 		return id, position{}, "", err
@@ -166,8 +167,8 @@ func recognize(f *input, size int64, given, pos []byte) (id identity, at positio
 // Why reading begins anew.
 const (
 	anotherFile     = "another file is at this path"
-	foreignPosition = "the stored position is not one of this connector"
-	foreignIdentity = "the stored identity is not one of this connector"
+	foreignPosition = "the stored position was written by another connector"
+	foreignIdentity = "the stored identity was written by another connector"
 )
 
 func shorterThan(size int64, at place) string {

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// chunk is how much is read at once: large enough that the system call does not count, small enough for the cache.
+	// chunk is the read size: large enough to amortize the system call, small enough for the cache.
 	chunk = 256 << 10
-	// history is how much stays in the buffer of what was read: all that a check covers.
+	// history is how many consumed bytes stay buffered, which covers a position's checksum.
 	history = checkBlock + checkLead
 	newline = '\n'
 )
 
 var bom = []byte("\xef\xbb\xbf")
 
-// errRewritten says that the file no longer holds what was read last.
-var errRewritten = errors.New("the file was cut or written anew")
+// errRewritten reports that the file no longer contains what was last read from it.
+var errRewritten = errors.New("the file was truncated or overwritten")
 
 // lines splits a file into records using one buffer. An oversized record is skipped without being
 // kept, so memory stays near the limit plus two chunks for any content.
@@ -51,10 +51,11 @@ type line struct {
 	place   place
 }
 
-// blank says that there is nothing to deliver.
+// blank reports whether there is nothing to deliver.
 func (l line) blank() bool { return !l.tooLong && len(bytes.TrimLeft(l.text, " \t\r\v\f")) == 0 }
 
-// seek goes behind a position of a file, with the buffer that is there; errRewritten if the position does not stand in the file.
+// seek moves to just after a position, reusing the buffer. It returns errRewritten if the file does
+// not match the position.
 func (l *lines) seek(f io.ReaderAt, after position) error {
 	if len(l.buf) != 2*chunk {
 		l.buf = make([]byte, 2*chunk)
@@ -78,12 +79,13 @@ func (l *lines) seek(f io.ReaderAt, after position) error {
 // readTo is the offset up to which the file was read.
 func (l *lines) readTo() int64 { return l.at + int64(l.to-l.from) }
 
-// reserve is NUL bytes at the end of a file. Their text may come without a change of size or time: from a writer that maps the file, or over NFS.
+// reserve is a run of NUL bytes at the end of a file. With mmap or NFS, text can replace it without
+// a change of size or modification time.
 type reserve struct{ start, end int64 }
 
 func (l *lines) reserve() reserve { return reserve{l.written, l.readTo()} }
 
-// used says that text stands at its start.
+// used reports whether text has replaced the start of the run.
 func (r reserve) used(f io.ReaderAt) bool {
 	if r.start == r.end {
 		return false
@@ -93,7 +95,7 @@ func (r reserve) used(f io.ReaderAt) bool {
 	return n == 1 && first[0] != 0
 }
 
-// advance takes n unread bytes and carries the check on over them.
+// advance consumes n bytes and updates the checksum.
 func (l *lines) advance(n int) {
 	before := l.at
 	l.from += n
@@ -145,8 +147,8 @@ func (l *lines) next() (line, error) {
 	}
 }
 
-// passGap takes the NUL bytes in front, which a writer leaves that goes on at its old offset in a file that was cut. began is false for the rest
-// of a gap that is longer than the buffer.
+// passGap consumes leading NUL bytes, which a writer leaves when it continues at its old offset in
+// a truncated file. began is false for the remainder of a gap that exceeds the buffer.
 func (l *lines) passGap() (began bool) {
 	began = l.from == 0 || l.buf[l.from-1] != 0
 	n := l.to - l.from - len(bytes.TrimLeft(l.buf[l.from:l.to], "\x00"))
@@ -172,7 +174,7 @@ func (l *lines) ahead() []byte {
 // again clears the end-of-file state, because the file may have grown.
 func (l *lines) again() { l.eof = false }
 
-// fill reads a chunk behind what is there. The buffer grows while a line within the limit needs it.
+// fill appends a chunk to the buffer, which grows as long as a record within the limit needs it.
 func (l *lines) fill() error {
 	if drop := l.from - history; drop > 0 {
 		l.from, l.to = history, copy(l.buf, l.buf[drop:l.to])
@@ -199,7 +201,8 @@ func (l *lines) fill() error {
 	return nil
 }
 
-// seam reads the last bytes of the buffer once more, into room: a chunk of a file that was written anew must not be joined to one of the old.
+// seam rereads the end of the buffer into room and compares, so that a chunk of an overwritten file
+// is never joined to old content.
 func (l *lines) seam(room []byte) error {
 	had := l.buf[max(0, l.to-checkLead):l.to]
 	n, err := l.f.ReadAt(room[:len(had)], l.readTo()-int64(len(had)))

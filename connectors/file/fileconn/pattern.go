@@ -21,21 +21,23 @@ import (
 )
 
 const (
-	// pollPerFile lengthens the pause between two scans, so that watching takes the same share of a processor however many files there are.
+	// pollPerFile lengthens the poll interval, so that polling uses the same share of a CPU for any
+	// number of files.
 	pollPerFile = 200 * time.Microsecond
 	// listingShare does the same for ** over a large tree with few matches: the pause is at least
 	// this multiple of the time that listing took.
 	listingShare = 5
-	// turnBytes is how much of a followed file is read before the others have their turn.
+	// turnBytes is how much of a followed file is read before the next file.
 	turnBytes = 1 << 20
-	// openedAtOnce is how many files are looked into within Open, for which the host waits only so long. More are left to the first Read.
+	// openedAtOnce is the most files that Open examines, because Open has a timeout. Otherwise the
+	// first Read does it.
 	openedAtOnce = 1000
 	// quickToDecode is the largest position that Open verifies. Its file may have been compressed.
 	quickToDecode = 16 << 20
 )
 
-// pattern reads all files that match a path, each with a position of its own. A scan (pattern_scan.go) finds out which file is which member and
-// queues those that have something to read. Without FOLLOW there is one scan.
+// pattern reads all files that match a path, with one position per file. A scan assigns files to
+// members and queues those with unread data. Without FOLLOW there is only one scan.
 type pattern struct {
 	*shared
 	folder // its name is the pattern
@@ -66,13 +68,13 @@ type pattern struct {
 	// What the host has yet to hear.
 	changed          []*member
 	retired, evicted []uint32
-	// unread says by name why a file is left out; told is what the host knows of that.
+	// unread maps skipped names to reasons; told is the version that the host has.
 	unread, told map[string]string
-	// incomplete says that a file is left out for good, and not because it belongs to the node.
+	// incomplete reports that a finite source skips a file other than the node's own.
 	incomplete bool
 }
 
-// run is deliveries in a row of one member, up to an offset.
+// run is a sequence of consecutive deliveries from one member, up to an offset.
 type run struct {
 	of  *member
 	end int64
@@ -162,7 +164,7 @@ func (p *pattern) read(ctx context.Context, b *sdk.Batch) error {
 	return nil
 }
 
-// tell passes on what the last scan found.
+// tell sends the results of the last scan to the host.
 func (p *pattern) tell(b *sdk.Batch) {
 	if p.unread == nil {
 		return
@@ -220,7 +222,7 @@ func (p *pattern) turn(m *member, b *sdk.Batch) error {
 	return nil
 }
 
-// tellDamage lists a member as unread if its file has ended early.
+// tellDamage lists a member as unread if its file is truncated or corrupt.
 func (p *pattern) tellDamage(m *member, b *sdk.Batch) {
 	if m.damage = m.file.damage(); m.damage == nil {
 		return
@@ -283,7 +285,7 @@ func (p *pattern) deliverLines(m *member, b *sdk.Batch) error {
 func (p *pattern) repeat(at position, with *lines, b *sdk.Batch) error {
 	i, ok := slices.BinarySearchFunc(p.members, at.partition, func(m *member, number uint32) int { return cmp.Compare(m.last.partition, number) })
 	if !ok {
-		return errors.New("a rejected position of a file that is not read")
+		return errors.New("cannot redeliver a record: its file is no longer being read")
 	}
 	m := p.members[i]
 	if err := p.reach(m); err != nil {

@@ -14,17 +14,18 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// member is one file of a pattern, and one partition of the source. It stays the same member when the file is renamed or its content moves to a
-// copy; a file that is written anew is another. The name of its reader is the one that matched last.
+// member is one file of a pattern and one partition of the source. It follows its content through
+// renames and copies; an overwritten file becomes a new member. Its name is the one that matched
+// last.
 type member struct {
 	reader
 	id identity
-	// home is the name that rotation makes others of: the matching one, or the target of that link.
+	// home is the name that rotated names derive from: the matching name or its link target.
 	home string
-	// found is where the last scan saw it; the name is empty if nowhere. A file that is open can be read all the same.
+	// found is where the last scan saw the file. If nowhere, an open file is still readable.
 	found beside
 	file  *input
-	// seen is the state in which it was last found to hold what was read.
+	// seen is the state in which the file was last verified against the position.
 	seen stamp
 	// sealed is where its compressed file was found to end.
 	sealed seal
@@ -46,7 +47,8 @@ type member struct {
 	due, queued bool
 	// unsettled counts its runs of deliveries that are not acknowledged.
 	unsettled int
-	// departure is nil while its name matches.
+	// departure is the state of a member that was rotated, removed or overwritten. The member is read
+	// to its end, then parked or forgotten.
 	departure *departure
 }
 
@@ -55,8 +57,8 @@ type departure struct {
 	quiet vtime.Mono // since when it has not changed
 	// complete says that nothing more will be written to it.
 	complete bool
-	// rotations are the files beside it at the last scan; calm counts the scans in a row that saw the same. A listing can miss a file that is just
-	// being renamed, so one scan proves no absence.
+	// rotations are its rotated siblings at the last scan, and calm counts consecutive scans that
+	// agreed on them. A listing can miss a file during a rename, so one scan does not prove absence.
 	rotations []beside
 	calm      int
 }
@@ -77,7 +79,7 @@ type seal struct{ Size, Modified, End int64 }
 
 const sealBytes, rawPrefixBytes = 24, 12
 
-// finished says that nothing is left in the member's compressed file, if that is in this state.
+// finished reports whether an archive in this state has been read to its end.
 func (m *member) finished(now stamp) bool {
 	return m.last.end > 0 && m.sealed == seal{now.size, now.modified, m.last.end}
 }
@@ -93,13 +95,14 @@ func (m *member) seal(f *input) bool {
 
 func (m *member) inode() inode { return inode{m.id.dev, m.id.ino} }
 
-// overwritten says that its file holds another content, and no copy was found.
+// overwritten reports whether the file has other content now and no copy was found.
 func (m *member) overwritten() bool { return m.id.ino == 0 }
 
 // maxName is the longest name that the host can store with an identity.
 const maxName = sdk.MaxPartitionBytes - identityBytes
 
-// partition is what the host stores. The home stands behind the identity, since a link may be gone by the time its target is looked for.
+// partition returns the stored form. It includes home, because a link may be gone by the time its
+// target is needed.
 func (m *member) partition() sdk.Partition {
 	p := sdk.Partition{Number: m.last.partition, Name: m.name, Identity: m.id.bytes()}
 	if m.isParked() {
@@ -122,7 +125,7 @@ func (m *member) partition() sdk.Partition {
 	return p
 }
 
-// restore makes a member of what the host stored, unless that is of another connector.
+// restore loads a stored partition. It ignores those of other connectors.
 func (p *pattern) restore(stored sdk.Partition) {
 	p.numbered = max(p.numbered, stored.Number)
 	if stored.Name == "" && len(stored.Identity) == lastScanBytes {
@@ -161,7 +164,7 @@ func (p *pattern) restore(stored sdk.Partition) {
 	p.members = append(p.members, m)
 }
 
-// call gives a member its name.
+// call sets a member's name.
 func (p *pattern) call(m *member, name string) {
 	m.name, m.path, m.finite = name, strings.ToValidUTF8(p.root.Path(name), "\uFFFD"), !p.follow && !p.whole
 }
@@ -186,7 +189,7 @@ func (p *pattern) reach(m *member) error {
 		return nil
 	}
 	if m.found.name == "" {
-		return errors.New("the file was removed or written anew")
+		return errors.New("the file was removed or overwritten")
 	}
 	f, _, err := p.look(m.found)
 	if err == nil {
@@ -195,7 +198,7 @@ func (p *pattern) reach(m *member) error {
 	return err
 }
 
-// rest closes the file of a member that is not being read, if too many are open and it can be opened again, or if it is of no further use.
+// rest frees the descriptor and decoder of an idle member if they are scarce or no longer needed.
 func (p *pattern) rest(m *member) {
 	if m != p.reading && (p.spare.Load() < 0 && m.found.name != "" || !p.follow && !m.due && m.unsettled == 0) {
 		p.release(m)

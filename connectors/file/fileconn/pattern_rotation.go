@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// neighbours lists the folder in which a file is rotated, once in a scan.
+// neighbours lists the directory in which a file is rotated, once per scan.
 func (s *scan) neighbours(home string) listing {
 	dir := filepath.Dir(home)
 	l, ok := s.folders[dir]
@@ -28,7 +28,7 @@ func (s *scan) neighbours(home string) listing {
 	return l
 }
 
-// renamed says whether the file of a member exists under a name that does not match.
+// renamed reports whether a member's file exists under a name that does not match.
 func (s *scan) renamed(m *member) bool {
 	m.found = beside{}
 	if one, ok := s.neighbours(m.home).byInode[m.inode()]; ok && s.claimRotated(m, one, false) {
@@ -37,7 +37,7 @@ func (s *scan) renamed(m *member) bool {
 	return m.linked()
 }
 
-// linked says whether the file of a member is open and has a name anywhere.
+// linked reports whether a member's file is open and not deleted.
 func (m *member) linked() bool {
 	if m.file == nil {
 		return false
@@ -58,7 +58,7 @@ func (s *scan) claimRotated(m *member, one beside, byContent bool) bool {
 	return ok
 }
 
-// missed notes that a file beside a member could not be looked into.
+// missed records that a rotated file was unreadable.
 func (s *scan) missed(m *member, one beside, why error) {
 	s.leaveOut(one.name, why)
 	if errors.Is(why, errChanging) && m.departure != nil {
@@ -66,8 +66,8 @@ func (s *scan) missed(m *member, one beside, why error) {
 	}
 }
 
-// depart keeps track of a member whose file matches no more. If the file is not at hand, its content may be: in the copy that copytruncate made, or
-// in a rotated file that was restored.
+// depart tracks a member whose file no longer matches. If the file is gone, its content may survive
+// in a copytruncate copy or a restored rotation.
 func (s *scan) depart(m *member) {
 	if m.departure == nil {
 		m.departure = &departure{quiet: s.now()}
@@ -99,7 +99,8 @@ func (s *scan) depart(m *member) {
 	s.judge(m)
 }
 
-// compressed moves a member whose file was removed to a compressed one that holds the same, so that this is not taken for unread.
+// compressed moves a member whose file was removed to an archive with the same content, so that the
+// archive is not read as new.
 func (s *scan) compressed(m *member, rotations []beside) bool {
 	if m.file != nil && !m.id.telling(m.last) { // it was empty when it had a name
 		if id, err := identityOf(m.file, min(m.seen.size, hashedBytes)); err == nil {
@@ -113,8 +114,9 @@ func (s *scan) compressed(m *member, rotations []beside) bool {
 
 func (m *member) lost() bool { return m.file == nil && m.found.name == "" }
 
-// judge decides whether a departed member is complete: nobody has it open for writing, or it has been quiet for long. The second counts only once it
-// has a successor or is removed, since a writer that was not told of the rotation may just be idle.
+// judge decides whether a departed member is complete: no process has it open for writing, or it
+// has been idle for lateFor. Idleness counts only once the file is replaced or removed, because its
+// writer may not know of the rotation yet.
 func (s *scan) judge(m *member) {
 	d := m.departure
 	if !s.follow {
@@ -137,7 +139,7 @@ func (s *scan) judge(m *member) {
 	}
 }
 
-// between admits the files that had the name of a member after it, and were rotated too before any scan saw them.
+// between admits the files that succeeded a member and were rotated before any scan saw them.
 func (s *scan) between(m *member) {
 	if m.departure == nil || m.age == 0 || m.overwritten() {
 		return
@@ -183,8 +185,8 @@ func (s *scan) admitRotated(name, home string, one beside) bool {
 	return ok
 }
 
-// retire forgets the departed members of which everything is read and acknowledged. Those of one name go in their order: an older one would take
-// the file of a forgotten younger one for unread.
+// retire parks or forgets departed members that are fully acknowledged. Members of one name retire
+// in order; otherwise an older one would readmit the file of a forgotten newer one.
 func (s *scan) retire() {
 	staying := make(map[string]bool)
 	s.members = slices.DeleteFunc(s.members, func(m *member) bool {
@@ -196,9 +198,9 @@ func (s *scan) retire() {
 			return false
 		}
 		if m.overwritten() {
-			s.log.Warn("a file was cut or written anew and is read from its beginning", "path", m.path)
+			s.log.Warn("a file was truncated or overwritten and is read from its beginning", "path", m.path)
 		} else if s.follow && m.lost() && (m.due || !m.seen.valid) || !s.follow && m.seen.size > m.last.end {
-			s.log.Warn("a file is gone that may not have been read to its end", "path", m.path, "line", m.last.line)
+			s.log.Warn("a file disappeared and may have had unread records", "path", m.path, "line", m.last.line)
 		}
 		if !s.parkDeparted(m) {
 			s.release(m)

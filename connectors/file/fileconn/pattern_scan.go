@@ -18,14 +18,14 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// scan is one look at the files of a pattern. A file belongs to one member at most, whatever names it has.
+// scan is one poll of a pattern. A file belongs to at most one member, however many names it has.
 type scan struct {
 	*pattern
 	matching listing
 	claimed  map[inode]bool
 	// folders are those that were searched for rotated files.
 	folders map[string]listing
-	// began is ns of UTC; late says that the source was closed or held up before.
+	// began is in Unix nanoseconds. late reports that the source was closed or stalled before.
 	began       int64
 	late        bool
 	wereEmpty   []emptyMember
@@ -48,7 +48,7 @@ func (p *pattern) newScan() (s *scan, err error) {
 	return s, err
 }
 
-// leaveOut notes why a file is not read. The others go on, and the next scan tries again.
+// leaveOut records why a file is skipped. The next scan retries it.
 func (s *scan) leaveOut(name string, why error) {
 	if !s.follow || !errors.Is(why, errChanging) {
 		s.unread[name] = withoutPath(why).Error()
@@ -56,7 +56,8 @@ func (s *scan) leaveOut(name string, why error) {
 	}
 }
 
-// obscured says whether a name, or a folder above it, could not be looked at. That is no reason to forget a position.
+// obscured reports whether a name or one of its parent directories is unreadable. Its position is
+// kept in that case.
 func (s *scan) obscured(name string) bool {
 	for ; name != filepath.Dir(name); name = filepath.Dir(name) {
 		if s.unread[name] != "" {
@@ -66,7 +67,8 @@ func (s *scan) obscured(name string) bool {
 	return false
 }
 
-// run lets the members claim their files, the surest claims first, and makes members of the files that are left.
+// run assigns files to existing members, strongest evidence first, and creates members for the
+// rest.
 func (s *scan) run() {
 	astray := slices.DeleteFunc(slices.Clone(s.members), s.inPlace)
 	astray = s.unpark(s.parkExcluded(astray))
@@ -108,7 +110,7 @@ func (s *scan) run() {
 	s.nextScan = osclock.Mono().Add(pollEvery + max(time.Duration(len(s.matching.all))*pollPerFile, listingShare*s.listingTook))
 }
 
-// beingPacked leaves out a compressed file while its plain form is followed.
+// beingPacked reports whether an archive is skipped because its uncompressed twin is followed.
 func (s *scan) beingPacked(one beside) bool {
 	plain, packed := unpack.PlainName(one.name)
 	if !packed || !s.follow {
@@ -121,7 +123,7 @@ func (s *scan) beingPacked(one beside) bool {
 	return twin
 }
 
-// inPlace says whether the file of a member still matches, under its name or another.
+// inPlace reports whether a member's file still matches, under any name.
 func (s *scan) inPlace(m *member) bool {
 	one, ok := s.matching.named(m.name)
 	if !ok && s.obscured(m.name) {
@@ -143,13 +145,13 @@ func (s *scan) inPlace(m *member) bool {
 	return s.claimMatching(m, one, one.name == m.name)
 }
 
-// renumbered says whether the name of a member leads to its content under another device or inode number.
+// renumbered reports whether a member's name has its content under another device or inode number.
 func (s *scan) renumbered(m *member) bool {
 	one, ok := s.matching.named(m.name)
 	return ok && !s.claimed[one.inode()] && !m.overwritten() && m.departure == nil && s.claimMatching(m, one, true)
 }
 
-// claimMatching is claim of a file that matches. One that cannot be looked into stays the member's until it can.
+// claimMatching is claim for a matching file. An unreadable file stays with the member.
 func (s *scan) claimMatching(m *member, one beside, byContent bool) bool {
 	ok, err := s.claim(m, one, byContent)
 	if err != nil {
@@ -161,7 +163,8 @@ func (s *scan) claimMatching(m *member, one beside, byContent bool) bool {
 	return ok || err != nil
 }
 
-// claim makes a file that of a member if it holds what the member has read. Unless byContent, it must be the very file too.
+// claim assigns a file to a member if it contains what the member has read. Unless byContent is
+// set, the inode must be the same too.
 func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error) {
 	f, info, err := s.look(one)
 	if err != nil {
@@ -229,7 +232,7 @@ func (s *scan) note(m *member, f *input, now stamp) {
 	}
 }
 
-// overwrite parts a member from its file, which holds something else.
+// overwrite detaches a member from its file, which has other content now.
 func (s *scan) overwrite(m *member) {
 	s.release(m)
 	m.id.ino, m.found = 0, beside{}
@@ -266,7 +269,8 @@ func (s *scan) admit(m *member, one beside) bool {
 	return true
 }
 
-// ripe says whether a file may be read. One that is a single payload or compressed is awaited until its writer is done with it.
+// ripe reports whether a file can be read. Archives and WHOLE files wait for their writer to
+// finish.
 func (s *scan) ripe(m *member) bool {
 	if !s.follow || !s.whole && !m.compressed || m.departure != nil && m.departure.complete || s.reach(m) != nil {
 		return true
@@ -277,7 +281,8 @@ func (s *scan) ripe(m *member) bool {
 	return err != nil || done && stampOf(info) == m.seen
 }
 
-// enqueue queues the members that are due, in order of name. Of those that had one name after each other, each waits until the one before is complete.
+// enqueue queues the due members by name. Successive files of one name wait for their predecessor
+// to be complete.
 func (s *scan) enqueue() {
 	from := len(s.queue)
 	waiting := make(map[string]bool)

@@ -71,7 +71,7 @@ func (s *scan) vanished() (names []string) {
 	glob, _ := fileroot.ParseGlob(s.name + "*") // valid if the path is
 	longer, err := matches(s.root, s.name, glob, func(string, error) {})
 	if err != nil {
-		s.log.Warn("files that were rotated before they were seen cannot be looked for", "path", s.root.Path(s.name), "error", err)
+		s.log.Warn("cannot search for files that were rotated between polls", "path", s.root.Path(s.name), "error", err)
 	}
 	for _, one := range longer.all {
 		for end := len(one.name) - 1; end > 0 && !s.matching.has(one); end-- {
@@ -98,7 +98,7 @@ func (s *scan) admitUnseen(name string, since int64) {
 	free := slices.DeleteFunc(s.neighbours(home.name).rotations(home), func(one beside) bool { return s.claimed[one.inode()] || s.matching.has(one) })
 	found, err := home.unseen(free, since, present)
 	if err != nil {
-		s.log.Warn("a rotated file cannot be read and is left out", "path", s.root.Path(name), "error", err)
+		s.log.Warn("skipping an unreadable rotated file", "path", s.root.Path(name), "error", err)
 	}
 	for _, one := range found {
 		s.admitRotated(name, home.name, one)

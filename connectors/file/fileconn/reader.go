@@ -12,11 +12,12 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// reader makes deliveries of the lines of one file. It can go on later with other lines: a pattern has one buffer for all its files.
+// reader turns the records of one file into deliveries. It holds no buffer, because the files of a
+// glob share one.
 type reader struct {
 	name string // below the root
 	path string // metadata.path
-	// finite says that the file is read to its end while its last line may still be written.
+	// finite reports that reading stops at the end of the file, whose last record may be half written.
 	finite bool
 	// last is the position of the last delivery.
 	last position
@@ -25,7 +26,7 @@ type reader struct {
 	encoded [positionBytes]byte
 }
 
-// fill adds the lines that are there; io.EOF at the end of the file.
+// fill adds the available records to b. It returns io.EOF at the end of the file.
 func (r *reader) fill(from *lines, b *sdk.Batch) error {
 	for !b.Full() {
 		if r.block(from, b); b.Full() {
@@ -40,7 +41,7 @@ func (r *reader) fill(from *lines, b *sdk.Batch) error {
 	return nil
 }
 
-// block delivers the ordinary lines that lie whole in the buffer. All others are left to from.next.
+// block delivers the ordinary lines in the buffer in bulk and leaves all others to from.next.
 func (r *reader) block(from *lines, b *sdk.Batch) {
 	var added sdk.Lines
 	switch text := from.ahead(); {
@@ -67,7 +68,7 @@ func (r *reader) block(from *lines, b *sdk.Batch) {
 	from.resume(at.line)
 }
 
-// add delivers, counts or leaves the line that was cut last.
+// add delivers, skips or withholds the record that from returned last.
 func (r *reader) add(from *lines, l line, b *sdk.Batch) {
 	unfinished := l.unended && r.finite
 	switch {
@@ -93,7 +94,7 @@ func (r *reader) add(from *lines, l line, b *sdk.Batch) {
 	r.metadata(b, l.first)
 }
 
-// pass moves behind the line that was cut last, which began at start, and gives its position.
+// pass advances past the record that from returned last and returns its encoded position.
 func (r *reader) pass(from *lines, start int64) []byte {
 	r.last.start, r.last.end, r.last.line = start, from.at, from.split.Line()
 	r.last.check, r.last.checked = from.check, true
@@ -129,7 +130,8 @@ func (r *reader) repeat(f io.ReaderAt, at position, from *lines, b *sdk.Batch) e
 	return nil
 }
 
-// whole delivers a file as one payload, unless that was done. Of one above the limit no more is read than proves it.
+// whole delivers a file as one payload, unless it was delivered already. It reads only enough of an
+// oversized file to detect that.
 func (r *reader) whole(f *input, limit int, b *sdk.Batch) error {
 	text, err := io.ReadAll(io.NewSectionReader(f, 0, int64(limit+len(bom)+1)))
 	at := position{place{0, int64(len(text)), 1}, ^crc32.Checksum(text, castagnoli), true, r.last.partition}

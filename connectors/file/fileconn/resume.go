@@ -240,7 +240,7 @@ func (s *search) firstCopy(all []beside, of *input) (none beginning, err error) 
 	if errors.Is(err, errChanging) {
 		return none, err
 	} else if err != nil {
-		s.request.Environment.Log.Warn("a rotated file cannot be read and is left out", "error", err)
+		s.request.Environment.Log.Warn("skipping an unreadable rotated file", "error", err)
 	}
 	if len(copies) == 0 {
 		return none, nil
@@ -292,7 +292,7 @@ func (s *search) after(all []beside, id identity, why string) (beginning, error)
 // tellDamage warns when a file is left that has ended early.
 func (s *search) tellDamage(name string, f *input) {
 	if err := f.damage(); err != nil {
-		s.request.Environment.Log.Warn("the rest of a rotated file is left out", "file", name, "error", err)
+		s.request.Environment.Log.Warn("skipping the rest of a rotated file", "file", name, "error", err)
 	}
 }
 
@@ -330,7 +330,7 @@ func (s *search) younger(all []beside, than identity) (out []opened, err error) 
 			closeAll(out)
 			return nil, s.named(one.name, err)
 		} else if err != nil {
-			s.request.Environment.Log.Warn("a rotated file cannot be read and is left out", "file", one.name, "error", err)
+			s.request.Environment.Log.Warn("skipping an unreadable rotated file", "file", one.name, "error", err)
 			continue
 		}
 		one.info = info

@@ -113,7 +113,7 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error { return s.files.
 func (s *source) Reject(_ context.Context, position []byte, b *sdk.Batch) error {
 	at, ok := parsePosition(position)
 	if !ok {
-		return errors.New("a rejected position that is not one of this connector")
+		return errors.New("cannot redeliver a record: its position is invalid")
 	}
 	return s.files.repeat(at, &s.rejected, b)
 }

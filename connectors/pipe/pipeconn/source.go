@@ -131,7 +131,7 @@ func (s *source) ended(ctx context.Context, b *sdk.Batch) error {
 		}
 		name, failure = "its output", cmp.Or(s.program.failure, failure)
 	} else if s.Torn {
-		failure = errors.New("the connector was started again, and the lines that it held are lost")
+		failure = errors.New("the connector restarted, and its buffered lines are lost")
 	}
 	if s.follow && osclock.Wait(ctx, restartPause) != nil {
 		return nil

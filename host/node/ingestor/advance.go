@@ -95,7 +95,7 @@ func (i *Ingestor) saved(l *lanes.Lane, w write, err error) {
 		i.commit.failed = true
 		i.marked()
 		i.stats.setTransient(err.Error())
-		i.config.Log.Error("the position cannot be stored; the ingestor stands still", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "error", err)
+		i.config.Log.Error("the position cannot be stored; the ingestor is stalled", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "error", err)
 		return
 	}
 	i.stats.setPosition(w.identity, w.position)

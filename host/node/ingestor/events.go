@@ -64,7 +64,7 @@ func (i *Ingestor) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		i.forget()
 		i.stats.lost(s.Detail)
 		if i.plan.GeneralLog {
-			i.config.Log.Error("the source was lost; it is opened again", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", s.Detail)
+			i.config.Log.Error("the source was lost; reopening it", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", s.Detail)
 		}
 	case connector.Finished:
 		i.stats.finished(s.Skipped, !i.plan.Source.Endless)
@@ -95,7 +95,7 @@ func (i *Ingestor) forget() {
 func (i *Ingestor) observe() {
 	if i.stats.observe(i.window, len(i.queue) > 0, i.rowCredit()) {
 		oldest, _ := i.window.Oldest()
-		i.config.Log.Error("the source is blocked by its oldest delivery, which is tried again and again", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain,
+		i.config.Log.Error("the source is blocked by its oldest delivery, which keeps failing and is being retried", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain,
 			"attempts", oldest.Attempts, "reason", oldest.Reason)
 	}
 }

@@ -329,7 +329,7 @@ func (i *Ingestor) armCheck(l *lanes.Lane) {
 			return fault.New(fault.AckTimeout, "ingestor", i.plan.Ref, "no sign of life for "+silence.Round(time.Millisecond).String(), nil)
 		})
 		if n > 0 {
-			i.config.Log.Warn("deliveries timed out and are read again", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "batches", n)
+			i.config.Log.Warn("deliveries timed out and will be redelivered", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "batches", n)
 			i.advance(l)
 		}
 		i.armCheck(l)

@@ -18,7 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/node/connector"
 )
 
-// notices is what the source said beside its rows in this epoch.
+// notices holds what the source reported in this epoch besides rows.
 type notices struct {
 	// unfinished says that the last row of the next batch is a delivery only if it is whole. Lane only.
 	unfinished bool
@@ -30,7 +30,8 @@ type notices struct {
 	unmatched map[string]int
 }
 
-// Unread says by name what of the source is neither delivered nor rejected, and why: half a last line, or a file of a pattern that cannot be read.
+// Unread returns the input that was neither delivered nor rejected, as reasons by name: a half-
+// written record, an unreadable file, or a path that matches nothing.
 func (i *Ingestor) Unread() map[string]string {
 	i.notices.mu.Lock()
 	defer i.notices.mu.Unlock()
@@ -63,10 +64,10 @@ func (i *Ingestor) logUnread(name, reason string) {
 		"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "name", name, "reason", reason)
 }
 
-// Incomplete says that some of what is unread should have been read: more than half a last line.
+// Incomplete reports whether the unread input should fail a finite run.
 func (i *Ingestor) Incomplete() bool { return i.notices.incomplete.Load() }
 
-// opened begins an epoch: what still holds is said again.
+// opened starts an epoch. The source repeats the notices that still apply.
 func (n *notices) opened() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -74,7 +75,7 @@ func (n *notices) opened() {
 	n.unfinished, n.unread = false, make(map[string]string)
 }
 
-// leaveOut notes why something is not read; an empty reason takes that back.
+// leaveOut records why something is not read. An empty reason clears the entry.
 func (n *notices) leaveOut(name, reason string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -124,7 +125,8 @@ func (s *stats) skipped(n uint64) {
 	s.o.Skipped = s.before + n
 }
 
-// withhold takes an unfinished last row off its batch unless it is whole. It never enters the window, so it is no error and no position passes it.
+// withhold removes a half-written last row from its batch. The row never enters the window, so it
+// causes no error and the position stays before it.
 func (i *Ingestor) withhold(in *intake) {
 	if !in.unfinished {
 		return

@@ -172,9 +172,9 @@ func (s *stats) observe(w *ack.Window, queued bool, bound int64) (blocked bool) 
 // behind the oldest keeps its place.
 func fullWords(w *ack.Window, oldest ack.Oldest, bound int64) string {
 	waiting := w.Unresolved()
-	return fmt.Sprintf("the source window is full, so no further row is read, for no branch: of the %d rows it takes %d wait for redelivery or their end, and %d "+
-		"that succeeded stand behind the oldest of these, which failed %s: %v; mend what refuses it, or let it go (ON MESSAGE ERROR SEND TO or IGNORE, "+
-		"ON GLOBAL ERROR IGNORE), or take more rows with a greater PARALLEL MAX", bound, waiting, w.Volatile()-waiting, times(oldest.Attempts), oldest.Reason)
+	return fmt.Sprintf("the source window is full, so all branches are stalled: of its %d rows, %d are in flight and %d "+
+		"succeeded but wait for the oldest, which failed %s: %v; fix the cause, skip the row (ON MESSAGE ERROR WARN, "+
+		"SEND TO or IGNORE; ON GLOBAL ERROR IGNORE), or raise PARALLEL MAX", bound, waiting, w.Volatile()-waiting, times(oldest.Attempts), oldest.Reason)
 }
 
 func times(n int) string {

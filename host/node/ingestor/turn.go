@@ -83,7 +83,7 @@ func (i *Ingestor) reopen(ctx context.Context, plan connector.SourcePlan, events
 		i.stats.setTransient(err.Error())
 		if !told && i.plan.GeneralLog {
 			told = true
-			i.config.Log.Error("the source cannot be opened again yet; it is tried until it can", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "error", err)
+			i.config.Log.Error("the source cannot be reopened yet; retrying", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "error", err)
 		}
 		pause = min(max(2*pause, turnFirst), refusedLast)
 	}

@@ -145,7 +145,7 @@ func TestNextPartThatIsMissing(t *testing.T) {
 		if !strings.Contains(o.Transient, "/data/in.ndjson") || o.Status != ingestor.Running || b.in.Busy() {
 			b.T.Fatalf("%+v", o)
 		}
-		if n := strings.Count(b.Logs.String(), "cannot be opened again yet"); n != 1 {
+		if n := strings.Count(b.Logs.String(), "cannot be reopened yet"); n != 1 {
 			b.T.Fatalf("told %d times\n%s", n, b.Logs)
 		}
 		b.nextPart("file-2", "", good(11))

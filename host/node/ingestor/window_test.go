@@ -20,7 +20,7 @@ func TestFullWindowOfFailedRowsIsTold(t *testing.T) {
 		b.when(301 * time.Millisecond) // three attempts at line 2 failed
 		b.want(1, 2, ingestor.Blocked)
 		o := b.in.Observe()
-		for _, part := range []string{"window is full", "of the 3 rows it takes 2 wait", "and 1 that succeeded stand behind", "failed 3 times: ", "line 2, offset 20: ", "PARALLEL MAX"} {
+		for _, part := range []string{"window is full", "of its 3 rows, 2 are in flight", "and 1 succeeded but wait", "failed 3 times: ", "line 2, offset 20: ", "PARALLEL MAX"} {
 			if !strings.Contains(o.Transient, part) || strings.Contains(o.Transient, secret) {
 				b.T.Fatalf("%q is not in %q", part, o.Transient)
 			}
@@ -31,7 +31,7 @@ func TestFullWindowOfFailedRowsIsTold(t *testing.T) {
 		b.src.Mend(2, good(2))
 		b.pass(time.Second) // now line 4 alone fails, and all the others have come
 		b.want(3, 1, ingestor.Blocked)
-		if o := b.in.Observe(); !strings.Contains(o.Transient, "takes 1 wait") || !strings.Contains(o.Transient, "and 2 that") {
+		if o := b.in.Observe(); !strings.Contains(o.Transient, "1 are in flight") || !strings.Contains(o.Transient, "and 2 succeeded") {
 			b.T.Fatalf("told %q", o.Transient)
 		}
 		b.src.Mend(4, good(4))
