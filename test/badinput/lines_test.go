@@ -18,7 +18,7 @@ var badLines = []struct {
 	{"broken JSON", `{"id":1,"bed":"b0","text":`, "end"},
 	{"no JSON", `hello sekret`, ""},
 	{"an array", `[{"id":1}]`, "object"},
-	{"two values", `{"id":1,"bed":"b0","text":"a"} {"id":2}`, ""},
+	{"text after the object", `{"id":1,"bed":"b0","text":"a"} 2`, ""},
 	{"a text for a number", `{"id":"sekret","bed":"b0","text":"a"}`, "id"},
 	{"a fraction for an integer", `{"id":1.5,"bed":"b0","text":"a"}`, "id"},
 	{"an integer out of range", `{"id":9223372036854775808,"bed":"b0","text":"a"}`, "id"},

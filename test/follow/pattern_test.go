@@ -131,7 +131,7 @@ func TestHalfALine(t *testing.T) {
 
 // A run whose pattern leaves out a file reads the others, and fails. The node's own files are not missed.
 func TestRunThatLeavesOutAFile(t *testing.T) {
-	for script, code := range map[string]int{"true": 0, `printf '\xff\xfe' >in/a.log`: 1, "ln -s a.log in/a.log": 1} {
+	for script, code := range map[string]int{"true": 0, `printf 'PK\003\004' >in/a.log`: 1, "ln -s a.log in/a.log": 1} {
 		root := t.TempDir()
 		shell(t, root, "mkdir in; rows 1 >in/b.log; "+script)
 		_, wait := run(t, root, graphOf(root, "'*/*.log'"), "--data", "data")

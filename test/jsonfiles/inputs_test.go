@@ -80,6 +80,12 @@ func TestEachRecordIsDeliveredOnceAcrossRuns(t *testing.T) {
 			{"rm s/a", "s/*", ""},
 			{"r 1 4 >s/a", "s/*", "1 4"},
 		},
+		"corrupt rotation": {
+			{"r 1 >a", "a", "1"},
+			{"r 2 >>a; gzip <a >intact; (head -c -8 intact; printf 12345678) >a.2.gz; rm a; r 3 >a.1; r 4 >a", "a", "2 3 4!may be wrong"},
+			{"cp intact a.2.gz", "a", "1 2"},
+			{"", "a", ""},
+		},
 		"moved aside": {
 			{"r 1 >a.json", "*.json", "1"},
 			{"r 2 >>a.json; mv a.json a.json.bad; r 3 >b.json", "*.json", "3"},

@@ -6,6 +6,9 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/host/codec/framing"
+	"github.com/nervix-go/nervix/host/node/connector"
 )
 
 // Lines that are read in blocks have the places of a plain split. One that is asked for again is read alone, and has to be the same.
@@ -35,5 +38,27 @@ func TestLinesOfABlockAreThoseReadAlone(t *testing.T) {
 				t.Fatalf("%+v came again as %+v", row, again)
 			}
 		}
+	}
+}
+
+func TestJSONRecordsResumeAndAreRedelivered(t *testing.T) {
+	w := newWorld(t)
+	w.write("a", "\ufeff{\n}{}{\n \"a\":1\n}\n{}\n{}\n{}\n{\n}\n[1000,2000,\n3000,4000,5000]")
+	want := []string{"{\n}", "{}", "{\n \"a\":1\n}", "{}", "{}", "{}", "{\n}", "[1000]", "[2000]", "[\n3000]", "[4000,5000]"}
+	lines := []int64{1, 2, 2, 5, 6, 7, 8, 10, 10, 10, 11}
+	plan := w.sourcePlan("a")
+	plan.Framing, plan.Client["max_line_bytes"] = string(framing.JSONArrays), "20"
+	for first := range want {
+		src := w.open(plan)
+		plan.Identity = src.State(connector.Open).Identity
+		rows := w.took(src, want[first:]...)
+		for n, row := range rows {
+			src.Session.Reject(row.Epoch, []byte(row.Position))
+			if again := src.Take(1)[0]; again != row || row.Line != lines[first+n] {
+				t.Fatalf("%+v, redelivered as %+v, want line %d", row, again, lines[first+n])
+			}
+		}
+		plan.Position = []byte(rows[0].Position)
+		src.Close()
 	}
 }

@@ -5,6 +5,7 @@ package fileconn
 import (
 	"hash/crc32"
 	"io"
+	"slices"
 )
 
 // rawPrefix is the length and CRC-32C of the leading bytes of a compressed file as stored.
@@ -49,4 +50,24 @@ func (m *member) trackArchive() (changed bool, err error) {
 		_, err = io.Copy(&m.unverified, io.NewSectionReader(m.file.raw, before.Size, lack+hashAhead))
 	}
 	return m.unverified != before, err
+}
+
+// admitRepaired admits the intact copy of a rotated archive. Its name does not match, so it is
+// recognized by how its content starts.
+func (s *scan) admitRepaired(m *member) {
+	if m.departure == nil || !m.lost() || m.unverified.Size == 0 {
+		return
+	}
+	for _, one := range slices.Backward(m.departure.rotations) {
+		if s.claimed[one.inode()] || s.matching.has(one) {
+			continue
+		}
+		if f, _, err := s.look(one); err == nil {
+			same, _ := m.id.fits(f, position{})
+			if _ = f.Close(); same && s.admitRotated(m.name, m.home, one) {
+				s.overwrite(m)
+				return
+			}
+		}
+	}
 }

@@ -161,8 +161,10 @@ func (s *scan) between(m *member) {
 			continue
 		}
 		o := opened{beside: one, age: age(birth(f.raw), info)}
+		id, _ := identityOf(f, 0) // admitRotated reports errors
 		_ = f.Close()
-		if home.follows(o, m.found.name, m.age) {
+		finished := func(old *member) bool { return old.id.tag == 0 && old.id.inode(id) }
+		if home.follows(o, m.found.name, m.age) && !slices.ContainsFunc(s.parked, finished) {
 			younger = append(younger, o)
 		}
 	}

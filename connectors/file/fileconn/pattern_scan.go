@@ -84,6 +84,7 @@ func (s *scan) run() {
 	}
 	if s.follow || !s.whole {
 		for _, m := range astray {
+			s.admitRepaired(m)
 			s.between(m)
 		}
 		s.catchUp(astray)

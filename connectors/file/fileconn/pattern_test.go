@@ -172,3 +172,28 @@ func TestPatternLinkThatLeavesLater(t *testing.T) {
 	w.write("b.log", "2\n")
 	k.took("2")
 }
+
+func TestFollowedDirectoryReturns(t *testing.T) {
+	eachBound(t, func(w world) {
+		w.must(os.Mkdir(w.path("s"), 0o700))
+		w.write("s/a", "1\n")
+		k := w.keep(w.followPlan("s/**"))
+		k.took("1")
+		w.rename("s", "away")
+		k.lists("!s/**")
+		w.grow("away/a", "2\n")
+		w.rename("away", "s")
+		k.took("2")
+		k.lists("s/a")
+	})
+}
+
+func TestFollowedUTF16AwaitsTheEndOfALine(t *testing.T) {
+	eachBound(t, func(w world) {
+		w.write("a", "\xff\xfe1\x00\n\x002\x00")
+		k := w.keep(w.followPlan("a"))
+		k.took("1")
+		w.grow("a", "3\x00\n\x00")
+		k.took("23")
+	})
+}

@@ -109,3 +109,10 @@ func FuzzSplit(f *testing.F) {
 		}
 	})
 }
+
+func TestUnsupportedOutputEndsTheSource(t *testing.T) {
+	h, _ := host(t, Streams{})
+	src := open(t, h, connector.SourcePlan{Kind: "pipe", Client: map[string]string{"command": `printf 'PK\003\004'; yes`}})
+	defer src.Close()
+	src.State(connector.Finished) // although the command is blocked on its output
+}
