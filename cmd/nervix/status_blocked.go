@@ -26,8 +26,8 @@ const (
 	statusWorkers = 16
 )
 
-// blockedReport says why an operator makes no progress. Its kind is "domain" if the domain could
-// not be inspected.
+// blockedReport says why an operator makes no progress. Its kind is "domain" if the whole
+// domain is unavailable.
 type blockedReport struct {
 	Domain ident.Domain `json:"domain"`
 	Kind   string       `json:"kind"`
@@ -38,9 +38,9 @@ type blockedReport struct {
 
 // operatorHealth is the part of DESCRIBE that tells whether an operator is blocked.
 type operatorHealth struct {
-	Owner, Detail  string
-	TransientError string `json:"transient_error"`
-	Blocked        *struct {
+	Owner, Status, Detail string
+	TransientError        string `json:"transient_error"`
+	Blocked               *struct {
 		Path, Reason string
 		Line         uint64
 	}
@@ -51,7 +51,7 @@ func (h operatorHealth) reason() string {
 	switch {
 	case b == nil:
 		return cmp.Or(h.Detail, h.TransientError)
-	case b.Line == 0:
+	case b.Line == 0 || strings.Contains(b.Reason, fmt.Sprintf("line %d", b.Line)) && strings.Contains(b.Reason, b.Path):
 		return b.Reason
 	}
 	return strings.TrimSpace(fmt.Sprintf("%s line %d: %s", b.Path, b.Line, b.Reason))
@@ -66,11 +66,16 @@ func findBlocked(ctx context.Context, c catalog, only ident.Domain) ([]blockedRe
 	}
 	found, workers := make([][]blockedReport, len(domains)), make(chan struct{}, statusWorkers)
 	var wg sync.WaitGroup
+	var incomplete error
+	deadline := osclock.After(statusTimeout)
 	for i, d := range domains {
 		if d.Starts == 0 || only != "" && d.Name != only {
 			continue
 		}
-		workers <- struct{}{}
+		if workers <- struct{}{}; deadline.Left() <= 0 {
+			incomplete = fmt.Errorf("timed out before domain %s; select one with --domain", d.Name)
+			break
+		}
 		wg.Go(func() {
 			defer func() { <-workers }()
 			var err error
@@ -81,7 +86,7 @@ func findBlocked(ctx context.Context, c catalog, only ident.Domain) ([]blockedRe
 		})
 	}
 	wg.Wait()
-	return slices.Concat(found...), nil
+	return slices.Concat(found...), incomplete
 }
 
 // blockedIn inspects sources and sinks. A row that fails in between blocks its source, which reports
@@ -101,6 +106,10 @@ func blockedIn(ctx context.Context, c catalog, d listed) (found []blockedReport,
 			describe := &ast.Describe{Kind: kind, Name: ast.Ident{Name: op.Name}, Format: ast.FormatJSON}
 			if err := askBriefly(ctx, c, d.Name, describe, &h); err != nil {
 				return found, err
+			}
+			if d.Status == "RUNNING" && h.Status == "stopped" && h.reason() == "" {
+				const reason = "not running on its owner: it is starting or moving, or there is no quorum (see SHOW CLUSTER STATUS)"
+				return append(found, blockedReport{d.Name, "domain", d.Name, h.Owner, reason}), nil
 			}
 			if reason := h.reason(); reason != "" {
 				found = append(found, blockedReport{d.Name, strings.ToLower(kind.String()), op.Name, h.Owner, reason})
@@ -122,7 +131,7 @@ func askBriefly(ctx context.Context, c catalog, domain ident.Domain, s ast.State
 
 func blockedTable(w io.Writer, r statusReport) {
 	if r.BlockedError != "" {
-		fmt.Fprintf(w, "\npipelines were not checked: %s\n", plain.Line(r.BlockedError))
+		fmt.Fprintf(w, "\nnot all pipelines were checked: %s\n", plain.Line(r.BlockedError))
 	}
 	if len(r.Blocked) > 0 {
 		fmt.Fprint(w, "\nDOMAIN\tOWNER\tOPERATOR\tSTATE\n")

@@ -73,10 +73,19 @@ func TestStatusListsBlockedPipelines(t *testing.T) {
 		var status string
 		nodes.Eventually(t, "status on "+n.Name+" names the row and the sink", func() bool {
 			status = nodes.RunCommand(t, c.Root, exec.Command(cli, "--context", n.Data+"/context.json", "status")).Stdout
-			return strings.Contains(status, "line 1: ") && strings.Contains(status, "out.xz")
+			return strings.Contains(status, "line 1") && strings.Contains(status, "out.xz")
 		})
 		if says(t, status, "ingestor i", "emitter e"); strings.Contains(status, "healthy") {
 			t.Error(status)
 		}
 	}
+	if testing.Short() {
+		return
+	}
+	c.Nodes[1].Kill()
+	c.Nodes[2].Kill()
+	nodes.Eventually(t, "status reports the domain as unavailable without a quorum", func() bool {
+		status := nodes.RunCommand(t, c.Root, exec.Command(cli, "--context", c.Nodes[0].Data+"/context.json", "status"))
+		return status.Code == 0 && strings.Contains(status.Stdout, "see SHOW CLUSTER STATUS")
+	})
 }

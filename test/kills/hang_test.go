@@ -118,7 +118,9 @@ func TestFrozenConnectorEndsWithItsNode(t *testing.T) {
 	n.Kill()
 	nodes.Eventually(t, "the connector is gone", func() bool { return !slices.Contains(nodes.Connectors(), frozen) })
 	n = nodes.Start(t, o)
-	n.Dial().Finish("feed")
+	s = n.Dial()
+	s.Use("load")
+	s.Finish("feed")
 	n.Stop()
 	read(t, nodes.ReadFile(t, o.Root+"/out.ndjson")).complete(t, lines)
 }

@@ -287,7 +287,7 @@ func TestPayloadsSurviveLostEpochs(t *testing.T) {
 		b.attempts()
 		b.sink.Lose("/data/out.ndjson: permission denied")
 		b.pass(0)
-		if o := b.e.Observe(); o.Status != "ERROR" || !strings.Contains(o.Detail, "permission denied") || b.Logs.Count("sink was lost", "permission denied") != 1 {
+		if o := b.e.Observe(); o.Status != "ERROR" || !strings.Contains(o.Detail, "permission denied") || b.Logs.Count("sink is unavailable", "permission denied") != 1 {
 			b.T.Fatalf("%+v", o)
 		}
 		b.sink.Open()
