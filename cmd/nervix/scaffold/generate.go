@@ -34,7 +34,7 @@ type Options struct {
 func Generate(r io.Reader, o Options) (text string, notes []string, err error) {
 	s := &sample{note: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }}
 	name, extension := SplitName(o.Input)
-	if err = s.read(r, o.SampleBytes); s.root.values() == 0 {
+	if err = s.read(r, &o); s.root.values() == 0 {
 		format := s.otherFormat()
 		if extension == ".csv" || extension == ".tsv" {
 			format = "CSV"

@@ -78,6 +78,7 @@ var inferences = [][2]string{
 	{"[\n {\"a\":1},\n {\"a\":1,}\n]\n", "line 3: invalid JSON"},
 	{"id,name\n1,a\n", "error: the input looks like CSV, which is not supported"},
 	{"PK\x03\x04", "error: the input is a zip archive"},
+	{`{"a":-Infinity}`, "NaN and Infinity are not JSON"},
 	{"hello\n", "error: the input has no valid JSON record"},
 	{"[]", "error: there are no array elements"},
 	{" \n", "error: the input is empty"},
@@ -117,6 +118,19 @@ func TestOptionsAndLargeInputs(t *testing.T) {
 	} {
 		if got := generate(t, c.input, c.options); !strings.Contains(got, c.want) {
 			t.Errorf("%.40s: no %q in\n%s", c.input, c.want, got)
+		}
+	}
+}
+
+func TestExportAboveTheRecordLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("reads 70 MiB")
+	}
+	rows := strings.Repeat(`{"a":"`+strings.Repeat("x", 1<<10)+`"},`, 70<<10)
+	got := generate(t, `{"tags":[1],"data":{"items":[`+rows+`{"b":1}]},"next":2}`, Options{SampleBytes: 1})
+	for _, want := range []string{"(a STRING OPTIONAL, b I64 OPTIONAL)", "EACH 'data.items'", "not copied: $.tags, $.next"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
 }

@@ -6,6 +6,7 @@ package scaffold
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -31,9 +32,18 @@ type sample struct {
 	walker    walker
 }
 
-// read samples about limit bytes of text, or all of it if limit is 0.
-func (s *sample) read(r io.Reader, limit int) error {
-	scanner := textstream.NewScanner(r, framing.Splitter{Kind: framing.JSONArrays, Limit: int(descriptor.MaxLineBytes.Max)})
+// read samples the input. A document that is too large to hold can only be read in parts if its
+// array is known beforehand, so read may set o.Each.
+func (s *sample) read(r io.Reader, o *Options) error {
+	text, limit := textstream.NewReader(r), o.SampleBytes
+	head, _ := io.ReadAll(io.LimitReader(text, largeBytes)) // the next Read returns the error again
+	if len(head) == largeBytes && !o.NoEach {
+		if each := largeArray(head); each != nil {
+			o.Each, limit = cmp.Or(o.Each, each), 0 // keys may follow the array
+		}
+	}
+	split := framing.Splitter{Kind: framingFor(o.Each), Limit: int(descriptor.MaxLineBytes.Max)}
+	scanner := textstream.NewScanner(io.MultiReader(bytes.NewReader(head), text), split)
 	for size := 0; ; {
 		records, err := scanner.Scan()
 		for _, record := range records {
@@ -56,8 +66,8 @@ func (s *sample) read(r io.Reader, limit int) error {
 
 func (s *sample) add(r textstream.Record) {
 	if r.TooLong {
-		s.reject(r.Line, fmt.Sprintf("the record exceeds %d MiB; write one element per line, "+
-			"for example with jq -c '.items[]'", descriptor.MaxLineBytes.Max>>20))
+		s.reject(r.Line, fmt.Sprintf("the record exceeds %d MiB; if it holds an array of rows, name that with --each",
+			descriptor.MaxLineBytes.Max>>20))
 		return
 	}
 	text := bytes.TrimSpace(r.Text)

@@ -13,7 +13,8 @@
 // values itself (quickwrite.go) and leaves the others to write.go. Both ways give the same bits.
 //
 // With paths the general way follows a tree (tree.go, walk.go); a skeleton does not mind whether the bytes between values nest. With EACH one
-// decoder reads what surrounds the list, and another takes its elements for payloads (each.go).
+// decoder reads what surrounds the list, and another takes its elements for payloads (each.go). Fields under a [*] have a
+// decoder for each level (wildcard.go).
 //
 // Reading ahead may look into the next payload of the same column; nothing found there is used.
 package jsoncodec

@@ -115,7 +115,7 @@ func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
 	if b.field != noField {
 		text = "field " + strconv.Quote(d.plan.fields[b.field].name) + " "
 	}
-	text += b.text
+	text += b.text + d.nonFiniteHint()
 	if b.found && b.at < d.end {
 		if kind := kindOf(d.buf[b.at]); kind != "" {
 			text += ", found " + kind
@@ -131,6 +131,14 @@ func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
 		r.Text, r.Private = within+"a field "+text, within+"field "+strconv.Quote(b.name)+" "+text
 	}
 	return r
+}
+
+// nonFiniteHint explains a syntax error at NaN or Infinity, which Python's json module writes.
+func (d *decoder) nonFiniteHint() string {
+	if d.bad.reason == codec.Syntax && (d.word(d.bad.at, "NaN") || d.word(d.bad.at, "Infinity")) {
+		return " (NaN and Infinity are not JSON; write null instead)"
+	}
+	return ""
 }
 
 // kindOf names the value that begins with c; empty if none does.

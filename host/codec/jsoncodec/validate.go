@@ -20,5 +20,5 @@ func (v *Validator) Validate(payload []byte) *codec.Reject {
 		}
 		d.fail(codec.Trailing, i, "unexpected data after the value")
 	}
-	return &codec.Reject{Offset: d.bad.at, Reason: d.bad.reason, Text: d.bad.text}
+	return &codec.Reject{Offset: d.bad.at, Reason: d.bad.reason, Text: d.bad.text + d.nonFiniteHint()}
 }
