@@ -82,7 +82,7 @@ func initProgram(t terminal, name string, o scaffold.Options) error {
 		if files, err = locateFiles(f); err != nil {
 			return err
 		}
-		in, o.Input, o.Output = f, files.input, files.output
+		in, o.Root, o.Input, o.Output = f, files.root, files.input, files.output
 	}
 	program, notes, err := scaffold.Generate(in, o)
 	for _, note := range notes {
@@ -157,7 +157,7 @@ func locateFiles(f *os.File) (files programFiles, err error) {
 	if files.root == "" && filepath.IsLocal(f.Name()) && !strings.Contains(f.Name(), "../") {
 		files.input = filepath.Clean(f.Name()) // keep a link such as current.log
 	}
-	if !utf8.ValidString(files.input + files.output) {
+	if !utf8.ValidString(files.root + files.input + files.output) {
 		return files, fmt.Errorf("the path %q is not valid UTF-8, so a program cannot name it; rename it", input)
 	}
 	return files, nil

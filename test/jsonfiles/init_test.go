@@ -75,6 +75,10 @@ func TestInitOutsideWorkingDirectory(t *testing.T) {
 			t.Errorf("the program does not name its file root:\n%s", program)
 		}
 	}
+	if ran := nodes.Run(t, dir, "run", "p.nspl"); ran.Code != 1 || !strings.Contains(ran.Stderr, "hint:") ||
+		!strings.Contains(ran.Stderr, "--file-root") {
+		t.Errorf("without the flag: %+v", ran)
+	}
 	if got := nodes.ReadFile(t, dir+"/out/a.ndjson"); string(got) != strings.Repeat(`{"id":1}`+"\n", 3) {
 		t.Errorf("got %q", got)
 	}

@@ -21,6 +21,8 @@ import (
 type Options struct {
 	// Input and Output are the paths in the program. If empty, it uses standard input and output.
 	Input, Output string
+	// Root is the absolute directory that they are relative to, or empty for the file root.
+	Root string
 	// SampleBytes is the amount of text to examine, or 0 for all of it.
 	SampleBytes int
 	// Each is the path of the array whose elements are the rows. If nil, Generate looks for one,

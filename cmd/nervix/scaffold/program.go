@@ -3,6 +3,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -58,9 +59,14 @@ func (p *program) String() string {
 	source, sink := "FILE "+quote(p.Input), "FILE "+quote(p.Output)
 	if p.Input == "" {
 		source, sink = "STDIN", "STDOUT"
-	} else if p.longRecords {
-		statement("CREATE CLIENT files TYPE FILE CONFIG { 'root' = '.', 'max_line_bytes' = %d }", descriptor.MaxLineBytes.Max)
-		source = "FILE files PATH " + quote(p.Input)
+	} else if p.longRecords || p.Root != "" {
+		// With an absolute root, a run without --file-root is rejected instead of using other files.
+		config := "'root' = " + quote(cmp.Or(p.Root, "."))
+		if p.longRecords {
+			config += fmt.Sprintf(", 'max_line_bytes' = %d", descriptor.MaxLineBytes.Max)
+		}
+		statement("CREATE CLIENT files TYPE FILE CONFIG { %s }", config)
+		source, sink = "FILE files PATH "+quote(p.Input), "FILE files PATH "+quote(p.Output)
 	}
 	statement("CREATE RELAY records SCHEMA record UNBRANCHED")
 	statement("CREATE INGESTOR reader FROM %s DECODE %s TO records", source, decode)
