@@ -7,7 +7,6 @@ import (
 	"errors"
 	"log/slog"
 
-	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -41,9 +40,9 @@ type SourceRequest struct {
 	Environment        Environment
 	// Partitions say where a partitioned source resumes, in order of their numbers.
 	Partitions []Partition
-	// Framing is how the ingestor's codec delimits records. Only sources of byte streams need it;
-	// see package textstream.
-	Framing framing.Kind
+	// Framing names how the codec delimits records; empty means lines. A source of byte streams
+	// can pass it to a textstream.Scanner as the Kind of its splitter.
+	Framing string
 }
 
 // SourceOpened describes an open source.

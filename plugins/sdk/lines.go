@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/internal/simd"
 )
 
@@ -28,12 +27,13 @@ func (b *Batch) AppendLines(text []byte, longest, positionBytes int) Lines {
 	return b.describeLines(positionBytes)
 }
 
-// AppendJSONLines is AppendLines that also stops before a line that fails [framing.LooksWhole].
-func (b *Batch) AppendJSONLines(text []byte, longest, positionBytes int) Lines {
+// AppendLinesWhile is AppendLines that also stops before the first line that accept rejects.
+// accept sees each line with its terminator.
+func (b *Batch) AppendLinesWhile(text []byte, longest, positionBytes int, accept func([]byte) bool) Lines {
 	before, start := b.Rows(), int32(0)
 	b.takeLines(text, longest)
 	for i, end := range b.ends {
-		if !framing.LooksWhole(text[start:end]) {
+		if !accept(text[start:end]) {
 			b.ends, b.payload.offsets = b.ends[:i], b.payload.offsets[:before+i+1]
 			b.payload.values = b.payload.values[:b.payload.offsets[before+i]]
 			break

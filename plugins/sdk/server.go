@@ -13,9 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/nervix-go/nervix/host/codec/framing"
-	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
+	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 )
 
 // overhead is what a frame needs beside its longest payload: metadata, position, columns of one row.
@@ -185,7 +184,7 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 	}
 	opened, err := src.Open(ctx, SourceRequest{
 		Client: r.GetClient(), Options: r.GetOptions(), Identity: r.GetIdentity(), Position: r.GetPosition(), Environment: env,
-		Partitions: partitionsFromHost(r.GetPartitions()), Framing: framing.Kind(r.GetFraming()),
+		Partitions: partitionsFromHost(r.GetPartitions()), Framing: r.GetFraming(),
 	})
 	s.mu.Lock()
 	notices := s.mu.notices

@@ -141,7 +141,7 @@ func TestRunThatLeavesOutAFile(t *testing.T) {
 	}
 }
 
-// Replacing an ingestor with another path keeps positions and reports a missing file.
+// Changing the path of a running ingestor keeps positions and reports a missing file.
 func TestFollowedPathIsEdited(t *testing.T) {
 	o := nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir()}
 	grow(t, o.Root+"/a.log", item(1)+"\n")
@@ -149,20 +149,17 @@ func TestFollowedPathIsEdited(t *testing.T) {
 	s := n.Dial()
 	s.Do(graphOf(o.Root, "'a.log' FOLLOW"))
 	all(t, o.Root, s, 1)
-	edit := func(path string) {
-		for _, create := range nodes.Statements(graphOf(o.Root, path+" FOLLOW")) {
-			if strings.Contains(create, "CREATE INGESTOR") {
-				s.Do("STOP;", "BEGIN;", "DROP INGESTOR feed;", create+";", "COMMIT;", "START;")
-			}
-		}
-	}
-	edit("'typo.log'")
+	s.Do("ALTER INGESTOR feed SET FROM FILE files PATH 'typo.log' FOLLOW;")
 	await(t, s, "the missing path is reported", func(d described) bool {
 		return len(d.Unread) == 1 && d.Unread[0].Path == "typo.log" && len(d.Files) == 0 && strings.Contains(n.Log(), "typo.log")
 	})
 	grow(t, o.Root+"/a.log", item(2)+"\n")
 	grow(t, o.Root+"/b.log", item(3)+"\n")
-	edit("'*.log'")
+	for _, create := range nodes.Statements(graphOf(o.Root, "'*.log' FOLLOW")) {
+		if strings.Contains(create, "CREATE INGESTOR") {
+			s.Do("BEGIN;", "DROP INGESTOR feed;", create+";", "COMMIT;")
+		}
+	}
 	if repeated := all(t, o.Root, s, 3); repeated != 0 {
 		t.Errorf("%d lines were redelivered", repeated)
 	}

@@ -47,7 +47,7 @@ func (r *reader) block(from *lines, b *sdk.Batch) {
 	switch text := from.ahead(); {
 	case len(text) == 0:
 	case from.split.Kind.IsJSON():
-		added = b.AppendJSONLines(text, from.split.Limit, positionBytes)
+		added = b.AppendLinesWhile(text, from.split.Limit, positionBytes, framing.LooksWhole)
 	default:
 		added = b.AppendLines(text, from.split.Limit, positionBytes)
 	}

@@ -55,7 +55,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (none sdk.Source
 		return none, err
 	}
 	r.Environment.Log = logOf(r.Environment)
-	s.rejected.split = framing.Splitter{Kind: r.Framing, Limit: limit, TrustLines: true}
+	s.rejected.split = framing.Splitter{Kind: framing.Kind(r.Framing), Limit: limit, TrustLines: true}
 	var opened sdk.SourceOpened
 	d := folder{s.root, name, &resuming{}}
 	if err := d.resuming.during(ctx, func() { opened, err = s.open(d, r) }); err != nil {

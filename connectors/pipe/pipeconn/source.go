@@ -44,7 +44,7 @@ type source struct {
 // Open goes on after the position if its lines are still kept.
 func (s *source) Open(_ context.Context, r sdk.SourceRequest) (opened sdk.SourceOpened, err error) {
 	longest, _ := strconv.Atoi(r.Client[descriptor.MaxLineBytes.Name]) // the host has checked it
-	s.split = framing.Splitter{Kind: r.Framing, Limit: min(longest, r.Environment.MaxPayload), TrustLines: true}
+	s.split = framing.Splitter{Kind: framing.Kind(r.Framing), Limit: min(longest, r.Environment.MaxPayload), TrustLines: true}
 	s.env, s.follow = r.Environment, r.Options[descriptor.Follow] == "true"
 	if command, runs := r.Client[pipe.Command]; runs {
 		err = s.run(command, string(r.Identity))
