@@ -15,7 +15,7 @@ import (
 var badLines = []struct {
 	name, line, reason string
 }{
-	{"broken JSON", `{"id":1,"bed":"b0","text":`, "end"},
+	{"broken JSON", `{"id":1,"bed":"b0","text":`, "incomplete"},
 	{"no JSON", `hello sekret`, ""},
 	{"an array", `[{"id":1}]`, "object"},
 	{"text after the object", `{"id":1,"bed":"b0","text":"a"} 2`, ""},
