@@ -58,8 +58,12 @@ var edges = []edge{
 	{"levels of a JSON payload", "128", func(p *probe, n int) error {
 		return p.flow(flow{line: `{"text":"","more":` + repeat("[", n-1) + repeat("]", n-1) + "}"})
 	}},
-	{"elements of `EACH`", "65,536", func(p *probe, n int) error {
-		return p.flow(flow{line: "[" + repeat(`{"text":""},`, n-1) + `{"text":""}]`, each: "EACH '$'"})
+	{"memory for the rows that `EACH` makes of one payload", "limit of EACH", func(p *probe, n int) error {
+		if n /= 256 + 8; p.beyond { // the bytes counted for an element with one field
+			n++
+		}
+		const undivided = ", 'max_line_bytes' = 66060288"
+		return p.flow(flow{line: "[" + repeat(`{"text":""},`, n-1) + `{"text":""}]`, each: "EACH '$'", config: undivided})
 	}},
 	{"archive of a version", "4294967296", (*probe).archive},
 	{"a path in a version", "1024", func(p *probe, n int) error {
