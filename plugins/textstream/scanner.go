@@ -3,6 +3,7 @@
 package textstream
 
 import (
+	"bytes"
 	"io"
 
 	"github.com/nervix-go/nervix/host/codec/framing"
@@ -25,7 +26,6 @@ type Scanner struct {
 	from    io.Reader
 	split   framing.Splitter
 	pending []byte // read but not yet split; earlier records alias the bytes before it
-	count   int    // of the last batch, to size the next
 }
 
 // NewScanner returns a Scanner that decodes r as NewReader does and cuts it with split.
@@ -47,15 +47,37 @@ func (s *Scanner) Scan() ([]Record, error) {
 	} else if err != nil {
 		input = framing.Paused
 	}
-	records := make([]Record, 0, s.count+s.count/8)
+	records := make([]Record, 0, bytes.Count(s.pending[len(s.pending)-n:], []byte{'\n'}))
 	for {
 		size, r := s.split.Next(s.pending, input)
 		s.pending = s.pending[size:]
 		if r != nil {
 			records = append(records, Record{r.Text, r.Line, r.TooLong, r.Unfinished})
+			records = s.appendLines(records)
 		} else if size == 0 {
-			s.count = len(records)
 			return records, err
 		}
+	}
+}
+
+// appendLines is a fast path for the ordinary NDJSON lines that follow a record.
+func (s *Scanner) appendLines(records []Record) []Record {
+	if !s.split.TrustLines || !s.split.AtLine() {
+		return records
+	}
+	text, line := s.pending, s.split.Line()
+	for {
+		n := bytes.IndexByte(text, '\n')
+		if n > s.split.Limit || !framing.LooksWhole(text[:n+1]) {
+			s.pending = text
+			s.split.Resume(line, '\n')
+			return records
+		}
+		payload := text[:n]
+		if payload[n-1] == '\r' {
+			payload = payload[:n-1]
+		}
+		text, line = text[n+1:], line+1
+		records = append(records, Record{Text: payload, Line: line})
 	}
 }

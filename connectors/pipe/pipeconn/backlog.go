@@ -16,6 +16,7 @@ type backlog struct {
 	identity string
 	settled  uint64 // the number of the line before the first, from 1
 	lines    []textstream.Record
+	storage  []textstream.Record // the array behind lines
 	// more is closed at the end of the input; failure may be read then.
 	more    chan []textstream.Record
 	failure error
@@ -24,6 +25,19 @@ type backlog struct {
 func newBacklog() *backlog { return &backlog{identity: rand.Text()} }
 
 func (b *backlog) last() uint64 { return b.settled + uint64(len(b.lines)) }
+
+// add appends records. It reuses the space of acknowledged ones, which append alone would not.
+func (b *backlog) add(records []textstream.Record) {
+	if need := len(b.lines) + len(records); need > cap(b.lines) {
+		if 2*need > len(b.storage) {
+			b.storage = make([]textstream.Record, 3*need)
+		}
+		old := b.lines // lies in the second half of a reused array, so the copy does not overlap
+		b.lines = append(b.storage[:0], old...)
+		clear(old)
+	}
+	b.lines = append(b.lines, records...)
+}
 
 // number reads a position; false if it is none of the kept lines.
 func (b *backlog) number(position []byte) (uint64, bool) {

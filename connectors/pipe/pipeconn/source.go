@@ -110,7 +110,7 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 			if !open {
 				return s.ended(ctx, b)
 			}
-			s.kept.lines = append(s.kept.lines, lines...)
+			s.kept.add(lines)
 		case <-ctx.Done():
 			return nil
 		}
@@ -146,7 +146,7 @@ func (s *source) ended(ctx context.Context, b *sdk.Batch) error {
 
 func (s *source) add(b *sdk.Batch, n uint64) {
 	position := binary.LittleEndian.AppendUint64(make([]byte, 0, 8), n)
-	l := s.kept.lines[n-s.kept.settled-1]
+	l := &s.kept.lines[n-s.kept.settled-1]
 	switch {
 	case l.TooLong:
 		b.AppendError(position, fmt.Sprintf("the line is longer than max_line_bytes, %d", s.split.Limit))
@@ -188,7 +188,7 @@ func (s *source) Close() error {
 		defer cancel()
 		context.AfterFunc(ctx, func() { _ = p.pipe.Close() })
 		for lines := range s.kept.more {
-			s.kept.lines = append(s.kept.lines, lines...)
+			s.kept.add(lines)
 		}
 	}
 	s.mu.Lock()
