@@ -160,7 +160,8 @@ type Stop struct {
 	Generation ident.Generation
 	// Unready says that this generation never became ready.
 	Unready bool
-	// OwnedBefore makes the stop of a Generation void in a tenure that began at this revision or later; 0 is any tenure.
+	// OwnedBefore makes the stop of a Generation void in an ownership epoch that began at this
+	// revision or later. 0 matches any epoch.
 	OwnedBefore ident.Revision
 }
 

@@ -104,9 +104,14 @@ func (n *Node) execute(ctx context.Context, req control.Request) (executeRespons
 	return executeResponse{Outcome: &out, Revision: n.cfg.Log.State().Revision}, nil
 }
 
+// scaled lengthens a timeout in proportion to a failure timeout above the default.
+func (n *Node) scaled(d time.Duration) time.Duration {
+	return max(d, time.Duration(float64(d)*float64(n.cfg.Log.State().FailureTimeout())/float64(registry.DefaultFailureTimeout)))
+}
+
 // CatchUp implements control.Cluster.
 func (n *Node) CatchUp(ctx context.Context) {
-	ctx, cancel := osclock.WithTimeout(ctx, quorumTimeout)
+	ctx, cancel := osclock.WithTimeout(ctx, n.scaled(quorumTimeout))
 	defer cancel()
 	_, _ = n.cfg.Log.Read(ctx)
 }

@@ -75,7 +75,7 @@ func (q rpc[Q, A]) callOwner(ctx context.Context, n *Node, domain ident.Domain, 
 		s := n.cfg.Log.State()
 		owner, waiting := n.owner(s, domain)
 		inTime := func() bool {
-			return osclock.Mono().Sub(lastAlive) < ownerTimeout && (waiting == "" || n.cfg.Liveness.Health(owner).Up)
+			return osclock.Mono().Sub(lastAlive) < n.scaled(ownerTimeout) && (waiting == "" || n.cfg.Liveness.Health(owner).Up)
 		}
 		sent := osclock.Mono()
 		a, err := q.call(ctx, n, owner, newRequest(domainAt{domain, s.Revision}), func() bool {
