@@ -3,11 +3,7 @@
 package control
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -119,7 +115,7 @@ func (ag *Agent) serveReset(r operator.ResetRequest) error {
 	if ag.ctx.Err() != nil {
 		return context.Cause(ag.ctx)
 	}
-	what := resetOf(r)
+	what := r.Record()
 	ag.logReset("a branch requested a state reset", r.Processor, what)
 	if err := ag.recordRecovery(r, registry.RecoveryAttempted); err != nil {
 		return err
@@ -146,24 +142,6 @@ func (ag *Agent) serveReset(r operator.ResetRequest) error {
 	}
 }
 
-// resetOf returns the record for a request. Its reference is derived from the state that it
-// replaces, so a repeated request is the same reset. The format of the reference is stored and
-// shown to users.
-func resetOf(r operator.ResetRequest) registry.Reset {
-	out := registry.Reset{Scope: registry.ScopeBranch, Branch: r.Branch, Generation: r.Generation}
-	if r.Branch == "" {
-		out.Scope = registry.ScopeUnbranched
-	}
-	if r.Rejection != 0 {
-		out.Reason, out.Reference = registry.ReasonRejectedState, fmt.Sprintf("wasm-recovery.%d.%s", r.Generation,
-			cmp.Or(r.Branch, "unbranched"))
-		return out
-	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s\x00%s\x00%d", r.Processor.Domain, r.Processor.Name, r.Branch, r.Generation))
-	out.Reason, out.Reference = registry.ReasonGuest, "wasm-guest-reset."+hex.EncodeToString(sum[:16])
-	return out
-}
-
 // recordRecovery commits the progress of a recovery from rejected state. The attempt is recorded
 // before it begins, so a crash cannot lead to a second one. Other requests are not recorded.
 func (ag *Agent) recordRecovery(r operator.ResetRequest, outcome registry.RecoveryOutcome) error {
@@ -182,7 +160,7 @@ func (ag *Agent) recordRecovery(r operator.ResetRequest, outcome registry.Recove
 		return context.Cause(ag.ctx)
 	}
 	if res.Verdict == registry.Applied {
-		ag.logReset("a recovery from rejected state is recorded as "+outcome.String(), r.Processor, resetOf(r))
+		ag.logReset("a recovery from rejected state is recorded as "+outcome.String(), r.Processor, r.Record())
 	}
 	return notApplied(res)
 }

@@ -195,29 +195,29 @@ func TestAReplannedStartSamplesOnce(t *testing.T) {
 	}
 }
 
-// TestLatestIsTheLatestWhenItIsApplied completes a version while the module of the one before is judged.
+// TestLatestIsTheLatestWhenItIsApplied completes a version while the module of the one before is validated.
 func TestLatestIsTheLatestWhenItIsApplied(t *testing.T) {
 	s := world(t)
 	s.relays(t)
 	s.module(t, 1)
-	s.node.judging = func() { s.module(t, 2) }
+	s.node.validating = func() { s.module(t, 2) }
 	out := s.must(t, in(guest))
 	if want := "WASM PROCESSOR p created; resource 'm' version 2 (latest); quiesce level: DYNAMIC"; out.Text != want {
 		t.Errorf("%q", out.Text)
 	}
 	if len(s.node.prepared) != 2 {
-		t.Errorf("judged %q", s.node.prepared)
+		t.Errorf("validated %q", s.node.prepared)
 	}
 }
 
-// TestAJudgedModuleHoldsUpNobodyElse keeps a compilation going: its own domain is busy, and everything else goes on.
-func TestAJudgedModuleHoldsUpNobodyElse(t *testing.T) {
+// TestAValidatedModuleHoldsUpNobodyElse keeps a compilation going: its own domain is busy, and everything else goes on.
+func TestAValidatedModuleHoldsUpNobodyElse(t *testing.T) {
 	s := world(t)
 	s.relays(t)
 	s.module(t, 1)
 	s.must(t, control.Request{User: "ann", Text: "CREATE DOMAIN other"})
 	arrived, release := make(chan struct{}), make(chan struct{})
-	s.node.judging = func() {
+	s.node.validating = func() {
 		close(arrived)
 		<-release
 	}
@@ -239,8 +239,8 @@ func TestAJudgedModuleHoldsUpNobodyElse(t *testing.T) {
 	}
 }
 
-// TestCloseEndsAJudgement stops the node while a module is compiled: nothing was committed.
-func TestCloseEndsAJudgement(t *testing.T) {
+// TestCloseEndsACompilation stops the node while a module is compiled: nothing was committed.
+func TestCloseEndsACompilation(t *testing.T) {
 	s := world(t)
 	s.relays(t)
 	s.module(t, 1)

@@ -109,7 +109,7 @@ func TestAnOpenTransactionSeesWhatOthersCommit(t *testing.T) {
 	}
 }
 
-func TestStartFindsTheCircleAmongTooManyFilesForCreate(t *testing.T) {
+func TestStartFindsTheCycleAmongTooManyFilesForCreate(t *testing.T) {
 	s, all := world(t), definitions.Stages(200)
 	s.must(t, in("BEGIN;"+definitions.Head+strings.Join(all[:199], "")+"COMMIT"))
 	s.must(t, in(strings.Replace(all[199], "out40", "in1", 1)))

@@ -31,7 +31,7 @@ func (s *script) resource(d *datadriven.TestData) (string, bool) {
 		return refusal(s.control.CompleteUpload(s.t.Context(), s.upload(d), done)), true
 	case "fail":
 		return refusal(s.control.FailUpload(s.t.Context(), s.upload(d), number(d, "version"))), true
-	case "modules": // what was judged since the last time
+	case "modules": // what was validated since the last time
 		s.node.mu.Lock()
 		defer s.node.mu.Unlock()
 		out := strings.Join(s.node.prepared, "\n")

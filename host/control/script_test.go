@@ -35,21 +35,21 @@ func TestMain(m *testing.M) {
 
 // node stands in for everything behind the ports of a Control.
 type node struct {
-	mu        sync.Mutex
-	notReady  error         // what Ready answers
-	gate      chan struct{} // when set, Ready waits for it
-	waiting   chan struct{} // told when Ready begins to wait
-	installs  []ident.Revision
-	resumed   []ident.Domain
-	failTimes int
-	hashed    []string
-	prepared  []string // modules that were judged
-	notFit    error    // what Prepare answers
-	judging   func()   // called once by Prepare, when set
-	arrived   chan struct{}
-	reading   *vtime.Logical
-	samples   int // of UTC
-	utc       int64
+	mu         sync.Mutex
+	notReady   error         // what Ready answers
+	gate       chan struct{} // when set, Ready waits for it
+	waiting    chan struct{} // told when Ready begins to wait
+	installs   []ident.Revision
+	resumed    []ident.Domain
+	failTimes  int
+	hashed     []string
+	prepared   []string // modules that were validated
+	notFit     error    // what Prepare answers
+	validating func()   // called once by Prepare, when set
+	arrived    chan struct{}
+	reading    *vtime.Logical
+	samples    int // of UTC
+	utc        int64
 	fakeRuntime
 }
 
@@ -58,16 +58,16 @@ const epoch = int64(1_700_000_000_000_000_000)
 
 func (n *node) Prepare(ctx context.Context, m control.ModuleBinding) error {
 	n.mu.Lock()
-	judging := n.judging
-	n.judging = nil
+	validating := n.validating
+	n.validating = nil
 	n.mu.Unlock()
 	if n.arrived != nil { // a compilation that only the end of the node ends
 		close(n.arrived)
 		<-ctx.Done()
 		return context.Cause(ctx)
 	}
-	if judging != nil {
-		judging()
+	if validating != nil {
+		validating()
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -34,7 +34,7 @@ func (f file) names() []string {
 	return []string{f.path}
 }
 
-// resolve follows the links of a path. One with a loop of links stays as it is: it cannot be opened, so it closes no circle.
+// resolve follows the links of a path. One with a loop of links stays as it is: it cannot be opened, so it closes no cycle.
 func resolve(path string) string {
 	if resolved, err := fileroot.Real(path); err == nil {
 		return resolved

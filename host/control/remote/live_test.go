@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
@@ -113,4 +114,36 @@ func TestHoldRequestOfVersion02(t *testing.T) {
 	if c.Domain != "d" || c.Level != model.LevelEntityPause || !slices.Equal(c.Objects, []registry.Key{{Kind: ident.KindWASM, Name: "p"}}) {
 		t.Errorf("%+v", c)
 	}
+}
+
+func TestOversizedChanges(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.finishUpgrade()
+		if out := w.try("ALTER RELAY a SET CAPACITY 2" + strings.Repeat(", SET CAPACITY 2", 4096)); out.Code() != fault.SyntaxLimit {
+			t.Errorf("4,097 operations: %v", out.Diagnostics)
+		}
+
+		// Each statement is within the parser's limit on expressions, but their sum is not.
+		w.do("CREATE JUNCTION j FROM a TO b")
+		grow := "ALTER JUNCTION j ADD ROUTE TO b WHERE concat('a'" + strings.Repeat(", 'a'", parse.MaxNodes/2) + ") = 'b'"
+		w.do(grow)
+		if out := w.try(grow); out.Code() != fault.SyntaxLimit {
+			t.Errorf("a definition that cannot be read back: %v", out.Diagnostics)
+		}
+
+		// A transaction commits even if its report is too large.
+		id := w.do("BEGIN" + schemas(6000)).Transaction
+		if out := w.try("DESCRIBE TRANSACTION '" + id.String() + "'"); out.Code() != fault.RequestUnsupported {
+			t.Errorf("a large report: %v", out.Diagnostics)
+		}
+		w.check(w.send(control.Request{Text: "COMMIT", Transaction: id}).Diagnostics.Err())
+	})
+}
+
+func schemas(n int) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, "; CREATE SCHEMA s%d (x I64)", i)
+	}
+	return b.String()
 }

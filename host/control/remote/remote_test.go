@@ -195,7 +195,7 @@ func TestAHoldCannotBeWidened(t *testing.T) {
 	})
 }
 
-func TestQuestionsFollowADomain(t *testing.T) {
+func TestRequestsFollowADomain(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		if out := w.do("DESCRIBE RELAY a"); out.Text != "from n2" {
 			t.Error(out.Text)
@@ -203,7 +203,7 @@ func TestQuestionsFollowADomain(t *testing.T) {
 		w.on("n2 ready", func(context.Context) {
 			w.lose(owner)
 			w.pass(2 * time.Second)
-			w.takeOver(leader)
+			w.failOver(leader)
 		})
 		w.do("START")
 		w.saw("n2 ready, n1 ready")
@@ -230,7 +230,7 @@ func TestTheNextOwnerCompletesAReset(t *testing.T) {
 			}
 			w.lose(owner)
 			w.elect(asked)
-			w.takeOver(leader)
+			w.failOver(leader)
 			<-ctx.Done()
 		})
 		if w.do(reset); w.domain().Lifetimes("p").Publishing {
@@ -314,7 +314,7 @@ func TestHaltsOfFollowers(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.do("START")
 		halt := operator.Halt{Domain: "d", Generation: 1, OwnerEpoch: w.domain().Ownership.OwnerEpoch}
-		w.takeOver(asked)
+		w.failOver(asked)
 		for _, from := range []ident.Node{owner, asked} {
 			w.halts[from] <- halt
 			if w.pass(time.Second); (w.domain().Status == registry.Stopped) != (from == asked) {

@@ -140,7 +140,7 @@ func (w *world) lose(id ident.Node) {
 	w.mesh.Cut(id)
 }
 
-func (w *world) takeOver(to ident.Node) {
+func (w *world) failOver(to ident.Node) {
 	d := w.domain()
 	body := &registry.Reassign{Domain: d.Name, Base: d.Ownership.Changed, Generation: d.Generation, Owner: to}
 	if _, err := w.log.Propose(w.t.Context(), stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: body})); err != nil {

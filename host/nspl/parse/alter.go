@@ -3,9 +3,11 @@
 package parse
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -25,6 +27,9 @@ func alterations() (table []choice[statementForm]) {
 	}
 	return table
 }
+
+// maxAlterOps bounds one statement, because each operation searches the lists that earlier ones grew.
+const maxAlterOps = 4096
 
 const replaceHint = "to change it, DROP and CREATE it in one transaction, or use nervix apply"
 
@@ -52,6 +57,9 @@ func (p *parser) alter(kind ident.Kind, start int) ast.Statement {
 	p.altering = true
 	table := verbTable(s.Kind)
 	for more := true; more; more = p.acceptSign(",") {
+		if len(s.Ops) == maxAlterOps {
+			p.refuse(fault.SyntaxLimit, p.tok.Span, fmt.Sprintf("an ALTER has at most %d operations", maxAlterOps), replaceHint)
+		}
 		s.Ops = append(s.Ops, p.alterOp(s.Kind, table))
 	}
 	s.Node = p.from(start)
