@@ -54,6 +54,7 @@ var edges = []edge{
 	{"host/expr", "host/expr", "column loops, text scans and construction are its parts"},
 	{"host/codec", "host/codec", "each format implements the codec port"},
 	{"host/model", "host/nspl/ast", "definitions are checked from the tree"},
+	{"host/model", "host/nspl/print", "a change of spelling shows in the canonical text"},
 	{"host/model", "host/expr", "expressions of definitions are checked and compiled"},
 	{"host/model", "host/codec", "wire schemas are bound to formats"},
 	{"host/model", "host/model/catalog", "the indexes by which a change finds what it concerns"},

@@ -114,7 +114,7 @@ func TestChangesOfARunningDomain(t *testing.T) {
 	} {
 		expect(t, b.s.Refused(text), "items")
 	}
-	b.s.Do("CREATE SCHEMA more (a I64);", "CREATE RELAY further SCHEMA item UNBRANCHED")
+	b.s.Do("CREATE SCHEMA live (a I64);", "CREATE RELAY further SCHEMA item UNBRANCHED")
 	expect(t, b.s.Refused("START"), "running")
 	out := b.s.Do("ALTER RELAY items SET CAPACITY 8, SET CAPACITY 3")
 	if !strings.Contains(out.Text+out.Data, "DYNAMIC") {
