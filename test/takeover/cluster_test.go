@@ -51,7 +51,7 @@ func (c *cluster) logs() string {
 	return strings.Join(lines, "")
 }
 
-var accident = regexp.MustCompile("is taken over|failed over|lost its lease|lease has run out")
+var accident = regexp.MustCompile("is taken over|failed over|lost its lease|lease expired")
 
 // accidents counts the events after which rows may repeat. An overloaded machine causes them unasked.
 func (c *cluster) accidents() int {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package daemon
+package engine
 
 import (
 	"encoding/binary"
@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// What is shown of a stopped ingestor is the position that its next START goes on from: that of its present epoch.
+// A stopped ingestor shows the position at which the next START resumes.
 func TestKeptPosition(t *testing.T) {
 	store, err := state.Open(t.TempDir(), state.Options{Node: 1})
 	if err != nil {
@@ -29,8 +29,8 @@ func TestKeptPosition(t *testing.T) {
 	d.Definitions = d.Definitions.With(key, &registry.Definition{Created: 5})
 	check := func(what string, want ...describe.PositionField) {
 		t.Helper()
-		got, err := keptPosition(store, d, plan, fields)
-		if err != nil || cmp.Diff(want, got) != "" {
+		seen := inspection{e: &Engine{config: Config{Store: store}}, d: d}.stoppedIngestor(plan, fields)
+		if got, err := seen.Position, seen.TransientError; err != "" || cmp.Diff(want, got) != "" {
 			t.Errorf("%s: %v, %v; want %v", what, got, err, want)
 		}
 	}
