@@ -22,11 +22,12 @@ type DomainStatus struct {
 	Generation ident.Generation
 	// FailedStarts counts the generations that never became ready.
 	FailedStarts uint64
-	// Waiting says why no node takes the place of a lost owner; mostly empty.
+	// Waiting says why a failover is not possible. It is usually empty.
 	Waiting string
 }
 
-// DomainList renders LIST DOMAINS: `name pace=UNPACED status=STOPPED start_version=0`, one domain a line (nspl 11.1).
+// DomainList renders LIST DOMAINS: `name pace=UNPACED status=STOPPED start_version=0`, one domain a
+// line.
 type DomainList []DomainStatus
 
 // Text is the rendering for people; no line at all when there is no domain.

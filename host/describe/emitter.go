@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// EmitterStatus is the state of a sink (nspl 18.2).
+// EmitterStatus is the state of a sink.
 type EmitterStatus string
 
 // The states. Waiting waits for a pooled connection; Error has a detail.
@@ -25,7 +25,8 @@ type EmitterObservation struct {
 	// Detail explains an Error, TransientError why nothing is published now; neither holds a payload value.
 	Detail         string
 	TransientError string
-	// ReconnectBackoff is the backoff in force, ReconnectWait what is left of it; 0 when none is under way.
+	// ReconnectBackoff is the current backoff and ReconnectWait the time left of it. Both are 0
+	// without one.
 	ReconnectBackoff time.Duration
 	ReconnectWait    time.Duration
 	Received         []EdgeObservation

@@ -11,20 +11,20 @@ import (
 	"unicode/utf8"
 )
 
-// File is one file of a pattern with its durable position. Path is relative to the root of the client.
+// File is a source file and its durable position. Path is relative to the client's root.
 type File struct {
 	Path     string
 	Position []PositionField
 }
 
-// The lists are cut where text and JSON together would no longer fit one reply. The counts before them are always whole.
+// The lists are truncated so that text and JSON fit in one response. Their counts stay exact.
 const (
 	filesBytes  = 1536 << 10
 	unreadBytes = 128 << 10
 	rowBytes    = 48 // of a row, beside its texts
 )
 
-// files lists the files of a pattern and what is not read; it is empty for a source that has neither.
+// files lists the files of a source and those that it did not read.
 func files(seen IngestorObservation) (lines section) {
 	if len(seen.Unread) > 0 {
 		list, room := rows{}, unreadBytes
@@ -52,7 +52,7 @@ func files(seen IngestorObservation) (lines section) {
 	return lines
 }
 
-// shownPath quotes a name that is no plain text: whoever can make a file chooses its name.
+// shownPath quotes a name that is not printable, since anyone who can create a file chooses its name.
 func shownPath(path string) string {
 	if !utf8.ValidString(path) || strings.ContainsFunc(path, unicode.IsControl) {
 		return strconv.Quote(path)

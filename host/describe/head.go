@@ -8,7 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Placement says where a runtime node is executed.
+// Placement says where an operator or relay runs.
 type Placement struct {
 	// Owner is the node name of the primary owner, empty when it is not scheduled.
 	Owner string
@@ -19,7 +19,7 @@ type Placement struct {
 	PreferredOwner string
 }
 
-// head is the common head of DESCRIBE (nspl 23.2).
+// head is the common head of DESCRIBE.
 func head(ref ident.Ref, at Placement) section {
 	lines := section{
 		{kindWord(ref.Kind), string(ref.Name)},

@@ -10,10 +10,11 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// IngestorStatus is the state of a source (nspl 14.6).
+// IngestorStatus is the state of a source.
 type IngestorStatus string
 
-// The states. Finished is a finite source that delivered everything; Blocked one whose oldest delivery failed three times on a row error.
+// The states. Finished is a finite source that delivered everything; Blocked one whose oldest delivery
+// failed three times on a row error.
 const (
 	StatusRunning  IngestorStatus = "running"
 	StatusFinished IngestorStatus = "finished"
@@ -22,7 +23,7 @@ const (
 	StatusStopped  IngestorStatus = "stopped"
 )
 
-// QuiesceState says why a source is held (nspl 23.2).
+// QuiesceState says why a source is held.
 type QuiesceState string
 
 // The reasons.
@@ -34,29 +35,33 @@ const (
 	QuiescePressure QuiesceState = "memory pressure"
 )
 
-// IngestorObservation is what the owner of an ingestor knows. The zero value describes one that does not run.
+// IngestorObservation is what the owner of an ingestor knows. The zero value describes one that does
+// not run.
 type IngestorObservation struct {
 	Status IngestorStatus
 	Ready  bool
-	// Position is the durable position in the order of the source's own fields, for FILE offset and line; empty when there is none.
+	// Position is the durable position in the order of the source's own fields, for FILE offset and
+	// line; empty when there is none.
 	Position []PositionField
-	// Files are the files of a pattern, which has no Position of its own; nil for any other source.
+	// Files lists the files of a partitioned source. It is nil for other sources.
 	Files []File
-	// Unread says by name what is neither read nor rejected, and why.
+	// Unread maps the name of each input that was neither read nor rejected to the reason.
 	Unread map[string]string
-	// Unresolved counts deliveries that are not settled, Rejected failed payloads and rows by reason.
+	// Unresolved counts unacknowledged deliveries. Rejected counts failed payloads and rows by reason.
 	Unresolved uint64
 	Rejected   map[string]uint64
-	// Skipped counts payloads the source itself left out since it was opened, for FILE blank lines and gaps of NUL bytes.
+	// Skipped counts payloads the source itself dropped since it was opened, for FILE blank lines and
+	// gaps of NUL bytes.
 	Skipped uint64
 	// Blocked is set with StatusBlocked.
 	Blocked *Blocked
 	Quiesce QuiesceState
-	// Holds, Buffered, Dropped and Refused count what happened under quiesce: holds begun, payloads kept, dropped, and sent away.
+	// Holds counts how often the source was held. Buffered, Dropped and Refused count what happened to
+	// the payloads that arrived meanwhile.
 	Holds, Buffered, Dropped, Refused uint64
 	// TransientError is the reason why the source does not deliver now, empty when there is none.
 	TransientError string
-	// ReconnectBackoff is the wait before the next attempt; 0 when none is under way.
+	// ReconnectBackoff is the delay before the next attempt, or 0.
 	ReconnectBackoff time.Duration
 	Sent             []EdgeObservation
 }

@@ -16,7 +16,8 @@ type Inspection struct {
 	lines section
 }
 
-// pair is one fact. Its value is one of: nil (not available), string, uint64, int64, float64, bool, words, record, rows, section, spoken, bare.
+// pair is one fact. Its value is one of: nil (not available), string, uint64, int64, float64, bool,
+// words, record, rows, section, spoken, bare.
 type pair struct {
 	words string
 	value any
@@ -27,16 +28,17 @@ type (
 	words []string
 	// record is several facts on one line: `a=1 b=2`; a JSON object.
 	record []pair
-	// rows is a nested list, one record a line; a JSON array of objects. Text shows the members metric and direction without their words.
+	// rows is a nested list, one record a line; a JSON array of objects. Text shows the members metric
+	// and direction without their words.
 	rows []record
-	// section is nested facts, one a line; a JSON object.
+	// section is nested facts, one per line; a JSON object.
 	section []pair
-	// spoken is a record, or rows, that text shows in words of its own.
+	// spoken is a value with its own text form.
 	spoken struct {
 		text  string
 		value any
 	}
-	// bare is a truth that text shows as one of two phrases instead of `words: value`; a JSON boolean.
+	// bare is a boolean that text shows as one of two phrases, without a key.
 	bare struct {
 		holds   bool
 		yes, no string

@@ -2,7 +2,8 @@
 
 package describe
 
-// EdgeObservation is the traffic of one edge of a node on one physical node. Rates are nil when they are not measured.
+// EdgeObservation is the traffic of one input or route of an operator on one node. Unmeasured rates
+// are nil.
 type EdgeObservation struct {
 	// Relay is the relay at the other end of the edge.
 	Relay string
@@ -11,14 +12,16 @@ type EdgeObservation struct {
 	Rates EdgeRates
 }
 
-// EdgeRates are messages per second of wall time and of domain time: now, and averaged over one and fifteen minutes.
+// EdgeRates are messages per second of wall time and of domain time: now, and averaged over one and
+// fifteen minutes.
 type EdgeRates struct {
 	Wall, Domain        *float64
 	Wall1m, Wall15m     *float64
 	Domain1m, Domain15m *float64
 }
 
-// Percentiles describes the fill of a buffer over one and fifteen minutes, in batches; nil where it is not measured.
+// Percentiles describes the fill of a buffer over one and fifteen minutes, in batches; nil where it is
+// not measured.
 type Percentiles struct {
 	P50Of1m, P90Of1m, P99Of1m    *float64
 	P50Of15m, P90Of15m, P99Of15m *float64

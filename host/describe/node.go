@@ -13,10 +13,10 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
-// Traffic is what passed the inputs and the routes of a node.
+// Traffic is what passed the inputs and routes of an operator.
 type Traffic struct{ Received, Sent []EdgeObservation }
 
-// Processor describes a node between relays that has no state to tell of.
+// Processor describes a stateless operator between relays.
 func Processor(plan *model.Node, at Placement, seen Traffic) Inspection {
 	def := ast.ProcessorOf(plan.Definition)
 	lines := append(head(plan.Ref, at),
@@ -49,7 +49,8 @@ func from(in ast.Inputs) spoken {
 	return spoken{strings.Join(texts, ", "), list}
 }
 
-// output is the line of one route: `output 0: into=r construction=present branch=b flush=1s max-batch-size=256KiB`.
+// output is the line of one route: `output 0: into=r construction=present branch=b flush=1s
+// max-batch-size=256KiB`.
 func output(plan model.Route, written ast.Route) pair {
 	return pair{"output " + strconv.Itoa(plan.Index), record{
 		{"into", string(plan.Relay.Ref.Name)}, {"construction", construction(written.Construct)}, {"branch", branchWords(plan.Relay.Branch)},
@@ -57,7 +58,7 @@ func output(plan model.Route, written ast.Route) pair {
 	}}
 }
 
-// construction tells whether a route changes its rows.
+// construction reports whether a route changes its rows.
 func construction(c ast.Construct) string {
 	if c.Inherit == nil && len(c.Set) == 0 && c.Where == nil {
 		return "absent"

@@ -8,8 +8,8 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// RelayObservation is what the owner of a relay knows about its buffer. Without WHERE it covers the whole relay, with WHERE one concrete
-// branch.
+// RelayObservation is what the owner of a relay knows about its buffer. Without WHERE it covers the
+// whole relay, with WHERE one concrete branch.
 type RelayObservation struct {
 	Node string
 	// Buffered counts the batches in the buffer now.

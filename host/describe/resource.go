@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// ResourceVersion is one version of a resource (nspl 13.1).
+// ResourceVersion is one version of a resource.
 type ResourceVersion struct {
 	Number uint64
 	// State is uploading, completed or failed. What follows Owner is known of completed versions only.
@@ -27,8 +27,8 @@ type ResourceVersion struct {
 	Problem string
 }
 
-// ResourceReplica is a completed version on one node: State is installed, missing, damaged or unreadable, and Problem why it is not the
-// first.
+// ResourceReplica is a completed version on one node: State is installed, missing, damaged or
+// unreadable, and Problem why it is not the first.
 type ResourceReplica struct {
 	Version     uint64
 	Node        string
@@ -45,8 +45,8 @@ type ResourceUsage struct {
 	File    string
 }
 
-// ResourceObservation is what is known of a resource: from the committed state, from the definitions of its domain, and from the node that
-// answers. Latest is 0 when no version is completed.
+// ResourceObservation is what is known of a resource: from the committed state, from the definitions
+// of its domain, and from the node that answers. Latest is 0 when no version is completed.
 type ResourceObservation struct {
 	Latest   uint64
 	Versions []ResourceVersion
@@ -54,8 +54,8 @@ type ResourceObservation struct {
 	Usages   []ResourceUsage
 }
 
-// Resource renders DESCRIBE RESOURCE. The lists are in the order in which they are shown; of the answer to VERSION n they have only what
-// belongs to that version.
+// Resource renders DESCRIBE RESOURCE. The lists are in the order in which they are shown; of the
+// answer to VERSION n they have only what belongs to that version.
 func Resource(name ident.Name, seen ResourceObservation) Inspection {
 	latest := any(nil)
 	if seen.Latest > 0 {
@@ -98,7 +98,7 @@ func (v ResourceVersion) record() record {
 	return append(r, pair{"owner", string(v.Owner)}, pair{"admitted", moment(v.Admitted)}, pair{"completed", moment(v.Completed)}, pair{"error", optional(v.Problem)})
 }
 
-// moment is a time of a person's calendar, nil for none.
+// moment formats a time for display. It returns nil if there is none.
 func moment(at vtime.UTC) any {
 	if at == (vtime.UTC{}) {
 		return nil

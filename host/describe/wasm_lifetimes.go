@@ -18,7 +18,8 @@ type WASMLifetimes struct {
 	RecoveriesOmitted uint64
 }
 
-// WASMReset is a reset of guest state (W-210). Confirmed says that it selects one branch, whose first checkpoint is complete.
+// WASMReset is a reset of guest state. Confirmed says that it selects one branch, whose first
+// checkpoint is complete.
 type WASMReset struct {
 	Publishing, Confirmed    bool
 	Reason, Scope, Reference string

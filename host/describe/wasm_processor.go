@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// WASMBranch is one live branch of a WASM processor, named by its fingerprint only (W-219).
+// WASMBranch is one live branch of a WASM processor, named by its fingerprint only.
 type WASMBranch struct {
 	// Fingerprint is empty for the unbranched instance.
 	Fingerprint string
@@ -20,40 +20,43 @@ type WASMBranch struct {
 	Generation ident.Generation
 	// Instance counts the guest instances the branch has had on this node; 0 before the first.
 	Instance, Callbacks uint64
-	// Fuel is what the last callback used, Memory the linear memory of the instance in bytes, 0 without an instance; Held counts the rows that the
-	// guest has and has not decided.
+	// Fuel is what the last callback used, Memory the linear memory of the instance in bytes, 0
+	// without an instance; Held counts the rows that the guest has and has not decided.
 	Fuel, Memory, Held uint64
-	// Committed and Latest are revisions of saved state; 0 means that there is none. Stage is EMPTY, CAPTURED, LOCALLY_DURABLE, REPLICA_CONFIRMED or FAILED.
+	// Committed and Latest are revisions of saved state; 0 means that there is none. Stage is EMPTY,
+	// CAPTURED, LOCALLY_DURABLE, REPLICA_CONFIRMED or FAILED.
 	Committed, Latest uint64
 	Stage             string
-	// Required and Confirmed count replicas; Known is false when a restore cannot tell (W-217).
+	// Required and Confirmed count replicas; Known is false when a restore cannot tell.
 	Required, Confirmed uint64
 	Known               bool
-	// Uncaptured says that the newest checkpoint failed before there was a state, so there are no replicas to count.
+	// Uncaptured is set if the newest checkpoint failed before there was a state, so there are no
+	// replicas to count.
 	Uncaptured bool
 }
 
-// WASMError is one reported failure. Text is the whole diagnostic (W-246) and holds no payload.
+// WASMError is one reported failure. Text is the whole diagnostic and holds no payload.
 type WASMError struct {
 	At   time.Time
 	Code fault.Code
 	Text string
-	// Module is the first half of the SHA-256 of the module file in hexadecimal digits; empty when it is not known (A01).
+	// Module is the first half of the SHA-256 of the module file in hexadecimal digits; empty when it
+	// is not known.
 	Module string
-	// FirstRow is the first row of the batch that was being processed, in the count of the rows that the branch took into work on its node from 1 on;
-	// 0 when no batch was being processed.
+	// FirstRow numbers the first row of the batch in progress among all rows that the branch has
+	// processed on this node, from 1. It is 0 if no batch was in progress.
 	FirstRow uint64
 }
 
-// WASMRows counts rows after WHERE and FILTER: those given to guests, those a guest dropped as done, those it or a failure refused, and its message
-// errors.
+// WASMRows counts the rows that passed the filters: given to guests, acknowledged without output,
+// negatively acknowledged, and reported as message errors.
 type WASMRows struct{ Given, Acked, Nacked, Failed uint64 }
 
 // WASMObservation is what the owner of a WASM processor knows.
 type WASMObservation struct {
 	Received, Sent []EdgeObservation
 	Lifetimes      WASMLifetimes
-	// Branches are live branches by fingerprint, at most 128; Omitted counts the others (W-220).
+	// Branches are live branches by fingerprint, at most 128; Omitted counts the others.
 	Branches []WASMBranch
 	Omitted  uint64
 	Rows     WASMRows
@@ -61,15 +64,16 @@ type WASMObservation struct {
 	Errors []WASMError
 	// Rejected counts failed rows by class.
 	Rejected map[string]uint64
-	// Restarts counts instances that were made in place of a discarded one (A04).
+	// Restarts counts instances that were made in place of a discarded one.
 	Restarts uint64
-	// Recycled counts instances that were replaced for their memory (A07).
+	// Recycled counts instances that were replaced for their memory.
 	Recycled uint64
-	// TakeoverWarning says that restoring the live branches on another node would need over half its budget; mostly empty.
+	// TakeoverWarning says that restoring the live branches on another node would need over half its
+	// budget; mostly empty.
 	TakeoverWarning string
 }
 
-// WASM describes a WASM processor (nspl 23.3).
+// WASM describes a WASM processor.
 func WASM(plan *model.WASM, at Placement, seen WASMObservation) Inspection {
 	def := plan.Definition
 	branch := branchWords(plan.Branch)
@@ -140,7 +144,7 @@ func branches(all []WASMBranch) rows {
 	return list
 }
 
-// known is nil for a number from 1 on that there is not: a revision without saved state, a row without a batch.
+// known returns nil for 0, which stands for an absent revision or row.
 func known(n uint64) any {
 	if n == 0 {
 		return nil

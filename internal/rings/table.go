@@ -15,8 +15,8 @@ var ring = map[string]int{
 	"host/timekeeper/authority": 2,
 	// The shard lifecycle is pure for the same reason.
 	"host/engine/lifecycle": 2,
-	// The books of a WASM branch are pure.
-	"host/node/wasmproc/held": 2,
+	// Tracking the inputs of a guest and assembling its outputs is pure.
+	"host/node/wasmproc/inputs": 2, "host/node/wasmproc/outputs": 2,
 	// Host and connectors must agree on what a path and a pattern mean.
 	"plugins/fileroot": 3,
 	// Statements are checked against descriptors, which are plain data.
@@ -61,6 +61,7 @@ var edges = []edge{
 	// Ring 2.
 	{"host/planner", "host/registry", "plans begin at a committed domain and end in its commands"},
 	{"host/engine/lifecycle", "host/registry", "it follows committed ownership"},
+	{"host/node/wasmproc/outputs", "host/node/wasmproc/inputs", "output rows refer to input rows"},
 	{"host/planner", "host/clock", "a START must fit the pace"},
 	{"host/registry", "host/clock", "clock mappings are committed as values"},
 	{"host/schedule", "host/registry", "it plans on the committed state and answers with commands"},
@@ -122,8 +123,8 @@ var impure = map[string]string{
 
 // pureMay excepts single packages from impure.
 var pureMay = map[string]string{
-	"host/node/wasmproc/held sync/atomic": "a joint is a block of lineage, which any lane may release",
-	"host/kernel/lineage sync/atomic":     "", "host/ack sync/atomic": "", "host/clock sync/atomic": "",
+	"host/node/wasmproc/outputs sync/atomic": "a joint is a block of lineage, which any lane may release",
+	"host/kernel/lineage sync/atomic":        "", "host/ack sync/atomic": "", "host/clock sync/atomic": "",
 	"host/wire/tablegen os": "a generator reads and writes files",
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/cluster/replica"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -178,7 +178,7 @@ func (l *ledger) work(ctx context.Context, n *node, d *registry.Domain) {
 	var all sync.WaitGroup
 	for b := range branches {
 		all.Go(func() {
-			l.branch(ctx, checkpoints.New(n.store, quiet).During(t).Open(wasmproc.StateKey(branchKey(strconv.Itoa(b)))), d, b)
+			l.branch(ctx, checkpoints.New(n.store, quiet).During(t).Open(operator.StateKey(branchKey(strconv.Itoa(b)))), d, b)
 		})
 	}
 	l.source(ctx, n, t, d)
@@ -186,10 +186,10 @@ func (l *ledger) work(ctx context.Context, n *node, d *registry.Domain) {
 }
 
 // branch is busy with a low number, and with a high one idle for whole ownership epochs.
-func (l *ledger) branch(ctx context.Context, slot wasmproc.Slot, d *registry.Domain, b int) {
+func (l *ledger) branch(ctx context.Context, slot operator.Slot, d *registry.Domain, b int) {
 	var text string
 	answer := make(chan error, 1)
-	_, _, _ = slot.Load(func(s wasmproc.Saved, err error) { text = string(s.State); answer <- err })
+	_, _, _ = slot.Load(func(s operator.Checkpoint, err error) { text = string(s.State); answer <- err })
 	if <-answer != nil {
 		return
 	}

@@ -13,7 +13,8 @@ type Alive struct {
 // Len is the number of outlets that hold rows; it may be read from anywhere.
 func (a *Alive) Len() int { return int(a.len.Load()) }
 
-// Touch reports every buffered row as alive, so that waiting for a flush does not count towards ACK TIMEOUT (data-plane 6.7).
+// Touch reports every buffered row as alive, so that waiting for a flush does not count towards ACK
+// TIMEOUT.
 func (a *Alive) Touch(monoNS int64) {
 	for o := a.first; o != nil; o = o.next {
 		o.lineage.Touch(monoNS)

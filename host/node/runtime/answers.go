@@ -9,7 +9,8 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// LineageAnswers settles failed rows of a batch that came over a relay. The batch's own holds stay with the caller.
+// LineageAnswers resolves the failed rows of a batch from a relay. The caller keeps the batch's own
+// references.
 type LineageAnswers struct {
 	Lineage  lineage.Lineage
 	Failures []Failure
@@ -20,7 +21,8 @@ func (a LineageAnswers) Refuse(i int, reason error) {
 	a.Lineage.FailRows([]uint32{a.Failures[i].Row}, reason)
 }
 
-// Move implements Answers: the error records take a hold of their own. Failures are in row order, each row once.
+// Move implements Answers: the error records take a hold of their own. Failures are in row order, each
+// row once.
 func (a LineageAnswers) Move(l *lanes.Lane, outlet *Outlet, piece batch.Piece, records []int, now vtime.Logical) {
 	rows := make([]uint32, len(records))
 	for i, r := range records {

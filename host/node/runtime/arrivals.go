@@ -8,13 +8,13 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 )
 
-// arrival is a batch that waits for its work to begin.
+// arrival is a batch that waits to be processed.
 type arrival struct {
 	batch *batch.Batch
 	input int
 	taken int    // rows that were worked in portions
-	seq   uint64 // at its relay, where it still counts in CAPACITY; unless it was dealt
-	bytes int64  // what a dealt batch counts in the backlog
+	seq   uint64 // in its relay, where it counts toward CAPACITY until it is dispatched
+	bytes int64  // what a dispatched batch counts in the backlog
 }
 
 // arrivals is a queue.

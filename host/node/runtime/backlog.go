@@ -8,53 +8,57 @@ import (
 )
 
 const (
-	// maxBacklogBytes bounds the rows that wait for the branches of one dealer: with so many it begins no further bundle. sliceOverhead is what a
-	// batch counts beside its rows.
+	// maxBacklogBytes limits the rows queued at the branches of one dispatcher, which takes no further
+	// bundle at the limit. sliceOverhead is charged for each batch in addition to its rows.
 	maxBacklogBytes = 16 << 20
 	sliceOverhead   = 1 << 10
-	// patience is how long a dealer waits for branches that fall behind before it takes them to stand still.
-	patience = 50 * time.Millisecond
+	// stallTimeout is how long a dispatcher waits for lagging branches before it treats them as
+	// stalled.
+	stallTimeout = 50 * time.Millisecond
 )
 
-// backlog accounts for the batches that a dealer gave to branches and that these have not begun. It decides when the next bundle may be dealt.
+// backlog tracks the batches that a dispatcher has queued at branches, and decides when it may take
+// the next bundle.
 //
-// Branches that work but fall behind set the pace, so that the relay fills, batches upstream grow and a drain stays short. A branch that stands
-// still must not: its rows pile up here, bounded in bytes, and the others go on.
+// A slow branch applies backpressure, so that the relay fills, upstream batches grow and drains stay
+// short. A stalled branch must not: its rows accumulate here, up to maxBacklogBytes, while the other
+// branches continue.
 type backlog struct {
 	branches []*Branch // those with arrivals
 	bytes    int64
 	owed     int // the sum over the branches
 }
 
-// backlogEntry is the part of a backlog that lies in a branch.
+// backlogEntry is the backlog's state for one branch.
 type backlogEntry struct {
-	index int
-	owed  int  // batches that it is to begin before the next bundle is dealt
-	still bool // it began none since the dealer's patience ended
+	index   int
+	owed    int  // batches that it must start before the next bundle is dispatched
+	stalled bool // it has started no batch since stallTimeout expired
 }
 
 func (k *backlog) full() bool { return k.bytes >= maxBacklogBytes }
 
-// open says that the next bundle may be dealt.
+// open reports whether the next bundle may be dispatched.
 func (k *backlog) open() bool { return k.owed == 0 && !k.full() }
 
-// pushed counts the newest arrival of a branch. One may wait for free; beyond that the branch owes up to two for one, so that it catches up.
+// pushed records a branch's newest arrival. One batch may wait freely. For each further one the branch
+// must start up to two, so that it catches up.
 func (k *backlog) pushed(b *Branch, bytes int64) {
 	k.bytes += bytes
 	before := b.arrivals.len() - 1
 	if before == 0 {
 		b.backlog.index = len(k.branches)
 		k.branches = append(k.branches, b)
-	} else if !b.backlog.still {
+	} else if !b.backlog.stalled {
 		k.owe(b, min(2, before))
 	}
 }
 
-// popped counts that a branch has begun a batch.
+// popped records that a branch has started a batch.
 func (k *backlog) popped(b *Branch, bytes int64) {
 	k.bytes -= bytes
 	k.owe(b, max(0, b.backlog.owed-1))
-	b.backlog.still = false
+	b.backlog.stalled = false
 	if b.arrivals.len() > 0 {
 		return
 	}
@@ -64,12 +68,12 @@ func (k *backlog) popped(b *Branch, bytes int64) {
 	k.branches = slices.Delete(k.branches, last, last+1)
 }
 
-// giveUp stops waiting for the branches that are behind.
-func (k *backlog) giveUp() {
+// markStalled stops waiting for the branches that are behind.
+func (k *backlog) markStalled() {
 	for _, b := range k.branches {
 		if b.backlog.owed > 0 {
 			k.owe(b, 0)
-			b.backlog.still = true
+			b.backlog.stalled = true
 		}
 	}
 }

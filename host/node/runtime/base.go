@@ -17,13 +17,14 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// Targets are where one route leads: its relay, and the relay of its error records (nil unless the policy is SEND TO).
+// Targets are where one route leads: its relay, and the relay of its error records (nil unless the
+// policy is SEND TO).
 type Targets struct{ Relay, Error Target }
 
-// Setup is what every node is built from. Nothing in it changes while the node runs.
+// Setup is what every operator is built from. Only Base.Reconfigure changes it afterwards.
 type Setup struct {
 	Plan    *model.Node
-	Targets []Targets // one a route
+	Targets []Targets // one per route
 	Clock   Clock
 	Lanes   *lanes.Executor
 	Benches Benches
@@ -31,7 +32,7 @@ type Setup struct {
 	Log     *slog.Logger
 }
 
-// NewRoute makes a way to a relay; nil without a relay.
+// NewRoute returns a route to a relay, or nil if relay is nil.
 func (s *Setup) NewRoute(relay *model.Relay, target Target, flush model.Flush) *Route {
 	if relay == nil {
 		return nil
@@ -39,21 +40,23 @@ func (s *Setup) NewRoute(relay *model.Relay, target Target, flush model.Flush) *
 	return &Route{Relay: relay.Ref, Target: target, Schema: relay.Schema.Arrow(), Flush: flush, Clock: s.Clock, Alloc: s.Alloc}
 }
 
-// Base is embedded by the kinds that read relays. It has their routes and counters, and is all that the engine asks of a kind whose rows
-// wait nowhere but in outlets.
+// Base is embedded by the operators that read relays. It holds their routes and counters, and
+// implements all that the engine needs from an operator that buffers rows only in outlets.
 type Base struct {
 	Setup
-	// Routes and ErrorRoutes have one entry for each route of the plan; the latter nil unless its policy is SEND TO.
+	// Routes and ErrorRoutes have one entry for each route of the plan; the latter nil unless its
+	// policy is SEND TO.
 	Routes, ErrorRoutes []*Route
 
 	node     *Node
-	received []Traffic // one an input
+	received []Traffic // one per input
 	filtered atomic.Uint64
 	mu       sync.Mutex
 	rejected map[string]uint64
 }
 
-// NewBase builds a node without inputs attached. c says how its work is divided; what s tells of it is filled in, and added to Growth.
+// NewBase returns an operator with no inputs attached. c says how its work is divided; the fields that
+// follow from s are filled in.
 func NewBase(s Setup, c Config, handler Handler) *Base {
 	c.Ref, c.Lanes, c.Alloc, c.Inputs = s.Plan.Ref, s.Lanes, s.Alloc, len(s.Plan.Inputs)
 	c.Growth += Growth(s.Plan)
@@ -80,13 +83,14 @@ func (b *Base) Flush() { b.node.ForceFlush() }
 // Busy is Node.Busy.
 func (b *Base) Busy() bool { return b.node.Busy() }
 
-// End has nothing to let go of after Node.Abandon.
+// End does nothing, because Node.Abandon has released everything.
 func (b *Base) End(context.Context, error) error { return nil }
 
 // Quiet implements Handler for units of work that stay as long as the node.
 func (b *Base) Quiet(*Branch) bool { return false }
 
-// Receive counts a batch and reads the time of its work. If the clock cannot be read, the batch has failed and ok is false.
+// Receive counts a batch and reads the domain time for it. If the clock cannot be read, it fails the
+// batch and returns false.
 func (b *Base) Receive(input int, in *batch.Batch) (now vtime.Logical, ok bool) {
 	b.received[input].Count(in.Rows())
 	snapshot, err := b.Clock.Snapshot()
@@ -96,7 +100,7 @@ func (b *Base) Receive(input int, in *batch.Batch) (now vtime.Logical, ok bool) 
 	return snapshot.Now, err == nil
 }
 
-// NewFaults makes the policy of a route for one unit of work.
+// NewFaults returns the policy of a route for one unit of work.
 func (b *Base) NewFaults(route int, l *lanes.Lane, holder Holder) *Faults {
 	r := &b.Plan.Routes[route]
 	f := &Faults{
@@ -121,9 +125,11 @@ func (b *Base) Reject(class string, rows int) {
 
 // Counts is a copy of the counters that every node has.
 type Counts struct {
-	// Received counts what each input, or the source, brought; Sent what each route published, or the sink confirmed.
+	// Received counts what each input, or the source, brought; Sent what each route published, or the
+	// sink confirmed.
 	Received, Sent []Passed
-	// Filtered counts the rows that WHERE left out before the routes, RouteFiltered those that each route left out.
+	// Filtered counts the rows that WHERE dropped before the routes, RouteFiltered those that each
+	// route dropped.
 	Filtered      uint64
 	RouteFiltered []uint64
 	// Rejected counts failed rows by class.
@@ -133,7 +139,7 @@ type Counts struct {
 	LastWarning string
 }
 
-// Counts may be called from anywhere.
+// Counts returns the counters. It is safe for concurrent use.
 func (b *Base) Counts() (c Counts) {
 	for i := range b.received {
 		c.Received = append(c.Received, b.received[i].Passed())

@@ -9,40 +9,40 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// A lane works so many batches of one branch, or until it has worked so many rows, before other tasks and goroutines get their turn.
+// A branch yields its lane after this many batches or rows.
 const (
 	turns    = 8
 	turnRows = 8192
 )
 
-// Branch is one unit of work of a node: the isolated execution of a concrete key, of a partition of keys, or of all rows. Its lane alone touches
-// it, apart from the arrivals.
+// Branch is an operator's unit of work: one key, one partition of keys, or all rows. Apart from its
+// arrivals, only its lane may access it.
 type Branch struct {
 	// Key is the concrete branch; nil in unbranched, stateless and merged nodes.
 	Key *batch.Key
-	// State belongs to the node kind.
+	// State belongs to the operator kind.
 	State any
 
 	node    *Node
 	lane    *lanes.Lane
-	leaving atomic.Bool // it gave way to newer branches
+	leaving atomic.Bool // it was displaced by newer branches
 
 	// Guarded by node.mu.
-	arrivals arrivals
-	dealer   *dealer // who brings its rows; nil without a key
-	backlog  backlogEntry
-	queued   bool // a task is posted, running, or the branch is parked with work left
+	arrivals   arrivals
+	dispatcher *dispatcher // who brings its rows; nil without a key
+	backlog    backlogEntry
+	queued     bool // a task is posted, running, or the branch is parked with work left
 
 	// Lane only.
 	opened bool
-	parked int // publications that wait for a place
+	parked int // publications that wait for room in a relay
 	idle   bool
 }
 
-// Lane is where the branch is worked.
+// Lane returns the lane that runs the branch.
 func (b *Branch) Lane() *lanes.Lane { return b.lane }
 
-// Run works what has arrived. It implements lanes.Task.
+// Run processes the queued batches. It implements lanes.Task.
 func (b *Branch) Run(l *lanes.Lane) {
 	if !b.opened {
 		b.opened = true
@@ -64,7 +64,7 @@ func (b *Branch) Run(l *lanes.Lane) {
 	l.Post(b)
 }
 
-// arriveLocked queues a batch and says whether the branch has to be posted to its lane.
+// arriveLocked queues a batch and reports whether the branch has to be posted to its lane.
 func (b *Branch) arriveLocked(a arrival) (post bool) {
 	b.arrivals.push(a)
 	if b.queued {
@@ -75,7 +75,8 @@ func (b *Branch) arriveLocked(a arrival) (post bool) {
 	return true
 }
 
-// next takes the oldest arrival and tells its relay, or its dealer, that work begins. more is false when nothing is left; the branch is unqueued then.
+// next removes the oldest arrival and notifies its relay or dispatcher. If there is none, it marks the
+// branch as not queued and returns false.
 func (b *Branch) next() (a arrival, more bool) {
 	n := b.node
 	n.mu.Lock()
@@ -86,8 +87,8 @@ func (b *Branch) next() (a arrival, more bool) {
 		return arrival{}, false
 	}
 	a = b.arrivals.pop()
-	if b.dealer != nil {
-		b.dealer.begunLocked(b, a)
+	if b.dispatcher != nil {
+		b.dispatcher.begunLocked(b, a)
 		n.mu.Unlock()
 		return a, true
 	}
@@ -117,7 +118,8 @@ func (b *Branch) unpark(l *lanes.Lane) {
 	}
 }
 
-// tryLeaving ends a branch that gave way as soon as its work is done: a bundle may have many more keys than MAX INSTANCES.
+// tryLeaving evicts a displaced branch as soon as it is idle. Waiting for the next scan is not enough,
+// because one bundle may have many more keys than MAX INSTANCES.
 func (b *Branch) tryLeaving(l *lanes.Lane) {
 	if b.leaving.Load() {
 		l.Post(lanes.Func(func(l *lanes.Lane) { b.node.leave(l, b) }))

@@ -18,7 +18,7 @@ type branchFields struct {
 	columns []arrow.Array
 }
 
-// over begins with other rows; nil says that they are unbranched.
+// over selects the rows of a bundle. Nil means unbranched.
 func (f *branchFields) over(groups []batch.Group) expr.BranchFields {
 	if len(groups) == 1 {
 		return f.of(groups[0].Key)
@@ -30,7 +30,7 @@ func (f *branchFields) over(groups []batch.Group) expr.BranchFields {
 	return f
 }
 
-// of begins with rows of one branch, whose fields are constants; nil without a key.
+// of selects the rows of one branch, whose fields are constants. The key may be nil.
 func (f *branchFields) of(key *batch.Key) expr.BranchFields {
 	f.release()
 	if key == nil {

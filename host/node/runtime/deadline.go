@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// ImmediateWindow is the physical window of FLUSH IMMEDIATE (nspl 10.5).
+// ImmediateWindow is the physical window of FLUSH IMMEDIATE.
 const ImmediateWindow = 100 * time.Microsecond
 
 // clockRetry is the pause before a flush deadline is tried again while the domain clock cannot be read.
@@ -30,7 +30,8 @@ type Deadline struct {
 	timer lanes.Timer
 }
 
-// Arm sets the deadline of a first row. Domain time may run at another rate than the timer, and now may be some time ago.
+// Arm sets the deadline for a buffer whose first row arrived at now. That may be in the past, and
+// domain time may run at another rate than the timer.
 func (d *Deadline) Arm(l *lanes.Lane, flush Flush, clock Clock, now vtime.Logical) {
 	if flush.Immediate {
 		d.clock = nil
@@ -45,10 +46,10 @@ func (d *Deadline) Arm(l *lanes.Lane, flush Flush, clock Clock, now vtime.Logica
 	l.Arm(&d.timer, d.left(), d)
 }
 
-// Disarm takes the deadline back.
+// Disarm cancels the deadline.
 func (d *Deadline) Disarm(l *lanes.Lane) { l.Disarm(&d.timer) }
 
-// Run implements lanes.Task. It asks whether domain time has really come to the deadline; timers only guess at it.
+// Run implements lanes.Task. The timer is only an estimate, so Run checks the domain clock.
 func (d *Deadline) Run(l *lanes.Lane) {
 	if left := d.left(); left > 0 {
 		l.Arm(&d.timer, left, d)

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package runtime is what all runtime nodes share: inputs that take batches from relays, branches that are worked on lanes, outlets that
-// build, buffer and publish the batches of routes, and the message-error policies. Node kinds embed Base (host/node/<kind>);
-// relays, clocks and connectors are ports that the engine connects.
+// Package runtime provides what all operators share: inputs that take batches from relays, branches
+// that run on lanes, outlets that buffer and publish the rows of routes, and the error policies. An
+// operator embeds Base, and the engine connects its relays, clock and connectors.
 //
-// A bundle has the keys of one partition (Partition). A node kind without state works bundles as they are, in one unit of work a partition. For a
-// kind with state a dealer takes them apart, and each concrete branch is a unit. Unbranched rows, and all rows of an emitter, are one unit, which has
-// one batch in work and one waiting for each input. Every unit is a Branch: it is worked by one lane and in order of arrival. While its
-// publication waits for a place in a relay it is parked, and its lane works others (ADR 0009).
+// Work is divided into units, each of which is a Branch. A stateless operator has one unit per
+// partition of keys and processes bundles whole. A stateful operator has one unit per key, and a
+// dispatcher splits bundles for it. Unbranched rows, and all rows of an emitter, form a single unit,
+// which accepts one waiting batch per input.
 //
-// Locks: Node.mu guards the branch table and the arrivals of all branches. No node kind and no relay is called under it.
+// A unit runs on one lane and processes batches in order of arrival, which preserves the order within
+// a branch. While its output waits for room in a relay it is parked, and the lane runs other units.
+//
+// Node.mu guards the branch table and the arrivals of all units. No operator or relay is called while
+// it is held.
 package runtime

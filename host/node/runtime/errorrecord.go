@@ -28,7 +28,7 @@ func (f *Faults) pick(w *Workbench, columns []arrow.Array, schema *types.Schema,
 				picks[i] = expr.Pick{Array: columns[c], Row: int(x.Row)}
 			}
 			picked, err := expr.Gather(w.alloc, schema.Field(c).Type, picks)
-			if err != nil { // too much text for one column: such rows are told without it
+			if err != nil { // too much text for one column, so the error records omit it
 				picked = expr.Nulls(w.alloc, schema.Field(c).Type, len(failures))
 			}
 			out[c] = picked
@@ -38,7 +38,8 @@ func (f *Faults) pick(w *Workbench, columns []arrow.Array, schema *types.Schema,
 	return out
 }
 
-// errorColumns makes the columns of `error`, in the order of construct.ErrorSchema. Every failure has a reference of its own.
+// errorColumns makes the columns of `error`, in the order of construct.ErrorSchema. Every failure has
+// a reference of its own.
 func errorColumns(node ident.Ref, failures []Failure, now vtime.Logical, w *Workbench) []arrow.Array {
 	b := array.NewRecordBuilder(w.alloc, construct.ErrorSchema.Arrow())
 	defer b.Release()
@@ -70,7 +71,7 @@ func errorColumns(node ident.Ref, failures []Failure, now vtime.Logical, w *Work
 	return columns
 }
 
-// NewReference makes the UUIDv7 of a failure from its execution snapshot.
+// NewReference returns the UUIDv7 of a failure from its execution snapshot.
 func NewReference(now vtime.Logical, random func([]byte)) ident.Reference {
 	var r [10]byte
 	random(r[:])

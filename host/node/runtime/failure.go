@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// The words of error.code (nspl 9.5).
+// The values of error.code.
 const (
 	CodeEvaluation = "evaluation"
 	CodeValidation = "validation"
@@ -18,7 +18,7 @@ const (
 	CodeInternal   = "internal"
 )
 
-// The words of error.operation that nodes use themselves; constructions bring theirs (nspl 9.5).
+// The values of error.operation that operators use. Constructions define more.
 const (
 	OpDecode      = "decode"
 	OpAdmit       = "admit"
@@ -38,13 +38,15 @@ type Failure struct {
 	Index  int
 	Fields []string
 	Reason string
-	// Private stands for Reason in error records, if it is not empty. It may quote a key of the payload, so it goes into no log.
+	// Private, if set, replaces Reason in error records. It may quote a payload key and must not be
+	// logged.
 	Private string
 	// Class groups failures for counters: the kind of an evaluation failure, the reason of a codec.
 	Class string
 }
 
-// Message is error.message: node, operation and reason, which begins with the kind of an evaluation failure (nspl 9.5).
+// Message is error.message: node, operation and reason, which begins with the kind of an evaluation
+// failure.
 func (f Failure) Message(node ident.Ref) string {
 	return node.Kind.String() + " " + string(node.Name) + ": " + f.Operation + ": " + cmp.Or(f.Private, f.Reason)
 }

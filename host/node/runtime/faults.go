@@ -37,10 +37,12 @@ type Faults struct {
 
 // Source is where failed rows came from.
 type Source struct {
-	// Input and Metadata are the columns Failure.Row points into. Input nil means that the payload could not be decoded: input.f reads null.
+	// Input and Metadata are the columns Failure.Row points into. Input nil means that the payload
+	// could not be decoded: input.f reads null.
 	Input    []arrow.Array
 	Metadata []arrow.Array
-	// Partial gives the columns of partial_output, one row a failure; nil means that nothing was initialised.
+	// Partial returns the columns of partial_output, one row a failure; nil means that nothing was
+	// initialized.
 	Partial func() ([]arrow.Array, error)
 	// Groups are the branches of the rows, nil when unbranched. Error records stay in the branch of their row.
 	Groups []batch.Group
@@ -57,7 +59,8 @@ type Source struct {
 type Answers interface {
 	// Refuse acknowledges failure i negatively.
 	Refuse(i int, reason error)
-	// Move makes the error records the rows' way to settlement: record j of the piece stands for failure records[j] (nspl Q55).
+	// Move makes the error records the rows' way to settlement: record j of the piece stands for
+	// failure records[j].
 	Move(l *lanes.Lane, outlet *Outlet, piece batch.Piece, records []int, now vtime.Logical)
 }
 
@@ -108,8 +111,8 @@ func (f *Faults) log(text string, failures []Failure) {
 		"code", failures[0].Code, "reason", failures[0].Reason, "rows", len(failures))
 }
 
-// send builds the error records and buffers them on the route's error outlet. A record that cannot be built is logged and its row is
-// not acknowledged; the policy is not applied again.
+// send builds the error records and buffers them on the route's error outlet. A record that cannot be
+// built is logged and its row is not acknowledged; the policy is not applied again.
 func (f *Faults) send(l *lanes.Lane, w *Workbench, failures []Failure, src Source, answers Answers) {
 	env, release, err := f.environment(w, failures, src)
 	if err != nil {
@@ -152,7 +155,7 @@ func (f *Faults) send(l *lanes.Lane, w *Workbench, failures []Failure, src Sourc
 	answers.Move(l, f.Outlet, piece, records, src.Now)
 }
 
-// failedGroups gives the branches of failures, which are in row order.
+// failedGroups returns the branches of failures, which are in row order.
 func failedGroups(groups []batch.Group, failures []Failure) []batch.Group {
 	rows := make([]uint32, len(failures))
 	for i := range failures {

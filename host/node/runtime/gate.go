@@ -9,11 +9,12 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// gatePoll is how often a gated node is looked at until it is empty.
+// gatePoll is the interval at which Gate checks whether the operator is empty.
 const gatePoll = time.Millisecond
 
-// Gate stops the intake of a node of any kind at its relays: its cursors stay where they are, and what comes waits there, alive and within
-// CAPACITY. It returns when the node has worked and published what it took before, or when ctx ends; the gate stays closed either way.
+// Gate stops the operator from taking batches, which then wait in its relays. It returns when the
+// operator has published all that it took before, or when ctx ends. The gate stays closed in both
+// cases.
 func (n *Node) Gate(ctx context.Context) {
 	n.mu.Lock()
 	n.mu.gated = true
@@ -26,7 +27,7 @@ func (n *Node) Gate(ctx context.Context) {
 	}
 }
 
-// Ungate goes on at each relay with the first batch that the gate kept out.
+// Ungate resumes each input at the first batch that Gate kept out.
 func (n *Node) Ungate() {
 	n.mu.Lock()
 	n.mu.gated = false
@@ -37,7 +38,7 @@ func (n *Node) Ungate() {
 	}
 }
 
-// upstreamsLocked are the places that the node has at relays.
+// upstreamsLocked returns the operator's subscriptions.
 func (n *Node) upstreamsLocked() (ups []Upstream) {
 	for _, in := range n.inputs {
 		if in.up != nil {
@@ -47,14 +48,15 @@ func (n *Node) upstreamsLocked() (ups []Upstream) {
 	return ups
 }
 
-// StandAside says that a parked branch is stopped on purpose, so that the others do not wait for it to catch up. It holds until the branch
-// begins its next batch. A gate at the relay would not do for one branch: its rows share their bundles with those of others.
-func (b *Branch) StandAside() {
+// MarkStalled tells the dispatcher not to wait for a branch that was parked on purpose. The mark lasts
+// until the branch starts its next batch. Gate cannot stop a single branch, because its rows share
+// bundles with others.
+func (b *Branch) MarkStalled() {
 	b.node.mu.Lock()
 	defer b.node.mu.Unlock()
-	if b.dealer != nil && b.node.mu.abandoned == nil {
-		b.dealer.backlog.owe(b, 0)
-		b.backlog.still = true
-		b.dealer.wakeLocked()
+	if b.dispatcher != nil && b.node.mu.abandoned == nil {
+		b.dispatcher.backlog.owe(b, 0)
+		b.backlog.stalled = true
+		b.dispatcher.wakeLocked()
 	}
 }

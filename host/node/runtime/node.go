@@ -17,48 +17,48 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// Handler is the work of a node kind.
+// Handler is the part of an operator that is specific to its kind.
 type Handler interface {
 	// Open prepares the state of a new branch; it is called on the branch's lane before its first batch.
 	Open(l *lanes.Lane, b *Branch)
-	// Handle works one batch; the branch owns it from here on.
+	// Handle processes a batch and takes ownership of it.
 	Handle(l *lanes.Lane, b *Branch, input int, in *batch.Batch)
-	// Quiet says whether the branch holds nothing, so that it may be forgotten when its TTL is over.
+	// Quiet reports whether the branch is idle, so that it may be evicted.
 	Quiet(b *Branch) bool
 }
 
-// Evictor is a Handler whose branches hold something that has to be let go of when they are forgotten.
+// Evictor is a Handler whose branches hold resources that eviction must release.
 type Evictor interface {
-	// Evicted ends a branch whose TTL is over, or that gave way to others; Quiet has said yes. It is called on the branch's lane. Its key may come
-	// back at once, as a new branch on the same lane.
+	// Evicted is called on the lane of an expired or displaced branch after Quiet returned true. The
+	// key may return at once, as a new branch on the same lane.
 	Evicted(l *lanes.Lane, b *Branch)
 }
 
-// Node is a runtime node that consumes relays.
+// Node is the part of an operator that takes batches from relays and schedules them on lanes.
 type Node struct {
-	ref     ident.Ref
-	exec    *lanes.Executor
-	handler Handler
-	inputs  []*Input
-	merged  bool
-	growth  float64
-	keys    func(bytes int64) // reports the size of the branch table to the memory budget; may be nil
-	shares  []*Branch         // one a partition in a stateless node
-	dealers []*dealer         // one a partition in a node with state
-	seed    uint64
-	now     func() (vtime.Logical, bool)
-	alive   []Alive // one a lane
+	ref         ident.Ref
+	exec        *lanes.Executor
+	handler     Handler
+	inputs      []*Input
+	merged      bool
+	growth      float64
+	keys        func(bytes int64) // reports the size of the branch table to the memory budget; may be nil
+	shares      []*Branch         // one per partition in a stateless node
+	dispatchers []*dispatcher     // one per partition in a node with state
+	seed        uint64
+	now         func() (vtime.Logical, bool)
+	alive       []Alive // one per lane
 
 	warnings Warnings
 
 	mu struct {
 		sync.Mutex
 		branches  *branch.Table[*Branch]
-		leaving   map[string]*Branch // gave way to newer branches and are not evicted yet, by key text
+		leaving   map[string]*Branch // displaced by newer branches but not evicted yet, by key text
 		closed    bool
 		gated     bool
 		abandoned error
-		working   int // branches and dealers with a task posted or running, or parked with work
+		working   int // branches and dispatchers with a task posted or running, or parked with work
 	}
 }
 
@@ -69,22 +69,23 @@ type Config struct {
 	Inputs int
 	// TTL is the branch declaration's; 0 in unbranched nodes.
 	TTL time.Duration
-	// MaxInstances bounds the live branches; the least recently used ones give way. 0 means no bound: nodes whose branches hold next to nothing
-	// leave it to the relay owners.
+	// MaxInstances limits the live branches by evicting the least recently used. 0 means no limit.
 	MaxInstances uint64
 	// Now is domain time, for TTL; it may be nil when TTL is 0.
 	Now func() (vtime.Logical, bool)
-	// Merged makes all branches one unit of work: emitters consume a relay as a whole.
+	// Merged makes all branches one unit of work: emitters consume a relay as a whole.
 	Merged bool
-	// Stateless makes each partition of keys one unit of work: the kind keeps nothing for a branch and takes bundles as they are.
+	// Stateless makes each partition of keys one unit of work: the kind keeps nothing for a branch and
+	// takes bundles as they are.
 	Stateless bool
-	// Growth is the text that the kind makes of a batch (expr.Growth); one that would grow too much is handled in portions.
+	// Growth estimates how much text the operator produces from a batch (see expr.Growth). A batch
+	// that would grow too much is processed in portions.
 	Growth float64
-	// Alloc gives the memory of rows that are copied out of bundles; nil is Go's.
+	// Alloc allocates the rows that are copied out of bundles. The default is Go's allocator.
 	Alloc memory.Allocator
 }
 
-// NewNode makes a node without work.
+// NewNode returns a node without work.
 func NewNode(c Config, handler Handler) *Node {
 	n := &Node{ref: c.Ref, exec: c.Lanes, handler: handler, seed: xxh3.HashString(c.Ref.String()), merged: c.Merged, now: c.Now, alive: make([]Alive, c.Lanes.Len())}
 	n.mu.branches = branch.NewTable[*Branch](c.TTL, c.MaxInstances)
@@ -107,7 +108,7 @@ func NewNode(c Config, handler Handler) *Node {
 		if c.Stateless {
 			n.shares = append(n.shares, &Branch{node: n, lane: lane})
 		} else if !c.Merged {
-			n.dealers = append(n.dealers, &dealer{node: n, lane: lane, hand: hand{alloc: cmp.Or(c.Alloc, memory.DefaultAllocator)}})
+			n.dispatchers = append(n.dispatchers, &dispatcher{node: n, lane: lane, splitter: splitter{alloc: cmp.Or(c.Alloc, memory.DefaultAllocator)}})
 		}
 	}
 	return n
@@ -116,10 +117,11 @@ func NewNode(c Config, handler Handler) *Node {
 // Ref names the node.
 func (n *Node) Ref() ident.Ref { return n.ref }
 
-// Input gives the i-th input, to be attached to its relay.
+// Input returns the i-th input, to be attached to its relay.
 func (n *Node) Input(i int) *Input { return n.inputs[i] }
 
-// Connect gives the input its place at the relay. It is called once, before the relay's first offer can be refused.
+// Connect sets the input's subscription. It must be called once, before a lane processes a batch of
+// this input.
 func (in *Input) Connect(up Upstream) {
 	in.node.mu.Lock()
 	in.up = up
@@ -134,11 +136,11 @@ type Input struct {
 
 	// Guarded by node.mu.
 	waiting bool // a batch waits for the unit of all rows
-	refused bool // and the relay for its place
+	refused bool // the relay must be resumed when that batch starts
 }
 
-// Offer implements the consumer port of relays. Bundles queue by partition, so that none holds up another; they count in CAPACITY until their work
-// begins. The unit of all rows has one place.
+// Offer implements owner.Consumer. Bundles queue by partition, so that no partition blocks another,
+// and count toward CAPACITY until they start. The unit of all rows accepts one waiting batch.
 func (in *Input) Offer(b *batch.Batch, seq uint64) bool {
 	n := in.node
 	a := arrival{batch: b, seq: seq, input: in.index}
@@ -155,7 +157,7 @@ func (in *Input) Offer(b *batch.Batch, seq uint64) bool {
 	case n.shares != nil:
 		unit = n.shares[Partition(n.exec, b.Groups)]
 	default:
-		n.dealers[Partition(n.exec, b.Groups)].arriveLocked(a)
+		n.dispatchers[Partition(n.exec, b.Groups)].arriveLocked(a)
 	}
 	post := unit != nil && unit.arriveLocked(a)
 	n.mu.Unlock()
@@ -165,8 +167,8 @@ func (in *Input) Offer(b *batch.Batch, seq uint64) bool {
 	return true
 }
 
-// Wake makes a branch without input, and calls opened on its lane. Its TTL begins now. It reports false and does nothing if the branch exists,
-// another would have to give way, or the node is closed.
+// Wake creates a branch without input, starts its TTL and calls opened on its lane. It does nothing
+// and returns false if the branch exists, the table is full or the node is closed.
 func (n *Node) Wake(key *batch.Key, now vtime.Logical, opened func(*lanes.Lane, *Branch)) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -183,7 +185,7 @@ func (n *Node) Wake(key *batch.Key, now vtime.Logical, opened func(*lanes.Lane, 
 	return true
 }
 
-// branchLocked finds or makes the branch of a key and records the input.
+// branchLocked finds or makes the branch of a key and records the input.
 func (n *Node) branchLocked(key *batch.Key, now vtime.Logical) *Branch {
 	e, created, evicted := n.mu.branches.Accept(key, now)
 	if created {
@@ -208,7 +210,7 @@ func (n *Node) reportKeysLocked() {
 	}
 }
 
-// comeLocked makes a branch, or finds the one of the same key that has not left yet.
+// comeLocked returns a new branch, or the displaced one of the same key if that is not evicted yet.
 func (n *Node) comeLocked(key *batch.Key) *Branch {
 	if key != nil {
 		if b := n.mu.leaving[key.Text]; b != nil {
@@ -220,7 +222,8 @@ func (n *Node) comeLocked(key *batch.Key) *Branch {
 	return &Branch{Key: key, node: n, lane: n.laneOf(key)}
 }
 
-// Home is the lane of unbranched work; it differs between nodes so that unbranched graphs use more than one lane.
+// Home is the lane of unbranched work; it differs between nodes so that unbranched graphs use more
+// than one lane.
 func (n *Node) Home() *lanes.Lane { return n.exec.For(n.seed) }
 
 // PostHome runs f on the home lane, later.

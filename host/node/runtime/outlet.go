@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// Holder is what stands still while a publication waits for a place: the branch of a node, or an ingestor.
+// Holder is the branch or ingestor that must stop while a publication waits for room in a relay.
 type Holder interface {
 	Park()
 	Unpark(l *lanes.Lane)
@@ -20,11 +20,11 @@ type Holder interface {
 // Park stops the branch from taking work.
 func (b *Branch) Park() { b.park() }
 
-// Unpark lets the branch go on.
+// Unpark undoes one Park.
 func (b *Branch) Unpark(l *lanes.Lane) { b.unpark(l) }
 
-// Outlet is the buffer of one route in one unit of work (nspl 10.5), for all its branches: they leave together, at the deadline of the first row.
-// It lives on one lane.
+// Outlet buffers the rows of one route in one unit of work. The rows of all its branches are flushed
+// together, at the deadline of the first. Only its lane may access it.
 type Outlet struct {
 	route  *Route
 	sorter *sorter // nil unless the route builds keys
@@ -40,13 +40,13 @@ type Outlet struct {
 
 	due     Deadline
 	pubs    []batch.Publication // one for each batch that a flush can make
-	waiting int                 // those that wait for a place
+	waiting int                 // those that wait for room
 	again   bool                // a flush came meanwhile
 
 	prev, next *Outlet // in alive
 }
 
-// NewOutlet makes the empty buffer of a route. alive lists it while it holds rows.
+// NewOutlet returns the empty buffer of a route. alive lists it while it holds rows.
 func NewOutlet(route *Route, lane *lanes.Lane, holder Holder, alive *Alive) *Outlet {
 	o := &Outlet{route: route, lane: lane, holder: holder, alive: alive}
 	o.due.Reached = o.Flush
@@ -54,10 +54,10 @@ func NewOutlet(route *Route, lane *lanes.Lane, holder Holder, alive *Alive) *Out
 	return o
 }
 
-// Add buffers rows with the lineage that names them; both pass to the outlet. now is the execution snapshot of the rows. A piece
-// without rows ends at once. The keys of all pieces must be of one partition.
+// Add buffers rows and takes ownership of them and their lineage. now is the domain time at which they
+// were processed. The keys of all pieces must belong to one partition.
 func (o *Outlet) Add(l *lanes.Lane, p batch.Piece, lin lineage.Lineage, now vtime.Logical) {
-	if p.Len() == 0 { // nothing to wait for; buffered, it would never be flushed
+	if p.Len() == 0 { // an empty piece would never be flushed
 		p.Release()
 		lin.Settle()
 		return
@@ -87,7 +87,8 @@ func (o *Outlet) add(l *lanes.Lane, p batch.Piece, now vtime.Logical) {
 	}
 }
 
-// Flush publishes what is buffered. If the relay has no place, the holder is parked until it has.
+// Flush publishes the buffered rows. If the relay is full, it parks the holder until they are
+// admitted.
 func (o *Outlet) Flush(l *lanes.Lane) {
 	if o.rows == 0 {
 		return
@@ -143,7 +144,8 @@ func (o *Outlet) reset(l *lanes.Lane) {
 	}
 }
 
-// admitted goes on after a wait, when the last publication of the flush has its place; it runs on the outlet's lane.
+// admitted runs on the outlet's lane for each publication that had to wait. The last one unparks the
+// holder.
 func (o *Outlet) admitted(l *lanes.Lane) {
 	if o.waiting--; o.waiting > 0 {
 		return
@@ -161,10 +163,10 @@ func (o *Outlet) admitted(l *lanes.Lane) {
 	o.holder.Unpark(l)
 }
 
-// Empty says that the outlet holds nothing and nothing of it waits for a place.
+// Empty reports whether no rows are buffered or waiting for room.
 func (o *Outlet) Empty() bool { return o.rows == 0 && o.waiting == 0 }
 
-// Drop fails what is buffered: the node ends and cannot deliver it. fail is told the deliveries of an ingest outlet.
+// Drop fails the buffered rows. fail, if not nil, receives the deliveries of an ingestor's outlet.
 func (o *Outlet) Drop(l *lanes.Lane, reason error, fail func(deliveries []uint64)) {
 	if o.rows == 0 {
 		return

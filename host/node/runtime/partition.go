@@ -7,14 +7,15 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// maxPartitions bounds the bundles of one flush: on a large machine more of them would only be smaller. Branches with state use all lanes still.
+// maxPartitions limits the bundles of one flush, which would otherwise get small on a large machine.
+// Stateful branches still use all lanes.
 const maxPartitions = 8
 
 // Partitions is the number of partitions of keys in this process.
 func Partitions(exec *lanes.Executor) int { return min(exec.Len(), maxPartitions) }
 
-// Partition is the partition of the keys of a bundle, 0 for unbranched rows. All keys of a bundle have the same, and a key has the same in
-// every node, so the rows of a branch cannot overtake each other.
+// Partition returns the partition of a bundle's keys, or 0 if it is unbranched. A key has the same
+// partition in every operator, so the rows of a branch cannot overtake each other.
 func Partition(exec *lanes.Executor, groups []batch.Group) int {
 	if groups == nil {
 		return 0

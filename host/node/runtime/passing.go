@@ -16,17 +16,18 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// Passing is a batch in work on a workbench.
+// Passing is a batch that is being filtered and routed.
 type Passing struct {
 	In *batch.Batch
-	// Rows passed the predicates so far; nil stands for all.
+	// Rows passed the predicates so far; nil means all.
 	Rows []uint32
 	Now  vtime.Logical
-	// Filtered counts the rows that predicates left out; those that failed are not among them.
+	// Filtered counts the rows that predicates dropped; those that failed are not among them.
 	Filtered int
 }
 
-// CopyOut makes a batch of the rows that passed; it is nil, and has ended, if there are none.
+// CopyOut returns a batch of the rows that passed. If there are none, it settles the batch and returns
+// nil.
 func (p *Passing) CopyOut(w *Workbench) *batch.Batch {
 	if p.Rows != nil {
 		p.In, p.Rows = p.In.Select(p.Rows, w.Alloc()), nil
@@ -39,7 +40,8 @@ func (p *Passing) left() int { return (&batch.Piece{Record: p.In.Record, Rows: p
 // Begin lets programs read the batch.
 func (p *Passing) Begin(w *Workbench) { w.Begin(p.In.Record, p.In.Groups, p.Now) }
 
-// Choose applies a predicate, if there is one, and says whether a row is left; if not, the batch has ended.
+// Choose applies a predicate, if there is one, and reports whether a row is left; if not, the batch
+// has ended.
 func (p *Passing) Choose(w *Workbench, where *expr.Program, operation string, report func(*batch.Batch, []Failure)) bool {
 	if where == nil {
 		return true
@@ -89,7 +91,7 @@ func (b *Base) Sift(l *lanes.Lane, input int, in *batch.Batch, policy func(route
 	return p, ok
 }
 
-// Construct makes the record of a route in w.Out, after Begin, and says whether it keeps a row.
+// Construct makes the record of a route in w.Out, after Begin, and reports whether it keeps a row.
 func (p *Passing) Construct(l *lanes.Lane, w *Workbench, plan *construct.Plan, route *Route, faults *Faults) bool {
 	plan.Run(&w.Env, &w.Out)
 	if len(w.Out.Failures) > 0 && p.Rows != nil {
@@ -107,7 +109,8 @@ func (p *Passing) Construct(l *lanes.Lane, w *Workbench, plan *construct.Plan, r
 	return w.Out.Kept > 0
 }
 
-// Piece gives some rows (nil: all) of what Construct made, without branches, and a lineage of their own. The caller owns both.
+// Piece returns some rows (nil: all) of what Construct made, without branches, and a lineage of their
+// own. The caller owns both.
 func (p *Passing) Piece(w *Workbench, route *Route, rows []uint32) (batch.Piece, lineage.Lineage) {
 	lin := p.In.Lineage
 	lin.Share(1)
@@ -118,14 +121,16 @@ func (p *Passing) Piece(w *Workbench, route *Route, rows []uint32) (batch.Piece,
 	return batch.Piece{Record: record, Rows: rows, Low: p.In.Low, High: p.In.High}, lin
 }
 
-// Dense says that the rows which passed a filter are most of their record. Routes are then run over all of it, which is cheaper than to copy
-// them out now and again at the flush. A route that fails for any row is run again over a copy: a row that did not pass must not fail.
+// Dense reports whether most rows of a record passed a filter. Routes then run over the whole record,
+// which is cheaper than copying the rows now and again at the flush. A route that fails for any row is
+// rerun over a copy, because a filtered row must not fail.
 func Dense(record arrow.RecordBatch, passed []uint32) bool {
 	all, some := batch.Piece{Record: record}, batch.Piece{Record: record, Rows: passed}
 	return 4*some.Len() >= 3*all.Len() && 4*some.Bytes() >= 3*all.Bytes()
 }
 
-// Kept lists the rows that the present route keeps among those that passed. In both lists nil stands for all rows.
+// Kept lists the rows that the current route keeps among those that passed. In both lists nil means
+// all rows.
 func (w *Workbench) Kept(passed []uint32) []uint32 {
 	if w.Out.All {
 		return passed
@@ -133,7 +138,8 @@ func (w *Workbench) Kept(passed []uint32) []uint32 {
 	return w.Among(passed, w.Out.Keep)
 }
 
-// Filtered counts the rows that the present route neither keeps nor fails among those that passed. With failures, passed is nil: see Dense.
+// Filtered counts the rows that the current route neither keeps nor fails among those that passed.
+// With failures, passed is nil: see Dense.
 func (w *Workbench) Filtered(passed []uint32) int {
 	switch {
 	case w.Out.All:
@@ -148,7 +154,7 @@ func (w *Workbench) Filtered(passed []uint32) int {
 	return n
 }
 
-// Among lists the rows of a selection among those that passed. In both lists nil stands for all rows.
+// Among lists the rows of a selection among those that passed. In both lists nil means all rows.
 func (w *Workbench) Among(passed []uint32, mask []byte) []uint32 {
 	if passed == nil {
 		rows, _ := RowsOf(mask, w.Env.Rows)

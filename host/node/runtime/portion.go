@@ -14,19 +14,20 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// portionBytes is about the most text that a node makes of several rows before it looks whether its consumers keep up.
+// portionBytes is roughly the most text that an operator produces before it checks for backpressure.
 const portionBytes = 16 << 20
 
 // Budgeted is an allocator that knows when the node's rows take more memory than they should.
 type Budgeted interface{ Tight() bool }
 
-// Tight says that buffers must pass their rows on at once.
+// Tight reports whether buffers must pass their rows on at once.
 func Tight(alloc memory.Allocator) bool {
 	b, ok := alloc.(Budgeted)
 	return ok && b.Tight()
 }
 
-// PortionEnd says how far the rows [from, to) of a record may be worked at once by programs of the given growth (expr.Growth): at least one row.
+// PortionEnd returns the end of the rows in [from, to) that programs of the given growth may process
+// at once. The portion has at least one row.
 func PortionEnd(record arrow.RecordBatch, from, to int, growth float64) int {
 	if growth == 0 || to-from < 2 {
 		return to
@@ -47,8 +48,9 @@ func PortionEnd(record arrow.RecordBatch, from, to int, growth float64) int {
 	return max(to, from+1)
 }
 
-// portion takes the next rows off the oldest arrival, if what is left of it is too much for one turn. The arrival stays queued, and so
-// counted in its relay and reported alive, until its last portion is due; then a has no batch. Without arrivals the branch is unqueued.
+// portion returns the next rows of the oldest arrival if the rest is too large to process at once. The
+// arrival stays queued, and so counts toward CAPACITY, until its last portion; a.batch is nil then.
+// Without arrivals it marks the branch as not queued.
 func (b *Branch) portion() (a arrival, more bool) {
 	n := b.node
 	n.mu.Lock()
@@ -84,7 +86,7 @@ func (b *Branch) nextPortion() (a arrival, more bool) {
 	return a, more
 }
 
-// rowsOf gives the rows [from, to) as a batch of their own beside whole.
+// rowsOf returns the rows [from, to) as a separate batch. The caller still owns whole.
 func rowsOf(whole *batch.Batch, from, to int) *batch.Batch {
 	rows := make([]uint32, to-from)
 	for i := range rows {
@@ -94,7 +96,8 @@ func rowsOf(whole *batch.Batch, from, to int) *batch.Batch {
 		whole.Lineage.Cutter().Cut(uint32(from), uint32(to)), whole.Low[from:to], whole.High[from:to])
 }
 
-// Growth estimates the text that the expressions of a node make, in the unit of expr.Growth, if it emits about as many rows as it gets.
+// Growth estimates the text that the expressions of a node make, in the unit of expr.Growth, if it
+// emits about as many rows as it gets.
 func Growth(n *model.Node) (sum float64) {
 	for _, in := range n.Inputs {
 		sum = max(sum, in.Where.Growth().Work)
@@ -106,7 +109,8 @@ func Growth(n *model.Node) (sum float64) {
 	return sum + n.Filter.Growth().Work
 }
 
-// RouteGrowth is the work of a record and of the plans that may read it: its key, its error record.
+// RouteGrowth returns the growth of a route's record plus that of the plans that read it, such as its
+// key.
 func RouteGrowth(record *construct.Plan, readers ...*construct.Plan) float64 {
 	g := record.Growth()
 	for _, p := range readers {

@@ -9,9 +9,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// Upstream is a node's place at a relay it reads; host/relay/owner.Subscription is one.
+// Upstream is an operator's subscription to a relay. owner.Subscription implements it.
 type Upstream interface {
-	// Started tells that work on the batch of the sequence number has begun.
+	// Started reports that processing of a batch has begun.
 	Started(seq uint64)
 	// Resume asks for the refused batch again.
 	Resume()
@@ -19,16 +19,19 @@ type Upstream interface {
 	Leave(reason error)
 }
 
-// Target is a relay that a route writes to; host/relay/owner.Owner is one.
+// Target is where a route publishes. owner.Producer implements it.
 type Target interface {
-	// Publish moves the batch into the relay, or returns false; then the publication waits and its Admitted is called later.
+	// Publish moves the batch into the relay, or returns false; then the publication waits and its
+	// Admitted is called later.
 	Publish(p *batch.Publication) bool
 }
 
 // Clock is the execution clock handle of a domain's generation.
 type Clock interface {
-	// Snapshot reads domain time. An error means that the clock is missing, stopped or stale; it is never replaced by wall time.
+	// Snapshot reads domain time. An error means that the clock is missing, stopped or stale; it is
+	// never replaced by wall time.
 	Snapshot() (vtime.Snapshot, error)
-	// Until is the physical time until domain time reaches the target, at least 1 ns if it lies ahead, 0 or less if it was reached.
+	// Until is the physical time until domain time reaches the target, at least 1 ns if it lies ahead,
+	// 0 or less if it was reached.
 	Until(target vtime.Logical) (time.Duration, error)
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 )
 
-// Route is one way out of a node, shared by all its branches; it does not change while the node runs.
+// Route is one output of an operator, shared by all its branches. It changes only while all lanes are
+// stopped.
 type Route struct {
 	// Relay names the target.
 	Relay  ident.Ref
@@ -21,15 +22,16 @@ type Route struct {
 	Flush  Flush
 	Clock  Clock
 	Alloc  memory.Allocator
-	// Track makes the lineage of a flushed ingest batch from the deliveries of its rows; nil in nodes that consume relays.
+	// Track makes the lineage of a flushed ingest batch from the deliveries of its rows; nil in nodes
+	// that consume relays.
 	Track func(deliveries []uint64) lineage.Lineage
 
 	Sent Traffic
-	// Filtered counts the rows that the WHERE of the route left out.
+	// Filtered counts the rows that the WHERE of the route dropped.
 	Filtered atomic.Uint64
 }
 
-// CountFiltered adds what the construction in w.Out left out of the rows that passed (nil: all).
+// CountFiltered adds what the construction in w.Out dropped of the rows that passed (nil: all).
 func (r *Route) CountFiltered(w *Workbench, passed []uint32) {
 	if n := w.Filtered(passed); n > 0 {
 		r.Filtered.Add(uint64(n))

@@ -5,9 +5,11 @@ package runtime
 import "github.com/nervix-go/nervix/host/kernel/batch"
 
 const (
-	// maxColumnBytes is where a route buffer flushes whatever its MAX BATCH SIZE says: the offsets of a text column count 2 GiB at most.
+	// maxColumnBytes is where a route buffer flushes whatever its MAX BATCH SIZE says: the offsets of
+	// a text column count 2 GiB at most.
 	maxColumnBytes = 1 << 30
-	// A buffer with several branches flushes at these bounds, however small the share of each is; they bound the work of one task of a lane.
+	// A buffer with several branches flushes at these bounds, however small the share of each is; they
+	// bound the work of one task of a lane.
 	bundleBytes = 4 << 20
 	bundleRows  = 1 << 15
 	// bundleKeyBytes bounds what the keys of a bundle come to as columns, for a program that reads `branch.f`.
@@ -16,8 +18,9 @@ const (
 	sketchSums = 4096
 )
 
-// scale says when a route buffer is full. MAX BATCH SIZE is each branch's own: a sketch finds one that has reached it, early if branches share
-// a sum. Nothing is weighed by branch before the whole buffer has that size.
+// scale decides when a route buffer is full. MAX BATCH SIZE applies to each branch. A sketch finds a
+// branch that has reached it, early if branches collide. Nothing is measured per branch until the
+// whole buffer has that size.
 type scale struct {
 	bytes    int64
 	keyBytes int64

@@ -13,8 +13,8 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// sorter makes the bundles of a flush of a route that builds keys: one a partition, its rows grouped by branch, branches in the order of their first rows.
-// Rows are sorted only here; further on they are selected and joined.
+// sorter builds the bundles of a route that computes keys: one per partition, with rows grouped by
+// branch and branches ordered by their first row. Operators downstream only select and join rows.
 type sorter struct {
 	keys      *batch.Keys
 	laneCount int
@@ -32,7 +32,8 @@ type share struct {
 	from, rows uint32
 }
 
-// NewKeyedOutlet makes the empty buffer of a route that builds keys, which takes rows by AddKeyed or AddRekeyed.
+// NewKeyedOutlet returns the empty buffer of a route that builds keys, which takes rows by AddKeyed or
+// AddRekeyed.
 func NewKeyedOutlet(route *Route, form *batch.KeyForm, exec *lanes.Executor, lane *lanes.Lane, holder Holder, alive *Alive) *Outlet {
 	o := NewOutlet(route, lane, holder, alive)
 	o.sorter = &sorter{keys: batch.NewKeys(form), laneCount: exec.Len()}
@@ -40,7 +41,8 @@ func NewKeyedOutlet(route *Route, form *batch.KeyForm, exec *lanes.Executor, lan
 	return o
 }
 
-// AddKeyed is AddDeliveries for rows of any branches. keys are the key fields by row of the piece's record; they are only read.
+// AddKeyed is AddDeliveries for rows of any branches. keys are the key fields by row of the piece's
+// record; they are only read.
 func (o *Outlet) AddKeyed(l *lanes.Lane, p batch.Piece, keys []arrow.Array, deliveries []uint64, now vtime.Logical) {
 	if p.Len() > 0 {
 		o.sorter.numbers = o.sorter.keys.Number(o.sorter.numbers, keys, p.Rows)
@@ -48,7 +50,8 @@ func (o *Outlet) AddKeyed(l *lanes.Lane, p batch.Piece, keys []arrow.Array, deli
 	o.AddDeliveries(l, p, deliveries, now)
 }
 
-// AddRekeyed is AddKeyed for rows that have a lineage already. Their places in the buffer are sorted in place of deliveries.
+// AddRekeyed is AddKeyed for rows that have a lineage already. Their places in the buffer are sorted
+// in place of deliveries.
 func (o *Outlet) AddRekeyed(l *lanes.Lane, p batch.Piece, keys []arrow.Array, lin lineage.Lineage, now vtime.Logical) {
 	if p.Len() > 0 {
 		o.sorter.numbers = o.sorter.keys.Number(o.sorter.numbers, keys, p.Rows)
@@ -83,7 +86,7 @@ func (o *Outlet) publishSorted() {
 	}
 }
 
-// layOut gives each branch its stretch of the sorted rows.
+// layOut returns each branch its stretch of the sorted rows.
 func (s *sorter) layOut() (shares [maxPartitions]share) {
 	round := s.keys.Round()
 	for i := range round {

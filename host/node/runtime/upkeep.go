@@ -18,14 +18,14 @@ func (n *Node) Alive(l *lanes.Lane) *Alive { return &n.alive[l.Index()] }
 func (n *Node) Touch(monoNS int64) {
 	n.warnings.Expire(monoNS)
 	n.mu.Lock()
-	for _, d := range n.dealers {
+	for _, d := range n.dispatchers {
 		d.touchLocked(monoNS)
 	}
 	n.mu.Unlock()
 	n.onBusyLanes(func(a *Alive, _ *lanes.Lane) { a.Touch(monoNS) })
 }
 
-// ForceFlush publishes what routes hold without waiting for size or deadline (nspl 10.5).
+// ForceFlush publishes what routes hold without waiting for size or deadline.
 func (n *Node) ForceFlush() {
 	n.onBusyLanes(func(a *Alive, l *lanes.Lane) { a.Each(func(o *Outlet) { o.Flush(l) }) })
 }
@@ -39,8 +39,8 @@ func (n *Node) onBusyLanes(visit func(*Alive, *lanes.Lane)) {
 	}
 }
 
-// Busy says whether the node holds rows: a batch waits or is worked, or an outlet holds rows. Counts are raised before the work moves on, so a
-// false answer is never too early.
+// Busy reports whether a batch is queued or in progress, or an outlet holds rows. Each stage counts
+// rows before the previous one stops counting them, so Busy never returns false too early.
 func (n *Node) Busy() bool {
 	n.mu.Lock()
 	working := n.mu.working
@@ -63,7 +63,7 @@ func (n *Node) Branches() int {
 	return n.mu.branches.Len()
 }
 
-// Scan forgets branches whose TTL is over and that hold nothing. A branch that still holds rows stays until the next scan.
+// Scan evicts the idle branches whose TTL has expired. Others stay until a later scan.
 func (n *Node) Scan() {
 	if n.now == nil {
 		return
@@ -99,7 +99,7 @@ func (n *Node) Scan() {
 	}
 }
 
-// leave ends a branch that gave way, unless it came back or is at work; then the next scan tries again.
+// leave evicts a displaced branch unless its key has returned. A busy one is left for the next scan.
 func (n *Node) leave(l *lanes.Lane, b *Branch) {
 	if !n.handler.Quiet(b) {
 		return
@@ -121,7 +121,7 @@ func (n *Node) evicted(l *lanes.Lane, b *Branch) {
 	}
 }
 
-// Close refuses further offers; what was taken before is worked on.
+// Close leaves the relays. Batches that were already taken are still processed.
 func (n *Node) Close(reason error) {
 	n.mu.Lock()
 	n.mu.closed = true
@@ -133,7 +133,7 @@ func (n *Node) Close(reason error) {
 	}
 }
 
-// Abandon fails everything the node still holds: its drain ran out of time, or its domain stops at once. The node must be closed.
+// Abandon fails all rows that the operator still holds. Close must have been called.
 func (n *Node) Abandon(reason error) {
 	defer n.warnings.Expire(math.MaxInt64)
 	n.mu.Lock()
@@ -143,7 +143,7 @@ func (n *Node) Abandon(reason error) {
 	for _, b := range n.shares {
 		drop(b)
 	}
-	for _, d := range n.dealers {
+	for _, d := range n.dispatchers {
 		dropped = append(dropped, d.abandonLocked()...)
 	}
 	n.mu.branches.All(func(e *branch.Entry[*Branch]) { drop(e.Value) })
@@ -154,6 +154,6 @@ func (n *Node) Abandon(reason error) {
 	for _, a := range dropped {
 		a.batch.Fail(reason)
 	}
-	// Last, and on every lane: a batch that is being worked now may still reach an outlet.
+	// This comes last and covers every lane, because a batch in progress may still reach an outlet.
 	n.PostAll(func(l *lanes.Lane) { n.Alive(l).Each(func(o *Outlet) { o.Drop(l, reason, nil) }) })
 }

@@ -16,11 +16,12 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// Workbench is the working memory of the programs on one lane. Every node on the lane uses it, one unit of work after the other, so
+// Workbench is the scratch memory of the programs on one lane. All operators on the lane share it, so
 // it costs nothing per branch.
 type Workbench struct {
 	Env expr.Env
-	// Out is the outcome of the present route, Key that of its branch key, Record that of an error record.
+	// Out is the outcome of the current route, Key that of its branch key, Record that of an error
+	// record.
 	Out, Key, Record construct.Outcome
 	branch           branchFields
 	mask             []byte
@@ -32,7 +33,7 @@ type Workbench struct {
 // Benches are the workbenches of all lanes.
 type Benches []*Workbench
 
-// NewBenches makes one workbench a lane. random fills slices with random bytes.
+// NewBenches returns one workbench a lane. random fills slices with random bytes.
 func NewBenches(exec *lanes.Executor, alloc memory.Allocator, random func([]byte)) Benches {
 	b := make(Benches, exec.Len())
 	for i := range b {
@@ -41,23 +42,25 @@ func NewBenches(exec *lanes.Executor, alloc memory.Allocator, random func([]byte
 	return b
 }
 
-// At gives the workbench of a lane.
+// At returns the workbench of a lane.
 func (b Benches) At(l *lanes.Lane) *Workbench { return b[l.Index()] }
 
-// Begin sets up a unit of work over the columns of an input record; groups are the branches of its rows, or nil.
+// Begin sets up a unit of work over the columns of an input record; groups are the branches of its
+// rows, or nil.
 func (w *Workbench) Begin(input arrow.RecordBatch, groups []batch.Group, now vtime.Logical) {
 	w.Env = expr.Env{Rows: int(input.NumRows()), Now: now, Random: w.random, Alloc: w.alloc, Scratch: w.scratch}
 	w.Env.Columns[expr.RecordInput] = input.Columns()
 	w.Env.Branch = w.branch.over(groups)
 }
 
-// BeginRows sets up a unit of work over rows that the node made itself, so that there is no input record. key may be nil.
+// BeginRows sets up a unit of work over rows that the node made itself, so that there is no input
+// record. key may be nil.
 func (w *Workbench) BeginRows(rows int, key *batch.Key, now vtime.Logical) {
 	w.Env = expr.Env{Rows: rows, Now: now, Random: w.random, Alloc: w.alloc, Scratch: w.scratch}
 	w.Env.Branch = w.branch.of(key)
 }
 
-// End lets go of the columns.
+// End releases the columns.
 func (w *Workbench) End() {
 	w.Out.Release()
 	w.Key.Release()
@@ -75,7 +78,7 @@ func (w *Workbench) Mask(p *expr.Program) ([]byte, *expr.Failures) {
 	return mask, failed
 }
 
-// RowsOf lists the rows of a selection of n rows; nil stands for all of them.
+// RowsOf lists the rows of a selection of n rows; nil means all of them.
 func RowsOf(mask []byte, n int) (rows []uint32, all bool) {
 	count := 0
 	for _, b := range mask {
@@ -93,7 +96,8 @@ func RowsOf(mask []byte, n int) (rows []uint32, all bool) {
 	return rows, false
 }
 
-// Keys builds the key columns of w.Out in w.Key. Of the kept rows (nil: all) it returns those that have a key, and the failures of the others.
+// Keys builds the key columns of w.Out in w.Key. Of the kept rows (nil: all) it returns those that
+// have a key, and the failures of the others.
 func (w *Workbench) Keys(key *construct.Plan, rows []uint32) ([]uint32, []Failure) {
 	w.Env.Columns[expr.RecordOutput] = w.Out.Columns
 	key.Run(&w.Env, &w.Key)

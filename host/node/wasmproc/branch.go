@@ -11,11 +11,11 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/runtime"
-	"github.com/nervix-go/nervix/host/node/wasmproc/held"
+	"github.com/nervix-go/nervix/host/node/wasmproc/inputs"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// state is one concrete branch: the driver of its machine. It belongs to its lane.
+// state is one branch. It drives the branch's machine, and only its lane may access it.
 type state struct {
 	p             *Processor
 	b             *runtime.Branch
@@ -27,16 +27,16 @@ type state struct {
 	m        machine
 	turn     turn
 	instance instance
-	books    held.Books
+	pending  inputs.Pending
 	storage  storage
 	trouble  trouble
 
 	senders []*sender
 	faults  []*runtime.Faults
-	figures figures
+	metrics metrics
 }
 
-// trouble is what reports and negative acknowledgements tell.
+// trouble holds the causes that error reports and negative acknowledgements cite.
 type trouble struct {
 	failure  *protocol.Failure // the newest; it stays until an instance works again
 	revision uint64            // of the saved state that failure is about
@@ -45,7 +45,8 @@ type trouble struct {
 	verdict  protocol.Stage    // of the refusal that a reset was asked for; empty when the guest asked
 }
 
-// Fingerprint names a branch in diagnostics: all 32 bytes of the digest that batch.Key.Fingerprint shows half of (W-247).
+// Fingerprint names a branch in diagnostics: all 32 bytes of the digest that batch.Key.Fingerprint
+// shows half of.
 func Fingerprint(key *batch.Key) string {
 	if key == nil {
 		return ""
@@ -58,7 +59,7 @@ func errEvicted(ref ident.Ref) error {
 	return fault.New(fault.WasmEvicted, "wasmproc.Evicted", ref, "the branch ended for its TTL or instance limit while its guest held the input", nil)
 }
 
-// advance steps the machine and carries out what it decides, until something is on its way or the work is over.
+// advance steps the machine and performs its effects until one is asynchronous or the work is done.
 func (s *state) advance(l *lanes.Lane, e event) {
 	for more := true; more; {
 		e, more = s.perform(l, s.m.step(e))
@@ -69,7 +70,8 @@ func (s *state) advance(l *lanes.Lane, e event) {
 	}
 }
 
-// perform carries out effects in their order. If the last of them has an outcome already, it is the next event.
+// perform executes effects in order. If the last one completes at once, it returns the resulting
+// event.
 func (s *state) perform(l *lanes.Lane, do effects) (next event, more bool) {
 	if do&doReport != 0 {
 		s.report()
@@ -82,11 +84,11 @@ func (s *state) perform(l *lanes.Lane, do effects) (next event, more bool) {
 	}
 	if do&doCommit != 0 {
 		s.storage.slot.Commit()
-		put(&s.figures.committed, s.figures.latest.Load())
-		s.figures.stage.Store(uint32(StageReplicaConfirmed))
+		put(&s.metrics.committed, s.metrics.latest.Load())
+		s.metrics.stage.Store(uint32(StageReplicaConfirmed))
 	}
 	if do&doRelease != 0 {
-		s.books.Release(s.ignored)
+		s.pending.Release(s.ignored)
 	}
 	if do&doAbort != 0 {
 		s.abort(l)
@@ -117,17 +119,18 @@ func (s *state) perform(l *lanes.Lane, do effects) (next event, more bool) {
 	}
 }
 
-// report tells of what failed.
+// report reports the current failure.
 func (s *state) report() {
 	if s.trouble.unreset != nil {
 		s.p.report(s.trouble.unreset, 0)
 		s.trouble.unreset = nil
 		return
 	}
-	s.p.report(s.p.diagnostic(s.trouble.failure, s.print, s.trouble.revision), s.books.FirstRow)
+	s.p.report(s.p.diagnostic(s.trouble.failure, s.print, s.trouble.revision), s.pending.FirstRow)
 }
 
-// fail notes a failure for reports and negative acknowledgements. revision is that of the saved state concerned, or 0.
+// fail notes a failure for reports and negative acknowledgements. revision is that of the saved state
+// concerned, or 0.
 func (s *state) fail(f *protocol.Failure, revision uint64) {
 	s.trouble.failure, s.trouble.revision = f, revision
 }
@@ -148,12 +151,13 @@ func (s *state) why() error {
 func (s *state) list() { s.p.kit(s.lane).list(s) }
 
 func (s *state) unlist() {
-	if !s.books.Undecided() {
+	if !s.pending.Undecided() {
 		s.p.kit(s.lane).unlist(s)
 	}
 }
 
-// end ends the branch: what it holds fails with reason. While a guest call runs it ends when the call returns.
+// end ends the branch: what it holds fails with reason. While a guest call runs it ends when the call
+// returns.
 func (s *state) end(l *lanes.Lane, reason error) {
 	if s.closed || s.trouble.reason != nil {
 		return
@@ -165,11 +169,11 @@ func (s *state) end(l *lanes.Lane, reason error) {
 	}
 }
 
-// close lets go of everything; the machine has ended.
+// close releases the resources of a branch whose machine has ended.
 func (s *state) close(l *lanes.Lane) {
 	s.closed = true
 	s.stopped()
-	s.books.FailQueue(s.trouble.reason)
+	s.pending.FailQueue(s.trouble.reason)
 	for _, x := range s.senders {
 		if x != nil {
 			x.drop(s.trouble.reason)
@@ -178,7 +182,7 @@ func (s *state) close(l *lanes.Lane) {
 	s.unlist()
 	s.storage.slot.Close()
 	if s.turn.blocked == 0 {
-		s.letGo(l)
+		s.unhold(l)
 	}
 	p := s.p
 	for high := p.handles.Load(); s.instance.handle-1 > high && !p.handles.CompareAndSwap(high, s.instance.handle-1); high = p.handles.Load() {
@@ -191,10 +195,10 @@ func (s *state) close(l *lanes.Lane) {
 // classCallback counts rows that ON GLOBAL ERROR IGNORE accepted though the guest did not decide over them.
 const classCallback = "callback"
 
-// settle decides over inputs without the guest.
+// settle acknowledges or fails inputs that the guest has not decided.
 func (s *state) settle(do effects) {
 	if do&(doNackWork|doAcceptWork) != 0 {
-		if in := s.books.Withdraw(); in != nil && do&doNackWork != 0 {
+		if in := s.pending.Withdraw(); in != nil && do&doNackWork != 0 {
 			s.p.rows.nacked.Add(uint64(in.Fail(s.why())))
 		} else if in != nil {
 			s.ignored(in.Open())
@@ -204,21 +208,22 @@ func (s *state) settle(do effects) {
 	if do&(doNackAll|doHoldAll) == 0 {
 		return
 	}
-	var spares held.Inputs
+	var spares inputs.Retained
 	if do&doSpare != 0 {
-		spares = s.books.Inputs.Spares(s.books.Current, s.p.spareRoom())
+		spares = s.pending.Retained.Spares(s.pending.Current, s.p.spareRoom())
 	}
 	if do&doNackAll != 0 {
-		s.p.rows.nacked.Add(uint64(s.books.FailAll(s.why(), spares)))
+		s.p.rows.nacked.Add(uint64(s.pending.FailAll(s.why(), spares)))
 	} else {
-		s.books.IgnoreAll(spares)
+		s.pending.IgnoreAll(spares)
 	}
 }
 
-// spareRoom is the bytes of spares that a branch keeps over a further failure: a guest that has forgotten them never names them.
+// spareRoom limits the bytes of spares that survive another failure. A guest that has forgotten them
+// never releases them.
 func (p *Processor) spareRoom() int64 {
 	if runtime.Tight(p.config.Alloc) {
 		return 0
 	}
-	return int64(p.terms.Load().memory)
+	return int64(p.installed.Load().memory)
 }

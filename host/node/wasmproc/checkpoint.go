@@ -7,17 +7,19 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// storage is a branch's way to its checkpoints.
+// storage is a branch's access to its checkpoints.
 type storage struct {
-	slot     Slot
-	lifetime lifetime // of slot
-	saved    Saved    // loaded, for the instance to come
-	dump     []byte   // what the guest saved in the work at hand
+	slot     operator.Slot
+	lifetime lifetime            // of slot
+	saved    operator.Checkpoint // loaded, for the instance to come
+	dump     []byte              // what the guest saved in the work in progress
 
-	// What is on its way. epoch counts loads and resets, givenUp checkpoints that nobody waits for any more: what belongs to an earlier one says nothing.
+	// The operation in flight. epoch counts loads and resets, and givenUp counts abandoned
+	// checkpoints, so that late completions are ignored.
 	epoch, givenUp uint64
 	stored         func(error)
 	deadline       lanes.Timer
@@ -28,7 +30,7 @@ func (s *state) load() (next event, more bool) {
 	s.follow()
 	s.storage.epoch++
 	mine := s.storage.epoch
-	saved, pending, err := s.storage.slot.Load(func(saved Saved, err error) {
+	saved, pending, err := s.storage.slot.Load(func(saved operator.Checkpoint, err error) {
 		s.lane.Post(lanes.Func(func(l *lanes.Lane) {
 			if s.storage.epoch != mine || s.m.phase != loading {
 				return
@@ -49,20 +51,20 @@ func (s *state) load() (next event, more bool) {
 // admitRestore creates the instance after an asynchronous read, or queues the branch. The admission
 // before the read bounds nothing, because any number of branches pass it while no guest is running.
 func (s *state) admitRestore(l *lanes.Lane) {
-	if s.turn.standing == regular {
-		s.turn.standing = restoring
+	if s.turn.queueClass == regular {
+		s.turn.queueClass = restoring
 	}
-	if s.turn.restore = !s.p.ready(s.turn.standing); s.turn.restore {
+	if s.turn.restore = !s.p.ready(s.turn.queueClass); s.turn.restore {
 		s.p.enqueue(l, s)
 		return
 	}
 	s.advance(l, event{kind: evLoaded, now: l.Now()})
 }
 
-func (s *state) loaded(l *lanes.Lane, saved Saved, err error) event {
+func (s *state) loaded(l *lanes.Lane, saved operator.Checkpoint, err error) event {
 	e := event{kind: evLoaded, now: l.Now()}
 	if err != nil {
-		s.fail(failureOf(err, protocol.StageStateRestore), s.figures.committed.Load())
+		s.fail(failureOf(err, protocol.StageStateRestore), s.metrics.committed.Load())
 		if s.trouble.failure.Stage == protocol.StagePersistence { // the store would refuse the checkpoint
 			s.p.unsaved.persistence.Add(1)
 		}
@@ -70,18 +72,18 @@ func (s *state) loaded(l *lanes.Lane, saved Saved, err error) event {
 		return e
 	}
 	s.storage.saved = saved
-	put(&s.figures.committed, saved.Revision)
-	if saved.Revision > 0 && Stage(s.figures.stage.Load()) == StageEmpty {
-		put(&s.figures.latest, saved.Revision)
-		s.figures.stage.Store(uint32(StageLocallyDurable)) // restored, not taken here (gaps 1.7.18)
+	put(&s.metrics.committed, saved.Revision)
+	if saved.Revision > 0 && Stage(s.metrics.stage.Load()) == StageEmpty {
+		put(&s.metrics.latest, saved.Revision)
+		s.metrics.stage.Store(uint32(StageLocallyDurable)) // restored, not taken here
 	}
 	return e
 }
 
-// persist hands over what the guest saved and waits until it is durable, no longer than the deadline (W-201).
+// persist hands over what the guest saved and waits until it is durable, no longer than the deadline.
 func (s *state) persist(l *lanes.Lane) (next event, more bool) {
-	put(&s.figures.latest, s.storage.slot.Capture(s.storage.dump))
-	put(&s.figures.replicas, uint64(s.storage.slot.Replicas()))
+	put(&s.metrics.latest, s.storage.slot.Capture(s.storage.dump))
+	put(&s.metrics.replicas, uint64(s.storage.slot.Replicas()))
 	if s.storage.stored == nil {
 		s.expect()
 	}
@@ -89,7 +91,7 @@ func (s *state) persist(l *lanes.Lane) (next event, more bool) {
 	if !pending {
 		return s.persisted(err), true
 	}
-	s.figures.stage.Store(uint32(StageCaptured))
+	s.metrics.stage.Store(uint32(StageCaptured))
 	l.Arm(&s.storage.deadline, storeDeadline, lanes.Func(func(l *lanes.Lane) {
 		late := fault.New(fault.WasmCheckpoint, "wasmproc.persist", s.p.plan.Ref, fmt.Sprintf("the checkpoint was not durable within %s", storeDeadline), s.storage.slot.Unconfirmed())
 		s.advance(l, s.persisted(late))
@@ -97,7 +99,8 @@ func (s *state) persist(l *lanes.Lane) (next event, more bool) {
 	return event{}, false
 }
 
-// expect makes the function that is told the end of a checkpoint. It is made anew after a checkpoint was given up, so that what comes late says nothing.
+// expect creates the completion callback for checkpoints. A new one is created after an abandoned
+// checkpoint, whose completion must be ignored.
 func (s *state) expect() {
 	mine := s.storage.givenUp
 	s.storage.stored = func(err error) {
@@ -112,11 +115,11 @@ func (s *state) expect() {
 
 func (s *state) persisted(err error) event {
 	if err != nil {
-		s.fail(s.p.notDurable(err), s.figures.latest.Load())
-		s.figures.stage.Store(uint32(StageFailed))
+		s.fail(s.p.notDurable(err), s.metrics.latest.Load())
+		s.metrics.stage.Store(uint32(StageFailed))
 		return event{kind: evStored, outcome: faulty}
 	}
-	return event{kind: evStored, memory: s.figures.memory.Load(), bound: s.books.Ledger.Live() > 0 || len(s.instance.timeouts.heap) > 0}
+	return event{kind: evStored, memory: s.metrics.memory.Load(), bound: s.pending.Ledger.Live() > 0 || len(s.instance.timeouts.heap) > 0}
 }
 
 // notDurable counts a checkpoint that failed after its capture, and gives the failure its stage.
@@ -131,7 +134,7 @@ func (p *Processor) notDurable(err error) *protocol.Failure {
 	return failureOf(err, stage)
 }
 
-// abort gives the checkpoint up.
+// abort abandons the checkpoint in flight.
 func (s *state) abort(l *lanes.Lane) {
 	l.Disarm(&s.storage.deadline)
 	s.storage.givenUp++
@@ -156,7 +159,8 @@ func (s *state) reset() (next event, more bool) {
 	return s.wasReset(err), true
 }
 
-// wasReset takes up the end of a reset. The failure of a guest's own has no stage; the report names processor, domain and branch.
+// wasReset handles the outcome of a reset. If the guest requested it, a failure has no stage, and the
+// report names the processor, domain and branch.
 func (s *state) wasReset(err error) event {
 	if err == nil {
 		return event{kind: evReset}

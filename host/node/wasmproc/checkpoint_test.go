@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -142,7 +143,7 @@ func TestSuccessWaitsForTheCheckpoint(t *testing.T) {
 	})
 }
 
-// What a callback decided in one of the four ways waits for its checkpoint (W-188).
+// What a callback decided in one of the four ways waits for its checkpoint.
 func TestHeldSuccess(t *testing.T) {
 	for name, c := range map[string]struct {
 		policy string
@@ -289,7 +290,7 @@ func TestCheckpointFailures(t *testing.T) {
 	}
 }
 
-// A checkpoint that was captured and failed leaves its mark until another succeeds; its late end says nothing (W-201, W-218).
+// A checkpoint that was captured and failed leaves its mark until another succeeds; its late end says nothing.
 func TestCheckpointDeadline(t *testing.T) {
 	// req: W-201 half: the whole way; the replicas' part comes with them
 	// req: W-218
@@ -463,8 +464,8 @@ func TestLoadFailures(t *testing.T) {
 func TestMemoryStore(t *testing.T) {
 	// req: W-131 half: a place of another generation; those come with resets
 	m := wasmproc.NewMemory()
-	p := wasmproc.StateKey{Domain: "farm", Processor: "watch", Created: 3, Branch: "aa", Generation: 1}
-	take := func(p wasmproc.StateKey, text string, commit bool) uint64 {
+	p := operator.StateKey{Domain: "farm", Processor: "watch", Created: 3, Branch: "aa", Generation: 1}
+	take := func(p operator.StateKey, text string, commit bool) uint64 {
 		s := m.Open(p)
 		defer s.Close()
 		if _, pending, err := s.Load(nil); pending || err != nil || s.Begin() != nil {
@@ -481,7 +482,7 @@ func TestMemoryStore(t *testing.T) {
 		}
 		return revision
 	}
-	want := func(p wasmproc.StateKey, text string, revision uint64) {
+	want := func(p operator.StateKey, text string, revision uint64) {
 		t.Helper()
 		s := m.Open(p)
 		defer s.Close()
@@ -497,11 +498,11 @@ func TestMemoryStore(t *testing.T) {
 		t.Fatal(r)
 	}
 	want(p, "one", 1)
-	if r := take(p, "three", true); r != 3 { // a revision is never used again (gaps 1.7.2)
+	if r := take(p, "three", true); r != 3 { // a revision is never used again
 		t.Fatal(r)
 	}
 	want(p, "three", 3)
-	for _, other := range []wasmproc.StateKey{{Domain: "farm", Processor: "watch", Created: 4, Branch: "aa", Generation: 1}, {Domain: "farm", Processor: "watch", Created: 3, Branch: "aa", Generation: 2},
+	for _, other := range []operator.StateKey{{Domain: "farm", Processor: "watch", Created: 4, Branch: "aa", Generation: 1}, {Domain: "farm", Processor: "watch", Created: 3, Branch: "aa", Generation: 2},
 		{Domain: "farm", Processor: "watch", Created: 3, Generation: 1}, {Domain: "barn", Processor: "watch", Created: 3, Branch: "aa", Generation: 1}} {
 		want(other, "", 0)
 		take(other, fmt.Sprint(other), true)
@@ -510,7 +511,7 @@ func TestMemoryStore(t *testing.T) {
 	if m.Len() != 5 {
 		t.Fatal(m.Len())
 	}
-	m.Forget(func(p wasmproc.StateKey) bool { return p.Domain == "farm" })
+	m.Forget(func(p operator.StateKey) bool { return p.Domain == "farm" })
 	if m.Len() != 1 {
 		t.Fatal(m.Len())
 	}

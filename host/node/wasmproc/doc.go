@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package wasmproc runs WASM processors: each concrete branch has one guest instance, whose callbacks are worked one after the other
-// (docs/internals/adr/0006-guest-calls.md). The guest engine, the store of checkpoints and the coordinator of resets are ports; that of the
-// engine stands in wasm/protocol.
+// Package wasmproc runs WASM processors. Each branch has one guest instance, whose callbacks run one
+// at a time. The guest engine (package protocol), the checkpoint store and the reset coordinator are
+// interfaces.
 //
-// The way of one callback (W-186): run, read all output, validate it as a whole, dispatch rows and hold back the success of what was decided,
-// save, persist, commit, release, next. machine.go decides what follows what and what a failure means; it is pure. So are the books of
-// the inputs, held.Books. The rest carries out what the machine decides: turn.go when a branch works, instance.go and guestcall.go what its guest
-// does, checkpoint.go what is saved.
+// A callback takes these steps: run the guest, read all its output, validate that as a whole, publish
+// the rows, save the guest's state, persist and commit it, and only then acknowledge the inputs that
+// the guest decided. So an acknowledged row is always reflected in durable state.
 //
-// A guest call may take seconds, so it runs in a blocking section of its lane (lanes.Lane.Enter): nothing of the lane is touched inside, and the lane
-// goes on with other branches meanwhile. A branch that waits for a checkpoint, for a place in a relay or for its guest stands still;
-// its lane does not.
+// The pure state machine in machine.go orders the steps and decides what each failure means. Package
+// inputs tracks the unacknowledged rows, and package outputs assembles the emitted ones. turn.go
+// schedules a branch, instance.go and guestcall.go run its guest, and checkpoint.go stores its state.
 //
-// Module, limits, policies and state lifetimes change while the processor runs: a Pause holds the branches still, Follow tells what was committed, and
-// Resume replaces the instances that it concerns. The node, its cursors at the relays and its counters stay.
+// A guest call may take seconds, so it runs in a section (lanes.Lane.Enter), during which it must not
+// touch the lane. A branch that waits for its guest, a checkpoint or room in a relay never blocks its
+// lane.
+//
+// The module, limits, policies and state generations can change while the processor runs: a Pause
+// stops the branches, Follow installs the committed revision, and Resume replaces the affected
+// instances. Subscriptions and counters are kept.
 package wasmproc

@@ -16,14 +16,15 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/runtime"
-	"github.com/nervix-go/nervix/host/node/wasmproc/held"
+	"github.com/nervix-go/nervix/host/node/wasmproc/inputs"
+	"github.com/nervix-go/nervix/host/node/wasmproc/outputs"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// opWASM is error.operation of a guest's message errors (W-093).
+// opWASM is error.operation of a guest's message errors.
 const opWASM = "wasm"
 
-// sift gives the rows that pass source WHERE and FILTER; nil if there are none.
+// sift returns the rows that pass source WHERE and FILTER; nil if there are none.
 func (s *state) sift(l *lanes.Lane, input int, in *batch.Batch) *batch.Batch {
 	if in.Rows() == 0 {
 		in.Settle()
@@ -43,8 +44,8 @@ func (s *state) sift(l *lanes.Lane, input int, in *batch.Batch) *batch.Batch {
 	return nil
 }
 
-// dispatch sends the rows of the callback's output, carries out nacks and message errors, and takes the inputs it decided out of the guest's hands.
-// Their success waits for the checkpoint (W-188).
+// dispatch publishes the callback's rows, applies its negative acknowledgements and message errors,
+// and marks the inputs that it decided. Those are acknowledged after the checkpoint.
 func (s *state) dispatch(l *lanes.Lane) {
 	kit := s.p.kit(l)
 	out := &kit.out
@@ -59,7 +60,7 @@ func (s *state) dispatch(l *lanes.Lane) {
 			s.decide(l, w, &g.Outputs[k])
 		}
 	}
-	s.books.Decide()
+	s.pending.Decide()
 	out.release()
 }
 
@@ -70,14 +71,14 @@ func (s *state) emit(l *lanes.Lane, w *runtime.Workbench, g *protocol.Group, out
 		return
 	}
 	r := &s.p.plan.Routes[out.Route]
-	from := s.books.Inputs.Provenance(sel, &out.Acks, s.books.Ledger, s.turn.now)
+	from := outputs.ProvenanceOf(s.pending.Retained, sel, &out.Acks, s.pending.Ledger, s.turn.now)
 	kit := s.p.kit(l)
-	kit.columns = s.books.Inputs.Columns(kit.columns, g, out, sel, w.Alloc())
+	kit.columns = outputs.Columns(s.pending.Retained, kit.columns, g, out, sel, w.Alloc())
 	w.BeginRows(n, s.b.Key, s.turn.now)
 	defer w.End()
 	r.Construct.RunOver(&w.Env, kit.columns, &w.Out)
 	s.p.Routes[out.Route].CountFiltered(w, nil)
-	held.Release(kit.columns)
+	outputs.Release(kit.columns)
 	clear(kit.columns)
 	if len(w.Out.Failures) > 0 {
 		s.failRows(l, w, out, &from)
@@ -106,7 +107,7 @@ func (s *state) sender(route int) *sender {
 }
 
 // failRows applies the route's policy to rows that its SET, WHERE or schema failed for.
-func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound, from *held.Provenance) {
+func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound, from *outputs.Provenance) {
 	r := &s.p.plan.Routes[out.Route]
 	failures := runtime.FromConstruct(nil, w.Out.Failures)
 	src := runtime.Source{Groups: batch.OneGroup(s.b.Key, len(failures)), Now: s.turn.now}
@@ -119,13 +120,14 @@ func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Boun
 	if r.Policy.Relay != nil {
 		plan := r.Construct
 		src.Input = s.sources(&out.Acks, a.rows, w)
-		defer held.Release(src.Input)
+		defer outputs.Release(src.Input)
 		src.Partial = func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) }
 	}
 	s.tell(l, w, out.Route, failures, src, a)
 }
 
-// sources are the input records that the source tokens of output rows select, one row each; all null for a row without one (W-089).
+// sources are the input records that the source tokens of output rows select, one row each; all null
+// for a row without one.
 func (s *state) sources(acks *protocol.Sidecar, rows []uint32, w *runtime.Workbench) []arrow.Array {
 	schema := s.p.plan.InputSchema
 	columns := make([]arrow.Array, schema.Len())
@@ -134,19 +136,19 @@ func (s *state) sources(acks *protocol.Sidecar, rows []uint32, w *runtime.Workbe
 		for i, row := range rows {
 			picks[i] = expr.Pick{}
 			if entry := acks.Row(int(row)); entry.HasSource {
-				place, _ := s.books.Ledger.Locate(entry.Source)
-				picks[i] = expr.Pick{Array: s.books.Inputs.Find(place.Batch).Record.Column(c), Row: int(place.Row)}
+				place, _ := s.pending.Ledger.Locate(entry.Source)
+				picks[i] = expr.Pick{Array: s.pending.Retained.Find(place.Batch).Record.Column(c), Row: int(place.Row)}
 			}
 		}
 		var err error
-		if columns[c], err = expr.Gather(w.Alloc(), schema.Field(c).Type, picks); err != nil { // too much text for one column: the rows are told without it
+		if columns[c], err = expr.Gather(w.Alloc(), schema.Field(c).Type, picks); err != nil { // too much text for one column, so the error records omit it
 			columns[c] = expr.Nulls(w.Alloc(), schema.Field(c).Type, len(rows))
 		}
 	}
 	return columns
 }
 
-// tell hands failures to the route's policy and lets error records go at once.
+// tell applies the route's policy to failures and flushes the error records.
 func (s *state) tell(l *lanes.Lane, w *runtime.Workbench, route int, failures []runtime.Failure, src runtime.Source, a runtime.Answers) {
 	f := s.policy(l, route)
 	f.Report(l, w, failures, src, a)
@@ -184,7 +186,8 @@ func (a outputAnswers) Move(l *lanes.Lane, outlet *runtime.Outlet, piece batch.P
 	outlet.Add(l, piece, a.lin.Select(rows), now)
 }
 
-// decide carries out the decisions of one routed output. Rows it dropped need nothing: they succeed with their batch.
+// decide applies the decisions of one routed output. Rows it dropped need nothing: they succeed with
+// their batch.
 func (s *state) decide(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound) {
 	acks := &out.Acks
 	for i := range acks.Acked() {
@@ -194,7 +197,7 @@ func (s *state) decide(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound)
 		tokens, text := acks.NackedSet(i)
 		s.p.rows.nacked.Add(uint64(tokens.Len()))
 		reason := fault.New(fault.WasmNacked, "wasmproc.decide", s.p.plan.Ref, "the guest refused the input: "+reasonOf(text), nil)
-		s.byBatch(tokens, func(in *held.Input, rows []uint32) {
+		s.byBatch(tokens, func(in *inputs.Batch, rows []uint32) {
 			in.Refused += len(rows)
 			in.Lin.FailRows(rows, reason)
 		})
@@ -204,15 +207,15 @@ func (s *state) decide(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound)
 	}
 }
 
-// messageErrors hands what the guest calls faulty to the route's policy, batch by batch.
+// messageErrors applies the route's policy to the rows that the guest reported as errors.
 func (s *state) messageErrors(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound) {
-	failed := make(map[*held.Input][]runtime.Failure)
-	var order []*held.Input
+	failed := make(map[*inputs.Batch][]runtime.Failure)
+	var order []*inputs.Batch
 	for i := range out.Acks.Failed() {
 		tokens, text := out.Acks.FailedSet(i)
 		s.p.rows.failed.Add(uint64(tokens.Len()))
 		reason := reasonOf(text)
-		s.byBatch(tokens, func(in *held.Input, rows []uint32) {
+		s.byBatch(tokens, func(in *inputs.Batch, rows []uint32) {
 			if failed[in] == nil {
 				order = append(order, in)
 			}
@@ -232,10 +235,10 @@ func (s *state) messageErrors(l *lanes.Lane, w *runtime.Workbench, out *protocol
 }
 
 // byBatch calls visit for each batch that has some of the tokens, with their rows in order.
-func (s *state) byBatch(tokens protocol.Tokens, visit func(in *held.Input, rows []uint32)) {
+func (s *state) byBatch(tokens protocol.Tokens, visit func(in *inputs.Batch, rows []uint32)) {
 	places := make([]protocol.Place, tokens.Len())
 	for i := range places {
-		places[i], _ = s.books.Ledger.Locate(tokens.At(i))
+		places[i], _ = s.pending.Ledger.Locate(tokens.At(i))
 	}
 	slices.SortFunc(places, func(a, b protocol.Place) int {
 		if a.Batch != b.Batch {
@@ -249,7 +252,7 @@ func (s *state) byBatch(tokens protocol.Tokens, visit func(in *held.Input, rows 
 		for ; i < len(places) && places[i].Batch == first; i++ {
 			rows = append(rows, places[i].Row)
 		}
-		visit(s.books.Inputs.Find(first), rows)
+		visit(s.pending.Retained.Find(first), rows)
 	}
 }
 

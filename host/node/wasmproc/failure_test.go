@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -161,7 +162,7 @@ func TestInstancesThatCannotBeMade(t *testing.T) {
 	})
 }
 
-// Text on the error channel fails an operation that answered 0; what was emitted goes nowhere (W-097).
+// Text on the error channel fails an operation that answered 0; what was emitted goes nowhere.
 func TestGlobalErrorBesideSuccess(t *testing.T) {
 	// req: W-096 half: after the batch call; the other places are the engine's
 	// req: W-097
@@ -291,11 +292,11 @@ func TestTheExportThatFailedIsNamed(t *testing.T) {
 
 // resets is a coordinator that a test answers.
 type resets struct {
-	places []wasmproc.StateKey
+	places []operator.StateKey
 	done   func(error)
 }
 
-func (r *resets) Request(p wasmproc.StateKey, _ protocol.Stage, done func(error)) (bool, error) {
+func (r *resets) Request(p operator.StateKey, _ protocol.Stage, done func(error)) (bool, error) {
 	r.places, r.done = append(r.places, p), done
 	return true, nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/memlog"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
@@ -154,9 +154,9 @@ func TestASchemaThatReturnsRevivesNoState(t *testing.T) {
 }
 
 // unsweptStore keeps superseded checkpoints, as a store does whose sweep has not come to them yet.
-type unsweptStore struct{ wasmproc.Checkpoints }
+type unsweptStore struct{ operator.Checkpoints }
 
-func (unsweptStore) Forget(func(wasmproc.StateKey) bool) {}
+func (unsweptStore) Forget(func(operator.StateKey) bool) {}
 
 func TestDropAndCreateIsOneChange(t *testing.T) {
 	// req: G-078

@@ -17,9 +17,9 @@ import (
 	"github.com/nervix-go/nervix/host/checkpoints"
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/inspect"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/state"
 )
 
@@ -89,16 +89,16 @@ func (f *diskFarm) boot(fs *vfs.MemFS) {
 }
 
 type trappedStore struct {
-	wasmproc.Checkpoints
+	operator.Checkpoints
 	f *diskFarm
 }
 
-func (s trappedStore) Open(p wasmproc.StateKey) wasmproc.Slot {
+func (s trappedStore) Open(p operator.StateKey) operator.Slot {
 	return trappedSlot{s.Checkpoints.Open(p), s.f}
 }
 
 type trappedSlot struct {
-	wasmproc.Slot
+	operator.Slot
 	f *diskFarm
 }
 

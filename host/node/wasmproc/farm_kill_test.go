@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/memlog"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -42,28 +42,28 @@ func (l mortalLog) Propose(ctx context.Context, entry []byte) (registry.Result, 
 
 // mortalStore writes and frees nothing after a kill.
 type mortalStore struct {
-	wasmproc.Checkpoints
+	operator.Checkpoints
 	f *farm
 }
 
-func (s mortalStore) Open(p wasmproc.StateKey) wasmproc.Slot {
+func (s mortalStore) Open(p operator.StateKey) operator.Slot {
 	return mortalSlot{s.Checkpoints.Open(p), s.f}
 }
 
-func (s mortalStore) Delete(p wasmproc.StateKey) {
+func (s mortalStore) Delete(p operator.StateKey) {
 	if !s.f.step() {
 		s.Checkpoints.Delete(p)
 	}
 }
 
-func (s mortalStore) Forget(superseded func(wasmproc.StateKey) bool) {
+func (s mortalStore) Forget(superseded func(operator.StateKey) bool) {
 	if !s.f.step() {
 		s.Checkpoints.Forget(superseded)
 	}
 }
 
 type mortalSlot struct {
-	wasmproc.Slot
+	operator.Slot
 	f *farm
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -64,7 +65,7 @@ type farm struct {
 	log     *memlog.Log
 	memory  *wasmproc.Memory
 	store   *testStore
-	durable wasmproc.Checkpoints // in place of store
+	durable operator.Checkpoints // in place of store
 	disk    *state.Store
 	fakes   *fakes
 	source  *nodetest.Source
@@ -180,7 +181,7 @@ func (f *farm) open() {
 		Node:   1, Sources: f.source, Sinks: f.sink, Store: f.disk, Log: logger, Lanes: 2,
 	}
 	config.Kinds.WASM.Modules = f.fakes
-	config.Kinds.WASM.Checkpoints = mortalStore{cmp.Or[wasmproc.Checkpoints](f.durable, f.store), f}
+	config.Kinds.WASM.Checkpoints = mortalStore{cmp.Or[operator.Checkpoints](f.durable, f.store), f}
 	if f.join != nil {
 		f.join(&config)
 	}

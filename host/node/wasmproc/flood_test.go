@@ -15,6 +15,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 )
 
 // Rows of several branches go through guests that pass, drop, repeat, join, buffer, refuse and fail them, trap, emit rubbish and cannot save; checkpoints fail
@@ -225,16 +226,16 @@ func (f *flood) decide(g *guest, in *given, rows []string) {
 
 // floodStore fails and delays checkpoints.
 type floodStore struct {
-	wasmproc.Checkpoints
+	operator.Checkpoints
 	f *flood
 }
 
-func (s *floodStore) Open(p wasmproc.StateKey) wasmproc.Slot {
+func (s *floodStore) Open(p operator.StateKey) operator.Slot {
 	return &floodSlot{Slot: s.Checkpoints.Open(p), f: s.f, r: rand.New(rand.NewPCG(s.f.seed, uint64(p.Branch[0])))}
 }
 
 type floodSlot struct {
-	wasmproc.Slot
+	operator.Slot
 	f     *flood
 	r     *rand.Rand
 	guest int

@@ -11,10 +11,12 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// firstAtOnce is how many first checkpoints are written side by side, so that they share synchronisations.
+// firstAtOnce is the number of first checkpoints that are written concurrently, so that they share
+// fsyncs.
 const firstAtOnce = 1024
 
 // firstCheckpoint is what a fresh guest saved.
@@ -23,8 +25,8 @@ type firstCheckpoint struct {
 	state  []byte
 }
 
-// Reset stops the selected branches, and for each initialises a fresh guest and takes its state (W-145). Nothing durable changes. It counts the
-// branches: the one that is named, or those that are live.
+// Reset stops the selected branches and captures the state of a freshly initialized guest for each.
+// Nothing durable changes. It returns the number of branches.
 func (x *Pause) Reset(ctx context.Context, scope Scope) (branches int, err error) {
 	p := x.p
 	key, err := p.selected(scope)
@@ -63,7 +65,7 @@ func (x *Pause) Branch() string { return x.branch }
 func (p *Processor) selected(scope Scope) (*batch.Key, error) {
 	if at := scope.Asked; at != nil {
 		s := p.live.find(at.Branch)
-		if s == nil || p.StateKey(at.Branch) != *at || scope.Rejected && !p.terms.Load().resetRejected {
+		if s == nil || p.StateKey(at.Branch) != *at || scope.Rejected && !p.installed.Load().resetRejected {
 			return nil, fault.New(fault.WasmReset, "wasmproc.Reset", p.plan.Ref, "the lifetime that asked has ended, or the policy has changed", nil)
 		}
 		return s.b.Key, nil
@@ -79,7 +81,7 @@ func (p *Processor) selected(scope Scope) (*batch.Key, error) {
 	return scope.Key, err
 }
 
-// freshState is what a guest saves that was initialised and nothing else (W-038).
+// freshState is what a guest saves that was initialized and nothing else.
 func (p *Processor) freshState(key *batch.Key) ([]byte, error) {
 	message, err := p.initMessage(key)
 	if err != nil {
@@ -89,7 +91,7 @@ func (p *Processor) freshState(key *batch.Key) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	guest, _, _, err := instantiate(p.module.Load(), p.limits(1), snapshot.Now, message, Saved{})
+	guest, _, _, err := instantiate(p.module.Load(), p.limits(1), snapshot.Now, message, operator.Checkpoint{})
 	if err != nil {
 		return nil, p.diagnostic(failureOf(err, protocol.StageInstantiation), Fingerprint(key), 0)
 	}
@@ -102,7 +104,8 @@ func (p *Processor) freshState(key *batch.Key) ([]byte, error) {
 	return answer.Output, nil
 }
 
-// Persist writes the first checkpoints, after Follow has told their generation (W-148). A failure is reported; another call goes on from there.
+// Persist writes the first checkpoints after Follow has installed their generation. After an error,
+// another call continues with the remaining ones.
 func (x *Pause) Persist(ctx context.Context) error {
 	for len(x.first) > 0 {
 		part := x.first[:min(len(x.first), firstAtOnce)]
@@ -128,7 +131,8 @@ func (x *Pause) Persist(ctx context.Context) error {
 	return nil
 }
 
-// Confirmed is the newest generation that a reset of one branch began and whose first checkpoint is complete; 0 for none.
+// Confirmed is the newest generation that a reset of one branch began and whose first checkpoint is
+// complete; 0 for none.
 func (p *Processor) Confirmed() uint64 { return p.confirmed.Load() }
 
 // write takes one first checkpoint through the steps of every other.
@@ -146,7 +150,7 @@ func (p *Processor) write(ctx context.Context, first firstCheckpoint) error {
 		}
 		return err
 	}
-	_, pending, err := slot.Load(func(_ Saved, err error) { answers <- err })
+	_, pending, err := slot.Load(func(_ operator.Checkpoint, err error) { answers <- err })
 	if err := await(pending, err); err != nil {
 		return err
 	}

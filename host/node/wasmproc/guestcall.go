@@ -11,12 +11,12 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
-	"github.com/nervix-go/nervix/host/node/wasmproc/held"
+	"github.com/nervix-go/nervix/host/node/wasmproc/inputs"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// The functions of this file enter a section for each operation of a guest. Between Enter and Leave they use what they took into variables before,
-// and nothing of the branch or the lane.
+// The functions in this file enter a section for each guest operation. Between Enter and Leave they
+// may use only local variables, and nothing of the branch or the lane.
 
 // back ends a section. The end of a long call makes room for another.
 func (s *state) back(section lanes.Section) {
@@ -25,13 +25,13 @@ func (s *state) back(section lanes.Section) {
 	}
 }
 
-// outside runs guest code in a section, and has the lane again afterwards, also in a panic.
+// outside runs guest code in a section. It regains the lane even if the code panics.
 func (s *state) outside(l *lanes.Lane, call func()) {
 	defer s.back(l.Enter(s.gate()))
 	call()
 }
 
-// run makes the callback of the work at hand and validates what it brought.
+// run invokes the callback for the current work and validates its output.
 func (s *state) run(l *lanes.Lane) event {
 	c := callback{work: s.m.work, guest: s.instance.guest, now: s.turn.now}
 	kit := s.p.kit(l)
@@ -60,7 +60,7 @@ func (s *state) run(l *lanes.Lane) event {
 	return e
 }
 
-// callback is one guest callback and what it brought.
+// callback is one guest callback and its result.
 type callback struct {
 	work     work
 	guest    protocol.Guest
@@ -98,7 +98,7 @@ func (c *callback) run() {
 	}
 }
 
-// emitted is the output with the place it goes back to.
+// emitted is the output and the pool to which it returns.
 func emitted(a *protocol.Answer) *memory.Buffer {
 	if a.Alloc == nil {
 		return memory.NewBufferBytes(a.Output)
@@ -106,12 +106,12 @@ func emitted(a *protocol.Answer) *memory.Buffer {
 	return memory.NewBufferWithAllocator(a.Output, a.Alloc)
 }
 
-// returned takes up the answer of a callback.
+// returned handles the result of a callback.
 func (s *state) returned(l *lanes.Lane, kit *laneKit, c *callback) event {
 	e := event{kind: evReturned, emitted: len(c.messages) > 0, reset: c.answer.Reset, capture: s.turn.pause != nil && s.turn.pause.capture}
-	s.figures.callbacks.Add(1)
-	put(&s.figures.fuel, c.answer.FuelUsed)
-	put(&s.figures.memory, c.answer.Memory)
+	s.metrics.callbacks.Add(1)
+	put(&s.metrics.fuel, c.answer.FuelUsed)
+	put(&s.metrics.memory, c.answer.Memory)
 	s.instance.handle = max(s.instance.handle, c.answer.NextHandle)
 	err := c.failure
 	if err == nil {
@@ -120,19 +120,19 @@ func (s *state) returned(l *lanes.Lane, kit *laneKit, c *callback) event {
 	if err != nil {
 		f := failureOf(err, protocol.StageBatch)
 		if c.work == workInput {
-			f = sized(f, s.books.Current, c.encoder)
+			f = sized(f, s.pending.Current, c.encoder)
 		}
 		s.fail(f, 0)
 		kept := rejected
 		if e.emitted {
 			kept = invalid
 		}
-		e.outcome, e.detached = outcomeOf(f, kept), s.books.Inputs.Detached()
+		e.outcome, e.detached = outcomeOf(f, kept), s.pending.Retained.Detached()
 	} else if e.emitted && !e.reset {
 		if f := s.validate(kit, c.messages); f != nil {
 			s.fail(f, 0)
 			e.outcome = invalid
-			if fault.CodeOf(f.Cause) == fault.WasmToken && s.books.Ledger.Stale() {
+			if fault.CodeOf(f.Cause) == fault.WasmToken && s.pending.Ledger.Stale() {
 				e.outcome = stale
 			}
 		}
@@ -153,8 +153,8 @@ func (s *state) asked(c *callback) error {
 	return &protocol.Failure{Stage: stage, Export: stage.Export(), Gone: true, Cause: err}
 }
 
-// sized tells the size of the input where a guest had no room for it (A08).
-func sized(f *protocol.Failure, in *held.Input, message protocol.Message) *protocol.Failure {
+// sized adds the size of the input to the failure of a guest that had no room for it.
+func sized(f *protocol.Failure, in *inputs.Batch, message protocol.Message) *protocol.Failure {
 	switch fault.CodeOf(f.Cause) {
 	case fault.WasmMemory, fault.WasmRange, fault.WasmBuffer:
 		with := *f
@@ -165,7 +165,7 @@ func sized(f *protocol.Failure, in *held.Input, message protocol.Message) *proto
 	}
 }
 
-// outcomeOf judges a failure; kept is what it means if the instance lives on.
+// outcomeOf classifies a failure. kept is the outcome if the instance survives.
 func outcomeOf(f *protocol.Failure, kept outcome) outcome {
 	switch code := fault.CodeOf(f.Cause); {
 	case code == fault.WasmStopped:
@@ -185,8 +185,8 @@ func (s *state) save(l *lanes.Lane) event {
 	if err := s.beginCheckpoint(); err != nil {
 		s.fail(failureOf(err, protocol.StageAuthority), 0)
 		s.p.unsaved.authority.Add(1)
-		put(&s.figures.latest, 0)
-		s.figures.stage.Store(uint32(StageFailed))
+		put(&s.metrics.latest, 0)
+		s.metrics.stage.Store(uint32(StageFailed))
 		e.outcome = faulty
 		return e
 	}
@@ -197,13 +197,13 @@ func (s *state) save(l *lanes.Lane) event {
 		guest.Begin(protocol.OpSave, now)
 		answer, err = guest.Dump()
 	})
-	put(&s.figures.memory, answer.Memory)
+	put(&s.metrics.memory, answer.Memory)
 	if err != nil {
 		f := failureOf(err, protocol.StageSnapshot)
 		s.fail(f, 0)
 		s.p.unsaved.snapshot.Add(1)
-		put(&s.figures.latest, 0)
-		s.figures.stage.Store(uint32(StageFailed))
+		put(&s.metrics.latest, 0)
+		s.metrics.stage.Store(uint32(StageFailed))
 		e.outcome = outcomeOf(f, rejected)
 		return e
 	}
@@ -211,23 +211,23 @@ func (s *state) save(l *lanes.Lane) event {
 	return e
 }
 
-// give makes the next part of the input a message: as many rows as fit a guest buffer get tokens, the others wait. Without a message it gives nil,
-// and failure says why.
+// give encodes as many rows of the input as fit a guest buffer and issues their tokens. The other rows
+// stay queued. If it cannot build a message, it returns nil and the failure.
 func (s *state) give(kit *laneKit) *protocol.InputEncoder {
 	encoder := kit.encoder()
-	first, ceiling := s.books.Ledger.Next(), s.p.terms.Load().memory
+	first, ceiling := s.pending.Ledger.Next(), s.p.installed.Load().memory
 	for {
-		err := encoder.Prepare(s.books.Fresh.Record, first)
-		size, rows := encoder.Size(), s.books.Fresh.Rows()
+		err := encoder.Prepare(s.pending.Fresh.Record, first)
+		size, rows := encoder.Size(), s.pending.Fresh.Rows()
 		if err == nil && size > messageLimit(ceiling) && (rows > 1 || uint64(size) > ceiling) {
 			err = fault.New(fault.WasmBuffer, "wasmproc.give", ident.Ref{}, fmt.Sprintf("guest buffer size %d exceeds configured limit %d, which is MAX MEMORY", size, ceiling), nil)
 		}
 		switch {
 		case err == nil:
-			s.books.Issue()
+			s.pending.Issue()
 			return encoder
 		case fault.CodeOf(err) == fault.WasmBuffer && rows > 1:
-			s.books.Halve()
+			s.pending.Halve()
 		default:
 			kit.putEncoder(encoder)
 			if fault.CodeOf(err) == fault.WasmBuffer {

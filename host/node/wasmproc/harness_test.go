@@ -17,6 +17,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/node/nodetest"
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -211,7 +212,7 @@ func through(g *guest, in *given) int32 {
 
 // testStore is the store in memory, with checkpoints that a test holds back or fails.
 type testStore struct {
-	wasmproc.Checkpoints
+	operator.Checkpoints
 	mu     sync.Mutex
 	hold   bool
 	held   []func(error)
@@ -226,7 +227,7 @@ type testStore struct {
 
 func newTestStore() *testStore { return &testStore{Checkpoints: wasmproc.NewMemory()} }
 
-func (s *testStore) Open(p wasmproc.StateKey) wasmproc.Slot {
+func (s *testStore) Open(p operator.StateKey) operator.Slot {
 	return &testSlot{Slot: s.Checkpoints.Open(p), s: s}
 }
 
@@ -258,20 +259,20 @@ func (s *testStore) let(err error) {
 }
 
 type testSlot struct {
-	wasmproc.Slot
+	operator.Slot
 	s *testStore
 }
 
-func (x *testSlot) Load(done func(wasmproc.Saved, error)) (wasmproc.Saved, bool, error) {
+func (x *testSlot) Load(done func(operator.Checkpoint, error)) (operator.Checkpoint, bool, error) {
 	x.s.mu.Lock()
 	defer x.s.mu.Unlock()
 	saved, _, err := x.Slot.Load(nil)
 	if x.s.load != nil {
-		saved, err = wasmproc.Saved{}, x.s.load
+		saved, err = operator.Checkpoint{}, x.s.load
 	}
 	if x.s.slow {
 		x.s.loads = append(x.s.loads, func() { done(saved, err) })
-		return wasmproc.Saved{}, true, nil
+		return operator.Checkpoint{}, true, nil
 	}
 	return saved, false, err
 }

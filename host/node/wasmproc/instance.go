@@ -6,10 +6,11 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// instance is the guest of a branch and what ends with it. Only handle passes on to a successor.
+// instance is a branch's guest and the state that ends with it. A successor inherits only handle.
 type instance struct {
 	guest    protocol.Guest // nil without one
 	handle   int64          // of the next timeout
@@ -17,25 +18,25 @@ type instance struct {
 	dirty    bool // the guest got input since its last flush
 }
 
-// create makes an instance, initialises it and restores it.
+// create makes an instance, initializes it and restores it.
 func (s *state) create(l *lanes.Lane) event {
 	guest, memory, out := s.spawn(l, s.storage.saved)
-	if s.turn.standing == restoring {
-		s.turn.standing = regular
+	if s.turn.queueClass == restoring {
+		s.turn.queueClass = regular
 	}
 	s.trouble.verdict = s.recoverable(out)
 	if out != fine {
 		return event{kind: evCreated, outcome: out, reset: s.trouble.verdict != "", now: l.Now()}
 	}
 	s.instance.guest = guest
-	s.books.OpenLedger()
+	s.pending.OpenLedger()
 	s.p.instances.Add(1)
 	return event{kind: evCreated, memory: memory}
 }
 
-// spawn makes an instance that is restored from saved and arms what it asked for. memory is what it begins with, in bytes. out says why there is
-// none, and the failure is noted.
-func (s *state) spawn(l *lanes.Lane, saved Saved) (guest protocol.Guest, memory uint64, out outcome) {
+// spawn creates an instance, restores it from saved and arms its timeouts. memory is its initial size
+// in bytes. On failure it records the cause and returns the outcome.
+func (s *state) spawn(l *lanes.Lane, saved operator.Checkpoint) (guest protocol.Guest, memory uint64, out outcome) {
 	p := s.p
 	message, err := p.initMessage(s.b.Key)
 	if err != nil {
@@ -58,14 +59,14 @@ func (s *state) spawn(l *lanes.Lane, saved Saved) (guest protocol.Guest, memory 
 		return nil, 0, outcomeOf(f, lost)
 	}
 	p.made.Add(1)
-	s.figures.instance.Add(1)
-	put(&s.figures.memory, answer.Memory)
+	s.metrics.instance.Add(1)
+	put(&s.metrics.memory, answer.Memory)
 	_ = s.ask(now, asked) // fewer than one operation may ask for
 	s.arm(l)
 	return guest, answer.Memory, fine
 }
 
-func instantiate(module protocol.Module, limits protocol.Limits, now vtime.Logical, init protocol.Message, saved Saved) (g protocol.Guest, a protocol.Answer, asked []protocol.Timeout, err error) {
+func instantiate(module protocol.Module, limits protocol.Limits, now vtime.Logical, init protocol.Message, saved operator.Checkpoint) (g protocol.Guest, a protocol.Answer, asked []protocol.Timeout, err error) {
 	g, err = module.Instantiate(limits, now)
 	if err != nil {
 		return nil, a, nil, err
@@ -88,7 +89,7 @@ func instantiate(module protocol.Module, limits protocol.Limits, now vtime.Logic
 
 // limits are those of an instance that is made now.
 func (p *Processor) limits(firstHandle int64) protocol.Limits {
-	t := p.terms.Load()
+	t := p.installed.Load()
 	return protocol.Limits{Fuel: t.fuel, Memory: t.memory, FirstHandle: firstHandle, Alloc: p.config.Alloc}
 }
 
@@ -119,11 +120,11 @@ func (s *state) drop(l *lanes.Lane) {
 	}
 	s.instance.guest.Close()
 	s.instance.guest = nil
-	s.books.CloseLedger()
+	s.pending.CloseLedger()
 	s.p.instances.Add(^uint64(0))
 	if s.trouble.reason == nil {
 		s.p.lost.Add(1)
 	}
-	put(&s.figures.memory, 0)
-	put(&s.figures.held, 0)
+	put(&s.metrics.memory, 0)
+	put(&s.metrics.held, 0)
 }

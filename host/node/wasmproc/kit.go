@@ -9,19 +9,19 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/lanes"
-	"github.com/nervix-go/nervix/host/node/wasmproc/held"
+	"github.com/nervix-go/nervix/host/node/wasmproc/inputs"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// laneKit is what the branches of one lane share. It belongs to whoever has the lane: nothing of it is used inside a section but what was taken out
-// before.
+// laneKit holds what the branches of one lane share. Inside a section, only what was removed from it
+// beforehand may be used.
 type laneKit struct {
 	p        *Processor
 	contract *protocol.Contract
 	out      output
 	encoders []*protocol.InputEncoder // free ones
 	messages [][]*memory.Buffer       // free ones
-	inputs   held.Pool
+	inputs   inputs.Pool
 	columns  []arrow.Array // of one output
 
 	all     []*state // every branch of the lane
@@ -40,7 +40,7 @@ func newKit(p *Processor, declared []protocol.Route) (*laneKit, error) {
 	return k, nil
 }
 
-// encoder takes an encoder out. There are more than one a lane only while guests are in long calls.
+// encoder borrows an encoder. A lane has more than one only while guests are in long calls.
 func (k *laneKit) encoder() *protocol.InputEncoder {
 	if n := len(k.encoders); n > 0 {
 		e := k.encoders[n-1]

@@ -182,7 +182,7 @@ func TestRowsFailByTheirInputs(t *testing.T) {
 	}
 }
 
-// One input goes to two routes: it succeeds when both did (W-103).
+// One input goes to two routes: it succeeds when both did.
 func TestFanOutWaitsForEveryRoute(t *testing.T) {
 	run(t, 2, watch+logs, script{batch: func(g *guest, in *given) int32 {
 		o := envelope().generated(make([]int64, len(in.tokens)))

@@ -11,8 +11,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// machine is what a branch is doing. It is pure: step takes an event and gives what has to be done, in a fixed order. Its driver (branch.go)
-// carries that out on the branch's lane and brings the next event. A branch does one piece of work at a time (W-186).
+// machine is what a branch is doing. It is pure: step takes an event and gives what has to be done, in
+// a fixed order. Its driver (branch.go) carries that out on the branch's lane and brings the next
+// event. A branch does one piece of work at a time.
 //
 //	           work                    loaded              created             fine, rejected, invalid     saved               stored
 //	absent ----------> loading ----------------> creating --------> calling ---------------------> saving -------> storing -------> idle
@@ -21,23 +22,25 @@ import (
 //	  |                                      lost, faulty, stopped      +------------------------- work ------------------------------+
 //	  +---- resetting <---- reset asked, whatever else came of the call
 //
-// From storing a branch goes to renewing first, and from there to idle, when the instance is to be recycled (recycle.go).
-// From calling a branch goes to idle at once if there is nothing to save: a flush that emitted nothing, and a message that was never
-// delivered. end leads to ended from everywhere; while a guest call runs, when it returns.
+// From storing a branch goes to renewing first, and from there to idle, when the instance is to be
+// recycled (recycle.go). From calling a branch goes to idle at once if there is nothing to save: a
+// flush that emitted nothing, and a message that was never delivered. end leads to ended from
+// everywhere; while a guest call runs, when it returns.
 type machine struct {
 	phase phase
 	work  work
 	// log is ON GLOBAL ERROR LOG; IGNORE otherwise.
 	log bool
-	// ending says that the branch was ended during a guest call.
+	// ending is set if the branch was ended during a guest call.
 	ending bool
-	// failed counts the instances in a row that could not be made, last says why, and retryAt when the next may be tried.
+	// failed counts the instances in a row that could not be made, last says why, and retryAt when the
+	// next may be tried.
 	failed  int
 	last    outcome
 	retryAt vtime.Mono
-	// forgiven says that the instance gave stale output once since it failed last.
+	// forgiven is set if the instance has produced stale output once since its last failure.
 	forgiven bool
-	// sound says that the newest callback was fine. recycling judges the memory of the instance.
+	// sound is set if the last callback succeeded. recycling tracks the instance's memory.
 	sound     bool
 	recycling recycling
 }
@@ -47,11 +50,11 @@ type phase uint8
 const (
 	absent    phase = iota // there is no instance
 	loading                // the committed checkpoint is being read
-	creating               // an instance is being made, initialised and restored: a guest call
+	creating               // an instance is being made, initialized and restored: a guest call
 	idle                   // the instance waits for work
 	calling                // a callback runs: a guest call
 	saving                 // the guest saves its state: a guest call
-	storing                // the checkpoint is on its way
+	storing                // the checkpoint is in flight
 	resetting              // a reset that the guest or its refusal asked for is with the coordinator
 	renewing               // a successor of the instance is made from the checkpoint just committed: a guest call
 	ended
@@ -61,7 +64,7 @@ func (p phase) String() string {
 	return [...]string{"absent", "loading", "creating", "idle", "calling", "saving", "storing", "resetting", "renewing", "ended"}[p]
 }
 
-// inGuest says that a guest call runs in this phase.
+// inGuest reports whether a guest call runs in this phase.
 func (p phase) inGuest() bool { return p == creating || p == calling || p == saving || p == renewing }
 
 // work is why a branch runs its guest.
@@ -76,18 +79,18 @@ const (
 
 func (w work) String() string { return [...]string{"input", "timeout", "flush", "revive"}[w] }
 
-// outcome is what a step of work came to.
+// outcome is the result of a step.
 type outcome uint8
 
 const (
 	fine     outcome = iota
 	refused          // the callback did not run: its message fits no guest buffer
-	rejected         // the guest said no and lives on; none of the callback's output was read
-	invalid          // the guest lives on; the callback's output is not valid, or was given up with a later failure
+	rejected         // the guest returned an error and survives; its output was not read
+	invalid          // the guest survives, but its output is invalid or was discarded
 	lost             // the instance is gone by its own fault: a trap, a limit, a restore that failed
-	faulty           // the host or the node's room failed, not the guest
+	faulty           // the host failed or ran out of capacity; the guest is not at fault
 	stopped          // the node stops its guests
-	stale            // the guest lives on; its output names inputs that an earlier failure took from it
+	stale            // the guest survives, but its output names inputs that already failed
 )
 
 func (o outcome) String() string {
@@ -129,27 +132,30 @@ type event struct {
 type effects uint32
 
 const (
-	// The failure at hand is reported.
+	// Report the current failure.
 	doReport effects = 1 << iota
-	// The callback's rows go to their relays, its nacks and message errors are carried out, and the success of all it decided is held back.
+	// Publish the callback's rows and apply its errors. Acknowledgements wait for doRelease.
 	doDispatch
 	// The inputs of the callback are acknowledged negatively, or succeed now.
 	doNackWork
 	doAcceptWork
-	// Every input that the branch still has is acknowledged negatively: of the callback, held back, in the guest's buffer.
+	// Every input that the branch still has is acknowledged negatively: of the callback, held back, in
+	// the guest's buffer.
 	doNackAll
 	// Every input that the branch still has succeeds with the checkpoint.
 	doHoldAll
-	// With one of these two: the guest may still name the inputs of earlier batches.
+	// With doNackAll or doHoldAll: keep the tokens of earlier batches valid.
 	doSpare
-	// The checkpoint becomes the one that the next instance restores; only then do the held inputs succeed (W-195).
+	// The checkpoint becomes the one that the next instance restores; only then do the held inputs
+	// succeed.
 	doCommit
 	doRelease
-	// The checkpoint is given up.
+	// Abandon the checkpoint.
 	doAbort
-	// The instance goes, with its buffer, its tokens and its timeouts.
+	// Discard the instance with its buffer, tokens and timeouts.
 	doDrop
-	// The work is over. What stands below begins something whose end is an event; at most one of these is set.
+	// The work is done. Each effect below starts an operation that ends in an event; at most one is
+	// set.
 	doFinish
 	doReset
 	doLoad
@@ -157,7 +163,7 @@ const (
 	doRun
 	doSave
 	doPersist
-	// A successor of the instance is restored from the checkpoint; the instance goes only when that lives.
+	// Restore a successor from the checkpoint, and discard the instance only if that succeeds.
 	doRenew
 )
 
@@ -174,20 +180,21 @@ func (e effects) String() string {
 	return strings.Join(names, " ")
 }
 
-// The backoff of instances that cannot be made (A04). The first retries are free: a failed restore is reported for each input (W-128).
+// The backoff of instances that cannot be made. The first retries are free: a failed restore is
+// reported for each input.
 const (
 	freeRetries  = 3
 	backoffFirst = 100 * time.Millisecond
 	backoffMost  = 5 * time.Second
 )
 
-// step takes an event. An event that cannot come in the present phase is a defect of the driver.
+// step handles an event. It panics if the event is impossible in the current phase.
 func (m *machine) step(e event) effects {
 	if e.kind == evEnd {
 		return m.end()
 	}
 	if m.phase == ended {
-		return 0 // what was under way when the branch ended
+		return 0 // what was in flight when the branch ended
 	}
 	if m.ending {
 		m.phase, m.ending = ended, false
@@ -231,7 +238,7 @@ func (m *machine) step(e event) effects {
 	}
 }
 
-// free says whether the branch can take work now.
+// free reports whether the branch can take work now.
 func (m *machine) free() bool { return m.phase == absent || m.phase == idle || m.phase == resetting }
 
 func (m *machine) begin(e event) effects {
@@ -258,7 +265,7 @@ func (m *machine) loaded(e event) effects {
 func (m *machine) created(e event) effects {
 	if e.outcome == lost && e.reset {
 		m.phase = resetting
-		return m.policy(doNackAll, doNackAll) | doDrop | doFinish | doReset // the input comes again, into the new lifetime
+		return m.policy(doNackAll, doNackAll) | doDrop | doFinish | doReset // the input is redelivered, into the new lifetime
 	}
 	if e.outcome != fine {
 		return m.uncreated(e)
@@ -273,7 +280,7 @@ func (m *machine) created(e event) effects {
 	return doRun
 }
 
-// uncreated is an instance that could not be made. Nothing of it stays, so there is nothing to save.
+// uncreated handles a failure to create an instance. There is no state to save.
 func (m *machine) uncreated(e event) effects {
 	m.phase, m.last = absent, e.outcome
 	m.failed++
@@ -283,8 +290,8 @@ func (m *machine) uncreated(e event) effects {
 	return m.judge(e.outcome) | doDrop | doFinish
 }
 
-// judge is what a failure without a living instance means for the inputs: ON GLOBAL ERROR decides over the callback's if the guest is to blame
-// (gaps 1.7.3), everything else of the branch fails.
+// judge returns the effects of a failure that leaves no instance. If the guest is at fault, ON GLOBAL
+// ERROR applies to the callback's inputs. All other inputs of the branch fail.
 func (m *machine) judge(o outcome) effects {
 	switch {
 	case o == stopped:
@@ -311,7 +318,7 @@ func (m *machine) returned(e event) effects {
 		return report | doNackAll | doDrop | doFinish | doReset
 	case e.outcome == fine && m.work == workFlush && !e.emitted && !e.capture:
 		m.phase = idle
-		return doFinish // it decided nothing (W-240)
+		return doFinish // it decided nothing
 	case e.outcome == fine:
 		m.phase = saving
 		return doDispatch | doSave
@@ -321,18 +328,21 @@ func (m *machine) returned(e event) effects {
 	case e.outcome == stale:
 		return m.outdated()
 	case e.outcome == rejected && e.detached:
-		// As below, but a guest that kept its entries would have its next output refused, and no nack would bring those rows back.
+		// As below, but a guest that kept its entries would have its next output refused, and no nack
+		// would bring those rows back.
 		m.phase, m.forgiven = saving, false
 		return m.policy(doNackAll, doHoldAll) | doSpare | doSave
 	default:
-		// Rejected or invalid. Nobody can tell which inputs the guest let go of before it failed, so all that it held follow the policy (W-187).
+		// Rejected or invalid. It is unknown which inputs the guest had released before it failed, so
+		// the policy applies to all that it held.
 		m.phase, m.forgiven = saving, false
 		return m.policy(doNackAll, doHoldAll) | doSave
 	}
 }
 
-// outdated is a guest that kept inputs over a failure and names them now. The inputs that came since are not to blame: they come again under both
-// policies. A guest that has emptied its buffer with this is in step again; one that always keeps a part never would be, so the second time it goes.
+// outdated handles output that names inputs from before a failure. Newer inputs are not at fault and
+// are redelivered under both policies. A guest that has now emptied its buffer is consistent again.
+// One that always retains a part never would be, so it is discarded the second time.
 func (m *machine) outdated() effects {
 	do := m.policy(doNackAll, doNackAll)
 	if m.forgiven {
@@ -351,7 +361,7 @@ func (m *machine) policy(log, ignore effects) effects {
 	return ignore
 }
 
-// failCheckpoint is reported whatever the policy says (W-204), unless the node stops its guests.
+// failCheckpoint is reported whatever the policy says, unless the node stops its guests.
 func (m *machine) failCheckpoint(o outcome) effects {
 	m.phase = absent
 	e := doNackAll | doAbort | doDrop | doFinish
@@ -361,7 +371,8 @@ func (m *machine) failCheckpoint(o outcome) effects {
 	return e
 }
 
-// retire ends the instance of a free branch and forgets its failures. moved says that its lifetime ends too, which answers a request for a reset.
+// retire ends the instance of a free branch and forgets its failures. moved says that its lifetime
+// ends too, which answers a request for a reset.
 func (m *machine) retire(moved bool) effects {
 	m.failed, m.forgiven = 0, false
 	if moved || m.phase == idle {

@@ -2,28 +2,34 @@
 
 package wasmproc
 
-import "sync"
+import (
+	"sync"
 
-// Memory is a store of checkpoints that lives as long as the process: state survives its instance, and the eviction of its branch, and nothing else.
-// Every checkpoint is complete at once. It may be used from any goroutine.
+	"github.com/nervix-go/nervix/host/operator"
+)
+
+// Memory is a store of checkpoints that lives as long as the process: state survives its instance, and
+// the eviction of its branch, and nothing else. Every checkpoint is complete at once. It may be used
+// from any goroutine.
 type Memory struct {
 	mu     sync.Mutex
-	places map[StateKey]*kept
+	places map[operator.StateKey]*kept
 }
 
-// kept is the committed state of a place. revision is the last one handed out; it stays when a checkpoint is given up.
+// kept is the committed state of a key. revision is the last one assigned, even to an abandoned
+// checkpoint.
 type kept struct {
-	saved    Saved
+	saved    operator.Checkpoint
 	revision uint64
 }
 
-var _ Checkpoints = (*Memory)(nil)
+var _ operator.Checkpoints = (*Memory)(nil)
 
-// NewMemory makes an empty store.
-func NewMemory() *Memory { return &Memory{places: make(map[StateKey]*kept)} }
+// NewMemory returns an empty store.
+func NewMemory() *Memory { return &Memory{places: make(map[operator.StateKey]*kept)} }
 
 // Open implements Checkpoints.
-func (m *Memory) Open(p StateKey) Slot { return &slot{m: m, place: p} }
+func (m *Memory) Open(p operator.StateKey) operator.Slot { return &slot{m: m, place: p} }
 
 // Len is the number of branches with a checkpoint.
 func (m *Memory) Len() int {
@@ -33,21 +39,21 @@ func (m *Memory) Len() int {
 }
 
 // Has implements Checkpoints.
-func (m *Memory) Has(p StateKey) (bool, error) {
+func (m *Memory) Has(p operator.StateKey) (bool, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.places[p] != nil && m.places[p].saved.Revision > 0, nil
 }
 
 // Delete implements Checkpoints.
-func (m *Memory) Delete(p StateKey) {
+func (m *Memory) Delete(p operator.StateKey) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.places, p)
 }
 
 // Forget implements Checkpoints.
-func (m *Memory) Forget(match func(StateKey) bool) {
+func (m *Memory) Forget(match func(operator.StateKey) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for p := range m.places {
@@ -59,17 +65,17 @@ func (m *Memory) Forget(match func(StateKey) bool) {
 
 type slot struct {
 	m     *Memory
-	place StateKey
-	kept  *kept // of the place, once there is one
-	next  Saved // captured
+	place operator.StateKey
+	kept  *kept               // of the key, once there is one
+	next  operator.Checkpoint // captured
 }
 
 // Load implements Slot.
-func (s *slot) Load(func(Saved, error)) (Saved, bool, error) {
+func (s *slot) Load(func(operator.Checkpoint, error)) (operator.Checkpoint, bool, error) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	if s.kept = s.m.places[s.place]; s.kept == nil {
-		return Saved{}, false, nil
+		return operator.Checkpoint{}, false, nil
 	}
 	return s.kept.saved, false, nil
 }
@@ -88,7 +94,7 @@ func (s *slot) Capture(state []byte) (revision uint64) {
 		}
 	}
 	s.kept.revision++
-	s.next = Saved{State: state, Revision: s.kept.revision}
+	s.next = operator.Checkpoint{State: state, Revision: s.kept.revision}
 	return s.next.Revision
 }
 
@@ -106,11 +112,11 @@ func (s *slot) Commit() {
 	s.m.mu.Lock()
 	s.kept.saved = s.next
 	s.m.mu.Unlock()
-	s.next = Saved{}
+	s.next = operator.Checkpoint{}
 }
 
 // Abort implements Slot.
-func (s *slot) Abort() { s.next = Saved{} }
+func (s *slot) Abort() { s.next = operator.Checkpoint{} }
 
 // Close implements Slot.
 func (s *slot) Close() {}

@@ -11,10 +11,10 @@ import (
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
-// maxDetails bounds the branches an observation describes one by one (gaps 1.7.18).
+// maxDetails bounds the branches an observation describes one by one.
 const maxDetails = 128
 
-// Stage is how far the newest checkpoint of a branch got (W-216).
+// Stage is how far the newest checkpoint of a branch got.
 type Stage uint32
 
 // The stages. StageFailed leaves the committed revision as it was.
@@ -30,8 +30,8 @@ func (s Stage) String() string {
 	return [...]string{"EMPTY", "CAPTURED", "LOCALLY_DURABLE", "REPLICA_CONFIRMED", "FAILED"}[s%5]
 }
 
-// figures are what a branch publishes about itself: its lane writes, anybody reads.
-type figures struct {
+// metrics describe one branch. Its lane writes them, and any goroutine may read them.
+type metrics struct {
 	generation, instance, callbacks, fuel, memory, held, committed, latest, replicas atomic.Uint64
 	stage                                                                            atomic.Uint32
 }
@@ -42,15 +42,17 @@ func put(a *atomic.Uint64, v uint64) {
 	}
 }
 
-// BranchObservation is a copy of what one branch published. It names the branch by fingerprint only (W-219).
+// BranchObservation is a copy of what one branch published. It names the branch by fingerprint only.
 type BranchObservation struct {
 	// Fingerprint is empty when unbranched.
 	Fingerprint string
-	// Generation is the lifetime of the state (W-130).
+	// Generation is the lifetime of the state.
 	Generation uint64
-	// Instance counts the instances of the branch on this node, the live one included; Callbacks those of all of them.
+	// Instance counts the instances of the branch on this node, the live one included; Callbacks those
+	// of all of them.
 	Instance, Callbacks uint64
-	// FuelUsed is what the last callback used, MemoryBytes the linear memory of the instance, 0 when there is none.
+	// FuelUsed is what the last callback used, MemoryBytes the linear memory of the instance, 0 when
+	// there is none.
 	FuelUsed, MemoryBytes uint64
 	// HeldRows are inputs that the guest has and has not decided.
 	HeldRows uint64
@@ -62,8 +64,8 @@ type BranchObservation struct {
 
 // Rows counts what became of the rows that were handed to guests.
 type Rows struct {
-	// Given are rows of inputs after WHERE and FILTER, Acked those that a guest dropped as done, Nacked those that it or a failure refused, and Failed
-	// its message errors.
+	// Given are rows of inputs after WHERE and FILTER, Acked those that a guest dropped as done,
+	// Nacked those that it or a failure refused, and Failed its message errors.
 	Given, Acked, Nacked, Failed uint64
 }
 
@@ -75,12 +77,14 @@ type Observation struct {
 	runtime.Counts
 	Rows    Rows
 	Unsaved CheckpointFailures
-	// Branches is the number of live branches, Details describes at most 128 of them, in the order of fingerprints, and Omitted is the rest.
+	// Branches is the number of live branches, Details describes at most 128 of them, in the order of
+	// fingerprints, and Omitted is the rest.
 	Branches int
 	Details  []BranchObservation
 	Omitted  int
-	// Instances is the number of live instances; Made, Lost and Recycled how many were made, discarded after a failure and replaced for their memory
-	// so far (A07); and LongCalls the guest calls that run for longer than a lane waits.
+	// Instances is the number of live instances; Made, Lost and Recycled how many were made, discarded
+	// after a failure and replaced for their memory so far; and LongCalls the guest calls that run for
+	// longer than a lane waits.
 	Instances, Made, Lost, Recycled uint64
 	LongCalls                       int
 	// Errors are the newest runtime errors, newest first, and ErrorsTotal all so far.
@@ -88,11 +92,11 @@ type Observation struct {
 	ErrorsTotal uint64
 }
 
-// Observe copies the state. It may be called from anywhere and makes no guest call (W-209).
+// Observe copies the state. It may be called from anywhere and makes no guest call.
 func (p *Processor) Observe() Observation {
 	o := Observation{Counts: p.Counts()}
-	for of := range standings {
-		o.LongCalls += p.lines[of].gate.Away()
+	for of := range queueClasses {
+		o.LongCalls += p.queues[of].gate.Away()
 	}
 	o.Rows = Rows{Given: p.rows.given.Load(), Acked: p.rows.acked.Load(), Nacked: p.rows.nacked.Load(), Failed: p.rows.failed.Load()}
 	o.Instances, o.Made, o.Lost, o.Recycled = p.instances.Load(), p.made.Load(), p.lost.Load(), p.recycled.Load()
@@ -106,32 +110,33 @@ func (p *Processor) Observe() Observation {
 	return o
 }
 
-// roll is the set of live branches. It has a lock of its own, because reading it takes a while when there are many.
-type roll struct {
+// branchSet is the set of live branches. It has a lock of its own, because reading it takes a while
+// when there are many.
+type branchSet struct {
 	mu  sync.Mutex
 	set map[string]*state // by fingerprint
 }
 
-func (r *roll) add(s *state) {
+func (r *branchSet) add(s *state) {
 	r.mu.Lock()
 	r.set[s.print] = s
 	r.mu.Unlock()
 }
 
-func (r *roll) remove(s *state) {
+func (r *branchSet) remove(s *state) {
 	r.mu.Lock()
 	delete(r.set, s.print)
 	r.mu.Unlock()
 }
 
-func (r *roll) find(fingerprint string) *state {
+func (r *branchSet) find(fingerprint string) *state {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.set[fingerprint]
 }
 
 // first are the n branches with the lowest fingerprints; total is the number of all.
-func (r *roll) first(n int) (first []*state, total int) {
+func (r *branchSet) first(n int) (first []*state, total int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range r.set {
@@ -148,7 +153,7 @@ func (r *roll) first(n int) (first []*state, total int) {
 }
 
 func (s *state) observe() BranchObservation {
-	f := &s.figures
+	f := &s.metrics
 	if now := s.p.current(s.print).generation; now != f.generation.Load() { // published, and the branch has not resumed yet
 		return BranchObservation{Fingerprint: s.print, Generation: now, Instance: f.instance.Load(), Callbacks: f.callbacks.Load()}
 	}

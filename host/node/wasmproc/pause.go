@@ -12,11 +12,12 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// gateDrain is how long a gated processor may work off what waits for its branches. The rest waits on, for the successors of its guests: a guest
-// that loops must not keep out the change that mends it.
+// gateDrain is how long a gated processor may process its queued batches. The rest wait for the new
+// instances, so that a looping guest cannot block the change that fixes it.
 const gateDrain = 2 * time.Second
 
 // Scope selects branches of a processor: all of them, or one.
@@ -25,18 +26,20 @@ type Scope struct {
 	// Key names the one; nil is the unbranched instance.
 	Key *batch.Key
 	// Asked names it instead of Key, as it was given to Resets: the branch must still be in that lifetime.
-	Asked *StateKey
-	// Rejected says that it asked by ON REJECTED STATE RESET, which must still be the policy.
+	Asked *operator.StateKey
+	// Rejected is set if it asked by ON REJECTED STATE RESET, which must still be the policy.
 	Rejected bool
 }
 
-// Pause holds branches still between two callbacks while a change is committed. Their guests are flushed and stay alive with their timeouts, so
-// a change that fails costs nothing (W-146). A processor has one Pause at a time, and each needs one Resume. It has one caller at a time, on no lane.
+// Pause stops branches between two callbacks while a change is committed. Their guests are flushed but
+// stay alive with their timeouts, so a failed change loses nothing. A processor has at most one Pause,
+// which must be resumed once. It is not safe for concurrent use and must not be used on a lane.
 type Pause struct {
 	p      *Processor
 	all    bool
 	branch string // the fingerprint, unless all
-	// capture says that the state is carried over, so that it is saved even after a flush that emits nothing (W-240).
+	// capture is set if the state is carried over, so that it is saved even after a flush that emits
+	// nothing.
 	capture bool
 	before  settings
 
@@ -47,18 +50,18 @@ type Pause struct {
 	first  []firstCheckpoint
 }
 
-// Pause waits for the processor's turn. Nothing stops before Alter or Reset.
+// Pause waits until no other Pause exists. No branch stops until Alter or Reset is called.
 func (p *Processor) Pause(ctx context.Context) (*Pause, error) {
 	select {
 	case p.turn <- struct{}{}:
-		return &Pause{p: p, before: p.terms.Load().settings, still: make(chan struct{}), keys: make([][]*batch.Key, len(p.kits))}, nil
+		return &Pause{p: p, before: p.installed.Load().settings, still: make(chan struct{}), keys: make([][]*batch.Key, len(p.kits))}, nil
 	case <-ctx.Done():
 		return nil, fault.New(fault.DomainBusy, "wasmproc.Pause", p.plan.Ref, "a reset of its state is not ready yet", nil)
 	}
 }
 
-// Alter stops all branches for a change of limits, policies or module. module is the one that the processor will have; it is acquired first, so
-// that nothing can fail once the change is committed (W-141).
+// Alter stops all branches for a change of limits, policies or module. module is the one that the
+// processor will have; it is acquired first, so that nothing can fail once the change is committed.
 func (x *Pause) Alter(ctx context.Context, module model.Module) error {
 	x.all, x.capture = true, module == x.before.module
 	if !x.capture {
@@ -105,7 +108,8 @@ func (x *Pause) arrive() {
 	}
 }
 
-// each visits the selected live branches on their lanes and waits for that. visit runs no guest and ends no branch.
+// each visits the selected live branches on their lanes and waits for that. visit runs no guest and
+// ends no branch.
 func (x *Pause) each(ctx context.Context, visit func(*lanes.Lane, *state)) error {
 	var left atomic.Int64
 	left.Store(int64(len(x.p.kits)))
@@ -125,10 +129,10 @@ func (x *Pause) each(ctx context.Context, visit func(*lanes.Lane, *state)) error
 	return wait(ctx, done)
 }
 
-// Resume lets the branches go on under what Follow told last: with the same instances if that is as before, else with successors. ctx ends with
-// the processor.
+// Resume continues the branches under the revision last passed to Follow, with new instances if that
+// changed their settings or state. ctx must end with the processor.
 func (x *Pause) Resume(ctx context.Context) {
-	p, now := x.p, x.p.terms.Load().settings
+	p, now := x.p, x.p.installed.Load().settings
 	p.mu.Lock()
 	unused := p.candidate.Swap(nil)
 	if unused != nil && now.module != x.before.module {
@@ -150,17 +154,18 @@ func (x *Pause) Resume(ctx context.Context) {
 func (s *state) join(l *lanes.Lane, x *Pause) {
 	if x != nil && (x.all || x.branch == s.print) {
 		s.turn.pause = x
-		s.b.StandAside()
+		s.b.MarkStalled()
 		s.proceed(l)
 	}
 }
 
-// pickBeforePause is what an instance still does: the rest of the batch in work, then the flush. Timeouts wait.
+// pickBeforePause selects the work that precedes a pause: the rest of the current batch, then the
+// flush. Timeouts wait.
 func (s *state) pickBeforePause() (w work, some bool) {
 	switch {
 	case s.instance.guest == nil || !s.turn.stopping:
 		return 0, false
-	case s.books.Queued():
+	case s.pending.Queued():
 		return workInput, true
 	default:
 		return workFlush, s.turn.flush
@@ -171,7 +176,7 @@ func (s *state) pickBeforePause() (w work, some bool) {
 func (s *state) rest(l *lanes.Lane) {
 	s.unlist()
 	if s.turn.pause == nil {
-		s.letGo(l)
+		s.unhold(l)
 		return
 	}
 	s.hold()
@@ -198,12 +203,12 @@ func (s *state) resume(l *lanes.Lane, altered bool) {
 	s.proceed(l)
 }
 
-// retire ends the instance in favour of a successor. What it kept past its flush comes again (W-241). The successor is made without waiting for
-// input, because a guest may ask for its first timeout in nervix_init.
+// retire replaces the instance. Rows that it retained after its flush are redelivered. The successor
+// is created without waiting for input, because a guest may request its first timeout in nervix_init.
 func (s *state) retire(l *lanes.Lane, moved bool) {
 	s.turn.revive = s.turn.revive || moved || s.instance.guest != nil
 	s.trouble.reason = fault.New(fault.WasmReplaced, "wasmproc.retire", s.p.plan.Ref, "the guest kept the input past nervix_flush, and was reset or altered", nil)
 	s.perform(l, s.m.retire(moved))
-	s.trouble.reason, s.trouble.failure, s.trouble.revision, s.turn.standing = nil, nil, 0, regular
+	s.trouble.reason, s.trouble.failure, s.trouble.revision, s.turn.queueClass = nil, nil, 0, regular
 	s.follow()
 }

@@ -18,27 +18,30 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/runtime"
-	"github.com/nervix-go/nervix/host/node/wasmproc/held"
+	"github.com/nervix-go/nervix/host/node/wasmproc/inputs"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // Target is where one route leads.
 type Target = runtime.Targets
 
-// Config is what a processor is built from. What of Plan and Lifetimes changes while it runs comes with Follow.
+// Config configures a processor. Follow and Reconfigure change its plan and lifetimes later.
 type Config struct {
 	Plan    *model.WASM
-	Targets []Target // one a route
+	Targets []Target // one per route
 	Modules protocol.Modules
-	// Checkpoints keeps the state of branches. DomainCreated, Created and Schemas are those of every StateKey of this processor.
-	Checkpoints            Checkpoints
+	// Checkpoints keeps the state of branches. DomainCreated, Created and Schemas are those of every
+	// StateKey of this processor. A slot error that is not a *protocol.Failure is reported at stage
+	// `local state persistence`, or at `state restore` if it comes from Load.
+	Checkpoints            operator.Checkpoints
 	DomainCreated, Created uint64
 	Schemas                [32]byte
-	// Lifetimes is nil for a processor whose branches are all in their first.
+	// Lifetimes may be nil if the processor was never reset.
 	Lifetimes Lifetimes
 	// Resets is nil on a node without a coordinator: NoResets.
 	Resets Resets
-	// DomainType is told to guests as descriptive text that nothing depends on (W-053).
+	// DomainType is told to guests as descriptive text that nothing depends on.
 	DomainType string
 	// Recycling says when instances are replaced for their memory.
 	Recycling Recycling
@@ -58,20 +61,20 @@ type Processor struct {
 	plan     *model.WASM
 	config   Config
 	rowBytes []int64    // by route
-	kits     []*laneKit // one a lane
+	kits     []*laneKit // one per lane
 	init     *protocol.Init
 
-	terms     atomic.Pointer[terms]
+	installed atomic.Pointer[revisionSettings]
 	module    atomic.Pointer[heldModule] // nil until Start
 	candidate atomic.Pointer[heldModule] // of a change that is not committed yet
 	turn      chan struct{}              // full while there is a Pause
 	pause     atomic.Pointer[Pause]      // the one that stops branches
 	confirmed atomic.Uint64              // of Confirmed
-	lines     [standings]line
+	queues    [queueClasses]callQueue
 	active    atomic.Int64 // branches that are held for work outside of Branch.Run
 	unflushed atomic.Int64 // branches whose guest got input since it was flushed
 	timeouts  atomic.Int64 // that guests wait for
-	handles   atomic.Int64 // handles up to here were used by branches that were evicted (W-234)
+	handles   atomic.Int64 // handles up to here were used by branches that were evicted
 
 	rows    struct{ given, acked, nacked, failed atomic.Uint64 }
 	unsaved struct{ authority, snapshot, persistence, replication atomic.Uint64 }
@@ -79,7 +82,7 @@ type Processor struct {
 	instances, made, lost, recycled atomic.Uint64
 
 	errors reporter
-	live   roll
+	live   branchSet
 
 	mu struct {
 		sync.Mutex
@@ -95,7 +98,8 @@ type heldModule struct {
 	content string
 }
 
-// contentDigits is how much of a content hash a diagnostic shows: half of it, as elsewhere of a branch's fingerprint.
+// contentDigits is how much of a content hash a diagnostic shows: half of it, as elsewhere of a
+// branch's fingerprint.
 const contentDigits = 32
 
 // contentOf names the module in diagnostics.
@@ -114,7 +118,7 @@ func New(c Config) (*Processor, error) {
 	}
 	p := &Processor{plan: c.Plan, config: c, init: initOf(c.Plan, c.DomainType)}
 	p.Follow(c.Plan, cmp.Or[Lifetimes](c.Lifetimes, firstLifetimes{}))
-	p.openLines(c.Lanes.Len())
+	p.openQueues(c.Lanes.Len())
 	p.live.set = make(map[string]*state)
 	p.turn = make(chan struct{}, 1)
 	nc := runtime.Config{Now: c.Now}
@@ -148,19 +152,20 @@ func initOf(plan *model.WASM, domainType string) *protocol.Init {
 	return init
 }
 
-// messageLimit is the size above which a batch of several rows is split: well below what the guest may have in all, because it needs room for
-// its answer too (A08). A single row may take all of it.
+// messageLimit returns the size above which a batch is split. It is well below the guest's memory
+// limit, because the guest also needs room for its output. A single row may exceed it.
 func messageLimit(maxMemory uint64) int {
 	return int(min(protocol.MaxBuffer, max(64<<10, maxMemory/4)))
 }
 
-// Start acquires the module; it may take seconds. Batches that come before wait in their branches. The error is a *protocol.Diagnostic of
-// stage `module compilation`, and was reported; Start may be called again then.
+// Start acquires the module; it may take seconds. Batches that come before wait in their branches. The
+// error is a *protocol.Diagnostic of stage `module compilation`, and was reported; Start may be called
+// again then.
 func (p *Processor) Start(ctx context.Context) error {
 	if p.module.Load() != nil {
 		return nil
 	}
-	if err := p.acquire(ctx, p.terms.Load().module, &p.module); err != nil {
+	if err := p.acquire(ctx, p.installed.Load().module, &p.module); err != nil {
 		p.report(err, 0)
 		return err
 	}
@@ -168,7 +173,7 @@ func (p *Processor) Start(ctx context.Context) error {
 	return nil
 }
 
-// acquire puts a module into a place that is still empty then.
+// acquire loads a module and stores it in into, unless that is already set.
 func (p *Processor) acquire(ctx context.Context, m model.Module, into *atomic.Pointer[heldModule]) error {
 	module, err := p.config.Modules.Acquire(ctx, protocol.Pin{Domain: p.plan.Ref.Domain, Resource: m.Resource, Version: m.Version, File: m.File})
 	if err != nil {
@@ -187,12 +192,12 @@ func (p *Processor) acquire(ctx context.Context, m model.Module, into *atomic.Po
 
 // Open implements runtime.Handler.
 func (p *Processor) Open(l *lanes.Lane, b *runtime.Branch) {
-	s := &state{p: p, b: b, lane: l, books: held.NewBooks(p.firstToken(), &p.kit(l).inputs), instance: instance{handle: p.handles.Load() + 1}}
+	s := &state{p: p, b: b, lane: l, pending: inputs.NewPending(p.firstToken(), &p.kit(l).inputs), instance: instance{handle: p.handles.Load() + 1}}
 	b.State = s
 	s.trouble.reason = p.enter()
 	s.closed = s.trouble.reason != nil
 	if s.closed {
-		return // the branch was under way to its lane when the processor ended
+		return // the branch was in flight to its lane when the processor ended
 	}
 	s.print = Fingerprint(b.Key)
 	s.follow()
@@ -201,14 +206,15 @@ func (p *Processor) Open(l *lanes.Lane, b *runtime.Branch) {
 	s.join(l, p.pause.Load())
 }
 
-// firstToken is a random number, so that a token which a guest kept in its state is unknown after a restart (W-102).
+// firstToken is a random number, so that a token which a guest kept in its state is unknown after a
+// restart.
 func (p *Processor) firstToken() uint64 {
 	var b [8]byte
 	p.config.Random(b[:])
 	return binary.LittleEndian.Uint64(b[:]) >> 2
 }
 
-// Quiet implements runtime.Handler. What the guest still holds does not keep a branch alive (W-126).
+// Quiet implements runtime.Handler. What the guest still holds does not keep a branch alive.
 func (p *Processor) Quiet(b *runtime.Branch) bool {
 	s, ok := b.State.(*state)
 	return !ok || s.quiet()
@@ -232,7 +238,7 @@ func (p *Processor) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batc
 		return
 	}
 	p.rows.given.Add(uint64(in.Rows()))
-	s.books.Enqueue(in)
+	s.pending.Enqueue(in)
 	s.list()
 	s.next(l)
 }
@@ -240,5 +246,5 @@ func (p *Processor) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *batc
 // kit is the working memory of a lane.
 func (p *Processor) kit(l *lanes.Lane) *laneKit { return p.kits[l.Index()] }
 
-// storeDeadline bounds a checkpoint from the save to the last replica (W-201). It is physical.
+// storeDeadline bounds a checkpoint from the save to the last replica. It is physical.
 const storeDeadline = 10 * time.Second

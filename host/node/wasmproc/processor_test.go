@@ -285,7 +285,7 @@ func TestGeneratedColumnsAndRoutes(t *testing.T) {
 	})
 }
 
-// An uninitialised required column fails its rows, an optional one is null (W-082).
+// An uninitialised required column fails its rows, an optional one is null.
 func TestUninitialisedColumns(t *testing.T) {
 	// req: W-084
 	run(t, 1, watch+logs, script{batch: func(g *guest, in *given) int32 {

@@ -9,8 +9,8 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// Touch reports every input that a branch has as alive: in its guest, held back for a checkpoint, or waiting for its callback (W-190). The engine calls
-// it on a physical interval, as it does for every node.
+// Touch reports every input that a branch has as alive: in its guest, held back for a checkpoint, or
+// waiting for its callback. The engine calls it on a physical interval, as it does for every node.
 func (p *Processor) Touch(monoNS int64) {
 	p.Node().Touch(monoNS)
 	for i, kit := range p.kits {
@@ -26,7 +26,7 @@ func (p *Processor) Touch(monoNS int64) {
 }
 
 func (s *state) touch(monoNS int64) {
-	s.books.Touch(monoNS)
+	s.pending.Touch(monoNS)
 	for _, x := range s.senders {
 		if x != nil {
 			x.touch(monoNS)
@@ -34,21 +34,21 @@ func (s *state) touch(monoNS int64) {
 	}
 }
 
-// Busy says whether the processor works: a batch waits or is worked, a callback or a checkpoint is on its way, a publication waits. What guests hold
-// is no work; Quiesce asks them for it. Counts are raised before the work moves on, so a false answer is never too early.
+// Busy reports whether a batch, callback, checkpoint or publication is in progress. It never returns
+// false too early. Rows that guests retain do not count; see Quiesce.
 func (p *Processor) Busy() bool { return p.Node().Busy() || p.active.Load() > 0 }
 
-// Holds says whether some branch has inputs. While the processor is not Busy, its guests have them.
+// Holds reports whether some branch has inputs. While the processor is not Busy, its guests have them.
 func (p *Processor) Holds() bool {
 	return slices.ContainsFunc(p.kits, func(k *laneKit) bool { return k.holding.Load() > 0 })
 }
 
-// Timed says whether some guest waits for a timeout, and so may act without further input.
+// Timed reports whether some guest waits for a timeout, and so may act without further input.
 func (p *Processor) Timed() bool { return p.timeouts.Load() > 0 }
 
-// Quiesce asks every guest that got input since it was last asked to flush (W-239) and says whether there was one. It does not wait: Busy is
-// true until the flushes, their checkpoints and their output are through. A guest that keeps input nevertheless is not asked again before it
-// gets more (W-241).
+// Quiesce flushes every guest that has received input since its last flush, and reports whether there
+// was one. It does not wait: Busy returns true until the flushes, their checkpoints and their output
+// are done.
 func (p *Processor) Quiesce() (asked bool) {
 	if p.unflushed.Load() == 0 {
 		return false
@@ -66,7 +66,7 @@ func (p *Processor) Quiesce() (asked bool) {
 	return true
 }
 
-// Recheck looks at all deadlines again: the domain clock was installed anew, paused or resumed.
+// Recheck recomputes all timers after the domain clock has changed.
 func (p *Processor) Recheck() {
 	p.Node().PostAll(func(l *lanes.Lane) {
 		for _, s := range slices.Clone(p.kit(l).all) {
@@ -77,11 +77,12 @@ func (p *Processor) Recheck() {
 	})
 }
 
-// End ends every branch and fails what they hold; a guest in a call ends when the call returns. The node must be closed and abandoned before. It waits
-// until nothing of the processor is left, then the module is released, or until ctx ends; the rest happens then by itself.
+// End stops every branch, fails its rows and releases the module. A guest that is in a call stops when
+// the call returns. If ctx ends first, the rest happens in the background. The node must have been
+// closed and abandoned.
 func (p *Processor) End(ctx context.Context, reason error) error {
-	for of := range standings {
-		p.lines[of].gate.Abandon() // calls that loop on win no more time by being many
+	for of := range queueClasses {
+		p.queues[of].gate.Abandon() // so that many looping calls do not extend each other's time limit
 	}
 	p.mu.Lock()
 	if p.mu.ending != nil {
@@ -112,7 +113,7 @@ func wait(ctx context.Context, over <-chan struct{}) error {
 	}
 }
 
-// enter counts a user of the module until its leave, or says why the processor ends.
+// enter registers a user of the module until leave is called. It fails if the processor is ending.
 func (p *Processor) enter() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,16 +2,23 @@
 
 package wasmproc
 
-import "github.com/nervix-go/nervix/host/lanes"
+import (
+	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/operator"
+)
 
-// Recycling says when an instance is replaced because it holds far more linear memory than it began with: WebAssembly gives no page back (A07,
-// docs/internals/adr/0008-recycling.md). The successor is restored from the checkpoint that the callback just committed, so nothing is lost that a guest saves.
-// A guest that holds inputs or waits for a timeout is left alone. The zero value means the defaults.
+// Recycling says when an instance is replaced because it holds far more linear memory than it began
+// with: WebAssembly gives no page back (docs/internals/adr/0008-recycling.md). The successor is
+// restored from the checkpoint that the callback just committed, so nothing is lost that a guest
+// saves. A guest that holds inputs or waits for a timeout is left alone. The zero value means the
+// defaults.
 type Recycling struct {
-	// Floor is the linear memory in bytes below which no instance is replaced. Default 4 MiB; math.MaxUint64 turns recycling off.
+	// Floor is the linear memory in bytes below which no instance is replaced. Default 4 MiB;
+	// math.MaxUint64 turns recycling off.
 	Floor uint64
-	// After is how many checkpoints an instance lives at least. Default 1,024. The number doubles, up to 1,048,576, each time that a successor needs its
-	// memory again within it: such a guest is large because its work is.
+	// After is how many checkpoints an instance lives at least. Default 1,024. The number doubles, up
+	// to 1,048,576, each time that a successor needs its memory again within it: such a guest is large
+	// because its work is.
 	After uint64
 }
 
@@ -19,7 +26,8 @@ const (
 	recycleFloor = 4 << 20
 	recycleAfter = 1 << 10
 	recycleMost  = 1 << 20
-	// recycleTimes is how many times the memory that the instance began with it must have: below that there is not much to gain.
+	// recycleTimes is how many times the memory that the instance began with it must have: below that
+	// there is not much to gain.
 	recycleTimes = 4
 )
 
@@ -34,11 +42,11 @@ func (r Recycling) rules(maxMemory uint64) recycleRules {
 	return x
 }
 
-// recycleRules are fixed; without any, nothing is replaced. press is the memory from which an instance need not live longer than after: it comes near MAX MEMORY, where a
-// callback fails.
+// recycleRules are the thresholds for recycling; the zero value disables it. At press bytes an
+// instance is close to MAX MEMORY, and is replaced as soon as it has lived for after checkpoints.
 type recycleRules struct{ floor, after, press uint64 }
 
-// recycling judges the memory of one branch's instances. It is pure.
+// recycling decides when a branch's instance is recycled. It is pure.
 type recycling struct {
 	rules recycleRules
 	wait  uint64 // checkpoints that the instance lives at least
@@ -46,16 +54,16 @@ type recycling struct {
 	born  uint64 // memory that it began with
 	large bool   // it was seen to be large
 	soon  bool   // and that within wait
-	// barred says that no successor came to life from its state; it is not tried again with this instance.
+	// barred is set if a successor could not be restored. This instance is then never recycled.
 	barred bool
 }
 
-// begin is told an instance that is no successor.
+// begin records an instance that was not created by recycling.
 func (r *recycling) begin(memory uint64) {
 	*r = recycling{rules: r.rules, wait: r.rules.after, born: memory}
 }
 
-// due is told each checkpoint, and says whether the memory of the instance is reason to replace it.
+// due records a checkpoint and reports whether the instance should be recycled.
 func (r *recycling) due(memory uint64) bool {
 	r.age++
 	if r.rules.after == 0 || memory < r.rules.floor || memory/recycleTimes < r.born {
@@ -67,7 +75,7 @@ func (r *recycling) due(memory uint64) bool {
 	return !r.barred && (r.age >= r.wait || r.age >= r.rules.after && memory >= r.rules.press)
 }
 
-// replaced is told a successor.
+// replaced records a successor.
 func (r *recycling) replaced(memory uint64) {
 	wait := r.rules.after
 	if r.soon {
@@ -76,7 +84,8 @@ func (r *recycling) replaced(memory uint64) {
 	*r = recycling{rules: r.rules, wait: wait, born: memory}
 }
 
-// kept is told that the instance goes on: for good, or because the node had no room for two.
+// kept records that the instance was not replaced, permanently or because the node had no room for
+// two.
 func (r *recycling) kept(forGood bool) {
 	r.age, r.barred = 0, forGood
 	r.wait = min(2*r.wait, max(r.rules.after, recycleMost))
@@ -92,8 +101,8 @@ func (m *machine) rest(e event) effects {
 	return doFinish
 }
 
-// renewed goes on with the successor, or with the instance as if nothing had been tried. That a state cannot be restored is worth a report before
-// it has to be.
+// renewed continues with the successor or, if that failed, with the old instance. The failure is
+// reported, because it shows that a later restore would fail too.
 func (m *machine) renewed(e event) effects {
 	m.phase = idle
 	if e.outcome == fine {
@@ -107,17 +116,17 @@ func (m *machine) renewed(e event) effects {
 	return doFinish
 }
 
-// recycle makes the successor of an instance, and only when it lives ends the instance. What was committed is what the guest saved last. The successor is
-// asked to flush if the instance would have been: what acknowledged inputs left in its state may be due then.
+// recycle restores a successor from the committed state and then discards the instance. The successor
+// inherits a pending flush, because acknowledged inputs may have droppedput in the state.
 func (s *state) recycle(l *lanes.Lane) event {
-	s.books.FirstRow = 0 // the batch is through
-	next, memory, out := s.spawn(l, Saved{State: s.storage.dump, Revision: s.figures.committed.Load()})
+	s.pending.FirstRow = 0 // the batch is through
+	next, memory, out := s.spawn(l, operator.Checkpoint{State: s.storage.dump, Revision: s.metrics.committed.Load()})
 	if out != fine {
 		return event{kind: evRenewed, outcome: out}
 	}
 	s.instance.guest.Close()
 	s.instance.guest = next
-	s.books.OpenLedger()
+	s.pending.OpenLedger()
 	s.p.recycled.Add(1)
 	return event{kind: evRenewed, memory: memory}
 }

@@ -19,20 +19,20 @@ import (
 // errorsKept is how many runtime errors a processor remembers.
 const errorsKept = 16
 
-// dropsToldEvery is how often a processor says that ON GLOBAL ERROR IGNORE drops rows.
-const dropsToldEvery = time.Minute
+// dropLogInterval limits how often a processor logs that ON GLOBAL ERROR IGNORE drops rows.
+const dropLogInterval = time.Minute
 
-// RuntimeError is one reported failure. Message names processor, stage, branch, module and cause in a fixed shape (W-246) where a guest, its
-// module or its checkpoint failed; that shape has no place for
-// the module's content and the row, which stand beside it (A01).
+// RuntimeError is one reported failure. For a failure of a guest, module or checkpoint, Message names
+// the processor, stage, branch, module and cause in a fixed format.
 type RuntimeError struct {
 	At      vtime.UTC
 	Code    fault.Code
 	Message string
-	// Module is the beginning of the SHA-256 of the module, 32 lower-case hexadecimal digits; empty while the module is not known.
+	// Module is the beginning of the SHA-256 of the module, 32 lower-case hexadecimal digits; empty
+	// while the module is not known.
 	Module string
-	// FirstRow says which row the batch that was being processed begins with: rows that the branch took into work on this node are counted from 1,
-	// redelivered ones again. 0 means that no batch was being processed.
+	// FirstRow numbers the first row of the batch in progress among all rows that the branch has
+	// processed on this node, from 1 and including redeliveries. It is 0 if no batch was in progress.
 	FirstRow uint64
 }
 
@@ -41,7 +41,7 @@ type reporter struct {
 	mu     sync.Mutex
 	newest []RuntimeError // oldest first
 	total  uint64
-	// dropped counts the rows that IGNORE took; toldAt is when that was last said.
+	// dropped counts the rows that IGNORE dropped. toldAt is when that was last logged.
 	dropped uint64
 	toldAt  vtime.Mono
 }
@@ -57,11 +57,11 @@ func (r *reporter) add(e RuntimeError) {
 	r.newest = append(r.newest, e)
 }
 
-// drop counts rows, and says whether it is time to tell of them.
+// drop counts rows and reports whether they should be logged now.
 func (r *reporter) drop(rows int, now vtime.Mono) (total uint64, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if due = rows > 0 && (r.dropped == 0 || now.Sub(r.toldAt) >= dropsToldEvery); due {
+	if due = rows > 0 && (r.dropped == 0 || now.Sub(r.toldAt) >= dropLogInterval); due {
 		r.toldAt = now
 	}
 	r.dropped += uint64(rows)
@@ -83,13 +83,13 @@ func (p *Processor) report(err error, firstRow uint64) {
 	p.record(slog.LevelError, "a WASM processor failed", RuntimeError{Code: fault.CodeOf(err), Message: messageOf(err), FirstRow: firstRow})
 }
 
-// ignored counts rows that ON GLOBAL ERROR IGNORE has dropped for the present failure.
+// ignored counts rows that ON GLOBAL ERROR IGNORE has dropped for the current failure.
 func (s *state) ignored(rows int) {
 	s.p.Reject(classCallback, rows)
 	if total, due := s.p.errors.drop(rows, osclock.Mono()); due {
 		cause := s.why()
 		text := fmt.Sprintf("%s; ON GLOBAL ERROR IGNORE drops rows, %d so far (told once a minute)", messageOf(cause), total)
-		s.p.record(slog.LevelWarn, "a WASM processor drops rows", RuntimeError{Code: fault.CodeOf(cause), Message: text, FirstRow: s.books.FirstRow})
+		s.p.record(slog.LevelWarn, "a WASM processor drops rows", RuntimeError{Code: fault.CodeOf(cause), Message: text, FirstRow: s.pending.FirstRow})
 	}
 }
 
@@ -119,10 +119,10 @@ func messageOf(err error) string {
 	return protocol.Plain(err)
 }
 
-// diagnostic is a failure in its printed shape (W-246). branch is a fingerprint, empty for unbranched; revision 0 means that no saved state is
-// involved.
+// diagnostic is a failure in its printed shape. branch is a fingerprint, empty for unbranched;
+// revision 0 means that no saved state is involved.
 func (p *Processor) diagnostic(f *protocol.Failure, branch string, revision uint64) *protocol.Diagnostic {
-	m := p.terms.Load().module
+	m := p.installed.Load().module
 	return &protocol.Diagnostic{
 		Processor: string(p.plan.Ref.Name), Stage: f.Stage, Branch: branch, Resource: string(m.Resource), Version: m.Version, File: m.File,
 		Revision: revision, Export: f.Export, Cause: f.Cause,
@@ -134,7 +134,7 @@ func within(clause string, err error) error {
 	return &fault.Error{Code: fault.CodeOf(err), Op: "wasmproc", Detail: clause, Err: err}
 }
 
-// failureOf gives an error of a port its stage.
+// failureOf returns an error of a port its stage.
 func failureOf(err error, stage protocol.Stage) *protocol.Failure {
 	var f *protocol.Failure
 	if errors.As(err, &f) {

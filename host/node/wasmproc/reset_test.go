@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/node/wasmproc"
+	"github.com/nervix-go/nervix/host/operator"
 )
 
 // The processor's part of a reset that a guest asks for, and asks for again, in a callback of one of two branches: the instance is entered no more, nothing of
@@ -63,8 +64,8 @@ func TestWhatARequestedResetDoesToTheBranch(t *testing.T) {
 				print = d.Fingerprint
 			}
 		}
-		want := wasmproc.StateKey{Domain: "farm", Processor: "watch", Created: 12, Branch: print, Generation: 1}
-		if print == "" || !slices.Equal(r.places, []wasmproc.StateKey{want}) {
+		want := operator.StateKey{Domain: "farm", Processor: "watch", Created: 12, Branch: print, Generation: 1}
+		if print == "" || !slices.Equal(r.places, []operator.StateKey{want}) {
 			b.T.Fatalf("%+v, want %+v", r.places, want)
 		}
 		// Nothing enters the guest behind the callback, nothing of it is saved, and nothing of it goes out.

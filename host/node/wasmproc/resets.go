@@ -5,30 +5,33 @@ package wasmproc
 import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // Resets replaces state lifetimes: a branch gives up its saved state and begins with a fresh guest.
 type Resets interface {
-	// Request asks for a new lifetime of the state at p, because its guest asked, or refused that state at stage verdict.
-	// If it gives pending, done is called once, later and from any
-	// goroutine; nil means that the new lifetime is durable. The branch keeps its lifetime if there is an error.
-	Request(p StateKey, verdict protocol.Stage, done func(error)) (pending bool, err error)
+	// Request asks for a new lifetime of the state at p, either for its guest or because the guest
+	// rejected that state at stage verdict. If it returns pending, done is called once from any
+	// goroutine, with nil when the new lifetime is durable. After an error the branch keeps its state.
+	Request(p operator.StateKey, verdict protocol.Stage, done func(error)) (pending bool, err error)
 }
 
-// NoResets is the coordinator of a node that has none: every request fails, and the branch keeps its lifetime.
+// NoResets is the coordinator of a node that has none: every request fails, and the branch keeps its
+// lifetime.
 type NoResets struct{}
 
 // Request implements Resets.
-func (NoResets) Request(p StateKey, _ protocol.Stage, _ func(error)) (bool, error) {
+func (NoResets) Request(p operator.StateKey, _ protocol.Stage, _ func(error)) (bool, error) {
 	return false, fault.New(fault.WasmReset, "wasmproc.Request", ident.Ref{Kind: ident.KindWASM, Domain: p.Domain, Name: p.Processor},
 		"nothing coordinates resets of guest state here; the branch keeps its state", nil)
 }
 
-// recoverable is the verdict of a guest on its saved state if ON REJECTED STATE RESET answers it, else empty (W-175). Only an input leads there:
-// a guest that refuses every state must not be reset in a circle while nothing flows.
+// recoverable returns the stage at which a guest rejected its saved state if ON REJECTED STATE RESET
+// applies, and "" otherwise. Only input triggers a reset, so that a guest that rejects every state is
+// not reset in a loop while no rows flow.
 func (s *state) recoverable(made outcome) protocol.Stage {
-	t := s.p.terms.Load()
+	t := s.p.installed.Load()
 	if made != lost || s.m.work != workInput || !t.resetRejected || t.lifetimes.Spent(s.print) {
 		return ""
 	}

@@ -18,7 +18,7 @@ func (p *Processor) Instances() (keys []*batch.Key) {
 	p.live.mu.Lock()
 	defer p.live.mu.Unlock()
 	for _, s := range p.live.set {
-		if s.figures.memory.Load() > 0 {
+		if s.metrics.memory.Load() > 0 {
 			keys = append(keys, s.b.Key)
 		}
 	}

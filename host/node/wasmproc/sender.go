@@ -8,8 +8,8 @@ import (
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
-// sender publishes the batches of one route of one branch, at once and in order (nspl 10.5: WASM routes have no flush). While one waits for a place
-// in the relay the branch stands still, so what queues behind it is the rest of one callback's output.
+// sender publishes the batches of one route of one branch immediately and in order. The branch stops
+// while a batch waits for room, so the queue holds at most the output of one callback.
 type sender struct {
 	s       *state
 	route   *runtime.Route
@@ -46,7 +46,7 @@ func (x *sender) publish(b *batch.Batch) bool {
 	return true
 }
 
-// admitted goes on after a wait; it runs on the branch's lane.
+// admitted continues on the branch's lane after the relay has admitted a waiting batch.
 func (x *sender) admitted(l *lanes.Lane) {
 	x.pub.Batch = nil
 	for len(x.queue) > 0 {

@@ -89,13 +89,13 @@ func TestTimeouts(t *testing.T) {
 		wantFate(b.T, f, true)
 		wantRows(b.T, "copies", copies.Rows(), "-5s|1|3", "1s|1|2", "2s|1|4", "3s|1|1")
 		wantRows(b.T, "due", b.due(), "1:due 3", "1:due 2", "1:due 4", "1:due 1")
-		if d := b.branchOf(0); d.Callbacks != 5 || d.Committed != 5 || d.HeldRows != 0 { // each timeout has its checkpoint (gaps 1.7.4)
+		if d := b.branchOf(0); d.Callbacks != 5 || d.Committed != 5 || d.HeldRows != 0 { // each timeout has its checkpoint
 			b.T.Fatalf("%+v", d)
 		}
 	})
 }
 
-// Numbers go on over the instances of a branch, and an instance never hears of another's timeouts (W-234, W-238).
+// Numbers go on over the instances of a branch, and an instance never hears of another's timeouts.
 func TestTimeoutsEndWithTheirInstance(t *testing.T) {
 	// req: W-234, W-238, A12 half: timeouts; tokens in the flood
 	run(t, 1, watch+logs, timed(), func(b *bench) {

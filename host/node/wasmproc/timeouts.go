@@ -17,7 +17,8 @@ import (
 // clockRetry is the pause before a deadline is looked at again while the domain clock cannot be read.
 const clockRetry = 50 * time.Millisecond
 
-// timeouts are those of one instance, earliest first. Deadlines are domain time; the lane's timer only guesses when they come (W-233, W-235).
+// timeouts are those of one instance, earliest first. Deadlines are domain time; the lane's timer only
+// guesses when they come.
 type timeouts struct {
 	heap  deadlines
 	timer lanes.Timer
@@ -44,7 +45,8 @@ func (d *deadlines) Pop() any {
 	return last
 }
 
-// ask takes up what the guest asked for in an operation at now. A delay that is not positive is due at once, one beyond the end of time never ends.
+// ask schedules the timeouts that the guest requested at now. A delay of zero or less is due at once,
+// and one that overflows the clock never expires.
 func (s *state) ask(now vtime.Logical, asked []protocol.Timeout) error {
 	if len(s.instance.timeouts.heap)+len(asked) > maxTimeouts {
 		return fault.New(fault.WasmOutput, "wasmproc.ask", ident.Ref{}, fmt.Sprintf("the guest waits for more than %d timeouts", maxTimeouts), nil)
@@ -101,7 +103,7 @@ func (s *state) nextDue() (handle int64) {
 	return heap.Pop(&s.instance.timeouts.heap).(deadline).handle
 }
 
-// forget drops all timeouts with their instance (W-238).
+// forget drops all timeouts with their instance.
 func (s *state) forget(l *lanes.Lane) {
 	l.Disarm(&s.instance.timeouts.timer)
 	s.p.timeouts.Add(-int64(len(s.instance.timeouts.heap)))

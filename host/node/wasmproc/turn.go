@@ -5,16 +5,17 @@ package wasmproc
 import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/operator"
 )
 
-// turn says when a branch works, and on what. While it does something, or something is due, it is held: the runtime gives it no batch. A batch
-// that is worked to its end inside of Handle holds nothing.
+// turn is the scheduling state of a branch. While work is in progress or due, the branch is held, so
+// that the runtime passes it no batch. Work that completes within Handle needs no hold.
 type turn struct {
-	held     bool
-	blocked  int  // publications that wait for a place
-	posted   bool // a task of the branch waits in its lane
-	standing standing
-	waiting  [standings]bool // it stands in that line; guarded by the lock of the line
+	held       bool
+	blocked    int  // publications that wait for room
+	posted     bool // a task of the branch waits in its lane
+	queueClass queueClass
+	waiting    [queueClasses]bool // it is in that queue; guarded by the queue's lock
 
 	pause    *Pause // that selects it
 	stopping bool   // the pause waits for it
@@ -22,14 +23,14 @@ type turn struct {
 	restore  bool   // its checkpoint is read, and it is queued to create its instance
 	flush    bool   // a flush was asked for
 
-	now      vtime.Logical // of the work at hand
+	now      vtime.Logical // of the work in progress
 	finished bool
 }
 
 // Run begins the next work of the branch. It implements lanes.Task.
 func (s *state) Run(l *lanes.Lane) {
 	s.turn.posted = false
-	s.p.look(l)
+	s.p.pollQueues(l)
 	if s.turn.restore && !s.closed {
 		// The wait may have been long, and the guest must not see a stale time.
 		if snapshot, err := s.p.config.Clock.Snapshot(); err == nil {
@@ -51,7 +52,7 @@ func (s *state) next(l *lanes.Lane) {
 		s.rest(l)
 		return
 	}
-	if !s.p.ready(s.turn.standing) {
+	if !s.p.ready(s.turn.queueClass) {
 		s.hold()
 		s.p.enqueue(l, s)
 		return
@@ -64,7 +65,7 @@ func (s *state) next(l *lanes.Lane) {
 	s.turn.now = snapshot.Now
 	switch w {
 	case workInput:
-		s.books.Take()
+		s.pending.Take()
 	case workFlush:
 		s.turn.flush = false
 	case workRevive:
@@ -84,7 +85,7 @@ func (s *state) pick() (w work, some bool) {
 		return workRevive, true
 	case s.instance.timeouts.due:
 		return workTimeout, true
-	case s.books.Queued():
+	case s.pending.Queued():
 		return workInput, true
 	default:
 		return workFlush, s.turn.flush
@@ -95,7 +96,7 @@ func (s *state) pick() (w work, some bool) {
 func (s *state) skip(l *lanes.Lane, w work, err error) {
 	switch w {
 	case workInput:
-		s.books.FailQueue(err)
+		s.pending.FailQueue(err)
 	case workFlush:
 		s.turn.flush = false
 	case workRevive:
@@ -109,8 +110,8 @@ func (s *state) skip(l *lanes.Lane, w work, err error) {
 
 // finish ends a piece of work.
 func (s *state) finish(l *lanes.Lane) {
-	s.storage.dump, s.storage.saved = nil, Saved{}
-	s.turn.standing = standingAfter(s.trouble.failure)
+	s.storage.dump, s.storage.saved = nil, operator.Checkpoint{}
+	s.turn.queueClass = queueClassAfter(s.trouble.failure)
 	if s.m.failed == 0 {
 		s.trouble.failure, s.trouble.revision = nil, 0
 	}
@@ -118,14 +119,14 @@ func (s *state) finish(l *lanes.Lane) {
 		s.close(l)
 		return
 	}
-	s.books.Finish()
-	if s.books.Ledger != nil {
-		put(&s.figures.held, uint64(s.books.Ledger.Live()))
+	s.pending.Finish()
+	if s.pending.Ledger != nil {
+		put(&s.metrics.held, uint64(s.pending.Ledger.Live()))
 	}
 	s.proceed(l)
 }
 
-// proceed goes on after a piece of work. What follows runs as a task of its own, so that branches of the lane take turns.
+// proceed schedules the next work as a separate task, so that the branches of a lane take turns.
 func (s *state) proceed(l *lanes.Lane) {
 	if s.closed {
 		return
@@ -154,7 +155,7 @@ func (s *state) hold() {
 	}
 }
 
-func (s *state) letGo(l *lanes.Lane) {
+func (s *state) unhold(l *lanes.Lane) {
 	if s.turn.held {
 		s.turn.held = false
 		s.b.Unpark(l)
@@ -162,20 +163,20 @@ func (s *state) letGo(l *lanes.Lane) {
 	}
 }
 
-// Park implements runtime.Holder: a publication waits for a place.
+// Park implements runtime.Holder.
 func (s *state) Park() { s.turn.blocked++ }
 
 // Unpark implements runtime.Holder.
 func (s *state) Unpark(l *lanes.Lane) {
 	s.turn.blocked--
 	if s.closed {
-		s.letGo(l)
+		s.unhold(l)
 		return
 	}
 	s.proceed(l)
 }
 
-// quiet says that nothing runs, waits or is due. The guest may hold inputs.
+// quiet reports whether nothing runs, waits or is due. The guest may hold inputs.
 func (s *state) quiet() bool {
-	return s.closed || s.m.free() && s.m.phase != resetting && !s.turn.held && s.turn.blocked == 0 && !s.books.Queued() && !s.instance.timeouts.due
+	return s.closed || s.m.free() && s.m.phase != resetting && !s.turn.held && s.turn.blocked == 0 && !s.pending.Queued() && !s.instance.timeouts.due
 }

@@ -10,11 +10,13 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/node/wasmproc/outputs"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// What one callback may bring about. The budgets of fuel and time bound a guest's work, not what it makes the host keep: an emit of 64 MiB costs a
-// guest a few instructions, and a row that names a token is a few bytes that stand for a megabyte of the input.
+// Limits on the output of one callback. Fuel and time limit a guest's work, but not the host's memory:
+// emitting 64 MiB costs a guest a few instructions, and a token of a few bytes can refer to a megabyte
+// of input.
 const (
 	maxGroups      = 1 << 16
 	maxOutputBytes = 128 << 20 // of all messages of a callback
@@ -40,7 +42,7 @@ func (s *state) outputFailure(err error) *protocol.Failure {
 	return &protocol.Failure{Stage: protocol.StageOutput, Export: protocol.ExportReadEmit, Cause: err}
 }
 
-// validate judges all messages of a callback as a whole (W-109). After an error nothing of it is used.
+// validate checks all messages of a callback together. After an error none of them is used.
 func (s *state) validate(l *laneKit, messages []*memory.Buffer) *protocol.Failure {
 	out := &l.out
 	for _, message := range messages {
@@ -51,20 +53,20 @@ func (s *state) validate(l *laneKit, messages []*memory.Buffer) *protocol.Failur
 		}
 		out.groups = append(out.groups, group)
 	}
-	selections, err := s.books.Ledger.Check(out.groups)
+	selections, err := s.pending.Ledger.Check(out.groups)
 	if err == nil {
 		out.selections = selections
 		err = s.checkSizes(out)
 	}
 	if err != nil {
-		s.books.Ledger.Forget()
+		s.pending.Ledger.Forget()
 		out.release()
 		return s.outputFailure(err)
 	}
 	return nil
 }
 
-// checkSizes refuses output that would make the host copy without measure.
+// checkSizes rejects output for which the host would have to copy too much.
 func (s *state) checkSizes(out *output) error {
 	var total int64
 	for i, g := range out.groups {
@@ -72,7 +74,7 @@ func (s *state) checkSizes(out *output) error {
 			sel, bound := &out.selections[i][k], &g.Outputs[k]
 			total += int64(sel.Count) * s.p.rowBytes[bound.Route]
 			if sel.Class == protocol.SelectRows || sel.Class == protocol.SelectAcross {
-				total += s.books.Inputs.CopiedBytes(sel, bound.Columns, maxCopiedBytes-total)
+				total += outputs.CopiedBytes(s.pending.Retained, sel, bound.Columns, maxCopiedBytes-total)
 			}
 			if total > maxCopiedBytes {
 				return fault.New(fault.WasmOutput, "wasmproc.validate", ident.Ref{},

@@ -4,7 +4,8 @@ package owner
 
 import "math/bits"
 
-// Depths is a histogram of the buffer depth after each admission, in powers of two, and the greatest depth seen.
+// Depths is a histogram of the buffer depth after each admission, in powers of two, and the greatest
+// depth seen.
 type Depths struct {
 	Buckets [65]uint64 // bucket i counts depths d with bits.Len64(d) == i
 	Count   uint64
@@ -18,7 +19,7 @@ func (d *Depths) Observe(depth uint64) {
 	d.Max = max(d.Max, depth)
 }
 
-// Since is the part of d that came after an earlier copy of it; the greatest depth stays that of all.
+// Since returns the admissions after an earlier copy of d. Max still covers all of them.
 func (d Depths) Since(before Depths) Depths {
 	for i := range d.Buckets {
 		d.Buckets[i] -= before.Buckets[i]
@@ -27,7 +28,8 @@ func (d Depths) Since(before Depths) Depths {
 	return d
 }
 
-// Quantile is an upper bound of the depth below which the given share (0..1) of the admissions stayed, 0 when there were none.
+// Quantile is an upper bound of the depth below which the given share (0..1) of the admissions stayed,
+// 0 when there were none.
 func (d *Depths) Quantile(q float64) uint64 {
 	if d.Count == 0 {
 		return 0

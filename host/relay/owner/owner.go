@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package owner is the owner of one relay: it admits batches into CAPACITY, keeps the presence of branches, and fans out to the consumers
-// on this node (R-001, R-036..R-043). A relay has one buffer, whose batches each have the rows of one or more branches.
+// Package owner implements a relay: it admits batches up to CAPACITY, tracks the live branches and
+// fans out to the consumers on this node.
 //
-// A batch counts in CAPACITY from its admission until the last consumer has started it. Each consumer takes batches in the order of
-// admission; one that refuses a batch is offered nothing more until it
-// resumes. A consumer holds references to counted batches, never a second buffer.
+// A relay has one buffer. A batch counts toward CAPACITY from its admission until the last consumer
+// has started it. Consumers take batches in order of admission and hold only references into that
+// buffer. One that refuses a batch is offered nothing more until it resumes.
 //
-// Locks: mu guards the buffer, the waiters and the presence table. Nothing is called under it: consumers and publishers are told after
-// it was released. Lock order: an owner's mu is never held while another lock is taken, except by Config.Keys.
+// Owner.mu guards the buffer, the waiting publications and the branch table. Consumers and producers
+// are called only after it is released. No other lock is taken while it is held, except by
+// Config.Keys.
 package owner
 
 import (
@@ -23,11 +24,12 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// Consumer is a runtime node on this host that reads the relay.
+// Consumer is an operator on this node that reads the relay.
 type Consumer interface {
-	// Offer hands over a batch if the consumer has a place for it, or returns false. A consumer that took it owns its references, and calls
-	// Subscription.Started with the sequence number when work on it begins. After false it calls Subscription.Resume once a place is
-	// free. One goroutine at a time calls it for each subscription.
+	// Offer passes a batch to the consumer and reports whether it was accepted. The consumer then owns
+	// its references and must call Subscription.Started when it begins processing. After returning
+	// false it must call Subscription.Resume when it has room. Calls for one subscription are
+	// serialized.
 	Offer(b *batch.Batch, seq uint64) bool
 }
 
@@ -40,7 +42,8 @@ type Config struct {
 	MaxInstances uint64
 	// Now is domain time, for presence. ok is false while the clock is not usable.
 	Now func() (now vtime.Logical, ok bool)
-	// Tight says that the node is short of memory; the relay then works as with CAPACITY 1. It must not block. Nil: never.
+	// Tight, if set, reports whether the node is short of memory. The relay then behaves as with
+	// CAPACITY 1. It must not block.
 	Tight func() bool
 	// Keys is told the size of the branch table in bytes, under the relay's lock, and reports whether
 	// the table must shrink. Nil means no limit.
@@ -78,7 +81,7 @@ type entry struct {
 	pending int // consumers that have not started it
 }
 
-// New makes a relay without consumers.
+// New returns a relay without consumers.
 func New(c Config) *Owner {
 	o := &Owner{ref: c.Ref, now: c.Now, tight: c.Tight, keys: c.Keys}
 	o.mu.capacity = c.Capacity
@@ -90,8 +93,8 @@ func New(c Config) *Owner {
 // Ref names the relay.
 func (o *Owner) Ref() ident.Ref { return o.ref }
 
-// SetCapacity changes the bound at once and drops nothing: growth admits waiting publications, a shrink lets the buffer drain below the
-// new bound first.
+// SetCapacity changes the bound at once and drops nothing: growth admits waiting publications, a
+// shrink lets the buffer drain below the new bound first.
 func (o *Owner) SetCapacity(n uint64) {
 	o.mu.Lock()
 	o.mu.capacity = n

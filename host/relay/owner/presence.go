@@ -9,7 +9,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 )
 
-// acceptLocked records the input of each branch of a bundle; the limit evicts the least recently used one.
+// acceptLocked records the input of each branch of a bundle; the limit evicts the least recently used
+// one.
 func (o *Owner) acceptLocked(groups []batch.Group) {
 	if groups == nil {
 		return
@@ -46,7 +47,7 @@ func (o *Owner) SetBranching(ttl time.Duration, maxInstances uint64, sameKeys bo
 	o.mu.branches = next
 }
 
-// Scan releases the branches whose TTL is over. The engine calls it on a physical interval; domain time decides.
+// Scan evicts the branches whose TTL has expired in domain time. The engine calls it periodically.
 func (o *Owner) Scan() {
 	now, ok := o.now()
 	if !ok {
@@ -58,14 +59,14 @@ func (o *Owner) Scan() {
 	o.limitKeysLocked()
 }
 
-// Exists says whether the concrete branch with this canonical key text is live.
+// Exists reports whether the concrete branch with this canonical key text is live.
 func (o *Owner) Exists(keyText string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.mu.branches.Has(keyText)
 }
 
-// Touch reports every buffered row as alive, for ACK TIMEOUT (data-plane 6.7).
+// Touch reports every buffered row as alive, for ACK TIMEOUT.
 func (o *Owner) Touch(monoNS int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -82,7 +83,7 @@ func (o *Owner) Touch(monoNS int64) {
 	}
 }
 
-// Observation is the state of a relay for inspection and metrics. It holds no branch key.
+// Observation is the state of a relay for inspection and metrics. It holds no branch key.
 type Observation struct {
 	Capacity  uint64
 	Depth     uint64
@@ -109,7 +110,7 @@ func (o *Owner) Observe() Observation {
 	}
 }
 
-// Close ends the relay: waiting publications fail, and every subscription has left before.
+// Close fails the waiting publications and all later ones. Every subscription must have left.
 func (o *Owner) Close() {
 	o.mu.Lock()
 	o.mu.closed = true

@@ -4,9 +4,9 @@ package owner
 
 import "github.com/nervix-go/nervix/host/kernel/batch"
 
-// Publish moves the batch into the relay. It returns true if the batch was admitted (or ended, when nothing reads the relay); otherwise the
-// publication waits in order of arrival and Admitted is called later. There is no inbound queue besides: a waiting batch stays the
-// producer's.
+// Publish passes a batch to the relay. It returns true if the batch was admitted, or failed because
+// the relay is closed or has no consumer. Otherwise the publication waits in order of arrival, and its
+// Admitted is called later.
 func (o *Owner) Publish(p *batch.Publication) bool { return o.publish(p, nil) }
 
 // publish is Publish on behalf of a producer, which may be nil.
@@ -31,7 +31,8 @@ func (o *Owner) publish(p *batch.Publication, from *Producer) bool {
 	return true
 }
 
-// fullLocked says that no batch has a place. An empty relay always has one, so nobody waits for memory itself, only for a consumer.
+// fullLocked reports whether there is no room for a batch. An empty relay always has room, so a
+// producer waits only for consumers and never for memory itself.
 func (o *Owner) fullLocked() bool {
 	return o.mu.depth >= o.mu.capacity || o.mu.depth > 0 && o.tight != nil && o.tight()
 }
@@ -41,11 +42,11 @@ type admission struct {
 	batch  *batch.Batch
 	subs   []*Subscription
 	refuse bool // nothing consumes the relay
-	settle bool // consumers are detached: upstream is answered now
+	settle bool // all consumers are detached, so the rows are acknowledged now
 }
 
-// admitAndUnlock appends the batch to the buffer, reserves the consumers' shares from the snapshot that will get it, and records presence:
-// a new branch is visible before its first batch fans out.
+// admitAndUnlock appends the batch to the buffer, reserves the consumers' shares from the snapshot
+// that will get it, and records presence: a new branch is visible before its first batch fans out.
 func (o *Owner) admitAndUnlock(b *batch.Batch) admission {
 	defer o.mu.Unlock()
 	o.batches.Add(1)

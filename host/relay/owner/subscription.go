@@ -4,7 +4,7 @@ package owner
 
 import "github.com/nervix-go/nervix/host/kernel/batch"
 
-// Subscription is a consumer's place at a relay: a cursor into the buffer.
+// Subscription is a consumer's cursor into the buffer of a relay.
 type Subscription struct {
 	owner    *Owner
 	consumer Consumer
@@ -13,13 +13,14 @@ type Subscription struct {
 	// Guarded by owner.mu.
 	cursor  uint64 // sequence number of the next batch to offer
 	pumping bool   // one goroutine is offering
-	resumed bool   // Resume came while an offer was under way
+	resumed bool   // Resume came while an offer was in flight
 	stalled bool   // the consumer refused the batch at the cursor
 	left    bool
 	reason  error
 }
 
-// Attach adds a consumer; it sees what is admitted from now on. A detached consumer is answered upstream at fan-out (nspl 10.6).
+// Attach adds a consumer, which receives the batches admitted from now on. Acknowledgements wait only
+// for attached consumers.
 func (o *Owner) Attach(c Consumer, attached bool) *Subscription {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -37,15 +38,15 @@ func (s *Subscription) CaughtUp() bool {
 	return !s.pumping && s.cursor == o.mu.base+uint64(len(o.mu.buffer))
 }
 
-// Started tells that work on the batch of this sequence number has begun. The batch leaves CAPACITY with the last consumer that
-// starts it.
+// Started reports that the consumer has begun processing a batch. The batch leaves the buffer when all
+// consumers have done so.
 func (s *Subscription) Started(seq uint64) {
 	if s.owner.started(seq) {
 		s.owner.admitWaiting()
 	}
 }
 
-// started says whether a waiting publication has a place now.
+// started reports whether there now is room for a waiting publication.
 func (o *Owner) started(seq uint64) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -76,8 +77,8 @@ func (o *Owner) startedLocked(seq uint64) {
 	o.mu.buffer = o.mu.buffer[n:]
 }
 
-// Resume says that the consumer can take again what it refused. It may come before the refusal is known here; one critical section decides
-// which of the two was first.
+// Resume repeats the offer that the consumer refused. It may be called before that Offer has returned;
+// the resumed flag then keeps the refusal from stalling the subscription.
 func (s *Subscription) Resume() {
 	s.owner.mu.Lock()
 	s.stalled = false
@@ -91,8 +92,8 @@ func (s *Subscription) pump() {
 	s.pumpAndUnlock()
 }
 
-// pumpAndUnlock is pump with owner.mu held; it gives the lock back. One goroutine pumps at a time; it looks at the buffer once more before
-// it stops, so others need not leave it a note.
+// pumpAndUnlock is pump with owner.mu held, and releases it. Only one goroutine pumps at a time. It
+// rechecks the buffer under the lock before it stops, so others can simply return.
 func (s *Subscription) pumpAndUnlock() {
 	o := s.owner
 	if s.pumping {
@@ -125,11 +126,11 @@ func (s *Subscription) pumpAndUnlock() {
 		}
 	}
 	s.pumping = false
-	o.mu.Unlock() // not deferred: a panic in Offer comes without the lock
+	o.mu.Unlock() // not deferred, because Offer can panic while the lock is not held
 }
 
-// Leave ends the subscription: its share of every batch it has not taken fails, so that the source sends those rows again over the
-// routes then in force. Deliveries taken before stay the consumer's.
+// Leave ends the subscription. The batches that the consumer has not taken fail, so that their source
+// redelivers them over the routes that exist by then. The consumer keeps those it has taken.
 func (s *Subscription) Leave(reason error) {
 	o := s.owner
 	o.mu.Lock()

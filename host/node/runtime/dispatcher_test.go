@@ -114,7 +114,7 @@ func TestASlowBranchStopsNobody(t *testing.T) {
 		for n := range int64(30) {
 			x.offer(n, 1, append(span(1, 300), 0)...)
 		}
-		pass(2 * patience)
+		pass(2 * stallTimeout)
 		all := span[int64](0, 30)
 		if started, _ := x.up.seen(); started != 30 || !slices.Equal(x.worker.numbers(key(299)), all) || len(x.worker.numbers(key(0))) != 1 {
 			t.Fatalf("%d bundles left the relay, another branch has worked %v", started, x.worker.numbers(key(299)))
@@ -158,7 +158,7 @@ func TestABranchThatWorksSetsThePace(t *testing.T) {
 			}
 			in.Settle()
 			b.Park()
-			l.Arm(&timer, patience/4, lanes.Func(b.Unpark))
+			l.Arm(&timer, stallTimeout/4, lanes.Func(b.Unpark))
 		}
 		for n := range int64(40) {
 			x.offer(n, 1, 0)
@@ -182,7 +182,7 @@ func TestABranchGetsAllItsRowsOfABundleAtOnce(t *testing.T) {
 	})
 }
 
-func TestAbandonFailsWhatADealerHas(t *testing.T) {
+func TestAbandonFailsWhatADispatcherHas(t *testing.T) {
 	atTable(t, Config{}, func(t *testing.T, x *table) {
 		x.worker.work = func(_ *lanes.Lane, _ *Branch, _ int, in *batch.Batch) {
 			in.Settle()

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package held
+package outputs
 
 import (
 	"errors"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/node/wasmproc/inputs"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
@@ -69,7 +70,7 @@ func sources(t *rapid.T, s *state, ledger *protocol.Ledger) (blocks []*counted, 
 			rows += n
 		}
 		first := ledger.Issue(rows)
-		in := &Input{First: first, Rows: rows, Lin: lin}
+		in := &inputs.Batch{First: first, Rows: rows, Lin: lin}
 		for i := range rows {
 			origins[first+uint64(i)] = from[i]
 			in.Low, in.High = append(in.Low, rapid.Int64Range(0, 99).Draw(t, "low")), append(in.High, rapid.Int64Range(100, 199).Draw(t, "high"))
@@ -129,7 +130,7 @@ func provenanceOf(t *rapid.T, s *state, rows [][]uint64) Provenance {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s.inputs.Provenance(&selections[0][0], &acks, s.ledger, s.now)
+	return ProvenanceOf(s.inputs, &selections[0][0], &acks, s.ledger, s.now)
 }
 
 func check(t *rapid.T, s *state, blocks []*counted, origins map[uint64]origin, rows [][]uint64, p Provenance) {
@@ -231,7 +232,7 @@ func carrying(rows [][]uint64) []byte {
 
 // state is what a branch has during a callback.
 type state struct {
-	inputs Inputs
+	inputs inputs.Retained
 	ledger *protocol.Ledger
 	now    vtime.Logical
 }

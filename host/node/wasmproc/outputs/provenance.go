@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package held
+package outputs
 
 import (
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/node/wasmproc/inputs"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Provenance is where the rows of one output come from: a lineage with holds of its own, and the watermarks by row. A row of several inputs has
-// the lowest and the highest of theirs, a row of none the execution snapshot.
+// Provenance holds the lineage of an output, with its own references, and the watermarks of its rows.
+// A row of several inputs has their lowest and highest watermark. A row without inputs has the time of
+// the callback.
 type Provenance struct {
 	Lin       lineage.Lineage
 	Low, High []int64
@@ -18,10 +20,11 @@ type Provenance struct {
 // maxRuns bounds the runs that are joined one by one; more interleaved rows get a joint.
 const maxRuns = 64
 
-// Provenance judges by selection: the shapes of guests that keep rows in order cost nothing by row.
-func (list Inputs) Provenance(sel *protocol.Selection, acks *protocol.Sidecar, ledger *protocol.Ledger, now vtime.Logical) Provenance {
+// ProvenanceOf returns the provenance of an output. Selections that keep rows in order cost nothing
+// per row.
+func ProvenanceOf(list inputs.Retained, sel *protocol.Selection, acks *protocol.Sidecar, ledger *protocol.Ledger, now vtime.Logical) Provenance {
 	if !sel.Plain {
-		return list.joined(acks, ledger, now)
+		return joined(list, acks, ledger, now)
 	}
 	switch sel.Class {
 	case protocol.SelectAll:
@@ -41,10 +44,10 @@ func (list Inputs) Provenance(sel *protocol.Selection, acks *protocol.Sidecar, l
 		}
 	case protocol.SelectAcross:
 		if groups := grouped(sel.Places); groups != nil {
-			return list.appended(groups)
+			return appended(list, groups)
 		}
 	}
-	return list.joined(acks, ledger, now)
+	return joined(list, acks, ledger, now)
 }
 
 // sliceOf is a live lineage of consecutive rows, beside l.
@@ -68,7 +71,7 @@ func ascending(rows []uint32) bool {
 
 func sameSlice(a, b []int64) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-func picked(in *Input, rows []uint32) (low, high []int64) {
+func picked(in *inputs.Batch, rows []uint32) (low, high []int64) {
 	low = make([]int64, len(rows))
 	for i, r := range rows {
 		low[i] = in.Low[r]
@@ -112,7 +115,7 @@ func grouped(places []protocol.Place) []group {
 	return append(groups, group{places[len(places)-1].Batch, rows[start:]})
 }
 
-func (list Inputs) appended(groups []group) Provenance {
+func appended(list inputs.Retained, groups []group) Provenance {
 	var p Provenance
 	rows := 0
 	for _, g := range groups {
@@ -127,11 +130,11 @@ func (list Inputs) appended(groups []group) Provenance {
 }
 
 // joined reads the tokens of each row.
-func (list Inputs) joined(acks *protocol.Sidecar, ledger *protocol.Ledger, now vtime.Logical) Provenance {
+func joined(list inputs.Retained, acks *protocol.Sidecar, ledger *protocol.Ledger, now vtime.Logical) Provenance {
 	n := acks.Rows()
 	p := Provenance{Low: make([]int64, n), High: make([]int64, n)}
 	j := newJoiner(n)
-	var in *Input
+	var in *inputs.Batch
 	for i := range n {
 		tokens := acks.Row(i).Tokens
 		p.Low[i], p.High[i] = now.NS(), now.NS()

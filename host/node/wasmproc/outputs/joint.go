@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package held
+package outputs
 
 import (
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/host/node/wasmproc/inputs"
 )
 
-// joint is the lineage of output rows that stand for several inputs, for none, or for inputs in an order that no run can name: a block whose member i
-// is row i of the output. It holds every block that an input of the output belongs to, and passes on what happens to the rows (W-103). A
-// row that fails fails all its inputs.
+// joint is the lineage of output rows that derive from several inputs, from none, or from inputs in an
+// order that runs cannot express. Member i of the block is output row i. It holds the blocks of all
+// those inputs and forwards each outcome to them, so a row that fails fails all its inputs.
 type joint struct {
 	holds  atomic.Int64
 	blocks []lineage.Block
@@ -91,19 +92,19 @@ func (j *joint) Touch(monoNS int64) {
 type joiner struct {
 	j       *joint
 	numbers map[lineage.Block]uint32
-	cursors map[*Input]*cursor
-	last    *Input
+	cursors map[*inputs.Batch]*cursor
+	last    *inputs.Batch
 	at      *cursor
 }
 
 func newJoiner(rows int) *joiner {
 	return &joiner{
-		j: &joint{starts: make([]uint32, 1, rows+1), refs: make([]member, 0, rows)}, numbers: make(map[lineage.Block]uint32), cursors: make(map[*Input]*cursor),
+		j: &joint{starts: make([]uint32, 1, rows+1), refs: make([]member, 0, rows)}, numbers: make(map[lineage.Block]uint32), cursors: make(map[*inputs.Batch]*cursor),
 	}
 }
 
-// add says that the present row stands for an input row.
-func (j *joiner) add(in *Input, row int) {
+// add records that the current row derives from an input row.
+func (j *joiner) add(in *inputs.Batch, row int) {
 	if in != j.last {
 		j.last = in
 		if j.at = j.cursors[in]; j.at == nil {
@@ -125,10 +126,10 @@ func (j *joiner) add(in *Input, row int) {
 	j.j.refs = append(j.j.refs, member{number, run.Members.At(offset)})
 }
 
-// next ends the present row.
+// next ends the current row.
 func (j *joiner) next() { j.j.starts = append(j.j.starts, uint32(len(j.j.refs))) }
 
-// done gives the lineage of all rows.
+// done returns the lineage of all rows.
 func (j *joiner) done() lineage.Lineage {
 	if len(j.j.blocks) == 0 {
 		return lineage.Lineage{}

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package held
+// Package outputs builds the columns, lineage and watermarks of the rows that a guest emits, from the
+// input rows that they refer to.
+package outputs
 
 import (
 	"slices"
@@ -10,12 +12,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/node/wasmproc/inputs"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Columns makes the columns of an output before its route sees them: generated columns by identity (W-075), input columns as the selection has
-// them (W-110), nil where the guest left one uninitialised. The caller releases them; the slice is columns, used again.
-func (list Inputs) Columns(columns []arrow.Array, g *protocol.Group, out *protocol.Bound, sel *protocol.Selection, alloc memory.Allocator) []arrow.Array {
+// Columns returns the columns of an output, reusing the slice columns. Generated columns are shared,
+// input columns follow the selection, and uninitialized ones are nil. The caller must release them.
+func Columns(list inputs.Retained, columns []arrow.Array, g *protocol.Group, out *protocol.Bound, sel *protocol.Selection, alloc memory.Allocator) []arrow.Array {
 	columns = slices.Grow(columns[:0], len(out.Columns))[:len(out.Columns)]
 	copied := false
 	for i, c := range out.Columns {
@@ -34,15 +37,14 @@ func (list Inputs) Columns(columns []arrow.Array, g *protocol.Group, out *protoc
 		}
 	}
 	if copied {
-		list.copyColumns(columns, out.Columns, sel, alloc)
+		copyColumns(list, columns, out.Columns, sel, alloc)
 	}
 	return columns
 }
 
-// copyColumns fills the input columns of a selection whose rows are no stretch of one batch: in another order, with gaps or repetitions, or of
-// several batches.
-func (list Inputs) copyColumns(columns []arrow.Array, sources []protocol.Column, sel *protocol.Selection, alloc memory.Allocator) {
-	from := list.stretches(sel)
+// copyColumns copies the input columns of a selection that is not a contiguous range of one batch.
+func copyColumns(list inputs.Retained, columns []arrow.Array, sources []protocol.Column, sel *protocol.Selection, alloc memory.Allocator) {
+	from := stretches(list, sel)
 	var fields []arrow.Field
 	var indexes []int // of the fields in the input
 	at := make(map[uint32]int)
@@ -52,7 +54,7 @@ func (list Inputs) copyColumns(columns []arrow.Array, sources []protocol.Column,
 		}
 		if _, known := at[c.Index]; !known {
 			at[c.Index] = len(fields)
-			fields, indexes = append(fields, list.schema().Field(int(c.Index))), append(indexes, int(c.Index))
+			fields, indexes = append(fields, list.Schema().Field(int(c.Index))), append(indexes, int(c.Index))
 		}
 	}
 	record := takeFields(fields, indexes, from, alloc)
@@ -67,11 +69,11 @@ func (list Inputs) copyColumns(columns []arrow.Array, sources []protocol.Column,
 
 // stretch is some rows of one input batch.
 type stretch struct {
-	in   *Input
+	in   *inputs.Batch
 	rows []uint32
 }
 
-func (list Inputs) stretches(sel *protocol.Selection) []stretch {
+func stretches(list inputs.Retained, sel *protocol.Selection) []stretch {
 	if sel.Class == protocol.SelectRows {
 		return []stretch{{list.Find(sel.Batch), sel.Rows}}
 	}
@@ -102,7 +104,7 @@ func takeFields(fields []arrow.Field, indexes []int, from []stretch, alloc memor
 	return record
 }
 
-// Release lets go of columns, of which some may be nil.
+// Release releases columns, skipping nil ones.
 func Release(columns []arrow.Array) {
 	for _, c := range columns {
 		if c != nil {
@@ -111,15 +113,16 @@ func Release(columns []arrow.Array) {
 	}
 }
 
-// CopiedBytes is the size of the text and bytes in the input columns of a selection; it stops counting above most.
-func (list Inputs) CopiedBytes(sel *protocol.Selection, columns []protocol.Column, most int64) (total int64) {
+// CopiedBytes is the size of the text and bytes in the input columns of a selection; it stops counting
+// above most.
+func CopiedBytes(list inputs.Retained, sel *protocol.Selection, columns []protocol.Column, most int64) (total int64) {
 	counted := make(map[uint32]bool)
 	for _, c := range columns {
-		if c.Source != protocol.Input || counted[c.Index] || !variable(list.schema().Field(int(c.Index)).Type) {
+		if c.Source != protocol.Input || counted[c.Index] || !variable(list.Schema().Field(int(c.Index)).Type) {
 			continue
 		}
 		counted[c.Index] = true
-		for _, part := range list.stretches(sel) {
+		for _, part := range stretches(list, sel) {
 			column := part.in.Record.Column(int(c.Index)).Data()
 			for _, row := range part.rows {
 				if total += valueBytes(column, int(row)); total > most {
