@@ -248,6 +248,7 @@ func (i *instance) stop(ctx context.Context) error {
 
 func (i *instance) warnUnclosed(err error) {
 	if err != nil {
-		i.x.engine.config.Log.Warn("a "+string(i.role)+" did not close in time", "domain", i.ref.Domain, "name", i.ref.Name, "error", err)
+		i.x.engine.config.Log.Warn("a "+string(i.role)+" did not close in time",
+			"domain", i.ref.Domain, "name", i.ref.Name, "error", err)
 	}
 }

@@ -33,7 +33,8 @@ func buildEmitter(s site) (runner, error) {
 // compareEmitters keeps the sink session unless the sink or the relays change.
 func compareEmitters(old, next *model.Graph, ref ident.Ref) action {
 	a, b := old.Emitter(ref.Name), next.Emitter(ref.Name)
-	if !maps.Equal(a.Client.Config, b.Client.Config) || !reflect.DeepEqual(a.Sink, b.Sink) || !a.Policy.Relay.Same(b.Policy.Relay) {
+	if !maps.Equal(a.Client.Config, b.Client.Config) || !reflect.DeepEqual(a.Sink, b.Sink) ||
+		!a.Policy.Relay.Same(b.Policy.Relay) {
 		return recreate
 	}
 	return compareWiring(old, next, ref)

@@ -116,7 +116,9 @@ func (in inspection) listIngestors() map[ident.Name]describe.IngestorEntry {
 	if in.x != nil {
 		for c, i := range in.x.current().ingestors {
 			o := i.Observe()
-			entries[c.ref.Name] = describe.IngestorEntry{Status: ingestorStatus(o, c.holds.Load()), Unresolved: uint64(o.Unresolved)}
+			entries[c.ref.Name] = describe.IngestorEntry{
+				Status: ingestorStatus(o, c.holds.Load()), Unresolved: uint64(o.Unresolved),
+			}
 		}
 	}
 	return entries

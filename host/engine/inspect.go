@@ -77,14 +77,18 @@ func (in inspection) buffers(q describe.Query) []describe.RelayObservation {
 	}
 	o := r.Observe()
 	fill := in.x.traffic.percentiles(q.Name, o.Depths)
-	return []describe.RelayObservation{{Node: in.e.NodeName(), Buffered: o.Depth, Branches: uint64(o.Branches), Wall: fill, Domain: fill}}
+	return []describe.RelayObservation{{
+		Node: in.e.NodeName(), Buffered: o.Depth, Branches: uint64(o.Branches), Wall: fill, Domain: fill,
+	}}
 }
 
 // traffic returns the edges of an operator. It is empty if the operator is not running and no row has
 // ever passed it.
 func (in inspection) traffic(plan *model.Node) (t describe.Traffic) {
 	put := func(e *edge, counter uint64) {
-		o := describe.EdgeObservation{Relay: string(e.name.Relay), Node: in.e.NodeName(), Total: e.stored + e.offset + counter}
+		o := describe.EdgeObservation{
+			Relay: string(e.name.Relay), Node: in.e.NodeName(), Total: e.stored + e.offset + counter,
+		}
 		if now, m1, m15, ok := e.wall.Rates(); ok {
 			o.Rates.Wall, o.Rates.Wall1m, o.Rates.Wall15m = &now, &m1, &m15
 		}

@@ -63,7 +63,9 @@ func (p *positions) Save(identity, position []byte, durable func(error)) {
 func (p *positions) LoadPartitions() (all []connector.Partition, err error) {
 	stored, err := p.store.GetPartitions(p.key)
 	for _, s := range stored {
-		all = append(all, connector.Partition{Number: uint32(s.Instance), Name: s.Name, Identity: s.Identity, Position: s.Bytes})
+		all = append(all, connector.Partition{
+			Number: uint32(s.Instance), Name: s.Name, Identity: s.Identity, Position: s.Bytes,
+		})
 	}
 	return all, err
 }

@@ -147,7 +147,8 @@ func (r *reconciler) install(a lifecycle.Action) bool {
 			return false // repeated without the execution, which the control plane will stop
 		}
 		if !x.ended() {
-			r.engine.config.Log.Warn("the change cannot be applied in place, so the domain restarts", "domain", r.shard.Domain, "reason", err)
+			r.engine.config.Log.Warn("the change cannot be applied in place, so the domain restarts",
+				"domain", r.shard.Domain, "reason", err)
 		}
 		r.event((*lifecycle.Machine).Rebuild)
 		return false
@@ -239,9 +240,11 @@ func (r *reconciler) stop() {
 	var revoked string
 	r.event(func(m *lifecycle.Machine) { revoked = m.Revoked() })
 	if revoked != "" {
-		e.config.Log.Warn("the domain ends on this node; unacknowledged rows will be redelivered", "domain", r.shard.Domain, "reason", revoked)
+		e.config.Log.Warn("the domain ends on this node; unacknowledged rows will be redelivered",
+			"domain", r.shard.Domain, "reason", revoked)
 	} else if !x.drainForStop(deadline) {
-		e.config.Log.Warn("the domain stopped with rows in flight; they will be redelivered after START", "domain", r.shard.Domain)
+		e.config.Log.Warn("the domain stopped with rows in flight; they will be redelivered after START",
+			"domain", r.shard.Domain)
 	}
 	r.close(deadline.Left())
 }

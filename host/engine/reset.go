@@ -13,7 +13,9 @@ import (
 )
 
 // PrepareReset implements operator.Runtime.
-func (e *Engine) PrepareReset(ctx context.Context, op ident.Ref, scope registry.ResetScope, key *batch.Key) (operator.PreparedReset, error) {
+func (e *Engine) PrepareReset(
+	ctx context.Context, op ident.Ref, scope registry.ResetScope, key *batch.Key,
+) (operator.PreparedReset, error) {
 	c := e.execution(op.Domain).find(op)
 	if c.stateful() == nil {
 		return operator.PreparedReset{}, errNotRunning(op.Domain)

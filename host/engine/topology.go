@@ -54,7 +54,9 @@ func (t *topology) downstream(from []*component) []*component {
 
 // reachable searches depth first from each component through its relays to their neighbours. It
 // returns the components in postorder.
-func reachable(from []*component, neighbours map[ident.Name][]*component, relays func(*component) []ident.Name) (order []*component) {
+func reachable(
+	from []*component, neighbours map[ident.Name][]*component, relays func(*component) []ident.Name,
+) (order []*component) {
 	seen, crossed := make(map[*component]bool), make(map[ident.Name]bool)
 	var visit func([]*component)
 	visit = func(components []*component) {

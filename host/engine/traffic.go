@@ -192,10 +192,13 @@ func (x *execution) storeTrafficLocked() {
 	var all []state.Traffic
 	for _, c := range x.current().components {
 		for _, e := range slices.Concat(c.received, c.sent) {
-			all = append(all, state.Traffic{Edge: e.name, Total: e.stored + e.rows, Wall: storedRate(&e.wall), Domain: storedRate(&e.domain)})
+			all = append(all, state.Traffic{
+				Edge: e.name, Total: e.stored + e.rows, Wall: storedRate(&e.wall), Domain: storedRate(&e.domain),
+			})
 		}
 	}
-	x.save(state.Selection{Traffic: true}, func() state.Ticket { return x.engine.config.Store.PutTraffic(x.shard, all) }, func(error) {})
+	write := func() state.Ticket { return x.engine.config.Store.PutTraffic(x.shard, all) }
+	x.save(state.Selection{Traffic: true}, write, func(error) {})
 }
 
 // storeFinalTraffic stores the totals of an execution that has ended, with the last sampled rates.

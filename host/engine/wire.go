@@ -115,11 +115,11 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 			continue
 		}
 		c := &component{plan: plan}
-		s := site{x: x, topology: next, component: c, old: old}
+		s := site{x: x, topology: next, component: c}
 		if a.starts() {
 			c.instance, c.outputs = x.newInstance(plan, d), next.routesOf(plan, nil)
 			if old != nil && old.created == c.created {
-				c.earlier = old.totals()
+				c.earlier, s.predecessor = old.totals(), old
 			}
 			var err error
 			if c.op, err = k.build(s); err != nil {
@@ -206,14 +206,16 @@ type site struct {
 	x *execution
 	*topology
 	*component
-	old *component // in the previous topology, or nil
+	predecessor *component // the instance of the same operator that this one replaces, or nil
 }
 
 // setup returns the operator's surroundings, with a copy of its plan that it may overwrite.
 func (s site) setup() runtime.Setup {
 	x, plan := s.x, *s.plan
 	plan.Inputs, plan.Routes = slices.Clone(plan.Inputs), slices.Clone(plan.Routes)
-	out := runtime.Setup{Plan: &plan, Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: x.engine.config.Log}
+	out := runtime.Setup{
+		Plan: &plan, Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: x.engine.config.Log,
+	}
 	for _, r := range plan.Routes {
 		out.Targets = append(out.Targets, runtime.Targets{Relay: s.target(r.Relay), Error: s.target(r.Policy.Relay)})
 	}
@@ -232,6 +234,6 @@ func (s site) target(relay *model.Relay) runtime.Target {
 func (s site) env() operator.Env {
 	return operator.Env{
 		Context: s.tasks.ctx, Domain: s.domain, Shard: s.x.shard.Shard, Clock: s.x.clock,
-		Predecessor: s.old.stateful(), Failed: s.x.failed, RequestReset: s.requestReset,
+		Predecessor: s.predecessor.stateful(), Failed: s.x.failed, RequestReset: s.requestReset,
 	}
 }

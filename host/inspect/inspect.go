@@ -44,7 +44,9 @@ func New(local Engine, others ...Observer) *Inspector {
 }
 
 // Inspect implements control.Inspector.
-func (i *Inspector) Inspect(ctx context.Context, s *registry.State, domain ident.Domain, stmt ast.Statement) (control.Inspection, error) {
+func (i *Inspector) Inspect(
+	ctx context.Context, s *registry.State, domain ident.Domain, stmt ast.Statement,
+) (control.Inspection, error) {
 	if show, ok := stmt.(*ast.ShowClusterStatus); ok {
 		return Render(describe.Cluster(i.clusterStatus(s)), show.Format), nil
 	}
@@ -89,7 +91,9 @@ func (i *Inspector) gather(ctx context.Context, d *registry.Domain, q describe.Q
 	return merged, nil
 }
 
-func (i *Inspector) showIngestors(ctx context.Context, d *registry.Domain, graph *model.Graph, format ast.Format) (control.Inspection, error) {
+func (i *Inspector) showIngestors(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, format ast.Format,
+) (control.Inspection, error) {
 	seen, err := i.gather(ctx, d, describe.Query{Kind: ident.KindIngestor})
 	if err != nil {
 		return control.Inspection{}, err
@@ -103,7 +107,9 @@ func (i *Inspector) showIngestors(ctx context.Context, d *registry.Domain, graph
 	return Render(describe.Ingestors(list), format), nil
 }
 
-func (i *Inspector) describeRelay(ctx context.Context, d *registry.Domain, plan *model.Relay, stmt *ast.Describe) (control.Inspection, error) {
+func (i *Inspector) describeRelay(
+	ctx context.Context, d *registry.Domain, plan *model.Relay, stmt *ast.Describe,
+) (control.Inspection, error) {
 	q, fingerprint := describe.Query{Kind: stmt.Kind, Name: plan.Ref.Name}, ""
 	if stmt.Bindings != nil {
 		key, diagnostics := plan.Key(stmt.Bindings, stmt.Name.Span)
@@ -123,7 +129,9 @@ func (i *Inspector) describeRelay(ctx context.Context, d *registry.Domain, plan 
 	return Render(describe.Relay(plan, at, seen.Buffers), stmt.Format), nil
 }
 
-func (i *Inspector) describeOperator(ctx context.Context, d *registry.Domain, graph *model.Graph, stmt *ast.Describe) (control.Inspection, error) {
+func (i *Inspector) describeOperator(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt *ast.Describe,
+) (control.Inspection, error) {
 	name := stmt.Name.Name
 	plan := graph.Node(stmt.Kind, name)
 	if plan == nil {
@@ -138,7 +146,9 @@ func (i *Inspector) describeOperator(ctx context.Context, d *registry.Domain, gr
 }
 
 // RenderOperator renders DESCRIBE for an operator of graph.
-func RenderOperator(graph *model.Graph, ref ident.Ref, at describe.Placement, seen describe.Observation, format ast.Format) control.Inspection {
+func RenderOperator(
+	graph *model.Graph, ref ident.Ref, at describe.Placement, seen describe.Observation, format ast.Format,
+) control.Inspection {
 	var lines describe.Inspection
 	switch ref.Kind {
 	case ident.KindIngestor:

@@ -15,7 +15,9 @@ import (
 // Inspect implements operator.Backend.
 func (b *Backend) Inspect(d *registry.Domain, op ident.Ref, into *describe.Observation) {
 	l := d.Lifetimes(op.Name)
-	out := describe.WASMLifetimes{Default: max(l.Default, l.Carried), RecoveriesOmitted: l.Attempts - uint64(len(l.Recoveries))}
+	out := describe.WASMLifetimes{
+		Default: max(l.Default, l.Carried), RecoveriesOmitted: l.Attempts - uint64(len(l.Recoveries)),
+	}
 	if r := l.Reset; r != nil {
 		out.Reset = &describe.WASMReset{
 			Publishing: l.Publishing, Reason: r.Reason.String(), Scope: r.Scope.String(),
@@ -37,7 +39,9 @@ func (o *Operator) Inspect(d *registry.Domain, into *describe.Observation) {
 		r.Confirmed = o.Confirmed() == r.Generation
 	}
 	out.Rejected, out.Restarts, out.Recycled, out.Omitted = live.Rejected, live.Lost, live.Recycled, uint64(live.Omitted)
-	out.Rows = describe.WASMRows{Given: live.Rows.Given, Acked: live.Rows.Acked, Nacked: live.Rows.Nacked, Failed: live.Rows.Failed}
+	out.Rows = describe.WASMRows{
+		Given: live.Rows.Given, Acked: live.Rows.Acked, Nacked: live.Rows.Nacked, Failed: live.Rows.Failed,
+	}
 	carried := d.Lifetimes(o.ref.Name).Carried
 	for _, b := range live.Details {
 		out.Branches = append(out.Branches, describe.WASMBranch{

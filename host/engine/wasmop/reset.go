@@ -13,7 +13,9 @@ import (
 )
 
 // PrepareReset implements operator.Stateful.
-func (o *Operator) PrepareReset(ctx context.Context, scope registry.ResetScope, key *batch.Key) (operator.PreparedReset, error) {
+func (o *Operator) PrepareReset(
+	ctx context.Context, scope registry.ResetScope, key *batch.Key,
+) (operator.PreparedReset, error) {
 	return o.prepareReset(ctx, wasmproc.Scope{All: scope == registry.ScopeAll, Key: key})
 }
 

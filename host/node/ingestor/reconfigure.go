@@ -14,7 +14,7 @@ import (
 func SameSession(a, b *model.Ingestor) bool {
 	return a.Source.Kind == b.Source.Kind && maps.Equal(a.Source.Options, b.Source.Options) &&
 		maps.Equal(a.Client.Config, b.Client.Config) && slices.Equal(a.Source.MetadataRead, b.Source.MetadataRead) &&
-		a.Mode == b.Mode && a.Quiesce == b.Quiesce && a.GeneralLog == b.GeneralLog &&
+		a.Source.Endless == b.Source.Endless && a.Mode == b.Mode && a.Quiesce == b.Quiesce && a.GeneralLog == b.GeneralLog &&
 		framingOf(a.Codec.NewDecoder()) == framingOf(b.Codec.NewDecoder())
 }
 

@@ -44,7 +44,7 @@ const (
 	queueClasses
 )
 
-// queueClassAfter returns a branch's queueClass after a call. The failure may be nil.
+// queueClassAfter returns a branch's class after a call. The failure may be nil.
 func queueClassAfter(f *protocol.Failure) queueClass {
 	if f != nil {
 		if code := fault.CodeOf(f.Cause); code == fault.WasmFuel || code == fault.WasmTime {
@@ -54,7 +54,7 @@ func queueClassAfter(f *protocol.Failure) queueClass {
 	return regular
 }
 
-// callQueue limits the long calls of the branches of one queueClass, and queues those that wait for a
+// callQueue limits the long calls of the branches of one class, and queues those that wait for a
 // turn or for the module.
 type callQueue struct {
 	gate         lanes.Gate
@@ -76,7 +76,7 @@ func (p *Processor) openQueues(cores int) {
 // gate counts the long calls of the branch.
 func (s *state) gate() *lanes.Gate { return &s.p.queues[s.turn.queueClass].gate }
 
-// ready reports whether a branch of a queueClass may begin guest work.
+// ready reports whether a branch of a class may begin guest work.
 func (p *Processor) ready(of queueClass) bool {
 	n := &p.queues[of]
 	away := n.gate.Away()
@@ -96,7 +96,8 @@ func (p *Processor) enqueue(l *lanes.Lane, s *state) {
 	p.pollQueues(l)
 }
 
-// pollQueues moves the lines, and comes back while branches wait: no event tells that a call has become overdue.
+// pollQueues advances the queues and repeats while branches wait, because no event signals that a
+// call has become overdue.
 func (p *Processor) pollQueues(l *lanes.Lane) {
 	p.passOn()
 	if p.queues[regular].queued.Load()+p.queues[restoring].queued.Load() > 0 && p.module.Load() != nil {
