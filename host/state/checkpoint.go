@@ -51,7 +51,8 @@ func (s *Store) HasCheckpoint(p operator.StateKey) (bool, error) {
 // CheckWritable calls done after the earlier requests for the key, with the error that writing a
 // state of the given size would get.
 func (s *Store) CheckWritable(p operator.StateKey, bytes int, done func(error)) {
-	s.checkpoints.submit(p, &request{queue: &s.checkpoints.reads, run: func([]byte) error { return s.checkpoints.checkSpace(bytes) }, done: done})
+	run := func([]byte) error { return s.checkpoints.checkSpace(bytes) }
+	s.checkpoints.submit(p, &request{queue: &s.checkpoints.reads, run: run, done: done})
 }
 
 // DeleteCheckpoint deletes a checkpoint. It also works when the disk is at its reserve.
@@ -63,7 +64,8 @@ func (s *Store) DeleteCheckpoint(p operator.StateKey, done func(error)) {
 // space to the file system. superseded is called later, on another goroutine. Close interrupts the
 // sweep.
 func (s *Store) SweepCheckpoints(superseded func(operator.StateKey) bool, done func(error)) {
-	s.checkpoints.enter(&request{queue: &s.checkpoints.sweeps, run: func([]byte) error { return s.checkpoints.sweep(superseded) }, done: done})
+	run := func([]byte) error { return s.checkpoints.sweep(superseded) }
+	s.checkpoints.enter(&request{queue: &s.checkpoints.sweeps, run: run, done: done})
 }
 
 // CheckpointBytes returns the total length of all stored states.

@@ -26,7 +26,8 @@ func (d *checkpointDB) checkSpace(bytes int) error {
 	}
 	d.rejected.Store(int64(bytes))
 	return fault.New(fault.StateDiskFull, "state", ident.Ref{}, fmt.Sprintf(
-		"the disk of %s has %d MiB free and checkpoints must leave %d MiB; free space, or RESET or DROP a WASM processor", d.hooks.dir, usage.AvailBytes>>20, reserve>>20), nil)
+		"the disk of %s has %d MiB free and checkpoints must leave %d MiB; free space, or RESET or DROP a WASM processor",
+		d.hooks.dir, usage.AvailBytes>>20, reserve>>20), nil)
 }
 
 // compactionBytes returns how much Pebble may rewrite before it frees anything. Pebble starts a
@@ -112,7 +113,8 @@ func (d *checkpointDB) replaced(r *request) (entry, error) {
 	old, err := d.entry(r.key)
 	if err == nil && !r.force && r.entry.revision != 0 && r.entry.revision <= old.revision {
 		p, _ := parseEntryKey(r.key)
-		err = fault.New(fault.StateStale, "state.PutCheckpoint", p.Ref(), fmt.Sprintf("revision %d is not greater than %d", r.entry.revision, old.revision), nil)
+		err = fault.New(fault.StateStale, "state.PutCheckpoint", p.Ref(),
+			fmt.Sprintf("revision %d is not greater than %d", r.entry.revision, old.revision), nil)
 	}
 	return old, err
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 	"strconv"
@@ -64,13 +65,14 @@ func checkHeader(dir string, b []byte, o Options) error {
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v > FormatVersion {
 		return fault.New(fault.DaemonNewer, "state.Open", ident.Ref{},
-			"store "+dir+" has format "+strconv.FormatUint(uint64(v), 10)+", this version reads up to "+strconv.Itoa(FormatVersion), nil)
+			fmt.Sprintf("store %s has format %d, this version reads up to %d", dir, v, FormatVersion), nil)
 	}
 	if len(b) != len(encodeHeader(o)) {
 		return damaged(dir, "its header has a wrong length", nil)
 	}
 	if node := ident.Node(binary.LittleEndian.Uint64(b[12:])); node != o.Node {
-		return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{}, "store "+dir+" belongs to node "+node.String()+", this is "+o.Node.String(), nil)
+		return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{},
+			"store "+dir+" belongs to node "+node.String()+", this is "+o.Node.String(), nil)
 	}
 	if !bytes.Equal(b[20:36], o.Folder[:]) {
 		return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{}, "store "+dir+" belongs to another data directory", nil)
@@ -95,13 +97,15 @@ func inspect(dir string, filesystem vfs.FS, repair bool) error {
 		case strings.HasPrefix(n, "marker.format-version."):
 			version := n[strings.LastIndexByte(n, '.')+1:]
 			if v, err := strconv.ParseUint(version, 10, 32); err == nil && pebble.FormatMajorVersion(v) > formatMajor {
-				return fault.New(fault.DaemonNewer, "state.Open", ident.Ref{}, "store "+dir+" has files of Pebble format "+version+", this version reads up to "+formatMajor.String(), nil)
+				return fault.New(fault.DaemonNewer, "state.Open", ident.Ref{},
+					"store "+dir+" has files of Pebble format "+version+", this version reads up to "+formatMajor.String(), nil)
 			}
 		case strings.HasSuffix(n, ".sst") || strings.HasSuffix(n, ".log") || strings.HasSuffix(n, ".blob"):
 			data = true
 		case n == "LOCK" || strings.HasPrefix(n, "MANIFEST-") || strings.HasPrefix(n, "OPTIONS-") || strings.HasSuffix(n, ".dbtmp"):
 		default:
-			return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{}, "directory "+dir+" is not a store: it contains "+strconv.Quote(n), nil)
+			return fault.New(fault.DaemonForeign, "state.Open", ident.Ref{},
+				"directory "+dir+" is not a store: it contains "+strconv.Quote(n), nil)
 		}
 	}
 	if data && len(markers) == 0 {

@@ -4,6 +4,7 @@ package state
 
 import (
 	"encoding/binary"
+	"fmt"
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -73,7 +74,7 @@ func (s *Store) PutPosition(k PositionKey, p Position) Ticket {
 			return err
 		}
 		if old, ok := known.at[k.Instance]; ok && p.Sequence <= old.Sequence {
-			return stale(k, "sequence "+strconv.FormatUint(p.Sequence, 10)+" is not greater than "+strconv.FormatUint(old.Sequence, 10))
+			return stale(k, fmt.Sprintf("sequence %d is not greater than %d", p.Sequence, old.Sequence))
 		}
 		known.at[k.Instance] = p.clone()
 		r.put(key, value)
@@ -94,7 +95,7 @@ func (s *Store) progressLocked(r *round, k PositionKey) (*progress, error) {
 		known = &progress{epoch: k.Epoch, at: make(map[Instance]Position)}
 		s.mu.positions[id] = known
 	case k.Epoch < known.epoch:
-		return nil, stale(k, "epoch "+strconv.FormatUint(uint64(k.Epoch), 10)+" is superseded by epoch "+strconv.FormatUint(uint64(known.epoch), 10))
+		return nil, stale(k, fmt.Sprintf("epoch %d is superseded by epoch %d", k.Epoch, known.epoch))
 	}
 	return known, nil
 }

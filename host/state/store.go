@@ -66,7 +66,10 @@ func Open(dir string, o Options) (*Store, error) {
 		return nil, errors.Join(err, lock.Close())
 	}
 	l := newLatch()
-	s := &Store{dir: dir, lock: lock, latch: l, hooks: &hooks{dir: dir, log: o.Logger, latch: l}, wake: make(chan struct{}, 1), ended: make(chan struct{})}
+	s := &Store{
+		dir: dir, lock: lock, latch: l, hooks: &hooks{dir: dir, log: o.Logger, latch: l},
+		wake: make(chan struct{}, 1), ended: make(chan struct{}),
+	}
 	s.cache = pebble.NewCache(cacheBytes)
 	s.mu.positions = make(map[ingestorID]*progress)
 	s.mu.marks = make(map[ident.ShardID]Mark)

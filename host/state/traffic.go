@@ -80,7 +80,8 @@ func encodeTraffic(all []Traffic) (b []byte, err error) {
 			}
 			b = appendName(b, name)
 		}
-		if b, err = binary.Append(b, binary.LittleEndian, trafficNumbers{e.Created, e.Out, e.Index, t.Total, t.Wall, t.Domain}); err != nil {
+		numbers := trafficNumbers{e.Created, e.Out, e.Index, t.Total, t.Wall, t.Domain}
+		if b, err = binary.Append(b, binary.LittleEndian, numbers); err != nil {
 			return nil, err
 		}
 	}

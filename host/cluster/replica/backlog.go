@@ -95,7 +95,8 @@ func (p *Primary) change(f func()) {
 	for _, w := range ended {
 		err := cmp.Or(closed, w.err)
 		if err == nil && replicas < w.minReplicas {
-			err = errReplication(fmt.Sprintf("the checkpoint was taken for %d replicas, and %d are assigned", w.minReplicas, replicas), nil)
+			err = errReplication(fmt.Sprintf("the checkpoint was taken for %d replicas, and %d are assigned",
+				w.minReplicas, replicas), nil)
 		}
 		w.done(err)
 	}

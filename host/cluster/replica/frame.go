@@ -126,7 +126,9 @@ func readFrame(r io.Reader) (frame, error) {
 		if end > len(body) {
 			return frame{}, errMalformed()
 		}
-		f.records = append(f.records, state.Record{Key: body[recordBytes:value:value], Stamp: stampAt(body), Value: body[value:end:end]})
+		f.records = append(f.records, state.Record{
+			Key: body[recordBytes:value:value], Stamp: stampAt(body), Value: body[value:end:end],
+		})
 		body = body[end:]
 	}
 	return f, nil
