@@ -3,7 +3,6 @@
 package control
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -124,9 +123,8 @@ func (ld *Leader) activationErrors(s planner.Step) fault.Diagnostics {
 }
 
 // quiesce pauses and drains what a step affects. The caller must call resume once it is certain
-// whether the step was committed. resume first waits for the installation, so that operators
-// continue under the committed definitions. On shutdown it does nothing, because the outcome is
-// then unknown.
+// whether the step was committed. On shutdown resume does nothing, because the outcome is then
+// unknown.
 func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), err error) {
 	if !s.NeedsDrain() {
 		return func() {}, nil
@@ -138,12 +136,7 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), er
 			return nil, err
 		}
 	}
-	if !ld.caughtUp(ld.members, d.Name) {
-		return nil, context.Cause(ld.ctx)
-	}
-	ctx, cancel := osclock.WithTimeout(ld.ctx, DrainTimeout)
-	defer cancel()
-	release, err := ld.members.Quiesce(ctx, change)
+	release, err := ld.members.Quiesce(ld.ctx, change)
 	if fault.Has(err, fault.DomainBusy) {
 		bad := fromError(fault.StageApply, fault.DomainBusy, err)
 		bad[0].Hint = "fix what blocks the operator, or STOP the domain to change it (nervix apply --restart)"
@@ -153,7 +146,7 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), er
 		return nil, err
 	}
 	return func() {
-		if ld.caughtUp(ld.members, d.Name) {
+		if ld.ctx.Err() == nil {
 			release()
 		}
 	}, nil

@@ -205,6 +205,9 @@ type Owner interface {
 	Ready(ctx context.Context, domain ident.Domain, generation ident.Generation) error
 	Activated(ctx context.Context, domain ident.Domain, objects []registry.Key) error
 	StopError(domain ident.Domain, generation ident.Generation) error
+	// Quiesce drains for at most DrainTimeout. The owner installs everything committed before it
+	// pauses and again before it resumes. Neither waits for other nodes, so a slow one cannot
+	// prolong the pause.
 	Quiesce(ctx context.Context, c operator.Change) (resume func(), err error)
 	PrepareReset(ctx context.Context, s *ast.ResetState) (operator.PreparedReset, error)
 }

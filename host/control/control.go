@@ -110,7 +110,20 @@ func (n singleNode) StopError(domain ident.Domain, g ident.Generation) error {
 }
 
 func (n singleNode) Quiesce(ctx context.Context, change operator.Change) (func(), error) {
-	return n.c.cfg.Runtime.Quiesce(ctx, change)
+	if !n.c.caughtUp(n, change.Domain) {
+		return nil, context.Cause(n.c.ctx)
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, DrainTimeout)
+	defer cancel()
+	resume, err := n.c.cfg.Runtime.Quiesce(ctx, change)
+	if err != nil {
+		return nil, err
+	}
+	return func() {
+		if n.c.caughtUp(n, change.Domain) {
+			resume()
+		}
+	}, nil
 }
 
 func (n singleNode) PrepareReset(ctx context.Context, s *ast.ResetState) (operator.PreparedReset, error) {

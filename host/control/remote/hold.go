@@ -88,8 +88,8 @@ type hold struct {
 const responseGrace = 10 * time.Second
 
 // Quiesce implements control.Term.
-func (t *term) Quiesce(_ context.Context, c operator.Change) (resume func(), err error) {
-	ctx, cancel := osclock.WithTimeout(t.ctx, control.DrainTimeout+responseGrace)
+func (t *term) Quiesce(ctx context.Context, c operator.Change) (resume func(), err error) {
+	ctx, cancel := osclock.WithTimeout(ctx, control.DrainTimeout+responseGrace)
 	defer cancel()
 	held, err := t.hold(ctx, holdRequest{
 		domainAt: domainAt{Domain: c.Domain}, Level: c.Level, Objects: c.Objects, Puts: c.Puts, Modules: c.Modules,

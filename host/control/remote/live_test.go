@@ -147,3 +147,19 @@ func schemas(n int) string {
 	}
 	return b.String()
 }
+
+func TestSlowFollowerDoesNotProlongAPause(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.do("START")
+		pause := make(chan time.Duration, 1)
+		w.on("n2 pause", func(context.Context) {
+			began := osclock.Mono()
+			w.on("n3 installed", func(context.Context) { w.pass(3 * time.Second) })
+			w.on("n2 resume", func(context.Context) { pause <- osclock.Mono().Sub(began) })
+		})
+		w.do(alter)
+		if took := <-pause; took >= time.Second {
+			t.Errorf("the operator was paused for %v of virtual time", took)
+		}
+	})
+}
