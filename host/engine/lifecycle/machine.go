@@ -48,8 +48,8 @@ type Machine struct {
 
 	committed *registry.State  // the newest revision
 	installed *registry.Domain // as the driver last installed it
-	read      *registry.State  // the linearizable read that gave the longest lease
-	readUntil vtime.Boot       // the end of that lease
+	read      *registry.State  // the newest revision that a linearizable read returned
+	readUntil vtime.Boot       // the end of its lease
 	// firstInstallDue ensures that a drop is installed even if the domain itself never was.
 	firstInstallDue bool
 
@@ -134,7 +134,9 @@ func (m *Machine) acquire(epoch Epoch, now vtime.Boot) {
 // Renew reports the result of a linearizable read and the end of the lease that it grants, measured
 // from the start of the read. Reads may be reported in any order.
 func (m *Machine) Renew(read *registry.State, until vtime.Boot) {
-	if m.read == nil || m.readUntil.Before(until) {
+	// A newer revision wins even with a shorter lease. Otherwise, after the failure timeout is lowered,
+	// an old read would hide new ownership epochs for the rest of its long lease.
+	if m.read == nil || read.Revision > m.read.Revision || read.Revision == m.read.Revision && m.readUntil.Before(until) {
 		m.read, m.readUntil = read, until
 	}
 	r := &m.run

@@ -135,6 +135,19 @@ func TestSinksWaitAfterAFailover(t *testing.T) {
 	}
 }
 
+func TestOldLongLeaseDoesNotDelayANewEpoch(t *testing.T) {
+	d := running(t)
+	old := d.state
+	d.Renew(old, d.now.Add(time.Minute))
+	d.commit(regain)
+	d.renew()
+	d.Renew(old, d.now.Add(time.Minute))
+	d.expect("stop install prepare build")
+	if got := d.LeaseEnd().Sub(d.now); got != time.Second {
+		t.Errorf("the lease lasts %v, want the second that the new read grants", got)
+	}
+}
+
 func TestReadAheadOfTheLogPreventsAStart(t *testing.T) {
 	for _, edit := range []func(*registry.Domain){stop, failover} {
 		d := newDriver(t)
