@@ -177,7 +177,24 @@ func (n *node) release(timeout time.Duration) error {
 	n.edit(func(d *registry.Domain) { d.Ownership.Successor = 2 })
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return n.e.Release(ctx, ident.ShardID{Domain: nodetest.Domain}, n.state.Domains[nodetest.Domain].Ownership.OwnerEpoch)
+	sh, _ := n.state.Shard(ident.ShardID{Domain: nodetest.Domain})
+	return n.e.Release(ctx, sh)
+}
+
+func TestReleaseWaitsUntilItsMoveIsInstalled(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.leased(short, item("a", 1))
+		n.renew(time.Hour)
+		n.must(n.release(time.Second))
+		later, _ := n.state.Shard(ident.ShardID{Domain: nodetest.Domain})
+		later.Ownership = new(*later.Ownership)
+		later.Move = n.state.Revision + 2
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		if n.e.Release(ctx, later) == nil {
+			n.t.Error("the release for an earlier move was accepted for a later one")
+		}
+	})
 }
 
 func TestReleaseLeavesNothingToRepeat(t *testing.T) {

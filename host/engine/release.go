@@ -9,7 +9,6 @@ import (
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/engine/lifecycle"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/registry"
@@ -17,8 +16,8 @@ import (
 
 var errMoveCancelled = errors.New("the move was cancelled")
 
-// Release stops a shard for a planned move to its committed successor. since is the revision that
-// began this node's ownership epoch. The steps are:
+// Release stops a shard for the planned move that sh shows. sh may be from a revision that has not
+// been installed yet. The steps are:
 //
 //  1. Hold the sources and drain. The sources stay open, so that giving up costs nothing.
 //  2. Snapshot the stateful operators.
@@ -28,17 +27,23 @@ var errMoveCancelled = errors.New("the move was cancelled")
 // The caller then proposes the move. Because it cannot always learn the outcome, the shard stays
 // stopped until a revision shows another epoch or successor. After an error the shard keeps running.
 // Release may be repeated.
-func (e *Engine) Release(ctx context.Context, shard ident.ShardID, since ident.Revision) error {
+func (e *Engine) Release(ctx context.Context, sh registry.Shard) error {
+	shard, since := sh.ID, sh.OwnerEpoch
 	reject := func(why string, cause error) error {
 		return fault.New(fault.DomainBusy, "engine.Release", domainRef(shard.Domain), why, cause)
 	}
 	var r *reconciler
 	var d *registry.Domain
 	err := e.await(ctx, func() bool {
+		// An earlier revision may show a move that was cancelled since. A release for that move would
+		// end when the cancellation is installed, while the caller is already proposing this one.
+		if e.mu.revision < sh.Move {
+			return false
+		}
 		r = e.mu.shards[shard]
 		if r == nil || r.machine.Role() == lifecycle.Unowned || r.machine.Epoch().Since != since {
 			r = nil
-			return e.mu.revision > since // otherwise the epoch may be yet to come
+			return true
 		}
 		d = r.machine.Domain()
 		return r.machine.Role() >= lifecycle.Owner && d.Shard(shard.Shard).Successor != 0

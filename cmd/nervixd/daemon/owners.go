@@ -42,9 +42,7 @@ func (n *Node) openOwners() {
 		Verify: func(ctx context.Context, sh registry.Shard) error {
 			return n.standby.Prove(ctx, sh.Domain, sh.ID.Shard)
 		},
-		Release: func(ctx context.Context, sh registry.Shard) error {
-			return n.engine.Release(ctx, sh.ID, sh.OwnerEpoch)
-		},
+		Release: n.engine.Release,
 	})
 	n.statements[ast.CordonNode] = cordon(true, "cordoned")
 	n.statements[ast.UncordonNode] = cordon(false, "uncordoned")
