@@ -27,7 +27,7 @@ var outside = []string{"bench/", "test/", "internal/", "examples/", "plugins/con
 var beyond = map[ident.Kind][]string{
 	ident.KindIngestor: append([]string{"host/engine/", "host/registry/", "host/state/"}, commandPath...),
 	ident.KindEmitter:  append([]string{"host/engine/"}, commandPath...),
-	ident.KindWASM:     append([]string{"host/registry/", "host/state/", "host/cluster/", "host/checkpoints/", "wasm/", "host/engine/wasmop/"}, commandPath...),
+	ident.KindWASM:     append([]string{"host/registry/", "host/state/", "host/cluster/", "host/checkpoints/", "wasm/", "host/engine/wasmop/", "host/operator/recovery.go"}, commandPath...),
 }
 
 var commandPath = []string{"cmd/", "host/nspl/", "host/model/", "host/planner/", "host/control/", "host/inspect/"}
