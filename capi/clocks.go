@@ -43,7 +43,7 @@ func (s *session) detachClock(ctx context.Context, domain string) error {
 	}
 	err := s.client.DetachDomainClock(ctx, domain)
 	if client.Code(err) == string(fault.SessionDetaching) {
-		return newFailure(C.NX_ERR_UNCERTAIN, fault.SessionDetaching, "the node has not answered the detach of the clock of domain "+domain+" yet")
+		return newFailure(C.NX_ERR_UNCERTAIN, fault.SessionDetaching, "the node has not confirmed detaching the clock of domain "+domain+" yet")
 	}
 	return err
 }
@@ -102,7 +102,7 @@ func byTick(c client.DomainClock, tick *C.nx_clock_tick, sinceArrival time.Durat
 	case c.State == clock.Unpaced:
 		return 0, fault.New(fault.ClockUnpaced, op, ident.Ref{}, "an unpaced domain has no ticks; its time is UTC", nil)
 	case tick.id == 0:
-		return 0, fault.New(fault.ClockNoTick, op, ident.Ref{}, "this clock knows no tick", nil)
+		return 0, fault.New(fault.ClockNoTick, op, ident.Ref{}, "this clock has not received a tick yet", nil)
 	}
 	c.Tick = &client.ClockTick{NodeLogical: vtime.LogicalFromNS(int64(tick.node_logical_ns))}
 	now, _, err := c.FromReading(sinceArrival)

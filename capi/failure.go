@@ -23,7 +23,7 @@ type failure struct {
 func (f *failure) Error() string { return f.message }
 
 var (
-	errTimeout     = &failure{status: C.NX_TIMEOUT, message: "the timeout is over"}
+	errTimeout     = &failure{status: C.NX_TIMEOUT, message: "the call timed out"}
 	errInterrupted = &failure{status: C.NX_INTERRUPTED, message: "the session was interrupted"}
 	errMemory      = &failure{status: C.NX_ERR_MEMORY}
 	errReleased    = newFailure(C.NX_ERR_ENDED, fault.SessionClosed, "the session was released")
@@ -32,16 +32,16 @@ var (
 
 // hints replace those of the catalogue that speak to users of the command line.
 var hints = map[fault.Code]string{
-	fault.ContextMissing:          `name one with NERVIX_CONTEXT or the setting "context"; nervixd writes context.json into its data folder`,
+	fault.ContextMissing:          `name one with NERVIX_CONTEXT or the setting "context"; nervixd writes context.json into its data directory`,
 	fault.SessionUnauthenticated:  `check the settings "user" and "password", or those in the context file; with "server" alone no context file is read`,
 	fault.SessionDomainUnknown:    "LIST DOMAINS names the domains",
 	fault.SessionClockNotAttached: "call nx_session_attach_clock first",
-	fault.SessionClockAttached:    "nx_session_domain_clock gives the clock",
+	fault.SessionClockAttached:    "nx_session_domain_clock returns the clock",
 	fault.ControlUncertain:        "repeat the statement under nx_error_reference to learn its result",
 	fault.DomainUnselected:        `name a domain, or open the session with the setting "domain"`,
 	fault.DomainStopped:           "START the domain, then ask for its clock again",
 	fault.ClockUnpaced:            "use nx_domain_clock_logical_at",
-	fault.ClockStale:              "nx_session_domain_clock gives the present generation",
+	fault.ClockStale:              "nx_session_domain_clock returns the current generation",
 }
 
 func newFailure(status C.nx_status, code fault.Code, message string) *failure {

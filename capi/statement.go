@@ -27,14 +27,14 @@ func (s *session) execute(ctx context.Context, command client.Command) (client.O
 		return client.Outcome{}, badArgument("reference", err)
 	}
 	if command.Text == "" { // no frame can carry it; the answer is the node's for a blank one
-		return client.Outcome{}, newFailure(C.NX_ERR_REFUSED, fault.RequestEmpty, "the request holds no statement")
+		return client.Outcome{}, newFailure(C.NX_ERR_REFUSED, fault.RequestEmpty, "the request contains no statement")
 	}
 	head := headOf(command.Text)
 	switch head { // sent as text, these would change what the node tells behind the back of the client
 	case [4]string{"ATTACH", "DOMAIN", "CLOCK"}:
 		return client.Outcome{Text: "the session follows the clock of domain " + command.Domain}, s.attachClock(ctx, command.Domain)
 	case [4]string{"DETACH", "DOMAIN", "CLOCK"}:
-		return client.Outcome{Text: "the session follows the clock of domain " + command.Domain + " no longer"}, s.detachClock(ctx, command.Domain)
+		return client.Outcome{Text: "the session no longer follows the clock of domain " + command.Domain}, s.detachClock(ctx, command.Domain)
 	}
 	outcome, err := s.client.Execute(ctx, command)
 	switch {
@@ -80,7 +80,7 @@ func spanOf(text string) fault.Span {
 
 // notCompleted is the failure of an outcome that is failed or unknown. Its first diagnostic names it, and the report has all.
 func notCompleted(text string, outcome client.Outcome) *failure {
-	f := newFailure(C.NX_ERR_REFUSED, fault.CLIRejected, cmp.Or(outcome.Text, "the node refused the statement and gave no reason"))
+	f := newFailure(C.NX_ERR_REFUSED, fault.CLIRejected, cmp.Or(outcome.Text, "the node rejected the statement without a reason"))
 	if outcome.Disposition == client.Unknown {
 		f = newFailure(C.NX_ERR_UNCERTAIN, fault.ControlUncertain, "it is not known whether the statement took effect: "+outcome.Cause)
 	}

@@ -36,7 +36,7 @@ func ParseAddress(text string) (Address, error) {
 	case u.Scheme != Scheme:
 		return bad("the scheme is " + strconv.Quote(u.Scheme))
 	case u.User != nil:
-		return bad("user and password do not belong into the address")
+		return bad("the address must not contain a user or password")
 	case u.Path != "" || u.RawQuery != "" || u.ForceQuery || u.Fragment != "" || u.Opaque != "":
 		return bad("nothing may follow the port")
 	case u.Hostname() == "":
@@ -44,7 +44,7 @@ func ParseAddress(text string) (Address, error) {
 	}
 	port, err := strconv.ParseUint(u.Port(), 10, 16)
 	if err != nil || port == 0 {
-		return bad("the port is missing or no number from 1 to 65535")
+		return bad("the port is missing or is not a number from 1 to 65535")
 	}
 	return Address{Host: u.Hostname(), Port: uint16(port)}, nil
 }

@@ -125,11 +125,11 @@ func refusal(got result) (failed *Error, again bool) {
 		failed = rejection(reply)
 		return failed, repeatable(reply.Kind)
 	case wire.RequestCancelled:
-		return failure(ErrConnect, "the node stops", nil), true
+		return failure(ErrConnect, "the node is shutting down", nil), true
 	case nil:
 		return got.failed, errors.Is(got.failed, ErrConnect)
 	}
-	return failure(ErrProtocol, "another reply than that of a clock request", nil), false
+	return failure(ErrProtocol, "unexpected reply to a clock request", nil), false
 }
 
 func told(kind error, text, hint string) *Error {

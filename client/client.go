@@ -158,7 +158,7 @@ func (c *Client) ListDomains(ctx context.Context) ([]Domain, error) {
 	}
 	list, ok := reply.(wire.DomainList)
 	if !ok {
-		return nil, failure(ErrProtocol, "another reply than a list of domains", nil)
+		return nil, failure(ErrProtocol, "unexpected reply to a request for the domain list", nil)
 	}
 	domains := make([]Domain, len(list.Domains))
 	for i, d := range list.Domains {
@@ -176,7 +176,7 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 	}
 	report, ok := reply.(wire.StatusReport)
 	if !ok {
-		return Status{}, failure(ErrProtocol, "another reply than a status report", nil)
+		return Status{}, failure(ErrProtocol, "unexpected reply to a status request", nil)
 	}
 	return statusOf(report), nil
 }
@@ -203,7 +203,7 @@ func (c *Client) ask(ctx context.Context, body wire.ClientBody) (wire.ServerBody
 			}
 			got.failed = rejection(reply)
 		case wire.RequestCancelled:
-			got.failed = failure(ErrConnect, "the node stops", nil)
+			got.failed = failure(ErrConnect, "the node is shutting down", nil)
 		default:
 			return reply, nil
 		}

@@ -439,7 +439,7 @@ func TestEveryEndInterruptsAlike(t *testing.T) {
 	// req: X-032
 	for name, end := range map[string]func(s *fakeSession){
 		"an ending": func(s *fakeSession) {
-			s.send(orderedLane, wire.ServerFrame{Body: wire.SessionEnding{Reason: wire.EndingShuttingDown, Text: "the node stops"}})
+			s.send(orderedLane, wire.ServerFrame{Body: wire.SessionEnding{Reason: wire.EndingShuttingDown, Text: "the node is shutting down"}})
 			_ = s.lanes[orderedLane].Close()
 			s.linger()
 		},

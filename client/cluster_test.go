@@ -49,8 +49,8 @@ func inTransaction(t *testing.T, f func(t *testing.T, first, second *realNode, c
 // req: X-103 half: there are no subscriptions
 func TestATransactionFollowsItsClient(t *testing.T) {
 	for name, lose := range map[string]func(*realNode, *Client){
-		"the node stops":      func(n *realNode, _ *Client) { n.stop() },
-		"the client gives up": func(_ *realNode, c *Client) { c.mu.current.fail(failure(ErrConnect, "", nil)) },
+		"the node is shutting down": func(n *realNode, _ *Client) { n.stop() },
+		"the client gives up":       func(_ *realNode, c *Client) { c.mu.current.fail(failure(ErrConnect, "", nil)) },
 		"silence": func(n *realNode, _ *Client) {
 			n.network.cut.Store(true)
 			_ = osclock.Wait(n.t.Context(), time.Minute)

@@ -108,7 +108,7 @@ func (c Config) tls(host string) (*tls.Config, error) {
 	case len(c.CAPEM) > 0:
 		t.RootCAs = x509.NewCertPool()
 		if !t.RootCAs.AppendCertsFromPEM(c.CAPEM) {
-			return nil, failure(ErrTLS, "the certificate authority holds no certificate in PEM form", nil)
+			return nil, failure(ErrTLS, "the certificate authority contains no certificate in PEM form", nil)
 		}
 	}
 	t.MinVersion = tls.VersionTLS13

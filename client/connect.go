@@ -126,7 +126,7 @@ func isTLS(err error) bool {
 
 var (
 	errRefused = errors.New("connection refused: nothing listens on this port")
-	errSilent  = errors.New("no answer in time")
+	errSilent  = errors.New("timed out waiting for a response")
 )
 
 // refusalWatch notices that a port is closed. QUIC does not hear of it and would wait for its whole timeout; a connected UDP socket gets
@@ -195,7 +195,7 @@ func (s *session) waiting() bool {
 // greet opens both lanes and waits for HelloReply.
 func (s *session) greet(ctx context.Context, c Config) *Error {
 	if c.User == "" {
-		return failure(ErrAuthentication, "no user is named", nil)
+		return failure(ErrAuthentication, "no user was specified", nil)
 	}
 	hello := wire.Hello{ProtocolMin: wire.MinSessionProtocol, ProtocolMax: wire.SessionProtocol, User: c.User, Password: c.Password,
 		Domain: c.Domain, Client: c.Program, LoginKey: c.LoginKey}
@@ -203,7 +203,7 @@ func (s *session) greet(ctx context.Context, c Config) *Error {
 	if err != nil {
 		return failure(ErrAuthentication, "user, password or domain cannot be sent", err)
 	}
-	defer s.guard.after(ctx, func() { s.fail(failure(ErrConnect, "no answer to the greeting in time", nil)) })()
+	defer s.guard.after(ctx, func() { s.fail(failure(ErrConnect, "the session handshake timed out", nil)) })()
 	if err := s.open(ctx); err != nil {
 		return asError(err)
 	}

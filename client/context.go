@@ -90,7 +90,7 @@ func FindContext(named string, getenv func(string) string) (string, error) {
 	folder, err := os.UserConfigDir()
 	if err != nil {
 		return "", fault.New(fault.ContextMissing, "client.FindContext", ident.Ref{},
-			"no context file was named, "+ContextVariable+" is not set, and this system names no configuration folder", err)
+			"no context file was named, "+ContextVariable+" is not set, and this system has no configuration directory", err)
 	}
 	return filepath.Join(folder, "nervix", "context.json"), nil
 }
@@ -113,11 +113,11 @@ func ReadContext(path string) (Context, error) {
 	var c Context
 	// People edit the password in it, and some editors write a byte order mark.
 	if json.Unmarshal(bytes.TrimPrefix(content, []byte("\uFEFF")), &c) != nil {
-		return invalid("it is not the JSON of a context")
+		return invalid("it is not valid context JSON")
 	}
 	switch {
 	case c.Version > contextVersion:
-		return invalid(fmt.Sprintf("version %d, this program knows %d", c.Version, contextVersion))
+		return invalid(fmt.Sprintf("version %d, this program supports %d", c.Version, contextVersion))
 	case c.Version != contextVersion:
 		return invalid("it has no version")
 	case c.Server == "" || c.Username == "" || c.Password == "":

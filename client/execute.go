@@ -91,10 +91,10 @@ func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, ag
 		if ctx.Err() != nil && !x.doubt {
 			return Outcome{}, failure(ErrCancelled, "", context.Cause(ctx)), false
 		}
-		return Outcome{}, failure(ErrConnect, "the node stops", nil), true
+		return Outcome{}, failure(ErrConnect, "the node is shutting down", nil), true
 	case nil:
 	default:
-		s.fail(failure(ErrProtocol, "another reply than a command's", nil))
+		s.fail(failure(ErrProtocol, "unexpected reply to a command", nil))
 		x.doubt, got.failed = true, s.reason()
 	}
 	switch {
@@ -128,7 +128,7 @@ func (x *execution) noSession(failed *Error) (Outcome, *Error, bool) {
 
 func (x *execution) outcome(s *session, reply wire.CommandOutcome) (Outcome, *Error, bool) {
 	if reply.Reference != x.reference {
-		s.fail(failure(ErrProtocol, "an outcome names another reference", nil))
+		s.fail(failure(ErrProtocol, "the outcome is for a different reference", nil))
 		x.doubt = true
 		out, failed := x.undecided(s.reason())
 		return out, failed, false
@@ -151,7 +151,7 @@ func (x *execution) outcome(s *session, reply wire.CommandOutcome) (Outcome, *Er
 // leaderless ends a call whose node has waited for a leader in vain. That node cannot know what became of an attempt at another one. The next call
 // goes elsewhere, unless that would lose a transaction.
 func (x *execution) leaderless(s *session, out Outcome) (Outcome, *Error) {
-	why := failure(ErrConnect, "the node reaches no leader", nil)
+	why := failure(ErrConnect, "the node cannot reach a leader", nil)
 	if x.client.hasChoice(s) && (s.clustered() || !x.client.transaction().open()) {
 		s.fail(why)
 	}

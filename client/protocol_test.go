@@ -141,9 +141,9 @@ func TestEndingsOfTheNode(t *testing.T) {
 			return
 		}
 		f, _ := s.next()
-		s.send(controlLane, wire.ServerFrame{Body: wire.SessionEnding{Reason: wire.EndingShuttingDown, Text: "the node stops"}})
+		s.send(controlLane, wire.ServerFrame{Body: wire.SessionEnding{Reason: wire.EndingShuttingDown, Text: "the node is shutting down"}})
 		s.complete(f)
-		s.send(orderedLane, wire.ServerFrame{Body: wire.SessionEnding{Reason: wire.EndingShuttingDown, Text: "the node stops"}})
+		s.send(orderedLane, wire.ServerFrame{Body: wire.SessionEnding{Reason: wire.EndingShuttingDown, Text: "the node is shutting down"}})
 		s.linger()
 	})
 	c := n.dial(t, nil)

@@ -45,7 +45,7 @@ func (s *session) roundTrip(ctx context.Context, bound time.Duration, lane int, 
 	case s.asked <- struct{}{}:
 	default:
 	}
-	late := func() { s.fail(failure(ErrConnect, "the node does not answer", nil)) }
+	late := func() { s.fail(failure(ErrConnect, "the node is not responding", nil)) }
 	select { // while the node does not read, nothing is taken from us
 	case s.out[lane] <- frame:
 	case <-ctx.Done():
@@ -88,7 +88,7 @@ func (s *session) giveUp(ctx context.Context, lane int, id uint64, waiter chan w
 		return result{reply: reply}
 	default:
 	}
-	failed := failure(ErrUncertain, "the call was given up", context.Cause(ctx))
+	failed := failure(ErrUncertain, "the call was cancelled", context.Cause(ctx))
 	own, _ := s.register() // nobody waits for the answer to the cancellation itself
 	defer s.forget(own)
 	frame, err := wire.EncodeClient(wire.ClientFrame{RequestID: own, Body: wire.CancelRequest{Target: id}}, s.frameLimit)

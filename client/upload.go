@@ -117,7 +117,7 @@ func (x *uploading) attempt(ctx, patience context.Context) (version uint64, acce
 		return 0, false, failed
 	}
 	if !slices.Contains(s.node.Features, "uploads") {
-		return 0, false, failure(ErrRejected, "this node takes no uploads", nil)
+		return 0, false, failure(ErrRejected, "this node does not accept uploads", nil)
 	}
 	u := &uploadStream{session: s, options: x.options, folder: x.folder, wait: x.client.config.RequestTimeout}
 	result, failed := u.run(ctx)

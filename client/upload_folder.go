@@ -36,11 +36,11 @@ type Folder struct {
 // OpenFolder looks a folder through. Errors have the code resource.folder, or resource.limit for one that no node takes. Client.Upload does it by itself.
 func OpenFolder(ctx context.Context, path string) (*Folder, error) {
 	if path == "" {
-		return nil, unusable("no folder is named", nil)
+		return nil, unusable("no directory was specified", nil)
 	}
 	root, err := os.OpenRoot(path)
 	if err != nil {
-		return nil, unusable("the folder cannot be opened", err)
+		return nil, unusable("the directory cannot be opened", err)
 	}
 	f := &Folder{root: root, space: archive.EndSpace}
 	err = f.walk(ctx, ".", func(e archive.Entry, _ fs.FileInfo) error {
@@ -54,7 +54,7 @@ func OpenFolder(ctx context.Context, path string) (*Folder, error) {
 		return f.within(archive.DefaultLimits, e.Path)
 	}, f.skip)
 	if err == nil && f.files == 0 {
-		err = unusable("the folder "+path+" holds no regular file", nil)
+		err = unusable("the folder "+path+" contains no regular file", nil)
 	}
 	if err != nil {
 		f.Close()
@@ -68,9 +68,9 @@ func (f *Folder) within(l archive.Limits, path string) error {
 	var why string
 	switch {
 	case f.space > l.Archive:
-		why = fmt.Sprintf("with %s the archive of the folder has %d bytes, and a version may have %d", archive.Quote(path), f.space, l.Archive)
+		why = fmt.Sprintf("with %s the archive of the directory has %d bytes, and a version may have %d", archive.Quote(path), f.space, l.Archive)
 	case max(f.files, f.dirs) > l.Files:
-		why = fmt.Sprintf("the folder has more than %d files or directories", l.Files)
+		why = fmt.Sprintf("the directory has more than %d files or directories", l.Files)
 	default:
 		return nil
 	}
@@ -85,7 +85,7 @@ func ExpandHome(path string) (string, error) {
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {
-		return "", unusable("the home folder of "+path+" is not known", err)
+		return "", unusable("the home directory of "+path+" is not known", err)
 	}
 	return filepath.Join(home, rest), nil
 }

@@ -118,7 +118,7 @@ func TestFolderThatCannotBePacked(t *testing.T) {
 	check(t, os.Mkdir(filepath.Join(dir, "links"), 0o755))
 	check(t, os.Symlink("../file", filepath.Join(dir, "links/file")))
 	for path, words := range map[string]string{
-		"":        "no folder is named",
+		"":        "no directory was specified",
 		"nothing": "no such file or directory",
 		"file":    "not a directory",
 		"empty":   "holds no regular file",

@@ -177,7 +177,7 @@ func (u *uploadStream) reply(ctx context.Context, bound time.Duration) (wire.Upl
 		if ctx.Err() != nil {
 			return nil, u.lost(ctx, ctx.Err())
 		}
-		return nil, failure(ErrConnect, "the node does not answer the upload", nil)
+		return nil, failure(ErrConnect, "the node did not respond to the upload", nil)
 	}
 }
 
@@ -215,5 +215,5 @@ func (u *uploadStream) lost(ctx context.Context, err error) *Error {
 	case u.session.lostAlready():
 		return u.session.reason()
 	}
-	return failure(ErrConnect, "the upload broke off", err)
+	return failure(ErrConnect, "the upload was interrupted", err)
 }

@@ -361,7 +361,7 @@ func TestVotersComeInPairsThatHaveCaughtUp(t *testing.T) {
 }
 
 func TestAnOldCopyEndsWithoutAPanic(t *testing.T) {
-	for proof, counted := range map[string]ident.Incarnation{"has seen start 2": 1, "had confirmed": 2} {
+	for proof, counted := range map[string]ident.Incarnation{"has already seen start 2": 1, "had confirmed": 2} {
 		t.Run(proof, func(t *testing.T) {
 			c := newCluster(t, 2)
 			c.stop(2)

@@ -55,7 +55,7 @@ func refusesFormat(t *testing.T, format string) {
 			reasons++
 		}
 	}
-	if reasons != 1 || !strings.Contains(stderr.String(), "code=control.format") || !strings.Contains(stderr.String(), "format "+format+"; this version reads 2 to 4; open the data folder with the version that wrote it") {
+	if reasons != 1 || !strings.Contains(stderr.String(), "code=control.format") || !strings.Contains(stderr.String(), "format "+format+"; this version reads 2 to 4; open the data directory with the version that wrote it") {
 		t.Errorf("%d reasons, want one that names the formats:\n%s", reasons, stderr.String())
 	}
 }

@@ -154,7 +154,7 @@ func newHost(c config.NodeHostConfig) (host *dragonboat.NodeHost, err error) {
 	}()
 	host, err = dragonboat.NewNodeHost(c)
 	if err == nil && host == nil {
-		err = errors.New("it ended without a reason; see the log lines before")
+		err = errors.New("it stopped without a reason; see the earlier log lines")
 	}
 	return host, err
 }

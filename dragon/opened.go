@@ -37,7 +37,7 @@ func finishFirstOpening(dir string) error {
 			err = os.Remove(path)
 		}
 		if err != nil {
-			return fmt.Errorf("%s, which an interrupted first start left half written, stays: %w", path, err)
+			return fmt.Errorf("cannot remove %s, left incomplete by an interrupted first start: %w", path, err)
 		}
 	}
 	return nil

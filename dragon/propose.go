@@ -59,7 +59,7 @@ func (l *Log) ProposeIn(ctx context.Context, term uint64, entry []byte) (registr
 	}
 	r := l.reigns.Load()
 	if r.leader != l.self || r.term != term {
-		return registry.Result{}, lost(false, fmt.Errorf("this node does not lead in term %d", term))
+		return registry.Result{}, lost(false, fmt.Errorf("this node is not the leader in term %d", term))
 	}
 	try, cancel := r.attempt(ctx, maxRequestTimeout)
 	defer cancel()

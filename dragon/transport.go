@@ -123,7 +123,7 @@ func (t *transport) greeted(from ident.Node, r io.Reader) bool {
 		return false
 	}
 	if own := t.log.incarnation; known > own || known == own && !t.log.proposed.Load() {
-		t.oldCopy(fmt.Sprintf("this is its start %d, and %s has seen start %d before", own, from, known))
+		t.oldCopy(fmt.Sprintf("its start count is %d, but %s has already seen start %d", own, from, known))
 		return false
 	}
 	return true
@@ -143,7 +143,7 @@ func (t *transport) step(batch raftpb.MessageBatch) bool {
 
 func (t *transport) oldCopy(proof string) {
 	t.log.cancel()
-	t.log.machine.fatal("the data folder is an old copy", fault.New(fault.ClusterRetired, "dragon", ident.Ref{}, "is an old copy: "+proof, nil))
+	t.log.machine.fatal("the data directory is an old copy", fault.New(fault.ClusterRetired, "dragon", ident.Ref{}, "is an old copy: "+proof, nil))
 }
 
 // GetConnection never fails and never waits.

@@ -18,8 +18,8 @@ static void opening(void) {
   FAILS(OPEN("pasword", "hunter2"), NX_ERR_ARGUMENT, "setting.unknown", "\"password\"");
   FAILS(OPEN("host", "node"), NX_ERR_ARGUMENT, "setting.unknown", "\"server\"");
   FAILS(OPEN("memory_limit", "256"), NX_ERR_ARGUMENT, "setting.invalid", "counts bytes");
-  FAILS(OPEN("user", ""), NX_ERR_AUTHENTICATION, "session.unauthenticated", "no user is named");
-  FAILS(OPEN("user"), NX_ERR_ARGUMENT, "setting.invalid", "no value");
+  FAILS(OPEN("user", ""), NX_ERR_AUTHENTICATION, "session.unauthenticated", "no user was specified");
+  FAILS(OPEN("user"), NX_ERR_ARGUMENT, "setting.invalid", "seems to be missing");
   FAILS(OPEN("server", "localhost"), NX_ERR_ARGUMENT, "setting.invalid", "nervix://host:port");
   FAILS(OPEN("context", "missing\xff.json"), NX_ERR_ARGUMENT, "context.missing", "missing\\xff.json");
   CHECK(OPEN("context", "missing\xff.json") == NX_ERR_ARGUMENT);

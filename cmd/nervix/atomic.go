@@ -34,7 +34,7 @@ func notAtomic(src *source) []defect {
 			continue
 		}
 		found = append(found, defect{i + 1, fault.At(fault.StageAdmit, fault.CLIAtomic, p.Span,
-			word+" cannot stand in a text with --atomic", fault.Lookup(fault.CLIAtomic).Hint)})
+			word+" is not allowed in a script run with --atomic", fault.Lookup(fault.CLIAtomic).Hint)})
 	}
 	return found
 }
@@ -72,7 +72,7 @@ func (b *batch) transaction(ctx context.Context) (results []result, end, note st
 		}
 		// The end of the session would revert it too, only later; a lost session has nothing to answer.
 		_, _ = b.send(ctx, "REVERT")
-		b.undo(results, r, reverted(fmt.Sprintf("statement %d was refused", i+1)))
+		b.undo(results, r, reverted(fmt.Sprintf("statement %d was rejected", i+1)))
 		return results, "", ""
 	}
 	out, err := b.send(ctx, "COMMIT")
@@ -138,7 +138,7 @@ func divide(src *source, results []result, out client.Outcome) bool {
 	failed := results[queued[c.Failed-1]].statement
 	why := fault.Diagnostics{complaint(fault.StageApply, fault.CLINotApplied, fmt.Sprintf("it was not applied, because statement %d failed", failed))}
 	if c.Applied > 0 { // what the whole text would create exists already
-		why[0].Hint = fmt.Sprintf("mend what statement %d names, then send the statements that were not applied", failed)
+		why[0].Hint = fmt.Sprintf("fix statement %d, then send the statements that were not applied", failed)
 	}
 	for i := range queued {
 		r, o := &results[queued[i]], operationOf(c, i+1, len(queued))
@@ -190,7 +190,7 @@ func withoutDoubt(err error) error {
 	}
 	var e *client.Error
 	if errors.As(err, &e) {
-		return &client.Error{Kind: client.ErrConnect, Reference: e.Reference, Detail: "no answer before COMMIT; nothing was applied"}
+		return &client.Error{Kind: client.ErrConnect, Reference: e.Reference, Detail: "no response before COMMIT; nothing was applied"}
 	}
 	return client.ErrConnect
 }

@@ -52,7 +52,7 @@ func (b *batch) run(ctx context.Context) int {
 		}
 	}
 	if b.open {
-		b.print.notef("the text ends inside a transaction; the node reverts it, and nothing of it was applied: COMMIT is missing")
+		b.print.notef("COMMIT is missing: the script ends inside a transaction, so the node reverts it and nothing in it was applied")
 	}
 	return code
 }
@@ -63,7 +63,7 @@ func (b *batch) stopped(at int) {
 	}
 	program, steps := desired.Read(b.source.statements, "")
 	if len(steps) == 0 && len(b.source.statements) > 1 && slices.ContainsFunc(program.Domains, (*desired.Domain).Creates) {
-		b.print.notef("`nervix apply FILE` does only what is left of a file, and can be repeated")
+		b.print.notef("`nervix apply FILE` skips what is already done and is safe to repeat")
 	}
 }
 
@@ -88,7 +88,7 @@ func (b *batch) execute(ctx context.Context, statement int) result {
 	case *ast.Stop:
 		// Who clears a domain away need not know how far its file came.
 		if len(r.diagnostics) == 1 && r.diagnostics[0].Code == fault.DomainStopped && !inside && b.dropsDomain(statement+1) {
-			r.answered(client.Outcome{Disposition: client.Completed, Reference: r.reference, Text: "domain " + b.domain + " is stopped already"})
+			r.answered(client.Outcome{Disposition: client.Completed, Reference: r.reference, Text: "domain " + b.domain + " is already stopped"})
 		}
 	case *ast.Begin:
 		// What follows was meant for the transaction and must not take effect on its own.

@@ -136,7 +136,7 @@ func TestRun(t *testing.T) {
 		{name: "a reply too large", text: "LIST DOMAINS; START", keepGoing: true,
 			answers: map[string]answer{"LIST DOMAINS": lost(client.ErrReplyTooLarge), "START": lost(client.ErrReplyTooLarge)}, code: exitUncertain,
 			fates: []string{"1 failed cli.reply_too_large@0", "2 unknown cli.reply_too_large@14"}, sent: []string{"d: LIST DOMAINS", "d: START"}},
-		{name: "data that is no JSON", text: "LIST DOMAINS", answers: map[string]answer{"LIST DOMAINS": {out: client.Outcome{Disposition: client.Completed, Data: "{"}}},
+		{name: "is not valid JSON", text: "LIST DOMAINS", answers: map[string]answer{"LIST DOMAINS": {out: client.Outcome{Disposition: client.Completed, Data: "{"}}},
 			code: exitFailed, fates: []string{"1 failed session.violated@0"}, sent: []string{"d: LIST DOMAINS"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -16,24 +16,25 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-const domainClockHelp = `nervix domain-clock follows the clock of the domain named by --domain, until Ctrl-C, the end of --for, or the removal of the domain. It
-goes on over a restart of the node: what is lost is told as interrupted, and what is found afterwards as one state.
+const domainClockHelp = `Print the clock events of --domain until Ctrl-C, until --for has passed, or until the domain is dropped.
+If the connection is lost, the command reports an interruption, reconnects and prints the current state.
 
 Each line of standard output is one of these; fields are separated by a comma and a space and keep their order:
 
   attached: CLOCK                    the first line
-  state: CLOCK                       the clock changed, or is followed again after an interruption
+  state: CLOCK                       the clock changed, or the command reconnected
   tick: generation N, id N, boundary INSTANT, authority UTC INSTANT, node logical INSTANT
   interrupted: the session is lost
-  refused: retry in DURATION, TEXT   the node does not let the clock be followed again yet
+  refused: retry in DURATION, TEXT   the node rejected the attempt to reattach
   ended: domain removed              the last line
   CLOCK is:  generation N, stopped | uninstalled | unpaced, or
              generation N, paced, period DURATION, skew DURATION, logical origin INSTANT, UTC anchor INSTANT, time rate NUMBER
 
-An INSTANT is RFC 3339 in UTC with 0, 3, 6 or 9 digits of a second, a DURATION a whole number of the largest unit that fits. --format jsonl
-writes objects with integers of nanoseconds instead.
+An INSTANT is RFC 3339 in UTC with 0, 3, 6 or 9 fractional digits. A DURATION is an integer in the largest
+unit that fits. --format jsonl prints objects with integer nanoseconds instead.
 
-Exits: 0 after the removal, --for or Ctrl-C, 1 when the node refuses, 2 usage, 4 cannot connect or not again within two minutes, 5 authentication.`
+Exit codes: 0 done; 1 rejected; 2 usage error; 4 cannot connect, or cannot reconnect within two minutes;
+5 authentication failed.`
 
 // followed is the session of a run that follows a clock.
 type followed interface {
@@ -55,7 +56,7 @@ func domainClockCommand(t terminal, o *options) *cobra.Command {
 		Short:   "Follow the clock of a domain",
 		Long:    domainClockHelp,
 		Example: "  nervix --domain history domain-clock --for 10s --format jsonl",
-		Args:    none("the domain comes with --domain"),
+		Args:    none("select the domain with --domain"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case o.domain == "":
@@ -72,8 +73,8 @@ func domainClockCommand(t terminal, o *options) *cobra.Command {
 			return f.run(cmd.Context())
 		},
 	}
-	cmd.Flags().DurationVar(&own.length, "for", 0, "how long to follow, such as 10s; without it until Ctrl-C")
-	cmd.Flags().BoolVar(&own.follow, "follow", true, "follow; with --follow=false only the present clock is shown")
+	cmd.Flags().DurationVar(&own.length, "for", 0, "how long to follow, such as 10s (default: until Ctrl-C)")
+	cmd.Flags().BoolVar(&own.follow, "follow", true, "keep printing events; --follow=false prints only the current state")
 	return cmd
 }
 
@@ -151,7 +152,7 @@ func (f *clockFollower) leave() error {
 	ctx, stop := osclock.WithTimeout(context.Background(), farewell)
 	defer stop()
 	if err := f.session.DetachDomainClock(ctx, f.domain); err != nil && !errors.Is(err, client.ErrClockNotAttached) {
-		f.note("the clock could not be detached, the end of the session does it: %v", err)
+		f.note("the clock could not be detached; closing the session will detach it: %v", err)
 	}
 	return nil
 }

@@ -284,7 +284,7 @@ func TestDomainClockUsage(t *testing.T) {
 		want string
 	}{
 		{[]string{"domain-clock"}, "needs --domain"},
-		{[]string{"--domain", "d", "domain-clock", "x"}, "the domain comes with --domain"},
+		{[]string{"--domain", "d", "domain-clock", "x"}, "select the domain with --domain"},
 		{[]string{"--domain", "d", "domain-clock", "--for", "0s"}, "above zero"},
 		{[]string{"--domain", "d", "domain-clock", "--for", "soon"}, "invalid"},
 		{[]string{"--domain", "d", "domain-clock", "--format", "xml"}, "--format"},

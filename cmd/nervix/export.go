@@ -13,16 +13,17 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-const exportHelp = `export prints the domain of --domain, or all domains, as a text that apply takes.
+const exportHelp = `Print the domain selected by --domain, or all domains, as a program for nervix apply.
 
-Versions of resources are named by their checksums. Their files, users, positions and the state of guests are not part of it.`
+Resource versions are identified by checksum. Resource files, users, source positions and guest state
+are not exported.`
 
 func exportCommand(t terminal, o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "export",
 		Short: "Print pipelines as a file for apply",
 		Long:  exportHelp,
-		Args:  none("export takes none; name a domain with --domain"),
+		Args:  none("export takes no arguments; select a domain with --domain"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := connect(cmd.Context(), t, *o)
 			if err != nil {

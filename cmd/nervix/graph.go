@@ -16,10 +16,11 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-const graphHelp = `graph draws the domain of --domain, or all domains, on standard output.
+const graphHelp = `Draw the domain selected by --domain, or all domains, to standard output.
 
-With FILE (- for standard input) it needs no node. Without, it asks the node, and a running domain shows rows a second and in all on its
-arrows, the fill of its relays, and in red what blocks. Dashed arrows carry error records.`
+With FILE (- for standard input), no server is needed. Without FILE, the graph comes from the server.
+For a running domain, edges show rows per second and total rows, relays show their fill level, and
+blocked operators are red. Dashed edges carry error records.`
 
 var pictureFormats = map[string]func(*picture.Picture) (string, error){
 	"svg":     (*picture.Picture).SVG,
@@ -53,7 +54,7 @@ func graphCommand(t terminal, o *options) *cobra.Command {
 				return err
 			}
 			if p.Len() == 0 {
-				return exit(exitFailed, "there is nothing to draw: no relay and no node in %s", cmp.Or(o.domain, "any domain"))
+				return exit(exitFailed, "there is nothing to draw: no relay or operator in %s", cmp.Or(o.domain, "any domain"))
 			}
 			text, err := pictureFormats[format](&p)
 			if err == nil {

@@ -14,15 +14,15 @@ import (
 func readInput(in io.Reader, o options) (string, error) {
 	switch {
 	case len(o.commands) > 0 && len(o.files) > 0:
-		return "", usage("-c and -f exclude each other")
+		return "", usage("-c and -f cannot be combined")
 	case len(o.files) > 1:
-		return "", usage("-f can be given once")
+		return "", usage("-f can be given only once")
 	case len(o.files) == 1:
 		return readFile(in, o.files[0])
 	case len(o.commands) > 0:
 		return joinCommands(o.commands), nil
 	}
-	return "", usage("name statements with -c TEXT or -f FILE; -f - reads standard input")
+	return "", usage("specify statements with -c TEXT or -f FILE; -f - reads standard input")
 }
 
 func readFile(in io.Reader, path string) (string, error) {

@@ -26,7 +26,7 @@ func checkReference(o options, src *source) error {
 		}
 	}
 	if o.atomic || count != 1 {
-		return usage("--reference repeats one statement: give that one alone, with the domain it had and without --atomic")
+		return usage("--reference repeats one statement: send it alone, with the same domain and without --atomic")
 	}
 	return nil
 }

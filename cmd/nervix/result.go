@@ -55,7 +55,7 @@ func (r *result) answered(out client.Outcome) {
 	r.text, r.data, r.diagnostics = out.Text, out.Data, out.Diagnostics
 	if r.data != "" && !json.Valid([]byte(r.data)) {
 		r.disposition, r.data = client.Failed, ""
-		r.diagnostics = append(r.diagnostics, complaint(fault.StageActivate, fault.SessionViolated, "the node answered with data that is no JSON"))
+		r.diagnostics = append(r.diagnostics, complaint(fault.StageActivate, fault.SessionViolated, "the node's response is not valid JSON"))
 	}
 	switch r.disposition {
 	case client.Completed:
@@ -110,7 +110,7 @@ func (r *result) uncertain(why string) {
 		return
 	}
 	d := complaint(fault.StageApply, fault.ControlUncertain, "it is not known whether the statement took effect: "+why)
-	d.Hint = "it may take effect yet; look at the state before repeating it"
+	d.Hint = "it may still take effect; check the current state before retrying"
 	r.diagnostics = fault.Diagnostics{d}
 }
 

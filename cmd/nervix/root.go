@@ -31,19 +31,23 @@ func (o *options) selected() ident.Domain { return ident.Domain(strings.ToLower(
 
 const rootHelp = `nervix executes NSPL statements on a node.
 
-The whole input is parsed first: a syntax error sends nothing. Then each statement is one request. USE changes the domain for the
-statements after it. BEGIN and COMMIT work on the session of this run; a transaction that is still open at the end is reverted.
+The whole input is parsed first, so nothing is sent if it has a syntax error. Statements are then sent
+one at a time. USE selects the domain for later statements. A transaction that is still open at the
+end is reverted.
 
---atomic wraps all statements in one transaction of the domain named by --domain; the text may then hold no BEGIN, COMMIT, REVERT,
-USE or CREATE DOMAIN. Consecutive changes of the model apply all or none; a START that fails keeps what was applied before it.
+--atomic runs all statements in one transaction on --domain. The script must not contain BEGIN, COMMIT,
+REVERT, USE or CREATE DOMAIN. Consecutive definition changes are atomic, but a failed START does not
+undo the changes before it.
 
-When a result is unknown (exit 3), send that statement again with the same domain and the --reference that was printed. It takes
-effect once: the node tells the outcome it has kept, or waits for it. A reference lasts 15 minutes.
+If an outcome is unknown (exit code 3), resend the statement within 15 minutes, with the same domain and
+the printed --reference. The reference is an idempotency key: the statement takes effect only once.
 
-The context file (address, certificate authority, user, password) is that of --context, else of NERVIX_CONTEXT, else
-nervix/context.json in the user's configuration folder. nervixd writes context.json into its data folder.
+The context file has the server address, CA certificate, user and password. It is taken from --context,
+then NERVIX_CONTEXT, then nervix/context.json in the user's configuration directory. nervixd writes
+context.json to its data directory.
 
-Exits: 0 done, 1 refused or failed, 2 usage or local syntax, 3 uncertain, 4 cannot connect, 5 authentication.`
+Exit codes: 0 done; 1 rejected or failed; 2 usage or syntax error; 3 outcome unknown; 4 cannot connect;
+5 authentication failed.`
 
 const rootExample = `  nervix --context data/context.json -f pipeline.nspl
   nervix --domain weather -c 'SHOW INGESTORS' -c 'DESCRIBE RELAY observations FORMAT JSON'
@@ -65,13 +69,13 @@ func rootCommand(t terminal) *cobra.Command {
 	}
 	shared := root.PersistentFlags()
 	shared.StringVar(&o.context, "context", "", "context file")
-	shared.StringVar(&o.domain, "domain", "", "domain of the statements until a USE")
-	shared.StringVar(&o.format, "format", formatTable, "table or jsonl: one JSON object a statement")
+	shared.StringVar(&o.domain, "domain", "", "domain to use, until a USE statement selects another")
+	shared.StringVar(&o.format, "format", formatTable, "output format: table, or jsonl for one JSON object per statement")
 	own := root.Flags()
-	own.StringVar(&o.onError, "on-error", "stop", "stop or continue after a statement that was refused or failed")
-	own.StringVar(&o.reference, "reference", "", "execution reference of a statement whose result is unknown")
+	own.StringVar(&o.onError, "on-error", "stop", "stop or continue after a statement fails")
+	own.StringVar(&o.reference, "reference", "", "idempotency key for retrying a statement whose outcome is unknown")
 	own.BoolVar(&o.atomic, "atomic", false, "wrap the statements in one transaction")
-	own.StringArrayVarP(&o.commands, "command", "c", nil, "statements; may be repeated. ps shows them: give passwords with -f -")
+	own.StringArrayVarP(&o.commands, "command", "c", nil, "statements to run; repeatable (visible in ps: pass passwords with -f -)")
 	own.StringArrayVarP(&o.files, "file", "f", nil, "file of statements, - for standard input")
 	root.AddCommand(statusCommand(t, &o), checkCommand(t, &o), domainClockCommand(t, &o), uploadCommand(t, &o), versionCommand(t, &o))
 	root.AddCommand(applyCommand(t, &o), exportCommand(t, &o), graphCommand(t, &o), functionsCommand(t, &o), initCommand(t))
@@ -113,7 +117,7 @@ func unknownCommand(root *cobra.Command, args []string) error {
 	for _, c := range root.Commands() {
 		names = append(names, c.Name())
 	}
-	return usage("unexpected argument: statements come with -c TEXT or -f FILE, and the commands are " + strings.Join(names, ", "))
+	return usage("unexpected argument: pass statements with -c TEXT or -f FILE, and the commands are " + strings.Join(names, ", "))
 }
 
 // none refuses positional arguments without quoting them.
@@ -139,7 +143,7 @@ func statements(ctx context.Context, t terminal, o options) error {
 		return usage(fmt.Sprintf("--on-error %q is unknown: use stop or continue", o.onError))
 	}
 	if o.atomic && o.onError == "continue" {
-		return usage("--atomic applies all statements or none, so --on-error continue has no meaning with it")
+		return usage("--atomic applies all statements or none, so --on-error continue cannot be used with it")
 	}
 	text, err := readInput(t.in, o)
 	if err != nil {

@@ -39,7 +39,7 @@ func statusCommand(t terminal, o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the node, its connectors, and blocked pipelines",
-		Args:  none("status takes none"),
+		Args:  none("status takes no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := connect(cmd.Context(), t, *o)
 			if err != nil {

@@ -16,16 +16,17 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-const uploadHelp = `upload sends a folder as a new version of a resource of the domain, and prints the number of the version when it is complete.
+const uploadHelp = `Upload a directory as a new version of a resource, and print the version number.
 
-All directories and regular files of the folder are sent; links and special files are left out and named. The same files make the same
-version content whoever sends them, and whatever their times and owners are. Nothing that runs is changed: a definition binds a version
+Directories and regular files are uploaded. Links and special files are skipped and reported. File times
+and owners do not affect the checksum. Running pipelines do not change: a definition selects a version
 with VERSION n or VERSION LATEST.
 
-A lost connection is no failure: the upload goes again. When the result stays unknown (exit 3), repeat the command with the --reference that
-was printed: the version is then told, and not made twice.
+The upload is retried if the connection is lost. If the outcome is unknown (exit code 3), repeat the
+command with the printed --reference. This reports the version without creating a duplicate.
 
-Exits: 0 complete, 1 refused or failed, 2 usage or a folder that cannot be read, 3 uncertain, 4 cannot connect, 5 authentication.`
+Exit codes: 0 done; 1 rejected or failed; 2 usage error or unreadable directory; 3 outcome unknown;
+4 cannot connect; 5 authentication failed.`
 
 // uploadReport is the line of `nervix upload --format jsonl`, and the data of the statement.
 type uploadReport struct {
@@ -49,12 +50,12 @@ func uploadCommand(t terminal, o *options) *cobra.Command {
 	reference := ""
 	c := &cobra.Command{
 		Use:     "upload RESOURCE DIR",
-		Short:   "Send a folder as a new version of a resource",
+		Short:   "Upload a directory as a new version of a resource",
 		Long:    uploadHelp,
 		Example: "  nervix --domain weather upload models ./models",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return usage("upload takes a resource and a folder")
+				return usage("upload takes a resource and a directory")
 			}
 			return nil
 		},
@@ -70,7 +71,7 @@ func uploadCommand(t terminal, o *options) *cobra.Command {
 			return upload(cmd.Context(), t, c, *o, client.UploadOptions{Domain: o.domain, Resource: args[0], Directory: args[1], Reference: reference})
 		},
 	}
-	c.Flags().StringVar(&reference, "reference", "", "identity of an upload whose result is unknown")
+	c.Flags().StringVar(&reference, "reference", "", "idempotency key for retrying an upload whose outcome is unknown")
 	return c
 }
 
@@ -119,20 +120,20 @@ func (p printer) upload(ctx context.Context, n node, u client.UploadOptions) (cl
 		return out, err
 	}
 	for _, s := range out.Skipped {
-		p.notef("left out %s: it is %s", quote(s.Path), s.Why)
+		p.notef("skipped %s: it is %s", quote(s.Path), s.Why)
 	}
 	if out.SkippedMore > 0 {
-		p.notef("left out %d more entries that are neither files nor directories", out.SkippedMore)
+		p.notef("skipped %d more entries that are neither files nor directories", out.SkippedMore)
 	}
 	return out, nil
 }
 
 // uploadAgain says what to do about an upload that was given up.
-const uploadAgain = "send the folder again when you want it; it begins anew"
+const uploadAgain = "run the command again to restart the upload"
 
 // givenUp says what became of an upload that was interrupted before the whole folder was sent.
 func givenUp(resource string) string {
-	return "interrupted: the upload to resource " + resource + " was given up, and no version was made; a number that it had is not used again"
+	return "interrupted: the upload to resource " + resource + " was cancelled and no version was created; its version number will not be reused"
 }
 
 // quote shows a path that may hold anything.

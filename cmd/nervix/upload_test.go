@@ -52,7 +52,7 @@ func TestUploadStatement(t *testing.T) {
 	if diff := cmp.Diff(want, f.sent); diff != "" {
 		t.Fatal(diff)
 	}
-	if !strings.Contains(err, `nervix: left out "a\nb": it is a symbolic link`) || !strings.Contains(err, "left out 2 more") {
+	if !strings.Contains(err, `nervix: skipped "a\nb": it is a symbolic link`) || !strings.Contains(err, "skipped 2 more") {
 		t.Fatal(err)
 	}
 }
@@ -109,7 +109,7 @@ func TestUploadStatementFails(t *testing.T) {
 func TestUploadIsNotAtomic(t *testing.T) {
 	src, _ := parseSource("CREATE RESOURCE models; UPLOAD RESOURCE models VERSION 'x'")
 	found := notAtomic(src)
-	if len(found) != 1 || found[0].statement != 2 || !strings.Contains(found[0].Message, "UPLOAD RESOURCE cannot stand in a text with --atomic") {
+	if len(found) != 1 || found[0].statement != 2 || !strings.Contains(found[0].Message, "UPLOAD RESOURCE is not allowed in a script run with --atomic") {
 		t.Fatal(found)
 	}
 }
@@ -129,8 +129,8 @@ func TestUploadCommand(t *testing.T) {
 		"refused":    {formatTable, remote(fault.ResourceDiskFull, "no room"), exitFailed, "no room [resource.disk_full]\n  hint: free space"},
 		"new code":   {formatTable, remote("resource.new", "because"), exitFailed, "because [resource.new]"},
 		"folder":     {formatTable, remote(fault.ResourceFolder, "no file"), exitUsage, "no file"},
-		"old node":   {formatTable, &client.Error{Kind: client.ErrRejected, Detail: "this node takes no uploads"}, exitFailed, "this node takes no uploads"},
-		"cancelled":  {formatTable, &client.Error{Kind: client.ErrCancelled, Cause: context.Canceled}, exitFailed, "interrupted: the upload to resource models was given up, and no version was made; a number that it had is not used again\n  hint: send the folder again"},
+		"old node":   {formatTable, &client.Error{Kind: client.ErrRejected, Detail: "this node does not accept uploads"}, exitFailed, "this node does not accept uploads"},
+		"cancelled":  {formatTable, &client.Error{Kind: client.ErrCancelled, Cause: context.Canceled}, exitFailed, "interrupted: the upload to resource models was cancelled and no version was created; its version number will not be reused\n  hint: send the folder again"},
 		"uncertain":  {formatTable, &client.Error{Kind: client.ErrUncertain, Reference: "ref-u"}, exitUncertain, "repeat the command with --reference ref-u"},
 		"no node":    {formatTable, &client.Error{Kind: client.ErrConnect}, exitConnect, "check that the node is running"},
 		"logged out": {formatTable, &client.Error{Kind: client.ErrAuthentication}, exitAuthentication, "authentication failed"},

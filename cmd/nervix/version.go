@@ -37,8 +37,8 @@ func (r versionReport) line() string {
 func versionCommand(t terminal, o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print version, commit, Go version and grammar version; --format jsonl or json for an object",
-		Args:  none("version takes none"),
+		Short: "Print version and build information (--format json for JSON)",
+		Args:  none("version takes no arguments"),
 		RunE: func(*cobra.Command, []string) error {
 			r := thisVersion()
 			if o.format != formatTable {

@@ -40,7 +40,7 @@ func (o *clusterOptions) flags(f *pflag.FlagSet) {
 	f.IntVar(&o.nodes, "nodes", 1, "run a cluster of 3 or 5 processes on this machine, in subdirectories of --data")
 	f.DurationVar(&o.failureTimeout, "failure-timeout", registry.DefaultFailureTimeout,
 		"how long a node may be silent before its domains fail over; also scales elections and leases")
-	f.BoolVar(&o.keepAddresses, local.KeepFlag, false, "keep the addresses of all listeners in the data folder")
+	f.BoolVar(&o.keepAddresses, local.KeepFlag, false, "remember the addresses of all listeners in the data directory")
 	_ = f.MarkHidden(local.KeepFlag)
 }
 
@@ -70,7 +70,7 @@ func (o *serveOptions) prepareCluster() error {
 			return usage(err.Error())
 		}
 		if everywhere && (o.linkAdvertise == "" || o.advertise == nil && o.given.Changed("link-listen")) {
-			return usage("--link-listen " + o.link + " names no host: tell by --link-advertise and --session-advertise where other nodes and clients reach this one")
+			return usage("--link-listen " + o.link + " names no host: set --link-advertise and --session-advertise to the addresses that other nodes and clients should use")
 		}
 	}
 	if o.join == "" {
@@ -93,7 +93,7 @@ func refuseMember(data string) error {
 	if err != nil || kept.Link == "" {
 		return err
 	}
-	return usage(data + " is the folder of a node of a cluster, and run works alone: start it with `nervixd serve` and use `nervix apply`, or name another --data")
+	return usage(data + " belongs to a cluster node, which run cannot use: start it with `nervixd serve` and use `nervix apply`, or choose another --data")
 }
 
 // recallAddresses takes a kept address where its flag is missing, or asks for any port of the same host: the others look for the node there.
@@ -156,7 +156,7 @@ func serveCluster(o serveOptions) error {
 		return usage(fmt.Sprintf("--nodes %d: a cluster on one machine has 1, 3 or 5 nodes", o.nodes))
 	}
 	if o.join != "" || o.linkAdvertise != "" || o.advertise != nil {
-		return usage("--nodes makes a cluster of its own on 127.0.0.x, and goes with none of --join, --link-advertise and --session-advertise")
+		return usage("--nodes creates a local cluster on 127.0.0.x and cannot be combined with --join, --link-advertise or --session-advertise")
 	}
 	c := local.Cluster{Data: o.data, Nodes: o.nodes, Flags: []string{"--file-root", o.fileRoot}, Out: os.Stdout, Err: os.Stderr}
 	listens := map[string]string{"session-listen": o.session, "http-listen": o.http, "admin-listen": o.admin, "link-listen": cmp.Or(o.link, ":47392")}

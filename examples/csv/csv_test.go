@@ -57,7 +57,7 @@ func TestRows(t *testing.T) {
 		{2, `{"amount":"12.5","customer":"ann","order":"1"}`, ""},
 		{3, `{"amount":"3","customer":"bob\nthe second","order":"2"}`, ""},
 		{5, "", "2 cells; the header has 3"},
-		{6, "", "no CSV: quotes do not match"},
+		{6, "", "invalid CSV: quotes do not match"},
 		{7, `{"customer":"eve","order":"5"}`, ""},
 	}
 	for i, w := range want {
@@ -102,7 +102,7 @@ func TestResume(t *testing.T) {
 	plan.Identity, plan.Position = identity, []byte(rows[0].Position)
 	changed := open(t, s, plan)
 	defer changed.Close()
-	if st := changed.State(connector.Open); !st.Restarted || !strings.Contains(st.Detail, "another header") {
+	if st := changed.State(connector.Open); !st.Restarted || !strings.Contains(st.Detail, "the header or earlier rows changed") {
 		t.Errorf("%+v", st)
 	}
 }

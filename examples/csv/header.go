@@ -23,7 +23,7 @@ func (s *source) readHeader(separator []rune) (at place, err error) {
 	text := bytes.TrimPrefix(head[:n], []byte("\ufeff"))
 	line, _, _ := bytes.Cut(bytes.TrimSpace(text), []byte("\n"))
 	if bytes.IndexByte(line, 0) >= 0 {
-		return at, errors.New("the file is UTF-16, or no text; save it as CSV in UTF-8")
+		return at, errors.New("the file is UTF-16, or not text; save it as CSV in UTF-8")
 	}
 	if bytes.IndexByte(bytes.TrimSpace(line), '\r') >= 0 {
 		return at, errors.New("its lines end with CR alone; save it with LF or CR LF")

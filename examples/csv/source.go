@@ -82,7 +82,7 @@ func (s *source) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened,
 		if ok && string(r.Identity) == string(opened.Identity) && before.end >= after.end {
 			after = before
 		} else {
-			opened.Restarted, opened.Detail = true, abs+": another header or other rows than before; reading begins at the first row"
+			opened.Restarted, opened.Detail = true, abs+": the header or earlier rows changed; restarting from the first row"
 		}
 	}
 	// A record may hold line ends, so the line after it is counted and not guessed.
@@ -122,7 +122,7 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 func (s *source) add(b *sdk.Batch, cells []string, at place, err error) {
 	switch {
 	case err != nil:
-		b.AppendError(at.bytes(s.file), "no CSV: quotes do not match")
+		b.AppendError(at.bytes(s.file), "invalid CSV: quotes do not match")
 	case len(cells) != len(s.header):
 		b.AppendError(at.bytes(s.file), fmt.Sprintf("%d cells; the header has %d", len(cells), len(s.header)))
 	case slices.ContainsFunc(cells, notUTF8):
@@ -149,7 +149,7 @@ func (s *source) object(cells []string) []byte {
 func (s *source) Reject(_ context.Context, position []byte, b *sdk.Batch) error {
 	p, ok := parsePlace(position, s.file)
 	if !ok {
-		return errors.New("the rejected position is not one of this file")
+		return errors.New("the rejected position does not belong to this file")
 	}
 	cells, at, err := s.rowsAt(p.start, p.line).next()
 	var parse *csv.ParseError

@@ -192,13 +192,13 @@ func TestFailuresSayWhatAndWhy(t *testing.T) {
 		code     fault.Code
 		text     string
 	}{
-		{rangeErr, ErrRange, fault.ClockRange, "domain time at 2024-01-01T00:01:00Z passes 2262-04-11T23:47:16.854775807Z, its last instant: it started at 2024-01-01T00:00:00Z from 2262-04-11T23:47:16.854775Z with TIME RATE 60: time out of range [clock.range]"},
-		{waitErr, ErrUnschedulable, fault.ClockUnschedulable, "277777h46m40s of domain time at TIME RATE 1e-09 take more than the longest timer of 2562047h47m16.854775807s: time out of range [clock.unschedulable]"},
+		{rangeErr, ErrRange, fault.ClockRange, "domain time at 2024-01-01T00:01:00Z exceeds the maximum of 2262-04-11T23:47:16.854775807Z: it started at 2024-01-01T00:00:00Z from 2262-04-11T23:47:16.854775Z with TIME RATE 60: time out of range [clock.range]"},
+		{waitErr, ErrUnschedulable, fault.ClockUnschedulable, "277777h46m40s of domain time at TIME RATE 1e-09 exceeds the longest timer of 2562047h47m16.854775807s: time out of range [clock.unschedulable]"},
 		{rateErr, ErrRate, fault.ClockRate, "TIME RATE -2 is not a positive finite number [clock.rate]"},
-		{tickErr, ErrRange, fault.ClockRange, "tick 3 passes 2262-04-11T23:47:16.854775807Z, the last instant of domain time: ticks began at 2262-04-11T23:47:16.854775Z with PERIOD 9223372036854775808ns: time out of range [clock.range]"},
-		{zeroErr, ErrTick, fault.ClockTick, "tick 0 was asked for; ticks count from 1 [clock.tick]"},
-		{paceErr, ErrPace, fault.ClockPace, "PERIOD is zero; it is at least 1ns [clock.pace]"},
-		{readErr, ErrReading, fault.ClockReading, "the reading 1970-01-01T00:00:00Z lies before the start of the generation, 2262-04-11T23:47:16.854775Z [clock.reading]"},
+		{tickErr, ErrRange, fault.ClockRange, "tick 3 is after 2262-04-11T23:47:16.854775807Z, the maximum domain time: ticks began at 2262-04-11T23:47:16.854775Z with PERIOD 9223372036854775808ns: time out of range [clock.range]"},
+		{zeroErr, ErrTick, fault.ClockTick, "tick 0 was requested; ticks count from 1 [clock.tick]"},
+		{paceErr, ErrPace, fault.ClockPace, "PERIOD is zero; it must be at least 1ns [clock.pace]"},
+		{readErr, ErrReading, fault.ClockReading, "the reading 1970-01-01T00:00:00Z is before the start of the generation, 2262-04-11T23:47:16.854775Z [clock.reading]"},
 		{idErr, ErrRange, fault.ClockRange, "the number of the tick at 2262-04-11T23:47:16.854775807Z exceeds 64 bits: time out of range [clock.range]"},
 	} {
 		if c.err == nil || c.err.Error() != c.text || fault.CodeOf(c.err) != c.code || !errors.Is(c.err, c.sentinel) {

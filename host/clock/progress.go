@@ -38,13 +38,13 @@ func Accepts(l Lifecycle, from ident.Node, p Progress) error {
 	case !l.Paced:
 		return refuse("the domain is unpaced and has no ticks")
 	case p.Generation != l.Generation:
-		return refuse("the report is of generation %d; %d is installed", p.Generation, l.Generation)
+		return refuse("the report is for generation %d; %d is installed", p.Generation, l.Generation)
 	case l.Fence.Authority.IsZero():
 		return refuse("no node is the authority of the clock here (revision %d)", l.Fence.Revision)
 	case p.Fence.Revision != l.Fence.Revision:
-		return refuse("the report is of authority revision %d; %d is installed", p.Fence.Revision, l.Fence.Revision)
+		return refuse("the report is for authority revision %d; %d is installed", p.Fence.Revision, l.Fence.Revision)
 	case p.Fence.Authority != l.Fence.Authority:
-		return refuse("the report is of %s; the authority is %s", p.Fence.Authority, l.Fence.Authority)
+		return refuse("the report is from %s; the authority is %s", p.Fence.Authority, l.Fence.Authority)
 	case from != l.Fence.Authority.Node:
 		return refuse("the report came from node %s; the authority is %s", from, l.Fence.Authority)
 	case p.Tick.ID == 0:

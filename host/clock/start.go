@@ -50,11 +50,11 @@ func Start(l Lifecycle, r StartRequest, in StartInputs) (Lifecycle, error) {
 	}
 	switch {
 	case l.Running:
-		return refuse(fault.DomainRunning, "the domain runs already")
+		return refuse(fault.DomainRunning, "the domain is already running")
 	case !l.Paced && r.Form == StartAt:
-		return refuse(fault.ClockUnpaced, "START AT a timestamp needs a paced domain; time of an unpaced one is UTC")
+		return refuse(fault.ClockUnpaced, "START AT a timestamp needs a paced domain; an unpaced domain uses UTC")
 	case !l.Paced && r.RateStated:
-		return refuse(fault.ClockUnpaced, "TIME RATE needs a paced domain; time of an unpaced one is UTC")
+		return refuse(fault.ClockUnpaced, "TIME RATE needs a paced domain; an unpaced domain uses UTC")
 	}
 	next := l
 	next.Running = true
@@ -88,7 +88,7 @@ func (r StartRequest) mapping(in StartInputs) (Mapping, error) {
 			origin = *in.Readable
 		}
 		if r.RateStated && rate != 1 { // the language has no such form
-			return Mapping{}, failure(fault.ClockRate, "clock.Start", nil, "TIME RATE belongs to START AT; a plain START runs at rate 1")
+			return Mapping{}, failure(fault.ClockRate, "clock.Start", nil, "TIME RATE requires START AT; a plain START runs at rate 1")
 		}
 	}
 	return NewMapping(in.UTC, origin, rate)

@@ -91,7 +91,7 @@ func TestStartRefusals(t *testing.T) {
 		}
 	}
 	_, err := Start(unpaced, StartRequest{Form: StartAt}, StartInputs{})
-	if got, want := err.Error(), "DOMAIN d: START AT a timestamp needs a paced domain; time of an unpaced one is UTC [clock.unpaced]"; got != want {
+	if got, want := err.Error(), "DOMAIN d: START AT a timestamp needs a paced domain; an unpaced domain uses UTC [clock.unpaced]"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }

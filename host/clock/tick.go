@@ -24,11 +24,11 @@ func Boundary(m Mapping, p Pace, id uint64) (Tick, error) {
 	case p.Period == 0:
 		return Tick{}, paceFailure(op)
 	case id == 0:
-		return Tick{}, failure(fault.ClockTick, op, nil, "tick 0 was asked for; ticks count from 1")
+		return Tick{}, failure(fault.ClockTick, op, nil, "tick 0 was requested; ticks count from 1")
 	}
 	hi, offset := bits.Mul64(id-1, p.Period)
 	if hi != 0 || offset > uint64(math.MaxInt64)-uint64(m.LogicalStart.NS()) {
-		return Tick{}, failure(fault.ClockRange, op, vtime.ErrRange, "tick %d passes %s, the last instant of domain time: ticks began at %s with PERIOD %s",
+		return Tick{}, failure(fault.ClockRange, op, vtime.ErrRange, "tick %d is after %s, the maximum domain time: ticks began at %s with PERIOD %s",
 			id, instant(math.MaxInt64), instant(m.LogicalStart.NS()), length(p.Period))
 	}
 	return Tick{ID: id, Boundary: vtime.LogicalFromNS(int64(uint64(m.LogicalStart.NS()) + offset))}, nil
@@ -62,5 +62,5 @@ func Gap(m Mapping, p Pace) (time.Duration, error) {
 }
 
 func paceFailure(op string) error {
-	return failure(fault.ClockPace, op, nil, "PERIOD is zero; it is at least 1ns")
+	return failure(fault.ClockPace, op, nil, "PERIOD is zero; it must be at least 1ns")
 }

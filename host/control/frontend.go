@@ -146,7 +146,7 @@ func (req Request) statements() ([]parse.Parsed, fault.Diagnostics) {
 // validateRequest checks the order and classes of statements. bound is whether a transaction is open.
 func validateRequest(list []parse.Parsed, bound bool) fault.Diagnostics {
 	if len(list) == 0 {
-		return fault.Diagnostics{diagnostic(fault.StageAdmit, fault.RequestEmpty, "the request holds no statement")}
+		return fault.Diagnostics{diagnostic(fault.StageAdmit, fault.RequestEmpty, "the request contains no statement")}
 	}
 	if len(list) == 1 {
 		return validateSingle(list[0], bound)

@@ -53,14 +53,14 @@ func decodeIdentity(content []byte) (Identity, error) {
 		return Identity{}, fmt.Errorf("%w: no format version", errDamaged)
 	}
 	if version > FormatVersion {
-		return Identity{}, fmt.Errorf("%w: version %d, this program knows %d", errNewer, version, FormatVersion)
+		return Identity{}, fmt.Errorf("%w: version %d, this program supports %d", errNewer, version, FormatVersion)
 	}
 	lines, err := unseal(content)
 	if err != nil {
 		return Identity{}, err
 	}
 	if version != FormatVersion || len(lines) != 4 {
-		return Identity{}, fmt.Errorf("%w: not the lines of version %d", errDamaged, FormatVersion)
+		return Identity{}, fmt.Errorf("%w: unexpected lines for version %d", errDamaged, FormatVersion)
 	}
 	node, err := strconv.ParseUint(strings.TrimPrefix(lines[2], "node "), 10, 64)
 	if err != nil || node == 0 {

@@ -85,7 +85,7 @@ func BeginJoin(path string) (*Applicant, error) {
 	a.Claim, err = os.ReadFile(d.join(joiningName))
 	switch a.Resumed = err == nil; {
 	case HasNode(path):
-		err = fmt.Errorf("another process has made a node in %s meanwhile", d.path)
+		err = fmt.Errorf("another process has already created a node in %s", d.path)
 	case errors.Is(err, os.ErrNotExist):
 		a.Claim = []byte(rand.Text())
 		err = replace(d.join(joiningName), a.Claim, privateFile)

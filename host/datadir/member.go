@@ -66,7 +66,7 @@ func readJSON(folder, name string, into any) error {
 		return nil
 	}
 	if err == nil && json.Unmarshal(content, into) != nil { // that error could quote the file
-		return damaged(folder, fmt.Errorf("file %s cannot be read as what it is", name))
+		return damaged(folder, fmt.Errorf("file %s is corrupt", name))
 	}
 	return err
 }

@@ -44,7 +44,7 @@ func TestRefusalsAreToldOnBothSidesOnceAMinute(t *testing.T) {
 		{"another node", func(cfg *link.Config) { cfg.Self.Node = 7 }, []ident.Node{1}},
 		{"not yet valid", clockOff(2 * day), []ident.Node{1, 2}},
 		{"expired", clockOff(-400 * day), []ident.Node{1}},
-		{"another wire contract", func(cfg *link.Config) { cfg.Contract = "later" }, []ident.Node{1, 2}},
+		{"incompatible wire contract", func(cfg *link.Config) { cfg.Contract = "later" }, []ident.Node{1, 2}},
 		{"another key", func(cfg *link.Config) {
 			cfg.CheckKey = func(ident.Node, [32]byte) error { return errors.New("n1 has another key") }
 		}, []ident.Node{1, 2}},
@@ -116,7 +116,7 @@ func TestAnOlderRunDoesNotDisplaceTheConnectedOne(t *testing.T) {
 		copied := c.Start(2, func(cfg *link.Config) { cfg.Advertise = at(9) })
 		time.Sleep(2500 * time.Millisecond)
 		_, err := copied.Open(t.Context(), 1, waiting)
-		fails(t, err, fault.LinkRefused, "copied folder")
+		fails(t, err, fault.LinkRefused, "copied directory")
 		reaches(t, a, 2)
 	})
 }
@@ -135,7 +135,7 @@ func TestJoin(t *testing.T) {
 		_, err := link.Join(t.Context(), socket, at(1), [32]byte{1}, secret)
 		fails(t, err, fault.LinkRefused, "another cluster")
 		_, err = link.Join(t.Context(), socket, at(2), pin, secret)
-		fails(t, err, fault.LinkRefused, "another wire contract")
+		fails(t, err, fault.LinkRefused, "incompatible wire contract")
 		_, err = link.Join(t.Context(), socket, at(3), pin, secret)
 		fails(t, err, fault.LinkUnreachable, at(3))
 		_, err = link.Join(t.Context(), socket, at(1), pin, make([]byte, 65<<10))

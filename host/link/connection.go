@@ -50,7 +50,7 @@ func (e *Endpoint) run(inUse context.Context, c *connection) {
 	if e.ctx.Err() != nil {
 		_ = c.CloseWithError(departed, "the node has stopped")
 	} else {
-		_ = c.CloseWithError(retired, "the connection was given up")
+		_ = c.CloseWithError(retired, "the connection was abandoned")
 	}
 }
 

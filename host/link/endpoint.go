@@ -157,7 +157,7 @@ func (e *Endpoint) listen(listener *quic.Listener) {
 		conn, err := listener.Accept(e.ctx)
 		if err != nil {
 			if e.ctx.Err() == nil {
-				e.cfg.Log.Error("the socket of the link failed; start the node again", "error", err)
+				e.cfg.Log.Error("the link socket failed; restart the node", "error", err)
 			}
 			return
 		}

@@ -90,22 +90,22 @@ func (id *identity) certificate() (*tls.Certificate, error) {
 // verify gives the node that a chain proves, and for how long. Its refusals read the same on both sides.
 func (id *identity) verify(chain []*x509.Certificate) (ident.Node, time.Duration, *refusal) {
 	if len(chain) == 0 {
-		return 0, 0, refuse(badCertificate, "%s was shown no certificate", id.node)
+		return 0, 0, refuse(badCertificate, "%s received no certificate", id.node)
 	}
 	leaf, now := chain[0], id.now()
 	cluster, node, named := nameIn(leaf)
 	switch {
 	case !named:
-		return 0, 0, refuse(badCertificate, "%s was shown a certificate that names no node", id.node)
+		return 0, 0, refuse(badCertificate, "%s received a certificate that names no node", id.node)
 	case cluster != id.cluster:
-		return 0, 0, refuse(badCertificate, "certificate of another cluster: %s is of %s, %s of %s; check addresses and data folders", node, cluster, id.node, id.cluster)
+		return 0, 0, refuse(badCertificate, "certificate of another cluster: %s belongs to %s, %s to %s; check addresses and data directories", node, cluster, id.node, id.cluster)
 	case leaf.CheckSignatureFrom(id.authority.Leaf) != nil:
-		return 0, 0, refuse(badCertificate, "the certificate of %s is not signed by the authority that %s holds; compare tls/ca.pem in their folders", node, id.node)
+		return 0, 0, refuse(badCertificate, "the certificate of %s is not signed by the authority that %s holds; compare tls/ca.pem in their directories", node, id.node)
 	case now.Before(leaf.NotBefore):
-		return 0, 0, refuse(badCertificate, "the certificate of %s is not yet valid: it begins %s, and the clock of %s says %s; set the clocks",
+		return 0, 0, refuse(badCertificate, "the certificate of %s is not yet valid: it begins %s, and the clock of %s says %s; synchronize the clocks",
 			node, leaf.NotBefore.Format(time.RFC3339), id.node, now.Format(time.RFC3339))
 	case now.After(leaf.NotAfter):
-		return 0, 0, refuse(badCertificate, "the certificate of %s expired %s, and the clock of %s says %s; set the clocks",
+		return 0, 0, refuse(badCertificate, "the certificate of %s expired %s, and the clock of %s says %s; synchronize the clocks",
 			node, leaf.NotAfter.Format(time.RFC3339), id.node, now.Format(time.RFC3339))
 	}
 	return node, leaf.NotAfter.Sub(now), nil

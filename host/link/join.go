@@ -40,7 +40,7 @@ func (e *Endpoint) HandleJoin(h JoinHandler) {
 }
 
 func (e *Endpoint) answerJoin(conn *quic.Conn) {
-	hangUp := func() { _ = conn.CloseWithError(departed, "the node did not answer the request to join") }
+	hangUp := func() { _ = conn.CloseWithError(departed, "the node did not respond to the join request") }
 	defer hangUp()
 	late := osclock.AfterFunc(setupTimeout, hangUp)
 	defer late.Stop()
@@ -58,7 +58,7 @@ func (e *Endpoint) answerJoin(conn *quic.Conn) {
 	}
 	contract, request := cutLabel(message)
 	if string(contract) != e.cfg.Contract {
-		r := refuse(otherContract, "another wire contract: the node that joins has %q, the cluster %q; run builds of one contract", contract, e.cfg.Contract)
+		r := refuse(otherContract, "incompatible wire contract: the joining node has %q, the cluster %q; run compatible versions", contract, e.cfg.Contract)
 		e.tell(conn.RemoteAddr(), r)
 		_ = conn.CloseWithError(r.code, r.text)
 		return
@@ -85,7 +85,7 @@ func Join(ctx context.Context, socket net.PacketConn, address string, pin [32]by
 		if r := refusalIn(err); r != nil {
 			return nil, fault.New(fault.LinkRefused, "join", ident.Ref{}, "no link to "+address, r)
 		}
-		return nil, fault.New(code, "join", ident.Ref{}, "no answer from "+address+" (UDP)", err)
+		return nil, fault.New(code, "join", ident.Ref{}, "no response from "+address+" (UDP)", err)
 	}
 	if socket == nil {
 		own, err := net.ListenUDP("udp", nil)
@@ -108,7 +108,7 @@ func Join(ctx context.Context, socket net.PacketConn, address string, pin [32]by
 	defer hangUp()
 	defer context.AfterFunc(ctx, hangUp)()
 	if chain := conn.ConnectionState().TLS.PeerCertificates; len(chain) != 2 || PinOf(chain[1]) != pin || chain[0].CheckSignatureFrom(chain[1]) != nil {
-		return fail(fault.LinkRefused, refuse(badCertificate, "the node there is of another cluster"))
+		return fail(fault.LinkRefused, refuse(badCertificate, "that node belongs to another cluster"))
 	}
 	s, err := conn.OpenStream()
 	if err != nil {

@@ -114,7 +114,7 @@ func TestCloseEndsHandlersAndTellsThePeer(t *testing.T) {
 			_, err := io.ReadAll(s)
 			fails(t, err, fault.LinkBroken, "the node has stopped")
 			_, err = b.Open(t.Context(), 1, waiting)
-			fails(t, err, fault.LinkUnreachable, "this node stops")
+			fails(t, err, fault.LinkUnreachable, "this node is shutting down")
 		})
 	})
 }

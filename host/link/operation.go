@@ -79,17 +79,17 @@ func (e *Endpoint) await(ctx context.Context, to ident.Node, class peer.Class) (
 	for ctx.Err() == nil {
 		r := e.remotes[to]
 		if e.ctx.Err() != nil {
-			return nil, errors.New("this node stops")
+			return nil, errors.New("this node is shutting down")
 		}
 		if r == nil {
-			return nil, errors.New("it is no peer of this node")
+			return nil, errors.New("it is not a peer of this node")
 		}
 		if c := r.best(class); c != nil {
 			c.streams.Add(1)
 			return c, nil
 		}
 		if r.expected.Left() <= 0 || refusalIn(r.failure) != nil {
-			return nil, cmp.Or(r.failure, errors.New("it does not answer"))
+			return nil, cmp.Or(r.failure, errors.New("it is not responding"))
 		}
 		changed, late := r.changed, osclock.NewAlarm(r.expected.Left())
 		e.mu.Unlock()

@@ -55,7 +55,7 @@ func refusalIn(err error) *refusal {
 		return r
 	}
 	if failed, ok := errors.AsType[*quic.TransportError](err); ok && failed.ErrorCode.IsCryptoError() {
-		return refuse(badGreeting, "what answers there is not the link of a node, perhaps its port for sessions (%v)", failed)
+		return refuse(badGreeting, "the address is not a node's link port; it may be the session port (%v)", failed)
 	}
 	r, _ := errors.AsType[*refusal](err)
 	return r
@@ -92,6 +92,6 @@ func (l *refusalLog) due(from net.Addr) bool {
 
 func (e *Endpoint) tell(from net.Addr, r *refusal) {
 	if e.refusals.due(from) {
-		e.cfg.Log.Warn("a link is refused", "address", from.String(), "reason", r.text)
+		e.cfg.Log.Warn("link connection rejected", "address", from.String(), "reason", r.text)
 	}
 }

@@ -75,7 +75,7 @@ func (s *stream) broken(err error) error {
 		return err
 	}
 	if reset, ok := errors.AsType[*quic.StreamError](err); ok && reset.ErrorCode == notServed {
-		err = errors.New("it does not serve this: it is starting, or of an older build")
+		err = errors.New("it does not support this request: it is starting or runs an older version")
 	}
 	return fault.New(fault.LinkBroken, s.operation, ident.Ref{}, "the exchange with node "+s.node.String()+" broke off", cmp.Or(context.Cause(s.ctx), err))
 }

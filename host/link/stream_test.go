@@ -146,7 +146,7 @@ func TestANameIsServedOnceAndInItsClass(t *testing.T) {
 		a, b := c.Start(1), echoing(c.Start(2))
 		for _, name := range []string{"unknown", "echo.ctl"} {
 			_, err := io.ReadAll(open(t, a, 2, peer.Operation{Name: name, Class: peer.Bulk}))
-			fails(t, err, fault.LinkBroken, "does not serve")
+			fails(t, err, fault.LinkBroken, "does not support")
 		}
 		defer func() {
 			if recover() == nil {

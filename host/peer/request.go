@@ -64,7 +64,7 @@ func (r Request[Q, A]) Call(ctx context.Context, n Network, to ident.Node, q Q) 
 		err = r.decode(s, &got)
 	}
 	if err != nil {
-		return got.Answer, fault.New(fault.LinkBroken, r.Name, ident.Ref{}, "no answer from node "+to.String(), err)
+		return got.Answer, fault.New(fault.LinkBroken, r.Name, ident.Ref{}, "no response from node "+to.String(), err)
 	}
 	return got.Answer, got.Failure.err()
 }

@@ -108,10 +108,10 @@ func scanManifest(f io.Reader, visit func(FileInfo)) (Version, error) {
 		return Version{}, damage(err)
 	}
 	if seal != want {
-		return Version{}, damage(errors.New("its digest does not fit"))
+		return Version{}, damage(errors.New("its checksum does not match"))
 	}
 	if _, err := from.ReadByte(); !errors.Is(err, io.EOF) {
-		return Version{}, damage(errors.New("bytes follow its end"))
+		return Version{}, damage(errors.New("it has trailing bytes"))
 	}
 	return v, nil
 }
@@ -122,7 +122,7 @@ func readRecords(from io.Reader, visit func(FileInfo)) (Version, error) {
 		return Version{}, damage(err)
 	}
 	if string(head[:len(manifestMagic)]) != manifestMagic {
-		return Version{}, damage(errors.New("it is no manifest"))
+		return Version{}, damage(errors.New("it is not a manifest"))
 	}
 	if n := binary.LittleEndian.Uint32(head[len(manifestMagic):]); n != manifestVersion {
 		return Version{}, damage(fmt.Errorf("it has format %d, and this version reads format %d", n, manifestVersion))
@@ -138,7 +138,7 @@ func readRecords(from io.Reader, visit func(FileInfo)) (Version, error) {
 			return readTail(from)
 		}
 		if n > archive.MaxPath {
-			return Version{}, damage(errors.New("a path is longer than paths are"))
+			return Version{}, damage(errors.New("a path is too long"))
 		}
 		if _, err := io.ReadFull(from, fixed[2:]); err != nil {
 			return Version{}, damage(err)
@@ -180,7 +180,7 @@ var errDamaged = errors.New("damaged")
 
 func damage(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("it ends too early")
+		err = errors.New("it is truncated")
 	}
 	return fmt.Errorf("the manifest is %w: %w", errDamaged, err)
 }

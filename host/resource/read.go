@@ -100,7 +100,7 @@ func (s *Store) Files(d Digest) ([]FileInfo, error) {
 func (s *Store) Check(d Digest) error {
 	v, err := readEnd(filepath.Join(s.folder(d), manifestName))
 	if err == nil && v.Digest != d {
-		err = damage(errors.New("it does not end as that of this version"))
+		err = damage(errors.New("its trailer does not match this version"))
 	}
 	if err != nil {
 		return s.unreadable(d, err)
@@ -146,7 +146,7 @@ func (s *Store) verify(d Digest) error {
 		return s.unreadable(d, err)
 	}
 	if sumOf(h) != d || v.Digest != d {
-		return s.damagedArchive(d, "its digest does not fit")
+		return s.damagedArchive(d, "its checksum does not match")
 	}
 	return nil
 }
@@ -197,13 +197,13 @@ func (s *Store) unreadable(d Digest, err error) error {
 	case errors.Is(err, errDamaged):
 		return fault.New(fault.ResourceDamaged, op, ident.Ref{}, what, err)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return s.damagedArchive(d, "it ends too early")
+		return s.damagedArchive(d, "it is truncated")
 	}
 	return fault.New(fault.ResourceStorage, op, ident.Ref{}, "reading "+what, err)
 }
 
 func (s *Store) damaged(d Digest, path string) error {
-	return s.damagedArchive(d, "the content of "+archive.Quote(path)+" does not fit its digest")
+	return s.damagedArchive(d, "the content of "+archive.Quote(path)+" does not match its checksum")
 }
 
 func (s *Store) damagedArchive(d Digest, why string) error {

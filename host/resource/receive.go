@@ -40,7 +40,7 @@ type Received struct {
 func (s *Store) Receive(ctx context.Context, from io.Reader) (*Received, error) {
 	folder := s.incoming()
 	if err := s.disk.Mkdir(folder); err != nil {
-		return nil, s.broken("resource.Receive", "making a folder for the upload", err)
+		return nil, s.broken("resource.Receive", "creating a directory for the upload", err)
 	}
 	v, err := s.write(ctx, folder, from)
 	if err != nil {
@@ -54,12 +54,12 @@ func (s *Store) Receive(ctx context.Context, from io.Reader) (*Received, error) 
 func (s *Store) write(ctx context.Context, folder string, from io.Reader) (v Version, err error) {
 	tar, err := s.disk.Create(filepath.Join(folder, archiveName))
 	if err != nil {
-		return v, s.broken("resource.Receive", "making the archive of the upload", err)
+		return v, s.broken("resource.Receive", "creating the archive of the upload", err)
 	}
 	defer func() { err = errors.Join(err, s.closed(tar)) }()
 	list, err := s.disk.Create(filepath.Join(folder, manifestName))
 	if err != nil {
-		return v, s.broken("resource.Receive", "making the manifest of the upload", err)
+		return v, s.broken("resource.Receive", "creating the manifest of the upload", err)
 	}
 	defer func() { err = errors.Join(err, s.closed(list)) }()
 
@@ -70,11 +70,11 @@ func (s *Store) write(ctx context.Context, folder string, from io.Reader) (v Ver
 	}
 	for _, f := range []output{tar, list} {
 		if err := f.Sync(); err != nil {
-			return v, s.broken("resource.Receive", "synchronizing the upload", err)
+			return v, s.broken("resource.Receive", "syncing the upload", err)
 		}
 	}
 	if err := s.disk.SyncDir(folder); err != nil {
-		return v, s.broken("resource.Receive", "synchronizing the folder of the upload", err)
+		return v, s.broken("resource.Receive", "syncing the upload directory", err)
 	}
 	return v, nil
 }
@@ -182,11 +182,11 @@ func (in *intake) room() error {
 	s := in.store
 	free, err := s.disk.Free(s.dir)
 	if err != nil {
-		return s.broken("resource.Receive", "looking at the free space", err)
+		return s.broken("resource.Receive", "checking free space", err)
 	}
 	if free < s.options.Reserve+freeEvery {
 		return fault.New(fault.ResourceDiskFull, "resource.Receive", ident.Ref{}, fmt.Sprintf(
-			"the disk of %s has %d bytes free after %d bytes of the upload, and uploads leave %d bytes free", s.dir, free, in.bytes, s.options.Reserve), nil)
+			"the disk of %s has %d bytes free after %d bytes of the upload, and uploads must leave %d bytes free", s.dir, free, in.bytes, s.options.Reserve), nil)
 	}
 	return nil
 }
@@ -232,11 +232,11 @@ func (s *Store) publish(folder string, d Digest) error {
 		switch {
 		case err == nil:
 		case !errors.Is(err, fs.ErrExist):
-			return s.broken("resource.Publish", "giving the upload its place", err)
+			return s.broken("resource.Publish", "moving the upload into place", err)
 		case s.verify(d) != nil:
 			aside := s.incoming()
 			if err := s.disk.Rename(s.folder(d), aside); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return s.broken("resource.Publish", "moving a damaged version away", err)
+				return s.broken("resource.Publish", "moving a corrupt version aside", err)
 			}
 			_ = s.disk.RemoveAll(aside)
 			continue
@@ -244,11 +244,11 @@ func (s *Store) publish(folder string, d Digest) error {
 			_ = s.disk.RemoveAll(folder)
 		}
 		if err := s.disk.SyncDir(s.dir); err != nil {
-			return s.broken("resource.Publish", "synchronizing the folder of resources", err)
+			return s.broken("resource.Publish", "syncing the resources directory", err)
 		}
 		return nil
 	}
-	return fault.New(fault.ResourceStorage, "resource.Publish", ident.Ref{}, "the version "+d.String()+" cannot be given its place in "+s.dir, nil)
+	return fault.New(fault.ResourceStorage, "resource.Publish", ident.Ref{}, "the version "+d.String()+" cannot be moved into "+s.dir, nil)
 }
 
 // Release ends the hold of a published version; what was not published is removed.

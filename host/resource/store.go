@@ -59,7 +59,7 @@ func open(dir string, o Options, d disk) (*Store, error) {
 	s := &Store{dir: dir, options: o, disk: d}
 	s.mu.held = make(map[Digest]int)
 	if err := s.clean(); err != nil {
-		return nil, s.broken("resource.Open", "removing what interrupted uploads left", err)
+		return nil, s.broken("resource.Open", "removing files of interrupted uploads", err)
 	}
 	return s, nil
 }
@@ -83,7 +83,7 @@ func (s *Store) clean() error {
 		}
 	}
 	if len(entries) > 0 {
-		s.options.Log.Info("removed what interrupted uploads left", "folder", incoming, "uploads", len(entries))
+		s.options.Log.Info("removed files of interrupted uploads", "folder", incoming, "uploads", len(entries))
 	}
 	return nil
 }

@@ -125,7 +125,7 @@ func claims(t *testing.T) []byte {
 func TestCancelledUpload(t *testing.T) {
 	s := fresh(t, Options{})
 	ctx, cancel := context.WithCancelCause(context.Background())
-	why := errors.New("the node stops")
+	why := errors.New("the node is shutting down")
 	from := io.MultiReader(bytes.NewReader(pack(t, garden)[:3000]), readFunc(func([]byte) (int, error) { cancel(why); return 0, nil }), iotest.ErrReader(io.ErrNoProgress))
 	if _, err := s.Receive(ctx, from); !errors.Is(err, why) {
 		t.Fatal(err)
@@ -299,17 +299,17 @@ func TestDamage(t *testing.T) {
 		// shows: also without reading all of it.
 		shows bool
 	}{
-		"content":            {change(archiveName, 512, 'X'), fault.ResourceDamaged, `the content of "a" does not fit its digest`, false},
-		"archive truncated":  {truncate(archiveName, 515), fault.ResourceDamaged, "it ends too early", true},
+		"content":            {change(archiveName, 512, 'X'), fault.ResourceDamaged, `the content of "a" does not match its checksum`, false},
+		"archive truncated":  {truncate(archiveName, 515), fault.ResourceDamaged, "it is truncated", true},
 		"archive gone":       {func(t *testing.T, dir string) { remove(t, dir, archiveName) }, fault.ResourceMissing, "no files", true},
 		"manifest gone":      {func(t *testing.T, dir string) { remove(t, dir, manifestName) }, fault.ResourceMissing, "no files", true},
-		"manifest magic":     {change(manifestName, 0, 'X'), fault.ResourceDamaged, "it is no manifest", false},
+		"manifest magic":     {change(manifestName, 0, 'X'), fault.ResourceDamaged, "it is not a manifest", false},
 		"manifest format":    {change(manifestName, 8, 2), fault.ResourceDamaged, "it has format 2", false},
-		"manifest offset":    {change(manifestName, 14, 1), fault.ResourceDamaged, "its digest does not fit", false},
-		"manifest path":      {change(manifestName, int64(headSize+recordSize), 'c'), fault.ResourceDamaged, "its digest does not fit", false},
-		"manifest truncated": {truncate(manifestName, 40), fault.ResourceDamaged, "it ends too early", true},
-		"manifest empty":     {truncate(manifestName, 0), fault.ResourceDamaged, "it ends too early", true},
-		"manifest longer":    {truncate(manifestName, 300), fault.ResourceDamaged, "bytes follow its end", true},
+		"manifest offset":    {change(manifestName, 14, 1), fault.ResourceDamaged, "its checksum does not match", false},
+		"manifest path":      {change(manifestName, int64(headSize+recordSize), 'c'), fault.ResourceDamaged, "its checksum does not match", false},
+		"manifest truncated": {truncate(manifestName, 40), fault.ResourceDamaged, "it is truncated", true},
+		"manifest empty":     {truncate(manifestName, 0), fault.ResourceDamaged, "it is truncated", true},
+		"manifest longer":    {truncate(manifestName, 300), fault.ResourceDamaged, "it has trailing bytes", true},
 		"other manifest": {func(t *testing.T, dir string) {
 			other := fresh(t, Options{})
 			d := mustUpload(t, other, pack(t, map[string]string{"a": "content", "b": "else"}))

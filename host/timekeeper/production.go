@@ -178,7 +178,7 @@ func (p *Production) carryOut(e authority.Effect) {
 			cancel()
 		}
 	case authority.Failure:
-		text := "the next tick of a domain clock cannot be produced; it is tried again"
+		text := "the next tick of a domain clock cannot be produced; retrying"
 		if e.Final {
 			text = "a domain clock has no further tick"
 		}

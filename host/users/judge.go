@@ -131,9 +131,9 @@ func (j *Judge) await(ctx context.Context, a *attempt) error {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.mu.remove(a)
-		return unavailable("the attempt waited for its turn", context.Cause(ctx))
+		return unavailable("the login attempt was rate-limited", context.Cause(ctx))
 	case <-j.life.Done():
-		return unavailable("the node stops", nil)
+		return unavailable("the node is shutting down", nil)
 	}
 }
 

@@ -147,7 +147,7 @@ func (d Descriptor) Check() error {
 		lists = append(lists, d.Sink.Options)
 		for _, key := range d.Sink.Target {
 			if Find(d.Client, key) == nil && Find(d.Sink.Options, key) == nil {
-				return fmt.Errorf("the target of %q names %q, which is no option of its client or sink", d.Kind, key)
+				return fmt.Errorf("the target of %q names %q, which is not an option of its client or sink", d.Kind, key)
 			}
 		}
 	}

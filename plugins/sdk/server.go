@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/nervix-go/nervix/plugins/wire"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
+	"github.com/nervix-go/nervix/plugins/wire"
 )
 
 // overhead is what a frame needs beside its longest payload: metadata, position, columns of one row.
@@ -176,7 +176,7 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 		return nil, err
 	}
 	if s.connector.Source == nil {
-		return &pluginv1.OpenSourceReply{Refusal: refusal(Definitive(fmt.Errorf("%s is no source", s.connector.Descriptor.Kind)))}, nil
+		return &pluginv1.OpenSourceReply{Refusal: refusal(Definitive(fmt.Errorf("%s is not a source", s.connector.Descriptor.Kind)))}, nil
 	}
 	src := s.connector.Source()
 	if r.GetLease() != 0 {
@@ -222,7 +222,7 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 		return nil, err
 	}
 	if s.connector.Sink == nil {
-		return &pluginv1.OpenSinkReply{Refusal: refusal(Definitive(fmt.Errorf("%s is no sink", s.connector.Descriptor.Kind)))}, nil
+		return &pluginv1.OpenSinkReply{Refusal: refusal(Definitive(fmt.Errorf("%s is not a sink", s.connector.Descriptor.Kind)))}, nil
 	}
 	sink := s.connector.Sink()
 	if r.GetLease() != 0 {

@@ -371,5 +371,5 @@ func TestOtherProtocolsAreRefused(t *testing.T) {
 	if _, err := conformance.OpenSource(t, h, plan("liar", "", "")); !fault.Has(err, fault.PluginProtocol) {
 		t.Errorf("%v", err)
 	}
-	book.await(t, "another plugin protocol")
+	book.await(t, "this host's plugin protocol")
 }

@@ -96,10 +96,10 @@ func launchFault(c Installed, p *osProcess, err error) error {
 	text := err.Error()
 	if strings.Contains(text, "incompatible API version") || strings.Contains(text, "incompatible core API version") || strings.Contains(text, "unsupported plugin protocol") {
 		return fault.New(fault.PluginProtocol, "supervise.Launch", ident.Ref{},
-			fmt.Sprintf("connector %s (%s) speaks another plugin protocol than this host (version %d)", c.Descriptor.Kind, c.Path, pluginv1.Version), err)
+			fmt.Sprintf("connector %s (%s) does not support this host's plugin protocol (version %d)", c.Descriptor.Kind, c.Path, pluginv1.Version), err)
 	}
 	if strings.HasPrefix(text, "Unrecognized remote plugin message") && p.runner != nil {
-		err = errors.New("no handshake came: " + p.runner.Diagnose(context.Background()))
+		err = errors.New("no handshake received: " + p.runner.Diagnose(context.Background()))
 	}
 	if p.runner != nil {
 		if reason := p.runner.reasonText(); reason != "" {

@@ -299,7 +299,7 @@ func (p *process) configureLink(ctx context.Context, l *link) error {
 	l.leases = reply.GetLeases()
 	d := p.kind.Descriptor
 	if reply.GetKind() != d.Kind || reply.GetSource() != (d.Source != nil) || reply.GetSink() != (d.Sink != nil) {
-		return fault.New(fault.PluginDescriptor, "supervise.configure", ident.Ref{}, "connector "+d.Kind+" has other capabilities than its descriptor", nil)
+		return fault.New(fault.PluginDescriptor, "supervise.configure", ident.Ref{}, "connector "+d.Kind+" has capabilities that differ from its descriptor", nil)
 	}
 	return nil
 }
@@ -310,7 +310,7 @@ func (p *process) configureFault(r Running, err error) error {
 		return err
 	}
 	if broken(err) { // it had ended by itself
-		err = withOutput(fmt.Errorf("it ended right after its start (%s)", r.Reason()), r.LastLines())
+		err = withOutput(fmt.Errorf("it exited immediately after starting (%s)", r.Reason()), r.LastLines())
 	}
 	return fault.New(fault.PluginStart, "supervise.configure", ident.Ref{}, "connector "+p.kind.Descriptor.Kind+": "+p.kind.Path, err)
 }
@@ -331,7 +331,7 @@ func (p *process) ping(l *link) {
 	deaf := false // seen at the ping before: a process that is just ending has a moment to do so
 	osclock.Every(ctx, p.pingEvery, func() {
 		if deaf {
-			l.cut("it closed its data socket and did not end")
+			l.cut("it closed its data socket and did not exit")
 			cancel()
 			return
 		}

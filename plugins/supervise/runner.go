@@ -242,7 +242,7 @@ func (r *runner) Diagnose(context.Context) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.mu.strays) == 0 {
-		return "nothing came on standard output of " + r.path
+		return "nothing was written to standard output of " + r.path
 	}
 	return fmt.Sprintf("standard output of %s began with %q; a connector must leave standard output to the SDK", r.path, r.mu.strays)
 }

@@ -66,7 +66,7 @@ func newSourceColumns(offered, wanted []descriptor.Column, constants map[string]
 		if !constant(m.Name) {
 			travelling = append(travelling, m)
 		} else if m.Type != descriptor.ColumnString {
-			return nil, fmt.Errorf("metadata column %s is constant but no text", m.Name)
+			return nil, fmt.Errorf("metadata column %s is constant but not a string", m.Name)
 		}
 	}
 	for _, m := range wanted {

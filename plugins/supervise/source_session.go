@@ -70,7 +70,7 @@ func (s *sourceSession) Close(ctx context.Context) error { return s.shut(ctx) }
 func (s *sourceSession) giveUp(ctx context.Context) error {
 	s.leave()
 	s.hush()
-	return fault.New(fault.PluginHung, "supervise.OpenSource", s.plan.Ingestor, "connector "+s.plan.Kind+" had not opened the source when waiting ended", context.Cause(ctx))
+	return fault.New(fault.PluginHung, "supervise.OpenSource", s.plan.Ingestor, "connector "+s.plan.Kind+" did not open the source in time", context.Cause(ctx))
 }
 
 func (s *sourceSession) run() { s.loop(s.handle, s.open, func() {}) }
@@ -267,7 +267,7 @@ func (s *sourceSession) reject(epoch uint64, position []byte) {
 	s.link.expectAgain(s.channel)
 	if _, err := s.link.control.Reject(ctx, &pluginv1.RejectRequest{Channel: s.channel, Position: position}); err != nil {
 		_ = s.closeChannel(s.life)
-		s.lose("a rejected delivery could not be asked for again: " + err.Error())
+		s.lose("could not request redelivery: " + err.Error())
 		s.retry()
 	}
 }
@@ -291,7 +291,7 @@ func (s *sourceSession) receive(f frame) (ended bool) {
 		}
 		if uint64(batch.NumRows()) != f.h.Arg {
 			batch.Release()
-			s.violated(fmt.Errorf("a batch with another number of rows than announced"))
+			s.violated(fmt.Errorf("a batch whose row count differs from its header"))
 			return false
 		}
 		delivered := false
@@ -313,7 +313,7 @@ func (s *sourceSession) receive(f frame) (ended bool) {
 		s.lose(reason)
 		s.retry()
 	case wire.KindClosed:
-		s.violated(fmt.Errorf("the channel was closed without being asked to"))
+		s.violated(fmt.Errorf("the channel was closed unexpectedly"))
 	}
 	return false
 }

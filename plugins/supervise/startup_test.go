@@ -77,11 +77,11 @@ func TestConnectorThatCannotStartRefusesSources(t *testing.T) {
 		parts []string
 	}{
 		{"swapped", fault.PluginChecksum, []string{filepath.Join(built, "swapped")}},
-		{"liar", fault.PluginProtocol, []string{"another plugin protocol"}},
-		{"pretends", fault.PluginDescriptor, []string{"other capabilities"}},
+		{"liar", fault.PluginProtocol, []string{"this host's plugin protocol"}},
+		{"pretends", fault.PluginDescriptor, []string{"capabilities that differ"}},
 		{"dies", fault.PluginStart, []string{"panic: cannot even start", "exit status 2"}},
 		{"quits", fault.PluginStart, []string{"exit status 3", "first words", "no licence was found"}},
-		{"rambles", fault.PluginStart, []string{"no handshake came"}},
+		{"rambles", fault.PluginStart, []string{"no handshake received"}},
 		{"vanishes", fault.PluginStart, []string{"exit status 9", "that was all"}},
 	} {
 		t.Run(c.kind, func(t *testing.T) {

@@ -56,7 +56,7 @@ func ParseAnswers(b []byte) (Answers, error) {
 	r := cursor{b: b}
 	n := r.u32()
 	if uint64(n)*18 > uint64(len(r.b)) {
-		return Answers{}, violation("an answer list of %d entries in %d bytes", n, len(b))
+		return Answers{}, violation("a response list of %d entries in %d bytes", n, len(b))
 	}
 	a := Answers{List: make([]Answer, n)}
 	for i := range a.List {
@@ -66,7 +66,7 @@ func ParseAnswers(b []byte) (Answers, error) {
 	a.Definitive = r.u8() != 0
 	a.RetryAfter = time.Duration(r.u32()) * time.Millisecond
 	if r.bad || len(r.b) != 0 {
-		return Answers{}, violation("an answer list that is cut short or too long")
+		return Answers{}, violation("a response list that is truncated or too long")
 	}
 	return a, nil
 }
@@ -76,7 +76,7 @@ func (a Answers) Within(first, last uint64) error {
 	next := first
 	for _, one := range a.List {
 		if one.First < next || one.Last < one.First || one.Last > last {
-			return violation("an answer for payloads %d..%d, offered were %d..%d in order", one.First, one.Last, first, last)
+			return violation("a response for payloads %d..%d, expected %d..%d in order", one.First, one.Last, first, last)
 		}
 		next = one.Last + 1
 	}

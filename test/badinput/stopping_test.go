@@ -27,14 +27,16 @@ func TestAStoppingNodeLivesAndIsNotReady(t *testing.T) {
 	nodes.Eventually(t, "lines wait at a ready node", func() bool { return s.Ingestor("feed").Unresolved == 10 && n.Get("/readyz") == "ok\n" })
 
 	n.Signal(syscall.SIGTERM)
-	nodes.Eventually(t, "/readyz fails", func() bool { return strings.Contains(n.Get("/readyz"), "[-] sessions accepted: the node stops") })
+	nodes.Eventually(t, "/readyz fails", func() bool {
+		return strings.Contains(n.Get("/readyz"), "[-] sessions accepted: the node is shutting down")
+	})
 	expect(t, n.Get("/livez"), "ok")
 	expect(t, n.Get("/metrics"), "nervix_row_memory_bytes")
 	err := knock(t.Context(), n.Config())
 	if !errors.Is(err, client.ErrConnect) {
 		t.Errorf("a login during the stop: %v", err)
 	}
-	expect(t, fmt.Sprint(err), "the node stops")
+	expect(t, fmt.Sprint(err), "the node is shutting down")
 
 	if err := os.Remove(p.root + "/out.ndjson"); err != nil {
 		t.Fatal(err)

@@ -204,7 +204,7 @@ func outOfRange(t *testing.T, w *world) {
 		got = s.source()
 		return got.Transient != ""
 	})
-	for _, part := range []string{"passes 2262-04-11T23:47:16.854775807Z, its last instant", "clock.range", "TIME RATE 1"} {
+	for _, part := range []string{"exceeds the maximum of 2262-04-11T23:47:16.854775807Z", "clock.range", "TIME RATE 1"} {
 		if !strings.Contains(got.Transient, part) {
 			t.Errorf("%+v lacks %q", got, part)
 		}

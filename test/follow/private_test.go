@@ -35,24 +35,24 @@ func TestDataFolderBelowTheFileRoot(t *testing.T) {
 			t.Errorf("%s: %s", text, why)
 		}
 	}
-	refused("CREATE CLIENT own TYPE FILE CONFIG { 'root' = '"+root+"/data' }", "data folder")
-	for path, want := range map[string]string{"data/context.json": "data folder", "data/*": "data folder", "up/x": "file root"} {
+	refused("CREATE CLIENT own TYPE FILE CONFIG { 'root' = '"+root+"/data' }", "data directory")
+	for path, want := range map[string]string{"data/context.json": "data directory", "data/*": "data directory", "up/x": "file root"} {
 		refused(source(path), want)
 		refused(sink(path), want)
 	}
 	s.Do(source("later"))
 	must(t, os.Symlink("data/admin.json", root+"/later"))
-	refused("START", "data folder")
+	refused("START", "data directory")
 	s.Do("DROP INGESTOR other;", "START;")
 
 	must(t, os.Mkdir(root+"/good", 0o700))
 	grow(t, root+"/good/admin.json", item(1)+"\n")
 	await(t, s, "the pattern leaves both out", func(d described) bool {
-		return len(d.Files) == 1 && d.Files[0].Line == 1 && len(d.Unread) == 2 && strings.Contains(d.Unread[0].Reason, "data folder")
+		return len(d.Files) == 1 && d.Files[0].Line == 1 && len(d.Unread) == 2 && strings.Contains(d.Unread[0].Reason, "data directory")
 	})
 	must(t, os.Rename(root+"/later", root+"/out.ndjson"))
 	grow(t, root+"/good/admin.json", item(3)+"\n")
-	nodes.Eventually(t, "the sink refuses its new target", func() bool { return strings.Contains(s.Describe("EMITTER out", &struct{}{}), "data folder") })
+	nodes.Eventually(t, "the sink refuses its new target", func() bool { return strings.Contains(s.Describe("EMITTER out", &struct{}{}), "data directory") })
 	if !bytes.Equal(nodes.ReadFile(t, root+"/data/admin.json"), secret) {
 		t.Error("the sink wrote into the data folder")
 	}

@@ -35,7 +35,7 @@ func TestMoreBranchesThanGuests(t *testing.T) {
 			t.Error("nothing was reported")
 		}
 		for _, f := range failures {
-			if f.Code != "wasm.budget" || !strings.HasSuffix(f.Message, "the node runs 3 guest instances, as many as it may") || !strings.Contains(f.Message, " instantiation failed (branch ") {
+			if f.Code != "wasm.budget" || !strings.HasSuffix(f.Message, "the node runs 3 guest instances, which is its limit") || !strings.Contains(f.Message, " instantiation failed (branch ") {
 				t.Errorf("%+v", f)
 			}
 		}

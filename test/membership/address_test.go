@@ -74,7 +74,7 @@ func TestAReformThatIsKilledIsRepeated(t *testing.T) {
 			break
 		}
 		if _, err := os.Stat(filepath.Join(n2.Data, "retired")); err == nil {
-			refused(t, n2.Options, "exit 3", "did not end; repeat that")
+			refused(t, n2.Options, "exit 3", "did not finish; run it again")
 		}
 	}
 	c.Restart(n2)
@@ -89,6 +89,6 @@ func TestRunRefusesTheFolderOfAMember(t *testing.T) {
 		n.Kill()
 		run := exec.Command(nodes.Built().Daemon, "run", "--data", n.Data, program)
 		said, _ := run.CombinedOutput()
-		wantWords(t, run.ProcessState.String()+": "+string(said), "exit status 2", "node of a cluster", "nervix apply")
+		wantWords(t, run.ProcessState.String()+": "+string(said), "exit status 2", "belongs to a cluster node", "nervix apply")
 	}
 }

@@ -89,6 +89,6 @@ func keepsItsPassword(t *testing.T, data string) {
 	check(t, err)
 	for _, node := range []string{"n1", "n2", "n3"} {
 		out, err := s.Execute(t.Context(), client.Command{Domain: "d", Text: fmt.Sprintf("CREATE CLIENT c TYPE FILE CONFIG {'root' = %q}", filepath.Join(data, node))})
-		wantWords(t, fmt.Sprint(out.Diagnostics, err), "data folder")
+		wantWords(t, fmt.Sprint(out.Diagnostics, err), "data directory")
 	}
 }

@@ -43,7 +43,7 @@ func TestCommandLine(t *testing.T) {
 		stdout, stderr string
 	}{
 		{[]string{"-c", "CREATE DOMAIN one; USE one; CREATE RESOURCE models"}, 0, "*", ""},
-		{[]string{"--domain", "one", "upload", "models", "models"}, 0, "1\n", `left out "link": it is a symbolic link`},
+		{[]string{"--domain", "one", "upload", "models", "models"}, 0, "1\n", `skipped "link": it is a symbolic link`},
 		{[]string{"--domain", "ONE", "upload", "Models", "models", "--format", "jsonl"}, 0, `*"version":2`, ""},
 		{[]string{"--domain", "one", "-c", "UPLOAD RESOURCE models VERSION '~/m'; DESCRIBE RESOURCE models"}, 0, "*latest: 3", ""},
 		{[]string{"--domain", "one", "-c", "UPLOAD RESOURCE models VERSION 'absent'"}, 1, "", "error[resource.folder]"},

@@ -58,7 +58,7 @@ func (c *cache) read(id Identity) ([]byte, error) {
 	case len(b) < cacheHead || string(b[:8]) != cacheMagic:
 		return nil, errors.New("the cached code has another format")
 	case binary.LittleEndian.Uint64(b[8:]) != uint64(len(b)-cacheHead):
-		return nil, errors.New("the cached code is cut")
+		return nil, errors.New("the cached code is truncated")
 	case !bytes.Equal(b[16:cacheHead], c.sum(id, b[cacheHead:])):
 		return nil, errors.New("the cached code is damaged")
 	}

@@ -178,7 +178,7 @@ func (e *Engine) admit(i *Instance) error {
 	}
 	if e.mu.stores >= e.lim.Stores {
 		return &protocol.Failure{Stage: protocol.StageInstantiation, Gone: true,
-			Cause: coded(fault.WasmBudget, nil, "the node runs %d guest instances, as many as it may", e.mu.stores)}
+			Cause: coded(fault.WasmBudget, nil, "the node runs %d guest instances, which is its limit", e.mu.stores)}
 	}
 	e.mu.stores++
 	if i.next = e.mu.first; i.next != nil {

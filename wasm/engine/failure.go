@@ -70,7 +70,7 @@ func cause(res *Result, spec *protocol.Limits, lim *Limits, stopping bool) (err 
 	}
 }
 
-var errStopping = coded(fault.WasmStopped, nil, "the node stops its guests")
+var errStopping = coded(fault.WasmStopped, nil, "the node is stopping its guests")
 
 // because adds the guest's reason.
 func because(f *protocol.Failure, res *Result) *protocol.Failure {

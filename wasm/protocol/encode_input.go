@@ -93,7 +93,7 @@ func NewInputEncoder(input *types.Schema) (*InputEncoder, error) {
 func (e *InputEncoder) Prepare(batch arrow.RecordBatch, first uint64) error {
 	e.rows, e.parts = 0, nil
 	if int(batch.NumCols()) != e.columns {
-		return refuse(fault.WasmUnencodable, "Prepare", "the batch has other columns than the input schema", nil)
+		return refuse(fault.WasmUnencodable, "Prepare", "the batch's columns do not match the input schema", nil)
 	}
 	parts, size, err := e.encoder.Encode(batch)
 	if err != nil {

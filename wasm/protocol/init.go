@@ -95,7 +95,7 @@ func EncodeInit(i *Init) ([]byte, error) {
 		return nil, err
 	}
 	if _, bad := verified(message, nervix_wasm.MessagePayloadBranchInit); bad != nil {
-		return nil, refuse(fault.WasmUnencodable, "EncodeInit", "the init payload breaks its own rules", bad)
+		return nil, refuse(fault.WasmUnencodable, "EncodeInit", "the init payload is invalid", bad)
 	}
 	return message, nil
 }

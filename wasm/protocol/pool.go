@@ -52,7 +52,7 @@ func (c *Contract) generated(o *Output, g *Group, use *poolUse) error {
 		return err
 	}
 	if len(rest) != 0 && !bytes.Equal(rest, arrowipc.EndOfStream) {
-		return badArrow("the stream goes on after its record batch", nil)
+		return badArrow("the stream continues after its record batch", nil)
 	}
 	if err := c.match(g, use); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (c *Contract) generated(o *Output, g *Group, use *poolUse) error {
 	g.Generated, err = c.pool.reader.Decode(body)
 	body.Release()
 	if err != nil {
-		return badArrow("the record batch is refused", err)
+		return badArrow("the record batch is invalid", err)
 	}
 	return sameRows(g)
 }
@@ -90,7 +90,7 @@ func message(b []byte) (first, rest []byte, err error) {
 	// Only the body length is read here: member 3 of the root table.
 	r := reader{b: b[:envelope+meta], tables: 1, apparent: 1 << 20}
 	if meta < 4 {
-		return nil, nil, badArrow("the metadata of a message is damaged", nil)
+		return nil, nil, badArrow("the metadata of a message is malformed", nil)
 	}
 	var body uint64
 	t := r.table(r.follow(envelope), 5)
@@ -98,7 +98,7 @@ func message(b []byte) (first, rest []byte, err error) {
 		body = binary.LittleEndian.Uint64(b[at:])
 	}
 	if r.bad != nil {
-		return nil, nil, badArrow("the metadata of a message is damaged", nil)
+		return nil, nil, badArrow("the metadata of a message is malformed", nil)
 	}
 	if body > uint64(len(b)-envelope)-uint64(meta) {
 		return nil, nil, badArrow("the body of a message does not lie inside the stream", nil)
@@ -114,10 +114,10 @@ func (p *poolReader) prepare(message []byte) error {
 	}
 	parsed, err := arrowipc.ParseSchema(message)
 	if err != nil {
-		return badArrow("the schema is refused", err)
+		return badArrow("the schema is invalid", err)
 	}
 	if parsed.NumFields() == 0 {
-		return badArrow("a generated batch without columns is written as no bytes at all", nil)
+		return badArrow("a generated batch without columns must be encoded as zero bytes", nil)
 	}
 	if annotated(message) {
 		return badArrow("a generated column has metadata, which no relay declares", nil)
@@ -125,7 +125,7 @@ func (p *poolReader) prepare(message []byte) error {
 	fields := make([]arrow.Field, parsed.NumFields())
 	for i, f := range parsed.Fields() {
 		if !carried(f.Type) {
-			return badArrow(fmt.Sprintf("generated column %d has a type that Nervix does not carry", i), nil)
+			return badArrow(fmt.Sprintf("generated column %d has a type that Nervix does not support", i), nil)
 		}
 		if f.Name != "" {
 			return badArrow(fmt.Sprintf("generated column %d has a name; names belong to the relays", i), nil)
@@ -135,7 +135,7 @@ func (p *poolReader) prepare(message []byte) error {
 	schema := arrow.NewSchema(fields, nil)
 	reader, err := arrowipc.NewReader(schema, arrowipc.Limits{})
 	if err != nil {
-		return badArrow("the schema is refused", err)
+		return badArrow("the schema is invalid", err)
 	}
 	p.message, p.schema, p.reader = bytes.Clone(message), schema, reader
 	return nil

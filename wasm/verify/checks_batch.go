@@ -79,7 +79,7 @@ func batchText(k *kit) error {
 		_, err = g.flush()
 		return err
 	}
-	return notApplicable("the input has no text")
+	return notApplicable("the input has no string field")
 }
 
 // lengthened is the batch with another text in the first row of its first text column; nil if it has none.
@@ -164,13 +164,13 @@ func batchDamaged(k *kit) error {
 	}
 	after, err := g.dump()
 	if err != nil {
-		return fail("after refused messages: %w", err)
+		return fail("after rejected messages: %w", err)
 	}
 	if string(before) != string(after) {
-		return fail("refused messages change the saved state")
+		return fail("rejected messages change the saved state")
 	}
 	if _, err := g.batch(made(c.schemas.Input, 3, 2, false)); err != nil {
-		return fail("after refused messages: %w", err)
+		return fail("after rejected messages: %w", err)
 	}
 	_, err = g.flush()
 	return err
@@ -187,10 +187,10 @@ func batchDrained(k *kit) error {
 		}
 		a, err := g.ReadEmit() // of the operation before
 		if err != nil {
-			return fail("a read more: %w", err)
+			return fail("an extra read: %w", err)
 		}
 		if len(a.Output) > 0 {
-			return fail("after an answer of 0 the next read gives %d bytes", len(a.Output))
+			return fail("after returning 0, the next read returns %d bytes", len(a.Output))
 		}
 	}
 	return nil
@@ -212,7 +212,7 @@ func tokensSettled(k *kit) error {
 			return err
 		}
 		if n := g.ledger.Live(); n > 0 {
-			return fail("schemas `%s`: %d of %d inputs are neither carried nor decided", c.name, n, g.ledger.Next()-firstToken)
+			return fail("schemas `%s`: %d of %d inputs are neither emitted nor resolved", c.name, n, g.ledger.Next()-firstToken)
 		}
 	}
 	return nil
@@ -257,7 +257,7 @@ func tokensWhole(k *kit) error {
 		}
 	}
 	if n := g.ledger.Live(); n > 0 {
-		return fail("%d of %d tokens are neither carried nor decided", n, 2*rows)
+		return fail("%d of %d tokens are neither emitted nor resolved", n, 2*rows)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 func (g *guest) capacity() (int64, error) {
 	res := g.direct(engine.Flush, 0, 0)
 	if res.Status != engine.StatusOK || res.Emitted { // an answer of 0 looks like an empty flush, and the next emit is read
-		return 0, fail("nervix_buffer_capacity does not answer with a capacity")
+		return 0, fail("nervix_buffer_capacity does not return a capacity")
 	}
 	return res.Code, nil
 }
@@ -34,11 +34,11 @@ func (k *kit) buffered() (*guest, error) {
 func (g *guest) granted(size uint32) (engine.Result, error) {
 	res := g.grant(size)
 	if res.Status != engine.StatusOK {
-		return res, fail("nervix_alloc(%d) is not answered with a range inside the memory", size)
+		return res, fail("nervix_alloc(%d) does not return a range inside the memory", size)
 	}
 	at := g.direct(engine.BufferPtr, 0, 0)
 	if at.Status != engine.StatusOK || uint32(at.Code) != res.GrantPtr {
-		return res, fail("nervix_alloc(%d) answers %d, and nervix_buffer_ptr then %d", size, res.GrantPtr, uint32(at.Code))
+		return res, fail("nervix_alloc(%d) returns %d, and nervix_buffer_ptr then %d", size, res.GrantPtr, uint32(at.Code))
 	}
 	capacity, err := g.capacity()
 	if err != nil {
@@ -48,7 +48,7 @@ func (g *guest) granted(size uint32) (engine.Result, error) {
 		return res, fail("nervix_alloc(%d) leaves a capacity of %d", size, capacity)
 	}
 	if int64(res.GrantPtr)+capacity > int64(res.Memory) {
-		return res, fail("a buffer of %d bytes at %d ends behind the memory of %d bytes", capacity, res.GrantPtr, res.Memory)
+		return res, fail("a buffer of %d bytes at %d ends beyond the memory of %d bytes", capacity, res.GrantPtr, res.Memory)
 	}
 	return res, nil
 }
@@ -77,9 +77,9 @@ func bufferNegative(k *kit) error {
 		switch {
 		case res.Status == engine.StatusRange && int32(res.LiedPtr) < 0: // the engine takes the code for a place
 		case res.Status == engine.StatusRange || res.Status == engine.StatusOK || res.Status == engine.StatusNoBuffer:
-			return fail("nervix_alloc(%d) is answered with %d", size, int32(uint32(max(res.LiedPtr, int64(res.GrantPtr)))))
+			return fail("nervix_alloc(%d) returns %d", size, int32(uint32(max(res.LiedPtr, int64(res.GrantPtr)))))
 		default:
-			return fail("nervix_alloc(%d) traps or meets a limit", size)
+			return fail("nervix_alloc(%d) traps or exceeds a limit", size)
 		}
 	}
 	_, err = g.batch(made(g.scenario.schemas.Input, 3, 1, false))
@@ -136,7 +136,7 @@ func bufferRanges(k *kit) error {
 			_, err = g.batch(made(g.scenario.schemas.Input, 3, 1, false))
 		}
 		if err != nil {
-			return fail("after refused ranges of %s: %w", entry, err)
+			return fail("after rejected ranges of %s: %w", entry, err)
 		}
 	}
 	return nil
@@ -151,7 +151,7 @@ func bufferReused(k *kit) error {
 	for i := range 200 {
 		res := g.grant(1 << 20)
 		if res.Status != engine.StatusOK {
-			return fail("the %dth nervix_alloc(1048576) is not answered with a range inside the memory", i+1)
+			return fail("the %dth nervix_alloc(1048576) does not return a range inside the memory", i+1)
 		}
 		if i == 20 {
 			before = res.Memory

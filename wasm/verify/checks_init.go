@@ -37,7 +37,7 @@ func initAccepted(k *kit) error {
 		}
 	}
 	if len(k.accepted) == 0 {
-		return fail("the guest refuses all schemas that it was offered; name those it was written for with --schemas (see docs/tutorial/first-wasm-module.md): %w", last)
+		return fail("the guest rejects all schemas that it was offered; specify those it was written for with --schemas (see docs/tutorial/first-wasm-module.md): %w", last)
 	}
 	return nil
 }
@@ -50,9 +50,9 @@ func initUnbranched(k *kit) error {
 	}
 	switch {
 	case !branched:
-		return notApplicable("the guest refuses to be branched")
+		return notApplicable("the guest does not support branched processors")
 	case !unbranched:
-		return notApplicable("the guest refuses to be unbranched")
+		return notApplicable("the guest does not support unbranched processors")
 	}
 	for _, c := range k.accepted {
 		if err := k.serves(c); err != nil {
@@ -134,24 +134,24 @@ func mutations(s *Schemas) []mutation {
 	change("an input field of another name", rename, nil)
 	change("an input field of another type", retype, nil)
 	change("an input field of other nullability", optional, nil)
-	change("one input field more", more, nil)
+	change("an extra input field", more, nil)
 	change("an output field of another name", nil, rename)
 	change("an output field of another type", nil, retype)
 	change("an output field of other nullability", nil, optional)
-	change("one output field more", nil, more)
+	change("an extra output field", nil, more)
 	if s.Input.Len() > 1 {
-		change("one input field less", less, nil)
+		change("a missing input field", less, nil)
 		change("input fields in another order", turn, nil)
 	}
 	if s.Routes[0].Schema.Len() > 1 {
-		change("one output field less", nil, less)
+		change("a missing output field", nil, less)
 		change("output fields in another order", nil, turn)
 	}
 	without := &Schemas{Input: s.Input, Routes: slices.Clone(s.Routes)}
 	without.Routes[0].Relay = "somewhere_else"
 	all = append(all, mutation{"an output of another name", without})
 	if len(s.Routes) > 1 {
-		all = append(all, mutation{"one output less", &Schemas{Input: s.Input, Routes: s.Routes[1:]}})
+		all = append(all, mutation{"a missing output", &Schemas{Input: s.Input, Routes: s.Routes[1:]}})
 	}
 	return all
 }
@@ -176,19 +176,19 @@ func damage(message []byte) map[string][]byte {
 	}
 	n := len(message)
 	all := map[string][]byte{
-		"a size prefix that is too large":         prefix(set(0), n-3),
-		"a size prefix that is too small":         prefix(set(0), n-5),
-		"the identifier NVWX":                     set(8, 'N', 'V', 'W', 'X'),
-		"a message without its last byte":         set(0)[:n-1],
-		"a message that ends in its middle":       prefix(bytes.Clone(message[:n/2&^3]), n/2&^3-4),
-		"a root that lies outside":                set(4, 0xF0, 0xFF, 0xFF, 0x7F),
-		"a message of zeros":                      prefix(append(set(0)[:12], make([]byte, 64)...), 72),
-		"text behind the message":                 prefix(append(set(0), "0123456789abcdef"...), n+12),
-		"a message of 0 bytes":                    {},
-		"a message of 4 bytes with its size":      {0, 0, 0, 0},
-		"a message of 8 bytes with its size":      {4, 0, 0, 0, 4, 0, 0, 0},
-		"a message of 11 bytes with its size":     {7, 0, 0, 0, 4, 0, 0, 0, 'N', 'V', 'W'},
-		"a message that is nothing but its start": prefix(bytes.Clone(message[:12]), 8),
+		"a size prefix that is too large":     prefix(set(0), n-3),
+		"a size prefix that is too small":     prefix(set(0), n-5),
+		"the identifier NVWX":                 set(8, 'N', 'V', 'W', 'X'),
+		"a message without its last byte":     set(0)[:n-1],
+		"the first half of a message":         prefix(bytes.Clone(message[:n/2&^3]), n/2&^3-4),
+		"a root offset out of bounds":         set(4, 0xF0, 0xFF, 0xFF, 0x7F),
+		"a message of zeros":                  prefix(append(set(0)[:12], make([]byte, 64)...), 72),
+		"text after the message":              prefix(append(set(0), "0123456789abcdef"...), n+12),
+		"a message of 0 bytes":                {},
+		"a message of 4 bytes with its size":  {0, 0, 0, 0},
+		"a message of 8 bytes with its size":  {4, 0, 0, 0, 4, 0, 0, 0},
+		"a message of 11 bytes with its size": {7, 0, 0, 0, 4, 0, 0, 0, 'N', 'V', 'W'},
+		"a message with only a header":        prefix(bytes.Clone(message[:12]), 8),
 	}
 	return all
 }

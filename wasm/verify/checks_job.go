@@ -39,10 +39,10 @@ func (w *worker) works(rows ...jobInput) error {
 	}
 	due, armed := w.timers[w.model.handles]
 	if asks && (!armed || due != w.now+1_000_000_000) {
-		return fail("no timeout of one second is asked for when the buffer begins")
+		return fail("no one-second timeout is requested when buffering starts")
 	}
 	if w.NextHandle() != w.model.handles+1 {
-		return fail("%d timeouts were asked for instead of %d", w.NextHandle()-1, w.model.handles)
+		return fail("%d timeouts were requested instead of %d", w.NextHandle()-1, w.model.handles)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func rejects(err error, stage protocol.Stage, code, reason string) error {
 	case f.Reason != reason:
 		return fail("the reason is `%s` instead of `%s`", cut(f.Reason), reason)
 	case code != "" && !bytes.Contains([]byte(f.Error()), []byte(code)):
-		return fail("the answer is not %s: %w", code, err)
+		return fail("the return code is not %s: %w", code, err)
 	}
 	return nil
 }

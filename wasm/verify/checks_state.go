@@ -80,7 +80,7 @@ func stateRoundTrip(k *kit) error {
 		return err
 	}
 	if !bytes.Equal(state, again) {
-		return fail("a restored instance saves other bytes (%d) than it got (%d)", len(again), len(state))
+		return fail("a restored instance saves different bytes (%d) than it loaded (%d)", len(again), len(state))
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func stateContinues(k *kit) error {
 	case said[0] != said[1]:
 		return fail("the output of the restored instance differs: %s", difference(said[0], said[1]))
 	case !bytes.Equal(saved[0], saved[1]):
-		return fail("the restored instance saves other state after the same batches")
+		return fail("the restored instance saves different state after the same batches")
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func stateEmpty(k *kit) error {
 		return err
 	}
 	if len(state) == 0 {
-		return notApplicable("a new instance saves no state, so its successor gets none")
+		return notApplicable("a new instance saves no state, so there is nothing to restore")
 	}
 	next, err := k.started(k.main())
 	if err != nil {
@@ -179,14 +179,14 @@ func spoiled(state []byte) map[string][]byte {
 	turned := bytes.Clone(state)
 	turned[0] ^= 0xFF
 	all := map[string][]byte{
-		"state of 0 bytes":           {},
-		"state without its last":     state[:n-1],
-		"half of the state":          state[:n/2],
-		"the first byte of state":    state[:1],
-		"state with bytes behind it": append(bytes.Clone(state), "0123456789abcdef"...),
-		"state with another start":   turned,
-		"zeros instead of state":     make([]byte, n),
-		"text instead of state":      bytes.Repeat([]byte("no state at all! "), n/17+1),
+		"state of 0 bytes":              {},
+		"state without its last":        state[:n-1],
+		"half of the state":             state[:n/2],
+		"the first byte of state":       state[:1],
+		"state with trailing bytes":     append(bytes.Clone(state), "0123456789abcdef"...),
+		"state with a different header": turned,
+		"zeros instead of state":        make([]byte, n),
+		"text instead of state":         bytes.Repeat([]byte("no state at all! "), n/17+1),
 	}
 	return all
 }
@@ -230,7 +230,7 @@ func stateVerdict(k *kit) error {
 		if err == nil || ok && (f.Stage == protocol.StageSnapshotDecoding || f.Stage == protocol.StageStateRestoration) {
 			return nil
 		}
-		return fail("%s is refused without a verdict, so that the branch cannot recover by itself: %w", name, err)
+		return fail("%s is rejected without code -7 or -8, so the branch cannot recover automatically: %w", name, err)
 	})
 }
 
@@ -271,7 +271,7 @@ func stateForeign(k *kit) error {
 			continue // such an instance cannot be
 		}
 		if g.load(state) == nil {
-			return fail("state of branch %s, schemas `%s`, domain type %s is taken by branch %s, schemas `%s`, domain type %s", shown(c.key), c.name, c.kind, shown(o.key), o.name, o.kind)
+			return fail("state of branch %s, schemas `%s`, domain type %s is accepted by branch %s, schemas `%s`, domain type %s", shown(c.key), c.name, c.kind, shown(o.key), o.name, o.kind)
 		}
 	}
 	return nil
@@ -290,7 +290,7 @@ func stateDomain(k *kit) error {
 		return err
 	}
 	if !wrapped(state) {
-		return notApplicable("the state has a format of the guest's own")
+		return notApplicable("the state has a custom format")
 	}
 	s, err := protocol.DecodeSnapshot(state)
 	if err != nil {

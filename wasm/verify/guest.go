@@ -177,7 +177,7 @@ func (g *guest) finish(a protocol.Answer, err error) (string, error) {
 	var envelopes [][]byte
 	for err == nil && len(a.Output) > 0 {
 		if envelopes = append(envelopes, a.Output); len(envelopes) > maxEmits {
-			return "", fmt.Errorf("nervix_read_emit never answers 0")
+			return "", fmt.Errorf("nervix_read_emit never returns 0")
 		}
 		a, err = g.ReadEmit()
 	}

@@ -56,7 +56,7 @@ func pairs(words []string) (map[string]string, error) {
 		key := words[i]
 		switch known := slices.Contains(keys, key); {
 		case !known && i > 0 && slices.Contains(keys, words[i-1]): // the list is out of step, and this word may be the password
-			return nil, invalid(words[i-2], fmt.Errorf("it seems to have no value, for %q follows it", words[i-1]))
+			return nil, invalid(words[i-2], fmt.Errorf("its value seems to be missing, because %q follows it", words[i-1]))
 		case !known:
 			return nil, unknown(key)
 		case i+1 == len(words):
@@ -65,7 +65,7 @@ func pairs(words []string) (map[string]string, error) {
 		values[key] = words[i+1]
 	}
 	if values["ca_file"] != "" && values["ca_pem"] != "" {
-		return nil, invalid("ca_file", errors.New(`give either it or "ca_pem"`))
+		return nil, invalid("ca_file", errors.New(`it cannot be combined with "ca_pem"`))
 	}
 	return values, nil
 }

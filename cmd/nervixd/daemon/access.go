@@ -27,7 +27,7 @@ func (a access) Authenticate(ctx context.Context, user, password string, from ne
 	before := a.n.raft.State().Users[name].PHC
 	err := a.judge.Authenticate(ctx, string(name), password, from, keyed)
 	if err == nil && a.n.raft.State().Users[name].PHC != before {
-		return fault.New(fault.SessionCredentialsUnavailable, "nervixd", ident.Ref{}, "the user changed while the attempt waited", nil)
+		return fault.New(fault.SessionCredentialsUnavailable, "nervixd", ident.Ref{}, "the user was changed during login", nil)
 	}
 	return err
 }

@@ -110,7 +110,7 @@ func (n *Node) listen() (l *listeners, err error) {
 // accepting is the check of /readyz that fails from the beginning of a stop.
 func (l *listeners) accepting() error {
 	if l.draining.Load() {
-		return errors.New("the node stops")
+		return errors.New("the node is shutting down")
 	}
 	return nil
 }

@@ -41,13 +41,13 @@ func (n *Node) openFolder(ctx context.Context) (err error) {
 	identity := n.dir.Identity()
 	if o.Join != nil && o.Join.Cluster != identity.Cluster {
 		return fault.New(fault.DaemonForeign, "nervixd", ident.Ref{}, fmt.Sprintf(
-			"data folder %s is node %s of another cluster than that of the invite; join with an empty folder, or leave --join out", n.dir.Path(), identity.Node), nil)
+			"data directory %s is node %s of another cluster than the invite is for; join with an empty directory, or omit --join", n.dir.Path(), identity.Node), nil)
 	}
 	if why, retired := n.dir.Retired(); retired {
 		return member.Retired(n.dir.Path(), identity.Node, why)
 	}
 	if err = n.bind(); err == nil && !n.linked() && identity.Node != 1 {
-		return n.damage("is of a node that joined a cluster, and does not know its link: give --link-listen")
+		return n.damage("belongs to a cluster node but has no stored link address: specify --link-listen")
 	}
 	return err
 }
@@ -67,7 +67,7 @@ func (n *Node) refuseWiped(ctx context.Context) error {
 		return err
 	}
 	return fault.New(fault.ClusterRetired, "nervixd", ident.Ref{}, fmt.Sprintf(
-		"data folder %s was wiped, or is the wrong one: it has no node, and the cluster at %s looks for its node %s here. %s. Another cluster needs another --link-listen",
+		"data directory %s was wiped, or is the wrong one: it has no node, and the cluster at %s expects its node %s here. %s. Another cluster needs another --link-listen",
 		o.Data, search.From, search.For, members.Rejoin(search.For, o.Link)), nil)
 }
 

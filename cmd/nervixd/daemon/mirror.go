@@ -32,7 +32,7 @@ func (n *Node) openResourceFile(ctx context.Context, version resource.Digest, pa
 	if n.mirror == nil || !fault.Has(err, fault.ResourceMissing) && !fault.Has(err, fault.ResourceDamaged) {
 		return file, size, err
 	}
-	n.options.Log.Info("a version of a resource is fetched from another node", "reason", err)
+	n.options.Log.Info("fetching a resource version from another node", "reason", err)
 	if err := n.mirror.Fetch(ctx, version); err != nil {
 		return nil, 0, err
 	}

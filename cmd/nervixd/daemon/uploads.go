@@ -156,10 +156,10 @@ func (n *Node) UploadFolder(ctx context.Context, r uploads.Request, directory st
 	defer f.Close()
 	skipped, more := f.Skipped()
 	for _, one := range skipped {
-		n.options.Log.Warn("left out of an upload", "path", one.Path, "is", one.Why)
+		n.options.Log.Warn("skipped in an upload", "path", one.Path, "is", one.Why)
 	}
 	if more > 0 {
-		n.options.Log.Warn("more files were left out of an upload", "number", more)
+		n.options.Log.Warn("more files were skipped in an upload", "number", more)
 	}
 	from, to := io.Pipe()
 	sent := make(chan error, 1)
@@ -221,7 +221,7 @@ func (n *Node) observeResource(ctx context.Context, d *registry.Domain, stmt *as
 		if wanted(v.Number) {
 			shown := versionOf(v)
 			if v.State == registry.VersionFailed && v.Node != n.dir.Identity().Node {
-				shown.Problem = "node " + v.Node.String() + " took the upload; its log has the reason"
+				shown.Problem = "node " + v.Node.String() + " received the upload; its log has the reason"
 			} else if v.State == registry.VersionFailed {
 				shown.Problem = n.failed.why(failedVersion{d.Name, name, v.Number})
 			}

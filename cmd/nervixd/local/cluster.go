@@ -166,7 +166,7 @@ func (c *Cluster) watch(ctx context.Context) {
 			return
 		case p := <-c.ended:
 			c.running = slices.DeleteFunc(c.running, func(other *process) bool { return other == p })
-			fmt.Fprintf(c.Err, "nervixd: %v; this starts it again:\n  %s\n", p.failure("and stays down"), p.again)
+			fmt.Fprintf(c.Err, "nervixd: %v; restart it with:\n  %s\n", p.failure("and will not be restarted"), p.again)
 		}
 	}
 }
@@ -180,7 +180,7 @@ func (c *Cluster) stop() error {
 	c.waiters.Wait()
 	for _, p := range c.running {
 		if p.cmd.ProcessState.ExitCode() > 0 {
-			return p.failure("while it stopped")
+			return p.failure("during shutdown")
 		}
 	}
 	return nil

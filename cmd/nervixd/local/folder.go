@@ -51,7 +51,7 @@ func CheckAlone(folder string) error {
 	}
 	for i := range made(filepath.Dir(folder)) {
 		if n := ident.Node(i + 1); filepath.Base(folder) == n.String() {
-			return member.Retired(folder, n, "was wiped, and the number of a node never returns")
+			return member.Retired(folder, n, "was wiped, and node numbers cannot be reused")
 		}
 	}
 	return nil
@@ -59,8 +59,8 @@ func CheckAlone(folder string) error {
 
 func (c *Cluster) checkFolder() error {
 	if datadir.HasNode(c.Data) {
-		return misuse("%s is the folder of a single node. To grow it, start it with --link-listen HOST:PORT; then, for each further node, "+
-			"`nervix -c 'INVITE NODE' > new.invite` and `nervixd serve --data EMPTY_FOLDER --link-listen HOST:PORT --join new.invite` with listeners of its own", c.Data)
+		return misuse("%s is the directory of a single node. To grow it, start it with --link-listen HOST:PORT; then, for each further node, `nervix "+
+			"-c 'INVITE NODE' > new.invite` and `nervixd serve --data EMPTY_DIR --link-listen HOST:PORT --join new.invite` with listeners of its own", c.Data)
 	}
 	n := made(c.Data)
 	if n > c.Nodes {
@@ -72,7 +72,7 @@ func (c *Cluster) checkFolder() error {
 	entries, err := os.ReadDir(c.Data)
 	for _, e := range entries {
 		if n == 0 && !ownNames.MatchString(e.Name()) {
-			return fault.New(fault.DaemonForeign, "nervixd", ident.Ref{}, c.Data+" is not the folder of a Nervix cluster: it holds "+e.Name(), nil)
+			return fault.New(fault.DaemonForeign, "nervixd", ident.Ref{}, c.Data+" is not the directory of a Nervix cluster: it holds "+e.Name(), nil)
 		}
 	}
 	return err

@@ -27,10 +27,10 @@ func TestHostKeepsConnectorsOutOfTheDataFolder(t *testing.T) {
 	launcher, installed := inproc.New(nil, c)
 	w.host = supervise.New(supervise.Options{Connectors: installed, Launcher: launcher, FileRoot: w.root, Private: []string{w.path("data")}})
 	defer w.host.Close(context.Background())
-	w.refused(w.sourcePlan("link/admin.json"), "data folder")
+	w.refused(w.sourcePlan("link/admin.json"), "data directory")
 	s := conformance.OpenSink(t, w.host, w.sinkPlan("link/identity"))
 	defer s.Close()
-	if st := s.State(connector.Failed); !strings.Contains(st.Detail, "data folder") {
+	if st := s.State(connector.Failed); !strings.Contains(st.Detail, "data directory") {
 		t.Errorf("%+v", st)
 	}
 }

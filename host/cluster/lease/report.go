@@ -34,9 +34,9 @@ func (h *Holder) logChanges(ctx context.Context) {
 				continue
 			}
 			if health.Up && silent[n] {
-				log.Info("a node answers again", "peer", n.String())
+				log.Info("a node is responding again", "peer", n.String())
 			} else if !health.Up && !silent[n] && !h.cfg.Log.State().Nodes[n].Terminating {
-				log.Warn("a node does not answer", "peer", n.String())
+				log.Warn("a node is not responding", "peer", n.String())
 			}
 			silent[n] = !health.Up
 			if offset := health.ClockOffset.Abs(); offset > warnOffset && !skewed[n] {

@@ -33,7 +33,7 @@ type Application struct {
 // and `cluster.retired` are final; after any other error the application may be retried.
 func Admit(ctx context.Context, log Log, a Application) (ident.Node, error) {
 	if _, _, err := net.SplitHostPort(a.Link); err != nil || len(a.Link) > maxAddress {
-		return 0, Refusal("the application has no address of a link")
+		return 0, Refusal("the join request has no link address")
 	}
 	s, err := log.Read(ctx)
 	if err != nil {
@@ -64,12 +64,12 @@ func validate(s *registry.State, t Ticket, c *registry.AdmitNode) error {
 	i, known := s.Invites[c.Invite]
 	switch user := s.Nodes[i.Node]; {
 	case t.Cluster.String() != s.Cluster:
-		return Refusal("the invite is foreign: it is of another cluster")
+		return Refusal("the invite is for another cluster")
 	case !known && t.ExpiresNS <= now.NS():
 		return Refusal("the invite has expired")
 	case user.Link == c.Link && user.Role != registry.Joining:
 		return fault.New(fault.ClusterRetired, "join", ident.Ref{}, fmt.Sprintf(
-			"the data folder was wiped: the invite is used, by node %s at this address. %s", user.ID, Rejoin(user.ID, c.Link)), nil)
+			"the data directory was wiped: the invite is used, by node %s at this address. %s", user.ID, Rejoin(user.ID, c.Link)), nil)
 	}
 	_, res, err := registry.Apply(s, s.Revision+1, &registry.Command{UTC: now, Body: c})
 	if err == nil && res.Outcome.Failed() {
@@ -81,5 +81,5 @@ func validate(s *registry.State, t Ticket, c *registry.AdmitNode) error {
 // Rejoin returns instructions for replacing node n, which had the address link.
 func Rejoin(n ident.Node, link string) string {
 	return fmt.Sprintf("To rejoin as a new node: `nervix -c 'DROP NODE %s'` if it is still listed, `nervix -c 'INVITE NODE' > new.invite`, "+
-		"then `nervixd serve --data EMPTY_FOLDER --link-listen %s --join new.invite` with its other flags", n, link)
+		"then `nervixd serve --data EMPTY_DIR --link-listen %s --join new.invite` with its other flags", n, link)
 }

@@ -78,9 +78,9 @@ func TestAnInviteAdmitsOneNodeOnce(t *testing.T) {
 		forged, foreign := first, first
 		forged.Secret[0]++
 		foreign.Cluster = ident.NewReference(2, [10]byte{})
-		apply(forged, "x", "b:1", "forged")
-		apply(foreign, "x", "b:1", "foreign")
-		apply(first, "x", strings.Repeat("b", 300)+":1", "no address")
+		apply(forged, "x", "b:1", "not issued by this cluster")
+		apply(foreign, "x", "b:1", "for another cluster")
+		apply(first, "x", strings.Repeat("b", 300)+":1", "no link address")
 		apply(first, "x", "b:1", "n2")
 		apply(first, "y", "c:1", "used")
 		time.Sleep(time.Hour)

@@ -74,7 +74,7 @@ func check(b []byte) []byte {
 func ParseInvite(text []byte) (Invite, error) {
 	found := inviteText.FindSubmatch(bytes.ReplaceAll(text, []byte{0}, nil))
 	if found == nil {
-		return Invite{}, Refusal("the invite is missing or forged: there is no word that begins with " + strings.TrimSuffix(invitePrefix, "."))
+		return Invite{}, Refusal("the invite is missing or invalid: no word begins with " + strings.TrimSuffix(invitePrefix, "."))
 	}
 	var i Invite
 	b, err := base64.RawURLEncoding.Strict().DecodeString(string(found[1]))
@@ -84,7 +84,7 @@ func ParseInvite(text []byte) (Invite, error) {
 		}
 	}
 	if len(i.Links) == 0 {
-		return Invite{}, Refusal("the invite is forged, or was cut or changed in copying")
+		return Invite{}, Refusal("the invite is invalid; it may have been truncated or changed in copying")
 	}
 	return i, nil
 }

@@ -45,7 +45,7 @@ func Examine(store *resource.Store, of []resource.Digest) []Copy {
 func (m *Mirror) ExamineAt(ctx context.Context, node ident.Node, of []resource.Digest) []Copy {
 	found, err := copies.Call(ctx, m.cfg.Network, node, of)
 	if err != nil || len(found) != len(of) {
-		return slices.Repeat([]Copy{{"unknown", "the node does not answer"}}, len(of))
+		return slices.Repeat([]Copy{{"unknown", "the node is not responding"}}, len(of))
 	}
 	return found
 }

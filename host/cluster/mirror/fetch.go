@@ -27,8 +27,8 @@ const (
 )
 
 var (
-	errStalled = fmt.Errorf("nothing came for %v", stallTimeout)
-	errAway    = errors.New("a node that may have them is away")
+	errStalled = fmt.Errorf("no data received for %v", stallTimeout)
+	errAway    = errors.New("a node that may have them is unavailable")
 )
 
 // fetch is a transfer under way, for all who need its version.
@@ -76,7 +76,7 @@ func (m *Mirror) obtain(ctx context.Context, d resource.Digest, from []ident.Nod
 }
 
 func (m *Mirror) fetchFromAny(d resource.Digest, nodes []ident.Node) error {
-	said := []string{"no other node gave the files of version " + d.String()}
+	said := []string{"no other node provided the files of version " + d.String()}
 	var cause error
 	for _, node := range nodes {
 		err := m.fetchFrom(node, d)

@@ -84,7 +84,7 @@ func (m *Mirror) install(ctx context.Context, from peer.Caller, o offer) (_ stru
 		err = m.obtain(ctx, o.Digest, []ident.Node{from.Node})
 	}
 	if err != nil && (m.ctx.Err() != nil || ctx.Err() != nil) {
-		err = fault.New(fault.LinkUnreachable, install.Name, ident.Ref{}, "the node stops", nil)
+		err = fault.New(fault.LinkUnreachable, install.Name, ident.Ref{}, "the node is shutting down", nil)
 	}
 	return struct{}{}, err
 }

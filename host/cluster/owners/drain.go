@@ -168,7 +168,7 @@ func (c *Controller) whileQuorum(ctx context.Context) (_ context.Context, end fu
 		if now := osclock.Boot(); c.cfg.Lease.Valid() {
 			lastValid = now
 		} else if now.Sub(lastValid) >= state.FailureTimeout() {
-			return failed(fault.ControlUnavailable, "this node reaches no quorum")
+			return failed(fault.ControlUnavailable, "this node cannot reach a quorum")
 		}
 		return nil
 	})

@@ -109,7 +109,7 @@ func (c *Controller) missingOn(ctx context.Context, sh registry.Shard, n ident.N
 func (c *Controller) whileUp(ctx context.Context, n ident.Node) (_ context.Context, end func()) {
 	return c.while(ctx, func(*registry.State) error {
 		if c.status(n) != schedule.Up {
-			return failed(fault.LinkUnreachable, "node "+n.String()+" does not answer")
+			return failed(fault.LinkUnreachable, "node "+n.String()+" is not responding")
 		}
 		return nil
 	})

@@ -130,7 +130,7 @@ func TestWriterRefuses(t *testing.T) {
 			_ = w.Begin(archive.Entry{Path: "a", Size: 1})
 			_, err := w.Write([]byte("ab"))
 			return err
-		}, `the file "a" has more bytes`},
+		}, `the file "a" is larger`},
 		"too little": {func(w *archive.Writer) error {
 			_ = w.Begin(archive.Entry{Path: "a", Size: 3})
 			_, _ = w.Write([]byte("ab"))

@@ -39,7 +39,7 @@ func (w *walk) take(e Entry) *Reason {
 	switch order := Compare(e.Path, w.last); {
 	case w.last == "":
 	case order == 0:
-		return reason("the path %s comes twice", Quote(e.Path))
+		return reason("the path %s appears twice", Quote(e.Path))
 	case order < 0:
 		return reason("the path %s comes after %s, so the archive is not in order", Quote(e.Path), Quote(w.last))
 	}
@@ -49,7 +49,7 @@ func (w *walk) take(e Entry) *Reason {
 	}
 	switch {
 	case e.Dir && e.Size != 0:
-		return reason("the directory %s has a content", Quote(e.Path))
+		return reason("the directory %s has a nonzero size", Quote(e.Path))
 	case e.Size > MaxFile:
 		return reason("the file %s has %d bytes, at most %d are allowed", Quote(e.Path), e.Size, uint64(MaxFile))
 	case e.Dir && w.totals.Dirs >= w.limits.Files:

@@ -131,11 +131,11 @@ func (r *Reader) entry(path string, dir bool, size uint64, long bool) (Entry, er
 		return Entry{}, &Reason{text: r.refuse("%s", why.text).Error(), Limit: why.Limit}
 	}
 	if extended(e) != long {
-		return Entry{}, r.refuse("the path %s stands in the wrong kind of header", Quote(e.Path))
+		return Entry{}, r.refuse("the path %s is in the wrong kind of header", Quote(e.Path))
 	}
 	want := AppendHeader(nil, e)
 	if at := r.differs(want[len(want)-block:]); at >= 0 {
-		return Entry{}, r.refuse("the header of %s has another %s than the format allows", Quote(e.Path), fieldAt(at))
+		return Entry{}, r.refuse("the header of %s has an invalid %s", Quote(e.Path), fieldAt(at))
 	}
 	return e, nil
 }
@@ -144,10 +144,10 @@ func (r *Reader) entry(path string, dir bool, size uint64, long bool) (Entry, er
 func (r *Reader) judge() (kind byte, size uint64, err error) {
 	h := &r.header
 	if sum, ok := number(h[sumAt : sumEnd-1]); !ok || sum != checksum(h) {
-		return 0, 0, r.refuse("this is no tar header: its checksum does not fit")
+		return 0, 0, r.refuse("invalid tar header: checksum mismatch")
 	}
 	if string(h[magicAt:magicEnd]) != magic {
-		return 0, 0, r.refuse("the header is not that of a POSIX tar")
+		return 0, 0, r.refuse("the header is not a POSIX tar header")
 	}
 	if kind = h[typeAt]; kind != typeFile && kind != typeDir && kind != typeExtended {
 		return 0, 0, r.refuse("the entry %s is %s; only directories and regular files are allowed", Quote(text(h[nameAt:nameEnd])), kindWords(kind))
@@ -163,7 +163,7 @@ func (r *Reader) judge() (kind byte, size uint64, err error) {
 func (r *Reader) extended(size uint64) (string, error) {
 	want := appendBlock(nil, extendedName, typeExtended, size)
 	if at := r.differs(want); at >= 0 {
-		return "", r.refuse("an extended header has another %s than the format allows", fieldAt(at))
+		return "", r.refuse("an extended header has an invalid %s", fieldAt(at))
 	}
 	if size > uint64(len("1234 path=/\n")+MaxPath) {
 		return "", r.refuse("an extended header of %d bytes is longer than any path", size)
@@ -173,14 +173,14 @@ func (r *Reader) extended(size uint64) (string, error) {
 		return "", err
 	}
 	if strings.Trim(string(content[size:]), "\x00") != "" {
-		return "", r.refuse("an extended header is not filled up with zeros")
+		return "", r.refuse("an extended header is not padded with zeros")
 	}
 	path, ok := strings.CutPrefix(string(content[:size]), strconv.FormatUint(size, 10)+" path=")
 	if ok {
 		path, ok = strings.CutSuffix(path, "\n")
 	}
 	if !ok || path == "" {
-		return "", r.refuse("an extended header holds something else than one path")
+		return "", r.refuse("an extended header must contain exactly one path")
 	}
 	return path, nil
 }
@@ -191,7 +191,7 @@ func (r *Reader) end() error {
 		return err
 	}
 	if r.header != [block]byte{} {
-		return r.refuse("an empty block stands between two entries")
+		return r.refuse("an empty block appears between two entries")
 	}
 	if r.walk.totals.Files == 0 {
 		return r.refuse("the archive holds no file")
@@ -211,7 +211,7 @@ func (r *Reader) zeros(n uint64) error {
 		return err
 	}
 	if fill != [block]byte{} {
-		return r.refuse("the file %s is not filled up with zeros", Quote(r.walk.last))
+		return r.refuse("the file %s is not padded with zeros", Quote(r.walk.last))
 	}
 	return nil
 }
@@ -258,9 +258,9 @@ func kindWords(kind byte) string {
 	case '6':
 		return "a named pipe"
 	case 'g':
-		return "a header for all entries"
+		return "a global header"
 	case 'L', 'K':
-		return "a long name in the form of GNU"
+		return "a GNU long name"
 	case 'S':
 		return "a sparse file"
 	}
@@ -280,5 +280,5 @@ func fieldAt(at int) string {
 			return f.name
 		}
 	}
-	return "prefix or fill"
+	return "prefix or padding"
 }

@@ -37,7 +37,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		return 0, w.err
 	}
 	if uint64(len(p)) > w.left {
-		w.err = reason("the file %s has more bytes than it was announced with", Quote(w.walk.last))
+		w.err = reason("the file %s is larger than its declared size", Quote(w.walk.last))
 		return 0, w.err
 	}
 	n, err := w.to.Write(p)
@@ -61,7 +61,7 @@ func (w *Writer) Close() error {
 // finish fills the present file up to a whole block.
 func (w *Writer) finish() error {
 	if w.err == nil && w.left > 0 {
-		w.err = reason("the file %s lacks %d bytes of those it was announced with", Quote(w.walk.last), w.left)
+		w.err = reason("the file %s is %d bytes shorter than its declared size", Quote(w.walk.last), w.left)
 	}
 	if w.err == nil && w.pad > 0 {
 		w.err = w.put(make([]byte, w.pad))

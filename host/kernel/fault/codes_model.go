@@ -47,7 +47,7 @@ func modelCodes() []Entry {
 		{ModelSchema, ClassUser, RetryNever, "The inputs of an operator have different schemas.",
 			"all relays of FROM must name one schema"},
 		{ModelBranch, ClassUser, RetryNever, "A relay and an operator that uses it have different branches.",
-			"use one branch everywhere, or an ingestor to change it"},
+			"use one branch everywhere, or a reingestor to change it"},
 		{ModelKey, ClassUser, RetryNever, "A route does not build the key of its branch exactly.",
 			"set every key field with its exact type, and nothing else"},
 		{ModelClient, ClassUser, RetryNever, "The client's type does not match the source or sink.", ""},

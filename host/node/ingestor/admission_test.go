@@ -236,7 +236,7 @@ func TestIngestionWaitsForItsClock(t *testing.T) {
 		b.start()
 		b.when(700 * time.Millisecond)
 		b.want(0, 3, b.in.Observe().Status)
-		if o := b.in.Observe(); len(r.Rows()) != 0 || len(o.Rejected) != 0 || !strings.Contains(o.Transient, "no node is its clock's authority") {
+		if o := b.in.Observe(); len(r.Rows()) != 0 || len(o.Rejected) != 0 || !strings.Contains(o.Transient, "no node currently drives its clock") {
 			b.T.Fatalf("%q %+v", r.Rows(), o)
 		}
 		l.Fence = clock.Fence{Revision: 2, Authority: clock.Authority{Node: 1}}

@@ -34,7 +34,7 @@ func counting() script {
 				case "room":
 					g.die(fault.WasmBudget, "the node has no room")
 				case "stop":
-					g.die(fault.WasmStopped, "the node stops its guests")
+					g.die(fault.WasmStopped, "the node is shutting down its guests")
 				case "no":
 					g.why = "not this one"
 					return -3

@@ -196,7 +196,7 @@ func (s *state) decide(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound)
 	for i := range acks.Nacked() {
 		tokens, text := acks.NackedSet(i)
 		s.p.rows.nacked.Add(uint64(tokens.Len()))
-		reason := fault.New(fault.WasmNacked, "wasmproc.decide", s.p.plan.Ref, "the guest refused the input: "+reasonOf(text), nil)
+		reason := fault.New(fault.WasmNacked, "wasmproc.decide", s.p.plan.Ref, "the guest rejected the input: "+reasonOf(text), nil)
 		s.byBatch(tokens, func(in *inputs.Batch, rows []uint32) {
 			in.Refused += len(rows)
 			in.Lin.FailRows(rows, reason)

@@ -260,8 +260,8 @@ func TestOutputBeyondMeasure(t *testing.T) {
 		want  string
 	}{
 		"emits":    {endless, "output emission failed (branch ...: the guest emitted more than 65536 messages or 134217728 bytes in one callback"},
-		"timeouts": {timers, "batch processing failed (branch ...: the guest waits for more than 65536 timeouts"},
-		"copies":   {bulk, "output emission failed (branch ...: the rows of one callback would take more than 268435456 bytes beside the columns they share"},
+		"timeouts": {timers, "batch processing failed (branch ...: the guest has more than 65536 timeouts"},
+		"copies":   {bulk, "output emission failed (branch ...: the rows of one callback would take more than 268435456 bytes, excluding shared columns"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, 1, strings.Replace(watch, "2MiB", "64MiB", 1)+logs, script{batch: c.batch}, func(b *bench) {
@@ -316,7 +316,7 @@ func TestGuestRequestedReset(t *testing.T) {
 		if n := len(slices.DeleteFunc(b.fakes.calls(), func(c string) bool { return c != "1:nervix_dump_state" })); n != 1 {
 			b.T.Fatalf("%d saves", n)
 		}
-		b.wantErrors("wasm processor 'watch' of domain 'farm' could not reset its state (branch ...: nothing coordinates resets of guest state here; the branch keeps its state")
+		b.wantErrors("wasm processor 'watch' of domain 'farm' could not reset its state (branch ...: guest state resets are not available here; the branch keeps its state")
 		b.wantEnd(b.say("z"), true)
 		wantRows(b.T, "alarms", alarms.Rows(), "x|2", "z|3")
 		b.wantEnd(b.say("reset"), true, 0) // it may ask again

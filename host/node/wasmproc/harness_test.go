@@ -41,7 +41,7 @@ const (
 	toBoth   = ` TO copies ON MESSAGE ERROR LOG TO alarms ON MESSAGE ERROR LOG `
 	logs     = ` ON GLOBAL ERROR LOG;`
 	quiet    = ` ON GLOBAL ERROR IGNORE;`
-	toldDrop = "...; ON GLOBAL ERROR IGNORE drops rows, ... so far (told once a minute)"
+	toldDrop = "...; ON GLOBAL ERROR IGNORE drops rows, ... so far (logged once a minute)"
 	watch    = `CREATE WASM PROCESSOR watch FROM readings` + module + toBoth
 	marker   = "wasm processor 'watch' "
 )

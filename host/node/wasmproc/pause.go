@@ -56,7 +56,7 @@ func (p *Processor) Pause(ctx context.Context) (*Pause, error) {
 	case p.turn <- struct{}{}:
 		return &Pause{p: p, before: p.installed.Load().settings, still: make(chan struct{}), keys: make([][]*batch.Key, len(p.kits))}, nil
 	case <-ctx.Done():
-		return nil, fault.New(fault.DomainBusy, "wasmproc.Pause", p.plan.Ref, "a reset of its state is not ready yet", nil)
+		return nil, fault.New(fault.DomainBusy, "wasmproc.Pause", p.plan.Ref, "a reset of its state is still in progress", nil)
 	}
 }
 

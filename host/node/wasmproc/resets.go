@@ -24,7 +24,7 @@ type NoResets struct{}
 // Request implements Resets.
 func (NoResets) Request(p operator.StateKey, _ protocol.Stage, _ func(error)) (bool, error) {
 	return false, fault.New(fault.WasmReset, "wasmproc.Request", ident.Ref{Kind: ident.KindWASM, Domain: p.Domain, Name: p.Processor},
-		"nothing coordinates resets of guest state here; the branch keeps its state", nil)
+		"guest state resets are not available here; the branch keeps its state", nil)
 }
 
 // recoverable returns the stage at which a guest rejected its saved state if ON REJECTED STATE RESET

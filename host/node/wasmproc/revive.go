@@ -38,7 +38,7 @@ const (
 // nervix_init. A branch that fails to restore reports the failure and retries on its next row.
 func (p *Processor) Revive(ctx context.Context, keys []*batch.Key) error {
 	if p.module.Load() == nil {
-		return errors.New("the module is not there yet")
+		return errors.New("the module is not available yet")
 	}
 	done := make(chan struct{}, reviveAtOnce)
 	for part := range slices.Chunk(keys, reviveAtOnce) {

@@ -41,7 +41,7 @@ func (r *reader) frozen(w *wire.ControlFrozen) registry.Frozen {
 	if w.Start {
 		f.Start = &o
 	} else if o != (registry.Opening{}) {
-		r.fail("operation %d is no START and begins a generation", w.Operation)
+		r.fail("operation %d is not a START but begins a generation", w.Operation)
 	}
 	return f
 }

@@ -44,7 +44,7 @@ func EncodeSnapshot(s *registry.State) []byte {
 // DecodeSnapshot reads it back. Every defect is an error that says what is wrong; there is no partial state (G-014).
 func DecodeSnapshot(b []byte) (*registry.State, error) {
 	if len(b) < snapshotHeader+snapshotTrail || string(b[:4]) != snapshotMagic {
-		return nil, corrupt("this is no snapshot of the control plane")
+		return nil, corrupt("not a control plane snapshot")
 	}
 	format := binary.LittleEndian.Uint16(b[4:])
 	mark, read := snapshotMarks[format]
@@ -56,7 +56,7 @@ func DecodeSnapshot(b []byte) (*registry.State, error) {
 	}
 	end := len(b) - snapshotTrail
 	if binary.LittleEndian.Uint64(b[16:]) != uint64(end-snapshotHeader) || binary.LittleEndian.Uint16(b[6:]) != 0 {
-		return nil, corrupt("the snapshot is cut short or too long")
+		return nil, corrupt("the snapshot is truncated or too long")
 	}
 	if xxh3.Hash(b[:end]) != binary.LittleEndian.Uint64(b[end:]) {
 		return nil, corrupt("the checksum of the snapshot is wrong")
@@ -164,7 +164,7 @@ func (r *reader) forgotten(ends []int64) []int64 {
 	before := int64(-1)
 	for pair := range slices.Chunk(ends, 2) {
 		if len(pair) != 2 || pair[0] <= before || pair[1] < pair[0] {
-			r.fail("the times of dropped outcomes are no ascending spans")
+			r.fail("the time ranges of discarded outcomes are not ascending")
 			return nil
 		}
 		before = pair[1]

@@ -26,7 +26,7 @@ func (r *reader) user(w *wire.ControlUser) registry.User {
 	}
 	for _, g := range w.Grants {
 		if ident.Right(g.Rights) >= ident.RightAdmin {
-			r.fail("rights %d on a domain", g.Rights)
+			r.fail("privileges %d on a domain", g.Rights)
 		}
 		u.Grants[ident.Domain(g.Domain)] = ident.Right(g.Rights)
 	}

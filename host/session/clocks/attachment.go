@@ -116,7 +116,7 @@ func (a *attachment) state(ctx context.Context, o clock.Observed) bool {
 	case ctx.Err() != nil:
 		return false
 	default:
-		a.warn("a clock state was left out: its frame cannot be sent", err)
+		a.warn("a clock state was skipped: its frame cannot be sent", err)
 		a.delivery.stateUnfit(o)
 	}
 	return true
@@ -130,13 +130,13 @@ func (a *attachment) tick(r reading) {
 		if o, there := a.watch.Observed(); !there || o != r.observed {
 			return // the installation was replaced: read again
 		}
-		a.warn("a tick was left out: the clock cannot be read", err)
+		a.warn("a tick was skipped: the clock cannot be read", err)
 		a.delivery.tickUnfit(id)
 		return
 	}
 	replaced, err := a.slot.Offer(ticked(a.domain, r.tick, now))
 	if err != nil {
-		a.warn("a tick was left out: its frame cannot be sent", err)
+		a.warn("a tick was skipped: its frame cannot be sent", err)
 		a.delivery.tickUnfit(id)
 		return
 	}
@@ -146,7 +146,7 @@ func (a *attachment) tick(r reading) {
 func (a *attachment) end(ctx context.Context) {
 	err := a.lane.Queue(ctx, wire.DomainClockAttachmentEnded{Domain: string(a.domain), Reason: wire.EndDomainRemoved})
 	if a.ended = err == nil || ctx.Err() == nil; a.ended && err != nil {
-		a.warn("an attachment ended without its frame, which cannot be sent", err)
+		a.warn("cannot send the final frame of a clock attachment", err)
 	}
 }
 

@@ -464,7 +464,7 @@ func TestFramesThatDoNotFit(t *testing.T) {
 		if diff := cmp.Diff([]string{"AttachOutcome", "Ticked", "Observed"}, got); diff != "" {
 			t.Error(diff)
 		}
-		for _, text := range []string{"a tick was left out", "a clock state was left out", "ended without its frame"} {
+		for _, text := range []string{"a tick was skipped", "a clock state was skipped", "cannot send the final frame"} {
 			if n := strings.Count(logged.String(), text); n != 1 {
 				t.Errorf("%q is logged %d times:\n%s", text, n, &logged)
 			}

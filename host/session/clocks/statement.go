@@ -55,7 +55,7 @@ func (r *Reply) Outcome(reference string, asJSON bool) wire.CommandOutcome {
 			o.Data = dataOf(r.Observed)
 		}
 	case r.Detached:
-		o.Text = fmt.Sprintf("the session follows the clock of domain %s no longer", r.Domain)
+		o.Text = fmt.Sprintf("the session no longer follows the clock of domain %s", r.Domain)
 	default:
 		o.Disposition = wire.DispositionFailed
 		stage := fault.StageAdmit
@@ -82,7 +82,7 @@ func (r *Reply) text() string {
 	case fault.UserDenied:
 		return "the user lacks the privilege READ ON DOMAIN " + name
 	case fault.SessionOver:
-		return "the node stops"
+		return "the node is shutting down"
 	}
 	return "the clock of domain " + name + " cannot be watched: " + r.Refused.Err.Error()
 }

@@ -68,7 +68,7 @@ func (s *Session) cancel(lane Lane, id, target uint64) {
 	if s.mu.flight[id] != nil {
 		s.mu.Unlock()
 		s.send.Send(lane, wire.ServerFrame{RequestID: id, Body: wire.RequestRejected{Kind: wire.RejectDuplicateID, Field: "request_id",
-			Text: "this identity is in flight"}})
+			Text: "a request with this ID is in flight"}})
 		return
 	}
 	result, due := wire.CancelNotInFlight, false

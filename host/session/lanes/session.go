@@ -90,7 +90,7 @@ func (s *Session) Receive(lane Lane, f wire.ClientFrame) error {
 		return fault.New(fault.SessionViolated, "lanes.Receive", ident.Ref{}, "a second Hello", nil)
 	case wire.CommandRequest:
 		if lane != Ordered {
-			s.reject(lane, f.RequestID, wire.RejectUnsupportedRequest, "commands travel on the ordered lane")
+			s.reject(lane, f.RequestID, wire.RejectUnsupportedRequest, "commands must be sent on the ordered lane")
 			return nil
 		}
 		s.enqueue(f.RequestID, body)
@@ -99,7 +99,7 @@ func (s *Session) Receive(lane Lane, f wire.ClientFrame) error {
 		case s.clocks == nil:
 			s.reject(lane, f.RequestID, wire.RejectUnsupportedRequest, "domain clocks cannot be followed on this node")
 		case lane != Ordered:
-			s.reject(lane, f.RequestID, wire.RejectUnsupportedRequest, "attach and detach travel on the ordered lane")
+			s.reject(lane, f.RequestID, wire.RejectUnsupportedRequest, "attach and detach must be sent on the ordered lane")
 		default:
 			s.enqueue(f.RequestID, body)
 		}
@@ -107,7 +107,7 @@ func (s *Session) Receive(lane Lane, f wire.ClientFrame) error {
 		s.cancel(lane, f.RequestID, body.Target)
 	default:
 		if lane != Control {
-			s.reject(lane, f.RequestID, wire.RejectUnsupportedRequest, "this request travels on the control lane")
+			s.reject(lane, f.RequestID, wire.RejectUnsupportedRequest, "this request must be sent on the control lane")
 			return nil
 		}
 		s.concurrent(f.RequestID, body)
@@ -156,9 +156,9 @@ func (s *Session) register(r *request) *wire.RequestRejected {
 	defer s.mu.Unlock()
 	switch {
 	case s.mu.ended || s.mu.draining:
-		return &wire.RequestRejected{Kind: wire.RejectServerBusy, Text: "the session ends; use another node or a new session"}
+		return &wire.RequestRejected{Kind: wire.RejectServerBusy, Text: "the session is closing; use another node or a new session"}
 	case s.mu.flight[r.id] != nil:
-		return &wire.RequestRejected{Kind: wire.RejectDuplicateID, Field: "request_id", Text: "this identity is in flight"}
+		return &wire.RequestRejected{Kind: wire.RejectDuplicateID, Field: "request_id", Text: "a request with this ID is in flight"}
 	case len(s.mu.flight) >= s.limit:
 		return &wire.RequestRejected{Kind: wire.RejectTooManyInFlight, Text: "wait for a reply before the next request"}
 	}

@@ -57,12 +57,12 @@ func (c *Config) clustered(protocol uint32) bool { return c.Endpoints != nil && 
 func (s *Server) connection(greeting context.Context, conn *quic.Conn, v *visitor) {
 	stream, hello, bad := s.greet(greeting, conn)
 	if bad != nil && greeting.Err() != nil {
-		bad = &ending{wire.EndingTooManySessions, "too many connections wait to log in, try again"}
+		bad = &ending{wire.EndingTooManySessions, "too many connections are waiting to log in, try again"}
 	}
 	s.greeted(v)
 	if bad != nil {
 		if s.listening.Err() != nil {
-			bad = &ending{wire.EndingShuttingDown, "the node stops"}
+			bad = &ending{wire.EndingShuttingDown, "the node is shutting down"}
 		}
 		s.config.Log.Info("session refused", "remote", conn.RemoteAddr().String(), "reason", bad.reason.String(), "detail", bad.text)
 		s.refuse(conn, stream, *bad)
@@ -83,13 +83,13 @@ func (s *Server) greet(greeting context.Context, conn *quic.Conn) (*quic.Stream,
 	defer stop()
 	stream, err := conn.AcceptStream(ctx)
 	if err != nil {
-		return nil, wire.Hello{}, &ending{wire.EndingProtocolViolated, "no Hello in time"}
+		return nil, wire.Hello{}, &ending{wire.EndingProtocolViolated, "timed out waiting for Hello"}
 	}
 	unblock := context.AfterFunc(ctx, func() { stream.CancelRead(quic.StreamErrorCode(wire.EndingProtocolViolated)) })
 	frame, err := wire.ReadFrame(stream, min(helloLimit, s.config.FrameLimit))
 	unblock()
 	if err != nil {
-		return stream, wire.Hello{}, endingOf(err, "no Hello in time")
+		return stream, wire.Hello{}, endingOf(err, "timed out waiting for Hello")
 	}
 	f, err := wire.DecodeClient(frame, helloLimit)
 	if err != nil {
@@ -122,7 +122,7 @@ func (s *Server) judge(greeting context.Context, conn *quic.Conn, hello wire.Hel
 	case err == nil:
 		return nil
 	case ctx.Err() != nil || fault.Has(err, fault.SessionCredentialsUnavailable):
-		return &ending{wire.EndingCredentialsUnavailable, "credentials cannot be judged now, try again"}
+		return &ending{wire.EndingCredentialsUnavailable, "credentials cannot be verified now, try again"}
 	default:
 		return &ending{wire.EndingUnauthenticated, "user or password is wrong"}
 	}
@@ -142,7 +142,7 @@ func endingOf(err error, eof string) *ending {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return &ending{wire.EndingInvalidFrame, "the stream ended inside a frame"}
 	case closedWith(err, wire.CloseGivenUp):
-		return &ending{0, "the client goes to another session"}
+		return &ending{0, "the client is switching to another session"}
 	case closedWith(err, 0):
 		return &ending{0, ""}
 	default: // the lane was reset, or the connection is gone

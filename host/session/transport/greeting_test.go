@@ -115,7 +115,7 @@ func TestNumberOfSessionsIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = second.CloseWithError(0, "") }()
-	if _, err := second.AcceptStream(t.Context()); err == nil || !strings.Contains(err.Error(), "greatest number of sessions") {
+	if _, err := second.AcceptStream(t.Context()); err == nil || !strings.Contains(err.Error(), "session limit") {
 		t.Fatalf("got %v", err)
 	}
 	first.send(command("ok"))
@@ -131,7 +131,7 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 		context.AfterFunc(ctx, func() { ended <- context.Cause(ctx) })
 	}
 	for range 4 {
-		if err := <-ended; !strings.Contains(err.Error(), "wait to log in") {
+		if err := <-ended; !strings.Contains(err.Error(), "waiting to log in") {
 			t.Fatalf("got %v", err)
 		}
 	}
@@ -160,7 +160,7 @@ func TestAStoppingServerTellsNewClients(t *testing.T) {
 		if err == nil {
 			_, err = conn.AcceptStream(t.Context())
 		}
-		if err == nil || !strings.Contains(err.Error(), "the node stops") {
+		if err == nil || !strings.Contains(err.Error(), "the node is shutting down") {
 			t.Fatalf("got %v", err)
 		}
 	}

@@ -124,9 +124,9 @@ func (s *Server) Serve(conn *quic.Conn) {
 func (s *Server) refusalLocked() *ending {
 	switch {
 	case s.mu.draining:
-		return &ending{wire.EndingShuttingDown, "the node stops"}
+		return &ending{wire.EndingShuttingDown, "the node is shutting down"}
 	case len(s.mu.sessions) >= s.config.MaxSessions:
-		return &ending{wire.EndingTooManySessions, "the node serves its greatest number of sessions"}
+		return &ending{wire.EndingTooManySessions, "the node has reached its session limit"}
 	}
 	return nil
 }

@@ -67,9 +67,9 @@ func (s *session) run(ordered *quic.Stream) {
 		why = ending{wire.EndingUnauthenticated, "the user was dropped"}
 	case <-s.conn.Context().Done():
 	case <-s.lanes.Idle(): // the server drains, and everything admitted has its reply
-		why = ending{wire.EndingShuttingDown, "the node stops"}
+		why = ending{wire.EndingShuttingDown, "the node is shutting down"}
 	case <-s.server.ctx.Done():
-		why = ending{wire.EndingShuttingDown, "the node stops"}
+		why = ending{wire.EndingShuttingDown, "the node is shutting down"}
 	}
 	s.finish(why)
 	s.server.leave(s)
@@ -189,7 +189,7 @@ func (s *session) Send(lane lanes.Lane, f wire.ServerFrame) bool {
 		s.server.config.Log.Warn("reply replaced by a rejection", "remote", s.opened.Remote, "error", err.Error())
 		r := wire.RequestRejected{Kind: wire.RejectReplyTooLarge, Text: "the reply is larger than a frame"}
 		if !fault.Has(err, fault.WireTooLarge) {
-			r = wire.RequestRejected{Kind: wire.RejectUnsupportedValue, Text: "the reply cannot be told in this protocol: " + err.Error()}
+			r = wire.RequestRejected{Kind: wire.RejectUnsupportedValue, Text: "the reply cannot be encoded in this protocol: " + err.Error()}
 		}
 		if frame, err = wire.EncodeServer(wire.ServerFrame{RequestID: f.RequestID, Body: r}, limit); err != nil {
 			return false

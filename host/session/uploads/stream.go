@@ -73,9 +73,9 @@ func (f *frames) take() (wire.UploadClientBody, error) {
 		case fault.Has(a.err, fault.WireInvalid), fault.Has(a.err, fault.WireTooLarge):
 			return nil, violated("a frame of the upload cannot be read", a.err)
 		case errors.Is(a.err, io.EOF):
-			return nil, interrupted("the client ended the upload before its end", nil)
+			return nil, interrupted("the client closed the upload before it was complete", nil)
 		}
-		return nil, interrupted("the upload broke off", a.err)
+		return nil, interrupted("the upload was interrupted", a.err)
 	case <-f.ctx.Done():
 		return nil, interrupted("the connection ended during the upload", context.Cause(f.ctx))
 	case <-f.alarm.C():

@@ -43,7 +43,7 @@ func (u *upload) run(ctx context.Context) (version uint64, err error) {
 // accept lets the client begin.
 func (u *upload) accept(version uint64) error {
 	if err := u.send(wire.UploadAccepted{Version: version}); err != nil {
-		return interrupted("the client cannot be told that its upload may begin", err)
+		return interrupted("the client cannot be notified that its upload may begin", err)
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func announced(end *wire.UploadEnd, s Stored) error {
 	case end.ArchiveBytes != s.ArchiveBytes:
 		return fault.New(fault.ResourceTransfer, "uploads.Upload", ident.Ref{}, fmt.Sprintf("%d bytes arrived, the client sent %d", s.ArchiveBytes, end.ArchiveBytes), nil)
 	case end.Digest != s.Digest:
-		return fault.New(fault.ResourceTransfer, "uploads.Upload", ident.Ref{}, "the digest of what arrived is another than that of what the client sent", nil)
+		return fault.New(fault.ResourceTransfer, "uploads.Upload", ident.Ref{}, "the checksum of the received data does not match the client's", nil)
 	}
 	return nil
 }
@@ -73,7 +73,7 @@ func (u *upload) open() error {
 	}
 	u.request.Domain, u.request.Resource = ident.Name(strings.ToLower(open.Domain)), ident.Name(strings.ToLower(open.Resource))
 	if u.request.Reference, err = ident.ParseReference(open.Reference); err != nil {
-		return fault.New(fault.ControlReference, "uploads.Upload", ident.Ref{}, "the reference of the upload is no UUIDv7 in its 36 character form", nil)
+		return fault.New(fault.ControlReference, "uploads.Upload", ident.Ref{}, "the reference of the upload is not a UUIDv7 in its 36 character form", nil)
 	}
 	return nil
 }

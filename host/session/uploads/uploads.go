@@ -111,7 +111,7 @@ func (u *Uploads) turn(ctx context.Context, r Request) (over func(), err error) 
 		select {
 		case <-other:
 		case <-ctx.Done():
-			return nil, busy("this upload is under way on another connection")
+			return nil, busy("this upload is in progress on another connection")
 		}
 	}
 	select {
@@ -122,7 +122,7 @@ func (u *Uploads) turn(ctx context.Context, r Request) (over func(), err error) 
 		}, nil
 	case <-ctx.Done():
 		u.leave(r, mine)
-		return nil, busy("the node receives as many uploads as it may")
+		return nil, busy("the node has reached its limit of concurrent uploads")
 	}
 }
 

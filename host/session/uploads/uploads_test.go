@@ -52,7 +52,7 @@ func TestTheSameIdentity(t *testing.T) {
 	}
 	got := n.whole(first, pack(t, "two"))
 	if got.Disposition != wire.DispositionFailed || got.Code != string(fault.ResourceConflict) || got.Version != 1 || got.Hint == "" ||
-		!strings.Contains(got.Text, "RESOURCE models in domain weather: this upload identity brought other bytes before, as version 1") || strings.Contains(got.Text, "[") {
+		!strings.Contains(got.Text, "RESOURCE models in domain weather: this upload identity was already used for different content, as version 1") || strings.Contains(got.Text, "[") {
 		t.Fatalf("%+v", got)
 	}
 	if n.ledger.state(1) != "completed" {
@@ -240,7 +240,7 @@ func TestTurns(t *testing.T) {
 		two.begin("0192f6a0-7c00-7abc-8def-000000000002")
 		three := n.open("admin")
 		three.send(openOf("0192f6a0-7c00-7abc-8def-000000000003"))
-		if got := three.result(); got.Code != string(fault.ResourceBusy) || !strings.Contains(got.Text, "as many uploads") {
+		if got := three.result(); got.Code != string(fault.ResourceBusy) || !strings.Contains(got.Text, "limit of concurrent uploads") {
 			t.Fatalf("%+v", got)
 		}
 		// Who waits gets the place of who is done.

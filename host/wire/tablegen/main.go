@@ -16,7 +16,7 @@ import (
 
 func main() {
 	source := flag.String("fbs", "", "name of the schema file, for the comment")
-	out := flag.String("out", "", "folder that holds the generated packages")
+	out := flag.String("out", "", "directory that holds the generated packages")
 	flag.Parse()
 	if err := run(*source, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "tablegen:", err)

@@ -28,7 +28,7 @@ func Retired(folder string, n ident.Node, why string) error {
 // A reform that was cut off leaves a folder that refuses to start until it is reformed again.
 func Reform(ctx context.Context, folder string, log *slog.Logger) (self ident.Node, last ident.Revision, err error) {
 	if !datadir.HasNode(folder) {
-		return 0, 0, fault.New(fault.DaemonForeign, "reform", ident.Ref{}, folder+" is not the data folder of a node", nil)
+		return 0, 0, fault.New(fault.DaemonForeign, "reform", ident.Ref{}, folder+" is not the data directory of a node", nil)
 	}
 	dir, err := datadir.Open(folder, osclock.UTC())
 	if err != nil {
@@ -37,7 +37,7 @@ func Reform(ctx context.Context, folder string, log *slog.Logger) (self ident.No
 	defer dir.Close()
 	if lost := dir.Lost("raft", "state", "formed"); lost != nil {
 		return 0, 0, fault.New(fault.DaemonDamaged, "reform", ident.Ref{},
-			fmt.Sprintf("data folder %s lacks %s; reform another node", dir.Path(), strings.Join(lost, ", ")), nil)
+			fmt.Sprintf("data directory %s lacks %s; reform another node", dir.Path(), strings.Join(lost, ", ")), nil)
 	}
 	identity := dir.Identity()
 	raft, err := dragon.Open(dragon.Config{Dir: filepath.Join(dir.Path(), "raft"), Cluster: identity.Cluster.String(), Node: identity.Node, Logger: log})
@@ -45,7 +45,7 @@ func Reform(ctx context.Context, folder string, log *slog.Logger) (self ident.No
 		return 0, 0, err
 	}
 	defer raft.Close()
-	if err := dir.Retire("was left by a `nervixd reform` that did not end; repeat that"); err != nil {
+	if err := dir.Retire("was left by a `nervixd reform` that did not finish; run it again"); err != nil {
 		return 0, 0, err
 	}
 	if last, err = raft.Reform(ctx); err != nil {

@@ -54,7 +54,7 @@ func Join(ctx context.Context, folder string, invite members.Invite, socket net.
 			return errors.Join(err, applicant.Abandon())
 		case deadline.Left() <= 0 || osclock.Wait(ctx, 250*time.Millisecond) != nil:
 			_ = applicant.Close()
-			return fmt.Errorf("the cluster has not answered the join; see that it has a quorum and that UDP reaches it, then repeat this command: %w", err)
+			return fmt.Errorf("the cluster has not responded to the join request; check that it has a quorum and is reachable over UDP, then repeat this command: %w", err)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func askAll(ctx context.Context, socket net.PacketConn, invite members.Invite, r
 		failures, foreign = append(failures, err), foreign && fault.Has(err, fault.LinkRefused)
 	}
 	if foreign {
-		return nil, members.Refusal(fmt.Sprintf("the invite is foreign to what answers at %s (%v)", invite.Links[0], failures[0]))
+		return nil, members.Refusal(fmt.Sprintf("the invite is not for the server at %s (%v)", invite.Links[0], failures[0]))
 	}
 	return nil, errors.Join(failures...)
 }
@@ -89,7 +89,7 @@ func ask(ctx context.Context, socket net.PacketConn, address string, pin [32]byt
 	}
 	var v verdict
 	if json.Unmarshal(answer, &v) != nil {
-		return nil, fault.New(fault.LinkBroken, "join", ident.Ref{}, "the answer of "+address+" cannot be read", nil)
+		return nil, fault.New(fault.LinkBroken, "join", ident.Ref{}, "the response from "+address+" cannot be read", nil)
 	}
 	if v.Grant == nil {
 		return nil, fault.New(v.Code, "join", ident.Ref{}, v.Why, nil)
@@ -115,7 +115,7 @@ func (m *Member) answerJoin(ctx context.Context, request []byte) []byte {
 func (m *Member) grant(ctx context.Context, request []byte) (datadir.Grant, error) {
 	var a members.Application
 	if json.Unmarshal(request, &a) != nil {
-		return datadir.Grant{}, members.Refusal("the application cannot be read")
+		return datadir.Grant{}, members.Refusal("the join request cannot be read")
 	}
 	id, err := members.Admit(ctx, m.cfg.Raft, a)
 	if err != nil {

@@ -126,7 +126,7 @@ func (m *Member) admit(c peer.Caller) error {
 		return fmt.Errorf("node %s was dropped", c.Node)
 	}
 	if known := s.Nodes[c.Node].Incarnation; c.Incarnation < known {
-		return fmt.Errorf("node %s runs on an old copy, which counts start %d after start %d", c.Node, c.Incarnation, known)
+		return fmt.Errorf("node %s runs on an old copy of its data directory (start count %d, already seen %d)", c.Node, c.Incarnation, known)
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (m *Member) AwaitQuorum(ctx context.Context) error {
 		if ctx.Err() != nil || !fault.Has(err, fault.ControlUnavailable) {
 			return err
 		}
-		m.cfg.Log.Warn("the start waits for a quorum", "why", cmp.Or(m.Quorum(), errors.New("the log has not caught up")))
+		m.cfg.Log.Warn("waiting for a quorum to start", "why", cmp.Or(m.Quorum(), errors.New("the log has not caught up")))
 	}
 }
 
@@ -208,7 +208,7 @@ func (m *Member) Invite(_ context.Context, r control.NodeRequest) (control.NodeC
 	expires := end.Format(time.RFC3339)
 	return control.NodeChange{
 		Body: body, Secret: invite.Reveal(), SecretData: map[string]any{"invite": invite.Reveal(), "expires": expires},
-		Text: "the invite was already issued under this reference, and its secret is not kept; INVITE NODE gives another one",
+		Text: "the invite was already issued under this reference, and its secret is not kept; INVITE NODE creates a new one",
 		Data: map[string]any{"invite": nil, "expires": expires},
 	}, nil
 }
