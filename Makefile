@@ -1,4 +1,4 @@
-# Nervix. `make demo` shows it, `make test` proves it.
+# Start with `make build`, `make demo` or `make test`.
 GO       ?= go
 BIN      := bin
 DIST     := dist
@@ -25,12 +25,12 @@ demo: build
 	@echo
 	@./examples/weather/demo.sh
 
-# Three nodes on this machine, until Ctrl-C. Their folders stay for the next time.
+# Three nodes on this machine, until Ctrl-C. Their data is kept between runs.
 .PHONY: cluster
 cluster: build
 	$(BIN)/nervixd serve --data demo-out/cluster --nodes 3 $(CLUSTER_FLAGS)
 
-# The weather on three nodes, of which the owner is killed.
+# Failover demo: runs the weather pipeline on three nodes and kills its owner.
 .PHONY: demo-cluster
 demo-cluster: build
 	@./examples/weather/cluster.sh
@@ -51,7 +51,7 @@ test-all: build
 apidiff:
 	GO=$(GO) tools/api/check.sh
 
-# The guest kits are modules of their own. This needs cargo; wasm/guest/check.sh also rebuilds their guests.
+# The guest SDKs are separate modules. This needs cargo; wasm/guest/check.sh also rebuilds their guests.
 .PHONY: kit-test
 kit-test:
 	cd wasm/guest/go && GOWORK=off $(GO) vet ./... && GOWORK=off $(GO) test ./...
@@ -61,7 +61,7 @@ lint:
 	$(GO) vet -tags capi ./...
 	$(GO) tool -modfile=tools/go.mod staticcheck -tags capi ./...
 
-# cgo is fenced into wasm/engine/shim, its yardstick and capi; all else builds without a C compiler.
+# Only the WASM engine backends and capi may use cgo.
 nocgo:
 	CGO_ENABLED=0 $(GO) build $$($(GO) list -f '{{if .GoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v -e /wasm/engine/shim -e /wasm/engine/reference -e /bench/wasm -e /bench/checkpoints -e /cmd/nervixd -e /capi)
 
@@ -79,11 +79,11 @@ manual: build
 	$(BIN)/nervix graph examples/weather/weather.nspl > docs/weather.svg
 	$(BIN)/nervix functions --markdown > docs/reference/functions.md
 
-# The long runs: 200 kills under load, 200 faults of clusters, 100 kills while defining, longer fuzzing.
+# Long tests: 200 kills under load, 200 cluster faults, 100 kills during changes, longer fuzzing.
 soak:
 	NERVIX_SOAK=1 $(GO) test -tags invariants -count=1 -timeout 60m ./...
 
-# The figures of docs/reference/benchmarks.md; bench/peers brings Benthos and its dependencies.
+# The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos.
 bench: build bench-out/python/ready
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
@@ -98,19 +98,19 @@ bench: build bench-out/python/ready
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .
 	$(NDJSON) -peers bench-out/peers
 
-# File to file alone, without Benthos. For example: make bench-ndjson NDJSON_FLAGS='-contenders run,duckdb -parts way'
+# Only the file-to-file benchmark, without Benthos. For example: make bench-ndjson NDJSON_FLAGS='-contenders run,duckdb -parts way'
 NDJSON = $(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -python bench-out/python/bin/python $(NDJSON_FLAGS)
 .PHONY: bench-ndjson
 bench-ndjson: build bench-out/python/ready
 	$(NDJSON)
 
-# DuckDB and Polars, the baselines, in a Python environment of their own.
+# DuckDB and Polars, the baselines, in a Python virtual environment.
 bench-out/python/ready: bench/ndjson/requirements.txt
 	python3 -m venv bench-out/python
 	bench-out/python/bin/pip install --quiet -r $<
 	@touch $@
 
-# The archives of a release; VERSION=1.2.0 names that of the programs.
+# Release archives. Set the version with VERSION=1.2.0.
 .PHONY: dist dist-programs
 dist: dist-programs dist-capi
 # Released clients are static. Other builds keep cgo on, so that dependencies compile only once.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Part of the library's build, or a project of its own: cmake -S examples/capi -B B -DCMAKE_PREFIX_PATH=PREFIX
+# Built with the library, or standalone: cmake -S examples/capi -B B -DCMAKE_PREFIX_PATH=PREFIX
 cmake_minimum_required(VERSION 3.15)
 project(nervix_examples LANGUAGES C)
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Follows the clock of a domain and acts at every tick: until it has seen TICKS of them, or the domain is dropped.
+ * Prints a domain's clock events until TICKS ticks have arrived or the domain is dropped.
  *
  *   clock DOMAIN [TICKS]
  */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * clock.c in C++: owners release, and errors are exceptions.
+ * clock.c in C++, with RAII and exceptions.
  *
  *   clock_cpp DOMAIN [TICKS]
  */

@@ -35,7 +35,7 @@ int main(int argc, char **argv) {
     struct epoll_event ready;
     if (epoll_wait(loop, &ready, 1, -1) != 1) continue; /* EINTR */
     if (ready.data.fd == signals) break;
-    nx_clock_event *event; /* one a turn: the descriptor stays readable while there are more */
+    nx_clock_event *event; /* one per iteration: the descriptor stays readable while there are more */
     if ((status = nx_session_next_clock_event(session, 0, &event, &error)) != NX_OK) continue;
     nx_clock_tick tick;
     if (nx_clock_event_tick(event, &tick)) printf("%s: tick %" PRIu64 "\n", nx_clock_event_domain(event), tick.id);

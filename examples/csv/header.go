@@ -12,8 +12,8 @@ import (
 	"unicode/utf8"
 )
 
-// readHeader finds out how the file was saved, and reads the names of its columns. Spreadsheets put a byte order mark first, and in many countries
-// a semicolon between cells.
+// readHeader reads the column names. It detects a byte order mark and the separator, which is a
+// semicolon in many locales.
 func (s *source) readHeader(separator []rune) (at place, err error) {
 	head := make([]byte, 4096)
 	n, err := s.file.ReadAt(head, 0)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command csv is a whole connector: rows of CSV files in, lines out. docs/how-to/write-a-connector.md has the rules that it follows.
+// Command csv is a complete connector that reads CSV files and writes lines.
+// See docs/how-to/write-a-connector.md.
 package main
 
 import (
@@ -10,7 +11,7 @@ import (
 
 func main() { sdk.Serve(describe()) }
 
-// describe says what this connector is and how its two sides are made.
+// describe returns the connector's descriptor and its source and sink constructors.
 func describe() sdk.Connector {
 	path := []descriptor.Option{{Name: "path", Type: descriptor.TypePath, Required: true, Help: "relative to the client's root"}}
 	return sdk.Connector{

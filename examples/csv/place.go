@@ -15,18 +15,18 @@ import (
 // place is a position: where a row starts and ends in bytes, and the line it starts on.
 type place struct{ start, end, line int64 }
 
-// bytes is the form the host stores: consecutive little-endian int64 values, as the descriptor names them. Behind them stands a checksum of the
-// last KiB before the end, by which a file that was written anew is told from the one that was read.
+// bytes encodes the position as the little-endian int64 values that the descriptor lists, followed
+// by a checksum of the last KiB before the row's end. The checksum detects a rewritten file.
 func (p place) bytes(f *os.File) []byte {
 	before := make([]byte, min(p.end, 1024))
-	n, _ := f.ReadAt(before, p.end-int64(len(before))) // fewer bytes give another sum
+	n, _ := f.ReadAt(before, p.end-int64(len(before))) // a short read changes the checksum
 	b := binary.LittleEndian.AppendUint64(nil, uint64(p.start))
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.end))
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.line))
 	return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(before[:n]))
 }
 
-// parsePlace reads a position; it came back from the host, and may be of another connector or another content.
+// parsePlace decodes a stored position, which may belong to another connector or file.
 func parsePlace(b []byte, f *os.File) (place, bool) {
 	if len(b) < 24 {
 		return place{}, false
@@ -36,7 +36,7 @@ func parsePlace(b []byte, f *os.File) (place, bool) {
 	return p, 0 <= p.start && p.start <= p.end && p.line > 0 && bytes.HasPrefix(p.bytes(f), b)
 }
 
-// openBelow opens a file below the client's root, as far as the node allows. What a retry cannot mend is definitive.
+// openBelow opens a file inside the client's root. Errors that a retry cannot fix are definitive.
 func openBelow(client, options map[string]string, env sdk.Environment, flag int) (*os.File, string, error) {
 	root, err := fileroot.Open(client["root"], env.FileRoot, env.Private)
 	if err != nil {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Builds the CSV connector into a folder of connectors of its own and runs csv.nspl with it. Writes below csv-out/ only.
+# Builds the CSV connector into a separate directory and runs csv.nspl with it. Writes below csv-out/ only.
 # Usage, after `make build`: examples/csv/run.sh
 set -eu
 cd "$(dirname "$0")/../.."

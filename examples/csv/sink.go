@@ -11,13 +11,13 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// sink appends one line a payload. size is what is known to be whole and on disk.
+// sink appends one line per payload. size is the length of the complete, fsynced data.
 type sink struct {
 	file *os.File
 	size int64
 }
 
-// Open gives a last line its end. It may be somebody's data or half a line of a writer that was killed; connectors/file can tell, this one keeps both.
+// Open adds a missing final newline. The last line may be user data or a torn write, so it is kept.
 func (s *sink) Open(_ context.Context, r sdk.SinkRequest) error {
 	f, _, err := openBelow(r.Client, r.Options, r.Environment, os.O_RDWR|os.O_CREATE)
 	if err != nil {
@@ -36,7 +36,7 @@ func (s *sink) Open(_ context.Context, r sdk.SinkRequest) error {
 	return err
 }
 
-// Publish writes everything, makes it durable, and only then says delivered. Otherwise nothing of it stays and all of it comes again.
+// Publish reports success only after fsync. A failed write is rolled back and redelivered.
 func (s *sink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) error {
 	var text []byte
 	for i := range p.Len() {

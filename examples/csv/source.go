@@ -18,7 +18,8 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// source reads one CSV file. Each row becomes a JSON object of strings, by the names of the header; an empty cell becomes no field.
+// source reads one CSV file. Each row becomes a JSON object of strings keyed by column name.
+// Empty cells are omitted.
 type source struct {
 	file   *os.File
 	comma  rune
@@ -27,7 +28,7 @@ type source struct {
 	rows   *rows
 }
 
-// rows reads records from an offset on. csv counts lines and bytes from where it began, so the beginning is kept.
+// rows reads records starting at an offset. csv.Reader reports positions relative to that start.
 type rows struct {
 	csv      *csv.Reader
 	from     int64 // offset of the first byte
@@ -37,11 +38,11 @@ type rows struct {
 func (s *source) rowsAt(offset, line int64) *rows {
 	r := csv.NewReader(io.NewSectionReader(s.file, offset, math.MaxInt64-offset))
 	r.Comma, r.TrimLeadingSpace = s.comma, s.comma != '\t'
-	r.FieldsPerRecord = -1 // judged here, so that a row of the wrong width is a row and no end
+	r.FieldsPerRecord = -1 // checked in add, so that a wrong width fails only that row
 	return &rows{csv: r, from: offset, fromLine: line}
 }
 
-// next reads a record and says where it is. The error of a record that cannot be read is a *csv.ParseError; the rows after it go on.
+// next returns a record and its position. Reading can continue after a *csv.ParseError.
 func (r *rows) next() ([]string, place, error) {
 	p := place{start: r.from + r.csv.InputOffset()}
 	cells, err := r.csv.Read()
@@ -57,7 +58,7 @@ func (r *rows) next() ([]string, place, error) {
 	return cells, p, err
 }
 
-// Open reads the header and goes to the row after the position.
+// Open reads the header and seeks to the row after the position.
 func (s *source) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened, error) {
 	var none sdk.SourceOpened
 	f, abs, err := openBelow(r.Client, r.Options, r.Environment, os.O_RDONLY)
@@ -74,7 +75,7 @@ func (s *source) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened,
 		return none, sdk.Definitive(fmt.Errorf("%s has no readable header: %w", abs, err))
 	}
 
-	// The same header, and the same bytes before the position, are taken for the same file.
+	// Treat the file as unchanged if the header and the bytes before the position match.
 	sum := sha256.Sum256([]byte(strings.Join(s.header, "\x00")))
 	opened := sdk.SourceOpened{Identity: sum[:], Constants: map[string]string{"path": abs}}
 	if len(r.Identity) > 0 {
@@ -85,12 +86,12 @@ func (s *source) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened,
 			opened.Restarted, opened.Detail = true, abs+": the header or earlier rows changed; restarting from the first row"
 		}
 	}
-	// A record may hold line ends, so the line after it is counted and not guessed.
+	// A record may span lines, so count its newlines.
 	s.rows = s.rowsAt(after.end, after.line+int64(strings.Count(s.text(after), "\n")))
 	return opened, nil
 }
 
-// text is a record as the file has it, without the empty lines before it.
+// text returns the raw record, without the empty lines before it.
 func (s *source) text(at place) string {
 	b := make([]byte, at.end-at.start)
 	n, _ := s.file.ReadAt(b, at.start)
@@ -141,7 +142,7 @@ func (s *source) object(cells []string) []byte {
 			o[name] = cells[i]
 		}
 	}
-	b, _ := json.Marshal(o) // texts cannot fail
+	b, _ := json.Marshal(o) // encoding strings cannot fail
 	return b
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The guest of docs/tutorial/first-wasm-module.md: rows with a positive value go on.
+// The guest of docs/tutorial/first-wasm-module.md: keeps rows with a positive value.
 #define NERVIX_GUEST_IMPLEMENTATION
 #include "nervix_guest.h"
 
@@ -19,7 +19,7 @@ static bool positive(const nv_batch *batch, uint32_t row, void *context) {
 static int32_t work(const nv_batch *batch) {
   nv_output *out = nv_output_new();
   nv_route *route = nv_route_to(out, 0);
-  for (uint32_t i = 0; i < batch->count; i++) nv_from_input(route, i); // columns are named, not copied
+  for (uint32_t i = 0; i < batch->count; i++) nv_from_input(route, i); // columns are referenced, not copied
   nv_filter(route, batch, positive, NULL); // carries those that pass, acks the others
   return nv_emit(out);
 }

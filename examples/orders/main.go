@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command orders is the first connector of docs/how-to/write-a-connector.md: a source that makes up five orders.
+// Command orders is the first connector of docs/how-to/write-a-connector.md: a source that generates five orders.
 package main
 
 import (
@@ -24,7 +24,7 @@ func main() {
 // orders delivers the orders 1 to 5. A position is the number of an order.
 type orders struct{ last uint64 }
 
-// Open goes behind the position that the host has stored; there is none the first time.
+// Open resumes after the stored position, which is empty on the first run.
 func (o *orders) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened, error) {
 	if len(r.Position) == 8 {
 		o.last = binary.LittleEndian.Uint64(r.Position)
@@ -32,7 +32,7 @@ func (o *orders) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened,
 	return sdk.SourceOpened{}, nil
 }
 
-// Read adds rows until the batch is full; io.EOF says that there are no more.
+// Read adds rows until the batch is full. It returns io.EOF after the last row.
 func (o *orders) Read(_ context.Context, b *sdk.Batch) error {
 	for ; !b.Full(); o.last++ {
 		if o.last >= 5 {
@@ -43,7 +43,7 @@ func (o *orders) Read(_ context.Context, b *sdk.Batch) error {
 	return nil
 }
 
-// Reject adds a row once more, which failed on its way.
+// Reject redelivers a row that failed downstream.
 func (*orders) Reject(_ context.Context, position []byte, b *sdk.Batch) error {
 	add(b, binary.LittleEndian.Uint64(position))
 	return nil

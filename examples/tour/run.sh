@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Runs programs of this folder, all of them or those named, and shows what came out. Writes below tour-out/ only.
+# Runs the named programs of this directory (default: all) and prints the output. Writes below tour-out/ only.
 # Usage, after `make build`: examples/tour/run.sh [short] [first] [ingestor] [junction] [reingestor] [emitter]
 set -eu
 cd "$(dirname "$0")/../.."

@@ -9,7 +9,7 @@ days=examples/weather/data/daily.ndjson
 rm -rf "$out"
 export NERVIX_CONTEXT="$PWD/$out/data/context.json" LC_ALL=C
 
-program() { # folder, source: the same graph, but the guest tells its count for every day
+program() { # directory, source: the same graph, but the guest emits its count for every day
   mkdir -p "$1/guest"
   cp wasm/guest/testdata/c_counter.wasm "$1/guest/counter.wasm"
   sed "s#demo-out/#$1/#; s#'$days'#$2#; /output.days % 50/d" examples/weather/weather.nspl >"$1/weather.nspl"
@@ -22,7 +22,7 @@ fail() {
 await() { # command: until it succeeds
   limit=$(($(date +%s) + 90))
   until "$@"; do
-    [ "$(date +%s)" -lt "$limit" ] && kill -0 "$cluster" 2>/dev/null || fail "waited in vain for: $*"
+    [ "$(date +%s)" -lt "$limit" ] && kill -0 "$cluster" 2>/dev/null || fail "timed out waiting for: $*"
     sleep 0.02
   done
 }
@@ -37,10 +37,10 @@ process() { # node
 }
 trends() { wc -l <"$out/trends.ndjson"; }
 flows() { [ "$(trends)" -gt "$1" ]; }
-records() { # folder: all output, without the fields that differ when a line is read again
+records() { # directory: all output, without the fields that differ when a line is read again
   (cd "$1" && grep '' wet_days.ndjson range_days.ndjson trends.ndjson damaged.ndjson) | sed 's/,"days":.*//; s/"ref":.*"line"//' | sort
 }
-count() { sed 's/.*"days":\([0-9]*\).*/\1/' "$1/trends.ndjson" | sort -n | tail -n 1; } # folder: the highest of any guest
+count() { sed 's/.*"days":\([0-9]*\).*/\1/' "$1/trends.ndjson" | sort -n | tail -n 1; } # directory: the highest of any guest
 
 program "$out/calm" "'$days'"
 bin/nervixd run "$out/calm/weather.nspl" --file-root "$PWD" >"$out/nervixd.log" 2>&1 || fail "the undisturbed run failed"
@@ -58,7 +58,7 @@ feed 1 1000
 await acknowledged 1000
 lost_node=$(owner)
 victim=$(process "$lost_node")
-echo "$lost_node runs the weather. After 1,000 lines the busiest guest has counted $(count "$out") days. With 500 more under way, $lost_node gets kill -9."
+echo "$lost_node runs the weather pipeline. After 1,000 lines the busiest guest has counted $(count "$out") days. With 500 more in flight, $lost_node gets kill -9."
 before=$(trends)
 feed 1001 1500
 await flows "$before"
@@ -71,8 +71,8 @@ sleep 1 # the connector of the killed node writes what it was given
 await flows "$(trends)"
 takeover=$(date +%s.%N | awk -v killed="$killed" '{ printf "%.1f", $1 - killed }')
 await acknowledged "$lines"
-echo "$takeover s later $(owner) writes the same files. That guest ends at $(count "$out") days; undisturbed it counts $(count "$out/calm")."
-echo "Lines that were not acknowledged at the kill are read, and may be counted, again."
+echo "$takeover s later $(owner) writes the same files. That guest ends at $(count "$out") days; without a failure it counts $(count "$out/calm")."
+echo "Unacknowledged lines are redelivered and may be counted twice."
 
 records "$out/calm" >"$out/expected"
 records "$out" >"$out/got"

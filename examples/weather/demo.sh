@@ -1,20 +1,20 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Runs the weather example with `nervixd run` and shows what came out. Writes below demo-out/ only.
+# Runs the weather example with `nervixd run` and prints the output. Writes below demo-out/ only.
 set -eu
 cd "$(dirname "$0")/../.."
 out=demo-out
 mkdir -p "$out/guest"
 rm -f "$out"/*.ndjson "$out"/*.jsonl "$out"/*.log
 cp wasm/guest/testdata/c_counter.wasm "$out/guest/counter.wasm"
-echo "Running examples/weather/weather.nspl: 2,927 lines of daily weather, five of them damaged."
+echo "Running examples/weather/weather.nspl: 2,927 lines of daily weather, five of them malformed."
 echo
 bin/nervixd run examples/weather/weather.nspl --format jsonl >"$out/summary.jsonl" 2>"$out/nervixd.log" || {
   echo "nervixd run failed:" >&2
   tail -n 20 "$out/nervixd.log" >&2
   exit 1
 }
-# One line a key: the summary holds flat objects, so sed is enough and the demo needs nothing but a shell.
+# The summary has one flat object per line, so sed is enough to parse it.
 number() { # file filter key: the sum of a key over the matching lines
   grep "$2" "$1" | sed "s/.*\"$3\":\([0-9.]*\).*/\1/" | awk '{ sum += $1 } END { printf "%s", sum }'
 }
@@ -33,9 +33,9 @@ echo "A few wet days:"
 head -n 3 "$out/wet_days.ndjson" | sed 's/^/  /'
 echo "Days with a wide range of temperature:"
 head -n 3 "$out/range_days.ndjson" | sed 's/^/  /'
-echo "What the guest says of every fiftieth day of a kind (days so far, mean of the last seven maxima):"
+echo "WASM output for every fiftieth day of each kind of weather (days so far, mean of the last seven maxima):"
 head -n 3 "$out/trends.ndjson" | sed 's/^/  /'
-echo "What became of the damaged lines:"
+echo "Malformed lines, from the error relay:"
 sed 's/^/  /' "$out/damaged.ndjson"
 echo
 echo "demo ok read=$read_ emitted=$emitted rejected=$rejected seconds=$seconds"

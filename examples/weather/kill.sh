@@ -8,7 +8,7 @@ rm -rf "$out"
 mkdir -p "$out/guest"
 cp wasm/guest/testdata/c_counter.wasm "$out/guest/counter.wasm"
 : >"$out/feed.ndjson"
-# The same graph, but it follows a file that grows, and the guest tells its count for every day of rain.
+# The same graph, but it follows a file that grows, and the guest emits its count for every day of rain.
 sed "s#demo-out/#$out/#; s#'examples/weather/data/daily.ndjson'#'$out/feed.ndjson' FOLLOW#; s#output.days % 50 = 0#branch.weather = 'rain'#" \
   examples/weather/weather.nspl >"$out/weather.nspl"
 export NERVIX_CONTEXT="$PWD/$out/data/context.json"
@@ -20,7 +20,7 @@ await() { # command: until it succeeds
   until "$@"; do
     tries=$((tries + 1))
     if [ "$tries" -gt 600 ] || ! kill -0 "$node" 2>/dev/null; then
-      echo "waited in vain for: $*" >&2
+      echo "timed out waiting for: $*" >&2
       tail -n 20 "$out/nervixd.log" >&2
       exit 1
     fi

@@ -7,7 +7,7 @@ out=demo-out/replay
 rm -rf "$out"
 mkdir -p "$out"
 : >"$out/feed.ndjson"
-grep -v '^START ' examples/weather/replay.nspl >"$out/replay.nspl" # START comes when its ticks are followed
+grep -v '^START ' examples/weather/replay.nspl >"$out/replay.nspl" # START is sent after attaching to the clock
 start=$(grep '^START ' examples/weather/replay.nspl)
 
 node=
@@ -31,7 +31,7 @@ nervix() { bin/nervix --domain replay "$@"; }
 bin/nervix -f "$out/replay.nspl" >"$out/applied.log"
 echo "Replaying 2012 from January, one day in 50 ms: each line is appended to the feed when the clock has reached its day."
 
-# The ticks of the domain's clock say which day it is. On day 80 the line of day 1 comes once more, and is too late.
+# The ticks of the domain's clock say which day it is. On day 80 the line of day 1 is sent again and arrives too late.
 origin=1325376000000000000 # 2012-01-01T00:00:00Z
 day_ns=86400000000000
 bin/nervix --domain replay domain-clock --for 5m --format jsonl >"$out/ticks.jsonl" 2>"$out/clock.log" & # ended below, after the last day
@@ -53,7 +53,7 @@ tail -n +1 -f --pid="$clock" "$out/ticks.jsonl" | { fed=0 ended=; while IFS= rea
     fed=$((fed + 1))
     [ "$fed" -ne 80 ] || head -n 1 examples/weather/data/daily.ndjson >>"$out/feed.ndjson"
   done
-  if [ "$fed" -ge 120 ] && [ -z "$ended" ]; then # once: a second signal would not wait for the farewell
+  if [ "$fed" -ge 120 ] && [ -z "$ended" ]; then # once: a second signal would skip the clean shutdown
     ended=1
     kill "$clock"
   fi
@@ -61,7 +61,7 @@ done; }
 wait "$clock"
 fed=$(wc -l <"$out/feed.ndjson")
 
-# What was fed last is still on its way for a moment.
+# Wait for the last rows in flight.
 tries=0
 while [ "$(cat "$out/arrivals.ndjson" "$out/late.ndjson" 2>/dev/null | wc -l)" -lt 121 ] && [ "$tries" -lt 300 ]; do
   tries=$((tries + 1))
@@ -69,11 +69,11 @@ while [ "$(cat "$out/arrivals.ndjson" "$out/late.ndjson" 2>/dev/null | wc -l)" -
 done
 
 echo
-echo "The clock, as \`nervix --domain replay domain-clock\` tells it:"
+echo "The clock, as \`nervix --domain replay domain-clock\` reports it:"
 nervix domain-clock --for 300ms | head -n 4 | sed 's/^/  /'
 echo "Rows admitted, and the domain time at which they passed the junction:"
 head -n 3 "$out/arrivals.ndjson" | sed 's/^/  /'
-echo "The latecomer:"
+echo "The late row:"
 sed 's/^/  /' "$out/late.ndjson"
 ticks=$(grep -c '"type":"tick"' "$out/ticks.jsonl" || :)
 admitted=$(wc -l <"$out/arrivals.ndjson")
