@@ -54,7 +54,7 @@ func OpenFolder(ctx context.Context, path string) (*Folder, error) {
 		return f.within(archive.DefaultLimits, e.Path)
 	}, f.skip)
 	if err == nil && f.files == 0 {
-		err = unusable("the folder "+path+" contains no regular file", nil)
+		err = unusable("the directory "+path+" contains no regular file", nil)
 	}
 	if err != nil {
 		f.Close()
@@ -239,7 +239,7 @@ func FolderChecksum(ctx context.Context, path, want string) (string, error) {
 	}
 	got := fmt.Sprintf("blake3:%x", digest.Sum(nil))
 	if want != "" && got != want {
-		return "", unusable("the folder "+archive.Quote(path)+" has the checksum "+got+", not the one that CHECKSUM names", nil)
+		return "", unusable("the directory "+archive.Quote(path)+" has the checksum "+got+", not the one that CHECKSUM names", nil)
 	}
 	return got, nil
 }

@@ -127,7 +127,7 @@ func (l *Log) startReplica(c Config) (err error) {
 // openHost prepares the folder and opens or creates what Dragonboat keeps in it.
 func (l *Log) openHost(c Config) (*dragonboat.NodeHost, error) {
 	if err := detachHostName(c.Dir); err != nil {
-		return nil, unusable("the folder "+c.Dir+" cannot be prepared", err)
+		return nil, unusable("the directory "+c.Dir+" cannot be prepared", err)
 	}
 	host, err := newHost(l.hostConfig(c))
 	if err != nil {
@@ -135,7 +135,7 @@ func (l *Log) openHost(c Config) (*dragonboat.NodeHost, error) {
 	}
 	if err := markOpened(c.Dir); err != nil {
 		host.Close()
-		return nil, unusable("the folder "+c.Dir+" cannot be prepared", err)
+		return nil, unusable("the directory "+c.Dir+" cannot be prepared", err)
 	}
 	return host, nil
 }

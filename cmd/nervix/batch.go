@@ -88,7 +88,7 @@ func (b *batch) execute(ctx context.Context, statement int) result {
 	case *ast.Stop:
 		// Who clears a domain away need not know how far its file came.
 		if len(r.diagnostics) == 1 && r.diagnostics[0].Code == fault.DomainStopped && !inside && b.dropsDomain(statement+1) {
-			r.answered(client.Outcome{Disposition: client.Completed, Reference: r.reference, Text: "domain " + b.domain + " is already stopped"})
+			r.answered(client.Outcome{Disposition: client.Completed, Reference: r.reference, Text: "domain " + b.domain + " is stopped already"})
 		}
 	case *ast.Begin:
 		// What follows was meant for the transaction and must not take effect on its own.

@@ -84,7 +84,7 @@ func TestUploadStatementFails(t *testing.T) {
 		"refused":    {"UPLOAD RESOURCE models VERSION 'x'; SHOW INGESTORS", "d", remote(fault.ResourceUnknown, "there is no RESOURCE models"), exitFailed, fault.ResourceUnknown, "there is no RESOURCE models", 2},
 		"folder":     {"UPLOAD RESOURCE models VERSION 'x'; SHOW INGESTORS", "d", remote(fault.ResourceFolder, "no file"), exitFailed, fault.ResourceFolder, "no file", 2},
 		"uncertain":  {"UPLOAD RESOURCE models VERSION 'x'; SHOW INGESTORS", "d", &client.Error{Kind: client.ErrUncertain, Reference: "ref-u"}, exitUncertain, fault.ControlUncertain, "reference ref-u", 2},
-		"cancelled":  {"UPLOAD RESOURCE models VERSION 'x'; SHOW INGESTORS", "d", &client.Error{Kind: client.ErrCancelled}, exitFailed, fault.CLICancelled, "no version was made", 1},
+		"cancelled":  {"UPLOAD RESOURCE models VERSION 'x'; SHOW INGESTORS", "d", &client.Error{Kind: client.ErrCancelled}, exitFailed, fault.CLICancelled, "no version was created", 1},
 		"no node":    {"UPLOAD RESOURCE models VERSION 'x'; SHOW INGESTORS", "d", &client.Error{Kind: client.ErrConnect}, exitConnect, fault.CLIUnreachable, "cannot connect", 1},
 		"no domain":  {"UPLOAD RESOURCE models VERSION 'x'", "", nil, exitFailed, fault.DomainUnselected, "none is selected", 0},
 		"in a block": {"BEGIN; UPLOAD RESOURCE models VERSION 'x'; COMMIT", "d", nil, exitFailed, fault.TransactionContent, "cannot be part of a transaction", 2},
@@ -124,13 +124,13 @@ func TestUploadCommand(t *testing.T) {
 		exit   int
 		words  string
 	}{
-		"complete":   {formatTable, nil, exitDone, "left out"},
-		"as JSON":    {formatJSONL, nil, exitDone, "left out"},
+		"complete":   {formatTable, nil, exitDone, "skipped"},
+		"as JSON":    {formatJSONL, nil, exitDone, "skipped"},
 		"refused":    {formatTable, remote(fault.ResourceDiskFull, "no room"), exitFailed, "no room [resource.disk_full]\n  hint: free space"},
 		"new code":   {formatTable, remote("resource.new", "because"), exitFailed, "because [resource.new]"},
 		"folder":     {formatTable, remote(fault.ResourceFolder, "no file"), exitUsage, "no file"},
 		"old node":   {formatTable, &client.Error{Kind: client.ErrRejected, Detail: "this node does not accept uploads"}, exitFailed, "this node does not accept uploads"},
-		"cancelled":  {formatTable, &client.Error{Kind: client.ErrCancelled, Cause: context.Canceled}, exitFailed, "interrupted: the upload to resource models was cancelled and no version was created; its version number will not be reused\n  hint: send the folder again"},
+		"cancelled":  {formatTable, &client.Error{Kind: client.ErrCancelled, Cause: context.Canceled}, exitFailed, "interrupted: the upload to resource models was cancelled and no version was created; its version number will not be reused\n  hint: run the command again"},
 		"uncertain":  {formatTable, &client.Error{Kind: client.ErrUncertain, Reference: "ref-u"}, exitUncertain, "repeat the command with --reference ref-u"},
 		"no node":    {formatTable, &client.Error{Kind: client.ErrConnect}, exitConnect, "check that the node is running"},
 		"logged out": {formatTable, &client.Error{Kind: client.ErrAuthentication}, exitAuthentication, "authentication failed"},

@@ -34,7 +34,7 @@ func (s *State) nodeStarted(b *NodeStarted) (*State, Result) {
 	case known && old == n:
 		return s, unchanged()
 	case known && n.Incarnation <= old.Incarnation:
-		return s, refused(fault.ControlIncarnation, "node "+n.ID.String()+" started before with this or a later incarnation; its data directory is an old copy")
+		return s, refused(fault.ControlIncarnation, "node "+n.ID.String()+" started before with this or a later incarnation; its data folder is an old copy")
 	case n.Role == Joining:
 		n.Role = Learner
 	}

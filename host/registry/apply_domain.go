@@ -163,7 +163,7 @@ func (b *MutateModels) needsStop(d *Domain) string {
 		}
 	}
 	if len(b.Assign) > 0 {
-		return "moving operators needs it stopped"
+		return "moving nodes needs it stopped"
 	}
 	return ""
 }
@@ -180,7 +180,7 @@ func (s *State) checkAssignments(d *Domain, list []Assignment) (Result, bool) {
 		}
 		for _, node := range append([]ident.Node{a.Node}, a.Replicas...) {
 			if _, member := s.Nodes[node]; !member {
-				return refused(fault.ControlIncarnation, fmt.Sprintf("the schedule names node %s, which is not a member", node)), false
+				return refused(fault.ControlIncarnation, fmt.Sprintf("the schedule names node %s, which is no member", node)), false
 			}
 		}
 	}

@@ -42,7 +42,7 @@ func (d *Domain) open(o *Start) (Result, bool) {
 	case d.Pace != Paced:
 		return Result{}, true
 	case o.Mapping.Rate == 0:
-		return refused(fault.ClockRate, "the start of the paced domain "+string(d.Name)+" has no time mapping"), false
+		return refused(fault.ClockRate, "the start of the paced domain "+string(d.Name)+" brings no mapping"), false
 	case o.Authority.IsZero():
 		return refused(fault.ClockAuthority, "no live voter can produce the ticks of domain "+string(d.Name)), false
 	}
@@ -69,7 +69,7 @@ func (s *State) stop(c *Command, b *Stop) (*State, Result) {
 		return s, res
 	}
 	if d.Status != Running {
-		return s, refused(fault.DomainStopped, "domain "+string(b.Domain)+" is already stopped")
+		return s, refused(fault.DomainStopped, "domain "+string(b.Domain)+" is stopped already")
 	}
 	return s.stopped(d), applied()
 }

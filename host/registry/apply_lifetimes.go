@@ -90,7 +90,7 @@ func (s *State) ifRoom(next *State) (*State, Result) {
 	}
 	if total > maxOwnLifetimes {
 		return s, refused(fault.ControlStateFull, fmt.Sprintf(
-			"%d branches were reset individually, which is the limit; RESET FOR ALL BRANCHES, a module change or DROP clears a processor's count", maxOwnLifetimes))
+			"%d branches were reset one by one, which is the limit; a RESET FOR ALL BRANCHES, another module or a DROP frees those of a processor", maxOwnLifetimes))
 	}
 	return next, applied()
 }

@@ -160,7 +160,7 @@ func (s *State) cancelMoves(n ident.Node) *State {
 	return s.updateShards(func(o *Ownership) bool {
 		affected := o.Successor == n || o.Successor != 0 && o.Node == n
 		if affected {
-			o.cancelMove(MoveFailure{fault.ClusterMove, "node " + n.String() + " restarted during the move"})
+			o.cancelMove(MoveFailure{fault.ClusterMove, "node " + n.String() + " started again during the move"})
 		}
 		return affected
 	})

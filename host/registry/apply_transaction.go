@@ -210,7 +210,7 @@ func (b *MutateModels) Divide(bytes int) []*MutateModels {
 // nothing and another leader can begin again.
 func (s *State) applyPart(c *Command, b *MutateModels) (*State, Result, error) {
 	if c.Step == nil {
-		return s, refused(fault.TransactionState, "only a transaction step can be split into parts"), nil
+		return s, refused(fault.TransactionState, "only a step of a transaction comes in parts"), nil
 	}
 	t, _ := s.transactions.get(c.Step.Transaction)
 	if int(b.Earlier) > len(t.Staged) {

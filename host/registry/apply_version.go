@@ -88,7 +88,7 @@ func (s *State) completeVersion(c *Command, b *CompleteVersion) (*State, Result)
 	case v.State == VersionCompleted && v.Digest == b.Content.Digest:
 		return s, unchanged()
 	case v.State == VersionCompleted:
-		return s, refused(fault.ResourceConflict, fmt.Sprintf("version %d of RESOURCE %s was completed with different content under the same upload identity", v.Number, r.Name))
+		return s, refused(fault.ResourceConflict, fmt.Sprintf("version %d of RESOURCE %s was completed with other bytes under the same upload identity", v.Number, r.Name))
 	}
 	done := *v
 	done.State, done.Content, done.Completed = VersionCompleted, b.Content, c.UTC

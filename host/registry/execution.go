@@ -62,13 +62,13 @@ func (s *State) Recall(r ident.Reference, owner ident.Name, domain ident.Domain,
 	}
 	if !known && s.forgotten.covers(r.UnixMilli()) {
 		return refused(fault.ControlExpired, "execution reference "+r.String()+
-			" is from a period whose outcomes were discarded, either to make room or before the node's clock was set back"), true
+			" is of a time whose outcomes were dropped, to make room for later ones or before the node's clock was set back"), true
 	}
 	if !known {
 		return Result{}, false
 	}
 	if d := e.Difference(owner, domain, digest); d != "" {
-		return refused(fault.ControlConflict, "execution reference "+r.String()+" belongs to a command with different "+d), true
+		return refused(fault.ControlConflict, "execution reference "+r.String()+" belongs to a command with other "+d), true
 	}
 	return Result{Verdict: Kept, Pending: e.Pending, Outcome: e.Outcome}, true
 }
@@ -80,7 +80,7 @@ func (s *State) admitReference(c *Command) (Result, bool) {
 		return refused(fault.ControlReference, "execution reference "+c.Reference.String()+" is more than 5 minutes ahead of the node's clock"), false
 	}
 	if c.beforeFormat4() && s.executions.size >= int(s.Limits.References) {
-		return refused(fault.ControlReferencesFull, "no room for another execution reference; references expire after 15 minutes"), false
+		return refused(fault.ControlReferencesFull, "no room for another execution reference; the oldest leave after 15 minutes"), false
 	}
 	return Result{}, true
 }

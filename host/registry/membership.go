@@ -90,9 +90,9 @@ func (s *State) admitNode(b *AdmitNode) (*State, Result) {
 	i, known := s.Invites[b.Invite]
 	switch {
 	case !known:
-		return s, refused(fault.ClusterInvite, "the invite was not issued by this cluster")
+		return s, refused(fault.ClusterInvite, "the invite is forged: this cluster has not issued it")
 	case i.Node != 0 && (i.Claim != b.Claim || s.Nodes[i.Node].Role != Joining):
-		return s, refused(fault.ClusterInvite, "the invite was already used: node "+i.Node.String()+" joined with it")
+		return s, refused(fault.ClusterInvite, "the invite is used: node "+i.Node.String()+" joined with it")
 	case i.Node == 0 && s.Now.NS() >= i.Expires.NS():
 		return s, refused(fault.ClusterInvite, "the invite has expired")
 	case i.Node == 0:

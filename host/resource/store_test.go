@@ -81,7 +81,7 @@ func TestRefusedUploadsLeaveNothing(t *testing.T) {
 		words string
 	}{
 		"nothing":     {strings.NewReader(""), fault.ResourceArchive, "ends before its end mark"},
-		"garbage":     {strings.NewReader(strings.Repeat("garbage ", 500)), fault.ResourceArchive, "this is no tar header"},
+		"garbage":     {strings.NewReader(strings.Repeat("garbage ", 500)), fault.ResourceArchive, "invalid tar header"},
 		"truncated":   {bytes.NewReader(good[:len(good)-700]), fault.ResourceArchive, "entry"},
 		"trailing":    {bytes.NewReader(append(slices.Clone(good), 0)), fault.ResourceArchive, "bytes follow"},
 		"long":        {bytes.NewReader(pack(t, map[string]string{"a": strings.Repeat("x", 600_000)})), fault.ResourceLimit, "the archive is longer than 500000 bytes"},
@@ -409,7 +409,7 @@ func TestUploadsLeaveSpace(t *testing.T) {
 	big := io.LimitReader(zeros{}, 200<<20)
 	head := claims(t)
 	_, err = upload(s, io.MultiReader(bytes.NewReader(head), big))
-	isFault(t, err, fault.ResourceDiskFull, "uploads leave 67108864 bytes free")
+	isFault(t, err, fault.ResourceDiskFull, "uploads must leave 67108864 bytes free")
 	onlyVersions(t, s.dir)
 }
 

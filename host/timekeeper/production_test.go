@@ -210,7 +210,7 @@ func TestFailuresAreLogged(t *testing.T) {
 		pass(time.Hour)
 		n.p.Close()
 		text := n.logs.String()
-		for _, word := range []string{"domain=farm", "no further tick", "tick 2 passes 2262-04-11T23:47:16.854775807Z", vtime.ErrRange.Error(), "clock.range"} {
+		for _, word := range []string{"domain=farm", "no further tick", "tick 2 is after 2262-04-11T23:47:16.854775807Z", vtime.ErrRange.Error(), "clock.range"} {
 			if !strings.Contains(text, word) {
 				t.Errorf("%q lacks %q", text, word)
 			}

@@ -70,7 +70,7 @@ func TestMetadataGoesByNameAndType(t *testing.T) {
 		{"another type", "path:I64 line:I64", nil, true, "(null) 4 (null)"},
 		{"none, but read", "", nil, true, `no metadata column "line" of type I64 (it has: none)`},
 		{"another type, but read", "line:STRING", nil, true, "(it has: line STRING)"},
-		{"a constant number", "line:I64", map[string]string{"line": "1"}, false, "constant but no text"},
+		{"a constant number", "line:I64", map[string]string{"line": "1"}, false, "constant but not a string"},
 		{"a long constant", "path:STRING", map[string]string{"path": strings.Repeat("x", 1<<20)}, false, "the limit is 16384"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

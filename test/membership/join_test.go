@@ -59,9 +59,9 @@ func TestInvitesThatDoNotWork(t *testing.T) {
 	used, expired := c.Invite(""), c.Invite("VALID 1ms")
 	n2 := nodes.Start(t, c.Next("--join", used))
 	for which, invite := range map[string]string{
-		"was already used": used, "has expired": expired, "is missing": os.DevNull,
-		"not issued by this cluster": changed(c.Invite(""), func(i *members.Invite) { i.Secret[0]++ }),
-		"is not for the server":      changed(other.Invite(""), func(i *members.Invite) { i.Links = []string{c.Nodes[0].Link} }),
+		"is used": used, "has expired": expired, "is missing": os.DevNull,
+		"is forged":             changed(c.Invite(""), func(i *members.Invite) { i.Secret[0]++ }),
+		"is not for the server": changed(other.Invite(""), func(i *members.Invite) { i.Links = []string{c.Nodes[0].Link} }),
 	} {
 		o := c.Next("--join", invite)
 		refused(t, o, "exit 1", "cluster.invite", which)

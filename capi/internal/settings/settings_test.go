@@ -44,19 +44,19 @@ func TestBadSettingsAreNamedAndPasswordsAreNot(t *testing.T) {
 		"username|x":                    `is "user"`,
 		"CA-File|x":                     `is "ca_file"`,
 		"password=hunter2":              `is "password"`,
-		"user|password|hunter2":         `"user": it seems to have no value`,
+		"user|password|hunter2":         `"user": its value seems to be missing`,
 		"password|hunter2\xff":          "UTF-8 at byte 7",
-		"server|nervix://u:hunter2@a:1": "do not belong",
+		"server|nervix://u:hunter2@a:1": "must not contain",
 		"seeds|nervix://a:1,b":          "entry 2",
 		"ca_file|missing":               "no such file",
 		"ca_pem|":                       "empty",
-		"ca_pem|x|ca_file|ca.pem":       "either",
+		"ca_pem|x|ca_file|ca.pem":       "cannot be combined",
 		"idle_timeout|15":               "unit",
 		"connect_timeout|-1s":           "from 1ms",
 		"credit|8 MiB":                  "64MiB",
 		"memory_limit|0":                "positive",
 		"processors|0|context|missing":  "from 1",
-		"context|ca.pem":                "not the JSON",
+		"context|ca.pem":                "not valid context JSON",
 	} {
 		if _, _, err := read(t, list); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v, want %q", list, err, want)

@@ -78,7 +78,7 @@ func TestAnInviteAdmitsOneNodeOnce(t *testing.T) {
 		forged, foreign := first, first
 		forged.Secret[0]++
 		foreign.Cluster = ident.NewReference(2, [10]byte{})
-		apply(forged, "x", "b:1", "not issued by this cluster")
+		apply(forged, "x", "b:1", "forged")
 		apply(foreign, "x", "b:1", "for another cluster")
 		apply(first, "x", strings.Repeat("b", 300)+":1", "no link address")
 		apply(first, "x", "b:1", "n2")

@@ -135,7 +135,7 @@ func TestWriterRefuses(t *testing.T) {
 			_ = w.Begin(archive.Entry{Path: "a", Size: 3})
 			_, _ = w.Write([]byte("ab"))
 			return w.Close()
-		}, `the file "a" lacks 1 bytes`},
+		}, `the file "a" is 1 bytes shorter`},
 		"huge": {func(w *archive.Writer) error { return w.Begin(archive.Entry{Path: "a", Size: archive.MaxFile + 1}) }, "at most 8589934591"},
 		"after the end": {func(w *archive.Writer) error {
 			_ = w.Begin(file("a", "").Entry)

@@ -260,7 +260,7 @@ func TestOutputBeyondMeasure(t *testing.T) {
 		want  string
 	}{
 		"emits":    {endless, "output emission failed (branch ...: the guest emitted more than 65536 messages or 134217728 bytes in one callback"},
-		"timeouts": {timers, "batch processing failed (branch ...: the guest has more than 65536 timeouts"},
+		"timeouts": {timers, "batch processing failed (branch ...: the guest has more than 65536 pending timeouts"},
 		"copies":   {bulk, "output emission failed (branch ...: the rows of one callback would take more than 268435456 bytes, excluding shared columns"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -92,16 +92,16 @@ func TestRefusals(t *testing.T) {
 		words string
 	}{
 		"no open":        {func(c *connection) { c.send(endOf(b)) }, fault.ResourceStream, "the first frame does not open an upload"},
-		"no reference":   {func(c *connection) { c.send(openOf("mine")) }, fault.ControlReference, "no UUIDv7"},
+		"no reference":   {func(c *connection) { c.send(openOf("mine")) }, fault.ControlReference, "not a UUIDv7"},
 		"no frame":       {func(c *connection) { _, _ = c.to.Write([]byte("\x10\x00\x00\x00garbage garbage!")) }, fault.ResourceStream, "cannot be read"},
 		"long frame":     {func(c *connection) { _, _ = c.to.Write([]byte("\x00\x00\x00\x10")) }, fault.ResourceStream, "cannot be read"},
-		"nothing":        {func(c *connection) { c.to.Close() }, fault.ResourceInterrupted, "ended the upload before its end"},
+		"nothing":        {func(c *connection) { c.to.Close() }, fault.ResourceInterrupted, "closed the upload before it was complete"},
 		"open twice":     {begun(func(c *connection) { c.send(openOf(first)) }), fault.ResourceStream, "a second time"},
-		"no end":         {begun(func(c *connection) { c.chunks(b); c.to.Close() }), fault.ResourceInterrupted, "ended the upload before its end"},
+		"no end":         {begun(func(c *connection) { c.chunks(b); c.to.Close() }), fault.ResourceInterrupted, "closed the upload before it was complete"},
 		"early end":      {begun(func(c *connection) { c.chunks(b[:700]); c.send(endOf(b)) }), fault.ResourceArchive, "ends before its end mark"},
 		"no archive":     {begun(func(c *connection) { c.chunks(make([]byte, 700)); c.chunks(b) }), fault.ResourceArchive, "an empty block"},
 		"trailing bytes": {begun(func(c *connection) { c.chunks(b); c.chunks(b) }), fault.ResourceArchive, "bytes follow"},
-		"digest":         {begun(func(c *connection) { c.chunks(b); c.send(broken) }), fault.ResourceTransfer, "digest"},
+		"digest":         {begun(func(c *connection) { c.chunks(b); c.send(broken) }), fault.ResourceTransfer, "checksum"},
 		"length":         {begun(func(c *connection) { c.chunks(b); c.send(short) }), fault.ResourceTransfer, "2048 bytes arrived, the client sent 2047"},
 	} {
 		t.Run(name, func(t *testing.T) {
