@@ -27,35 +27,35 @@ type edge struct {
 var repeat = strings.Repeat
 
 var edges = []edge{
-	{"a name", "256 bytes", func(p *probe, n int) error { return p.try("CREATE SCHEMA " + repeat("a", n) + " (n I64)") }},
-	{"levels of an expression", "200", func(p *probe, n int) error { return p.junction(repeat("trim(", n-1) + "input.text" + repeat(")", n-1)) }},
-	{"terms of a statement", "65536", func(p *probe, n int) error { return p.junction("concat(input.text" + repeat(", 'a'", n-2) + ")") }},
-	{"a definition", "2090000", (*probe).definition},
-	{"a frame", "frame limit is 4194304", func(p *probe, n int) error {
+	{"name length", "256 bytes", func(p *probe, n int) error { return p.try("CREATE SCHEMA " + repeat("a", n) + " (n I64)") }},
+	{"expression depth", "200", func(p *probe, n int) error { return p.junction(repeat("trim(", n-1) + "input.text" + repeat(")", n-1)) }},
+	{"terms per statement", "65536", func(p *probe, n int) error { return p.junction("concat(input.text" + repeat(", 'a'", n-2) + ")") }},
+	{"definition size", "2090000", (*probe).definition},
+	{"frame size", "frame limit is 4194304", func(p *probe, n int) error {
 		if !p.beyond {
 			n -= 256 // for the rest of the request
 		}
 		return p.try("LIST RELAYS" + repeat(" ", n-len("LIST RELAYS")))
 	}},
-	{"a password", "password", func(p *probe, n int) error {
+	{"password length", "password", func(p *probe, n int) error {
 		return p.try(fmt.Sprintf("CREATE USER u%d WITH PASSWORD '%s'", n, repeat("p", n)))
 	}},
 	{"steps of a `PATH`", "64 steps", func(p *probe, n int) error {
 		return p.try("CREATE WIRE JSON SCHEMA deep MODE LOOSE (n INTEGER PATH 'a" + repeat(".a", n-1) + "')")
 	}},
-	{"a line, unless `max_line_bytes` is set", "16777216", func(p *probe, n int) error { return p.flow(flow{line: lineOf(n)}) }},
+	{"line length (default of `max_line_bytes`)", "16777216", func(p *probe, n int) error { return p.flow(flow{line: lineOf(n)}) }},
 	{"`max_line_bytes`", "66060288", func(p *probe, n int) error {
 		return p.flow(flow{line: lineOf(n), config: fmt.Sprint(", 'max_line_bytes' = ", n)})
 	}},
-	{"text of a row, or an encoded payload", "64 MiB", func(p *probe, n int) error {
+	{"string data per row, or encoded payload size", "64 MiB", func(p *probe, n int) error {
 		return p.flow(flow{line: `{"text":"` + repeat("a", n/64) + `"}`, filter: "FILTER WHERE concat(" + repeat("input.text, ", 64) + "'" + repeat("a", n%64) + "') != ''"})
 	}},
-	{"a pattern of `like`", "like", func(p *probe, n int) error { return p.holds("like('a', input.text)", repeat("%", n)) }},
+	{"`like` pattern size", "like", func(p *probe, n int) error { return p.holds("like('a', input.text)", repeat("%", n)) }},
 	{"parts of `split`", "split", func(p *probe, n int) error { return p.holds("join(split(input.text, ','), '') = ''", repeat(",", n-1)) }},
-	{"texts of `contains_any`", "128", func(p *probe, n int) error {
+	{"search strings of `contains_any`", "128", func(p *probe, n int) error {
 		return p.holds("contains_any('a', split(input.text, ','))", repeat("a,", n-1)+"a")
 	}},
-	{"levels of a JSON payload", "128", func(p *probe, n int) error {
+	{"JSON depth", "128", func(p *probe, n int) error {
 		return p.flow(flow{line: `{"text":"","more":` + repeat("[", n-1) + repeat("]", n-1) + "}"})
 	}},
 	{"memory for the rows that `EACH` makes of one payload", "limit of EACH", func(p *probe, n int) error {
@@ -65,18 +65,18 @@ var edges = []edge{
 		const undivided = ", 'max_line_bytes' = 66060288"
 		return p.flow(flow{line: "[" + repeat(`{"text":""},`, n-1) + `{"text":""}]`, each: "EACH '$'", config: undivided})
 	}},
-	{"archive of a version", "4294967296", (*probe).archive},
-	{"a path in a version", "1024", func(p *probe, n int) error {
+	{"archive size per resource version", "4294967296", (*probe).archive},
+	{"path length in a version", "1024", func(p *probe, n int) error {
 		return p.upload(repeat(repeat("a", 99)+"/", n/100)+repeat("a", n%100), nil)
 	}},
-	{"levels of a path in a version", "64", func(p *probe, n int) error { return p.upload(repeat("a/", n-1)+"a", nil) }},
+	{"path depth in a version", "64", func(p *probe, n int) error { return p.upload(repeat("a/", n-1)+"a", nil) }},
 	{"validity of an invite", "365d", func(p *probe, n int) error { return p.try(fmt.Sprintf("INVITE NODE VALID %dns", n)) }},
 }
 
 // fillingEdges fill a node, so each has its own.
 var fillingEdges = []edge{
 	{"invites", "1024", func(p *probe, n int) error { return p.upTo(n, func() error { return p.try("INVITE NODE") }) }},
-	{"text of a transaction", "33554432", func(p *probe, n int) error {
+	{"transaction size", "33554432", func(p *probe, n int) error {
 		p.Do("BEGIN")
 		defer p.Do("REVERT")
 		return p.fill(n)
@@ -85,7 +85,7 @@ var fillingEdges = []edge{
 
 // slowEdges do so too, and take long.
 var slowEdges = []edge{
-	{"sessions of a node", "too many sessions", func(p *probe, n int) error {
+	{"sessions per node", "too many sessions", func(p *probe, n int) error {
 		return p.upTo(n-1, func() error { // beside the probe's own
 			p.asked = time.Now()
 			c, err := client.Dial(p.t.Context(), p.node.Config())
@@ -95,7 +95,7 @@ var slowEdges = []edge{
 			return err
 		})
 	}},
-	{"statements of a transaction", "262144", func(p *probe, n int) error {
+	{"statements per transaction", "262144", func(p *probe, n int) error {
 		p.Do("BEGIN")
 		defer p.Do("REVERT")
 		for i := 0; i < n; {
@@ -109,15 +109,15 @@ var slowEdges = []edge{
 		}
 		return nil
 	}},
-	{"text of all definitions", "268435456", func(p *probe, n int) error {
+	{"total size of definitions", "268435456", func(p *probe, n int) error {
 		defer p.Do("DROP DOMAIN " + p.domain)
 		return p.fill(n)
 	}},
-	{"versions of a resource", "10000", func(p *probe, n int) error {
+	{"versions per resource", "10000", func(p *probe, n int) error {
 		p.domain = "d0_0" // of the first attempt
 		return p.upTo(n, func() error { return p.upload("file", nil) })
 	}},
-	{"files that match a pattern", "50000", func(p *probe, n int) error {
+	{"files per glob", "50000", func(p *probe, n int) error {
 		for i := range n - 1 {
 			nodes.WriteFile(p.t, fmt.Sprintf("%s/%d.in", p.folder, i), nil)
 		}
@@ -145,7 +145,7 @@ func TestSlowEdges(t *testing.T) {
 func tryEdges(t *testing.T, list ...edge) {
 	limits := page(t)
 	options := nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir(), MemoryCap: 1 << 30, Flags: []string{"--link-listen", "127.0.0.1:0"}}
-	if list[0].what == "text of all definitions" {
+	if list[0].what == "total size of definitions" {
 		options.MemoryCap = 4 << 30 // what docs/reference/limits.md asks for
 	}
 	node := nodes.Start(t, options)
