@@ -59,10 +59,10 @@ func TestGeneratedBuffers(t *testing.T) {
 		want   string
 	}{
 		{"good", nil, nil, ""},
-		{"a node more", func(n *[]arrowipc.Node, _ *[][]byte) { *n = append(*n, arrowipc.Node{Rows: 2}) }, nil, "columns do not match"},
-		{"a node less", func(n *[]arrowipc.Node, _ *[][]byte) { *n = (*n)[:2] }, nil, "columns do not match"},
-		{"a buffer more", func(_ *[]arrowipc.Node, b *[][]byte) { *b = append(*b, []byte("x")) }, nil, "columns do not match"},
-		{"a buffer less", func(_ *[]arrowipc.Node, b *[][]byte) { *b = (*b)[:6] }, nil, "columns do not match"},
+		{"a node more", func(n *[]arrowipc.Node, _ *[][]byte) { *n = append(*n, arrowipc.Node{Rows: 2}) }, nil, "other columns"},
+		{"a node less", func(n *[]arrowipc.Node, _ *[][]byte) { *n = (*n)[:2] }, nil, "other columns"},
+		{"a buffer more", func(_ *[]arrowipc.Node, b *[][]byte) { *b = append(*b, []byte("x")) }, nil, "other columns"},
+		{"a buffer less", func(_ *[]arrowipc.Node, b *[][]byte) { *b = (*b)[:6] }, nil, "other columns"},
 		{"rows of a column", func(n *[]arrowipc.Node, _ *[][]byte) { (*n)[1].Rows = 3 }, nil, "another length"},
 		{"values of the list", func(n *[]arrowipc.Node, _ *[][]byte) { (*n)[2].Rows = 2 }, nil, "another length"},
 		{"bitmap shorter than the nulls", func(_ *[]arrowipc.Node, b *[][]byte) { (*b)[0] = nil }, nil, "without a validity bitmap"},
