@@ -49,7 +49,8 @@ func TestReleaseFlushesGuestsAndKeepsTheirState(t *testing.T) {
 		moving.Domains = maps.Clone(moving.Domains)
 		moving.Domains["farm"] = &d
 		f.must(f.engine.Install(f.t.Context(), f.log.State(), &moving))
-		f.must(f.engine.Release(f.t.Context(), ident.ShardID{Domain: "farm"}, d.Ownership.OwnerEpoch))
+		shard, _ := moving.Shard(ident.ShardID{Domain: "farm"})
+		f.must(f.engine.Release(f.t.Context(), shard))
 		f.flow("a", "flushed2")
 		f.restartLeased(time.Hour)
 		f.flow("", "a3")
