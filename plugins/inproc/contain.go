@@ -88,6 +88,14 @@ func (c containedSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answe
 	return c.sink.Publish(ctx, p, a)
 }
 
+func (c containedSink) Drain(ctx context.Context) (err error) {
+	defer c.catch(&err)
+	if d, ok := c.sink.(sdk.Drainer); ok {
+		return d.Drain(ctx)
+	}
+	return nil
+}
+
 func (c containedSink) Close() (err error) {
 	defer c.catch(&err)
 	return c.sink.Close()

@@ -24,7 +24,7 @@ func wantFile(t *testing.T, path, want string) {
 
 func TestOnlyLinesThatWereReadAreAcknowledged(t *testing.T) {
 	h, root := host(t, Streams{})
-	client := map[string]string{"command": `read -r l && echo "$l" >>out; true`}
+	client := map[string]string{"command": `read -r l && sleep 0.1 && echo "$l" >>out; true`}
 	sink := conformance.OpenSink(t, h, connector.SinkPlan{Kind: "pipe", Client: client})
 	sink.State(connector.Open)
 	for rest := []string{"a", "b", "c"}; len(rest) > 0; {
