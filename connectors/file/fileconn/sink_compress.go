@@ -58,10 +58,11 @@ func (s *sink) repairMembers(size int64) (int64, error) {
 	if torn < size {
 		from = torn
 	}
-	end, err := s.format.LastEnd(s.file, from, size)
+	end, midLine, err := s.format.LastEnd(s.file, from, size)
 	switch {
-	case err != nil || end == size:
+	case err != nil || end == size && !midLine:
 		return size, err
+	case end == size:
 	case torn < size:
 		end = max(end, torn)
 	case end == 0 && from > 0:
@@ -72,8 +73,16 @@ func (s *sink) repairMembers(size int64) (int64, error) {
 				s.format.Name, end, err)
 		}
 	}
-	if err := s.truncate(end); err != nil {
-		return size, err
+	if end < size {
+		if err := s.truncate(end); err != nil {
+			return size, err
+		}
+	}
+	if midLine { // another program's last line must not merge with the first row
+		n, err := s.write(s.format.Encode([]byte{newline}), end)
+		if end += int64(n); err != nil {
+			return end, err
+		}
 	}
 	return end, s.file.Sync()
 }

@@ -92,3 +92,13 @@ func TestPlainOutputStaysPlain(t *testing.T) {
 		t.Errorf("%q, log %q", got, log)
 	}
 }
+
+func TestArchiveWithoutFinalNewlineGetsOne(t *testing.T) {
+	for _, name := range []string{"/out.gz", "/out.zst"} {
+		path := t.TempDir() + name
+		appendTo(t, path, "theirs", false)
+		appendTo(t, path, "", false)
+		appendTo(t, path, "ours\n", false)
+		wantArchive(t, path, "theirs\nours\n")
+	}
+}

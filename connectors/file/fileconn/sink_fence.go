@@ -50,6 +50,7 @@ func firstPiece(text []byte) []byte {
 // truncate cuts the file while the lease lasts.
 func (s *sink) truncate(size int64) error {
 	if s.fence != nil {
+		defer s.lock.markTruncating()()
 		if err := s.fence(); err != nil {
 			return err
 		}

@@ -22,6 +22,8 @@ const (
 	heartbeatInterval = 500 * time.Millisecond
 	// heartbeatBase is an offset beyond the end of any file.
 	heartbeatBase = 1 << 62
+	// truncatingAt is the byte that a sink locks while it truncates the file.
+	truncatingAt = heartbeatBase - 2
 )
 
 var errLocked = errors.New("the file is locked by another writer; only one emitter may write to a path")
@@ -36,7 +38,8 @@ var errLocked = errors.New("the file is locked by another writer; only one emitt
 // A successor that sees the same heartbeat for lockWait writes without the flock, and takes the
 // flock when it becomes free. The frozen sink checks its lease before each write, so when it resumes
 // it completes at most the system call that it was about to make. A holder without a heartbeat has
-// no lease to stop it and is never bypassed.
+// no lease to stop it and is never bypassed. Nor is one that froze while truncating, because that
+// call would remove the successor's rows.
 type fileLock struct {
 	fd       uintptr
 	bypassed bool // a frozen sink held the flock
@@ -62,6 +65,9 @@ func lockFile(ctx context.Context, f *os.File, leased bool) (*fileLock, error) {
 			return nil, err
 		}
 	}
+	if l.truncating() {
+		return nil, errLocked
+	}
 	if leased {
 		l.startHeartbeat()
 	}
@@ -69,6 +75,24 @@ func lockFile(ctx context.Context, f *os.File, leased bool) (*fileLock, error) {
 }
 
 func (l *fileLock) flock() error { return unix.Flock(int(l.fd), unix.LOCK_EX|unix.LOCK_NB) }
+
+// markTruncating keeps successors out until unmark is called. The caller checks its lease in between.
+// A successor opens the file only after that lease has ended, so either it sees the mark or the check
+// fails. Without byte-range locks there is no heartbeat either, and so no successor.
+func (l *fileLock) markTruncating() (unmark func()) {
+	set := func(kind int16) {
+		_ = unix.FcntlFlock(l.fd, unix.F_OFD_SETLK, &unix.Flock_t{Type: kind, Start: truncatingAt, Len: 1})
+	}
+	set(unix.F_RDLCK)
+	return func() { set(unix.F_UNLCK) }
+}
+
+// truncating reports whether another sink holds the mark of markTruncating.
+func (l *fileLock) truncating() bool {
+	found := unix.Flock_t{Type: unix.F_WRLCK, Start: truncatingAt, Len: 1}
+	err := unix.FcntlFlock(l.fd, unix.F_OFD_GETLK, &found)
+	return err == nil && found.Type != unix.F_UNLCK && found.Start == truncatingAt
+}
 
 // newestHeartbeat returns the highest offset that another sink has locked, or heartbeatBase.
 func (l *fileLock) newestHeartbeat() int64 {

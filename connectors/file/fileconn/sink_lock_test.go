@@ -32,6 +32,13 @@ func TestOnlyAFrozenLeaseHolderIsBypassed(t *testing.T) {
 		lock("the holder runs", true, errLocked)
 		holder.release() // its locks stay, as in a frozen process
 		lock("the successor has no lease", false, errLocked)
+		frozen := sink{file: f, lock: holder, fence: func() error {
+			lock("the holder froze between its lease check and a truncation", true, errLocked)
+			return nil
+		}}
+		if err := frozen.truncate(0); err != nil {
+			t.Fatal(err)
+		}
 		lock("the holder is frozen", true, nil)
 		lock("the successor runs", true, errLocked)
 		_ = f.Close()

@@ -28,8 +28,8 @@ type Format struct {
 	Encode func(text []byte) []byte
 
 	magic string
-	// verify returns the length of the intact member at the start of r.
-	verify func(r *io.SectionReader) (int64, error)
+	// verify returns the length of the intact member at the start of r, and decodes it into text.
+	verify func(r *io.SectionReader, text io.Writer) (int64, error)
 }
 
 // ForPath returns the format that a file name asks for, or nil for plain text.
@@ -69,37 +69,49 @@ func (f *Format) Matches(r io.ReaderAt) (bool, error) {
 
 // LastEnd returns the end offset of the last intact member within [from, size), or 0 if there is
 // none. It searches backwards, so its cost depends on the last members and not on the file.
-func (f *Format) LastEnd(r io.ReaderAt, from, size int64) (int64, error) {
+// midLine reports that the member's text lacks a final newline.
+func (f *Format) LastEnd(r io.ReaderAt, from, size int64) (_ int64, midLine bool, _ error) {
 	const window = 64 << 10
 	buf := make([]byte, window+len(f.magic))
 	for end := size; end > from; end -= window {
 		start := max(from, end-window)
 		part := buf[:min(size, end+int64(len(f.magic)-1))-start] // a magic number may span two windows
 		if _, err := r.ReadAt(part, start); err != nil {
-			return 0, err
+			return 0, false, err
 		}
 		for i := bytes.LastIndex(part, []byte(f.magic)); i >= 0; i = bytes.LastIndex(part[:i], []byte(f.magic)) {
-			at := start + int64(i)
-			n, err := f.verify(io.NewSectionReader(r, at, size-at))
+			at, last := start+int64(i), lastByte('\n')
+			n, err := f.verify(io.NewSectionReader(r, at, size-at), &last)
 			if err == nil {
-				return at + n, nil
+				return at + n, last != '\n', nil
 			}
 			if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
-				return 0, err // an I/O error says nothing about the member
+				return 0, false, err // an I/O error says nothing about the member
 			}
 		}
 	}
-	return 0, nil
+	return 0, false, nil
 }
 
-func verifyGzip(r *io.SectionReader) (int64, error) {
+// lastByte keeps the last byte that is written to it.
+type lastByte byte
+
+// Write implements io.Writer.
+func (b *lastByte) Write(p []byte) (int, error) {
+	if len(p) > 0 {
+		*b = lastByte(p[len(p)-1])
+	}
+	return len(p), nil
+}
+
+func verifyGzip(r *io.SectionReader, text io.Writer) (int64, error) {
 	buffered := bufio.NewReaderSize(r, 64<<10)
 	z, err := gzip.NewReader(buffered)
 	if err != nil {
 		return 0, err
 	}
 	z.Multistream(false)
-	if _, err := io.Copy(io.Discard, struct{ io.Reader }{z}); err != nil {
+	if _, err := io.Copy(text, struct{ io.Reader }{z}); err != nil {
 		return 0, err
 	}
 	n, err := r.Seek(0, io.SeekCurrent)
@@ -108,7 +120,7 @@ func verifyGzip(r *io.SectionReader) (int64, error) {
 
 // verifyZstd walks the block headers (RFC 8878, 3.1.1.2), because the decoder does not tell where a
 // frame ends. Skippable frames that follow count as part of the member.
-func verifyZstd(r *io.SectionReader) (int64, error) {
+func verifyZstd(r *io.SectionReader, text io.Writer) (int64, error) {
 	h, err := zstdHeader(r, 0)
 	if err != nil {
 		return 0, err
@@ -136,7 +148,7 @@ func verifyZstd(r *io.SectionReader) (int64, error) {
 		return 0, err
 	}
 	defer z.Close()
-	if _, err := z.WriteTo(io.Discard); err != nil {
+	if _, err := z.WriteTo(text); err != nil {
 		return 0, err
 	}
 	for {

@@ -23,7 +23,7 @@ func TestLastEndAtEveryTruncation(t *testing.T) {
 				continue
 			}
 			i, _ := slices.BinarySearch(ends, size+1)
-			if got, err := f.LastEnd(bytes.NewReader(file[:size]), 0, size); got != ends[i-1] || err != nil {
+			if got, _, err := f.LastEnd(bytes.NewReader(file[:size]), 0, size); got != ends[i-1] || err != nil {
 				t.Fatalf("%s cut at %d: %d, %v; members end at %v", name, size, got, err, ends)
 			}
 		}
@@ -37,7 +37,7 @@ func FuzzLastEnd(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
 		for _, format := range formats {
-			if end, err := format.LastEnd(bytes.NewReader(file), 0, int64(len(file))); err != nil || end > int64(len(file)) {
+			if end, _, err := format.LastEnd(bytes.NewReader(file), 0, int64(len(file))); err != nil || end > int64(len(file)) {
 				t.Errorf("%s: end %d of %d bytes: %v", format.Name, end, len(file), err)
 			}
 		}
