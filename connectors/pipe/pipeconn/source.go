@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -152,6 +153,10 @@ func (s *source) add(b *sdk.Batch, n uint64) {
 		b.AppendError(position, fmt.Sprintf("the line is longer than max_line_bytes, %d", s.split.Limit))
 	case len(bytes.TrimSpace(l.Text)) > 0:
 		b.Append(l.Text, position)
+		if l.Unfinished && !s.follow && s.split.Kind.IsJSON() && truncatedDocument(l.Text) {
+			b.Unread("the last record", fmt.Sprintf("line %d: the input ends inside a JSON document", l.Line))
+			b.Incomplete()
+		}
 	default:
 		if b.Skip(1); n == s.kept.settled+1 { // nobody acknowledges a blank line
 			s.kept.settle(position)
@@ -159,6 +164,13 @@ func (s *source) add(b *sdk.Batch, n uint64) {
 		return
 	}
 	b.SetInt64(0, l.Line)
+}
+
+// truncatedDocument reports whether text is the start of an array or of a value of several lines.
+// Unlike half a log line, it may stand for any number of rows.
+func truncatedDocument(text []byte) bool {
+	return (text[0] == '[' || bytes.ContainsRune(text, '\n')) &&
+		json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage)) == io.ErrUnexpectedEOF
 }
 
 // Reject implements sdk.Source.

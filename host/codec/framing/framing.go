@@ -21,6 +21,8 @@ const (
 	// JSONArrays is JSON for codecs that decode each element of a top-level array independently.
 	// An array that exceeds the limit is delivered as several shorter arrays.
 	JSONArrays Kind = "json-arrays"
+	// JSONObjects is JSONArrays for codecs that decode only objects. [Values] extracts them.
+	JSONObjects = JSONArrays + "[]"
 )
 
 // IsJSON reports whether k splits JSON values.

@@ -66,6 +66,9 @@ func TestJSON(t *testing.T) {
 		{"truncated lines", `{"a":~{}~{"a":"x~{}~{~{}~{"a":[~{}~`, `1:{"a":|2:{}|3:{"a":"x|4:{}|5:{|6:{}|7:{"a":[|8:{}`, Ended},
 		{"truncated line, idle", `{"a":~{}~{}`, `1:{"a":|2:{}`, Paused},
 		{"truncated before indented", `{"a":1~ {}~`, `1:{"a":1|2: {}`, Ended},
+		{"brace before indented", `{~ {}~ {}~`, `1:{|2: {}|3: {}`, Ended},
+		{"bracket before indented", `{"a":[~ {}~ {}~`, `1:{"a":[|2: {}|3: {}`, Ended},
+		{"truncated among concatenated", `{}{"a":1{}{"b":1}{"a":"x{"c":1}{"d":1}`, `1:{}|1:{"a":1{}|1:{"b":1}|1:{"a":"x{"c":1}|1:{"d":1}`, Ended},
 		{"missing quote", `{~ "a: [~  {}~ ]~}~{}~`, `1:{~ "a: [~  {}~ ]~}|6:{}`, Ended},
 		{"missing brace", `{~ "a": 1~{~}~`, `1:{~ "a": 1|3:{~}`, Ended},
 		{"half written", `{}~{~ "a": 1,~`, `1:{}|2:{~ "a": 1,...`, Ended},
@@ -140,4 +143,25 @@ func FuzzNothingIsLost(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestValuesOfArrays(t *testing.T) {
+	for payload, want := range map[string]string{
+		`[{"a":"\",]"}, {"b":[1,2]},null]`: `1:{"a":"\",]"} 15:{"b":[1,2]} 27:null `,
+		`[{}][ ] [{},]`:                    `1:{} 9:{} `,
+		`{}{}`:                             `0:{} 2:{} `,
+		`[]`:                               ``,
+		`[1,2]`:                            `0:[1,2] `,
+		`[12:00][INFO] {}`:                 `0:[12:00][INFO] {} `,
+		`[{},{}`:                           `0:[{},{} `,
+		`[{}] x`:                           `0:[{}] x `,
+	} {
+		got := ""
+		for offset, value := range Values([]byte(payload), JSONObjects) {
+			got += fmt.Sprintf("%d:%s ", offset, value)
+		}
+		if got != want || Compound([]byte(payload), JSONObjects) == (want == "0:"+payload+" ") {
+			t.Errorf("%s: got %q, want %q", payload, got, want)
+		}
+	}
 }

@@ -22,22 +22,6 @@ func LooksWhole(line []byte) bool {
 	return line[0] == '{' && last == '}' || line[0] == '[' && last == ']'
 }
 
-// Values splits a payload into consecutive slices that hold one top-level value each. The last
-// slice also holds anything that follows the last complete value.
-func Values(payload []byte, kind Kind) (values [][]byte) {
-	for {
-		var j jsonSearch
-		if j.begin(payload); j.phase == inValue {
-			j.scan(payload, 0)
-		}
-		after := bytes.TrimLeft(payload[j.at:], " \t\r\n")
-		if j.phase != afterValue || len(after) == 0 || !j.adjoins(after[0], kind) {
-			return append(values, payload)
-		}
-		values, payload = append(values, payload[:len(payload)-len(after)]), after
-	}
-}
-
 type phase uint8
 
 const (
@@ -65,6 +49,8 @@ type jsonSearch struct {
 	inString, escaped, multiline bool
 	// located reports that the array to divide has been searched for.
 	located bool
+	// ofObjects reports that the complete value, if an array, is empty or ends with an object.
+	ofObjects bool
 }
 
 func (j *jsonSearch) isObject(level uint8) bool { return j.objects[level/64]>>(level%64)&1 != 0 }
@@ -75,7 +61,7 @@ func (j *jsonSearch) adjoins(c byte, kind Kind) bool {
 	if j.isObject(0) {
 		return c == '{' || c == bom[0]
 	}
-	return c == '[' && kind == JSONArrays
+	return c == '[' && (kind == JSONArrays || kind == JSONObjects && j.ofObjects)
 }
 
 func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' }
@@ -140,13 +126,19 @@ func (j *jsonSearch) token(c byte) {
 		if j.depth--; j.isObject(j.depth) != (c == '}') {
 			j.phase = malformed
 		} else if j.depth == 0 {
-			j.phase = afterValue
+			j.phase, j.ofObjects = afterValue, j.last == '}' || j.last == '['
 		}
 		if j.depth < j.array {
 			j.array = 0
 		}
 	case 0:
 		j.phase = malformed
+	case ':', ',':
+	default:
+		// After an object that is cut inside a string, the keys of the next one lie outside quotes.
+		if j.last == '"' && j.array == 0 && j.isObject(0) && !j.multiline {
+			j.phase = malformed
+		}
 	}
 	j.last = c
 }
@@ -192,23 +184,37 @@ func (s *Splitter) nextJSON(data []byte, input Input) cut {
 			return c
 		}
 	}
-	if i := bytes.IndexByte(data[j.at:], '\n'); j.phase == toLineEnd && i >= 0 {
-		return cut{size: j.at + i + 1, found: true}
+	// Concatenated objects may have no newline at all, so a malformed one ends where two adjoin.
+	concatenated := s.midLine() && !s.Skipping() && !s.inArray()
+	for i := j.at; j.phase == toLineEnd && i < len(data); i++ {
+		if data[i] == '\n' {
+			return cut{size: i + 1, found: true}
+		}
+		if concatenated && bytes.HasSuffix(data[:i+1], []byte(`}{"`)) {
+			return cut{size: i - 1, found: true}
+		}
 	}
 	j.at = len(data)
 	return rest(data, input)
 }
 
 // prettyPrinted reports whether a record of several lines was meant to have more than one: its
-// first line is a lone bracket, or its second line is indented further and is not the next record.
+// first line is a lone bracket or its second is indented further, and the second is not NDJSON.
 func (s *Splitter) prettyPrinted(data []byte) bool {
-	first, after, _ := bytes.Cut(bytes.TrimPrefix(data, []byte(bom)), []byte{'\n'})
-	if s.Skipping() || s.inArray() || len(bytes.TrimSpace(first)) == 1 {
+	if s.Skipping() || s.inArray() {
 		return true
 	}
-	text := bytes.TrimLeft(after, " \t")
-	nextRecord := bytes.HasPrefix(text, []byte{'{'}) && !bytes.HasSuffix(bytes.TrimSpace(first), []byte{'['})
-	return len(after)-len(text) > s.search.json.indent && !nextRecord
+	first, after, _ := bytes.Cut(bytes.TrimPrefix(data, []byte(bom)), []byte{'\n'})
+	first, text := bytes.TrimSpace(first), bytes.TrimLeft(after, " \t")
+	if bytes.HasPrefix(text, []byte{'{'}) {
+		// An object on the second line can only be an array element, which a comma would follow.
+		end := bytes.IndexByte(text, '\n') + 1
+		noComma := LooksWhole(text[:end]) && bytes.HasPrefix(bytes.TrimLeft(text[end:], whitespace), []byte{'{'})
+		if noComma || !bytes.HasSuffix(first, []byte{'['}) {
+			return false
+		}
+	}
+	return len(first) == 1 || len(after)-len(text) > s.search.json.indent
 }
 
 // endValue decides where the record ends after its value is complete.

@@ -57,6 +57,8 @@ type Plan struct {
 	strict bool
 	// ignoreCase makes keys match regardless of ASCII case. Only flat, loose plans set it.
 	ignoreCase bool
+	// arrays makes the framing turn a top-level array into one payload per element.
+	arrays bool
 	// longestName bounds what an escaped key can be.
 	longestName int
 	// tree is nil if all fields are members of the payload's own object.

@@ -175,6 +175,9 @@ func (d *decoder) payload(i int) bool {
 		return d.nested(i)
 	}
 	if buf[i] != '{' {
+		if d.plan.arrays && buf[i] == '[' && d.skipValue(i, 0) < 0 {
+			return false // the syntax error explains why the array was not split
+		}
 		return d.failFound(codec.Syntax, i, noField, "expected a JSON object")
 	}
 	if i = d.skipSpace(i + 1); i >= d.end {

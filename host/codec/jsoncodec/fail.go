@@ -122,7 +122,7 @@ func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
 		}
 	}
 	offset := b.at - begin
-	if offset == 0 && b.found && d.buf[begin] == '[' {
+	if offset == 0 && b.found && d.buf[begin] == '[' && !d.plan.arrays {
 		text += " (to read an array of rows, use a codec with EACH '$'; nervix init generates one)"
 	}
 	text += ", at byte " + strconv.Itoa(offset)

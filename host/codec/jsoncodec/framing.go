@@ -5,7 +5,12 @@ package jsoncodec
 import "github.com/nervix-go/nervix/host/codec/framing"
 
 // Framing tells a source that reads a byte stream where payloads end.
-func (d *decoder) Framing() framing.Kind { return framing.JSON }
+func (d *decoder) Framing() framing.Kind {
+	if d.plan.arrays {
+		return framing.JSONObjects
+	}
+	return framing.JSON
+}
 
 // Framing allows a source to split the array of EACH if no field reads from outside that array.
 func (u *unfolder) Framing() framing.Kind {

@@ -19,7 +19,7 @@ func BindSchema(schema *types.Schema) (*Plan, []Mismatch) {
 	}
 	p, bad := Bind(Loose, wire, schema, times, nil)
 	if p != nil {
-		p.ignoreCase = true
+		p.ignoreCase, p.arrays = true, true
 	}
 	return p, bad
 }

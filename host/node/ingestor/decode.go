@@ -38,13 +38,14 @@ func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
 	g.locator = locator{}
 	in := decodeInput{payloads: g.payloads(), rows: g.good}
 	for from, end := g.first, g.first+len(g.tokens); from < end; {
-		decoded, err := g.decoder.Decode(g.i.config.Alloc, in.payloads, in.rows)
+		round := in.rows[:min(len(in.rows), groupRows)]
+		decoded, err := g.decoder.Decode(g.i.config.Alloc, in.payloads, round)
 		if err != nil {
 			return filtered, err
 		}
 		if in.origins == nil && g.concatenated(decoded.Rejects) {
 			decoded.Release()
-			in = g.separate(in.rows)
+			in, g.locator.separated = g.separate(in.rows), true
 			defer in.payloads.Release()
 			continue
 		}
@@ -52,6 +53,7 @@ func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
 			g.i.unmatched(decoded.Selector, decoded.Unmatched)
 		}
 		to := end
+		decoded.Left += len(in.rows) - len(round)
 		if in.advance(&decoded); len(in.rows) > 0 {
 			to = int(in.origin(in.rows[0]).row)
 		}
@@ -100,7 +102,7 @@ func (g *group) concatenated(rejects []codec.Reject) bool {
 		if n > 0 && rejects[n-1].Row == r.Row {
 			continue
 		}
-		if kind := framingOf(g.decoder); kind.IsJSON() && len(framing.Values(g.payloads().Value(int(r.Row)), kind)) > 1 {
+		if kind := framingOf(g.decoder); kind.IsJSON() && framing.Compound(g.payloads().Value(int(r.Row)), kind) {
 			return true
 		}
 	}
@@ -112,11 +114,9 @@ func (g *group) separate(rows []int32) (in decodeInput) {
 	values := array.NewBinaryBuilder(g.i.config.Alloc, arrow.BinaryTypes.Binary)
 	defer values.Release()
 	for _, row := range rows {
-		at := origin{row: row}
-		for _, value := range framing.Values(g.payloads().Value(int(row)), framingOf(g.decoder)) {
+		for offset, value := range framing.Values(g.payloads().Value(int(row)), framingOf(g.decoder)) {
 			values.Append(value)
-			in.rows, in.origins = append(in.rows, int32(len(in.rows))), append(in.origins, at)
-			at.offset += int32(len(value))
+			in.rows, in.origins = append(in.rows, int32(len(in.rows))), append(in.origins, origin{row, int32(offset)})
 		}
 	}
 	in.payloads = values.NewBinaryArray()
@@ -162,7 +162,8 @@ func (g *group) failure(row int, where, text, private, class string) runtime.Fai
 // that an editor shows.
 func (g *group) placeOf(r codec.Reject) string {
 	row, at := int(r.Row), &g.locator
-	if at.seek(g.payloads().Value(row), r); at.line == 0 {
+	// The byte in the message counts within one value, so a line of several needs a column too.
+	if at.seek(g.payloads().Value(row), r); at.line == 0 && !at.separated {
 		return g.place(row)
 	}
 	if schema := g.i.plan.Source.Metadata; schema != nil {
@@ -180,11 +181,12 @@ func (g *group) placeOf(r codec.Reject) string {
 type locator struct {
 	row                  int32
 	offset, line, column int
+	separated            bool // payloads were split into values
 }
 
 func (at *locator) seek(payload []byte, r codec.Reject) {
 	if r.Row != at.row || r.Offset < at.offset {
-		*at = locator{row: r.Row}
+		*at = locator{row: r.Row, separated: at.separated}
 	}
 	passed := payload[at.offset:min(r.Offset, len(payload))]
 	at.offset += len(passed)
