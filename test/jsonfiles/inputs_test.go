@@ -32,6 +32,7 @@ START;`
 type job struct {
 	*testing.T
 	root, data, each string
+	inline           bool // use DECODE JSON
 }
 
 func newJob(t *testing.T) *job {
@@ -50,7 +51,11 @@ func (j *job) sh(script string) {
 
 // run returns the ids that one run delivers, in order.
 func (j *job) run(source string, stdin []byte) (ids string, done nodes.Finished) {
-	nodes.WriteFile(j, j.root+"/p.nspl", fmt.Appendf(nil, copyProgram, j.each, source))
+	program := copyProgram
+	if j.inline {
+		program = strings.Replace(program, "USING c", "JSON", 1)
+	}
+	nodes.WriteFile(j, j.root+"/p.nspl", fmt.Appendf(nil, program, j.each, source))
 	c := exec.Command(nodes.Built().Daemon, "run", "p.nspl", "--data", j.data)
 	c.Stdin = bytes.NewReader(stdin)
 	done = nodes.RunCommand(j, j.root, c)
@@ -90,6 +95,19 @@ func TestEachRecordIsDeliveredOnceAcrossRuns(t *testing.T) {
 			{"r 1 >a.json", "*.json", "1"},
 			{"r 2 >>a.json; mv a.json a.json.bad; r 3 >b.json", "*.json", "3"},
 			{"mv a.json.bad a.json", "*.json", "2"},
+		},
+		"other names": {
+			{"r 1 >a.log", "a.log", "1"},
+			{"r 2 >>a.log; mv a.log 2031-May-01-a.log; r 3 >a.log", "a.log", "2 3"},
+			{"r 4 >>a.log; mv a.log a.log.bad; r 5 >a.log", "a.log", `5!unread "a.log.bad"`},
+		},
+		"empty at first": {
+			{": >a", "a", ""},
+			{"r 1 >>a; mv a a.1; gzip a.1; r 2 >a", "a", "1 2"},
+		},
+		"decompressed": {
+			{"r 1 | gzip >a.gz", "{a*,b/*}", `1!unread "b/*"`},
+			{"gunzip a.gz; r 2 >>a", "a*", "2"},
 		},
 		"concatenated": {
 			{`printf '{"id":1}{"id":2}{"i' >a`, "a", "1 2"},
@@ -206,5 +224,29 @@ func TestCycleThroughAGlob(t *testing.T) {
 		if _, done := j.run("FILE '"+path+"'", nil); !strings.Contains(done.Stderr, "model.cycle") {
 			t.Errorf("%s: %s", path, done.Stderr)
 		}
+	}
+}
+
+func TestInlineJSONReadsArrays(t *testing.T) {
+	text, want := records(70_000, ",\n")
+	input := []byte("[]\n[\n" + string(text) + ",\nnull][{\"ID\":1}]\n{\"id\":2}\n")
+	for _, source := range []string{"STDIN", "FILE 'in'", "FILE files PATH 'in'"} {
+		t.Run(source, func(t *testing.T) {
+			j := newJob(t)
+			j.inline = true
+			nodes.WriteFile(t, j.root+"/in", input)
+			got, done := j.run(source, input)
+			if got != want+" 1 2" || done.Code != 0 || !strings.Contains(done.Stderr, "line 70003,") {
+				t.Errorf("got %d bytes of ids, want %d; exit %d\n%s", len(got), len(want)+4, done.Code, done.Stderr)
+			}
+		})
+	}
+}
+
+func TestTruncatedDocumentOnStdinFailsTheRun(t *testing.T) {
+	j := newJob(t)
+	j.inline = true
+	if got, done := j.run("STDIN", []byte(`[{"id":1}][{"id":2},{"i`)); got != "1" || done.Code != 1 {
+		t.Errorf("got %q, exit %d\n%s", got, done.Code, done.Stderr)
 	}
 }

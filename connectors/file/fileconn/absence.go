@@ -2,7 +2,13 @@
 
 package fileconn
 
-import "github.com/nervix-go/nervix/host/kernel/vtime"
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+)
 
 const (
 	noMatch = "no file matches"
@@ -27,4 +33,27 @@ func (a *absence) observe(matched bool, now vtime.Mono) string {
 		return ""
 	}
 	return absentReason
+}
+
+// reportAlternatives lists the alternatives of a glob that name a missing file or directory, because
+// the matches of the others would hide the mistake. A wildcard without a match, as in "*.{json,gz}",
+// is normal.
+func (s *scan) reportAlternatives() {
+	paths := s.glob.Paths()
+	if len(paths) < 2 || len(s.matching.all) == 0 {
+		return
+	}
+	for _, path := range paths[1:] { // the first has the braces unexpanded
+		fixed, _, wildcard := strings.Cut(path, "*")
+		if wildcard {
+			fixed = filepath.Dir(fixed)
+		}
+		// A followed path that was present at first is missing briefly during each rotation.
+		if s.told != nil && s.told[path] != absentReason {
+			continue
+		}
+		if _, err := os.Stat(s.root.Path(fixed)); missing(err) && s.unread[path] == "" {
+			s.unread[path] = absentReason
+		}
+	}
 }

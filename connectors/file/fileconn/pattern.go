@@ -227,6 +227,9 @@ func (p *pattern) tellDamage(m *member, b *sdk.Batch) {
 	if m.damage = m.file.damage(); m.damage == nil {
 		return
 	}
+	if m.found.name != m.name && m.found.name != "" {
+		m.damage = fmt.Errorf("rotated to %s: %w", m.found.name, m.damage)
+	}
 	p.told[m.name] = m.damage.Error()
 	if b.Unread(m.name, p.told[m.name]); !p.follow {
 		b.Incomplete()

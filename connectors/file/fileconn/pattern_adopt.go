@@ -61,7 +61,27 @@ func (p *pattern) outgrows(previous *member, current *input) bool {
 			return false
 		}
 	}
-	return edited || p.rotatedSince(id.emptied)
+	return edited || p.rotatedSince(id.emptied) || current != nil && p.leftBeside(previous)
+}
+
+// leftBeside reports whether the file of m is in the path's directory under another name and still
+// matters: it has unread data, or its position has no tag, so the path may have been edited.
+func (d folder) leftBeside(m *member) bool {
+	all, _ := d.home().list() // single reports errors
+	return m.last.end > 0 && slices.ContainsFunc(all, func(one beside) bool {
+		return !one.current && one.inode() == m.inode() && (m.id.tag == 0 || one.info.Size() > m.last.end) && d.holds(one, m)
+	})
+}
+
+// holds reports whether a file contains what m has read.
+func (d folder) holds(one beside, m *member) bool {
+	f, _, err := d.look(one)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	fits, _ := m.id.fits(f, m.last)
+	return fits
 }
 
 // adopt takes over the position stored by single. If its file is not among the matches, it is parked.
@@ -91,16 +111,15 @@ func (s *scan) nameOf(m *member) string {
 			return one.name
 		}
 	}
-	// Without a tag, or with only one candidate, content decides: the file may have been copied.
+	// Without a tag, or with only one candidate, content decides: the file may have been copied
+	// or rotated.
 	if _, found := s.matching.byInode[m.inode()]; found || m.last.end == 0 || m.id.tag != 0 && !s.literal {
 		return ""
 	}
 	for _, one := range s.matching.all[:min(len(s.matching.all), openedAtOnce)] {
-		if f, _, err := s.look(one); err == nil {
-			fits, _ := m.id.fits(f, m.last)
-			if _ = f.Close(); fits {
-				return one.name
-			}
+		holds := func(file beside) bool { return s.holds(file, m) }
+		if holds(one) || slices.ContainsFunc(s.neighbours(one.name).rotations(folder{root: s.root, name: one.name}), holds) {
+			return one.name
 		}
 	}
 	return ""

@@ -4,10 +4,14 @@ package fileconn
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
 )
 
 // neighbours lists the directory in which a file is rotated, once per scan.
@@ -77,6 +81,9 @@ func (s *scan) depart(m *member) {
 		d.calm = 1
 	}
 	d.rotations = rotations
+	if m.found.name == "" && m.damage != nil && m.unsettled == 0 && !m.queued {
+		s.release(m) // an intact copy may have replaced it
+	}
 	if m.found.name == "" && m.file != nil {
 		info, err := m.file.Stat()
 		if fits, _ := m.id.fits(m.file, m.last); err == nil && fits {
@@ -99,8 +106,8 @@ func (s *scan) depart(m *member) {
 	s.judge(m)
 }
 
-// compressed moves a member whose file was removed to an archive with the same content, so that the
-// archive is not read as new.
+// compressed moves a member whose file was removed to its compressed or decompressed copy, so that
+// the copy is not read as new.
 func (s *scan) compressed(m *member, rotations []beside) bool {
 	if m.file != nil && !m.id.telling(m.last) { // it was empty when it had a name
 		if id, err := identityOf(m.file, min(m.seen.size, hashedBytes)); err == nil {
@@ -109,6 +116,11 @@ func (s *scan) compressed(m *member, rotations []beside) bool {
 	}
 	kin := func(one beside) bool { return packedName(one.name) && filepath.Dir(one.name) == filepath.Dir(m.home) }
 	claims := func(one beside) bool { return kin(one) && s.claimRotated(m, one, true) }
+	if plain, packed := unpack.PlainName(m.name); packed {
+		if one, ok := s.matching.named(plain); ok && s.claimRotated(m, one, true) {
+			return true
+		}
+	}
 	return slices.ContainsFunc(rotations, claims) || slices.ContainsFunc(s.freePacked, claims)
 }
 
@@ -201,6 +213,9 @@ func (s *scan) retire() {
 		}
 		if m.overwritten() {
 			s.log.Warn("a file was truncated or overwritten and is read from its beginning", "path", m.path)
+		} else if !s.follow && m.due && m.found.name != "" {
+			s.unread[m.found.name] = fmt.Sprintf("%s was renamed to this name, which does not match and is not a rotation; "+
+				"what follows line %d is not read", m.name, m.last.line)
 		} else if s.follow && m.lost() && (m.due || !m.seen.valid) || !s.follow && m.seen.size > m.last.end {
 			s.log.Warn("a file disappeared and may have had unread records", "path", m.path, "line", m.last.line)
 		}
@@ -216,6 +231,8 @@ func (s *scan) retire() {
 func (s *scan) pending(m *member, older bool) bool {
 	d := m.departure
 	switch {
+	case s.follow && m.damage != nil && s.wasRotated(m):
+		return true // it stays listed until it is repaired or removed
 	case s.follow:
 		return older || !d.complete || !d.sure() || m.due && !m.lost() || m.queued || m.unsettled > 0
 	case slices.ContainsFunc(d.rotations, func(one beside) bool { return s.unread[one.name] != "" }):
@@ -224,11 +241,20 @@ func (s *scan) pending(m *member, older bool) bool {
 	return s.wasRotated(m) && (older || m.due || s.mayGrow(m))
 }
 
-// wasRotated reports whether a finite source must finish a departed member. A file that was moved
-// aside under any other name, such as "a.json.bad", is no longer input.
+// wasRotated reports whether a finite source must finish a departed member: it has a rotation name,
+// or a successor and a name with a date in any position. A file that was moved aside under any other
+// name, such as "a.json.bad", is no longer input.
 func (s *scan) wasRotated(m *member) bool {
-	return !s.whole && m.found.name != "" && folder{root: s.root, name: m.home}.rotated(m.found.name)
+	if s.whole || m.found.name == "" {
+		return false
+	}
+	_, succeeded := s.matching.named(m.name)
+	stem, _, _ := strings.Cut(filepath.Base(m.home), ".")
+	dated := year.MatchString(filepath.Base(m.found.name)) && !year.MatchString(filepath.Base(m.home))
+	return succeeded && dated && strings.Contains(filepath.Base(m.found.name), stem) || folder{root: s.root, name: m.home}.rotated(m.found.name)
 }
+
+var year = regexp.MustCompile(`20[0-9][0-9]`)
 
 // mayGrow reports whether a writer may still have the member's file open.
 func (s *scan) mayGrow(m *member) bool {

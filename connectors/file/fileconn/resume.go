@@ -5,7 +5,6 @@ package fileconn
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -124,7 +123,6 @@ func (s *search) among(all []beside) (beginning, error) {
 	if complete := f.packed() || s.endKnown && s.ended.size == size; !complete && !unwritten(f.raw) {
 		return s.goOn(f, size)
 	}
-	s.tellDamage(which.name, f)
 	b, err := s.after(all, s.id, "")
 	if errors.Is(err, fs.ErrNotExist) { // the path is missing: it is waited for at the end of this file
 		return s.goOn(f, size)
@@ -283,18 +281,14 @@ func (s *search) after(all []beside, id identity, why string) (beginning, error)
 			}
 			return s.start(one.f, why, true)
 		}
-		s.tellDamage(one.name, one.f)
 		_ = one.f.Close()
 	}
 	return s.current(why, true)
 }
 
-// tellDamage warns when a file is left that has ended early.
-func (s *search) tellDamage(name string, f *input) {
-	if err := f.damage(); err != nil {
-		s.request.Environment.Log.Warn("skipping the rest of a rotated file", "file", name, "error", err)
-	}
-}
+// errDamagedRotation reports that the next file to read is a damaged archive. Its position must
+// outlive the move to its successor, so the source continues as a pattern.
+var errDamagedRotation = errors.New("a rotated archive is damaged")
 
 // opened is an open file of a snapshot.
 type opened struct {
@@ -385,15 +379,19 @@ func (s *search) named(name string, err error) error {
 	return fmt.Errorf("%s, which it was renamed to: %w", name, err)
 }
 
-// anythingLeft says whether lines follow a position; a last one without its end counts.
-func anythingLeft(f io.ReaderAt, at position) (bool, error) {
+// anythingLeft reports whether lines follow a position, counting an unfinished last one. It returns
+// errDamagedRotation if it finds that f is damaged.
+func anythingLeft(f *input, at position) (bool, error) {
 	l := lines{split: framing.Splitter{Limit: chunk}}
 	err := l.seek(f, at)
 	for err == nil {
 		var one line
 		if one, err = l.next(); err == nil && !one.blank() {
-			return true, nil
+			break
 		}
 	}
-	return false, unlessShort(err)
+	if f.damage() != nil {
+		return false, errDamagedRotation
+	}
+	return err == nil, unlessShort(err)
 }

@@ -97,7 +97,9 @@ func (s *source) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	if !p.whole && !encoded && !switched && !p.outgrows(previous, f) {
 		one := &single{shared: s.shared, lines: p.lines, reader: reader{name: d.name, path: d.root.Path(d.name), finite: !p.follow}}
 		s.files = one
-		return one.open(d, r)
+		if opened, err := one.open(d, r); !errors.Is(err, errDamagedRotation) {
+			return opened, err
+		}
 	}
 	if err != nil && !(missing(err) && (p.follow || d.rotatedSince(0))) {
 		return none, err

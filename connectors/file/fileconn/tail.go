@@ -135,7 +135,8 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		if s.lines.reserve().used(s.file) && s.lines.seek(s.file, s.last) != nil {
 			return s.cut()
 		}
-		s.lines.tail = what != complete || s.replaced() // else what is left has no end and will get none
+		// Half a last line is delivered only if nothing can complete it.
+		s.lines.tail = what != complete || s.replaced() || s.file.damage() != nil
 		s.lines.again()
 		counted := s.counted
 		err = s.fill(&s.lines, b)

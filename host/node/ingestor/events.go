@@ -67,6 +67,9 @@ func (i *Ingestor) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 			i.config.Log.Error("the source was lost; reopening it", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", s.Detail)
 		}
 	case connector.Finished:
+		if len(i.commit.stored) == 0 && len(i.queue) == 0 && i.window.Volatile() == 0 {
+			i.mark(false) // a file that is empty in its first run must still be found after it is rotated
+		}
 		i.stats.finished(s.Skipped, !i.plan.Source.Endless)
 		i.schedule(l)
 		if i.plan.Source.Endless {
