@@ -115,6 +115,7 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 	// Errors of sources and sinks come after their step is committed. They do not stop the
 	// transaction, whose later steps may restart the domain, but COMMIT reports them as its failure.
 	var late fault.Diagnostics
+	var warnings string
 	for _, s := range steps {
 		if s.Last() <= int(t.Progress) {
 			if _, start := s.Statements[0].(*ast.Start); start && s.Last() == int(t.Progress) && !ld.started(t, ref, s) {
@@ -126,13 +127,16 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 			return
 		}
 		if _, stop := s.Statements[0].(*ast.Stop); stop {
-			late = append(late, ld.drainErrors(t.Domain)...)
+			warning, bad := ld.drainErrors(t.Domain)
+			warnings, late = warnings+warning, append(late, bad...)
 		}
 		late = append(late, ld.activationErrors(s)...)
 	}
 	end := ld.asAdmitted(ref)
 	if end != nil && len(late) > 0 {
 		end.Outcome = registry.Outcome{Code: fault.NodeFailed, Text: late[0].Message, Transaction: id, Diagnostics: late}
+	} else if end != nil {
+		end.Outcome.Text += warnings
 	}
 	ld.proposeWithRetry(&registry.Command{
 		User: t.Owner, Domain: t.Domain, Body: &registry.SetTransactionState{Transaction: id,

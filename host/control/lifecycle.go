@@ -4,6 +4,7 @@ package control
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/nervix-go/nervix/host/clock"
@@ -185,23 +186,35 @@ func (ld *Leader) withDrainError(h call, a response) response {
 	if a.disposition() != Completed {
 		return a
 	}
-	if bad := ld.drainErrors(h.domain); len(bad) > 0 {
+	warning, bad := ld.drainErrors(h.domain)
+	if a.text += warning; len(bad) > 0 {
 		a.text, a.diagnostics = "", h.locate(bad)
 	}
 	return a
 }
 
-// drainErrors returns why the drain of a stopped domain was incomplete, if it was.
-func (ld *Leader) drainErrors(name ident.Domain) fault.Diagnostics {
+// StopWarning is a result of Config.StopError that STOP reports without failing. Stopping a domain
+// is how a broken sink gets repaired, and the rows that it refused are still unacknowledged.
+type StopWarning string
+
+// Error implements error.
+func (w StopWarning) Error() string { return string(w) }
+
+// drainErrors returns why the drain of a stopped domain was incomplete, if it was: either a line to
+// append to the response, or a failure.
+func (ld *Leader) drainErrors(name ident.Domain) (warning string, _ fault.Diagnostics) {
 	d := ld.State().Domains[name]
 	if d == nil || d.Status != registry.Stopped {
-		return nil
+		return "", nil
 	}
 	err := ld.members.StopError(name, d.Generation)
 	if err == nil {
-		return nil
+		return "", nil
 	}
-	return fault.Diagnostics{{
+	if w, ok := errors.AsType[StopWarning](err); ok {
+		return "\nwarning: " + string(w) + "; unacknowledged rows are redelivered after START", nil
+	}
+	return "", fault.Diagnostics{{
 		Stage: fault.StageActivate, Code: fault.NodeFailed,
 		Message: "domain " + string(name) + " stopped, but its drain is incomplete: " + err.Error(),
 		Hint:    "unacknowledged rows are redelivered after START; raise --drain-timeout to give sinks more time",

@@ -59,6 +59,20 @@ func (t *topology) delivering() bool {
 	return false
 }
 
+// unwritten describes the emitters that hold rows because their sink fails, or returns "".
+func (x *execution) unwritten() string {
+	if x.ended() {
+		return ""
+	}
+	var all []string
+	for c, e := range x.current().emitters {
+		if o := e.Observe(); o.Failing() && e.Busy() {
+			all = append(all, fmt.Sprintf("emitter %s could not write its remaining rows (%s)", c.ref.Name, o.Detail))
+		}
+	}
+	return strings.Join(all, "; ")
+}
+
 // settle flushes the whole graph until no row is in flight, and reports whether it got there. It
 // gives up when ctx or the execution ends, or when stateful operators retain rows although they were
 // drained. Unlike a pause it does not stop at a stalled operator, so that it delivers all it can.

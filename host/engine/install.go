@@ -202,6 +202,17 @@ func (e *Engine) StopError(domain ident.Domain, generation ident.Generation) err
 	return nil
 }
 
+// Unwritten describes the rows that failing sinks had not accepted when a generation was last stopped
+// on this node, or returns "".
+func (e *Engine) Unwritten(domain ident.Domain, generation ident.Generation) string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if r := e.reconcilerLocked(domain); r != nil && r.stopped == generation {
+		return r.unwritten
+	}
+	return ""
+}
+
 // Clocks returns the clock of every domain in s, ordered by name.
 func Clocks(s *registry.State) []clock.Lifecycle {
 	all := make([]clock.Lifecycle, 0, len(s.Domains))

@@ -34,9 +34,10 @@ type reconciler struct {
 	preparing     lifecycle.Epoch
 	cancelPrepare context.CancelFunc
 
-	buildErr error            // of the last build
-	stopErr  error            // of the last stop
-	stopped  ident.Generation // that stopErr belongs to
+	buildErr  error            // of the last build
+	stopErr   error            // of the last stop
+	unwritten string           // describes the rows that emitters held at the last stop
+	stopped   ident.Generation // that stopErr and unwritten belong to
 }
 
 func (e *Engine) startReconcilerLocked(shard ident.ShardID) {
@@ -251,11 +252,12 @@ func (r *reconciler) stop() {
 
 func (r *reconciler) close(timeout time.Duration) {
 	x := r.execution
+	unwritten := x.unwritten()
 	err := x.close(timeout)
 	r.event(func(m *lifecycle.Machine) {
 		result, _ := x.startResult()
 		m.Stopped(lifecycle.Outcome{Started: result.opened, SinksClosed: err == nil && !x.sinkUnclosed.Load()}, osclock.Boot())
-		r.execution, r.stopErr, r.stopped = nil, err, x.built.Generation
+		r.execution, r.stopErr, r.unwritten, r.stopped = nil, err, unwritten, x.built.Generation
 	})
 	close(x.removed)
 }

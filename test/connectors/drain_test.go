@@ -4,6 +4,7 @@ package connectors
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -45,5 +46,21 @@ func TestSlowCommandsGetTheDrainTimeout(t *testing.T) {
 				t.Error("rows are missing after STOP")
 			}
 		})
+	}
+}
+
+func TestStopWarnsOfRowsThatABrokenSinkRefused(t *testing.T) {
+	t.Parallel()
+	o := nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir(), Flags: []string{"--allow-exec", "--drain-timeout", "1s"}}
+	nodes.WriteFile(t, o.Root+"/in", []byte(rows(5)))
+	s := nodes.Start(t, o).Dial()
+	do(s, head, command("p", "test -e repaired && cat >out")+fromFile+emitter("PLUGIN p OPTIONS {}"), "START")
+	nodes.Eventually(t, "the sink fails", func() bool { return strings.Contains(s.Do("DESCRIBE EMITTER e").Text, "exit status 1") })
+	says(t, s.Do("STOP").Text, "could not write its remaining rows")
+	nodes.WriteFile(t, o.Root+"/repaired", nil)
+	s.Do("START")
+	await(t, o.Root+"/out", rows(5))
+	if text := s.Do("STOP").Text; strings.Contains(text, "warning") {
+		t.Error(text)
 	}
 }

@@ -207,7 +207,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	machine := installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}
 	err = n.openControl(ctx, control.Config{
 		Log: n.raft, Checker: machine, Connectors: machine.Connectors, Installer: n.engine, Halts: n.engine.Halts(),
-		StopError: n.engine.StopError, Activated: n.engine.Activated,
+		StopError: stopError(n.engine), Activated: n.engine.Activated,
 		Inspector: n.newInspector(), Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
 		Modules: moduleJudge{n.modules}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: inspect.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,

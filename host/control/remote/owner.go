@@ -54,7 +54,7 @@ var (
 	installedRPC = rpc[domainAt, nothing]{"installed", (*Node).installed}
 	readyRPC     = rpc[generationAt, nothing]{"ready", (*Node).ready}
 	activatedRPC = rpc[objectsAt, nothing]{"activated", (*Node).activated}
-	stopErrorRPC = rpc[generationAt, string]{"stop-error", (*Node).stopError}
+	stopErrorRPC = rpc[generationAt, stopResult]{"stop-error", (*Node).stopError}
 	inspectRPC   = rpc[inspectRequest, control.Inspection]{"inspect", (*Node).inspect}
 )
 
@@ -196,19 +196,29 @@ func (n *Node) activated(ctx context.Context, at objectsAt) (nothing, error) {
 func (t *term) StopError(domain ident.Domain, g ident.Generation) error {
 	owner, _ := t.n.owner(t.State(), domain)
 	up := func() bool { return owner == t.n.self || t.n.cfg.Liveness.Health(owner).Up }
-	if why, _ := stopErrorRPC.call(t.ctx, t.n, owner, generationAt{domainAt{Domain: domain}, g}, up); why != "" {
-		return errors.New(why)
+	switch result, _ := stopErrorRPC.call(t.ctx, t.n, owner, generationAt{domainAt{Domain: domain}, g}, up); {
+	case result.Warning:
+		return control.StopWarning(result.Text)
+	case result.Text != "":
+		return errors.New(result.Text)
 	}
 	return nil
 }
 
-func (n *Node) stopError(_ context.Context, at generationAt) (string, error) {
+// stopResult is the error of Config.StopError; the zero value stands for nil.
+type stopResult struct {
+	Text    string
+	Warning bool
+}
+
+func (n *Node) stopError(_ context.Context, at generationAt) (stopResult, error) {
 	if f := n.cfg.Control.StopError; f != nil {
 		if err := f(at.Domain, at.Generation); err != nil {
-			return err.Error(), nil
+			_, warning := errors.AsType[control.StopWarning](err)
+			return stopResult{err.Error(), warning}, nil
 		}
 	}
-	return "", nil
+	return stopResult{}, nil
 }
 
 // Inspect implements control.Cluster.

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package daemon
+
+import (
+	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// stopError adapts an engine to control.Config.StopError.
+func stopError(e *engine.Engine) func(ident.Domain, ident.Generation) error {
+	return func(domain ident.Domain, g ident.Generation) error {
+		err := e.StopError(domain, g)
+		if text := e.Unwritten(domain, g); err == nil && text != "" {
+			return control.StopWarning(text)
+		}
+		return err
+	}
+}
