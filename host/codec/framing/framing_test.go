@@ -165,3 +165,11 @@ func TestValuesOfArrays(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowedArrayNeedsNoNewline(t *testing.T) {
+	for text, want := range map[string]string{`[{}]`: `1:[{}]`, `[12:00]`: ``, `{}`: ``} {
+		if got := render(split(t, Splitter{Kind: JSONObjects, Limit: 40}, text, 1, Paused)); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}

@@ -49,7 +49,7 @@ type jsonSearch struct {
 	inString, escaped, multiline bool
 	// located reports that the array to divide has been searched for.
 	located bool
-	// ofObjects reports that the complete value, if an array, is empty or ends with an object.
+	// ofObjects reports that the complete value, if an array, is empty or contains an object.
 	ofObjects bool
 }
 
@@ -120,13 +120,14 @@ func (j *jsonSearch) token(c byte) {
 		bit := uint64(1) << (j.depth % 64)
 		if j.objects[j.depth/64] &^= bit; c == '{' {
 			j.objects[j.depth/64] |= bit
+			j.ofObjects = true
 		}
 		j.depth++
 	case '}', ']':
 		if j.depth--; j.isObject(j.depth) != (c == '}') {
 			j.phase = malformed
 		} else if j.depth == 0 {
-			j.phase, j.ofObjects = afterValue, j.last == '}' || j.last == '['
+			j.phase, j.ofObjects = afterValue, j.ofObjects || j.last == '['
 		}
 		if j.depth < j.array {
 			j.array = 0
@@ -226,7 +227,8 @@ func (s *Splitter) endValue(data []byte, input Input) cut {
 	switch {
 	case j.at == len(data):
 		// NDJSON waits for its newline. In the other layouts, none may ever come.
-		return cut{size: j.at, found: input == Ended || s.midLine() && !s.Skipping() || input == Paused && j.multiline}
+		document := j.multiline || j.ofObjects && j.adjoins('[', s.Kind)
+		return cut{size: j.at, found: input == Ended || s.midLine() && !s.Skipping() || input == Paused && document}
 	case data[j.at] == '\n':
 		s.regular = !j.multiline && !s.midLine()
 		return cut{size: j.at + 1, found: true}

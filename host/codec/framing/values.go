@@ -24,7 +24,7 @@ func Values(payload []byte, kind Kind) iter.Seq2[int, []byte] {
 			if more = complete && len(after) > 0; more {
 				value = value[:len(value)-len(after)]
 			}
-			if kind == JSONObjects && complete && !j.isObject(0) && (j.ofObjects || bytes.ContainsRune(value, '{')) {
+			if kind == JSONObjects && complete && !j.isObject(0) && j.ofObjects {
 				more = elements(payload[:start+j.at], start+bytes.IndexByte(value, '[')+1, yield) && more
 			} else if !yield(start, value) {
 				return

@@ -175,8 +175,8 @@ func (d *decoder) payload(i int) bool {
 		return d.nested(i)
 	}
 	if buf[i] != '{' {
-		if d.plan.arrays && buf[i] == '[' && d.skipValue(i, 0) < 0 {
-			return false // the syntax error explains why the array was not split
+		if d.plan.arrays && buf[i] == '[' {
+			return d.failArray(i)
 		}
 		return d.failFound(codec.Syntax, i, noField, "expected a JSON object")
 	}

@@ -2,7 +2,10 @@
 
 package jsoncodec
 
-import "github.com/nervix-go/nervix/host/kernel/types"
+import (
+	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
 
 // BindSchema returns the plan for a schema that has no wire schema, as in DECODE JSON. Each field
 // is a top-level key, matched ignoring ASCII case and written in lower case. Unknown keys are
@@ -50,4 +53,16 @@ func (d *decoder) fieldIgnoringCase(key []byte) int {
 		return noField
 	}
 	return f
+}
+
+// failArray rejects the top-level array at i with the reason why framing would not split it.
+func (d *decoder) failArray(i int) bool {
+	end := d.skipValue(i, 0)
+	if end < 0 {
+		return false
+	}
+	if end = d.skipSpace(end); end < d.end {
+		return d.fail(codec.Syntax, end, "unexpected data after the array")
+	}
+	return d.failFound(codec.Syntax, i, noField, "expected a JSON object")
 }
