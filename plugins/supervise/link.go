@@ -128,15 +128,18 @@ func whyNot(err error) string {
 func (l *link) closeChannel(ctx context.Context, channel uint32) error {
 	ctx, cancel := osclock.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return l.awaitClose(ctx, channel)
+	return l.awaitClose(ctx, channel, nil)
 }
 
-// awaitClose is closeChannel without a timeout of its own.
-func (l *link) awaitClose(ctx context.Context, channel uint32) error {
+// awaitClose is closeChannel without a timeout of its own. It returns ifGone if the process ends first.
+func (l *link) awaitClose(ctx context.Context, channel uint32, ifGone error) error {
 	reply, err := l.control.Close(ctx, &pluginv1.CloseRequest{Channel: channel})
 	l.forget(channel)
-	if gone := ctx.Err() == nil && broken(err); gone || status.Code(err) == codes.NotFound {
-		return nil // it was never opened, or its process is gone
+	if ctx.Err() == nil && broken(err) {
+		return ifGone
+	}
+	if status.Code(err) == codes.NotFound {
+		return nil // it was never opened
 	}
 	if err == nil && reply.GetFailure() != "" {
 		err = errors.New(reply.GetFailure())

@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -116,7 +117,11 @@ func (s *sinkSession) closeSink() (ended bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer osclock.AfterFunc(callTimeout, func() { context.AfterFunc(s.draining, cancel) }).Stop()
-	s.closeErr = s.link.awaitClose(ctx, s.channel)
+	var ifGone error
+	if s.plan.Client["command"] != "" { // a command dies with its connector; other sinks have nothing left to lose
+		ifGone = errors.New("the connector ended before its command; rows that the command had read may be lost")
+	}
+	s.closeErr = s.link.awaitClose(ctx, s.channel, ifGone)
 	s.channel = 0
 	return true
 }

@@ -64,3 +64,15 @@ func TestStopWarnsOfRowsThatABrokenSinkRefused(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestRunFailsIfACommandMayHaveLostRows(t *testing.T) {
+	for name, sink := range map[string]string{
+		"exits after reading ahead": "if mkdir once; then dd bs=1 count=11 status=none; else cat; fi >/dev/null",
+		"its connector dies":        "cat >/dev/null; kill -9 $PPID; sleep 60",
+	} {
+		done := runShell(t, command("p", sink)+fromFile+emitter("PLUGIN p OPTIONS {}"), rows(5), "run")
+		if done.Code != 1 || !strings.Contains(done.Stderr, "may be lost") {
+			t.Errorf("%s: exit %d\n%s", name, done.Code, done.Stderr)
+		}
+	}
+}

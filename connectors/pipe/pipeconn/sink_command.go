@@ -28,7 +28,7 @@ type commandWriter struct {
 	sent    int      // bytes written and not acknowledged
 	pending []byte   // those bytes, and the rest of their last line
 	acked   bool     // this program has read rows that are acknowledged
-	crash   error    // a program failed after that
+	crash   error    // a program ended in a way that may have lost such rows
 }
 
 func (w *commandWriter) start() (err error) {
@@ -53,6 +53,9 @@ func (w *commandWriter) write(ctx context.Context, text []byte) (int, error) {
 	failure := w.program.failure
 	w.kill()
 	if failure == nil {
+		if read != endOfLine(text, read) { // it reads ahead, as head does
+			w.crash = errors.New("the command exited in the middle of a line; rows that it had read may be lost")
+		}
 		return read, errors.New("the command exited before the end of its input")
 	}
 	if w.acked {
