@@ -53,7 +53,7 @@ func TestHostFencesAConnectorWithoutLeases(t *testing.T) {
 	lease.Revoke()
 	sink.Offer("after")
 	sink.State(connector.Lost)
-	if got := s.read(t, "out"); got != "before\n" || s.locked(t, "out") || strings.Count(logs.String(), "knows no leases") != 1 {
+	if got := s.read(t, "out"); got != "before\n" || s.locked(t, "out") || strings.Count(logs.String(), "does not support leases") != 1 {
 		t.Fatalf("%q\n%s", got, logs)
 	}
 }
