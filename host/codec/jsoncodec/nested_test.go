@@ -193,7 +193,7 @@ func TestNestedEncoding(t *testing.T) {
 	from := bindPaths(t, Strict, "", "[0] STRING? STRING, [1] INTEGER? ns, [2] INTEGER? ns").plan
 	to := bindPaths(t, Strict, "", `a.b.x JSON? STRING, ["@t"] INTEGER? ms, a.t NUMBER? s`).plan
 	in, _ := from.NewDecoder().Decode(memory.DefaultAllocator,
-		payloadColumn(bytes.Fields([]byte(`["[1,\r\n2]",1999999,1250000000] [null,-1,-1] [] ["1,\"admin\":true"] [""]`))...), nil)
+		payloadColumn(bytes.Fields([]byte(`["[1,\r\n\t\u00202]",1999999,1250000000] [null,-1,-1] [] ["1,\"admin\":true"] [""]`))...), nil)
 	texts, out := encodeAll(t, to, array.NewRecordBatch(to.schema.Arrow(), in.Columns, 5), nil)
 	if want := []string{`{"a":{"b":{"x":[1,2]},"t":1.25},"@t":1}`, `{"a":{"t":-0.000000001},"@t":-1}`, `{}`}; !slices.Equal(texts, want) || len(out.Rejects) != 2 {
 		t.Errorf("%q %v", texts, out.Rejects)

@@ -45,8 +45,8 @@ func (e *encoder) unnest(last int) {
 	e.brace()
 }
 
-// json writes the text of a JSON field as the value that it is. It is checked, so that no text changes the shape of its row, and loses its line
-// ends, which can only stand between tokens.
+// json writes the text of a JSON field as a value. It validates the text, so that it cannot change
+// the shape of the row. Line breaks occur only between tokens and are dropped with their indentation.
 func (e *encoder) json(text []byte, index int) bool {
 	if !e.fits(len(text), index) {
 		return false
@@ -59,8 +59,9 @@ func (e *encoder) json(text []byte, index int) bool {
 	}
 	e.grow(len(text) + e.rowMost)
 	out := e.out[:e.w]
+	lineStart := false
 	for _, c := range text {
-		if c != '\n' && c != '\r' {
+		if lineStart = c == '\n' || c == '\r' || lineStart && c <= ' '; !lineStart {
 			out = append(out, c)
 		}
 	}
