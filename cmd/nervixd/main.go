@@ -87,6 +87,12 @@ func noCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return usage("specify a command for " + c.Name() + ": " + strings.Join(names, ", "))
 	}
+	switch args[0] {
+	case "apply", "check", "export", "functions", "graph", "init", "status":
+		if !c.HasParent() {
+			return usage(fmt.Sprintf("%s is a command of nervix: use `nervix %[1]s`", args[0]))
+		}
+	}
 	c.SuggestionsMinimumDistance = 2
 	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
 		return usage(fmt.Sprintf("unknown command %q: did you mean %s?", args[0], strings.Join(near, " or ")))

@@ -157,7 +157,9 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 		err = r.checkRunning(path)
 	}
 	if err != nil {
-		n.Drain(o.drain) // what had started before the refused statement
+		if r.anyRunning() { // started before the rejected statement
+			n.Drain(o.drain)
+		}
 		return errors.Join(err, n.Close())
 	}
 	outcome := r.watch(ctx, o)
@@ -275,6 +277,15 @@ func (r *fileRun) execute(ctx context.Context, text string) fault.Diagnostics {
 		return fault.Diagnostics{{Code: fault.ControlUncertain, Message: "it is not known whether the statement took effect"}}
 	}
 	return out.Diagnostics
+}
+
+// anyRunning reports whether a domain is started.
+func (r *fileRun) anyRunning() bool {
+	state := r.node.Control().State()
+	return slices.ContainsFunc(state.DomainNames(), func(name ident.Domain) bool {
+		d, _ := planner.Read(state.Domains[name], planner.Domain{})
+		return d.Running
+	})
 }
 
 // errIdle ends a run that would wait for nothing.

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/planner"
 )
 
 // Action is what happens to an object.
@@ -107,8 +108,30 @@ func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 		return Plan{}, p.blameKept(defects)
 	}
 	p.transaction(candidate)
-	p.Warnings = candidate.Warnings
+	p.Warnings = slices.Concat(candidate.Warnings, p.stalls(candidate))
 	return p.Plan, nil
+}
+
+// stalls returns warnings about a change after which rows will not move: a new pipeline without
+// START, or a running one with a relay that has no reader.
+func (p *planning) stalls(c *model.Candidate) fault.Diagnostics {
+	if len(p.Transaction) == 0 || len(slices.Collect(c.Catalog.OfKind(ident.KindIngestor))) == 0 {
+		return nil
+	}
+	switch {
+	case p.willRun():
+		return planner.Domain{Catalog: c.Catalog}.Unread()
+	case p.want.lifecycle == nil && !p.have.Started:
+		return fault.Diagnostics{fault.At(fault.StagePlan, fault.DomainStopped, p.want.named,
+			"domain "+string(p.want.Name)+" stays stopped", "end the file with START; to run it")}
+	}
+	return nil
+}
+
+// willRun reports whether the domain runs once the plan is applied.
+func (p *planning) willRun() bool {
+	_, starts := p.want.lifecycle.(*ast.Start)
+	return starts || p.want.lifecycle == nil && p.have.Running
 }
 
 func byKey(definitions []ast.Definition) map[key]ast.Definition {
@@ -234,7 +257,7 @@ func (p *planning) blameKept(defects fault.Diagnostics) fault.Diagnostics {
 // file asks for that or the domain cannot be changed live.
 func (p *planning) transaction(c *model.Candidate) {
 	start, starts := p.want.lifecycle.(*ast.Start)
-	runs := starts || p.want.lifecycle == nil && p.have.Running
+	runs := p.willRun()
 	restarts := p.have.Restart && len(c.Puts)+len(c.Drops) > 0 || p.have.NoLiveChanges && !c.Legacy
 	stops := p.have.Running && (p.have.Halted || !runs || restarts)
 	if stops {
