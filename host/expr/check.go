@@ -19,8 +19,8 @@ type Options struct {
 	Place string
 	// KeepConstants leaves constant subexpressions to the run time. Results are the same; tests prove it.
 	KeepConstants bool
-	// Want is the type of the field that receives the value, if any. An integer literal converts to
-	// it if it is a float type. The caller still compares the types.
+	// Want is the type of the field that receives the value, if any. A literal converts to
+	// it if it fits. The caller still compares the types.
 	Want types.Type
 	// Warn, if not nil, receives findings that do not make the expression invalid.
 	Warn func(fault.Diagnostic)
@@ -47,9 +47,9 @@ type Checked struct {
 func (c *Checked) Reads() []Ref { return c.reads }
 
 // Check types an expression against a scope. It reports every defect it finds, each with its exact span; the *Checked is nil if there is
-// one. The only implicit conversion is that of an integer literal to a float.
+// one. Only literals convert implicitly.
 func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) {
-	c := &checker{scope: scope, opts: opts}
+	c := &checker{scope: scope, opts: opts, root: e}
 	v := c.expr(e)
 	c.promote(&v, opts.Want)
 	if v.null {
@@ -96,8 +96,9 @@ type operand struct {
 	sensitive bool
 	// constant says that the value depends on nothing.
 	constant bool
-	// integerLiteral is set for an integer literal, and for what -, + and * make of such literals.
-	integerLiteral bool
+	// literal is set for a literal and for arithmetic on literals; see promote. An integer quotient
+	// such as 9 / 5 does not count, because it has already lost its fraction.
+	literal bool
 	// null is the literal NULL, which has no type. bad was reported already and silences what depends on it.
 	null, bad bool
 	span      fault.Span
@@ -106,6 +107,7 @@ type operand struct {
 type checker struct {
 	scope    Scope
 	opts     Options
+	root     ast.Expr // the expression that opts.Want applies to
 	faults   fault.Diagnostics
 	reads    []Ref
 	volatile bool
@@ -138,6 +140,10 @@ func (c *checker) usesNewFeature(name string) {
 func (c *checker) expr(e ast.Expr) operand {
 	siblings := c.growth.Result
 	c.growth.Result = 0
+	var want types.Type
+	if e == c.root {
+		want = c.opts.Want
+	}
 	var v operand
 	switch e := e.(type) {
 	case *ast.Literal:
@@ -155,9 +161,9 @@ func (c *checker) expr(e ast.Expr) operand {
 	case *ast.TryCast:
 		v = c.cast(e.X, e.To, e.ToSpan, true)
 	case *ast.If:
-		v = c.choice(nil, []ast.When{{Match: e.Cond, Then: e.Then}}, e.Else, "IF")
+		v = c.choice(nil, []ast.When{{Match: e.Cond, Then: e.Then}}, e.Else, "IF", want)
 	case *ast.Case:
-		v = c.choice(e.Operand, e.Whens, e.Else, "CASE")
+		v = c.choice(e.Operand, e.Whens, e.Else, "CASE", want)
 	case *ast.In:
 		v = c.in(e)
 	case *ast.Between:
@@ -170,13 +176,14 @@ func (c *checker) expr(e ast.Expr) operand {
 		v = c.report(e.Where(), fault.ExprPlace, "this expression is not available yet", "")
 	}
 	v.span = e.Where()
+	c.warnOfQuotedField(e, v)
 	v = c.fold(v)
 	c.growth.Result = siblings + c.weigh(v)
 	return v
 }
 
 func (c *checker) literal(e *ast.Literal) operand {
-	v := operand{constant: true}
+	v := operand{constant: true, literal: true}
 	switch e.Kind {
 	case ast.LiteralNull:
 		return operand{null: true}
@@ -188,7 +195,6 @@ func (c *checker) literal(e *ast.Literal) operand {
 				"write it as text with a conversion: '...' AS U64")
 		}
 		v.typ, v.node = types.Of(types.I64), &constant{fixedConstant(types.I64, int64(e.Int))}
-		v.integerLiteral = true
 	case ast.LiteralFloat:
 		if math.IsInf(e.Float, 0) {
 			return c.report(e.Where(), fault.ExprConstant, "the number is beyond the range of F64", "")
@@ -257,20 +263,7 @@ func (c *checker) same(what string, span fault.Span, a, b operand) bool {
 	if a.typ.Equal(b.typ) {
 		return true
 	}
-	hint := "types are not converted implicitly: write `x AS " + a.typ.String() + "`"
-	if !a.typ.IsScalar() || !b.typ.IsScalar() {
-		hint = ""
-	} else if a.constant && !b.constant {
-		hint = "types are not converted implicitly: write `x AS " + b.typ.String() + "`"
-	}
-	if a.typ.Scalar.Numeric() && b.typ.Scalar.Numeric() && a.typ.Scalar.Float() != b.typ.Scalar.Float() {
-		float := a.typ
-		if b.typ.Scalar.Float() {
-			float = b.typ
-		}
-		hint = "convert the integer with `x AS " + float.String() + "`; only an integer literal that " +
-			float.String() + " holds exactly converts implicitly"
-	}
+	hint := mismatchHint(a, b)
 	c.report(span, fault.ExprType, what+" needs the same type on both sides, not "+a.typ.String()+" and "+b.typ.String(), hint)
 	return false
 }

@@ -64,7 +64,7 @@ func (c *checker) call(e *ast.Call) operand {
 		return c.report(e.Where(), fault.ExprPlace, f.Name+" cannot be called in "+c.place(), "only constants are allowed here")
 	}
 	if len(args) > 1 && f.At(1).LikeFirst {
-		c.unifyAll(args)
+		c.unifyAll(args, types.Type{})
 	}
 	if !c.all(args...) || !c.arguments(f, args) {
 		return bad(e.Where())

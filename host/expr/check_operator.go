@@ -25,7 +25,7 @@ func (c *checker) unary(e *ast.Unary) operand {
 		return c.report(x.span, fault.ExprType, "unary `-` needs a signed number, not "+x.typ.String(), "")
 	}
 	v := c.derived(x.typ, numbers[x.typ.Scalar].negate(x.typ.Scalar, x.node, false), x)
-	v.integerLiteral = x.integerLiteral
+	v.literal = x.literal
 	return v
 }
 
@@ -97,10 +97,10 @@ func (c *checker) arithmetic(e *ast.Binary, x, y operand) operand {
 		return bad(e.Where())
 	}
 	v := c.derived(x.typ, numbers[x.typ.Scalar].arith(arithOps[e.Op], x.typ.Scalar, x.node, y.node), x, y)
+	v.literal = x.literal && y.literal
 	if e.Op == ast.OpDiv || e.Op == ast.OpMod {
 		c.warnOfDivisor(y)
-	} else {
-		v.integerLiteral = x.integerLiteral && y.integerLiteral
+		v.literal = v.literal && v.typ.Scalar.Float()
 	}
 	return v
 }
@@ -213,7 +213,7 @@ func (c *checker) element(x operand, e ast.Expr, comparable bool) (column, bool)
 }
 
 // choice checks IF and CASE: all results that are not NULL have one exact scalar type (nspl 6.2, conditionals).
-func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr, what string) operand {
+func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr, what string, want types.Type) operand {
 	x := &choice{}
 	var parts []operand
 	var value operand
@@ -239,7 +239,7 @@ func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr,
 	if other != nil {
 		results = append(results, c.expr(other))
 	}
-	c.unifyAll(results)
+	c.unifyAll(results, want)
 	typ, agreed := c.results(results, what)
 	if !ok || !agreed {
 		return operand{bad: true}

@@ -59,6 +59,58 @@ func TestSQLSpellings(t *testing.T) {
 	}
 }
 
+func TestLiteralsAdapt(t *testing.T) {
+	w := newWorld(
+		col{name: "n", kind: types.I32, values: []any{int32(-5), int32(7)}},
+		col{name: "u", kind: types.U8, optional: true, values: []any{uint8(255), nil}},
+		col{name: "id", kind: types.U64, values: []any{uint64(1), uint64(1 << 63)}},
+		col{name: "f", kind: types.F32, values: []any{float32(0.1), float32(2)}},
+		col{name: "s", kind: types.String, values: []any{"2026-03-01T00:00:00Z", "2026-03-01T09:00:00Z"}},
+	)
+	for src, want := range map[string]string{
+		"n > 3":                               "[false true]",
+		"-5 = n":                              "[true false]",
+		"n % 2 + 2 * 3":                       "[5 7]",
+		"u IN (0, 255)":                       "[true <nil>]",
+		"coalesce(u, 0)":                      "[255 0]",
+		"bitwise_and(15, u)":                  "[15 <nil>]",
+		"id BETWEEN 0 AND 9":                  "[true false]",
+		"CASE n WHEN 7 THEN 0 ELSE n END":     "[-5 0]",
+		"f = 0.1":                             "[true false]",
+		"1 / 0.5 = f":                         "[false true]",
+		"greatest(1, 1.5, f)":                 "[1.5 2]",
+		"CAST(s AS TIMESTAMP) = '2026-03-01'": "[true false]",
+		"s AS DATETIME IN ('2026-03-01 09:00:00')":    "[false true]",
+		"'2026-03-01T10:00:00+01:00' = s AS DATETIME": "[false true]",
+	} {
+		if got := fmt.Sprint(w.run(t, src)); got != want {
+			t.Errorf("%s = %s, want %s", src, got, want)
+		}
+	}
+	for src, hint := range map[string]string{
+		"u < 256":              "outside the range of U8",
+		"-1 < id":              "outside the range of U64",
+		"n = u":                "not converted implicitly",
+		"n = '7'":              "not converted implicitly",
+		"now() > s":            "not converted implicitly",
+		"now() > '2026-02-30'": "write a time as",
+	} {
+		if _, faults := expr.Check(mustParse(t, src), w, expr.Options{}); len(faults) != 1 || !strings.Contains(faults[0].Hint, hint) {
+			t.Errorf("%s: %+v, want the hint %q", src, faults, hint)
+		}
+	}
+	for src, want := range map[string]types.Scalar{
+		"1": types.U8, "0.1": types.F32, "'2026-03-01'": types.Datetime,
+		"IF n IS NULL THEN 1 ELSE 0 END": types.I16, "CASE WHEN n IS NULL THEN 1 END": types.F64,
+	} {
+		isNew := false
+		checked, faults := expr.Check(mustParse(t, src), w, expr.Options{Want: types.Of(want), NewFeature: func(string) { isNew = true }})
+		if faults != nil || checked.Type.Scalar != want || !isNew {
+			t.Errorf("assigning %s to %s: %+v, %v, new feature: %t", src, want, checked, faults, isNew)
+		}
+	}
+}
+
 func TestWantAndNewFeature(t *testing.T) {
 	for src, want := range map[string]int{"-3": 1, "temp + 1": 1, "temp + 1.0": 0, "to_unix('day', now()) AS F64": 1} {
 		uses := 0
@@ -83,6 +135,12 @@ func TestWarnings(t *testing.T) {
 		`regexp_replace(s, '(a)', '\1')`:                       "write `${1}`",
 		`regexp_extract(s, 'id=\d+', 1)`:                       "no group 1",
 		`s LIKE repeat('a', 5000)`:                             "4,096 bytes",
+		`"S" = 'a'`:                                            "not the field `s`",
+		`"s" LIKE 'a%'`:                                        "not the field",
+		`"s" IS NOT NULL`:                                      "not the field",
+		`lower("s") IN ('a')`:                                  "not the field",
+		`'n' = s`:                                              "",
+		`'a' = 'b'`:                                            "",
 		`n / 0`:                                                "division by zero",
 		`n + (1 / 0 + 1)`:                                      "division by zero",
 		`now() > '2026-01-01' AS DATETIME`:                     "will fail",

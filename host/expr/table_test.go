@@ -120,7 +120,7 @@ func TestMessagesFromSignatures(t *testing.T) {
 		"power(2)":                "pow takes 2 arguments, not 1; it is pow(x NUMBER, y NUMBER) F64",
 		"log()":                   "log takes 1 to 2 arguments",
 		"concat_ws(s)":            "at least 2 arguments",
-		"bitwise_or(1, 1 AS U8)":  "the same type on both sides, not I64 and U8",
+		"bitwise_or(-1, 1 AS U8)": "the same type on both sides, not I64 and U8",
 		"is_nan(1)":               "needs F32 or F64, not I64",
 		"join(s, s)":              "needs an ARRAY or VEC of STRING",
 		"regex_like(s, s)":        "did you mean `regexp_like`?",

@@ -4,11 +4,14 @@ package expr
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 const failsEveryRow = "every row that evaluates this expression will fail"
@@ -29,6 +32,40 @@ func (c *checker) warnOfFailure(v operand, f Failure) {
 	makesText := textual(v.typ.Scalar) || c.growth.Work > 0
 	if !c.inList && (f.Kind != Overflow || !makesText) {
 		c.warn(v.span, f.Text, failsEveryRow)
+	}
+}
+
+// warnOfQuotedField reports a constant such as "level" = 'error' or lower("level"). SQL reads the
+// first string as a field, but here the filter would silently keep every row or none.
+func (c *checker) warnOfQuotedField(e ast.Expr, v operand) {
+	if !v.constant || c.opts.Constant || c.opts.Warn == nil {
+		return
+	}
+	var first ast.Expr
+	switch e := e.(type) {
+	case *ast.Binary:
+		first = e.X
+	case *ast.In:
+		first = e.X
+	case *ast.Between:
+		first = e.X
+	case *ast.Distinct:
+		first = e.X
+	case *ast.Call:
+		// Other functions may take an option first, as date_trunc('day', ..) does.
+		if len(e.Args) == 1 || len(e.Args) > 1 && v.typ.Scalar == types.Bool {
+			first = e.Args[0]
+		}
+	}
+	text, ok := first.(*ast.Literal)
+	if !ok || text.Kind != ast.LiteralString || len(text.Text) > ident.MaxNameBytes {
+		return
+	}
+	name := strings.ToLower(text.Text)
+	field := &ast.Path{Scope: ast.ScopeInput, Field: ast.Ident{Name: ident.Name(name)}}
+	if _, unknown := c.scope.Resolve(field); unknown == nil {
+		c.warn(text.Span, "this is a string, not the field `"+name+"`, so the result is the same for every row",
+			"write field names without quotes, or in backquotes")
 	}
 }
 

@@ -4,6 +4,7 @@ package parse
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -213,7 +214,7 @@ func (p *parser) casts(start int, x ast.Expr) ast.Expr {
 			return x
 		}
 		p.advance()
-		to, span := p.scalar()
+		to, span := p.castType()
 		x = &ast.Cast{Node: p.counted(start), X: x, To: to, ToSpan: span}
 	}
 }
@@ -222,6 +223,9 @@ func (p *parser) casts(start int, x ast.Expr) ast.Expr {
 func (p *parser) lastAs() bool {
 	word := lex.Next(p.src, p.tok.Span.End())
 	after := lex.Next(p.src, word.Span.End())
+	if after.Kind == lex.Word && strings.EqualFold(after.Text, "PRECISION") {
+		after = lex.Next(p.src, after.Span.End())
+	}
 	return word.Kind == lex.Word && after.Kind == lex.Sign && after.Text == ")"
 }
 

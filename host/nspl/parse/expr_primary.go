@@ -154,7 +154,7 @@ func (p *parser) castArguments(start int, operand func() ast.Expr) *ast.Cast {
 	p.expectSign("(")
 	p.nested(true, func() { x.X = operand() })
 	p.expect("AS")
-	x.To, x.ToSpan = p.scalar()
+	x.To, x.ToSpan = p.castType()
 	p.expectSign(")")
 	x.Node = p.counted(start)
 	return x
@@ -179,6 +179,9 @@ func (p *parser) pathOrCall(start int) ast.Expr {
 	}
 	if word.Kind == lex.Word && isScope(ast.Scope(name.Name)) {
 		p.expected.add(".", groupOperator)
+	}
+	if hint := typedLiteralHints[string(name.Name)]; hint != "" && (p.tok.Kind == lex.String || p.tok.Kind == lex.Int) {
+		p.refuse(fault.SyntaxUnexpected, word.Span, strings.ToUpper(word.Text)+" literals are not supported", hint)
 	}
 	return &ast.Path{Node: p.counted(start), Field: name}
 }
@@ -206,6 +209,9 @@ func (p *parser) call(start int, name ast.Ident) ast.Expr {
 			return
 		}
 		p.list(func() { c.Args = append(c.Args, p.expr()) })
+		if hint := sqlCallHints[string(name.Name)]; hint != "" && p.is("FROM") {
+			p.note("FROM", hint)
+		}
 		p.expectSign(")")
 	})
 	c.Node = p.counted(start)
@@ -228,7 +234,7 @@ func (p *parser) noScope(word lex.Token) {
 		lower = append(lower, string(s))
 		upper = append(upper, strings.ToUpper(string(s)))
 	}
-	hint := "scopes are " + strings.Join(lower, ", ") + "; a relay name cannot qualify a field"
+	hint := "scopes are " + strings.Join(lower, ", ") + "; a relay name cannot qualify a field; " + nestedKeyHint
 	if near := nearest(strings.ToUpper(word.Text), upper); near != "" {
 		hint = "did you mean `" + strings.ToLower(near) + "`?"
 	}

@@ -196,6 +196,9 @@ func (p *parser) swallowedName() bool {
 }
 
 func (p *parser) hintForSign() string {
+	if hint := p.hintAfterOperand(); hint != "" {
+		return hint
+	}
 	switch {
 	case p.tok.Kind == lex.String && p.expectsName():
 		return "write names without quotes, or in backquotes"
