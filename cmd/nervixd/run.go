@@ -283,8 +283,7 @@ func (r *fileRun) execute(ctx context.Context, text string) fault.Diagnostics {
 func (r *fileRun) anyRunning() bool {
 	state := r.node.Control().State()
 	return slices.ContainsFunc(state.DomainNames(), func(name ident.Domain) bool {
-		d, _ := planner.Read(state.Domains[name], planner.Domain{})
-		return d.Running
+		return state.Domains[name].Status == registry.Running
 	})
 }
 

@@ -241,7 +241,7 @@ func TestMembership(t *testing.T) {
 			t.Errorf("%s\n got %v\nwant %v", src, got, want)
 		}
 	}
-	for _, src := range []string{"i IN (1)", "s IN (NULL)", "i IN ('x' AS I32)", "i IN (TRY_CAST('x' AS I32))", "s IN ('a', 1)"} {
+	for _, src := range []string{"i IN (3000000000)", "s IN (NULL)", "i IN ('x' AS I32)", "i IN (TRY_CAST('x' AS I32))", "s IN ('a', 1)"} {
 		if faults := refused(t, w, src); len(faults) > 0 && faults[0].Span.Length == 0 {
 			t.Errorf("%s: no span", src)
 		}
