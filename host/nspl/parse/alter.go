@@ -52,7 +52,10 @@ func (p *parser) alter(kind ident.Kind, start int) ast.Statement {
 	case ident.KindWASM:
 		p.note("ON", "the policies are set without ON: SET REJECTED STATE .., SET GLOBAL ERROR ..")
 	case ident.KindEmitter:
-		p.noteAll(notes{"INHERIT MESSAGE": "ALTER EMITTER has no operation for this clause; " + replaceHint})
+		p.noteAll(notes{
+			"INHERIT MESSAGE": "ALTER EMITTER has no operation for this clause; " + replaceHint,
+			"WHERE FILTER":    "an emitter filters each input: ALTER EMITTER e ALTER FROM relay SET WHERE ..",
+		})
 	}
 	p.altering = true
 	table := verbTable(s.Kind)
