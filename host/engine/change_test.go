@@ -341,3 +341,62 @@ func TestNewTTLAppliesToLiveBranches(t *testing.T) {
 		n.show("DESCRIBE RELAY ins", "branches=0")
 	})
 }
+
+// A row must not be acknowledged by the remaining readers of a relay while one reader is missing.
+func TestFailedReplacementLosesNoRow(t *testing.T) {
+	for _, level := range []model.Level{model.LevelDynamic, model.LevelEntityPause} {
+		bubble(t, func(n *node) {
+			n.otherSinks()
+			src, builds := n.source("probes"), 0
+			emitters := emitterKind()
+			emitters.build = func(s site) (runner, error) {
+				if builds++; builds != 3 { // the third replaces "sink"
+					return buildEmitter(s)
+				}
+				src.Add(item("a", 1))
+				time.Sleep(time.Second) // the row reaches the paused route
+				return nil, errors.New("injected failure")
+			}
+			n.e.kinds[ident.KindEmitter] = emitters
+			text := short + tapOn("tap", "outs")
+			n.define(text)
+			n.must(n.startDomain(false))
+			n.must(n.change(level, replace(n.t, text, "'out.", "'new.")))
+			pass(time.Minute)
+			n.wantEmitted(item("a", 1))
+			expect(n.t, n.logs.String(), "the domain restarts")
+		})
+	}
+}
+
+func TestIndependentSinksDrainConcurrently(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.otherSinks().Shut = true
+		text := replace(n.t, short, toFile+"FLUSH IMMEDIATE", toFile+"FLUSH EACH 1h MAX BATCH SIZE 1MiB") +
+			tapOn("audit", "outs")
+		n.run(text, item("a", 1))
+		n.wantEmitted()
+		err := n.change(model.LevelDomainPause, replace(n.t, text, "TTL 1m", "TTL 2m"))
+		expect(n.t, fmt.Sprint(err), "audit")
+		n.wantEmitted(item("a", 1)) // flushed although "audit", which sorts first, never finished
+	})
+}
+
+func TestGraphIsBuiltBeforeThePause(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.run(short)
+		x := n.e.execution(nodetest.Domain)
+		for _, committed := range []string{"'other.", "'planned."} {
+			c, _ := n.plan(model.LevelEntityPause, replace(n.t, short, "'out.", "'planned."))
+			_, m := n.plan(model.LevelEntityPause, replace(n.t, short, "'out.", committed))
+			resume, err := n.e.Quiesce(context.Background(), c)
+			n.must(err)
+			planned := x.quiesced.Load().to
+			n.mutate(m)
+			resume()
+			if reused := x.current().graph == planned; reused != (committed == "'planned.") {
+				n.t.Errorf("committed %s: planned graph reused = %v", committed, reused)
+			}
+		}
+	})
+}

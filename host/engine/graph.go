@@ -19,7 +19,15 @@ import (
 type cachedGraph struct {
 	created, revision ident.Revision
 	graph             *model.Graph
+	// planned is the graph of plannedFrom, the definitions that the next revision is expected to have.
+	planned     *model.Graph
+	plannedFrom definitionTexts
 }
+
+// definitionTexts is everything that the graph of a domain is built from.
+type definitionTexts map[registry.Key]definitionText
+
+type definitionText struct{ text, descriptor string }
 
 // Graph returns the validated graph of a committed domain. The newest one of each domain is cached.
 func (e *Engine) Graph(d *registry.Domain) (*model.Graph, error) {
@@ -29,9 +37,12 @@ func (e *Engine) Graph(d *registry.Domain) (*model.Graph, error) {
 	if ok && cached.revision == d.Model && cached.created == d.Created {
 		return cached.graph, nil
 	}
-	graph, err := buildGraph(d, operator.Change{})
-	if err != nil {
-		return nil, err
+	graph, texts := cached.planned, textsAfter(d, operator.Change{})
+	if graph == nil || !maps.Equal(texts, cached.plannedFrom) {
+		var err error
+		if graph, err = buildGraph(d.Name, texts); err != nil {
+			return nil, err
+		}
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -41,11 +52,28 @@ func (e *Engine) Graph(d *registry.Domain) (*model.Graph, error) {
 	return graph, nil
 }
 
-// buildGraph returns the graph that d has after a change.
-func buildGraph(d *registry.Domain, c operator.Change) (*model.Graph, error) {
-	texts := make(map[registry.Key]registry.Put, d.Definitions.Len())
+// planGraph returns the graph that d has after a change. Graph reuses it once the change is committed,
+// so that operators do not stay paused while the whole domain is parsed and compiled.
+func (e *Engine) planGraph(d *registry.Domain, c operator.Change) (*model.Graph, error) {
+	texts := textsAfter(d, c)
+	graph, err := buildGraph(d.Name, texts)
+	if err != nil {
+		return nil, err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if cached, ok := e.mu.graphs[d.Name]; ok {
+		cached.planned, cached.plannedFrom = graph, texts
+		e.mu.graphs[d.Name] = cached
+	}
+	return graph, nil
+}
+
+// textsAfter returns the definitions that d has after a change.
+func textsAfter(d *registry.Domain, c operator.Change) definitionTexts {
+	texts := make(definitionTexts, d.Definitions.Len())
 	for key, def := range d.Definitions.All() {
-		texts[key] = registry.Put{Text: def.Text, Descriptor: def.Descriptor}
+		texts[key] = definitionText{def.Text, def.Descriptor}
 	}
 	if !modulesOnly(c) {
 		for _, key := range c.Objects {
@@ -53,19 +81,24 @@ func buildGraph(d *registry.Domain, c operator.Change) (*model.Graph, error) {
 		}
 	}
 	for _, put := range c.Puts {
-		texts[put.Key] = put
+		texts[put.Key] = definitionText{put.Text, put.Descriptor}
 	}
+	return texts
+}
+
+func buildGraph(domain ident.Domain, texts definitionTexts) (*model.Graph, error) {
 	definitions := make([]ast.Definition, 0, len(texts))
 	for _, key := range slices.SortedFunc(maps.Keys(texts), registry.CompareKeys) {
-		def, err := planner.Parse(texts[key].Text, texts[key].Descriptor)
+		def, err := planner.Parse(texts[key].text, texts[key].descriptor)
 		if err != nil {
-			return nil, fault.New(fault.DaemonDamaged, "engine.Graph", key.In(d.Name), "a stored definition cannot be read", err)
+			return nil, fault.New(fault.DaemonDamaged, "engine.Graph", key.In(domain), "a stored definition cannot be read", err)
 		}
 		definitions = append(definitions, def)
 	}
-	graph, diagnostics := model.Build(d.Name, definitions)
+	graph, diagnostics := model.Build(domain, definitions)
 	if len(diagnostics) > 0 {
-		return nil, fault.New(fault.DaemonDamaged, "engine.Graph", domainRef(d.Name), "the stored definitions are inconsistent", diagnostics)
+		return nil, fault.New(fault.DaemonDamaged, "engine.Graph", domainRef(domain),
+			"the stored definitions are inconsistent", diagnostics)
 	}
 	return graph, nil
 }

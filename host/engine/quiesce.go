@@ -29,7 +29,7 @@ func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(),
 		return nil, cmp.Or(x.failed(), errNotRunning(c.Domain))
 	}
 	d := x.current().domain
-	graph, err := buildGraph(d, c)
+	graph, err := e.planGraph(d, c)
 	if err != nil {
 		return nil, err
 	}
@@ -54,14 +54,14 @@ func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(),
 
 // pause drains the part of a graph that a change affects and keeps it empty until resume.
 //
-// It visits the operators in topological order. For each, it pauses every route into the operator's
-// input relays and waits until the operator has passed on all that those relays had admitted. Two
-// properties follow from that order:
+// It visits the stages of the topology in order. For each operator of a stage, it pauses every route
+// into the operator's input relays and waits until the operator has passed on all that those relays
+// had admitted. Two properties follow from that order:
 //
 //   - A visited operator stays empty, because nothing can reach it. No consistent snapshot of the
 //     graph is needed, and traffic from outside the scope cannot prolong the drain.
-//   - The drain cannot deadlock. The operator being drained waits only for operators downstream of
-//     it, and no route of theirs is paused yet.
+//   - The drain cannot deadlock. The operators being drained wait only for those of later
+//     stages, and no route of theirs is paused yet.
 //
 // Operators outside the scope keep running. One that writes to a paused route sees a full relay.
 type pause struct {
@@ -116,8 +116,8 @@ func (p *pause) drainAll(ctx context.Context) error {
 			p.undo = append(p.undo, c.hold(reason))
 		}
 	}
-	for _, c := range t.upstreamFirst {
-		if err := p.drain(ctx, c, scope[c]); err != nil {
+	for _, stage := range t.stages() {
+		if err := p.drain(ctx, stage, scope); err != nil {
 			return err
 		}
 	}
@@ -130,15 +130,33 @@ func (p *pause) drainAll(ctx context.Context) error {
 	return nil
 }
 
-// drain empties one operator. A stateful one is then paused if it is about to change or must emit
-// the rows that it retains.
-func (p *pause) drain(ctx context.Context, c *component, to depth) error {
-	if to != notDrained {
-		p.gateInputs(c)
-		if !poll(ctx, c.flushed) {
-			return p.timeout(c)
+// drain empties the operators of one stage that are in scope. They flush concurrently, so that the
+// fsyncs of several sinks overlap.
+func (p *pause) drain(ctx context.Context, stage []*component, scope map[*component]depth) error {
+	var busy []*component
+	for _, c := range stage {
+		if scope[c] != notDrained {
+			p.gateInputs(c)
+			busy = append(busy, c)
 		}
 	}
+	allFlushed := func() bool {
+		busy = slices.DeleteFunc(busy, (*component).flushed)
+		return len(busy) == 0
+	}
+	if !poll(ctx, allFlushed) {
+		return p.timeout(busy[0])
+	}
+	for _, c := range stage {
+		if err := p.pauseStateful(ctx, c, scope[c]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pauseStateful pauses a stateful operator that is about to change or must emit the rows it retains.
+func (p *pause) pauseStateful(ctx context.Context, c *component, to depth) error {
 	s, a := c.stateful(), p.diff.actions[c.ref]
 	if needed := a == reconfigurePaused || a.drains() || to == drainRetained; s == nil || !needed {
 		return nil
@@ -159,7 +177,13 @@ func (p *pause) gateInputs(c *component) {
 		for _, writer := range p.diff.from.writers[relay] {
 			route := writer.outputs[relay]
 			route.Pause()
-			p.undo = append(p.undo, route.Resume)
+			p.undo = append(p.undo, func() {
+				// An execution that ended during a change may lack one of the relay's readers, and the
+				// others alone would acknowledge the waiting rows. Closing the relay fails them instead.
+				if !p.x.ended() {
+					route.Resume()
+				}
+			})
 		}
 	}
 }

@@ -147,7 +147,7 @@ func (r *reconciler) install(a lifecycle.Action) bool {
 		if x.failed() != nil {
 			return false // repeated without the execution, which the control plane will stop
 		}
-		if !x.ended() {
+		if x.authority.Err() == nil {
 			r.engine.config.Log.Warn("the change cannot be applied in place, so the domain restarts",
 				"domain", r.shard.Domain, "reason", err)
 		}

@@ -42,6 +42,25 @@ func (t *topology) index() {
 	t.upstreamFirst = t.upstream(t.components)
 }
 
+// stages groups the components so that each is fed only by those of earlier groups.
+func (t *topology) stages() (stages [][]*component) {
+	firstReader := make(map[ident.Name]int) // by relay, the stage after its last writer
+	for _, c := range t.upstreamFirst {
+		n := 0
+		for _, relay := range inputsOf(c.plan) {
+			n = max(n, firstReader[relay])
+		}
+		for relay := range c.outputs {
+			firstReader[relay] = max(firstReader[relay], n+1)
+		}
+		if n == len(stages) {
+			stages = append(stages, nil)
+		}
+		stages[n] = append(stages[n], c)
+	}
+	return stages
+}
+
 // upstream returns the given components and all that feed them, in topological order.
 func (t *topology) upstream(from []*component) []*component {
 	return reachable(from, t.writers, func(c *component) []ident.Name { return inputsOf(c.plan) })

@@ -77,6 +77,7 @@ func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 		return nil
 	}
 	if err := x.wire(change, d); err != nil {
+		x.tasks.cancel() // the stopped operators have no replacements, so the graph must not drain
 		return err
 	}
 	for _, c := range x.current().added {
