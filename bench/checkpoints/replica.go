@@ -78,9 +78,9 @@ func (b *bench) replicate(t *traffic, stores ...replica.Store) {
 	p := newPair(stores...)
 	defer p.close()
 	_, d := p.commit(1, replicated)
-	tenure := must(p.copies[0].Own(context.Background(), d, 0))
+	primary := must(p.copies[0].Own(context.Background(), d, 0))
 	<-p.complete
-	t.measure(b, checkpointsOf(func(at operator.StateKey, c operator.Checkpoint, done func(error)) { tenure.Put(at, c, 1, done) }))
+	t.measure(b, checkpointsOf(func(at operator.StateKey, c operator.Checkpoint, done func(error)) { primary.Put(at, c, 1, done) }))
 }
 
 // checkpointsOf lets each branch wait for its own checkpoint.

@@ -112,14 +112,14 @@ func (c *counters) fill(p *pair, store *state.Store) (took float64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	_, d := p.commit(1, registry.Ownership{})
-	tenure := must(p.copies[0].Own(ctx, d, 0))
+	primary := must(p.copies[0].Own(ctx, d, 0))
 	at := operator.StateKey{Domain: d.Name, Processor: c.plan.Ref.Name, DomainCreated: 1, Created: 1, Epoch: 1, Schemas: c.plan.Schemas(), Generation: 1}
 	var work sync.WaitGroup
 	for part := range slices.Chunk(c.keys, 4096) {
 		work.Add(len(part))
 		for _, key := range part {
 			at.Branch = wasmproc.Fingerprint(key)
-			tenure.Put(at, c.saved[key], 0, func(err error) { check(err); work.Done() })
+			primary.Put(at, c.saved[key], 0, func(err error) { check(err); work.Done() })
 		}
 		work.Wait()
 	}
@@ -132,7 +132,7 @@ func (c *counters) fill(p *pair, store *state.Store) (took float64) {
 	for store.CheckpointBytes() == before {
 		pause(10 * time.Millisecond)
 	}
-	check(tenure.Flush(ctx))
+	check(primary.Flush(ctx))
 	cancel()
 	work.Wait()
 	return took

@@ -86,7 +86,8 @@ func TestAuthorityFollowsTheCandidates(t *testing.T) {
 	})
 }
 
-// TestCommittedDomainsAreReconciledWithoutANotice starts a domain under an authority that is no candidate by the time it is committed.
+// TestCommittedDomainsAreReconciledWithoutANotice starts a domain under an authority that is no
+// candidate by the time it is committed.
 func TestCommittedDomainsAreReconciledWithoutANotice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := paced(t, self(1, 1))

@@ -16,8 +16,9 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// TestEachReferenceTakesEffectOnce lets workers define while replies get lost, proposals are refused and the control plane restarts. A
-// worker repeats a command under its reference until the answer is final. A second effect would answer that the object exists.
+// TestEachReferenceTakesEffectOnce lets workers define while replies get lost, proposals are refused
+// and the control plane restarts. A worker repeats a command under its reference until the answer is
+// final. A second effect would answer that the object exists.
 func TestEachReferenceTakesEffectOnce(t *testing.T) {
 	// req: G-005
 	// req: G-002 half: in memory, so durability is dragon's test

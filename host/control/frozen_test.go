@@ -46,8 +46,8 @@ func (s *script) relays(t *testing.T) {
 	s.must(t, in("BEGIN; CREATE RESOURCE m; CREATE SCHEMA s (x I64); CREATE RELAY a SCHEMA s UNBRANCHED; CREATE RELAY b SCHEMA s UNBRANCHED; COMMIT"))
 }
 
-// TestARestartExecutesWhatTheCommitDecided ends the process between the admission of a COMMIT and its first step. Time, candidates and versions
-// change before the next one opens.
+// TestARestartExecutesWhatTheCommitDecided ends the process between the admission of a COMMIT and its
+// first step. Time, candidates and versions change before the next one opens.
 func TestARestartExecutesWhatTheCommitDecided(t *testing.T) {
 	// req: C-027
 	s := &script{t: t, log: memlog.New(), node: &node{waiting: make(chan struct{}, 1)}}
@@ -210,7 +210,8 @@ func TestLatestIsTheLatestWhenItIsApplied(t *testing.T) {
 	}
 }
 
-// TestAValidatedModuleHoldsUpNobodyElse keeps a compilation going: its own domain is busy, and everything else goes on.
+// TestAValidatedModuleHoldsUpNobodyElse keeps a compilation going: its own domain is busy, and
+// everything else goes on.
 func TestAValidatedModuleHoldsUpNobodyElse(t *testing.T) {
 	s := world(t)
 	s.relays(t)

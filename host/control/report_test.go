@@ -30,7 +30,8 @@ func (f *fickle) Check(_ ident.Domain, uses []preflight.Use) planner.Findings {
 	return planner.Findings{{Operation: uses[1].Operation, Diagnostic: bad("second")}, {Operation: uses[0].Operation, Diagnostic: bad("first")}}
 }
 
-// TestARunThatFailsAtCommit is a whole run that fails in its middle after other steps: nothing of the run stays.
+// TestARunThatFailsAtCommit is a whole run that fails in its middle after other steps: nothing of the
+// run stays.
 func TestARunThatFailsAtCommit(t *testing.T) {
 	// req: G-063
 	checker := &fickle{}

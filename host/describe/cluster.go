@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// ClusterStatus is what SHOW CLUSTER STATUS tells. The caller sorts every list.
+// ClusterStatus is the result of SHOW CLUSTER STATUS. The caller sorts every list.
 type ClusterStatus struct {
 	// Leader is the node name of the Raft leader, empty when none is known.
 	Leader string
@@ -109,15 +109,15 @@ func nodeRows(nodes []NodeStatus) (out rows) {
 	return out
 }
 
-// remarked adds a fact that most records lack.
-func (r record) remarked(words, text string) record {
+// withOptional appends a field unless its text is empty.
+func (r record) withOptional(words, text string) record {
 	if text == "" {
 		return r
 	}
 	return append(r, pair{words, text})
 }
 
-// Scheduled is one runtime node of the committed schedule (R-001).
+// Scheduled is the committed placement of one operator or relay.
 type Scheduled struct {
 	Ref ident.Ref
 	At  Placement
@@ -134,7 +134,7 @@ type Recovery struct {
 func Cluster(s ClusterStatus) Inspection {
 	links := make(rows, 0, len(s.Links))
 	for _, l := range s.Links {
-		link := record{{"node", l.Node}, {"state", l.State}}.remarked("reason", l.Reason)
+		link := record{{"node", l.Node}, {"state", l.State}}.withOptional("reason", l.Reason)
 		if l.RoundTrip > 0 {
 			link = append(link, pair{"round_trip_ms", l.RoundTrip.Milliseconds()})
 		}
@@ -149,7 +149,7 @@ func Cluster(s ClusterStatus) Inspection {
 		domains = append(domains, record{
 			{"name", string(d.Name)}, {"status", d.Status}, {"pace", d.Pace}, {"period", optional(period)}, {"skew", optional(skew)},
 			{"generation", uint64(d.Generation)},
-		}.remarked("waiting", d.Waiting))
+		}.withOptional("waiting", d.Waiting))
 	}
 	scheduled := make(rows, 0, len(s.Scheduled))
 	for _, n := range s.Scheduled {
@@ -182,7 +182,8 @@ func Cluster(s ClusterStatus) Inspection {
 	}}
 }
 
-// subject names a runtime node on one line; the kind is one word, `wasm_processor`, and a hash map is a `lookup` (nspl 2.1).
+// subject identifies an operator or relay. Its kind is one word, such as `wasm_processor`; a hash map
+// is a `lookup`.
 func subject(ref ident.Ref) record {
 	kind := strings.ReplaceAll(kindWord(ref.Kind), " ", "_")
 	if ref.Kind == ident.KindHashMap {

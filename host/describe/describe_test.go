@@ -158,7 +158,8 @@ func TestInspections(t *testing.T) {
 	}
 }
 
-// TestBothFormsSayTheSame: every line `some words: value` of the text is the member "some_words" of the JSON object, in the same order.
+// TestBothFormsSayTheSame: every line `some words: value` of the text is the member "some_words" of
+// the JSON object, in the same order.
 func TestBothFormsSayTheSame(t *testing.T) {
 	for name, one := range inspections(t) {
 		if _, list := one.(describe.DomainList); list {

@@ -11,7 +11,8 @@ import (
 	"github.com/nervix-go/nervix/host/node/nodetest"
 )
 
-// A row is written with the domain time at which its emitter took it. A sink that is down for half a minute is offered the same payload again and again.
+// A row is written with the domain time at which its emitter took it. A sink that is down for half a
+// minute is offered the same payload again and again.
 func TestPayloadsKeepTheTimeOfAcceptance(t *testing.T) {
 	// req: C-121 half: an emitter's rows and retries; fields of actual UTC belong to connectors that have none yet
 	bubble(t, func(n *node) {

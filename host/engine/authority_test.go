@@ -25,7 +25,8 @@ import (
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
-// divided is the log as a node sees it that may be cut off from the others: it learns nothing until it is joined again, and then only the newest state.
+// divided is the log as a node sees it that may be cut off from the others: it learns nothing until it
+// is joined again, and then only the newest state.
 type divided struct {
 	*memlog.Log
 
@@ -74,7 +75,8 @@ func (d *divided) join() {
 	}
 }
 
-// member is one node of a cluster: engine and control over a log that others write too. Nobody ever gives this node a command.
+// member is one node of a cluster: engine and control over a log that others write too. Nobody ever
+// gives this node a command.
 type member struct {
 	*node
 	log         *memlog.Log
@@ -152,7 +154,8 @@ func (m *member) run(domain ident.Domain) *registry.Start {
 	return &registry.Start{Domain: domain, Base: m.log.State().Domains[domain].Model}
 }
 
-// A definition is deleted while a node is cut off; once it is back in touch it stops, without a command given to it. The same after a restart.
+// A definition is deleted while a node is cut off; once it is back in touch it stops, without a
+// command given to it. The same after a restart.
 func TestDeletedModelEndsWithoutALocalCommand(t *testing.T) {
 	// req: G-001
 	const farm = nodetest.Domain
@@ -206,7 +209,8 @@ func TestDeletedModelEndsWithoutALocalCommand(t *testing.T) {
 	}
 }
 
-// Whatever others commit while the node is in touch, cut off or dead: afterwards it executes what the committed state names, and nothing else.
+// Whatever others commit while the node is in touch, cut off or dead: afterwards it executes what the
+// committed state names, and nothing else.
 func TestNodeRunsExactlyWhatIsCommitted(t *testing.T) {
 	// req: G-001
 	for seed := range uint64(12) {

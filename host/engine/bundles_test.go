@@ -14,8 +14,9 @@ import (
 	"time"
 )
 
-// sieve drops multiples of 11 in the ingestor and of 7 in the junction, fails multiples of 5 there and of 3 in the emitter. Every row that
-// reaches a sink has its bed from the key of its branch, and its number says which way it took.
+// sieve drops multiples of 11 in the ingestor and of 7 in the junction, fails multiples of 5 there and
+// of 3 in the emitter. Every row that reaches a sink has its bed from the key of its branch, and its
+// number says which way it took.
 func sieve(r *rand.Rand) string {
 	text := schemas + `
 CREATE RELAY ins SCHEMA reading BRANCHED BY by_bed CAPACITY #;
@@ -51,7 +52,8 @@ func sieved(n int) int {
 	}
 }
 
-// Random keys, cuts, lanes, capacities, flushes and stops: every row is written once, with its branch, in the order of its branch and way.
+// Random keys, cuts, lanes, capacities, flushes and stops: every row is written once, with its branch,
+// in the order of its branch and way.
 func TestEveryRowKeepsItsBranchAndOrder(t *testing.T) {
 	// req: R-010 half: ingestors, junctions and emitters, error records included; subscriptions come later
 	seeds := uint64(30)
@@ -100,7 +102,8 @@ func TestEveryRowKeepsItsBranchAndOrder(t *testing.T) {
 	}
 }
 
-// Rows are sorted by branch on their way into a bundle. The line that is sent again must be the one that failed, not the one whose place it took.
+// Rows are sorted by branch on their way into a bundle. The line that is sent again must be the one
+// that failed, not the one whose place it took.
 func TestEveryRowKeepsItsDelivery(t *testing.T) {
 	bubble(t, func(n *node) {
 		var lines []string

@@ -38,7 +38,8 @@ func (o *order) take() []string {
 	return taken
 }
 
-// Installed implements timekeeper.Observer. At this moment nothing of a generation may exist whose clock this is.
+// Installed implements timekeeper.Observer. At this moment nothing of a generation may exist whose
+// clock this is.
 func (o *order) Installed(l clock.Lifecycle, _ ident.Revision) {
 	if !l.Running {
 		return
@@ -89,8 +90,9 @@ func (s orderedSinks) OpenSink(ctx context.Context, p connector.SinkPlan, e conn
 	return s.Sinks.OpenSink(ctx, p, e)
 }
 
-// A revision that runs a domain brings its clock first: when the clock is installed nothing of the generation exists, and whatever the revision then causes reads
-// it. The same when the generation changes, and when a node begins with a state in which the domain runs.
+// A revision that runs a domain brings its clock first: when the clock is installed nothing of the
+// generation exists, and whatever the revision then causes reads it. The same when the generation
+// changes, and when a node begins with a state in which the domain runs.
 func TestClocksAreInPlaceBeforeTasks(t *testing.T) {
 	// req: C-024
 	bubble(t, func(n *node) {

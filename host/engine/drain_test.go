@@ -14,7 +14,8 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// A node is told to end while STOP gives up a stuck sink: its drain has nothing to wait for once the execution has ended.
+// A node is told to end while STOP gives up a stuck sink: its drain has nothing to wait for once the
+// execution has ended.
 func TestDrainOfAnExecutionThatEnds(t *testing.T) {
 	bubble(t, func(n *node) {
 		n.sink.Respond = func(nodetest.Attempt) nodetest.Answer {

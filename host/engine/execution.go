@@ -260,6 +260,9 @@ func (x *execution) stopIntake(ctx context.Context) {
 
 // stopComponents stops components and returns the errors of the sinks among them. The sinks stop last
 // and concurrently, because each may need all the time that ctx allows.
+//
+// Sources with rows in flight must come first, as they do in topology.components. Otherwise the
+// remaining readers of a relay could acknowledge rows that a stopped one never saw.
 func (x *execution) stopComponents(ctx context.Context, components []*component) error {
 	for _, c := range components {
 		if c.role != sink {

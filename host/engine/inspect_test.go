@@ -74,7 +74,8 @@ func TestInspectRunningAndStopped(t *testing.T) {
 	})
 }
 
-// The domain was stopped and changed while its execution still drains: what is asked is about the committed definitions, never a mixture.
+// The domain was stopped and changed while its execution still drains: what is asked is about the
+// committed definitions, never a mixture.
 func TestInspectWhileTheOldExecutionDrains(t *testing.T) {
 	bubble(t, func(n *node) {
 		n.source("probes", item("a", 1))
@@ -131,7 +132,8 @@ func TestReadingsHoldNoBranchKey(t *testing.T) {
 		}
 		me := self.String()
 		for series, want := range map[string]float64{
-			// Line 2 fails in the junction and line 3 in the ingestor, each three times by now; what came again is read again.
+			// Line 2 fails in the junction and line 3 in the ingestor, each three times by now; what
+			// came again is read again.
 			"nervix_messages_total in farm RELAY outs " + me:      2,
 			"nervix_relay_buffer_len farm RELAY ins " + me:        0,
 			"nervix_branch_instances farm RELAY ins " + me:        2,

@@ -72,7 +72,8 @@ func TestDomainRunsStopsAndResumes(t *testing.T) {
 	})
 }
 
-// Installation may see two revisions at once. A domain that was stopped and started, or dropped and made anew, meanwhile is another execution.
+// Installation may see two revisions at once. A domain that was stopped and started, or dropped and
+// made anew, meanwhile is another execution.
 func TestInstallSkipsRevisions(t *testing.T) {
 	bubble(t, func(n *node) {
 		src := n.source("probes", item("a", 1))
@@ -176,7 +177,7 @@ func TestMissingSource(t *testing.T) {
 		if len(src.Plans) != 1 {
 			n.t.Fatalf("a failed start was tried %d times", len(src.Plans))
 		}
-		// A domain that runs when the node starts resumes, and the source is tried until it is there (Q57).
+		// A domain that runs when the node starts resumes, and the source is tried until it is there.
 		n.commit(&registry.Start{Domain: nodetest.Domain, Base: n.state.Domains[nodetest.Domain].Model})
 		n.must(install(n.e, nil, n.state))
 		n.must(n.e.Ready(context.Background(), nodetest.Domain, 2))
@@ -194,7 +195,8 @@ func TestMissingSource(t *testing.T) {
 	})
 }
 
-// A sink whose connector is refused fails START; when the domain resumes it is tried until it is there, and rows wait for it.
+// A sink whose connector is refused fails START; when the domain resumes it is tried until it is
+// there, and rows wait for it.
 func TestRefusedSink(t *testing.T) {
 	bubble(t, func(n *node) {
 		n.source("probes", item("a", 1))
@@ -411,7 +413,8 @@ func TestFinishedPipeline(t *testing.T) {
 	})
 }
 
-// A process may die between a commit and its installation. What was dropped and made anew meanwhile begins anew.
+// A process may die between a commit and its installation. What was dropped and made anew meanwhile
+// begins anew.
 func TestDropBeforeARestartForgetsPositions(t *testing.T) {
 	ingestor := short[strings.Index(short, "CREATE INGESTOR"):strings.Index(short, "CREATE JUNCTION")]
 	key := registry.Key{Kind: ident.KindIngestor, Name: "probes"}

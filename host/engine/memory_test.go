@@ -13,7 +13,8 @@ import (
 	"github.com/nervix-go/nervix/host/recycler"
 )
 
-// roomy is a graph whose own settings would let it hold every row; sets are the constructions of ingestor, junction and emitter.
+// roomy is a graph whose own settings would let it hold every row; sets are the constructions of
+// ingestor, junction and emitter.
 func roomy(sets [3]string) string {
 	const flush = " FLUSH EACH 1s MAX BATCH SIZE 1GiB ON MESSAGE ERROR IGNORE"
 	return schemas + `
@@ -35,7 +36,8 @@ func longItems(rows, bytes int) (lines []string) {
 	return lines
 }
 
-// wantOnceInOrder checks that the sink got the rows, that the source was told, and that no memory is counted any more.
+// wantOnceInOrder checks that the sink got the rows, that the source was told, and that no memory is
+// counted any more.
 func (n *node) wantOnceInOrder(rows int) {
 	n.t.Helper()
 	out, source := n.emitted(), n.fleet.sources["probes"]

@@ -251,7 +251,8 @@ func TestDomainRunsOnAfterAFailedRelease(t *testing.T) {
 	})
 }
 
-// The successor of a planned move opens its sinks at once, so it must not get the domain while the owner before this one may write.
+// The successor of a planned move opens its sinks at once, so it must not get the domain while the
+// owner before this one may write.
 func TestReleaseWaitsForAFormerOwner(t *testing.T) {
 	bubble(t, func(n *node) {
 		n.leased(short, item("a", 1))

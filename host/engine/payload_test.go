@@ -53,7 +53,8 @@ func (c *tap) attach(relay *owner.Owner) *tap {
 	return c
 }
 
-// What a relay of a running domain hands to a consumer, behind an ingestor and a junction that joined rows of three moments into one batch.
+// What a relay of a running domain hands to a consumer, behind an ingestor and a junction that joined
+// rows of three moments into one batch.
 func TestWhatTravelsOnARelay(t *testing.T) {
 	// req: R-025
 	text := "TO outs INHERIT ALL EXCEPT n SET n = input.n + 0 / (input.n - 13) FLUSH EACH 20s MAX BATCH SIZE 1MiB"
@@ -124,7 +125,8 @@ func TestWhatTravelsOnARelay(t *testing.T) {
 	})
 }
 
-// No part of a batch exists once a row: what a batch is made of, and what a hop over a running domain's relay allocates at any number of rows.
+// No part of a batch exists once a row: what a batch is made of, and what a hop over a running
+// domain's relay allocates at any number of rows.
 func TestNoObjectExistsForARow(t *testing.T) {
 	// req: R-025
 	kind := reflect.TypeFor[batch.Batch]()

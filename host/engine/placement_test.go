@@ -20,7 +20,8 @@ import (
 	"github.com/nervix-go/nervix/host/state"
 )
 
-// beside makes the engine of another node of the cluster, which gets the same committed states and the same connectors.
+// beside makes the engine of another node of the cluster, which gets the same committed states and the
+// same connectors.
 func (n *node) beside(id ident.Node) (other *Engine, end func()) {
 	n.t.Helper()
 	store, err := state.Open("data/state", state.Options{Node: id, FS: vfs.NewMem()})
@@ -38,7 +39,8 @@ func (n *node) beside(id ident.Node) (other *Engine, end func()) {
 	}
 }
 
-// The same revisions reach two nodes; the schedule names one of them. What a relay is at run time exists there, and on the other node nothing of it.
+// The same revisions reach two nodes; the schedule names one of them. What a relay is at run time
+// exists there, and on the other node nothing of it.
 func TestRelayExistsOnItsOwnerOnly(t *testing.T) {
 	// req: R-002
 	bubble(t, func(n *node) {
@@ -89,7 +91,8 @@ func TestRelayExistsOnItsOwnerOnly(t *testing.T) {
 	})
 }
 
-// A node executes what it owns, from the revision on that says so, and ends it with the one that gives it to another.
+// A node executes what it owns, from the revision on that says so, and ends it with the one that gives
+// it to another.
 func TestOwnershipDecidesWhoExecutes(t *testing.T) {
 	// req: G-001 half: leaving and taking over by ownership; authority of the committed state is in TestNodeRunsExactlyWhatIsCommitted
 	bubble(t, func(n *node) {

@@ -33,7 +33,8 @@ CREATE INGESTOR third` + fromFile + `TO side INHERIT ALL BRANCHED BY by_bed SET 
 CREATE JUNCTION three FROM side BRANCHED BY by_bed TO all INHERIT ALL FLUSH IMMEDIATE` + logAll + `;
 CREATE EMITTER sink FROM all` + toFile + `FLUSH IMMEDIATE` + logAll + general
 
-// The cluster is this node, and its producers are all there are. None of them ever sends more branches than the limit allows; together they do.
+// The cluster is this node, and its producers are all there are. None of them ever sends more branches
+// than the limit allows; together they do.
 func TestOwnerCountsBranchesOfAllProducers(t *testing.T) {
 	// req: R-051
 	bubble(t, func(n *node) {
@@ -92,7 +93,7 @@ func TestOwnerCountsBranchesOfAllProducers(t *testing.T) {
 	})
 }
 
-// scanTick is the interval of the maintenance scans that R-052 names.
+// scanTick is the interval of the maintenance scans.
 const scanTick = 100 * time.Millisecond
 
 // record is rows of one column.
@@ -109,7 +110,8 @@ func firstScan(d time.Duration) time.Duration {
 	return (d + scanTick - 1) / scanTick * scanTick
 }
 
-// The scans of an execution are physical; the time they judge by is the domain's. Here domain time runs at a rate of physical time.
+// The scans of an execution are physical; the time they judge by is the domain's. Here domain time
+// runs at a rate of physical time.
 func TestScansArePhysicalAndTTLIsDomainTime(t *testing.T) {
 	// req: R-052
 	const ttl = time.Second
@@ -147,7 +149,8 @@ func TestScansArePhysicalAndTTLIsDomainTime(t *testing.T) {
 	}
 }
 
-// In a running domain, whose time is actual time: each branch is released by the first scan at which its idle time is TTL.
+// In a running domain, whose time is actual time: each branch is released by the first scan at which
+// its idle time is TTL.
 func TestBranchIsReleasedByTheFirstScan(t *testing.T) {
 	// req: R-052
 	bubble(t, func(n *node) {

@@ -14,7 +14,8 @@ import (
 	"github.com/nervix-go/nervix/host/node/nodetest"
 )
 
-// chain is a graph of several hops whose consumers are detached, so that nothing upstream waits for a row: only the looks at the places see it.
+// chain is a graph of several hops whose consumers are detached, so that nothing upstream waits for a
+// row: only the looks at the places see it.
 func chain(hops int) string {
 	var b strings.Builder
 	b.WriteString(schemas)
@@ -23,15 +24,17 @@ func chain(hops int) string {
 	}
 	b.WriteString("CREATE INGESTOR probes" + fromFile + "TO r0 INHERIT ALL BRANCHED BY by_bed SET bed = message.bed FLUSH IMMEDIATE" + logAll + general + "\n")
 	for i := range hops {
-		// Names are sorted, and nodes are looked at in that order; the chain runs against it, which hides a row best.
+		// Names are sorted, and nodes are looked at in that order; the chain runs against it, which
+		// hides a row best.
 		fmt.Fprintf(&b, "CREATE DETACHED JUNCTION j%d FROM r%d BRANCHED BY by_bed TO r%d INHERIT ALL FLUSH EACH 1h MAX BATCH SIZE 1B%s;\n", hops-i, i, i+1, logAll)
 	}
 	fmt.Fprintf(&b, "CREATE DETACHED EMITTER sink FROM r%d%sFLUSH EACH 1h MAX BATCH SIZE 1B%s%s", hops, toFile, logAll, general)
 	return b.String()
 }
 
-// A row goes through relays and nodes while settled looks at them, as far as an adversary likes between two looks. All of its choices are tried:
-// settled must never be true unless the row has arrived.
+// A row goes through relays and nodes while settled looks at them, as far as an adversary likes
+// between two looks. All of its choices are tried: settled must never be true unless the row has
+// arrived.
 func TestNoRowHidesFromTheLook(t *testing.T) {
 	const hops = 3 // relay 0, node 0, relay 1, node 1, relay 2, node 2, then the sink
 	const sink = 2 * hops
@@ -47,7 +50,8 @@ func TestNoRowHidesFromTheLook(t *testing.T) {
 			for _, n := range nodes {
 				order = append(order, 2*n+1)
 			}
-			// moves[i] is the number of steps before the i-th look; the last one is before the second reading of the admissions.
+			// moves[i] is the number of steps before the i-th look; the last one is before the second
+			// reading of the admissions.
 			var moves [sink + 2]int
 			var try func(at, left int)
 			try = func(at, left int) {

@@ -21,8 +21,9 @@ import (
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
-// A domain stands still at three places with rows in each of them: a sink that does not answer, both relays, and an ingestor with more rows than these
-// take. Nothing of it is stored, and nothing of it is in the state that is replicated.
+// A domain stands still at three places with rows in each of them: a sink that does not answer, both
+// relays, and an ingestor with more rows than these take. Nothing of it is stored, and nothing of it
+// is in the state that is replicated.
 func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 	// req: R-035
 	const marker = "sekretmarker"
@@ -58,14 +59,16 @@ func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 		})
 		return kept
 	}
-	// What is on disk is the same however many rows and acknowledgements are open: the header of the store, the totals of edges, and no position yet.
+	// What is on disk is the same however many rows and acknowledgements are open: the header of the
+	// store, the totals of edges, and no position yet.
 	few, many := held(1), held(200)
 	if !maps.Equal(few, many) || len(many) != 2 {
 		t.Fatalf("one row: %v\n200 rows: %v", few, many)
 	}
 }
 
-// The state that snapshots hold knows no type of a batch, of its acknowledgements or of a materializer, at any depth.
+// The state that snapshots hold knows no type of a batch, of its acknowledgements or of a
+// materializer, at any depth.
 func TestReplicatedStateHasNoPlaceForRows(t *testing.T) {
 	// req: R-035
 	seen := map[reflect.Type]bool{}

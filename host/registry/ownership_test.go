@@ -119,7 +119,7 @@ func TestTheHaltOfAFormerOwnerStopsNothing(t *testing.T) {
 	late := halt()
 	w.once(w.reassignment(2, 0, 3))
 	if w.do(late); w.state.Domains["d"].Status != registry.Running {
-		t.Fatal("it stopped the next tenure")
+		t.Fatal("it stopped the next ownership epoch")
 	}
 	w.ends(registry.Applied, halt())
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package resource keeps the files of uploaded resource versions on a node (nspl 13.1, docs/internals/formats/resource.md).
+// Package resource stores the files of uploaded resource versions on a node. The format is described
+// in docs/internals/formats/resource.md.
 //
 // A version is kept as the archive it came as, in a folder named by its identity, the BLAKE3 digest of the archive, beside a manifest
 // that has place, length and digest of each file. Paths of an archive are looked up in the manifest and never become paths of the file

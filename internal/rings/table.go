@@ -82,7 +82,7 @@ var edges = []edge{
 	{"host/node", "host/node/connector", "the ports to sources and sinks"},
 	{"host/cluster/replica", "host/state", "where it keeps its copies"},
 	{"host/checkpoints", "host/cluster/replica", "in a cluster they count when the replicas have them"},
-	{"host/cluster/standby", "host/cluster/replica", "it judges the state that a tenure begins with"},
+	{"host/cluster/standby", "host/cluster/replica", "it validates the state that a new owner starts with"},
 	{"host/cluster/standby", "host/state", "where that lies"},
 	{"host/checkpoints", "host/state", "where it keeps them"},
 	{"host/node", "host/lanes", "branches are worked on lanes"},

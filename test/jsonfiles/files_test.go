@@ -88,7 +88,7 @@ func TestArchiveCutShortFailsTheRun(t *testing.T) {
 	}
 }
 
-func TestCircleIsFoundBehindARelativeRoot(t *testing.T) {
+func TestCycleIsFoundBehindARelativeRoot(t *testing.T) {
 	if _, done := run(t, sample(t, "orders").Comment, txtar.File{Name: "rows"}); done.Code == 0 || !strings.Contains(done.Stderr, "model.cycle") {
 		t.Errorf("exit %d:\n%s%s", done.Code, done.Stdout, done.Stderr)
 	}

@@ -23,7 +23,7 @@ var copies = peer.Request[[]resource.Digest, []Copy]{
 	Operation: peer.Operation{Name: "resource.copies", Class: peer.Control}, Timeout: 2 * time.Second, MaxBytes: 8 << 20,
 }
 
-// Examine tells what a store has of each version, by lengths and without reading the files.
+// Examine returns the state of each version in a store. It checks lengths without reading the files.
 func Examine(store *resource.Store, of []resource.Digest) []Copy {
 	found := make([]Copy, len(of))
 	for i, d := range of {
@@ -41,7 +41,7 @@ func Examine(store *resource.Store, of []resource.Digest) []Copy {
 	return found
 }
 
-// ExamineAt is Examine of the store of another node.
+// ExamineAt runs Examine on another node.
 func (m *Mirror) ExamineAt(ctx context.Context, node ident.Node, of []resource.Digest) []Copy {
 	found, err := copies.Call(ctx, m.cfg.Network, node, of)
 	if err != nil || len(found) != len(of) {

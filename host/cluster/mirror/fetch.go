@@ -18,31 +18,32 @@ import (
 	"github.com/nervix-go/nervix/host/resource"
 )
 
-// archives asks with a digest. The answer is the archive, or nothing from a node that has none.
+// archives takes a digest and returns the archive, or nothing if the node does not have it.
 var archives = peer.Operation{Name: "resource.archive", Class: peer.Bulk, Slots: 4}
 
 const (
 	stallTimeout = 5 * time.Second  // without a byte
-	patience     = 10 * time.Second // of Fetch with nodes that are away
+	retryTimeout = 10 * time.Second // for unreachable nodes
 )
 
 var (
-	errStalled = fmt.Errorf("no data received for %v", stallTimeout)
-	errAway    = errors.New("a node that may have them is unavailable")
+	errStalled     = fmt.Errorf("no data received for %v", stallTimeout)
+	errUnreachable = errors.New("a node that may have them is unavailable")
 )
 
-// fetch is a transfer under way, for all who need its version.
+// fetch is a transfer in progress, shared by all callers that need its version.
 type fetch struct {
 	done chan struct{}
 	err  error
 }
 
-// Fetch replaces the missing or damaged files of a version by those of another node. When ctx ends, the transfer goes on for the next who
-// asks. Faults: resource.missing with what each node said, resource.disk_full, resource.storage.
+// Fetch replaces the missing or damaged files of a version with those of another node. If ctx ends,
+// the transfer continues for later callers. It fails with resource.disk_full, resource.storage, or
+// resource.missing and each node's error.
 func (m *Mirror) Fetch(ctx context.Context, d resource.Digest) error {
-	for until := osclock.After(patience); ; {
+	for until := osclock.After(retryTimeout); ; {
 		err := m.obtain(ctx, d, m.others(m.cfg.State()))
-		if !errors.Is(err, errAway) || until.Left() <= 0 || osclock.Wait(ctx, lookEvery) != nil {
+		if !errors.Is(err, errUnreachable) || until.Left() <= 0 || osclock.Wait(ctx, pollInterval) != nil {
 			return err
 		}
 	}
@@ -76,23 +77,23 @@ func (m *Mirror) obtain(ctx context.Context, d resource.Digest, from []ident.Nod
 }
 
 func (m *Mirror) fetchFromAny(d resource.Digest, nodes []ident.Node) error {
-	said := []string{"no other node provided the files of version " + d.String()}
+	reasons := []string{"no other node provided the files of version " + d.String()}
 	var cause error
 	for _, node := range nodes {
 		err := m.fetchFrom(node, d)
 		if err == nil || fault.Has(err, fault.ResourceDiskFull) || fault.Has(err, fault.ResourceStorage) {
 			return err
 		}
-		if away(err) {
-			cause = errAway
+		if unreachable(err) {
+			cause = errUnreachable
 		}
-		said = append(said, fmt.Sprintf("%s: %v", node, err))
+		reasons = append(reasons, fmt.Sprintf("%s: %v", node, err))
 	}
-	return fault.New(fault.ResourceMissing, "mirror.Fetch", ident.Ref{}, strings.Join(said, "; "), cause)
+	return fault.New(fault.ResourceMissing, "mirror.Fetch", ident.Ref{}, strings.Join(reasons, "; "), cause)
 }
 
-// away tells a node that could not be asked from one that failed.
-func away(err error) bool {
+// unreachable reports whether err comes from the link rather than from the other node.
+func unreachable(err error) bool {
 	return fault.Has(err, fault.LinkUnreachable) || fault.Has(err, fault.LinkRefused) || fault.Has(err, fault.LinkBroken)
 }
 
@@ -109,7 +110,7 @@ func (m *Mirror) fetchFrom(node ident.Node, d resource.Digest) error {
 	if _, err := s.Write(d[:]); err != nil {
 		return err
 	}
-	archive := bufio.NewReaderSize(impatient{s, stall}, 64<<10)
+	archive := bufio.NewReaderSize(stallReader{s, stall}, 64<<10)
 	if _, err := archive.Peek(1); err == io.EOF {
 		return errors.New("it has none")
 	}
@@ -124,13 +125,14 @@ func (m *Mirror) fetchFrom(node ident.Node, d resource.Digest) error {
 	return received.Publish()
 }
 
-// impatient lets a timer run only while it waits for bytes, so that a slow disk here is not held against the sender.
-type impatient struct {
+// stallReader runs a timer only while it waits for bytes, so that a slow local disk does not count as
+// a stalled sender.
+type stallReader struct {
 	from  io.Reader
 	stall osclock.Timer
 }
 
-func (r impatient) Read(p []byte) (int, error) {
+func (r stallReader) Read(p []byte) (int, error) {
 	r.stall.Reset(stallTimeout)
 	defer r.stall.Stop()
 	return r.from.Read(p)

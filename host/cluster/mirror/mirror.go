@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mirror keeps the files of every resource version on every node. An upload is spread before it is committed; a node that was away,
-// joined later or lost files fetches them from any other. What arrives is checked like an upload, and against the committed digest.
+// Package mirror keeps the files of every resource version on every node. An upload is copied before
+// it is committed. A node that was down, joined later or lost files fetches them from any other,
+// validates them like an upload and compares them with the committed digest.
 package mirror
 
 import (
@@ -19,11 +20,11 @@ import (
 )
 
 const (
-	lookEvery = 500 * time.Millisecond // for committed versions that are not here
-	maxPause  = time.Minute            // between attempts at one that cannot be had
+	pollInterval = 500 * time.Millisecond // for committed versions that are not here
+	maxBackoff   = time.Minute            // between attempts to fetch a version
 )
 
-// Config is what a mirror is built from.
+// Config holds the dependencies of a Mirror.
 type Config struct {
 	Self    ident.Node
 	Network peer.Network
@@ -34,7 +35,7 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// Mirror is one node's part. Its methods may be called concurrently.
+// Mirror sends and fetches the resources of one node. It is safe for concurrent use.
 type Mirror struct {
 	cfg     Config
 	ctx     context.Context
@@ -46,7 +47,7 @@ type Mirror struct {
 	offers  map[offer]bool
 }
 
-// New makes a mirror that does nothing before Start.
+// New returns a Mirror that does nothing until Start.
 func New(cfg Config) *Mirror {
 	m := &Mirror{cfg: cfg, fetches: map[resource.Digest]*fetch{}, offers: map[offer]bool{}}
 	m.ctx, m.stop = context.WithCancel(context.Background())
@@ -63,7 +64,7 @@ func (m *Mirror) Start() {
 	m.workers.Go(m.follow)
 }
 
-// Close ends what writes to the store and waits for it.
+// Close cancels all transfers to this node and waits for them.
 func (m *Mirror) Close() {
 	m.mu.Lock()
 	m.stop()
@@ -71,22 +72,22 @@ func (m *Mirror) Close() {
 	m.workers.Wait()
 }
 
-// others are the other nodes of a state, by number.
+// others returns the other members in ascending order.
 func (m *Mirror) others(s *registry.State) []ident.Node {
 	return slices.DeleteFunc(s.NodeIDs(), func(n ident.Node) bool { return n == m.cfg.Self })
 }
 
-// wanted is how far the node is with one committed version.
+// wanted is the progress of fetching one committed version.
 type wanted struct {
-	here  bool
-	pause time.Duration // after the last failure
-	next  osclock.Deadline
+	here    bool
+	backoff time.Duration // after the last failure
+	next    osclock.Deadline
 }
 
 func (m *Mirror) follow() {
 	var seen *registry.State
 	var all map[resource.Digest]*wanted
-	for ; m.ctx.Err() == nil; _ = osclock.Wait(m.ctx, lookEvery) {
+	for ; m.ctx.Err() == nil; _ = osclock.Wait(m.ctx, pollInterval) {
 		if s := m.cfg.State(); s != seen {
 			seen, all = s, wantedIn(s, all)
 		}
@@ -94,7 +95,7 @@ func (m *Mirror) follow() {
 			m.cfg.Abandoned()
 		}
 		for d, w := range all {
-			if !w.here && (w.pause == 0 || w.next.Left() <= 0) {
+			if !w.here && (w.backoff == 0 || w.next.Left() <= 0) {
 				m.catchUp(d, w)
 			}
 		}
@@ -126,9 +127,9 @@ func (m *Mirror) catchUp(d resource.Digest, w *wanted) {
 	if w.here = err == nil; w.here || m.ctx.Err() != nil {
 		return
 	}
-	if w.pause == 0 {
+	if w.backoff == 0 {
 		m.cfg.Log.Warn("the files of a resource version cannot be fetched; the node keeps trying", "digest", d.String(), "error", err)
 	}
-	w.pause = min(2*w.pause+lookEvery, maxPause)
-	w.next = osclock.After(w.pause)
+	w.backoff = min(2*w.backoff+pollInterval, maxBackoff)
+	w.next = osclock.After(w.backoff)
 }

@@ -30,15 +30,17 @@ type offer struct {
 	Revision ident.Revision `json:"revision"` // a state that has the version
 }
 
-// install is answered when the files are durable on the node asked. The time suffices for the largest archive at 10 Mbit/s.
+// install returns when the files are durable on the called node. The timeout allows for the largest
+// archive at 10 Mbit/s.
 var install = peer.Request[offer, struct{}]{Operation: peer.Operation{Name: "resource.install", Class: peer.Bulk, Slots: 4}, Timeout: time.Hour}
 
-// Spread returns when every node that can be reached has the files, a majority of the voters among them: so they outlast whatever the log
-// outlasts. Only Close ends it early. Faults: control.unavailable, and that of a node which could not store them.
+// Spread copies the files to every reachable node. That must include a majority of the voters, so
+// that the files survive any failure that the log survives. Only Close interrupts it. It fails with
+// control.unavailable, or with the error of a node that could not store the files.
 func (m *Mirror) Spread(u Upload) error {
-	for until := osclock.After(patience); ; {
+	for until := osclock.After(retryTimeout); ; {
 		err := m.offerToAll(u)
-		if !fault.Has(err, fault.ControlUnavailable) || until.Left() <= 0 || osclock.Wait(m.ctx, lookEvery) != nil {
+		if !fault.Has(err, fault.ControlUnavailable) || until.Left() <= 0 || osclock.Wait(m.ctx, pollInterval) != nil {
 			return err
 		}
 	}
@@ -57,7 +59,7 @@ func (m *Mirror) offerToAll(u Upload) error {
 	for i, err := range answers {
 		switch node := others[i]; {
 		case err == nil:
-		case !away(err):
+		case !unreachable(err):
 			return fault.New(fault.CodeOf(err), "mirror.Spread", ref, "node "+node.String()+" cannot store the files", err)
 		case s.Nodes[node].Role == registry.Voter:
 			absent = append(absent, node.String())
@@ -89,7 +91,8 @@ func (m *Mirror) install(ctx context.Context, from peer.Caller, o offer) (_ stru
 	return struct{}{}, err
 }
 
-// Offered are the digests that must stay in the store although no completed version may name them yet. Ask before reading the state.
+// Offered returns the digests of uploads in progress, which must stay in the store. Call it before
+// reading the committed state.
 func (m *Mirror) Offered() []resource.Digest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -100,7 +103,7 @@ func (m *Mirror) Offered() []resource.Digest {
 	return digests
 }
 
-// settleOffers forgets the offers whose uploads have ended, and says whether one did without a version.
+// settleOffers removes the offers of finished uploads and reports whether any of them failed.
 func (m *Mirror) settleOffers(s *registry.State) (abandoned bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -26,7 +26,8 @@ import (
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
-// cluster is three controllers with their leases on one log in memory. Replicas fill and owners recover within 100 ms.
+// cluster is three controllers with their leases on one log in memory. Replicas fill and owners
+// recover within 100 ms.
 type cluster struct {
 	t           *testing.T
 	log         *memlog.Log

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ticks carries the progress of domain clocks from their authorities to the other nodes. Each node advertises which revision its
-// clocks have; an authority reports to those that advertise enough to judge its fence.
+// Package ticks sends the progress of domain clocks from their authorities to the other nodes. Each
+// node advertises the revision of its clocks. An authority reports only to nodes whose revision is
+// new enough to validate its fence.
 package ticks
 
 import (
@@ -26,18 +27,19 @@ const (
 	silence       = 2 * time.Second        // after which a node gets no more reports
 )
 
-// Config is what an exchange is built from.
+// Config holds the dependencies of an Exchange.
 type Config struct {
 	Self    ident.Node
 	Network peer.Network
 	Keeper  *timekeeper.Keeper
 	// Production has a Link over the same network.
 	Production *timekeeper.Production
-	// State gives the committed state, for its nodes.
+	// State returns the committed state, which lists the members.
 	State func() *registry.State
 }
 
-// Exchange advertises, tells the production whom it can report to, and gives the reports of others to the keeper.
+// Exchange advertises this node's revision. It passes the revisions of other nodes to Production and
+// their reports to Keeper.
 type Exchange struct {
 	cfg    Config
 	stop   context.CancelFunc
@@ -103,7 +105,7 @@ func (x *Exchange) hear(from peer.Caller, payload []byte) {
 	was := x.heard[from.Node].Peer
 	is := authority.Peer{Node: from.Node, Incarnation: from.Incarnation, Revision: ident.Revision(binary.LittleEndian.Uint64(payload)), Live: true}
 	if is.Incarnation < was.Incarnation || is.Incarnation == was.Incarnation && is.Revision < was.Revision {
-		return // overtaken on its way
+		return // arrived out of order
 	}
 	x.heard[from.Node] = advertisement{is, osclock.After(silence)}
 	if is != was {

@@ -16,7 +16,7 @@ import (
 // file is a file that may not exist yet.
 type file struct {
 	path string      // without links
-	info fs.FileInfo // nil if it does not exist; tells hard links and bind mounts
+	info fs.FileInfo // nil if it does not exist; identifies hard links and bind mounts
 }
 
 func locate(path string) file {
@@ -24,7 +24,7 @@ func locate(path string) file {
 	return file{path: resolve(path), info: info}
 }
 
-// names are equal for two files in at least one exactly if they are the same file.
+// names returns the identities of a file. Two files are the same exactly if they share one.
 func (f file) names() []string {
 	if f.info != nil {
 		if stat, ok := f.info.Sys().(*syscall.Stat_t); ok {
@@ -34,7 +34,8 @@ func (f file) names() []string {
 	return []string{f.path}
 }
 
-// resolve follows the links of a path. One with a loop of links stays as it is: it cannot be opened, so it closes no cycle.
+// resolve follows the symlinks in a path. A symlink loop is returned unchanged: it cannot be opened,
+// so it is part of no cycle.
 func resolve(path string) string {
 	if resolved, err := fileroot.Real(path); err == nil {
 		return resolved
@@ -42,16 +43,16 @@ func resolve(path string) string {
 	return path
 }
 
-// Source is what one ingestor reads: a name or a pattern below a folder.
+// Source is what one ingestor reads: a name or a pattern below a directory.
 type Source struct{ Root, Path string }
 
-// Feeds gives for each sink the indexes of the sources that read its file, ascending, as the links of this machine stand. Relative
-// paths count from its fileRoot.
+// Feeds returns, for each sink, the ascending indexes of the sources that read its file, following
+// this machine's symlinks. Relative paths are resolved against fileRoot.
 func Feeds(fileRoot string, sources []Source, sinks []string) [][]int {
 	byName, byDir := map[string][]int{}, map[string][]watch{}
 	for i, one := range sources {
 		s := source{Source: Source{fileroot.Folder(one.Root, fileRoot), one.Path}}
-		s.look()
+		s.expand()
 		for _, f := range s.files {
 			for _, name := range f.names() {
 				byName[name] = append(byName[name], i)
@@ -96,8 +97,8 @@ type watch struct {
 	source int
 }
 
-// look expands the path. Any directory or file on the way may be a link to anywhere.
-func (s *source) look() {
+// expand resolves the glob. Any component of the path may be a symlink.
+func (s *source) expand() {
 	exact := locate(filepath.Join(s.Root, s.Path))
 	if s.files = []file{exact}; exact.info != nil && !exact.info.IsDir() || !fileroot.IsGlob(s.Path) {
 		return

@@ -28,9 +28,10 @@ type ends struct{ settled, failed atomic.Int64 }
 func (e *ends) BlockSettled(*ack.Block) { e.settled.Add(1) }
 func (e *ends) BlockFailed(*ack.Block)  { e.failed.Add(1) }
 
-// chain explores one seed: publishers, a relay, a node that buffers and forwards, a second relay with little room, and a last node. Every row
-// must arrive once, in the order of its publisher and branch, and every block must settle. A lost wake-up is a deadlock of the bubble, because
-// a route's deadline never comes here: rows leave by size.
+// chain explores one seed: publishers, a relay, a node that buffers and forwards, a second relay with
+// little room, and a last node. Every row must arrive once, in the order of its publisher and branch,
+// and every block must settle. A lost wake-up is a deadlock of the bubble, because a route's deadline
+// never comes here: rows leave by size.
 func chain(t *testing.T, seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	exec := lanes.New(1 + rnd.IntN(4))

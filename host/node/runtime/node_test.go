@@ -17,7 +17,8 @@ import (
 	"github.com/nervix-go/nervix/host/lanes"
 )
 
-// worker is a handler whose work is a function. It checks that a branch is opened once and worked by one lane at a time.
+// worker is a handler whose work is a function. It checks that a branch is opened once and worked by
+// one lane at a time.
 type worker struct {
 	t     *testing.T
 	work  func(l *lanes.Lane, b *Branch, input int, in *batch.Batch)
@@ -191,7 +192,8 @@ func TestParkedBranchLetsOthersWork(t *testing.T) {
 	})
 }
 
-// Long queues of one branch must not keep the others of its lane waiting: after some batches it goes to the end of the line.
+// Long queues of one branch must not keep the others of its lane waiting: after some batches it goes
+// to the end of the line.
 func TestBusyBranchTakesTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		exec := lanes.New(1)

@@ -97,7 +97,8 @@ func TestFlushAtTheDeadlineOfTheFirstRow(t *testing.T) {
 	})
 }
 
-// The deadline is domain time: a timer only guesses at it, and must guess neither early nor late, whatever the rate.
+// The deadline is domain time: a timer only guesses at it, and must guess neither early nor late,
+// whatever the rate.
 func TestDeadlineIsDomainTime(t *testing.T) {
 	// req: R-048 half: deadlines of routes; TTL reads the same clock
 	for rate, physical := range map[float64]time.Duration{0.5: 20 * time.Millisecond, 1: 10 * time.Millisecond, 10: time.Millisecond} {

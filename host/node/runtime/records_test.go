@@ -32,7 +32,8 @@ func TestRowsOfASelection(t *testing.T) {
 	}
 }
 
-// The columns of `error` say what nspl 9.5 lists, and every failure has a reference of its own that carries its time.
+// The columns of `error` describe the failure. Each failure has a unique reference that contains its
+// time.
 func TestErrorColumns(t *testing.T) {
 	alloc := memory.NewCheckedAllocator(memory.NewGoAllocator())
 	defer alloc.AssertSize(t, 0)

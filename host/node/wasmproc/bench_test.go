@@ -19,7 +19,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// rote is a guest that answers each batch with one message made before, in which it only writes the tokens: what is measured is the host.
+// rote is a guest that answers each batch with one message made before, in which it only writes the
+// tokens: what is measured is the host.
 type rote struct {
 	template []byte
 	places   []int // of the tokens, in the order of rows
@@ -174,8 +175,9 @@ func benchmark(b *testing.B, rows int, g *rote) {
 	keys.Release()
 }
 
-// BenchmarkOperation is the host's cost of an input callback, with its checkpoint, over a guest that does nothing: it drops the row, or passes rows by
-// reference. The answer's copy and its tokens are in it; BenchmarkRote tells what they cost.
+// BenchmarkOperation is the host's cost of an input callback, with its checkpoint, over a guest that
+// does nothing: it drops the row, or passes rows by reference. The answer's copy and its tokens are in
+// it; BenchmarkRote tells what they cost.
 func BenchmarkOperation(b *testing.B) {
 	b.Run("drop/1", func(b *testing.B) { benchmark(b, 1, dropping(1)) })
 	for _, rows := range []int{1, 64, 1024, 8192} {

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// What a sidecar says of rows is never a runtime error of the processor, whatever its text; and where the guest reports an error of the call, that is told
-// with the text of the global channel alone, and nothing that the sidecars of the call say is carried out.
+// What a sidecar says of rows is never a runtime error of the processor, whatever its text; and where
+// the guest reports an error of the call, that is told with the text of the global channel alone, and
+// nothing that the sidecars of the call say is carried out.
 func TestSidecarsCarryNoGlobalError(t *testing.T) {
 	// req: W-094
 	const claim = "wasm guest reported a global error"

@@ -19,8 +19,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// counting is a guest that counts its input rows in its state and emits the count of each; a row `trap`, `no`, `hold`, `free`, `bad`, `reset`,
-// `fuel` or `room` does what it says instead.
+// counting is a guest that counts its input rows in its state and emits the count of each; a row
+// `trap`, `no`, `hold`, `free`, `bad`, `reset`, `fuel` or `room` does what it says instead.
 func counting() script {
 	return script{
 		batch: func(g *guest, in *given) int32 {
@@ -102,7 +102,8 @@ func (b *bench) wantEnd(f interface {
 	}
 }
 
-// Output goes while its checkpoint is on its way; success waits, the branch waits, other branches do not, and the source hears that the rows live.
+// Output goes while its checkpoint is on its way; success waits, the branch waits, other branches do
+// not, and the source hears that the rows live.
 func TestSuccessWaitsForTheCheckpoint(t *testing.T) {
 	// req: W-185, W-189, W-190, W-195, W-196, W-202, W-186, W-116
 	run(t, 1, watch+logs, counting(), func(b *bench) {
@@ -207,7 +208,8 @@ func TestHeldSuccess(t *testing.T) {
 	}
 }
 
-// A checkpoint that fails is reported under every policy; everything the callback decided and the guest holds fails, earlier success stays.
+// A checkpoint that fails is reported under every policy; everything the callback decided and the
+// guest holds fails, earlier success stays.
 func TestCheckpointFailures(t *testing.T) {
 	// req: W-203 half: replication has no replicas yet
 	// req: W-099, W-118, W-119, W-204, W-205, W-206, W-207, W-249, W-191 half: the numbers of captures
@@ -389,7 +391,8 @@ func TestRestoredStageIsLocal(t *testing.T) {
 	})
 }
 
-// Every outcome of a restore has its stage; the saved state stays, and each input repeats the report with the same revision.
+// Every outcome of a restore has its stage; the saved state stays, and each input repeats the report
+// with the same revision.
 func TestRestoreFailures(t *testing.T) {
 	// req: W-028, W-029, W-030, W-031, W-033, W-128, W-129, W-256, W-309 half: the text below the stage; the sample's names are other
 	for name, c := range map[string]struct {
@@ -439,7 +442,8 @@ func TestRestoreFailures(t *testing.T) {
 	}
 }
 
-// A store that cannot read is no verdict on a guest: reported and nacked under both policies; also when it answers late.
+// A store that cannot read is no verdict on a guest: reported and nacked under both policies; also
+// when it answers late.
 func TestLoadFailures(t *testing.T) {
 	for _, slow := range []bool{false, true} {
 		run(t, 1, watch+quiet, counting(), func(b *bench) {

@@ -67,14 +67,16 @@ func valuesOf(a arrow.Array) []byte {
 	return buffers[len(buffers)-1].Bytes()
 }
 
-// aligned moves a message so that the stream in it begins at a multiple of 8, as the messages of good guests do; others are copied once more.
+// aligned moves a message so that the stream in it begins at a multiple of 8, as the messages of good
+// guests do; others are copied once more.
 func aligned(message, stream []byte) []byte {
 	room := make([]byte, len(message)+8)
 	shift := (8 - bytes.Index(message, stream)%8) % 8
 	return room[shift : shift+copy(room[shift:], message)]
 }
 
-// Columns are the memory they came from wherever rows lie together: identity, stretches, and generated columns in every route.
+// Columns are the memory they came from wherever rows lie together: identity, stretches, and generated
+// columns in every route.
 func TestColumnsAreShared(t *testing.T) {
 	// req: W-075, W-110, W-304 half: the copy out of guest memory is the adapter's
 	var message []byte
@@ -132,7 +134,8 @@ func TestColumnsAreShared(t *testing.T) {
 	})
 }
 
-// A batch beyond what a guest buffer takes is split; a row beyond it is refused before any call, with sizes and limit.
+// A batch beyond what a guest buffer takes is split; a row beyond it is refused before any call, with
+// sizes and limit.
 func TestLargeInputs(t *testing.T) {
 	// req: W-044 half: what goes in; what comes out is the engine's
 	// req: A08

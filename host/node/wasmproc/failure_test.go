@@ -15,7 +15,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// Callbacks that fail, under both policies: who is told, what becomes of the inputs, whether the instance lives on.
+// Callbacks that fail, under both policies: who is told, what becomes of the inputs, whether the
+// instance lives on.
 func TestFailedCallbacks(t *testing.T) {
 	// req: W-019, W-020, W-021, W-027, W-098, W-100, W-187, W-250, A05
 	type fate []int
@@ -380,7 +381,8 @@ func TestTokensEndWithTheirDecision(t *testing.T) {
 	}
 }
 
-// A guest that keeps its buffer over a failure names inputs that it has no more. That loses no later input, and it comes to an end.
+// A guest that keeps its buffer over a failure names inputs that it has no more. That loses no later
+// input, and it comes to an end.
 func TestInputsKeptOverAFailure(t *testing.T) {
 	for _, policy := range []string{logs, quiet} {
 		run(t, 1, watch+policy, counting(), func(b *bench) {

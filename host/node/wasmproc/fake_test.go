@@ -22,7 +22,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
 
-// script is what a fake guest does. A nil function answers 0. Functions run where guest calls run: outside of the lane.
+// script is what a fake guest does. A nil function answers 0. Functions run where guest calls run:
+// outside of the lane.
 type script struct {
 	instantiate func(g *guest) error
 	init        func(g *guest) int32
@@ -370,7 +371,7 @@ func readInput(message []byte) *given {
 	for i := range in.Acks.Rows() {
 		row := in.Acks.Row(i)
 		if row.Tokens.Len() != 1 || !row.HasSource || row.Tokens.At(0) != row.Source {
-			panic("an input row has one token, which is its source token (W-086)")
+			panic("an input row has one token, which is its source token")
 		}
 		out.tokens = append(out.tokens, row.Source)
 	}

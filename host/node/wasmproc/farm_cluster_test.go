@@ -31,7 +31,8 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-// clusterFarm is three nodes with real stores and replication. Engine and control plane of the farm run on the owner, and the test is the leader.
+// clusterFarm is three nodes with real stores and replication. Engine and control plane of the farm
+// run on the owner, and the test is the leader.
 type clusterFarm struct {
 	*farm
 	mesh       *peertest.Mesh

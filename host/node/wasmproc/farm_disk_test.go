@@ -30,7 +30,8 @@ type diskFarm struct {
 	traps atomic.Pointer[diskTrap]
 }
 
-// diskTrap runs once at a point of a checkpoint: dump, sync, durable, committed. The first two fail with its error.
+// diskTrap runs once at a point of a checkpoint: dump, sync, durable, committed. The first two fail
+// with its error.
 type diskTrap struct {
 	point string
 	run   func() error
@@ -111,7 +112,8 @@ func (s trappedSlot) Commit() {
 	_ = s.f.reach("committed")
 }
 
-// acknowledged wants the source to have been told of this many rows; each has an acknowledgement of its own here.
+// acknowledged wants the source to have been told of this many rows; each has an acknowledgement of
+// its own here.
 func (f *diskFarm) acknowledged(rows int) {
 	f.t.Helper()
 	f.is("acknowledgements", len(f.source.Acks()), strconv.Itoa(rows))
@@ -190,7 +192,8 @@ func TestAnEqualDumpTakesNoRevision(t *testing.T) {
 	})
 }
 
-// What was given up reaches the disk all the same. The branch goes on from the committed state, under a revision of its own.
+// What was given up reaches the disk all the same. The branch goes on from the committed state, under
+// a revision of its own.
 func TestACheckpointPastItsDeadline(t *testing.T) {
 	// req: W-206, W-207, W-231
 	onDiskFarm(t, func(f *diskFarm) {
@@ -277,7 +280,8 @@ func TestAFailedSyncIsFinal(t *testing.T) {
 	})
 }
 
-// The output of the refused checkpoint goes out once more when there is room, not with every redelivery. IGNORE drops nothing.
+// The output of the refused checkpoint goes out once more when there is room, not with every
+// redelivery. IGNORE drops nothing.
 func TestAFullDisk(t *testing.T) {
 	// req: W-204, W-205
 	onDiskFarm(t, func(f *diskFarm) {

@@ -74,8 +74,9 @@ func (s mortalSlot) Persist(done func(error)) (bool, error) {
 	return s.Slot.Persist(done)
 }
 
-// atEveryStep kills a farm at the first step of change, the next farm at the second, and so on until one lives through it. check sees each after
-// its restart and says whether the change was committed; both answers must occur.
+// atEveryStep kills a farm at the first step of change, the next farm at the second, and so on until
+// one lives through it. check sees each after its restart and says whether the change was committed;
+// both answers must occur.
 func atEveryStep(t *testing.T, prepare, change func(*farm), check func(*farm) bool) {
 	sides := map[bool]int{}
 	for at, killed := int64(1), true; killed; at++ {

@@ -22,7 +22,8 @@ func (f *farm) restartLeased(d time.Duration) {
 	f.pass(time.Millisecond)
 }
 
-// The lease lapses and returns between the pause and the commit, so the guest that runs by then was never paused.
+// The lease lapses and returns between the pause and the commit, so the guest that runs by then was
+// never paused.
 func TestAlterReachesAnExecutionThatWasBuiltMeanwhile(t *testing.T) {
 	onFarm(t, func(f *farm) {
 		f.restartLeased(time.Second)

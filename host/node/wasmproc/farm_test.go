@@ -59,7 +59,8 @@ CREATE EMITTER sink FROM alarms TO FILE files PATH 'out' MODE ACK RETRY POLICY B
 	alter    = "ALTER WASM PROCESSOR watch "
 )
 
-// farm is a node in a bubble: the real control plane and engine around counting fake guests. Log, checkpoints and positions outlive a restart.
+// farm is a node in a bubble: the real control plane and engine around counting fake guests. Log,
+// checkpoints and positions outlive a restart.
 type farm struct {
 	t       *testing.T
 	log     *memlog.Log
@@ -80,7 +81,8 @@ type farm struct {
 
 	join func(*engine.Config) // makes it a node of a cluster
 
-	// What guests do wrong: the answers of init, and of load for all but a fresh state. trapped makes load trap.
+	// What guests do wrong: the answers of init, and of load for all but a fresh state. trapped makes
+	// load trap.
 	initCode, loadCode atomic.Int32
 	// fuse counts down the steps to a kill; dead says that nothing is stored any more.
 	fuse atomic.Int64
@@ -115,7 +117,8 @@ func onFarm(t *testing.T, use func(f *farm), edits ...string) {
 	})
 }
 
-// script counts rows. `ask` wants a reset unless the guest is fresh, `wait` a timeout, `keep` stays past a flush once, `hold` until the flush.
+// script counts rows. `ask` wants a reset unless the guest is fresh, `wait` a timeout, `keep` stays
+// past a flush once, `hold` until the flush.
 func (f *farm) script() script {
 	s, plain := counting(), counting()
 	var kept atomic.Bool

@@ -18,9 +18,10 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 )
 
-// Rows of several branches go through guests that pass, drop, repeat, join, buffer, refuse and fail them, trap, emit rubbish and cannot save; checkpoints fail
-// and come late; readers fail batches and stall. In the end exactly the rows that failed somewhere are failed, every batch has settled, no batch
-// mixes branches, the counts are right, and nothing is left.
+// Rows of several branches go through guests that pass, drop, repeat, join, buffer, refuse and fail
+// them, trap, emit rubbish and cannot save; checkpoints fail and come late; readers fail batches and
+// stall. In the end exactly the rows that failed somewhere are failed, every batch has settled, no
+// batch mixes branches, the counts are right, and nothing is left.
 func TestFloodSettlesEachRowByItsOwnFate(t *testing.T) {
 	// req: A04, A05, A11, A12, W-103, W-185, W-205
 	for seed := range uint64(24) {
@@ -64,7 +65,8 @@ func (f *flood) stake(g *guest, decided []string) {
 	f.stakes[g.number] = append(slices.Clone(decided), names(g.kept)...)
 }
 
-// giveUp is a failure that keeps the instance: the rows of the callback and all that the guest held follow the policy.
+// giveUp is a failure that keeps the instance: the rows of the callback and all that the guest held
+// follow the policy.
 func (f *flood) giveUp(g *guest, rows []string) {
 	f.stake(g, rows)
 	if !f.ignore {

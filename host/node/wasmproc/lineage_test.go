@@ -268,7 +268,8 @@ func TestNacksAndMessageErrors(t *testing.T) {
 	})
 }
 
-// The record of a row that a route fails for shows the input that its source token selected, and partial_output.
+// The record of a row that a route fails for shows the input that its source token selected, and
+// partial_output.
 func TestErrorRecordsOfOutputRows(t *testing.T) {
 	// req: W-089
 	text := `CREATE WASM PROCESSOR watch FROM readings` + module + `TO alarms SET level = 10 / level

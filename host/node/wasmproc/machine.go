@@ -11,9 +11,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// machine is what a branch is doing. It is pure: step takes an event and gives what has to be done, in
-// a fixed order. Its driver (branch.go) carries that out on the branch's lane and brings the next
-// event. A branch does one piece of work at a time.
+// machine is the state machine of a branch. It is pure: step takes an event and returns effects in a
+// fixed order. The driver (branch.go) performs them on the branch's lane and reports the next event.
+// A branch does one piece of work at a time.
 //
 //	           work                    loaded              created             fine, rejected, invalid     saved               stored
 //	absent ----------> loading ----------------> creating --------> calling ---------------------> saving -------> storing -------> idle
@@ -247,7 +247,7 @@ func (m *machine) begin(e event) effects {
 	case e.work == workTimeout || e.work == workFlush:
 		return doFinish // the instance went, and its timeouts and buffer with it
 	case m.failed >= freeRetries && e.now.Before(m.retryAt):
-		return m.judge(m.last) | doFinish
+		return m.lostInstance(m.last) | doFinish
 	default:
 		m.phase = loading
 		return doLoad
@@ -287,12 +287,12 @@ func (m *machine) uncreated(e event) effects {
 	if over := m.failed - freeRetries; over >= 0 {
 		m.retryAt = e.now.Add(min(backoffFirst<<min(over, 10), backoffMost))
 	}
-	return m.judge(e.outcome) | doDrop | doFinish
+	return m.lostInstance(e.outcome) | doDrop | doFinish
 }
 
-// judge returns the effects of a failure that leaves no instance. If the guest is at fault, ON GLOBAL
-// ERROR applies to the callback's inputs. All other inputs of the branch fail.
-func (m *machine) judge(o outcome) effects {
+// lostInstance returns the effects of a failure that leaves no instance. If the guest is at fault, ON
+// GLOBAL ERROR applies to the callback's inputs. All other inputs of the branch fail.
+func (m *machine) lostInstance(o outcome) effects {
 	switch {
 	case o == stopped:
 		return doNackAll
@@ -308,7 +308,7 @@ func (m *machine) returned(e event) effects {
 	switch {
 	case e.outcome == stopped || e.outcome == faulty || e.outcome == lost && !e.reset:
 		m.phase = absent
-		return m.judge(e.outcome) | doDrop | doFinish
+		return m.lostInstance(e.outcome) | doDrop | doFinish
 	case e.reset:
 		m.phase = resetting
 		var report effects

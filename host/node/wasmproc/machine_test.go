@@ -12,7 +12,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// script runs events, written `kind[:outcome][+emitted][+reset]`, and gives the effects of the last one and the phase after it.
+// script runs events, written `kind[:outcome][+emitted][+reset]`, and gives the effects of the last
+// one and the phase after it.
 func script(m *machine, text string) (effects, phase) {
 	var last effects
 	for _, word := range strings.Fields(text) {
@@ -152,7 +153,8 @@ func TestEventsThatCannotComePanic(t *testing.T) {
 	}
 }
 
-// Instances that fail again and again are tried less and less often; what arrives meanwhile fails like the last one.
+// Instances that fail again and again are tried less and less often; what arrives meanwhile fails like
+// the last one.
 func TestBackoffOfCreations(t *testing.T) {
 	// req: A04 half: the pause; that traps need no restart is shown with guests
 	m := machine{log: true}
@@ -198,8 +200,8 @@ func TestBackoffOfCreations(t *testing.T) {
 	}
 }
 
-// books is what the effects mean for inputs: a plain account beside the machine.
-type books struct {
+// inputModel is a reference model of what the effects do to pending inputs.
+type inputModel struct {
 	work, held, buffered []int
 	acked, nacked        map[int]int
 	alive, dumped        bool
@@ -208,20 +210,21 @@ type books struct {
 	busy                 effects
 }
 
-func (b *books) ack(rows []int) {
+func (b *inputModel) ack(rows []int) {
 	for _, r := range rows {
 		b.acked[r]++
 	}
 }
 
-func (b *books) nack(rows []int) {
+func (b *inputModel) nack(rows []int) {
 	for _, r := range rows {
 		b.nacked[r]++
 	}
 }
 
-// apply carries out effects; share is how many of the callback's inputs the guest keeps when its output is dispatched.
-func (b *books) apply(t *rapid.T, e effects, share int) {
+// apply carries out effects; share is how many of the callback's inputs the guest keeps when its
+// output is dispatched.
+func (b *inputModel) apply(t *rapid.T, e effects, share int) {
 	has := func(x effects) bool { return e&x != 0 }
 	if has(doReport) {
 		b.reports++
@@ -283,14 +286,14 @@ func (b *books) apply(t *rapid.T, e effects, share int) {
 	}
 }
 
-// Any sequence of what can happen settles each input exactly once, by its fate, and never releases success without a checkpoint. No instance is
-// replaced that holds inputs.
-func TestMachineAgreesWithBooks(t *testing.T) {
+// Any sequence of what can happen settles each input exactly once, by its fate, and never releases
+// success without a checkpoint. No instance is replaced that holds inputs.
+func TestMachineAgreesWithInputModel(t *testing.T) {
 	// req: W-185, W-205, W-231
 	rapid.Check(t, func(t *rapid.T) {
 		m := &machine{log: rapid.Bool().Draw(t, "log")}
 		m.recycling.rules = recycleRules{floor: 2, after: uint64(rapid.IntRange(0, 3).Draw(t, "after")), press: 7}
-		b := &books{acked: map[int]int{}, nacked: map[int]int{}}
+		b := &inputModel{acked: map[int]int{}, nacked: map[int]int{}}
 		inputs, resetting := 0, false
 		var silent int
 		step := func(e event) {

@@ -44,7 +44,8 @@ func (b *bench) mostAway(fates []*nodetest.Fate, step time.Duration) (most int) 
 	return most
 }
 
-// A processor has only so many long calls at a time: the others wait, and go on when one ends. Each lane may have begun one more.
+// A processor has only so many long calls at a time: the others wait, and go on when one ends. Each
+// lane may have begun one more.
 func TestLongCallsAreBounded(t *testing.T) {
 	for d, bound := range map[time.Duration]int{10 * time.Millisecond: 2, 3 * time.Second: 64} {
 		run(t, 2, watch+logs, lasting, func(b *bench) {

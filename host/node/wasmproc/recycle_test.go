@@ -52,7 +52,8 @@ func (b *bench) of(number int) (calls string) {
 	return strings.TrimSpace(calls)
 }
 
-// A guest that one batch made large is replaced: each row comes out once and is acknowledged, the count goes on, memory is what it was at first.
+// A guest that one batch made large is replaced: each row comes out once and is acknowledged, the
+// count goes on, memory is what it was at first.
 func TestLargeInstanceIsReplaced(t *testing.T) {
 	// req: A07, W-116, W-117, W-119
 	for _, held := range []bool{false, true} { // checkpoints that take a while
@@ -200,7 +201,8 @@ func TestTokensOfAPredecessor(t *testing.T) {
 	}, soon)
 }
 
-// A state that cannot be restored is known before it has to be: the instance goes on with it, the failure is reported once.
+// A state that cannot be restored is known before it has to be: the instance goes on with it, the
+// failure is reported once.
 func TestStateThatCannotBeRestored(t *testing.T) {
 	// req: A07, W-119, W-128
 	for _, fails := range []func(g *guest) int32{
@@ -278,7 +280,8 @@ func TestNoSuccessorAfterARefusal(t *testing.T) {
 	}, soon)
 }
 
-// The branch, or the node, ends while the successor is made. Nothing stays behind, whether it came to life or not.
+// The branch, or the node, ends while the successor is made. Nothing stays behind, whether it came to
+// life or not.
 func TestEndWhileASuccessorIsMade(t *testing.T) {
 	// req: A07, A13
 	for _, code := range []int32{0, -7} {
@@ -367,8 +370,9 @@ func TestSuccessorIsFlushed(t *testing.T) {
 	}, soon)
 }
 
-// A guest that takes a page more with each batch and gives none back runs into MAX MEMORY again and again, and each time loses what it was doing.
-// With recycling it never does: it is large later than it may be replaced, so the pause stays short; and near the limit it is short whatever was before.
+// A guest that takes a page more with each batch and gives none back runs into MAX MEMORY again and
+// again, and each time loses what it was doing. With recycling it never does: it is large later than
+// it may be replaced, so the pause stays short; and near the limit it is short whatever was before.
 func TestLeakingGuest(t *testing.T) {
 	// req: A07
 	for _, c := range []struct {

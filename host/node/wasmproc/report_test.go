@@ -12,7 +12,8 @@ import (
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 )
 
-// wantFirstRows compares the first rows that the reports name, oldest first, and that each names the module; the log says the same.
+// wantFirstRows compares the first rows that the reports name, oldest first, and that each names the
+// module; the log says the same.
 func (b *bench) wantFirstRows(want ...uint64) {
 	b.T.Helper()
 	var got []uint64
@@ -32,8 +33,8 @@ func (b *bench) wantFirstRows(want ...uint64) {
 	}
 }
 
-// Beside the fixed text of a diagnostic stand the module's content and the first row of the batch, in the count of the branch. Redelivered rows count
-// again; a timeout and a flush have no batch.
+// Beside the fixed text of a diagnostic stand the module's content and the first row of the batch, in
+// the count of the branch. Redelivered rows count again; a timeout and a flush have no batch.
 func TestDiagnosticsNameModuleAndRow(t *testing.T) {
 	// req: A01
 	for _, c := range []struct {

@@ -13,9 +13,11 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 )
 
-// The processor's part of a reset that a guest asks for, and asks for again, in a callback of one of two branches: the instance is entered no more, nothing of
-// the callback is saved or goes out, all inputs of the branch fail, what earlier callbacks did stands, and one request names this branch and its generation. The
-// other branch goes on meanwhile. What a coordinator does between request and answer is in farm_reset_test.go.
+// The processor's part of a reset that a guest asks for, and asks for again, in a callback of one of
+// two branches: the instance is entered no more, nothing of the callback is saved or goes out, all
+// inputs of the branch fail, what earlier callbacks did stands, and one request names this branch and
+// its generation. The other branch goes on meanwhile. What a coordinator does between request and
+// answer is in farm_reset_test.go.
 func TestWhatARequestedResetDoesToTheBranch(t *testing.T) {
 	// req: W-158
 	// req: W-159 half: that the import takes no argument is in wasm/protocol
@@ -100,8 +102,8 @@ func TestWhatARequestedResetDoesToTheBranch(t *testing.T) {
 	}, func(c *wasmproc.Config, _ *bench) { c.Resets = r })
 }
 
-// Saved state that a guest refuses stays as it is: every instance is offered the same bytes of the same revision, each input is told the same, and once the
-// guest takes them it goes on from there.
+// Saved state that a guest refuses stays as it is: every instance is offered the same bytes of the
+// same revision, each input is told the same, and once the guest takes them it goes on from there.
 func TestRefusedStateStays(t *testing.T) {
 	// req: W-173
 	for _, code := range []int32{-7, -8} {

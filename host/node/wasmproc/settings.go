@@ -22,7 +22,7 @@ type Lifetimes interface {
 	Spent(branch string) bool
 }
 
-// firstLifetimes are those of a processor that was never reset or bound anew: every branch is in
+// firstLifetimes are those of a processor that was never reset or rebound: every branch is in
 // generation 1.
 type firstLifetimes struct{}
 

@@ -17,7 +17,8 @@ import (
 	"github.com/nervix-go/nervix/host/node/wasmproc"
 )
 
-// countedClock is a domain clock whose reads can be told apart: no two snapshots are equal, however soon they follow each other.
+// countedClock is a domain clock whose reads can be told apart: no two snapshots are equal, however
+// soon they follow each other.
 type countedClock struct {
 	runtime.Clock
 	mu    sync.Mutex
@@ -67,8 +68,9 @@ func (x *stamps) note(g *guest, call string) {
 	x.at = append(x.at, g.now)
 }
 
-// executions are the calls as `number call #execution`: a new execution begins with each other snapshot that was taken. Time that was not read, or read
-// before that of an earlier call, has the number 0.
+// executions are the calls as `number call #execution`: a new execution begins with each other
+// snapshot that was taken. Time that was not read, or read before that of an earlier call, has the
+// number 0.
 func (x *stamps) executions(taken []vtime.Logical) (out []string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -87,7 +89,8 @@ func (x *stamps) executions(taken []vtime.Logical) (out []string) {
 	return out
 }
 
-// stamped is a guest that buffers each row `hold` until it is flushed, asks for a timeout for each row `wait`, and notes its clock in every export.
+// stamped is a guest that buffers each row `hold` until it is flushed, asks for a timeout for each row
+// `wait`, and notes its clock in every export.
 func stamped(x *stamps) script {
 	release := func(g *guest) {
 		if len(g.kept) > 0 {
@@ -125,8 +128,10 @@ func stamped(x *stamps) script {
 	}
 }
 
-// Each execution of a branch reads the clock once for its guest, and every guest operation it makes has that snapshot: an input with the instance it makes, the state it
-// restores and the checkpoint it takes, a timeout and a flush with theirs. However long a checkpoint takes, the next execution has a snapshot of its own.
+// Each execution of a branch reads the clock once for its guest, and every guest operation it makes
+// has that snapshot: an input with the instance it makes, the state it restores and the checkpoint it
+// takes, a timeout and a flush with theirs. However long a checkpoint takes, the next execution has a
+// snapshot of its own.
 func TestSnapshotsOfOperations(t *testing.T) {
 	// req: W-023
 	var x stamps
@@ -219,8 +224,8 @@ func TestObservingReadsNoClock(t *testing.T) {
 	}, counted(&clock))
 }
 
-// A guest's decisions end at the host: the fate of rows moves when the host moves it, after the callback and with the checkpoint, and nothing that the guest
-// does inside of a call settles a row.
+// A guest's decisions end at the host: the fate of rows moves when the host moves it, after the
+// callback and with the checkpoint, and nothing that the guest does inside of a call settles a row.
 func TestTheHostAcknowledges(t *testing.T) {
 	// req: W-101 half: that no import could do it is in wasm/engine
 	var inside []string
@@ -262,8 +267,9 @@ func TestTheHostAcknowledges(t *testing.T) {
 	})
 }
 
-// A checkpoint that fails after the output is out: the input fails, its source offers it again, and the output comes a second time. What the state counts is
-// the committed one, unless the guest's instance got it twice.
+// A checkpoint that fails after the output is out: the input fails, its source offers it again, and
+// the output comes a second time. What the state counts is the committed one, unless the guest's
+// instance got it twice.
 func TestOutputMayComeTwice(t *testing.T) {
 	// req: W-228 half: a failed checkpoint stands for the crash
 	// req: W-226 half: the source's part is in host/node/ingestor; a checkpoint that failed, an end of the node and a guest that buffers
@@ -291,7 +297,8 @@ func TestOutputMayComeTwice(t *testing.T) {
 	})
 }
 
-// The state may hold a row that its source offers again: the guest emitted it, its relay failed it afterwards, and its second coming counts anew.
+// The state may hold a row that its source offers again: the guest emitted it, its relay failed it
+// afterwards, and its second coming counts anew.
 func TestAStateMayKnowARowAlready(t *testing.T) {
 	// req: W-227 half: a failure downstream stands for the crash
 	run(t, 1, watch+logs, counting(), func(b *bench) {

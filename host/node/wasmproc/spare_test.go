@@ -9,7 +9,8 @@ import (
 
 var detachedWatch = strings.Replace(watch, "CREATE", "CREATE DETACHED", 1)
 
-// keepingOverFailures keeps every row until `free`, then emits them by reference. It fails for `no` and keeps its entries.
+// keepingOverFailures keeps every row until `free`, then emits them by reference. It fails for `no`
+// and keeps its entries.
 func keepingOverFailures() script {
 	var kept []uint64
 	return script{batch: func(g *guest, in *given) int32 {

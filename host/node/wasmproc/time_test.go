@@ -20,7 +20,8 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// timed is a guest that asks for a timeout a row: its text is the delay. The row is held, and emitted when the timeout comes.
+// timed is a guest that asks for a timeout a row: its text is the delay. The row is held, and emitted
+// when the timeout comes.
 func timed() script {
 	return script{
 		batch: func(g *guest, in *given) int32 {
@@ -398,7 +399,8 @@ func TestFailedFlush(t *testing.T) {
 	})
 }
 
-// A guest that runs for seconds holds up nobody: other branches of its lane, their timeouts and their checkpoints go on.
+// A guest that runs for seconds holds up nobody: other branches of its lane, their timeouts and their
+// checkpoints go on.
 func TestLongCallsHoldUpNobody(t *testing.T) {
 	// req: W-302, W-202
 	s := timed()
@@ -445,7 +447,8 @@ func TestLongCallsHoldUpNobody(t *testing.T) {
 	})
 }
 
-// The same for timeouts and flushes: their branch takes no batch meanwhile, and no second call comes into the guest.
+// The same for timeouts and flushes: their branch takes no batch meanwhile, and no second call comes
+// into the guest.
 func TestLongTimeoutsAndFlushes(t *testing.T) {
 	s := timed()
 	timeout := s.timeout

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package uploads serves upload streams of client sessions (nspl 13.1, docs/internals/formats/session.md): it admits an upload, receives its archive,
-// has the node store it, and completes its version, or fails it.
+// Package uploads serves the upload streams of client sessions (docs/internals/formats/session.md).
+// It admits an upload, receives and stores its archive, and completes or fails its version.
 //
 // One upload is under way at a time for one identity, and a bounded number altogether; others wait for a while and are then told that the
 // node is busy. An archive is never held in memory: what the store has not taken is not read, and what is not read the client does not
@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Request names an upload. Its identity is the reference within user, domain and resource.
+// Request names an upload. Its identity is the reference within user, domain and resource.
 type Request struct {
 	Reference ident.Reference
 	User      ident.Name

@@ -80,7 +80,8 @@ func sources(t *rapid.T, s *state, ledger *protocol.Ledger) (blocks []*counted, 
 	return blocks, origins
 }
 
-// Rows of any shape fail exactly the inputs they stand for, have their watermarks, and hold and release what they must.
+// Rows of any shape fail exactly the inputs they stand for, have their watermarks, and hold and
+// release what they must.
 func TestProvenanceAgreesWithPerRowReference(t *testing.T) {
 	// req: W-103, W-108
 	rapid.Check(t, func(t *rapid.T) {

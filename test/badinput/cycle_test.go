@@ -15,7 +15,7 @@ func emitterTo(path string) string {
   INHERIT ALL FLUSH IMMEDIATE ON MESSAGE ERROR LOG ON GENERAL ERROR LOG`
 }
 
-func TestCircleOverFiles(t *testing.T) {
+func TestCycleOverFiles(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, goods(1, 3))
 	refused := func(text string, words ...string) {
@@ -32,14 +32,14 @@ func TestCircleOverFiles(t *testing.T) {
 	b.s.Do(strings.NewReplacer(" d;", " second;", "damaged.ndjson", "damaged2.ndjson").Replace(second))
 	refused(emitterTo("in.ndjson"), "INGESTOR feed of domain d", "out.ndjson")
 
-	// A link closes the circle behind the back of the node.
+	// A link closes the cycle behind the back of the node.
 	b.s.Do(emitterTo("link.ndjson"))
 	if err := os.Symlink("in.ndjson", b.p.root+"/link.ndjson"); err != nil {
 		t.Fatal(err)
 	}
 	refused("START", "model.cycle", "link.ndjson")
 
-	// The folder opens all the same, and the circle can be taken apart.
+	// The folder opens all the same, and the cycle can be taken apart.
 	b.n.Stop()
 	b.s = nodes.Start(t, nodes.Options{Data: b.n.Data, Root: b.p.root}).Dial()
 	b.s.Do("USE second;", "CREATE SCHEMA other (n I64);", "DROP EMITTER back;", "USE d;")
