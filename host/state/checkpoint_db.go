@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -186,6 +187,16 @@ func (d *checkpointDB) read(key []byte) (Record, error) {
 func (d *checkpointDB) unreadable(key []byte, cause error) error {
 	p, _ := parseEntryKey(key)
 	return fault.New(fault.StateUnreadable, "state", p.Ref(), "a checkpoint in "+d.dir+" cannot be read", cause)
+}
+
+// IsCorrupt reports whether a read failed because the checkpoint is damaged or missing. Only then may
+// the caller give it up. A read that lacked resources or permission is `state.unreadable` too, but
+// says nothing about the data and must be retried.
+func IsCorrupt(err error) bool {
+	// Temporary covers timeouts and running out of file descriptors.
+	errno, _ := errors.AsType[syscall.Errno](err)
+	retry := errno.Temporary() || errno == syscall.ENOMEM || errors.Is(err, fs.ErrPermission)
+	return fault.Has(err, fault.StateUnreadable) && !retry
 }
 
 // drain rejects new requests and waits for those in flight.

@@ -131,6 +131,28 @@ func TestCorruptPacks(t *testing.T) {
 	wantStored(t, s, branchKey(4), versionOf(4, 2))
 }
 
+func TestOnlyDamageIsCorruption(t *testing.T) {
+	for errno, corrupt := range map[syscall.Errno]bool{
+		syscall.ENOENT: true, syscall.EIO: true,
+		syscall.EMFILE: false, syscall.ENFILE: false, syscall.ENOMEM: false, syscall.EACCES: false,
+	} {
+		var failing atomic.Bool
+		s := mustOpen(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if failing.Load() && strings.Contains(op.Path, packPrefix) {
+				return &os.PathError{Op: "open", Path: op.Path, Err: errno}
+			}
+			return nil
+		})))
+		must(t, putTogether(s, 1, 0, 1, 2))
+		failing.Store(true)
+		_, err := get(s, branchKey(0))
+		if wantCode(t, err, fault.StateUnreadable); IsCorrupt(err) != corrupt {
+			t.Errorf("IsCorrupt(%v) is not %t", err, corrupt)
+		}
+		mustClose(t, s)
+	}
+}
+
 // Packs are written, reused and emptied by concurrent sweeps until a random write fails and power is
 // lost. Each branch must then have a whole state that is no older than its last durable one.
 func TestPacksOverPowerLoss(t *testing.T) {

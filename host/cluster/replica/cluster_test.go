@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,6 +56,8 @@ type node struct {
 	syncTime atomic.Int64 // of its disk
 	readTime atomic.Int64
 	syncs    atomic.Int64
+	// failedOpens is how many of the next attempts to open a state file fail with EMFILE.
+	failedOpens atomic.Int64
 }
 
 // inCluster gives n1 a domain that has run, with its next nodes as replicas.
@@ -241,6 +244,9 @@ func (c *cluster) has(id ident.Node, want string) {
 // disk counts the synchronizations of logs and lets them take time.
 func (n *node) disk() vfs.FS {
 	return errorfs.Wrap(n.fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpOpen && strings.Contains(op.Path, "/state-") && n.failedOpens.Add(-1) >= 0 {
+			return syscall.EMFILE
+		}
 		if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") {
 			n.syncs.Add(1)
 			time.Sleep(time.Duration(n.syncTime.Load()))

@@ -228,6 +228,20 @@ func TestACheckpointThatCannotBeReadIsNamed(t *testing.T) {
 	})
 }
 
+func TestRunningOutOfFileDescriptorsLosesNoCheckpoint(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		const size = 1 << 20
+		c.ends(put(c.own(), "a", 1, strings.Repeat("x", size)), "")
+		c.crash(1, 0)
+		c.nodes[2].failedOpens.Store(2)
+		c.assign(3, 2)
+		lost := c.own().Losses()
+		if stored := c.nodes[3].store.CheckpointBytes(); len(lost.Missing) > 0 || stored != size {
+			c.t.Errorf("recovered %d bytes, lost %+v", stored, lost)
+		}
+	})
+}
+
 func TestOneOwnerAfterAnotherIsLostBeforeAReplicaIsFilled(t *testing.T) {
 	inCluster(t, 3, func(c *cluster) {
 		c.ends(put(c.own(), "idle", 1, "first"), "")

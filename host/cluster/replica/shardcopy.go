@@ -147,7 +147,7 @@ func (sc *shardCopy) get(key []byte) (r state.Record, readable bool, err error) 
 		r = got
 		done <- err
 	})
-	if err = <-done; fault.Has(err, fault.StateUnreadable) {
+	if err = <-done; state.IsCorrupt(err) {
 		sc.log.Warn("a checkpoint cannot be copied to another node", "error", err)
 		return state.Record{Key: key}, false, nil
 	}

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/state"
 )
 
 const (
@@ -41,7 +41,7 @@ func (s *Standby) readLiveList(ctx context.Context, op operator.Recoverable) (op
 // liveBranches returns the keys in an operator's stored list. A corrupt list counts as empty.
 func (s *Standby) liveBranches(ctx context.Context, d *registry.Domain, op operator.Recoverable) ([]*batch.Key, error) {
 	list, err := s.readLiveList(ctx, op)
-	if err != nil && !fault.Has(err, fault.StateUnreadable) {
+	if err != nil && !state.IsCorrupt(err) {
 		return nil, err
 	}
 	return decodeLiveList(list.State, d.Generation, op.KeyForm()), nil

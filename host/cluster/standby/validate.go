@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
@@ -213,7 +212,7 @@ func (v *validation) count(took time.Duration) {
 
 func (v *validation) restore(b branch) {
 	switch {
-	case fault.Has(b.err, fault.StateUnreadable):
+	case state.IsCorrupt(b.err):
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		v.result.unreadable = append(v.result.unreadable, v.op.StateKey(b.fingerprint))
