@@ -224,6 +224,19 @@ func TestAMinorityAnswersNothingAndCatchesUp(t *testing.T) {
 	c.await("a later term", func() bool { return c.logs[leader].Term() > term })
 }
 
+// A learner that took its state for current would reject the certificate of a leader that joined
+// in its absence, and so never learn of it.
+func TestALearnerNoticesThatItIsDetached(t *testing.T) {
+	c := newCluster(t, 2)
+	learner := c.logs[2]
+	c.mesh.Cut(2)
+	if detached := members.Detached(c.ctx, learner, 2); !detached || learner.LeaderID() != 1 {
+		t.Errorf("detached: %t, leader: %s", detached, learner.LeaderID())
+	}
+	c.mesh.Heal(2)
+	c.await("the learner follows again", func() bool { return !members.Detached(c.ctx, learner, 2) })
+}
+
 func TestAProposalWithoutAnAnswerIsUncertain(t *testing.T) {
 	// req: G-012 half: an entry that may be stored
 	c := newCluster(t, 2)

@@ -87,6 +87,22 @@ func (s *Settings) allUpgraded(ctx context.Context) bool {
 	return true
 }
 
+// Detached reports whether node self is a learner that the leader does not reach. It blocks for up to
+// the failure timeout.
+//
+// A voter forgets a silent leader when it starts an election. A learner never starts one, so it keeps
+// naming the former leader, and only a read shows whether its state is still current.
+func Detached(ctx context.Context, log Log, self ident.Node) bool {
+	state := log.State()
+	if n, member := state.Nodes[self]; member && n.Role == registry.Voter {
+		return false
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, state.FailureTimeout())
+	defer cancel()
+	_, err := log.Read(ctx)
+	return err != nil
+}
+
 // CheckKey returns an error unless key may speak for node n. Every node that was ever a member has
 // the key of the certificate authority, so a valid signature alone proves nothing after DROP NODE.
 //

@@ -93,7 +93,8 @@ func Start(cfg Config) (_ *Member, err error) {
 	m.cancel = cancel
 	m.workers.Go(func() {
 		osclock.Every(ctx, time.Second, func() {
-			if m.following.Store(m.Quorum() == nil); !m.following.Load() {
+			m.following.Store(m.Quorum() == nil && !members.Detached(ctx, cfg.Raft, m.self))
+			if !m.following.Load() {
 				m.book.askAround(ctx)
 			}
 		})
