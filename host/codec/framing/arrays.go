@@ -46,7 +46,7 @@ func (s *Splitter) envelope() *envelope {
 
 // locate returns the offset just after the array's opening bracket in the start of a document.
 func (e *envelope) locate(data []byte) (offset int, ok bool) {
-	text := bytes.TrimPrefix(data, []byte(bom))
+	text := bytes.TrimLeft(data, bom+rs)
 	d := json.NewDecoder(bytes.NewReader(text))
 	next := func() json.Token {
 		token, _ := d.Token() // nil after an error

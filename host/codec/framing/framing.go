@@ -42,6 +42,8 @@ const (
 
 const (
 	bom = "\ufeff"
+	// rs precedes each record of a JSON text sequence (RFC 7464).
+	rs = "\x1e"
 	// slack is the most that a record has beyond its payload.
 	slack = len(bom + "\r\n")
 )
@@ -206,6 +208,9 @@ func (s *Splitter) emit(raw []byte, c cut) *Record {
 	}
 	// The terminator of a line whose record was already delivered is not a blank line.
 	terminator := len(text) == 0 && s.midLine() && !s.Skipping()
+	if s.Kind.IsJSON() {
+		text = bytes.Trim(text, rs)
+	}
 	*r = Record{Text: text, Size: s.search.skipped + int64(len(raw)), Unfinished: c.unfinished}
 	if r.Line = s.consume(raw, c.oneLine); s.Skipping() {
 		r.Line = s.search.firstLine

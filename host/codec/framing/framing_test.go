@@ -55,7 +55,7 @@ func render(records []Record) string {
 }
 
 func TestJSON(t *testing.T) {
-	spell := strings.NewReplacer("~", "\n", "^", "\r", "BOM", bom).Replace
+	spell := strings.NewReplacer("~", "\n", "^", "\r", "BOM", bom, "RS", rs).Replace
 	for _, c := range []struct {
 		name, text, want string
 		last             Input
@@ -69,6 +69,13 @@ func TestJSON(t *testing.T) {
 		{"brace before indented", `{~ {}~ {}~`, `1:{|2: {}|3: {}`, Ended},
 		{"bracket before indented", `{"a":[~ {}~ {}~`, `1:{"a":[|2: {}|3: {}`, Ended},
 		{"truncated among concatenated", `{}{"a":1{}{"b":1}{"a":"x{"c":1}{"d":1}`, `1:{}|1:{"a":1{}|1:{"b":1}|1:{"a":"x{"c":1}|1:{"d":1}`, Ended},
+		{"inside a broken line", `{"a":~{}~1}~[x:~{}~y]~`, `1:{"a":|2:{}|3:1}|4:[x:|5:{}|6:y]`, Ended},
+		{"under a stack trace", `{"a":1,~  at x~ {}~[y~ at z~`, `1:{"a":1,|2:  at x|3: {}|4:[y|5: at z`, Ended},
+		{"indented before text", `{"a":[~ {}~x~`, `1:{"a":[|2: {}|3:x`, Ended},
+		{"valid without indentation", `{"a":[~{}~]}~`, `1:{"a":[~{}~]}`, Ended},
+		{"half a literal, idle", `{"a":[~ tr`, ``, Paused},
+		{"sequence", `RS{}~RSRS{~ "a":1~}~RS{}RS{}~`, `1:{}|2:{~ "a":1~}|5:{}|5:{}`, Ended},
+		{"truncated in a sequence", `RS{"a":1,RS{"a":"xRS{"b":1}~RS{~RS{}~`, `1:{"a":1,|1:{"a":"x|1:{"b":1}|2:{|3:{}`, Ended},
 		{"missing quote", `{~ "a: [~  {}~ ]~}~{}~`, `1:{~ "a: [~  {}~ ]~}|6:{}`, Ended},
 		{"missing brace", `{~ "a": 1~{~}~`, `1:{~ "a": 1|3:{~}`, Ended},
 		{"half written", `{}~{~ "a": 1,~`, `1:{}|2:{~ "a": 1,...`, Ended},

@@ -72,7 +72,7 @@ func (j *jsonSearch) begin(data []byte) {
 		switch c := data[j.at]; {
 		case isSpace(c):
 			j.indent++
-		case j.at < len(bom) && c == bom[j.at]:
+		case j.at < len(bom) && c == bom[j.at], c == rs[0]:
 		case c == '{' || c == '[':
 			j.phase, j.last = inValue, ':'
 			return
@@ -132,7 +132,7 @@ func (j *jsonSearch) token(c byte) {
 		if j.depth < j.array {
 			j.array = 0
 		}
-	case 0:
+	case 0, rs[0]:
 		j.phase = malformed
 	case ':', ',':
 	default:
@@ -162,6 +162,12 @@ func (s *Splitter) nextJSON(data []byte, input Input) cut {
 		if c := s.scanValue(data, input); c.found {
 			return c
 		}
+		// The halves of a broken line balance each other, but the line between them is a record.
+		if j.phase == afterValue && j.multiline && !s.Skipping() && !s.inArray() {
+			if _, after, _ := bytes.Cut(data[:j.at], []byte{'\n'}); standsAlone(after) {
+				j.phase = malformed
+			}
+		}
 	}
 	// A truncated NDJSON line must not hold back the lines after it while the input is idle.
 	if j.phase == inValue && j.multiline && input != More && !s.prettyPrinted(data) {
@@ -186,9 +192,11 @@ func (s *Splitter) nextJSON(data []byte, input Input) cut {
 		}
 	}
 	// Concatenated objects may have no newline at all, so a malformed one ends where two adjoin.
-	concatenated := s.midLine() && !s.Skipping() && !s.inArray()
+	// In a sequence, it includes the next RS: a record that ended with a comma would open an array.
+	sequence := s.previous == rs[0] || bytes.HasPrefix(data, []byte(rs))
+	concatenated := s.midLine() && !s.Skipping() && !s.inArray() && !sequence
 	for i := j.at; j.phase == toLineEnd && i < len(data); i++ {
-		if data[i] == '\n' {
+		if data[i] == '\n' || sequence && i > 0 && data[i] == rs[0] {
 			return cut{size: i + 1, found: true}
 		}
 		if concatenated && bytes.HasSuffix(data[:i+1], []byte(`}{"`)) {
@@ -200,22 +208,37 @@ func (s *Splitter) nextJSON(data []byte, input Input) cut {
 }
 
 // prettyPrinted reports whether a record of several lines was meant to have more than one: its
-// first line is a lone bracket or its second is indented further, and the second is not NDJSON.
+// first line is a lone bracket or its second is indented further, and the second is neither NDJSON
+// nor prose such as a stack trace.
 func (s *Splitter) prettyPrinted(data []byte) bool {
 	if s.Skipping() || s.inArray() {
 		return true
 	}
-	first, after, _ := bytes.Cut(bytes.TrimPrefix(data, []byte(bom)), []byte{'\n'})
+	first, after, _ := bytes.Cut(bytes.TrimLeft(data, bom+rs), []byte{'\n'})
 	first, text := bytes.TrimSpace(first), bytes.TrimLeft(after, " \t")
-	if bytes.HasPrefix(text, []byte{'{'}) {
-		// An object on the second line can only be an array element, which a comma would follow.
-		end := bytes.IndexByte(text, '\n') + 1
-		noComma := LooksWhole(text[:end]) && bytes.HasPrefix(bytes.TrimLeft(text[end:], whitespace), []byte{'{'})
-		if noComma || !bytes.HasSuffix(first, []byte{'['}) {
+	// An object on the second line can only be an array element.
+	if bytes.HasPrefix(text, []byte{'{'}) && (standsAlone(text) || !bytes.HasSuffix(first, []byte{'['})) {
+		return false
+	}
+	return len(first) == 1 || len(after)-len(text) > s.search.json.indent && !startsWithWord(text)
+}
+
+// standsAlone reports whether the first line of text is an object that cannot be part of a larger
+// value, because the next token is neither a comma nor a closing bracket.
+func standsAlone(text []byte) bool {
+	end := bytes.IndexByte(text, '\n') + 1
+	next := bytes.TrimLeft(text[end:], whitespace)
+	return LooksWhole(text[:end]) && text[0] == '{' && len(next) > 0 && next[0] != ',' && next[0] != ']' && next[0] != '}'
+}
+
+// startsWithWord reports whether text starts with letters that cannot begin a JSON literal.
+func startsWithWord(text []byte) bool {
+	for _, literal := range []string{"true", "false", "null"} {
+		if n := min(len(text), len(literal)); string(text[:n]) == literal[:n] {
 			return false
 		}
 	}
-	return len(first) == 1 || len(after)-len(text) > s.search.json.indent
+	return 'a' <= text[0] && text[0] <= 'z' || 'A' <= text[0] && text[0] <= 'Z'
 }
 
 // endValue decides where the record ends after its value is complete.
