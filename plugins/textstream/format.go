@@ -10,6 +10,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+
+	"github.com/klauspost/compress/zstd"
 )
 
 // HeadBytes is the number of leading bytes that Detect examines.
@@ -88,6 +90,8 @@ func Detect(head []byte) (Format, error) {
 		case s.format == Bzip2 && !bytes.HasPrefix(head, []byte("BZh")):
 		case s.remedy != "":
 			return s.format, fmt.Errorf("the input is %s; %w: %s", s.format, ErrUnsupported, s.remedy)
+		case s.format == Zstd:
+			return Zstd, checkZstd(head)
 		default:
 			return s.format, nil
 		}
@@ -112,4 +116,18 @@ func Detect(head []byte) (Format, error) {
 		return CRLines, nil
 	}
 	return UTF8, nil
+}
+
+// checkZstd rejects a valid first frame that the decoder would report like corrupt data.
+func checkZstd(head []byte) error {
+	var h zstd.Header
+	switch {
+	case h.Decode(head) != nil: // the decoder reports it
+	case h.DictionaryID != 0:
+		return fmt.Errorf("the input needs a zstd dictionary; %w: decompress it with zstd -d -D", ErrUnsupported)
+	case h.WindowSize > maxZstdWindow, h.SingleSegment && h.FrameContentSize > maxZstdWindow:
+		return fmt.Errorf("the input needs a zstd window above %d MiB; %w: decompress it with zstd -d --long=31",
+			maxZstdWindow>>20, ErrUnsupported)
+	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -18,6 +19,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec/framing"
 )
+
+const bzip2Base64 = "QlpoOTFBWSZTWScW7KcAAArZgAAQEAA4EAQgAAogACI9RMjeqEAME8JpgknR1+LuSKcKEgTi3ZTg"
 
 func gzipped(text string) string {
 	var b bytes.Buffer
@@ -30,7 +33,7 @@ func gzipped(text string) string {
 func TestFormatsAreDetectedByContent(t *testing.T) {
 	const text = "{\"a\":\"é😀\"}\n"
 	z, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
-	bz, _ := base64.StdEncoding.DecodeString("QlpoOTFBWSZTWScW7KcAAArZgAAQEAA4EAQgAAogACI9RMjeqEAME8JpgknR1+LuSKcKEgTi3ZTg")
+	bz, _ := base64.StdEncoding.DecodeString(bzip2Base64)
 	inputs := map[string]string{
 		"": "", text: text, "BZh is text": "BZh is text", "{}\r{}\r": "{}\n{}\n",
 		gzipped(text) + "\x00" + gzipped(text): text + text,
@@ -63,6 +66,8 @@ func TestUnreadableInputIsNamed(t *testing.T) {
 		{"\xfd7zXZ\x00", "xz", ErrUnsupported},
 		{gzipped("a" + strings.Repeat("\x00", 256) + "ustar\x00"), "tar", ErrUnsupported},
 		{gzipped(gzipped(gzipped(gzipped("a")))), "more than 3", ErrUnsupported},
+		{"\x28\xb5\x2f\xfd\x00\xa8\x09\x00\x00a", "--long", ErrUnsupported},
+		{"\x28\xb5\x2f\xfd\x01\x00\x07\x09\x00\x00a", "dictionary", ErrUnsupported},
 		{gzipped("a line\n")[:20], "gzip", io.ErrUnexpectedEOF},
 		{"\xff\xfea", "UTF-16", io.ErrUnexpectedEOF},
 	} {
@@ -79,6 +84,26 @@ func TestScannerDoesNotWaitForASecondLine(t *testing.T) {
 		s := NewScanner(io.MultiReader(strings.NewReader(input), later), framing.Splitter{Kind: framing.JSON, Limit: 9})
 		if got, err := s.Scan(); len(got) != 1 || err != nil || later.Len() == 0 {
 			t.Errorf("%q: %+v, %v, %d bytes left", input, got, err, later.Len())
+		}
+	}
+}
+
+func TestEveryTruncationIsReported(t *testing.T) {
+	var text []byte
+	for i := range 300 {
+		text = fmt.Appendf(text, "{\"id\":%d}\n", i*i)
+	}
+	z, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
+	bz, _ := base64.StdEncoding.DecodeString(bzip2Base64)
+	for format, member := range map[Format]string{
+		Gzip: gzipped(string(text)), Zstd: string(z.EncodeAll(text, nil)), Bzip2: string(bz),
+	} {
+		whole, _ := io.ReadAll(NewReader(strings.NewReader(member + member)))
+		for n := 1; n < len(member); n++ {
+			got, err := io.ReadAll(NewReader(strings.NewReader(member + member[:n])))
+			if !errors.Is(err, io.ErrUnexpectedEOF) || len(got) < len(whole)/2 || !bytes.HasPrefix(whole, got) {
+				t.Errorf("%s, cut at %d of %d: got %d bytes, %v", format, n, len(member), len(got), err)
+			}
 		}
 	}
 }
