@@ -105,6 +105,26 @@ func TestEachRecordIsDeliveredOnceAcrossRuns(t *testing.T) {
 			{": >a", "a", ""},
 			{"r 1 >>a; mv a a.1; gzip a.1; r 2 >a", "a", "1 2"},
 		},
+		"dangling link": {
+			{"r 1 >a.log; ln -s target b.log", "*.log", `1!unread "b.log"`},
+			{"r 2 >target", "*.log", "2"},
+		},
+		"stars inside a name": {{"r 1 >a.log", "**.log", "1!write **/*.log"}},
+		"first copy gone": {
+			{"r 0 >a.log; cp a.log a.log.9; r 1 >a.log", "*.log", "1"},
+			{"r 1 >a.log.8; r 2 >>a.log", "*.log", "2"},
+			{"r 3 >a.log.2; r 4 >a.log.1; r 5 >a.log", "*.log", "3 4 5"},
+			{"r 6 >a.log", "*.log", "6"},
+		},
+		"first copy of a plain path gone": {
+			{"r 1 >a", "a", "1"},
+			{"r 2 >a.1; r 3 >a", "a", "3!newest=a.1"},
+			{"mv a.1 a.2; r 4 >a.1; r 5 >a", "a", "4 5"},
+		},
+		"sequence": {
+			{`printf '\036{"id":1}\n\036{"id":0,\036{"id":2}\n\036{"i' >a`, "a", "1 2"},
+			{`printf 'd":3}\n' >>a`, "a", "3"},
+		},
 		"decompressed": {
 			{"r 1 | gzip >a.gz", "{a*,b/*}", `1!unread "b/*"`},
 			{"gunzip a.gz; r 2 >>a", "a*", "2"},

@@ -57,3 +57,34 @@ func (s *scan) reportAlternatives() {
 		}
 	}
 }
+
+// reportDangling lists the matching links whose target is missing. A link whose file is still being
+// read is exempt, because rotation removes the target briefly.
+func (s *scan) reportDangling() {
+	if s.literal || len(s.matching.dangling) == 0 {
+		return
+	}
+	reading := make(map[string]bool)
+	for _, m := range s.members {
+		reading[m.name] = true
+	}
+	for _, name := range s.matching.dangling {
+		if !reading[name] {
+			s.unread[name] = "it is a symbolic link whose target is missing"
+		}
+	}
+}
+
+// warnPartialRecursion warns about a glob such as "**.json", which is recursive in some other tools.
+func (p *pattern) warnPartialRecursion() {
+	paths := p.glob.Paths()
+	for _, path := range paths[min(1, len(paths)-1):] { // the first of several has the braces unexpanded
+		for element := range strings.SplitSeq(path, "/") {
+			if element != "**" && strings.Contains(element, "**") {
+				p.log.Warn("** inside a name acts like * and does not search subdirectories; to search them, write **/"+
+					strings.ReplaceAll(element, "**", "*"), "path", p.name)
+				return
+			}
+		}
+	}
+}

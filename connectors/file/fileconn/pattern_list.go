@@ -34,15 +34,21 @@ type listing struct {
 	all []beside
 	// byInode has the first name of each file.
 	byInode map[inode]beside
+	// dangling lists the links whose target is missing.
+	dangling []string
 }
 
 // listingOf looks at sorted names. What is no regular file is left out; what cannot be looked at is told to failed.
 func listingOf(root *fileroot.Root, names []string, stat func(string) (fs.FileInfo, error), failed func(string, error)) listing {
-	l := listing{make([]beside, 0, len(names)), make(map[inode]beside, len(names))}
+	l := listing{all: make([]beside, 0, len(names)), byInode: make(map[inode]beside, len(names))}
 	for _, name := range names {
 		info, err := stat(root.Path(name))
 		if err != nil && !missing(err) {
 			failed(name, err)
+		} else if err != nil {
+			if _, err := os.Readlink(root.Path(name)); err == nil {
+				l.dangling = append(l.dangling, name)
+			}
 		}
 		if err != nil || !info.Mode().IsRegular() {
 			continue

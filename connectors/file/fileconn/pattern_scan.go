@@ -107,6 +107,7 @@ func (s *scan) run() {
 	if reason := s.absence.observe(len(s.matching.all) > 0, s.now()); reason != "" && s.unread[s.name] == "" {
 		s.unread[s.name] = reason
 	}
+	s.reportDangling()
 	s.reportAlternatives()
 	s.enqueue()
 	s.nextScan = osclock.Mono().Add(pollEvery + max(time.Duration(len(s.matching.all))*pollPerFile, listingShare*s.listingTook))

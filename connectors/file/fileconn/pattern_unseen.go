@@ -33,7 +33,12 @@ func (l lastScan) stored() sdk.Partition {
 func (s *scan) catchUp(astray []*member) {
 	for _, e := range s.wereEmpty {
 		if e.departure == nil {
-			s.admitUnseen(e.name, e.since)
+			s.admitUnseen(e.name, e.since, nil)
+		}
+	}
+	for _, m := range astray {
+		if s.late && m.departure != nil && m.overwritten() {
+			s.admitLaterCopies(m)
 		}
 	}
 	if s.scanned.began == 0 {
@@ -55,7 +60,7 @@ func (s *scan) catchUp(astray []*member) {
 	for _, name := range names {
 		if !done[name] {
 			done[name] = true
-			s.admitUnseen(name, s.scanned.began-int64(clockGrain))
+			s.admitUnseen(name, s.scanned.began-int64(clockGrain), nil)
 		}
 	}
 }
@@ -86,8 +91,19 @@ func (s *scan) vanished() (names []string) {
 	return names
 }
 
-// admitUnseen admits the files that rotation has made of a name since a time.
-func (s *scan) admitUnseen(name string, since int64) {
+// admitLaterCopies handles a truncated file whose own copytruncate copy is gone. Copies made since
+// the last scan are unread, unless they start with the member's content.
+func (s *scan) admitLaterCopies(m *member) {
+	if s.scanned.began == 0 {
+		folder{root: s.root, name: m.home}.warnSkippedCopies(s.log, m.departure.rotations, m.id.born)
+		return
+	}
+	s.admitUnseen(m.name, s.scanned.began, &member{id: m.id})
+}
+
+// admitUnseen admits the files that rotation has made of a name since a time. If except is not nil,
+// it skips files with that content.
+func (s *scan) admitUnseen(name string, since int64, except *member) {
 	home := folder{root: s.root, name: name}.home()
 	present, _, err := s.open(name)
 	if err == nil {
@@ -101,6 +117,8 @@ func (s *scan) admitUnseen(name string, since int64) {
 		s.log.Warn("skipping an unreadable rotated file", "path", s.root.Path(name), "error", err)
 	}
 	for _, one := range found {
-		s.admitRotated(name, home.name, one)
+		if except == nil || !s.holds(one, except) {
+			s.admitRotated(name, home.name, one)
+		}
 	}
 }

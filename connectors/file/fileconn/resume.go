@@ -197,6 +197,9 @@ func (s *search) rewritten(all []beside, f *input, which beside) (beginning, err
 		return beginning{}, errors.Join(err, f.Close())
 	}
 	if copied == nil {
+		if !s.endKnown {
+			s.warnSkippedCopies(s.request.Environment.Log, all, s.id.born)
+		}
 		return s.start(f, why, true)
 	}
 	_ = f.Close()

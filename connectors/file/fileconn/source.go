@@ -84,6 +84,7 @@ func (s *source) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 		if p.glob, err = fileroot.ParseGlob(d.name); err != nil {
 			return none, sdk.Definitive(err)
 		}
+		p.warnPartialRecursion()
 		s.files = p
 		return p.begin(previous)
 	}

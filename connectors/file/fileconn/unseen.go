@@ -5,6 +5,7 @@ package fileconn
 import (
 	"bytes"
 	"errors"
+	"log/slog"
 	"strings"
 	"time"
 )
@@ -69,4 +70,13 @@ func continues(f, other *input) bool {
 	_, err = f.ReadAt(got, from)
 	_, otherErr := other.ReadAt(want, from)
 	return err == nil && otherErr == nil && bytes.Equal(got, want)
+}
+
+// warnSkippedCopies names the copytruncate copies made since a file was created. A single position
+// has no timestamp, so unless one of them contains it, nothing tells which were already read.
+func (d folder) warnSkippedCopies(log *slog.Logger, among []beside, created int64) {
+	if copies, _ := d.unseen(among, created, nil); len(copies) > 0 { // unreadable ones are not counted
+		log.Warn("skipping rotated copies that may have unread records, because none contains the stored position",
+			"count", len(copies), "oldest", copies[0].name, "newest", copies[len(copies)-1].name)
+	}
 }
