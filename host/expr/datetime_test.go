@@ -74,6 +74,8 @@ func TestDatetimeEdges(t *testing.T) {
 		"date_part('millisecond', LAST)":                                           int64(854),
 		"date_part('microsecond', LAST)":                                           int64(854775),
 		"date_part('nanosecond', (-1) AS DATETIME)":                                int64(999999999),
+		"format_datetime('%F %f', parse_datetime('%s%3f', '1767225600123'))":       "2026-01-01 123000000",
+		"format_datetime('%F %f', parse_datetime('%s%9f', '1767225600123456789'))": "2026-01-01 123456789",
 		"format_datetime('%s%.f %f %1f %:z %Q', 1500000000 AS DATETIME, '-00:30')": "1.500 500000000 5 -00:30 -00:30",
 		"format_datetime('%::z %Q', FIRST, 'america/new_york')":                    "-04:56:02 America/New_York",
 		"parse_datetime('%b %e %Y %-I%p', 'JAN  1 1970 1am')":                      int64(3600e9),

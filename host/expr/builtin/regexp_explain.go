@@ -42,18 +42,24 @@ func (p *Pattern) Defect() *Defect { return p.defect }
 // Groups returns the number of capturing groups of a valid pattern.
 func (p *Pattern) Groups() int { return p.re.NumSubexp() }
 
-// templateReference matches what a replacement expands, and the \1 of other dialects.
-var templateReference = regexp.MustCompile(`\$\$|\$\{[\pL\p{Nd}_]+\}|\$[\pL\p{Nd}_]+|\\[1-9]`)
+// templateReference matches what a replacement expands, and the \1, \g<1> and $& of other dialects.
+var templateReference = regexp.MustCompile(`\$\$|\$\{[\pL\p{Nd}_]+\}|\$[\pL\p{Nd}_]+|\\[0-9]|\\[gk]<\w+>|\$<\w+>|\$&`)
 
 // CheckTemplate describes the first reference in a replacement that does not insert a group of the
 // pattern, which must be valid. The problem is empty if there is none.
 func (p *Pattern) CheckTemplate(template string) (problem, hint string) {
 	for _, ref := range templateReference.FindAllString(template, -1) {
 		name := strings.Trim(ref, `\${}`)
-		if ref[0] == '\\' && p.hasGroup(name) {
+		foreign := ref[0] == '\\'
+		if _, inner, ok := strings.Cut(ref, "<"); ok {
+			name, foreign = strings.TrimSuffix(inner, ">"), true
+		} else if ref == "$&" {
+			name, foreign = "0", true
+		}
+		if foreign && p.hasGroup(name) {
 			return "`" + ref + "` is inserted literally", "write `${" + name + "}` to insert the group"
 		}
-		if ref[0] == '\\' || name == "" || p.hasGroup(name) {
+		if foreign || name == "" || p.hasGroup(name) {
 			continue
 		}
 		problem = "the pattern has no group `" + name + "`, so `" + ref + "` inserts nothing"

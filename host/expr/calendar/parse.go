@@ -98,7 +98,13 @@ func (f *Format) scan(s []byte, got *fields) error {
 	at := 0
 	for i := range f.directives {
 		d := &f.directives[i]
-		value, size, ok := d.read(s[at:])
+		text := s[at:]
+		if d.notation == unixSeconds && i+1 < len(f.directives) && f.directives[i+1].notation == fraction {
+			// In "%s%3f", the last digits belong to the fraction.
+			end := len(text) - len(bytes.TrimLeft(text[skip(text, '-'):], "0123456789"))
+			text = text[:max(0, end-f.directives[i+1].width)]
+		}
+		value, size, ok := d.read(text)
 		switch {
 		case !ok:
 			return &MismatchError{at, "expected " + d.expectation()}
