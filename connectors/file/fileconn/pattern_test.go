@@ -25,14 +25,14 @@ func TestPatternReadOnce(t *testing.T) {
 			w.Errorf("%+v", r)
 		}
 		k.src.State(connector.Finished)
-		k.lists("b.log c.log d.log")
+		k.lists("!dangling.log b.log c.log d.log")
 		k.away(func() {
 			w.replace("b.log", "banner\nb.log\nmore\n")
 			w.write("c.log", "banner\nother\n")
 			w.must(os.Remove(w.path("d.log")))
 		})
 		k.took("late", "more", "banner", "other")
-		k.lists("a.log b.log c.log")
+		k.lists("!dangling.log a.log b.log c.log")
 	})
 }
 
