@@ -22,7 +22,9 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 		case ast.Definition:
 			existed[n], notices[n] = c.create(i, one)
 		case *ast.Alter:
+			old := c.entry(c.ref(one.Kind, one.Name.Name))
 			c.alter(i, one)
+			c.keepNullOutputs(old)
 		case *ast.Rebind:
 			c.rebind(i, one)
 		case *ast.Drop:

@@ -28,6 +28,7 @@ type expansion struct {
 	def ast.Definition
 	// parts point to the clauses of def and the clauses nested in them.
 	parts   []any
+	empty   []emptyOutput
 	changed bool
 }
 
@@ -39,7 +40,8 @@ type emptyOutput struct {
 	target ast.Ident
 }
 
-func expand(c catalog.Catalog, def ast.Definition) *expansion {
+// newExpansion copies def and collects its parts.
+func newExpansion(c catalog.Catalog, def ast.Definition) *expansion {
 	clone := reflect.New(reflect.TypeOf(def).Elem())
 	clone.Elem().Set(reflect.ValueOf(def).Elem())
 	x := &expansion{catalog: c, def: clone.Interface().(ast.Definition)}
@@ -48,6 +50,11 @@ func expand(c catalog.Catalog, def ast.Definition) *expansion {
 	} else if kind := ast.KindOf(def.DefKind()); kind != nil {
 		x.collectParts(kind)
 	}
+	return x
+}
+
+func expand(c catalog.Catalog, def ast.Definition) *expansion {
+	x := newExpansion(c, def)
 	for _, d := range Defaults {
 		for _, part := range x.parts {
 			if d.fill(x, part) {
@@ -59,10 +66,9 @@ func expand(c catalog.Catalog, def ast.Definition) *expansion {
 }
 
 func (x *expansion) collectParts(kind *ast.Kind) {
-	var empty []emptyOutput
 	output := func(o emptyOutput) {
 		if o.construct.Inherit == nil && len(o.construct.Set) == 0 && kind.Routes != ast.GuestRoutes {
-			empty = append(empty, o)
+			x.empty = append(x.empty, o)
 		}
 	}
 	for _, clause := range kind.Clauses {
@@ -88,7 +94,7 @@ func (x *expansion) collectParts(kind *ast.Kind) {
 	if e, ok := x.def.(*ast.CreateEmitter); ok {
 		output(emptyOutput{&e.Construct, ident.KindCodec, ast.Ident{Name: e.Sink.Encode.Codec.Name, Span: e.Sink.Encode.Span}})
 	}
-	x.parts = append(x.parts, &empty)
+	x.parts = append(x.parts, &x.empty)
 }
 
 // firstInput returns the first relay that a processor reads, or the zero value for other definitions.
