@@ -109,9 +109,32 @@ func (ld *Leader) activationErrors(s planner.Step) fault.Diagnostics {
 	for _, p := range s.Change.Puts {
 		objects = append(objects, registry.Key{Kind: p.Ref.Kind, Name: p.Ref.Name})
 	}
+	return ld.awaitActivation(s.After.Catalog.Domain, objects)
+}
+
+// recallChange answers a retry of a committed change. The stored outcome covers only the commit, so
+// the sources and sinks are checked again, unless a later change has replaced the definitions.
+func (ld *Leader) recallChange(h call, res registry.Result) response {
+	a := ld.awaitOutcome(h, res)
+	s := ld.State()
+	if a.disposition() != Completed || !s.Upgraded() { // an owner of version 0.2 cannot be asked
+		return a
+	}
+	e, known := s.Execution(h.reference)
+	d := s.Domains[h.domain]
+	if !known || d == nil || d.Status != registry.Running || d.Model != e.Revision {
+		return a
+	}
+	if bad := ld.awaitActivation(h.domain, nil); len(bad) > 0 {
+		a.text, a.diagnostics = "", h.locate(bad)
+	}
+	return a
+}
+
+func (ld *Leader) awaitActivation(domain ident.Domain, objects []registry.Key) fault.Diagnostics {
 	ctx, cancel := osclock.WithTimeout(ld.ctx, activationTimeout)
 	defer cancel()
-	err := ld.members.Activated(ctx, s.After.Catalog.Domain, objects)
+	err := ld.members.Activated(ctx, domain, objects)
 	if err == nil || ld.ctx.Err() != nil {
 		return nil
 	}

@@ -222,6 +222,9 @@ func (ld *Leader) recall(h call) (response, bool) {
 	if _, stop := h.stmt.(*ast.Stop); stop && !h.drafts() {
 		return ld.withDrainError(h, ld.awaitOutcome(h, res)), true
 	}
+	if ast.TraitsOf(h.stmt).Class == ast.ClassModel && !h.drafts() {
+		return ld.recallChange(h, res), true
+	}
 	return ld.awaitOutcome(h, res), true
 }
 
