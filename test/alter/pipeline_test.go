@@ -59,8 +59,9 @@ type row struct{ ID, Key, U, V int }
 // pipeline is program, running under load.
 type pipeline struct {
 	*nodes.Session
-	t    testing.TB
-	root string
+	t       testing.TB
+	root    string
+	cluster *nodes.Cluster // nil for a single node
 	// issued counts the IDs given out. No row with a higher ID is in the input yet.
 	issued   atomic.Int64
 	stopLoad func()
@@ -85,7 +86,7 @@ func startPipeline(t testing.TB, size, rate int) *pipeline {
 		c := nodes.StartCluster(t, size, options)
 		leader := c.Leader()
 		entry := c.Others(leader)[0]
-		p.Session = entry.Dial()
+		p.cluster, p.Session = c, entry.Dial()
 		nodes.Eventually(t, "the cluster has agreed on its version", func() bool {
 			out, err := p.Try("EXPLAIN STOP")
 			return err == nil && out.Diagnostics[0].Code != fault.ClusterUpgradePending
