@@ -146,6 +146,7 @@ func (a *application) plan(ctx context.Context, d *desired.Domain) (desired.Plan
 		return desired.Plan{}, err
 	}
 	have.Restart = a.restart
+	have.SinkFails = func(emitter ident.Name) bool { return catalog{a.node}.sinkFails(ctx, d.Name, emitter) }
 	have.NoLiveChanges = have.Running && !a.supportsLiveChanges(ctx, d.Name)
 	plan, errs := d.Plan(have, a.prune)
 	if len(errs) > 0 {

@@ -25,6 +25,8 @@ type Actual struct {
 	NoLiveChanges bool
 	// Restart is set if the user wants a STOP and START around any change.
 	Restart bool
+	// SinkFails reports whether the sink of a running emitter has an error. It may be nil.
+	SinkFails func(emitter ident.Name) bool
 	// Definitions stand after what they name.
 	Definitions []ast.Definition
 	// Versions are the completed ones of each resource, ascending.

@@ -260,8 +260,14 @@ func (p *planning) transaction(c *model.Candidate) {
 	runs := p.willRun()
 	restarts := p.have.Restart && len(c.Puts)+len(c.Drops) > 0 || p.have.NoLiveChanges && !c.Legacy
 	stops := p.have.Running && (p.have.Halted || !runs || restarts)
+	stop := Step{Action: Stop, Kind: ident.KindDomain, Name: p.want.Name}
+	if p.have.Running && !stops {
+		if name := p.repairedEmitter(c); name != "" {
+			stops, stop.Note = true, "EMITTER "+string(name)+" cannot drain, because its sink is failing"
+		}
+	}
 	if stops {
-		p.do(Step{Action: Stop, Kind: ident.KindDomain, Name: p.want.Name}, &ast.Stop{})
+		p.do(stop, &ast.Stop{})
 	} else if p.have.Running {
 		p.pauses(c)
 	}
@@ -301,6 +307,32 @@ func (p *planning) transaction(c *model.Candidate) {
 		start = &ast.Start{}
 	}
 	p.do(step, start)
+}
+
+// repairedEmitter returns an emitter whose sink is failing and which the change drops, replaces or
+// gives another client or codec, or "". A live change would wait for that sink until it timed out.
+func (p *planning) repairedEmitter(c *model.Candidate) ident.Name {
+	if p.have.SinkFails == nil {
+		return ""
+	}
+	drains := map[key]bool{}
+	for _, ref := range c.Drops {
+		drains[key{ref.Kind, ref.Name}] = true
+	}
+	for _, put := range c.Puts {
+		drains[keyOf(put.Definition)] = put.Level > model.LevelDynamic
+	}
+	for _, def := range p.have.Definitions {
+		e, ok := def.(*ast.CreateEmitter)
+		if !ok {
+			continue
+		}
+		client, codec := key{ident.KindClient, e.Sink.Client.Name}, key{ident.KindCodec, e.Sink.Encode.Codec.Name}
+		if (drains[keyOf(e)] || drains[client] || drains[codec]) && p.have.SinkFails(e.DefName()) {
+			return e.DefName()
+		}
+	}
+	return ""
 }
 
 // pauses names what stops while a running domain is changed.
