@@ -582,9 +582,15 @@ func schedule(t *testing.T, r *rand.Rand) {
 		}
 	}()
 	work.Wait()
-	s.readAll()
+	// readAll also returns while a task sleeps in an injected pause, so let simulated time pass.
+	readUntilIdle := func() {
+		for more := true; more; more = len(s.readAll()) > 0 {
+			_ = osclock.Wait(t.Context(), time.Second)
+		}
+	}
+	readUntilIdle()
 	out := s.attach("a") // whatever it says, the client follows it now
-	s.readAll()
+	readUntilIdle()
 	final := clocksOf(t, n, "a")
 	if known, follows := s.order["a"].Clock(); !follows || known != final {
 		t.Errorf("the client has %+v (%v, %v), the node %+v", known, follows, out.Disposition, final)
