@@ -111,6 +111,9 @@ func TestKilledWhileDefining(t *testing.T) {
 	// req: G-001 half: one node, so no partition; definitions come back from committed state alone
 	// req: G-002
 	// req: G-005
+	if testing.Short() {
+		t.Skip("kills processes repeatedly")
+	}
 	const folders, kills = 4, 25
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

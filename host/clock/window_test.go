@@ -112,6 +112,9 @@ func TestAdmissionFollowsItsDefinition(t *testing.T) {
 func TestSelectAgreesWithAdmits(t *testing.T) {
 	// req: C-132
 	// req: C-130 half: that a group prepares once is the ingestor's
+	if testing.Short() {
+		t.Skip("-short draws too few cases to cover every shape")
+	}
 	shapes := map[shape]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWindow(t)

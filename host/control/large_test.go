@@ -25,6 +25,9 @@ func allocated(f func()) uint64 {
 }
 
 func TestWorkDoesNotGrowWithTheDomain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("uses a large input")
+	}
 	costs := func(n int) map[string]uint64 {
 		s, all, cost := world(t), definitions.Stages(n+40), map[string]uint64{}
 		slices.Reverse(all[n/2 : n]) // these name what is still to come

@@ -20,6 +20,9 @@ import (
 // also when tokens are foreign, repeated, missing, in another order, or of several batches, and when some were carried before.
 func TestEvenRowsAreJudgedLikeOthers(t *testing.T) {
 	// req: W-106, W-110, W-112 half: the layout that hosts and most guests write
+	if testing.Short() {
+		t.Skip("-short draws too few cases to cover every outcome")
+	}
 	whole, other, refused := 0, 0, 0
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 9).Draw(t, "rows")

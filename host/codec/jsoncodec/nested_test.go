@@ -178,6 +178,9 @@ func FuzzNested(f *testing.F) {
 }
 
 func TestLimitsOfEach(t *testing.T) {
+	if testing.Short() {
+		t.Skip("uses a large input")
+	}
 	list := func(text, n int) []byte {
 		return []byte(`{"h":"` + strings.Repeat("h", text) + `","l":[1` + strings.Repeat(",1", n-1) + `]}`)
 	}

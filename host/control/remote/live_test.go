@@ -117,6 +117,9 @@ func TestHoldRequestOfVersion02(t *testing.T) {
 }
 
 func TestOversizedChanges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("uses a large input")
+	}
 	in(t, func(t *testing.T, w *world) {
 		w.finishUpgrade()
 		if out := w.try("ALTER RELAY a SET CAPACITY 2" + strings.Repeat(", SET CAPACITY 2", 4096)); out.Code() != fault.SyntaxLimit {
