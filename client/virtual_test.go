@@ -32,10 +32,12 @@ type network struct {
 	simnet.PerfectRouter
 	cut     atomic.Bool
 	sockets atomic.Int32
+	// maxPayload is the size in bytes above which packets are dropped, or 0 for no limit.
+	maxPayload atomic.Int32
 }
 
 func (n *network) SendPacket(p simnet.Packet) error {
-	if n.cut.Load() {
+	if limit := int(n.maxPayload.Load()); n.cut.Load() || limit > 0 && len(p.Data) > limit {
 		return nil
 	}
 	return n.PerfectRouter.SendPacket(p)

@@ -3,6 +3,7 @@
 package takeover
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"net"
@@ -109,6 +110,7 @@ func (n *namespaces) block(from, to int, on bool) {
 type forwarders struct {
 	t       *testing.T
 	blocked [6][6]atomic.Bool
+	delay   atomic.Int64 // one way, in nanoseconds
 }
 
 func (f *forwarders) block(from, to int, on bool) { f.blocked[from][to].Store(on) }
@@ -156,6 +158,14 @@ func (f *forwarders) serve(socket *net.UDPConn, pass func(packet []byte, from *n
 			n, from, err := socket.ReadFromUDP(packet)
 			if err != nil {
 				return
+			}
+			if delay := time.Duration(f.delay.Load()); delay > 0 {
+				late := bytes.Clone(packet[:n])
+				reader.Go(func() {
+					time.Sleep(delay)
+					pass(late, from)
+				})
+				continue
 			}
 			pass(packet[:n], from)
 		}
