@@ -83,6 +83,8 @@ func startPipeline(t testing.TB, size, rate int) *pipeline {
 		p.Session = nodes.Start(t, options).Dial()
 		p.Do("CREATE DOMAIN d")
 	} else {
+		// A lease that expires on a busy machine would redeliver rows.
+		options.Flags = []string{"--failure-timeout=5s"}
 		c := nodes.StartCluster(t, size, options)
 		leader := c.Leader()
 		entry := c.Others(leader)[0]

@@ -19,9 +19,10 @@ func TestFailbackAndRebalanceRepeatNothing(t *testing.T) {
 		o.Flags = append(o.Flags, fmt.Sprintf("--failure-timeout=%ds", number))
 	})
 	c.do("ALTER CLUSTER SET REBALANCE AFTER 500ms")
-	if status := c.do("SHOW CLUSTER STATUS"); !strings.Contains(status, `"failure_timeout_ms":3000,"rebalance_after_ms":500`) {
-		t.Error(status)
-	}
+	// A node whose first attempt to commit its timeout failed retries in the background.
+	nodes.Eventually(t, "the status shows the longest timeout and the failback delay", func() bool {
+		return strings.Contains(c.do("SHOW CLUSTER STATUS"), `"failure_timeout_ms":3000,"rebalance_after_ms":500`)
+	})
 	c.heals()
 	flows := []*flow{c.countingFlow("a", 8), c.flow("b"), c.flow("c")}
 	home := c.owner("a").Name
