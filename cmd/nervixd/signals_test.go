@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nervix-go/nervix/host/osclock"
@@ -40,12 +41,24 @@ func TestASecondSignalEndsANodeWhoseLogIsNotRead(t *testing.T) {
 }
 
 func TestARepeatedSignalCountsOnce(t *testing.T) {
-	signals, done := make(chan os.Signal), make(chan struct{})
-	go func() {
-		signals <- syscall.SIGTERM
-		close(done)
-	}()
-	if awaitSignal(signals, syscall.SIGTERM, osclock.After(time.Hour), done) {
-		t.Error("a signal within the debounce time forces an exit")
+	for _, c := range []struct {
+		second os.Signal
+		after  time.Duration
+		exits  bool
+	}{
+		{syscall.SIGTERM, 199 * time.Millisecond, false},
+		{syscall.SIGTERM, 201 * time.Millisecond, true},
+		{syscall.SIGINT, 0, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			signals, done := make(chan os.Signal), make(chan struct{})
+			time.AfterFunc(c.after, func() {
+				signals <- c.second
+				close(done)
+			})
+			if got := awaitSignal(signals, syscall.SIGTERM, osclock.After(signalDebounce), done); got != c.exits {
+				t.Errorf("%v after %v forces an exit: %v, want %v", c.second, c.after, got, c.exits)
+			}
+		})
 	}
 }

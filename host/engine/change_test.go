@@ -153,7 +153,7 @@ func variedGraph(on map[string]bool) string {
 }
 
 func TestRandomChangesDeliverEveryRowOnceInOrder(t *testing.T) {
-	// req: R-020 R-021
+	// req: R-020
 	names := slices.Sorted(maps.Keys(variations))
 	for seed := range uint64(3) {
 		bubble(t, func(n *node) {
@@ -182,6 +182,9 @@ func TestRandomChangesDeliverEveryRowOnceInOrder(t *testing.T) {
 				err := n.change(level, variedGraph(on))
 				feeder.Wait()
 				n.must(err)
+				if got := x.current().relays["outs"].Observe().Capacity; (got == 8) != on["capacity"] {
+					n.t.Fatalf("seed %d: the relay still has capacity %d", seed, got)
+				}
 			}
 			pass(time.Minute)
 			last := map[string]int{}
@@ -258,6 +261,7 @@ func TestDrainTimeoutNamesTheOperatorAndResumes(t *testing.T) {
 }
 
 func TestPauseCoversOnlyItsScope(t *testing.T) {
+	// req: R-021 half: package model chooses the level
 	for level, want := range map[model.Level]int{model.LevelEntityPause: 1, model.LevelDomainPause: 0} {
 		bubble(t, func(n *node) {
 			others := n.otherSinks()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
@@ -59,6 +60,7 @@ func TestAlterEqualsCreate(t *testing.T) {
 		{"WIRE JSON SCHEMA free RENAME FIELD Aa TO aA, MODE LOOSE", "STRICT (Aa", "LOOSE (aA", whole},
 		{"WIRE JSON SCHEMA free DROP FIELD b, ADD FIELD C JSON", "b STRING OPTIONAL)", "C JSON)", whole},
 		{"WIRE JSON SCHEMA free ALTER FIELD b SET TYPE NUMBER, ALTER FIELD b DROP OPTIONAL", "STRING OPTIONAL)", "NUMBER)", whole},
+		{"RELAY spare SET CAPACITY 7", "spare SCHEMA s UNBRANCHED", "spare SCHEMA s UNBRANCHED CAPACITY 7", dynamic},
 		{"RELAY spare SET SCHEMA k", "spare SCHEMA s", "spare SCHEMA k", whole},
 		{"RELAY spare SET BRANCHED BY by_key", "spare SCHEMA s UNBRANCHED", "spare SCHEMA s BRANCHED BY by_key", whole},
 		{"RELAY keyed SET UNBRANCHED; ALTER REINGESTOR r REPLACE ROUTE TO keyed", "BRANCHED BY by_key", "UNBRANCHED", whole},
@@ -116,6 +118,7 @@ func TestAlterErrors(t *testing.T) {
 		{"WIRE JSON SCHEMA free ALTER FIELD z SET OPTIONAL", "ALTER FIELD z SET OPTIONAL", "has no field z"},
 		{"SCHEMA s ADD FIELD extra I64", "s", "CODEC c"},
 		{"SCHEMA s ALTER FIELD id SET SENSITIVE", "s", "EMITTER e"},
+		{"SCHEMA s RENAME FIELD id TO n", "s", "JUNCTION j"}, // through relay a
 		{"RELAY keyed SET UNBRANCHED", "keyed", "REINGESTOR r"},
 		{"RELAY spare SET SCHEMA nope", "nope", "SCHEMA nope"},
 		{"JUNCTION nope SET DETACHED", "nope", "JUNCTION nope"},
@@ -133,11 +136,15 @@ func TestAlterErrors(t *testing.T) {
 		{"EMITTER e SET TO STDOUT ENCODE JSON, SET CLIENT files", "SET CLIENT files", "takes no client"},
 	} {
 		text := "ALTER " + c.alter
-		_, bad := model.Check("farm", d.list(), statements(t, text), model.Paced(true))
-		if !slices.ContainsFunc(bad, func(f fault.Diagnostic) bool {
-			return strings.Contains(f.Message, c.message) && text[f.Span.Offset:f.Span.End()] == c.at
-		}) {
-			t.Errorf("%s: got %#v, want %q at %q", text, bad, c.message, c.at)
+		_, whole := model.Check("farm", d.list(), statements(t, text), model.Paced(true))
+		// A server checks incrementally, and so has to find the dependents of each change.
+		_, incremental := model.CheckChanges(catalog.New("farm", d.list()), statements(t, text), model.Paced(true))
+		for check, bad := range map[string]fault.Diagnostics{"Check": whole, "CheckChanges": incremental} {
+			if !slices.ContainsFunc(bad, func(f fault.Diagnostic) bool {
+				return strings.Contains(f.Message, c.message) && text[f.Span.Offset:f.Span.End()] == c.at
+			}) {
+				t.Errorf("%s of %s: got %#v, want %q at %q", check, text, bad, c.message, c.at)
+			}
 		}
 	}
 }

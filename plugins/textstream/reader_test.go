@@ -41,6 +41,8 @@ func TestFormatsAreDetectedByContent(t *testing.T) {
 		string(bz):                             "{\"id\":1}\n{\"id\":2}\n{\"id\":3}\n",
 		"\xff\xfe\x00\xd8a\x00":                "\ufeff\xffa", // a lone surrogate stays invalid
 	}
+	const skippableFrame = "\x50\x2a\x4d\x18\x04\x00\x00\x00size" // pzstd starts its output with one
+	inputs[skippableFrame+string(z.EncodeAll([]byte(text), nil))] = text
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 		for _, want := range []string{text, "\ufeff" + text} {
 			for _, units := range []any{[]rune(want), utf16.Encode([]rune(want))} {
@@ -64,6 +66,12 @@ func TestUnreadableInputIsNamed(t *testing.T) {
 		kind        error
 	}{
 		{"\xfd7zXZ\x00", "xz", ErrUnsupported},
+		{"PK\x03\x04\x14\x00", "zip archive", ErrUnsupported},
+		{"7z\xbc\xaf\x27\x1c\x00\x04", "7z", ErrUnsupported},
+		{"\x04\x22\x4d\x18\x64\x40", "lz4", ErrUnsupported},
+		{"PAR1\x15\x04", "Parquet", ErrUnsupported},
+		{"Obj\x01\x04", "Avro", ErrUnsupported},
+		{"SQLite format 3\x00", "SQLite", ErrUnsupported},
 		{gzipped("a" + strings.Repeat("\x00", 256) + "ustar\x00"), "tar", ErrUnsupported},
 		{gzipped(gzipped(gzipped(gzipped("a")))), "more than 3", ErrUnsupported},
 		{"\x28\xb5\x2f\xfd\x00\xa8\x09\x00\x00a", "--long", ErrUnsupported},

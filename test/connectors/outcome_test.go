@@ -75,7 +75,7 @@ func TestStatusListsBlockedPipelines(t *testing.T) {
 			status = nodes.RunCommand(t, c.Root, exec.Command(cli, "--context", n.Data+"/context.json", "status")).Stdout
 			return strings.Contains(status, "line 1") && strings.Contains(status, "out.xz")
 		})
-		if says(t, status, "ingestor i", "emitter e"); strings.Contains(status, "healthy") {
+		if says(t, status, "ingestor i", "JSON", "emitter e", "compressed with xz"); strings.Contains(status, "healthy") {
 			t.Error(status)
 		}
 	}

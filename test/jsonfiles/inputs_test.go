@@ -76,6 +76,18 @@ func TestEachRecordIsDeliveredOnceAcrossRuns(t *testing.T) {
 			{"r 6 >>l/a.log; r 7 >>l/z.log", "l/a.log", "6"},
 			{"mv l/z.log l/z.log.1; r 8 >l/z.log", "l/**/*.log", "7 8"},
 		},
+		"widened after a restore": {
+			{"r 1 >a.log", "a.log", "1"},
+			{"cp a.log copy; mv copy a.log; r 2 >>a.log; r 3 >b.log", "*.log", "2 3"},
+		},
+		"widened after a rotation": {
+			{"r 1 >a.log", "a.log", "1"},
+			{"r 2 >>a.log; mv a.log a.log.1; gzip a.log.1; r 3 >a.log", "*.log", "2 3"},
+		},
+		"rotations that count upward": {
+			{"r 1 >a", "a", "1"},
+			{"r 2 >>a; mv a a.1; r 3 >a.2; r 4 >a.3; r 5 >a.4; r 6 >a", "a", "2 3 4 5 6"},
+		},
 		"absent directory": {
 			{"mkdir s; r 1 >s/a; r 2 >s/b", "s/*", "1 2"},
 			{"mv s away", "s/*", `!unread "s/*": no file matches`},

@@ -66,6 +66,11 @@ func TestFramesThatWriteNothing(t *testing.T) {
 			t.Errorf("a record %s is confirmed", name)
 		}
 	}
+	for _, f := range []frame{{kind: kindPositions}, {kind: kindAllPositions}, {kind: kindFilled}} {
+		if _, err := copyWithoutStore("shop").begin(f, false)(); err == nil {
+			t.Errorf("a frame of kind %d is confirmed on a read-only stream", f.kind)
+		}
+	}
 }
 
 func copyWithoutStore(domain ident.Domain) *shardCopy {

@@ -290,7 +290,7 @@ func TestAPreparationThatIsHeldUpResetsNothing(t *testing.T) {
 }
 
 func TestOnlyARecoveryBudgetBoundsTheSumOfRestores(t *testing.T) {
-	// req: W-137
+	// req: W-137 half: the total budget; the failure of one restore is tested above
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for _, c := range []struct {
 		budget         time.Duration

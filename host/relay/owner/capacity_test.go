@@ -205,3 +205,22 @@ func TestLeavingConsumerFreesItsPlaces(t *testing.T) {
 		t.Fatalf("delivered %v and %v", stays.seen, leaves.seen)
 	}
 }
+
+func TestBranchesAreEvictedToFitTheKeyBudget(t *testing.T) {
+	const branches, limit = 2000, 32 << 10
+	var held int64
+	b := newBench(t, Config{Capacity: 1, TTL: hour, Keys: func(bytes int64) bool {
+		held = bytes
+		return bytes > limit
+	}})
+	r := b.reader(branches, true)
+	for k := 1; k <= branches; k++ {
+		b.publish(b.parcel(k, int64(k)), true)
+		if r.work(1); held > limit {
+			t.Fatalf("%d branches take %d bytes", k, held)
+		}
+	}
+	if b.relay.Exists(key(1).Text) || !b.relay.Exists(key(branches).Text) {
+		t.Error("want the oldest branch evicted and the newest kept")
+	}
+}
