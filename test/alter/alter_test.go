@@ -73,7 +73,8 @@ func TestRandomChangesUnderLoad(t *testing.T) {
 				seed = rand.Uint64()
 			}
 			t.Log("seed", seed)
-			random, p := rand.New(rand.NewPCG(seed, 0)), startPipeline(t, size, 5000)
+			// A lease that expires on a busy machine would redeliver rows.
+			random, p := rand.New(rand.NewPCG(seed, 0)), startPipeline(t, size, 5000, "--failure-timeout=5s")
 			uses := make([]int, len(changes))
 			var promised []row // each row from ID on must have at least this U and V
 			for n, alters := 1, 0; alters < 200; n++ {

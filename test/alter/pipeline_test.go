@@ -76,15 +76,14 @@ func check(t testing.TB, err error) {
 
 // startPipeline runs program on size nodes and appends rate rows per second to its input. In a
 // cluster the leader, the owner and the node of the session are all different.
-func startPipeline(t testing.TB, size, rate int) *pipeline {
+func startPipeline(t testing.TB, size, rate int, clusterFlags ...string) *pipeline {
 	p := &pipeline{t: t, root: t.TempDir()}
 	options := nodes.Options{Data: filepath.Join(t.TempDir(), "data"), Root: p.root}
 	if size == 1 {
 		p.Session = nodes.Start(t, options).Dial()
 		p.Do("CREATE DOMAIN d")
 	} else {
-		// A lease that expires on a busy machine would redeliver rows.
-		options.Flags = []string{"--failure-timeout=5s"}
+		options.Flags = clusterFlags
 		c := nodes.StartCluster(t, size, options)
 		leader := c.Leader()
 		entry := c.Others(leader)[0]
