@@ -170,11 +170,16 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 		outcome = checkSkipped(report, r.dropsFailedRows, o.strict)
 	}
 	err = errors.Join(n.Close(), errors.Join(n.Engine().Failures()...), unclosed(n.Engine()))
+	if fault.Has(err, fault.StateFailed) && errors.Is(outcome, errUndrained) {
+		outcome = nil // the store failure is the cause, not the drain timeout
+	}
 	if e := writeReport(o.summary(), o.format, report, osclock.Mono().Sub(began)); e != nil {
 		err = errors.Join(err, e)
 	}
 	return errors.Join(outcome, incomplete(report), err)
 }
+
+var errUndrained = errors.New("still had rows in flight at the end of the drain")
 
 // drain ends the pipelines and returns the outcome of the run: that of watch, or an incomplete drain.
 func (r *fileRun) drain(outcome error, timeout time.Duration) error {
@@ -191,8 +196,7 @@ func (r *fileRun) drain(outcome error, timeout time.Duration) error {
 	e := r.node.Engine()
 	e.Retire()
 	if left := e.DrainUntil(rows, sinks); len(left) > 0 && outcome == nil && len(e.Failures()) == 0 {
-		return fmt.Errorf("domain %s still had rows in flight at the end of the drain (--drain-timeout %v); "+
-			"they were not acknowledged", left[0], timeout)
+		return fmt.Errorf("domain %s %w (--drain-timeout %v); they were not acknowledged", left[0], errUndrained, timeout)
 	}
 	return outcome
 }

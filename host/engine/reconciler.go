@@ -243,7 +243,7 @@ func (r *reconciler) stop() {
 	if revoked != "" {
 		e.config.Log.Warn("the domain ends on this node; unacknowledged rows will be redelivered",
 			"domain", r.shard.Domain, "reason", revoked)
-	} else if !x.drainForStop(deadline) {
+	} else if !x.drainForStop(deadline) && !x.ended() { // an execution that failed has logged why
 		e.config.Log.Warn("the domain stopped with rows in flight; they will be redelivered after START",
 			"domain", r.shard.Domain)
 	}

@@ -21,11 +21,11 @@ const (
 func TestModuleEdges(t *testing.T) {
 	guest := nodes.ReadFile(t, "../../wasm/guest/testdata/c_passthrough.wasm")
 	tryEdges(t,
-		edge{"a module", "33554432", func(p *probe, n int) error {
+		edge{"module size", "33554432", func(p *probe, n int) error {
 			fill := n - len(guest) - 5 // a nameless custom section, and its header
 			return p.processor(slices.Concat(guest, []byte{0}, leb(fill), make([]byte, fill)))
 		}},
-		edge{"code of a function", "1048576", func(p *probe, n int) error {
+		edge{"function size", "1048576", func(p *probe, n int) error {
 			body := slices.Concat(leb(n), leb(0), bytes.Repeat([]byte{unreachable}, n-2), []byte{end})
 			return p.processor(extend(extend(guest, functions, 1, leb(0)), bodies, 1, body))
 		}},
