@@ -37,7 +37,9 @@ demo-cluster: build
 
 # Property tests use a fixed seed, so a commit always gives the same result; `make soak` varies it.
 RAPID_SEED ?= 1
-TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -vet=off -count=1
+# Many tests wait for processes and timers, so run more packages at once than there are cores.
+TEST_JOBS ?= $(shell expr $$(nproc) + 2)
+TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -vet=off -count=1 -p $(TEST_JOBS)
 
 # The quick suite: every package, without the tests that skip under -short. It needs Go and gcc.
 test: build
@@ -81,7 +83,7 @@ manual: build
 
 # Long tests: 200 kills under load, 200 cluster faults, 100 kills during changes, longer fuzzing.
 soak:
-	NERVIX_SOAK=1 $(GO) test -tags invariants -count=1 -timeout 60m ./...
+	NERVIX_SOAK=1 $(GO) test -tags invariants -count=1 -timeout 120m ./...
 
 # The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos.
 bench: build bench-out/python/ready
@@ -93,6 +95,8 @@ bench: build bench-out/python/ready
 	$(GO) test ./test/commands -run '^$$' -bench Join -benchtime 7x
 	$(GO) test ./test/takeover -run '^$$' -bench 'Pause|Lapse|Idle' -benchtime 20x
 	$(GO) test ./test/takeover -run '^$$' -bench Lease -benchtime 300x
+	$(GO) test ./test/takeover -run '^$$' -bench Failover -benchtime 3x
+	$(GO) test ./test/alter -run '^$$' -bench EntityPause -benchtime 300x
 	$(GO) test ./host/link -run '^$$' -bench Bulk -count 5
 	$(GO) test ./bench/definitions -run '^$$' -bench . -benchtime 1x
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .

@@ -203,6 +203,9 @@ func until(src *conformance.Source, epoch uint64, n string) {
 
 func TestSourceDiesAtEveryCall(t *testing.T) {
 	// req: P-007
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	for _, how := range []string{"exit", "panic", "error"} {
 		for _, call := range []string{"open", "read", "reject", "ack"} {
 			t.Run(how+"_"+call, func(t *testing.T) {

@@ -44,6 +44,9 @@ func TestMissingFile(t *testing.T) {
 
 // TestOutputIsAFolder cannot write; nothing is acknowledged, the run gives up and names the path.
 func TestOutputIsAFolder(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a real timeout")
+	}
 	t.Parallel()
 	p := program{root: t.TempDir()}
 	nodes.WriteFile(t, p.root+"/in.ndjson", []byte(goods(1, 10)))

@@ -95,6 +95,9 @@ func (d *daemon) do(t *testing.T, input string, arguments ...string) string {
 
 // Each program is applied over the one before. An ingestor that both have must not read a line again.
 func TestApplyRandomPairs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs many commands")
+	}
 	t.Parallel()
 	d, r := fresh(t), rand.New(rand.NewPCG(12, 2))
 	kit.WriteFile(t, filepath.Join(d.root, "in.ndjson"), []byte(`{"n":1}`+"\n"))

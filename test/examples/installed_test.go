@@ -35,6 +35,9 @@ func runsTheTour(t *testing.T, daemon, tour string) {
 }
 
 func TestGoInstall(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds an installation")
+	}
 	bin, tour := t.TempDir(), t.TempDir()
 	tool(t, "env", "GOBIN="+bin, "go", "install", "./cmd/nervixd")
 	tool(t, "cp", "examples/tour/first.nspl", "examples/tour/orders.ndjson", tour)
@@ -42,6 +45,9 @@ func TestGoInstall(t *testing.T) {
 }
 
 func TestArchive(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds an installation")
+	}
 	dist, top := t.TempDir(), t.TempDir()
 	build := []string{"make", "dist-programs", "BIN=" + t.TempDir(), "DIST=" + dist}
 	if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {

@@ -65,6 +65,9 @@ func TestRotations(t *testing.T) {
 // TestRotationsAndKills: nothing is lost when the node is killed at any moment of a rotation, and nothing that was rotated while it was away.
 func TestRotationsAndKills(t *testing.T) {
 	// req: K02
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Run("one file", func(t *testing.T) { rotateAndKill(t, "'logs/app.log' FOLLOW") })
 	t.Run("pattern", func(t *testing.T) { rotateAndKill(t, "'logs/*.log' FOLLOW") })
 }

@@ -52,6 +52,9 @@ func TestMoreBranchesThanGuests(t *testing.T) {
 
 // TestLargeRows gives rows to guests whose memory they nearly fill, fill in company, or cannot fit.
 func TestLargeRows(t *testing.T) {
+	if testing.Short() {
+		t.Skip("uses a large input")
+	}
 	t.Parallel()
 	// req: A08
 	// req: W-042
@@ -97,6 +100,9 @@ CREATE EMITTER copies_file FROM copies
 func TestLongCalls(t *testing.T) {
 	// req: W-022 half: the bound of the node; the grammar is the language's
 	// req: W-302 half: the others progress; their bound is not measured
+	if testing.Short() {
+		t.Skip("waits for a real timeout")
+	}
 	t.Parallel() // it waits for ten seconds
 	w := start(t)
 	a := w.arena(t, "long", arenaOptions{follow: true, files: []file{{"calm.wasm", wat(t, calmPuppet())}, {"spins.wasm", module(t, spins)}}})

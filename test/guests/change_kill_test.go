@@ -18,6 +18,9 @@ import (
 // with the state that belongs to it, and the repeated statement takes effect once. host/node/wasmproc kills at every single step.
 func TestChangesUnderKills(t *testing.T) {
 	// req: W-139, W-140, W-147, W-153
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	w := start(t)
 	module := file{"puppet.wasm", wat(t, puppet())}

@@ -39,6 +39,9 @@ func TestOwnersAreKilledWhileGuestsCount(t *testing.T) {
 	// req: W-224
 	// req: W-222 half: a kill loses no unsynchronized write
 	// req: H-034 half: the outcome; nothing is reset
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	const beds, ahead = 8, 400
 	kills := 3
@@ -152,6 +155,9 @@ func drainGuests(t *testing.T) (conclusive bool) {
 // A guest that asks for a timeout when it is made gets that on each of its owners, without a further row.
 func TestBranchesLiveOnAtTheirNextOwner(t *testing.T) {
 	// req: H-046 half: rows do not wait for all branches, and one that fails is tried at its next row
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})
 	w := &world{t: t, node: c.Nodes[0], root: c.Root}
@@ -187,6 +193,9 @@ func TestBranchesLiveOnAtTheirNextOwner(t *testing.T) {
 
 // The owner is a follower that has taken the state over, so each step of a reset travels to the leader and meets a carried generation.
 func TestResetsThatGuestsCauseOnAFollower(t *testing.T) {
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})
 	w := &world{t: t, node: c.Nodes[0], root: c.Root}

@@ -35,6 +35,9 @@ func TestKillsWhileGuestsCount(t *testing.T) {
 	// req: W-117, W-223, W-228
 	// req: W-157 half: a source with acknowledgements, and an owner that comes back
 	// req: W-222 half: there are no replicas
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	const beds, ahead = 8, 400
 	kills, seed := 10, rand.Uint64()

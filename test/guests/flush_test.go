@@ -83,6 +83,9 @@ func TestFlushesThatGiveNothing(t *testing.T) {
 
 // A run whose guest waits for more rows than its source may have under way ends, and says what to change.
 func TestRunWhoseGuestHoldsTheWholeWindow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a real timeout")
+	}
 	t.Parallel() // it waits until the run gives up
 	p := chain(t)
 	p.window, p.rows = 1, strings.Repeat(p.rows, 3)

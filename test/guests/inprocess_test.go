@@ -236,6 +236,9 @@ func TestComeAndGo(t *testing.T) {
 	// req: W-126
 	// req: A07 half: not the recycle threshold
 	// req: A13
+	if testing.Short() {
+		t.Skip("uses a large input")
+	}
 	for _, profile := range profiles {
 		t.Run(profile.String(), func(t *testing.T) {
 			in := within(t, profile)

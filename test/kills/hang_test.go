@@ -15,6 +15,9 @@ import (
 // TestConnectorHangs stops a connector without ending it: the host notices, replaces it, and loses nothing.
 func TestConnectorHangs(t *testing.T) {
 	// req: P-007 half: a hang; protocol errors are tests of plugins/supervise
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel() // it waits for the patience of the host
 	const lines = 60_000
 	o := folders(t, lines)
@@ -78,6 +81,9 @@ func owes(s *nodes.Session) bool {
 // TestHungConnectorDoesNotHoldUpTheEnd stops a node whose connector answers nothing: it ends in order, and the connector with it.
 func TestHungConnectorDoesNotHoldUpTheEnd(t *testing.T) {
 	// req: P-008
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	o := folders(t, 200_000)
 	o.Flags = []string{"--drain-timeout", "500ms"}

@@ -31,6 +31,9 @@ func TestKillsUnderLoad(t *testing.T) {
 	// req: P-010
 	// req: B01
 	// req: K02
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	total := 20
 	if soak() {
 		total = 200

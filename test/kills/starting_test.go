@@ -16,6 +16,9 @@ import (
 // are complete; lines flow again each time.
 func TestConnectorDiesWhileItStarts(t *testing.T) {
 	// req: P-007 half: crashes only
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	const lines = 200_000
 	rounds := 2 // the backoff between starts doubles with each
@@ -45,6 +48,9 @@ func TestConnectorDiesWhileItStarts(t *testing.T) {
 // TestFirstConnectorDiesWhileItStarts is the same for the first connector of a host that resumes a running domain.
 func TestFirstConnectorDiesWhileItStarts(t *testing.T) {
 	// req: P-007 half: crashes only
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	const lines = 300_000
 	rounds := 3

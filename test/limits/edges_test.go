@@ -128,6 +128,9 @@ var slowEdges = []edge{
 func TestEdges(t *testing.T) { tryEdges(t, edges...) }
 
 func TestFillingEdges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("uses a large input")
+	}
 	for _, e := range fillingEdges {
 		tryEdges(t, e)
 	}

@@ -57,6 +57,9 @@ func openDaemon(t *testing.T, network *linktest.Network, id ident.Node, invite *
 // req: C-035 half: availability; the other triggers, and that an authority stays, are proved in host/control
 // req: C-043 half: a candidate is always left
 func TestDaemonsOverABadNetwork(t *testing.T) {
+	if testing.Short() {
+		t.Skip("injects network faults")
+	}
 	network, at := linktest.NewNetwork(1), linktest.Address
 	daemons, sessions, watchers := map[ident.Node]*daemon.Node{}, map[ident.Node]*client.Client{}, map[ident.Node]*watcher{}
 	daemons[1], sessions[1] = openDaemon(t, network, 1, nil)

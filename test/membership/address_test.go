@@ -15,6 +15,9 @@ import (
 )
 
 func TestAnotherFolderAtTheAddressOfAMember(t *testing.T) {
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	c := nodes.StartCluster(t, 2, nodes.Options{})
 	n1, n2 := c.Nodes[0], c.Nodes[1]
@@ -57,6 +60,9 @@ func TestNamesAndIPv6(t *testing.T) {
 }
 
 func TestAReformThatIsKilledIsRepeated(t *testing.T) {
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})
 	n2 := c.Node("n2")

@@ -60,10 +60,16 @@ var roles = map[string]func(*trial) *nodes.Node{
 
 func TestFaultsOfThreeNodes(t *testing.T) {
 	// req: T-011
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	endure(t, 3, "kill owner", "freeze owner", "isolate writer", "kill replica", "mute leader", "blackout owner")
 }
 
 func TestFaultsOfFiveNodes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	endure(t, 5, "strand owner writer", "freeze leader replica", "kill owner replica", "terminate owner bystander")
 }
 

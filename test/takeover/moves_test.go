@@ -29,6 +29,9 @@ func otherBuild(t *testing.T) string {
 }
 
 func TestARollingUpgradeWithGuests(t *testing.T) {
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	other := otherBuild(t)
 	c := startCluster(t, 3, func(_ int, o *nodes.Options) { o.Command = []string{other} })
@@ -46,6 +49,9 @@ func TestARollingUpgradeWithGuests(t *testing.T) {
 
 // No lock keeps a change apart from a move: either may come at any step of the other.
 func TestChangesDuringMoves(t *testing.T) {
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	const reset = "RESET WASM PROCESSOR counter STATE IN DOMAIN a FOR ALL BRANCHES"
 	c := startCluster(t, 3)

@@ -23,6 +23,9 @@ func rounds(soak int) int {
 func TestAKilledOwnerAndAFrozenOne(t *testing.T) {
 	// req: H-031
 	// req: H-030 half: no owner dies during a planned move
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	c := startCluster(t, 3)
 	f := c.flow("a")
@@ -50,6 +53,9 @@ func TestAKilledOwnerAndAFrozenOne(t *testing.T) {
 }
 
 func TestTwoOfFiveAreKilledAtOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	c := startCluster(t, 5)
 	a, b := c.flow("a"), c.flow("b")

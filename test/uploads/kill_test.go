@@ -61,6 +61,9 @@ func TestNodeDiesDuringAnUpload(t *testing.T) {
 func TestKillsAtAnyMoment(t *testing.T) {
 	// req: X-255
 	// req: X-280 half: uploads
+	if testing.Short() {
+		t.Skip("injects process faults")
+	}
 	t.Parallel()
 	rounds := 4
 	if soak() {

@@ -221,7 +221,7 @@ func checkOutcomes(t *testing.T, logs map[string][]string) {
 		"nervix_process_batch loops":              "wasm guest exhausted MAX FUEL 300000 [wasm.fuel] gone=true",
 		"nervix_process_batch recurses":           "wasm guest trapped: call stack exhausted",
 		"nervix_process_batch traps":              "wasm guest trapped: unreachable executed [wasm.trap] gone=true",
-		"nervix_process_batch answers 5":          "which is no status code [wasm.result] gone=false",
+		"nervix_process_batch answers 5":          "which is not a status code [wasm.result] gone=false",
 		"nervix_global_error_len answers maximum": "the guest named the range of 2147483647 bytes at 128",
 		"range over the end of addresses":         "the guest named the range of 100 bytes at 4294967246",
 	} {
