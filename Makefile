@@ -59,6 +59,13 @@ kit-test:
 	cd wasm/guest/go && GOWORK=off $(GO) vet ./... && GOWORK=off $(GO) test ./...
 	cd wasm/guest/rust && CARGO_TARGET_DIR=$(abspath $(BIN))/cargo cargo test --quiet --offline
 
+# Lints shell and Python scripts, except the listed ones, which predate this check.
+SCRIPTS = $(filter-out $(file < tools/unlinted-scripts.txt),$(shell git ls-files '*.sh' '*.py'))
+.PHONY: lint-scripts
+lint-scripts:
+	shellcheck $(filter %.sh,$(SCRIPTS))
+	pyflakes3 $(filter %.py,$(SCRIPTS))
+
 lint:
 	$(GO) vet -tags capi ./...
 	$(GO) tool -modfile=tools/go.mod staticcheck -tags capi ./...
