@@ -27,8 +27,7 @@ nx_status error_argument(const char *function, const char *argument, const char 
   if (!e) return error_constant(NX_ERR_MEMORY, err);
   char *message = e->head.texts, *report = message + ROOM;
   snprintf(message, ROOM, "%s: %s %s", function, argument, problem);
-  snprintf(report, ROOM, REPORT("argument.invalid", "%s: %s %s", "see nervix.h for the valid arguments"), function, argument,
-           problem);
+  snprintf(report, ROOM, REPORT("argument.invalid", "%s: %s %s", "see nervix.h for the valid arguments"), function, argument, problem);
   e->status = NX_ERR_ARGUMENT;
   e->code = "argument.invalid";
   e->message = message;
