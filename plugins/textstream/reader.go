@@ -78,7 +78,7 @@ func (r *reader) detect() (err error) {
 	case UTF32BE:
 		r.from = &transcoder{in: in, width: 4, order: binary.BigEndian}
 	case CRLines:
-		r.from = crLines{in}
+		r.from = &crLines{in: in}
 	}
 	if r.format.Compressed() {
 		r.from = &reader{from: r.from, depth: r.depth + 1}
@@ -89,15 +89,25 @@ func (r *reader) detect() (err error) {
 // peek reads enough of r to detect its format. It stops early at a newline, so that a short first
 // line on an interactive pipe is not delayed.
 func peek(r io.Reader) (head []byte, rest io.Reader) {
-	const longestMagic = 16
 	head = make([]byte, 0, HeadBytes)
-	for len(head) < longestMagic && bytes.IndexByte(head, '\n') < 0 {
+	for undecided(head) {
 		n, err := r.Read(head[len(head):cap(head)])
 		if head = head[:len(head)+n]; err != nil {
 			return head, failedReader{err}
 		}
 	}
 	return head, r
+}
+
+// undecided reports whether Detect needs more of a stream that starts with head.
+func undecided(head []byte) bool {
+	const longestMagic = 16
+	if len(head) == HeadBytes || bytes.IndexByte(head, '\n') >= 0 {
+		return false
+	}
+	// The magic number of a tar archive follows a file name that is padded with NUL bytes.
+	format, _ := Detect(head)
+	return len(head) < longestMagic || format == UTF8 && bytes.IndexByte(head, 0) >= 0
 }
 
 type failedReader struct{ err error }
@@ -189,16 +199,25 @@ func (t *transcoder) convert(units []byte) (n int) {
 	return n
 }
 
-// crLines replaces each CR with LF.
-type crLines struct{ in io.Reader }
+// crLines replaces each CR or CRLF with LF.
+type crLines struct {
+	in      io.Reader
+	afterCR bool
+}
 
 // Read implements io.Reader.
-func (c crLines) Read(p []byte) (int, error) {
-	n, err := c.in.Read(p)
-	for i, b := range p[:n] {
-		if b == '\r' {
-			p[i] = '\n'
+func (c *crLines) Read(p []byte) (n int, err error) {
+	out := p[:0]
+	for len(out) == 0 && err == nil && len(p) > 0 {
+		n, err = c.in.Read(p)
+		for _, b := range p[:n] {
+			if b == '\r' {
+				out = append(out, '\n')
+			} else if b != '\n' || !c.afterCR {
+				out = append(out, b)
+			}
+			c.afterCR = b == '\r'
 		}
 	}
-	return n, err
+	return len(out), err
 }

@@ -115,3 +115,19 @@ func TestEveryTruncationIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestTarIsDetectedAcrossShortReads(t *testing.T) {
+	header := make([]byte, 512)
+	copy(header, "a.json")
+	copy(header[257:], "ustar\x00")
+	if _, err := io.ReadAll(NewReader(iotest.OneByteReader(bytes.NewReader(header)))); !errors.Is(err, ErrUnsupported) {
+		t.Errorf("got %v, want ErrUnsupported", err)
+	}
+}
+
+func TestCRLFAmongCRLinesIsOneLineEnd(t *testing.T) {
+	got, err := io.ReadAll(NewReader(strings.NewReader(strings.Repeat("{}\r", HeadBytes) + "{}\r\n{}\n\n")))
+	if want := strings.Repeat("{}\n", HeadBytes+2) + "\n"; err != nil || string(got) != want {
+		t.Errorf("got %d bytes and %v, want %d bytes", len(got), err, len(want))
+	}
+}
