@@ -19,7 +19,7 @@ static void opening(void) {
   FAILS(OPEN("host", "node"), NX_ERR_ARGUMENT, "setting.unknown", "\"server\"");
   FAILS(OPEN("memory_limit", "256"), NX_ERR_ARGUMENT, "setting.invalid", "counts bytes");
   FAILS(OPEN("user", ""), NX_ERR_AUTHENTICATION, "session.unauthenticated", "no user was specified");
-  FAILS(OPEN("user"), NX_ERR_ARGUMENT, "setting.invalid", "seems to be missing");
+  FAILS(OPEN("user"), NX_ERR_ARGUMENT, "setting.invalid", "it has no value");
   FAILS(OPEN("server", "localhost"), NX_ERR_ARGUMENT, "setting.invalid", "nervix://host:port");
   FAILS(OPEN("context", "missing\xff.json"), NX_ERR_ARGUMENT, "context.missing", "missing\\xff.json");
   CHECK(OPEN("context", "missing\xff.json") == NX_ERR_ARGUMENT);
@@ -97,7 +97,7 @@ static void silence(nx_session *s) {
   node("freeze");
   nx_status status;
   while ((status = nx_session_detach_clock(s, NULL, 200 * MILLISECOND, &err)) == NX_TIMEOUT) continue;
-  FAILS(status, NX_ERR_UNCERTAIN, "session.clock_detaching", "goes on");
+  FAILS(status, NX_ERR_UNCERTAIN, "session.clock_detaching", "the detach continues");
   node("thaw");
   FAILS(nx_session_detach_clock(s, NULL, PATIENCE, &err), NX_ERR_REFUSED, "session.clock_not_attached", "shop");
 }
