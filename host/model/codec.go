@@ -28,6 +28,8 @@ type Codec struct {
 	Schema *types.Schema
 	// Format is the wire format for reports, for example `WIRE JSON`.
 	Format string
+	// Payloads describes the format to connectors.
+	Payloads codec.Format
 	// NewDecoder makes a decoder; nil when the codec cannot decode.
 	NewDecoder func() codec.Decoder
 	// NewEncoder makes an encoder; nil when the codec cannot encode.

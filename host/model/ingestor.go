@@ -3,10 +3,12 @@
 package model
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Ingestor is the plan of an ingestor.
@@ -37,6 +39,12 @@ type Source struct {
 	Metadata *types.Schema
 	// MetadataRead says, by field of Metadata, whether an expression of the ingestor reads it.
 	MetadataRead []bool
+	// Terms is the source's part of the client's descriptor; nil if that is unknown.
+	Terms *descriptor.Source
+	// Instances is the number of sources that read side by side; 0 means 1.
+	Instances int
+	// Every is the interval of a polled source, in domain time; otherwise 0.
+	Every time.Duration
 }
 
 // SourceMode says how deliveries are admitted and acknowledged.
@@ -52,16 +60,19 @@ type SourceMode struct {
 	Retry      Retry
 }
 
-// Quiesce is what a source does while it is held.
-type Quiesce uint8
+// Quiesce is what a source does while its ingestor is paused.
+type Quiesce struct {
+	// Mode is descriptor.Suspend if empty.
+	Mode descriptor.Quiesce
+	// RetryAfter is the delay of descriptor.Reject.
+	RetryAfter time.Duration
+	// BufferBytes bounds the buffered payloads, and DropOldest selects what an overflow drops.
+	BufferBytes int64
+	DropOldest  bool
+}
 
-// The quiesce modes. Under QuiesceSuspend nothing is taken and the data waits at the source.
-const (
-	QuiesceSuspend Quiesce = iota
-)
-
-// String is the keyword.
-func (Quiesce) String() string { return "SUSPEND" }
+// String returns the keywords of the mode.
+func (q Quiesce) String() string { return string(cmp.Or(q.Mode, descriptor.Suspend)) }
 
 // Timestamp says where the event time of a row comes from. With Declared false it is the connector's own event time if it has one, else
 // the instant of the execution snapshot; with Now it is always the latter.

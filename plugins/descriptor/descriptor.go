@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Protocol is the version of the plugin protocol of this tree.
@@ -47,6 +48,19 @@ type Source struct {
 	Finite bool `json:"finite"`
 	// Modes are those that an ingestor may ask for. None: AckParallel and AckSequential.
 	Modes []Mode `json:"modes,omitempty"`
+	// Quiesce lists the ON QUIESCE modes, the default first. None means Suspend.
+	Quiesce []Quiesce `json:"quiesce,omitempty"`
+	// EventTime names the DATETIME metadata column that is a row's event time when the ingestor has
+	// no TIMESTAMP clause.
+	EventTime string `json:"event_time,omitempty"`
+	// Sequence names the I64 metadata column that increases within a partition and keeps its value
+	// when a row is read again.
+	Sequence string `json:"sequence,omitempty"`
+	// Polled means that the host calls sdk.Poller on the domain's clock, at the interval in the
+	// option Every.
+	Polled bool `json:"polled,omitempty"`
+	// Parallel means that an ingestor may open several instances, as many as the option Instances.
+	Parallel bool `json:"parallel,omitempty"`
 }
 
 // Sink is the sink side of a connector.
@@ -58,6 +72,15 @@ type Sink struct {
 	Modes []Mode `json:"modes,omitempty"`
 	// Target names the keys of CONFIG and OPTIONS that together say where the sink writes, if each such place takes one writer only.
 	Target []string `json:"target,omitempty"`
+	// Values are the columns that an emitter can compute for each payload. Those that are not
+	// Optional are required and never null.
+	Values []Column `json:"values,omitempty"`
+	// AnyValues means that the sink takes VALUES of any name and type, and no payload.
+	AnyValues bool `json:"any_values,omitempty"`
+	// Headers means that the sink sends the headers of write_header.
+	Headers bool `json:"headers,omitempty"`
+	// OptionalPayload allows WITHOUT BODY.
+	OptionalPayload bool `json:"optional_payload,omitempty"`
 }
 
 // Option is one key of CONFIG or OPTIONS.
@@ -73,13 +96,24 @@ type Option struct {
 	Min  uint64 `json:"min,omitempty"`
 	Max  uint64 `json:"max,omitempty"`
 	Unit string `json:"unit,omitempty"`
+	// OneOf, unless empty, lists the allowed values of a string, separated by "|". Case is ignored,
+	// and the connector receives the spelling given here.
+	OneOf string `json:"one_of,omitempty"`
 }
 
-// Column is one metadata column.
+// Column is a metadata column of a source, or a VALUES column of a sink.
 type Column struct {
 	Name string `json:"name"`
-	Type string `json:"type"` // STRING or I64
+	// Type is the NSPL name of the type. Metadata has one of the Column constants. The suffix
+	// Optional allows nulls.
+	Type string `json:"type"`
 }
+
+// Optional follows the type of a Column that may be null.
+const Optional = " OPTIONAL"
+
+// Base returns the column's type without the suffix Optional, and reports whether it had one.
+func (c Column) Base() (name string, optional bool) { return strings.CutSuffix(c.Type, Optional) }
 
 // The types of options and columns.
 const (
@@ -87,9 +121,19 @@ const (
 	TypeUint   = "uint"
 	TypeBool   = "bool"
 	TypePath   = "path"
+	// TypeDuration is a positive duration in the syntax of time.ParseDuration.
+	TypeDuration = "duration"
 
-	ColumnString = "STRING"
-	ColumnI64    = "I64"
+	ColumnString   = "STRING"
+	ColumnI64      = "I64"
+	ColumnI32      = "I32"
+	ColumnBytes    = "BYTES"
+	ColumnDatetime = "DATETIME"
+)
+
+var (
+	optionTypes = []string{TypeString, TypeUint, TypeBool, TypePath, TypeDuration}
+	columnTypes = []string{ColumnString, ColumnI64, ColumnI32, ColumnBytes, ColumnDatetime}
 )
 
 // Prefix may stand before the kind in the name of a binary and of its descriptor.
@@ -138,7 +182,7 @@ func (d Descriptor) Check() error {
 			if slices.ContainsFunc(d.Source.Metadata[:i], func(o Column) bool { return o.Name == c.Name }) {
 				return fmt.Errorf("%q has the metadata column %q twice", d.Kind, c.Name)
 			}
-			if c.Type != ColumnString && c.Type != ColumnI64 {
+			if base, _ := c.Base(); !slices.Contains(columnTypes, base) {
 				return fmt.Errorf("metadata column %q of %q has type %q", c.Name, d.Kind, c.Type)
 			}
 		}
@@ -153,7 +197,7 @@ func (d Descriptor) Check() error {
 	}
 	for _, list := range lists {
 		for _, o := range list {
-			if o.Type != TypeString && o.Type != TypeUint && o.Type != TypeBool && o.Type != TypePath {
+			if !slices.Contains(optionTypes, o.Type) {
 				return fmt.Errorf("option %q of %q has type %q", o.Name, d.Kind, o.Type)
 			}
 		}
@@ -183,7 +227,7 @@ func CheckOptions(schema []Option, given map[string]string) (map[string]string, 
 		if err := o.check(v); err != nil {
 			return nil, err
 		}
-		out[o.Name] = v
+		out[o.Name], _ = o.Choice(v)
 	}
 	for _, k := range slices.Sorted(maps.Keys(given)) {
 		if _, ok := out[k]; !ok {
@@ -193,8 +237,26 @@ func CheckOptions(schema []Option, given map[string]string) (map[string]string, 
 	return out, nil
 }
 
+// Choice returns the entry of OneOf that v names and reports whether there is one. Without OneOf,
+// every value names itself.
+func (o Option) Choice(v string) (string, bool) {
+	for choice := range strings.SplitSeq(o.OneOf, "|") {
+		if strings.EqualFold(choice, v) {
+			return choice, true
+		}
+	}
+	return v, o.OneOf == ""
+}
+
 func (o Option) check(v string) error {
+	if _, ok := o.Choice(v); !ok {
+		return fmt.Errorf("%s must be one of %s", o.Name, strings.ReplaceAll(o.OneOf, "|", ", "))
+	}
 	switch o.Type {
+	case TypeDuration:
+		if d, err := time.ParseDuration(v); err != nil || d <= 0 {
+			return fmt.Errorf("%s must be a positive duration, such as 30s", o.Name)
+		}
 	case TypeUint:
 		if _, err := strconv.ParseUint(v, 10, 63); err != nil {
 			return fmt.Errorf("%s must be a whole number", o.Name)

@@ -16,9 +16,28 @@ const (
 	AckParallel   Mode = "ACK PARALLEL"
 	AckSequential Mode = "ACK SEQUENTIAL"
 	NoAckParallel Mode = "NO_ACK PARALLEL"
+	// NoAckSequential is for sources that answer their sender on receipt.
+	NoAckSequential Mode = "NO_ACK SEQUENTIAL"
 
 	Ack   Mode = "ACK"
 	NoAck Mode = "NO_ACK"
+)
+
+// Quiesce is what follows ON QUIESCE: what a source does while its ingestor is paused.
+type Quiesce string
+
+// The quiesce modes. The host implements Suspend; the others need an sdk.Pauser.
+const (
+	// Suspend leaves the data at the source.
+	Suspend Quiesce = "SUSPEND"
+	// Buffer keeps payloads up to a size and then refuses the sender.
+	Buffer Quiesce = "BUFFER"
+	// BufferOverflow keeps payloads up to a size and then drops the oldest or the newest.
+	BufferOverflow Quiesce = "BUFFER ON OVERFLOW"
+	// Drop discards and counts payloads.
+	Drop Quiesce = "DROP"
+	// Reject refuses the sender and asks it to retry later.
+	Reject Quiesce = "REJECT"
 )
 
 // The keys whose meaning the host knows.
@@ -29,6 +48,10 @@ const (
 	Path = "path"
 	// Follow, when true, makes a finite source endless.
 	Follow = "follow"
+	// Every, of TypeDuration, is the interval of a Polled source in domain time.
+	Every = "every"
+	// Instances, of TypeUint, is the number of instances of a Parallel source.
+	Instances = "instances"
 )
 
 // Find gives the option of a name; nil if there is none.
@@ -86,10 +109,12 @@ func (d *Descriptor) Stored() string {
 	}
 	t := Descriptor{Kind: d.Kind, Client: withoutHelp(d.Client)}
 	if s := d.Source; s != nil {
-		t.Source = &Source{Options: withoutHelp(s.Options), Metadata: s.Metadata, Finite: s.Finite, Modes: s.Modes}
+		t.Source = &Source{Options: withoutHelp(s.Options), Metadata: s.Metadata, Finite: s.Finite, Modes: s.Modes,
+			Quiesce: s.Quiesce, EventTime: s.EventTime, Sequence: s.Sequence, Polled: s.Polled, Parallel: s.Parallel}
 	}
 	if s := d.Sink; s != nil {
-		t.Sink = &Sink{Options: withoutHelp(s.Options), Modes: s.Modes, Target: s.Target}
+		t.Sink = &Sink{Options: withoutHelp(s.Options), Modes: s.Modes, Target: s.Target,
+			Values: s.Values, AnyValues: s.AnyValues, Headers: s.Headers, OptionalPayload: s.OptionalPayload}
 	}
 	b, _ := json.Marshal(t) // texts and numbers cannot fail
 	return string(b)

@@ -43,6 +43,35 @@ type SourceRequest struct {
 	// Framing names how the codec delimits records; empty means lines. A source of byte streams
 	// can pass it to a textstream.Scanner as the Kind of its splitter.
 	Framing string
+	// Format describes the ingestor's codec.
+	Format Format
+	// ID identifies the ingestor among all clusters. It is the same on every node and after restarts.
+	ID string
+	// Instance, from 0, is the number of this source among the Instances of its ingestor.
+	Instance, Instances int
+	// Mode is the ingestor's mode, and Window its bound on unacknowledged rows of this instance.
+	Mode   descriptor.Mode
+	Window int64
+	// Quiesce is what a Pauser does while it is paused.
+	Quiesce Quiesce
+	// Start is where in time the domain started.
+	Start Start
+	// Verify lists the furthest positions whose rows have changed an operator's state; Number is 0 if
+	// the source has no partitions. See SourceOpened.Changed.
+	Verify []Partition
+}
+
+// Format describes the payloads that a codec reads or writes.
+type Format struct {
+	// Name is json, csv, text, avro or protobuf. It is empty for a sink without payloads.
+	Name string
+	// Framing names how records are delimited in a byte stream; see SourceRequest.Framing.
+	Framing string
+	// Layout is the codec's own layout: the CSV header line without its newline, the Avro schema as
+	// JSON, or a Protobuf FileDescriptorSet with dependencies first. Other formats have none.
+	Layout []byte
+	// Message is the full name of the Protobuf message.
+	Message string
 }
 
 // SourceOpened describes an open source.
@@ -58,6 +87,12 @@ type SourceOpened struct {
 	// Partitioned says that the source keeps a position for each [Partition] instead of one. Partitions then replaces all that the host has stored.
 	Partitioned bool
 	Partitions  []Partition
+	// StoresPositions means that the external system keeps the positions, or that there are none. The
+	// host then stores nothing, and calls Acknowledge as soon as rows are acknowledged downstream.
+	StoresPositions bool
+	// Changed lists the entries of SourceRequest.Verify, by Number, whose position no longer names the
+	// same record, because the content was replaced or truncated.
+	Changed []uint32
 }
 
 // Source reads payloads.
@@ -79,23 +114,6 @@ type Source interface {
 type Acknowledger interface {
 	// Acknowledge tells that everything up to and including position is settled and durable.
 	Acknowledge(ctx context.Context, position []byte) error
-}
-
-// SinkRequest is how a sink is to be opened.
-type SinkRequest struct {
-	Client, Options map[string]string
-	Environment     Environment
-}
-
-// Sink writes payloads.
-type Sink interface {
-	// Open connects. ctx bounds the call only.
-	Open(ctx context.Context, r SinkRequest) error
-	// Publish writes the payloads in order and says in a which were delivered or rejected; payloads without an answer are unresolved and
-	// are offered again. The error is the failure of the attempt, nil if there was none.
-	Publish(ctx context.Context, p Payloads, a *Answers) error
-	// Close flushes and lets go. It is called once, also after a failed Open.
-	Close() error
 }
 
 type definitive struct{ error }

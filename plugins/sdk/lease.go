@@ -97,30 +97,6 @@ func (s *Server) lease(channel uint32, until int64, closeNow func() error) *Leas
 	return l
 }
 
-type leasedSink struct {
-	lease *Lease
-	sink  Sink
-}
-
-func (s leasedSink) Open(ctx context.Context, r SinkRequest) error {
-	r.Environment.Lease = s.lease
-	return s.lease.call(ctx, func(ctx context.Context) error { return s.sink.Open(ctx, r) })
-}
-
-func (s leasedSink) Publish(ctx context.Context, p Payloads, a *Answers) error {
-	return s.lease.call(ctx, func(ctx context.Context) error { return s.sink.Publish(ctx, p, a) })
-}
-
-func (s leasedSink) Drain(ctx context.Context) error {
-	d, ok := s.sink.(Drainer)
-	if !ok || s.lease.Check() != nil {
-		return nil
-	}
-	return s.lease.call(ctx, d.Drain)
-}
-
-func (s leasedSink) Close() error { return s.lease.close() }
-
 type leasedSource struct {
 	lease  *Lease
 	source Source

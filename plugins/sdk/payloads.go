@@ -16,16 +16,18 @@ import (
 type Payloads struct {
 	ids     *array.Uint64
 	payload *array.Binary
-	end     int // bytes of each value that follow its payload: 1 in a block of lines, else 0
+	values  arrow.RecordBatch // nil if the emitter computes none
+	headers *array.Binary     // nil if the emitter writes none
+	end     int               // bytes of each value that follow its payload: 1 in a block of lines, else 0
 }
 
 func payloadsOf(b arrow.RecordBatch, lines bool) Payloads {
 	ids, _ := b.Column(0).(*array.Uint64)
 	payload, _ := b.Column(1).(*array.Binary)
 	if lines {
-		return Payloads{ids, payload, 1}
+		return Payloads{ids: ids, payload: payload, end: 1}
 	}
-	return Payloads{ids, payload, 0}
+	return Payloads{ids: ids, payload: payload}
 }
 
 // Len is the number of payloads.
@@ -38,6 +40,17 @@ func (p Payloads) ID(i int) uint64 { return p.ids.Value(i) }
 func (p Payloads) Payload(i int) []byte {
 	value := p.payload.Value(i)
 	return value[:len(value)-p.end]
+}
+
+// Value returns a column of SinkRequest.Values, with one value for each payload.
+func (p Payloads) Value(column int) arrow.Array { return p.values.Column(column) }
+
+// Headers returns the headers of payload i for descriptor.EachHeader, or nil if it has none.
+func (p Payloads) Headers(i int) []byte {
+	if p.headers == nil {
+		return nil
+	}
+	return p.headers.Value(i)
 }
 
 // Lines is all payloads as one text, each followed by a line feed, to be read only. It costs no copy. ok is false, and the sink goes by

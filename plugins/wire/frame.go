@@ -19,6 +19,8 @@ const (
 	KindClosed   Kind = 8  // connector to host: the last frame of a channel
 	KindNotice   Kind = 9  // source to a host that asked for them: body = Notice of connector.proto
 	KindLease    Kind = 10 // host to a connector that asked for them: Arg = the end of the lease, in ns of CLOCK_BOOTTIME
+	KindCancel   Kind = 11 // host to a sink that takes it: Arg = the attempt to abandon
+	KindCommit   Kind = 12 // host to a staging sink: Arg = attempt; the answer covers the staged payloads
 )
 
 const (
@@ -31,7 +33,7 @@ const (
 	FlagLines = 2
 )
 
-func (k Kind) valid() bool { return k >= KindSchema && k <= KindLease }
+func (k Kind) valid() bool { return k >= KindSchema && k <= KindCommit }
 
 // Header is the fixed part of a frame.
 type Header struct {

@@ -121,7 +121,9 @@ type ConfigureReply struct {
 	Source bool                   `protobuf:"varint,2,opt,name=source,proto3" json:"source,omitempty"`
 	Sink   bool                   `protobuf:"varint,3,opt,name=sink,proto3" json:"sink,omitempty"`
 	// The connector takes lease frames, and lets go of a source or sink by itself when its lease ends.
-	Leases        bool `protobuf:"varint,10,opt,name=leases,proto3" json:"leases,omitempty"`
+	Leases bool `protobuf:"varint,10,opt,name=leases,proto3" json:"leases,omitempty"`
+	// The connector takes cancel and commit frames for its sinks.
+	SinkControl   bool `protobuf:"varint,11,opt,name=sink_control,json=sinkControl,proto3" json:"sink_control,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -180,6 +182,13 @@ func (x *ConfigureReply) GetSink() bool {
 func (x *ConfigureReply) GetLeases() bool {
 	if x != nil {
 		return x.Leases
+	}
+	return false
+}
+
+func (x *ConfigureReply) GetSinkControl() bool {
+	if x != nil {
+		return x.SinkControl
 	}
 	return false
 }
@@ -247,7 +256,8 @@ type OpenSourceRequest struct {
 	Position   []byte                 `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
 	Partitions []*Partition           `protobuf:"bytes,10,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// How the ingestor's codec delimits records in a byte stream. Empty or unknown means lines.
-	Framing string `protobuf:"bytes,11,opt,name=framing,proto3" json:"framing,omitempty"`
+	Framing string  `protobuf:"bytes,11,opt,name=framing,proto3" json:"framing,omitempty"`
+	Format  *Format `protobuf:"bytes,12,opt,name=format,proto3" json:"format,omitempty"`
 	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
 	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -331,6 +341,13 @@ func (x *OpenSourceRequest) GetFraming() string {
 		return x.Framing
 	}
 	return ""
+}
+
+func (x *OpenSourceRequest) GetFormat() *Format {
+	if x != nil {
+		return x.Format
+	}
+	return nil
 }
 
 func (x *OpenSourceRequest) GetLease() int64 {
@@ -601,6 +618,17 @@ type OpenSinkRequest struct {
 	Channel uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
 	Client  map[string]string      `protobuf:"bytes,2,rep,name=client,proto3" json:"client,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Options map[string]string      `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Format  *Format                `protobuf:"bytes,4,opt,name=format,proto3" json:"format,omitempty"`
+	// Identifies the emitter among all clusters.
+	Id string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
+	// The columns that follow id and payload in each batch.
+	Values []*Column `protobuf:"bytes,6,rep,name=values,proto3" json:"values,omitempty"`
+	// A last column holds packed headers.
+	Headers bool   `protobuf:"varint,7,opt,name=headers,proto3" json:"headers,omitempty"`
+	Mode    string `protobuf:"bytes,8,opt,name=mode,proto3" json:"mode,omitempty"`
+	// Bounds the unconfirmed payloads, and the wait for a confirmation in ns; 0 if the mode has none.
+	Window     int64 `protobuf:"varint,9,opt,name=window,proto3" json:"window,omitempty"`
+	AckTimeout int64 `protobuf:"varint,10,opt,name=ack_timeout,json=ackTimeout,proto3" json:"ack_timeout,omitempty"`
 	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
 	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -658,6 +686,55 @@ func (x *OpenSinkRequest) GetOptions() map[string]string {
 	return nil
 }
 
+func (x *OpenSinkRequest) GetFormat() *Format {
+	if x != nil {
+		return x.Format
+	}
+	return nil
+}
+
+func (x *OpenSinkRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *OpenSinkRequest) GetValues() []*Column {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *OpenSinkRequest) GetHeaders() bool {
+	if x != nil {
+		return x.Headers
+	}
+	return false
+}
+
+func (x *OpenSinkRequest) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *OpenSinkRequest) GetWindow() int64 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
+func (x *OpenSinkRequest) GetAckTimeout() int64 {
+	if x != nil {
+		return x.AckTimeout
+	}
+	return 0
+}
+
 func (x *OpenSinkRequest) GetLease() int64 {
 	if x != nil {
 		return x.Lease
@@ -666,8 +743,10 @@ func (x *OpenSinkRequest) GetLease() int64 {
 }
 
 type OpenSinkReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Refusal       *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Refusal *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// The sink stages payloads and delivers them at a commit.
+	Stages        bool `protobuf:"varint,2,opt,name=stages,proto3" json:"stages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -709,6 +788,135 @@ func (x *OpenSinkReply) GetRefusal() *Refusal {
 	return nil
 }
 
+func (x *OpenSinkReply) GetStages() bool {
+	if x != nil {
+		return x.Stages
+	}
+	return false
+}
+
+// Format describes the payloads of a codec.
+type Format struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Framing       string                 `protobuf:"bytes,2,opt,name=framing,proto3" json:"framing,omitempty"`
+	Layout        []byte                 `protobuf:"bytes,3,opt,name=layout,proto3" json:"layout,omitempty"`
+	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Format) Reset() {
+	*x = Format{}
+	mi := &file_connector_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Format) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Format) ProtoMessage() {}
+
+func (x *Format) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Format.ProtoReflect.Descriptor instead.
+func (*Format) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Format) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Format) GetFraming() string {
+	if x != nil {
+		return x.Framing
+	}
+	return ""
+}
+
+func (x *Format) GetLayout() []byte {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
+}
+
+func (x *Format) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+// Column is a VALUES column; its type is spelled as in NSPL.
+type Column struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Type          string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Column) Reset() {
+	*x = Column{}
+	mi := &file_connector_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Column) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Column) ProtoMessage() {}
+
+func (x *Column) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Column.ProtoReflect.Descriptor instead.
+func (*Column) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Column) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Column) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
 type RejectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Channel       uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
@@ -719,7 +927,7 @@ type RejectRequest struct {
 
 func (x *RejectRequest) Reset() {
 	*x = RejectRequest{}
-	mi := &file_connector_proto_msgTypes[9]
+	mi := &file_connector_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +939,7 @@ func (x *RejectRequest) String() string {
 func (*RejectRequest) ProtoMessage() {}
 
 func (x *RejectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[9]
+	mi := &file_connector_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +952,7 @@ func (x *RejectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRequest.ProtoReflect.Descriptor instead.
 func (*RejectRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{9}
+	return file_connector_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RejectRequest) GetChannel() uint32 {
@@ -769,7 +977,7 @@ type RejectReply struct {
 
 func (x *RejectReply) Reset() {
 	*x = RejectReply{}
-	mi := &file_connector_proto_msgTypes[10]
+	mi := &file_connector_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +989,7 @@ func (x *RejectReply) String() string {
 func (*RejectReply) ProtoMessage() {}
 
 func (x *RejectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[10]
+	mi := &file_connector_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +1002,7 @@ func (x *RejectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectReply.ProtoReflect.Descriptor instead.
 func (*RejectReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{10}
+	return file_connector_proto_rawDescGZIP(), []int{12}
 }
 
 type CloseRequest struct {
@@ -806,7 +1014,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_connector_proto_msgTypes[11]
+	mi := &file_connector_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +1026,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[11]
+	mi := &file_connector_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +1039,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{11}
+	return file_connector_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CloseRequest) GetChannel() uint32 {
@@ -851,7 +1059,7 @@ type CloseReply struct {
 
 func (x *CloseReply) Reset() {
 	*x = CloseReply{}
-	mi := &file_connector_proto_msgTypes[12]
+	mi := &file_connector_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +1071,7 @@ func (x *CloseReply) String() string {
 func (*CloseReply) ProtoMessage() {}
 
 func (x *CloseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[12]
+	mi := &file_connector_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +1084,7 @@ func (x *CloseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseReply.ProtoReflect.Descriptor instead.
 func (*CloseReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{12}
+	return file_connector_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CloseReply) GetFailure() string {
@@ -894,7 +1102,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_connector_proto_msgTypes[13]
+	mi := &file_connector_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -906,7 +1114,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[13]
+	mi := &file_connector_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -919,7 +1127,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{13}
+	return file_connector_proto_rawDescGZIP(), []int{15}
 }
 
 type PingReply struct {
@@ -930,7 +1138,7 @@ type PingReply struct {
 
 func (x *PingReply) Reset() {
 	*x = PingReply{}
-	mi := &file_connector_proto_msgTypes[14]
+	mi := &file_connector_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +1150,7 @@ func (x *PingReply) String() string {
 func (*PingReply) ProtoMessage() {}
 
 func (x *PingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[14]
+	mi := &file_connector_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1163,7 @@ func (x *PingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingReply.ProtoReflect.Descriptor instead.
 func (*PingReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{14}
+	return file_connector_proto_rawDescGZIP(), []int{16}
 }
 
 type StopRequest struct {
@@ -966,7 +1174,7 @@ type StopRequest struct {
 
 func (x *StopRequest) Reset() {
 	*x = StopRequest{}
-	mi := &file_connector_proto_msgTypes[15]
+	mi := &file_connector_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1186,7 @@ func (x *StopRequest) String() string {
 func (*StopRequest) ProtoMessage() {}
 
 func (x *StopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[15]
+	mi := &file_connector_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1199,7 @@ func (x *StopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopRequest.ProtoReflect.Descriptor instead.
 func (*StopRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{15}
+	return file_connector_proto_rawDescGZIP(), []int{17}
 }
 
 type StopReply struct {
@@ -1002,7 +1210,7 @@ type StopReply struct {
 
 func (x *StopReply) Reset() {
 	*x = StopReply{}
-	mi := &file_connector_proto_msgTypes[16]
+	mi := &file_connector_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1014,7 +1222,7 @@ func (x *StopReply) String() string {
 func (*StopReply) ProtoMessage() {}
 
 func (x *StopReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[16]
+	mi := &file_connector_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1027,7 +1235,7 @@ func (x *StopReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReply.ProtoReflect.Descriptor instead.
 func (*StopReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{16}
+	return file_connector_proto_rawDescGZIP(), []int{18}
 }
 
 var File_connector_proto protoreflect.FileDescriptor
@@ -1044,18 +1252,19 @@ const file_connector_proto_rawDesc = "" +
 	"batch_rows\x18\x04 \x01(\rR\tbatchRows\x12'\n" +
 	"\x0fprivate_folders\x18\n" +
 	" \x03(\tR\x0eprivateFolders\x12\x18\n" +
-	"\anotices\x18\v \x01(\bR\anotices\"h\n" +
+	"\anotices\x18\v \x01(\bR\anotices\"\x8b\x01\n" +
 	"\x0eConfigureReply\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\bR\x06source\x12\x12\n" +
 	"\x04sink\x18\x03 \x01(\bR\x04sink\x12\x16\n" +
 	"\x06leases\x18\n" +
-	" \x01(\bR\x06leases\"C\n" +
+	" \x01(\bR\x06leases\x12!\n" +
+	"\fsink_control\x18\v \x01(\bR\vsinkControl\"C\n" +
 	"\aRefusal\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x1e\n" +
 	"\n" +
 	"definitive\x18\x02 \x01(\bR\n" +
-	"definitive\"\xde\x03\n" +
+	"definitive\"\x90\x04\n" +
 	"\x11OpenSourceRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12G\n" +
 	"\x06client\x18\x02 \x03(\v2/.nervix.plugin.v1.OpenSourceRequest.ClientEntryR\x06client\x12J\n" +
@@ -1066,7 +1275,8 @@ const file_connector_proto_rawDesc = "" +
 	"partitions\x18\n" +
 	" \x03(\v2\x1b.nervix.plugin.v1.PartitionR\n" +
 	"partitions\x12\x18\n" +
-	"\aframing\x18\v \x01(\tR\aframing\x12\x14\n" +
+	"\aframing\x18\v \x01(\tR\aframing\x120\n" +
+	"\x06format\x18\f \x01(\v2\x18.nervix.plugin.v1.FormatR\x06format\x12\x14\n" +
 	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1108,20 +1318,38 @@ const file_connector_proto_rawDesc = "" +
 	"incomplete\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc9\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa4\x04\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12E\n" +
 	"\x06client\x18\x02 \x03(\v2-.nervix.plugin.v1.OpenSinkRequest.ClientEntryR\x06client\x12H\n" +
-	"\aoptions\x18\x03 \x03(\v2..nervix.plugin.v1.OpenSinkRequest.OptionsEntryR\aoptions\x12\x14\n" +
+	"\aoptions\x18\x03 \x03(\v2..nervix.plugin.v1.OpenSinkRequest.OptionsEntryR\aoptions\x120\n" +
+	"\x06format\x18\x04 \x01(\v2\x18.nervix.plugin.v1.FormatR\x06format\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\x120\n" +
+	"\x06values\x18\x06 \x03(\v2\x18.nervix.plugin.v1.ColumnR\x06values\x12\x18\n" +
+	"\aheaders\x18\a \x01(\bR\aheaders\x12\x12\n" +
+	"\x04mode\x18\b \x01(\tR\x04mode\x12\x16\n" +
+	"\x06window\x18\t \x01(\x03R\x06window\x12\x1f\n" +
+	"\vack_timeout\x18\n" +
+	" \x01(\x03R\n" +
+	"ackTimeout\x12\x14\n" +
 	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"D\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\\\n" +
 	"\rOpenSinkReply\x123\n" +
-	"\arefusal\x18\x01 \x01(\v2\x19.nervix.plugin.v1.RefusalR\arefusal\"E\n" +
+	"\arefusal\x18\x01 \x01(\v2\x19.nervix.plugin.v1.RefusalR\arefusal\x12\x16\n" +
+	"\x06stages\x18\x02 \x01(\bR\x06stages\"h\n" +
+	"\x06Format\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aframing\x18\x02 \x01(\tR\aframing\x12\x16\n" +
+	"\x06layout\x18\x03 \x01(\fR\x06layout\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\"0\n" +
+	"\x06Column\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\"E\n" +
 	"\rRejectRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\fR\bposition\"\r\n" +
@@ -1157,7 +1385,7 @@ func file_connector_proto_rawDescGZIP() []byte {
 	return file_connector_proto_rawDescData
 }
 
-var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_connector_proto_goTypes = []any{
 	(*ConfigureRequest)(nil),  // 0: nervix.plugin.v1.ConfigureRequest
 	(*ConfigureReply)(nil),    // 1: nervix.plugin.v1.ConfigureReply
@@ -1168,52 +1396,57 @@ var file_connector_proto_goTypes = []any{
 	(*Notice)(nil),            // 6: nervix.plugin.v1.Notice
 	(*OpenSinkRequest)(nil),   // 7: nervix.plugin.v1.OpenSinkRequest
 	(*OpenSinkReply)(nil),     // 8: nervix.plugin.v1.OpenSinkReply
-	(*RejectRequest)(nil),     // 9: nervix.plugin.v1.RejectRequest
-	(*RejectReply)(nil),       // 10: nervix.plugin.v1.RejectReply
-	(*CloseRequest)(nil),      // 11: nervix.plugin.v1.CloseRequest
-	(*CloseReply)(nil),        // 12: nervix.plugin.v1.CloseReply
-	(*PingRequest)(nil),       // 13: nervix.plugin.v1.PingRequest
-	(*PingReply)(nil),         // 14: nervix.plugin.v1.PingReply
-	(*StopRequest)(nil),       // 15: nervix.plugin.v1.StopRequest
-	(*StopReply)(nil),         // 16: nervix.plugin.v1.StopReply
-	nil,                       // 17: nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	nil,                       // 18: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
-	nil,                       // 19: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	nil,                       // 20: nervix.plugin.v1.Notice.UnreadEntry
-	nil,                       // 21: nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	nil,                       // 22: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	(*Format)(nil),            // 9: nervix.plugin.v1.Format
+	(*Column)(nil),            // 10: nervix.plugin.v1.Column
+	(*RejectRequest)(nil),     // 11: nervix.plugin.v1.RejectRequest
+	(*RejectReply)(nil),       // 12: nervix.plugin.v1.RejectReply
+	(*CloseRequest)(nil),      // 13: nervix.plugin.v1.CloseRequest
+	(*CloseReply)(nil),        // 14: nervix.plugin.v1.CloseReply
+	(*PingRequest)(nil),       // 15: nervix.plugin.v1.PingRequest
+	(*PingReply)(nil),         // 16: nervix.plugin.v1.PingReply
+	(*StopRequest)(nil),       // 17: nervix.plugin.v1.StopRequest
+	(*StopReply)(nil),         // 18: nervix.plugin.v1.StopReply
+	nil,                       // 19: nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	nil,                       // 20: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	nil,                       // 21: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	nil,                       // 22: nervix.plugin.v1.Notice.UnreadEntry
+	nil,                       // 23: nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	nil,                       // 24: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
 }
 var file_connector_proto_depIdxs = []int32{
-	17, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	18, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	19, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	20, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
 	5,  // 2: nervix.plugin.v1.OpenSourceRequest.partitions:type_name -> nervix.plugin.v1.Partition
-	2,  // 3: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	19, // 4: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	5,  // 5: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
-	5,  // 6: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
-	20, // 7: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
-	21, // 8: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	22, // 9: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
-	2,  // 10: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	0,  // 11: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
-	3,  // 12: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
-	7,  // 13: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
-	9,  // 14: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
-	11, // 15: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
-	13, // 16: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
-	15, // 17: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
-	1,  // 18: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
-	4,  // 19: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
-	8,  // 20: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
-	10, // 21: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
-	12, // 22: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
-	14, // 23: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
-	16, // 24: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
-	18, // [18:25] is the sub-list for method output_type
-	11, // [11:18] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	9,  // 3: nervix.plugin.v1.OpenSourceRequest.format:type_name -> nervix.plugin.v1.Format
+	2,  // 4: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	21, // 5: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	5,  // 6: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
+	5,  // 7: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
+	22, // 8: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
+	23, // 9: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	24, // 10: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	9,  // 11: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
+	10, // 12: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
+	2,  // 13: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	0,  // 14: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
+	3,  // 15: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
+	7,  // 16: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
+	11, // 17: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
+	13, // 18: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
+	15, // 19: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
+	17, // 20: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
+	1,  // 21: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
+	4,  // 22: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
+	8,  // 23: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
+	12, // 24: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
+	14, // 25: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
+	16, // 26: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
+	18, // 27: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
+	21, // [21:28] is the sub-list for method output_type
+	14, // [14:21] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_connector_proto_init() }
@@ -1227,7 +1460,7 @@ func file_connector_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_connector_proto_rawDesc), len(file_connector_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

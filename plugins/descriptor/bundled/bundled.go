@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package bundled holds the descriptors of the network connectors that come with Nervix. They are
+// separate from the drivers so that programs can be validated without them. It is not a public API.
+package bundled
+
+import "github.com/nervix-go/nervix/plugins/descriptor"
+
+// Program is the name of the executable that serves the kinds of Drivers. It is installed beside
+// nervixd and takes the kind as its argument.
+const Program = "nervix-connectors"
+
+// Drivers returns the descriptors of the kinds that Program serves.
+func Drivers() []descriptor.Descriptor { return []descriptor.Descriptor{Kafka(), HTTP(), Postgres()} }
+
+var protocol = descriptor.Range{Min: 1, Max: 1}
+
+// The keys of the TLS files that most clients accept.
+const (
+	TLSCAFile   = "tls_ca_file"
+	TLSCertFile = "tls_cert_file"
+	TLSKeyFile  = "tls_key_file"
+)
+
+// withTLS appends the options for TLS files.
+func withTLS(options ...descriptor.Option) []descriptor.Option {
+	return append(options,
+		descriptor.Option{Name: TLSCAFile, Type: descriptor.TypePath, Help: "PEM file of trusted authorities, on the node"},
+		descriptor.Option{Name: TLSCertFile, Type: descriptor.TypePath, Help: "PEM file of the client certificate"},
+		descriptor.Option{Name: TLSKeyFile, Type: descriptor.TypePath, Help: "PEM file of the client key"},
+	)
+}

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package supervise
+
+import (
+	"context"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/node/connector"
+)
+
+// OpenSink implements connector.Sinks.
+func (h *Host) OpenSink(_ context.Context, plan connector.SinkPlan, events connector.SinkEvents) (connector.SinkSession, error) {
+	p, err := h.process(plan.Kind, plan.Client, plan.Emitter)
+	if err != nil {
+		return nil, err
+	}
+	d := p.kind.Descriptor
+	if d.Sink == nil {
+		return nil, fault.New(fault.PluginRefused, "supervise.OpenSink", plan.Emitter, "connector "+plan.Kind+" is not a sink", nil)
+	}
+	if plan.Client, plan.Options, err = checked(plan.Emitter, d.Client, d.Sink.Options, plan.Client, plan.Options); err != nil {
+		return nil, err
+	}
+	s := newSinkSession(p, plan, events)
+	go s.run()
+	p.attach(s)
+	return s, nil
+}
