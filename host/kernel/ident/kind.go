@@ -38,6 +38,7 @@ const (
 	KindEmitter      Kind = 28
 	KindNode         Kind = 29 // a cluster node, for SHOW and faults; not a definition
 	KindConnector    Kind = 30 // for LIST; not a definition
+	KindWireCSV      Kind = 31
 )
 
 var kindWords = [...]string{
@@ -47,7 +48,7 @@ var kindWords = [...]string{
 	KindHashMap: "HASH MAP", KindUDF: "UDF", KindPlacement: "PLACEMENT", KindIngestor: "INGESTOR", KindJunction: "JUNCTION",
 	KindDeduplicator: "DEDUPLICATOR", KindReorderer: "REORDERER", KindWindow: "WINDOW PROCESSOR", KindCorrelator: "CORRELATOR",
 	KindInferencer: "INFERENCER", KindWASM: "WASM PROCESSOR", KindReingestor: "REINGESTOR", KindGenerator: "GENERATOR",
-	KindEmitter: "EMITTER", KindNode: "NODE", KindConnector: "CONNECTOR",
+	KindEmitter: "EMITTER", KindNode: "NODE", KindConnector: "CONNECTOR", KindWireCSV: "WIRE CSV SCHEMA",
 }
 
 // String is the kind as NSPL writes it, for example `WIRE JSON SCHEMA`.
@@ -64,6 +65,11 @@ func (k Kind) Plural() string {
 		return "BRANCHES"
 	}
 	return k.String() + "S"
+}
+
+// Wire reports whether the kind is a wire schema of any format.
+func (k Kind) Wire() bool {
+	return k == KindWireJSON || k == KindWireCBOR || k == KindWireAvro || k == KindWireCSV
 }
 
 // Runtime says whether objects of the kind are scheduled onto a node and executed (nspl 2.1).

@@ -129,12 +129,12 @@ func (c Clause) Verbs() []Verb { return clauseVerbs[c.Field] }
 
 // VerbsOf returns the operations that ALTER accepts for a kind, or nil if the kind has no ALTER.
 func VerbsOf(kind ident.Kind) (verbs []Verb) {
-	switch kind {
-	case ident.KindSchema:
+	switch {
+	case kind == ident.KindSchema:
 		return []Verb{AddField, DropField, RenameField, SetType, SetOptional, DropOptional, SetSensitive, DropSensitive}
-	case ident.KindWireJSON:
+	case kind.Wire():
 		return []Verb{SetWireMode, AddField, DropField, RenameField, SetType, SetOptional, DropOptional}
-	case ident.KindRelay:
+	case kind == ident.KindRelay:
 		return []Verb{SetCapacity, SetSchema, SetBranched, SetUnbranched}
 	}
 	if k := KindOf(kind); k != nil {

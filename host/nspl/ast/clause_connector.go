@@ -57,8 +57,41 @@ type Source struct {
 // Sink is the body of the TO clause of an emitter.
 type Sink struct {
 	Connection
-	Retry  Retry
+	// Values includes what a short form writes with keywords, such as METHOD and PATH.
+	Values Values
+	// MaxParallel limits the unconfirmed payloads under ACK PARALLEL. AckTimeout applies to that
+	// mode and to ACK SEQUENTIAL. Both are zero under other modes.
+	MaxParallel Uint
+	AckTimeout  Duration
+	Retry       Retry
+	// Encode is zero if the sink takes no payload.
 	Encode Coding
+	// WithoutBody is true if WITHOUT BODY stands in place of ENCODE.
+	WithoutBody bool
+}
+
+// Values is `VALUES {'key' = expression, ..}`, in written order. It has no entries if omitted.
+type Values struct {
+	Node
+	Entries []Value
+	// Implied marks entries that were filled in as a default.
+	Implied bool
+}
+
+// Value is one entry of Values.
+type Value struct {
+	Key  Text
+	Expr Expr
+}
+
+// Find returns the first expression of a key, or nil if there is none.
+func (v Values) Find(key string) Expr {
+	for _, e := range v.Entries {
+		if e.Key.Value == key {
+			return e.Expr
+		}
+	}
+	return nil
 }
 
 func (s Sink) references() []Reference {

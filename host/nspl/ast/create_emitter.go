@@ -4,17 +4,42 @@ package ast
 
 import "github.com/nervix-go/nervix/host/kernel/ident"
 
-// CreateEmitter is `CREATE [ATTACHED|DETACHED] EMITTER name inputs TO sink construct flush policies`.
+// CreateEmitter is `CREATE [ATTACHED|DETACHED] EMITTER name inputs TO sink construct [invoke] [batch]
+// flush policies`.
 type CreateEmitter struct {
 	Create
 	Attachment Attachment
 	Inputs     Inputs
 	Sink       Sink
 	Construct  Construct
+	Invoke     Invoke
+	Batch      *Batch
 	Flush      Flush
 	OnError    MessagePolicy
 	OnGeneral  GeneralPolicy
 }
+
+// Invoke is `INVOKE write_header(name, value), ..`. It has no headers if omitted.
+type Invoke struct {
+	Node
+	Headers []HeaderWrite
+}
+
+// HeaderWrite is one call of write_header.
+type HeaderWrite struct {
+	Node
+	Name, Value Expr
+}
+
+// Batch is `BATCH MAX MESSAGES MaxMessages MAX SIZE MaxSize`.
+type Batch struct {
+	Node
+	MaxMessages Uint
+	MaxSize     Size
+}
+
+// MaxBatchMessages is the largest MAX MESSAGES of a Batch.
+const MaxBatchMessages = 1 << 16
 
 // DefKind is KindEmitter.
 func (*CreateEmitter) DefKind() ident.Kind { return ident.KindEmitter }

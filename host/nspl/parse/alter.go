@@ -107,11 +107,11 @@ func (p *parser) alterOp(kind ident.Kind, table []verbChoice) ast.AlterOp {
 // alterTarget parses the name of a field of a schema, or of a relay of an operator.
 func (p *parser) alterTarget(kind ident.Kind) ast.Text {
 	class := nameClass(ident.KindRelay)
-	switch kind {
-	case ident.KindWireJSON:
+	switch {
+	case kind.Wire():
 		name, span := p.spelling("field")
 		return ast.Text{Value: name, Span: span}
-	case ident.KindSchema:
+	case kind == ident.KindSchema:
 		class = "field"
 	}
 	name := p.ident(class)
