@@ -12,6 +12,8 @@ import (
 	"fmt"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/nervix-go/nervix/host/codec/framing"
 )
 
 // HeadBytes is the number of leading bytes that Detect examines.
@@ -34,12 +36,14 @@ const (
 	Gzip    Format = "compressed with gzip"
 	Zstd    Format = "compressed with zstd"
 	Bzip2   Format = "compressed with bzip2"
+	// Avro is a container file under the Avro framing.
+	Avro Format = "an Avro file"
 )
 
 // Compressed reports whether f is a supported compression format.
 func (f Format) Compressed() bool { return f == Gzip || f == Zstd || f == Bzip2 }
 
-const exportAsJSON = "export the data as JSON"
+const exportAsJSON = "export the data as JSON or CSV"
 
 // signatures lists magic numbers. UTF-32 precedes UTF-16, whose byte order mark is a prefix of it.
 // Printable magic numbers include a following binary byte where possible, so text cannot match.
@@ -67,13 +71,13 @@ var signatures = []struct {
 	{0, "\xff\x06\x00\x00sNaPpY", "compressed with snappy", "decompress it first"},
 	{0, "\x78\x9c", "compressed with zlib", "decompress it with pigz -dz"},
 	{0, "\x1f\x9d", "compressed with compress (.Z)", "decompress it with uncompress"},
-	{0, "PK\x03\x04", "a zip archive", "extract it with unzip"},
+	{0, "PK\x03\x04", "a zip archive", "extract it with unzip, or if it is a workbook, save it as CSV"},
 	{0, "7z\xbc\xaf\x27\x1c", "a 7z archive", "extract it with 7z x"},
 	{0, "Rar!\x1a\x07", "a rar archive", "extract it with unrar"},
 	{257, "ustar\x00", "a tar archive", "extract it with tar -xf"},
 	{257, "ustar  \x00", "a tar archive", "extract it with tar -xf"},
 	{0, "PAR1\x15", "a Parquet file", exportAsJSON},
-	{0, "Obj\x01", "an Avro file", exportAsJSON},
+	{0, "Obj\x01", Avro, "read it with a codec FROM WIRE AVRO SCHEMA"},
 	{0, "ARROW1\x00", "an Arrow file", exportAsJSON},
 	{0, "SQLite format 3\x00", "an SQLite database", exportAsJSON},
 	{0, "\xd0\xcf\x11\xe0", "an Office document", exportAsJSON},
@@ -117,6 +121,26 @@ func Detect(head []byte) (Format, error) {
 	}
 	return UTF8, nil
 }
+
+// DetectFor is Detect for a stream with a known framing. Binary records can resemble any text
+// encoding, so under a binary framing only compression is detected, and UTF8 means no conversion.
+func DetectFor(head []byte, kind framing.Kind) (Format, error) {
+	format, err := Detect(head)
+	switch {
+	case format.Compressed():
+	case kind == framing.Avro && (format == Avro || bytes.HasPrefix([]byte(avroMagic), head)):
+		return Avro, nil
+	case kind == framing.Avro && err == nil:
+		return format, fmt.Errorf("the input is not an Avro container file; %w", ErrUnsupported)
+	case kind == framing.Delimited && format != Avro:
+		return UTF8, nil
+	case format == UTF8 && kind.IsCSV() && framing.LoneCR(head[:min(len(head), HeadBytes)]):
+		return CRLines, nil
+	}
+	return format, err
+}
+
+const avroMagic = "Obj\x01"
 
 // checkZstd rejects a valid first frame that the decoder would report like corrupt data.
 func checkZstd(head []byte) error {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/nervix-go/nervix/host/codec/framing"
 )
 
 const (
@@ -30,8 +32,12 @@ const (
 // goroutine and needs no closing.
 func NewReader(r io.Reader) io.Reader { return &reader{from: r} }
 
+// NewReaderFor is NewReader for a stream with a known framing. See DetectFor.
+func NewReaderFor(r io.Reader, kind framing.Kind) io.Reader { return &reader{from: r, kind: kind} }
+
 type reader struct {
 	from   io.Reader
+	kind   framing.Kind
 	depth  int    // number of enclosing compression layers
 	format Format // empty until detected
 	err    error
@@ -52,9 +58,9 @@ func (r *reader) Read(p []byte) (n int, err error) {
 }
 
 func (r *reader) detect() (err error) {
-	head, rest := peek(r.from)
+	head, rest := peek(r.from, r.kind)
 	r.from = io.MultiReader(bytes.NewReader(head), rest)
-	if r.format, err = Detect(head); err != nil || r.format == UTF8 {
+	if r.format, err = DetectFor(head, r.kind); err != nil || r.format == UTF8 || len(head) == 0 {
 		return err
 	}
 	if r.format.Compressed() && r.depth == maxLayers {
@@ -81,16 +87,16 @@ func (r *reader) detect() (err error) {
 		r.from = &crLines{in: in}
 	}
 	if r.format.Compressed() {
-		r.from = &reader{from: r.from, depth: r.depth + 1}
+		r.from = &reader{from: r.from, kind: r.kind, depth: r.depth + 1}
 	}
 	return err
 }
 
 // peek reads enough of r to detect its format. It stops early at a newline, so that a short first
 // line on an interactive pipe is not delayed.
-func peek(r io.Reader) (head []byte, rest io.Reader) {
+func peek(r io.Reader, kind framing.Kind) (head []byte, rest io.Reader) {
 	head = make([]byte, 0, HeadBytes)
-	for undecided(head) {
+	for undecided(head, kind) {
 		n, err := r.Read(head[len(head):cap(head)])
 		if head = head[:len(head)+n]; err != nil {
 			return head, failedReader{err}
@@ -100,14 +106,17 @@ func peek(r io.Reader) (head []byte, rest io.Reader) {
 }
 
 // undecided reports whether Detect needs more of a stream that starts with head.
-func undecided(head []byte) bool {
+func undecided(head []byte, kind framing.Kind) bool {
 	const longestMagic = 16
 	if len(head) == HeadBytes || bytes.IndexByte(head, '\n') >= 0 {
 		return false
 	}
+	if kind.Binary() {
+		return len(head) < longestMagic
+	}
 	// The magic number of a tar archive follows a file name that is padded with NUL bytes.
-	format, _ := Detect(head)
-	return len(head) < longestMagic || format == UTF8 && bytes.IndexByte(head, 0) >= 0
+	format, _ := DetectFor(head, kind)
+	return len(head) < longestMagic || format == UTF8 && (kind.IsCSV() || bytes.IndexByte(head, 0) >= 0)
 }
 
 type failedReader struct{ err error }

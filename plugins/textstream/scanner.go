@@ -11,14 +11,18 @@ import (
 
 // Record is one record of a stream.
 type Record struct {
-	// Text is the payload. It may be blank, is nil if TooLong, and stays valid indefinitely.
+	// Text is the payload. It is nil if TooLong or Truncated, and stays valid indefinitely.
 	Text []byte
-	// Line is the line on which the record starts, counted from 1.
+	// Line is the line on which the record starts, counted from 1. Binary framings count records.
 	Line int64
 	// TooLong reports that the record exceeds the limit.
 	TooLong bool
 	// Unfinished reports that the input ended inside the record.
 	Unfinished bool
+	// Truncated reports an Unfinished record that is known to lack bytes. It is an error, not a payload.
+	Truncated bool
+	// Blank reports a line or CSV row without content. Sources count it with Batch.Skip.
+	Blank bool
 }
 
 // Scanner reads the records of a sequential stream.
@@ -28,10 +32,14 @@ type Scanner struct {
 	pending []byte // read but not yet split; earlier records alias the bytes before it
 }
 
-// NewScanner returns a Scanner that decodes r as NewReader does and cuts it with split.
+// NewScanner returns a Scanner that decodes r as NewReaderFor does and cuts it with split.
 func NewScanner(r io.Reader, split framing.Splitter) *Scanner {
-	return &Scanner{from: NewReader(r), split: split}
+	return &Scanner{from: NewReaderFor(r, split.Kind), split: split}
 }
+
+// Layout returns the argument of Batch.UseLayout for the records of this stream: its CSV header or
+// Avro schema, or nil. It is final once Scan has returned a record.
+func (s *Scanner) Layout() []byte { return s.split.Layout() }
 
 // Scan reads from the stream once and returns the records completed by that read, possibly none.
 // Records may accompany an error. The error is io.EOF at the end of the input.
@@ -52,7 +60,7 @@ func (s *Scanner) Scan() ([]Record, error) {
 		size, r := s.split.Next(s.pending, input)
 		s.pending = s.pending[size:]
 		if r != nil {
-			records = append(records, Record{r.Text, r.Line, r.TooLong, r.Unfinished})
+			records = append(records, Record{r.Text, r.Line, r.TooLong, r.Unfinished, r.Truncated, r.Blank})
 			records = s.appendLines(records)
 		} else if size == 0 {
 			return records, err
@@ -60,15 +68,15 @@ func (s *Scanner) Scan() ([]Record, error) {
 	}
 }
 
-// appendLines is a fast path for the ordinary NDJSON lines that follow a record.
+// appendLines is a fast path for the ordinary lines that follow a record.
 func (s *Scanner) appendLines(records []Record) []Record {
 	if !s.split.TrustLines || !s.split.AtLine() {
 		return records
 	}
-	text, line := s.pending, s.split.Line()
+	text, line, ordinary := s.pending, s.split.Line(), s.split.Ordinary()
 	for {
 		n := bytes.IndexByte(text, '\n')
-		if n > s.split.Limit || !framing.LooksWhole(text[:n+1]) {
+		if n <= 0 || n > s.split.Limit || !ordinary(text[:n+1]) {
 			s.pending = text
 			s.split.Resume(line, '\n')
 			return records

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package framing finds record boundaries in UTF-8 text. A codec names its framing, and every
+// Package framing finds record boundaries in byte streams. A codec names its framing, and every
 // source that reads a byte stream applies it with a [Splitter].
 package framing
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 )
 
@@ -23,7 +24,17 @@ const (
 	JSONArrays Kind = "json-arrays"
 	// JSONObjects is JSONArrays for codecs that decode only objects. [Values] extracts them.
 	JSONObjects = JSONArrays + "[]"
+	// Text is Lines for a codec that cannot tell a half-written line from a whole one.
+	Text Kind = "text"
+	// Delimited makes each record follow its length as a varint, as in files of Protobuf messages.
+	Delimited Kind = "varint"
+	// Avro is the framing of Avro container files. Package textstream converts a container to the
+	// form that a Splitter reads: Delimited, with the writer's schema as the first record.
+	Avro Kind = "avro"
 )
+
+// Binary reports whether the records of k are not text.
+func (k Kind) Binary() bool { return k == Delimited || k == Avro }
 
 // IsJSON reports whether k splits JSON values.
 func (k Kind) IsJSON() bool { return k == JSON || k.Divides() }
@@ -50,8 +61,8 @@ const (
 
 // Record is one record found by a Splitter.
 type Record struct {
-	// Text is the payload without line terminator or byte order mark, or nil if TooLong. It may be
-	// blank and may alias the input.
+	// Text is the payload without line terminator or byte order mark, or nil if TooLong or
+	// Truncated. It may alias the input.
 	Text []byte
 	// Size is the length of the record in the input, in bytes.
 	Size int64
@@ -61,10 +72,15 @@ type Record struct {
 	TooLong bool
 	// Unfinished reports that the input ended inside the record.
 	Unfinished bool
+	// Truncated reports an Unfinished record that is known to lack bytes. It has no payload.
+	Truncated bool
+	// Blank reports a line or CSV row without content, which sources count and skip.
+	Blank bool
 }
 
 // Splitter cuts text into records incrementally. It starts at the beginning of a stream. Between
-// records, its state follows from the line number and the previous byte, so it can Resume anywhere.
+// records, its state follows from the line number, the previous byte and the layout, so it can
+// Resume anywhere.
 type Splitter struct {
 	Kind Kind
 	// Limit is the longest payload in bytes. A longer record is skipped without being buffered.
@@ -78,6 +94,8 @@ type Splitter struct {
 	regular  bool  // the last record was one value on a line of its own
 	replay   int64 // if positive, the size of the next record
 
+	layout []byte // nil until it is known
+	csv    csvStream
 	parsed *envelope // see the method envelope
 	record Record
 	search search
@@ -88,12 +106,33 @@ type search struct {
 	searched  int   // bytes known to hold no newline
 	skipped   int64 // bytes of an oversized record that are already consumed
 	firstLine int64 // valid if skipped > 0
+	left      int64 // bytes of an oversized delimited record that are still to be consumed
 	json      jsonSearch
+	csv       csvSearch
 }
 
 // Resume positions s after a record that ended on the given line with the given byte.
 func (s *Splitter) Resume(line int64, previous byte) {
-	s.line, s.previous, s.replay, s.search = line, previous, 0, search{}
+	s.line, s.previous, s.replay, s.search, s.csv.quoted = line, previous, 0, search{}, 0
+}
+
+// Layout returns what a codec needs to decode the records of this stream: a serialized [CSVLayout],
+// or the writer's Avro schema. It is known before the first record is returned, and is never
+// modified. Other framings have none.
+func (s *Splitter) Layout() []byte { return s.layout }
+
+// NeedsLayout reports whether the framing has a layout that is not known yet.
+func (s *Splitter) NeedsLayout() bool { return s.layout == nil && (s.Kind == Avro || s.Kind.IsCSV()) }
+
+// SetLayout accompanies Resume in another stream. It takes that stream's Layout, or nil to read the
+// layout from the start of the stream.
+func (s *Splitter) SetLayout(layout []byte) {
+	if s.layout = layout; !s.Kind.IsCSV() {
+		return
+	}
+	dialect := s.dialect()
+	sep, _, _ := bytes.Cut(bytes.TrimPrefix(layout, []byte(bom)), []byte{'\n'})
+	s.csv = csvStream{dialect: dialect, delimiter: cmp.Or(SepLine(sep), dialect.Delimiter)}
 }
 
 // Replay makes the next size bytes one record, to redeliver a record that was found earlier.
@@ -105,10 +144,23 @@ func (s *Splitter) Line() int64 { return s.line }
 // Skipping reports whether part of an oversized record has been consumed.
 func (s *Splitter) Skipping() bool { return s.search.skipped > 0 }
 
-// AtLine reports whether the caller may consume lines itself and then call Resume. With a JSON
-// framing, those lines must satisfy LooksWhole.
+// AtLine reports whether the caller may consume lines itself and then call Resume. Those lines must
+// satisfy Ordinary.
 func (s *Splitter) AtLine() bool {
-	return s.previous == '\n' && !s.Skipping() && (s.regular || !s.Kind.IsJSON())
+	return s.previous == '\n' && !s.Skipping() && (s.regular || !s.Kind.IsJSON()) && s.csv.quoted == 0 &&
+		!s.Kind.Binary() && !s.NeedsLayout()
+}
+
+// Ordinary returns a function that reports whether a line, including its LF, is exactly one record
+// that is not Blank.
+func (s *Splitter) Ordinary() func(line []byte) bool {
+	switch {
+	case s.Kind.IsJSON():
+		return LooksWhole
+	case s.Kind.IsCSV():
+		return s.ordinaryCSV
+	}
+	return func(line []byte) bool { return line[0] > ' ' }
 }
 
 func (s *Splitter) midLine() bool { return s.previous != '\n' && s.previous != 0 }
@@ -122,10 +174,14 @@ func (s *Splitter) Next(data []byte, input Input) (int, *Record) {
 	}
 	var c cut
 	switch {
+	case s.Kind.Binary():
+		return s.nextDelimited(data, input)
 	case s.replay > 0:
 		c = s.replayed(data, input)
 	case s.Kind.IsJSON():
 		c = s.nextJSON(data, input)
+	case s.Kind.IsCSV():
+		c = s.nextCSV(data, input)
 	default:
 		c = s.nextLine(data, input)
 	}
@@ -182,6 +238,7 @@ func (s *Splitter) consume(raw []byte, oneLine bool) (first int64) {
 	if len(raw) == 0 {
 		return s.line
 	}
+	s.csv.quoted = max(0, s.csv.quoted-len(raw))
 	if s.previous == '\n' || s.previous == 0 && !s.Skipping() {
 		s.line++
 	}
@@ -194,8 +251,9 @@ func (s *Splitter) consume(raw []byte, oneLine bool) (first int64) {
 
 func (s *Splitter) emit(raw []byte, c cut) *Record {
 	text, r := raw, &s.record
-	if s.line == 0 || s.Kind.IsJSON() { // concatenated files have a byte order mark each
+	if s.line == 0 || s.previous == 0 || s.Kind.IsJSON() { // concatenated files have a byte order mark each
 		text = bytes.TrimPrefix(text, []byte(bom))
+		s.csv.marked = len(text) < len(raw)
 	}
 	if line, ok := bytes.CutSuffix(text, []byte{'\n'}); ok {
 		text = bytes.TrimSuffix(line, []byte{'\r'})
@@ -218,8 +276,13 @@ func (s *Splitter) emit(raw []byte, c cut) *Record {
 	if s.Skipping() || len(text) > s.Limit {
 		r.Text, r.TooLong = nil, true
 	}
-	if s.search, s.replay = (search{}), 0; terminator {
+	if s.search, s.replay = (search{}), 0; terminator || s.NeedsLayout() && s.preambleCSV(r) {
 		return nil
+	}
+	if s.Kind.IsCSV() {
+		r.Blank = !r.TooLong && s.blankCSV(r.Text)
+	} else {
+		r.Blank = !r.TooLong && (len(text) == 0 || text[0] <= ' ' && len(bytes.TrimLeft(text, " \t\r\v\f")) == 0)
 	}
 	return r
 }
