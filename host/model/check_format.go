@@ -5,10 +5,32 @@ package model
 import (
 	"fmt"
 
-	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// format connects a format of the language to its package under host/codec. Each is defined in a
+// file format_NAME.go. The functions that return a Codec set Payloads, NewDecoder and NewEncoder;
+// the Codec is ignored if they report an error or return a mismatch.
+type format struct {
+	// wire validates what is particular to the format in a wire schema. It may be nil.
+	wire func(r *report, w *Wire)
+	// bind makes the codec of CREATE CODEC FROM WIRE.
+	bind func(r *report, c *wireCodec) (*Codec, []binding.Mismatch)
+	// inline makes the codec for a schema that has no wire schema.
+	inline func(schema *types.Schema) (*Codec, []binding.Mismatch)
+}
+
+var (
+	wireFormats = map[ident.Kind]*format{
+		ident.KindWireJSON: &jsonFormat, ident.KindWireCSV: &csvFormat, ident.KindWireAvro: &avroFormat,
+	}
+	inlineFormats = map[ast.InlineFormat]*format{
+		ast.InlineJSON: &jsonFormat, ast.InlineCSV: &csvFormat, ast.InlineText: &textFormat,
+	}
 )
 
 // codec returns the named codec or inline format of a DECODE or ENCODE clause. It returns nil if the
@@ -17,18 +39,54 @@ func (n *node) codec(c ast.Coding) *Codec {
 	if c.Format == "" {
 		return n.b.g.Codec(c.Codec.Name)
 	}
-	schema := n.b.g.Schema(c.Schema.Name)
+	return n.b.inlineCodec(n.r, c.Format, c.Schema.Name, c.Span)
+}
+
+// inlineCodec binds a format directly to a schema. It reports errors at span and then returns nil.
+func (b *builder) inlineCodec(r *report, name ast.InlineFormat, schemaName ident.Name, span fault.Span) *Codec {
+	schema := b.g.Schema(schemaName)
 	if schema == nil {
 		return nil
 	}
-	plan, mismatches := jsoncodec.BindSchema(schema)
+	if inlineFormats[name].inline == nil {
+		r.check(fault.ModelUnsupported, span, string(name)+" is not supported by this version")
+		return nil
+	}
+	plan, mismatches := inlineFormats[name].inline(schema)
 	for _, m := range mismatches {
-		n.r.check(fault.ModelCodec, c.Span, "field "+m.Field+" "+m.Text, n.b.c.ref(ident.KindSchema, schema.Name()))
+		r.check(fault.ModelCodec, span, "field "+m.Field+" "+m.Text, b.c.ref(ident.KindSchema, schemaName))
 	}
 	if len(mismatches) > 0 {
 		return nil
 	}
-	return &Codec{Schema: schema, Format: string(c.Format), NewDecoder: plan.NewDecoder, NewEncoder: plan.NewEncoder}
+	plan.Schema, plan.Format = schema, string(name)
+	return plan
+}
+
+// formatSyntax is NewSyntax for wire schemas and codecs.
+func formatSyntax(stmt ast.Statement) string {
+	switch def := stmt.(type) {
+	case *ast.CreateWire:
+		if def.Kind != ident.KindWireJSON {
+			return def.Kind.String()
+		}
+		for _, f := range def.Fields {
+			if f.Type == ast.WireBytes || f.Type == ast.WireArray {
+				return "the wire type " + string(f.Type)
+			}
+		}
+	case *ast.CreateCodec:
+		body, ok := def.Body.(*ast.WireCodec)
+		if !ok || body.WireKind != ident.KindWireJSON {
+			return "a codec FROM " + def.Body.Format()
+		}
+		for _, e := range body.Encode {
+			if e.Format != nil {
+				return "ENCODE AS FORMAT"
+			}
+		}
+	}
+	return ""
 }
 
 // ambiguousSchema reports an inline format that has no default schema because the ingestor's target

@@ -4,19 +4,21 @@ package model
 
 import (
 	"github.com/nervix-go/nervix/host/codec"
-	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Wire is a JSON wire schema. Nodes never use one: what they use is the codec.
+// Wire is a wire schema. Operators use it only through a Codec.
 type Wire struct {
 	Ref         ident.Ref
 	Fingerprint Fingerprint
 	// Strict rejects payload fields that the schema does not name.
 	Strict bool
 
-	fields []jsoncodec.WireField
+	def    *ast.CreateWire
+	fields []binding.Field // parallel to def.Fields
 }
 
 // Codec is the plan of a codec. A decoder or encoder belongs to one lane; the plan is shared.

@@ -4,8 +4,8 @@ package jsoncodec
 
 import (
 	"math"
-	"strings"
 
+	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -88,59 +88,29 @@ type Encoding struct {
 	Epoch Unit
 }
 
-// Mismatch is one reason why a codec cannot be created. Field is the wire or internal name it speaks of.
-type Mismatch struct {
-	Field string
-	Text  string
-}
+// Mismatch is one reason why a codec cannot be created.
+type Mismatch = binding.Mismatch
 
-// Bind joins a wire schema to an internal one. each is the path of EACH, or nil. Either the plan or all
-// mismatches are returned. Every field must exist on both sides with agreeing type and optionality (nspl 5.1); a wire name binds to
-// the internal field that equals it case-folded (Q51).
+// Bind joins a wire schema to an internal one by the rules of [binding.Match]. each is the path of
+// EACH, or nil. It returns either the plan or all mismatches.
 func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []Encoding, each *jsonpath.Path) (*Plan, []Mismatch) {
 	p := &Plan{schema: schema, strict: mode == Strict}
-	var bad []Mismatch
-	if len(wire) == 0 {
-		bad = append(bad, Mismatch{"", "the wire schema has no fields"})
+	fields := make([]binding.Field, len(wire))
+	for i, w := range wire {
+		fields[i] = binding.Field{Name: w.Name, Optional: w.Optional}
 	}
-	times := make(map[ident.Name]*Encoding, len(encodes))
-	for _, e := range encodes {
-		name := fold(string(e.Field))
-		if times[name] != nil {
-			bad = append(bad, Mismatch{string(e.Field), "is named twice in ENCODE"})
-		}
-		times[name] = &e
-		if _, ok := schema.Index(name); !ok {
-			bad = append(bad, Mismatch{string(e.Field), "is named in ENCODE but is not a field of SCHEMA " + string(schema.Name())})
-		}
+	times := make([]binding.Time, len(encodes))
+	for i, e := range encodes {
+		times[i] = binding.Time{Field: e.Field, Epoch: binding.Unit(e.Epoch)}
 	}
-	boundBy := make(map[int]string, len(wire))
-	for _, w := range wire {
-		column, ok := schema.Index(fold(w.Name))
-		if !ok {
-			bad = append(bad, Mismatch{w.Name, "is in the wire schema but SCHEMA " + string(schema.Name()) + " has no field " + string(fold(w.Name))})
-			continue
-		}
-		if other, twice := boundBy[column]; twice {
-			bad = append(bad, Mismatch{w.Name, "binds to the same internal field as wire field " + other})
-			continue
-		}
-		boundBy[column] = w.Name
-		f, text := bindField(w, schema.Field(column), times[fold(w.Name)])
-		if text != "" {
-			bad = append(bad, Mismatch{w.Name, text})
-			continue
-		}
-		if f.column = column; f.quoted {
+	_, bad := binding.Match(fields, schema, times, func(pair binding.Pair) string {
+		f, text := bindField(wire[pair.Position], pair.Field, pair.Time)
+		if f.column = pair.Column; f.quoted {
 			p.newFeature = "EPOCH on a STRING"
 		}
 		p.fields = append(p.fields, f)
-	}
-	for i, f := range schema.Fields() {
-		if _, ok := boundBy[i]; !ok {
-			bad = append(bad, Mismatch{string(f.Name), "is a field of SCHEMA " + string(schema.Name()) + " but not of the wire schema"})
-		}
-	}
+		return text
+	})
 	if len(bad) == 0 {
 		bad = p.arrange(each)
 	}
@@ -150,17 +120,8 @@ func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []Encoding,
 	return p, nil
 }
 
-// fold is the case folding of names: they hold ASCII letters only (nspl 1.3).
-func fold(name string) ident.Name { return ident.Name(strings.ToLower(name)) }
-
 // bindField joins one pair; text says why that is not possible.
-func bindField(w WireField, s types.Field, time *Encoding) (f field, text string) {
-	if w.Optional != s.Optional {
-		if w.Optional {
-			return f, "is OPTIONAL in the wire schema but required in the internal schema"
-		}
-		return f, "is required in the wire schema but OPTIONAL in the internal schema"
-	}
+func bindField(w WireField, s types.Field, time *binding.Time) (f field, text string) {
 	if text = typeMismatch(w.Type, s, time); text != "" {
 		return f, text
 	}
@@ -170,14 +131,14 @@ func bindField(w WireField, s types.Field, time *Encoding) (f field, text string
 	case w.Type == JSON:
 		f.form = opJSON
 	case time != nil && time.Epoch != 0:
-		f.form, f.unit, f.want = opEpoch, time.Epoch, w.Type.String()
+		f.form, f.unit, f.want = opEpoch, Unit(time.Epoch), w.Type.String()
 		f.quoted = w.Type == String
 	}
 	return f, ""
 }
 
 // typeMismatch says why a wire type cannot carry a field; it is empty if it can.
-func typeMismatch(w WireType, s types.Field, time *Encoding) string {
+func typeMismatch(w WireType, s types.Field, time *binding.Time) string {
 	want, ok := wireFor(s.Type.Scalar)
 	datetime, numeric, epoch := s.Type.Scalar == types.Datetime, w == Integer || w == Number, time != nil && time.Epoch != 0
 	sides := "is " + w.String() + " on the wire and " + s.Type.String() + " inside"

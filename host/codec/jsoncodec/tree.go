@@ -111,9 +111,9 @@ func CheckPaths(wire []WireField) (bad []Mismatch) {
 	for i, w := range wire {
 		path := w.path()
 		if hasWildcard(path) && !path.Absolute {
-			bad = append(bad, Mismatch{w.Name, strayWildcard})
+			bad = append(bad, Mismatch{Field: w.Name, Text: strayWildcard})
 		} else if conflict := trees[path.Absolute].add(path, i, "field "+w.Name); conflict != "" {
-			bad = append(bad, Mismatch{w.Name, conflict})
+			bad = append(bad, Mismatch{Field: w.Name, Text: conflict})
 		}
 	}
 	return bad
@@ -168,7 +168,7 @@ func (p *Plan) divide(each jsonpath.Path) (bad []Mismatch) {
 			f.path = jsonpath.Path{Steps: rest}
 		default:
 			if conflict := around.add(f.path, inParent, "field "+f.name); conflict != "" {
-				return []Mismatch{{f.name, conflict}}
+				return []Mismatch{{Field: f.name, Text: conflict}}
 			}
 			part, f.path = p.parentAt(len(prefix)), jsonpath.Path{Steps: rest}
 		}
@@ -187,7 +187,7 @@ func (p *Plan) divide(each jsonpath.Path) (bad []Mismatch) {
 func (p *Plan) plant(t *tree) (bad []Mismatch) {
 	for i, f := range p.fields {
 		if conflict := t.add(f.path, i, "field "+f.name); conflict != "" {
-			bad = append(bad, Mismatch{f.name, conflict})
+			bad = append(bad, Mismatch{Field: f.name, Text: conflict})
 		}
 	}
 	var ordered []field

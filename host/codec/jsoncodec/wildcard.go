@@ -33,7 +33,7 @@ func (p *Plan) checkWildcards(each *jsonpath.Path) (bad []Mismatch) {
 	for _, f := range p.fields {
 		prefix, _ := f.path.CutWildcard()
 		if n := len(prefix); n > 0 && !(f.path.Absolute && n <= len(iterated) && slices.Equal(prefix, iterated[:n])) {
-			bad = append(bad, Mismatch{f.name, strayWildcard})
+			bad = append(bad, Mismatch{Field: f.name, Text: strayWildcard})
 		}
 	}
 	return bad

@@ -7,8 +7,12 @@ import "github.com/nervix-go/nervix/host/kernel/ident"
 // InlineFormat is the keyword of a format that needs no named codec.
 type InlineFormat string
 
-// InlineJSON is one flat JSON object per row.
-const InlineJSON InlineFormat = "JSON"
+// The inline formats.
+const (
+	InlineJSON InlineFormat = "JSON" // one flat object per row
+	InlineCSV  InlineFormat = "CSV"  // a header and one record per row
+	InlineText InlineFormat = "TEXT" // the payload is one STRING
+)
 
 // Coding follows DECODE or ENCODE. It is either `USING Codec` or `Format [SCHEMA Schema]`. Unused
 // and omitted parts are zero. Its span is that of the codec's name or the format's keyword.

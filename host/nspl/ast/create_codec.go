@@ -2,7 +2,11 @@
 
 package ast
 
-import "github.com/nervix-go/nervix/host/kernel/ident"
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
 
 // CreateCodec is `CREATE CODEC name body`.
 type CreateCodec struct {
@@ -10,9 +14,10 @@ type CreateCodec struct {
 	Body CodecBody
 }
 
-// CodecBody is one of the codec forms; WireCodec so far.
+// CodecBody is a WireCodec, a TextCodec or a ProtobufCodec.
 type CodecBody interface {
-	codecBody()
+	// Format returns the keywords of the format, such as "WIRE JSON".
+	Format() string
 	references() []Reference
 }
 
@@ -28,12 +33,38 @@ type WireCodec struct {
 	Encode []FieldEncoding
 }
 
-// FieldEncoding is `field AS RFC3339` or `field AS EPOCH unit`.
+// TextCodec is `FROM TEXT TO SCHEMA schema`.
+type TextCodec struct {
+	Node
+	Schema Ident
+}
+
+// ProtobufCodec is `FROM PROTOBUF USING RESOURCE r VERSION v [CONFIG map] MESSAGE 'name' TO SCHEMA
+// schema [PATHS ..] [ENCODE ..]`.
+type ProtobufCodec struct {
+	Node
+	Resource Ident
+	Version  Version
+	Config   Map
+	Message  Text
+	Schema   Ident
+	Paths    []FieldPath
+	Encode   []FieldEncoding
+}
+
+// FieldPath is `field = 'path'`.
+type FieldPath struct {
+	Field Ident
+	Path  Text
+}
+
+// FieldEncoding is `field AS (RFC3339 | EPOCH unit | FORMAT 'pattern' [TIME ZONE 'zone'])`.
 type FieldEncoding struct {
 	Node
 	Field Ident
-	// Epoch is empty for RFC3339.
-	Epoch EpochUnit
+	// Epoch and Format are both zero for RFC3339.
+	Epoch        EpochUnit
+	Format, Zone *Text
 }
 
 // EpochUnit is the keyword for what a number counts from 1970-01-01 UTC.
@@ -47,7 +78,20 @@ const (
 	EpochNanoseconds  EpochUnit = "NANOSECONDS"
 )
 
-func (*WireCodec) codecBody() {}
+// Format returns "WIRE" and the name of the format.
+func (w *WireCodec) Format() string { return strings.TrimSuffix(w.WireKind.String(), " SCHEMA") }
+
+// Format returns "TEXT".
+func (*TextCodec) Format() string { return "TEXT" }
+
+// Format returns "PROTOBUF".
+func (*ProtobufCodec) Format() string { return "PROTOBUF" }
+
+func (t *TextCodec) references() []Reference { return []Reference{refer(ident.KindSchema, t.Schema)} }
+
+func (p *ProtobufCodec) references() []Reference {
+	return []Reference{refer(ident.KindResource, p.Resource), refer(ident.KindSchema, p.Schema)}
+}
 
 func (w *WireCodec) references() []Reference {
 	return []Reference{refer(w.WireKind, w.Wire), refer(ident.KindSchema, w.Schema)}
@@ -56,5 +100,5 @@ func (w *WireCodec) references() []Reference {
 // DefKind is KindCodec.
 func (*CreateCodec) DefKind() ident.Kind { return ident.KindCodec }
 
-// References names the wire schema and the schema.
+// References names the schema, and the wire schema or resource.
 func (c *CreateCodec) References() []Reference { return c.Body.references() }

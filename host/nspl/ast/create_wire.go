@@ -27,22 +27,49 @@ func (m WireMode) String() string {
 // WireType is a type word of a wire schema, upper-case.
 type WireType string
 
-// The wire types of JSON.
+// The wire types. Each format has a subset.
 const (
 	WireInteger WireType = "INTEGER"
 	WireNumber  WireType = "NUMBER"
 	WireBoolean WireType = "BOOLEAN"
 	WireString  WireType = "STRING"
 	// WireJSON is any value, held as its text.
-	WireJSON WireType = "JSON"
+	WireJSON   WireType = "JSON"
+	WireBytes  WireType = "BYTES"
+	WireArray  WireType = "ARRAY"
+	WireInt    WireType = "INT"
+	WireLong   WireType = "LONG"
+	WireFloat  WireType = "FLOAT"
+	WireDouble WireType = "DOUBLE"
 )
 
-// CreateWire is `CREATE WIRE format SCHEMA name MODE mode (fields)` for every wire format; Kind tells the format.
+// WireKinds lists the kinds of wire schemas.
+var WireKinds = []ident.Kind{ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro}
+
+// WireTypes lists the wire types of each kind of wire schema.
+var WireTypes = map[ident.Kind][]WireType{
+	ident.KindWireJSON: {WireInteger, WireNumber, WireBoolean, WireString, WireJSON, WireBytes, WireArray},
+	ident.KindWireCSV:  {WireInteger, WireNumber, WireBoolean, WireString, WireBytes},
+	ident.KindWireAvro: {WireInt, WireLong, WireFloat, WireDouble, WireBoolean, WireString, WireBytes, WireArray},
+}
+
+// CreateWire is `CREATE WIRE format SCHEMA name MODE mode [options] (fields)`. Kind is the format.
 type CreateWire struct {
 	Create
 	Kind   ident.Kind
 	Mode   WireMode
+	CSV    CSVOptions
 	Fields []WireField
+}
+
+// CSVOptions are the options of a WIRE CSV SCHEMA. An omitted option is zero.
+type CSVOptions struct {
+	Header         bool
+	Delimiter      *Text
+	SkipRows       *Uint
+	Decimal        *Text
+	Encoding       *Text
+	EscapeFormulas bool
 }
 
 // WireField declares one payload field. Name keeps its spelling, because it is matched with payload keys exactly.
@@ -53,7 +80,9 @@ type WireField struct {
 	Type     WireType
 	TypeSpan fault.Span
 	// Path is where the value stands; nil if Name is its key.
-	Path     *Text
+	Path *Text
+	// Column is the name in a CSV header; nil if that is Name.
+	Column   *Text
 	Optional bool
 }
 

@@ -13,50 +13,108 @@ import (
 
 var wireModes = []choice[ast.WireMode]{{"STRICT", ast.WireStrict}, {"LOOSE", ast.WireLoose}}
 
-// jsonWireTypes are the wire types of JSON in this version of the language.
-var jsonWireTypes = []choice[ast.WireType]{
-	{"INTEGER", ast.WireInteger}, {"NUMBER", ast.WireNumber}, {"BOOLEAN", ast.WireBoolean}, {"STRING", ast.WireString}, {"JSON", ast.WireJSON},
-}
-
-func parseCreateWireJSON(p *parser, _ ast.Ident) created {
-	return p.wire(ident.KindWireJSON, jsonWireTypes)
-}
-
-func (p *parser) wire(kind ident.Kind, types []choice[ast.WireType]) *ast.CreateWire {
-	s := &ast.CreateWire{Kind: kind}
-	p.note("SENSITIVE", "sensitivity belongs to the SCHEMA, not to the wire schema")
-	p.note("DATETIME", "JSON has no timestamp type: use STRING, and add ENCODE field AS RFC3339 to the codec")
-	p.note("BOOL", "the wire type is BOOLEAN")
-	p.note("NOT", "fields are required unless they are marked OPTIONAL")
-	for _, s := range scalarWords {
-		if s.Integer() {
-			p.note(s.String(), "the wire type is INTEGER")
-		} else if s.Float() {
-			p.note(s.String(), "the wire type is NUMBER")
-		}
+// wireCreations returns the rows of the CREATE table for wire schemas.
+func wireCreations() (table []choice[creation]) {
+	for _, kind := range ast.WireKinds {
+		body := func(p *parser, _ ast.Ident) created { return p.wire(kind) }
+		table = append(table, choice[creation]{kind.String(), creation{kind, body}})
 	}
+	return table
+}
+
+func (p *parser) wire(kind ident.Kind) *ast.CreateWire {
+	s := &ast.CreateWire{Kind: kind}
+	p.noteWireTypes(kind)
 	p.expect("MODE")
 	s.Mode = choose(p, wireModes)
+	if kind == ident.KindWireCSV {
+		s.CSV = p.csvOptions()
+	}
 	p.expectSign("(")
 	p.listHint = "is a comma missing before this field?"
-	p.list(func() { s.Fields = append(s.Fields, p.wireField(types)) })
+	p.list(func() { s.Fields = append(s.Fields, p.wireField(kind)) })
 	p.expectSign(")")
 	p.listHint = ""
 	return s
 }
 
-func (p *parser) wireField(types []choice[ast.WireType]) ast.WireField {
+// noteWireTypes prepares hints for the words of CREATE SCHEMA that a wire schema does not take.
+func (p *parser) noteWireTypes(kind ident.Kind) {
+	p.note("SENSITIVE", "sensitivity belongs to the SCHEMA, not to the wire schema")
+	p.note("BOOL", "the wire type is BOOLEAN")
+	p.note("NOT", "fields are required unless they are marked OPTIONAL")
+	integer, float := "INTEGER", "NUMBER"
+	switch kind {
+	case ident.KindWireJSON:
+		p.note("DATETIME", "JSON has no timestamp type: use STRING, and add ENCODE field AS RFC3339 to the codec")
+	case ident.KindWireCSV:
+		p.note("DATETIME", "CSV has no timestamp type: use STRING, and add ENCODE field AS RFC3339 or AS FORMAT '..' to the codec")
+		p.note("PATH", "CSV is flat; COLUMN 'name' gives the name in the header")
+	case ident.KindWireAvro:
+		integer, float = "INT or LONG", "FLOAT or DOUBLE"
+		p.noteAll(notes{
+			"DATETIME TIMESTAMP DATE": "the wire type of an Avro timestamp is LONG, and that of a date is INT",
+			"ENUM UUID DECIMAL":       "Avro enums, UUIDs and decimals are read as STRING",
+			"RECORD":                  "read each field of a nested record with PATH: name STRING PATH 'buyer.name'",
+		})
+	}
+	for _, s := range scalarWords {
+		if s.Integer() {
+			p.note(s.String(), "the wire type is "+integer)
+		} else if s.Float() {
+			p.note(s.String(), "the wire type is "+float)
+		}
+	}
+}
+
+// csvOptions parses the options of a CSV wire schema, each at most once and in any order.
+func (p *parser) csvOptions() (o ast.CSVOptions) {
+	for {
+		switch {
+		case !o.Header && p.accept("HEADER"):
+			o.Header = true
+		case o.Delimiter == nil && p.accept("DELIMITER"):
+			o.Delimiter = new(p.text())
+		case o.SkipRows == nil && p.accept("SKIP ROWS"):
+			o.SkipRows = new(p.count("SKIP ROWS"))
+		case o.Decimal == nil && p.accept("DECIMAL"):
+			o.Decimal = new(p.text())
+		case o.Encoding == nil && p.accept("ENCODING"):
+			o.Encoding = new(p.text())
+		case !o.EscapeFormulas && p.accept("ESCAPE FORMULAS"):
+			o.EscapeFormulas = true
+		default:
+			return o
+		}
+	}
+}
+
+func (p *parser) wireType(kind ident.Kind) ast.WireType {
+	var table []choice[ast.WireType]
+	for _, t := range ast.WireTypes[kind] {
+		table = append(table, choice[ast.WireType]{string(t), t})
+	}
+	return choose(p, table)
+}
+
+func (p *parser) wireField(kind ident.Kind) ast.WireField {
 	start := p.tok.Span.Offset
 	f := ast.WireField{}
+	keyword, place := "PATH", &f.Path
+	hint := `give the field a plain name and its key as a path: at STRING PATH '["@timestamp"]'`
+	if kind == ident.KindWireCSV {
+		keyword, place = "COLUMN", &f.Column
+		hint = "give the field a plain name and its header name after COLUMN: name STRING COLUMN 'Full name'"
+	}
 	if rest := p.src[start:]; p.tok.Kind == lex.String || p.tok.Kind == lex.Invalid && strings.IndexAny(rest, "@$`") == 0 {
-		p.refuse(fault.SyntaxName, p.tok.Span, "invalid field name", `give the field a plain name and its key as a path: at STRING PATH '["@timestamp"]'`)
+		p.refuse(fault.SyntaxName, p.tok.Span, "invalid field name", hint)
 	}
 	f.Name, f.NameSpan = p.spelling("field")
 	f.TypeSpan = p.tok.Span
-	f.Type = choose(p, types)
-	f.Path = p.textAfter("PATH")
-	if f.Optional = p.accept("OPTIONAL"); f.Optional && f.Path == nil {
-		f.Path = p.textAfter("PATH")
+	f.Type = p.wireType(kind)
+	*place = p.textAfter(keyword)
+	if f.Optional = p.accept("OPTIONAL"); f.Optional && *place == nil {
+		*place = p.textAfter(keyword)
 	}
 	f.Node = p.from(start)
 	return f

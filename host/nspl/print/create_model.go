@@ -3,7 +3,6 @@
 package print
 
 import (
-	"fmt"
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -54,38 +53,6 @@ func (p *printer) createSchema(s *ast.CreateSchema) {
 	p.brackets(0, "CREATE SCHEMA "+name(s.Name), items)
 }
 
-func (p *printer) createWire(s *ast.CreateWire) {
-	items := make([]string, len(s.Fields))
-	for i, f := range s.Fields {
-		items[i] = wireField(f)
-	}
-	p.line(0, "CREATE "+s.Kind.String()+" "+name(s.Name))
-	p.brackets(2, "MODE "+s.Mode.String(), items)
-}
-
-func (p *printer) createCodec(s *ast.CreateCodec) {
-	p.line(0, "CREATE CODEC "+name(s.Name))
-	switch body := s.Body.(type) {
-	case *ast.WireCodec:
-		p.line(2, "FROM "+body.WireKind.String()+" "+name(body.Wire)+" TO SCHEMA "+name(body.Schema))
-		if body.Each != nil {
-			p.line(2, "EACH "+text(body.Each.Value))
-		}
-		if len(body.Encode) > 0 {
-			items := make([]string, len(body.Encode))
-			for i, e := range body.Encode {
-				items[i] = field(e.Field.Name) + " AS RFC3339"
-				if e.Epoch != "" {
-					items[i] = field(e.Field.Name) + " AS EPOCH " + string(e.Epoch)
-				}
-			}
-			p.list(2, "ENCODE", items)
-		}
-	default:
-		panic(fmt.Sprintf("print: no form for %T", s.Body))
-	}
-}
-
 func (p *printer) createBranch(s *ast.CreateBranch) {
 	p.line(0, "CREATE BRANCH "+name(s.Name)+" SCHEMA "+name(s.Schema))
 	p.line(2, "TTL "+s.TTL.Text)
@@ -107,17 +74,6 @@ func fieldDecl(f ast.FieldDecl) string {
 	}
 	if f.Sensitive {
 		s += " SENSITIVE"
-	}
-	return s
-}
-
-func wireField(f ast.WireField) string {
-	s := spelling(f.Name) + " " + string(f.Type)
-	if f.Path != nil {
-		s += " PATH " + text(f.Path.Value)
-	}
-	if f.Optional {
-		s += " OPTIONAL"
 	}
 	return s
 }

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/codec/binding"
+	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+var jsonFormat = format{
+	wire: func(r *report, w *Wire) { w.pathConflicts(r, jsoncodec.CheckPaths(jsonFields(w))) },
+	bind: bindJSON,
+	inline: func(schema *types.Schema) (*Codec, []binding.Mismatch) {
+		return jsonCodec(jsoncodec.BindSchema(schema))
+	},
+}
+
+func jsonFields(w *Wire) []jsoncodec.WireField {
+	fields := make([]jsoncodec.WireField, len(w.fields))
+	for i, f := range w.fields {
+		kind, _ := jsoncodec.ParseWireType(f.Type) // the parser accepts no other types
+		fields[i] = jsoncodec.WireField{Name: f.Name, Type: kind, Optional: f.Optional, Path: f.Path}
+	}
+	return fields
+}
+
+func bindJSON(r *report, c *wireCodec) (*Codec, []binding.Mismatch) {
+	mode := jsoncodec.Loose
+	if c.wire.Strict {
+		mode = jsoncodec.Strict
+	}
+	encodes := make([]jsoncodec.Encoding, len(c.times))
+	for i, t := range c.times {
+		if t.Format != "" {
+			r.at(fault.StageCheck, fault.ModelCodec, c.def.Encode[i].Span, "a JSON codec does not take ENCODE AS FORMAT",
+				"decode the field as a STRING and convert it in SET")
+		}
+		encodes[i] = jsoncodec.Encoding{Field: t.Field, Epoch: jsoncodec.Unit(t.Epoch)}
+	}
+	plan, mismatches := jsoncodec.Bind(mode, jsonFields(c.wire), c.schema, encodes, jsonPath(r, c.def.Each))
+	if plan != nil {
+		r.newFeature(plan.NewFeature())
+	}
+	return jsonCodec(plan, mismatches)
+}
+
+func jsonCodec(plan *jsoncodec.Plan, mismatches []binding.Mismatch) (*Codec, []binding.Mismatch) {
+	if plan == nil {
+		return nil, mismatches
+	}
+	c := &Codec{Payloads: codec.Format{Name: "json", Framing: plan.Framing()}, NewDecoder: plan.NewDecoder}
+	if plan.Encodes() {
+		c.NewEncoder = plan.NewEncoder
+	}
+	return c, nil
+}

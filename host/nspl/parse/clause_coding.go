@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parse
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+var inlineFormats = []choice[ast.InlineFormat]{{"JSON", ast.InlineJSON}, {"CSV", ast.InlineCSV}, {"TEXT", ast.InlineText}}
+
+// coding parses what follows DECODE or ENCODE: USING codec | (JSON | CSV | TEXT) [SCHEMA schema].
+func (p *parser) coding() (c ast.Coding) {
+	if p.accept("USING") {
+		c.Codec = p.named(ident.KindCodec)
+		c.Span = c.Codec.Span
+		return c
+	}
+	c.Span = p.tok.Span
+	p.advising("a named codec follows USING; only JSON, CSV and TEXT need no codec", func() { c.Format = choose(p, inlineFormats) })
+	if p.accept("SCHEMA") {
+		c.Schema = p.named(ident.KindSchema)
+	}
+	return c
+}
