@@ -35,7 +35,7 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 		}
 	}
 	b.each(ident.KindSchema, b.schema)
-	b.each(ident.KindWireJSON, b.wire)
+	b.wires()
 	b.each(ident.KindCodec, b.codec)
 	b.each(ident.KindBranch, b.branch)
 	b.each(ident.KindRelay, b.relay)
@@ -51,10 +51,10 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 
 func knownKind(kind ident.Kind) bool {
 	switch kind {
-	case ident.KindSchema, ident.KindWireJSON, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient:
+	case ident.KindSchema, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient:
 		return true
 	default:
-		return ast.KindOf(kind) != nil
+		return ast.KindOf(kind) != nil || slices.Contains(ast.WireKinds, kind)
 	}
 }
 

@@ -49,9 +49,9 @@ func New(t types.Type) *Builder {
 		elem, b.size = Element(t)
 		b.elem = New(elem)
 	case s.Integer() && s.Signed():
-		b.least, b.span = -1<<(s.Bits()-1), math.MaxUint64>>(64-s.Bits())
+		b.least, b.span = int64(-1)<<(s.Bits()-1), uint64(math.MaxUint64)>>(64-s.Bits())
 	case s.Integer():
-		b.least, b.span = 0, min(math.MaxUint64>>(64-s.Bits()), math.MaxInt64)
+		b.least, b.span = 0, min(uint64(math.MaxUint64)>>(64-s.Bits()), math.MaxInt64)
 	}
 	return b
 }

@@ -118,6 +118,7 @@ func balanced(buf []byte, i int) int {
 
 // unfolder implements codec.Decoder for a plan with EACH.
 type unfolder struct {
+	plan              *Plan
 	envelope, element *decoder
 	list              list
 	// owners has for each element the row of its envelope; begins has for each envelope where its payload begins.
@@ -133,6 +134,7 @@ type unfolder struct {
 
 func (p *Plan) newUnfolder() *unfolder {
 	u := &unfolder{
+		plan:     p,
 		envelope: p.envelope.newDecoder(), element: p.element.newDecoder(),
 		spare: make([]column, len(p.fields)), selector: p.selector,
 	}

@@ -4,18 +4,17 @@ package jsoncodec
 
 import "github.com/nervix-go/nervix/host/codec/framing"
 
-// Framing tells a source that reads a byte stream where payloads end.
-func (d *decoder) Framing() framing.Kind {
-	if d.plan.arrays {
+// Framing returns how a source that reads a byte stream delimits payloads. It may split the array
+// of EACH if no field reads from outside that array.
+func (p *Plan) Framing() framing.Kind {
+	switch {
+	case p.element == nil && p.arrays:
 		return framing.JSONObjects
+	case p.element == nil:
+		return framing.JSON
 	}
-	return framing.JSON
-}
-
-// Framing allows a source to split the array of EACH if no field reads from outside that array.
-func (u *unfolder) Framing() framing.Kind {
 	var keys []string
-	for n := u.envelope.plan.tree.root; n.field != eachList && !n.wildcard; n = n.children[0] {
+	for n := p.envelope.tree.root; n.field != eachList && !n.wildcard; n = n.children[0] {
 		if n.array || len(n.children) != 1 {
 			return framing.JSON
 		}
@@ -23,3 +22,9 @@ func (u *unfolder) Framing() framing.Kind {
 	}
 	return framing.JSONArraysAt(keys...)
 }
+
+// Framing returns the framing of the decoder's plan.
+func (d *decoder) Framing() framing.Kind { return d.plan.Framing() }
+
+// Framing returns the framing of the unfolder's plan.
+func (u *unfolder) Framing() framing.Kind { return u.plan.Framing() }

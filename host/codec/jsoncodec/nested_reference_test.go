@@ -19,7 +19,7 @@ import (
 
 // oracle reads paths with encoding/json and math/big. It uses no tree.
 type oracle struct {
-	binding
+	testBinding
 	values map[int]string
 	list   []json.RawMessage
 }
@@ -28,7 +28,7 @@ type oracle struct {
 type wanted map[int][]jsonpath.Step
 
 // expect gives the rows of a payload as renderRow does, and the number of its rejects.
-func (b binding) expect(payload []byte) (rows []string, rejects int) {
+func (b testBinding) expect(payload []byte) (rows []string, rejects int) {
 	if !utf8.Valid(payload) || !json.Valid(payload) || loneSurrogate(payload) || levels(payload) > maxDepth {
 		return nil, 1
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-type binding struct {
+type testBinding struct {
 	mode   Mode
 	wire   []WireField
 	units  []Unit
@@ -30,7 +30,7 @@ type binding struct {
 }
 
 // bindPaths reads `path WIRE[?] TYPE, ..`; the types s, ms, us and ns are EPOCH. each is empty for none.
-func bindPaths(t tester, mode Mode, each, text string) binding {
+func bindPaths(t tester, mode Mode, each, text string) testBinding {
 	path := func(text string) *jsonpath.Path {
 		p, err := jsonpath.Parse(text)
 		if err != nil {
@@ -38,7 +38,7 @@ func bindPaths(t tester, mode Mode, each, text string) binding {
 		}
 		return &p
 	}
-	b := binding{mode: mode}
+	b := testBinding{mode: mode}
 	var fields []types.Field
 	var times []Encoding
 	for i, one := range strings.Split(text, ", ") {
@@ -102,7 +102,7 @@ func unfoldAll(t tester, d codec.Decoder, column *array.Binary) (rows [][]string
 }
 
 // differ holds a payload among neighbours, whose skeleton is learnt, against the oracle; and what is written of it, too.
-func (b binding) differ(t tester, neighbour, payload []byte) {
+func (b testBinding) differ(t tester, neighbour, payload []byte) {
 	payloads := slices.Repeat([][]byte{neighbour}, 3*fewestRows)
 	payloads[fewestRows], payloads[len(payloads)-1] = payload, payload
 	rows, rejects := unfoldAll(t, b.plan.NewDecoder(), payloadColumn(payloads...))
@@ -165,7 +165,7 @@ func TestNestedAgainstReference(t *testing.T) {
 }
 
 func FuzzNested(f *testing.F) {
-	var all []binding
+	var all []testBinding
 	for _, n := range nestings {
 		for _, mode := range []Mode{Strict, Loose} {
 			f.Add(uint8(len(all)), []byte(n.sample), []byte(n.sample))

@@ -125,7 +125,7 @@ func (p *parser) declarationValue(kind ident.Kind, verb ast.Verb) any {
 		if kind == ident.KindSchema {
 			return p.fieldDecl()
 		}
-		return p.wireField(jsonWireTypes)
+		return p.wireField(kind)
 	case ast.RenameField:
 		return p.alterTarget(kind)
 	case ast.SetType:
@@ -133,7 +133,7 @@ func (p *parser) declarationValue(kind ident.Kind, verb ast.Verb) any {
 			scalar, _ := p.scalar()
 			return types.Of(scalar)
 		}
-		return choose(p, jsonWireTypes)
+		return p.wireType(kind)
 	case ast.SetWireMode:
 		return choose(p, wireModes)
 	case ast.SetCapacity:

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
@@ -58,25 +57,6 @@ func (p *parser) sink() (s ast.Sink) {
 	s.Encode = p.coding()
 	s.Node = p.from(start)
 	return s
-}
-
-// coding parses what follows DECODE or ENCODE: USING codec | JSON [SCHEMA schema].
-func (p *parser) coding() (c ast.Coding) {
-	if p.accept("USING") {
-		c.Codec = p.named(ident.KindCodec)
-		c.Span = c.Codec.Span
-		return c
-	}
-	if p.is("CSV") {
-		p.refuse(fault.SyntaxUnexpected, p.tok.Span, "the CSV format is not supported in this version",
-			"use JSON, with one object per line")
-	}
-	c.Span, c.Format = p.tok.Span, ast.InlineJSON
-	p.advising("a named codec follows USING; JSON needs no codec", func() { p.expect(string(c.Format)) })
-	if p.accept("SCHEMA") {
-		c.Schema = p.named(ident.KindSchema)
-	}
-	return c
 }
 
 // connection parses the client, options and mode of a source or sink.

@@ -13,13 +13,10 @@ import (
 
 var wireModes = []choice[ast.WireMode]{{"STRICT", ast.WireStrict}, {"LOOSE", ast.WireLoose}}
 
-// wireCreations returns the rows of the CREATE table for wire schemas.
-func wireCreations() (table []choice[creation]) {
-	for _, kind := range ast.WireKinds {
-		body := func(p *parser, _ ast.Ident) created { return p.wire(kind) }
-		table = append(table, choice[creation]{kind.String(), creation{kind, body}})
-	}
-	return table
+// wireCreation returns the row of the CREATE table for a kind of wire schema.
+func wireCreation(kind ident.Kind) choice[creation] {
+	body := func(p *parser, _ ast.Ident) created { return p.wire(kind) }
+	return choice[creation]{kind.String(), creation{kind, body}}
 }
 
 func (p *parser) wire(kind ident.Kind) *ast.CreateWire {

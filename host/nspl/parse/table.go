@@ -45,7 +45,9 @@ var creations = append([]choice[creation]{
 	{"PACED DOMAIN", creation{ident.KindDomain, parseCreatePacedDomain}},
 	{"USER", creation{ident.KindUser, parseCreateUser}},
 	{"SCHEMA", creation{ident.KindSchema, parseCreateSchema}},
-	{"WIRE JSON SCHEMA", creation{ident.KindWireJSON, parseCreateWireJSON}},
+	wireCreation(ident.KindWireJSON),
+	wireCreation(ident.KindWireCSV),
+	wireCreation(ident.KindWireAvro),
 	{"CODEC", creation{ident.KindCodec, parseCreateCodec}},
 	{"BRANCH", creation{ident.KindBranch, parseCreateBranch}},
 	{"RELAY", creation{ident.KindRelay, parseCreateRelay}},
@@ -55,8 +57,8 @@ var creations = append([]choice[creation]{
 
 // definedKinds are the kinds that SHOW CREATE knows; DROP knows USER beside them.
 var definedKinds = withNodes(
-	ident.KindDomain, ident.KindSchema, ident.KindWireJSON, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource,
-	ident.KindClient,
+	ident.KindDomain, ident.KindSchema, ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro, ident.KindCodec,
+	ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient,
 )
 
 // describedKinds are the kinds that DESCRIBE knows.
