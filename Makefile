@@ -8,7 +8,12 @@ CONNECTORS := file
 
 .PHONY: build demo test test-all apidiff lint nocgo generate soak bench licenses clean
 
-build:
+build: build-core
+	$(STATIC) $(GO) build -o $(BIN)/nervix-connectors ./cmd/nervix-connectors
+
+# Everything but the network connectors.
+.PHONY: build-core
+build-core:
 	$(GO) build $(STAMP) -o $(BIN)/nervixd ./cmd/nervixd
 	$(STATIC) $(GO) build $(STAMP) -o $(BIN)/nervix ./cmd/nervix
 	@mkdir -p $(BIN)/connectors
@@ -18,7 +23,7 @@ build:
 	done
 
 # The example pipelines on real data; writes below bin/ and demo-out/ only.
-demo: build
+demo: build-core
 	@./examples/weather/replay.sh
 	@echo
 	@./examples/weather/kill.sh
@@ -47,7 +52,8 @@ test: build
 
 # Every test, with the race detector. The tag overwrites released buffers to expose use after release.
 test-all: build
-	$(TEST) -race -tags invariants -timeout 30m ./...
+	tools/servers.sh install
+	NERVIX_SERVERS=required $(TEST) -race -tags invariants -timeout 30m ./...
 
 # Fails if a public Go package changed incompatibly since the last release.
 apidiff:

@@ -10,7 +10,7 @@ trap 'rm -rf "$stage"' EXIT
 top=$stage/$name
 mkdir -p "$top/bin" "$top/completion" "$top/systemd" "$dist"
 
-cp -R "$bin/nervixd" "$bin/nervix" "$bin/connectors" "$top/bin/"
+cp -R "$bin/nervixd" "$bin/nervix" "$bin/nervix-connectors" "$bin/connectors" "$top/bin/"
 cp packaging/nervixd.service "$top/systemd/"
 for program in nervix nervixd; do
   "$bin/$program" completion bash >"$top/completion/$program.bash"

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -159,6 +160,9 @@ func serveCluster(o serveOptions) error {
 		return usage("--nodes creates a local cluster on 127.0.0.x and cannot be combined with --join, --link-advertise or --session-advertise")
 	}
 	c := local.Cluster{Data: o.data, Nodes: o.nodes, Flags: []string{"--file-root", o.fileRoot}, Out: os.Stdout, Err: os.Stderr}
+	if o.secrets == "" {
+		c.Flags = append(c.Flags, "--secrets", filepath.Join(o.data, datadir.SecretsName))
+	}
 	listens := map[string]string{"session-listen": o.session, "http-listen": o.http, "admin-listen": o.admin, "link-listen": cmp.Or(o.link, ":47392")}
 	for flag, address := range listens {
 		host, port, err := net.SplitHostPort(address)

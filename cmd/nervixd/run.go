@@ -45,6 +45,7 @@ const (
 
 type runOptions struct {
 	data, connectors, fileRoot string
+	secrets                    string
 	format, logFormat          string
 	prune, verbose, strict     bool
 	drain                      time.Duration
@@ -85,6 +86,7 @@ Exit codes:
 	f.BoolVar(&o.strict, "strict", false, "exit 1 if any row was skipped because of an error")
 	f.BoolVar(&o.verbose, "verbose", false, "also log INFO messages (implied by --log-format json)")
 	f.StringVar(&o.connectors, "connectors", "", "directory of additional or replacement connectors (default: connectors next to this binary)")
+	f.StringVar(&o.secrets, "secrets", "", "directory with one file for each {{ secret.NAME }} (default: secrets in the data directory)")
 	f.StringVar(&o.fileRoot, "file-root", "", "directory that pipelines may read and write (default: the working directory)")
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
@@ -139,8 +141,8 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	n, err := daemon.Open(ctx, daemon.Options{
 		Data: o.data, Temporary: temporary, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(),
 		Log: o.nodeLog(r.log), LogFailed: logFailed, Outdated: func(d *registry.Domain) bool { return again.outdated(ctx, d) },
-		DrainTimeout: o.drain,
-		BuiltIn:      builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
+		DrainTimeout: o.drain, Secrets: o.secrets,
+		BuiltIn: builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
 	})
 	if err != nil {
 		return err

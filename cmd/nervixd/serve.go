@@ -22,6 +22,7 @@ import (
 // serveOptions are the flags of `nervixd serve`.
 type serveOptions struct {
 	data, connectors, fileRoot string
+	secrets                    string
 	session, http, admin       string
 	advertise                  []string
 	reach                      reach.Names // follows from session and advertise
@@ -66,6 +67,7 @@ Exit codes:
 	f.StringArrayVar(&o.advertise, "session-advertise", nil, "`HOST[:PORT]` that clients connect to; repeatable: all are added to the certificate, the first to context.json")
 	f.StringVar(&o.http, "http-listen", "127.0.0.1:47420", "TCP address of the HTTP listener, which serves nothing in this version")
 	f.StringVar(&o.admin, "admin-listen", "127.0.0.1:47430", "TCP address of health, metrics and profiles")
+	f.StringVar(&o.secrets, "secrets", "", "directory with one file for each {{ secret.NAME }} (default: secrets in the data directory)")
 	f.StringVar(&o.fileRoot, "file-root", "", "directory that pipelines may read and write (default: the working directory)")
 	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long rows in flight and sink commands may take to finish when stopping")
 	f.DurationVar(&o.shutdown, "shutdown-timeout", 0, "exit 1 if shutdown takes longer than this (default: --drain-timeout plus 20s)")
@@ -97,9 +99,9 @@ func serve(o serveOptions) error {
 	}
 	n, err := daemon.Open(opening, daemon.Options{
 		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
-		DrainTimeout: o.drain,
-		BuiltIn:      builtin.Set{Processes: true, AllowExec: o.allowExec},
-		Session:      o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
+		DrainTimeout: o.drain, Secrets: o.secrets,
+		BuiltIn: builtin.Set{Processes: true, AllowExec: o.allowExec},
+		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite, Private: o.private,
 		FailureTimeout: o.failureTimeout,
 	})

@@ -94,6 +94,7 @@ func judgeBefore(path string) error {
 	for _, e := range entries {
 		switch e.Name() {
 		case lockName, identityName + temporarySuffix, joiningName + temporarySuffix, "lost+found": // a first start was cut here, or the directory is a mount point
+		case SecretsName: // operators may provide it before the first start
 		case incarnationName, tlsName, adminName:
 			return damaged(path, fmt.Errorf("%s is missing beside %s", identityName, e.Name()))
 		default:
@@ -146,6 +147,9 @@ func (d *Dir) create(now vtime.UTC) error {
 	return d.count(1)
 }
 
+// SecretsName is the default directory of secrets within a data directory. The node only reads it.
+const SecretsName = "secrets"
+
 // fresh says that nothing but the identity has ever been written: no start was completed.
 func (d *Dir) fresh() bool {
 	entries, err := os.ReadDir(d.path)
@@ -154,7 +158,7 @@ func (d *Dir) fresh() bool {
 	}
 	for _, e := range entries {
 		switch e.Name() {
-		case lockName, identityName, identityName + temporarySuffix, incarnationName + temporarySuffix:
+		case SecretsName, lockName, identityName, identityName + temporarySuffix, incarnationName + temporarySuffix:
 		default:
 			return false
 		}

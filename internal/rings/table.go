@@ -5,7 +5,7 @@ package rings
 // ring gives the ring of host packages; the longest matching path counts, so a package below a listed one shares its ring. A package that
 // nothing here covers is in ring 3, the strictest place to be imported from.
 var ring = map[string]int{
-	"host/kernel": 0, "host/wire": 0, "host/arrowipc": 0,
+	"host/kernel": 0, "host/wire": 0, "host/arrowipc": 0, "host/secret": 0,
 	// Loops over bytes that know nothing of Nervix; the connector SDK uses them too.
 	"internal/simd": 0,
 	"host/nspl":     1, "host/expr": 1, "host/codec": 1, "host/model": 1,

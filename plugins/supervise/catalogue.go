@@ -130,9 +130,10 @@ func openRegular(path string) (*os.File, error) {
 	return f, nil
 }
 
-// verify compares the binary with the hash of its descriptor. It runs before each start.
+// verify compares the binary with the hash of its descriptor. It runs before each start. Connectors
+// that come with the node have no hash.
 func (c Installed) verify() error {
-	if c.Path == Self {
+	if c.Descriptor.SHA256 == "" {
 		return nil
 	}
 	f, err := openRegular(c.Path)

@@ -27,6 +27,8 @@ type Options struct {
 	FileRoot string
 	// Private are absolute directories and files that no connector may touch, also below FileRoot: the node's data and programs.
 	Private []string
+	// Secrets resolves the secret references in the CONFIG of clients; nil if the node has none.
+	Secrets *Secrets
 	// MaxBodyBytes bounds a data frame. Zero: wire.DefaultMaxBody.
 	MaxBodyBytes int
 	// BatchBytes and BatchRows are what a source aims at for a batch. Zero: 256 KiB and 4,096 rows.

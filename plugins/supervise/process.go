@@ -33,6 +33,7 @@ type process struct {
 	stopGrace  time.Duration
 	startLimit time.Duration
 	log        *slog.Logger
+	secrets    *Secrets
 
 	events *mailbox[occurrence]
 	done   chan struct{}
@@ -84,7 +85,7 @@ type Status struct {
 
 func newProcess(c Installed, o Options) *process {
 	p := &process{
-		kind: c, launcher: o.Launcher, maxBody: o.MaxBodyBytes, pingEvery: o.pingEvery, pingLimit: o.pingTimeout, startLimit: o.startTimeout,
+		kind: c, secrets: o.Secrets, launcher: o.Launcher, maxBody: o.MaxBodyBytes, pingEvery: o.pingEvery, pingLimit: o.pingTimeout, startLimit: o.startTimeout,
 		stopGrace: o.stopGrace, m: machine{grace: o.stopGrace}, log: o.Log.With("connector", c.Descriptor.Kind),
 		configure: &pluginv1.ConfigureRequest{
 			FileRoot: o.FileRoot, MaxBodyBytes: uint64(o.MaxBodyBytes), BatchBytes: uint64(o.BatchBytes), BatchRows: uint32(o.BatchRows),
@@ -267,6 +268,7 @@ func (p *process) launch() {
 		}
 		var l *link
 		l = newLink(r, p.maxBody, func(reason string) { p.post(occurrence{e: evCut, link: l, reason: reason}) })
+		l.control = secretControl{l.control, p.secrets}
 		p.workers.Go(l.read)
 		if err := p.configureLink(ctx, l); err != nil {
 			r.Kill()

@@ -15,6 +15,8 @@ import (
 type Programs struct {
 	// Daemon is nervixd; File is the file connector in the folder of connectors beside it.
 	Daemon, File string
+	// Drivers is nervix-connectors, beside Daemon.
+	Drivers string
 }
 
 // built is set by Main.
@@ -54,6 +56,7 @@ var CLI = sync.OnceValues(func() (string, error) {
 
 func build(folder string) (Programs, error) {
 	p := Programs{Daemon: filepath.Join(folder, "nervixd"), File: filepath.Join(folder, "connectors", "file")}
+	p.Drivers = filepath.Join(folder, "nervix-connectors")
 	const module = "github.com/nervix-go/nervix/"
 	daemon := []string{"build", "-o", p.Daemon}
 	if os.Getenv("NERVIX_RACE") == "1" {
@@ -62,6 +65,9 @@ func build(folder string) (Programs, error) {
 		return p, copyPrograms(ready, folder)
 	}
 	if err := compile(append(daemon, module+"cmd/nervixd")...); err != nil {
+		return p, err
+	}
+	if err := compile("build", "-o", p.Drivers, module+"cmd/nervix-connectors"); err != nil {
 		return p, err
 	}
 	if err := compile("build", "-o", p.File, module+"connectors/file"); err != nil {
@@ -76,12 +82,14 @@ func build(folder string) (Programs, error) {
 
 // copyPrograms gives a package programs of its own, because tests know their processes by the path.
 func copyPrograms(from, to string) error {
-	daemon, err := os.ReadFile(filepath.Join(from, "nervixd"))
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(to, "nervixd"), daemon, 0o755); err != nil {
-		return err
+	for _, name := range []string{"nervixd", "nervix-connectors"} {
+		program, err := os.ReadFile(filepath.Join(from, name))
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(to, name), program, 0o755); err != nil {
+			return err
+		}
 	}
 	return os.CopyFS(filepath.Join(to, "connectors"), os.DirFS(filepath.Join(from, "connectors")))
 }

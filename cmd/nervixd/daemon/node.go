@@ -7,7 +7,6 @@ package daemon
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -67,6 +66,7 @@ type Options struct {
 	BuiltIn    builtin.Set
 	FileRoot   string   // absolute, without links
 	Private    []string // absolute paths that no connector may touch, beside Data and the programs
+	Secrets    string   // the directory of secrets; empty for Data/secrets
 	Guests     GuestOptions
 	Log        *slog.Logger
 	Outdated   func(*registry.Domain) bool // see engine.Config
@@ -96,6 +96,7 @@ type Options struct {
 // Node is everything that a host runs. Several may run in one process.
 type Node struct {
 	options  Options
+	secrets  *supervise.Secrets
 	lease    *lease.Holder
 	owners   *owners.Controller
 	network  peer.Network   // nil without a link
@@ -266,36 +267,6 @@ func (n *Node) raftFailed(reason string, err error) {
 		n.options.Log.Error(reason, "folder", n.dir.Path(), "code", code, "error", err)
 	}
 	n.options.LogFailed(damaged)
-}
-
-func (n *Node) openPlugins() error {
-	folder := n.options.Connectors
-	if folder == "" {
-		self, err := os.Executable()
-		if err != nil {
-			return fmt.Errorf("the directory of the connectors cannot be found, use --connectors: %w", err)
-		}
-		folder = filepath.Join(filepath.Dir(self), "connectors")
-	}
-	installed, problems := supervise.Discover(folder)
-	for _, p := range problems {
-		n.options.Log.Warn("a connector cannot be used", "folder", folder, "error", p)
-	}
-	run, err := n.runFolder()
-	if err != nil {
-		return err
-	}
-	own := installation.Programs(folder, installed, n.options.FileRoot)
-	installed = n.options.BuiltIn.Beside(installed, folder, n.options.Log)
-	data, err := filepath.Abs(n.options.Data)
-	if err != nil {
-		return err
-	}
-	n.plugins = supervise.New(supervise.Options{
-		Private:    append(append(own, data), n.options.Private...),
-		Connectors: installed, FileRoot: n.options.FileRoot, Log: n.options.Log, Launcher: supervise.GoPlugin{RunDir: run, Log: n.options.Log},
-	})
-	return nil
 }
 
 // maxRunFolder is the longest path that leaves room for a socket's name: the system bounds the whole at 108 bytes.

@@ -71,7 +71,7 @@ func (c *Cluster) checkFolder() error {
 	}
 	entries, err := os.ReadDir(c.Data)
 	for _, e := range entries {
-		if n == 0 && !ownNames.MatchString(e.Name()) {
+		if n == 0 && !ownNames.MatchString(e.Name()) && e.Name() != datadir.SecretsName {
 			return fault.New(fault.DaemonForeign, "nervixd", ident.Ref{}, c.Data+" is not the directory of a Nervix cluster: it holds "+e.Name(), nil)
 		}
 	}

@@ -63,6 +63,9 @@ func (s *Set) Beside(installed map[string]supervise.Installed, folder string, lo
 			}}
 		}
 	}
+	if path, err := DriversPath(); err == nil {
+		maps.Copy(all, networkConnectors(path))
+	}
 	maps.Copy(all, installed)
 	if c, ok := all[pipe.Kind]; ok {
 		all[pipe.Kind] = s.equip(c)

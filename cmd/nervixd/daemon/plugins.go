@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/builtin"
+	"github.com/nervix-go/nervix/cmd/nervixd/daemon/installation"
+	"github.com/nervix-go/nervix/host/datadir"
+	"github.com/nervix-go/nervix/plugins/supervise"
+)
+
+// openPlugins finds the connectors and creates their supervisor. It starts no process.
+func (n *Node) openPlugins() error {
+	o := n.options
+	folder := o.Connectors
+	if folder == "" {
+		self, err := os.Executable()
+		if err != nil {
+			return fmt.Errorf("the directory of the connectors cannot be found, use --connectors: %w", err)
+		}
+		folder = filepath.Join(filepath.Dir(self), "connectors")
+	}
+	installed, problems := supervise.Discover(folder)
+	for _, p := range problems {
+		o.Log.Warn("a connector cannot be used", "folder", folder, "error", p)
+	}
+	run, err := n.runFolder()
+	if err != nil {
+		return err
+	}
+	data, err := filepath.Abs(o.Data)
+	if err != nil {
+		return err
+	}
+	secrets, err := filepath.Abs(cmp.Or(o.Secrets, filepath.Join(data, datadir.SecretsName)))
+	if err != nil {
+		return err
+	}
+	private := append(installation.Programs(folder, installed, o.FileRoot), data, secrets)
+	if drivers, err := builtin.DriversPath(); err == nil {
+		private = append(private, drivers)
+	}
+	n.secrets = supervise.NewSecrets(secrets)
+	log := n.secrets.Logger(o.Log)
+	installed = o.BuiltIn.Beside(installed, folder, log)
+	n.plugins = supervise.New(supervise.Options{
+		Connectors: installed, Launcher: supervise.GoPlugin{RunDir: run, Log: log},
+		FileRoot: o.FileRoot, Private: append(private, o.Private...), Secrets: n.secrets, Log: log,
+	})
+	return nil
+}

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package supervise
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc"
+
+	"github.com/nervix-go/nervix/host/secret"
+	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
+)
+
+const (
+	// minRedacted is the length below which a value would match too much ordinary text.
+	minRedacted = 4
+	// maxRedacted bounds the remembered values, which grow with each rotation.
+	maxRedacted = 4096
+)
+
+// Secrets reads a node's secrets and remembers their values, to remove them from the errors and logs
+// of connectors: drivers and servers tend to quote their configuration. It is safe for concurrent use,
+// and a nil *Secrets has no secrets.
+type Secrets struct {
+	store secret.Store
+
+	mu       sync.Mutex
+	values   []string // oldest first
+	replacer *strings.Replacer
+}
+
+// NewSecrets returns the secrets in dir, which need not exist yet.
+func NewSecrets(dir string) *Secrets {
+	s := &Secrets{}
+	s.store = secret.Store{Files: os.DirFS(dir), Path: dir, Observe: s.remember}
+	return s
+}
+
+// Expand replaces the secret references in text with their current values.
+func (s *Secrets) Expand(text string) (string, error) {
+	if s == nil {
+		return secret.Store{}.Expand(text)
+	}
+	return s.store.Expand(text)
+}
+
+func (s *Secrets) remember(value string) {
+	forms := []string{value, printable([]byte(value), len(value))}
+	if u, err := url.Parse(value); err == nil && u.User != nil {
+		password, _ := u.User.Password()
+		forms = append(forms, password)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, form := range forms {
+		if len(form) >= minRedacted && !slices.Contains(s.values, form) {
+			s.values, s.replacer = append(s.values[max(0, len(s.values)+1-maxRedacted):], form), nil
+		}
+	}
+}
+
+// Redact replaces the secrets in text with a placeholder.
+func (s *Secrets) Redact(text string) string {
+	if s == nil || text == "" {
+		return text
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.replacer == nil {
+		// A Replacer takes the first match, and one secret may be a prefix of another.
+		longestFirst := func(a, b string) int { return cmp.Compare(len(b), len(a)) }
+		var pairs []string
+		for _, value := range slices.SortedFunc(slices.Values(s.values), longestFirst) {
+			pairs = append(pairs, value, "<secret>")
+		}
+		s.replacer = strings.NewReplacer(pairs...)
+	}
+	return s.replacer.Replace(text)
+}
+
+// Logger returns a logger that redacts its messages and their attributes.
+func (s *Secrets) Logger(log *slog.Logger) *slog.Logger {
+	return slog.New(redactingHandler{log.Handler(), s})
+}
+
+type redactingHandler struct {
+	slog.Handler
+	secrets *Secrets
+}
+
+func (h redactingHandler) Handle(ctx context.Context, r slog.Record) error {
+	redacted := slog.NewRecord(r.Time, r.Level, h.secrets.Redact(r.Message), r.PC)
+	r.Attrs(func(a slog.Attr) bool {
+		if text := a.Value.String(); a.Value.Kind() == slog.KindString || a.Value.Kind() == slog.KindAny {
+			if safe := h.secrets.Redact(text); safe != text {
+				a.Value = slog.StringValue(safe)
+			}
+		}
+		redacted.AddAttrs(a)
+		return true
+	})
+	return h.Handler.Handle(ctx, redacted)
+}
+
+func (h redactingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return redactingHandler{h.Handler.WithAttrs(attrs), h.secrets}
+}
+
+func (h redactingHandler) WithGroup(name string) slog.Handler {
+	return redactingHandler{h.Handler.WithGroup(name), h.secrets}
+}
+
+// secretControl expands the client of each open call, so that a rotated secret takes effect at the
+// next attempt and plans never hold a value.
+type secretControl struct {
+	Control
+	secrets *Secrets
+}
+
+func (c secretControl) expand(client map[string]string) (map[string]string, *pluginv1.Refusal) {
+	expanded := make(map[string]string, len(client))
+	for key, text := range client {
+		var err error
+		if expanded[key], err = c.secrets.Expand(text); err != nil {
+			return nil, &pluginv1.Refusal{Message: fmt.Sprintf("'%s': %v", key, err), Definitive: true}
+		}
+	}
+	return expanded, nil
+}
+
+func (c secretControl) redact(r *pluginv1.Refusal) {
+	if r != nil {
+		r.Message = c.secrets.Redact(r.Message)
+	}
+}
+
+func (c secretControl) OpenSource(
+	ctx context.Context, r *pluginv1.OpenSourceRequest, opts ...grpc.CallOption,
+) (*pluginv1.OpenSourceReply, error) {
+	var refusal *pluginv1.Refusal
+	if r.Client, refusal = c.expand(r.Client); refusal != nil {
+		return &pluginv1.OpenSourceReply{Refusal: refusal}, nil
+	}
+	reply, err := c.Control.OpenSource(ctx, r, opts...)
+	c.redact(reply.GetRefusal())
+	return reply, err
+}
+
+func (c secretControl) OpenSink(
+	ctx context.Context, r *pluginv1.OpenSinkRequest, opts ...grpc.CallOption,
+) (*pluginv1.OpenSinkReply, error) {
+	var refusal *pluginv1.Refusal
+	if r.Client, refusal = c.expand(r.Client); refusal != nil {
+		return &pluginv1.OpenSinkReply{Refusal: refusal}, nil
+	}
+	reply, err := c.Control.OpenSink(ctx, r, opts...)
+	c.redact(reply.GetRefusal())
+	return reply, err
+}
+
+func (c secretControl) Close(
+	ctx context.Context, r *pluginv1.CloseRequest, opts ...grpc.CallOption,
+) (*pluginv1.CloseReply, error) {
+	reply, err := c.Control.Close(ctx, r, opts...)
+	if reply != nil {
+		reply.Failure = c.secrets.Redact(reply.Failure)
+	}
+	return reply, err
+}
