@@ -5,6 +5,7 @@ package model
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
@@ -38,6 +39,9 @@ func (b *builder) wire(r *report, e *entry) {
 			r.check(fault.ModelDuplicate, f.NameSpan, "field "+f.Name+" is declared twice")
 		}
 		seen[f.Name] = true
+		if !slices.Contains(ast.WireTypes[def.Kind], f.Type) {
+			r.check(fault.ModelCodec, f.TypeSpan, string(f.Type)+" is not a "+strings.Fields(def.Kind.String())[1]+" wire type")
+		}
 		plan.fields = append(plan.fields, binding.Field{
 			Name: f.Name, Type: string(f.Type), Optional: f.Optional, Path: jsonPath(r, f.Path),
 		})

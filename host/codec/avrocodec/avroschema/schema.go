@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package avroschema parses Avro schemas and finds the end of a value in Avro's binary encoding.
+// It is shared by the decoder and by the reader of container files.
+package avroschema
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/avro"
+)
+
+// MaxBytes is the size of the largest schema, as JSON.
+const MaxBytes = 1 << 20
+
+// Kind is an Avro type without its attributes.
+type Kind uint8
+
+// The kinds.
+const (
+	Null Kind = iota
+	Boolean
+	Int
+	Long
+	Float
+	Double
+	Bytes
+	String
+	Record
+	Enum
+	Array
+	Map
+	Fixed
+	Union
+)
+
+var kindNames = [...]string{
+	"null", "boolean", "int", "long", "float", "double", "bytes", "string", "record", "enum", "array", "map", "fixed", "union",
+}
+
+// String returns the name that schemas use.
+func (k Kind) String() string { return kindNames[k] }
+
+// Type is an immutable node of a schema. Recursive records make cycles.
+type Type struct {
+	Kind Kind
+	// Logical is the logical type, or empty if there is none or it is invalid.
+	Logical string
+	// Scale is the number of fraction digits of a decimal.
+	Scale int
+	// Width is the size of every value in bytes, or -1 if it varies.
+	Width int64
+
+	Fields   []Field  // of a record
+	Symbols  []string // of an enum
+	Items    *Type    // of an array or map
+	Branches []*Type  // of a union
+
+	// runs is Fields with neighbors of constant width merged. Every run but the first then consumes
+	// input, so skipping takes linear time even if a record has thousands of null fields.
+	runs []*Type
+}
+
+// Field is a field of a record.
+type Field struct {
+	Name    string
+	Aliases []string
+	Type    *Type
+}
+
+// String describes the type for messages, for example "long (timestamp-millis)".
+func (t *Type) String() string {
+	if t.Logical != "" {
+		return t.Kind.String() + " (" + t.Logical + ")"
+	}
+	return t.Kind.String()
+}
+
+// Parse parses a schema in its JSON form. Names need not follow Avro's rules, because several
+// writers do not enforce them.
+func Parse(text []byte) (*Type, error) {
+	if len(text) > MaxBytes {
+		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(text), MaxBytes)
+	}
+	schema, err := avro.Parse(string(text), avro.WithLaxNames(nil))
+	if err != nil {
+		return nil, err
+	}
+	c := converter{named: map[string]*Type{}}
+	t := c.convert(schema.Root(), "")
+	return t, c.err
+}
+
+// converter resolves the references by name in a parsed schema.
+type converter struct {
+	named map[string]*Type
+	err   error
+}
+
+func fullName(n *avro.SchemaNode) string {
+	if n.Namespace == "" || strings.Contains(n.Name, ".") {
+		return strings.TrimPrefix(n.Name, ".")
+	}
+	return n.Namespace + "." + n.Name
+}
+
+func kindOf(n *avro.SchemaNode) (_ Kind, ok bool) {
+	if n.Type == "error" {
+		return Record, n.Name != ""
+	}
+	for k, name := range kindNames {
+		if name != n.Type {
+			continue
+		}
+		// A type may be named after a complex kind; a reference to it has no attributes.
+		switch k := Kind(k); k {
+		case Record, Enum, Fixed:
+			return k, n.Name != ""
+		case Array:
+			return k, n.Items != nil
+		case Map:
+			return k, n.Values != nil
+		case Union:
+			return k, n.Branches != nil
+		default:
+			return k, true
+		}
+	}
+	return 0, false
+}
+
+func (c *converter) lookup(name, namespace string) *Type {
+	if t := c.named[namespace+"."+name]; t != nil && !strings.Contains(name, ".") {
+		return t
+	}
+	if t := c.named[strings.TrimPrefix(name, ".")]; t != nil {
+		return t
+	}
+	c.err = fmt.Errorf("the type %.64q is used before it is defined", name)
+	return &Type{}
+}
+
+// tooWide exceeds every payload. Widths saturate there, because nesting can double them repeatedly.
+const tooWide = 1 << 40
+
+func (c *converter) convert(n *avro.SchemaNode, namespace string) *Type {
+	kind, ok := kindOf(n)
+	if !ok {
+		return c.lookup(n.Type, namespace)
+	}
+	t := &Type{Kind: kind, Width: -1}
+	if kind == Record || kind == Enum || kind == Fixed {
+		// Until a record is complete its width counts as variable, which is true if it is recursive.
+		name := fullName(n)
+		c.named[name], namespace = t, name[:max(0, strings.LastIndexByte(name, '.'))]
+	}
+	if n.LogicalType != "" && n.OkLogicalType() {
+		t.Logical, t.Scale = n.LogicalType, n.Scale
+	}
+	switch kind {
+	case Null:
+		t.Width = 0
+	case Boolean:
+		t.Width = 1
+	case Float:
+		t.Width = 4
+	case Double:
+		t.Width = 8
+	case Fixed:
+		t.Width = min(int64(n.Size), tooWide)
+	case Enum:
+		t.Symbols = n.Symbols
+	case Array:
+		t.Items = c.convert(n.Items, namespace)
+	case Map:
+		t.Items = c.convert(n.Values, namespace)
+	case Union:
+		for i := range n.Branches {
+			t.Branches = append(t.Branches, c.convert(&n.Branches[i], namespace))
+		}
+	case Record:
+		for i := range n.Fields {
+			f := &n.Fields[i]
+			t.Fields = append(t.Fields, Field{f.Name, f.Aliases, c.convert(&f.Type, namespace)})
+		}
+		t.mergeRuns()
+	}
+	return t
+}
+
+func (t *Type) mergeRuns() {
+	var width int64
+	for _, f := range t.Fields {
+		if f.Type.Width >= 0 {
+			width = min(width+f.Type.Width, tooWide)
+			continue
+		}
+		if width > 0 {
+			t.runs = append(t.runs, &Type{Kind: Fixed, Width: width})
+		}
+		t.runs, width = append(t.runs, f.Type), 0
+	}
+	if t.runs == nil {
+		t.Width = width
+	} else if width > 0 {
+		t.runs = append(t.runs, &Type{Kind: Fixed, Width: width})
+	}
+}
