@@ -4,8 +4,8 @@ package arrowipc
 
 // Limits bound what a reader accepts.
 type Limits struct {
-	// MaxRows bounds the rows of a batch and the values of a nested column, which need not have bytes behind them (an empty struct, a
-	// list of length 0). Zero means DefaultMaxRows.
+	// MaxRows bounds the rows of a batch. A nested column may have that many values, or one for each
+	// bit of the message if that is more. Zero means DefaultMaxRows.
 	MaxRows int
 }
 

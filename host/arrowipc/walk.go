@@ -4,6 +4,7 @@ package arrowipc
 
 import (
 	"encoding/binary"
+	"math"
 	"math/bits"
 	"unicode/utf8"
 
@@ -23,6 +24,9 @@ type walk struct {
 	bodyAt int
 	copied bool
 }
+
+// maxValues bounds the length of a nested column. A long list is fine if the body can hold it.
+func (w *walk) maxValues() int { return max(w.maxRows, min(8*len(w.body), math.MaxInt32)) }
 
 func (w *walk) node() (length, nulls int64) {
 	length, nulls = w.flat.i64(w.nodeAt), w.flat.i64(w.nodeAt+8)
@@ -49,7 +53,7 @@ func (w *walk) bytes() ([]byte, bool) {
 // the offsets name; then want is the least number.
 func (w *walk) check(l *layout, want int, exact bool) error {
 	length, nulls := w.node()
-	if length < int64(want) || exact && length != int64(want) || length > int64(w.maxRows) {
+	if length < int64(want) || exact && length != int64(want) || length > int64(w.maxValues()) {
 		return l.wrong("has another length than its parent")
 	}
 	n := int(length)
@@ -77,7 +81,7 @@ func (w *walk) check(l *layout, want int, exact bool) error {
 		}
 		return w.check(&l.children[0], last, false)
 	case shapeRuns:
-		if l.width > 0 && n > w.maxRows/l.width {
+		if l.width > 0 && n > w.maxValues()/l.width {
 			return l.wrong("has too many values")
 		}
 		return w.check(&l.children[0], n*l.width, true)
@@ -151,7 +155,7 @@ func (w *walk) checkOffsets(l *layout, n int) (int, error) {
 		return 0, l.wrong("has an offset that is cut")
 	}
 	last, ok := monotone32(raw, n)
-	if !ok || last > w.maxRows {
+	if !ok || last > w.maxValues() {
 		return 0, l.wrong("has offsets that are negative, falling or too large")
 	}
 	return last, nil

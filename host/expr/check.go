@@ -81,7 +81,7 @@ func Compile(c *Checked) *Program {
 	reads := make([]string, len(c.reads))
 	var texts [RecordCount]bool
 	for i, r := range c.reads {
-		texts[r.Record] = texts[r.Record] || textual(r.Type.Scalar)
+		texts[r.Record] = texts[r.Record] || textual(r.Type.Scalar) || r.Type.IsList()
 		reads[i] = r.Path()
 	}
 	slices.Sort(reads)
@@ -215,9 +215,7 @@ func (c *checker) path(e *ast.Path) operand {
 		c.faults = append(c.faults, *refusal)
 		return operand{bad: true}
 	}
-	if !slices.ContainsFunc(c.reads, func(o Ref) bool { return o.Record == ref.Record && o.Column == ref.Column }) {
-		c.reads = append(c.reads, ref)
-	}
+	c.read(ref)
 	return operand{node: &reference{ref: ref, konst: ref.Record == RecordBranch}, typ: ref.Type, optional: ref.Optional, sensitive: ref.Sensitive}
 }
 

@@ -69,6 +69,12 @@ func (c *checker) call(e *ast.Call) operand {
 	if !c.all(args...) || !c.arguments(f, args) {
 		return bad(e.Where())
 	}
+	if f.Name == "read_header" || f.Name == "read_headers" {
+		if args = append(args, c.headers(e)); args[1].bad {
+			return bad(e.Where())
+		}
+		c.usesNewFeature(f.Name)
+	}
 	typ := f.Result
 	if typ.Scalar == types.Invalid {
 		typ = args[0].typ

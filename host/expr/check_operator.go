@@ -8,7 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-var boolType = types.Of(types.Bool)
+var boolType, stringType = types.Of(types.Bool), types.Of(types.String)
 
 func (c *checker) unary(e *ast.Unary) operand {
 	x := c.expr(e.X)

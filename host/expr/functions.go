@@ -35,6 +35,13 @@ var table = []struct {
 		{"uuid_v4() STRING VOLATILE", newUUID(4), "a random UUID for each row", "substr(uuid_v4(), 15, 1) = '4'"},
 		{"uuid_v7() STRING VOLATILE", newUUID(7), "a UUID for each row that begins with the milliseconds of now(); `overflow` before 1970", "substr(uuid_v7(), 15, 1) = '7'"},
 	}},
+	{"Headers", []row{
+		{"read_header(name STRING) STRING OPTIONAL", write2(builtin.Header),
+			"the first value of a transport header, or null; names are case-sensitive; `cast_failed` if the value is not UTF-8",
+			"is_null(read_header('absent'))"},
+		{"read_headers(name STRING) VEC<STRING> REQUIRED", allHeaders,
+			"all values of a transport header in order; empty if there is none", "join(read_headers('absent'), ',') = ''"},
+	}},
 	{"Text", []row{
 		{"lower(s STRING) STRING", bytewise(builtin.LowerASCII, builtin.Lower), "s in lower case, by Unicode rules without a locale", "lower('ÉTÉ') = 'été'"},
 		{"upper(s STRING) STRING", bytewise(builtin.UpperASCII, builtin.Upper), "s in upper case, by Unicode rules without a locale", "upper('straße') = 'STRASSE'"},

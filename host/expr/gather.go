@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -19,7 +20,7 @@ type Pick struct {
 // Gather builds an array of picked values of one type. It serves the few rows of an error record, not the way of all rows. A nil allocator is Go's.
 func Gather(alloc memory.Allocator, t types.Type, picks []Pick) (arrow.Array, error) {
 	if !t.IsScalar() {
-		return gatherLists(alloc, t, picks)
+		return gatherLists(alloc, t, picks), nil
 	}
 	r := &run{env: &Env{Rows: len(picks), Alloc: alloc}, mem: NewScratch(), n: len(picks)}
 	out := column{kind: t.Scalar, n: len(picks), ownValid: true, valid: r.mem.zeros(len(picks))}
@@ -64,32 +65,32 @@ func (c *column) take(i int, from *column, row int) {
 	}
 }
 
-func gatherLists(alloc memory.Allocator, t types.Type, picks []Pick) (arrow.Array, error) {
+func gatherLists(alloc memory.Allocator, t types.Type, picks []Pick) arrow.Array {
 	if alloc == nil {
 		alloc = memory.DefaultAllocator
 	}
-	if len(picks) == 0 {
-		return Nulls(alloc, t, 0), nil
-	}
-	parts := make([]arrow.Array, len(picks))
-	for i, p := range picks {
-		if p.Array == nil {
-			parts[i] = Nulls(alloc, t, 1)
-		} else {
-			parts[i] = array.NewSlice(p.Array, int64(p.Row), int64(p.Row)+1)
+	var columns []arrow.ArrayData
+	var spans []batch.Span
+	for _, p := range picks {
+		column := batch.NullColumn
+		if p.Array != nil {
+			if len(columns) == 0 || columns[len(columns)-1] != p.Array.Data() {
+				columns = append(columns, p.Array.Data())
+			}
+			column = len(columns) - 1
 		}
+		spans = batch.AppendSpan(spans, column, p.Row, p.Row+1)
 	}
-	out, err := array.Concatenate(parts, alloc)
-	for _, p := range parts {
-		p.Release()
-	}
-	return out, err
+	return batch.Splice(t.Arrow(), columns, spans, alloc)
 }
 
 // Nulls is an array of n nulls of a type.
 func Nulls(alloc memory.Allocator, t types.Type, n int) arrow.Array {
 	if alloc == nil {
 		alloc = memory.DefaultAllocator
+	}
+	if t.IsList() {
+		return batch.Nulls(t.Arrow(), n, alloc)
 	}
 	return array.MakeArrayOfNull(cleared{alloc}, t.Arrow(), n)
 }

@@ -3,7 +3,6 @@
 package expr
 
 import (
-	"github.com/nervix-go/nervix/host/expr/signature"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -33,7 +32,7 @@ func (p *Program) ReadsRecord(r RecordID) bool { return p.textRecords[r] }
 
 // weigh gives the size of a value whose operands have the size c.growth.Result together, and counts its work.
 func (c *checker) weigh(v operand) float64 {
-	if v.bad || v.null || !textual(v.typ.Scalar) && !signature.IsTextList(v.typ) {
+	if v.bad || v.null || !textual(v.typ.Scalar) && !v.typ.IsList() {
 		return 0
 	}
 	size := max(c.growth.Result, 1)
@@ -48,6 +47,9 @@ func (c *checker) weigh(v operand) float64 {
 		size = min(size*max(x.factor, 1), maxWork)
 	case *constant:
 		return float64(len(x.col.text)) / RowFloor
+	}
+	if v.typ.Scalar == types.Array { // a null takes this much too
+		size = max(size, float64(v.typ.FixedBytes())/RowFloor)
 	}
 	c.growth.Work += size
 	return size

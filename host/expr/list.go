@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/signature"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -108,26 +109,37 @@ func listOfArguments(f *frame) {
 
 // firstList gives each row the first of its lists that is not null.
 func (r *run) firstList(t types.Type, sel []byte, columns ...column) column {
-	picks := make([]Pick, r.n)
-	for row := range picks {
-		for i := range columns {
-			if c := &columns[i]; validAt(c.valid, c.at(row)) {
-				picks[row] = Pick{c.src, c.at(row)}
-				break
-			}
+	from := make([]arrow.ArrayData, len(columns))
+	var spans []batch.Span
+	room := r.textLimit()
+	for row := range r.n {
+		i := slices.IndexFunc(columns, func(c column) bool { return validAt(c.valid, c.at(row)) })
+		if i < 0 || !validAt(sel, row) {
+			spans = batch.AppendSpan(spans, batch.NullColumn, 0, 1)
+			continue
 		}
+		at := columns[i].at(row)
+		from[i] = columns[i].src.Data()
+		size := batch.ValueBytes(from[i], at, at+1)
+		if size > room {
+			r.fail(row, Overflow, builtin.NoRoom.Text)
+			i, size = batch.NullColumn, 0
+		}
+		room, r.made = room-size, r.made+size
+		spans = batch.AppendSpan(spans, i, at, at+1)
 	}
-	a, err := gatherLists(cleared{r.env.alloc()}, t, picks)
-	if err != nil {
-		r.exhausted(sel, builtin.NoRoom.Text)
-		a = Nulls(r.env.Alloc, t, r.n)
-	}
-	return r.own(a, t, false)
+	return r.own(batch.Splice(t.Arrow(), from, spans, r.env.alloc()), t, false)
 }
 
 // ConversionHint says how a value of one type becomes one of another; empty if there is no way.
 func ConversionHint(from, to types.Type) string {
 	switch {
+	case from.Scalar == types.String && to.Scalar == types.Bytes:
+		return "write bytes_from_utf8(...), hex_decode(...) or base64_decode(...)"
+	case from.Scalar == types.Bytes && to.Scalar == types.String:
+		return "write bytes_to_utf8(...), hex_encode(...) or base64_encode(...)"
+	case from.Scalar == types.Bytes || to.Scalar == types.Bytes:
+		return ""
 	case from.IsScalar() && to.IsScalar():
 		return "types are not converted implicitly: write `... AS " + to.String() + "`"
 	case signature.IsTextList(from) && to.Scalar == types.String:

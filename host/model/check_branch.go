@@ -21,7 +21,7 @@ func (b *builder) branch(r *report, e *entry) {
 	}
 	for _, f := range schema.Fields() {
 		switch {
-		case holds(f.Type, types.Bytes):
+		case f.Type.Leaf() == types.Bytes:
 			r.check(fault.ModelPlacement, def.Schema.Span, "SCHEMA "+string(schema.Name())+" cannot be a branch key: field "+string(f.Name)+" holds BYTES",
 				b.c.ref(ident.KindSchema, schema.Name()))
 		case !f.Type.IsScalar():
@@ -44,11 +44,6 @@ func (b *builder) branch(r *report, e *entry) {
 	}
 }
 
-// holds reports whether a type is the scalar or has it as an element.
-func holds(t types.Type, s types.Scalar) bool {
-	return t.Scalar == s || (t.Elem != nil && holds(*t.Elem, s))
-}
-
 // duration is a written duration as a Go one; a longer one than Go's 292 years never ends and becomes the longest.
 func duration(d ast.Duration) time.Duration {
 	return time.Duration(min(d.NS, math.MaxInt64))
@@ -65,6 +60,9 @@ func (b *builder) relay(r *report, e *entry) {
 	}
 	schema := b.g.Schema(def.Schema.Name)
 	branch, ok := b.declared(def.Branch)
+	if schema != nil {
+		checkArrayBytes(r, schema, def.Schema.Span)
+	}
 	if schema == nil || !ok || r.failed {
 		return
 	}

@@ -4,11 +4,13 @@ package construct
 
 import (
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -30,11 +32,27 @@ func (p *Plan) Growth() expr.Growth {
 		add(p.steps[i].program)
 	}
 	add(p.where)
+	all.Work += float64(p.nullArrayBytes()) / expr.RowFloor
 	return all
 }
 
-// textBytes is the size of all values of a text column; 0 for any other, and for nil.
+// nullArrayBytes returns the size of the ARRAY fields that the plan may fill with nulls, which take as
+// much memory as values.
+func (p *Plan) nullArrayBytes() (total int) {
+	for i, f := range p.target.Fields() {
+		sets := func(s step) bool { return s.field == i && (s.inherit || s.program != nil) }
+		if f.Type.Scalar == types.Array && !slices.ContainsFunc(p.steps, sets) {
+			total += f.Type.FixedBytes()
+		}
+	}
+	return total
+}
+
+// textBytes is the size of all values of a text or list column; 0 for any other, and for nil.
 func textBytes(c arrow.Array) int {
+	if c != nil && batch.IsList(c.DataType()) {
+		return batch.ValueBytes(c.Data(), 0, c.Len())
+	}
 	if text, ok := c.(array.BinaryLike); ok && c.Len() > 0 {
 		return len(text.ValueBytes())
 	}
@@ -64,6 +82,10 @@ func (o *Outcome) tooLong(field int, next arrow.Array) *expr.Failures {
 		if text, ok := c.(array.BinaryLike); ok {
 			for row := range sizes {
 				sizes[row] += text.ValueLen(row)
+			}
+		} else if c != nil && batch.IsList(c.DataType()) {
+			for row := range sizes {
+				sizes[row] += batch.ValueBytes(c.Data(), row, row+1)
 			}
 		}
 	}

@@ -32,8 +32,13 @@ func mismatch(from, to types.Field) string {
 // conversion suggests the assignment for a field that is not copyable.
 func conversion(from, to types.Field) string {
 	value := "input." + string(from.Name)
-	if !from.Type.Equal(to.Type) {
+	castable := func(t types.Type) bool { return t.IsScalar() && t.Scalar != types.Bytes }
+	switch {
+	case from.Type.Equal(to.Type):
+	case castable(from.Type) && castable(to.Type):
 		value += " AS " + to.Type.String()
+	default:
+		value = ".."
 	}
 	if from.Optional && !to.Optional {
 		value = "coalesce(" + value + ", ..)"

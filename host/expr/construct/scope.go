@@ -7,8 +7,10 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // reading says what an unqualified or `message` path means at a place.
@@ -88,6 +90,25 @@ func (s *scope) Resolve(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 		s.metadataRead[i] = true
 	}
 	return refer(record, s.records[record], i), nil
+}
+
+// Headers implements expr.HeaderScope.
+func (s *scope) Headers() (expr.Ref, string) {
+	metadata := s.records[expr.RecordMetadata]
+	if metadata == nil {
+		return expr.Ref{}, "only an ingestor has headers"
+	}
+	if s.finished != nil {
+		return expr.Ref{}, "a branch key cannot read headers; set an output field first"
+	}
+	i, ok := metadata.Index(ident.Name(descriptor.Headers.Name))
+	if !ok || metadata.Field(i).Type.Scalar != types.Bytes {
+		return expr.Ref{}, "this source has no headers"
+	}
+	if s.metadataRead != nil {
+		s.metadataRead[i] = true
+	}
+	return refer(expr.RecordMetadata, metadata, i), ""
 }
 
 func (s *scope) read(p *ast.Path, how reading) (expr.Ref, *fault.Diagnostic) {

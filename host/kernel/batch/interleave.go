@@ -43,6 +43,9 @@ func Interleave(schema *arrow.Schema, pieces []Piece, picks []Pick, alloc memory
 }
 
 func pickColumn(t arrow.DataType, from []arrow.Array, picks []Pick, alloc memory.Allocator) arrow.Array {
+	if IsList(t) {
+		return pickList(t, from, picks, alloc)
+	}
 	buffers, nulls := make([]*memory.Buffer, 2, 3), 0
 	if slices.ContainsFunc(from, func(a arrow.Array) bool { return a.NullN() > 0 }) {
 		buffers[0], nulls = pickBits(picks, alloc, func(p Pick) bool { return from[p.Piece].IsValid(int(p.Row)) })

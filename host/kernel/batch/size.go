@@ -23,6 +23,8 @@ func (p Piece) Bytes() int64 {
 			total += (n + 7) / 8
 		case arrow.STRING, arrow.BINARY:
 			total += 4*(n+1) + p.binaryBytes(column)
+		case arrow.LIST, arrow.FIXED_SIZE_LIST:
+			total += p.listBytes(column.Data())
 		default:
 			if w, ok := t.(arrow.FixedWidthDataType); ok {
 				total += n * int64(w.BitWidth()/8)
@@ -55,6 +57,13 @@ func (p Piece) RowBytes(dst []uint32) []uint32 {
 		}
 		if w, ok := column.DataType().(arrow.FixedWidthDataType); ok {
 			fixedBits += w.BitWidth()
+			continue
+		}
+		if IsList(column.DataType()) {
+			for i := range dst {
+				r := rowAt(p.Rows, i)
+				dst[i] += uint32(ValueBytes(column.Data(), r, r+1))
+			}
 			continue
 		}
 		fixedBits += 32

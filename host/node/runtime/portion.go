@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/expr"
@@ -33,14 +34,16 @@ func PortionEnd(record arrow.RecordBatch, from, to int, growth float64) int {
 		return to
 	}
 	room := int(portionBytes / growth)
-	to = min(to, from+room/expr.RowFloor)
+	if to = min(to, from+room/expr.RowFloor); to-from < 2 {
+		return from + 1
+	}
 	for _, c := range record.Columns() {
-		text, ok := c.(interface{ ValueOffsets() []int32 })
-		if !ok {
+		if _, text := c.(array.BinaryLike); !text && !batch.IsList(c.DataType()) {
 			continue
 		}
-		offsets := text.ValueOffsets()[from:]
-		over := func(last int) bool { return int(offsets[last+1]-offsets[0])+(last+1)*expr.RowFloor > room }
+		data := c.Data()
+		// ValueBytes counts the 4 bytes of each offset, which RowFloor includes too.
+		over := func(last int) bool { return batch.ValueBytes(data, from, from+last+1)+(last+1)*(expr.RowFloor-4) > room }
 		if over(to - from - 1) {
 			to = from + sort.Search(to-from, over)
 		}

@@ -24,8 +24,7 @@ func parseCreateSchema(p *parser, _ ast.Ident) created {
 func (p *parser) fieldDecl() ast.FieldDecl {
 	start := p.tok.Span.Offset
 	f := ast.FieldDecl{Name: p.ident("field")}
-	scalar, span := p.scalar()
-	f.Type, f.TypeSpan = types.Of(scalar), span
+	f.Type, f.TypeSpan = p.fieldType()
 	p.note("OPTIONAL", "the order is OPTIONAL SENSITIVE")
 	f.Optional = p.accept("OPTIONAL")
 	f.Sensitive = p.accept("SENSITIVE")
@@ -35,7 +34,8 @@ func (p *parser) fieldDecl() ast.FieldDecl {
 
 // scalarWords are the types of this version of the language, in the order messages list them.
 var scalarWords = []types.Scalar{
-	types.U8, types.I8, types.U16, types.I16, types.U32, types.I32, types.U64, types.I64, types.F32, types.F64, types.Bool, types.String, types.Datetime,
+	types.U8, types.I8, types.U16, types.I16, types.U32, types.I32, types.U64, types.I64, types.F32, types.F64, 
+	types.Bool, types.String, types.Bytes, types.Datetime,
 }
 
 // scalar reads the name of a scalar type, long spellings included.
@@ -44,7 +44,7 @@ func (p *parser) scalar() (types.Scalar, fault.Span) {
 		p.expected.add(s.String(), groupType)
 	}
 	scalar, ok := types.ParseScalar(p.keyword())
-	if p.tok.Kind != lex.Word || !ok || scalar == types.Bytes {
+	if p.tok.Kind != lex.Word || !ok {
 		p.fail()
 	}
 	span := p.tok.Span

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package types
+
+import "math"
+
+const (
+	// MaxDepth is the deepest nesting of lists. Each VEC and each axis of an ARRAY is one level.
+	MaxDepth = 8
+	// MaxArrayBytes bounds the memory that the ARRAY fields of a row take even when they are null.
+	MaxArrayBytes = 16 << 20
+)
+
+// VecOf returns VEC<item>.
+func VecOf(item Type) Type { return Type{Scalar: Vec, Elem: &item} }
+
+// ArrayOf returns the ARRAY of item with the given axes. An ARRAY of ARRAYs is one ARRAY with the
+// axes of both, so that each Arrow type has a single spelling.
+func ArrayOf(item Type, dims ...uint32) Type {
+	if item.Scalar == Array {
+		return Type{Scalar: Array, Elem: item.Elem, Dims: append(dims[:len(dims):len(dims)], item.Dims...)}
+	}
+	return Type{Scalar: Array, Elem: &item, Dims: dims}
+}
+
+// IsList reports whether t is an ARRAY or a VEC.
+func (t Type) IsList() bool { return t.Scalar == Array || t.Scalar == Vec }
+
+// Item returns the type of one element of a list. The elements of ARRAY<F32, 2, 3> are ARRAY<F32, 3>.
+func (t Type) Item() Type {
+	if len(t.Dims) > 1 {
+		return Type{Scalar: Array, Elem: t.Elem, Dims: t.Dims[1:]}
+	}
+	return *t.Elem
+}
+
+// Leaf returns the scalar type at the bottom of a list, or t's own if it is a scalar.
+func (t Type) Leaf() Scalar {
+	for t.Elem != nil {
+		t = *t.Elem
+	}
+	return t.Scalar
+}
+
+// Depth returns the number of list levels, 0 for a scalar.
+func (t Type) Depth() int {
+	if t.Elem == nil {
+		return 0
+	}
+	return max(len(t.Dims), 1) + t.Elem.Depth()
+}
+
+// FixedBytes returns the memory that every value of t takes in a column, even a null. A BOOL counts
+// as one byte, and a STRING, BYTES or VEC as its offset. The result saturates at math.MaxInt32.
+func (t Type) FixedBytes() int {
+	switch t.Scalar {
+	case Array:
+		size := int64(t.Elem.FixedBytes())
+		for _, d := range t.Dims {
+			size = min(size*int64(d), math.MaxInt32)
+		}
+		return int(size)
+	case String, Bytes, Vec:
+		return 4
+	case Datetime:
+		return 8
+	}
+	return max(t.Scalar.Bits()/8, 1)
+}
+
+// ArrayBytes returns the sum of FixedBytes over the ARRAY fields. A decoder needs that much memory for
+// a row, however short its payload is.
+func (s *Schema) ArrayBytes() (total int) {
+	for _, f := range s.fields {
+		if f.Type.Scalar == Array {
+			total += f.Type.FixedBytes()
+		}
+	}
+	return total
+}
