@@ -13,7 +13,7 @@ import (
 // is none. During a rolling upgrade such a statement must not be queued, because a transaction stores
 // it as written. Candidate.NewFeature answers the same question for expanded definitions.
 func NewSyntax(stmt ast.Statement) string {
-	if name := formatSyntax(stmt); name != "" {
+	if name := cmp.Or(formatSyntax(stmt), newTypeIn(stmt)); name != "" {
 		return name
 	}
 	def, ok := stmt.(ast.Definition)

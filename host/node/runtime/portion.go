@@ -43,7 +43,9 @@ func PortionEnd(record arrow.RecordBatch, from, to int, growth float64) int {
 		}
 		data := c.Data()
 		// ValueBytes counts the 4 bytes of each offset, which RowFloor includes too.
-		over := func(last int) bool { return batch.ValueBytes(data, from, from+last+1)+(last+1)*(expr.RowFloor-4) > room }
+		over := func(last int) bool {
+			return batch.ValueBytes(data, from, from+last+1)+(last+1)*(expr.RowFloor-4) > room
+		}
 		if over(to - from - 1) {
 			to = from + sort.Search(to-from, over)
 		}

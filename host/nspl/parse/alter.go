@@ -9,7 +9,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
@@ -130,8 +129,8 @@ func (p *parser) declarationValue(kind ident.Kind, verb ast.Verb) any {
 		return p.alterTarget(kind)
 	case ast.SetType:
 		if kind == ident.KindSchema {
-			scalar, _ := p.scalar()
-			return types.Of(scalar)
+			t, _ := p.fieldType()
+			return t
 		}
 		return p.wireType(kind)
 	case ast.SetWireMode:

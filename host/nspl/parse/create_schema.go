@@ -34,7 +34,7 @@ func (p *parser) fieldDecl() ast.FieldDecl {
 
 // scalarWords are the types of this version of the language, in the order messages list them.
 var scalarWords = []types.Scalar{
-	types.U8, types.I8, types.U16, types.I16, types.U32, types.I32, types.U64, types.I64, types.F32, types.F64, 
+	types.U8, types.I8, types.U16, types.I16, types.U32, types.I32, types.U64, types.I64, types.F32, types.F64,
 	types.Bool, types.String, types.Bytes, types.Datetime,
 }
 
