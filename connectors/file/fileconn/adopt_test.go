@@ -84,3 +84,11 @@ func TestDamagedRotationOfAFollowedPathIsListedUntilRepaired(t *testing.T) {
 		})
 	}
 }
+
+func TestEditedPathDoesNotInheritThePositionOfASimilarFile(t *testing.T) {
+	w := newWorld(t)
+	w.must(os.Mkdir(w.path("tue"), 0o700))
+	w.write("a.log", "1\n")
+	w.write("tue/a.log", "1\n2\n")
+	w.keep(w.readFirstLine(w.sourcePlan("tue/a.log"))).took("1", "2")
+}

@@ -216,7 +216,7 @@ func (s *scan) retire() {
 		} else if !s.follow && m.due && m.found.name != "" {
 			s.unread[m.found.name] = fmt.Sprintf("%s was renamed to this name, which does not match and is not a rotation; "+
 				"what follows line %d is not read", m.name, m.last.line)
-		} else if s.follow && m.lost() && (m.due || !m.seen.valid) || !s.follow && m.seen.size > m.last.end {
+		} else if s.follow && m.lost() && (m.due || !m.seen.valid) || !s.follow && s.mayHaveGrown(m) {
 			s.log.Warn("a file disappeared and may have had unread records", "path", m.path, "line", m.last.line)
 		}
 		if !s.parkDeparted(m) {
@@ -225,6 +225,13 @@ func (s *scan) retire() {
 		}
 		return true
 	})
+}
+
+// mayHaveGrown reports whether a finite source may have missed records of a departed member: it saw
+// some, or the file was replaced between two runs, as by a rotation into another directory.
+func (s *scan) mayHaveGrown(m *member) bool {
+	_, replaced := s.matching.named(m.name)
+	return m.seen.size > m.last.end || replaced && m.lost() && !s.whole && !packedName(m.name)
 }
 
 // pending reports whether a departed member must be kept. older says that one of the same name is.
