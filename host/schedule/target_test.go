@@ -94,3 +94,33 @@ func TestALoweredTimeoutKeepsTheOldFenceUntilItsLeasesExpire(t *testing.T) {
 		t.Errorf("%+v", schedule.TimingOf(w.state))
 	}
 }
+
+func TestFailbackNeedsCapacityAndAnUninterruptedDelay(t *testing.T) {
+	w := newWorld(t, 3)
+	w.run("d")
+	w.down[1] = schedule.Lost
+	w.becomes(equipped, "n2 [n3]")
+	w.fill()
+	delete(w.down, 1)
+	b, now := schedule.NewBalancer(), vtime.BootFromNS(1e12)
+	due := func(after time.Duration) bool {
+		now = now.Add(after)
+		b.Observe(w.state, func(ident.Node) schedule.Condition { return schedule.Condition{Status: schedule.Up} }, now)
+		_, ok := b.Next(w.plan(), now)
+		return ok
+	}
+	if due(0) || !due(w.state.Failback) {
+		t.Fatal("no failback exactly after the delay")
+	}
+	w.usage.Capacity, w.usage.Instances = map[ident.Node]int{1: 1}, map[ident.ShardID]int{{Domain: "d"}: 2}
+	if due(0) {
+		t.Error("failback to a node without capacity")
+	}
+	w.usage.Capacity = nil
+	restarted := w.state.Nodes[1]
+	restarted.Incarnation++
+	w.state.Nodes[1] = restarted
+	if due(0) || !due(w.state.Failback) {
+		t.Error("a restart of the node does not restart the delay")
+	}
+}
