@@ -404,3 +404,17 @@ func TestGraphIsBuiltBeforeThePause(t *testing.T) {
 		}
 	})
 }
+
+func TestDroppingAFailingDetachedEmitterDoesNotWait(t *testing.T) {
+	bubble(t, func(n *node) {
+		others := n.otherSinks()
+		others.Shut = true
+		src := n.run(short+strings.Replace(tapOn("tap", "outs"), "EMITTER", "DETACHED EMITTER", 1), item("a", 1))
+		others.Lose("connection refused")
+		pass(time.Second)
+		n.must(n.change(model.LevelDynamic, short))
+		src.Add(item("a", 2))
+		pass(time.Second)
+		n.wantEmitted(item("a", 1), item("a", 2))
+	})
+}

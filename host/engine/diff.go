@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/emitter"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -120,24 +121,24 @@ func (d *diff) scope(level model.Level) map[*component]depth {
 		writers = append(writers, t.writers[relay]...)
 	}
 	include(t.upstream(writers), drainRetained)
+
+	maps.DeleteFunc(scope, func(c *component, _ depth) bool { return d.abandons(c) })
 	return scope
+}
+
+// abandons reports whether the change drops a detached emitter whose sink is failing. No source waits
+// for its rows, and a drain could only stall the other readers of its relays until it times out.
+func (d *diff) abandons(c *component) bool {
+	e, ok := c.op.(*emitter.Emitter)
+	return ok && d.actions[c.ref] == remove && !c.plan.Attached && e.Observe().Status == "ERROR"
 }
 
 // switchedRelays returns the relays that gain or lose a reader, if the change moves reading between
 // relays, and nil otherwise.
 func (d *diff) switchedRelays() []ident.Name {
-	var lost, gained []ident.Name
+	var inputs model.InputChanges
 	for ref := range d.actions {
-		before, after := inputsOf(d.from.graph.Node(ref.Kind, ref.Name)), inputsOf(d.to.Node(ref.Kind, ref.Name))
-		lost, gained = append(lost, without(before, after)...), append(gained, without(after, before)...)
+		inputs.Add(inputsOf(d.from.graph.Node(ref.Kind, ref.Name)), inputsOf(d.to.Node(ref.Kind, ref.Name)))
 	}
-	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(lost, gained))))
-	if len(lost) == 0 || len(gained) == 0 || len(all) == 1 {
-		return nil
-	}
-	return all
-}
-
-func without(names, excluded []ident.Name) []ident.Name {
-	return slices.DeleteFunc(slices.Clone(names), func(n ident.Name) bool { return slices.Contains(excluded, n) })
+	return inputs.Switched()
 }

@@ -106,6 +106,12 @@ func (p *pause) drainAll(ctx context.Context) error {
 		}
 	}
 	t, scope := p.diff.from, p.diff.scope(p.level)
+	for _, c := range p.diff.components(action.stops) {
+		if scope[c] == notDrained {
+			p.x.engine.config.Log.Warn("a detached emitter is dropped while its sink fails; its rows are not written",
+				"domain", c.ref.Domain, "emitter", c.ref.Name)
+		}
+	}
 	p.gated = make(map[ident.Name]bool)
 	reason := describe.QuiesceEntity
 	if p.level == model.LevelDomainPause {

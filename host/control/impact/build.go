@@ -70,11 +70,14 @@ func Build(d *registry.Domain, steps []planner.Step, findings planner.Findings) 
 // union merges the pauses of steps whose highest level is given.
 func union(steps []Step, level model.Level) Pause {
 	p := Pause{Scope: scopes[level]}
-	if level != model.LevelEntityPause {
+	if level == model.LevelDomainPause {
 		return p
 	}
 	seen := map[[2]string]bool{}
 	for _, s := range steps {
+		if len(s.Pause.Nodes) > 0 {
+			p.Scope = scopes[model.LevelEntityPause]
+		}
 		p.Gates = append(p.Gates, s.Pause.Gates...)
 		for _, n := range s.Pause.Nodes {
 			if key := [2]string{n.String(), n.Coverage}; !seen[key] {
@@ -193,6 +196,9 @@ func (b *builder) definitions() {
 	for _, ref := range b.Change.Drops {
 		b.add(Dropped, ref, "")
 		b.addIfRunning(Deactivations, ref)
+		if inputs, _ := catalog.RelaysOf(before.Find(ref)); b.Before.Running && len(inputs) > 0 {
+			b.explain(ref, "first delivers its rows; its input relays take no new ones meanwhile")
+		}
 	}
 	for _, bind := range b.Binds {
 		b.add(Bindings, ident.Ref{Kind: ident.KindResource, Name: bind.Resource}, fmt.Sprint("version ", bind.Version))
@@ -205,15 +211,37 @@ func (b *builder) definitions() {
 			b.addIfRunning(Rebuilds, ref)
 		}
 	}
-	switch b.Level {
-	case model.LevelEntityPause:
-		subgraph := reachable(paused, before.Downstream)
-		b.pause(paused, subgraph)
-		affected = append(affected, subgraph...)
-	case model.LevelDomainPause:
+	switch upstream := b.upstreamOfSwitch(affected); {
+	case b.Level == model.LevelDomainPause:
 		b.add(ForceFlushes, b.domain(), "")
+	case b.Level == model.LevelEntityPause || len(upstream) > 0:
+		subgraph := distinct(slices.Concat(reachable(paused, before.Downstream), upstream))
+		b.out.Pause.Scope = scopes[model.LevelEntityPause]
+		b.pause(slices.Concat(paused, upstream), subgraph)
+		affected = append(affected, subgraph...)
 	}
 	b.out.Before, b.out.After = b.topology(before, affected), b.topology(after, affected)
+}
+
+// upstreamOfSwitch returns what drains because the changed objects move reading between relays: those
+// relays and everything upstream of them.
+func (b *builder) upstreamOfSwitch(changed []ident.Ref) []ident.Ref {
+	if !b.Before.Running {
+		return nil
+	}
+	var inputs model.InputChanges
+	for _, ref := range changed {
+		before, _ := catalog.RelaysOf(b.Before.Catalog.Find(ref))
+		after, _ := catalog.RelaysOf(b.After.Catalog.Find(ref))
+		inputs.Add(before, after)
+	}
+	var relays []ident.Ref
+	for _, name := range inputs.Switched() {
+		if def := b.Before.Catalog.Find(ident.Ref{Kind: ident.KindRelay, Name: name}); def != nil {
+			relays = append(relays, b.Before.Catalog.Ref(def))
+		}
+	}
+	return reachable(relays, b.Before.Catalog.Upstream)
 }
 
 func (b *builder) addIfRunning(c Category, ref ident.Ref) {
@@ -303,4 +331,8 @@ func reachable(from []ident.Ref, next func(ident.Ref) iter.Seq[ident.Ref]) (all 
 		visit(next(all[i]))
 	}
 	return all
+}
+
+func distinct(refs []ident.Ref) []ident.Ref {
+	return reachable(refs, func(ident.Ref) iter.Seq[ident.Ref] { return slices.Values([]ident.Ref(nil)) })
 }

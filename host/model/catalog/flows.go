@@ -12,6 +12,9 @@ import (
 // Downstream yields where rows go next from a relay or node.
 func (c Catalog) Downstream(ref ident.Ref) iter.Seq[ident.Ref] { return c.neighbours(ref, reads) }
 
+// Upstream returns the writers of a relay, or the input relays of an operator.
+func (c Catalog) Upstream(ref ident.Ref) iter.Seq[ident.Ref] { return c.neighbours(ref, writes) }
+
 // neighbours goes one step in the direction in which a relay has the users of a role.
 func (c Catalog) neighbours(ref ident.Ref, towards role) iter.Seq[ident.Ref] {
 	if ref.Kind == ident.KindRelay {

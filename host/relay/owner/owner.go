@@ -104,7 +104,7 @@ func (o *Owner) SetCapacity(n uint64) {
 
 // errNoConsumer is the reason rows fail with at a relay that nothing reads.
 func (o *Owner) errNoConsumer() error {
-	return fault.New(fault.RelayNoConsumer, "relay.Publish", o.ref, "no runtime node reads this relay", nil)
+	return fault.New(fault.RelayNoConsumer, "relay.Publish", o.ref, "no operator reads this relay", nil)
 }
 
 // errClosed is the reason of publications that come after the relay ended.
