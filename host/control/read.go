@@ -123,6 +123,13 @@ func (fe *Frontend) showCreate(h call, s *ast.ShowCreate) response {
 
 // visibleText returns a definition with secret options hidden, unless the user may create it.
 func visibleText(s *registry.State, user ident.Name, d *registry.Domain, def *registry.Definition) (string, error) {
+	if def.Key.Kind == ident.KindEndpoint && !s.May(user, ident.RightWrite, d.Name) {
+		stmt, err := planner.Parse(def.Text, "")
+		if err != nil {
+			return "", err
+		}
+		return print.Statement(stmt.(*ast.CreateEndpoint).WithoutToken()), nil
+	}
 	client := def
 	for _, k := range def.Dependencies {
 		if k.Kind == ident.KindClient {

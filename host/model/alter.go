@@ -4,6 +4,7 @@ package model
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // alter applies change i to a copy of its target. The copy is validated later, with the rest of the
@@ -28,8 +30,10 @@ func (c *candidate) alter(i int, s *ast.Alter) {
 		a.op = s.Ops[n]
 		a.apply()
 	}
-	if e, ok := a.def.(*ast.CreateEmitter); ok && e.Sink.Encode == (ast.Coding{}) {
-		a.fail(fault.ModelCodec, "needs an encoding, because its sink writes bytes", "use SET ENCODE to choose another one")
+	if e, ok := a.def.(*ast.CreateEmitter); ok && e.Sink.Encode == (ast.Coding{}) && !e.Sink.WithoutBody {
+		if rule := e.Sink.Form.Short().Sink.Payload; rule == ast.Encoded || rule == ast.EncodedOrNone {
+			a.fail(fault.ModelCodec, "needs an encoding, because its sink writes bytes", "use SET ENCODE to choose another one")
+		}
 	}
 	if a.err != nil {
 		c.atChange(i, *a.err)
@@ -206,8 +210,13 @@ func (a *alteration) clause(pointer any) {
 			c.Branch = new(op.Value.(ast.Ident))
 		}
 	case *ast.Source:
-		if op.Verb == ast.SetSource { // SET QUIESCE changes nothing while SUSPEND is the only mode
-			*c = op.Value.(ast.Source)
+		a.source(c)
+	case **ast.Batch:
+		if op.Verb == ast.DropBatch && *c == nil {
+			a.missing("BATCH clause", "")
+		}
+		if *c = nil; op.Verb == ast.SetBatch {
+			*c = new(op.Value.(ast.Batch))
 		}
 	case **ast.Timestamp:
 		if op.Verb == ast.DropTimestamp && *c == nil {
@@ -270,6 +279,22 @@ func (a *alteration) routes(list *[]ast.Route) {
 	}
 }
 
+func (a *alteration) source(s *ast.Source) {
+	if a.op.Verb == ast.SetSource {
+		*s = a.op.Value.(ast.Source)
+		return
+	}
+	s.Quiesce = a.op.Value.(ast.Quiesce)
+	modes := s.Form.Short().Source.Quiesce
+	if len(modes) == 0 {
+		modes = []descriptor.Quiesce{descriptor.Suspend}
+	}
+	if !slices.Contains(modes, s.Quiesce.Mode) {
+		a.fail(fault.ModelOption, "reads from "+string(s.Form)+", which has no ON QUIESCE "+string(s.Quiesce.Mode),
+			fmt.Sprintf("its modes are %q", modes))
+	}
+}
+
 func (a *alteration) sink(s *ast.Sink) {
 	const hint = "use SET TO to replace the whole sink"
 	switch form := s.Form.Short(); a.op.Verb {
@@ -277,17 +302,25 @@ func (a *alteration) sink(s *ast.Sink) {
 		*s = a.op.Value.(ast.Sink)
 	case ast.SetMode:
 		m := a.op.Value.(ast.SinkMode)
-		if s.Form != "" && !slices.Contains(form.Sink.Modes, m.Mode) {
+		if !slices.Contains(form.Sink.Modes, m.Mode) {
 			a.fail(fault.ModelClient, "writes to "+string(s.Form)+", which has no MODE "+string(m.Mode), hint)
 		}
-		s.Mode, s.Retry = m.Mode, m.Retry
+		s.SetMode(m)
 	case ast.SetClient:
 		if s.Form != "" && form.Descriptor == nil {
 			a.fail(fault.ModelClient, "writes to "+string(s.Form)+", which takes no client", hint)
 		}
 		s.Client = a.op.Value.(ast.Ident)
-	case ast.SetEncode, ast.DropEncode:
-		s.Encode, _ = a.op.Value.(ast.Coding)
+	case ast.SetEncode:
+		if form.Sink.Payload == ast.NoPayload {
+			a.fail(fault.ModelCodec, "writes to "+string(s.Form)+", which takes VALUES and no encoding", hint)
+		}
+		s.Encode, s.WithoutBody = a.op.Value.(ast.Coding), false
+	case ast.DropEncode:
+		if s.Encode == (ast.Coding{}) {
+			a.missing("ENCODE clause", "")
+		}
+		s.Encode = ast.Coding{}
 	}
 }
 

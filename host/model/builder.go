@@ -41,17 +41,21 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	b.each(ident.KindRelay, b.relay)
 	b.each(ident.KindResource, b.resource)
 	b.each(ident.KindClient, b.client)
+	b.each(ident.KindVhost, b.vhost)
+	b.each(ident.KindEndpoint, b.endpoint)
 	for _, k := range ast.Kinds {
 		b.each(k.Kind, b.node)
 	}
 	b.checkCycles()
 	b.checkWriters()
+	b.checkAddresses()
 	return b.g
 }
 
 func knownKind(kind ident.Kind) bool {
 	switch kind {
-	case ident.KindSchema, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient:
+	case ident.KindSchema, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient,
+		ident.KindVhost, ident.KindEndpoint:
 		return true
 	default:
 		return ast.KindOf(kind) != nil || slices.Contains(ast.WireKinds, kind)

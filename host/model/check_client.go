@@ -9,48 +9,86 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/secret"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // client checks a client. Away from a node its descriptor may be unknown; then all options pass.
 func (b *builder) client(r *report, e *entry) {
 	def := e.def.(*ast.CreateClient)
-	if d := def.Terms(); d != nil && e.origin != stored { // version 0.1 stored a max_line_bytes of up to 1 GiB
-		checkOptions(r, "CONFIG", "a "+string(def.Type)+" client", def.Config, d.Client, func(o descriptor.Option, given ast.MapEntry) string {
-			if o.Name == descriptor.Root && d.Rooted() {
-				return rootFolder(given.Value)
-			}
-			return valueProblem(o, given)
-		})
+	if e.origin != stored { // version 0.1 stored a max_line_bytes of up to 1 GiB
+		r.newFeature(NewSyntax(def))
+		checkConfig(r, def)
 	}
-	if !r.failed {
-		b.g.Clients = append(b.g.Clients, &Client{Ref: e.ref, Fingerprint: b.prints.of(e), Kind: def.Type.Kind(), Config: def.Config.Texts()})
+	if r.failed {
+		return
 	}
+	plan := &Client{Ref: e.ref, Fingerprint: b.prints.of(e), Kind: def.Type.Kind(), Config: def.Config.Texts()}
+	if def.Pool != nil {
+		plan.PoolMin, plan.PoolMax = def.Pool.Min.Value, def.Pool.Max.Value
+	}
+	b.g.Clients = append(b.g.Clients, plan)
+}
+
+func checkConfig(r *report, def *ast.CreateClient) {
+	if def.Type == ast.ClientEndpoint { // its CONFIG could name the endpoint of another domain
+		r.at(fault.StageCheck, fault.ModelClient, r.name(), "the connector kind `endpoint` is reserved",
+			"an endpoint needs no client: CREATE VHOST, CREATE ENDPOINT, then FROM ENDPOINT name")
+		return
+	}
+	for _, e := range def.Config.Entries {
+		if _, err := secret.Names(e.Text()); err != nil {
+			r.check(fault.ModelOption, e.Value.Span, "'"+e.Key.Value+"' has a "+err.Error())
+		}
+	}
+	d := def.Terms()
+	if d == nil {
+		return
+	}
+	checkOptions(r, "CONFIG", owner(def, "client"), def.Config, d.Client, func(o descriptor.Option, given ast.MapEntry) string {
+		if o.Name == descriptor.Root && d.Rooted() {
+			return rootFolder(given.Value)
+		}
+		return valueProblem(o, given)
+	})
+	if !r.failed && !def.Plugin {
+		checkBundledClient(r, def)
+	}
+}
+
+// owner returns a phrase such as "a FILE source" for messages.
+func owner(client *ast.CreateClient, role string) string {
+	if client.Type == ast.ClientHTTP || client.Type == ast.ClientEndpoint {
+		return "an " + string(client.Type) + " " + role
+	}
+	return "a " + string(client.Type) + " " + role
 }
 
 // connection checks what a source and a sink have in common. Each result is nil if it is unknown or of no use.
 func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 	c, sink := ast.ConnectionOf(n.e.def)
 	client, def := n.b.g.Client(c.Client.Name), n.b.c.now.Client(n.e.def)
-	if c.Inline() {
+	implied := def.DefName() == ""
+	if implied {
 		client = &Client{Kind: def.Type.Kind(), Config: def.Config.Texts()}
 	}
 	d := def.Terms()
 	side, has := d.Side(sink)
 	switch ref := n.b.c.now.Ref(def); {
-	case !c.Inline() && c.Form != "" && c.Form != def.Type:
+	case !implied && c.Form != "" && c.Form != def.Type:
 		n.r.check(fault.ModelClient, c.Client.Span, object(ref)+" is of type "+string(def.Type)+"; a client of type "+string(c.Form)+" is needed here", ref)
 		return nil, nil
 	case d != nil && !has:
 		n.r.check(fault.PluginUnknown, c.Span, "the connector `"+d.Kind+"` cannot be used as a "+word, ref)
 		return nil, nil
-	case d == nil, n.e.written == nil && (c.Inline() || n.b.c.entry(ref).written == nil):
+	case d == nil, n.e.written == nil && (implied || n.b.c.entry(ref).written == nil):
 		return client, d
 	}
-	owner := "a " + string(def.Type) + " " + word
+	owner := owner(def, word)
 	root, hint := "the root of the client", ""
 	if c.Inline() {
 		root, hint = "the file root", "name a file below the file root; nervixd --file-root sets that directory"
@@ -65,7 +103,28 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 	if !slices.Contains(side.Modes, c.Mode) {
 		n.r.at(fault.StageCheck, fault.ModelOption, c.Span, owner+" has no MODE "+string(c.Mode), fmt.Sprintf("its modes are %q", side.Modes))
 	}
+	if !n.r.failed && !def.Plugin {
+		n.checkBundledConnection(def)
+	}
+	if e, ok := n.e.def.(*ast.CreateEmitter); ok && e.Sink.Values.Implied && n.input != nil {
+		n.warnOfOmittedFields(e.Sink.Values)
+	}
 	return client, d
+}
+
+// warnOfOmittedFields names the sensitive fields that the default VALUES leave out.
+func (n *node) warnOfOmittedFields(values ast.Values) {
+	var names []string
+	for i := range n.input.Len() {
+		if f := n.input.Field(i); f.Sensitive {
+			names = append(names, string(f.Name))
+		}
+	}
+	if len(names) > 0 {
+		n.r.warn(fault.At(fault.StageCheck, fault.ModelOption, values.Span,
+			"without VALUES, "+n.word()+" does not write the sensitive fields "+strings.Join(names, ", "),
+			"list the columns in VALUES, with leak_sensitive(input."+names[0]+") for a sensitive one"))
+	}
 }
 
 // shownOptions are the options of a source or sink without their secrets.
@@ -111,6 +170,13 @@ func valueProblem(o descriptor.Option, given ast.MapEntry) string {
 		return "must be TRUE or FALSE"
 	case o.Type == descriptor.TypePath && (given.Value.Kind != ast.LiteralString || text == "" || strings.ContainsRune(text, 0)):
 		return "must be a string with a path"
+	case o.Type == descriptor.TypeDuration:
+		if d, err := time.ParseDuration(text); err != nil || d <= 0 {
+			return "must be a positive duration in quotes, such as '30s'"
+		}
+	}
+	if _, ok := o.Choice(text); !ok {
+		return "must be one of '" + strings.ReplaceAll(o.OneOf, "|", "', '") + "'"
 	}
 	return ""
 }

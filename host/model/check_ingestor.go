@@ -3,6 +3,10 @@
 package model
 
 import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,12 +26,19 @@ func (n *node) ingestor() {
 	n.source(def, plan)
 	n.decoder(def, plan)
 	n.timestamp(def, plan)
-	if n.metadata == nil && strings.Contains(shape(def), "Scope:"+strconv.Quote(string(ast.ScopeMetadata))) {
+	if n.metadata == nil && readsMetadata(def) {
 		n.input = nil // its expressions read columns that are unknown here
 	}
 	if n.routes(&plan.Node, def.Filter, def.Routes) && plan.Client != nil && n.add(&plan.Node) {
 		b.g.Ingestors = append(b.g.Ingestors, plan)
 	}
+}
+
+// readsMetadata reports whether an expression of the ingestor reads metadata or headers.
+func readsMetadata(def *ast.CreateIngestor) bool {
+	text := shape(def)
+	return strings.Contains(text, "Scope:"+strconv.Quote(string(ast.ScopeMetadata))) ||
+		strings.Contains(text, `Call{Name:Ident{Name:"read_header`)
 }
 
 // unacknowledged bounds the deliveries beyond the durable position under NO_ACK, which names no bound.
@@ -40,24 +51,58 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 	switch {
 	case s.Mode == descriptor.AckSequential:
 		plan.Mode.Parallel, plan.Mode.Max = false, 1
-	case s.Mode == descriptor.NoAckParallel:
+	case s.Mode == descriptor.NoAckParallel, s.Mode == descriptor.NoAckSequential: // deliveries keep their order in both
 		plan.Mode = SourceMode{Parallel: true, Max: unacknowledged, AckTimeout: time.Minute}
 	case s.MaxParallel.Value == 0:
 		n.r.check(fault.ModelRange, s.MaxParallel.Span, "PARALLEL MAX must be at least 1")
+	}
+	plan.Quiesce = Quiesce{
+		Mode: s.Quiesce.Mode, RetryAfter: duration(s.Quiesce.RetryAfter),
+		BufferBytes: int64(min(s.Quiesce.MaxSize.Bytes, math.MaxInt64)), DropOldest: s.Quiesce.DropOldest,
 	}
 	client, d := n.connection("source")
 	if plan.Client = client; d == nil {
 		return
 	}
-	fields := make([]types.Field, len(d.Source.Metadata))
-	for i, c := range d.Source.Metadata {
-		if fields[i] = (types.Field{Name: ident.Name(c.Name), Type: types.Of(types.String)}); c.Type == descriptor.ColumnI64 {
-			fields[i].Type = types.Of(types.I64)
-		}
+	terms := d.Source
+	n.checkQuiesce(s, terms.Quiesce)
+	fields := make([]types.Field, len(terms.Metadata))
+	for i, c := range terms.Metadata {
+		name, optional := c.Base()
+		fields[i] = types.Field{Name: ident.Name(c.Name), Type: types.Of(metadataTypes[name]), Optional: optional}
 	}
 	n.metadata, n.metadataRead = types.NewSchema("metadata", fields), make([]bool, len(fields))
-	plan.Source = Source{Kind: d.Kind, Options: s.Options.Texts(), Shown: n.shownOptions(), Metadata: n.metadata, MetadataRead: n.metadataRead}
-	plan.Source.Endless = !d.Source.Finite || descriptor.Value(d.Source.Options, plan.Source.Options, descriptor.Follow) == "true"
+	plan.Source = Source{
+		Kind: d.Kind, Options: s.Options.Texts(), Shown: n.shownOptions(),
+		Metadata: n.metadata, MetadataRead: n.metadataRead, Terms: terms, Instances: 1,
+	}
+	option := func(name string) string { return descriptor.Value(terms.Options, plan.Source.Options, name) }
+	plan.Source.Endless = !terms.Finite || option(descriptor.Follow) == "true"
+	if instances, err := strconv.Atoi(option(descriptor.Instances)); terms.Parallel && err == nil {
+		plan.Source.Instances = max(1, instances)
+	}
+	if terms.Polled {
+		if plan.Source.Every, _ = time.ParseDuration(option(descriptor.Every)); plan.Source.Every <= 0 && !n.r.failed {
+			n.r.check(fault.ModelOption, s.Span, "a polled source needs the option '"+descriptor.Every+"', such as '30s'")
+		}
+	}
+}
+
+// metadataTypes maps the type names of a descriptor's metadata columns.
+var metadataTypes = map[string]types.Scalar{
+	descriptor.ColumnString: types.String, descriptor.ColumnI64: types.I64, descriptor.ColumnI32: types.I32,
+	descriptor.ColumnBytes: types.Bytes, descriptor.ColumnDatetime: types.Datetime,
+}
+
+// checkQuiesce requires a mode that the connector lists.
+func (n *node) checkQuiesce(s ast.Source, modes []descriptor.Quiesce) {
+	if len(modes) == 0 {
+		modes = []descriptor.Quiesce{descriptor.Suspend}
+	}
+	if mode := s.Quiesce.Mode; mode != "" && !slices.Contains(modes, mode) {
+		n.r.at(fault.StageCheck, fault.ModelOption, cmp.Or(s.Quiesce.Span, s.Span),
+			owner(n.b.c.now.Client(n.e.def), "source")+" has no ON QUIESCE "+string(mode), fmt.Sprintf("its modes are %q", modes))
+	}
 }
 
 // decoder finds the codec, which must decode.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Default is the value of a clause that a definition may omit.
@@ -29,19 +28,23 @@ var Defaults = []Default{
 	}),
 	defaultOf("`MODE` of a source", "`ACK PARALLEL MAX 10000` if the connector supports it, else `ACK SEQUENTIAL`",
 		(*expansion).sourceMode),
-	defaultOf("`MODE` of a sink", "`ACK`", func(_ *expansion, s *ast.Sink) bool {
-		return fill(&s.Mode, s.Mode == "", descriptor.Ack)
-	}),
-	defaultOf("`ACK TIMEOUT`", "`30s`", func(_ *expansion, a *ast.AckTail) bool {
-		return fill(&a.Timeout, a.Timeout.Text == "", durationLiteral(30*time.Second))
-	}),
+	defaultOf("`MODE` of a sink", "`ACK` if the connector supports it, else as for a source", (*expansion).sinkMode),
+	{"`ACK TIMEOUT`", "`30s`", func(_ *expansion, part any) bool {
+		switch timeout := durationLiteral(30 * time.Second); v := part.(type) {
+		case *ast.AckTail:
+			return fill(&v.Timeout, v.Timeout.Text == "", timeout)
+		case *ast.Sink:
+			return fill(&v.AckTimeout, ast.Windowed(v.Mode) && v.AckTimeout.Text == "", timeout)
+		}
+		return false
+	}},
 	defaultOf("`RETRY POLICY`", "`BACKOFF 100ms MAX 5s`", func(_ *expansion, r *ast.Retry) bool {
 		backoff, limit := durationLiteral(100*time.Millisecond), durationLiteral(5*time.Second)
 		return fill(r, r.Backoff.Text == "", ast.Retry{Backoff: backoff, Max: limit})
 	}),
-	defaultOf("`ON QUIESCE`", "`SUSPEND`", func(_ *expansion, s *ast.Source) bool {
-		return fill(&s.QuiesceOmitted, s.QuiesceOmitted, false)
-	}),
+	defaultOf("`ON QUIESCE`", "`SUSPEND`; for an endpoint, `REJECT RETRY AFTER 1s`", (*expansion).quiesce),
+	{"`INSTANCES`, `METHOD`, `PATH` of an HTTP sink", "`1`, `'POST'`, `'/'`", (*expansion).phraseDefaults},
+	defaultOf("`VALUES` of a table", "`'f' = input.f` for each input field that is not `SENSITIVE`", (*expansion).columnValues),
 	defaultOf("`FLUSH`", "`IMMEDIATE`", func(_ *expansion, f *ast.Flush) bool {
 		return fill(f, f.Omitted, ast.Flush{Immediate: true})
 	}),
@@ -81,21 +84,6 @@ func fill[T any](clause *T, omitted bool, value T) bool {
 
 func durationLiteral(d time.Duration) ast.Duration {
 	return ast.Duration{NS: uint64(d), Text: d.String()}
-}
-
-// sourceMode never chooses NO_ACK, which can lose rows. If the connector has no other mode,
-// validation fails and lists its modes.
-func (x *expansion) sourceMode(s *ast.Source) bool {
-	if s.Mode != "" {
-		return false
-	}
-	side, _ := x.catalog.Client(x.def).Terms().Side(false)
-	if !slices.Contains(side.Modes, descriptor.AckParallel) && slices.Contains(side.Modes, descriptor.AckSequential) {
-		s.Mode = descriptor.AckSequential
-	} else {
-		s.Mode, s.MaxParallel = descriptor.AckParallel, ast.Uint{Value: 10000}
-	}
-	return true
 }
 
 // formatSchema leaves the schema omitted unless all relays agree. Error relays do not count.

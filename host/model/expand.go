@@ -9,7 +9,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Expand returns a copy of def with Defaults filled in, or def itself if it omits nothing. A clause
@@ -46,7 +45,7 @@ func newExpansion(c catalog.Catalog, def ast.Definition) *expansion {
 	clone.Elem().Set(reflect.ValueOf(def).Elem())
 	x := &expansion{catalog: c, def: clone.Interface().(ast.Definition)}
 	if client, ok := x.def.(*ast.CreateClient); ok {
-		x.parts = []any{&client.Config}
+		x.parts = []any{client, &client.Config}
 	} else if kind := ast.KindOf(def.DefKind()); kind != nil {
 		x.collectParts(kind)
 	}
@@ -75,7 +74,7 @@ func (x *expansion) collectParts(kind *ast.Kind) {
 		switch v := clause.In(x.def).(type) {
 		case *ast.Source:
 			x.parts = append(x.parts, v, &v.Connection, &v.Options)
-			if v.Mode != descriptor.NoAckParallel {
+			if v.Mode == "" || ast.Windowed(v.Mode) {
 				x.parts = append(x.parts, &v.Ack, &v.Ack.Retry)
 			}
 		case *ast.Sink:
@@ -91,7 +90,7 @@ func (x *expansion) collectParts(kind *ast.Kind) {
 			x.parts = append(x.parts, v)
 		}
 	}
-	if e, ok := x.def.(*ast.CreateEmitter); ok {
+	if e, ok := x.def.(*ast.CreateEmitter); ok && e.Sink.Encode != (ast.Coding{}) {
 		output(emptyOutput{&e.Construct, ident.KindCodec, ast.Ident{Name: e.Sink.Encode.Codec.Name, Span: e.Sink.Encode.Span}})
 	}
 	x.parts = append(x.parts, &x.empty)

@@ -4,9 +4,12 @@ package model
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // NewSyntax names a clause of a CREATE statement that version 0.2 cannot parse, or returns "" if there
@@ -19,6 +22,9 @@ func NewSyntax(stmt ast.Statement) string {
 	def, ok := stmt.(ast.Definition)
 	if !ok {
 		return ""
+	}
+	if kind := def.DefKind(); kind == ident.KindVhost || kind == ident.KindEndpoint {
+		return kind.String()
 	}
 	x := expand(catalog.Catalog{}, def)
 	if x.changed {
@@ -33,11 +39,10 @@ const omittedClause = "omitting a clause that has a default"
 // added to the language needs a case here.
 func (x *expansion) newClause() string {
 	for _, part := range x.parts {
+		if name := connectionSyntax(part); name != "" {
+			return name
+		}
 		switch v := part.(type) {
-		case *ast.Connection:
-			if v.Inline() {
-				return string(v.Form) + " without a client"
-			}
 		case *ast.Coding:
 			if v.Format != "" {
 				return string(v.Format) + " without a codec"
@@ -54,6 +59,51 @@ func (x *expansion) newClause() string {
 			if v.Branch.Omitted {
 				return omittedClause
 			}
+		}
+	}
+	return ""
+}
+
+// connectionSyntax is newClause for the parts of clients, sources and sinks.
+func connectionSyntax(part any) string {
+	switch v := part.(type) {
+	case *ast.CreateClient:
+		if v.Type != ast.ClientFile && !v.Plugin && v.Type.Short().Descriptor != nil {
+			return "TYPE " + string(v.Type)
+		}
+		if slices.ContainsFunc(v.Config.Entries, func(e ast.MapEntry) bool { return hasSecret(e.Text()) }) {
+			return "a secret reference"
+		}
+	case *ast.Connection:
+		if v.Inline() {
+			return string(v.Form) + " without a client"
+		}
+		if v.Form != "" && v.Form != ast.ClientFile {
+			return string(v.Form)
+		}
+	case *ast.Source:
+		if v.Mode == descriptor.NoAckSequential {
+			return "MODE " + string(v.Mode)
+		}
+		if v.Quiesce.Mode != descriptor.Suspend {
+			return "ON QUIESCE " + string(v.Quiesce.Mode)
+		}
+	case *ast.Sink:
+		switch {
+		case ast.Windowed(v.Mode):
+			return "a sink with MODE " + string(v.Mode)
+		case len(v.Values.Entries) > 0:
+			return "VALUES"
+		case v.Encode == ast.Coding{}:
+			return "a sink without ENCODE"
+		}
+	case *ast.Invoke:
+		if len(v.Headers) > 0 {
+			return "INVOKE"
+		}
+	case **ast.Batch:
+		if *v != nil {
+			return "BATCH"
 		}
 	}
 	return ""

@@ -29,9 +29,18 @@ func normalized(part any) any {
 	case ast.MapEntry: // connectors get every value as a string
 		return ast.MapEntry{Key: v.Key, Value: &ast.Literal{Text: v.Text()}}
 	case ast.Connection:
-		if !v.Inline() { // a short form with a client is an abbreviation of PLUGIN
+		if !v.Inline() && v.Form != ast.ClientEndpoint { // a short form with a client is an abbreviation of PLUGIN
 			v.Form = ""
 		}
+		return v
+	case ast.Values:
+		return ast.Values{Entries: sortedBy(v.Entries, func(e ast.Value) string { return e.Key.Value })}
+	case ast.CreateVhost:
+		hosts := make([]ast.Text, len(v.Hosts))
+		for i, host := range v.Hosts {
+			hosts[i].Value = ast.HostName(host.Value)
+		}
+		v.Hosts = sortedBy(hosts, func(host ast.Text) string { return host.Value })
 		return v
 	case ast.Inherit:
 		v.Except = sortedBy(v.Except, func(f ast.Ident) ident.Name { return f.Name })

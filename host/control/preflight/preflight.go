@@ -161,7 +161,7 @@ func (v *Validator) Preview(
 	planned, bad := at.Batch(stmts)
 	copy(steps, planned)
 	for i := 0; i < len(planned) && len(bad) == 0; i++ {
-		bad = v.checkWriters(planned[i])
+		bad = append(v.checkWriters(planned[i]), v.checkAddresses(planned[i])...)
 	}
 	return steps, bad
 }
@@ -201,7 +201,7 @@ func (v *Validator) Sweep() {
 // Check returns the errors of the first check that a step fails.
 func (v *Validator) Check(steps ...planner.Step) planner.Findings {
 	for _, s := range steps {
-		for _, check := range []func(planner.Step) planner.Findings{v.CheckNode, v.checkWriters, v.checkCycles} {
+		for _, check := range []func(planner.Step) planner.Findings{v.CheckNode, v.checkWriters, v.checkAddresses, v.checkCycles} {
 			if bad := check(s); len(bad) > 0 {
 				return bad
 			}

@@ -164,8 +164,8 @@ func (n *Node) check(_ context.Context, req checkRequest) (errs []checkError, er
 		if err != nil {
 			return nil, err
 		}
-		if c, _ := ast.ConnectionOf(list[i].Definition); c != nil && c.Inline() {
-			list[i].Client = c.InlineClient()
+		if c, _ := ast.ConnectionOf(list[i].Definition); c != nil && u.Client == "" {
+			list[i].Client = c.ImpliedClient(req.Domain)
 		}
 	}
 	for _, f := range n.cfg.Control.Checker.Check(req.Domain, list) {

@@ -25,8 +25,8 @@ func (w writer) Compare(o writer) int {
 // Client is the client of an ingestor or emitter, and of a client itself; nil without one.
 func (c Catalog) Client(def ast.Definition) *ast.CreateClient {
 	if to, _ := ast.ConnectionOf(def); to != nil {
-		if to.Inline() {
-			return to.InlineClient()
+		if implied := to.ImpliedClient(c.Domain); implied != nil {
+			return implied
 		}
 		def = c.definitions.At(key{ident.KindClient, to.Client.Name})
 	}

@@ -70,8 +70,8 @@ const (
 
 // The operations on ingestors and emitters.
 const (
-	SetSource     Verb = "SET FROM" // Source
-	SetQuiesce    Verb = "SET QUIESCE SUSPEND"
+	SetSource     Verb = "SET FROM"      // Source
+	SetQuiesce    Verb = "SET QUIESCE"   // Quiesce
 	SetDecode     Verb = "SET DECODE"    // Coding
 	SetTimestamp  Verb = "SET TIMESTAMP" // Timestamp
 	DropTimestamp Verb = "DROP TIMESTAMP"
@@ -80,6 +80,8 @@ const (
 	SetClient     Verb = "SET CLIENT" // Ident
 	SetEncode     Verb = "SET ENCODE" // Coding
 	DropEncode    Verb = "DROP ENCODE"
+	SetBatch      Verb = "SET BATCH" // Batch
+	DropBatch     Verb = "DROP BATCH"
 	SetFlush      Verb = "SET FLUSH" // Flush
 )
 
@@ -92,10 +94,17 @@ const (
 	SetResource      Verb = "SET RESOURCE"       // ModuleRef
 )
 
-// SinkMode is `mode [RETRY POLICY ..]`.
+// SinkMode is `mode [ACK TIMEOUT ..] [RETRY POLICY ..]`. Its fields are those of Sink.
 type SinkMode struct {
-	Mode  descriptor.Mode
-	Retry Retry
+	Mode        descriptor.Mode
+	MaxParallel Uint
+	AckTimeout  Duration
+	Retry       Retry
+}
+
+// SetMode replaces the mode of the sink and its details.
+func (s *Sink) SetMode(m SinkMode) {
+	s.Mode, s.MaxParallel, s.AckTimeout, s.Retry = m.Mode, m.MaxParallel, m.AckTimeout, m.Retry
 }
 
 // ModuleRef is `Resource VERSION (n | LATEST) FILE 'File'`.
@@ -117,6 +126,7 @@ var clauseVerbs = map[string][]Verb{
 	"Decode":        {SetDecode},
 	"Timestamp":     {SetTimestamp, DropTimestamp},
 	"Sink":          {SetSink, SetMode, SetClient, SetEncode, DropEncode},
+	"Batch":         {SetBatch, DropBatch},
 	"Flush":         {SetFlush},
 	"Resource":      {SetResource},
 	"MaxFuel":       {SetMaxFuel},

@@ -15,7 +15,7 @@ type Connection struct {
 	Node
 	// Form is the short form it was written in, or empty for PLUGIN.
 	Form ClientType
-	// Client has no name if the connection is Inline.
+	// Client has no name if the connection is Inline. It names the endpoint of FROM ENDPOINT.
 	Client  Ident
 	Options Map
 	// Mode is empty if omitted.
@@ -25,20 +25,34 @@ type Connection struct {
 // Inline reports whether the connection names no client, as in FILE 'path', STDIN and STDOUT.
 func (c Connection) Inline() bool { return c.Client.Name == "" }
 
-// InlineClient returns the unnamed client of an Inline connection, or nil if the connection names
-// a client. The result is shared and must not be modified.
-func (c Connection) InlineClient() *CreateClient {
-	if !c.Inline() {
-		return nil
+// ImpliedClient returns the unnamed client of an Inline connection or of FROM ENDPOINT in a domain,
+// or nil if the connection names a client. The result must not be modified.
+func (c Connection) ImpliedClient(domain ident.Domain) *CreateClient {
+	switch {
+	case c.Inline():
+		return c.Form.Short().Inline
+	case c.Form == ClientEndpoint:
+		return &CreateClient{Type: ClientEndpoint, Descriptor: endpointTerms, Config: Map{Entries: []MapEntry{
+			{Key: Text{Value: "domain"}, Value: stringLiteral(string(domain))},
+			{Key: Text{Value: "endpoint"}, Value: stringLiteral(string(c.Client.Name))},
+		}}}
 	}
-	return c.Form.Short().Inline
+	return nil
 }
 
 func (c Connection) references() []Reference {
-	if c.Inline() {
+	switch {
+	case c.Inline():
 		return nil
+	case c.Form == ClientEndpoint:
+		return []Reference{refer(ident.KindEndpoint, c.Client)}
 	}
 	return []Reference{refer(ident.KindClient, c.Client)}
+}
+
+// Windowed reports whether a mode is ACK PARALLEL or ACK SEQUENTIAL, which take an ACK TIMEOUT.
+func Windowed(m descriptor.Mode) bool {
+	return m == descriptor.AckParallel || m == descriptor.AckSequential
 }
 
 // Source is the body of the FROM clause of an ingestor.
@@ -49,9 +63,18 @@ type Source struct {
 	MaxParallel  Uint
 	BatchTimeout *Duration
 	// Ack is zero under NO_ACK.
-	Ack AckTail
-	// QuiesceOmitted is true if ON QUIESCE SUSPEND was not written.
-	QuiesceOmitted bool
+	Ack     AckTail
+	Quiesce Quiesce
+}
+
+// Quiesce is what follows ON QUIESCE. Its Mode is empty if the clause was omitted.
+type Quiesce struct {
+	Node
+	Mode descriptor.Quiesce
+	// RetryAfter belongs to REJECT, MaxSize to BUFFER and DropOldest to ON OVERFLOW.
+	RetryAfter Duration
+	MaxSize    Size
+	DropOldest bool
 }
 
 // Sink is the body of the TO clause of an emitter.
@@ -120,17 +143,19 @@ func FileOf(s Statement, d *descriptor.Descriptor) *Literal {
 
 const hiddenPrefix = "<secret of "
 
-// WithoutSecrets is a copy with a placeholder for the value of each secret option. That names the owner, so that the targets of two owners
-// do not look the same.
+// placeholder stands for a secret. It names the owner, so that the targets of two owners differ.
+func placeholder(owner ident.Name) string { return hiddenPrefix + string(owner) + ">" }
+
+// WithoutSecrets returns a copy with a placeholder for the value of each secret option.
 func (m Map) WithoutSecrets(owner ident.Name, known []descriptor.Option) Map {
 	m.Entries = slices.Clone(m.Entries)
 	for i, e := range m.Entries {
 		if o := descriptor.Find(known, e.Key.Value); o != nil && o.Secret {
-			m.Entries[i].Value = &Literal{Kind: LiteralString, Text: hiddenPrefix + string(owner) + ">"}
+			m.Entries[i].Value = stringLiteral(placeholder(owner))
 		}
 	}
 	return m
 }
 
-// Hidden says that the value is a placeholder of WithoutSecrets.
+// Hidden reports whether the value is a placeholder of WithoutSecrets.
 func (e MapEntry) Hidden() bool { return strings.HasPrefix(e.Value.Text, hiddenPrefix) }

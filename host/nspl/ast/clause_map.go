@@ -2,7 +2,10 @@
 
 package ast
 
-import "strconv"
+import (
+	"strconv"
+	"time"
+)
 
 // Map is a string-keyed map such as CONFIG {..}, in written order.
 type Map struct {
@@ -27,7 +30,8 @@ func (m Map) Find(key string) *Literal {
 	return nil
 }
 
-// Texts returns the values as connectors get them: strings as they are, numbers as they were written, TRUE and FALSE in lower case.
+// Texts returns the values as connectors get them: strings as they are, numbers as they were written,
+// TRUE and FALSE in lower case, and durations in the syntax of time.ParseDuration.
 func (m Map) Texts() map[string]string {
 	texts := make(map[string]string, len(m.Entries))
 	for _, e := range m.Entries {
@@ -38,8 +42,11 @@ func (m Map) Texts() map[string]string {
 
 // Text is the value as in Map.Texts.
 func (e MapEntry) Text() string {
-	if e.Value.Kind == LiteralBool {
+	switch e.Value.Kind {
+	case LiteralBool:
 		return strconv.FormatBool(e.Value.Bool)
+	case LiteralDuration:
+		return time.Duration(e.Value.Int).String()
 	}
 	return e.Value.Text
 }

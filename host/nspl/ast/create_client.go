@@ -16,19 +16,35 @@ type ClientType string
 // Kind is the type as connectors spell it.
 func (t ClientType) Kind() string { return strings.ToLower(string(t)) }
 
-// CreateClient is `CREATE CLIENT name TYPE (FILE | PLUGIN 'kind') CONFIG map`.
+// CreateClient is `CREATE CLIENT name TYPE (type | PLUGIN 'kind') [POOL SIZE ..] CONFIG map`.
 type CreateClient struct {
 	Create
-	Type   ClientType
+	Type ClientType
+	// Plugin marks TYPE PLUGIN 'kind' for the kind of a bundled network connector. Such a client may
+	// predate that connector and mean another, so nothing is assumed about it.
+	Plugin bool
+	// Pool is nil if POOL SIZE was omitted.
+	Pool   *Pool
 	Config Map
-	// Descriptor is no part of the text: it is what the connector said of itself when the client was created. Nil while that is unknown.
+	// Descriptor is not part of the text. It is the connector's descriptor at the time the client was
+	// created, or nil while that is unknown.
 	Descriptor *descriptor.Descriptor
 }
 
-// Terms is the descriptor that the client and its users are validated by; nil if none is known, or c is nil.
+// Pool is `POOL SIZE MIN Min MAX Max`, in connections.
+type Pool struct {
+	Node
+	Min, Max Uint
+}
+
+// Terms returns the descriptor that validates the client and its users. It returns nil if none is
+// known or c is nil.
 func (c *CreateClient) Terms() *descriptor.Descriptor {
-	if c == nil {
+	switch {
+	case c == nil:
 		return nil
+	case c.Plugin:
+		return c.Descriptor
 	}
 	return cmp.Or(c.Descriptor, c.Type.Short().Descriptor)
 }

@@ -24,6 +24,8 @@ const (
 	LiteralInt
 	LiteralFloat
 	LiteralString
+	// LiteralDuration occurs only in the options of a short form. Int counts nanoseconds.
+	LiteralDuration
 )
 
 // Literal is a constant. Numbers have no sign: `-5` is OpNeg applied to 5.

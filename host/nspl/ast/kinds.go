@@ -27,6 +27,8 @@ var Kinds = indexed([]*Kind{
 		{Field: "Inputs", Level: EntityPause, Rewired: DomainPause},
 		{Words: "TO", Field: "Sink", Level: EntityPause},
 		{Field: "Construct", Level: EntityPause},
+		{Field: "Invoke", Level: EntityPause},
+		{Field: "Batch", Level: EntityPause},
 		{Field: "Flush", Level: Dynamic},
 		{Field: "OnError", Level: EntityPause}, onGeneral,
 	}},

@@ -2,9 +2,12 @@
 
 package ast
 
-import "github.com/nervix-go/nervix/plugins/descriptor"
+import (
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
 
-// ShortForm returns a connector its own keywords: `FROM FILE c PATH 'x' FOLLOW` means
+// ShortForm gives a connector its own keywords: `FROM FILE c PATH 'x' FOLLOW` means
 // `FROM PLUGIN c OPTIONS {'path' = 'x', 'follow' = TRUE}`.
 type ShortForm struct {
 	Type         ClientType
@@ -13,53 +16,211 @@ type ShortForm struct {
 	// never takes a named client.
 	Descriptor *descriptor.Descriptor
 	// Inline is the client to use when none is named, or nil if a name is required. Without a
-	// name, the first of ShortSide.Texts loses its keyword too: `FROM FILE 'x'`.
+	// name, the first phrase loses its keywords too: `FROM FILE 'x'`.
 	Inline *CreateClient
+	// Pooled allows POOL SIZE in CREATE CLIENT.
+	Pooled bool
 }
 
-// ShortSide is the short form of a source or sink. Each keyword sets the option of the same name.
+// ShortSide is the short form of a source or sink.
 type ShortSide struct {
-	// Texts are required and each takes a string. Flags are optional and follow them.
-	Texts, Flags []string
+	// Phrases follow the name of the client, in this order.
+	Phrases []Phrase
 	// Modes is empty if the form cannot be used on this side.
 	Modes []descriptor.Mode
-	// Hints explain misplaced keywords.
+	// FixedMode means that MODE is neither written nor printed. The mode is the only one of Modes.
+	FixedMode bool
+	// Quiesce lists the ON QUIESCE modes of a source. None means SUSPEND.
+	Quiesce []descriptor.Quiesce
+	// Payload says what follows the mode of a sink.
+	Payload Payload
+	// Hints explain misplaced keywords. A key may hold several, separated by spaces.
 	Hints map[string]string
 }
 
-// SourceModes and SinkModes list all modes. They must not be modified.
-var (
-	SourceModes = []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckParallel}
-	SinkModes   = []descriptor.Mode{descriptor.Ack, descriptor.NoAck}
+// Payload says how a sink describes its payloads.
+type Payload uint8
+
+// The payload rules.
+const (
+	Encoded       Payload = iota // ENCODE
+	EncodedOrNone                // ENCODE or WITHOUT BODY
+	NoPayload                    // neither
+	AnyPayload                   // either or neither; the connector's descriptor decides
 )
+
+// Phrase is one clause of a short form: Words, the Operand, all of Then and one of OneOf.
+type Phrase struct {
+	Words   string
+	Operand Operand
+	// Key is the option that the operand sets or, for an Expression, the key of VALUES.
+	Key      string
+	Optional bool
+	// Default is the value of an Optional phrase that is left out; nil for none.
+	Default *Literal
+	// Constant is the value of a phrase whose Operand is Fixed.
+	Constant    *Literal
+	Then, OneOf []Phrase
+	// Missing is the hint for a required phrase that is absent.
+	Missing string
+}
+
+// Operand is the syntax that follows the keywords of a Phrase.
+type Operand uint8
+
+// The operands.
+const (
+	NoOperand  Operand = iota
+	Fixed              // none; the option is set to Phrase.Constant
+	Quoted             // a string
+	External           // the name of something outside Nervix: a string, or a word whose case is kept
+	Count              // a positive integer
+	Interval           // a positive duration
+	Columns            // strings in parentheses; the option is a JSON array
+	Expression         // an expression
+	ValueMap           // the braces of VALUES
+)
+
+// SourceModes, SinkModes and QuiesceModes list all modes. They must not be modified.
+var (
+	SourceModes = []descriptor.Mode{
+		descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckParallel, descriptor.NoAckSequential,
+	}
+	SinkModes    = []descriptor.Mode{descriptor.Ack, descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAck}
+	QuiesceModes = []descriptor.Quiesce{
+		descriptor.Suspend, descriptor.Buffer, descriptor.BufferOverflow, descriptor.Drop, descriptor.Reject,
+	}
+)
+
+// The types of the connectors that have a short form and a name in code.
+const (
+	ClientFile     ClientType = "FILE"
+	ClientKafka    ClientType = "KAFKA"
+	ClientHTTP     ClientType = "HTTP"
+	ClientPostgres ClientType = "POSTGRES"
+	// ClientEndpoint is the form whose name is that of an endpoint rather than a client.
+	ClientEndpoint ClientType = "ENDPOINT"
+)
+
+// PluginForm is the generic form. Its OPTIONS precede the phrases. It must not be modified.
+var PluginForm = ShortForm{
+	Source: ShortSide{Modes: SourceModes, Quiesce: QuiesceModes},
+	Sink:   ShortSide{Phrases: []Phrase{valuesPhrase}, Modes: SinkModes, Payload: AnyPayload},
+}
 
 // ShortForms lists all short forms. It must not be modified.
 var ShortForms = []ShortForm{
 	{
 		Type: ClientFile,
 		Source: ShortSide{
-			Texts: []string{"PATH"}, Flags: []string{"WHOLE", "FOLLOW"}, Modes: []descriptor.Mode{descriptor.AckParallel},
+			Phrases: []Phrase{pathPhrase, flag("WHOLE", "whole"), flag("FOLLOW", descriptor.Follow)},
+			Modes:   []descriptor.Mode{descriptor.AckParallel},
 			Hints: map[string]string{
-				"FOLLOW":     "put FOLLOW directly after the path",
-				"WHOLE":      "put WHOLE directly after the path, before FOLLOW",
-				"NO_ACK":     "a file is read with MODE ACK PARALLEL MAX n",
-				"SEQUENTIAL": "a file is read with MODE ACK PARALLEL MAX n",
+				"FOLLOW":            "put FOLLOW directly after the path",
+				"WHOLE":             "put WHOLE directly after the path, before FOLLOW",
+				"NO_ACK SEQUENTIAL": "a file is read with MODE ACK PARALLEL MAX n",
 			},
 		},
-		Sink:       ShortSide{Texts: []string{"PATH"}, Modes: []descriptor.Mode{descriptor.Ack}},
+		Sink:       ShortSide{Phrases: []Phrase{pathPhrase}, Modes: []descriptor.Mode{descriptor.Ack}},
 		Descriptor: fileRoot.Descriptor,
 		Inline:     fileRoot,
 	},
-	{Type: "STDIN", Source: ShortSide{Modes: SourceModes}, Inline: standardStreams},
-	{Type: "STDOUT", Sink: ShortSide{Modes: SinkModes}, Inline: standardStreams},
+	{Type: "STDIN", Source: ShortSide{Modes: standardStreams.Descriptor.Source.Modes}, Inline: standardStreams},
+	{Type: "STDOUT", Sink: ShortSide{Modes: standardStreams.Descriptor.Sink.Modes}, Inline: standardStreams},
+	{
+		Type: ClientKafka,
+		Source: ShortSide{
+			Phrases: []Phrase{
+				topicPhrase,
+				{
+					Words: "OFFSET BY",
+					OneOf: []Phrase{{Words: "CONSUMER GROUP", Operand: External, Key: "group"}, {Words: "DOMAIN"}},
+					Missing: "say who stores the offsets: OFFSET BY CONSUMER GROUP 'name' for Kafka, " +
+						"or OFFSET BY DOMAIN for Nervix",
+				},
+				{
+					Words: "INSTANCES", Operand: Count, Key: descriptor.Instances, Optional: true,
+					Default: &Literal{Kind: LiteralInt, Int: 1, Text: "1"},
+				},
+			},
+			Modes: bundled.Kafka().Source.Modes,
+		},
+		Sink: ShortSide{
+			Phrases: []Phrase{topicPhrase, valuesPhrase},
+			Modes:   bundled.Kafka().Sink.Modes,
+			Hints:   map[string]string{"KEY": "set the key with VALUES {'key' = input.field}, directly after the topic"},
+		},
+		Descriptor: new(bundled.Kafka()),
+	},
+	{
+		Type: ClientHTTP,
+		Source: ShortSide{
+			Phrases: []Phrase{{
+				Words: "EVERY", Operand: Interval, Key: descriptor.Every,
+				Missing: "FROM HTTP polls the client's URL, as in EVERY 30s; to receive requests, use FROM ENDPOINT",
+			}},
+			Modes:     []descriptor.Mode{descriptor.NoAckParallel},
+			FixedMode: true,
+			Quiesce:   bundled.HTTP().Source.Quiesce,
+			Hints:     map[string]string{"MODE ACK RETRY": "FROM HTTP has no MODE: the next poll replaces a failed one"},
+		},
+		Sink: ShortSide{
+			Phrases: []Phrase{
+				{Words: "METHOD", Operand: Expression, Key: "method", Optional: true, Default: stringLiteral("POST")},
+				{Words: "PATH", Operand: Expression, Key: "path", Optional: true, Default: stringLiteral("/")},
+			},
+			Modes:   []descriptor.Mode{descriptor.Ack},
+			Payload: EncodedOrNone,
+			Hints:   map[string]string{"HEADER HEADERS": "set headers with INVOKE write_header('name', value), before FLUSH"},
+		},
+		Descriptor: new(bundled.HTTP()),
+	},
+	{
+		Type:   ClientEndpoint,
+		Source: ShortSide{Modes: endpointTerms.Source.Modes, Quiesce: endpointTerms.Source.Quiesce},
+	},
+	{
+		Type: ClientPostgres,
+		Sink: ShortSide{
+			Phrases: []Phrase{
+				{Words: "INSERT TO TABLE", Operand: External, Key: "table", Missing: "write INSERT TO TABLE 'name'"},
+				valuesPhrase,
+				{Words: "ON CONFLICT", Optional: true, Then: []Phrase{
+					{Operand: Columns, Key: "conflict_columns", Optional: true},
+					{Words: "DO", OneOf: []Phrase{
+						{Words: "UPDATE", Operand: Fixed, Key: "on_conflict", Constant: stringLiteral("update")},
+						{Words: "NOTHING", Operand: Fixed, Key: "on_conflict", Constant: stringLiteral("nothing")},
+					}},
+				}},
+			},
+			Modes:   []descriptor.Mode{descriptor.Ack},
+			Payload: NoPayload,
+			Hints:   map[string]string{"ENCODE": "a table takes columns, not an encoding: write VALUES {'column' = input.field}"},
+		},
+		Descriptor: new(bundled.Postgres()),
+		Pooled:     true,
+	},
 }
 
-// ClientFile is the type of the FILE connector.
-const ClientFile ClientType = "FILE"
+// The phrases that several forms have.
+var (
+	pathPhrase   = Phrase{Words: "PATH", Operand: Quoted, Key: descriptor.Path}
+	topicPhrase  = Phrase{Words: "TOPIC", Operand: External, Key: "topic"}
+	valuesPhrase = Phrase{Words: "VALUES", Operand: ValueMap, Optional: true}
+)
+
+// flag returns an optional keyword that sets an option to TRUE.
+func flag(word, key string) Phrase {
+	return Phrase{Words: word, Operand: Fixed, Key: key, Optional: true, Constant: &Literal{Kind: LiteralBool, Bool: true}}
+}
+
+func stringLiteral(text string) *Literal { return &Literal{Kind: LiteralString, Text: text} }
+
+var endpointTerms = new(bundled.Endpoint())
 
 // fileRoot is a FILE client whose root is the node's file root.
 var fileRoot = &CreateClient{Type: ClientFile, Descriptor: new(descriptor.File()), Config: Map{Entries: []MapEntry{
-	{Key: Text{Value: descriptor.Root}, Value: &Literal{Kind: LiteralString, Text: "."}},
+	{Key: Text{Value: descriptor.Root}, Value: stringLiteral(".")},
 }}}
 
 // standardStreams is a pipe client without a command. Its descriptor is the part of the pipe
@@ -67,17 +228,19 @@ var fileRoot = &CreateClient{Type: ClientFile, Descriptor: new(descriptor.File()
 var standardStreams = &CreateClient{Type: "PIPE", Descriptor: &descriptor.Descriptor{
 	Kind: "pipe",
 	Source: &descriptor.Source{
-		Metadata: []descriptor.Column{{Name: "line", Type: descriptor.ColumnI64}}, Finite: true, Modes: SourceModes,
+		Metadata: []descriptor.Column{{Name: "line", Type: descriptor.ColumnI64}},
+		Finite:   true,
+		Modes:    []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckParallel},
 	},
-	Sink: &descriptor.Sink{Modes: SinkModes},
+	Sink: &descriptor.Sink{Modes: []descriptor.Mode{descriptor.Ack, descriptor.NoAck}},
 }}
 
-// Short returns the short form of a type, or the zero value if it has none.
+// Short returns the short form of a type, or PluginForm if it has none.
 func (t ClientType) Short() ShortForm {
 	for _, form := range ShortForms {
 		if form.Type == t {
 			return form
 		}
 	}
-	return ShortForm{}
+	return PluginForm
 }

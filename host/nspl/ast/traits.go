@@ -22,6 +22,7 @@ var Rows = []Row{
 	row[CreateClient](ClassModel, admin), // it opens files and commands
 	row(ClassModel, write, func(s *CreateIngestor, t *Traits) { s.Source.Connection.traits(t) }),
 	row(ClassModel, write, func(s *CreateEmitter, t *Traits) { s.Sink.Connection.traits(t) }),
+	row(ClassModel, write, (*CreateEndpoint).traits),
 	row[CreateResource](ClassResource, write),
 	row(ClassModel, write, (*Alter).traits),
 	row(ClassModel, write, data[Rebind]),

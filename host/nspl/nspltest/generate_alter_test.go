@@ -12,7 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
-	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 func alter(t *rapid.T) ast.Statement {
@@ -33,14 +32,15 @@ func alterValues(t *rapid.T, kind ident.Kind) map[ast.Verb]any {
 	v := map[ast.Verb]any{
 		ast.RenameField: ast.Text{Value: string(name(t).Name)}, ast.SetCapacity: count(t), ast.SetGeneralError: ast.PolicyLog,
 		ast.SetSchema: name(t), ast.SetBranched: name(t), ast.SetClient: name(t),
+		ast.SetMode: sinkMode(t, ast.SinkModes), ast.SetQuiesce: quiesce(t, ast.QuiesceModes), ast.SetBatch: batch(t),
 	}
 	switch kind {
 	case ident.KindRelay:
 	case ident.KindSchema:
 		f := createSchema(t).(*ast.CreateSchema).Fields[0]
 		v[ast.AddField], v[ast.SetType] = f, f.Type
-	case ident.KindWireJSON:
-		w := createWire(t).(*ast.CreateWire)
+	case ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro:
+		w := wireOf(t, kind)
 		v[ast.AddField], v[ast.SetType], v[ast.SetWireMode] = w.Fields[0], w.Fields[0].Type, w.Mode
 	default:
 		operatorValues(v, ast.Statement(createNode(t, ast.KindOf(kind))).(ast.Definition))
@@ -58,8 +58,7 @@ func operatorValues(v map[ast.Verb]any, def ast.Definition) {
 		v[ast.SetSource], v[ast.SetDecode], v[ast.AddRoute] = d.Source, d.Decode, d.Routes[0]
 		v[ast.SetTimestamp] = *cmp.Or(d.Timestamp, &ast.Timestamp{})
 	case *ast.CreateEmitter:
-		v[ast.AddInput], v[ast.SetSink], v[ast.SetEncode], v[ast.SetFlush] = d.Inputs.From[0], d.Sink, d.Sink.Encode, d.Flush
-		v[ast.SetMode] = ast.SinkMode{Mode: cmp.Or(d.Sink.Mode, descriptor.Ack), Retry: d.Sink.Retry}
+		v[ast.AddInput], v[ast.SetSink], v[ast.SetEncode], v[ast.SetFlush] = d.Inputs.From[0], d.Sink, cmp.Or(d.Sink.Encode, ast.Coding{Format: ast.InlineJSON}), d.Flush
 		if d.Flush.Omitted {
 			v[ast.SetFlush] = ast.Flush{Immediate: true}
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
-	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // forms draws a statement of every kind; the key names the kind.
@@ -72,6 +71,8 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 		return r
 	},
 	"create client":   createClient,
+	"create vhost":    createVhost,
+	"create endpoint": createEndpoint,
 	"create resource": func(t *rapid.T) ast.Statement { return &ast.CreateResource{Create: head(t)} },
 	"upload": func(t *rapid.T) ast.Statement {
 		s := &ast.Upload{Resource: name(t), Directory: ast.Text{Value: strs().Draw(t, "directory")}}
@@ -138,14 +139,28 @@ func createSchema(t *rapid.T) ast.Statement {
 }
 
 func createWire(t *rapid.T) ast.Statement {
-	s := &ast.CreateWire{Create: head(t), Kind: ident.KindWireJSON, Mode: ast.WireMode(rapid.IntRange(0, 1).Draw(t, "mode"))}
+	return wireOf(t, rapid.SampledFrom(ast.WireKinds).Draw(t, "format"))
+}
+
+func wireOf(t *rapid.T, kind ident.Kind) *ast.CreateWire {
+	s := &ast.CreateWire{Create: head(t), Kind: kind, Mode: ast.WireMode(rapid.IntRange(0, 1).Draw(t, "mode"))}
 	for range rapid.IntRange(1, 12).Draw(t, "fields") {
-		s.Fields = append(s.Fields, ast.WireField{
+		f := ast.WireField{
 			Name:     rapid.StringMatching(`[A-Za-z0-9_~.-]{1,12}`).Draw(t, "name"),
-			Type:     rapid.SampledFrom([]ast.WireType{ast.WireInteger, ast.WireNumber, ast.WireBoolean, ast.WireString, ast.WireJSON}).Draw(t, "type"),
+			Type:     rapid.SampledFrom(ast.WireTypes[kind]).Draw(t, "type"),
 			Path:     maybePath(t),
 			Optional: rapid.Bool().Draw(t, "optional"),
-		})
+		}
+		if kind == ident.KindWireCSV {
+			f.Path, f.Column = nil, f.Path
+		}
+		s.Fields = append(s.Fields, f)
+	}
+	if kind == ident.KindWireCSV {
+		s.CSV = ast.CSVOptions{
+			Header: rapid.Bool().Draw(t, "header"), Delimiter: maybePath(t), Decimal: maybePath(t), Encoding: maybePath(t),
+			SkipRows: rapid.Ptr(rapid.Custom(count), true).Draw(t, "skip"), EscapeFormulas: rapid.Bool().Draw(t, "escape"),
+		}
 	}
 	return s
 }
@@ -164,10 +179,6 @@ func createCodec(t *rapid.T) ast.Statement {
 		body.Encode = append(body.Encode, ast.FieldEncoding{Field: name(t), Epoch: rapid.SampledFrom(units).Draw(t, "unit")})
 	}
 	return &ast.CreateCodec{Create: head(t), Body: body}
-}
-
-func createClient(t *rapid.T) ast.Statement {
-	return &ast.CreateClient{Create: head(t), Type: rapid.SampledFrom([]ast.ClientType{ast.ClientFile, "CSV", "PLUGIN"}).Draw(t, "type"), Config: options(t)}
 }
 
 func options(t *rapid.T) (c ast.Map) {
@@ -224,7 +235,13 @@ func clause(t *rapid.T, k *ast.Kind, value any) {
 	case *ast.Source:
 		*v = source(t)
 	case *ast.Sink:
-		*v = ast.Sink{Connection: connection(t, ast.ClientFile.Short().Sink, descriptor.Ack, descriptor.NoAck), Retry: retry(t), Encode: coding(t)}
+		*v = sink(t)
+	case *ast.Invoke:
+		for range rapid.IntRange(0, 2).Draw(t, "headers") {
+			v.Headers = append(v.Headers, ast.HeaderWrite{Name: expr(t, 1), Value: expr(t, 1)})
+		}
+	case **ast.Batch:
+		*v = rapid.Ptr(rapid.Custom(batch), true).Draw(t, "batch")
 	case *ast.Coding:
 		*v = coding(t)
 	case **ast.Timestamp:
@@ -246,38 +263,6 @@ func clause(t *rapid.T, k *ast.Kind, value any) {
 	default:
 		t.Fatalf("no way to draw a %T", v)
 	}
-}
-
-func source(t *rapid.T) (s ast.Source) {
-	s.Connection = connection(t, ast.ClientFile.Short().Source, descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckParallel)
-	if s.Mode == descriptor.AckParallel {
-		if s.MaxParallel = count(t); s.Form == "" && rapid.Bool().Draw(t, "batch") {
-			s.BatchTimeout = new(duration(t))
-		}
-	}
-	if s.Mode != descriptor.NoAckParallel {
-		s.Ack = ast.AckTail{Timeout: duration(t), Retry: retry(t)}
-	}
-	return s
-}
-
-func connection(t *rapid.T, short ast.ShortSide, modes ...descriptor.Mode) ast.Connection {
-	if rapid.Bool().Draw(t, "plugin") {
-		return ast.Connection{Client: name(t), Options: options(t), Mode: rapid.SampledFrom(modes).Draw(t, "mode")}
-	}
-	c := ast.Connection{Form: ast.ClientFile, Client: name(t), Mode: short.Modes[0]}
-	set := func(word string, value ast.Literal) {
-		c.Options.Entries = append(c.Options.Entries, ast.MapEntry{Key: ast.Text{Value: strings.ToLower(word)}, Value: &value})
-	}
-	for _, word := range short.Texts {
-		set(word, ast.Literal{Kind: ast.LiteralString, Text: strs().Draw(t, word)})
-	}
-	for _, word := range short.Flags {
-		if rapid.Bool().Draw(t, word) {
-			set(word, ast.Literal{Kind: ast.LiteralBool, Bool: true})
-		}
-	}
-	return c
 }
 
 func start(t *rapid.T) ast.Statement {

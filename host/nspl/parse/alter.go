@@ -38,7 +38,7 @@ func (p *parser) noteUnalterable() {
 		return
 	}
 	switch kind := strings.ToUpper(lex.Next(p.src, p.tok.Span.End()).Text); kind {
-	case "CODEC", "CLIENT", "BRANCH":
+	case "CODEC", "CLIENT", "BRANCH", "VHOST", "ENDPOINT":
 		p.note(kind, "there is no ALTER "+kind+"; "+replaceHint)
 	}
 }
@@ -52,8 +52,9 @@ func (p *parser) alter(kind ident.Kind, start int) ast.Statement {
 		p.note("ON", "the policies are set without ON: SET REJECTED STATE .., SET GLOBAL ERROR ..")
 	case ident.KindEmitter:
 		p.noteAll(notes{
-			"INHERIT MESSAGE": "ALTER EMITTER has no operation for this clause; " + replaceHint,
-			"WHERE FILTER":    "an emitter filters each input: ALTER EMITTER e ALTER FROM relay SET WHERE ..",
+			"VALUES METHOD PATH TOPIC": "use SET TO with the whole sink",
+			"INHERIT INVOKE MESSAGE":   "ALTER EMITTER has no operation for this clause; " + replaceHint,
+			"WHERE FILTER":             "an emitter filters each input: ALTER EMITTER e ALTER FROM relay SET WHERE ..",
 		})
 	}
 	p.altering = true
@@ -167,7 +168,11 @@ func (p *parser) operatorValue(k *ast.Kind, verb ast.Verb) any {
 	case ast.SetSink:
 		return p.sink()
 	case ast.SetMode:
-		return ast.SinkMode{Mode: p.mode(ast.SinkModes), Retry: p.retry()}
+		return p.sinkMode(p.mode(ast.SinkModes), ast.SinkModes)
+	case ast.SetQuiesce:
+		return p.quiesce(ast.QuiesceModes)
+	case ast.SetBatch:
+		return p.batchBody(start)
 	case ast.SetClient:
 		return p.named(ident.KindClient)
 	case ast.SetFlush:

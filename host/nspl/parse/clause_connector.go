@@ -4,8 +4,8 @@ package parse
 
 import (
 	"fmt"
-	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
@@ -26,95 +26,88 @@ func connectorForms(keep func(ast.ShortForm) bool) (table []choice[ast.ShortForm
 			table = append(table, choice[ast.ShortForm]{string(form.Type), form})
 		}
 	}
-	plugin := ast.ShortForm{Source: ast.ShortSide{Modes: ast.SourceModes}, Sink: ast.ShortSide{Modes: ast.SinkModes}}
-	return append(table, choice[ast.ShortForm]{"PLUGIN", plugin})
+	return append(table, choice[ast.ShortForm]{"PLUGIN", ast.PluginForm})
 }
 
+// source parses what follows FROM in an ingestor.
 func (p *parser) source() (s ast.Source) {
 	start := p.tok.Span.Offset
+	p.rejectUnsupported("a source")
 	form := choose(p, sourceForms)
-	s.Connection = p.connection(form, form.Source)
+	s.Connection = p.connection(form, form.Source, nil)
 	if s.Mode == descriptor.AckParallel {
 		s.MaxParallel = p.count("PARALLEL MAX")
-		if s.Form == "" && p.accept("BATCH TIMEOUT") {
+		if form.Inline == nil && p.accept("BATCH TIMEOUT") {
 			s.BatchTimeout = new(p.duration("BATCH TIMEOUT"))
 		}
 	}
-	if s.Mode != descriptor.NoAckParallel {
+	if s.Mode == "" || ast.Windowed(s.Mode) {
 		s.Ack = p.ackTail()
 	}
-	s.QuiesceOmitted = !p.acceptOn("QUIESCE SUSPEND")
+	if p.acceptOn("QUIESCE") {
+		s.Quiesce = p.quiesce(form.Source.Quiesce)
+	}
 	s.Node = p.from(start)
 	return s
 }
 
+// sink parses what follows TO in an emitter.
 func (p *parser) sink() (s ast.Sink) {
 	start := p.tok.Span.Offset
+	p.rejectUnsupported("a sink")
 	form := choose(p, sinkForms)
-	s.Connection = p.connection(form, form.Sink)
-	s.Retry = p.retry()
-	p.advising("name the format of the output: ENCODE JSON or ENCODE USING codec", func() { p.expect("ENCODE") })
-	s.Encode = p.coding()
+	s.Connection = p.connection(form, form.Sink, &s.Values)
+	s.SetMode(p.sinkMode(s.Mode, form.Sink.Modes))
+	switch payload := form.Sink.Payload; {
+	case payload == ast.NoPayload:
+	case p.accept("ENCODE"):
+		s.Encode = p.coding()
+	case payload != ast.Encoded && p.accept("WITHOUT BODY"):
+		s.WithoutBody = true
+	case payload != ast.AnyPayload:
+		p.advising("name the format of the output: ENCODE JSON or ENCODE USING codec", p.fail)
+	}
 	s.Node = p.from(start)
 	return s
 }
 
-// connection parses the client, options and mode of a source or sink.
-func (p *parser) connection(form ast.ShortForm, side ast.ShortSide) ast.Connection {
+// connection parses the client, options and mode of a source or sink. A sink also has values.
+func (p *parser) connection(form ast.ShortForm, side ast.ShortSide, values *ast.Values) ast.Connection {
 	c := ast.Connection{Form: form.Type}
 	p.advice = "" // it was about the choice of form
+	p.noteAll(side.Hints)
+	inline := form.Inline != nil && (form.Descriptor == nil || p.tok.Kind == lex.String)
 	switch {
-	case form.Type == "":
-		c.Client, c.Options = p.named(ident.KindClient), p.optionalMap("OPTIONS")
-	case form.Inline != nil && (form.Descriptor == nil || p.tok.Kind == lex.String):
-		c.Options = p.shortOptions(side, true)
-	default:
-		if form.Inline != nil {
-			p.expected.add("string", groupClass)
-			p.advice = fmt.Sprintf("write %[1]s '..', or %[1]s client %s '..'", form.Type, side.Texts[0])
-		}
+	case inline:
+	case form.Type == ast.ClientEndpoint:
+		c.Client = p.named(ident.KindEndpoint)
+	case form.Inline != nil:
+		p.expected.add("string", groupClass)
+		p.advice = fmt.Sprintf("write %[1]s '..', or %[1]s client %s '..'", form.Type, side.Phrases[0].Words)
 		c.Client = p.named(ident.KindClient)
 		p.name = "" // the advice is more useful than a guess that the name is missing
-		c.Options, p.advice = p.shortOptions(side, false), ""
+	case form.Type != "" && p.tok.Kind == lex.String:
+		p.refuse(fault.SyntaxUnexpected, p.tok.Span, "expected a client name, found a string",
+			fmt.Sprintf("the address belongs in a client: CREATE CLIENT name TYPE %s CONFIG {'%s' = '..'}",
+				form.Type, form.Descriptor.Client[0].Name))
+	default:
+		c.Client = p.named(ident.KindClient)
 	}
-	if p.accept("MODE") {
+	start, phrases, into := p.tok.Span.Offset, side.Phrases, settings{&c.Options, values}
+	if form.Type == "" {
+		c.Options = p.optionalMap("OPTIONS")
+	} else if inline && len(phrases) > 0 {
+		p.phraseBody(phrases[0], start, into)
+		phrases = phrases[1:]
+	}
+	p.phrases(phrases, into)
+	if p.advice = ""; form.Type != "" {
+		c.Options.Node = p.from(start)
+	}
+	if side.FixedMode {
+		c.Mode = side.Modes[0]
+	} else if p.accept("MODE") {
 		c.Mode = p.mode(side.Modes)
 	}
 	return c
-}
-
-// mode parses what follows MODE, up to the number of ACK PARALLEL MAX.
-func (p *parser) mode(modes []descriptor.Mode) descriptor.Mode {
-	table := make([]choice[descriptor.Mode], len(modes))
-	for i, mode := range modes {
-		if table[i] = (choice[descriptor.Mode]{string(mode), mode}); mode == descriptor.AckParallel {
-			table[i].phrase += " MAX"
-		}
-	}
-	return choose(p, table)
-}
-
-// shortOptions parses the options of a short form. If inline, the first string has no keyword.
-func (p *parser) shortOptions(short ast.ShortSide, inline bool) (m ast.Map) {
-	for word, hint := range short.Hints {
-		p.note(word, hint)
-	}
-	start := p.tok.Span.Offset
-	set := func(word string, value ast.Literal) {
-		m.Entries = append(m.Entries, ast.MapEntry{Key: ast.Text{Value: strings.ToLower(word), Span: value.Span}, Value: &value})
-	}
-	for i, word := range short.Texts {
-		if i > 0 || !inline {
-			p.expect(word)
-		}
-		t := p.text()
-		set(word, ast.Literal{Node: ast.Node{Span: t.Span}, Kind: ast.LiteralString, Text: t.Value})
-	}
-	for _, word := range short.Flags {
-		if at := p.tok.Span; p.accept(word) {
-			set(word, ast.Literal{Node: ast.Node{Span: at}, Kind: ast.LiteralBool, Bool: true})
-		}
-	}
-	m.Node = p.from(start)
-	return m
 }

@@ -84,6 +84,10 @@ func (p *parser) clause(k *ast.Kind, c ast.Clause, def ast.Definition) {
 		*v = p.timestamp()
 	case *ast.Construct:
 		*v = p.construct()
+	case *ast.Invoke:
+		*v = p.invoke()
+	case **ast.Batch:
+		*v = p.batch()
 	case *ast.Flush:
 		*v = p.flush()
 	case *ast.MessagePolicy:

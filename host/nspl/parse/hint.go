@@ -12,9 +12,8 @@ import (
 )
 
 // planned are words of NSPL whose clauses and statements are not part of this version of the language.
-var planned = wordSet(`ARRAY BACKUP BATCH BYTES CBOR AVRO COLLECT DELETE ENDPOINT
-	HASH INSTANCES INVOKE JSON_EXISTS JSON_VALUE KAFKA LOOKUP MOUNT MQTT NATS POOL RELOCATE
-	RESTORE SIGNALING SUBSCRIPTION TRY_JSON_VALUE UDF VEC VHOST` + plannedKinds())
+var planned = wordSet(`BACKUP CBOR COLLECT DELETE HASH JSON_EXISTS JSON_VALUE LOOKUP MOUNT RELOCATE
+	RESTORE SIGNALING SUBSCRIPTION TRY_JSON_VALUE UDF` + plannedKinds())
 
 // plannedKinds are the first words of the node kinds that have a number and no row.
 func plannedKinds() (words string) {
@@ -167,7 +166,7 @@ func (p *parser) hintForClass() string {
 	return ""
 }
 
-const typeHint = "types are U8 to U64, I8 to I64, F32, F64, BOOL, STRING and DATETIME"
+const typeHint = "types are U8 to U64, I8 to I64, F32, F64, BOOL, STRING, BYTES and DATETIME; fields may also be ARRAY or VEC"
 
 func (p *parser) wantsField() bool {
 	return p.expected.hasClass("field") || p.expected.hasGroup(groupExpression)

@@ -45,7 +45,7 @@ const guestLimits = "write MAX FUEL n and then MAX MEMORY size directly after FI
 
 var ownHints = map[ident.Kind]map[string]clauseHints{
 	ident.KindIngestor: {
-		"Source": {value: "a source is FILE 'path', STDIN or PLUGIN client"},
+		"Source": {value: "a source is FILE 'path', STDIN, ENDPOINT name, or the type and name of a client"},
 		atEnd:    {misplaced: notes{"ON": "ON GENERAL ERROR is the last clause; ON MESSAGE ERROR ends each route"}},
 		"Decode": {missing: "name the format of the input: DECODE JSON or DECODE USING codec"},
 		"Routes": {misplaced: notes{"FILTER": "put FILTER WHERE before the first TO, or use WHERE in the route"}},

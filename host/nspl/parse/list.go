@@ -13,7 +13,7 @@ var listable = plurals(append([]ident.Kind{ident.KindUser, ident.KindConnector},
 
 // DomainKinds lists the kinds of definitions that a domain can hold, each after those that it may name.
 func DomainKinds() []ident.Kind {
-	return slices.DeleteFunc(slices.Sorted(slices.Values(definedKinds)), func(k ident.Kind) bool { return k == ident.KindDomain })
+	return slices.DeleteFunc(slices.Clone(definedKinds), func(k ident.Kind) bool { return k == ident.KindDomain })
 }
 
 func plurals(kinds []ident.Kind) (table []choice[ident.Kind]) {

@@ -53,12 +53,15 @@ var creations = append([]choice[creation]{
 	{"RELAY", creation{ident.KindRelay, parseCreateRelay}},
 	{"RESOURCE", creation{ident.KindResource, parseCreateResource}},
 	{"CLIENT", creation{ident.KindClient, parseCreateClient}},
+	{"VHOST", creation{ident.KindVhost, parseCreateVhost}},
+	{"ENDPOINT", creation{ident.KindEndpoint, parseCreateEndpoint}},
 }, nodeCreations()...)
 
-// definedKinds are the kinds that SHOW CREATE knows; DROP knows USER beside them.
+// definedKinds are the kinds that SHOW CREATE knows, each after those that it may name. DROP also
+// knows USER.
 var definedKinds = withNodes(
-	ident.KindDomain, ident.KindSchema, ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro, ident.KindCodec,
-	ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient,
+	ident.KindDomain, ident.KindResource, ident.KindSchema, ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro,
+	ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindClient, ident.KindVhost, ident.KindEndpoint,
 )
 
 // describedKinds are the kinds that DESCRIBE knows.

@@ -76,18 +76,23 @@ func (p *parser) text() ast.Text {
 	return t
 }
 
-// count reads an unsigned number of at least 1.
-func (p *parser) count(what string) ast.Uint {
+// number reads an unsigned integer.
+func (p *parser) number() ast.Uint {
 	p.expected.add("whole number", groupClass)
 	if p.tok.Kind != lex.Int {
 		p.fail()
 	}
-	if p.tok.Value == 0 {
-		p.refuse(fault.SyntaxNumber, p.tok.Span, what+" must not be 0", what+" is a number from 1 to 18446744073709551615")
-	}
 	n := ast.Uint{Value: p.tok.Value, Span: p.tok.Span}
 	p.advance()
 	return n
+}
+
+// count reads an integer of at least 1.
+func (p *parser) count(what string) ast.Uint {
+	if p.tok.Kind == lex.Int && p.tok.Value == 0 {
+		p.refuse(fault.SyntaxNumber, p.tok.Span, what+" must not be 0", what+" is a number from 1 to 18446744073709551615")
+	}
+	return p.number()
 }
 
 // duration reads a positive duration.

@@ -38,7 +38,7 @@ func (p *printer) alterValue(kind ident.Kind, value any) string {
 		clause.sink(v)
 		keyword = "TO "
 	case ast.SinkMode:
-		clause.delivery(v.Mode, nil, v.Retry)
+		clause.delivery(v, nil)
 		keyword = "MODE "
 	case ast.Flush:
 		clause.flush(0, v)
@@ -69,6 +69,10 @@ func simpleValue(value any) string {
 		return Expr(v)
 	case ast.Coding:
 		return coding(v)
+	case ast.Quiesce:
+		return Quiesce(v)
+	case ast.Batch:
+		return batch(v)
 	case ast.Timestamp:
 		return strings.TrimPrefix(timestamp(v), "TIMESTAMP ")
 	case ast.ModuleRef:

@@ -100,12 +100,16 @@ func (p *printer) route(r ast.Route, family ast.RouteFamily) {
 	p.messagePolicy(4, r.OnError)
 }
 
-// configMap prints one entry a line when there is more than one.
 func (p *printer) configMap(indent int, word string, m ast.Map) {
 	items := make([]string, len(m.Entries))
 	for i, e := range m.Entries {
 		items[i] = text(e.Key.Value) + " = " + p.masked(literal(e.Value))
 	}
+	p.braces(indent, word, items)
+}
+
+// braces prints the entries of a map, one per line if there are several.
+func (p *printer) braces(indent int, word string, items []string) {
 	switch len(items) {
 	case 0:
 		p.line(indent, word+" {}")

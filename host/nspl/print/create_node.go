@@ -64,6 +64,12 @@ func (p *printer) clause(k *ast.Kind, words string, value any) {
 		}
 	case *ast.Construct:
 		p.construct(2, *v)
+	case *ast.Invoke:
+		p.invoke(*v)
+	case **ast.Batch:
+		if *v != nil {
+			p.line(2, "BATCH "+batch(**v))
+		}
 	case *ast.Flush:
 		p.flush(2, *v)
 	case *ast.MessagePolicy:

@@ -39,6 +39,10 @@ func write(stmt ast.Statement, p *printer) string {
 		p.line(0, "CREATE RESOURCE "+name(s.Name))
 	case *ast.CreateClient:
 		p.createClient(s)
+	case *ast.CreateVhost:
+		p.createVhost(s)
+	case *ast.CreateEndpoint:
+		p.createEndpoint(s)
 	case ast.Definition:
 		p.createNode(ast.KindOf(s.DefKind()), s)
 	default:

@@ -39,7 +39,7 @@ func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connec
 		return nil
 	}
 	to, sink := ast.ConnectionOf(def)
-	client := to.InlineClient()
+	client := to.ImpliedClient(d.Name)
 	if client == nil {
 		stored := cmp.Or(d.Definitions.At(registry.Key{Kind: ident.KindClient, Name: to.Client.Name}), &registry.Definition{})
 		tree, err := planner.Parse(stored.Text, stored.Descriptor)

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// defaultWindow is the MAX of ACK PARALLEL when MODE is omitted.
+var defaultWindow = ast.Uint{Value: 10000}
+
+// terms returns the descriptor of the definition's connector, or nil if it is unknown.
+func (x *expansion) terms() *descriptor.Descriptor { return x.catalog.Client(x.def).Terms() }
+
+// sourceMode never chooses NO_ACK, which can lose rows. If the connector has no other mode,
+// validation fails and lists its modes.
+func (x *expansion) sourceMode(s *ast.Source) bool {
+	if s.Mode != "" {
+		return false
+	}
+	side, _ := x.terms().Side(false)
+	s.Mode, s.MaxParallel = windowedMode(side.Modes)
+	return true
+}
+
+// windowedMode prefers ACK PARALLEL to ACK SEQUENTIAL.
+func windowedMode(modes []descriptor.Mode) (descriptor.Mode, ast.Uint) {
+	if !slices.Contains(modes, descriptor.AckParallel) && slices.Contains(modes, descriptor.AckSequential) {
+		return descriptor.AckSequential, ast.Uint{}
+	}
+	return descriptor.AckParallel, defaultWindow
+}
+
+// sinkMode chooses a windowed mode if the connector lacks ACK, or if ACK TIMEOUT asks for one.
+func (x *expansion) sinkMode(s *ast.Sink) bool {
+	if s.Mode != "" {
+		return false
+	}
+	side, _ := x.terms().Side(true)
+	if s.Mode = descriptor.Ack; s.AckTimeout.Text != "" ||
+		!slices.Contains(side.Modes, descriptor.Ack) && slices.ContainsFunc(side.Modes, ast.Windowed) {
+		s.Mode, s.MaxParallel = windowedMode(side.Modes)
+	}
+	return true
+}
+
+// quiesce never chooses a mode that can lose rows. If the connector has no other, validation fails
+// and lists its modes.
+func (x *expansion) quiesce(s *ast.Source) bool {
+	q := ast.Quiesce{Mode: descriptor.Suspend}
+	if d := x.terms(); d != nil && d.Source != nil &&
+		!slices.Contains(d.Source.Quiesce, descriptor.Suspend) && slices.Contains(d.Source.Quiesce, descriptor.Reject) {
+		q = ast.Quiesce{Mode: descriptor.Reject, RetryAfter: durationLiteral(time.Second)}
+	}
+	return fill(&s.Quiesce, s.Quiesce.Mode == "", q)
+}
+
+// phraseDefaults fills in the omitted phrases of a short form that have a default.
+func (x *expansion) phraseDefaults(part any) (changed bool) {
+	switch v := part.(type) {
+	case *ast.Source:
+		for _, p := range v.Form.Short().Source.Phrases {
+			if p.Default != nil && v.Options.Find(p.Key) == nil {
+				entry := ast.MapEntry{Key: ast.Text{Value: p.Key}, Value: p.Default}
+				v.Options.Entries, changed = append(slices.Clip(v.Options.Entries), entry), true
+			}
+		}
+	case *ast.Sink:
+		for _, p := range v.Form.Short().Sink.Phrases {
+			if p.Default != nil && v.Values.Find(p.Key) == nil {
+				value := *p.Default
+				value.Span = v.Client.Span
+				entry := ast.Value{Key: ast.Text{Value: p.Key, Span: value.Span}, Expr: &value}
+				v.Values.Entries, changed = append(slices.Clip(v.Values.Entries), entry), true
+			}
+		}
+	}
+	return changed
+}
+
+// columnValues maps each input field to the column of its name. Sensitive fields are left out, since
+// only an explicit leak_sensitive may send them.
+func (x *expansion) columnValues(s *ast.Sink) bool {
+	inputs := x.def.(*ast.CreateEmitter).Inputs.From
+	if d := x.terms(); d == nil || d.Sink == nil || !d.Sink.AnyValues || len(s.Values.Entries) > 0 || len(inputs) == 0 {
+		return false
+	}
+	schema := x.schemaOf(ident.KindRelay, inputs[0].Relay.Name)
+	if schema == nil {
+		return false
+	}
+	at := ast.Node{Span: s.Client.Span}
+	s.Values = ast.Values{Node: at, Implied: true}
+	for _, f := range schema.Fields {
+		if !f.Sensitive {
+			s.Values.Entries = append(s.Values.Entries, ast.Value{
+				Key:  ast.Text{Value: string(f.Name.Name), Span: at.Span},
+				Expr: &ast.Path{Node: at, Scope: ast.ScopeInput, Field: ast.Ident{Name: f.Name.Name, Span: at.Span}},
+			})
+		}
+	}
+	return true
+}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parse
+
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+)
+
+// unsupportedKinds are the systems that NSPL has a keyword for and this version has no connector for.
+var unsupportedKinds = wordSet(`AZURE_BLOB CLICKHOUSE GCS ICEBERG ICEBERG_REST MONGODB MQTT MYSQL NATS OTEL PROMETHEUS
+	PULSAR RABBITMQ REDIS S3 SENTRY SQS SYSLOG WEBSOCKETS ZEROMQ`)
+
+// wrongPlace explains forms that exist, but not in the place where they stand.
+var wrongPlace = map[[2]string]string{
+	{"a source", "POSTGRES"}: "POSTGRES is a sink only; change data capture is not supported in this version",
+	{"a source", "CLIENT"}:   "FROM CLIENT SCHEMA is not supported in this version; to use a client, write its type, as in FROM KAFKA name",
+	{"a sink", "CLIENT"}:     "TO CLIENT SCHEMA is not supported in this version; to use a client, write its type, as in TO KAFKA name",
+	{"a sink", "ENDPOINT"}:   "an endpoint receives requests; send them with TO HTTP client",
+	{"a client", "ENDPOINT"}: "an endpoint needs no client: CREATE VHOST, CREATE ENDPOINT, then FROM ENDPOINT name",
+}
+
+// rejectUnsupported fails if the current token names a system that cannot be used as role, which
+// is a noun with its article.
+func (p *parser) rejectUnsupported(role string) {
+	word := p.keyword()
+	if hint := wrongPlace[[2]string{role, word}]; hint != "" {
+		p.refuse(fault.SyntaxUnexpected, p.tok.Span, word+" cannot be "+role, hint)
+	}
+	if unsupportedKinds[word] {
+		p.refuse(fault.SyntaxUnexpected, p.tok.Span, word+" is not supported in this version",
+			"the connectors are FILE, KAFKA, HTTP and POSTGRES; a client of one that you install has TYPE PLUGIN '"+
+				strings.ToLower(word)+"'")
+	}
+}
