@@ -2,4 +2,84 @@
 
 package model
 
-var csvFormat format
+import (
+	"strconv"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/codec/binding"
+	"github.com/nervix-go/nervix/host/codec/csvcodec"
+	"github.com/nervix-go/nervix/host/codec/framing"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// maxSkipRows bounds SKIP ROWS, because the title rows are read again whenever a file is resumed.
+const maxSkipRows = 100_000
+
+var csvFormat = format{
+	wire: func(r *report, w *Wire) { csvOptions(r, w) },
+	bind: func(r *report, c *wireCodec) (*Codec, []binding.Mismatch) {
+		return csvCodec(csvcodec.Bind(csvOptions(r, c.wire), c.wire.fields, c.schema, c.times))
+	},
+	inline: func(schema *types.Schema) (*Codec, []binding.Mismatch) { return csvCodec(csvcodec.BindSchema(schema)) },
+}
+
+func csvCodec(plan *csvcodec.Plan, mismatches []binding.Mismatch) (*Codec, []binding.Mismatch) {
+	if plan == nil {
+		return nil, mismatches
+	}
+	return &Codec{Payloads: plan.Format(), NewDecoder: plan.NewDecoder, NewEncoder: plan.NewEncoder}, nil
+}
+
+// csvOptions returns the options of a wire schema and reports invalid ones.
+func csvOptions(r *report, w *Wire) csvcodec.Options {
+	given := w.def.CSV
+	o := csvcodec.Options{Strict: w.Strict, Header: given.Header, EscapeFormulas: given.EscapeFormulas}
+	invalid := func(span fault.Span, message, hint string) {
+		r.at(fault.StageCheck, fault.ModelCodec, span, message, hint)
+	}
+	// NSPL strings have no escapes, so a tab has a spelling of its own here.
+	switch d := given.Delimiter; {
+	case d == nil:
+	case d.Value == `\t`:
+		o.Delimiter = '\t'
+	case len(d.Value) == 1 && framing.ValidDelimiter(d.Value[0]):
+		o.Delimiter = d.Value[0]
+	default:
+		invalid(d.Span, "DELIMITER must be one ASCII character other than a letter, digit, quote or newline",
+			`for example DELIMITER ';', or DELIMITER '\t' for a tab`)
+	}
+	if n := given.SkipRows; n != nil {
+		if o.SkipRows = int(min(n.Value, maxSkipRows)); n.Value > maxSkipRows {
+			invalid(n.Span, "SKIP ROWS must be at most "+strconv.Itoa(maxSkipRows), "count only the rows above the header")
+		}
+	}
+	if d := given.Decimal; d != nil {
+		if o.DecimalComma = d.Value == ","; !o.DecimalComma && d.Value != "." {
+			invalid(d.Span, "DECIMAL must be ',' or '.'", "the default is '.'")
+		}
+	}
+	if e := given.Encoding; e != nil {
+		switch strings.ToLower(e.Value) {
+		case "utf-8", "utf8":
+		case "windows-1252", "cp1252":
+			o.Windows1252 = true
+		default:
+			invalid(e.Span, "ENCODING must be 'utf-8' or 'windows-1252'",
+				"'windows-1252' also reads Latin-1; UTF-16 is detected without an option; convert other encodings with iconv")
+		}
+	}
+	o.Columns = make([]string, len(w.def.Fields))
+	for i, f := range w.def.Fields {
+		switch c := f.Column; {
+		case c == nil:
+		case !given.Header:
+			invalid(c.Span, "COLUMN needs HEADER", "add HEADER after the mode, or remove COLUMN to bind by position")
+		case strings.TrimSpace(c.Value) == "":
+			invalid(c.Span, "COLUMN must not be blank", "read a column without a name by position: SKIP ROWS 1 instead of HEADER")
+		default:
+			o.Columns[i] = c.Value
+		}
+	}
+	return o
+}

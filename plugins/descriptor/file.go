@@ -30,6 +30,8 @@ func File() Descriptor {
 			},
 			Metadata: []Column{{Name: "path", Type: ColumnString}, {Name: "line", Type: ColumnI64}, {Name: "offset", Type: ColumnI64}},
 			Position: []string{"start", "offset", "line"},
+			// Several records can share a line, as the parts of a large array do, but not an offset.
+			Sequence: "offset",
 			Finite:   true,
 		},
 		Sink: &Sink{Options: []Option{path}, Lines: true, Target: []string{Root, Path}},

@@ -83,6 +83,8 @@ func (r *reader) detect() (err error) {
 		r.from = &transcoder{in: in, width: 4, order: binary.LittleEndian}
 	case UTF32BE:
 		r.from = &transcoder{in: in, width: 4, order: binary.BigEndian}
+	case Avro:
+		r.from = newAvroReader(in)
 	case CRLines:
 		r.from = &crLines{in: in}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
@@ -15,19 +16,24 @@ import (
 var errEncoding = errors.New("plain UTF-8 text is required")
 
 // detect returns the format of f.
-func detect(f io.ReaderAt) (textstream.Format, error) {
+func detect(f io.ReaderAt, kind framing.Kind) (textstream.Format, error) {
 	head := make([]byte, textstream.HeadBytes)
 	n, err := f.ReadAt(head, 0)
 	if err != nil && err != io.EOF {
 		return textstream.UTF8, err
 	}
-	return textstream.Detect(head[:n])
+	return textstream.DetectFor(head[:n], kind)
 }
 
-// checkEncoding returns an error that names the format of f unless it is plain UTF-8.
-func checkEncoding(f io.ReaderAt) error {
-	format, err := detect(f)
-	if in, ok := f.(*input); err != nil || format == textstream.UTF8 || ok && in.packed() {
+// checkEncoding returns an error that names the format of f unless it needs no conversion.
+func checkEncoding(f io.ReaderAt, kind framing.Kind) error {
+	in, ok := f.(*input)
+	converted := ok && in.packed()
+	if converted && kind == framing.Avro {
+		kind = framing.Delimited
+	}
+	format, err := detect(f, kind)
+	if err != nil || format == textstream.UTF8 || converted {
 		return err
 	}
 	return fmt.Errorf("the file is %s, but %w", format, errEncoding)

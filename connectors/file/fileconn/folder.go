@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/textstream"
 )
@@ -25,6 +26,8 @@ type folder struct {
 	name string // of the followed file, below root
 	// resuming may be nil.
 	resuming *resuming
+	// framing is that of the files that are opened.
+	framing framing.Kind
 }
 
 // home is where the file is rotated: beside its target if the name is a link into another folder, as the logs of containers are.
@@ -56,13 +59,13 @@ func (d folder) open(name string) (*input, fs.FileInfo, error) {
 	if err != nil {
 		return nil, nil, errors.Join(err, f.Close())
 	}
-	in := &input{raw: f}
-	format, err := detect(f) // an error recurs in checkEncoding
+	in := &input{raw: f, framing: d.framing}
+	format, err := detect(f, d.framing) // an error recurs in checkEncoding
 	// Only the name identifies an archive whose magic number has not been written yet.
 	in.compressed = format.Compressed() || info.Size() == 0 && packedName(name)
 	if in.compressed || err == nil && format != textstream.UTF8 {
 		in.unpacked = unpack.New(f)
-		in.unpacked.Interrupted = d.resuming.givenUp
+		in.unpacked.Interrupted, in.unpacked.Framing = d.resuming.givenUp, d.framing
 	}
 	return in, info, nil
 }

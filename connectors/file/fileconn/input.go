@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
+	"github.com/nervix-go/nervix/host/codec/framing"
 )
 
 // input is an open file of a source. Offsets count in its content: for a compressed file, in what it unpacks to. So a position stays true when
@@ -19,6 +20,7 @@ type input struct {
 	unpacked *unpack.Reader // nil for plain UTF-8
 	// compressed distinguishes an archive from text that is only transcoded.
 	compressed bool
+	framing    framing.Kind
 }
 
 func (f *input) packed() bool { return f.unpacked != nil }

@@ -4,6 +4,7 @@ package fileconn
 
 import (
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,6 +17,19 @@ func unwritten(f *os.File) bool {
 	}
 	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
 	return err == nil
+}
+
+// beingWritten reports whether a process is known to have the file open for writing. Where the
+// kernel does not tell, both it and unwritten are false.
+func beingWritten(f *os.File) bool {
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_RDLCK)
+	if err == nil {
+		_, _ = unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	}
+	// Network file systems answer EAGAIN whenever they hold no delegation.
+	var fs unix.Statfs_t
+	return err == unix.EAGAIN && unix.Fstatfs(int(f.Fd()), &fs) == nil &&
+		!slices.Contains([]uint32{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC}, uint32(fs.Type))
 }
 
 // birth is when the file was made, in ns of UTC; 0 where the file system keeps no such time.

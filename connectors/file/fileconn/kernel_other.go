@@ -9,6 +9,9 @@ import "os"
 // unwritten would say that nobody has the file open for writing; this system does not tell.
 func unwritten(*os.File) bool { return false }
 
+// beingWritten would report a known writer; this system does not tell.
+func beingWritten(*os.File) bool { return false }
+
 // birth would be when the file was made, in ns of UTC; 0 says that it is not known.
 func birth(*os.File) int64 { return 0 }
 

@@ -46,13 +46,17 @@ type lines struct {
 type line struct {
 	text    []byte
 	tooLong bool
-	unended bool  // the file ends inside the record
+	unended bool // the file ends inside the record
+	// truncated is unended for a binary record, which then has no text.
+	truncated bool
+	// content is false if there is nothing to deliver.
+	content bool
 	first   int64 // number of its first line; place has that of its last
 	place   place
 }
 
 // blank reports whether there is nothing to deliver.
-func (l line) blank() bool { return !l.tooLong && len(bytes.TrimLeft(l.text, " \t\r\v\f")) == 0 }
+func (l line) blank() bool { return !l.content }
 
 // seek moves to just after a position, reusing the buffer. It returns errRewritten if the file does
 // not match the position.
@@ -119,7 +123,7 @@ func (l *lines) resume(line int64) {
 // has been appended since.
 func (l *lines) next() (line, error) {
 	for {
-		if l.from < l.to && l.buf[l.from] == 0 && !l.split.Skipping() {
+		if l.from < l.to && l.buf[l.from] == 0 && !l.split.Skipping() && !l.split.Kind.Binary() {
 			start := l.at
 			began := l.passGap()
 			if l.resume(l.split.Line()); began {
@@ -135,7 +139,7 @@ func (l *lines) next() (line, error) {
 		size, r := l.split.Next(l.buf[l.from:l.to], input)
 		switch l.advance(size); {
 		case r != nil:
-			return line{r.Text, r.TooLong, r.Unfinished, r.Line, place{l.at - r.Size, l.at, l.split.Line()}}, nil
+			return line{r.Text, r.TooLong, r.Unfinished, r.Truncated, !r.Blank, r.Line, place{l.at - r.Size, l.at, l.split.Line()}}, nil
 		case size > 0:
 		case l.eof:
 			return line{}, io.EOF
@@ -195,8 +199,8 @@ func (l *lines) fill() error {
 		l.written = l.readTo() + int64(len(text))
 	}
 	l.to += n
-	if l.at == 0 && n > 0 {
-		return checkEncoding(l.f)
+	if l.at == 0 && n > 0 && l.split.Kind != framing.Avro { // a container is always converted
+		return checkEncoding(l.f, l.split.Kind)
 	}
 	return nil
 }

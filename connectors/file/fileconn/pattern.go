@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/fileroot"
@@ -175,6 +176,11 @@ func (p *pattern) tell(b *sdk.Batch) {
 	for _, m := range p.changed {
 		b.Announce(m.last.partition, m.name, m.partition().Identity)
 	}
+	for _, m := range p.members {
+		if !m.due && !m.queued {
+			m.reportEnd(b)
+		}
+	}
 	if len(p.changed)+len(p.retired) > 0 {
 		b.Announce(p.scanned.partition, "", p.scanned.stored().Identity)
 	}
@@ -208,6 +214,7 @@ func (p *pattern) turn(m *member, b *sdk.Batch) error {
 	case err == io.EOF:
 		m.due, m.queued = false, false
 		p.tellDamage(m, b)
+		m.reportEnd(b)
 		if m.file.packed() && m.seal(m.file) {
 			b.Announce(m.last.partition, m.name, m.partition().Identity)
 		}
@@ -243,7 +250,7 @@ func (p *pattern) deliver(m *member, b *sdk.Batch) error {
 	}
 	before := m.last
 	if p.whole && p.reading != m {
-		m.divided = oversizedArray(m.file, &p.lines.split)
+		m.divided = p.framing.IsCSV() || p.framing == framing.Avro || oversizedArray(m.file, &p.lines.split)
 	}
 	if p.whole && !m.divided {
 		err = cmp.Or(m.whole(m.file, p.lines.split.Limit, b), io.EOF)
@@ -263,7 +270,7 @@ func (p *pattern) deliver(m *member, b *sdk.Batch) error {
 
 func (p *pattern) deliverLines(m *member, b *sdk.Batch) error {
 	if p.reading != m {
-		if err := p.lines.seek(m.file, m.last); err != nil {
+		if err := m.seek(&p.lines, m.file); err != nil {
 			return err
 		}
 		p.reading, p.turnEnd = m, m.last.end+turnBytes
@@ -286,11 +293,10 @@ func (p *pattern) deliverLines(m *member, b *sdk.Batch) error {
 }
 
 func (p *pattern) repeat(at position, with *lines, b *sdk.Batch) error {
-	i, ok := slices.BinarySearchFunc(p.members, at.partition, func(m *member, number uint32) int { return cmp.Compare(m.last.partition, number) })
-	if !ok {
+	m := p.numberedMember(at.partition)
+	if m == nil {
 		return errors.New("cannot redeliver a record: its file is no longer being read")
 	}
-	m := p.members[i]
 	if err := p.reach(m); err != nil {
 		return fmt.Errorf("%s: line %d cannot be read again: %w", m.path, at.line, withoutPath(err))
 	}

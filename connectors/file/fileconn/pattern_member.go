@@ -32,7 +32,7 @@ type member struct {
 	// unverified covers the compressed bytes that were delivered before their checksum was verified.
 	unverified rawPrefix
 	compressed bool
-	// divided reports that a WHOLE file is an oversized array, which is read in parts.
+	// divided reports that a WHOLE file is read in parts: it is CSV, Avro or an oversized array.
 	divided bool
 	parking parking
 	// touched is when that state was first seen.

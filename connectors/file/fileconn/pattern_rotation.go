@@ -146,7 +146,7 @@ func (s *scan) judge(m *member) {
 		m.due = true // for a last line without its end, and for what came since it was looked at
 	}
 	d.complete = complete
-	if !m.last.checked && checkEncoding(m.file) != nil {
+	if !m.last.checked && checkEncoding(m.file, s.framing) != nil {
 		m.due = false // it was left out while it matched
 	}
 }

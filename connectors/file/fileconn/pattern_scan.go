@@ -190,7 +190,7 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 		}
 	}
 	if ok && !m.last.checked {
-		err = checkEncoding(f)
+		err = checkEncoding(f, s.framing)
 	}
 	if !ok || err != nil {
 		if same && err == nil {

@@ -24,10 +24,21 @@ type reader struct {
 	// counted is the offset before which everything blank has been counted.
 	counted int64
 	encoded [positionBytes]byte
+	// layout is the file's CSV header or Avro schema, once it has been read.
+	layout []byte
+	// caughtUp reports that the host knows that no row follows the last one.
+	caughtUp bool
 }
 
 // fill adds the available records to b. It returns io.EOF at the end of the file.
 func (r *reader) fill(from *lines, b *sdk.Batch) error {
+	if f, ok := from.f.(*input); ok && r.finite && !from.tail && !hostChecksEnd(from.split.Kind) {
+		return r.fillFinite(from, f, b)
+	}
+	return r.fillAll(from, b)
+}
+
+func (r *reader) fillAll(from *lines, b *sdk.Batch) error {
 	for !b.Full() {
 		if r.block(from, b); b.Full() {
 			break
@@ -48,6 +59,9 @@ func (r *reader) block(from *lines, b *sdk.Batch) {
 	case len(text) == 0:
 	case from.split.Kind.IsJSON():
 		added = b.AppendLinesWhile(text, from.split.Limit, positionBytes, framing.LooksWhole)
+	case from.split.Kind.IsCSV():
+		r.useLayout(from, b)
+		added = b.AppendLinesWhile(text, from.split.Limit, positionBytes, from.split.Ordinary())
 	default:
 		added = b.AppendLines(text, from.split.Limit, positionBytes)
 	}
@@ -57,7 +71,7 @@ func (r *reader) block(from *lines, b *sdk.Batch) {
 	added.SetText(metaPath, r.path)
 	numbers, offsets := added.Int64s(metaLine), added.Int64s(metaOffset)
 	at, before := &r.last, int32(0)
-	at.checked, at.line = true, from.split.Line()
+	at.checked, at.line, r.caughtUp = true, from.split.Line(), false
 	for i, end := range added.Ends {
 		at.start = from.at
 		from.advance(int(end - before))
@@ -71,6 +85,7 @@ func (r *reader) block(from *lines, b *sdk.Batch) {
 // add delivers, skips or withholds the record that from returned last.
 func (r *reader) add(from *lines, l line, b *sdk.Batch) {
 	unfinished := l.unended && r.finite
+	r.useLayout(from, b)
 	switch {
 	case l.blank():
 		if l.place.start >= r.counted {
@@ -78,15 +93,18 @@ func (r *reader) add(from *lines, l line, b *sdk.Batch) {
 			r.counted = l.place.end
 		}
 		return
-	case l.tooLong:
+	case l.tooLong, l.truncated:
 		why := fmt.Sprintf("the record in line %d at offset %d is longer than max_line_bytes (%d)", l.first, l.place.start, from.split.Limit)
+		if l.truncated {
+			why = fmt.Sprintf("record %d at offset %d is shorter than its length prefix", l.first, l.place.start)
+		}
 		if unfinished {
 			b.Unread(r.name, why+" and is unfinished; the position stays before it")
 			b.Incomplete()
 			return
 		}
 		b.AppendError(r.pass(from, l.place.start), why)
-	case unfinished:
+	case unfinished && hostChecksEnd(from.split.Kind):
 		b.AppendUnfinished(l.text, r.pass(from, l.place.start))
 	default:
 		b.Append(l.text, r.pass(from, l.place.start))
@@ -102,6 +120,7 @@ func (r *reader) pass(from *lines, start int64) []byte {
 }
 
 func (r *reader) metadata(b *sdk.Batch, line int64) {
+	r.caughtUp = false
 	b.SetText(metaPath, r.path)
 	b.SetInt64(metaLine, line)
 	b.SetInt64(metaOffset, r.last.start)
@@ -113,6 +132,7 @@ func (r *reader) repeat(f io.ReaderAt, at position, from *lines, b *sdk.Batch) e
 	var l line
 	err := from.seek(io.NewSectionReader(f, 0, at.end+1), position{place: place{end: at.start, line: at.line - 1}})
 	if err == nil {
+		from.split.SetLayout(r.layout)
 		from.split.Replay(at.end - at.start)
 		l, err = from.next()
 		// Only the record's last line number is stored, so count back from that.
@@ -138,10 +158,14 @@ func (r *reader) whole(f *input, limit int, b *sdk.Batch) error {
 	if err != nil || f.damage() != nil || len(text) == 0 || at == r.last {
 		return err
 	}
-	switch text = bytes.TrimPrefix(text, bom); {
+	binary := f.framing.Binary()
+	if !binary {
+		text = bytes.TrimPrefix(text, bom)
+	}
+	switch {
 	case len(text) > limit:
 		b.AppendError(at.put(&r.encoded), fmt.Sprintf("the file is longer than max_line_bytes (%d), which limits WHOLE; raise it, or write one record per line", limit))
-	case len(bytes.TrimSpace(text)) == 0:
+	case !binary && len(bytes.TrimSpace(text)) == 0:
 		b.Skip(1)
 		return nil
 	default:

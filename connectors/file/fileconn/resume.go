@@ -319,7 +319,7 @@ func (s *search) younger(all []beside, than identity) (out []opened, err error) 
 		}
 		f, info, err := s.look(one)
 		if err == nil && !one.current {
-			if err = checkEncoding(f); err != nil {
+			if err = checkEncoding(f, s.framing); err != nil {
 				_ = f.Close()
 			}
 		}
@@ -386,7 +386,10 @@ func (s *search) named(name string, err error) error {
 // errDamagedRotation if it finds that f is damaged.
 func anythingLeft(f *input, at position) (bool, error) {
 	l := lines{split: framing.Splitter{Limit: chunk}}
-	err := l.seek(f, at)
+	if !hostChecksEnd(f.framing) { // a header or an empty row is not something left
+		l.split.Kind, l.split.Limit = f.framing, maxHeaderBytes
+	}
+	err := (&reader{last: at}).seek(&l, f)
 	for err == nil {
 		var one line
 		if one, err = l.next(); err == nil && !one.blank() {

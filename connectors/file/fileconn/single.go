@@ -30,7 +30,7 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	if s.file, s.last = b.file, b.at; err != nil {
 		return none, err
 	}
-	if err := checkEncoding(s.file); err != nil {
+	if err := checkEncoding(s.file, d.framing); err != nil {
 		return none, err
 	}
 	if !s.finite {
@@ -47,7 +47,7 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	if b.why != "" { // anew without a reason is the ordinary way on
 		out.Detail = s.path + ": " + b.why + "; reading begins at its start"
 	}
-	return out, s.lines.seek(s.file, b.at)
+	return out, s.seek(&s.lines, s.file)
 }
 
 // once opens a file that is read to its end.
@@ -62,7 +62,9 @@ func (d folder) once(r sdk.SourceRequest) (beginning, error) {
 
 func (s *single) read(ctx context.Context, b *sdk.Batch) (err error) {
 	if s.finite {
-		err = s.fill(&s.lines, b)
+		if err = s.fill(&s.lines, b); err == io.EOF {
+			s.reportEnd(b)
+		}
 	} else {
 		err = s.follow(ctx, b)
 	}

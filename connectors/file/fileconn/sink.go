@@ -3,7 +3,6 @@
 package fileconn
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,8 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn/pack"
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
 // writeBuffer is how many bytes are gathered before a write.
@@ -28,6 +29,7 @@ type sink struct {
 	file     *os.File
 	lock     *fileLock
 	format   *pack.Format // nil for plain text
+	framer   textstream.Framer
 	intent   intent
 	name     string // relative to root
 	path     string // absolute
@@ -36,7 +38,9 @@ type sink struct {
 	unsynced int64        // bytes that the publication under way, or a failed one, wrote beyond size
 	doubted  bool         // a publication was refused for the size of the file
 	dirty    bool         // bytes beyond size could not be cut off
+	blank    bool         // the file has bytes but no content, like an empty archive
 	buf      []byte
+	block    []byte // buf as an Avro block
 }
 
 // Open implements sdk.Sink.
@@ -49,6 +53,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 		return err
 	}
 	s.request, s.log = r, logOf(r.Environment)
+	s.framer = textstream.NewFramer(framing.Kind(r.Format.Framing), r.Format.Layout)
 	if r.Environment.Lease != nil {
 		s.fence = r.Environment.Lease.Check
 	}
@@ -94,10 +99,13 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 	if err := s.stay(ctx); err != nil {
 		return err
 	}
+	if err := s.writeHeader(); err != nil {
+		return err
+	}
 	var end int64
 	var err error
 	text, inBlock := p.Lines()
-	if inBlock {
+	if inBlock = inBlock && !s.framer.Kind.Binary(); inBlock {
 		end, err = s.writeBlock(text, s.size)
 	} else {
 		end, err = s.writeEach(p)
@@ -106,7 +114,7 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 		if err = unix.Fdatasync(int(s.file.Fd())); err != nil {
 			err = s.wrap(err)
 		} else {
-			err = s.kept()
+			err = errors.Join(s.kept(), s.keptHeader(end))
 		}
 	}
 	if err != nil {
@@ -135,20 +143,26 @@ func (s *sink) writeBlock(text []byte, offset int64) (end int64, err error) {
 	return offset + int64(n), err
 }
 
-// writeEach makes lines of the payloads and leaves out those that hold a line end.
+// writeEach frames the payloads and leaves out those that would become several records.
 func (s *sink) writeEach(p sdk.Payloads) (end int64, err error) {
 	if s.buf == nil {
 		s.buf = make([]byte, 0, writeBuffer)
 	}
 	end = s.size
+	avro, count := s.framer.Kind == framing.Avro, 0
 	flush := func() error {
-		end, err = s.writeBlock(s.buf, end)
-		s.buf = s.buf[:0]
+		text := s.buf
+		if avro && count > 0 {
+			s.block = textstream.AppendAvroBlock(s.block[:0], s.framer.Sync(), count, s.buf)
+			text = s.block
+		}
+		end, err = s.writeBlock(text, end)
+		s.buf, count = s.buf[:0], 0
 		return err
 	}
 	for i := range p.Len() {
 		text := p.Payload(i)
-		if bytes.IndexByte(text, newline) >= 0 {
+		if !s.framer.Fits(text) {
 			continue
 		}
 		if len(s.buf) > 0 && len(s.buf)+len(text)+1 > writeBuffer {
@@ -156,11 +170,15 @@ func (s *sink) writeEach(p sdk.Payloads) (end int64, err error) {
 				return end, err
 			}
 		}
-		s.buf = append(append(s.buf, text...), newline)
+		if count++; avro {
+			s.buf = append(s.buf, text...)
+		} else {
+			s.buf = s.framer.Append(s.buf, text)
+		}
 	}
 	err = flush()
 	if cap(s.buf) > 4*writeBuffer {
-		s.buf = nil
+		s.buf, s.block = nil, nil
 	}
 	return end, err
 }
@@ -169,7 +187,7 @@ func (s *sink) writeEach(p sdk.Payloads) (end int64, err error) {
 func (s *sink) answer(p sdk.Payloads, a *sdk.Answers) {
 	run := 0
 	for i := 0; i <= p.Len(); i++ {
-		if i < p.Len() && bytes.IndexByte(p.Payload(i), newline) < 0 {
+		if i < p.Len() && s.framer.Fits(p.Payload(i)) {
 			continue
 		}
 		if i > run {

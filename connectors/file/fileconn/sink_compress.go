@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn/pack"
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
@@ -25,7 +26,8 @@ func (s *sink) chooseFormat() error {
 			return err
 		}
 	}
-	if err := checkEncoding(s.file); err != nil {
+	// An Avro file is verified by its header.
+	if err := checkEncoding(s.file, s.framer.Kind); err != nil && s.framer.Kind != framing.Avro {
 		return err
 	}
 	if s.format != nil {
@@ -43,7 +45,7 @@ func (s *sink) chooseFormat() error {
 // appendMembers compresses whole lines into members and returns the number of bytes written.
 func (s *sink) appendMembers(text []byte, offset int64) (written int, err error) {
 	for len(text) > 0 && err == nil {
-		piece, n := firstPiece(text), 0
+		piece, n := s.firstPiece(text), 0
 		n, err = s.append(s.format.Encode(piece), offset+int64(written))
 		text, written = text[len(piece):], written+n
 	}
@@ -59,7 +61,7 @@ func (s *sink) repairMembers(size int64) (int64, error) {
 		from = torn
 	}
 	end, midLine, err := s.format.LastEnd(s.file, from, size)
-	switch {
+	switch midLine = midLine && !s.framer.Kind.Binary(); {
 	case err != nil || end == size && !midLine:
 		return size, err
 	case end == size:

@@ -19,7 +19,7 @@ func (s *sink) write(text []byte, offset int64) (written int, err error) {
 	for written < len(text) {
 		piece := text[written:]
 		if s.format == nil { // a compressed member is one piece already
-			piece = firstPiece(piece)
+			piece = s.firstPiece(piece)
 		}
 		info, err := s.file.Stat()
 		if err != nil {
@@ -39,12 +39,22 @@ func (s *sink) write(text []byte, offset int64) (written int, err error) {
 	return written, nil
 }
 
-// firstPiece returns the lines that start within the first fencedBytes of text.
-func firstPiece(text []byte) []byte {
-	if len(text) <= fencedBytes {
+// firstPiece returns the records that start within the first fencedBytes of text. Binary records
+// are not divided; writeEach passes about writeBuffer bytes of them at a time.
+func (s *sink) firstPiece(text []byte) []byte {
+	if len(text) <= fencedBytes || s.framer.Kind.Binary() {
 		return text
 	}
-	return text[:fencedBytes+bytes.IndexByte(text[fencedBytes:], newline)+1]
+	// The CSV encoder writes quotes in pairs, so an odd count means that a newline is inside a field.
+	for counted, quotes, end := 0, 0, fencedBytes; ; counted = end {
+		n := bytes.IndexByte(text[end:], newline)
+		if end += n + 1; s.framer.Kind.IsCSV() {
+			quotes += bytes.Count(text[counted:end], []byte{'"'})
+		}
+		if quotes%2 == 0 || n < 0 {
+			return text[:end]
+		}
+	}
 }
 
 // truncate cuts the file while the lease lasts.

@@ -33,9 +33,15 @@ func (s *sink) repair() error {
 	if err != nil {
 		return s.wrap(err)
 	}
+	empty, err := s.checkHeader(info.Size())
+	if err != nil {
+		return s.wrap(err)
+	}
 	repair := s.repairLines
 	if s.format != nil {
 		repair = s.repairMembers
+	} else if !s.framer.Lines() {
+		repair = s.repairRecords
 	}
 	size, err := repair(info.Size())
 	if err != nil {
@@ -43,7 +49,8 @@ func (s *sink) repair() error {
 	}
 	s.size, s.unsynced, s.doubted = size, 0, false
 	s.intent.clear()
-	return nil
+	s.blank = empty
+	return s.writeHeader()
 }
 
 // repairLines makes the file end with a newline and returns its new size. The partial line of a
@@ -103,10 +110,16 @@ func (s *sink) cutBack() error {
 		s.dirty = false
 		return s.repair()
 	}
-	if err == nil {
-		s.size = min(s.size, info.Size()) // a file that was emptied meanwhile must not grow by a gap
-		err = s.truncate(s.size)
+	if s.dirty = err != nil; s.dirty {
+		return s.wrap(err)
 	}
+	return s.truncateBack(info.Size())
+}
+
+// truncateBack removes the unsynced end of a file of the given size.
+func (s *sink) truncateBack(size int64) error {
+	s.size = min(s.size, size) // a file that was emptied meanwhile must not grow by a gap
+	err := s.truncate(s.size)
 	if s.dirty = err != nil; s.dirty {
 		return s.wrap(err)
 	}

@@ -30,6 +30,8 @@ type files interface {
 	repeat(at position, with *lines, b *sdk.Batch) error
 	// settled says that every delivery up to this one is durable.
 	settled(at position)
+	// contains reports whether a position still names the record that it was made for.
+	contains(at position) bool
 	close() error
 }
 
@@ -57,8 +59,13 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (none sdk.Source
 	r.Environment.Log = logOf(r.Environment)
 	s.rejected.split = framing.Splitter{Kind: framing.Kind(r.Framing), Limit: limit, TrustLines: true}
 	var opened sdk.SourceOpened
-	d := folder{s.root, name, &resuming{}}
-	if err := d.resuming.during(ctx, func() { opened, err = s.open(d, r) }); err != nil {
+	d := folder{s.root, name, &resuming{}, s.rejected.split.Kind}
+	open := func() {
+		if opened, err = s.open(d, r); err == nil {
+			opened.Changed = s.changed(r.Verify, opened.Restarted)
+		}
+	}
+	if err := d.resuming.during(ctx, open); err != nil {
 		return none, err
 	}
 	if err != nil {
@@ -92,7 +99,7 @@ func (s *source) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	encoded := packedName(d.name)
 	if err == nil {
 		defer f.Close()
-		encoded, err = f.packed(), checkEncoding(f)
+		encoded, err = f.packed(), checkEncoding(f, d.framing)
 	}
 	switched := previous == nil && len(r.Partitions) > 0
 	if !p.whole && !encoded && !switched && !p.outgrows(previous, f) {

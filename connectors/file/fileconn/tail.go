@@ -132,7 +132,7 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		if empty && s.tail.missedCopy(s.file) {
 			return io.EOF
 		}
-		if s.lines.reserve().used(s.file) && s.lines.seek(s.file, s.last) != nil {
+		if s.lines.reserve().used(s.file) && s.seek(&s.lines, s.file) != nil {
 			return s.cut()
 		}
 		// Half a last line is delivered only if nothing can complete it.
@@ -152,11 +152,14 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 			s.seen.tell(s.path, ending{id: s.tail.id, size: s.lines.readTo(), last: s.tail.last})
 			return io.EOF
 		case b.Rows() > 0 || s.counted > counted:
+			s.reportEnd(b)
 			return nil
 		case what == known:
 			return io.EOF
 		case what == grown:
 			continue
+		case s.reportEnd(b):
+			return nil
 		}
 		if err := s.tail.wait(ctx, pollEvery); err != nil {
 			return err

@@ -3,9 +3,11 @@
 package pipeconn
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/binary"
 	"io"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/textstream"
@@ -17,9 +19,33 @@ type backlog struct {
 	settled  uint64 // the number of the line before the first, from 1
 	lines    []textstream.Record
 	storage  []textstream.Record // the array behind lines
+	// layouts has an entry for each run of a command that contributed to lines, oldest first.
+	layouts []layoutFrom
 	// more is closed at the end of the input; failure may be read then.
-	more    chan []textstream.Record
+	more    chan scanned
 	failure error
+}
+
+// scanned is the result of one read.
+type scanned struct {
+	records []textstream.Record
+	layout  []byte
+}
+
+// layoutFrom is the layout of the lines from a number on.
+type layoutFrom struct {
+	first  uint64
+	layout []byte
+}
+
+// layout returns the CSV header or Avro schema of a kept line, or nil.
+func (b *backlog) layout(n uint64) []byte {
+	for _, l := range slices.Backward(b.layouts) {
+		if l.first <= n {
+			return l.layout
+		}
+	}
+	return nil
 }
 
 func newBacklog() *backlog { return &backlog{identity: rand.Text()} }
@@ -27,7 +53,14 @@ func newBacklog() *backlog { return &backlog{identity: rand.Text()} }
 func (b *backlog) last() uint64 { return b.settled + uint64(len(b.lines)) }
 
 // add appends records. It reuses the space of acknowledged ones, which append alone would not.
-func (b *backlog) add(records []textstream.Record) {
+func (b *backlog) add(read scanned) {
+	if !bytes.Equal(read.layout, b.layout(b.last())) {
+		for len(b.layouts) > 1 && b.layouts[1].first <= b.settled {
+			b.layouts = b.layouts[1:]
+		}
+		b.layouts = append(b.layouts, layoutFrom{b.last() + 1, read.layout})
+	}
+	records := read.records
 	if need := len(b.lines) + len(records); need > cap(b.lines) {
 		if 2*need > len(b.storage) {
 			b.storage = make([]textstream.Record, 3*need)
@@ -59,7 +92,7 @@ func (b *backlog) settle(position []byte) {
 // feed starts a goroutine that sends the records of r to b.more until r ends. complete reports, at
 // that point, whether an unfinished last record counts or was cut off by stopping the command.
 func (b *backlog) feed(r io.Reader, split framing.Splitter, complete func() bool) {
-	b.more, b.failure = make(chan []textstream.Record, 4), nil
+	b.more, b.failure = make(chan scanned, 4), nil
 	go func() {
 		defer close(b.more)
 		for s := textstream.NewScanner(r, split); b.failure == nil; {
@@ -69,7 +102,7 @@ func (b *backlog) feed(r io.Reader, split framing.Splitter, complete func() bool
 				records = records[:n-1]
 			}
 			if len(records) > 0 {
-				b.more <- records
+				b.more <- scanned{records, s.Layout()}
 			}
 		}
 	}()

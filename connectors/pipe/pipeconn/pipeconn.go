@@ -5,6 +5,7 @@
 package pipeconn
 
 import (
+	"bytes"
 	"io"
 	"os"
 	"sync"
@@ -31,6 +32,23 @@ type shared struct {
 	taken bool     // a source has input
 	// left is what the last programs wrote and nobody has settled, for the source that comes back with its identity.
 	left []*backlog
+
+	outMu     sync.Mutex
+	outHeader []byte // the header that the last rows on Out were written under
+}
+
+// writeOut writes rows to standard output, preceded by their header unless the last rows had it too.
+func (s *shared) writeOut(header, rows []byte) error {
+	s.outMu.Lock()
+	defer s.outMu.Unlock()
+	if len(header) > 0 && !bytes.Equal(header, s.outHeader) {
+		if _, err := s.Out.Write(header); err != nil {
+			return err
+		}
+		s.outHeader = header
+	}
+	_, err := s.Out.Write(rows)
+	return err
 }
 
 // maxLeft bounds shared.left: a source that was dropped never comes back.

@@ -99,7 +99,7 @@ func FuzzSplit(f *testing.F) {
 		b.feed(io.MultiReader(pieces...), framing.Splitter{Limit: 4}, func() bool { return false })
 		var got []textstream.Record
 		for records := range b.more {
-			got = append(got, records...)
+			got = append(got, records.records...)
 		}
 		want := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
 		if !slices.EqualFunc(got, want[:len(want)-1], func(l textstream.Record, w string) bool {

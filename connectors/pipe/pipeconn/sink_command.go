@@ -3,7 +3,6 @@
 package pipeconn
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +25,7 @@ type commandWriter struct {
 	program *program // nil until the next attempt starts one
 	fd      int      // of program.pipe, non-blocking
 	sent    int      // bytes written and not acknowledged
-	pending []byte   // those bytes, and the rest of their last line
+	pending records  // those bytes, and the rest of their last record
 	acked   bool     // this program has read rows that are acknowledged
 	crash   error    // a program ended in a way that may have lost such rows
 }
@@ -39,21 +38,25 @@ func (w *commandWriter) start() (err error) {
 	return unix.SetNonblock(w.fd, true)
 }
 
+// hasHeader reports whether the next attempt continues the output of a program. Otherwise its text
+// starts with the format's header.
+func (w *commandWriter) hasHeader() bool { return w.program != nil && w.acked }
+
 // write returns how many bytes of text the command has read when it has read all, exits, or ctx ends.
-func (w *commandWriter) write(ctx context.Context, text []byte) (int, error) {
+func (w *commandWriter) write(ctx context.Context, out records) (int, error) {
 	if w.program == nil {
 		if err := w.start(); err != nil {
 			return 0, err
 		}
 	}
-	read, closed, err := w.feed(ctx, text)
+	read, closed, err := w.feed(ctx, out.text)
 	if err != nil || !closed || !w.program.wait(ctx, w.env.Lease, readsPipe) {
 		return read, err
 	}
 	failure := w.program.failure
 	w.kill()
 	if failure == nil {
-		if read != endOfLine(text, read) { // it reads ahead, as head does
+		if read != out.end(read) { // it reads ahead, as head does
 			w.crash = errors.New("the command exited in the middle of a line; rows that it had read may be lost")
 		}
 		return read, errors.New("the command exited before the end of its input")
@@ -101,22 +104,19 @@ func (w *commandWriter) feed(ctx context.Context, text []byte) (read int, closed
 	}
 }
 
-// acknowledge records that the first n bytes of text will not be offered again.
-func (w *commandWriter) acknowledge(text []byte, n int) {
+// acknowledge records that the first n bytes of out will not be offered again.
+func (w *commandWriter) acknowledge(out records, n int) {
 	if w.program == nil {
 		return
 	}
-	end := endOfLine(text, min(w.sent, len(text)))
-	w.pending = append(w.pending[:0], text[n:end]...)
-	w.sent, w.acked = w.sent-n, w.acked || n > 0
-}
-
-// endOfLine rounds an offset up to a line boundary. text ends with a newline.
-func endOfLine(text []byte, offset int) int {
-	if offset == 0 {
-		return 0
+	end := out.end(min(w.sent, len(out.text)))
+	w.pending = records{text: append(w.pending.text[:0], out.text[n:end]...)}
+	for _, start := range out.starts {
+		if n <= start && start <= end {
+			w.pending.starts = append(w.pending.starts, start-n)
+		}
 	}
-	return offset + bytes.IndexByte(text[offset-1:], '\n')
+	w.sent, w.acked = w.sent-n, w.acked || n > 0
 }
 
 // drain ends the command's input and waits for the command until ctx ends.
@@ -128,7 +128,7 @@ func (w *commandWriter) drain(ctx context.Context) error {
 	defer w.kill()
 	if w.sent > 0 {
 		w.retract()
-		rest := w.pending[:endOfLine(w.pending, min(w.sent, len(w.pending)))]
+		rest := w.pending.text[:w.pending.end(min(w.sent, len(w.pending.text)))]
 		if _, _, err := w.feed(ctx, rest); err != nil { // the input must not end within a line
 			return err
 		}

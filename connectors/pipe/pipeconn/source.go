@@ -148,10 +148,15 @@ func (s *source) ended(ctx context.Context, b *sdk.Batch) error {
 func (s *source) add(b *sdk.Batch, n uint64) {
 	position := binary.LittleEndian.AppendUint64(make([]byte, 0, 8), n)
 	l := &s.kept.lines[n-s.kept.settled-1]
+	if layout := s.kept.layout(n); layout != nil {
+		b.UseLayout(layout)
+	}
 	switch {
+	case l.Truncated:
+		b.AppendError(position, "the input ends inside a record")
 	case l.TooLong:
 		b.AppendError(position, fmt.Sprintf("the line is longer than max_line_bytes, %d", s.split.Limit))
-	case len(bytes.TrimSpace(l.Text)) > 0:
+	case !l.Blank:
 		b.Append(l.Text, position)
 		if l.Unfinished && !s.follow && s.split.Kind.IsJSON() && truncatedDocument(l.Text) {
 			b.Unread("the last record", fmt.Sprintf("line %d: the input ends inside a JSON document", l.Line))

@@ -211,7 +211,7 @@ func typeMismatch(p binding.Pair) string {
 	datetime, numeric := p.Field.Type.Scalar == types.Datetime, p.Wire.Type == "INTEGER" || p.Wire.Type == "NUMBER"
 	switch epoch := p.Time != nil && p.Time.Epoch != 0; {
 	case want == "":
-		return "has the type " + p.Field.Type.String() + ", which CSV cannot carry"
+		return "has the type " + p.Field.Type.String() + ", which CSV cannot carry; convert it in SET with join or split"
 	case p.Time != nil && !datetime:
 		return "is named in ENCODE, which needs a DATETIME and not " + p.Field.Type.String()
 	case epoch && numeric:

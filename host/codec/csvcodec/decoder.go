@@ -217,7 +217,7 @@ func (d *decoder) value(f *field, text []byte, quoted bool) bool {
 		var err error
 		d.converted, err = base64.StdEncoding.Strict().AppendDecode(d.converted[:0], text)
 		to.AppendBytes(d.converted)
-		return err == nil || d.fail(codec.Type, 0, "is not standard, padded base64")
+		return err == nil && !bytes.ContainsAny(text, "\r\n") || d.fail(codec.Type, 0, "is not standard, padded base64")
 	}
 	return true
 }

@@ -5,7 +5,6 @@ package framing
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
 )
@@ -33,8 +32,7 @@ type csvSearch struct {
 
 func (s *Splitter) dialect() *CSV {
 	if s.csv.dialect == nil {
-		s.csv.dialect = new(CSV)
-		_ = json.Unmarshal([]byte(s.Kind[len(csvPrefix):]), s.csv.dialect) // "csv" alone has the defaults
+		s.csv.dialect = s.Kind.CSV()
 		s.csv.delimiter = s.csv.dialect.Delimiter
 	}
 	return s.csv.dialect

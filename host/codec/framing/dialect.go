@@ -41,6 +41,13 @@ func (c *CSV) Kind() Kind {
 // IsCSV reports whether k splits CSV rows.
 func (k Kind) IsCSV() bool { return strings.HasPrefix(string(k), csvPrefix) }
 
+// CSV returns the options of a kind that IsCSV.
+func (k Kind) CSV() *CSV {
+	c := new(CSV)
+	_ = json.Unmarshal([]byte(k[len(csvPrefix):]), c) // "csv" alone has the defaults
+	return c
+}
+
 // CSVLayout is the part of a CSV stream that determines how its rows are read. Its serialized form
 // is the start of such a stream without title rows: an optional byte order mark, an optional
 // "sep=" line, and the header without its newline.

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
@@ -40,6 +41,8 @@ func PlainName(name string) (plain string, packed bool) {
 type Reader struct {
 	// Interrupted, unless nil, is asked between steps of at most 4 MiB. Its error ends a read, and is no damage.
 	Interrupted func() error
+	// Framing affects how the format is detected; see textstream.DetectFor.
+	Framing framing.Kind
 
 	from io.ReaderAt
 	head []byte
@@ -111,7 +114,7 @@ func (r *Reader) advance(s *stream) error {
 			return err
 		}
 	}
-	err := s.read(r.from)
+	err := s.read(r.from, r.Framing)
 	offset, _ := s.raw.Seek(0, io.SeekCurrent) // cannot fail
 	r.consumed = max(r.consumed, offset)
 	if s.start == 0 && len(r.head) < min(len(s.kept), headBytes) {
@@ -140,10 +143,10 @@ type stream struct {
 
 func (s *stream) end() int64 { return s.start + int64(len(s.kept)) }
 
-func (s *stream) read(from io.ReaderAt) error {
+func (s *stream) read(from io.ReaderAt, kind framing.Kind) error {
 	if s.decoder == nil {
 		s.raw = io.NewSectionReader(from, 0, math.MaxInt64)
-		s.decoder = textstream.NewReader(s.raw)
+		s.decoder = textstream.NewReaderFor(s.raw, kind)
 	}
 	if len(s.kept) >= 2*window {
 		s.start, s.kept = s.start+window, s.kept[:copy(s.kept, s.kept[window:])]
