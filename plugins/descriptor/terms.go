@@ -103,6 +103,7 @@ func (d *Descriptor) Rooted() bool { return d != nil && isPath(Find(d.Client, Ro
 func isPath(o *Option) bool { return o != nil && o.Type == TypePath }
 
 // Stored gives the terms that statements are judged by, as JSON; empty for nil. Another build or wording leaves it equal.
+// Sequence is left out: it concerns a running source, and no statement depends on it.
 func (d *Descriptor) Stored() string {
 	if d == nil {
 		return ""
@@ -110,7 +111,7 @@ func (d *Descriptor) Stored() string {
 	t := Descriptor{Kind: d.Kind, Client: withoutHelp(d.Client)}
 	if s := d.Source; s != nil {
 		t.Source = &Source{Options: withoutHelp(s.Options), Metadata: s.Metadata, Finite: s.Finite, Modes: s.Modes,
-			Quiesce: s.Quiesce, EventTime: s.EventTime, Sequence: s.Sequence, Polled: s.Polled, Parallel: s.Parallel}
+			Quiesce: s.Quiesce, EventTime: s.EventTime, Polled: s.Polled, Parallel: s.Parallel}
 	}
 	if s := d.Sink; s != nil {
 		t.Sink = &Sink{Options: withoutHelp(s.Options), Modes: s.Modes, Target: s.Target,

@@ -125,7 +125,7 @@ func TestBacklogKeepsRecordsWhileReusingSpace(t *testing.T) {
 		for i := range records {
 			records[i].Line = int64(b.last()) + int64(i) + 1
 		}
-		b.add(records)
+		b.add(scanned{records: records})
 		for i, r := range b.lines {
 			if r.Line != int64(b.settled)+int64(i)+1 {
 				t.Fatalf("round %d: %+v after %d", round, b.lines, b.settled)

@@ -55,10 +55,10 @@ func TestDrain(t *testing.T) {
 			defer w.kill()
 			for n := 0; n < c.read; {
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-				n, _ = w.write(ctx, []byte(c.text))
+				n, _ = w.write(ctx, records{text: []byte(c.text)})
 				cancel()
 			}
-			w.acknowledge([]byte(c.text), strings.LastIndexByte(c.text[:c.read], '\n')+1)
+			w.acknowledge(records{text: []byte(c.text)}, strings.LastIndexByte(c.text[:c.read], '\n')+1)
 			_ = os.WriteFile(root+"/go", nil, 0o600)
 			if err := w.drain(t.Context()); err != nil {
 				t.Error(err)
