@@ -66,6 +66,9 @@ func (i *Inspector) Inspect(
 		if plan := graph.Relay(stmt.Name.Name); plan != nil && stmt.Kind == ident.KindRelay {
 			return i.describeRelay(ctx, d, plan, stmt)
 		}
+		if plan := graph.Endpoint(stmt.Name.Name); plan != nil && stmt.Kind == ident.KindEndpoint {
+			return Render(describe.Endpoint(graph, plan), stmt.Format), nil
+		}
 		return i.describeOperator(ctx, d, graph, stmt)
 	}
 	return control.Inspection{}, fault.New(fault.NodeFailed, "inspect", ident.Ref{}, "this statement is not an inspection", nil)

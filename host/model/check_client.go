@@ -106,10 +106,32 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 	if !n.r.failed && !def.Plugin {
 		n.checkBundledConnection(def)
 	}
+	n.warnOfUnexpandedSecrets(c)
 	if e, ok := n.e.def.(*ast.CreateEmitter); ok && e.Sink.Values.Implied && n.input != nil {
 		n.warnOfOmittedFields(e.Sink.Values)
 	}
 	return client, d
+}
+
+// warnOfUnexpandedSecrets points out references in options and header values, where they are
+// ordinary text.
+func (n *node) warnOfUnexpandedSecrets(c *ast.Connection) {
+	var values []ast.Expr
+	for _, e := range c.Options.Entries {
+		values = append(values, e.Value)
+	}
+	if e, ok := n.e.def.(*ast.CreateEmitter); ok {
+		for _, h := range e.Invoke.Headers {
+			values = append(values, h.Value)
+		}
+	}
+	for _, value := range values {
+		if literal, ok := value.(*ast.Literal); ok && hasSecret(literal.Text) {
+			n.r.warn(fault.At(fault.StageCheck, fault.ModelOption, literal.Span,
+				"this secret reference is sent as written: only CONFIG and TOKEN are expanded",
+				"move it to the CONFIG of the client; an HTTP client has the key 'authorization'"))
+		}
+	}
 }
 
 // warnOfOmittedFields names the sensitive fields that the default VALUES leave out.

@@ -49,9 +49,16 @@ func (b *builder) endpoint(r *report, e *entry) {
 	if problem := endpointPathProblem(def.Path.Value); problem != "" {
 		r.at(fault.StageCheck, fault.ModelPath, def.Path.Span, problem, "write a path such as '/orders'")
 	}
-	if def.Token == nil {
-		return
+	if def.Token != nil {
+		checkToken(r, def)
 	}
+	if !r.failed {
+		vhost := b.c.entry(b.c.ref(ident.KindVhost, def.Vhost.Name)).def.(*ast.CreateVhost)
+		b.g.Endpoints = append(b.g.Endpoints, &Endpoint{Ref: e.ref, Definition: def, Vhost: vhost})
+	}
+}
+
+func checkToken(r *report, def *ast.CreateEndpoint) {
 	reject := func(message, hint string) { r.at(fault.StageCheck, fault.ModelOption, def.Token.Span, message, hint) }
 	switch names, err := secret.Names(def.Token.Value); {
 	case err != nil:

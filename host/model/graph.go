@@ -20,6 +20,7 @@ type Graph struct {
 	Codecs    []*Codec
 	Branches  []*Branch
 	Clients   []*Client
+	Endpoints []*Endpoint
 	Resources []*Resource
 	Relays    []*Relay
 	// Nodes has the nodes of all kinds, by kind and name. The lists below have the whole plans of the kinds that embed Node.

@@ -26,6 +26,9 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 	}
 	kind := ast.KindOf(next.DefKind())
 	if kind == nil {
+		if next.DefKind() == ident.KindVhost && shape(withoutBundleVersion(old)) == shape(withoutBundleVersion(next)) {
+			return LevelDynamic
+		}
 		return LevelDomainPause
 	}
 	level := kind.Least

@@ -100,7 +100,7 @@ func (f *fingerprints) of(e *entry) Fingerprint {
 		return done
 	}
 	h := sha256.New()
-	h.Write([]byte(fixedShape(e.def)))
+	h.Write([]byte(fixedShape(withoutBundleVersion(e.def))))
 	for _, ref := range f.c.dependencies(e.def) {
 		if on := f.c.entries[ref]; on != nil {
 			below := f.of(on)

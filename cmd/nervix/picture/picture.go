@@ -93,19 +93,29 @@ func portray(def ast.Definition) (l look, facts []string) {
 			facts = []string{"branch " + string(d.Branch.Branch.Name)}
 		}
 	case *ast.CreateIngestor:
-		l = lookBorder
-		if file := d.Source.Options.Find(descriptor.Path); file != nil {
-			facts = []string{tail(file.Text)}
-		}
+		l, facts = lookBorder, external(d.Source.Connection)
 	case *ast.CreateWASM:
 		facts = []string{tail(d.File.Value)}
 	case *ast.CreateEmitter:
-		l = lookBorder
-		if file := d.Sink.Options.Find(descriptor.Path); file != nil {
-			facts = []string{tail(file.Text)}
-		}
+		l, facts = lookBorder, external(d.Sink.Connection)
 	}
 	return l, facts
+}
+
+// external names what a source reads or a sink writes. It shows nothing of a client's CONFIG, which
+// may be confidential.
+func external(c ast.Connection) []string {
+	if file := c.Options.Find(descriptor.Path); file != nil {
+		return []string{tail(file.Text)}
+	}
+	if c.Form == "" || c.Inline() {
+		return nil
+	}
+	name := string(c.Client.Name)
+	if entries := c.Options.Entries; len(entries) > 0 && entries[0].Value.Kind == ast.LiteralString {
+		name = entries[0].Text() // the topic or table
+	}
+	return []string{tail(c.Form.Kind() + " " + name)}
 }
 
 func (p *Picture) box(ref ident.Ref) *box {

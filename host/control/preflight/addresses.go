@@ -3,6 +3,7 @@
 package preflight
 
 import (
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
@@ -34,7 +35,7 @@ func (v *Validator) checkAddresses(s planner.Step) planner.Findings {
 		if !clash {
 			continue
 		}
-		d := model.AddressTaken(def, address, other, "ENDPOINT "+string(other.Name)+" of domain "+string(other.Domain))
+		d := addressTaken(def, address, other)
 		operation, changed := operations[own.Ref(def)]
 		if !changed {
 			if operation, changed = operations[ident.Ref{Domain: own.Domain, Kind: ident.KindVhost, Name: def.Vhost.Name}]; !changed {
@@ -45,4 +46,23 @@ func (v *Validator) checkAddresses(s planner.Step) planner.Findings {
 		return planner.Findings{{Operation: operation, Diagnostic: d}}
 	}
 	return nil
+}
+
+// firstAddressConflict returns an error for the first endpoint whose address is taken in an earlier
+// domain.
+func firstAddressConflict(domains []catalog.Catalog) fault.Diagnostics {
+	taken := map[catalog.Address]ident.Ref{}
+	for _, c := range domains {
+		for address, def := range c.Addresses() {
+			if other, clash := taken[address]; clash {
+				return fault.Diagnostics{addressTaken(def, address, other)}
+			}
+			taken[address] = c.Ref(def)
+		}
+	}
+	return nil
+}
+
+func addressTaken(def *ast.CreateEndpoint, address catalog.Address, other ident.Ref) fault.Diagnostic {
+	return model.AddressTaken(def, address, other, "ENDPOINT "+string(other.Name)+" of domain "+string(other.Domain))
 }

@@ -16,10 +16,13 @@ import (
 	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
-// CheckOffline returns the first conflict between the sources and sinks of some domains: two
+// CheckOffline returns the first conflict between some domains: two endpoints with one address, two
 // emitters with one target, or an output that is read back as input. It compares paths as text and
-// does not touch the file system. The diagnostic is located at the name of a definition.
+// does not touch the file system. The diagnostic is located in a definition.
 func CheckOffline(domains []catalog.Catalog) fault.Diagnostics {
+	if bad := firstAddressConflict(domains); bad != nil {
+		return bad
+	}
 	var emitters []ident.Ref
 	var names []fault.Span
 	writers := map[string]ident.Ref{}

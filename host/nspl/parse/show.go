@@ -9,6 +9,7 @@ var showable = kindTable(definedKinds...)
 // notShown are plurals that people ask SHOW for, with what there is instead.
 var notShown = map[string]string{
 	"DOMAINS": "domains are listed with LIST DOMAINS", "NODES": allNodes, "RELAYS": listed, "SCHEMAS": listed, "USERS": listed,
+	"CLIENTS": listed, "VHOSTS": listed, "ENDPOINTS": listed,
 }
 
 const listed = "write LIST instead of SHOW"
@@ -19,7 +20,6 @@ const allNodes = "SHOW CLUSTER STATUS lists the nodes and the operators of all d
 var notDescribed = map[string]string{
 	"DOMAIN": "domains and their states are in LIST DOMAINS and SHOW CLUSTER STATUS", "SCHEMA": definitionOnly, "WIRE": definitionOnly,
 	"CODEC": definitionOnly, "BRANCH": definitionOnly, "CLIENT": definitionOnly, "VHOST": definitionOnly,
-	"ENDPOINT": "requests are counted by the ingestors of an endpoint: use DESCRIBE INGESTOR, or SHOW CREATE ENDPOINT",
 }
 
 const definitionOnly = "this kind of object has no runtime state; use SHOW CREATE"

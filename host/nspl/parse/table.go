@@ -65,7 +65,7 @@ var definedKinds = withNodes(
 )
 
 // describedKinds are the kinds that DESCRIBE knows.
-var describedKinds = withNodes(ident.KindRelay, ident.KindResource)
+var describedKinds = withNodes(ident.KindRelay, ident.KindResource, ident.KindEndpoint)
 
 func kindTable(kinds ...ident.Kind) []choice[ident.Kind] {
 	table := make([]choice[ident.Kind], len(kinds))
