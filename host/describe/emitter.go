@@ -3,6 +3,7 @@
 package describe
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -37,15 +38,22 @@ type EmitterObservation struct {
 // Emitter describes an emitter.
 func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspection {
 	def := plan.Definition
+	var codec, batch any
+	if plan.Codec != nil {
+		codec = plan.Codec.Name()
+	}
+	if b := def.Batch; b != nil {
+		batch = fmt.Sprintf("MAX MESSAGES %d MAX SIZE %s", b.MaxMessages.Value, b.MaxSize.Text)
+	}
 	lines := append(head(plan.Ref, at),
 		pair{"from", from(def.Inputs)},
 		pair{"attachment", def.Attachment.String()},
-		pair{"codec", plan.Codec.Name()},
+		pair{"codec", codec},
 		pair{"sink", strings.ToUpper(plan.Sink.Kind)},
 		pair{"client", optional(string(plan.Client.Ref.Name))},
 		pair{"options", options(plan.Sink.Shown)},
 		pair{"construction", construction(def.Construct)},
-		pair{"batch", nil},
+		pair{"batch", batch},
 		pair{"flush", flushWord(def.Flush)},
 		pair{"max batch size", batchSize(def.Flush)},
 		pair{"publishing mode", string(plan.Sink.Mode)},

@@ -57,7 +57,7 @@ func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 	o := c.op.(*emitter.Emitter).Observe()
 	seen := &describe.EmitterObservation{
 		Status: describe.EmitterStatus(o.Status), Detail: o.Detail, TransientError: o.Transient,
-		ReconnectBackoff: o.Backoff, Published: c.earlier.sent + o.Emitted,
+		ReconnectBackoff: o.Backoff, ReconnectWait: o.Wait, Published: c.earlier.sent + o.Emitted,
 	}
 	if err := c.openError(); err != nil {
 		seen.Status, seen.Detail, seen.TransientError = describe.EmitterError, err.Error(), err.Error()

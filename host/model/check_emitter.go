@@ -3,26 +3,89 @@
 package model
 
 import (
+	"math"
+	"strconv"
+	"time"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// emitter checks an emitter. Its inputs may have different branches, which end here: success expressions do not see them.
+// emitter checks an emitter. Its inputs may have different branches, which end here: only the
+// expressions of error records can read them.
 func (n *node) emitter() {
 	b, def := n.b, n.e.def.(*ast.CreateEmitter)
 	plan := &Emitter{Definition: def, GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Flush: flush(def.Flush)}
 	plan.Inputs = n.inputs(def.Inputs)
-	n.sink(def, plan)
-	n.encoder(def, plan)
-	if n.input == nil || plan.Codec == nil {
+	terms := n.sink(def, plan)
+	encodes := def.Sink.Encode.Codec.Name != "" || def.Sink.Encode.Format != ""
+	if !n.payloadFits(def, terms, encodes) {
 		return
 	}
-	plan.Construct = n.construct(def.Construct, plan.Codec.Schema, def.Sink.Encode.Span)
+	if encodes {
+		n.encoder(def, plan)
+	}
+	if n.input == nil || encodes && plan.Codec == nil {
+		return
+	}
+	if encodes {
+		plan.Construct = n.construct(def.Construct, plan.Codec.Schema, def.Sink.Encode.Span)
+	} else if def.Construct.Where != nil {
+		plan.Where = n.predicate(def.Construct.Where)
+	}
+	n.sinkValues(def, plan, terms)
+	n.sinkHeaders(def, plan, terms)
+	n.sinkBatch(def.Batch, plan)
 	plan.Policy = n.emitterPolicy(def, plan)
 	if plan.Client == nil || (def.OnError.Policy == ast.PolicySendTo && plan.Policy.Relay == nil) || !n.add(&plan.Node) {
 		return
 	}
 	b.g.Emitters = append(b.g.Emitters, plan)
+}
+
+// payloadFits reports whether the emitter has a codec exactly if its sink needs one, and builds no
+// record without one. terms is nil if the connector is unknown.
+func (n *node) payloadFits(def *ast.CreateEmitter, terms *descriptor.Sink, encodes bool) bool {
+	sink, c := def.Sink, def.Construct
+	reject := func(span fault.Span, message, hint string) bool {
+		n.r.at(fault.StageCheck, fault.ModelOption, span, message, hint)
+		return false
+	}
+	const noRecord = "an emitter without ENCODE builds no record, so it cannot have "
+	switch {
+	case terms != nil && terms.AnyValues && (encodes || sink.WithoutBody):
+		return reject(sink.Span, n.sinkName()+" writes VALUES and takes neither ENCODE nor WITHOUT BODY",
+			"remove the clause, and list the columns in VALUES {'column' = expression}")
+	case terms != nil && !terms.OptionalPayload && sink.WithoutBody:
+		return reject(sink.Span, n.sinkName()+" cannot be used WITHOUT BODY", "write ENCODE JSON or ENCODE USING codec")
+	case terms != nil && !terms.AnyValues && !encodes && !sink.WithoutBody:
+		return reject(sink.Span, n.sinkName()+" needs an ENCODE clause", "write ENCODE JSON or ENCODE USING codec")
+	case !encodes && c.Inherit != nil:
+		return reject(c.Inherit.Span, noRecord+"INHERIT", "remove it; the sink's expressions read the input row")
+	case !encodes && len(c.Set) > 0:
+		return reject(c.Set[0].Span, noRecord+"SET", "write the expression in the clause of the sink that needs it")
+	}
+	return true
+}
+
+// sinkName returns a phrase such as "the KAFKA sink".
+func (n *node) sinkName() string { return "the " + string(n.b.c.now.Client(n.e.def).Type) + " sink" }
+
+// sinkBatch checks the BATCH clause, which may be nil.
+func (n *node) sinkBatch(b *ast.Batch, plan *Emitter) {
+	switch {
+	case b == nil:
+	case plan.Sink.Kind == httpKind:
+		n.r.at(fault.StageCheck, fault.ModelOption, b.Span, "an HTTP emitter sends one request per row and cannot have BATCH",
+			"remove the BATCH clause")
+	case plan.Codec != nil && plan.Sink.Format.Name != "json":
+		n.r.at(fault.StageCheck, fault.ModelOption, b.Span,
+			"BATCH packs rows into a JSON array, and the format "+plan.Codec.Format+" has no such container",
+			"remove the BATCH clause; FLUSH already sends many payloads at a time")
+	default:
+		plan.Batch = Batch{MaxMessages: int(b.MaxMessages.Value), MaxBytes: int64(min(b.MaxSize.Bytes, math.MaxInt64))}
+	}
 }
 
 // emitterPolicy checks the error policy: the error relay must fit the branch of every input. Error records may read it.
@@ -33,14 +96,28 @@ func (n *node) emitterPolicy(def *ast.CreateEmitter, plan *Emitter) Policy {
 	}
 	inside := *n
 	inside.branch = branches[0]
-	return inside.policy(def.OnError, plan.Codec.Schema, branches)
+	return inside.policy(def.OnError, plan.Output(), branches)
 }
 
-// sink checks the TO clause.
-func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) {
-	plan.Client, _ = n.connection("sink")
-	plan.Sink = Sink{Kind: n.b.c.now.Client(def).Type.Kind(), Options: def.Sink.Options.Texts(), Shown: n.shownOptions(), Mode: def.Sink.Mode}
-	plan.Retry = checkRetry(n.r, def.Sink.Retry)
+// sink checks the TO clause and returns the connector's terms, or nil if they are unknown.
+func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) *descriptor.Sink {
+	client, d := n.connection("sink")
+	plan.Client, plan.Retry = client, checkRetry(n.r, def.Sink.Retry)
+	s := &plan.Sink
+	*s = Sink{Kind: n.b.c.now.Client(def).Type.Kind(), Options: def.Sink.Options.Texts(), Shown: n.shownOptions(), Mode: def.Sink.Mode}
+	switch s.Mode {
+	case descriptor.AckParallel:
+		s.Window, s.AckTimeout = int64(min(def.Sink.MaxParallel.Value, math.MaxInt64)), duration(def.Sink.AckTimeout)
+	case descriptor.AckSequential:
+		s.Window, s.AckTimeout = 1, duration(def.Sink.AckTimeout)
+	}
+	if d == nil {
+		return nil
+	}
+	// The options were validated by connection; absent ones parse as zero.
+	s.Commit.Each, _ = time.ParseDuration(descriptor.Value(d.Sink.Options, s.Options, descriptor.CommitEach))
+	s.Commit.MaxBytes, _ = strconv.ParseInt(descriptor.Value(d.Sink.Options, s.Options, descriptor.CommitMaxSize), 10, 64)
+	return d.Sink
 }
 
 // encoder finds the codec, which must encode.
@@ -53,5 +130,5 @@ func (n *node) encoder(def *ast.CreateEmitter, plan *Emitter) {
 		n.r.check(fault.ModelDirection, def.Sink.Encode.Span, object(codec.Ref)+" cannot encode: a codec with EACH, or with [n] in a PATH, only decodes; give the emitter a codec without them", codec.Ref)
 		return
 	}
-	plan.Codec = codec
+	plan.Codec, plan.Sink.Format = codec, codec.Payloads
 }

@@ -3,7 +3,12 @@
 package model
 
 import (
+	"time"
+
+	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -16,20 +21,81 @@ type Emitter struct {
 	Client     *Client
 	Sink       Sink
 	Retry      Retry
-	// Codec encodes the constructed rows; its schema is the schema of Construct.
+	// Codec encodes the rows that Construct builds. Both are nil if the sink takes no payload; Where
+	// is then the WHERE of the construction, if there is one.
 	Codec     *Codec
 	Construct *construct.Plan
-	Flush     Flush
-	Policy    Policy
+	Where     *expr.Program
+	// Values computes the columns of Sink.Values.
+	Values []Computed
+	// Headers are the calls of write_header, in order.
+	Headers []Header
+	// CheckHeaders, if not nil, validates the number and the bytes of a row's headers. Of those whose
+	// names differ only in case, the last one counts.
+	CheckHeaders func(count, bytes int) error
+	Batch        Batch
+	Flush        Flush
+	Policy       Policy
 	// GeneralLog says whether node-wide failures are reported as runtime errors (ON GENERAL ERROR LOG).
 	GeneralLog bool
 }
 
-// Sink says where payloads go.
+// Output returns the schema of the constructed rows. It has no fields if the sink takes no payload.
+func (e *Emitter) Output() *types.Schema {
+	if e.Codec == nil {
+		return noOutput
+	}
+	return e.Codec.Schema
+}
+
+var noOutput = types.NewSchema("output", nil)
+
+// Sink holds what a sink is opened with. A change to it replaces the sink session.
 type Sink struct {
 	// Kind is the connector kind, lower-case, for example `file`.
 	Kind string
 	// Options are the options of the connector; Shown are the same without secrets.
 	Options, Shown map[string]string
 	Mode           descriptor.Mode
+	// Window and AckTimeout are zero unless Mode is ACK PARALLEL or ACK SEQUENTIAL.
+	Window     int64
+	AckTimeout time.Duration
+	// Format is zero if the sink takes no payload.
+	Format codec.Format
+	// Values are the keys and types of VALUES, in written order.
+	Values []types.Field
+	// Headers is true if the emitter calls write_header.
+	Headers bool
+	// Commit is the cadence of a sink that stages payloads.
+	Commit Commit
 }
+
+// Commit says when staged payloads are committed: after Each of domain time, or as soon as MaxBytes
+// are staged. A zero Each commits every flush, and a zero MaxBytes is no bound.
+type Commit struct {
+	Each     time.Duration
+	MaxBytes int64
+}
+
+// Batch is the BATCH clause, or zero. It bounds the containers into which payloads are packed, or
+// the attempts of a sink that takes no payload.
+type Batch struct {
+	MaxMessages int
+	MaxBytes    int64
+}
+
+// Computed is an expression whose value goes to the sink beside the payload.
+type Computed struct {
+	// Program is nil for the literal NULL.
+	Program *expr.Program
+	// Check, if not nil, validates each value, which is a STRING. Its errors do not quote the value.
+	Check func(string) error
+	// Operation, Index and Fields fill the error record of a row that fails. Label precedes the reason.
+	Operation string
+	Index     int
+	Fields    []string
+	Label     string
+}
+
+// Header is one call of write_header.
+type Header struct{ Name, Value Computed }

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
 
@@ -16,18 +17,22 @@ import (
 type Payloads struct {
 	ids     *array.Uint64
 	payload *array.Binary
-	values  arrow.RecordBatch // nil if the emitter computes none
-	headers *array.Binary     // nil if the emitter writes none
-	end     int               // bytes of each value that follow its payload: 1 in a block of lines, else 0
+	values  []arrow.Array
+	headers *array.Binary // nil if the emitter writes none
+	end     int           // bytes of each value that follow its payload: 1 in a block of lines, else 0
 }
 
+// payloadsOf wraps a batch whose schema has passed wire.CheckSinkSchema.
 func payloadsOf(b arrow.RecordBatch, lines bool) Payloads {
-	ids, _ := b.Column(0).(*array.Uint64)
-	payload, _ := b.Column(1).(*array.Binary)
-	if lines {
-		return Payloads{ids: ids, payload: payload, end: 1}
+	columns := b.Columns()
+	p := Payloads{ids: columns[0].(*array.Uint64), payload: columns[1].(*array.Binary), values: columns[2:]}
+	if last := len(columns) - 1; b.ColumnName(last) == descriptor.Headers.Name {
+		p.values, p.headers = columns[2:last], columns[last].(*array.Binary)
 	}
-	return Payloads{ids: ids, payload: payload}
+	if lines {
+		p.end = 1
+	}
+	return p
 }
 
 // Len is the number of payloads.
@@ -36,14 +41,15 @@ func (p Payloads) Len() int { return p.ids.Len() }
 // ID is the identity of payload i; identities ascend.
 func (p Payloads) ID(i int) uint64 { return p.ids.Value(i) }
 
-// Payload is payload i, to be read only.
+// Payload returns payload i, which must not be modified. It is empty if the emitter has no codec.
 func (p Payloads) Payload(i int) []byte {
 	value := p.payload.Value(i)
 	return value[:len(value)-p.end]
 }
 
-// Value returns a column of SinkRequest.Values, with one value for each payload.
-func (p Payloads) Value(column int) arrow.Array { return p.values.Column(column) }
+// Value returns a column of SinkRequest.Values, with one value for each payload. DATETIME is an
+// array.Timestamp in nanoseconds, VEC an array.List, and ARRAY nested array.FixedSizeList values.
+func (p Payloads) Value(column int) arrow.Array { return p.values[column] }
 
 // Headers returns the headers of payload i for descriptor.EachHeader, or nil if it has none.
 func (p Payloads) Headers(i int) []byte {

@@ -4,6 +4,8 @@ package sdk
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -26,15 +28,53 @@ type SinkRequest struct {
 	AckTimeout time.Duration
 }
 
+// ValueIndex returns the index of the named column of Values, or -1 if the emitter does not compute it.
+func (r SinkRequest) ValueIndex(name string) int {
+	return slices.IndexFunc(r.Values, func(c descriptor.Column) bool { return c.Name == name })
+}
+
 // Sink writes payloads.
 type Sink interface {
 	// Open connects. ctx bounds the call only.
 	Open(ctx context.Context, r SinkRequest) error
-	// Publish writes the payloads in order and says in a which were delivered or rejected; payloads without an answer are unresolved and
-	// are offered again. The error is the failure of the attempt, nil if there was none.
+	// Publish writes the payloads in order and records in a which were delivered or rejected. The
+	// others are offered again: after the emitter's backoff if Publish fails or returns at once, and
+	// immediately if it worked for a second or more. ctx is cancelled when the attempt times out or the
+	// emitter is torn down; a sink that then does not return has its whole process killed.
 	Publish(ctx context.Context, p Payloads, a *Answers) error
 	// Close flushes and lets go. It is called once, also after a failed Open.
 	Close() error
+}
+
+type reopen struct{ error }
+
+func (r reopen) Unwrap() error { return r.error }
+
+// Reopen marks an error of Publish or Commit after which the sink is unusable, such as a failed login.
+// The answers given so far count. The host then closes the sink and opens another with backoff,
+// reading the client's secrets again.
+func Reopen(err error) error { return reopen{err} }
+
+// IsReopen reports whether err is or wraps an error of Reopen.
+func IsReopen(err error) bool { return errors.As(err, new(reopen)) }
+
+// Stager is implemented by sinks that deliver in large commits, such as table formats. The payloads
+// that their Publish reports as delivered are only staged, and the host does not acknowledge them.
+// The options descriptor.CommitEach and descriptor.CommitMaxSize set the cadence; without them, each
+// flush is committed. A drain always commits.
+//
+// Close discards what is staged. The host offers those payloads again to the next Sink that it opens.
+type Stager interface {
+	// Commit delivers all staged payloads. After an error they must remain staged, and Commit is
+	// called again after the emitter's backoff. A sink that has lost them returns a Reopen error.
+	Commit(ctx context.Context) error
+}
+
+func commitSink(ctx context.Context, s Sink) error {
+	if stager, ok := s.(Stager); ok {
+		return stager.Commit(ctx)
+	}
+	return nil
 }
 
 type leasedSink struct {
@@ -49,6 +89,10 @@ func (s leasedSink) Open(ctx context.Context, r SinkRequest) error {
 
 func (s leasedSink) Publish(ctx context.Context, p Payloads, a *Answers) error {
 	return s.lease.call(ctx, func(ctx context.Context) error { return s.sink.Publish(ctx, p, a) })
+}
+
+func (s leasedSink) Commit(ctx context.Context) error {
+	return s.lease.call(ctx, func(ctx context.Context) error { return commitSink(ctx, s.sink) })
 }
 
 func (s leasedSink) Drain(ctx context.Context) error {

@@ -3,6 +3,7 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -27,7 +28,7 @@ func drainSink(ctx context.Context, s Sink) error {
 	return nil
 }
 
-// sinkChannel owns one Sink and the goroutine that calls it. The host has one attempt under way, so one slot is enough.
+// sinkChannel owns one Sink and the goroutine that calls it.
 type sinkChannel struct {
 	conn *wire.Conn
 	id   uint32
@@ -36,32 +37,52 @@ type sinkChannel struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   chan struct{}
+	// offers has room for the schema, the host's single attempt, and the end marker.
 	offers chan offer
 	failed error // of Close, read after done
+
+	latest offer // the last attempt; used by frame only
+	broken error // the error of Reopen, which fails all later attempts; used by run only
 }
 
+// offer is a schema, an attempt, or, if zero, the end marker.
 type offer struct {
-	h    wire.Header
-	body *memory.Buffer
+	h      wire.Header
+	body   *memory.Buffer // nil for a commit
+	ctx    context.Context
+	cancel context.CancelFunc
+}
+
+func (o offer) release() {
+	o.cancel()
+	if o.body != nil {
+		o.body.Release()
+	}
 }
 
 func newSinkChannel(ctx context.Context, conn *wire.Conn, id uint32, sink Sink) *sinkChannel {
-	c := &sinkChannel{conn: conn, id: id, sink: sink, done: make(chan struct{}), offers: make(chan offer, 2)}
+	c := &sinkChannel{conn: conn, id: id, sink: sink, done: make(chan struct{}), offers: make(chan offer, 3)}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	return c
 }
 
+// frame creates the context of an attempt when it arrives, so that a cancellation also reaches an
+// attempt that has not started.
 func (c *sinkChannel) frame(h wire.Header, body *memory.Buffer) {
-	if h.Kind == wire.KindBatch && body != nil {
+	o := offer{h: h, body: body}
+	o.ctx, o.cancel = context.WithCancel(c.ctx)
+	switch {
+	case h.Kind == wire.KindCancel && c.latest.cancel != nil && h.Arg == c.latest.h.Arg:
+		c.latest.cancel()
+	case h.Kind == wire.KindCommit, body != nil && (h.Kind == wire.KindBatch || h.Kind == wire.KindSchema):
 		select {
-		case c.offers <- offer{h, body}:
+		case c.offers <- o:
+			c.latest = offer{h: h, cancel: o.cancel}
 			return
-		default: // more than one attempt under way: a host defect; the attempt stays unanswered
+		default: // the host sent a second attempt before the answer to the first; it stays unanswered
 		}
 	}
-	if body != nil {
-		body.Release()
-	}
+	o.release()
 }
 
 // end lets the attempt under way finish.
@@ -90,25 +111,63 @@ func (c *sinkChannel) run() {
 		case o = <-c.offers:
 		case <-c.ctx.Done():
 		}
-		if o.body == nil {
+		if o.cancel == nil {
 			break
 		}
-		err = c.publish(reader, o)
+		if o.h.Kind != wire.KindSchema {
+			err = c.attempt(reader, o)
+		} else if reader, err = sinkReader(o.body.Bytes()); err != nil {
+			_ = c.fail(err.Error())
+		}
+		o.release()
 	}
 	c.failed = errors.Join(drainSink(c.ctx, c.sink), c.sink.Close())
 	_ = c.conn.Write(wire.Header{Kind: wire.KindClosed, Channel: c.id})
 }
 
-func (c *sinkChannel) publish(reader *arrowipc.Reader, o offer) error {
-	var a Answers
-	batch, err := reader.Decode(o.body)
-	o.body.Release()
+func sinkReader(message []byte) (*arrowipc.Reader, error) {
+	schema, err := arrowipc.ParseSchema(message)
 	if err == nil {
-		err = c.sink.Publish(c.ctx, payloadsOf(batch, o.h.Flags&wire.FlagLines != 0), &a)
-		batch.Release()
+		err = wire.CheckSinkSchema(schema)
 	}
 	if err != nil {
-		a.a.Failure, a.a.Definitive = err.Error(), IsDefinitive(err)
+		return nil, err
 	}
-	return c.conn.Write(wire.Header{Kind: wire.KindAnswer, Channel: c.id, Arg: o.h.Arg}, a.a.Append(nil))
+	return arrowipc.NewReader(schema, arrowipc.Limits{})
+}
+
+// attempt publishes or commits, and sends the answer.
+func (c *sinkChannel) attempt(reader *arrowipc.Reader, o offer) error {
+	var a Answers
+	err := c.broken
+	switch {
+	case err != nil:
+	case o.h.Kind == wire.KindCommit:
+		err = commitSink(o.ctx, c.sink)
+	default:
+		err = c.publish(reader, o, &a)
+	}
+	if err != nil {
+		a.a.Failure, a.a.Definitive = cmp.Or(err.Error(), "failed"), IsDefinitive(err)
+	}
+	sent := c.conn.Write(wire.Header{Kind: wire.KindAnswer, Channel: c.id, Arg: o.h.Arg}, a.a.Append(nil))
+	if sent != nil || !IsReopen(err) {
+		return sent
+	}
+	c.broken = err
+	return c.fail(a.a.Failure)
+}
+
+// fail asks the host to close the channel and open another.
+func (c *sinkChannel) fail(reason string) error {
+	return c.conn.Write(wire.Header{Kind: wire.KindFailed, Channel: c.id}, []byte(reason[:min(len(reason), 4096)]))
+}
+
+func (c *sinkChannel) publish(reader *arrowipc.Reader, o offer, a *Answers) error {
+	batch, err := reader.Decode(o.body)
+	if err != nil {
+		return err
+	}
+	defer batch.Release()
+	return c.sink.Publish(o.ctx, payloadsOf(batch, o.h.Flags&wire.FlagLines != 0), a)
 }

@@ -5,10 +5,12 @@ package sdk
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 )
 
@@ -22,10 +24,11 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 		return &pluginv1.OpenSinkReply{Refusal: refusal(Definitive(fmt.Errorf("%s is not a sink", s.connector.Descriptor.Kind)))}, nil
 	}
 	sink := s.connector.Sink()
+	_, stages := sink.(Stager)
 	if r.GetLease() != 0 {
 		sink = leasedSink{s.lease(r.GetChannel(), r.GetLease(), sink.Close), sink}
 	}
-	err = sink.Open(ctx, SinkRequest{Client: r.GetClient(), Options: r.GetOptions(), Environment: env})
+	err = sink.Open(ctx, sinkRequest(r, env))
 	if err == nil {
 		err = ctx.Err() // the host gave up meanwhile
 	}
@@ -39,5 +42,18 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 		return nil, status.Error(codes.FailedPrecondition, "the channel is in use, or the process is stopping")
 	}
 	go c.run()
-	return &pluginv1.OpenSinkReply{}, nil
+	return &pluginv1.OpenSinkReply{Stages: stages}, nil
+}
+
+func sinkRequest(r *pluginv1.OpenSinkRequest, env Environment) SinkRequest {
+	f := r.GetFormat()
+	request := SinkRequest{
+		Client: r.GetClient(), Options: r.GetOptions(), Environment: env, ID: r.GetId(),
+		Format: Format{Name: f.GetName(), Framing: f.GetFraming(), Layout: f.GetLayout(), Message: f.GetMessage()},
+		Mode:   descriptor.Mode(r.GetMode()), Window: r.GetWindow(), AckTimeout: time.Duration(r.GetAckTimeout()),
+	}
+	for _, c := range r.GetValues() {
+		request.Values = append(request.Values, descriptor.Column{Name: c.GetName(), Type: c.GetType()})
+	}
+	return request
 }

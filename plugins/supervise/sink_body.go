@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/arrowipc"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -22,7 +23,8 @@ const (
 // sinkBody joins the batches of an attempt into the body of one frame. That is the only copy which the host makes of a payload.
 type sinkBody struct {
 	// lines puts a line feed behind each payload.
-	lines bool
+	lines  bool
+	schema *arrow.Schema
 
 	enc     arrowipc.Encoder
 	ids     []uint64 // of the last attempt
@@ -35,7 +37,7 @@ func (b *sinkBody) measure(batches []arrow.RecordBatch) (bytes int, err error) {
 	var checked *arrow.Schema
 	for _, batch := range batches {
 		if batch.Schema() != checked {
-			if err := arrowipc.Same(wire.SinkSchema, batch.Schema()); err != nil {
+			if err := arrowipc.Same(b.schema, batch.Schema()); err != nil {
 				return 0, err
 			}
 			checked = batch.Schema()
@@ -53,6 +55,26 @@ func (b *sinkBody) measure(batches []arrow.RecordBatch) (bytes int, err error) {
 		bytes += len(b.ids)
 	}
 	return bytes, nil
+}
+
+// plain reports whether the batches have only identities and payloads.
+func (b *sinkBody) plain() bool { return b.schema.NumFields() == connector.SinkValues }
+
+// join returns the message of batches that have further columns. The parts are valid until the
+// next call and until release is called. The buffers of a single batch are not copied.
+func (b *sinkBody) join(batches []arrow.RecordBatch) (parts [][]byte, size int, release func(), err error) {
+	if len(batches) == 1 {
+		parts, size, err = b.enc.Encode(batches[0])
+		return parts, size, func() {}, err
+	}
+	pieces := make([]batch.Piece, len(batches))
+	for i, one := range batches {
+		one.Retain()
+		pieces[i].Record = one
+	}
+	joined, _, _ := batch.Gather(b.schema, pieces, wire.Allocator)
+	parts, size, err = b.enc.Encode(joined)
+	return parts, size, joined.Release, err
 }
 
 // front bounds what the body of the measured batches has beside the payload column.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -14,12 +15,21 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
 
-// publishTimeout is how long a sink may be silent about an attempt before its process is taken for hung.
-const publishTimeout = 60 * time.Second
+// attemptTimeout is how long an attempt may take before it is cancelled, unless the emitter or its
+// client sets a longer timeout. cancelGrace is how long the sink then has to return before its
+// process, which other emitters share, is killed. Tests shorten them.
+var attemptTimeout, cancelGrace = 60 * time.Second, 15 * time.Second
+
+// The notes that only sinks receive.
+const (
+	noteCommit noteKind = 128 + iota
+	noteAbandon
+)
 
 // sinkSession is one open sink of the graph over all incarnations of its connector.
 type sinkSession struct {
@@ -31,18 +41,29 @@ type sinkSession struct {
 	draining     context.Context
 	stopDraining context.CancelFunc
 
+	timeout time.Duration // of an attempt
+
 	// owned by run
-	told    connector.SinkStatus
-	body    sinkBody
-	pending bool // an attempt is under way
-	attempt uint64
-	first   uint64
-	last    uint64
-	closing bool
+	told      connector.SinkStatus
+	body      sinkBody
+	stages    bool // the open sink is an sdk.Stager
+	pending   bool // an attempt is in flight
+	commit    bool // that attempt is a commit
+	cancelled bool // that attempt was cancelled
+	attempt   uint64
+	first     uint64
+	last      uint64
+	closing   bool
 }
 
 func newSinkSession(p *process, plan connector.SinkPlan, events connector.SinkEvents) *sinkSession {
-	s := &sinkSession{plan: plan, events: events, body: sinkBody{lines: p.kind.Descriptor.Sink.Lines}}
+	s := &sinkSession{plan: plan, events: events, body: sinkBody{schema: plan.Schema()}, timeout: attemptTimeout}
+	s.body.lines = p.kind.Descriptor.Sink.Lines && s.body.plain()
+	// The sink's own timeouts must expire first, because their errors name the cause.
+	ms, _ := strconv.ParseInt(plan.Client[descriptor.TimeoutMS], 10, 32)
+	if own := max(plan.AckTimeout, time.Duration(ms)*time.Millisecond); own > 0 {
+		s.timeout = max(s.timeout, own, own+5*time.Second) // the sum may overflow
+	}
 	s.init(p, s, plan.Lease)
 	s.draining, s.stopDraining = context.WithCancel(context.Background())
 	return s
@@ -58,24 +79,44 @@ func (s *sinkSession) Publish(attempt uint64, batches ...arrow.RecordBatch) {
 	}
 }
 
-// Close implements connector.SinkSession: an attempt under way is answered first, as long as ctx lasts. It must not be called from an
-// event.
+// Commit implements connector.SinkCommitter.
+func (s *sinkSession) Commit(attempt uint64) { s.box.put(note{kind: noteCommit, attempt: attempt}) }
+
+// Close implements connector.SinkSession. It waits for the attempt in flight until ctx ends, and then
+// cancels it. It must not be called from an event.
 func (s *sinkSession) Close(ctx context.Context) error {
 	defer s.stopDraining()
+	defer s.box.put(note{kind: noteAbandon})
 	return s.shut(ctx)
 }
 
 func (s *sinkSession) run() { s.loop(s.handle, s.open, s.late) }
 
-// late takes a process for hung whose sink does not answer.
+// late handles the timeout of an attempt. It kills the process only if cancelling has not helped, or
+// if the connector is too old to be told.
 func (s *sinkSession) late() {
-	if s.pending {
-		s.link.cut(fmt.Sprintf("%s: no response to a write within %v", s.plan.Emitter, publishTimeout))
+	if s.pending && !s.cancel() {
+		s.link.cut(fmt.Sprintf("%s: no response to a write within %v", s.plan.Emitter, s.timeout))
 	}
 }
 
+// cancel asks the sink to abandon the attempt in flight, and reports whether it did so.
+func (s *sinkSession) cancel() bool {
+	if !s.pending || s.cancelled || !s.link.sinkControl {
+		return false
+	}
+	s.cancelled, s.armed = true, true
+	s.alarm.Reset(cancelGrace)
+	// A broken connection is reported by noteDown.
+	_ = s.link.conn.Write(wire.Header{Kind: wire.KindCancel, Channel: s.channel, Arg: s.attempt})
+	return true
+}
+
 func (s *sinkSession) tell(state connector.State, detail string) {
-	now := connector.SinkStatus{State: state, Epoch: s.epoch, Detail: detail}
+	now := connector.SinkStatus{State: state, Epoch: s.epoch, Detail: detail, Stages: state == connector.Open && s.stages}
+	if s.armed && state != connector.Open {
+		now.Backoff = s.delay
+	}
 	if now == s.told {
 		return
 	}
@@ -101,6 +142,12 @@ func (s *sinkSession) handle(n note) (ended bool) {
 	case notePublish:
 		s.publish(n.attempt, n.batches)
 		releaseAll(n.batches)
+	case noteCommit:
+		if s.ready(n.attempt) && s.begin(n.attempt, true) {
+			s.sent(s.link.conn.Write(wire.Header{Kind: wire.KindCommit, Channel: s.channel, Arg: n.attempt}))
+		}
+	case noteAbandon:
+		s.cancel()
 	case noteClose:
 		s.closing = true
 		return !s.pending && s.closeSink()
@@ -145,15 +192,15 @@ func (s *sinkSession) open() (ended bool) {
 		return false
 	}
 	if why := s.p.forbidden(s.plan.Client, s.plan.Options); why != "" {
-		s.tell(connector.Failed, why)
 		s.retry()
+		s.tell(connector.Failed, why)
 		return false
 	}
 	ctx, cancel := osclock.WithTimeout(s.life, callTimeout)
 	defer cancel()
 	l := s.link
 	channel := l.open(&inbound{deliver: s.deliver})
-	reply, err := l.control.OpenSink(ctx, &pluginv1.OpenSinkRequest{Channel: channel, Client: s.plan.Client, Options: s.plan.Options, Lease: s.leaseFor(channel)})
+	reply, err := l.control.OpenSink(ctx, s.request(channel))
 	s.renewal.repeat()
 	switch {
 	case s.life.Err() != nil:
@@ -168,12 +215,12 @@ func (s *sinkSession) open() (ended bool) {
 		if reply.GetRefusal().GetDefinitive() {
 			state = connector.Failed
 		}
-		s.tell(state, reply.GetRefusal().GetMessage())
 		s.retry()
+		s.tell(state, reply.GetRefusal().GetMessage())
 	default:
-		s.channel, s.delay = channel, 0
+		s.channel, s.delay, s.stages = channel, 0, reply.GetStages()
 		s.epoch++
-		m, err := arrowipc.SchemaMessage(wire.SinkSchema)
+		m, err := arrowipc.SchemaMessage(s.body.schema)
 		if err == nil {
 			err = l.conn.Write(wire.Header{Kind: wire.KindSchema, Channel: channel}, m)
 		}
@@ -186,41 +233,83 @@ func (s *sinkSession) open() (ended bool) {
 	return false
 }
 
+func (s *sinkSession) request(channel uint32) *pluginv1.OpenSinkRequest {
+	p, f := &s.plan, s.plan.Format
+	r := &pluginv1.OpenSinkRequest{
+		Channel: channel, Client: p.Client, Options: p.Options, Lease: s.leaseFor(channel), Id: p.ID, Headers: p.Headers,
+		Format: &pluginv1.Format{Name: f.Name, Framing: string(f.Framing), Layout: f.Layout, Message: f.Message},
+		Mode:   string(p.Mode), Window: p.Window, AckTimeout: int64(p.AckTimeout),
+	}
+	for _, v := range p.Values {
+		c := &pluginv1.Column{Name: string(v.Name), Type: v.Type.String()}
+		if v.Optional {
+			c.Type += descriptor.Optional
+		}
+		r.Values = append(r.Values, c)
+	}
+	return r
+}
+
 func (s *sinkSession) refuse(attempt uint64, err error) {
 	s.emit(func() { s.events.SinkAnswered(attempt, nil, err) })
 }
 
-func (s *sinkSession) publish(attempt uint64, batches []arrow.RecordBatch) {
+// ready reports whether an attempt can start, and fails it otherwise.
+func (s *sinkSession) ready(attempt uint64) bool {
 	if s.channel == 0 || s.pending {
 		s.refuse(attempt, fault.New(fault.PluginExited, "supervise.Publish", s.plan.Emitter, "the sink is not open", nil))
+		return false
+	}
+	return true
+}
+
+// begin starts the timeout of an attempt and reports whether the lease allows sending it.
+func (s *sinkSession) begin(attempt uint64, commit bool) bool {
+	if s.plan.Lease.Lapsed() {
+		s.giveUp(leaseEnded)
+		return false
+	}
+	s.pending, s.attempt, s.commit, s.cancelled, s.armed = true, attempt, commit, false, true
+	s.alarm.Reset(s.timeout)
+	return true
+}
+
+func (s *sinkSession) sent(err error) {
+	if err != nil {
+		s.lose("connector " + s.plan.Kind + ": " + err.Error())
+	}
+}
+
+func (s *sinkSession) publish(attempt uint64, batches []arrow.RecordBatch) {
+	if !s.ready(attempt) {
 		return
 	}
 	bytes, err := s.body.measure(batches)
-	if err != nil {
-		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "the batch is empty or has the wrong schema", err))
-		return
-	}
 	ids, size := s.body.ids, s.body.front()+bytes
-	if size > s.p.maxBody && len(ids) == 1 { // no attempt will ever take it, and the payloads behind it want to go on
-		id := ids[0]
-		answer := connector.SinkAnswer{FirstID: id, LastID: id, Rejected: fmt.Sprintf("the payload is too long for a connector: %d bytes in all, the limit is %d", size, s.p.maxBody)}
-		s.emit(func() { s.events.SinkAnswered(attempt, []connector.SinkAnswer{answer}, nil) })
-		return
+	var parts [][]byte
+	if err == nil && !s.body.plain() {
+		var release func()
+		parts, size, release, err = s.body.join(batches)
+		defer release()
 	}
-	if size > s.p.maxBody {
+	h := wire.Header{Kind: wire.KindBatch, Channel: s.channel, Arg: attempt}
+	switch {
+	case err != nil:
+		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "the batch is empty or has the wrong schema", err))
+	case size > s.p.maxBody && len(ids) == 1: // no attempt can ever carry it, and it must not block later payloads
+		answer := connector.SinkAnswer{FirstID: ids[0], LastID: ids[0]}
+		answer.Rejected = fmt.Sprintf("the payload is too long for a connector: %d bytes in all, the limit is %d", size, s.p.maxBody)
+		s.emit(func() { s.events.SinkAnswered(attempt, []connector.SinkAnswer{answer}, nil) })
+	case size > s.p.maxBody:
 		err = fmt.Errorf("the batch has %d bytes, the limit is %d", size, s.p.maxBody)
 		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "", err))
-		return
-	}
-	if s.plan.Lease.Lapsed() {
-		s.giveUp(leaseEnded)
-		return
-	}
-	s.pending, s.attempt, s.first, s.last = true, attempt, ids[0], ids[len(ids)-1]
-	s.alarm.Reset(publishTimeout)
-	s.armed = true
-	if err := s.body.write(s.link.conn, wire.Header{Kind: wire.KindBatch, Channel: s.channel, Arg: attempt}, batches, bytes); err != nil {
-		s.lose("connector " + s.plan.Kind + ": " + err.Error())
+	case s.begin(attempt, false):
+		s.first, s.last = ids[0], ids[len(ids)-1]
+		if s.body.plain() {
+			s.sent(s.body.write(s.link.conn, h, batches, bytes))
+		} else {
+			s.sent(s.link.conn.Write(h, parts...))
+		}
 	}
 }
 
@@ -234,7 +323,7 @@ func (s *sinkSession) receive(f frame) (ended bool) {
 	case wire.KindAnswer:
 		return s.answered(f)
 	case wire.KindFailed:
-		s.giveUp(bodyText(f))
+		s.giveUp(s.p.secrets.Redact(bodyText(f)))
 		return s.closing
 	default:
 		s.violated(fmt.Errorf("a frame of kind %d", f.h.Kind))
@@ -251,6 +340,8 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 	switch {
 	case !s.pending || f.h.Arg != s.attempt || f.body == nil:
 		err = fmt.Errorf("a response to attempt %d, which is not in progress", f.h.Arg)
+	case err == nil && s.commit && len(a.List) > 0:
+		err = errors.New("a response to a commit names payloads")
 	case err == nil:
 		err = a.Within(s.first, s.last)
 	}
@@ -268,6 +359,15 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 	answers := make([]connector.SinkAnswer, len(a.List))
 	for i, one := range a.List {
 		answers[i] = connector.SinkAnswer{FirstID: one.First, LastID: one.Last, Rejected: one.Rejected}
+		if one.Rejected != "" {
+			answers[i].Rejected = s.p.secrets.Redact(one.Rejected)
+		}
+	}
+	a.Failure = s.p.secrets.Redact(a.Failure)
+	if s.cancelled && len(answers) > 0 {
+		a.Failure = "" // the sink is slow, but it makes progress
+	} else if s.cancelled && a.Failure != "" {
+		a.Failure = fmt.Sprintf("the attempt was cancelled after %v: %s", s.timeout, a.Failure)
 	}
 	var failure error
 	if a.Failure != "" {

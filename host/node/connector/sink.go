@@ -4,10 +4,14 @@ package connector
 
 import (
 	"context"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // SinkPlan is everything a sink needs, decided once per committed revision.
@@ -19,6 +23,35 @@ type SinkPlan struct {
 	Options map[string]string
 	// Lease bounds the work of the session; nil: nothing does.
 	Lease *Lease
+
+	// ID identifies the emitter among all clusters.
+	ID string
+	// Format is zero if the emitter has no codec; its payloads are then empty.
+	Format codec.Format
+	// Values are the columns that the emitter computes. Their names may be any string.
+	Values []types.Field
+	// Headers is true if the emitter writes headers.
+	Headers bool
+	Mode    descriptor.Mode
+	// Window and AckTimeout are zero unless Mode is ACK PARALLEL or ACK SEQUENTIAL.
+	Window     int64
+	AckTimeout time.Duration
+}
+
+// Schema returns the schema of the batches of the sink: id, payload, the Values and, if they are
+// written, the headers.
+func (p SinkPlan) Schema() *arrow.Schema {
+	fields := []arrow.Field{
+		{Name: "id", Type: arrow.PrimitiveTypes.Uint64},
+		{Name: "payload", Type: arrow.BinaryTypes.Binary},
+	}
+	for _, v := range p.Values {
+		fields = append(fields, arrow.Field{Name: "values." + string(v.Name), Type: v.Type.Arrow(), Nullable: v.Optional})
+	}
+	if p.Headers {
+		fields = append(fields, arrow.Field{Name: descriptor.Headers.Name, Type: arrow.BinaryTypes.Binary})
+	}
+	return arrow.NewSchema(fields, nil)
 }
 
 // Sinks opens sinks.
@@ -37,6 +70,7 @@ const MaxAttemptBytes = 16 << 20
 const (
 	SinkID      = 0 // Uint64, identity of the payload within the session, ascending
 	SinkPayload = 1 // Binary
+	SinkValues  = 2 // the first of the VALUES columns and headers, if there are any
 )
 
 // SinkAnswer judges a range of payloads of one attempt. Identities that no answer names are unresolved and are offered again (P-039).
@@ -60,6 +94,18 @@ type SinkStatus struct {
 	State  State
 	Epoch  uint64
 	Detail string
+	// Backoff is the pause before the session opens the sink again, if it waits for one.
+	Backoff time.Duration
+	// Stages, in State Open, means that answers only stage payloads. The session is then a SinkCommitter.
+	// Staged payloads are lost when the epoch ends.
+	Stages bool
+}
+
+// SinkCommitter is a SinkSession whose sink can stage payloads.
+type SinkCommitter interface {
+	// Commit starts an attempt to deliver everything staged in this epoch. SinkAnswered ends it
+	// without answers; it succeeded if there is no failure.
+	Commit(attempt uint64)
 }
 
 // SinkSession is an open sink.

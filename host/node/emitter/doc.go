@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package emitter is the runtime node that constructs, encodes and publishes the rows of its relays to a sink, and settles them when the
-// sink has confirmed them (nspl 18, 19.3).
+// Package emitter is the operator that constructs and encodes the rows of its relays, publishes them
+// to a sink, and acknowledges them when the sink has confirmed them.
 //
-// An emitter consumes its relays as a whole: all branches are one unit of work on one lane. Collected rows are encoded at once and
-// wait for the flush. While an attempt is under way, or a retry waits, nothing more is taken from the relays and what is held is
-// reported alive. The host owns the encoded payloads: they are offered again byte for byte until every one of them is answered, over restarts of
-// the connector.
+// All branches of an emitter are one unit of work on one lane. A batch is evaluated and encoded when
+// it is collected, so its payloads, VALUES and headers are fixed from then on: retries, connector
+// restarts and ALTER offer them again byte for byte. From a flush until every payload is answered, the
+// emitter applies backpressure to its relays and reports the rows it holds as alive.
+//
+// A sink that stages payloads splits this in two. Its answers release the backpressure, and only its
+// commit acknowledges the rows.
 package emitter

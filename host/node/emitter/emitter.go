@@ -3,16 +3,20 @@
 package emitter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/lanes"
@@ -28,6 +32,8 @@ type Config struct {
 	// Error is the relay of error records, nil unless the policy is SEND TO.
 	Error runtime.Target
 	Sinks connector.Sinks
+	// ID identifies the emitter among all clusters.
+	ID    string
 	Lease *connector.Lease // nil on a node without peers
 	Clock runtime.Clock
 	Lanes *lanes.Executor
@@ -44,6 +50,7 @@ type Emitter struct {
 	*runtime.Base
 	plan    *model.Emitter
 	config  Config
+	schema  *arrow.Schema // of the batches of the sink
 	session connector.SinkSession
 	stats   stats
 
@@ -52,17 +59,17 @@ type Emitter struct {
 
 	// Lane only.
 	branch   *runtime.Branch
-	encoder  codec.Encoder
+	encoder  codec.Encoder // nil if the sink takes no payload
 	faults   *runtime.Faults
 	errors   *runtime.Route    // of error records, nil unless the policy is SEND TO
 	outlets  []*runtime.Outlet // of error records, by partition of keys
-	held     []*payloads       // collected and not completely answered, in order
-	bytes    int64
-	bundled  bool // something held had several branches
+	held     backlog           // collected and not completely answered
+	bundled  bool              // something held had several branches
 	nextID   uint64
 	due      bool // the held payloads are to be published
 	deadline runtime.Deadline
 	sink     sinkState
+	commit   commitState
 	closed   bool
 }
 
@@ -76,8 +83,8 @@ type sinkState struct {
 	slow     bool       // an attempt of this flush was incomplete because of backpressure
 	failures int        // attempts that failed since the last completed flush
 	started  vtime.Mono // of the last attempt
-	retryAt  vtime.Mono
-	waiting  bool // a retry waits
+	reported string     // why the sink was last unavailable
+	waiting  bool       // a retry waits
 	retry    lanes.Timer
 }
 
@@ -85,18 +92,46 @@ type sinkState struct {
 func New(c Config) *Emitter {
 	e := &Emitter{plan: c.Plan, config: c}
 	setup := runtime.Setup{Plan: &c.Plan.Node, Clock: c.Clock, Lanes: c.Lanes, Benches: c.Benches, Alloc: c.Alloc, Log: c.Log}
-	growth := runtime.RouteGrowth(c.Plan.Construct, c.Plan.Policy.Record) + c.Plan.Construct.Growth().Result // the last is the encoder's
-	e.Base = runtime.NewBase(setup, runtime.Config{Merged: true, Growth: growth}, e)
-	e.encoder = c.Plan.Codec.NewEncoder()
-	e.stats.o.Status, e.deadline.Reached = "OK", e.flush
+	e.Base = runtime.NewBase(setup, runtime.Config{Merged: true, Growth: growth(c.Plan)}, e)
+	e.encoder, e.schema = newEncoder(c.Plan), e.sinkPlan().Schema()
+	e.stats.o.Status, e.deadline.Reached, e.commit.deadline.Reached = "OK", e.flush, e.commitNow
 	return e
 }
 
-// Start opens the sink. A sink that cannot be opened now is reported and tried again; an error is a definitive refusal.
+func newEncoder(plan *model.Emitter) codec.Encoder {
+	if plan.Codec == nil {
+		return nil
+	}
+	return plan.Codec.NewEncoder()
+}
+
+// growth estimates the text that the emitter makes of a row, as a multiple of the row's own.
+func growth(plan *model.Emitter) float64 {
+	record := plan.Construct.Growth().Result // the encoder copies it
+	sum := runtime.RouteGrowth(plan.Construct, plan.Policy.Record) + record + plan.Where.Growth().Work
+	add := func(p *expr.Program) { sum += record * max(p.Growth().Work, p.Growth().Result) }
+	for _, v := range plan.Values {
+		add(v.Program)
+	}
+	for _, h := range plan.Headers {
+		add(h.Name.Program)
+		add(h.Value.Program)
+	}
+	return sum
+}
+
+func (e *Emitter) sinkPlan() connector.SinkPlan {
+	s := &e.plan.Sink
+	return connector.SinkPlan{
+		Emitter: e.plan.Ref, Kind: s.Kind, Client: e.plan.Client.Config, Options: s.Options, Lease: e.config.Lease, ID: e.config.ID,
+		Format: s.Format, Values: s.Values, Headers: s.Headers, Mode: s.Mode, Window: s.Window, AckTimeout: s.AckTimeout,
+	}
+}
+
+// Start opens the sink. A sink that cannot be opened now is reported and retried; an error means that
+// its kind or options are invalid.
 func (e *Emitter) Start(ctx context.Context) error {
-	session, err := e.config.Sinks.OpenSink(ctx, connector.SinkPlan{
-		Emitter: e.plan.Ref, Kind: e.plan.Sink.Kind, Client: e.plan.Client.Config, Options: e.plan.Sink.Options, Lease: e.config.Lease,
-	}, events{e})
+	session, err := e.config.Sinks.OpenSink(ctx, e.sinkPlan(), events{e})
 	if err != nil {
 		return fault.New(fault.NodeFailed, "emitter.Start", e.plan.Ref, "the sink cannot be opened", err)
 	}
@@ -116,16 +151,16 @@ func (e *Emitter) Open(_ *lanes.Lane, b *runtime.Branch) {
 // Touch reports everything held as alive.
 func (e *Emitter) Touch(monoNS int64) {
 	e.Node().PostHome(func(*lanes.Lane) {
-		for _, p := range e.held {
-			p.lineage.Touch(monoNS)
+		for _, c := range slices.Concat(e.commit.staged.batches, e.held.batches) {
+			c.lineage.Touch(monoNS)
 		}
 	})
 	e.Node().Touch(monoNS)
 }
 
-// Flush publishes what is held without waiting for size or deadline.
+// Flush publishes and commits what is held without waiting for size or deadline.
 func (e *Emitter) Flush() {
-	e.Node().PostHome(e.flush)
+	e.Node().PostHome(e.drain)
 	e.Node().ForceFlush()
 }
 
@@ -150,15 +185,13 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		session, e.session = e.session, nil
 		e.deadline.Disarm(l)
 		l.Disarm(&e.sink.retry)
-		for _, p := range e.held {
-			if slow {
-				remaining += p.open
-			}
-			p.record.Release()
-			p.releaseSource()
-			p.lineage.Fail(reason)
+		e.commit.deadline.Disarm(l)
+		unanswered, failure := e.held.unanswered(), cmp.Or(reason, errEnded)
+		staged := e.commit.staged.end(failure)
+		e.held.end(failure)
+		if slow {
+			remaining = unanswered + staged
 		}
-		e.held = nil
 		e.stats.hold(0)
 	})
 	if session == nil {

@@ -26,15 +26,19 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 	}
 	switch s.State {
 	case connector.Open:
-		e.sink.open = true
-		e.stats.opened()
+		e.sink.open, e.sink.reported, e.commit.stages = true, "", s.Stages
+		if e.sink.failures == 0 { // otherwise only a successful attempt clears the error
+			e.stats.opened()
+		}
 		e.publish(l)
 	case connector.Lost, connector.Failed:
-		// An attempt under way judged nothing; its payloads are offered again in the next epoch.
+		// The payloads of an attempt in flight are offered again in the next epoch.
 		e.sink.open, e.sink.under = false, false
-		e.stats.lost(s.Detail)
-		if e.plan.GeneralLog {
+		e.stats.lost(s.Detail, s.Backoff)
+		e.unstage(l)
+		if e.plan.GeneralLog && e.sink.reported != s.Detail {
 			e.config.Log.Error("the sink is unavailable; retrying", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain, "reason", s.Detail)
 		}
+		e.sink.reported = s.Detail
 	}
 }

@@ -5,6 +5,7 @@ package emitter
 import (
 	"cmp"
 	"slices"
+	"sort"
 
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/lanes"
@@ -15,19 +16,32 @@ import (
 // as emitted.
 const RejectedBySink = "rejected by the sink"
 
-// rejected notes a payload that the sink refused. Each reason gets its line in the log; error records are made for a whole attempt, because
-// that costs a walk over the lineage of the bundle.
-func (e *Emitter) rejected(l *lanes.Lane, p *payloads, row int, reason string) {
-	p.refused = append(p.refused, runtime.Failure{
-		Row: uint32(row), Code: runtime.CodeExternal, Operation: runtime.OpPublish, Index: construct.NoIndex, Reason: reason, Class: RejectedBySink,
-	})
-	if e.errors == nil {
-		e.reportRefused(l, p)
+// rejected notes the rows [from, to) of a payload that the sink rejected; they share one error reference.
+// Each reason gets its line in the log. Error records are made once per attempt, because that takes a
+// walk over the lineage of the bundle.
+func (e *Emitter) rejected(l *lanes.Lane, from, to uint64, reason string) {
+	failure := runtime.Failure{
+		Code: runtime.CodeExternal, Operation: runtime.OpPublish, Index: construct.NoIndex, Reason: reason, Class: RejectedBySink,
+	}
+	batches := e.held.batches
+	batches = batches[sort.Search(len(batches), func(i int) bool { return batches[i].firstID > from })-1:]
+	if to-from > 1 && e.errors != nil {
+		failure.Reference = e.Benches.At(l).Reference(batches[0].now)
+	}
+	for ; from < to; batches = batches[1:] {
+		c := batches[0]
+		for end := min(to, c.firstID+uint64(c.rows)); from < end; from++ {
+			failure.Row = uint32(from - c.firstID)
+			c.refused = append(c.refused, failure)
+		}
+		if e.errors == nil {
+			e.reportRefused(l, c)
+		}
 	}
 }
 
 // reportRefused applies the policy to the payloads that were noted.
-func (e *Emitter) reportRefused(l *lanes.Lane, p *payloads) {
+func (e *Emitter) reportRefused(l *lanes.Lane, p *collected) {
 	answers := p.refused // the lineage counts payloads, error records read source rows
 	if p.refused = nil; answers == nil {
 		return
@@ -72,7 +86,7 @@ func (e *Emitter) newFaults() *runtime.Faults {
 		e.errors = e.NewRoute(e.plan.Policy.Relay, e.config.Error, e.plan.Flush)
 	}
 	return &runtime.Faults{
-		Node: e.plan.Ref, Policy: &e.plan.Policy, Log: e.config.Log, Input: e.plan.InputSchema, Output: e.plan.Codec.Schema,
+		Node: e.plan.Ref, Policy: &e.plan.Policy, Log: e.config.Log, Input: e.plan.InputSchema, Output: e.plan.Output(),
 		Count: e.Reject, Warnings: e.Warnings(),
 	}
 }

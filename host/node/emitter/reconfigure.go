@@ -12,14 +12,14 @@ import (
 // runtime.Base.Reconfigure apply.
 func (e *Emitter) Reconfigure(next *model.Emitter) {
 	e.Base.Reconfigure(&next.Node)
-	e.SetGrowth(runtime.Growth(&next.Node) + runtime.RouteGrowth(next.Construct, next.Policy.Record) +
-		next.Construct.Growth().Result)
+	e.SetGrowth(runtime.Growth(&next.Node) + growth(next))
 	p := e.plan
-	p.Codec, p.Construct, p.Flush = next.Codec, next.Construct, next.Flush
+	p.Codec, p.Construct, p.Where, p.Flush = next.Codec, next.Construct, next.Where, next.Flush
+	p.Values, p.Headers, p.Batch = next.Values, next.Headers, next.Batch
 	p.Retry, p.Policy, p.GeneralLog = next.Retry, next.Policy, next.GeneralLog
-	e.encoder = next.Codec.NewEncoder()
+	e.encoder = newEncoder(next)
 	if e.faults != nil {
-		e.faults.Output = next.Codec.Schema
+		e.faults.Output = next.Output()
 	}
 	if e.errors != nil {
 		e.errors.Flush = next.Flush

@@ -17,8 +17,8 @@ type Observation struct {
 	Detail string
 	// Transient is the last failure of the sink, empty when there is none.
 	Transient string
-	// Backoff is the pause before the next attempt, 0 when none waits.
-	Backoff time.Duration
+	// Backoff is the pause before the next attempt and Wait what is left of it. Both are 0 without one.
+	Backoff, Wait time.Duration
 	// Waiting is how long a sink that reports no error has accepted nothing, as of its last response.
 	Waiting time.Duration
 	// Emitted counts confirmed payloads, Flushes completed flushes, Attempts publish calls, Held payloads without an answer.
@@ -36,6 +36,8 @@ type stats struct {
 	// active expires shortly after the last completed flush. It bridges the moment in which the
 	// next rows have not reached the emitter yet.
 	active osclock.Deadline
+	// retry is the end of o.Backoff.
+	retry osclock.Deadline
 }
 
 // Observe copies the state.
@@ -44,6 +46,7 @@ func (e *Emitter) Observe() Observation {
 	defer e.stats.mu.Unlock()
 	o, c := e.stats.o, e.Base.Counts()
 	o.Inputs, o.Rejected = c.Received, c.Rejected
+	o.Wait = min(o.Backoff, max(e.stats.retry.Left(), 0))
 	return o
 }
 
@@ -84,8 +87,15 @@ func (s *stats) completed(rows int) {
 	s.mu.Lock()
 	s.o.Emitted += uint64(rows)
 	s.o.Flushes++
-	s.o.Held, s.o.Waiting, s.active = 0, 0, osclock.After(100*time.Millisecond)
+	s.o.Held, s.o.Waiting, s.active = s.o.Held-min(s.o.Held, uint64(rows)), 0, osclock.After(100*time.Millisecond)
 	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "OK", "", "", 0
+	s.mu.Unlock()
+}
+
+// staged records a flush that the sink has accepted but not committed.
+func (s *stats) staged() {
+	s.mu.Lock()
+	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff, s.o.Waiting = "OK", "", "", 0, 0
 	s.mu.Unlock()
 }
 
@@ -121,7 +131,7 @@ func (s *stats) waited(took time.Duration, progress bool) {
 
 func (s *stats) failed(cause error, wait time.Duration) {
 	s.mu.Lock()
-	s.o.Status, s.o.Backoff = "ERROR", wait
+	s.o.Status, s.o.Backoff, s.retry = "ERROR", wait, osclock.After(wait)
 	s.o.Detail = unanswered
 	if cause != nil {
 		s.o.Detail = cause.Error()
@@ -132,12 +142,16 @@ func (s *stats) failed(cause error, wait time.Duration) {
 
 func (s *stats) opened() {
 	s.mu.Lock()
-	s.o.Status, s.o.Detail, s.o.Transient = "OK", "", ""
+	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "OK", "", "", 0
 	s.mu.Unlock()
 }
 
-func (s *stats) lost(detail string) {
+// lost records why the sink is closed. Without a new backoff, the active one is kept.
+func (s *stats) lost(detail string, backoff time.Duration) {
 	s.mu.Lock()
 	s.o.Status, s.o.Detail, s.o.Transient = "ERROR", detail, detail
+	if backoff > 0 {
+		s.o.Backoff, s.retry = backoff, osclock.After(backoff)
+	}
 	s.mu.Unlock()
 }

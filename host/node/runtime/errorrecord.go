@@ -38,15 +38,20 @@ func (f *Faults) pick(w *Workbench, columns []arrow.Array, schema *types.Schema,
 	return out
 }
 
-// errorColumns makes the columns of `error`, in the order of construct.ErrorSchema. Every failure has
-// a reference of its own.
+// Reference returns a new value for error.reference.
+func (w *Workbench) Reference(now vtime.Logical) string { return NewReference(now, w.random).String() }
+
+// errorColumns makes the columns of `error`, in the order of construct.ErrorSchema.
 func errorColumns(node ident.Ref, failures []Failure, now vtime.Logical, w *Workbench) []arrow.Array {
 	b := array.NewRecordBuilder(w.alloc, construct.ErrorSchema.Arrow())
 	defer b.Release()
 	text := func(column int) *array.StringBuilder { return b.Field(column).(*array.StringBuilder) }
 	fields := b.Field(construct.ErrorFields).(*array.ListBuilder)
 	for _, x := range failures {
-		text(construct.ErrorReference).Append(NewReference(now, w.random).String())
+		if x.Reference == "" {
+			x.Reference = w.Reference(now)
+		}
+		text(construct.ErrorReference).Append(x.Reference)
 		text(construct.ErrorCode).Append(x.Code)
 		text(construct.ErrorOperation).Append(x.Operation)
 		text(construct.ErrorMessage).Append(x.Message(node))

@@ -43,6 +43,8 @@ type Failure struct {
 	Private string
 	// Class groups failures for counters: the kind of an evaluation failure, the reason of a codec.
 	Class string
+	// Reference is error.reference where several rows share one failure. If empty, a new one is made.
+	Reference string
 }
 
 // Message is error.message: node, operation and reason, which begins with the kind of an evaluation

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package descriptor
+
+// The keys of sinks whose meaning the host knows.
+const (
+	// CommitEach, an option of TypeDuration, is the longest domain time for which an sdk.Stager keeps
+	// payloads staged.
+	CommitEach = "commit_each"
+	// CommitMaxSize, an option of TypeUint, is the number of staged bytes that triggers a commit
+	// before CommitEach has passed.
+	CommitMaxSize = "commit_max_size"
+	// TimeoutMS, a client key of TypeUint, bounds one request in milliseconds. The host gives an attempt
+	// at least that long.
+	TimeoutMS = "timeout_ms"
+)
