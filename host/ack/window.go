@@ -3,6 +3,7 @@
 package ack
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -23,6 +24,9 @@ const BlockedAfter = 3
 type Window struct {
 	// NoAck makes a delivery succeed when it is sealed, whatever becomes of its rows.
 	NoAck bool
+	// Abandon gives up on a delivery at its first failure, for a source whose sender retries. The
+	// delivery then counts as succeeded, and Abandoned returns it.
+	Abandon bool
 
 	timeout    time.Duration
 	backoff    time.Duration
@@ -35,6 +39,7 @@ type Window struct {
 	trouble  map[uint64]*trouble // of deliveries that failed at least once, by arrival number
 	rejected map[string]uint64   // position -> arrival number of deliveries the source was asked for again
 	retries  []uint64            // arrival numbers that failed and wait for their backoff
+	given    []Abandonment
 	live     []*Part
 	last     [MaxPositionBytes]byte
 }
@@ -83,6 +88,10 @@ func (w *Window) settleIfDone(d *delivery, n uint64) {
 	if d.pending != 0 && !w.NoAck || d.state != sealed {
 		return
 	}
+	w.settle(d, n)
+}
+
+func (w *Window) settle(d *delivery, n uint64) {
 	d.state = settled
 	w.open--
 	if len(w.trouble) > 0 {
@@ -100,8 +109,13 @@ func (w *Window) Fail(token uint64, reason error, rowError bool, now vtime.Mono)
 		w.Seal(token)
 		return
 	}
-	d.state = failed
 	n := token >> attemptBits
+	if w.Abandon {
+		w.given = append(w.given, Abandonment{bytes.Clone(w.ring.position(n)), reason})
+		w.settle(d, n)
+		return
+	}
+	d.state = failed
 	t := w.trouble[n]
 	if t == nil {
 		t = &trouble{}
@@ -115,6 +129,35 @@ func (w *Window) Fail(token uint64, reason error, rowError bool, now vtime.Mono)
 	t.retryAt = now.Add(w.delay(t.attempts))
 	w.retries = append(w.retries, n)
 }
+
+// Abandonment is a delivery that failed and is not retried.
+type Abandonment struct {
+	Position []byte
+	Reason   error
+}
+
+// Abandoned returns the deliveries given up since the last call. Their source must be told before the
+// position passes them.
+func (w *Window) Abandoned() []Abandonment {
+	given := w.given
+	w.given = nil
+	return given
+}
+
+// Withdraw lets the position pass a delivery that Due returned and that the source will not redeliver.
+func (w *Window) Withdraw(position []byte) {
+	if n, ok := w.rejected[string(position)]; ok {
+		delete(w.rejected, string(position))
+		w.settle(w.ring.at(n), n)
+	}
+}
+
+// Arrival returns the number of a token's delivery. It ascends with first deliveries and is the same
+// for all attempts.
+func Arrival(token uint64) uint64 { return token >> attemptBits }
+
+// FirstArrival returns the number of the oldest delivery that Advance has not passed.
+func (w *Window) FirstArrival() uint64 { return w.ring.base }
 
 func (w *Window) delay(attempts int) time.Duration {
 	d := w.backoff
@@ -177,7 +220,12 @@ func (w *Window) Due(now vtime.Mono) [][]byte {
 		if !w.ring.holds(n) {
 			continue
 		}
-		if now.Before(w.trouble[n].retryAt) {
+		// A redelivery is recognized by its position, so two with the same one take turns.
+		t := w.trouble[n]
+		if _, taken := w.rejected[string(w.ring.position(n))]; taken && !now.Before(t.retryAt) {
+			t.retryAt = now.Add(max(w.backoff, time.Millisecond))
+		}
+		if now.Before(t.retryAt) {
 			kept = append(kept, n)
 			continue
 		}
@@ -231,7 +279,7 @@ func (w *Window) Oldest() (o Oldest, ok bool) {
 func (w *Window) Reset() {
 	w.ring.drop(w.ring.len)
 	w.volatile, w.open = 0, 0
-	w.retries = nil
+	w.retries, w.given = nil, nil
 	clear(w.trouble)
 	clear(w.rejected)
 	w.live = nil

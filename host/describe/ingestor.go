@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
 // IngestorStatus is the state of a source.
@@ -45,6 +46,10 @@ type IngestorObservation struct {
 	Position []PositionField
 	// Files lists the files of a partitioned source. It is nil for other sources.
 	Files []File
+	// Partitions takes the place of Files for a source that can have several instances.
+	Partitions []Partition
+	// Lag is the number of unacknowledged records at the source, or nil if that is unknown.
+	Lag *uint64
 	// Unread maps the name of each input that was neither read nor rejected to the reason.
 	Unread map[string]string
 	// Unresolved counts unacknowledged deliveries. Rejected counts failed payloads and rows by reason.
@@ -98,7 +103,7 @@ func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Insp
 		pair{"skipped", seen.Skipped},
 		pair{"blocked", blocked(seen.Blocked)},
 		pair{"ready", seen.Ready},
-		pair{"quiesce", plan.Quiesce.String()},
+		pair{"quiesce", quiesceWords(plan)},
 		pair{"quiesce state", quiesceWord(seen.Quiesce)},
 		pair{"quiesce counters", record{{"holds", seen.Holds}, {"buffered", seen.Buffered}, {"dropped", seen.Dropped}, {"refused", seen.Refused}}},
 		pair{"transient error", optional(seen.TransientError)},
@@ -108,7 +113,15 @@ func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Insp
 		lines = append(lines, output(r, plan.Definition.Routes[r.Index]))
 	}
 	lines = append(lines, files(seen)...)
+	lines = append(lines, partitions(plan, seen)...)
 	return Inspection{append(lines, pair{"metrics", section{{"outgoing_edges", edges("sent", seen.Sent)}}})}
+}
+
+func quiesceWords(plan *model.Ingestor) string {
+	if plan.Quiesce.Mode == "" {
+		return plan.Quiesce.String()
+	}
+	return print.Quiesce(plan.Definition.Source.Quiesce)
 }
 
 func statusWord(s IngestorStatus) string {

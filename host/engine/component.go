@@ -5,12 +5,14 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/osclock"
@@ -37,10 +39,12 @@ type runner interface {
 
 // sourceRunner is a runner that brings rows into the graph. It is Busy until they are acknowledged.
 type sourceRunner interface {
-	// Hold suspends or resumes reading. The source stays open.
-	Hold(on bool)
-	// StopIntake closes the source. Rows in flight continue.
+	// SetIntake suspends or resumes reading. The source stays open.
+	SetIntake(connector.Intake)
+	// StopIntake ends reading. Rows in flight continue, and the source may stay open to acknowledge them.
 	StopIntake(ctx context.Context) error
+	// CloseSource closes a source that StopIntake has left open.
+	CloseSource(ctx context.Context) error
 	// Moving is like Busy, but ignores the rows that have reached a relay.
 	Moving() bool
 }
@@ -90,8 +94,11 @@ type instance struct {
 	openErr   atomic.Pointer[error] // of the last attempt to open it
 	attempted chan struct{}         // closed after the first attempt
 
-	holding chan struct{} // holds a token while the source is being held or released
-	holds   atomic.Pointer[holds]
+	holding  chan struct{} // holds a token while the source is being held or released
+	holds    atomic.Pointer[holds]
+	pressure pressure
+
+	warnedUnclosed atomic.Bool
 }
 
 type totals struct {
@@ -197,7 +204,7 @@ func (i *instance) hold(reason describe.QuiesceState) (release func()) {
 		change(&h)
 		i.holds.Store(&h)
 		if i.tasks.ctx.Err() == nil {
-			i.op.(sourceRunner).Hold(len(h.reasons) > 0)
+			i.op.(sourceRunner).SetIntake(i.pressure.intake(h.reasons))
 		}
 	}
 	update(func(h *holds) { h.reasons, h.total = append(h.reasons, reason), h.total+1 })
@@ -220,7 +227,7 @@ func (i *instance) call(ctx context.Context, f func(context.Context) error) (err
 	return cmp.Or(i.x.failed(), err)
 }
 
-// stopIntake ends the attempts to open the operator and, if it is a source, closes it.
+// stopIntake ends the attempts to open the operator and, if it is a source, its reading.
 func (i *instance) stopIntake(ctx context.Context) {
 	defer i.x.contain()
 	i.opening.stop()
@@ -246,9 +253,14 @@ func (i *instance) stop(ctx context.Context) error {
 	return err
 }
 
+// warnUnclosed logs the first error in closing the operator.
 func (i *instance) warnUnclosed(err error) {
-	if err != nil {
-		i.x.engine.config.Log.Warn("a "+string(i.role)+" did not close in time",
-			"domain", i.ref.Domain, "name", i.ref.Name, "error", err)
+	if err == nil || i.warnedUnclosed.Swap(true) {
+		return
 	}
+	what := " failed while closing"
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		what = " did not close in time"
+	}
+	i.x.engine.config.Log.Warn("a "+string(i.role)+what, "domain", i.ref.Domain, "name", i.ref.Name, "error", err)
 }

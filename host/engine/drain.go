@@ -24,12 +24,17 @@ const (
 	forceDrainInterval = 100 * time.Millisecond
 )
 
-// drain closes the sources for good and then calls settle.
+// drain stops the sources for good, calls settle, and closes them while the lease still lets them
+// commit their last positions.
 func (x *execution) drain(ctx context.Context) bool {
 	if x.failed() == nil {
 		x.stopIntake(ctx)
 	}
-	return x.settle(ctx)
+	settled := x.settle(ctx)
+	if x.failed() == nil {
+		x.closeSources(x.authority, closeTimeout)
+	}
+	return settled
 }
 
 // drainForStop drains for stopDrain, and beyond that until deadline while a sink is slow but working.

@@ -95,6 +95,7 @@ type Engine struct {
 		shards   map[ident.ShardID]*reconciler
 		graphs   map[ident.Domain]cachedGraph
 		failures map[ident.Domain]error
+		cluster  string
 		revision ident.Revision // the newest one passed to Install
 		changed  chan struct{}  // closed and replaced whenever a condition of await may have changed
 

@@ -176,6 +176,7 @@ func (x *execution) upkeep() {
 	}
 	for _, c := range t.components {
 		c.op.Touch(now.NS())
+		c.followPressure(x.alloc.Tight())
 		if n := c.node(); n != nil {
 			n.Scan()
 		}
@@ -237,6 +238,7 @@ func (x *execution) teardown(ctx context.Context) error {
 	defer x.alloc.Close()
 	x.tasks.cancel()
 	x.stopIntake(ctx)
+	x.closeSources(ctx, closeTimeout/2) // leaves time for the sinks
 	t := x.current()
 	err := x.stopComponents(ctx, t.components)
 	for _, r := range t.relays {
@@ -248,12 +250,26 @@ func (x *execution) teardown(ctx context.Context) error {
 	return err
 }
 
-// stopIntake closes the sources and ends all attempts to open components. Rows in flight continue.
+// stopIntake stops the sources from reading and ends all attempts to open components. Rows in flight continue.
 func (x *execution) stopIntake(ctx context.Context) {
 	x.intake.stop()
 	var wg sync.WaitGroup
 	for _, c := range x.current().components {
 		wg.Go(func() { c.stopIntake(ctx) })
+	}
+	wg.Wait()
+}
+
+// closeSources closes the sources that stayed open after stopIntake to acknowledge rows.
+func (x *execution) closeSources(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := osclock.WithTimeout(ctx, timeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, c := range x.current().withRole(source) {
+		wg.Go(func() {
+			defer x.contain()
+			c.warnUnclosed(c.op.(sourceRunner).CloseSource(ctx))
+		})
 	}
 	wg.Wait()
 }

@@ -28,11 +28,29 @@ func ingestorKind() kind {
 
 func buildIngestor(s site) (runner, error) {
 	setup, plan := s.setup(), *s.graph.Ingestor(s.ref.Name)
+	s.pressure = newPressure(&plan)
 	return ingestor.New(ingestor.Config{
+		ID: s.connectorID(), Start: startOf(s.domain),
 		Plan: &plan, Targets: setup.Targets, Sources: s.x.engine.config.Sources, Lease: s.x.lease,
 		Positions: s.x.newPositions(positionKey(s.domain, s.ref.Name)),
 		Clock:     s.x.clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
 	}), nil
+}
+
+// connectorID identifies an operator among all clusters. It is the same on every node and after restarts.
+func (s site) connectorID() string {
+	e := s.x.engine
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.mu.cluster + "/" + string(s.ref.Domain) + "/" + string(s.ref.Name)
+}
+
+// startOf returns where the sources of a running domain begin if they have no position.
+func startOf(d *registry.Domain) (start connector.Start) {
+	if d.Pace == registry.Paced {
+		start.At = &d.Mapping.LogicalStart
+	}
+	return start
 }
 
 // compareIngestors keeps the source session unless something changes that it was opened with.
@@ -65,6 +83,10 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 		Status: ingestorStatus(o, h), Ready: o.Ready, Position: storedPosition(o.Position, fields),
 		Unresolved: uint64(o.Unresolved), Rejected: describe.SumCounts(c.earlier.rejected, o.Rejected), Skipped: o.Skipped,
 		TransientError: o.Transient, Unread: i.Unread(), Holds: h.total,
+		Buffered: o.Buffered, Dropped: o.Dropped, Refused: o.Refused,
+	}
+	if lag, ok := i.Lag(); ok {
+		seen.Lag = &lag
 	}
 	if len(h.reasons) > 0 {
 		seen.Quiesce = h.reasons[0]
@@ -75,7 +97,9 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 			Attempt: uint64(o.BlockedAttempts), Reason: o.BlockedWhy,
 		}
 	}
-	if partitions, ok := i.Partitions(); ok {
+	if partitions, ok := i.Partitions(); ok && plan.Source.Parallel() {
+		seen.Position, seen.Partitions = nil, describePartitions(partitions, fields)
+	} else if ok {
 		seen.Position, seen.Files = nil, make([]describe.File, len(partitions))
 		for n, p := range partitions {
 			if len(p.Position) == 0 {
@@ -88,6 +112,22 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 		}
 	}
 	into.Ingestor = seen
+}
+
+func describePartitions(partitions []ingestor.Partition, fields []string) []describe.Partition {
+	slices.SortStableFunc(partitions, func(a, b ingestor.Partition) int { return cmp.Compare(a.Number, b.Number) })
+	all := make([]describe.Partition, len(partitions))
+	for n, p := range partitions {
+		all[n] = describe.Partition{
+			Name: p.Name, Instance: uint64(p.Instance), Position: storedPosition(p.Position, fields), CaughtUp: p.CaughtUp,
+		}
+		// A negative number lies before the first record.
+		all[n].Position = slices.DeleteFunc(all[n].Position, func(f describe.PositionField) bool { return int64(f.Value) < 0 })
+		if lag := uint64(p.Lag); p.Lag >= 0 {
+			all[n].Lag = &lag
+		}
+	}
+	return all
 }
 
 // stoppedIngestor returns the position at which START would resume, and why the domain stopped.

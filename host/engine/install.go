@@ -30,6 +30,7 @@ func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.mu.cluster = next.Cluster
 	for name, d := range next.Domains {
 		for shard := range d.Shards() {
 			if id := (ident.ShardID{Domain: name, Shard: shard}); e.mu.shards[id] == nil {

@@ -52,7 +52,7 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 	case s.Mode == descriptor.AckSequential:
 		plan.Mode.Parallel, plan.Mode.Max = false, 1
 	case s.Mode == descriptor.NoAckParallel, s.Mode == descriptor.NoAckSequential: // deliveries keep their order in both
-		plan.Mode = SourceMode{Parallel: true, Max: unacknowledged, AckTimeout: time.Minute}
+		plan.Mode = SourceMode{Parallel: s.Mode == descriptor.NoAckParallel, Max: unacknowledged, AckTimeout: time.Minute}
 	case s.MaxParallel.Value == 0:
 		n.r.check(fault.ModelRange, s.MaxParallel.Span, "PARALLEL MAX must be at least 1")
 	}

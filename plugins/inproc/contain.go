@@ -9,19 +9,10 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// contain tells a panic in a call of the connector to panicked, on the goroutine that panics, and lets the call fail. The server goes on to
-// close the source or sink, which frees what the end of a process would: files and their locks.
+// contain passes a panic in a method of a sink to panicked, on the goroutine that panics, and makes the
+// call fail. The server then closes the sink, which releases its files and locks.
 func contain(c sdk.Connector, panicked catcher) sdk.Connector {
 	contained := c
-	if c.Source != nil {
-		contained.Source = func() sdk.Source {
-			s := containedSource{panicked, c.Source()}
-			if a, ok := s.source.(sdk.Acknowledger); ok {
-				return containedAcknowledger{s, a}
-			}
-			return s
-		}
-	}
 	if c.Sink != nil {
 		contained.Sink = func() sdk.Sink { return containedSink{panicked, c.Sink()} }
 	}
@@ -36,41 +27,6 @@ func (c catcher) catch(err *error) {
 		c(p)
 		*err = fmt.Errorf("panic: %v", p)
 	}
-}
-
-type containedSource struct {
-	catcher
-	source sdk.Source
-}
-
-func (c containedSource) Open(ctx context.Context, r sdk.SourceRequest) (_ sdk.SourceOpened, err error) {
-	defer c.catch(&err)
-	return c.source.Open(ctx, r)
-}
-
-func (c containedSource) Read(ctx context.Context, b *sdk.Batch) (err error) {
-	defer c.catch(&err)
-	return c.source.Read(ctx, b)
-}
-
-func (c containedSource) Reject(ctx context.Context, position []byte, b *sdk.Batch) (err error) {
-	defer c.catch(&err)
-	return c.source.Reject(ctx, position, b)
-}
-
-func (c containedSource) Close() (err error) {
-	defer c.catch(&err)
-	return c.source.Close()
-}
-
-type containedAcknowledger struct {
-	containedSource
-	acknowledger sdk.Acknowledger
-}
-
-func (c containedAcknowledger) Acknowledge(ctx context.Context, position []byte) (err error) {
-	defer c.catch(&err)
-	return c.acknowledger.Acknowledge(ctx, position)
 }
 
 type containedSink struct {

@@ -61,11 +61,12 @@ func (l *Launcher) Launch(_ context.Context, c supervise.Installed) (supervise.R
 	}
 	host, plugin := wire.Pipe()
 	i := &incarnation{data: host, exited: make(chan struct{}), killed: make(chan struct{})}
-	connector = contain(connector, func(p any) {
+	panicked := func(p any) {
 		l.log.Error("connector panicked", "connector", c.Descriptor.Kind, "trace", fmt.Sprintf("panic: %v\n%s", p, debug.Stack()))
 		i.end(fmt.Sprintf("panic: %v", p))
-	})
-	i.server = sdk.NewServer(connector, plugin, l.log)
+	}
+	i.server = sdk.NewServer(contain(connector, panicked), plugin, l.log)
+	i.server.RecoverSources(panicked)
 	go i.run()
 	l.mu.Lock()
 	l.running[c.Descriptor.Kind] = i

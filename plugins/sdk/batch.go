@@ -15,15 +15,19 @@ type Batch struct {
 	errors            []string // one per row from the first bad row on; empty = good
 	bad               bool
 	meta              []metaColumn
-	index             []int // of the metadata column in meta, -1 for constants
+	index             []int // of the metadata column in meta; -1 if it is constant or unused
 	skipped           uint64
 	notices           []*pluginv1.Notice // go out before the rows
+	progress          []uint32           // rows that carry only a position
+	layouts           layouts
+	status            sourceStatus
 	targetBytes       int
 	targetRows        int
 	rowLimit          int // of this batch: targetRows or what is left of the credit
 
 	block wire.Block // where the payloads are collected, once batches are long
 	ends  []int32    // of the last AppendLines
+	spare []int64    // stands in for an unused column in Lines.Int64s
 
 	nodes   []arrowipc.Node
 	columns [][]byte
@@ -43,21 +47,16 @@ func (c *bytesColumn) add(v []byte) {
 	c.offsets = append(c.offsets, int32(len(c.values)))
 }
 
-type metaColumn struct {
-	isText bool
-	text   bytesColumn
-	number []int64
-}
-
-func newBatch(metadata []descriptor.Column, constants map[string]string, targetBytes, targetRows int) *Batch {
+// newBatch returns a batch without the metadata columns for which omitted returns true.
+func newBatch(metadata []descriptor.Column, omitted func(name string) bool, targetBytes, targetRows int) *Batch {
 	b := &Batch{targetBytes: targetBytes, targetRows: targetRows, rowLimit: targetRows}
 	for _, c := range metadata {
-		if _, ok := constants[c.Name]; ok {
+		if omitted(c.Name) {
 			b.index = append(b.index, -1)
 			continue
 		}
 		b.index = append(b.index, len(b.meta))
-		b.meta = append(b.meta, metaColumn{isText: c.Type == descriptor.ColumnString})
+		b.meta = append(b.meta, newMetaColumn(c))
 	}
 	b.reset()
 	return b
@@ -66,14 +65,15 @@ func newBatch(metadata []descriptor.Column, constants map[string]string, targetB
 func (b *Batch) reset() {
 	b.payload.reset()
 	b.position.reset()
-	b.errors, b.bad = b.errors[:0], false
+	b.errors, b.bad, b.progress = b.errors[:0], false, b.progress[:0]
+	b.layouts.reset()
 	for i := range b.meta {
-		b.meta[i].text.reset()
-		b.meta[i].number = b.meta[i].number[:0]
+		b.meta[i].reset()
 	}
 }
 
-// Append adds a row. Its numeric metadata is 0 and its text metadata empty until set.
+// Append adds a row. Its metadata is null, 0 or empty until set. No two unacknowledged rows should
+// have the same position.
 func (b *Batch) Append(payload, position []byte) {
 	b.payload.add(payload)
 	b.position.add(position)
@@ -98,36 +98,25 @@ func (b *Batch) extend(reason string) {
 		b.errors = append(b.errors, reason)
 	}
 	for i := range b.meta {
-		if m := &b.meta[i]; m.isText {
-			m.text.offsets = append(m.text.offsets, int32(len(m.text.values)))
-		} else {
-			m.number = append(m.number, 0)
-		}
+		b.meta[i].add()
 	}
 }
 
-// SetInt64 sets a metadata column (its index in the descriptor) of the row added last.
-func (b *Batch) SetInt64(column int, v int64) {
-	if i := b.index[column]; i >= 0 {
-		m := &b.meta[i]
-		m.number[len(m.number)-1] = v
+// Progress adds a position without a row, such as that of a tombstone. It is acknowledged in order
+// with the rows and is never rejected. It counts as a row toward Rows, Full and the window.
+func (b *Batch) Progress(position []byte) {
+	if !b.status.extended {
+		return
 	}
-}
-
-// SetText sets a metadata column (its index in the descriptor) of the row added last, once.
-func (b *Batch) SetText(column int, v string) {
-	if i := b.index[column]; i >= 0 {
-		m := &b.meta[i]
-		m.text.values = append(m.text.values, v...)
-		m.text.offsets[len(m.text.offsets)-1] = int32(len(m.text.values))
-	}
+	b.progress = append(b.progress, uint32(b.Rows()))
+	b.Append(nil, position)
 }
 
 // Skip counts payloads that the source leaves out by rule.
 func (b *Batch) Skip(n int) {
 	if n > 0 {
 		b.skipped += uint64(n)
-		b.note()
+		b.note().Skipped = b.skipped
 	}
 }
 
@@ -136,7 +125,7 @@ func (b *Batch) Rows() int { return len(b.payload.offsets) - 1 }
 
 // Full says that the batch has the size the host wants.
 func (b *Batch) Full() bool {
-	return b.Rows() >= b.rowLimit || len(b.payload.values) >= b.targetBytes
+	return b.Rows() >= b.rowLimit || len(b.payload.values) >= b.targetBytes || b.layouts.full()
 }
 
 // Room is how many payload bytes are left until Full.
@@ -154,12 +143,9 @@ func (b *Batch) encode(e *arrowipc.Encoder) (parts [][]byte, size int, err error
 		b.columns = append(b.columns, b.bits, arrowipc.AsBytes(b.texts.offsets), b.texts.values)
 	}
 	for i := range b.meta {
-		b.nodes = append(b.nodes, good)
-		if m := &b.meta[i]; m.isText {
-			b.columns = append(b.columns, nil, arrowipc.AsBytes(m.text.offsets), m.text.values)
-		} else {
-			b.columns = append(b.columns, nil, arrowipc.AsBytes(m.number))
-		}
+		var node arrowipc.Node
+		node, b.columns = b.meta[i].encode(rows, b.columns)
+		b.nodes = append(b.nodes, node)
 	}
 	return e.EncodeRaw(rows, b.nodes, b.columns)
 }

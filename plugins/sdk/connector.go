@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -46,12 +47,15 @@ type SourceRequest struct {
 	// Format describes the ingestor's codec.
 	Format Format
 	// ID identifies the ingestor among all clusters. It is the same on every node and after restarts.
-	ID string
-	// Instance, from 0, is the number of this source among the Instances of its ingestor.
+	// Name is the ingestor's name alone. Nodes of release 0.2 set neither, nor Mode and what follows it.
+	ID, Name string
+	// Instance, from 0, is the number of this source among the Instances of its ingestor. See Owns.
 	Instance, Instances int
-	// Mode is the ingestor's mode, and Window its bound on unacknowledged rows of this instance.
-	Mode   descriptor.Mode
-	Window int64
+	// Mode is the ingestor's mode. Window bounds the unacknowledged rows of this instance, and AckTimeout
+	// their inactivity; both are 0 under NO_ACK.
+	Mode       descriptor.Mode
+	Window     int64
+	AckTimeout time.Duration
 	// Quiesce is what a Pauser does while it is paused.
 	Quiesce Quiesce
 	// Start is where in time the domain started.
@@ -59,6 +63,12 @@ type SourceRequest struct {
 	// Verify lists the furthest positions whose rows have changed an operator's state; Number is 0 if
 	// the source has no partitions. See SourceOpened.Changed.
 	Verify []Partition
+}
+
+// Owns reports whether a partition is this instance's to read. Partitions and Verify list those of all
+// instances, but unless a source sets StoresPositions, it may return and announce only its own.
+func (r SourceRequest) Owns(partition uint32) bool {
+	return descriptor.InstanceOf(partition, r.Instances) == r.Instance
 }
 
 // Format describes the payloads that a codec reads or writes.
@@ -88,7 +98,8 @@ type SourceOpened struct {
 	Partitioned bool
 	Partitions  []Partition
 	// StoresPositions means that the external system keeps the positions, or that there are none. The
-	// host then stores nothing, and calls Acknowledge as soon as rows are acknowledged downstream.
+	// host then stores nothing, and calls Acknowledge as soon as rows are acknowledged downstream. On a
+	// clean stop, the last Acknowledge precedes Close.
 	StoresPositions bool
 	// Changed lists the entries of SourceRequest.Verify, by Number, whose position no longer names the
 	// same record, because the content was replaced or truncated.

@@ -70,11 +70,7 @@ func (b *Batch) describeLines(positionBytes int) Lines {
 		b.errors = append(b.errors, make([]string, rows)...)
 	}
 	for i := range b.meta {
-		if m := &b.meta[i]; m.isText {
-			m.text.reserve(rows, 0)
-		} else {
-			m.number = append(m.number, make([]int64, rows)...)
-		}
+		b.meta[i].addRows(rows)
 	}
 	return Lines{Ends: b.ends, Positions: b.position.reserve(rows, positionBytes), b: b}
 }
@@ -93,13 +89,19 @@ func (c *bytesColumn) reserve(rows, size int) []byte {
 
 // Int64s is a numeric metadata column (its index in the descriptor) of the rows, to be written.
 func (l Lines) Int64s(column int) []int64 {
-	numbers := l.b.meta[l.b.index[column]].number
-	return numbers[len(numbers)-len(l.Ends):]
+	if !l.b.Wants(column) {
+		l.b.spare = slices.Grow(l.b.spare[:0], len(l.Ends))
+		return l.b.spare[:len(l.Ends)]
+	}
+	m := &l.b.meta[l.b.index[column]]
+	m.markSet(len(l.Ends))
+	return m.number[len(m.number)-len(l.Ends):]
 }
 
 // SetText gives all the rows one value in a metadata column (its index in the descriptor), once.
 func (l Lines) SetText(column int, v string) {
 	if i := l.b.index[column]; i >= 0 {
+		l.b.meta[i].markSet(len(l.Ends))
 		c := &l.b.meta[i].text
 		c.offsets = c.offsets[:len(c.offsets)-len(l.Ends)]
 		for room := c.reserve(len(l.Ends), len(v)); len(room) > 0; {

@@ -17,7 +17,7 @@ func TestAppendLinesIsAppendForEach(t *testing.T) {
 	const longest = 6
 	metadata := []descriptor.Column{{Name: "name", Type: "STRING"}, {Name: "constant", Type: "STRING"}, {Name: "end", Type: "I64"}, {Name: "unset", Type: "STRING"}}
 	rapid.Check(t, func(t *rapid.T) {
-		size, rows, constants := rapid.IntRange(1, 60).Draw(t, "bytes"), rapid.IntRange(1, 20).Draw(t, "rows"), map[string]string{"constant": "c"}
+		size, rows, constants := rapid.IntRange(1, 60).Draw(t, "bytes"), rapid.IntRange(1, 20).Draw(t, "rows"), func(name string) bool { return name == "constant" }
 		blocks, each := newBatch(metadata, constants, size, rows), newBatch(metadata, constants, size, rows)
 		for range 4 {
 			text := rapid.SliceOfN(rapid.SampledFrom([]byte("a\nbcde\r\nfg \x00")), 0, 60).Draw(t, "text")

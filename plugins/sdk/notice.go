@@ -3,6 +3,7 @@
 package sdk
 
 import (
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -42,13 +43,18 @@ func (b *Batch) AppendUnfinished(payload, position []byte) {
 // Announce tells of a partition before its first row, and again when its name or identity changes. It keeps identity until the batch is sent.
 func (b *Batch) Announce(number uint32, name string, identity []byte) {
 	n := b.note()
+	if slices.Contains(n.Retired, number) { // the host applies the retirements of a notice last
+		n = b.newNote()
+	}
 	n.Partitions = append(n.Partitions, &pluginv1.Partition{Number: number, Name: []byte(name), Identity: identity})
 }
 
-// Retire makes the host forget a partition. All its rows must have been acknowledged: see [Acknowledger].
+// Retire makes the host forget a partition and its lag. If the host stores its position, all its rows
+// must have been acknowledged: see [Acknowledger].
 func (b *Batch) Retire(number uint32) {
 	n := b.note()
 	n.Retired = append(n.Retired, number)
+	b.status.retire(number)
 }
 
 // Unread tells users why something is left out while the source goes on with the rest. An empty reason takes that back.
@@ -70,22 +76,24 @@ const noticeEntries = 1024
 // note gives the notice that takes the next entry.
 func (b *Batch) note() *pluginv1.Notice {
 	if len(b.notices) > 0 {
-		if n := b.notices[len(b.notices)-1]; len(n.Partitions)+len(n.Retired)+len(n.Unread) < noticeEntries {
+		if n := b.notices[len(b.notices)-1]; len(n.Partitions)+len(n.Retired)+len(n.Unread)+len(n.Lag) < noticeEntries {
 			return n
 		}
 	}
+	return b.newNote()
+}
+
+func (b *Batch) newNote() *pluginv1.Notice {
 	b.notices = append(b.notices, &pluginv1.Notice{})
 	return b.notices[len(b.notices)-1]
 }
 
-// sendNotices sends what the source said beside its rows, if the host takes it.
-func (c *sourceChannel) sendNotices() error {
-	notices := c.batch.notices
-	c.batch.notices = nil
-	if !c.notices {
-		return nil
-	}
+// sendNotices sends the notices that are not empty, if the host takes them.
+func (c *sourceChannel) sendNotices(notices ...*pluginv1.Notice) error {
 	for _, n := range notices {
+		if !c.notices || proto.Size(n) == 0 {
+			continue
+		}
 		n.Skipped = c.batch.skipped
 		body, err := proto.Marshal(n)
 		if err == nil {

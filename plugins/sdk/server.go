@@ -4,7 +4,6 @@ package sdk
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -37,6 +36,7 @@ type Server struct {
 	cancel    context.CancelFunc
 	stopped   chan struct{}
 	stopOnce  sync.Once
+	panicked  func(any) // see RecoverSources
 
 	mu struct {
 		sync.Mutex
@@ -138,7 +138,7 @@ func (s *Server) Configure(_ context.Context, r *pluginv1.ConfigureRequest) (*pl
 		s.mu.batchRows = defaultBatchRows
 	}
 	d := s.connector.Descriptor
-	return &pluginv1.ConfigureReply{Kind: d.Kind, Source: d.Source != nil, Sink: d.Sink != nil, Leases: true}, nil
+	return &pluginv1.ConfigureReply{Kind: d.Kind, Source: d.Source != nil, Sink: d.Sink != nil, Leases: true, SinkControl: true}, nil
 }
 
 func (s *Server) ready() (Environment, error) {
@@ -169,61 +169,13 @@ func (s *Server) take(id uint32) channel {
 	return c
 }
 
-// OpenSource implements the control service.
-func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) (*pluginv1.OpenSourceReply, error) {
-	env, err := s.ready()
-	if err != nil {
-		return nil, err
-	}
-	if s.connector.Source == nil {
-		return &pluginv1.OpenSourceReply{Refusal: refusal(Definitive(fmt.Errorf("%s is not a source", s.connector.Descriptor.Kind)))}, nil
-	}
-	src := s.connector.Source()
-	if r.GetLease() != 0 {
-		src = underLease(s.lease(r.GetChannel(), r.GetLease(), src.Close), src)
-	}
-	opened, err := src.Open(ctx, SourceRequest{
-		Client: r.GetClient(), Options: r.GetOptions(), Identity: r.GetIdentity(), Position: r.GetPosition(), Environment: env,
-		Partitions: partitionsFromHost(r.GetPartitions()), Framing: r.GetFraming(),
-	})
-	s.mu.Lock()
-	notices := s.mu.notices
-	s.mu.Unlock()
-	if err == nil && opened.Partitioned && !notices {
-		err = Definitive(fmt.Errorf("this source of %s needs a position for each partition, which this version of the node cannot keep", s.connector.Descriptor.Kind))
-	}
-	if err == nil {
-		err = ctx.Err() // the host gave up meanwhile
-	}
-	if err != nil {
-		_ = src.Close()
-		return &pluginv1.OpenSourceReply{Refusal: refusal(err)}, nil
-	}
-	s.mu.Lock()
-	batch := newBatch(s.connector.Descriptor.Source.Metadata, opened.Constants, s.mu.batchBytes, s.mu.batchRows)
-	s.mu.Unlock()
-	c := newSourceChannel(s.ctx, s.conn, r.GetChannel(), src, batch, s.connector.Descriptor.Source.Metadata, opened.Constants)
-	c.notices = notices
-	if !s.add(r.GetChannel(), c) {
-		_ = src.Close()
-		return nil, status.Error(codes.FailedPrecondition, "the channel is in use, or the process is stopping")
-	}
-	go c.run()
-	return &pluginv1.OpenSourceReply{
-		Identity: opened.Identity, Restarted: opened.Restarted, Detail: opened.Detail, Constants: opened.Constants,
-		Partitioned: opened.Partitioned, Partitions: partitionsToHost(opened.Partitions),
-	}, nil
-}
-
 func refusal(err error) *pluginv1.Refusal {
 	return &pluginv1.Refusal{Message: err.Error(), Definitive: IsDefinitive(err)}
 }
 
 // Reject implements the control service.
 func (s *Server) Reject(_ context.Context, r *pluginv1.RejectRequest) (*pluginv1.RejectReply, error) {
-	s.mu.Lock()
-	c, _ := s.mu.channels[r.GetChannel()].(*sourceChannel)
-	s.mu.Unlock()
+	c := s.source(r.GetChannel())
 	if c == nil {
 		return nil, status.Error(codes.NotFound, "no such source channel")
 	}
@@ -233,6 +185,12 @@ func (s *Server) Reject(_ context.Context, r *pluginv1.RejectRequest) (*pluginv1
 
 // Close implements the control service.
 func (s *Server) Close(ctx context.Context, r *pluginv1.CloseRequest) (*pluginv1.CloseReply, error) {
+	if c := s.source(r.GetChannel()); c != nil && r.GetAfterLast() {
+		select { // the channel still has to receive frames
+		case <-c.served:
+		case <-ctx.Done():
+		}
+	}
 	c := s.take(r.GetChannel())
 	if c == nil {
 		return nil, status.Error(codes.NotFound, "no such channel")

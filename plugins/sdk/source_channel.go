@@ -3,76 +3,129 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
 
-// sourceChannel owns one Source and the goroutine that calls it. Everything else leaves a note and wakes the goroutine.
+// sourceChannel owns one Source and the goroutine that calls it. Other goroutines queue requests for
+// that one, and interrupt its Read.
 type sourceChannel struct {
-	conn   *wire.Conn
-	id     uint32
-	source Source
-	batch  *Batch
-	enc    arrowipc.Encoder
-	meta   []descriptor.Column
-	consts map[string]string
-	sent   [2]bool // schemas
-	// notices says that the host takes notice frames.
-	notices bool
+	*guard
+	conn    *wire.Conn
+	id      uint32
+	terms   *descriptor.Source
+	omitted func(column string) bool
+	notices bool // the host takes notice frames
 
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   chan struct{}
-	wake   chan struct{}
-	failed error // of Close, read after done
+	ctx        context.Context
+	cancel     context.CancelFunc
+	polls      context.Context // also ends with the host's last frame
+	cancelPoll context.CancelFunc
+	wake       chan struct{}
+	served     chan struct{} // closed when no method but Close will be called any more
+	done       chan struct{}
+	failed     error // of Close, read after done
+
+	// Owned by run.
+	batch    *Batch
+	enc      arrowipc.Encoder
+	sent     [2]bool // schemas
+	intake   pluginv1.Control_Intake
+	due      *int64 // the poll that is yet to be made
+	finished bool   // Read has returned io.EOF, and the source is not polled
+	fetched  bool   // a poll has succeeded, and Read has not returned io.EOF since
+	polling  bool   // the host waits for the end of a poll
 
 	mu struct {
 		sync.Mutex
+		requests
+		urgent    bool // a request that precedes the next Read has not been taken
 		credit    wire.Credit
 		rejects   [][]byte
-		ack       []byte
-		interrupt context.CancelFunc // ends the Read under way
+		interrupt context.CancelFunc // ends the current Read
 	}
 }
 
-func newSourceChannel(ctx context.Context, conn *wire.Conn, id uint32, src Source, b *Batch, meta []descriptor.Column, consts map[string]string) *sourceChannel {
-	c := &sourceChannel{conn: conn, id: id, source: src, batch: b, meta: meta, consts: consts, done: make(chan struct{}), wake: make(chan struct{}, 1)}
+// requests are what the host has asked for since the goroutine last looked.
+type requests struct {
+	failures     []*pluginv1.Failure
+	ack          []byte
+	intake       pluginv1.Control_Intake
+	poll         *int64
+	report, last bool
+	malformed    error
+}
+
+func newSourceChannel(ctx context.Context, conn *wire.Conn, id uint32, g *guard, b *Batch) *sourceChannel {
+	c := &sourceChannel{
+		guard: g, conn: conn, id: id, batch: b, intake: pluginv1.Control_READ,
+		wake: make(chan struct{}, 1), served: make(chan struct{}), done: make(chan struct{}),
+	}
 	c.ctx, c.cancel = context.WithCancel(ctx)
+	c.polls, c.cancelPoll = context.WithCancel(c.ctx)
 	return c
 }
 
 func (c *sourceChannel) frame(h wire.Header, body *memory.Buffer) {
+	var content []byte
+	if body != nil {
+		defer body.Release()
+		content = body.Bytes()
+	}
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	switch h.Kind {
 	case wire.KindGrant:
-		if body != nil {
-			c.mu.credit.Grant(wire.ParseGrant(h, body.Bytes()))
-		}
+		c.mu.credit.Grant(wire.ParseGrant(h, content))
 	case wire.KindAck:
-		if body != nil {
-			c.mu.ack = append(c.mu.ack[:0], body.Bytes()...)
-			if _, ok := c.source.(Acknowledger); ok {
-				c.interruptLocked()
-			}
+		if _, ok := c.source.(Acknowledger); ok && body != nil {
+			c.mu.ack = append(c.mu.ack[:0], content...)
+			c.interruptLocked()
 		}
-	}
-	c.mu.Unlock()
-	if body != nil {
-		body.Release()
+	case wire.KindControl:
+		c.controlLocked(content)
 	}
 	c.signal()
 }
 
+func (c *sourceChannel) controlLocked(body []byte) {
+	var m pluginv1.Control
+	if err := proto.Unmarshal(body, &m); err != nil {
+		c.mu.malformed = err
+	}
+	if m.GetReport() {
+		c.mu.report = c.mu.interrupt == nil // a running Read reports by itself
+		return
+	}
+	c.mu.failures = append(c.mu.failures, m.GetFailures()...)
+	if m.GetIntake() != pluginv1.Control_UNCHANGED {
+		c.mu.intake = m.GetIntake()
+	}
+	if m.Poll != nil {
+		c.mu.poll = m.Poll
+	}
+	if m.GetLast() {
+		c.mu.last = true
+		c.cancelPoll()
+	}
+	c.interruptLocked()
+}
+
 func (c *sourceChannel) interruptLocked() {
-	if c.mu.interrupt != nil {
+	if c.mu.urgent = true; c.mu.interrupt != nil {
 		c.mu.interrupt()
 	}
 }
@@ -84,12 +137,12 @@ func (c *sourceChannel) signal() {
 	}
 }
 
-// reject leaves the position for the goroutine. It does not wait: the row may have to wait for credit.
+// reject queues a position. It does not wait, because the row may have to wait for credit.
 func (c *sourceChannel) reject(position []byte) {
 	c.mu.Lock()
-	c.mu.rejects = append(c.mu.rejects, append([]byte(nil), position...))
+	defer c.mu.Unlock()
+	c.mu.rejects = append(c.mu.rejects, slices.Clone(position))
 	c.interruptLocked()
-	c.mu.Unlock()
 	c.signal()
 }
 
@@ -106,144 +159,230 @@ func (c *sourceChannel) end(ctx context.Context) error {
 func (c *sourceChannel) run() {
 	defer close(c.done)
 	defer c.cancel()
-	if err := c.loop(); err != nil && c.ctx.Err() == nil {
+	err := c.loop()
+	close(c.served)
+	if err != nil && c.ctx.Err() == nil {
 		h := wire.Header{Kind: wire.KindFailed, Channel: c.id}
 		if IsDefinitive(err) {
 			h.Flags = wire.FlagDefinitive
 		}
 		_ = c.conn.Write(h, []byte(err.Error()))
-		<-c.ctx.Done()
 	}
-	c.failed = c.source.Close()
+	<-c.ctx.Done()
+	c.failed = c.close()
 	_ = c.conn.Write(wire.Header{Kind: wire.KindClosed, Channel: c.id})
 }
 
+// loop serves requests first, then redeliveries, and reads only when neither waits.
 func (c *sourceChannel) loop() error {
-	finished := false
-	for {
-		// 1. Acknowledgements and rejections first: what is rejected is sent again before anything else is read.
-		again, err := c.serveNotes()
-		if err != nil {
+	for c.ctx.Err() == nil {
+		c.mu.Lock()
+		r := c.mu.requests
+		c.mu.requests, c.mu.urgent = requests{}, false
+		c.mu.Unlock()
+		if err := c.settle(r); err != nil || r.last {
 			return err
 		}
-		// 2. Wait for credit and for something to read.
-		ctx, interrupt, ok := c.turn(finished)
-		if !ok {
-			if again { // a finite source is finished once more
-				if err := c.tellFinished(finished); err != nil {
+		if err := c.serve(r); err != nil {
+			return err
+		}
+		if err := c.redeliver(); err != nil {
+			return err
+		}
+		if ctx, cancel := c.beginRead(); ctx != nil {
+			if err := c.read(ctx, cancel); err != nil {
+				return err
+			}
+			continue
+		}
+		select {
+		case <-c.wake:
+		case <-c.ctx.Done():
+		}
+	}
+	return nil
+}
+
+// settle reports the outcomes of rows. The host sends a failure before the acknowledgement that
+// covers it, and both were taken together, so serving the failures first keeps that order.
+func (c *sourceChannel) settle(r requests) error {
+	if r.malformed != nil || r.ack == nil && len(r.failures) == 0 {
+		return r.malformed
+	}
+	return c.call(c.ctx, func(ctx context.Context) error {
+		if failer, ok := c.source.(Failer); ok {
+			for _, f := range r.failures {
+				if err := failer.Fail(ctx, f.GetPosition(), Failure{f.GetInvalid(), f.GetReason()}); err != nil {
 					return err
 				}
 			}
-			select {
-			case <-c.wake:
-				continue
-			case <-c.ctx.Done():
-				return nil
-			}
 		}
-		// 3. Read and send.
-		err = c.source.Read(ctx, c.batch)
-		interrupted := ctx.Err() != nil
-		interrupt()
-		if sendErr := c.send(0); sendErr != nil {
-			return sendErr
-		}
-		switch {
-		case errors.Is(err, io.EOF):
-			finished = true
-			if err := c.tellFinished(true); err != nil {
-				return err
-			}
-		case err != nil && !interrupted:
-			return err
-		case c.ctx.Err() != nil:
+		if r.ack == nil {
 			return nil
 		}
-	}
+		return c.source.(Acknowledger).Acknowledge(ctx, r.ack)
+	})
 }
 
-func (c *sourceChannel) tellFinished(finished bool) error {
-	if !finished {
+// serve pauses, polls and reports as requested.
+func (c *sourceChannel) serve(r requests) error {
+	if r.intake != pluginv1.Control_UNCHANGED {
+		was, paused := c.intake == pluginv1.Control_PAUSE, r.intake == pluginv1.Control_PAUSE
+		c.intake = r.intake
+		if p, ok := c.source.(Pauser); ok && paused != was {
+			if err := c.call(c.ctx, func(ctx context.Context) error { return p.Pause(ctx, paused) }); err != nil {
+				return err
+			}
+		}
+	}
+	c.due = cmp.Or(r.poll, c.due)
+	// What was buffered during a pause is read before the next poll.
+	if p, ok := c.source.(Poller); ok && c.due != nil && (!c.fetched || c.intake == pluginv1.Control_PAUSE) {
+		due := time.Unix(0, *c.due).UTC()
+		c.due = nil
+		err := c.call(c.polls, func(ctx context.Context) error { return p.Poll(ctx, due) })
+		if c.polls.Err() != nil {
+			return nil
+		}
+		c.polling, c.fetched, c.batch.status.pollError = true, c.fetched || err == nil, ""
+		if err != nil {
+			c.batch.status.pollError = err.Error()
+		}
+	}
+	reporter, reports := c.source.(Reporter)
+	if reports = reports && r.report; !reports && !c.polling {
 		return nil
 	}
-	return c.conn.Write(wire.Header{Kind: wire.KindFinished, Channel: c.id, Arg: c.batch.skipped})
+	c.batch.reset()
+	if reports {
+		if err := c.call(c.ctx, func(context.Context) error { return reporter.Report(c.batch) }); err != nil {
+			return err
+		}
+		if c.batch.Rows() > 0 {
+			return errors.New("the source added a row in Report")
+		}
+	}
+	return c.send(0)
 }
 
-// serveNotes hands acknowledgements and rejections to the source. Rejected rows go out in batches of their own, as credit allows.
-func (c *sourceChannel) serveNotes() (again bool, err error) {
-	c.mu.Lock()
-	ack := c.mu.ack
-	c.mu.ack = nil
-	var rejects [][]byte
-	if c.mu.credit.ReadyAgain() {
-		rejects, c.mu.rejects = c.mu.rejects, nil
-	}
-	c.mu.Unlock()
-	if a, ok := c.source.(Acknowledger); ok && ack != nil {
-		if err := a.Acknowledge(c.ctx, ack); err != nil {
-			return false, err
-		}
-	}
-	for i, position := range rejects {
-		c.batch.reset()
-		c.batch.rowLimit = 1
-		if err := c.source.Reject(c.ctx, position, c.batch); err != nil {
-			return again, err
-		}
-		if c.batch.Rows() != 1 {
-			return again, errors.New("the source has nothing at the rejected position")
+// redeliver sends rejected rows in batches of their own, as credit allows.
+func (c *sourceChannel) redeliver() error {
+	again := false
+	for position, ok := c.nextReject(); ok; position, ok = c.nextReject() {
+		b, layout := c.batch, c.batch.layouts.current
+		b.layouts.current = nil
+		b.reset()
+		b.rowLimit = 1
+		err := c.call(c.ctx, func(ctx context.Context) error { return c.source.Reject(ctx, position, b) })
+		b.layouts.current = layout
+		switch {
+		case errors.Is(err, ErrWithdrawn) && b.status.extended:
+			b.reset()
+			b.note().Withdrawn = append(b.note().Withdrawn, position)
+		case err != nil:
+			return err
+		case b.Rows() != 1:
+			return errors.New("the source has nothing at the rejected position")
 		}
 		if err := c.send(wire.FlagAgain); err != nil {
-			return again, err
+			return err
 		}
 		again = true
-		c.mu.Lock()
-		out := !c.mu.credit.ReadyAgain()
-		if out {
-			c.mu.rejects = append(rejects[i+1:len(rejects):len(rejects)], c.mu.rejects...)
-		}
-		c.mu.Unlock()
-		if out {
-			break
-		}
 	}
-	return again, nil
+	if again && c.finished { // a finite source is finished once more
+		return c.sendFinished()
+	}
+	return nil
 }
 
-// turn says whether to read now, and prepares the batch; the context ends when a note arrives.
-func (c *sourceChannel) turn(finished bool) (context.Context, context.CancelFunc, bool) {
+func (c *sourceChannel) nextReject() (position []byte, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	waiting := len(c.mu.rejects) > 0
-	if waiting && c.mu.credit.ReadyAgain() {
-		c.signal()
+	if len(c.mu.rejects) == 0 || !c.mu.credit.ReadyAgain() {
+		return nil, false
 	}
-	if finished || waiting || !c.mu.credit.Ready() || c.ctx.Err() != nil {
-		return nil, nil, false
+	position, c.mu.rejects = c.mu.rejects[0], c.mu.rejects[1:]
+	return position, true
+}
+
+// beginRead prepares the batch and returns a context that the next request ends, or nil if the source
+// is not to be read now. Whatever changes that answer also signals c.wake.
+func (c *sourceChannel) beginRead() (context.Context, context.CancelFunc) {
+	if c.finished || c.terms.Polled && !c.fetched || c.intake != pluginv1.Control_READ {
+		return nil, nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.urgent || len(c.mu.rejects) > 0 || !c.mu.credit.Ready() || c.ctx.Err() != nil {
+		return nil, nil
 	}
 	c.batch.reset()
 	c.batch.rowLimit = int(min(int64(c.batch.targetRows), c.mu.credit.Rows))
 	ctx, cancel := context.WithCancel(c.ctx)
 	c.mu.interrupt = cancel
-	return ctx, cancel, true
+	return ctx, cancel
 }
 
-// send sends the batch if it has rows; flags is 0 or FlagAgain.
-func (c *sourceChannel) send(flags uint8) error {
+func (c *sourceChannel) read(ctx context.Context, cancel context.CancelFunc) error {
+	err := c.call(ctx, func(ctx context.Context) error { return c.source.Read(ctx, c.batch) })
+	interrupted, ended := ctx.Err() != nil, errors.Is(err, io.EOF)
+	cancel()
 	c.mu.Lock()
 	c.mu.interrupt = nil
 	c.mu.Unlock()
-	if err := c.sendNotices(); err != nil || c.batch.Rows() == 0 {
+	if ended {
+		c.fetched, c.finished = false, !c.terms.Polled
+	}
+	if err := c.send(0); err != nil {
 		return err
 	}
+	switch {
+	case c.finished:
+		return c.sendFinished()
+	case ended || interrupted:
+		return nil
+	}
+	return err
+}
+
+func (c *sourceChannel) sendFinished() error {
+	return c.conn.Write(wire.Header{Kind: wire.KindFinished, Channel: c.id, Arg: c.batch.skipped})
+}
+
+// send sends the notices that precede the batch, its rows if it has any, and the status after them.
+// flags is 0 or FlagAgain.
+func (c *sourceChannel) send(flags uint8) error {
+	b := c.batch
+	var before, after pluginv1.Notice
+	if b.status.extended {
+		if b.describeStatus(&after); b.Rows() > 0 {
+			b.describeRows(&before)
+		}
+	}
+	if c.polling && (!c.fetched || c.intake == pluginv1.Control_PAUSE) {
+		c.polling, after.Polled = false, true
+	}
+	notices := append(b.notices, &before)
+	b.notices = nil
+	if err := c.sendNotices(notices...); err != nil {
+		return err
+	}
+	if b.Rows() > 0 {
+		if err := c.sendRows(flags); err != nil {
+			return err
+		}
+	}
+	return c.sendNotices(&after)
+}
+
+func (c *sourceChannel) sendRows(flags uint8) error {
 	index := wire.SchemaGood
 	if c.batch.bad {
 		index = wire.SchemaErrors
 	}
 	if !c.sent[index] {
 		c.sent[index] = true
-		constant := func(name string) bool { _, ok := c.consts[name]; return ok }
-		m, err := arrowipc.SchemaMessage(wire.SourceSchema(c.meta, constant, c.batch.bad))
+		m, err := arrowipc.SchemaMessage(wire.SourceSchema(c.terms.Metadata, c.omitted, c.batch.bad))
 		if err != nil {
 			return err
 		}
@@ -263,5 +402,6 @@ func (c *sourceChannel) send(flags uint8) error {
 	c.mu.Lock()
 	c.mu.credit.Take(int64(size), counted)
 	c.mu.Unlock()
-	return c.batch.write(c.conn, wire.Header{Kind: wire.KindBatch, Flags: flags, Channel: c.id, Count: uint32(index), Arg: uint64(rows)}, parts, size)
+	h := wire.Header{Kind: wire.KindBatch, Flags: flags, Channel: c.id, Count: uint32(index), Arg: uint64(rows)}
+	return c.batch.write(c.conn, h, parts, size)
 }

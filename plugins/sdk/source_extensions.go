@@ -11,7 +11,8 @@ import (
 )
 
 // ErrWithdrawn is returned by Source.Reject for a row that is no longer this source's to deliver,
-// such as a record of a revoked partition. The host forgets the row, so later ones can be acknowledged.
+// such as a record of a revoked partition. The host forgets the row, so later ones can be acknowledged;
+// Acknowledge may also name the withdrawn position itself.
 var ErrWithdrawn = errors.New("the row was withdrawn")
 
 // Start says where in time the current run of a domain started.
@@ -27,16 +28,17 @@ type Start struct {
 // Poller is implemented by sources whose descriptor sets Polled.
 type Poller interface {
 	// Poll fetches the data for the scheduled instant of domain time. Read is then called until it
-	// returns io.EOF, and only then is the next poll made. An error is shown as the ingestor's transient
-	// error until a poll succeeds; the source stays open.
-	Poll(ctx context.Context, scheduled time.Time) error
+	// returns io.EOF, and only then is the next poll made. During a pause, polls follow each other
+	// without Read, which is called again afterwards. An error is shown as the ingestor's transient error
+	// until a poll succeeds; the source stays open. ctx ends only when the source is being closed.
+	Poll(ctx context.Context, due time.Time) error
 }
 
 // Failer is implemented by sources whose sender retries, such as an HTTP client. The host calls Fail
 // instead of Reject, without a backoff, and then forgets the row.
 type Failer interface {
-	// Fail reports that the row at position was not processed. It precedes any Acknowledge of a
-	// position at or after it.
+	// Fail reports that the row at position was not processed. An Acknowledge of a position at or after
+	// it follows, and none precedes it.
 	Fail(ctx context.Context, position []byte, f Failure) error
 }
 
@@ -62,33 +64,15 @@ type Quiesce struct {
 // Pauser is implemented by sources with a quiesce mode other than SUSPEND.
 type Pauser interface {
 	// Pause is called when the ingestor is paused and when it resumes. In between, Read is not called;
-	// Acknowledge, Reject and Fail are, and so is Poll unless the mode is SUSPEND.
+	// Acknowledge, Reject, Fail and Report are, and so is Poll unless the mode is SUSPEND. Stopping or
+	// moving a domain does not pause its sources.
 	Pause(ctx context.Context, paused bool) error
 }
 
-// Wants reports whether the ingestor uses a metadata column. Setting an unused one has no effect.
-func (b *Batch) Wants(column int) bool { return b.index[column] >= 0 }
-
-// SetBytes sets a BYTES or STRING metadata column of the row added last, once. An optional column
-// that is not set is null.
-func (b *Batch) SetBytes(column int, v []byte) { b.SetText(column, string(v)) }
-
-// Progress adds a position without a row, such as that of a tombstone. It is acknowledged in order
-// with the rows, is never rejected, and counts toward Full.
-func (b *Batch) Progress(position []byte) {}
-
-// UseLayout sets what the codec needs to decode the rows added from now on, in this batch and later
-// ones: a CSV header line or an Avro writer schema. Nil selects the codec's own. A layout is sent to
-// the host once, and must not be modified afterwards.
-func (b *Batch) UseLayout(layout []byte) {}
-
-// CaughtUp reports that a partition has no rows after those added so far; its next row takes that
-// back. The number is 0 for a source without partitions.
-func (b *Batch) CaughtUp(partition uint32) {}
-
-// Lag reports how many records of a partition have not been acknowledged yet.
-func (b *Batch) Lag(partition uint32, records int64) {}
-
-// Transient reports a failure from which the source recovers by itself, for DESCRIBE. An empty reason
-// clears it.
-func (b *Batch) Transient(reason string) {}
+// Reporter is implemented by sources whose status changes while they are not being read, because of
+// backpressure or a pause.
+type Reporter interface {
+	// Report is called about once a second unless Read is running. It may call any method of b that adds
+	// no row, and must not wait. An error has the same effect as one from Read.
+	Report(b *Batch) error
+}

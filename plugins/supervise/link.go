@@ -28,6 +28,8 @@ type link struct {
 	leases   bool      // the connector takes lease frames; set before any session has the link
 	unfenced sync.Once // warns that it does not
 
+	sinkControl bool // the connector takes cancel and commit frames
+
 	done chan struct{} // the reading goroutine ended; no frame follows
 
 	mu struct {
@@ -133,8 +135,12 @@ func (l *link) closeChannel(ctx context.Context, channel uint32) error {
 
 // awaitClose is closeChannel without a timeout of its own. It returns ifGone if the process ends first.
 func (l *link) awaitClose(ctx context.Context, channel uint32, ifGone error) error {
-	reply, err := l.control.Close(ctx, &pluginv1.CloseRequest{Channel: channel})
-	l.forget(channel)
+	return l.callClose(ctx, &pluginv1.CloseRequest{Channel: channel}, ifGone)
+}
+
+func (l *link) callClose(ctx context.Context, r *pluginv1.CloseRequest, ifGone error) error {
+	reply, err := l.control.Close(ctx, r)
+	l.forget(r.GetChannel())
 	if ctx.Err() == nil && broken(err) {
 		return ifGone
 	}

@@ -298,7 +298,7 @@ func (p *process) configureLink(ctx context.Context, l *link) error {
 	if err != nil {
 		return err
 	}
-	l.leases = reply.GetLeases()
+	l.leases, l.sinkControl = reply.GetLeases(), reply.GetSinkControl()
 	d := p.kind.Descriptor
 	if reply.GetKind() != d.Kind || reply.GetSource() != (d.Source != nil) || reply.GetSink() != (d.Sink != nil) {
 		return fault.New(fault.PluginDescriptor, "supervise.configure", ident.Ref{}, "connector "+d.Kind+" has capabilities that differ from its descriptor", nil)

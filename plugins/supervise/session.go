@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/osclock"
+	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
 
@@ -51,6 +52,7 @@ type note struct {
 	position []byte
 	attempt  uint64
 	batches  []arrow.RecordBatch
+	control  *pluginv1.Control
 }
 
 type noteKind uint8
@@ -63,6 +65,7 @@ const (
 	noteGrant
 	noteAck
 	noteReject
+	noteControl
 	notePublish
 	noteClose
 )

@@ -3,46 +3,28 @@
 package supervise
 
 import (
-	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
+	"github.com/nervix-go/nervix/plugins/wire"
 )
 
-// callOpen asks the connector to open the source where it is to resume.
-func (s *sourceSession) callOpen(ctx context.Context, l *link, channel uint32) (*pluginv1.OpenSourceReply, error) {
-	if why := s.p.forbidden(s.plan.Client, s.plan.Options); why != "" {
-		return &pluginv1.OpenSourceReply{Refusal: &pluginv1.Refusal{Message: why, Definitive: true}}, nil
-	}
-	r := &pluginv1.OpenSourceRequest{Channel: channel, Client: s.plan.Client, Options: s.plan.Options, Identity: s.identity, Position: s.committed}
-	r.Framing = s.plan.Framing
-	if s.plan.Partitions != nil {
-		all, err := s.plan.Partitions(ctx)
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range all {
-			r.Partitions = append(r.Partitions, &pluginv1.Partition{Number: p.Number, Name: []byte(p.Name), Identity: p.Identity, Position: p.Position})
-		}
-	}
-	if s.plan.Lease.Lapsed() {
-		return &pluginv1.OpenSourceReply{Refusal: &pluginv1.Refusal{Message: leaseEnded}}, nil
-	}
-	r.Lease = s.leaseFor(channel)
-	defer s.renewal.repeat()
-	return l.control.OpenSource(ctx, r)
-}
-
-// notice hands a notice frame on.
+// notice validates a notice frame and passes it on.
 func (s *sourceSession) notice(f frame) {
 	var body []byte
 	if f.body != nil {
 		body = f.body.Bytes()
 	}
-	n, err := parseNotice(body)
+	n, err := parseNotice(body, &s.layouts, s.p.secrets)
+	if err == nil {
+		err = s.checkOwned(n.Partitions)
+	}
 	if err != nil {
 		s.violated(err)
 		return
@@ -53,18 +35,74 @@ func (s *sourceSession) notice(f frame) {
 	}
 }
 
-func parseNotice(body []byte) (n connector.Notice, err error) {
+func parseNotice(body []byte, layouts *layoutTable, secrets *Secrets) (n connector.Notice, err error) {
 	var sent pluginv1.Notice
 	if err := proto.Unmarshal(body, &sent); err != nil {
 		return n, fmt.Errorf("a notice that cannot be read: %w", err)
 	}
-	n = connector.Notice{Skipped: sent.GetSkipped(), Unfinished: sent.GetUnfinished(), Retired: sent.GetRetired(), Unread: make(map[string]string)}
-	n.Incomplete = sent.GetIncomplete()
+	n = connector.Notice{
+		Skipped: sent.GetSkipped(), Unfinished: sent.GetUnfinished(), Retired: sent.GetRetired(),
+		Unread: make(map[string]string), Incomplete: sent.GetIncomplete(), Progress: sent.GetProgress(),
+		Withdrawn: sent.GetWithdrawn(), CaughtUp: sent.GetCaughtUp(), Lag: sent.GetLag(), Polled: sent.GetPolled(),
+		Buffered: sent.GetBuffered(), Dropped: sent.GetDropped(), Refused: sent.GetRefused(),
+	}
+	shown := func(text string) string { return printable([]byte(secrets.Redact(text)), maxLogged) }
 	for name, reason := range sent.GetUnread() {
-		n.Unread[printable([]byte(name), maxLogged)] = printable([]byte(reason), maxLogged)
+		n.Unread[shown(name)] = shown(reason)
+	}
+	if sent.Transient != nil {
+		reason := shown(sent.GetTransient())
+		n.Transient = &reason
+	}
+	if !slices.IsSorted(n.Progress) {
+		return n, errors.New("progress rows that do not ascend")
+	}
+	if n.Layouts, err = layouts.update(&sent); err != nil {
+		return n, err
 	}
 	n.Partitions, err = checkPartitions(sent.GetPartitions())
 	return n, err
+}
+
+// layoutTable holds the layouts that a source has numbered.
+type layoutTable struct {
+	all   [][]byte // by number, less 1
+	bytes int
+}
+
+// update adds the layouts of a notice and resolves its runs.
+func (t *layoutTable) update(sent *pluginv1.Notice) (runs []connector.LayoutRun, err error) {
+	if sent.GetForgetLayouts() {
+		*t = layoutTable{}
+	}
+	for _, layout := range sent.GetLayouts() {
+		t.all, t.bytes = append(t.all, layout), t.bytes+len(layout)
+		if len(layout) > wire.MaxLayoutBytes || len(t.all) > wire.MaxLayouts || t.bytes > wire.MaxLayoutTableBytes {
+			return nil, fmt.Errorf("too many or too long layouts: the limits are %d layouts, %d bytes each and %d bytes in all",
+				wire.MaxLayouts, wire.MaxLayoutBytes, wire.MaxLayoutTableBytes)
+		}
+	}
+	for pair := range slices.Chunk(sent.GetLayoutRuns(), 2) {
+		run := connector.LayoutRun{Row: int(pair[0])}
+		if len(pair) < 2 || int(pair[1]) > len(t.all) || len(runs) > 0 && runs[len(runs)-1].Row >= run.Row {
+			return nil, errors.New("layout runs that do not ascend, or name a layout that was not sent")
+		}
+		if pair[1] > 0 {
+			run.Layout = t.all[pair[1]-1]
+		}
+		runs = append(runs, run)
+	}
+	return runs, nil
+}
+
+// checkOwned keeps two instances from storing a position for the same partition.
+func (s *sourceSession) checkOwned(partitions []connector.Partition) error {
+	for _, p := range partitions {
+		if owner := descriptor.InstanceOf(p.Number, s.plan.Instances); owner != s.plan.Instance && !s.abilities.storesPositions {
+			return fmt.Errorf("instance %d reads partition %d, which belongs to instance %d", s.plan.Instance, p.Number, owner)
+		}
+	}
+	return nil
 }
 
 // checkPartitions holds partitions to what the node's store can keep.

@@ -18,7 +18,7 @@ func FuzzParseNotice(f *testing.F) {
 		f.Add(body)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		n, _ := parseNotice(body)
+		n, _ := parseNotice(body, &layoutTable{}, nil)
 		for _, p := range n.Partitions {
 			if p.Number == 0 || len(p.Name)+len(p.Identity) > connector.MaxPartitionBytes {
 				t.Errorf("%+v", p)

@@ -3,10 +3,15 @@
 package supervise
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 )
 
 // OpenSource implements connector.Sources. It waits until the source is open or the connector gave an answer. The error is a definitive
@@ -41,4 +46,105 @@ func (h *Host) OpenSource(ctx context.Context, plan connector.SourcePlan, events
 		return nil, err
 	}
 	return s, nil
+}
+
+// callOpen asks the connector to open the source where it is to resume.
+func (s *sourceSession) callOpen(ctx context.Context, l *link, channel uint32) (*pluginv1.OpenSourceReply, error) {
+	if why := s.p.forbidden(s.plan.Client, s.plan.Options); why != "" {
+		return &pluginv1.OpenSourceReply{Refusal: &pluginv1.Refusal{Message: why, Definitive: true}}, nil
+	}
+	r := openSourceRequest(&s.plan)
+	r.Channel, r.Identity, r.Position, r.Metadata = channel, s.identity, s.committed, s.usedMetadata()
+	if s.plan.Partitions != nil {
+		all, err := s.plan.Partitions(ctx)
+		if err != nil {
+			return nil, err
+		}
+		r.Partitions = partitionMessages(all)
+	}
+	if s.plan.Verify != nil {
+		r.Verify = partitionMessages(s.plan.Verify())
+	}
+	if s.plan.Lease.Lapsed() {
+		return &pluginv1.OpenSourceReply{Refusal: &pluginv1.Refusal{Message: leaseEnded}}, nil
+	}
+	r.Lease = s.leaseFor(channel)
+	defer s.renewal.repeat()
+	reply, err := l.control.OpenSource(ctx, r)
+	if err == nil && (!reply.GetExtended() || s.p.kind.Descriptor.Source.Sequence == "") {
+		reply.Changed = nil // the source has verified nothing
+		for _, p := range r.Verify {
+			reply.Changed = append(reply.Changed, p.GetNumber())
+		}
+	}
+	return reply, err
+}
+
+// openSourceRequest returns the part of the request that is the same in every epoch.
+func openSourceRequest(p *connector.SourcePlan) *pluginv1.OpenSourceRequest {
+	f, q := p.Format, p.Quiesce
+	framing := cmp.Or(p.Framing, string(f.Framing))
+	r := &pluginv1.OpenSourceRequest{
+		Client: p.Client, Options: p.Options, Framing: framing, Extended: true, Id: p.ID, Name: string(p.Ingestor.Name),
+		Format:   &pluginv1.Format{Name: f.Name, Framing: framing, Layout: f.Layout, Message: f.Message},
+		Instance: uint32(p.Instance), Instances: uint32(p.Instances), Mode: string(p.Mode), StartSeek: p.Start.Seek,
+		Quiesce: &pluginv1.Quiesce{
+			Mode: string(q.Mode), RetryAfter: int64(q.RetryAfter), BufferBytes: q.BufferBytes, DropOldest: q.DropOldest,
+		},
+	}
+	if p.Mode != descriptor.NoAckParallel && p.Mode != descriptor.NoAckSequential {
+		r.Window, r.AckTimeout = p.CreditRows, int64(p.AckTimeout)
+	}
+	if p.Start.At != nil {
+		ns := p.Start.At.NS()
+		r.StartAt = &ns
+	}
+	return r
+}
+
+func partitionMessages(all []connector.Partition) (sent []*pluginv1.Partition) {
+	for _, p := range all {
+		sent = append(sent, &pluginv1.Partition{Number: p.Number, Name: []byte(p.Name), Identity: p.Identity, Position: p.Position})
+	}
+	return sent
+}
+
+// usedMetadata returns the names of the metadata columns that the connector has to send.
+func (s *sourceSession) usedMetadata() (names []string) {
+	for i, c := range s.metadata {
+		if s.plan.Metadata == nil || s.plan.Metadata[i].Required || !s.plan.Metadata[i].Unused {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// abilities are what a source said about itself when it was opened.
+type abilities struct{ extended, storesPositions, fails, reports bool }
+
+// accept validates a successful reply and prepares for the frames that follow it.
+func (s *sourceSession) accept(reply *pluginv1.OpenSourceReply) (*sourceColumns, []connector.Partition, error) {
+	terms := s.p.kind.Descriptor.Source
+	offered := terms.Metadata
+	s.abilities, s.layouts = abilities{}, layoutTable{}
+	if reply.GetExtended() {
+		s.abilities = abilities{true, reply.GetStoresPositions(), reply.GetFails(), reply.GetReports()}
+		used := s.usedMetadata()
+		offered = slices.DeleteFunc(slices.Clone(offered), func(c descriptor.Column) bool { return !slices.Contains(used, c.Name) })
+	}
+	partitions, err := checkPartitions(reply.GetPartitions())
+	switch {
+	case err != nil:
+	case !reply.GetExtended() && (terms.Polled || s.plan.Instances > 1):
+		err = errors.New("the connector supports neither polling nor instances; build it with the current SDK")
+	case s.plan.Instances > 1 && !reply.GetPartitioned() && !reply.GetStoresPositions():
+		err = errors.New("a source with several instances must have partitions or store its own positions")
+	default:
+		err = s.checkOwned(partitions)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	columns, err := newSourceColumns(offered, s.metadata, reply.GetConstants())
+	return columns, partitions, err
 }

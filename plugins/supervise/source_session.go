@@ -31,6 +31,9 @@ type sourceSession struct {
 	committed []byte
 	lost      string // the reason told last, while not open
 	columns   *sourceColumns
+	abilities abilities
+	layouts   layoutTable
+	intake    pluginv1.Control_Intake // UNCHANGED until SetIntake
 	// owed was granted by the receiver and not yet told to the connector.
 	owed    wire.Credit
 	skipped uint64
@@ -73,9 +76,10 @@ func (s *sourceSession) giveUp(ctx context.Context) error {
 	return fault.New(fault.PluginHung, "supervise.OpenSource", s.plan.Ingestor, "connector "+s.plan.Kind+" did not open the source in time", context.Cause(ctx))
 }
 
-func (s *sourceSession) run() { s.loop(s.handle, s.open, func() {}) }
+func (s *sourceSession) run() { s.loop(s.handle, s.open, s.requestReport) }
 
 func (s *sourceSession) state(st connector.SourceStatus) {
+	st.Detail = s.p.secrets.Redact(st.Detail)
 	s.emit(func() { s.events.SourceState(st) })
 }
 
@@ -119,8 +123,10 @@ func (s *sourceSession) handle(n note) (ended bool) {
 		}
 	case noteReject:
 		s.reject(n.epoch, n.position)
+	case noteControl:
+		s.handleControl(n)
 	case noteClose:
-		s.closeErr = s.closeChannel(context.Background())
+		s.closeErr = s.closeSource()
 		s.columns.release()
 		return true
 	}
@@ -219,11 +225,7 @@ func (s *sourceSession) fail(reason string) (ended bool) {
 }
 
 func (s *sourceSession) opened(channel uint32, reply *pluginv1.OpenSourceReply) (ended bool) {
-	columns, err := newSourceColumns(s.p.kind.Descriptor.Source.Metadata, s.metadata, reply.GetConstants())
-	var partitions []connector.Partition
-	if err == nil {
-		partitions, err = checkPartitions(reply.GetPartitions())
-	}
+	columns, partitions, err := s.accept(reply)
 	if err != nil {
 		_ = s.link.closeChannel(s.life, channel)
 		return s.fail(err.Error())
@@ -239,8 +241,13 @@ func (s *sourceSession) opened(channel uint32, reply *pluginv1.OpenSourceReply) 
 	s.state(connector.SourceStatus{
 		State: connector.Open, Epoch: s.epoch, Identity: s.identity, Restarted: reply.GetRestarted(), Detail: reply.GetDetail(),
 		Partitioned: reply.GetPartitioned(), Partitions: partitions,
+		StoresPositions: s.abilities.storesPositions, Fails: s.abilities.fails, Changed: reply.GetChanged(),
 	})
 	s.answer(nil)
+	if s.intake != pluginv1.Control_UNCHANGED {
+		s.sendIntake()
+	}
+	s.requestReport()
 	// Credit comes last: whatever the connector sends follows the state Open.
 	s.written(s.link.grant(channel, wire.Credit{Batches: int64(s.plan.CreditBatches), Bytes: s.plan.CreditBytes, Rows: s.plan.CreditRows}))
 	return false

@@ -21,6 +21,7 @@ const (
 	KindLease    Kind = 10 // host to a connector that asked for them: Arg = the end of the lease, in ns of CLOCK_BOOTTIME
 	KindCancel   Kind = 11 // host to a sink that takes it: Arg = the attempt to abandon
 	KindCommit   Kind = 12 // host to a staging sink: Arg = attempt; the answer covers the staged payloads
+	KindControl  Kind = 13 // host to an extended source: body = Control of connector.proto
 )
 
 const (
@@ -33,7 +34,7 @@ const (
 	FlagLines = 2
 )
 
-func (k Kind) valid() bool { return k >= KindSchema && k <= KindCommit }
+func (k Kind) valid() bool { return k >= KindSchema && k <= KindControl }
 
 // Header is the fixed part of a frame.
 type Header struct {

@@ -5,6 +5,7 @@ package wire
 import (
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -20,9 +21,9 @@ var SinkSchema = arrow.NewSchema([]arrow.Field{
 	{Name: "payload", Type: arrow.BinaryTypes.Binary},
 }, nil)
 
-// SourceSchema is the schema of batches from a source: payload, position, with errors the error column, then the metadata columns that
-// are not constant.
-func SourceSchema(metadata []descriptor.Column, constant func(name string) bool, errors bool) *arrow.Schema {
+// SourceSchema returns the schema of batches from a source: payload, position, the error column if
+// errors is set, and the metadata columns that are not omitted.
+func SourceSchema(metadata []descriptor.Column, omitted func(name string) bool, errors bool) *arrow.Schema {
 	fields := []arrow.Field{
 		{Name: "payload", Type: arrow.BinaryTypes.Binary},
 		{Name: "position", Type: arrow.BinaryTypes.Binary},
@@ -31,17 +32,34 @@ func SourceSchema(metadata []descriptor.Column, constant func(name string) bool,
 		fields = append(fields, arrow.Field{Name: "error", Type: arrow.BinaryTypes.String, Nullable: true})
 	}
 	for _, c := range metadata {
-		if !constant(c.Name) {
-			fields = append(fields, arrow.Field{Name: c.Name, Type: ColumnType(c.Type)})
+		if !omitted(c.Name) {
+			base, optional := c.Base()
+			fields = append(fields, arrow.Field{Name: c.Name, Type: ColumnType(base), Nullable: optional})
 		}
 	}
 	return arrow.NewSchema(fields, nil)
 }
 
-// ColumnType is the Arrow type of a metadata column.
+// ColumnType returns the Arrow type of a metadata column of the given base type.
 func ColumnType(t string) arrow.DataType {
-	if t == descriptor.ColumnI64 {
+	switch t {
+	case descriptor.ColumnI64:
 		return arrow.PrimitiveTypes.Int64
+	case descriptor.ColumnI32:
+		return arrow.PrimitiveTypes.Int32
+	case descriptor.ColumnBytes:
+		return arrow.BinaryTypes.Binary
+	case descriptor.ColumnDatetime:
+		return types.TimestampNS
 	}
 	return arrow.BinaryTypes.String
 }
+
+// Limits of the layouts of one source channel.
+const (
+	// MaxLayoutBytes bounds one layout.
+	MaxLayoutBytes = 1 << 20
+	// MaxLayouts and MaxLayoutTableBytes bound the layouts that are numbered at a time.
+	MaxLayouts          = 2048
+	MaxLayoutTableBytes = 8 << 20
+)

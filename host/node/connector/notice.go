@@ -44,6 +44,32 @@ type Notice struct {
 	Unread map[string]string
 	// Incomplete says that a finite source leaves out something that it should have read. It holds for the epoch.
 	Incomplete bool
+
+	// Layouts describes the next batch, in ascending order of rows. Without any, its new rows have the
+	// codec's own layout, and redelivered rows that of their first delivery.
+	Layouts []LayoutRun
+	// Progress lists the rows of the next batch that carry only a position, in ascending order.
+	Progress []uint32
+	// Withdrawn lists rejected positions that will not be redelivered.
+	Withdrawn [][]byte
+	// CaughtUp lists the partitions that have no rows after those delivered so far, until their next row.
+	// Here and in Lag, a source without partitions uses the number 0.
+	CaughtUp []uint32
+	// Lag updates the number of unacknowledged records of some partitions.
+	Lag map[uint32]int64
+	// Transient, if not nil, replaces the failure from which the source is recovering; it may be empty.
+	Transient *string
+	// Polled says that the requested poll has ended.
+	Polled bool
+	// Buffered, Dropped and Refused count payloads that arrived during a pause, since the last notice.
+	Buffered, Dropped, Refused uint64
+}
+
+// LayoutRun is the layout of the rows of a batch from Row on; see codec.LayoutDecoder. Layout is never
+// modified, and is nil for the codec's own.
+type LayoutRun struct {
+	Row    int
+	Layout []byte
 }
 
 // NoticeEvents is implemented by SourceEvents that take notices.

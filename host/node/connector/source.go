@@ -4,10 +4,14 @@ package connector
 
 import (
 	"context"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // MaxPositionBytes is the longest position of one delivery.
@@ -22,8 +26,21 @@ type SourcePlan struct {
 	// Client and Options are the CONFIG of the client and the options of the source, checked against the descriptor.
 	Client  map[string]string
 	Options map[string]string
-	// Framing is the framing.Kind of the ingestor's codec.
+	// Framing is the framing.Kind of the ingestor's codec, and Format the rest of its description.
 	Framing string
+	Format  codec.Format
+	// ID identifies the ingestor among all clusters.
+	ID string
+	// Instance, from 0, is the number of this source among the ingestor's Instances; 0 of these means 1.
+	Instance, Instances int
+	// Mode, AckTimeout and Quiesce are the ingestor's clauses, for the connector's information.
+	Mode       descriptor.Mode
+	AckTimeout time.Duration
+	Quiesce    Quiesce
+	Start      Start
+	// Verify, if not nil, returns positions that the source must compare with its content. The session
+	// calls it before each epoch and reports the outcome in SourceStatus.Changed.
+	Verify func() []Partition
 	// Metadata is the metadata columns that batches shall have, in this order; the connector's own are found by name and type. Nil: those
 	// of the descriptor, in its order.
 	Metadata []MetadataColumn
@@ -42,13 +59,31 @@ type SourcePlan struct {
 	Lease *Lease
 }
 
+// Quiesce is what a source does while it is paused.
+type Quiesce struct {
+	Mode        descriptor.Quiesce
+	RetryAfter  time.Duration
+	BufferBytes int64
+	DropOldest  bool
+}
+
+// Start is where a source that can seek by time begins if it has no position.
+type Start struct {
+	// At is nil if that is left to the source.
+	At *vtime.Logical
+	// Seek is nonzero after START AT, and differs for each such statement.
+	Seek uint64
+}
+
 // MetadataColumn is one fact about a delivery that the receiver of a source asks for.
 type MetadataColumn struct {
 	Name string
-	// Type is the name of the type in NSPL, STRING or I64.
+	// Type is spelled as in a descriptor.Column.
 	Type string
 	// Required refuses a connector that lacks the column. Without it the column of such a connector is null in every row.
 	Required bool
+	// Unused allows a column that is not Required to be null in every row, so that it need not be sent.
+	Unused bool
 }
 
 // Sources opens sources.
@@ -92,6 +127,14 @@ type SourceStatus struct {
 	// Partitioned says, with Open, that the source has a position for each partition; Partitions replaces all that were known.
 	Partitioned bool
 	Partitions  []Partition
+	// StoresPositions says, with Open, that the host must not store positions. It acknowledges rows as soon
+	// as they are processed, and keeps the session open until it has acknowledged the last.
+	StoresPositions bool
+	// Fails says, with Open, that failed deliveries go to SourceControl.Fail instead of Reject.
+	Fails bool
+	// Changed lists, with Open, the numbers of the SourcePlan.Verify entries that no longer name the same
+	// record. A source that cannot tell changes them all.
+	Changed []uint32
 }
 
 // SourceSession is an open source.
@@ -105,4 +148,35 @@ type SourceSession interface {
 	Reject(epoch uint64, position []byte)
 	// Close ends the session and waits until the connector let go of the source, bounded by ctx. No event follows it.
 	Close(ctx context.Context) error
+}
+
+// Intake says whether a source is to deliver new rows. Redeliveries continue in every state.
+type Intake uint8
+
+// The states of intake.
+const (
+	Reading Intake = iota
+	// Held stops reading.
+	Held
+	// Paused stops reading and applies the quiesce mode.
+	Paused
+)
+
+// SourceControl is implemented by a SourceSession that supports sources of network services. Its calls
+// keep their order with Acknowledge.
+type SourceControl interface {
+	// SetIntake applies to this epoch and later ones. A source may ignore it and rely on its credit.
+	SetIntake(Intake)
+	// Fail reports deliveries that were not processed and will not be requested again.
+	Fail(epoch uint64, failures []Failure)
+	// Poll asks a polled source for the data of an instant. Notice.Polled or the end of the epoch follows.
+	Poll(epoch uint64, scheduled vtime.Logical)
+}
+
+// Failure says why a delivery was not processed.
+type Failure struct {
+	Position []byte
+	// Invalid means that a row was at fault, so that sending it again cannot help.
+	Invalid bool
+	Reason  string
 }

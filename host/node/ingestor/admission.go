@@ -43,6 +43,7 @@ func (g *group) admit(l *lanes.Lane, m *message) {
 		for k := range m.marks {
 			m.marks[k] = g.now.NS()
 		}
+		g.useEventTime(m)
 		if g.paced && !g.window.Admits(g.now.NS()) { // one instant, one answer
 			g.refuse(l, m, make([]byte, (n+7)/8), nil)
 		}
@@ -61,6 +62,22 @@ func (g *group) admit(l *lanes.Lane, m *message) {
 	}
 	if count := g.tested().Select(g.admitted, m.marks, valid, column.Data().Offset()); count < n {
 		g.refuse(l, m, g.admitted, column)
+	}
+}
+
+// useEventTime gives rows the source's own time, where it has one. That happens only without a
+// TIMESTAMP clause, and therefore in unpaced domains, which admit every time.
+func (g *group) useEventTime(m *message) {
+	c := eventTimeColumn(g.i.plan)
+	if c < 0 {
+		return
+	}
+	if times, ok := m.metadata[c].(*array.Timestamp); ok {
+		for k, v := range times.Values() {
+			if times.IsValid(k) {
+				m.marks[k] = int64(v)
+			}
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
@@ -27,7 +28,11 @@ type commit struct {
 
 // mark makes durable which part of an endless source is being read, before anything of it has settled: the path may name another file by the time
 // somebody asks again.
-func (i *Ingestor) mark(anew bool) {
+func (i *instance) mark(anew bool) {
+	if i.external {
+		i.save()
+		return
+	}
 	if i.commit.failed || !anew && bytes.Equal(i.identity, i.commit.stored) {
 		return
 	}
@@ -38,7 +43,7 @@ func (i *Ingestor) mark(anew bool) {
 }
 
 // marked says that the mark is durable, or never will be.
-func (i *Ingestor) marked() {
+func (i *instance) marked() {
 	if i.commit.begun != nil {
 		close(i.commit.begun)
 		i.commit.begun = nil
@@ -46,7 +51,8 @@ func (i *Ingestor) marked() {
 }
 
 // advance moves the position over the settled prefix and asks for due redeliveries again.
-func (i *Ingestor) advance(l *lanes.Lane) {
+func (i *instance) advance(l *lanes.Lane) {
+	i.reportAbandoned()
 	if position, count := i.window.Advance(); count > 0 {
 		i.commit.position = append(i.commit.position[:0], position...)
 		i.commit.count += count
@@ -57,8 +63,25 @@ func (i *Ingestor) advance(l *lanes.Lane) {
 	i.observe()
 }
 
-// save hands the position to the store unless a write is under way.
-func (i *Ingestor) save() {
+// reportAbandoned tells a source whose sender retries which deliveries have failed.
+func (i *instance) reportAbandoned() {
+	abandoned := i.window.Abandoned()
+	control, ok := i.session.(connector.SourceControl)
+	if !ok || len(abandoned) == 0 {
+		return
+	}
+	failures := make([]connector.Failure, len(abandoned))
+	for n, a := range abandoned {
+		code := fault.CodeOf(a.Reason)
+		invalid := code == fault.RowValidation || code == fault.EvaluationFailed || code == fault.RowExternal
+		failures[n] = connector.Failure{Position: a.Position, Invalid: invalid, Reason: a.Reason.Error()}
+	}
+	control.Fail(i.epoch, failures)
+}
+
+// save hands the position to the store unless a write is under way. The position of a source that
+// stores its own counts as durable at once.
+func (i *instance) save() {
 	if i.commit.writing || i.commit.failed || i.commit.count == 0 && i.commit.begun == nil && !i.partitions.unsaved() {
 		return
 	}
@@ -70,10 +93,15 @@ func (i *Ingestor) save() {
 	durable := func(err error) { i.lane.Post(lanes.Func(func(l *lanes.Lane) { i.saved(l, w, err) })) }
 	if i.partitions.active {
 		w.partitions = i.partitions.take()
-		i.config.Positions.SavePartitions(w.partitions.changed, w.partitions.retired, durable)
-		return
 	}
-	i.config.Positions.Save(w.identity, w.position, durable)
+	switch {
+	case i.external:
+		i.saved(i.lane, w, nil)
+	case i.partitions.active:
+		i.config.Positions.SavePartitions(w.partitions.changed, w.partitions.retired, durable)
+	default:
+		i.config.Positions.Save(w.identity, w.position, durable)
+	}
 }
 
 // write is one position on its way to disk, with the number of deliveries it settles.
@@ -85,7 +113,7 @@ type write struct {
 }
 
 // saved gives the source its places back: the position survives a crash now.
-func (i *Ingestor) saved(l *lanes.Lane, w write, err error) {
+func (i *instance) saved(l *lanes.Lane, w write, err error) {
 	i.commit.writing = false
 	if i.closed {
 		return
@@ -121,18 +149,19 @@ func (i *Ingestor) saved(l *lanes.Lane, w write, err error) {
 }
 
 // redeliver asks the source again for deliveries whose backoff is over, and arms the timer for the next ones (P-023).
-func (i *Ingestor) redeliver(l *lanes.Lane) {
-	now := osclock.Mono()
-	if i.session != nil {
-		for _, position := range i.window.Due(now) {
-			i.session.Reject(i.epoch, position)
-		}
+func (i *instance) redeliver(l *lanes.Lane) {
+	if i.session == nil || i.stopping {
+		return
 	}
-	if at, ok := i.window.NextDue(); ok && i.session != nil {
+	now := osclock.Mono()
+	for _, position := range i.window.Due(now) {
+		i.session.Reject(i.epoch, position)
+	}
+	if at, ok := i.window.NextDue(); ok {
 		l.Arm(&i.retry, max(0, at.Sub(now)), lanes.Func(i.redeliver))
 	}
 }
 
-func (i *Ingestor) clockFailure(err error) error {
+func (i *instance) clockFailure(err error) error {
 	return fault.New(fault.NodeFailed, "ingestor", i.plan.Ref, "the domain clock cannot be read", err)
 }

@@ -4,6 +4,7 @@ package ingestor
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
@@ -26,6 +28,13 @@ func framingOf(decoder codec.Decoder) framing.Kind {
 		return d.Framing()
 	}
 	return framing.Lines
+}
+
+// formatOf returns what a source is told about a codec.
+func formatOf(c *model.Codec) codec.Format {
+	f := c.Payloads
+	f.Framing = cmp.Or(f.Framing, framingOf(c.NewDecoder()))
+	return f
 }
 
 func (g *group) payloads() *array.Binary {
@@ -39,7 +48,7 @@ func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
 	in := decodeInput{payloads: g.payloads(), rows: g.good}
 	for from, end := g.first, g.first+len(g.tokens); from < end; {
 		round := in.rows[:min(len(in.rows), groupRows)]
-		decoded, err := g.decoder.Decode(g.i.config.Alloc, in.payloads, round)
+		decoded, err := g.decodeRows(in.payloads, round)
 		if err != nil {
 			return filtered, err
 		}

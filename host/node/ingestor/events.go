@@ -12,20 +12,20 @@ import (
 
 // events receives what the source session reports and moves it to the lane.
 type events struct {
-	i    *Ingestor
+	i    *instance
 	life uint64
 }
 
 // SourceBatch implements connector.SourceEvents.
 func (e events) SourceBatch(epoch uint64, batch arrow.RecordBatch, bytes int64) {
 	e.i.lane.Post(lanes.Func(func(l *lanes.Lane) {
-		if e.life != e.i.next.life || epoch != e.i.epoch || e.i.closed {
+		if e.life != e.i.next.life || epoch != e.i.epoch || e.i.closed || e.i.stopping {
 			batch.Release()
 			return
 		}
 		e.i.next.pause = 0
-		e.i.queue = append(e.i.queue, intake{epoch: epoch, batch: batch, bytes: bytes, unfinished: e.i.notices.unfinished})
-		e.i.notices.unfinished = false
+		e.i.queue = append(e.i.queue, queued{epoch: epoch, batch: batch, bytes: bytes, batchNotes: e.i.notices.next})
+		e.i.notices.next = batchNotes{}
 		e.i.schedule(l)
 	}))
 }
@@ -39,13 +39,13 @@ func (e events) SourceState(s connector.SourceStatus) {
 	}))
 }
 
-func (i *Ingestor) sourceState(l *lanes.Lane, s connector.SourceStatus) {
+func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 	if i.closed {
 		return
 	}
 	switch s.State {
 	case connector.Open:
-		i.epoch = s.Epoch
+		i.epoch, i.external, i.window.Abandon = s.Epoch, s.StoresPositions, s.Fails
 		i.identity = append([]byte(nil), s.Identity...)
 		i.stats.opened(s)
 		i.notices.opened()
@@ -60,6 +60,7 @@ func (i *Ingestor) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		if s.Restarted && s.Detail != "" { // without a reason it is the next part of an endless source
 			i.config.Log.Warn("the source is read from its beginning", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", s.Detail)
 		}
+		i.poll(l)
 	case connector.Lost:
 		i.forget()
 		i.stats.lost(s.Detail)
@@ -87,15 +88,16 @@ func (i *Ingestor) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 
 // forget ends the epoch. Nothing is judged: what it delivered is forgotten here, and the next one begins at the durable position (P-007, P-010). A
 // write under way belongs to an epoch that is over, so it gives no places back.
-func (i *Ingestor) forget() {
+func (i *instance) forget() {
 	i.window.Reset()
 	i.commit.count, i.epoch = 0, 0
 	i.dropQueue()
-	i.next.wanted = false
+	i.next.wanted, i.polls.running, i.group.delivered = false, false, nil
+	i.partitions.lost(i.external)
 }
 
 // observe shows what the window says, and logs once that a delivery blocks the source.
-func (i *Ingestor) observe() {
+func (i *instance) observe() {
 	if i.stats.observe(i.window, len(i.queue) > 0, i.rowCredit()) {
 		oldest, _ := i.window.Oldest()
 		i.config.Log.Error("the source is blocked by its oldest delivery, which keeps failing and is being retried", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain,
@@ -105,7 +107,7 @@ func (i *Ingestor) observe() {
 
 // schedule posts a work task unless one is posted or there is nothing to do. Batches may come before Start has the session; they wait for it,
 // because the credit they use is given back through it.
-func (i *Ingestor) schedule(l *lanes.Lane) {
+func (i *instance) schedule(l *lanes.Lane) {
 	if !i.working && i.parked == 0 && i.session != nil && len(i.queue) > 0 {
 		i.working = true
 		l.Post(lanes.Func(i.work))
@@ -113,9 +115,9 @@ func (i *Ingestor) schedule(l *lanes.Lane) {
 }
 
 // work takes up one group and gives the lane back.
-func (i *Ingestor) work(l *lanes.Lane) {
+func (i *instance) work(l *lanes.Lane) {
 	i.working = false
-	if i.held || i.parked > 0 || len(i.queue) == 0 || i.session == nil || i.closed {
+	if i.intake != connector.Reading || i.parked > 0 || len(i.queue) == 0 || i.session == nil || i.closed {
 		return
 	}
 	in := &i.queue[0]
@@ -123,14 +125,15 @@ func (i *Ingestor) work(l *lanes.Lane) {
 	rows := int(in.batch.NumRows())
 	if before := i.window.Volatile(); in.next < rows {
 		end := runtime.PortionEnd(in.batch, in.next, min(in.next+groupRows, rows), i.growth)
-		i.group.run(l, in.batch, in.next, end)
+		i.group.run(l, in, in.next, end)
 		i.partitions.arrived(in, i.window.Volatile()-before)
 		in.next = end
 	}
 	if in.next == rows {
 		i.session.Grant(in.epoch, 1, in.bytes, 0)
 		in.batch.Release()
-		i.queue[0] = intake{}
+		i.partitions.catchUp(in.caughtUp)
+		i.queue[0] = queued{}
 		i.queue = i.queue[1:]
 	}
 	i.advance(l)

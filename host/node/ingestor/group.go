@@ -5,6 +5,7 @@ package ingestor
 import (
 	"errors"
 	"log/slog"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -25,7 +26,7 @@ const groupRows = codec.GroupRows
 
 // group is the working memory of the present ingest group.
 type group struct {
-	i       *Ingestor
+	i       *instance
 	decoder codec.Decoder
 
 	batch arrow.RecordBatch
@@ -38,8 +39,11 @@ type group struct {
 	clockless bool
 	tokens    []uint64 // by row of batch, from first on
 	first     int
-	good      []int32  // rows of batch that are no source errors
+	good      []int32  // rows of batch that have a payload
 	expected  []uint64 // tokens of the rows of one route
+
+	// layouts is by row of batch. delivered is by arrival in the window, for redeliveries.
+	layouts, delivered layoutRuns
 
 	locator locator
 
@@ -47,7 +51,7 @@ type group struct {
 	rejected map[string]uint64
 }
 
-func (g *group) init(i *Ingestor) {
+func (g *group) init(i *instance) {
 	g.i = i
 	g.decoder = i.plan.Codec.NewDecoder()
 	g.good = []int32{} // to a decoder nil is all rows
@@ -55,12 +59,14 @@ func (g *group) init(i *Ingestor) {
 }
 
 // reject counts rows that did not pass, once for each route that reports them.
-func (i *Ingestor) reject(class string, rows int) { i.group.rejected[class] += uint64(rows) }
+func (i *instance) reject(class string, rows int) { i.group.rejected[class] += uint64(rows) }
 
 // run takes up rows from..to of a source batch: decode, timestamp, filter, routes.
-func (g *group) run(l *lanes.Lane, in arrow.RecordBatch, from, to int) {
-	g.batch, g.first, g.again = in, from, 0
+func (g *group) run(l *lanes.Lane, in *queued, from, to int) {
+	g.batch, g.first, g.again = in.batch, from, 0
 	g.arrive(from, to)
+	g.findLayouts(in.layouts)
+	payloads := to - from - g.passProgress(in, to)
 	snapshot, window, paced, err := g.i.config.Clock.Window()
 	if err != nil {
 		why := g.i.clockFailure(err)
@@ -84,7 +90,7 @@ func (g *group) run(l *lanes.Lane, in arrow.RecordBatch, from, to int) {
 		return
 	}
 	g.i.window.Seal(g.tokens...)
-	g.i.stats.count(to-from, g.again, filtered, g.rejected)
+	g.i.stats.count(payloads, g.again, filtered, g.rejected)
 	clear(g.rejected)
 	g.batch = nil
 }
@@ -137,6 +143,24 @@ func (g *group) arrive(from, to int) {
 	}
 }
 
+// passProgress settles the rows before end that carry only a position, and returns their number.
+func (g *group) passProgress(in *queued, end int) int {
+	n, _ := slices.BinarySearch(in.progress, uint32(end))
+	if n == 0 {
+		return 0
+	}
+	rows := in.progress[:n]
+	in.progress = in.progress[n:]
+	for _, row := range rows {
+		g.i.window.Seal(g.tokens[int(row)-g.first])
+	}
+	g.good = slices.DeleteFunc(g.good, func(row int32) bool {
+		_, found := slices.BinarySearch(rows, uint32(row))
+		return found
+	})
+	return n
+}
+
 // locate prefixes the place of a row with its file, if the source has several.
 func (g *group) locate(row int, place string) string {
 	if name := g.partition(row); name != "" {
@@ -152,7 +176,7 @@ func (g *group) place(row int) string {
 		return ""
 	}
 	var text string
-	for _, name := range []string{"line", "offset"} {
+	for _, name := range placeColumns {
 		c, ok := schema.Index(identName(name))
 		if !ok || g.batch.Column(connector.SourceMetadata+c).IsNull(row) { // null: the connector does not tell it
 			continue

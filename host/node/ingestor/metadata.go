@@ -3,16 +3,40 @@
 package ingestor
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// metadataColumns asks a source for the fields of `metadata` in their order. Only those that an expression reads have to exist.
-func metadataColumns(source model.Source) []connector.MetadataColumn {
+// placeColumns are the metadata columns that locate a row in error messages.
+var placeColumns = []string{"line", "offset"}
+
+// metadataColumns asks a source for the fields of `metadata` in their order. Only those that an
+// expression reads have to exist, and only those that the ingestor uses are sent.
+func metadataColumns(plan *model.Ingestor) []connector.MetadataColumn {
+	source, eventTime := plan.Source, eventTimeColumn(plan)
 	columns := make([]connector.MetadataColumn, len(source.MetadataRead))
 	for c, read := range source.MetadataRead {
 		field := source.Metadata.Field(c)
-		columns[c] = connector.MetadataColumn{Name: string(field.Name), Type: field.Type.String(), Required: read}
+		m := connector.MetadataColumn{Name: string(field.Name), Type: field.Type.String(), Required: read}
+		if field.Optional {
+			m.Type += descriptor.Optional
+		}
+		sequence := source.Terms != nil && source.Terms.Sequence == m.Name
+		m.Unused = !read && !sequence && c != eventTime && !slices.Contains(placeColumns, m.Name)
+		columns[c] = m
 	}
 	return columns
+}
+
+// eventTimeColumn returns the metadata column that holds the event time of rows, or -1.
+func eventTimeColumn(plan *model.Ingestor) int {
+	if s := plan.Source; !plan.Timestamp.Declared && s.Terms != nil && s.Metadata != nil {
+		if c, ok := s.Metadata.Index(identName(s.Terms.EventTime)); ok {
+			return c
+		}
+	}
+	return -1
 }

@@ -4,24 +4,26 @@ package ingestor
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/connector"
 )
 
 // notices holds what the source reported in this epoch besides rows.
 type notices struct {
-	// unfinished says that the last row of the next batch is a delivery only if it is whole. Lane only.
-	unfinished bool
+	next       batchNotes // lane only
 	incomplete atomic.Bool
 
 	mu     sync.Mutex
@@ -30,14 +32,27 @@ type notices struct {
 	unmatched map[string]int
 }
 
+// batchNotes is what the source has said about one batch.
+type batchNotes struct {
+	// unfinished means that the last row is a delivery only if it is whole.
+	unfinished bool
+	layouts    layoutRuns
+	progress   []uint32 // the rows without a payload that are yet to be taken up
+}
+
 // Unread returns the input that was neither delivered nor rejected, as reasons by name: a half-
 // written record, an unreadable file, or a path that matches nothing.
-func (i *Ingestor) Unread() map[string]string {
-	i.notices.mu.Lock()
-	defer i.notices.mu.Unlock()
-	all := make(map[string]string, len(i.notices.unread))
-	maps.Copy(all, i.notices.unread)
-	for selector, n := range i.notices.unmatched {
+func (in *Ingestor) Unread() map[string]string {
+	all, unmatched := make(map[string]string), make(map[string]int)
+	for _, i := range in.instances {
+		i.notices.mu.Lock()
+		maps.Copy(all, i.notices.unread)
+		for selector, n := range i.notices.unmatched {
+			unmatched[selector] += n
+		}
+		i.notices.mu.Unlock()
+	}
+	for selector, n := range unmatched {
 		all[selector] = fmt.Sprintf("%s (payloads: %d)", unmatchedReason, n)
 	}
 	return all
@@ -46,7 +61,7 @@ func (i *Ingestor) Unread() map[string]string {
 const unmatchedReason = "the path matches nothing in some payloads, which yield no rows; check its spelling and case"
 
 // unmatched counts payloads in which the codec's selector found nothing, and logs the first.
-func (i *Ingestor) unmatched(selector string, payloads int) {
+func (i *instance) unmatched(selector string, payloads int) {
 	n := &i.notices
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -59,20 +74,22 @@ func (i *Ingestor) unmatched(selector string, payloads int) {
 	n.unmatched[selector] += payloads
 }
 
-func (i *Ingestor) logUnread(name, reason string) {
+func (i *instance) logUnread(name, reason string) {
 	i.config.Log.Warn("some input is not being read",
 		"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "name", name, "reason", reason)
 }
 
 // Incomplete reports whether the unread input should fail a finite run.
-func (i *Ingestor) Incomplete() bool { return i.notices.incomplete.Load() }
+func (in *Ingestor) Incomplete() bool {
+	return slices.ContainsFunc(in.instances, func(i *instance) bool { return i.notices.incomplete.Load() })
+}
 
 // opened starts an epoch. The source repeats the notices that still apply.
 func (n *notices) opened() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.incomplete.Store(false)
-	n.unfinished, n.unread = false, make(map[string]string)
+	n.next, n.unread = batchNotes{}, make(map[string]string)
 }
 
 // leaveOut records why something is not read. An empty reason clears the entry.
@@ -87,16 +104,26 @@ func (n *notices) leaveOut(name, reason string) {
 
 // SourceNotice implements connector.NoticeEvents.
 func (e events) SourceNotice(epoch uint64, n connector.Notice) {
-	e.i.lane.Post(lanes.Func(func(*lanes.Lane) {
+	e.i.lane.Post(lanes.Func(func(l *lanes.Lane) {
 		if e.life == e.i.next.life && epoch == e.i.epoch && !e.i.closed {
-			e.i.notice(n)
+			e.i.notice(l, n)
 		}
 	}))
 }
 
-func (i *Ingestor) notice(n connector.Notice) {
-	i.stats.skipped(n.Skipped)
-	i.notices.unfinished = i.notices.unfinished || n.Unfinished
+func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
+	if began := i.stats.notice(n); began && i.plan.GeneralLog {
+		i.config.Log.Warn("the source is failing; retrying",
+			"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", *n.Transient)
+	}
+	next := &i.notices.next
+	next.unfinished = next.unfinished || n.Unfinished
+	if len(n.Layouts) > 0 {
+		next.layouts = n.Layouts
+	}
+	if len(n.Progress) > 0 {
+		next.progress = slices.Compact(n.Progress)
+	}
 	if n.Incomplete {
 		i.notices.incomplete.Store(true)
 	}
@@ -106,35 +133,41 @@ func (i *Ingestor) notice(n connector.Notice) {
 			i.logUnread(name, reason)
 		}
 	}
-	if !i.partitions.active {
-		return
+	i.partitions.notice(n)
+	if len(i.queue) > 0 { // it holds once the rows before it are taken up
+		last := &i.queue[len(i.queue)-1]
+		last.caughtUp = append(last.caughtUp, n.CaughtUp[:min(len(n.CaughtUp), connector.MaxPartitions-len(last.caughtUp))]...)
+	} else {
+		i.partitions.catchUp(n.CaughtUp)
 	}
-	for _, p := range n.Partitions {
-		i.partitions.announce(p)
+	if i.partitions.active {
+		i.save()
 	}
-	for _, number := range n.Retired {
-		i.partitions.retire(number)
+	if len(n.Withdrawn) > 0 {
+		for _, position := range n.Withdrawn {
+			i.window.Withdraw(position)
+		}
+		i.advance(l)
 	}
-	i.save()
-}
-
-// skipped takes what the present part of the source has skipped so far.
-func (s *stats) skipped(n uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.o.Skipped = s.before + n
+	if n.Polled {
+		i.polls.running = false
+		i.poll(l)
+	}
 }
 
 // withhold removes a half-written last row from its batch. The row never enters the window, so it
 // causes no error and the position stays before it.
-func (i *Ingestor) withhold(in *intake) {
+func (i *instance) withhold(in *queued) {
 	if !in.unfinished {
 		return
 	}
 	in.unfinished = false
 	last, whole := int(in.batch.NumRows())-1, in.batch
 	payloads := whole.Column(connector.SourcePayload).(*array.Binary)
-	if !mayBeCompleted(payloads.Value(last)) {
+	if d, ok := i.group.decoder.(codec.LayoutDecoder); ok {
+		d.SetLayout(in.layouts.at(last))
+	}
+	if !i.mayBeCompleted(payloads.Value(last)) {
 		return
 	}
 	decoded, err := i.group.decoder.Decode(i.config.Alloc, payloads, []int32{int32(last)})
@@ -153,7 +186,7 @@ func (i *Ingestor) withhold(in *intake) {
 	i.notices.leaveOut(name, g.place(last)+"the last line is unfinished: the input ends inside a record ("+decoded.Rejects[0].Text+
 		"); the position stays before it, and the next START reads it again")
 	// Half a line is normal in a log that is being written. Half a document may be the whole input.
-	if text := payloads.Value(last); text[0] == '[' || bytes.IndexByte(text, '\n') >= 0 {
+	if text := payloads.Value(last); i.readsJSON() && bytes.HasPrefix(text, []byte{'['}) || bytes.IndexByte(text, '\n') >= 0 {
 		i.notices.incomplete.Store(true)
 	}
 	in.batch = whole.NewSlice(0, int64(last))
@@ -161,15 +194,26 @@ func (i *Ingestor) withhold(in *intake) {
 	i.session.Grant(in.epoch, 0, 0, 1)
 }
 
-// mayBeCompleted reports whether a payload is a proper prefix of a JSON value. Anything else is
-// decoded or rejected now, because waiting would not change the result. Trailing NUL bytes are
+// prefixDecoder is a codec.Decoder that can recognize the beginning of a payload.
+type prefixDecoder interface {
+	// MayBeCompleted reports whether more bytes could make a payload valid under the current layout.
+	MayBeCompleted(payload []byte) bool
+}
+
+// mayBeCompleted reports whether a payload is a proper prefix of a record of the codec. Anything else
+// is decoded or rejected now, because waiting would not change the result. Trailing NUL bytes are
 // space that the writer has yet to fill.
-func mayBeCompleted(payload []byte) bool {
+func (i *instance) mayBeCompleted(payload []byte) bool {
 	if bytes.HasSuffix(payload, []byte{0}) {
 		return true
 	}
-	return json.NewDecoder(bytes.NewReader(payload)).Decode(new(json.RawMessage)) == io.ErrUnexpectedEOF
+	if d, ok := i.group.decoder.(prefixDecoder); ok {
+		return d.MayBeCompleted(payload)
+	}
+	return i.readsJSON() && json.NewDecoder(bytes.NewReader(payload)).Decode(new(json.RawMessage)) == io.ErrUnexpectedEOF
 }
+
+func (i *instance) readsJSON() bool { return cmp.Or(i.plan.Codec.Payloads.Name, "json") == "json" }
 
 // partition names the partition of a row; it is empty if the source has none.
 func (g *group) partition(row int) string {

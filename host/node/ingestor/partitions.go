@@ -15,60 +15,159 @@ import (
 	"github.com/nervix-go/nervix/host/node/connector"
 )
 
-// partitions is the positions of a source that has one for each partition.
+// partitions tracks what one instance reads. A source without partitions has only a lag, under
+// the number 0.
 type partitions struct {
 	// Lane only. active says that the source was last opened as a partitioned one.
 	partitionTable
 	active bool
+	// others are the stored partitions of the other instances, as of the start.
+	others []connector.Partition
 
-	// shown is what DESCRIBE reads: the partitions that are durable.
+	// shown is written on the lane and read by DESCRIBE.
 	shown struct {
 		sync.Mutex
-		active bool
-		all    map[uint32]connector.Partition
+		active   bool
+		all      map[uint32]connector.Partition // with durable positions
+		caughtUp map[uint32]bool
+		lag      map[uint32]int64
 	}
 }
 
-// Partitions gives the durable position of each named partition, in order of name; ok is false if the source has one position for all.
-func (i *Ingestor) Partitions() (all []connector.Partition, ok bool) {
-	shown := &i.partitions.shown
-	shown.Lock()
-	if ok = shown.active; ok {
-		all = slices.Collect(maps.Values(shown.all))
+// Partition is the state of one partition of a source.
+type Partition struct {
+	// Partition has the durable position.
+	connector.Partition
+	Instance int
+	// CaughtUp means that the source has no rows after those that were taken up.
+	CaughtUp bool
+	// Lag is the number of unacknowledged records, or -1 if the source does not report it.
+	Lag int64
+}
+
+// Partitions returns the named partitions, in order of name. ok is false if the source has one position
+// for all its rows.
+func (in *Ingestor) Partitions() (all []Partition, ok bool) {
+	for _, i := range in.instances {
+		shown := &i.partitions.shown
+		shown.Lock()
+		ok = ok || shown.active
+		for number, p := range shown.all {
+			lag, known := shown.lag[number]
+			if !known {
+				lag = -1
+			}
+			if shown.active && p.Name != "" {
+				all = append(all, Partition{p, i.number, shown.caughtUp[number], lag})
+			}
+		}
+		shown.Unlock()
 	}
-	shown.Unlock()
-	all = slices.DeleteFunc(all, func(p connector.Partition) bool { return p.Name == "" })
-	slices.SortFunc(all, func(a, b connector.Partition) int {
+	slices.SortStableFunc(all, func(a, b Partition) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Number, b.Number))
 	})
 	return all, ok
 }
 
-// PartitionName names the partition that a position lies in; it is empty if the source has none.
-func (i *Ingestor) PartitionName(position []byte) string {
-	shown := &i.partitions.shown
-	shown.Lock()
-	defer shown.Unlock()
-	if !shown.active {
-		return ""
+// Lag returns the number of records that the source holds and that are not acknowledged. ok is false
+// if the source has not reported any.
+func (in *Ingestor) Lag() (records uint64, ok bool) {
+	for _, i := range in.instances {
+		shown := &i.partitions.shown
+		shown.Lock()
+		for _, lag := range shown.lag {
+			records, ok = records+uint64(lag), true
+		}
+		shown.Unlock()
 	}
-	return shown.all[connector.PartitionOf(position)].Name
+	return records, ok
 }
 
-// load begins with what the store has.
-func (p *partitions) load(stored []connector.Partition) {
-	p.partitionTable = newPartitionTable(stored)
+// PartitionName returns the name of a position's partition, or "" if the source has none.
+func (in *Ingestor) PartitionName(position []byte) (name string) {
+	for _, i := range in.instances {
+		shown := &i.partitions.shown
+		shown.Lock()
+		if shown.active {
+			name = cmp.Or(name, shown.all[connector.PartitionOf(position)].Name)
+		}
+		shown.Unlock()
+	}
+	return name
+}
+
+// load begins with the stored partitions that belong to the instance.
+func (p *partitions) load(stored []connector.Partition, owns func(number uint32) bool) {
+	var own []connector.Partition
+	p.others = nil
+	for _, s := range stored {
+		if owns(s.Number) {
+			own = append(own, s)
+		} else {
+			p.others = append(p.others, s)
+		}
+	}
+	p.partitionTable = newPartitionTable(own)
 	p.shown.Lock()
 	defer p.shown.Unlock()
-	p.shown.all = maps.Clone(p.all)
+	p.shown.all, p.shown.caughtUp, p.shown.lag = maps.Clone(p.all), map[uint32]bool{}, map[uint32]int64{}
 }
 
 // opened begins an epoch.
 func (p *partitions) opened(s connector.SourceStatus) {
+	p.lost(false)
 	if p.active, p.runs = s.Partitioned, nil; p.active {
 		p.replace(s.Partitions)
 	}
 	p.show(partitionChange{})
+}
+
+// lost forgets the reports of an epoch. If the source stores its positions, its partitions may go to
+// another reader, so they are forgotten too.
+func (p *partitions) lost(external bool) {
+	p.shown.Lock()
+	defer p.shown.Unlock()
+	clear(p.shown.caughtUp)
+	clear(p.shown.lag)
+	if external {
+		p.partitionTable, p.others = newPartitionTable(nil), nil
+		clear(p.shown.all)
+	}
+}
+
+// notice applies the partitions, lags and retirements of a notice.
+func (p *partitions) notice(n connector.Notice) {
+	p.shown.Lock()
+	defer p.shown.Unlock()
+	for number, lag := range n.Lag {
+		if _, known := p.shown.lag[number]; known || len(p.shown.lag) < connector.MaxPartitions {
+			p.shown.lag[number] = max(lag, 0)
+		}
+	}
+	if !p.active {
+		return
+	}
+	for _, announced := range n.Partitions {
+		p.announce(announced)
+	}
+	for _, number := range n.Retired {
+		p.retire(number)
+		delete(p.shown.lag, number)
+		delete(p.shown.caughtUp, number)
+	}
+}
+
+func (p *partitions) catchUp(numbers []uint32) {
+	if len(numbers) == 0 {
+		return
+	}
+	p.shown.Lock()
+	defer p.shown.Unlock()
+	for _, number := range numbers {
+		if _, known := p.all[number]; known {
+			p.shown.caughtUp[number] = true
+		}
+	}
 }
 
 func (p *partitions) show(durable partitionChange) {
@@ -80,19 +179,27 @@ func (p *partitions) show(durable partitionChange) {
 
 func (p *partitions) unsaved() bool { return p.active && len(p.dirty) > 0 }
 
-// arrived notes that the next rows of an intake took places in the window. Rows that come again take none, and have batches of their own.
-func (p *partitions) arrived(in *intake, rows int) {
-	if p.active {
-		p.arrive(in.batch.Column(connector.SourcePosition).(*array.Binary).Value, in.next, in.next+rows)
+// arrived notes that the next rows of a batch took places in the window. Rows that come again take none, and have batches of their own.
+func (p *partitions) arrived(in *queued, rows int) {
+	if !p.active {
+		return
+	}
+	before := len(p.runs)
+	p.arrive(in.batch.Column(connector.SourcePosition).(*array.Binary).Value, in.next, in.next+rows)
+	p.shown.Lock()
+	defer p.shown.Unlock()
+	for _, run := range p.runs[before:] {
+		delete(p.shown.caughtUp, connector.PartitionOf(run.last))
 	}
 }
 
 // resumeAt implements connector.SourcePlan.Partitions. It goes through the lane, behind the events of the epoch before.
-func (i *Ingestor) resumeAt(ctx context.Context) ([]connector.Partition, error) {
+func (i *instance) resumeAt(ctx context.Context) ([]connector.Partition, error) {
 	answer := make(chan []connector.Partition, 1)
-	i.lane.Post(lanes.Func(func(*lanes.Lane) { answer <- i.partitions.list() }))
+	i.lane.Post(lanes.Func(func(*lanes.Lane) { answer <- append(i.partitions.list(), i.partitions.others...) }))
 	select {
 	case all := <-answer:
+		slices.SortFunc(all, func(a, b connector.Partition) int { return cmp.Compare(a.Number, b.Number) })
 		return all, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)

@@ -3,9 +3,11 @@
 package ingestor
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
@@ -13,9 +15,13 @@ import (
 // SameSession reports whether a source session that was opened for one plan can serve the other.
 func SameSession(a, b *model.Ingestor) bool {
 	return a.Source.Kind == b.Source.Kind && maps.Equal(a.Source.Options, b.Source.Options) &&
-		maps.Equal(a.Client.Config, b.Client.Config) && slices.Equal(a.Source.MetadataRead, b.Source.MetadataRead) &&
+		maps.Equal(a.Client.Config, b.Client.Config) && slices.Equal(metadataColumns(a), metadataColumns(b)) &&
 		a.Source.Endless == b.Source.Endless && a.Mode == b.Mode && a.Quiesce == b.Quiesce && a.GeneralLog == b.GeneralLog &&
-		framingOf(a.Codec.NewDecoder()) == framingOf(b.Codec.NewDecoder())
+		sameFormat(formatOf(a.Codec), formatOf(b.Codec))
+}
+
+func sameFormat(a, b codec.Format) bool {
+	return a.Name == b.Name && a.Framing == b.Framing && a.Message == b.Message && bytes.Equal(a.Layout, b.Layout)
 }
 
 // Reconfigure switches the ingestor to the codec, timestamp, filter and routes of next, which must
@@ -23,10 +29,16 @@ func SameSession(a, b *model.Ingestor) bool {
 // read twice, and payloads that await redelivery are processed under the new plan.
 //
 // The ingestor must be held and its routes empty. The conditions of runtime.Base.Reconfigure apply.
-func (i *Ingestor) Reconfigure(next *model.Ingestor, targets []Target) {
-	p := i.plan
+func (in *Ingestor) Reconfigure(next *model.Ingestor, targets []Target) {
+	p := in.config.Plan
 	p.Codec, p.InputSchema, p.Timestamp = next.Codec, next.InputSchema, next.Timestamp
 	p.Filter, p.Routes = next.Filter, next.Routes
+	for _, i := range in.instances {
+		i.reconfigure(next, targets)
+	}
+}
+
+func (i *instance) reconfigure(next *model.Ingestor, targets []Target) {
 	i.config.Targets, i.growth = targets, runtime.Growth(&next.Node)
 	i.group.decoder = next.Codec.NewDecoder()
 

@@ -18,12 +18,12 @@ type route struct {
 	outlet *runtime.Outlet
 }
 
-func (i *Ingestor) openRoutes() {
+func (i *instance) openRoutes() {
 	for n := range i.plan.Routes {
 		p := &i.plan.Routes[n]
 		r := &route{plan: p, shared: i.sharedRoute(p.Relay, i.config.Targets[n].Relay, p.Flush)}
 		r.faults = &runtime.Faults{
-			Node: i.plan.Ref, Route: n, Policy: &p.Policy, Log: i.config.Log, Warnings: &i.warnings, NoAck: !i.plan.Mode.Ack,
+			Node: i.plan.Ref, Route: n, Policy: &p.Policy, Log: i.config.Log, Warnings: i.warnings, NoAck: !i.plan.Mode.Ack,
 			Input: i.plan.Codec.Schema, Metadata: i.plan.Source.Metadata, Output: p.Relay.Schema,
 		}
 		if p.Policy.Relay != nil {
@@ -40,7 +40,7 @@ func (i *Ingestor) openRoutes() {
 	}
 }
 
-func (i *Ingestor) sharedRoute(relay *model.Relay, target runtime.Target, flush model.Flush) *runtime.Route {
+func (i *instance) sharedRoute(relay *model.Relay, target runtime.Target, flush model.Flush) *runtime.Route {
 	return &runtime.Route{
 		Relay: relay.Ref, Target: target, Schema: relay.Schema.Arrow(), Flush: flush, Clock: i.config.Clock, Alloc: i.config.Alloc, Track: i.track,
 	}
@@ -48,7 +48,7 @@ func (i *Ingestor) sharedRoute(relay *model.Relay, target runtime.Target, flush 
 
 // tokenAnswers settles failed rows of a group: the acknowledgement of the delivery itself.
 type tokenAnswers struct {
-	i      *Ingestor
+	i      *instance
 	tokens []uint64 // by failure
 }
 

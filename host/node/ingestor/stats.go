@@ -3,13 +3,14 @@
 package ingestor
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 
 	"github.com/nervix-go/nervix/host/ack"
-	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
@@ -39,6 +40,8 @@ type Observation struct {
 	Rejected map[string]uint64
 	// Read counts the payloads taken up, redeliveries included; Redelivered those among them.
 	Read, Redelivered, Filtered, Skipped uint64
+	// Buffered, Dropped and Refused count what the source did with payloads while it was paused.
+	Buffered, Dropped, Refused uint64
 	// Batches counts the groups taken up.
 	Batches uint64
 	// Sent counts what each route published.
@@ -58,6 +61,8 @@ type stats struct {
 	o  Observation
 	// full says why the window has no place for another delivery; empty unless it waits for one that failed.
 	full string
+	// reported is the failure from which the source says it is recovering.
+	reported string
 	// ended is set when the source reported its end.
 	ended bool
 	// before is what the parts of an endless source before the present one skipped.
@@ -69,15 +74,50 @@ func (s *stats) init() {
 	s.o.Rejected = make(map[string]uint64)
 }
 
-// Observe copies the state.
-func (i *Ingestor) Observe() Observation {
+// Observe returns the state of all instances together. The position is that of the first, and a
+// failure that of the first that has one.
+func (in *Ingestor) Observe() Observation {
+	all := in.instances[0].observation()
+	for _, i := range in.instances[1:] {
+		o := i.observation()
+		if slices.Index(statusOrder, o.Status) > slices.Index(statusOrder, all.Status) {
+			all.Status = o.Status
+		}
+		if all.BlockedWhy == "" {
+			all.BlockedAt, all.BlockedAttempts, all.BlockedWhy = o.BlockedAt, o.BlockedAttempts, o.BlockedWhy
+		}
+		all.Ready, all.Transient = all.Ready && o.Ready, cmp.Or(all.Transient, o.Transient)
+		all.Unresolved += o.Unresolved
+		all.Read += o.Read
+		all.Redelivered += o.Redelivered
+		all.Filtered += o.Filtered
+		all.Skipped += o.Skipped
+		all.Buffered += o.Buffered
+		all.Dropped += o.Dropped
+		all.Refused += o.Refused
+		all.Batches += o.Batches
+		for reason, n := range o.Rejected {
+			all.Rejected[reason] += n
+		}
+		for r := range min(len(o.Sent), len(all.Sent)) { // Reconfigure may come in between
+			all.Sent[r].Rows += o.Sent[r].Rows
+			all.Sent[r].Batches += o.Sent[r].Batches
+		}
+	}
+	return all
+}
+
+// statusOrder ranks the states of instances. An ingestor has the last that any of them has.
+var statusOrder = []Status{Finished, Running, Blocked, Stopped}
+
+func (i *instance) observation() Observation {
 	s := &i.stats
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := s.o
 	o.Rejected = maps.Clone(s.o.Rejected)
 	if o.Transient == "" && o.Status != Stopped {
-		o.Transient = s.full
+		o.Transient = cmp.Or(s.reported, s.full)
 	}
 	for _, r := range i.routes {
 		o.Sent = append(o.Sent, r.shared.Sent.Passed())
@@ -105,7 +145,7 @@ func (s *stats) setStatus(status Status) {
 
 func (s *stats) opened(c connector.SourceStatus) {
 	s.mu.Lock()
-	s.o.Ready, s.o.Transient = true, ""
+	s.o.Ready, s.o.Transient, s.reported = true, "", ""
 	s.ended = false
 	if s.o.Status != Stopped {
 		s.o.Status = Running
@@ -126,6 +166,20 @@ func (s *stats) finished(skipped uint64, ended bool) {
 	s.ended = ended
 	s.o.Skipped = s.before + skipped
 	s.mu.Unlock()
+}
+
+// notice takes the counters and the failure of a notice. It reports whether a failure has begun.
+func (s *stats) notice(n connector.Notice) (failing bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.o.Skipped = s.before + n.Skipped
+	s.o.Buffered += n.Buffered
+	s.o.Dropped += n.Dropped
+	s.o.Refused += n.Refused
+	if n.Transient != nil {
+		failing, s.reported = s.reported == "" && *n.Transient != "", *n.Transient
+	}
+	return failing
 }
 
 // turned says that the next part of an endless source begins.
@@ -197,25 +251,20 @@ func (s *stats) count(read, again, filtered int, rejected map[string]uint64) {
 	s.mu.Unlock()
 }
 
-// Busy says whether admitted rows are on their way: taken up and not settled, waiting in a route, or settled with a position that is not
-// durable yet. Deliveries that wait for a retry do not count. It must not be called on a lane.
-func (i *Ingestor) Busy() bool {
-	busy := false
-	i.onLane(func(*lanes.Lane) {
-		busy = !i.closed && (i.moving() || i.window.InFlight() > 0)
-	})
-	return busy
-}
-
-// Counts has what the source brought as its one input.
-func (i *Ingestor) Counts() runtime.Counts {
-	o := i.Observe()
-	c := runtime.Counts{Received: []runtime.Passed{{Rows: o.Read, Batches: o.Batches}}, Sent: o.Sent, Filtered: o.Filtered, Rejected: o.Rejected}
-	c.Warned, c.LastWarning = i.warnings.Read()
-	i.stats.mu.Lock() // Reconfigure replaces the routes
-	defer i.stats.mu.Unlock()
-	for _, r := range i.routes {
-		c.RouteFiltered = append(c.RouteFiltered, r.shared.Filtered.Load())
+// Counts returns the ingestor's counters, with the source as its one input.
+func (in *Ingestor) Counts() runtime.Counts {
+	o := in.Observe()
+	c := runtime.Counts{
+		Received: []runtime.Passed{{Rows: o.Read, Batches: o.Batches}}, Sent: o.Sent, Filtered: o.Filtered,
+		Rejected: o.Rejected, RouteFiltered: make([]uint64, len(o.Sent)),
+	}
+	c.Warned, c.LastWarning = in.warnings.Read()
+	for _, i := range in.instances {
+		i.stats.mu.Lock() // Reconfigure replaces the routes
+		for r := range min(len(i.routes), len(o.Sent)) {
+			c.RouteFiltered[r] += i.routes[r].shared.Filtered.Load()
+		}
+		i.stats.mu.Unlock()
 	}
 	return c
 }

@@ -35,13 +35,13 @@ type turning struct {
 }
 
 // partEnded notes that the present part of an endless source is over. The next comes without a pause if this one brought something.
-func (i *Ingestor) partEnded(l *lanes.Lane) {
+func (i *instance) partEnded(l *lanes.Lane) {
 	i.next.wanted = true
 	i.turn(l)
 }
 
 // turn opens the source again once nothing of the present part is left on its way. Until then it hurries what the routes hold.
-func (i *Ingestor) turn(l *lanes.Lane) {
+func (i *instance) turn(l *lanes.Lane) {
 	if !i.next.wanted || i.session == nil || i.stopping || i.closed || len(i.queue) > 0 {
 		return
 	}
@@ -69,7 +69,7 @@ func (i *Ingestor) turn(l *lanes.Lane) {
 }
 
 // reopen opens the source until it is open or ctx ends. What would fail a START is tried again here: a path may be missing while files are renamed.
-func (i *Ingestor) reopen(ctx context.Context, plan connector.SourcePlan, events events, pause time.Duration) {
+func (i *instance) reopen(ctx context.Context, plan connector.SourcePlan, events events, pause time.Duration) {
 	told := false
 	for osclock.Wait(ctx, pause) == nil {
 		session, err := i.config.Sources.OpenSource(ctx, plan, events)
@@ -90,22 +90,20 @@ func (i *Ingestor) reopen(ctx context.Context, plan connector.SourcePlan, events
 }
 
 // adopt hands a session to the lane, unless the ingestor was stopped meanwhile.
-func (i *Ingestor) adopt(session connector.SourceSession) {
+func (i *instance) adopt(session connector.SourceSession) {
 	late := false
 	i.onLane(func(l *lanes.Lane) {
 		if late = i.stopping; late {
 			return
 		}
-		i.session = session
-		i.schedule(l)
-		i.turn(l)
+		i.use(l, session)
 	})
 	if late {
 		i.leave(session)
 	}
 }
 
-func (i *Ingestor) leave(session connector.SourceSession) {
+func (i *instance) leave(session connector.SourceSession) {
 	ctx, cancel := osclock.WithTimeout(context.Background(), turnClose)
 	defer cancel()
 	if err := session.Close(ctx); err != nil {
@@ -114,7 +112,7 @@ func (i *Ingestor) leave(session connector.SourceSession) {
 }
 
 // stopTurning ends a turn under way and waits for its end, at most until ctx ends. It must not be called on a lane.
-func (i *Ingestor) stopTurning(ctx context.Context) error {
+func (i *instance) stopTurning(ctx context.Context) error {
 	var done chan struct{}
 	i.onLane(func(*lanes.Lane) {
 		if done = i.next.done; done != nil {

@@ -26,6 +26,60 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type Control_Intake int32
+
+const (
+	Control_UNCHANGED Control_Intake = 0
+	Control_READ      Control_Intake = 1
+	// Send no new rows.
+	Control_HOLD Control_Intake = 2
+	// Send no new rows, and apply the quiesce mode.
+	Control_PAUSE Control_Intake = 3
+)
+
+// Enum value maps for Control_Intake.
+var (
+	Control_Intake_name = map[int32]string{
+		0: "UNCHANGED",
+		1: "READ",
+		2: "HOLD",
+		3: "PAUSE",
+	}
+	Control_Intake_value = map[string]int32{
+		"UNCHANGED": 0,
+		"READ":      1,
+		"HOLD":      2,
+		"PAUSE":     3,
+	}
+)
+
+func (x Control_Intake) Enum() *Control_Intake {
+	p := new(Control_Intake)
+	*p = x
+	return p
+}
+
+func (x Control_Intake) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Control_Intake) Descriptor() protoreflect.EnumDescriptor {
+	return file_connector_proto_enumTypes[0].Descriptor()
+}
+
+func (Control_Intake) Type() protoreflect.EnumType {
+	return &file_connector_proto_enumTypes[0]
+}
+
+func (x Control_Intake) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Control_Intake.Descriptor instead.
+func (Control_Intake) EnumDescriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{6, 0}
+}
+
 type ConfigureRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Absolute directory below which file connectors stay; empty: no files.
@@ -259,7 +313,27 @@ type OpenSourceRequest struct {
 	Framing string  `protobuf:"bytes,11,opt,name=framing,proto3" json:"framing,omitempty"`
 	Format  *Format `protobuf:"bytes,12,opt,name=format,proto3" json:"format,omitempty"`
 	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
-	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
+	Lease int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
+	// The host sets the fields below, takes every field of Notice and can send control frames.
+	Extended bool `protobuf:"varint,21,opt,name=extended,proto3" json:"extended,omitempty"`
+	// The id is unique among all clusters; the name is for messages.
+	Id   string `protobuf:"bytes,22,opt,name=id,proto3" json:"id,omitempty"`
+	Name string `protobuf:"bytes,23,opt,name=name,proto3" json:"name,omitempty"`
+	// This source is number instance, from 0, of instances that read side by side.
+	Instance  uint32 `protobuf:"varint,24,opt,name=instance,proto3" json:"instance,omitempty"`
+	Instances uint32 `protobuf:"varint,25,opt,name=instances,proto3" json:"instances,omitempty"`
+	Mode      string `protobuf:"bytes,26,opt,name=mode,proto3" json:"mode,omitempty"`
+	// Bounds the unacknowledged rows, and their inactivity in ns; 0 if the mode has none.
+	Window     int64    `protobuf:"varint,27,opt,name=window,proto3" json:"window,omitempty"`
+	AckTimeout int64    `protobuf:"varint,28,opt,name=ack_timeout,json=ackTimeout,proto3" json:"ack_timeout,omitempty"`
+	Quiesce    *Quiesce `protobuf:"bytes,29,opt,name=quiesce,proto3" json:"quiesce,omitempty"`
+	// Where a source without a position starts, in Unix ns. A new nonzero seek discards positions.
+	StartAt   *int64 `protobuf:"varint,30,opt,name=start_at,json=startAt,proto3,oneof" json:"start_at,omitempty"`
+	StartSeek uint64 `protobuf:"varint,31,opt,name=start_seek,json=startSeek,proto3" json:"start_seek,omitempty"`
+	// Positions that the source compares with its content.
+	Verify []*Partition `protobuf:"bytes,32,rep,name=verify,proto3" json:"verify,omitempty"`
+	// The metadata columns that the host uses. A source that replies extended sends no others.
+	Metadata      []string `protobuf:"bytes,33,rep,name=metadata,proto3" json:"metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,6 +431,166 @@ func (x *OpenSourceRequest) GetLease() int64 {
 	return 0
 }
 
+func (x *OpenSourceRequest) GetExtended() bool {
+	if x != nil {
+		return x.Extended
+	}
+	return false
+}
+
+func (x *OpenSourceRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *OpenSourceRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *OpenSourceRequest) GetInstance() uint32 {
+	if x != nil {
+		return x.Instance
+	}
+	return 0
+}
+
+func (x *OpenSourceRequest) GetInstances() uint32 {
+	if x != nil {
+		return x.Instances
+	}
+	return 0
+}
+
+func (x *OpenSourceRequest) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *OpenSourceRequest) GetWindow() int64 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
+func (x *OpenSourceRequest) GetAckTimeout() int64 {
+	if x != nil {
+		return x.AckTimeout
+	}
+	return 0
+}
+
+func (x *OpenSourceRequest) GetQuiesce() *Quiesce {
+	if x != nil {
+		return x.Quiesce
+	}
+	return nil
+}
+
+func (x *OpenSourceRequest) GetStartAt() int64 {
+	if x != nil && x.StartAt != nil {
+		return *x.StartAt
+	}
+	return 0
+}
+
+func (x *OpenSourceRequest) GetStartSeek() uint64 {
+	if x != nil {
+		return x.StartSeek
+	}
+	return 0
+}
+
+func (x *OpenSourceRequest) GetVerify() []*Partition {
+	if x != nil {
+		return x.Verify
+	}
+	return nil
+}
+
+func (x *OpenSourceRequest) GetMetadata() []string {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+// Quiesce is what a source does while it is paused.
+type Quiesce struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mode          string                 `protobuf:"bytes,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	RetryAfter    int64                  `protobuf:"varint,2,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"` // ns
+	BufferBytes   int64                  `protobuf:"varint,3,opt,name=buffer_bytes,json=bufferBytes,proto3" json:"buffer_bytes,omitempty"`
+	DropOldest    bool                   `protobuf:"varint,4,opt,name=drop_oldest,json=dropOldest,proto3" json:"drop_oldest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Quiesce) Reset() {
+	*x = Quiesce{}
+	mi := &file_connector_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Quiesce) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Quiesce) ProtoMessage() {}
+
+func (x *Quiesce) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Quiesce.ProtoReflect.Descriptor instead.
+func (*Quiesce) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Quiesce) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *Quiesce) GetRetryAfter() int64 {
+	if x != nil {
+		return x.RetryAfter
+	}
+	return 0
+}
+
+func (x *Quiesce) GetBufferBytes() int64 {
+	if x != nil {
+		return x.BufferBytes
+	}
+	return 0
+}
+
+func (x *Quiesce) GetDropOldest() bool {
+	if x != nil {
+		return x.DropOldest
+	}
+	return false
+}
+
 type OpenSourceReply struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Refusal   *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
@@ -366,15 +600,25 @@ type OpenSourceReply struct {
 	// Text metadata columns that have one value for the whole channel, by name; their column is not sent.
 	Constants map[string]string `protobuf:"bytes,5,rep,name=constants,proto3" json:"constants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The source keeps a position for each partition; partitions replaces all that the host has stored.
-	Partitioned   bool         `protobuf:"varint,10,opt,name=partitioned,proto3" json:"partitioned,omitempty"`
-	Partitions    []*Partition `protobuf:"bytes,11,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	Partitioned bool         `protobuf:"varint,10,opt,name=partitioned,proto3" json:"partitioned,omitempty"`
+	Partitions  []*Partition `protobuf:"bytes,11,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The request was extended, and the source honors it. The fields below require this.
+	Extended bool `protobuf:"varint,12,opt,name=extended,proto3" json:"extended,omitempty"`
+	// The host stores no position, and acknowledges rows as soon as they have been processed.
+	StoresPositions bool `protobuf:"varint,13,opt,name=stores_positions,json=storesPositions,proto3" json:"stores_positions,omitempty"`
+	// The source takes Control.failures instead of Reject calls.
+	Fails bool `protobuf:"varint,14,opt,name=fails,proto3" json:"fails,omitempty"`
+	// The source takes Control.report.
+	Reports bool `protobuf:"varint,15,opt,name=reports,proto3" json:"reports,omitempty"`
+	// The numbers of the entries of verify whose content has changed.
+	Changed       []uint32 `protobuf:"varint,16,rep,packed,name=changed,proto3" json:"changed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpenSourceReply) Reset() {
 	*x = OpenSourceReply{}
-	mi := &file_connector_proto_msgTypes[4]
+	mi := &file_connector_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -386,7 +630,7 @@ func (x *OpenSourceReply) String() string {
 func (*OpenSourceReply) ProtoMessage() {}
 
 func (x *OpenSourceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[4]
+	mi := &file_connector_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -399,7 +643,7 @@ func (x *OpenSourceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSourceReply.ProtoReflect.Descriptor instead.
 func (*OpenSourceReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{4}
+	return file_connector_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *OpenSourceReply) GetRefusal() *Refusal {
@@ -451,6 +695,185 @@ func (x *OpenSourceReply) GetPartitions() []*Partition {
 	return nil
 }
 
+func (x *OpenSourceReply) GetExtended() bool {
+	if x != nil {
+		return x.Extended
+	}
+	return false
+}
+
+func (x *OpenSourceReply) GetStoresPositions() bool {
+	if x != nil {
+		return x.StoresPositions
+	}
+	return false
+}
+
+func (x *OpenSourceReply) GetFails() bool {
+	if x != nil {
+		return x.Fails
+	}
+	return false
+}
+
+func (x *OpenSourceReply) GetReports() bool {
+	if x != nil {
+		return x.Reports
+	}
+	return false
+}
+
+func (x *OpenSourceReply) GetChanged() []uint32 {
+	if x != nil {
+		return x.Changed
+	}
+	return nil
+}
+
+// Control is the body of a control frame, which the host sends to an extended source. It keeps its
+// order with acknowledgements.
+type Control struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Intake Control_Intake         `protobuf:"varint,1,opt,name=intake,proto3,enum=nervix.plugin.v1.Control_Intake" json:"intake,omitempty"`
+	// Rows that were not processed and will not be requested again.
+	Failures []*Failure `protobuf:"bytes,2,rep,name=failures,proto3" json:"failures,omitempty"`
+	// Poll for this instant, in Unix ns, and then send Notice.polled.
+	Poll *int64 `protobuf:"varint,3,opt,name=poll,proto3,oneof" json:"poll,omitempty"`
+	// Send a notice if the status has changed. The host asks once a second.
+	Report bool `protobuf:"varint,4,opt,name=report,proto3" json:"report,omitempty"`
+	// No further acknowledgement or failure follows. See CloseRequest.after_last.
+	Last          bool `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Control) Reset() {
+	*x = Control{}
+	mi := &file_connector_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Control) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Control) ProtoMessage() {}
+
+func (x *Control) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Control.ProtoReflect.Descriptor instead.
+func (*Control) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Control) GetIntake() Control_Intake {
+	if x != nil {
+		return x.Intake
+	}
+	return Control_UNCHANGED
+}
+
+func (x *Control) GetFailures() []*Failure {
+	if x != nil {
+		return x.Failures
+	}
+	return nil
+}
+
+func (x *Control) GetPoll() int64 {
+	if x != nil && x.Poll != nil {
+		return *x.Poll
+	}
+	return 0
+}
+
+func (x *Control) GetReport() bool {
+	if x != nil {
+		return x.Report
+	}
+	return false
+}
+
+func (x *Control) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
+// Failure says why the row at a position was not processed.
+type Failure struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position []byte                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// The row itself is at fault.
+	Invalid       bool   `protobuf:"varint,2,opt,name=invalid,proto3" json:"invalid,omitempty"`
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Failure) Reset() {
+	*x = Failure{}
+	mi := &file_connector_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Failure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Failure) ProtoMessage() {}
+
+func (x *Failure) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Failure.ProtoReflect.Descriptor instead.
+func (*Failure) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Failure) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *Failure) GetInvalid() bool {
+	if x != nil {
+		return x.Invalid
+	}
+	return false
+}
+
+func (x *Failure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Partition is one of several things that a source reads side by side, such as a file of a pattern.
 type Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -466,7 +889,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_connector_proto_msgTypes[5]
+	mi := &file_connector_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -478,7 +901,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[5]
+	mi := &file_connector_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -491,7 +914,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{5}
+	return file_connector_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Partition) GetNumber() uint32 {
@@ -536,14 +959,37 @@ type Notice struct {
 	// Why something is not read, by its name; an empty reason takes that back.
 	Unread map[string]string `protobuf:"bytes,5,rep,name=unread,proto3" json:"unread,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// A finite source leaves out something that it should have read. It holds for the epoch.
-	Incomplete    bool `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete bool `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// Layouts are numbered from 1 in the order in which they are sent. forget_layouts first discards
+	// the earlier ones and restarts the numbers.
+	ForgetLayouts bool     `protobuf:"varint,7,opt,name=forget_layouts,json=forgetLayouts,proto3" json:"forget_layouts,omitempty"`
+	Layouts       [][]byte `protobuf:"bytes,8,rep,name=layouts,proto3" json:"layouts,omitempty"`
+	// Pairs of a row of the next batch and the number of the layout that applies from there on; 0 is
+	// the codec's own. Without pairs, new rows have layout 0 and redelivered rows keep theirs.
+	LayoutRuns []uint32 `protobuf:"varint,9,rep,packed,name=layout_runs,json=layoutRuns,proto3" json:"layout_runs,omitempty"`
+	// The rows of the next batch that carry only a position, ascending.
+	Progress []uint32 `protobuf:"varint,10,rep,packed,name=progress,proto3" json:"progress,omitempty"`
+	// Rejected positions that will not be redelivered.
+	Withdrawn [][]byte `protobuf:"bytes,11,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`
+	// Partitions that have no rows after those sent so far; 0 for a source without partitions.
+	CaughtUp []uint32 `protobuf:"varint,12,rep,packed,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
+	// Unacknowledged records, by partition.
+	Lag map[uint32]int64 `protobuf:"bytes,13,rep,name=lag,proto3" json:"lag,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// A failure from which the source recovers by itself; empty clears it.
+	Transient *string `protobuf:"bytes,14,opt,name=transient,proto3,oneof" json:"transient,omitempty"`
+	// The requested poll has ended, and its rows were sent or buffered.
+	Polled bool `protobuf:"varint,15,opt,name=polled,proto3" json:"polled,omitempty"`
+	// What happened to payloads during a pause, since the previous notice.
+	Buffered      uint64 `protobuf:"varint,16,opt,name=buffered,proto3" json:"buffered,omitempty"`
+	Dropped       uint64 `protobuf:"varint,17,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	Refused       uint64 `protobuf:"varint,18,opt,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_connector_proto_msgTypes[6]
+	mi := &file_connector_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -555,7 +1001,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[6]
+	mi := &file_connector_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -568,7 +1014,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{6}
+	return file_connector_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Notice) GetSkipped() uint64 {
@@ -613,6 +1059,90 @@ func (x *Notice) GetIncomplete() bool {
 	return false
 }
 
+func (x *Notice) GetForgetLayouts() bool {
+	if x != nil {
+		return x.ForgetLayouts
+	}
+	return false
+}
+
+func (x *Notice) GetLayouts() [][]byte {
+	if x != nil {
+		return x.Layouts
+	}
+	return nil
+}
+
+func (x *Notice) GetLayoutRuns() []uint32 {
+	if x != nil {
+		return x.LayoutRuns
+	}
+	return nil
+}
+
+func (x *Notice) GetProgress() []uint32 {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *Notice) GetWithdrawn() [][]byte {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return nil
+}
+
+func (x *Notice) GetCaughtUp() []uint32 {
+	if x != nil {
+		return x.CaughtUp
+	}
+	return nil
+}
+
+func (x *Notice) GetLag() map[uint32]int64 {
+	if x != nil {
+		return x.Lag
+	}
+	return nil
+}
+
+func (x *Notice) GetTransient() string {
+	if x != nil && x.Transient != nil {
+		return *x.Transient
+	}
+	return ""
+}
+
+func (x *Notice) GetPolled() bool {
+	if x != nil {
+		return x.Polled
+	}
+	return false
+}
+
+func (x *Notice) GetBuffered() uint64 {
+	if x != nil {
+		return x.Buffered
+	}
+	return 0
+}
+
+func (x *Notice) GetDropped() uint64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return 0
+}
+
+func (x *Notice) GetRefused() uint64 {
+	if x != nil {
+		return x.Refused
+	}
+	return 0
+}
+
 type OpenSinkRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Channel uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
@@ -637,7 +1167,7 @@ type OpenSinkRequest struct {
 
 func (x *OpenSinkRequest) Reset() {
 	*x = OpenSinkRequest{}
-	mi := &file_connector_proto_msgTypes[7]
+	mi := &file_connector_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -649,7 +1179,7 @@ func (x *OpenSinkRequest) String() string {
 func (*OpenSinkRequest) ProtoMessage() {}
 
 func (x *OpenSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[7]
+	mi := &file_connector_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -662,7 +1192,7 @@ func (x *OpenSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSinkRequest.ProtoReflect.Descriptor instead.
 func (*OpenSinkRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{7}
+	return file_connector_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OpenSinkRequest) GetChannel() uint32 {
@@ -753,7 +1283,7 @@ type OpenSinkReply struct {
 
 func (x *OpenSinkReply) Reset() {
 	*x = OpenSinkReply{}
-	mi := &file_connector_proto_msgTypes[8]
+	mi := &file_connector_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +1295,7 @@ func (x *OpenSinkReply) String() string {
 func (*OpenSinkReply) ProtoMessage() {}
 
 func (x *OpenSinkReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[8]
+	mi := &file_connector_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +1308,7 @@ func (x *OpenSinkReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSinkReply.ProtoReflect.Descriptor instead.
 func (*OpenSinkReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{8}
+	return file_connector_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpenSinkReply) GetRefusal() *Refusal {
@@ -808,7 +1338,7 @@ type Format struct {
 
 func (x *Format) Reset() {
 	*x = Format{}
-	mi := &file_connector_proto_msgTypes[9]
+	mi := &file_connector_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -820,7 +1350,7 @@ func (x *Format) String() string {
 func (*Format) ProtoMessage() {}
 
 func (x *Format) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[9]
+	mi := &file_connector_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -833,7 +1363,7 @@ func (x *Format) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Format.ProtoReflect.Descriptor instead.
 func (*Format) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{9}
+	return file_connector_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Format) GetName() string {
@@ -875,7 +1405,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_connector_proto_msgTypes[10]
+	mi := &file_connector_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +1417,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[10]
+	mi := &file_connector_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +1430,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{10}
+	return file_connector_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Column) GetName() string {
@@ -927,7 +1457,7 @@ type RejectRequest struct {
 
 func (x *RejectRequest) Reset() {
 	*x = RejectRequest{}
-	mi := &file_connector_proto_msgTypes[11]
+	mi := &file_connector_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -939,7 +1469,7 @@ func (x *RejectRequest) String() string {
 func (*RejectRequest) ProtoMessage() {}
 
 func (x *RejectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[11]
+	mi := &file_connector_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -952,7 +1482,7 @@ func (x *RejectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRequest.ProtoReflect.Descriptor instead.
 func (*RejectRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{11}
+	return file_connector_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RejectRequest) GetChannel() uint32 {
@@ -977,7 +1507,7 @@ type RejectReply struct {
 
 func (x *RejectReply) Reset() {
 	*x = RejectReply{}
-	mi := &file_connector_proto_msgTypes[12]
+	mi := &file_connector_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1519,7 @@ func (x *RejectReply) String() string {
 func (*RejectReply) ProtoMessage() {}
 
 func (x *RejectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[12]
+	mi := &file_connector_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,19 +1532,21 @@ func (x *RejectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectReply.ProtoReflect.Descriptor instead.
 func (*RejectReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{12}
+	return file_connector_proto_rawDescGZIP(), []int{15}
 }
 
 type CloseRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Channel       uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Channel uint32                 `protobuf:"varint,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	// The host has sent Control.last. The source is closed after the frames before that are served.
+	AfterLast     bool `protobuf:"varint,2,opt,name=after_last,json=afterLast,proto3" json:"after_last,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_connector_proto_msgTypes[13]
+	mi := &file_connector_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1026,7 +1558,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[13]
+	mi := &file_connector_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1039,7 +1571,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{13}
+	return file_connector_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CloseRequest) GetChannel() uint32 {
@@ -1047,6 +1579,13 @@ func (x *CloseRequest) GetChannel() uint32 {
 		return x.Channel
 	}
 	return 0
+}
+
+func (x *CloseRequest) GetAfterLast() bool {
+	if x != nil {
+		return x.AfterLast
+	}
+	return false
 }
 
 type CloseReply struct {
@@ -1059,7 +1598,7 @@ type CloseReply struct {
 
 func (x *CloseReply) Reset() {
 	*x = CloseReply{}
-	mi := &file_connector_proto_msgTypes[14]
+	mi := &file_connector_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1071,7 +1610,7 @@ func (x *CloseReply) String() string {
 func (*CloseReply) ProtoMessage() {}
 
 func (x *CloseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[14]
+	mi := &file_connector_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1084,7 +1623,7 @@ func (x *CloseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseReply.ProtoReflect.Descriptor instead.
 func (*CloseReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{14}
+	return file_connector_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CloseReply) GetFailure() string {
@@ -1102,7 +1641,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_connector_proto_msgTypes[15]
+	mi := &file_connector_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1653,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[15]
+	mi := &file_connector_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1666,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{15}
+	return file_connector_proto_rawDescGZIP(), []int{18}
 }
 
 type PingReply struct {
@@ -1138,7 +1677,7 @@ type PingReply struct {
 
 func (x *PingReply) Reset() {
 	*x = PingReply{}
-	mi := &file_connector_proto_msgTypes[16]
+	mi := &file_connector_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1150,7 +1689,7 @@ func (x *PingReply) String() string {
 func (*PingReply) ProtoMessage() {}
 
 func (x *PingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[16]
+	mi := &file_connector_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1163,7 +1702,7 @@ func (x *PingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingReply.ProtoReflect.Descriptor instead.
 func (*PingReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{16}
+	return file_connector_proto_rawDescGZIP(), []int{19}
 }
 
 type StopRequest struct {
@@ -1174,7 +1713,7 @@ type StopRequest struct {
 
 func (x *StopRequest) Reset() {
 	*x = StopRequest{}
-	mi := &file_connector_proto_msgTypes[17]
+	mi := &file_connector_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1725,7 @@ func (x *StopRequest) String() string {
 func (*StopRequest) ProtoMessage() {}
 
 func (x *StopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[17]
+	mi := &file_connector_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1738,7 @@ func (x *StopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopRequest.ProtoReflect.Descriptor instead.
 func (*StopRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{17}
+	return file_connector_proto_rawDescGZIP(), []int{20}
 }
 
 type StopReply struct {
@@ -1210,7 +1749,7 @@ type StopReply struct {
 
 func (x *StopReply) Reset() {
 	*x = StopReply{}
-	mi := &file_connector_proto_msgTypes[18]
+	mi := &file_connector_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1761,7 @@ func (x *StopReply) String() string {
 func (*StopReply) ProtoMessage() {}
 
 func (x *StopReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[18]
+	mi := &file_connector_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1774,7 @@ func (x *StopReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReply.ProtoReflect.Descriptor instead.
 func (*StopReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{18}
+	return file_connector_proto_rawDescGZIP(), []int{21}
 }
 
 var File_connector_proto protoreflect.FileDescriptor
@@ -1264,7 +1803,7 @@ const file_connector_proto_rawDesc = "" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x1e\n" +
 	"\n" +
 	"definitive\x18\x02 \x01(\bR\n" +
-	"definitive\"\x90\x04\n" +
+	"definitive\"\xa9\a\n" +
 	"\x11OpenSourceRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12G\n" +
 	"\x06client\x18\x02 \x03(\v2/.nervix.plugin.v1.OpenSourceRequest.ClientEntryR\x06client\x12J\n" +
@@ -1277,13 +1816,36 @@ const file_connector_proto_rawDesc = "" +
 	"partitions\x12\x18\n" +
 	"\aframing\x18\v \x01(\tR\aframing\x120\n" +
 	"\x06format\x18\f \x01(\v2\x18.nervix.plugin.v1.FormatR\x06format\x12\x14\n" +
-	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
+	"\x05lease\x18\x14 \x01(\x03R\x05lease\x12\x1a\n" +
+	"\bextended\x18\x15 \x01(\bR\bextended\x12\x0e\n" +
+	"\x02id\x18\x16 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x17 \x01(\tR\x04name\x12\x1a\n" +
+	"\binstance\x18\x18 \x01(\rR\binstance\x12\x1c\n" +
+	"\tinstances\x18\x19 \x01(\rR\tinstances\x12\x12\n" +
+	"\x04mode\x18\x1a \x01(\tR\x04mode\x12\x16\n" +
+	"\x06window\x18\x1b \x01(\x03R\x06window\x12\x1f\n" +
+	"\vack_timeout\x18\x1c \x01(\x03R\n" +
+	"ackTimeout\x123\n" +
+	"\aquiesce\x18\x1d \x01(\v2\x19.nervix.plugin.v1.QuiesceR\aquiesce\x12\x1e\n" +
+	"\bstart_at\x18\x1e \x01(\x03H\x00R\astartAt\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"start_seek\x18\x1f \x01(\x04R\tstartSeek\x123\n" +
+	"\x06verify\x18  \x03(\v2\x1b.nervix.plugin.v1.PartitionR\x06verify\x12\x1a\n" +
+	"\bmetadata\x18! \x03(\tR\bmetadata\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x85\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
+	"\t_start_at\"\x82\x01\n" +
+	"\aQuiesce\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1f\n" +
+	"\vretry_after\x18\x02 \x01(\x03R\n" +
+	"retryAfter\x12!\n" +
+	"\fbuffer_bytes\x18\x03 \x01(\x03R\vbufferBytes\x12\x1f\n" +
+	"\vdrop_oldest\x18\x04 \x01(\bR\n" +
+	"dropOldest\"\x96\x04\n" +
 	"\x0fOpenSourceReply\x123\n" +
 	"\arefusal\x18\x01 \x01(\v2\x19.nervix.plugin.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\fR\bidentity\x12\x1c\n" +
@@ -1294,15 +1856,36 @@ const file_connector_proto_rawDesc = "" +
 	" \x01(\bR\vpartitioned\x12;\n" +
 	"\n" +
 	"partitions\x18\v \x03(\v2\x1b.nervix.plugin.v1.PartitionR\n" +
-	"partitions\x1a<\n" +
+	"partitions\x12\x1a\n" +
+	"\bextended\x18\f \x01(\bR\bextended\x12)\n" +
+	"\x10stores_positions\x18\r \x01(\bR\x0fstoresPositions\x12\x14\n" +
+	"\x05fails\x18\x0e \x01(\bR\x05fails\x12\x18\n" +
+	"\areports\x18\x0f \x01(\bR\areports\x12\x18\n" +
+	"\achanged\x18\x10 \x03(\rR\achanged\x1a<\n" +
 	"\x0eConstantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"o\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\x02\n" +
+	"\aControl\x128\n" +
+	"\x06intake\x18\x01 \x01(\x0e2 .nervix.plugin.v1.Control.IntakeR\x06intake\x125\n" +
+	"\bfailures\x18\x02 \x03(\v2\x19.nervix.plugin.v1.FailureR\bfailures\x12\x17\n" +
+	"\x04poll\x18\x03 \x01(\x03H\x00R\x04poll\x88\x01\x01\x12\x16\n" +
+	"\x06report\x18\x04 \x01(\bR\x06report\x12\x12\n" +
+	"\x04last\x18\x05 \x01(\bR\x04last\"6\n" +
+	"\x06Intake\x12\r\n" +
+	"\tUNCHANGED\x10\x00\x12\b\n" +
+	"\x04READ\x10\x01\x12\b\n" +
+	"\x04HOLD\x10\x02\x12\t\n" +
+	"\x05PAUSE\x10\x03B\a\n" +
+	"\x05_poll\"W\n" +
+	"\aFailure\x12\x1a\n" +
+	"\bposition\x18\x01 \x01(\fR\bposition\x12\x18\n" +
+	"\ainvalid\x18\x02 \x01(\bR\ainvalid\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"o\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x1a\n" +
 	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"\xb2\x02\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\xf1\x05\n" +
 	"\x06Notice\x12\x18\n" +
 	"\askipped\x18\x01 \x01(\x04R\askipped\x12\x1e\n" +
 	"\n" +
@@ -1315,10 +1898,29 @@ const file_connector_proto_rawDesc = "" +
 	"\x06unread\x18\x05 \x03(\v2$.nervix.plugin.v1.Notice.UnreadEntryR\x06unread\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x06 \x01(\bR\n" +
-	"incomplete\x1a9\n" +
+	"incomplete\x12%\n" +
+	"\x0eforget_layouts\x18\a \x01(\bR\rforgetLayouts\x12\x18\n" +
+	"\alayouts\x18\b \x03(\fR\alayouts\x12\x1f\n" +
+	"\vlayout_runs\x18\t \x03(\rR\n" +
+	"layoutRuns\x12\x1a\n" +
+	"\bprogress\x18\n" +
+	" \x03(\rR\bprogress\x12\x1c\n" +
+	"\twithdrawn\x18\v \x03(\fR\twithdrawn\x12\x1b\n" +
+	"\tcaught_up\x18\f \x03(\rR\bcaughtUp\x123\n" +
+	"\x03lag\x18\r \x03(\v2!.nervix.plugin.v1.Notice.LagEntryR\x03lag\x12!\n" +
+	"\ttransient\x18\x0e \x01(\tH\x00R\ttransient\x88\x01\x01\x12\x16\n" +
+	"\x06polled\x18\x0f \x01(\bR\x06polled\x12\x1a\n" +
+	"\bbuffered\x18\x10 \x01(\x04R\bbuffered\x12\x18\n" +
+	"\adropped\x18\x11 \x01(\x04R\adropped\x12\x18\n" +
+	"\arefused\x18\x12 \x01(\x04R\arefused\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa4\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
+	"\bLagEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\f\n" +
+	"\n" +
+	"_transient\"\xa4\x04\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12E\n" +
 	"\x06client\x18\x02 \x03(\v2-.nervix.plugin.v1.OpenSinkRequest.ClientEntryR\x06client\x12H\n" +
@@ -1353,9 +1955,11 @@ const file_connector_proto_rawDesc = "" +
 	"\rRejectRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\fR\bposition\"\r\n" +
-	"\vRejectReply\"(\n" +
+	"\vRejectReply\"G\n" +
 	"\fCloseRequest\x12\x18\n" +
-	"\achannel\x18\x01 \x01(\rR\achannel\"&\n" +
+	"\achannel\x18\x01 \x01(\rR\achannel\x12\x1d\n" +
+	"\n" +
+	"after_last\x18\x02 \x01(\bR\tafterLast\"&\n" +
 	"\n" +
 	"CloseReply\x12\x18\n" +
 	"\afailure\x18\x01 \x01(\tR\afailure\"\r\n" +
@@ -1385,68 +1989,79 @@ func file_connector_proto_rawDescGZIP() []byte {
 	return file_connector_proto_rawDescData
 }
 
-var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_connector_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_connector_proto_goTypes = []any{
-	(*ConfigureRequest)(nil),  // 0: nervix.plugin.v1.ConfigureRequest
-	(*ConfigureReply)(nil),    // 1: nervix.plugin.v1.ConfigureReply
-	(*Refusal)(nil),           // 2: nervix.plugin.v1.Refusal
-	(*OpenSourceRequest)(nil), // 3: nervix.plugin.v1.OpenSourceRequest
-	(*OpenSourceReply)(nil),   // 4: nervix.plugin.v1.OpenSourceReply
-	(*Partition)(nil),         // 5: nervix.plugin.v1.Partition
-	(*Notice)(nil),            // 6: nervix.plugin.v1.Notice
-	(*OpenSinkRequest)(nil),   // 7: nervix.plugin.v1.OpenSinkRequest
-	(*OpenSinkReply)(nil),     // 8: nervix.plugin.v1.OpenSinkReply
-	(*Format)(nil),            // 9: nervix.plugin.v1.Format
-	(*Column)(nil),            // 10: nervix.plugin.v1.Column
-	(*RejectRequest)(nil),     // 11: nervix.plugin.v1.RejectRequest
-	(*RejectReply)(nil),       // 12: nervix.plugin.v1.RejectReply
-	(*CloseRequest)(nil),      // 13: nervix.plugin.v1.CloseRequest
-	(*CloseReply)(nil),        // 14: nervix.plugin.v1.CloseReply
-	(*PingRequest)(nil),       // 15: nervix.plugin.v1.PingRequest
-	(*PingReply)(nil),         // 16: nervix.plugin.v1.PingReply
-	(*StopRequest)(nil),       // 17: nervix.plugin.v1.StopRequest
-	(*StopReply)(nil),         // 18: nervix.plugin.v1.StopReply
-	nil,                       // 19: nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	nil,                       // 20: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
-	nil,                       // 21: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	nil,                       // 22: nervix.plugin.v1.Notice.UnreadEntry
-	nil,                       // 23: nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	nil,                       // 24: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	(Control_Intake)(0),       // 0: nervix.plugin.v1.Control.Intake
+	(*ConfigureRequest)(nil),  // 1: nervix.plugin.v1.ConfigureRequest
+	(*ConfigureReply)(nil),    // 2: nervix.plugin.v1.ConfigureReply
+	(*Refusal)(nil),           // 3: nervix.plugin.v1.Refusal
+	(*OpenSourceRequest)(nil), // 4: nervix.plugin.v1.OpenSourceRequest
+	(*Quiesce)(nil),           // 5: nervix.plugin.v1.Quiesce
+	(*OpenSourceReply)(nil),   // 6: nervix.plugin.v1.OpenSourceReply
+	(*Control)(nil),           // 7: nervix.plugin.v1.Control
+	(*Failure)(nil),           // 8: nervix.plugin.v1.Failure
+	(*Partition)(nil),         // 9: nervix.plugin.v1.Partition
+	(*Notice)(nil),            // 10: nervix.plugin.v1.Notice
+	(*OpenSinkRequest)(nil),   // 11: nervix.plugin.v1.OpenSinkRequest
+	(*OpenSinkReply)(nil),     // 12: nervix.plugin.v1.OpenSinkReply
+	(*Format)(nil),            // 13: nervix.plugin.v1.Format
+	(*Column)(nil),            // 14: nervix.plugin.v1.Column
+	(*RejectRequest)(nil),     // 15: nervix.plugin.v1.RejectRequest
+	(*RejectReply)(nil),       // 16: nervix.plugin.v1.RejectReply
+	(*CloseRequest)(nil),      // 17: nervix.plugin.v1.CloseRequest
+	(*CloseReply)(nil),        // 18: nervix.plugin.v1.CloseReply
+	(*PingRequest)(nil),       // 19: nervix.plugin.v1.PingRequest
+	(*PingReply)(nil),         // 20: nervix.plugin.v1.PingReply
+	(*StopRequest)(nil),       // 21: nervix.plugin.v1.StopRequest
+	(*StopReply)(nil),         // 22: nervix.plugin.v1.StopReply
+	nil,                       // 23: nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	nil,                       // 24: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	nil,                       // 25: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	nil,                       // 26: nervix.plugin.v1.Notice.UnreadEntry
+	nil,                       // 27: nervix.plugin.v1.Notice.LagEntry
+	nil,                       // 28: nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	nil,                       // 29: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
 }
 var file_connector_proto_depIdxs = []int32{
-	19, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	20, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
-	5,  // 2: nervix.plugin.v1.OpenSourceRequest.partitions:type_name -> nervix.plugin.v1.Partition
-	9,  // 3: nervix.plugin.v1.OpenSourceRequest.format:type_name -> nervix.plugin.v1.Format
-	2,  // 4: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	21, // 5: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	5,  // 6: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
-	5,  // 7: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
-	22, // 8: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
-	23, // 9: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	24, // 10: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
-	9,  // 11: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
-	10, // 12: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
-	2,  // 13: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	0,  // 14: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
-	3,  // 15: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
-	7,  // 16: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
-	11, // 17: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
-	13, // 18: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
-	15, // 19: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
-	17, // 20: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
-	1,  // 21: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
-	4,  // 22: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
-	8,  // 23: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
-	12, // 24: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
-	14, // 25: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
-	16, // 26: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
-	18, // 27: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
-	21, // [21:28] is the sub-list for method output_type
-	14, // [14:21] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	23, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	24, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	9,  // 2: nervix.plugin.v1.OpenSourceRequest.partitions:type_name -> nervix.plugin.v1.Partition
+	13, // 3: nervix.plugin.v1.OpenSourceRequest.format:type_name -> nervix.plugin.v1.Format
+	5,  // 4: nervix.plugin.v1.OpenSourceRequest.quiesce:type_name -> nervix.plugin.v1.Quiesce
+	9,  // 5: nervix.plugin.v1.OpenSourceRequest.verify:type_name -> nervix.plugin.v1.Partition
+	3,  // 6: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	25, // 7: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	9,  // 8: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
+	0,  // 9: nervix.plugin.v1.Control.intake:type_name -> nervix.plugin.v1.Control.Intake
+	8,  // 10: nervix.plugin.v1.Control.failures:type_name -> nervix.plugin.v1.Failure
+	9,  // 11: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
+	26, // 12: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
+	27, // 13: nervix.plugin.v1.Notice.lag:type_name -> nervix.plugin.v1.Notice.LagEntry
+	28, // 14: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	29, // 15: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	13, // 16: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
+	14, // 17: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
+	3,  // 18: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	1,  // 19: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
+	4,  // 20: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
+	11, // 21: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
+	15, // 22: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
+	17, // 23: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
+	19, // 24: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
+	21, // 25: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
+	2,  // 26: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
+	6,  // 27: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
+	12, // 28: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
+	16, // 29: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
+	18, // 30: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
+	20, // 31: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
+	22, // 32: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
+	26, // [26:33] is the sub-list for method output_type
+	19, // [19:26] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_connector_proto_init() }
@@ -1454,18 +2069,22 @@ func file_connector_proto_init() {
 	if File_connector_proto != nil {
 		return
 	}
+	file_connector_proto_msgTypes[3].OneofWrappers = []any{}
+	file_connector_proto_msgTypes[6].OneofWrappers = []any{}
+	file_connector_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_connector_proto_rawDesc), len(file_connector_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   25,
+			NumEnums:      1,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_connector_proto_goTypes,
 		DependencyIndexes: file_connector_proto_depIdxs,
+		EnumInfos:         file_connector_proto_enumTypes,
 		MessageInfos:      file_connector_proto_msgTypes,
 	}.Build()
 	File_connector_proto = out.File

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package describe
+
+import "github.com/nervix-go/nervix/host/model"
+
+// Partition is one partition of a source, such as a Kafka partition.
+type Partition struct {
+	Name string
+	// Instance, from 0, reads the partition.
+	Instance uint64
+	// Position is that of the last acknowledged record; empty if there is none.
+	Position []PositionField
+	// Lag is the number of unacknowledged records, or nil if that is unknown.
+	Lag      *uint64
+	CaughtUp bool
+}
+
+// partitions returns the lag of a source, and its partitions if it can have several instances.
+func partitions(plan *model.Ingestor, seen IngestorObservation) (lines section) {
+	if seen.Lag != nil || plan.Source.Parallel() {
+		lines = append(lines, pair{"lag", numberOrNil(seen.Lag)})
+	}
+	if !plan.Source.Parallel() {
+		return lines
+	}
+	list, room := rows{}, filesBytes
+	for _, p := range seen.Partitions {
+		name := shownPath(p.Name)
+		if room -= len(name) + 3*rowBytes; room < 0 {
+			break
+		}
+		at, _ := position(p.Position).(record)
+		row := append(record{{"partition", name}, {"instance", p.Instance}}, at...)
+		list = append(list, append(row, pair{"lag", numberOrNil(p.Lag)}, pair{"caught_up", p.CaughtUp}))
+	}
+	return append(lines, pair{"instances", uint64(max(plan.Source.Instances, 1))},
+		pair{"partition count", uint64(len(seen.Partitions))}, pair{"partitions", list})
+}
+
+func numberOrNil(n *uint64) any {
+	if n == nil {
+		return nil
+	}
+	return *n
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
+)
+
+// RecoverSources makes a panic in a method of a source fail that call instead of ending the process.
+// panicked is called on the panicking goroutine. RecoverSources must be called before Run.
+func (s *Server) RecoverSources(panicked func(value any)) { s.panicked = panicked }
+
+// guard makes the calls of one source, under its lease and with the server's handling of panics.
+type guard struct {
+	source   Source
+	lease    *Lease    // nil on a node without peers
+	panicked func(any) // nil lets a panic continue
+}
+
+func (g *guard) call(ctx context.Context, method func(context.Context) error) (err error) {
+	defer g.catch(&err)
+	if g.lease != nil {
+		return g.lease.call(ctx, method)
+	}
+	return method(ctx)
+}
+
+func (g *guard) close() error {
+	if g.lease != nil {
+		return g.lease.close()
+	}
+	return g.closeNow()
+}
+
+func (g *guard) closeNow() (err error) {
+	defer g.catch(&err)
+	return g.source.Close()
+}
+
+func (g *guard) catch(err *error) {
+	if g.panicked == nil {
+		return
+	}
+	if p := recover(); p != nil {
+		g.panicked(p)
+		*err = fmt.Errorf("panic: %v", p)
+	}
+}
+
+// source returns an open source channel, or nil.
+func (s *Server) source(id uint32) *sourceChannel {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c, _ := s.mu.channels[id].(*sourceChannel)
+	return c
+}
+
+// OpenSource implements the control service.
+func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) (*pluginv1.OpenSourceReply, error) {
+	env, err := s.ready()
+	if err != nil {
+		return nil, err
+	}
+	d := s.connector.Descriptor
+	if s.connector.Source == nil {
+		return &pluginv1.OpenSourceReply{Refusal: refusal(Definitive(fmt.Errorf("%s is not a source", d.Kind)))}, nil
+	}
+	g := &guard{source: s.connector.Source(), panicked: s.panicked}
+	if r.GetLease() != 0 {
+		g.lease = s.lease(r.GetChannel(), r.GetLease(), g.closeNow)
+	}
+	env.Lease = g.lease
+	s.mu.Lock()
+	notices, batchBytes, batchRows := s.mu.notices, s.mu.batchBytes, s.mu.batchRows
+	s.mu.Unlock()
+	opened, err := g.open(ctx, d.Source, sourceRequest(r, env))
+	_, polls := g.source.(Poller)
+	switch {
+	case err != nil:
+	case opened.Partitioned && !notices:
+		err = Definitive(fmt.Errorf("this source of %s needs a position for each partition, which this version of the node cannot keep", d.Kind))
+	case d.Source.Polled && !r.GetExtended():
+		err = Definitive(fmt.Errorf("this version of the node cannot poll %s; upgrade the node", d.Kind))
+	case d.Source.Polled && !polls:
+		err = Definitive(fmt.Errorf("the descriptor of %s sets Polled, but its source does not implement sdk.Poller", d.Kind))
+	default:
+		err = ctx.Err() // the host gave up meanwhile
+	}
+	if err != nil {
+		_ = g.close()
+		return &pluginv1.OpenSourceReply{Refusal: refusal(err)}, nil
+	}
+	omitted := func(name string) bool {
+		_, constant := opened.Constants[name]
+		return constant || r.GetExtended() && !slices.Contains(r.GetMetadata(), name)
+	}
+	batch := newBatch(d.Source.Metadata, omitted, batchBytes, batchRows)
+	batch.status = newStatus(r.GetExtended())
+	c := newSourceChannel(s.ctx, s.conn, r.GetChannel(), g, batch)
+	c.terms, c.omitted, c.notices = d.Source, omitted, notices
+	if !s.add(r.GetChannel(), c) {
+		c.cancel()
+		_ = g.close()
+		return nil, status.Error(codes.FailedPrecondition, "the channel is in use, or the process is stopping")
+	}
+	go c.run()
+	reply := &pluginv1.OpenSourceReply{
+		Identity: opened.Identity, Restarted: opened.Restarted, Detail: opened.Detail, Constants: opened.Constants,
+		Partitioned: opened.Partitioned, Partitions: partitionsToHost(opened.Partitions),
+	}
+	if r.GetExtended() {
+		reply.Extended, reply.StoresPositions, reply.Changed = true, opened.StoresPositions, opened.Changed
+		_, reply.Fails = g.source.(Failer)
+		_, reply.Reports = g.source.(Reporter)
+	}
+	return reply, nil
+}
+
+// replyMargin is how long before the host's deadline the Open of a network source is cancelled.
+const replyMargin = 2 * time.Second
+
+// open calls Open. A server that does not respond must yield the source's own error, which the host
+// shows and retries, instead of making the connector look hung. A finite source has no server, and
+// may need all the time to seek.
+func (g *guard) open(ctx context.Context, terms *descriptor.Source, r SourceRequest) (opened SourceOpened, err error) {
+	if deadline, ok := ctx.Deadline(); ok && !terms.Finite {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-replyMargin))
+		defer cancel()
+	}
+	err = g.call(ctx, func(ctx context.Context) (err error) {
+		opened, err = g.source.Open(ctx, r)
+		return err
+	})
+	return opened, err
+}
+
+func sourceRequest(r *pluginv1.OpenSourceRequest, env Environment) SourceRequest {
+	f, q := r.GetFormat(), r.GetQuiesce()
+	request := SourceRequest{
+		Client: r.GetClient(), Options: r.GetOptions(), Identity: r.GetIdentity(), Position: r.GetPosition(),
+		Environment: env, Partitions: partitionsFromHost(r.GetPartitions()), Framing: r.GetFraming(),
+		// A host that names no format has only JSON.
+		Format: Format{Name: cmp.Or(f.GetName(), "json"), Framing: r.GetFraming(), Layout: f.GetLayout(), Message: f.GetMessage()},
+		ID:     r.GetId(), Name: r.GetName(), Instance: int(r.GetInstance()), Instances: max(int(r.GetInstances()), 1),
+		Mode: descriptor.Mode(r.GetMode()), Window: r.GetWindow(), AckTimeout: time.Duration(r.GetAckTimeout()),
+		Quiesce: Quiesce{
+			Mode: cmp.Or(descriptor.Quiesce(q.GetMode()), descriptor.Suspend), RetryAfter: time.Duration(q.GetRetryAfter()),
+			BufferBytes: q.GetBufferBytes(), DropOldest: q.GetDropOldest(),
+		},
+		Start: Start{Seek: r.GetStartSeek()}, Verify: partitionsFromHost(r.GetVerify()),
+	}
+	if r.StartAt != nil {
+		request.Start.At = time.Unix(0, r.GetStartAt()).UTC()
+	}
+	return request
+}

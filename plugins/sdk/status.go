@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sdk
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"strings"
+
+	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
+)
+
+// sourceStatus is what the host knows of a source besides its rows. Only changes are sent, so a source
+// may repeat its reports in every call.
+type sourceStatus struct {
+	extended bool // the host takes these reports
+
+	lag map[uint32]int64
+	// caughtUp has the partitions reported in this batch, each with the number of rows at that time.
+	// told has those that were sent, with no rows since.
+	caughtUp map[uint32]int
+	told     map[uint32]bool
+
+	transient, pollError, shown string
+}
+
+func newStatus(extended bool) sourceStatus {
+	return sourceStatus{extended: extended, lag: map[uint32]int64{}, caughtUp: map[uint32]int{}, told: map[uint32]bool{}}
+}
+
+// CaughtUp reports that a partition has no rows after those added so far; its next row takes that
+// back. The number is 0 for a source without partitions.
+func (b *Batch) CaughtUp(partition uint32) { b.status.caughtUp[partition] = b.Rows() }
+
+// Lag reports how many records of a partition have not been acknowledged yet. The number is 0 for a
+// source without partitions.
+func (b *Batch) Lag(partition uint32, records int64) {
+	if old, ok := b.status.lag[partition]; ok && old == records {
+		return
+	}
+	b.status.lag[partition] = records
+	n := b.note()
+	if n.Lag == nil {
+		n.Lag = make(map[uint32]int64)
+	}
+	n.Lag[partition] = records
+}
+
+// Transient reports a failure from which the source recovers by itself, for DESCRIBE. An empty reason
+// clears it.
+func (b *Batch) Transient(reason string) { b.status.transient = reason }
+
+// Buffered counts payloads that the source kept during a pause.
+func (b *Batch) Buffered(n int) {
+	if n > 0 {
+		b.note().Buffered += uint64(n)
+	}
+}
+
+// Dropped counts payloads that the source discarded during a pause.
+func (b *Batch) Dropped(n int) {
+	if n > 0 {
+		b.note().Dropped += uint64(n)
+	}
+}
+
+// Refused counts payloads that the source refused to take during a pause.
+func (b *Batch) Refused(n int) {
+	if n > 0 {
+		b.note().Refused += uint64(n)
+	}
+}
+
+func (s *sourceStatus) retire(partition uint32) {
+	delete(s.lag, partition)
+	delete(s.caughtUp, partition)
+	delete(s.told, partition)
+}
+
+// describeStatus adds to n the changes that take effect after the rows of the batch.
+func (b *Batch) describeStatus(n *pluginv1.Notice) {
+	s := &b.status
+	if reason := cmp.Or(s.pollError, s.transient); reason != s.shown {
+		s.shown = reason
+		reason = strings.ToValidUTF8(reason, "\uFFFD")
+		n.Transient = &reason
+	}
+	if b.Rows() > 0 {
+		clear(s.told)
+	}
+	if len(s.caughtUp) == 0 {
+		return
+	}
+	for row := slices.Min(slices.Collect(maps.Values(s.caughtUp))); row < b.Rows(); row++ {
+		delete(s.caughtUp, 0)
+		if position := b.position.values[b.position.offsets[row]:b.position.offsets[row+1]]; len(position) >= 4 {
+			partition := binary.LittleEndian.Uint32(position[len(position)-4:])
+			if rows, ok := s.caughtUp[partition]; ok && rows <= row {
+				delete(s.caughtUp, partition)
+			}
+		}
+	}
+	for partition := range s.caughtUp {
+		if !s.told[partition] {
+			s.told[partition], n.CaughtUp = true, append(n.CaughtUp, partition)
+		}
+	}
+	slices.Sort(n.CaughtUp)
+	clear(s.caughtUp)
+}
