@@ -21,11 +21,14 @@ import (
 // initSampleBytes is the amount of text that init examines without --all.
 const initSampleBytes = 256 << 20
 
-const initHelp = `init infers a schema from a JSON file and prints a program that copies NAME.ext to out/NAME.ndjson.
-Edit that program to filter or transform the rows. No server is needed.
+const initHelp = `init infers a schema from a JSON, CSV or text file and prints a program that copies NAME.ext to
+out/NAME.ndjson. Edit that program to filter or transform the rows. No server is needed.
 
-The file may hold one object per line, pretty-printed objects, an array of objects, or a document that contains such
-an array. It may be compressed with gzip, zstd or bzip2, and encoded as UTF-8, UTF-16 or UTF-32. CSV is not supported.
+JSON may be one object per line, pretty-printed objects, an array of objects, or a document that contains such an
+array. For CSV, init detects the delimiter, title rows, decimal commas, date formats and Windows-1252. Any other text,
+such as a log, gives one row per line. The extension decides the format, or else the content.
+
+The file may be compressed with gzip, zstd or bzip2, and encoded as UTF-8, UTF-16 or UTF-32.
 For - or a pipe, the program reads standard input and writes standard output.
 
 Malformed records, and anything that the program would skip or change, are reported on standard error.
@@ -38,7 +41,7 @@ func initCommand(t terminal) *cobra.Command {
 	var each string
 	c := &cobra.Command{
 		Use:     "init FILE",
-		Short:   "Generate a program for a JSON file",
+		Short:   "Generate a program for a JSON, CSV or text file",
 		Long:    initHelp,
 		Example: "  nervix init data.ndjson > p.nspl && nervixd run p.nspl\n  nervix init export.json --each 'data.items'",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -47,6 +50,15 @@ func initCommand(t terminal) *cobra.Command {
 			}
 			if each != "" && o.NoEach {
 				return usage("--each and --no-each cannot be combined")
+			}
+			switch o.Format {
+			case "", scaffold.JSON:
+			case scaffold.CSV, scaffold.Text:
+				if each != "" || o.NoEach {
+					return usage("--each and --no-each apply only to JSON")
+				}
+			default:
+				return usage("--format must be json, csv or text")
 			}
 			if each != "" {
 				path, err := jsonpath.Parse(each)
@@ -65,6 +77,7 @@ func initCommand(t terminal) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&all, "all", false, "examine the whole file instead of its first 256 MiB")
+	c.Flags().StringVar((*string)(&o.Format), "format", "", "`format` of the input: json, csv or text (default: detected)")
 	c.Flags().StringVar(&each, "each", "", "`path` of the array whose elements are the rows (default: detected)")
 	c.Flags().BoolVar(&o.NoEach, "no-each", false, "make one row of each top-level value")
 	return c

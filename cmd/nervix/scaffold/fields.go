@@ -28,7 +28,8 @@ type field struct {
 	path     jsonpath.Path
 	shape    *shape
 	optional bool
-	repeated bool // some key on the path appears twice in an object
+	format   string // of the dates in a CSV column; empty for RFC 3339
+	repeated bool   // some key on the path appears twice in an object
 }
 
 // key returns the field's key if it is a top-level one, and "" otherwise.

@@ -3,6 +3,8 @@
 package scaffold
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,10 +13,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/codec/jsoncodec"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
 // Options say what the program reads and writes, and how the input is sampled.
@@ -23,6 +27,8 @@ type Options struct {
 	Input, Output string
 	// Root is the absolute directory that they are relative to, or empty for the file root.
 	Root string
+	// Format is that of the input, or empty to detect it.
+	Format Format
 	// SampleBytes is the amount of text to examine, or 0 for all of it.
 	SampleBytes int
 	// Each is the path of the array whose elements are the rows. If nil, Generate looks for one,
@@ -31,40 +37,65 @@ type Options struct {
 	NoEach bool
 }
 
-// Generate reads JSON from r, which may be compressed, and returns a program that copies it to
-// NDJSON. The notes tell the user what the program skips or changes, and may accompany an error.
+// Generate reads JSON, CSV or lines of text from r, which may be compressed, and returns a program
+// that copies them to NDJSON. The notes tell the user what the program skips or changes, and may
+// accompany an error.
 func Generate(r io.Reader, o Options) (text string, notes []string, err error) {
 	s := &sample{note: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }}
 	name, extension := SplitName(o.Input)
-	if err = s.read(r, &o); s.root.values() == 0 {
-		format := s.otherFormat()
-		if extension == ".csv" || extension == ".tsv" {
-			format = "CSV"
-		}
-		switch {
-		case err != nil:
-			return "", notes, err
-		case format != "":
-			return "", nil, fmt.Errorf("the input looks like %s, which is not supported; convert it to JSON", format)
-		case s.malformed == 0:
-			return "", nil, errors.New("the input is empty")
-		}
-		return "", notes, errors.New("the input has no valid JSON record")
+	p := program{Options: o, domain: identifier(name, "data"), decode: "JSON"}
+
+	// The format decides how line endings are read, so the input is read again from its start.
+	var raw bytes.Buffer
+	head, _ := io.ReadAll(io.LimitReader(textstream.NewReaderFor(io.TeeReader(r, &raw), new(framing.CSV).Kind()), headBytes))
+	r = io.MultiReader(&raw, r) // an error recurs
+	if o.Each != nil || o.NoEach {
+		o.Format = cmp.Or(o.Format, JSON)
+	}
+	switch cmp.Or(o.Format, detectFormat(head, extension)) {
+	case CSV:
+		err = s.planCSV(head, r, &p)
+	case Text:
+		err = s.planText(r, &p)
+	default:
+		err = s.planJSON(r, &p, extension)
+	}
+	if errors.Is(err, errOtherFormat) {
+		notes = nil
 	}
 	if err != nil {
-		s.note("the input cannot be read to its end, and the program will fail there too: %v", err)
-	}
-	if s.malformed > 0 {
-		s.note("malformed records: %d; the program skips them with a warning", s.malformed)
-	}
-	if o.Each == nil && !o.NoEach {
-		o.Each = s.guessEach(extension == ".ndjson" || extension == ".jsonl")
-	}
-	p := program{Options: o, domain: identifier(name, "data")}
-	if err := s.plan(&p); err != nil {
 		return "", notes, err
 	}
 	return p.String(), notes, nil
+}
+
+var errOtherFormat = errors.New("the input looks like")
+
+func (s *sample) planJSON(r io.Reader, p *program, extension string) error {
+	err := s.read(r, &p.Options)
+	if advice := s.otherFormat(); s.root.values() == 0 && err == nil && advice != "" {
+		return fmt.Errorf("%w %s", errOtherFormat, advice)
+	}
+	if err := s.finish(s.root.values(), "JSON record", err); err != nil {
+		return err
+	}
+	if p.Each == nil && !p.NoEach && !s.salvaged {
+		p.Each = s.guessEach(extension == ".ndjson" || extension == ".jsonl")
+	}
+	if err := s.plan(p); err != nil {
+		return err
+	}
+	if s.salvaged && (p.Each != nil || p.strict || slices.ContainsFunc(p.fields, needsCodec)) {
+		return errors.New("these records need a named codec, which rejects an array that has a malformed element; fix that element")
+	}
+	return nil
+}
+
+// exceedsDefault reports whether a record needs a higher max_line_bytes.
+func exceedsDefault(longest int) bool {
+	const margin = 1 << 10 // for whitespace around a value
+	usual, _ := strconv.Atoi(descriptor.MaxLineBytes.Default)
+	return longest+margin > usual
 }
 
 // SplitName returns the name of a file without directory and extensions, and the lower-case
@@ -98,9 +129,7 @@ func (s *sample) plan(p *program) (err error) {
 		s.note("each element of '%s' becomes a row; not copied: %s. Add fields with these paths to keep them, "+
 			"or use --no-each to copy whole documents", p.Each, some(outside))
 	}
-	const margin = 1 << 10 // for whitespace around a value
-	usual, _ := strconv.Atoi(descriptor.MaxLineBytes.Default)
-	p.longRecords = longest+margin > usual
+	p.longRecords = exceedsDefault(longest)
 	p.fields = fieldsOf(rows)
 	if len(p.fields[0].path.Steps) == 0 {
 		s.note("the records are not objects with a fixed set of keys, so each is copied whole as the field `value`")

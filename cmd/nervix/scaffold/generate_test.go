@@ -3,6 +3,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -15,7 +16,7 @@ import (
 // generate returns the program, the notes and the error as one text. The program must be valid.
 func generate(t *testing.T, input string, o Options) string {
 	t.Helper()
-	o.Input, o.Output = "in.json", "out/in.ndjson"
+	o.Input, o.Output = cmp.Or(o.Input, "in.json"), "out/in.ndjson"
 	program, notes, err := Generate(strings.NewReader(input), o)
 	statements, faults := parse.Text(program)
 	var script planner.Script
@@ -76,7 +77,9 @@ var inferences = [][2]string{
 	{`{"id":1,"items":[{"a":1},{"a":2},{"a":3}]}{"id":2,"items":[]}`, "(id INTEGER, items JSON)"},
 	{"{\"a\":1}\n\n{\"a\":\"x\",}\n", "line 3: invalid JSON"},
 	{"[\n {\"a\":1},\n {\"a\":1,}\n]\n", "line 3: invalid JSON"},
-	{"id,name\n1,a\n", "error: the input looks like CSV, which is not supported"},
+	{"id,name\n1,a\n", "error: the input looks like CSV; add --format csv"},
+	{`[{"a":1},{"a":NaN},{"a":2}]`, "(a I64);\nCREATE RELAY"},
+	{`[{"A":1},{"A":NaN}]`, "error: these records need a named codec"},
 	{"PK\x03\x04", "error: the input is a zip archive"},
 	{`{"a":-Infinity}`, "NaN and Infinity are not JSON"},
 	{"hello\n", "error: the input has no valid JSON record"},

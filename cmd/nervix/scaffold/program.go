@@ -25,11 +25,13 @@ type program struct {
 	Options
 	domain      string
 	fields      []field
-	strict      bool // reject unknown keys
-	longRecords bool // some record needs a higher max_line_bytes
+	decode      string   // the inline format of the input
+	csv         *csvPlan // nil unless the input needs a CSV codec
+	strict      bool     // reject unknown keys
+	longRecords bool     // some record needs a higher max_line_bytes
 }
 
-// String returns the NSPL text. It uses the inline JSON format wherever that keeps the data intact.
+// String returns the NSPL text. It uses inline formats wherever that keeps the data intact.
 func (p *program) String() string {
 	var b strings.Builder
 	statement := func(format string, args ...any) { fmt.Fprintf(&b, format+";\n", args...) }
@@ -37,7 +39,7 @@ func (p *program) String() string {
 	statement("USE %s", p.domain)
 	statement("CREATE SCHEMA record %s", p.list(schemaField))
 
-	decode, encode := "JSON", "JSON"
+	decode, encode := p.decode, "JSON"
 	inline := !slices.ContainsFunc(p.fields, needsCodec)
 	if !inline || p.strict || p.Each != nil {
 		mode := "LOOSE"
@@ -48,11 +50,18 @@ func (p *program) String() string {
 	}
 	const codec = "CREATE CODEC %s FROM WIRE JSON SCHEMA record_json TO SCHEMA record%s"
 	if !inline || p.strict && p.Each == nil {
-		statement(codec, "record_codec", p.times())
-		decode, encode = "USING record_codec", "USING record_codec"
+		statement(codec, "record_codec", p.times(false))
+		if encode = "USING record_codec"; decode == "JSON" {
+			decode = encode
+		}
+	}
+	if p.csv != nil {
+		statement("CREATE WIRE CSV SCHEMA record_csv %s %s", p.csv.options(), p.list(p.csv.wireField))
+		statement("CREATE CODEC csv_codec FROM WIRE CSV SCHEMA record_csv TO SCHEMA record%s", p.times(true))
+		decode = "USING csv_codec"
 	}
 	if p.Each != nil {
-		statement(codec, "document_codec", " EACH "+quote(p.Each.String())+p.times())
+		statement(codec, "document_codec", " EACH "+quote(p.Each.String())+p.times(false))
 		decode = "USING document_codec"
 	}
 
@@ -106,11 +115,13 @@ func (p *program) list(declare func(field) string) string {
 	return "(\n  " + strings.Join(items, ",\n  ") + "\n)"
 }
 
-// times returns the ENCODE clause of a codec, or "".
-func (p *program) times() string {
+// times returns the ENCODE clause of a JSON or CSV codec, or "".
+func (p *program) times(csv bool) string {
 	var items []string
 	for _, f := range p.fields {
-		if _, scalar := f.shape.fieldTypes(); scalar == types.Datetime {
+		if _, scalar := f.shape.fieldTypes(); csv && f.format != "" {
+			items = append(items, fieldName(f.name)+" AS FORMAT "+quote(f.format))
+		} else if scalar == types.Datetime {
 			items = append(items, fieldName(f.name)+" AS RFC3339")
 		}
 	}

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package scaffold infers a schema from JSON data and writes an NSPL program that copies the data.
+// Package scaffold infers a schema from JSON, CSV or text and writes an NSPL program that copies the data.
 // Whatever the program would skip or change is reported in a note.
 package scaffold
 
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 
@@ -24,8 +23,11 @@ const maxReported = 10
 type sample struct {
 	root      shape
 	malformed int
-	partial   bool   // the input continues after the sample
-	head      []byte // the start of the first record, to name a format other than JSON
+	partial   bool // the input continues after the sample
+	whole     bool // the input is small enough for no array to be divided
+	// salvaged reports that the valid elements of a malformed top-level array are the records.
+	salvaged bool
+	head     []byte // the start of the first record, to name a format other than JSON
 
 	note      func(format string, args ...any)
 	validator jsoncodec.Validator
@@ -42,26 +44,9 @@ func (s *sample) read(r io.Reader, o *Options) error {
 			o.Each, limit = cmp.Or(o.Each, each), 0 // keys may follow the array
 		}
 	}
-	split := framing.Splitter{Kind: framingFor(o.Each), Limit: int(descriptor.MaxLineBytes.Max)}
-	scanner := textstream.NewScanner(io.MultiReader(bytes.NewReader(head), text), split)
-	for size := 0; ; {
-		records, err := scanner.Scan()
-		for _, record := range records {
-			if !record.TooLong && len(bytes.TrimSpace(record.Text)) == 0 {
-				continue
-			}
-			if s.partial = limit > 0 && size >= limit; s.partial {
-				return nil
-			}
-			size += len(record.Text)
-			s.add(record)
-		}
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-	}
+	s.whole = len(head) < largeBytes
+	_, err := s.scan(io.MultiReader(bytes.NewReader(head), text), framingFor(o.Each), limit, s.add)
+	return err
 }
 
 func (s *sample) add(r textstream.Record) {
@@ -71,17 +56,38 @@ func (s *sample) add(r textstream.Record) {
 		return
 	}
 	text := bytes.TrimSpace(r.Text)
+	if len(text) == 0 {
+		return
+	}
 	if s.head == nil {
 		s.head = bytes.Clone(text[:min(len(text), 1024)])
 	}
 	if text[0] != '{' && text[0] != '[' {
 		s.reject(r.Line, "not a JSON object or array")
 	} else if bad := s.validator.Validate(r.Text); bad != nil {
+		if text[0] == '[' && s.whole && s.root.arrays == 0 && s.addElements(r) {
+			return
+		}
 		s.reject(r.Line+int64(bytes.Count(r.Text[:bad.Offset], []byte{'\n'})), "invalid JSON: "+bad.Text)
 	} else {
 		s.walker.text, s.walker.at = text, 0
 		s.walker.value(&s.root)
 	}
+}
+
+// addElements adds the elements of a malformed array one by one, as DECODE JSON reads them. It
+// reports whether the array can be split.
+func (s *sample) addElements(r textstream.Record) bool {
+	if !framing.Compound(r.Text, framing.JSONObjects) {
+		return false
+	}
+	line, counted := r.Line, 0
+	s.whole, s.salvaged = false, true // an element is not split again
+	for offset, element := range framing.Values(r.Text, framing.JSONObjects) {
+		line, counted = line+int64(bytes.Count(r.Text[counted:offset], []byte{'\n'})), offset
+		s.add(textstream.Record{Text: element, Line: line})
+	}
+	return true
 }
 
 func (s *sample) reject(line int64, reason string) {
@@ -90,15 +96,16 @@ func (s *sample) reject(line int64, reason string) {
 	}
 }
 
-// otherFormat names the format that an input without a valid record appears to have, or returns "".
+// otherFormat names the format that an input without a valid record appears to have and says what
+// to do, or returns "".
 func (s *sample) otherFormat() string {
 	switch {
 	case len(s.head) == 0 || s.head[0] == '{' || s.head[0] == '[':
 		return ""
 	case s.head[0] == '<':
-		return "XML or HTML"
+		return "XML or HTML, which is not supported; convert it to JSON or CSV"
 	case bytes.ContainsAny(s.head, ",;\t|") && !bytes.ContainsAny(s.head, "{["):
-		return "CSV"
+		return "CSV; add --format csv"
 	}
 	return ""
 }

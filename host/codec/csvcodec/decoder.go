@@ -162,25 +162,14 @@ func trimMessage(row []byte) []byte {
 // quoted reads the field whose opening quote is at row[at]. It returns the content and the offset
 // after the closing quote, or -1 after setting d.bad.
 func (d *decoder) quoted(row []byte, at int) (text []byte, next int) {
-	d.unquoted = d.unquoted[:0]
-	for from := at + 1; ; from = next + 1 {
-		closing := fieldEnd(row, from, '"')
-		switch next = closing + 1; {
-		case closing == len(row):
-			d.fail(codec.Truncated, at, "the quote at byte %d is not closed", at)
-			return nil, -1
-		case next < len(row) && row[next] == '"':
-			d.unquoted = append(d.unquoted, row[from:next]...)
-		case next < len(row) && row[next] != d.layout.Delimiter:
-			d.failAfterQuote(row, next)
-			return nil, -1
-		case len(d.unquoted) == 0:
-			return row[from:closing], next
-		default:
-			d.unquoted = append(d.unquoted, row[from:closing]...)
-			return d.unquoted, next
-		}
+	switch text, next = unquote(row, at, &d.unquoted); {
+	case next < 0:
+		d.fail(codec.Truncated, at, "the quote at byte %d is not closed", at)
+	case next < len(row) && row[next] != d.layout.Delimiter:
+		d.failAfterQuote(row, next)
+		next = -1
 	}
+	return text, next
 }
 
 // value appends the value of a field. If it returns false, d.bad continues "field x ".

@@ -176,3 +176,40 @@ func parseBool(text []byte) (v, ok bool) {
 	v = len(text) == 4 && word == isTrue
 	return v, v || len(text) == 5 && word == isFals && text[4]|0x20 == 'e'
 }
+
+// Split appends the fields of a row to fields, without their quotes, and reports whether the quotes
+// are well formed. A null field is nil. The fields may alias row.
+func Split(fields [][]byte, row []byte, delimiter byte) (_ [][]byte, ok bool) {
+	for at := 0; at <= len(row); at++ {
+		var text []byte
+		if start := at; at == len(row) || row[at] != '"' {
+			if at = fieldEnd(row, at, delimiter); at > start {
+				text = row[start:at]
+			}
+		} else if text, at = unquote(row, at, new([]byte)); at < 0 || at < len(row) && row[at] != delimiter {
+			return fields, false
+		}
+		fields = append(fields, text)
+	}
+	return fields, true
+}
+
+// unquote reads the field whose opening quote is at row[at]. It returns the content, which aliases
+// row or scratch, and the offset after the closing quote, or -1 if there is none.
+func unquote(row []byte, at int, scratch *[]byte) (text []byte, next int) {
+	*scratch = (*scratch)[:0]
+	for from := at + 1; ; from = next + 1 {
+		closing := fieldEnd(row, from, '"')
+		switch next = closing + 1; {
+		case closing == len(row):
+			return nil, -1
+		case next < len(row) && row[next] == '"':
+			*scratch = append(*scratch, row[from:next]...)
+		case len(*scratch) == 0:
+			return row[from:closing], next
+		default:
+			*scratch = append(*scratch, row[from:closing]...)
+			return *scratch, next
+		}
+	}
+}

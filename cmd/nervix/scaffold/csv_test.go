@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scaffold
+
+import (
+	"strings"
+	"testing"
+)
+
+// tables are a file name, its content, and parts of what generate returns for it.
+var tables = [][]string{
+	{"a.csv", "id,amount,paid,at\n1,2.5,TRUE,2026-01-01T00:00:00Z\n2,,false,2026-01-01T00:00:00Z\n",
+		"(id I64, amount F64 OPTIONAL, paid BOOL, at DATETIME);\nCREATE RELAY", "DECODE CSV TO"},
+	{"a.csv", "\ufeffsep=;\r\n ID ;Name\r\n1;a\r\n;\r\n", "(id I64, name STRING)", "DECODE CSV TO", "(ID INTEGER, Name STRING)"},
+	{"a.csv", "id,name\r1,a\r2,b\r", "(id I64, name STRING)"},
+	{"a.csv", "zip,phone,code,big\n01234,+49,12E3,99999999999999999999\n", "(zip STRING, phone STRING, code STRING, big STRING)"},
+	{"a.csv", "a,b\n\"\",\"\"\nx,1\n", "(a STRING, b I64 OPTIONAL)"},
+	{"a.csv", "Sales;;\n;;\nOrder no.;Day;Total\n1;31.01.2026;1,5\n2;01.02.2026;2,25\n",
+		"HEADER DELIMITER ';' SKIP ROWS 2 DECIMAL ','", "order_no INTEGER COLUMN 'Order no.'", "day AS FORMAT '%d.%m.%Y'"},
+	{"a.csv", "Report\nCreated,2026-01-31\n\nid,name\n1,a\n2,b\n", "SKIP ROWS 3 (id INTEGER, name STRING)"},
+	{"a.csv", "\n\nid,name\n1,a\n", "DECODE CSV TO"},
+	{"a.csv", "id,Stra\xdfe\n1,K\xf6ln\n", "ENCODING 'windows-1252'", "COLUMN 'Straße'"},
+	{"a.csv", "id,day\n1,01/02/2026\n", "day STRING", "'%d/%m/%Y' or '%m/%d/%Y'"},
+	{"a.csv", "id,day\n1,01/02/2026\n2,1/13/2026\n", "day AS FORMAT '%-m/%-d/%Y'"},
+	{"a.csv", "id,day\n1,2026-01-02\n", "day STRING", "DECODE CSV TO", "FORMAT '%Y-%m-%d'"},
+	{"a.csv", "id;n\n1;1.234\n", "n STRING", "decimals or thousands"},
+	{"a.csv", "id;n\n1;1,234\n", "n STRING", "DECIMAL ','"},
+	{"a.csv", "id;n;m\n1;1,234;0,5\n", "n F64"},
+	{"a.csv", "amount\n1,5\n2,5\n", "(amount F64)"},
+	{"a.csv", "name\nAda\nBob\n\"Li, Wu\"\n", "(name STRING)"},
+	{"a.csv", "1,5;a\n2,5;b\n", "MODE STRICT DELIMITER ';' DECIMAL ',' (column_1 NUMBER, column_2 STRING)"},
+	{"a.csv", ",a\n0,x\n", "SKIP ROWS 1 (column_1 INTEGER, a STRING)"},
+	{"a.csv", "a,a\n1,2\n", "(a I64, a_2 I64)"},
+	{"a.csv", "a,b,\n1,2,\n", "(a I64, b I64)"},
+	{"a.csv", "country,2025,2026\nDE,1,2\n", "COLUMN '2025'"},
+	{"a.csv", "a,b\n1,2\n3\n4,\"5\n6,7\n", "line 3: the row has 1 fields", "line 4: a quote is not closed"},
+	{"a.csv", "a,b\n", "error: the input has a header but no rows"},
+	{"a.csv", "", "error: the input is empty"},
+	{"a.tsv", "Title\na\tb\n1\t2\n", `DELIMITER '\t' SKIP ROWS 1`},
+	{"export", "id|name\n1|a\n", "DECODE CSV TO"},
+	{"app.log", "a,b\nc,d\n", "(line STRING)", "DECODE TEXT TO"},
+	{"out", "2026-01-01 12:00:00,123 INFO a\n2026-01-01 12:00:01,456 INFO b\n", "DECODE TEXT TO"},
+	{"out", "[2026-01-01 12:00] ready\n", "DECODE TEXT TO"},
+	{"out", "[1] ready\n", "DECODE TEXT TO"},
+	{"out", "[1, 2]\n", "value"},
+	{"app.log", "starting\n{\"a\":1}\n", "DECODE JSON TO"},
+	{"out", "<html>", "error: the input looks like XML"},
+	{"out", "\x01\xf3\x00\x9a", "error: the input has no valid line of text"},
+}
+
+func TestTablesAndLogs(t *testing.T) {
+	for _, c := range tables {
+		got := generate(t, c[1], Options{Input: c[0]})
+		for _, want := range c[2:] {
+			if !strings.Contains(got, want) {
+				t.Errorf("%q: no %q in\n%s", c[1], want, got)
+			}
+		}
+	}
+}
+
+func FuzzCSVProgramIsValid(f *testing.F) {
+	for _, c := range tables {
+		f.Add(c[1])
+	}
+	f.Fuzz(func(t *testing.T, input string) {
+		generate(t, input, Options{Format: CSV})
+		generate(t, input, Options{Input: "in"})
+	})
+}
