@@ -117,8 +117,17 @@ func (b *builder) unknown(r *report, reference ast.Reference) {
 	near := b.c.nearest(target)
 	if other, ok := b.c.now.Named(reference.Name); ok {
 		r.at(fault.StageResolve, fault.ResolveKind, reference.Span,
-			"there is no "+object(target)+": a "+reference.Kind.String()+" is needed here, and "+string(reference.Name)+" is a "+other.Kind.String(), near, other)
+			"there is no "+object(target)+": "+withArticle(reference.Kind.String())+" is needed here, and "+
+				string(reference.Name)+" is "+withArticle(other.Kind.String()), near, other)
 		return
 	}
 	r.at(fault.StageResolve, fault.ResolveUnknown, reference.Span, "there is no "+object(target)+" in domain "+string(b.c.domain), near)
+}
+
+// withArticle puts "a" or "an" before an upper-case keyword.
+func withArticle(keyword string) string {
+	if strings.IndexAny(keyword, "AEIO") == 0 || keyword == string(ast.ClientHTTP) {
+		return "an " + keyword
+	}
+	return "a " + keyword
 }

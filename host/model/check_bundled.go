@@ -3,6 +3,7 @@
 package model
 
 import (
+	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
@@ -67,6 +68,17 @@ func checkBundledClient(r *report, def *ast.CreateClient) {
 	case ast.ClientPostgres:
 		checkPostgresConfig(config)
 	}
+}
+
+// misplacedKeys explain settings that other clients of a system have, by their owner and key.
+var misplacedKeys = map[string]string{
+	"a KAFKA client group.id":           "name the group in the ingestor: OFFSET BY CONSUMER GROUP 'name'",
+	"a KAFKA client enable.auto.commit": "offsets are committed when rows are acknowledged; the ingestor's MODE decides when that is",
+	"a KAFKA client acks":               "emitters always use acks=all",
+	"a KAFKA client enable.idempotence": "emitters are always idempotent",
+	"a KAFKA client sasl.jaas.config":   "write 'sasl.username' and 'sasl.password'",
+	"an HTTP client url":                "the URL is the key 'endpoint'",
+	"an HTTP client headers":            "use the key 'authorization', or INVOKE write_header(name, value) in an emitter",
 }
 
 func checkKafkaConfig(config settings) {
@@ -158,12 +170,28 @@ func (n *node) checkBundledConnection(client *ast.CreateClient) {
 			}
 		}
 	case ast.ClientPostgres:
+		n.checkPool(client, c.Client.Span)
 		if parts := strings.Split(options.text("table"), "."); len(parts) > 2 || slices.Contains(parts, "") {
 			options.reject("table", "this is not the name of a table", "write 'table' or 'schema.table'")
 		}
 		if strings.EqualFold(options.text("on_conflict"), "update") && options.Find("conflict_columns") == nil {
 			options.reject("on_conflict", "DO UPDATE needs the columns that identify a row",
 				"name the columns of a unique index: ON CONFLICT ('id') DO UPDATE")
+		}
+	}
+}
+
+// checkPool enforces POOL SIZE MAX. Each emitter keeps one connection, and none can wait for another's.
+func (n *node) checkPool(client *ast.CreateClient, at fault.Span) {
+	if client.Pool == nil {
+		return
+	}
+	ref, users := n.b.c.now.Ref(client), uint64(0)
+	for range n.b.c.now.Referrers(ref) {
+		if users++; users > client.Pool.Max.Value {
+			message := fmt.Sprintf("%s has more emitters than its POOL SIZE MAX %d", object(ref), client.Pool.Max.Value)
+			n.r.at(fault.StageCheck, fault.ModelRange, at, message, "each emitter keeps one connection: raise MAX, or omit POOL SIZE", ref)
+			return
 		}
 	}
 }

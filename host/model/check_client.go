@@ -62,10 +62,7 @@ func checkConfig(r *report, def *ast.CreateClient) {
 
 // owner returns a phrase such as "a FILE source" for messages.
 func owner(client *ast.CreateClient, role string) string {
-	if client.Type == ast.ClientHTTP || client.Type == ast.ClientEndpoint {
-		return "an " + string(client.Type) + " " + role
-	}
-	return "a " + string(client.Type) + " " + role
+	return withArticle(string(client.Type)) + " " + role
 }
 
 // connection checks what a source and a sink have in common. Each result is nil if it is unknown or of no use.
@@ -83,7 +80,8 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 		n.r.check(fault.ModelClient, c.Client.Span, object(ref)+" is of type "+string(def.Type)+"; a client of type "+string(c.Form)+" is needed here", ref)
 		return nil, nil
 	case d != nil && !has:
-		n.r.check(fault.PluginUnknown, c.Span, "the connector `"+d.Kind+"` cannot be used as a "+word, ref)
+		n.r.at(fault.StageCheck, fault.PluginUnknown, c.Span, "the connector `"+d.Kind+"` cannot be used as a "+word,
+			"LIST CONNECTORS shows which connectors are sources and which are sinks", ref)
 		return nil, nil
 	case d == nil, n.e.written == nil && (implied || n.b.c.entry(ref).written == nil):
 		return client, d
@@ -172,7 +170,7 @@ func checkOptions(r *report, word, owner string, m ast.Map, known []descriptor.O
 		}
 		seen[key] = true
 		if o := descriptor.Find(known, key); o == nil {
-			hint := cmp.Or(suggestion(key, names), "its keys are "+cmp.Or(strings.Join(names, ", "), "none"))
+			hint := cmp.Or(misplacedKeys[owner+" "+key], suggestion(key, names), "its keys are "+cmp.Or(strings.Join(names, ", "), "none"))
 			r.at(fault.StageCheck, fault.ModelOption, given.Key.Span, word+" of "+owner+" has no key '"+key+"'", hint)
 		} else if o.Secret && given.Hidden() {
 			r.at(fault.StageCheck, fault.ModelOption, given.Value.Span, "'"+key+"' is the placeholder of a secret", "write the real value; an administrator's export includes it")

@@ -49,7 +49,7 @@ func (b *builder) endpoint(r *report, e *entry) {
 	if problem := endpointPathProblem(def.Path.Value); problem != "" {
 		r.at(fault.StageCheck, fault.ModelPath, def.Path.Span, problem, "write a path such as '/orders'")
 	}
-	if def.Token != nil {
+	if def.Token != nil && e.origin != stored { // a client may see a stored token as a placeholder
 		checkToken(r, def)
 	}
 	if !r.failed {

@@ -148,7 +148,7 @@ var ShortForms = []ShortForm{
 		Sink: ShortSide{
 			Phrases: []Phrase{topicPhrase, valuesPhrase},
 			Modes:   bundled.Kafka().Sink.Modes,
-			Hints:   map[string]string{"KEY": "set the key with VALUES {'key' = input.field}, directly after the topic"},
+			Hints:   map[string]string{"KEY": "the key is set directly after the topic, with its name in quotes: VALUES {'key' = input.field}"},
 		},
 		Descriptor: new(bundled.Kafka()),
 	},
