@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	// revokeTimeout is how long the rows of a revoked partition may take to be acknowledged and committed.
+	revokeTimeout = 5 * time.Second
+	// closeTimeout bounds the last commit, and then the request that leaves the group.
+	closeTimeout = 3 * time.Second
+)
+
+// openGroup joins the consumer group. Partitions arrive later, through assigned.
+func (s *source) openGroup(ctx context.Context, opened *sdk.SourceOpened) (err error) {
+	current := origin{topic: s.topic.fingerprint()}
+	s.identity = current.bytes()
+	opened.StoresPositions, opened.Identity = true, s.identity
+	// Kafka deletes the offsets of a topic with it. If that happened under this ingestor, everything in
+	// the new topic is unread.
+	recreated := len(s.request.Identity) > 0 && !bytes.Equal(s.request.Identity, s.identity)
+	if s.starts, err = s.listStarts(ctx, time.Time{}, !recreated && s.latest()); err != nil {
+		return err
+	}
+	session := time.Duration(integer(s.request.Client, "session.timeout.ms")) * time.Millisecond
+	err = s.newConsumer(
+		kgo.ConsumerGroup(s.group),
+		kgo.ConsumeTopics(s.topic.name),
+		kgo.Balancers(kgo.CooperativeStickyBalancer()),
+		kgo.InstanceID(s.instanceID()),
+		kgo.SessionTimeout(session),
+		kgo.HeartbeatInterval(min(time.Second, session/3)),
+		kgo.DisableAutoCommit(),
+		kgo.BlockRebalanceOnPoll(),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) {
+			s.update(func() { s.setProblem(joining, nil) })
+		}),
+		kgo.AdjustFetchOffsetsFn(s.assigned),
+		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, ids map[string][]int32) {
+			s.revoke(ids[s.topic.name], revokeTimeout)
+		}),
+		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, ids map[string][]int32) {
+			s.revoke(ids[s.topic.name], 0)
+		}),
+	)
+	if err == nil {
+		s.workers.Go(s.commit)
+	}
+	return err
+}
+
+var invalidInInstanceID = regexp.MustCompile(`[^a-zA-Z0-9._-]`)
+
+// instanceID returns the static member's name. After a crash or failover the successor uses the same
+// one, and takes over the partitions without waiting for the session to time out.
+func (s *source) instanceID() string {
+	sum := sha256.Sum256([]byte(s.request.ID))
+	return fmt.Sprintf("nervix-%.200s-%x-%d", invalidInInstanceID.ReplaceAllString(s.request.ID, "."), sum[:4], s.request.Instance)
+}
+
+// assigned receives new partitions with their committed offsets, before any of their records.
+func (s *source) assigned(_ context.Context, all map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	s.update(func() {
+		offsets := all[s.topic.name]
+		for id, offset := range offsets {
+			if from := offset.EpochOffset(); from.Offset >= 0 {
+				s.ledger.assign(id, from)
+				continue
+			}
+			// Committing the start keeps `latest` from skipping records again after a restart. A
+			// partition that was added after Open starts at 0.
+			offsets[id] = kgo.NewOffset().At(s.starts[id])
+			s.ledger.assign(id, kgo.EpochOffset{Epoch: -1, Offset: s.starts[id]}).dirty = true
+		}
+		s.news = true
+	})
+	return all, nil
+}
+
+// revoke stops deliveries from partitions, waits up to timeout until those in flight are committed,
+// and releases the partitions. Their next owner reads the rest again.
+func (s *source) revoke(ids []int32, timeout time.Duration) {
+	ctx, cancel := osclock.WithTimeout(s.life, timeout)
+	defer cancel()
+	s.update(func() {
+		var revoked []*partition
+		for _, id := range ids {
+			if p := s.ledger.partitions[id]; p != nil {
+				p.revoked = true
+				revoked = append(revoked, p)
+			}
+		}
+		s.await(ctx, func() bool {
+			return !slices.ContainsFunc(revoked, func(p *partition) bool { return p.inFlight > 0 || p.dirty })
+		})
+		for _, p := range revoked {
+			if n := p.inFlight + p.uncommitted; n > 0 && s.life.Err() == nil {
+				s.log.Warn("the partition was revoked with uncommitted records, which will be read again",
+					"group", s.group, "partition", p.id, "records", n)
+			}
+			s.ledger.release(p)
+			s.news = true
+		}
+	})
+}
+
+// commit sends acknowledged offsets as soon as there are any, one request at a time.
+func (s *source) commit() {
+	for {
+		var due []commit
+		s.mu.Lock()
+		s.await(s.life, func() bool {
+			if due = s.ledger.due(); len(due) == 0 {
+				s.setProblem(committing, nil) // the partitions that failed are gone
+			}
+			return len(due) > 0
+		})
+		s.mu.Unlock()
+		if s.life.Err() != nil {
+			return
+		}
+		accepted, err := s.sendCommit(due)
+		rebalancing := errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration)
+		s.update(func() {
+			for _, c := range due {
+				if accepted[c.partition.id] {
+					s.ledger.committed(c)
+				}
+			}
+			if errors.Is(err, kerr.FencedInstanceID) {
+				s.fail(err)
+			} else if !rebalancing {
+				s.setProblem(committing, err)
+			}
+		})
+		if rebalancing {
+			_ = osclock.Wait(s.life, retryInterval/10)
+		} else if len(accepted) < len(due) {
+			_ = osclock.Wait(s.life, retryInterval)
+		}
+	}
+}
+
+// sendCommit returns the partitions whose offsets the broker has stored, and why others are missing.
+func (s *source) sendCommit(due []commit) (accepted map[int32]bool, failure error) {
+	offsets := make(map[int32]kgo.EpochOffset, len(due))
+	for _, c := range due {
+		offsets[c.partition.id] = c.offset
+	}
+	accepted = make(map[int32]bool, len(due))
+	s.consumer.CommitOffsetsSync(s.life, map[string]map[int32]kgo.EpochOffset{s.topic.name: offsets},
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {
+			if failure = err; err != nil {
+				return
+			}
+			for _, t := range response.Topics {
+				for _, p := range t.Partitions {
+					if p.ErrorCode == 0 {
+						accepted[p.Partition] = true
+					} else {
+						failure = kerr.ErrorForCode(p.ErrorCode)
+					}
+				}
+			}
+		})
+	if failure != nil {
+		failure = fmt.Errorf("cannot commit the offsets of group %q: %w", s.group, s.consumer.explain(failure))
+	}
+	return accepted, failure
+}
+
+// awaitCommits lets the committer finish before Close. It reports whether the source is closed for
+// good; after a failure it is opened again and keeps its place in the group.
+func (s *source) awaitCommits() bool {
+	ctx, cancel := osclock.WithTimeout(s.life, closeTimeout)
+	defer cancel()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.await(ctx, func() bool { return s.failure != nil || len(s.ledger.due()) == 0 }) {
+		s.log.Warn("the last offsets could not be committed; their records will be read again", "group", s.group)
+	}
+	return s.failure == nil
+}
+
+// leaveGroup removes the static member, which franz-go does not do by itself. The request names the
+// member id too, so it cannot remove a successor that has joined meanwhile.
+func (s *source) leaveGroup() {
+	ctx, cancel := osclock.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	// Without a member id, the first join was still waiting for its response and the instance id is enough.
+	member, _ := s.consumer.GroupMetadata()
+	request := kmsg.NewPtrLeaveGroupRequest()
+	request.Group = s.group
+	request.Members = []kmsg.LeaveGroupRequestMember{{MemberID: member, InstanceID: new(s.instanceID())}}
+	if _, err := request.RequestWith(ctx, s.admin); err != nil {
+		s.log.Warn("cannot leave the consumer group; the broker removes this member after session.timeout.ms",
+			"group", s.group, "error", s.admin.explain(err))
+	}
+}
+
+// checkAssignment starts a rebalance if a stable group leaves partitions unassigned. That happens when
+// a static member crashes between the two rounds of a cooperative rebalance: its successor gets the
+// first round's assignment, and nobody asks for the second.
+func (s *source) checkAssignment(ctx context.Context, t topic) {
+	groups, err := kadm.NewClient(s.admin.Client).DescribeGroups(ctx, s.group)
+	if g := groups[s.group]; err == nil && g.State == "Stable" && len(g.AssignedPartitions()[t.name]) < len(t.leaders) {
+		s.consumer.ForceRebalance()
+	}
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// Report tells the host what has changed while it does not call Read.
+func (s *source) Report(b *sdk.Batch) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.announce(b)
+	s.report(b)
+	return s.failure
+}
+
+// partitionName returns the name that Kafka's own tools use.
+func (s *source) partitionName(id int32) string { return fmt.Sprintf("%s-%d", s.topic.name, id) }
+
+// announce tells the host which partitions this instance has gained and lost. The caller holds mu.
+func (s *source) announce(b *sdk.Batch) {
+	s.ledger.released = slices.DeleteFunc(s.ledger.released, func(p *partition) bool {
+		switch {
+		case s.ledger.partitions[p.id] != nil: // assigned again
+			return true
+		case p.shownLag > 0:
+			p.shownLag = 0
+			b.Lag(number(p.id), 0)
+		}
+		if p.inFlight == 0 {
+			b.Retire(number(p.id))
+		}
+		return p.inFlight == 0
+	})
+	for id, p := range s.ledger.partitions {
+		if !p.announced {
+			p.announced = true
+			b.Announce(number(id), s.partitionName(id), s.identity)
+		}
+	}
+}
+
+// report tells the host about lag, problems and warnings. A lag that stays above zero is reported only
+// after each check of the watcher. The caller holds mu.
+func (s *source) report(b *sdk.Batch) {
+	news := false
+	for id, p := range s.ledger.partitions {
+		if !p.announced { // assigned while resolve had released mu
+			news = true
+			continue
+		}
+		lag := p.lag()
+		if p.end >= 0 && lag != p.shownLag && (s.lagDue || lag == 0 || p.shownLag <= 0) {
+			p.shownLag = lag
+			b.Lag(number(id), lag)
+		}
+		if p.end >= 0 && p.delivered >= max(p.end, p.fetched) && !p.caughtUp {
+			p.caughtUp = true
+			b.CaughtUp(number(id))
+		}
+	}
+	if problem := cmp.Or(s.problems[:]...); problem != s.shownProblem {
+		s.shownProblem = problem
+		b.Transient(problem)
+	}
+	for name, warning := range s.warnings {
+		b.Unread(name, warning)
+	}
+	clear(s.warnings)
+	s.news, s.lagDue = news || s.failure != nil, false
+}
+
+// warn reports records that can no longer be read, in the log and in DESCRIBE. The caller holds mu.
+func (s *source) warn(id int32, warning string) {
+	s.log.Warn(warning, "partition", id)
+	s.warnings[s.partitionName(id)], s.news = warning, true
+}
+
+// warnExpired reports that the broker has deleted the offsets from p.fetched up to next.
+func (s *source) warnExpired(p *partition, next int64) {
+	s.warn(p.id, fmt.Sprintf("offsets %d to %d expired before they were read; resuming at the oldest retained record",
+		p.fetched, next-1))
+}

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package schemaregistry reads and writes the prefix that Confluent's serializers put before Avro and
+// Protobuf payloads, and talks to the schema registry that it refers to.
+//
+// The prefix is a zero byte and the schema id as a big-endian uint32. For Protobuf it continues with
+// the message indexes, which locate the message in the schema's file.
+package schemaregistry
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	requestTimeout   = 5 * time.Second
+	maxResponseBytes = 16 << 20
+
+	typeAvro     = "AVRO"
+	typeProtobuf = "PROTOBUF"
+)
+
+// ErrLogin means that the registry rejected the credentials.
+var ErrLogin = errors.New("authentication failed; check the user and password in schema.registry.url")
+
+// schema is a schema in the registry's requests and responses.
+type schema struct {
+	Text       string      `json:"schema"`
+	Type       string      `json:"schemaType,omitempty"` // empty means Avro
+	References []reference `json:"references,omitempty"`
+	ID         uint32      `json:"id,omitempty"`
+	Version    int         `json:"version,omitempty"`
+}
+
+func (s schema) kind() string { return cmp.Or(s.Type, typeAvro) }
+
+// reference names another schema that a schema uses: an Avro type or an imported Protobuf file.
+type reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int    `json:"version"`
+}
+
+// responseError is a response other than 200.
+type responseError struct {
+	status  int
+	Code    int    `json:"error_code"`
+	Message string `json:"message"`
+}
+
+func (e *responseError) Error() string {
+	if e.Message == "" {
+		return fmt.Sprintf("status %d %s", e.status, http.StatusText(e.status))
+	}
+	return fmt.Sprintf("status %d: %.300s", e.status, e.Message)
+}
+
+// notFound reports whether the registry itself says that a schema or subject does not exist. A plain
+// 404 comes from a wrong URL, or from a proxy while the registry is down, and must not reject records.
+func notFound(err error) bool {
+	var e *responseError
+	return errors.As(err, &e) && e.status == http.StatusNotFound && e.Code/100 == http.StatusNotFound
+}
+
+type client struct {
+	http *http.Client
+	// urls are tried in order, beginning with the one that responded last.
+	urls []*url.URL
+	// kind is the schema type of the codec.
+	kind string
+}
+
+// newClient returns nil if no registry is configured or the format has no prefix. Errors are definitive.
+func newClient(config map[string]string, format sdk.Format) (*client, error) {
+	c := &client{kind: strings.ToUpper(format.Name)}
+	if config["schema.registry.url"] == "" || c.kind != typeAvro && c.kind != typeProtobuf {
+		return nil, nil
+	}
+	for text := range strings.SplitSeq(config["schema.registry.url"], ",") {
+		u, err := url.Parse(strings.TrimSpace(text))
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+			// The parser's error would quote the password.
+			return nil, sdk.Definitive(errors.New("schema.registry.url must have the form http[s]://[user:password@]host[:port]"))
+		}
+		c.urls = append(c.urls, u)
+	}
+	secure, err := sdk.TLSConfig("", config["ssl.certificate.location"], config["ssl.key.location"])
+	if err != nil {
+		return nil, err
+	}
+	// The brokers' private CA adds to the system's, since a registry often has a public certificate.
+	if ca := config["ssl.ca.location"]; ca != "" {
+		pem, err := os.ReadFile(ca)
+		if err != nil {
+			return nil, sdk.Definitive(fmt.Errorf("cannot read the CA file: %w", err))
+		}
+		if secure.RootCAs, err = x509.SystemCertPool(); err != nil {
+			secure.RootCAs = x509.NewCertPool()
+		}
+		secure.RootCAs.AppendCertsFromPEM(pem)
+	}
+	c.http = &http.Client{
+		Timeout:   requestTimeout,
+		Transport: &http.Transport{TLSClientConfig: secure, IdleConnTimeout: 30 * time.Second},
+	}
+	return c, nil
+}
+
+// call sends a GET, or a POST if in is not nil, and decodes the response into out. Errors name the host.
+func (c *client) call(ctx context.Context, path string, in *schema, out any) (err error) {
+	for range c.urls {
+		if err = c.callOne(ctx, c.urls[0], path, in, out); err == nil {
+			return nil
+		}
+		err = fmt.Errorf("schema registry %s: %w", c.urls[0].Host, err)
+		if notFound(err) {
+			break
+		}
+		c.urls = append(c.urls[1:], c.urls[0])
+	}
+	return err
+}
+
+func (c *client) callOne(ctx context.Context, base *url.URL, path string, in *schema, out any) error {
+	method, body := http.MethodGet, []byte(nil)
+	if in != nil {
+		method = http.MethodPost
+		body, _ = json.Marshal(in) // strings and numbers cannot fail
+	}
+	address := base.Scheme + "://" + base.Host + strings.TrimSuffix(base.EscapedPath(), "/") + path
+	request, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
+	if base.User != nil {
+		password, _ := base.User.Password()
+		request.SetBasicAuth(base.User.Username(), password)
+	}
+	response, err := c.http.Do(request)
+	if err != nil {
+		return cmp.Or(errors.Unwrap(err), err)
+	}
+	defer response.Body.Close()
+	decoder := json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes))
+	switch response.StatusCode {
+	case http.StatusOK:
+		if err := decoder.Decode(out); err != nil {
+			return fmt.Errorf("invalid response: %w", err)
+		}
+		return nil
+	case http.StatusUnauthorized:
+		return ErrLogin
+	}
+	failure := &responseError{status: response.StatusCode}
+	_ = decoder.Decode(failure) // a proxy's response is not JSON
+	return failure
+}
+
+func subjectPath(subject string) string { return "/subjects/" + url.PathEscape(subject) }

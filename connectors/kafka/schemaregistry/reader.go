@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package schemaregistry
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	prefixBytes = 5
+	// A Reader forgets its schemas when they exceed one of these limits.
+	maxCachedSchemas = 10_000
+	maxCachedBytes   = 64 << 20
+	// unknownFor is how long an id that the registry does not know is not asked for again.
+	unknownFor = 10 * time.Second
+)
+
+// ErrNotCached is returned by Reader.Unwrap for a value whose schema has to be fetched first.
+var ErrNotCached = errors.New("the schema is not cached")
+
+var errNoPrefix = errors.New("the record does not start with a zero byte and a schema id; " +
+	"remove schema.registry.url if its producer does not use the registry")
+
+// Reader removes the prefix from record values. It is not safe for concurrent use.
+type Reader struct {
+	client *client
+	// message is the full name of the codec's Protobuf message.
+	message string
+	cache   map[uint32]*writerSchema
+	cached  int // bytes
+}
+
+// writerSchema is what a Reader keeps of one schema id.
+type writerSchema struct {
+	// layout is the Avro schema, with its references resolved.
+	layout []byte
+	// indexes are the encoded message indexes that name the codec's Protobuf message.
+	indexes [][]byte
+	// problem is why records with this id fail. If the id was unknown, that holds until expires.
+	problem error
+	expires *osclock.Deadline
+}
+
+// NewReader returns a reader for the CONFIG of a Kafka client. It returns nil if the values of this
+// format have no prefix. It does not connect.
+func NewReader(config map[string]string, format sdk.Format) (*Reader, error) {
+	c, err := newClient(config, format)
+	if c == nil {
+		return nil, err
+	}
+	return &Reader{client: c, message: format.Message, cache: make(map[uint32]*writerSchema)}, nil
+}
+
+// CheckLogin returns an error if the registry rejects the credentials, but not if it is down. It
+// accepts a nil Reader.
+func (r *Reader) CheckLogin(ctx context.Context) error {
+	if r == nil {
+		return nil
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if err := r.client.call(ctx, "/schemas/types", nil, new(any)); errors.Is(err, ErrLogin) {
+		return err
+	}
+	return nil
+}
+
+// Close closes idle connections. It accepts a nil Reader.
+func (r *Reader) Close() {
+	if r != nil {
+		r.client.http.CloseIdleConnections()
+	}
+}
+
+// Unwrap returns the payload of a record value and, for Avro, the writer's schema. It does no I/O. Any
+// error other than ErrNotCached is the record's own, and does not quote it.
+func (r *Reader) Unwrap(value []byte) (payload, layout []byte, err error) {
+	if len(value) < prefixBytes || value[0] != 0 {
+		return nil, nil, errNoPrefix
+	}
+	id := binary.BigEndian.Uint32(value[1:])
+	s := r.cache[id]
+	switch {
+	case s == nil || s.expires != nil && s.expires.Left() <= 0:
+		return nil, nil, ErrNotCached
+	case s.problem != nil:
+		return nil, nil, s.problem
+	case r.client.kind == typeAvro:
+		return value[prefixBytes:], s.layout, nil
+	}
+	indexes, payload, ok := cutIndexes(value[prefixBytes:])
+	if !ok {
+		return nil, nil, errors.New("the record has invalid Protobuf message indexes after its schema id")
+	}
+	for _, known := range s.indexes {
+		if string(known) == string(indexes) {
+			return payload, nil, nil
+		}
+	}
+	return nil, nil, fmt.Errorf("the record holds another message of schema %d than %s", id, r.message)
+}
+
+// Fetch caches the schema of a value for which Unwrap returned ErrNotCached. An error means that the
+// registry gave no usable response, and says nothing about the record.
+func (r *Reader) Fetch(ctx context.Context, value []byte) error {
+	id := binary.BigEndian.Uint32(value[1:])
+	var found schema
+	err := r.client.call(ctx, fmt.Sprintf("/schemas/ids/%d", id), nil, &found)
+	s := new(writerSchema)
+	switch {
+	case notFound(err):
+		s.problem = fmt.Errorf("schema id %d is unknown to the schema registry at %s", id, r.client.urls[0].Host)
+		s.expires = new(osclock.After(unknownFor))
+	case err != nil:
+		return err
+	case found.Text == "":
+		return fmt.Errorf("schema registry %s: the response for id %d holds no schema", r.client.urls[0].Host, id)
+	case found.kind() != r.client.kind:
+		s.problem = fmt.Errorf("schema %d is of type %.20s, but the codec reads %s", id, found.kind(), r.client.kind)
+	case found.kind() == typeAvro:
+		var invalid invalidSchema
+		if s.layout, err = r.client.resolveAvro(ctx, found); errors.As(err, &invalid) {
+			s.problem = fmt.Errorf("schema %d: %w", id, err)
+		} else if err != nil {
+			return err
+		}
+	default:
+		if file, err := parseProtobuf(found.Text); err != nil {
+			s.problem = fmt.Errorf("schema %d: %w", id, err)
+		} else {
+			s.indexes = readableIndexes(file, r.message)
+		}
+	}
+	if len(r.cache) >= maxCachedSchemas || r.cached > maxCachedBytes {
+		clear(r.cache)
+		r.cached = 0
+	}
+	r.cache[id] = s
+	r.cached += len(s.layout)
+	return nil
+}

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package schemaregistry
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// serve returns the CONFIG for a registry that responds to GET by path. An int is a bare status.
+func serve(t *testing.T, responses map[string]any) map[string]string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch response := responses[r.URL.Path].(type) {
+		case nil:
+			http.Error(w, `{"error_code":40403}`, http.StatusNotFound)
+		case int:
+			w.WriteHeader(response)
+		default:
+			_ = json.NewEncoder(w).Encode(response)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return map[string]string{"schema.registry.url": server.URL + "/"}
+}
+
+func newReader(t *testing.T, format sdk.Format, responses map[string]any) *Reader {
+	r, err := NewReader(serve(t, responses), format)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.Close)
+	return r
+}
+
+func value(id byte, rest ...byte) []byte { return append([]byte{0, 0, 0, 0, id}, rest...) }
+
+func TestOnlyTheRegistrysOwnResponseFailsARecord(t *testing.T) {
+	r := newReader(t, sdk.Format{Name: "avro"}, map[string]any{
+		"/schemas/ids/1": 404, "/schemas/ids/2": 503, "/schemas/ids/3": 403, "/schemas/ids/4": 401,
+		"/schemas/ids/5":            struct{}{},
+		"/schemas/ids/6":            schema{Text: `"a"`, References: []reference{{"a", "down", 1}}},
+		"/subjects/down/versions/1": 500,
+		"/schemas/ids/8":            schema{Text: "{}", Type: "JSON"},
+		"/schemas/ids/9":            schema{Text: `"a"`, References: []reference{{"a", "deleted", 1}}},
+	})
+	for id := byte(1); id <= 9; id++ {
+		outage := r.Fetch(t.Context(), value(id))
+		_, _, err := r.Unwrap(value(id))
+		if err == nil || (outage != nil) != (id <= 6) || errors.Is(err, ErrNotCached) != (id <= 6) {
+			t.Errorf("id %d: Fetch returns %v, Unwrap %v", id, outage, err)
+		}
+	}
+}
+
+func TestAvroReferencesAreDefinedOnce(t *testing.T) {
+	r := newReader(t, sdk.Format{Name: "avro"}, map[string]any{
+		"/schemas/ids/1": schema{
+			Text:       `{"type":"record","name":"a.Top","fields":[{"name":"x","type":["null","b.Node"]},{"name":"y","type":"Kind"}]}`,
+			References: []reference{{"b.Node", "node", 1}, {"label", "kind", 2}},
+		},
+		"/subjects/node/versions/1": schema{
+			Text:       `{"type":"record","name":"Node","namespace":"b","fields":[{"name":"k","type":{"type":"array","items":"a.Kind"}},{"name":"next","type":["null","Node"]}]}`,
+			References: []reference{{"a.Kind", "kind", 2}},
+		},
+		"/subjects/kind/versions/2": schema{Text: `{"type":"enum","name":"a.Kind","symbols":["A"]}`},
+	})
+	if err := r.Fetch(t.Context(), value(1)); err != nil {
+		t.Fatal(err)
+	}
+	_, layout, err := r.Unwrap(value(1))
+	want := `{"fields":[{"name":"x","type":["null",{"fields":[{"name":"k","type":{"items":` +
+		`{"name":"a.Kind","namespace":"a","symbols":["A"],"type":"enum"},"type":"array"}},{"name":"next","type":["null","Node"]}],` +
+		`"name":"Node","namespace":"b","type":"record"}]},{"name":"y","type":"Kind"}],"name":"a.Top","type":"record"}` + "\n"
+	if err != nil || string(layout) != want {
+		t.Errorf("got %s, %v", layout, err)
+	}
+}
+
+const shopProto = `syntax = "proto3"; package shop.v2; import "elsewhere.proto";
+message Order { int64 id = 1; Elsewhere more = 2; }
+message Events { map<string, string> tags = 1; message Refund { int64 id = 1; } }`
+
+func TestProtobufIndexesFromSourceText(t *testing.T) {
+	for _, c := range []struct {
+		message string
+		indexes []byte
+		ok      bool
+	}{
+		{"shop.v2.Order", []byte{0}, true},
+		{"shop.v2.Order", []byte{2, 0}, true}, // the long form of [0]
+		{"shop.v1.Order", []byte{0}, true},
+		{"shop.v2.Order", []byte{2, 2}, false},
+		{"shop.v2.Events.Refund", []byte{4, 2, 0}, true},
+		{"shop.v2.Events.Refund", []byte{4, 2, 2}, true}, // counting the map's entry type
+		{"shop.v2.Events.Refund", []byte{0}, false},
+		{"shop.v2.Order", []byte{1}, false},
+		{"shop.v2.Order", []byte{100}, false},
+	} {
+		r := newReader(t, sdk.Format{Name: "protobuf", Message: c.message},
+			map[string]any{"/schemas/ids/1": schema{Text: shopProto, Type: typeProtobuf}})
+		v := append(value(1, c.indexes...), "body"...)
+		if err := r.Fetch(t.Context(), v); err != nil {
+			t.Fatal(err)
+		}
+		if payload, _, err := r.Unwrap(v); (err == nil) != c.ok || c.ok && string(payload) != "body" {
+			t.Errorf("%s at %v: got %q, %v", c.message, c.indexes, payload, err)
+		}
+	}
+}
+
+func TestPrefixUsesTheIndexesOfTheRegisteredFile(t *testing.T) {
+	config := serve(t, map[string]any{
+		"/subjects/out-value/versions":   []int{1},
+		"/subjects/out-value/versions/1": schema{Text: shopProto, Type: typeProtobuf, ID: 7},
+	})
+	for field, want := range map[string][]byte{"int64 id = 1;": value(7, 4, 2, 0), "sint64 id = 1;": nil, "int64 id = 2;": nil} {
+		file, err := parseProtobuf(`syntax = "proto3"; package shop.v2; message Events { message A {} message Refund {` + field + `} }`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		layout, _ := proto.Marshal(&descriptorpb.FileDescriptorSet{File: []*protoFile{file}})
+		got, err := Prefix(t.Context(), config, sdk.Format{Name: "protobuf", Layout: layout, Message: "shop.v2.Events.Refund"}, "out-value")
+		if !bytes.Equal(got, want) || (err == nil) != (want != nil) {
+			t.Errorf("%s: got %v, %v", field, got, err)
+		}
+	}
+}
+
+func TestInvalidURLIsNotQuoted(t *testing.T) {
+	_, err := NewReader(map[string]string{"schema.registry.url": "http://app:hunter2%@127.0.0.1"}, sdk.Format{Name: "avro"})
+	if !sdk.IsDefinitive(err) || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func FuzzIndexes(f *testing.F) {
+	f.Add([]byte{4, 2, 0, 8, 1})
+	f.Add([]byte{0xfe, 0xff, 0xff, 0xff, 0x0f})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if _, payload, ok := cutIndexes(b); ok && (len(payload) >= len(b) || !bytes.HasSuffix(b, payload)) {
+			t.Fatalf("the payload is %v", payload)
+		}
+		path := []int{0}
+		for _, index := range b {
+			path = append(path, int(index)*int(index))
+		}
+		indexes, payload, ok := cutIndexes(slices.Concat(encodeIndexes(path), b))
+		if !ok || !bytes.Equal(indexes, encodeIndexes(path)) || !bytes.Equal(payload, b) {
+			t.Fatalf("%v came back as %v, %v", path, indexes, payload)
+		}
+	})
+}

@@ -1,0 +1,365 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/nervix-go/nervix/connectors/kafka/schemaregistry"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// The metadata columns, in the order of the descriptor.
+const (
+	_ = iota // topic, a constant
+	columnPartition
+	columnOffset
+	columnKey
+	columnTimestamp
+	columnHeaders
+)
+
+const (
+	// fetchBytes bounds one fetch response. An instance buffers up to two for each broker.
+	fetchBytes = 4 << 20
+	// retryInterval separates attempts to reach the schema registry or to commit.
+	retryInterval = 500 * time.Millisecond
+)
+
+// activity is something that can fail and recover by itself. DESCRIBE shows the failure of the first one.
+type activity int
+
+const (
+	watching activity = iota
+	resolving
+	joining
+	committing
+	fetching
+	activities
+)
+
+// source is one instance of a Kafka ingestor. Beside the host's calls it runs a fetcher, a watcher
+// and, in a group, a committer.
+type source struct {
+	request sdk.SourceRequest
+	log     *slog.Logger
+	topic   topic  // as of Open
+	group   string // empty under OFFSET BY DOMAIN
+	// identity is stored with each partition; see origin.
+	identity []byte
+	// starts are the offsets of partitions that have no stored or committed one.
+	starts map[int32]int64
+
+	// admin makes the watcher's requests. It exists before consumer, which joins its group at once.
+	admin, consumer *client
+	schemas         *schemaregistry.Reader // nil without a registry
+	headers         []byte                 // scratch space
+
+	life    context.Context
+	stop    context.CancelFunc
+	workers sync.WaitGroup
+
+	mu sync.Mutex
+	// changed is closed and replaced when anything below changes.
+	changed chan struct{}
+	ledger  ledger
+	// news means that report has something to tell, and lagDue that it includes every changed lag.
+	news, lagDue bool
+	problems     [activities]string
+	shownProblem string
+	warnings     map[string]string // by partition name, until they are reported
+	// failure ends this source. The host opens another.
+	failure error
+}
+
+// Open implements sdk.Source.
+func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.SourceOpened, err error) {
+	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	r.Instances = max(r.Instances, 1)
+	s.request, s.group = r, r.Options["group"]
+	s.log = cmp.Or(r.Environment.Log, slog.Default()).With("topic", r.Options["topic"])
+	s.life, s.stop = context.WithCancel(context.Background())
+	s.changed, s.warnings, s.news = make(chan struct{}), make(map[string]string), true
+	s.ledger = ledger{window: int(r.Window), commits: s.group != "", partitions: make(map[int32]*partition)}
+
+	if s.admin, err = newClient(r.Client, r.Environment.Lease, kgo.RequestRetries(2)); err != nil {
+		return opened, err
+	}
+	if s.schemas, err = schemaregistry.NewReader(r.Client, r.Format); err != nil {
+		return opened, err
+	}
+	if s.topic, err = s.admin.probe(ctx, r.Options["topic"]); err != nil {
+		return opened, err
+	}
+	if err := s.schemas.CheckLogin(ctx); err != nil {
+		return opened, sdk.Definitive(err)
+	}
+	opened = sdk.SourceOpened{Constants: map[string]string{"topic": s.topic.name}, Partitioned: true}
+	if opened.Changed, err = s.verify(ctx); err != nil {
+		return opened, err
+	}
+	open := s.openDomain
+	if s.group != "" {
+		open = s.openGroup
+	}
+	if err := open(ctx, &opened); err != nil {
+		return opened, err
+	}
+	s.workers.Go(s.fetch)
+	s.workers.Go(s.watch)
+	return opened, nil
+}
+
+func (s *source) readCommitted() bool {
+	return s.request.Client["isolation.level"] != "read_uncommitted"
+}
+
+func (s *source) isolation() kgo.IsolationLevel {
+	if s.readCommitted() {
+		return kgo.ReadCommitted()
+	}
+	return kgo.ReadUncommitted()
+}
+
+func (s *source) newConsumer(more ...kgo.Opt) (err error) {
+	s.consumer, err = newClient(s.request.Client, s.request.Environment.Lease, append(more,
+		kgo.FetchIsolationLevel(s.isolation()),
+		kgo.KeepControlRecords(), // so that the offset passes transaction markers
+		kgo.FetchMaxBytes(fetchBytes),
+		kgo.FetchMaxWait(time.Second),
+	)...)
+	return err
+}
+
+// listEnds returns the offset after the last readable record of each partition.
+func (s *source) listEnds(ctx context.Context) (kadm.ListedOffsets, error) {
+	if s.readCommitted() {
+		return kadm.NewClient(s.admin.Client).ListCommittedOffsets(ctx, s.topic.name)
+	}
+	return kadm.NewClient(s.admin.Client).ListEndOffsets(ctx, s.topic.name)
+}
+
+// notify wakes all callers of await. The caller holds mu.
+func (s *source) notify() {
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// update runs change under mu and wakes all callers of await.
+func (s *source) update(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+	s.notify()
+}
+
+// await waits until done holds or ctx ends, and reports whether done holds. The caller holds mu, which
+// is released while waiting.
+func (s *source) await(ctx context.Context, done func() bool) bool {
+	for !done() {
+		if ctx.Err() != nil {
+			return false
+		}
+		changed := s.changed
+		s.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+		s.mu.Lock()
+	}
+	return true
+}
+
+// setProblem records how an activity ended last. The caller holds mu.
+func (s *source) setProblem(a activity, err error) {
+	text := ""
+	if err != nil {
+		text = err.Error()
+	}
+	if s.problems[a] != text {
+		s.problems[a], s.news = text, true
+	}
+}
+
+// fail makes the host close this source and open another, which reads the secrets again. The error is
+// never definitive, because the pipeline must resume once the cause is fixed. The caller holds mu.
+func (s *source) fail(err error) {
+	if s.failure == nil {
+		s.failure, s.news = errors.New(err.Error()), true
+	}
+}
+
+// Read implements sdk.Source.
+func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.await(ctx, func() bool {
+		queued := len(s.ledger.queue)
+		_, ready := s.ledger.peek()
+		if queued > 0 && len(s.ledger.queue) == 0 { // records of revoked partitions were dropped
+			s.notify()
+		}
+		return ready || s.news
+	})
+	if s.failure != nil {
+		return s.failure
+	}
+	s.announce(b)
+	unresolved := s.fill(b)
+	if unresolved != nil && b.Rows() == 0 && !s.news {
+		s.resolve(ctx, unresolved)
+	}
+	s.report(b)
+	if len(s.ledger.queue) == 0 {
+		s.notify()
+	}
+	return nil
+}
+
+// fill adds queued records to b. It stops at a record whose schema has to be fetched, and returns its value.
+func (s *source) fill(b *sdk.Batch) (unresolved []byte) {
+	for !b.Full() && unresolved == nil {
+		r, ok := s.ledger.peek()
+		if !ok {
+			break
+		}
+		n := 0
+		for ; n < len(r.records) && !b.Full(); n++ {
+			if !s.append(b, r.records[n], r.serial+uint64(n), r.gap) {
+				unresolved = r.records[n].Value
+				break
+			}
+		}
+		s.ledger.deliver(n)
+	}
+	return unresolved
+}
+
+// resolve fetches the schema of a record value. The caller holds mu, which is released meanwhile.
+func (s *source) resolve(ctx context.Context, value []byte) {
+	s.mu.Unlock()
+	err := s.schemas.Fetch(ctx, value)
+	interrupted := ctx.Err() != nil
+	if err != nil {
+		_ = osclock.Wait(ctx, retryInterval)
+	}
+	s.mu.Lock()
+	if errors.Is(err, schemaregistry.ErrLogin) {
+		s.fail(err)
+	} else if err == nil || !interrupted {
+		s.setProblem(resolving, err)
+	}
+}
+
+// append adds one record to b. It reports false, and adds nothing, if the record's schema is not cached.
+func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bool {
+	var buffer [positionBytes]byte
+	at := position{r.Offset, r.LeaderEpoch, serial, r.Partition}.put(&buffer)
+	limit := s.request.Environment.MaxPayload
+	switch {
+	case gap || r.Attrs.IsControl():
+		b.Progress(at)
+		return true
+	case r.Value == nil && s.request.Client["tombstones"] != "error":
+		b.Progress(at)
+		b.Skip(1)
+		return true
+	case r.Value == nil:
+		b.AppendError(at, "the record is a tombstone; set 'tombstones' = 'skip' to skip records without a value")
+	case limit > 0 && recordBytes([]*kgo.Record{r}) > limit:
+		b.AppendError(at, fmt.Sprintf("the record has %d bytes, the limit is %d", recordBytes([]*kgo.Record{r}), limit))
+		r = &kgo.Record{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp}
+	case s.schemas == nil:
+		b.Append(r.Value, at)
+	default:
+		payload, layout, err := s.schemas.Unwrap(r.Value)
+		if errors.Is(err, schemaregistry.ErrNotCached) {
+			return false
+		} else if err != nil {
+			b.AppendError(at, err.Error())
+			break
+		}
+		b.UseLayout(layout)
+		b.Append(payload, at)
+	}
+	b.SetInt64(columnPartition, int64(r.Partition))
+	b.SetInt64(columnOffset, r.Offset)
+	b.SetInt64(columnTimestamp, r.Timestamp.UnixNano())
+	if r.Key != nil && b.Wants(columnKey) && utf8.Valid(r.Key) {
+		b.SetBytes(columnKey, r.Key)
+	}
+	if len(r.Headers) > 0 && b.Wants(columnHeaders) {
+		s.headers = s.headers[:0]
+		for _, h := range r.Headers {
+			s.headers = descriptor.AppendHeader(s.headers, h.Key, h.Value)
+		}
+		b.SetBytes(columnHeaders, s.headers)
+	}
+	return true
+}
+
+// Reject implements sdk.Source.
+func (s *source) Reject(ctx context.Context, at []byte, b *sdk.Batch) error {
+	p, valid := parsePosition(at)
+	s.mu.Lock()
+	r, found := s.ledger.find(p.serial)
+	withdrawn := found && r.partition.released
+	s.mu.Unlock()
+	switch {
+	case !valid || !found:
+		return errors.New("the rejected record is not in flight")
+	case withdrawn:
+		return sdk.ErrWithdrawn
+	}
+	for !s.append(b, r.records[0], r.serial, r.gap) {
+		if err := s.schemas.Fetch(ctx, r.records[0].Value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Acknowledge implements sdk.Acknowledger.
+func (s *source) Acknowledge(_ context.Context, at []byte) error {
+	p, ok := parsePosition(at)
+	if !ok {
+		return errors.New("the acknowledged position is not one of this source")
+	}
+	s.update(func() {
+		s.ledger.acknowledge(p.serial)
+		current := s.ledger.partitions[p.partition]
+		s.news = s.news || current == nil || current.lag() == 0
+	})
+	return nil
+}
+
+// Close implements sdk.Source.
+func (s *source) Close() error {
+	if s.stop == nil {
+		return nil
+	}
+	leave := s.group != "" && s.consumer != nil && s.request.Environment.Lease.Check() == nil && s.awaitCommits()
+	s.stop()
+	s.consumer.close()
+	s.workers.Wait()
+	if leave {
+		s.leaveGroup()
+	}
+	s.admin.close()
+	s.schemas.Close()
+	return nil
+}
