@@ -36,6 +36,8 @@ type Codec struct {
 	NewDecoder func() codec.Decoder
 	// NewEncoder makes an encoder; nil when the codec cannot encode.
 	NewEncoder func() codec.Encoder
+	// DecodeOnly says why NewEncoder is nil, and what to do about it.
+	DecodeOnly string
 }
 
 // Name returns the codec's name, or for an inline format its clause, such as `JSON SCHEMA purchase`.

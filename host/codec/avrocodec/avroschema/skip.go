@@ -2,16 +2,16 @@
 
 package avroschema
 
-import "encoding/binary"
+import "github.com/nervix-go/nervix/host/codec/varint"
 
 // MaxDepth is the deepest nesting of records, arrays, maps and unions in a value.
 const MaxDepth = 256
 
 // The functions of this file return the offset after a value, or one of these negative codes.
 const (
-	Truncated = -1 // the data ends inside the value
-	Malformed = -2 // an overlong integer, a negative length, or an index out of range
-	TooDeep   = -3 // the value exceeds MaxDepth
+	Truncated = varint.Truncated // the data ends inside the value
+	Malformed = varint.Overlong  // an overlong integer, a negative length, or an index out of range
+	TooDeep   = -3               // the value exceeds MaxDepth
 )
 
 // Problem describes a negative offset.
@@ -27,14 +27,8 @@ func Problem(code int) string {
 
 // ReadLong reads the int or long at data[i].
 func ReadLong(data []byte, i int) (v int64, next int) {
-	u, n := binary.Uvarint(data[i:])
-	switch {
-	case n == 0:
-		return 0, Truncated
-	case n < 0:
-		return 0, Malformed
-	}
-	return int64(u>>1) ^ -int64(u&1), i + n
+	u, next := varint.Read(data, i)
+	return varint.Signed(u), next
 }
 
 // ReadBytes reads the string or bytes at data[i]. The result aliases data.

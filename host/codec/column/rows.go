@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package column
+
+import (
+	"fmt"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// Decode implements [codec.Decoder] for a format with one row per payload. decode either appends one
+// value to each builder of s, which holds done rows, or returns a reject. Its Row need not be set.
+func (s Set) Decode(
+	mem memory.Allocator, payloads *array.Binary, rows []int32, decode func(payload []byte, done int) *codec.Reject,
+) (out codec.Decoded, err error) {
+	count, err := countRows(rows, payloads.Len())
+	if err != nil {
+		return out, err
+	}
+	in := NewReader(payloads.Data())
+	out.Rows = make([]int32, 0, count)
+	for n := range count {
+		row := int32(n)
+		if rows != nil {
+			row = rows[n]
+		}
+		if bad := decode(in.Bytes(int(row)), len(out.Rows)); bad != nil {
+			s.Truncate(len(out.Rows))
+			out.Rejects = appendReject(out.Rejects, *bad, row)
+			continue
+		}
+		out.Rows = append(out.Rows, row)
+	}
+	if out.Columns, err = s.Finish(mem); err != nil {
+		return codec.Decoded{}, err
+	}
+	return out, nil
+}
+
+// Encode implements [codec.Encoder] for records of a schema. encode either appends the payload of a
+// row to dst or returns a reject. Its Row need not be set.
+func (p Payloads) Encode(
+	mem memory.Allocator, schema *types.Schema, record arrow.RecordBatch, rows []int32,
+	encode func(dst []byte, columns []Reader, row int) ([]byte, *codec.Reject),
+) (out codec.Encoded, err error) {
+	count, err := countRows(rows, int(record.NumRows()))
+	if err != nil {
+		return out, err
+	}
+	if int(record.NumCols()) != schema.Len() {
+		return out, fmt.Errorf("the record has %d columns, and SCHEMA %s has %d", record.NumCols(), schema.Name(), schema.Len())
+	}
+	columns := make([]Reader, schema.Len())
+	for i, f := range schema.Fields() {
+		c := record.Column(i)
+		if !arrow.TypeEqual(c.DataType(), f.Type.Arrow()) {
+			return out, fmt.Errorf("column %s is %s instead of %s", f.Name, c.DataType(), f.Type)
+		}
+		columns[i] = NewReader(c.Data())
+	}
+	out.Rows = make([]int32, 0, count)
+	for n := range count {
+		row := int32(n)
+		if rows != nil {
+			row = rows[n]
+		}
+		buffer, bad := encode(p.Buffer(), columns, int(row))
+		if bad != nil {
+			out.Rejects = appendReject(out.Rejects, *bad, row)
+			continue
+		}
+		p.Commit(buffer)
+		out.Rows = append(out.Rows, row)
+	}
+	if out.Payloads, err = p.Finish(mem); err != nil {
+		return codec.Encoded{}, err
+	}
+	return out, nil
+}
+
+func appendReject(list []codec.Reject, r codec.Reject, row int32) []codec.Reject {
+	r.Row = row
+	return append(list, r)
+}
+
+// countRows validates a selection from total rows, and returns its length.
+func countRows(rows []int32, total int) (int, error) {
+	if rows == nil {
+		return total, nil
+	}
+	for _, row := range rows {
+		if row < 0 || int(row) >= total {
+			return 0, fmt.Errorf("row %d is outside a column of %d", row, total)
+		}
+	}
+	return len(rows), nil
+}
