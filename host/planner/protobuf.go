@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"encoding/json"
+	"errors"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// ProtobufCompiler compiles the .proto files that a codec of d names into its Descriptors. They are
+// stored with the definition, so no node needs the files to run it, and replay compiles nothing.
+type ProtobufCompiler func(d *registry.Domain, c *ast.ProtobufCodec) ([]byte, error)
+
+func (d Domain) protobuf() model.Option {
+	return model.CompileProtobuf(func(c *ast.ProtobufCodec) ([]byte, error) {
+		switch {
+		case d.Protobuf != nil:
+			return d.Protobuf(d.Stored, c)
+		case d.offline:
+			return nil, nil
+		}
+		return nil, errors.New("this node cannot compile .proto files")
+	})
+}
+
+// storedProtobuf is the registry's Descriptor of a PROTOBUF codec.
+type storedProtobuf struct {
+	Protobuf []byte `json:"protobuf"`
+}
+
+// storedDescriptor returns what is stored beside the text of a definition, as JSON, or "".
+func storedDescriptor(def ast.Definition) string {
+	if client, ok := def.(*ast.CreateClient); ok {
+		return client.Terms().Stored()
+	}
+	if c := ast.ProtobufOf(def); c != nil {
+		text, _ := json.Marshal(storedProtobuf{[]byte(c.Descriptors)}) // bytes always encode
+		return string(text)
+	}
+	return ""
+}
+
+func restoreProtobuf(c *ast.ProtobufCodec, descriptor string) error {
+	var stored storedProtobuf
+	err := json.Unmarshal([]byte(descriptor), &stored)
+	c.Descriptors = string(stored.Protobuf)
+	return err
+}
+
+// compiler returns the compiler for a domain of the file, or nil. The n-th upload of a resource is
+// its version n only if the file creates the domain; otherwise only LATEST is known.
+func (t *Script) compiler(d *scriptDomain) ProtobufCompiler {
+	if t.Protobuf == nil {
+		return nil
+	}
+	return func(_ *registry.Domain, c *ast.ProtobufCodec) ([]byte, error) {
+		uploads := d.uploads[c.Resource.Name]
+		n := uint64(len(uploads))
+		if !c.Version.Latest {
+			n = c.Version.Number
+		}
+		if n == 0 || n > uint64(len(uploads)) || d.partial && !c.Version.Latest {
+			return nil, nil
+		}
+		return t.Protobuf(uploads[n-1], c)
+	}
+}
+
+func (d *scriptDomain) upload(s *ast.Upload) {
+	if d.uploads == nil {
+		d.uploads = map[ident.Name][]string{}
+	}
+	d.uploads[s.Resource.Name] = append(d.uploads[s.Resource.Name], s.Directory.Value)
+}
