@@ -248,7 +248,7 @@ func versionSuffix(list []registry.Frozen) (text string) {
 
 // rebindReply lists the operators that a REBIND selects.
 func rebindReply(p planner.Step, s *ast.Rebind) response {
-	usages := p.Before.Usages(s)
+	usages := p.Before.Rebound(s)
 	var lines strings.Builder
 	for _, u := range usages {
 		fmt.Fprintf(&lines, "\n- kind=%s name=%s from=%d to=%d", u.Kind, u.Name, u.From, u.To)

@@ -40,6 +40,8 @@ type Config struct {
 	Placer Placer
 	// Connectors returns the connectors available to a domain. Nil means only those with a short form.
 	Connectors func(ident.Domain) planner.Connectors
+	// Protobuf compiles the sources of PROTOBUF codecs. Nil rejects them.
+	Protobuf planner.ProtobufCompiler
 	// Modules validates uploaded code before it is bound. Nil skips the validation.
 	Modules Modules
 	// Runtime pauses and resets running operators. Nil means that this node runs none.

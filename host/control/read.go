@@ -136,7 +136,7 @@ func visibleText(s *registry.State, user ident.Name, d *registry.Domain, def *re
 			client = d.Definitions.At(k)
 		}
 	}
-	if client.Descriptor == "" || s.May(user, ident.RightAdmin, "") {
+	if client.Key.Kind != ident.KindClient || client.Descriptor == "" || s.May(user, ident.RightAdmin, "") {
 		return def.Text, nil
 	}
 	terms, err := descriptor.FromStored(client.Descriptor)

@@ -64,6 +64,8 @@ type candidate struct {
 	paced bool
 	// respell is set by StoreSpelling.
 	respell bool
+	// compileProtobuf is set by CompileProtobuf.
+	compileProtobuf func(*ast.ProtobufCodec) ([]byte, error)
 }
 
 // Option reports a check what it needs to know of the domain beside its definitions.

@@ -19,20 +19,38 @@ func (c *candidate) rebind(i int, s *ast.Rebind) {
 		c.unknownTarget(i, resource, s.Resource.Span)
 		return
 	}
-	for _, name := range s.For {
-		if p, ok := c.processor(i, name); ok && !s.Selects(&p) {
-			c.atChange(i, fault.At(fault.StageResolve, fault.ObjectUnknown, name.Span,
-				"WASM PROCESSOR "+string(name.Name)+" uses RESOURCE "+string(p.Resource.Name)+", not "+object(resource),
-				"ALTER WASM PROCESSOR .. SET RESOURCE binds another resource"))
+	for _, kind := range ast.PinningKinds {
+		for _, name := range *s.Named(kind) {
+			c.checkSelected(i, s, c.ref(kind, name.Name), name.Span)
 		}
 	}
 	for ref := range c.now.Referrers(resource) {
-		if p, ok := c.now.Find(ref).(*ast.CreateWASM); ok && s.Selects(p) {
-			next := *p
-			next.Version = s.Version
-			c.replace(i, &next)
+		if def := c.now.Find(ref); s.Selects(def) {
+			// Its spans are of several texts, so errors are reported at the change as a whole.
+			c.put(i, ast.WithVersion(def, s.Version), stored)
 		}
 	}
+}
+
+// checkSelected reports a name after FOR that does not exist or does not use the resource.
+func (c *candidate) checkSelected(i int, s *ast.Rebind, ref ident.Ref, span fault.Span) {
+	e := c.entry(ref)
+	if e == nil {
+		c.unknownTarget(i, ref, span)
+		return
+	}
+	if s.Selects(e.def) {
+		return
+	}
+	used, hint := "no resource", "to use another resource, DROP and CREATE it in one transaction"
+	if pin, ok := ast.PinOf(e.def); ok {
+		used = "RESOURCE " + string(pin.Resource.Name)
+	}
+	if ref.Kind == ident.KindWASM {
+		hint = "ALTER WASM PROCESSOR .. SET RESOURCE binds another resource"
+	}
+	c.atChange(i, fault.At(fault.StageResolve, fault.ObjectUnknown, span,
+		object(ref)+" uses "+used+", not RESOURCE "+string(s.Resource.Name), hint))
 }
 
 // processor is a copy of the definition that change i names.
@@ -43,11 +61,6 @@ func (c *candidate) processor(i int, name ast.Ident) (ast.CreateWASM, bool) {
 		return ast.CreateWASM{}, false
 	}
 	return *c.entry(ref).def.(*ast.CreateWASM), true
-}
-
-// replace stores what change i made of a processor. Its spans are of several texts, so errors are reported at that change as a whole.
-func (c *candidate) replace(i int, def *ast.CreateWASM) {
-	c.put(i, def, stored)
 }
 
 // alterable says that two definitions are of a WASM processor and differ in nothing but what ALTER sets.

@@ -81,6 +81,9 @@ func (b *builder) codec(r *report, e *entry) {
 	case *ast.ProtobufCodec:
 		plan = b.protobufCodec(r, body)
 	}
+	if plan != nil {
+		checkArrayBytes(r, plan.Schema, r.name())
+	}
 	if plan != nil && !r.failed {
 		plan.Ref, plan.Fingerprint, plan.Format = e.ref, b.prints.of(e), def.Body.Format()
 		b.g.Codecs = append(b.g.Codecs, plan)
@@ -99,9 +102,6 @@ func (b *builder) wireCodec(r *report, def *ast.WireCodec) *Codec {
 	c := &wireCodec{def, b.g.Wire(def.WireKind, def.Wire.Name), b.g.Schema(def.Schema.Name), timeEncodings(r, def.Encode)}
 	if def.Each != nil && def.WireKind != ident.KindWireJSON {
 		r.at(fault.StageCheck, fault.ModelCodec, def.Each.Span, "EACH needs a WIRE JSON SCHEMA", "remove EACH")
-	}
-	if wireFormats[def.WireKind].bind == nil {
-		r.check(fault.ModelUnsupported, r.name(), def.Format()+" is not supported by this version")
 	}
 	if c.wire == nil || c.schema == nil || r.failed {
 		return nil

@@ -48,10 +48,7 @@ func (b *builder) inlineCodec(r *report, name ast.InlineFormat, schemaName ident
 	if schema == nil {
 		return nil
 	}
-	if inlineFormats[name].inline == nil {
-		r.check(fault.ModelUnsupported, span, string(name)+" is not supported by this version")
-		return nil
-	}
+	checkArrayBytes(r, schema, span)
 	plan, mismatches := inlineFormats[name].inline(schema)
 	for _, m := range mismatches {
 		r.check(fault.ModelCodec, span, "field "+m.Field+" "+m.Text, b.c.ref(ident.KindSchema, schemaName))

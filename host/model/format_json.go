@@ -54,6 +54,8 @@ func jsonCodec(plan *jsoncodec.Plan, mismatches []binding.Mismatch) (*Codec, []b
 	c := &Codec{Payloads: codec.Format{Name: "json", Framing: plan.Framing()}, NewDecoder: plan.NewDecoder}
 	if plan.Encodes() {
 		c.NewEncoder = plan.NewEncoder
+	} else {
+		c.DecodeOnly = "a codec with EACH, or with [n] in a PATH, only decodes; give the emitter a codec without them"
 	}
 	return c, nil
 }

@@ -50,6 +50,7 @@ func normalized(part any) any {
 		v.Encode = sortedBy(v.Encode, func(e ast.FieldEncoding) ident.Name { return e.Field.Name })
 		return v
 	case ast.ProtobufCodec:
+		v.Descriptors = "" // they follow from the rest
 		v.Paths = sortedBy(v.Paths, func(p ast.FieldPath) ident.Name { return p.Field.Name })
 		v.Encode = sortedBy(v.Encode, func(e ast.FieldEncoding) ident.Name { return e.Field.Name })
 		return v

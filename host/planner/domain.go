@@ -28,6 +28,8 @@ type Domain struct {
 	Running bool
 	// Connectors are what new clients take their descriptors from; nil if that is unknown.
 	Connectors func() Connectors
+	// Protobuf is nil if .proto files cannot be compiled.
+	Protobuf ProtobufCompiler
 	// offline says that uploads are unknown, so versions stay as they are written.
 	offline bool
 }
@@ -71,6 +73,8 @@ func Parse(text, terms string) (def ast.Definition, err error) {
 	}
 	if client, ok := def.(*ast.CreateClient); ok {
 		client.Descriptor, err = descriptor.FromStored(terms)
+	} else if c := ast.ProtobufOf(def); c != nil {
+		err = restoreProtobuf(c, terms)
 	}
 	return def, err
 }

@@ -110,7 +110,7 @@ func (t *Draft) finish(s Step) (Step, Findings) {
 
 func (t *Draft) extend(s Step) (q Queued, settled Step, bad Findings) {
 	if t.run == nil {
-		t.run = &openRun{Step: Step{First: s.First}, check: model.NewRun(t.at.Catalog, t.at.pace()), levels: map[ident.Ref]model.Level{}}
+		t.run = &openRun{Step: Step{First: s.First}, check: model.NewRun(t.at.Catalog, t.at.pace(), t.protobuf()), levels: map[ident.Ref]model.Level{}}
 	}
 	r, now := t.run, t.at
 	now.Catalog = r.check.Catalog()
@@ -132,6 +132,11 @@ func (t *Draft) extend(s Step) (q Queued, settled Step, bad Findings) {
 	settled = Step{First: r.First + r.settled, Statements: now.expand(r.Statements[r.settled:]), After: now}
 	settled.Change.Existed, r.settled = slices.Clip(r.existed[r.settled:]), len(r.Statements)
 	return q, settled, nil
+}
+
+// protobuf compiles against the revision of the moment, because Follow may bring new versions.
+func (t *Draft) protobuf() model.Option {
+	return model.CompileProtobuf(func(c *ast.ProtobufCodec) ([]byte, error) { return t.at.compileProtobuf(c) })
 }
 
 // updateLevel accounts for the last statement and returns the level of the run. The level can fall,

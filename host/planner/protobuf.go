@@ -7,7 +7,6 @@ import (
 	"errors"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -16,16 +15,14 @@ import (
 // stored with the definition, so no node needs the files to run it, and replay compiles nothing.
 type ProtobufCompiler func(d *registry.Domain, c *ast.ProtobufCodec) ([]byte, error)
 
-func (d Domain) protobuf() model.Option {
-	return model.CompileProtobuf(func(c *ast.ProtobufCodec) ([]byte, error) {
-		switch {
-		case d.Protobuf != nil:
-			return d.Protobuf(d.Stored, c)
-		case d.offline:
-			return nil, nil
-		}
-		return nil, errors.New("this node cannot compile .proto files")
-	})
+func (d Domain) compileProtobuf(c *ast.ProtobufCodec) ([]byte, error) {
+	switch {
+	case d.Protobuf != nil:
+		return d.Protobuf(d.Stored, c)
+	case d.offline:
+		return nil, nil
+	}
+	return nil, errors.New("this node cannot compile .proto files")
 }
 
 // storedProtobuf is the registry's Descriptor of a PROTOBUF codec.

@@ -22,6 +22,9 @@ type Script struct {
 	// Connectors may be set before the first statement. The options and metadata of other connectors,
 	// except FILE, are not validated.
 	Connectors Connectors
+	// Protobuf compiles the .proto files in the directory of an upload. If it is nil or returns nothing,
+	// the fields of a PROTOBUF codec are not validated.
+	Protobuf func(directory string, c *ast.ProtobufCodec) ([]byte, error)
 	// Selected is the current domain. It may be set before the first statement.
 	Selected ident.Domain
 
@@ -52,6 +55,8 @@ type scriptDomain struct {
 	// abandoned is true once a statement has failed or could not be validated.
 	abandoned bool
 	dropped   bool
+	// uploads has the directories of the file's uploads so far, by resource.
+	uploads map[ident.Name][]string
 }
 
 // Next validates the next statement of the file.
@@ -85,6 +90,7 @@ func (t *Script) Next(stmt ast.Statement) {
 		t.require(s, s.Kind, s.Name)
 	case *ast.Upload:
 		t.require(s, ident.KindResource, s.Resource)
+		t.domain(t.Selected, s).upload(s)
 	}
 	if !is.Queueable() {
 		return
@@ -198,6 +204,7 @@ func (t *Script) plan(name ident.Domain) {
 		return
 	}
 	d.Connectors = func() Connectors { return t.Connectors }
+	d.Protobuf = t.compiler(d)
 	steps, bad := d.Batch(stmts)
 	if d.abandoned = len(bad) > 0; d.abandoned {
 		steps = steps[:len(steps)-1]

@@ -37,10 +37,7 @@ func shownBytes(p model.Put) int {
 	e := json.NewEncoder(&quoted)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(print.Statement(p.Definition)) // strings always encode
-	size := quoted.Len()
-	if client, ok := p.Definition.(*ast.CreateClient); ok && client.Terms() != nil {
-		size += len(client.Terms().Stored())
-	}
+	size := quoted.Len() + len(storedDescriptor(p.Definition))
 	for _, used := range p.Dependencies {
 		size += 2 * (len(used.Kind.String()) + len(used.Name) + len(`" ",`))
 	}

@@ -119,7 +119,8 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 	if len(bad) > 0 {
 		return s, bad
 	}
-	change, diagnostics := model.CheckChanges(d.Catalog, s.Statements, d.pace(), model.StoreSpelling(!d.Running))
+	change, diagnostics := model.CheckChanges(d.Catalog, s.Statements, d.pace(), model.CompileProtobuf(d.compileProtobuf),
+		model.StoreSpelling(!d.Running))
 	if len(diagnostics) > 0 {
 		return s, d.outdated(s, s.locate(diagnostics, change.At))
 	}
@@ -154,10 +155,8 @@ func (s Step) Mutation(d *registry.Domain, grammar uint32) *registry.MutateModel
 		key := registry.Key{Kind: p.Ref.Kind, Name: p.Ref.Name}
 		m.Puts = append(m.Puts, registry.Put{
 			Key: key, Text: print.Statement(p.Definition), Grammar: grammar, Dependencies: keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Pauses,
+			Descriptor: storedDescriptor(p.Definition),
 		})
-		if client, ok := p.Definition.(*ast.CreateClient); ok {
-			m.Puts[len(m.Puts)-1].Descriptor = client.Terms().Stored()
-		}
 		if key.Kind.Runtime() && !d.Definitions.Has(key) {
 			m.Assign = append(m.Assign, registry.Assignment{Key: key, Node: d.Owner()})
 		}
@@ -197,8 +196,10 @@ func (s Step) Targets(stmt ast.Statement) []ident.Ref {
 		return []ident.Ref{one.Target()}
 	case *ast.Rebind:
 		refs := []ident.Ref{{Kind: ident.KindResource, Name: one.Resource.Name}}
-		for _, u := range s.After.Usages(one) {
-			refs = append(refs, StatefulOperator("", u.Name))
+		for ref := range s.After.Catalog.Referrers(refs[0]) {
+			if one.Selects(s.After.Catalog.Find(ref)) {
+				refs = append(refs, ident.Ref{Kind: ref.Kind, Name: ref.Name})
+			}
 		}
 		return refs
 	}

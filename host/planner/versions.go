@@ -39,20 +39,25 @@ func (d Domain) bind(s Step, frozen []registry.Frozen) (_ Step, bad Findings) {
 		return s, nil
 	}
 	b := binder{Domain: d, frozen: frozen}
-	exists := map[ident.Name]bool{} // processors that the step has created or dropped so far
+	exists := map[ident.Ref]bool{} // objects that the step has created or dropped so far
 	for i, stmt := range s.Statements {
 		switch one := stmt.(type) {
 		case *ast.Drop:
-			if one.Kind == ident.KindWASM {
-				exists[one.Name.Name] = false
+			exists[ident.Ref{Domain: d.Catalog.Domain, Kind: one.Kind, Name: one.Name.Name}] = false
+		case ast.Definition:
+			ref := d.Catalog.Ref(one)
+			there, touched := exists[ref]
+			exists[ref] = true
+			pin, ok := ast.PinOf(one)
+			if !ok {
+				break
 			}
-		case *ast.CreateWASM:
-			bound, noted := *one, b.Versions
-			unbound := b.pin(one.Resource, &bound.Version, s.First+i)
-			if there, touched := exists[one.DefName()]; one.IfNotExists && (there || !touched && d.Catalog.Find(d.Catalog.Ref(one)) != nil) {
+			noted := b.Versions
+			unbound := b.pin(pin.Resource, &pin.Version, s.First+i)
+			if one.Head().IfNotExists && (there || !touched && d.Catalog.Find(ref) != nil) {
 				b.Versions, unbound = noted, nil
 			}
-			bad, s.Statements[i], exists[one.DefName()] = append(bad, unbound...), &bound, true
+			bad, s.Statements[i] = append(bad, unbound...), ast.WithVersion(one, pin.Version)
 		case *ast.Rebind:
 			bound := *one
 			bad, s.Statements[i] = append(bad, b.pin(one.Resource, &bound.Version, s.First+i)...), &bound
@@ -141,4 +146,16 @@ func latestOf(r *registry.Resource) string {
 		return fmt.Sprintf("the latest completed one is %d", v.Number)
 	}
 	return "none is completed"
+}
+
+// Rebound returns the definitions that s selects, sorted by kind and name. The result is not nil.
+func (d Domain) Rebound(s *ast.Rebind) []Usage {
+	usages := []Usage{}
+	for ref := range d.Catalog.Referrers(ident.Ref{Kind: ident.KindResource, Name: s.Resource.Name}) {
+		if def := d.Catalog.Find(ref); s.Selects(def) {
+			pin, _ := ast.PinOf(def)
+			usages = append(usages, Usage{ref.Kind.String(), ref.Name, pin.Version.Number, s.Version.Number})
+		}
+	}
+	return usages
 }

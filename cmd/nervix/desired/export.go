@@ -41,30 +41,24 @@ type Version struct {
 	Checksum string `json:"checksum"`
 }
 
-// Export writes the domain as a text that Read takes. Numbers of versions differ from node to node, so each processor follows an upload that
-// names its files by checksum.
+// Export returns the domain as a text that Read takes. Version numbers differ between servers, so each
+// user of a resource follows an upload that names its files by checksum.
 func (a Actual) Export() string {
 	statements := []ast.Statement{a.Create, &ast.Use{Name: a.Create.Name}}
-	var processors []ast.CreateWASM
-	for _, def := range a.Definitions {
-		if p, ok := def.(*ast.CreateWASM); ok {
-			processors = append(processors, *p)
-		} else {
-			statements = append(statements, def)
+	uploaded := map[ident.Name]uint64{} // the version of the last upload of each resource
+	for _, def := range a.exportOrder() {
+		if pin, ok := ast.PinOf(def); ok {
+			if name, number := pin.Resource.Name, pin.Version.Number; uploaded[name] != number {
+				uploaded[name] = number
+				statements = append(statements, &ast.Upload{
+					Resource:  pin.Resource,
+					Directory: ast.Text{Value: fmt.Sprintf("%s/%s/%d", a.Create.Name.Name, name, number)},
+					Checksum:  &ast.Text{Value: a.checksum(name, number)},
+				})
+			}
+			def = ast.WithVersion(def, ast.Version{Latest: true})
 		}
-	}
-	byVersion := func(a, b ast.CreateWASM) int {
-		return cmp.Or(cmp.Compare(a.Resource.Name, b.Resource.Name), cmp.Compare(a.Version.Number, b.Version.Number))
-	}
-	slices.SortStableFunc(processors, byVersion)
-	for i, p := range processors {
-		if i == 0 || byVersion(processors[i-1], p) != 0 {
-			folder := fmt.Sprintf("%s/%s/%d", a.Create.Name.Name, p.Resource.Name, p.Version.Number)
-			sum := a.checksum(p.Resource.Name, p.Version.Number)
-			statements = append(statements, &ast.Upload{Resource: p.Resource, Directory: ast.Text{Value: folder}, Checksum: &ast.Text{Value: sum}})
-		}
-		p.Version = ast.Version{Latest: true}
-		statements = append(statements, &p)
+		statements = append(statements, def)
 	}
 	var text strings.Builder
 	for _, s := range statements {
@@ -74,6 +68,23 @@ func (a Actual) Export() string {
 		return text.String() + "START;\n"
 	}
 	return text.String() + "STOP;\n"
+}
+
+// exportOrder returns the definitions with WASM processors last. Within a kind, the users of one
+// version are adjacent and share an upload.
+func (a Actual) exportOrder() []ast.Definition {
+	rank := map[ident.Kind]int{ident.KindWASM: len(a.Definitions)}
+	for i, def := range a.Definitions {
+		if _, ok := rank[def.DefKind()]; !ok {
+			rank[def.DefKind()] = i
+		}
+	}
+	return slices.SortedStableFunc(slices.Values(a.Definitions), func(x, y ast.Definition) int {
+		p, _ := ast.PinOf(x)
+		q, _ := ast.PinOf(y)
+		return cmp.Or(cmp.Compare(rank[x.DefKind()], rank[y.DefKind()]),
+			cmp.Compare(p.Resource.Name, q.Resource.Name), cmp.Compare(p.Version.Number, q.Version.Number))
+	})
 }
 
 // checksum is empty for a version that the node lacks.

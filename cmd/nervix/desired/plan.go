@@ -197,8 +197,8 @@ func (p *planning) surplus(prune bool) (drops []ast.Statement) {
 // model then fills in defaults and discards those that have not.
 func (p *planning) differing() (changes []ast.Statement) {
 	for _, def := range p.want.definitions {
-		if processor, ok := def.(*ast.CreateWASM); ok {
-			def = p.bind(processor)
+		if pin, ok := ast.PinOf(def); ok {
+			def = p.bind(def, pin)
 		}
 		if client, ok := def.(*ast.CreateClient); ok && p.equalButHidden(client) {
 			p.Kept = append(p.Kept, Step{Action: Keep, Kind: ident.KindClient, Name: def.DefName(),
@@ -354,9 +354,9 @@ func (p *planning) pauses(c *model.Candidate) {
 func (p *planning) put(put model.Put) {
 	k := keyOf(put.Definition)
 	step, statement := creation(p.written[k]), ast.Statement(put.Definition)
-	if k.kind != ident.KindWASM && !p.have.NoLiveChanges {
-		// The node fills in the same defaults, and its errors then point into the user's text. A WASM
-		// processor is sent with the version that the plan chose.
+	if _, pinned := ast.PinOf(statement); !pinned && !p.have.NoLiveChanges {
+		// The node fills in the same defaults, and its errors then point into the user's text. A user
+		// of a resource is sent with the version that the plan chose.
 		statement = p.written[k]
 	}
 	switch {

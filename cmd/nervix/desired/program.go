@@ -29,8 +29,8 @@ type Domain struct {
 	create      *ast.CreateDomain
 	definitions []ast.Definition
 	defined     map[key]bool
-	// follows has, for each processor, the last upload of its resource before it: what VERSION LATEST means there.
-	follows   map[ident.Name]*Upload
+	// follows has, for each user of a resource, the last upload before it: what VERSION LATEST means there.
+	follows   map[key]*Upload
 	lifecycle ast.Statement // the last START or STOP
 }
 
@@ -110,7 +110,7 @@ func (r *reader) domain(name ident.Domain, by ast.Statement) *Domain {
 		if name == "" {
 			r.refuse(fault.DomainUnselected, by.Where(), "this statement needs a domain, and none is selected")
 		}
-		r.byName[name] = &Domain{Name: name, named: by.Where(), defined: map[key]bool{}, follows: map[ident.Name]*Upload{}}
+		r.byName[name] = &Domain{Name: name, named: by.Where(), defined: map[key]bool{}, follows: map[key]*Upload{}}
 		r.Domains = append(r.Domains, r.byName[name])
 	}
 	return r.byName[name]
@@ -128,8 +128,8 @@ func (r *reader) first(d *Domain, def ast.Definition) bool {
 
 func (d *Domain) define(def ast.Definition) {
 	d.definitions = append(d.definitions, def)
-	if p, ok := def.(*ast.CreateWASM); ok {
-		d.follows[p.DefName()] = d.lastUpload(p.Resource.Name)
+	if pin, ok := ast.PinOf(def); ok {
+		d.follows[keyOf(def)] = d.lastUpload(pin.Resource.Name)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -52,25 +53,29 @@ func (p *planning) present(u *Upload) uint64 {
 	return 0
 }
 
-// bind gives a processor the number of its version.
-func (p *planning) bind(written *ast.CreateWASM) *ast.CreateWASM {
-	bound, name := *written, written.Resource.Name
-	if written.Version.Latest {
-		bound.Version.Latest, bound.Version.Number = false, p.have.latest(name).Number
-		if u := cmp.Or(p.want.follows[written.DefName()], p.want.lastUpload(name)); u != nil {
-			bound.Version.Number = u.version
+// bind returns a copy of a definition with the number of the version that it uses.
+func (p *planning) bind(written ast.Definition, pin ast.Pin) ast.Definition {
+	version, name := pin.Version, pin.Resource.Name
+	if version.Latest {
+		version.Latest, version.Number = false, p.have.latest(name).Number
+		if u := cmp.Or(p.want.follows[keyOf(written)], p.want.lastUpload(name)); u != nil {
+			version.Number = u.version
 		}
-		// Another number for the same files would end the state of its guests for nothing.
-		old, _ := p.stored[keyOf(written)].(*ast.CreateWASM)
-		if old != nil && old.Resource.Name == name && p.have.checksum(name, old.Version.Number) == p.have.checksum(name, bound.Version.Number) {
-			bound.Version.Number = old.Version.Number
+		// Another number for the same files would needlessly pause the domain or reset guest state.
+		old, _ := ast.PinOf(p.stored[keyOf(written)])
+		if old.Resource.Name == name && p.have.checksum(name, old.Version.Number) == p.have.checksum(name, version.Number) {
+			version.Number = old.Version.Number
 		}
 	}
-	if p.have.checksum(name, bound.Version.Number) == "" {
-		p.refuse(fault.ResourceVersionUnknown, written.Version.Span, "RESOURCE "+string(name)+" has no such version",
-			fmt.Sprintf("upload the directory that holds %q: write UPLOAD RESOURCE %s VERSION 'directory' before this, and VERSION LATEST here", written.File.Value, name))
+	if p.have.checksum(name, version.Number) == "" {
+		files := "its files"
+		if w, ok := written.(*ast.CreateWASM); ok {
+			files = strconv.Quote(w.File.Value)
+		}
+		p.refuse(fault.ResourceVersionUnknown, pin.Version.Span, "RESOURCE "+string(name)+" has no such version",
+			fmt.Sprintf("upload the directory that holds %s: write UPLOAD RESOURCE %s VERSION 'directory' before this, and VERSION LATEST here", files, name))
 	}
-	return &bound
+	return ast.WithVersion(written, version)
 }
 
 // alteration returns an ALTER that sets the module, limits and policies of p.

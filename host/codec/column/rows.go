@@ -4,6 +4,7 @@ package column
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -21,6 +22,9 @@ func (s Set) Decode(
 	count, err := countRows(rows, payloads.Len())
 	if err != nil {
 		return out, err
+	}
+	if most := s.maxRows(); count > most {
+		count, out.Left = most, count-most
 	}
 	in := NewReader(payloads.Data())
 	out.Rows = make([]int32, 0, count)
@@ -40,6 +44,28 @@ func (s Set) Decode(
 		return codec.Decoded{}, err
 	}
 	return out, nil
+}
+
+// maxRows bounds the memory of ARRAY columns, which a null fills from no input at all.
+func (s Set) maxRows() int {
+	size := 0
+	for _, b := range s {
+		if b.size > 0 {
+			size += b.zeroSize()
+		}
+	}
+	if size == 0 {
+		return math.MaxInt
+	}
+	return max(1, types.MaxArrayBytes/size)
+}
+
+// zeroSize returns the memory that AppendZero takes.
+func (b *Builder) zeroSize() int {
+	if b.size == 0 {
+		return 8
+	}
+	return 8 + b.size*b.elem.zeroSize()
 }
 
 // Encode implements [codec.Encoder] for records of a schema. encode either appends the payload of a

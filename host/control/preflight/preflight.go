@@ -43,6 +43,8 @@ type Validator struct {
 	Checker Checker
 	// Connectors returns the connectors available to a domain. Nil means only those with a short form.
 	Connectors func(ident.Domain) planner.Connectors
+	// Protobuf compiles the sources of PROTOBUF codecs.
+	Protobuf planner.ProtobufCompiler
 	// Feeds is nil to use the local file system.
 	Feeds FeedsFunc
 	// FileRoot is the base of relative client roots on this node.
@@ -62,6 +64,7 @@ func (v *Validator) Read(d *registry.Domain) (planner.Domain, fault.Diagnostics)
 	if len(bad) == 0 {
 		v.domains.Store(d.Name, now)
 	}
+	now.Protobuf = v.Protobuf
 	if v.Connectors != nil {
 		now.Connectors = sync.OnceValue(func() planner.Connectors { return v.Connectors(d.Name) })
 	}

@@ -50,6 +50,36 @@ type ProtobufCodec struct {
 	Schema   Ident
 	Paths    []FieldPath
 	Encode   []FieldEncoding
+	// Descriptors is not part of the text. It is the serialized FileDescriptorSet that defines Message,
+	// or empty until the sources are compiled.
+	Descriptors string
+}
+
+// ProtobufOf returns the body of a PROTOBUF codec, or nil for any other definition.
+func ProtobufOf(def Definition) *ProtobufCodec {
+	c, ok := def.(*CreateCodec)
+	if !ok {
+		return nil
+	}
+	body, _ := c.Body.(*ProtobufCodec)
+	return body
+}
+
+// Files returns the sources that CONFIG chooses. None means all.
+func (p *ProtobufCodec) Files() []string { return p.pathsOf("file") }
+
+// Includes returns the import roots that CONFIG names.
+func (p *ProtobufCodec) Includes() []string { return p.pathsOf("include") }
+
+// pathsOf returns the comma-separated values of a key and of its plural.
+func (p *ProtobufCodec) pathsOf(key string) (paths []string) {
+	texts := p.Config.Texts()
+	for path := range strings.SplitSeq(texts[key]+","+texts[key+"s"], ",") {
+		if path = strings.TrimSpace(path); path != "" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // FieldPath is `field = 'path'`.

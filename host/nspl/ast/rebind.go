@@ -2,21 +2,43 @@
 
 package ast
 
-import "slices"
+import (
+	"slices"
 
-// Rebind is `REBIND RESOURCE name TO VERSION (n | LATEST) [FOR WASM PROCESSOR name {, WASM PROCESSOR name}]`.
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// PinningKinds are the kinds of definitions that can have a Pin, in the order of their numbers.
+var PinningKinds = []ident.Kind{ident.KindCodec, ident.KindVhost, ident.KindWASM}
+
+// Rebind is `REBIND RESOURCE name TO VERSION (n | LATEST) [FOR kind name {, kind name}]`.
 type Rebind struct {
 	Node
 	Resource Ident
 	Version  Version
-	// For are the WASM processors, each once; nil selects all that use the resource.
-	For []Ident
+	// For, ForCodecs and ForVhosts are the WASM processors, codecs and virtual hosts after FOR, each
+	// once. If all are nil, everything that uses the resource is selected.
+	For, ForCodecs, ForVhosts []Ident
 }
 
-// Selects reports whether a processor is one of the usages that the statement binds.
-func (r *Rebind) Selects(p *CreateWASM) bool {
-	named := func(i Ident) bool { return i.Name == p.Name.Name }
-	return p.Resource.Name == r.Resource.Name && (r.For == nil || slices.ContainsFunc(r.For, named))
+// Named returns the list of the names after FOR that have one of PinningKinds.
+func (r *Rebind) Named(kind ident.Kind) *[]Ident {
+	switch kind {
+	case ident.KindCodec:
+		return &r.ForCodecs
+	case ident.KindVhost:
+		return &r.ForVhosts
+	}
+	return &r.For
+}
+
+// Selects reports whether the statement changes the version that a definition uses.
+func (r *Rebind) Selects(def Definition) bool {
+	if pin, ok := PinOf(def); !ok || pin.Resource.Name != r.Resource.Name {
+		return false
+	}
+	named := func(i Ident) bool { return i.Name == def.DefName() }
+	return len(r.For)+len(r.ForCodecs)+len(r.ForVhosts) == 0 || slices.ContainsFunc(*r.Named(def.DefKind()), named)
 }
 
 func (*Rebind) statement() {}

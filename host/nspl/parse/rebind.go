@@ -13,15 +13,19 @@ func parseRebind(p *parser, start int) ast.Statement {
 	p.expect("TO")
 	s.Version = p.version()
 	if p.accept("FOR") {
-		seen := map[ident.Name]bool{}
+		seen := map[ident.Ref]bool{}
 		p.list(func() {
-			p.advising("repeat the kind before each name: FOR WASM PROCESSOR a, WASM PROCESSOR b", func() { p.expect("WASM PROCESSOR") })
-			one := p.named(ident.KindWASM)
-			if seen[one.Name] {
-				p.refuse(fault.SyntaxUnexpected, one.Span, "WASM PROCESSOR "+string(one.Name)+" is named twice", "list each processor once")
+			var kind ident.Kind
+			p.advising("repeat the kind before each name: FOR WASM PROCESSOR a, WASM PROCESSOR b", func() {
+				kind = choose(p, kindTable(ast.PinningKinds...))
+			})
+			one := p.named(kind)
+			ref := ident.Ref{Kind: kind, Name: one.Name}
+			if seen[ref] {
+				p.refuse(fault.SyntaxUnexpected, one.Span, kind.String()+" "+string(one.Name)+" is named twice", "list each one once")
 			}
-			seen[one.Name] = true
-			s.For = append(s.For, one)
+			seen[ref] = true
+			*s.Named(kind) = append(*s.Named(kind), one)
 		})
 	}
 	s.Node = p.from(start)

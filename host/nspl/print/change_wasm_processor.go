@@ -6,13 +6,15 @@ import "github.com/nervix-go/nervix/host/nspl/ast"
 
 func (p *printer) rebind(s *ast.Rebind) {
 	line := "REBIND RESOURCE " + name(s.Resource) + " TO " + version(s.Version)
-	if s.For == nil {
+	var items []string
+	for _, kind := range ast.PinningKinds {
+		for _, one := range *s.Named(kind) {
+			items = append(items, kind.String()+" "+name(one))
+		}
+	}
+	if items == nil {
 		p.line(0, line)
 		return
-	}
-	items := make([]string, len(s.For))
-	for i, one := range s.For {
-		items[i] = "WASM PROCESSOR " + name(one)
 	}
 	p.list(0, line+" FOR", items)
 }
