@@ -65,6 +65,9 @@ func (ag *Agent) start(ctx context.Context) error {
 	}
 	ag.spawn(ag.serveResets)
 	ag.spawn(ag.stopHalted)
+	if observer, ok := ag.cfg.Installer.(PartitionObserver); ok {
+		ag.spawn(func() { ag.assignPartitions(observer) })
+	}
 	return nil
 }
 

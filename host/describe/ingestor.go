@@ -48,6 +48,10 @@ type IngestorObservation struct {
 	Files []File
 	// Partitions takes the place of Files for a source that can have several instances.
 	Partitions []Partition
+	// Assigned means that the cluster assigns Partitions to instances. Assignment is the revision that
+	// committed them as they are, or 0.
+	Assigned   bool
+	Assignment uint64
 	// Lag is the number of unacknowledged records at the source, or nil if that is unknown.
 	Lag *uint64
 	// Unread maps the name of each input that was neither read nor rejected to the reason.

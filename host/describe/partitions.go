@@ -2,11 +2,16 @@
 
 package describe
 
-import "github.com/nervix-go/nervix/host/model"
+import (
+	"strconv"
+
+	"github.com/nervix-go/nervix/host/model"
+)
 
 // Partition is one partition of a source, such as a Kafka partition.
 type Partition struct {
-	Name string
+	Number uint32
+	Name   string
 	// Instance, from 0, reads the partition.
 	Instance uint64
 	// Position is that of the last acknowledged record; empty if there is none.
@@ -34,8 +39,21 @@ func partitions(plan *model.Ingestor, seen IngestorObservation) (lines section) 
 		row := append(record{{"partition", name}, {"instance", p.Instance}}, at...)
 		list = append(list, append(row, pair{"lag", numberOrNil(p.Lag)}, pair{"caught_up", p.CaughtUp}))
 	}
-	return append(lines, pair{"instances", uint64(max(plan.Source.Instances, 1))},
-		pair{"partition count", uint64(len(seen.Partitions))}, pair{"partitions", list})
+	lines = append(lines, pair{"instances", uint64(max(plan.Source.Instances, 1))}, pair{"assignment", assignment(seen)})
+	return append(lines, pair{"partition count", uint64(len(seen.Partitions))}, pair{"partitions", list})
+}
+
+// assignment says who has assigned the partitions to instances.
+func assignment(seen IngestorObservation) any {
+	switch {
+	case seen.Assignment != 0:
+		return "committed at revision " + strconv.FormatUint(seen.Assignment, 10)
+	case seen.Assigned:
+		return "pending"
+	case len(seen.Partitions) > 0:
+		return "by the source"
+	}
+	return nil
 }
 
 func numberOrNil(n *uint64) any {

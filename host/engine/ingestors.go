@@ -30,7 +30,7 @@ func buildIngestor(s site) (runner, error) {
 	setup, plan := s.setup(), *s.graph.Ingestor(s.ref.Name)
 	s.pressure = newPressure(&plan)
 	return ingestor.New(ingestor.Config{
-		ID: s.connectorID(), Start: startOf(s.domain),
+		ID: s.connectorID(), Start: startOf(s.domain, s.created),
 		Plan: &plan, Targets: setup.Targets, Sources: s.x.engine.config.Sources, Lease: s.x.lease,
 		Positions: s.x.newPositions(positionKey(s.domain, s.ref.Name)),
 		Clock:     s.x.clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
@@ -45,10 +45,14 @@ func (s site) connectorID() string {
 	return e.mu.cluster + "/" + string(s.ref.Domain) + "/" + string(s.ref.Name)
 }
 
-// startOf returns where the sources of a running domain begin if they have no position.
-func startOf(d *registry.Domain) (start connector.Start) {
+// startOf returns where an ingestor of a running domain begins if it has no position. In an unpaced
+// domain, START AT NOW concerns only the ingestors that existed then.
+func startOf(d *registry.Domain, created ident.Revision) connector.Start {
+	start := connector.Start{Seek: uint64(d.Seek.Revision)}
 	if d.Pace == registry.Paced {
 		start.At = &d.Mapping.LogicalStart
+	} else if created <= d.Seek.Revision {
+		start.At = &d.Seek.At
 	}
 	return start
 }
@@ -99,6 +103,9 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 	}
 	if partitions, ok := i.Partitions(); ok && plan.Source.Parallel() {
 		seen.Position, seen.Partitions = nil, describePartitions(partitions, fields)
+		if !o.StoresPositions {
+			in.addAssignment(plan, seen)
+		}
 	} else if ok {
 		seen.Position, seen.Files = nil, make([]describe.File, len(partitions))
 		for n, p := range partitions {
@@ -114,28 +121,15 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 	into.Ingestor = seen
 }
 
-func describePartitions(partitions []ingestor.Partition, fields []string) []describe.Partition {
-	slices.SortStableFunc(partitions, func(a, b ingestor.Partition) int { return cmp.Compare(a.Number, b.Number) })
-	all := make([]describe.Partition, len(partitions))
-	for n, p := range partitions {
-		all[n] = describe.Partition{
-			Name: p.Name, Instance: uint64(p.Instance), Position: storedPosition(p.Position, fields), CaughtUp: p.CaughtUp,
-		}
-		// A negative number lies before the first record.
-		all[n].Position = slices.DeleteFunc(all[n].Position, func(f describe.PositionField) bool { return int64(f.Value) < 0 })
-		if lag := uint64(p.Lag); p.Lag >= 0 {
-			all[n].Lag = &lag
-		}
-	}
-	return all
-}
-
 // stoppedIngestor returns the position at which START would resume, and why the domain stopped.
 func (in inspection) stoppedIngestor(plan *model.Ingestor, fields []string) *describe.IngestorObservation {
 	seen, failure := &describe.IngestorObservation{}, in.e.Failure(in.d.Name)
 	if in.d.Status != registry.Running {
 		position, err := in.e.loadPosition(positionKey(in.d, plan.Ref.Name), plan.Source.Options["path"])
 		seen.Position, failure = storedPosition(position, fields), cmp.Or(failure, err)
+	}
+	if plan.Source.Parallel() {
+		failure = cmp.Or(failure, in.addStoredPartitions(plan, fields, seen))
 	}
 	if failure != nil {
 		seen.TransientError = failure.Error()

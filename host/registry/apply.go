@@ -143,6 +143,9 @@ func (s *State) applyBody(c *Command) (*State, Result, error) {
 	case *RaiseVersion, *SetFailback, *SetFailureTimeout, *ExpireOldTimeout, *SetLinkKey:
 		next, res := s.applySetting(b)
 		return next, res, nil
+	case *AssignPartitions:
+		next, res := s.assignPartitions(b)
+		return next, res, nil
 	case *Conclude, *ObserveClock:
 		return s, applied(), nil
 	}

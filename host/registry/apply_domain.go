@@ -120,6 +120,7 @@ func (d *Domain) change(b *MutateModels, at ident.Revision) (Result, bool) {
 			return refused(fault.ObjectUnknown, "there is no "+k.In(b.Domain).String()), false
 		}
 		d.undefine(k)
+		d.unassign(k)
 		d.lifetimes = d.lifetimes.Without(k)
 		if k.Kind == ident.KindResource {
 			delete(d.Resources, k.Name)

@@ -25,6 +25,9 @@ func (s *State) start(c *Command, b *Start) (*State, Result) {
 	if b.RestartPositions {
 		next.PositionEpoch = uint64(s.Revision)
 	}
+	if b.Seek {
+		next.Seek = Seek{Revision: s.Revision, At: b.SeekAt}
+	}
 	if res, ok := next.open(b); !ok {
 		return s, res
 	}

@@ -138,6 +138,8 @@ type Start struct {
 	Mapping          clock.Mapping
 	Authority        clock.Authority
 	Assign           []Assignment
+	Seek             bool
+	SeekAt           vtime.Logical
 }
 
 // Opening is what a START decided about the generation it begins (C-019..C-022).
@@ -147,11 +149,17 @@ type Opening struct {
 	// Mapping and Authority are set for a paced domain and zero for an unpaced one (C-023).
 	Mapping   clock.Mapping
 	Authority clock.Authority
+	// Seek is set by START AT, from cluster version 1: sources that can seek by time begin at SeekAt.
+	Seek   bool
+	SeekAt vtime.Logical
 }
 
 // Start is the transition that carries the decision out.
 func (o Opening) Start(domain ident.Domain, base ident.Revision, assign []Assignment) *Start {
-	return &Start{Domain: domain, Base: base, RestartPositions: o.RestartPositions, Mapping: o.Mapping, Authority: o.Authority, Assign: assign}
+	return &Start{
+		Domain: domain, Base: base, RestartPositions: o.RestartPositions, Mapping: o.Mapping, Authority: o.Authority,
+		Assign: assign, Seek: o.Seek, SeekAt: o.SeekAt,
+	}
 }
 
 // Stop stops a running domain. With a Generation it stops only that one: the end of a start that failed.

@@ -122,6 +122,9 @@ type Domain struct {
 	// PositionEpoch names one life of the domain-owned source positions. START AT NOW sets it to its own revision, so that positions kept
 	// under an earlier epoch are never read again, also when a domain is dropped and created under the same name.
 	PositionEpoch uint64
+	Seek          Seek
+	// Partitions has the assignment of each ingestor whose instances divide partitions with stored positions.
+	Partitions map[ident.Name]PartitionAssignment
 	// Model is the revision that last changed the definitions; a mutation names the one it was planned against.
 	Model   ident.Revision
 	Created ident.Revision

@@ -68,6 +68,8 @@ type (
 	ControlCordon              = controlfb.CordonT
 	ControlTerminate           = controlfb.TerminateT
 	ControlSetLinkKey          = controlfb.SetLinkKeyT
+	ControlAssignPartitions    = controlfb.AssignPartitionsT
+	ControlStoredPartitions    = controlfb.StoredPartitionsT
 	ControlRaiseVersion        = controlfb.RaiseVersionT
 	ControlSetFailback         = controlfb.SetFailbackT
 	ControlSetFailureTimeout   = controlfb.SetFailureTimeoutT
@@ -130,6 +132,7 @@ const (
 	ControlBodyCordon              = controlfb.BodyCordon
 	ControlBodyTerminate           = controlfb.BodyTerminate
 	ControlBodySetLinkKey          = controlfb.BodySetLinkKey
+	ControlBodyAssignPartitions    = controlfb.BodyAssignPartitions
 	ControlBodyRaiseVersion        = controlfb.BodyRaiseVersion
 	ControlBodySetFailback         = controlfb.BodySetFailback
 	ControlBodySetFailureTimeout   = controlfb.BodySetFailureTimeout

@@ -47,6 +47,7 @@ type sourceChannel struct {
 	due      *int64 // the poll that is yet to be made
 	finished bool   // Read has returned io.EOF, and the source is not polled
 	fetched  bool   // a poll has succeeded, and Read has not returned io.EOF since
+	reopen   bool   // the last poll has asked for a new source
 	polling  bool   // the host waits for the end of a poll
 
 	mu struct {
@@ -245,7 +246,7 @@ func (c *sourceChannel) serve(r requests) error {
 			return nil
 		}
 		c.polling, c.fetched, c.batch.status.pollError = true, c.fetched || err == nil, ""
-		if err != nil {
+		if c.reopen = IsReopen(err); err != nil {
 			c.batch.status.pollError = err.Error()
 		}
 	}
@@ -361,6 +362,7 @@ func (c *sourceChannel) send(flags uint8) error {
 	}
 	if c.polling && (!c.fetched || c.intake == pluginv1.Control_PAUSE) {
 		c.polling, after.Polled = false, true
+		after.Reopen = c.reopen && !c.fetched
 	}
 	notices := append(b.notices, &before)
 	b.notices = nil

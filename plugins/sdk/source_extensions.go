@@ -31,6 +31,9 @@ type Poller interface {
 	// returns io.EOF, and only then is the next poll made. During a pause, polls follow each other
 	// without Read, which is called again afterwards. An error is shown as the ingestor's transient error
 	// until a poll succeeds; the source stays open. ctx ends only when the source is being closed.
+	//
+	// After an error of [Reopen], such as a failed login, the host opens a new source for the next poll and
+	// reads the client's secrets again. It puts that off while rows are unacknowledged or buffered.
 	Poll(ctx context.Context, due time.Time) error
 }
 

@@ -44,7 +44,7 @@ func parseNotice(body []byte, layouts *layoutTable, secrets *Secrets) (n connect
 		Skipped: sent.GetSkipped(), Unfinished: sent.GetUnfinished(), Retired: sent.GetRetired(),
 		Unread: make(map[string]string), Incomplete: sent.GetIncomplete(), Progress: sent.GetProgress(),
 		Withdrawn: sent.GetWithdrawn(), CaughtUp: sent.GetCaughtUp(), Lag: sent.GetLag(), Polled: sent.GetPolled(),
-		Buffered: sent.GetBuffered(), Dropped: sent.GetDropped(), Refused: sent.GetRefused(),
+		Buffered: sent.GetBuffered(), Dropped: sent.GetDropped(), Refused: sent.GetRefused(), Reopen: sent.GetReopen(),
 	}
 	shown := func(text string) string { return printable([]byte(secrets.Redact(text)), maxLogged) }
 	for name, reason := range sent.GetUnread() {

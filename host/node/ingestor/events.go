@@ -92,7 +92,7 @@ func (i *instance) forget() {
 	i.window.Reset()
 	i.commit.count, i.epoch = 0, 0
 	i.dropQueue()
-	i.next.wanted, i.polls.running, i.group.delivered = false, false, nil
+	i.next.wanted, i.polls.running, i.polls.reopen, i.group.delivered = false, false, false, nil
 	i.partitions.lost(i.external)
 }
 

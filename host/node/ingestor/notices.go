@@ -150,7 +150,7 @@ func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
 		i.advance(l)
 	}
 	if n.Polled {
-		i.polls.running = false
+		i.polls.running, i.polls.reopen = false, n.Reopen
 		i.poll(l)
 	}
 }

@@ -18,6 +18,7 @@ const clockRecheck = 250 * time.Millisecond
 type polls struct {
 	cadence *clock.Cadence // begins when the source is first open, and outlives its epochs
 	running bool
+	reopen  bool // the source has asked for a new session before the next poll
 	timer   lanes.Timer
 }
 
@@ -35,6 +36,11 @@ func (i *instance) poll(l *lanes.Lane) {
 		if p.cadence == nil {
 			cadence := clock.NewCadence(snapshot.Now, i.plan.Source.Every)
 			p.cadence = &cadence
+		}
+		if p.reopen && !snapshot.Now.Before(p.cadence.Next()) && i.intake == connector.Reading && i.window.Volatile() == 0 {
+			p.reopen, i.next.pause = false, 0
+			i.partEnded(l) // the next epoch makes this poll
+			return
 		}
 		if scheduled, due := p.cadence.Take(snapshot.Now); due {
 			p.running = true

@@ -31,8 +31,10 @@ const (
 type Observation struct {
 	Status Status
 	// Ready says that the source is open, or finished.
-	Ready    bool
-	Identity []byte
+	Ready bool
+	// StoresPositions means that the source, when last open, kept its positions itself.
+	StoresPositions bool
+	Identity        []byte
 	// Position is the durable position, opaque here.
 	Position   []byte
 	Unresolved int
@@ -146,6 +148,7 @@ func (s *stats) setStatus(status Status) {
 func (s *stats) opened(c connector.SourceStatus) {
 	s.mu.Lock()
 	s.o.Ready, s.o.Transient, s.reported = true, "", ""
+	s.o.StoresPositions = c.StoresPositions
 	s.ended = false
 	if s.o.Status != Stopped {
 		s.o.Status = Running

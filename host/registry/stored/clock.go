@@ -38,6 +38,7 @@ func (r *reader) opening(restart bool, wallNS, logicalNS int64, rate float64, no
 func (r *reader) frozen(w *wire.ControlFrozen) registry.Frozen {
 	f := registry.Frozen{Operation: w.Operation, Resource: ident.Name(w.Resource), Version: w.Version}
 	o := r.opening(w.RestartPositions, w.WallStartedAtNs, w.LogicalStartNs, w.Rate, w.AuthorityNode, w.AuthorityIncarnation)
+	o.Seek, o.SeekAt = w.Seek, vtime.LogicalFromNS(w.SeekNs)
 	if w.Start {
 		f.Start = &o
 	} else if o != (registry.Opening{}) {
@@ -51,6 +52,7 @@ func packFrozen(f registry.Frozen) *wire.ControlFrozen {
 	if o := f.Start; o != nil {
 		w.Start, w.RestartPositions, w.Rate = true, o.RestartPositions, o.Mapping.Rate
 		w.WallStartedAtNs, w.LogicalStartNs = o.Mapping.WallStartedAt.NS(), o.Mapping.LogicalStart.NS()
+		w.Seek, w.SeekNs = o.Seek, o.SeekAt.NS()
 		w.AuthorityNode, w.AuthorityIncarnation = uint64(o.Authority.Node), uint64(o.Authority.Incarnation)
 	}
 	return w

@@ -99,7 +99,10 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 		return r.mutation(v)
 	case *wire.ControlStart:
 		o := r.opening(v.RestartPositions, v.WallStartedAtNs, v.LogicalStartNs, v.Rate, v.AuthorityNode, v.AuthorityIncarnation)
+		o.Seek, o.SeekAt = v.Seek, vtime.LogicalFromNS(v.SeekNs)
 		return o.Start(ident.Name(v.Domain), ident.Revision(v.Base), each(v.Assign, r.assignment))
+	case *wire.ControlAssignPartitions:
+		return r.assignPartitions(v)
 	case *wire.ControlStop:
 		return &registry.Stop{Domain: ident.Name(v.Domain), Generation: ident.Generation(v.Generation), Unready: v.Unready, OwnedBefore: ident.Revision(v.OwnedBefore)}
 	case *wire.ControlPutUser:
@@ -166,7 +169,10 @@ func packBody(b registry.Body) *wire.ControlBody {
 			Domain: string(v.Domain), Base: uint64(v.Base), Assign: each(v.Assign, packAssignment), RestartPositions: v.RestartPositions,
 			WallStartedAtNs: v.Mapping.WallStartedAt.NS(), LogicalStartNs: v.Mapping.LogicalStart.NS(), Rate: v.Mapping.Rate,
 			AuthorityNode: uint64(v.Authority.Node), AuthorityIncarnation: uint64(v.Authority.Incarnation),
+			Seek: v.Seek, SeekNs: v.SeekAt.NS(),
 		}}
+	case *registry.AssignPartitions:
+		return packAssignPartitions(v)
 	case *registry.Stop:
 		return &wire.ControlBody{Type: wire.ControlBodyStop, Value: &wire.ControlStop{Domain: string(v.Domain), Generation: uint64(v.Generation), Unready: v.Unready, OwnedBefore: uint64(v.OwnedBefore)}}
 	case *registry.ObserveClock:

@@ -101,6 +101,7 @@ func packDomain(d *registry.Domain) *wire.ControlStoredDomain {
 		Fence: d.Fence.Revision, AuthorityNode: uint64(d.Fence.Authority.Node), AuthorityIncarnation: uint64(d.Fence.Authority.Incarnation),
 		Ownership: packOwnership(d.Ownership),
 	}
+	packSources(d, w)
 	for _, k := range d.Keys() {
 		def := d.Definitions.At(k)
 		w.Definitions = append(w.Definitions, &wire.ControlStoredDefinition{
@@ -200,6 +201,7 @@ func (r *reader) domain(w *wire.ControlStoredDomain) *registry.Domain {
 	}
 	r.resources(d, w.Resources)
 	r.lifetimes(d, w.Lifetimes)
+	r.sources(d, w)
 	return d
 }
 

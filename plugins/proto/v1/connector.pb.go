@@ -980,9 +980,11 @@ type Notice struct {
 	// The requested poll has ended, and its rows were sent or buffered.
 	Polled bool `protobuf:"varint,15,opt,name=polled,proto3" json:"polled,omitempty"`
 	// What happened to payloads during a pause, since the previous notice.
-	Buffered      uint64 `protobuf:"varint,16,opt,name=buffered,proto3" json:"buffered,omitempty"`
-	Dropped       uint64 `protobuf:"varint,17,opt,name=dropped,proto3" json:"dropped,omitempty"`
-	Refused       uint64 `protobuf:"varint,18,opt,name=refused,proto3" json:"refused,omitempty"`
+	Buffered uint64 `protobuf:"varint,16,opt,name=buffered,proto3" json:"buffered,omitempty"`
+	Dropped  uint64 `protobuf:"varint,17,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	Refused  uint64 `protobuf:"varint,18,opt,name=refused,proto3" json:"refused,omitempty"`
+	// With polled: open the source again before the next poll, unless rows are unacknowledged then.
+	Reopen        bool `protobuf:"varint,19,opt,name=reopen,proto3" json:"reopen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1141,6 +1143,13 @@ func (x *Notice) GetRefused() uint64 {
 		return x.Refused
 	}
 	return 0
+}
+
+func (x *Notice) GetReopen() bool {
+	if x != nil {
+		return x.Reopen
+	}
+	return false
 }
 
 type OpenSinkRequest struct {
@@ -1885,7 +1894,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x1a\n" +
 	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"\xf1\x05\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\x89\x06\n" +
 	"\x06Notice\x12\x18\n" +
 	"\askipped\x18\x01 \x01(\x04R\askipped\x12\x1e\n" +
 	"\n" +
@@ -1912,7 +1921,8 @@ const file_connector_proto_rawDesc = "" +
 	"\x06polled\x18\x0f \x01(\bR\x06polled\x12\x1a\n" +
 	"\bbuffered\x18\x10 \x01(\x04R\bbuffered\x12\x18\n" +
 	"\adropped\x18\x11 \x01(\x04R\adropped\x12\x18\n" +
-	"\arefused\x18\x12 \x01(\x04R\arefused\x1a9\n" +
+	"\arefused\x18\x12 \x01(\x04R\arefused\x12\x16\n" +
+	"\x06reopen\x18\x13 \x01(\bR\x06reopen\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +

@@ -50,6 +50,7 @@ const (
 	BodySetFailureTimeout   Body = 35
 	BodyExpireOldTimeout    Body = 36
 	BodySetLinkKey          Body = 37
+	BodyAssignPartitions    Body = 38
 )
 
 var EnumNamesBody = map[Body]string{
@@ -91,6 +92,7 @@ var EnumNamesBody = map[Body]string{
 	BodySetFailureTimeout:   "SetFailureTimeout",
 	BodyExpireOldTimeout:    "ExpireOldTimeout",
 	BodySetLinkKey:          "SetLinkKey",
+	BodyAssignPartitions:    "AssignPartitions",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -132,6 +134,7 @@ var EnumValuesBody = map[string]Body{
 	"SetFailureTimeout":   BodySetFailureTimeout,
 	"ExpireOldTimeout":    BodyExpireOldTimeout,
 	"SetLinkKey":          BodySetLinkKey,
+	"AssignPartitions":    BodyAssignPartitions,
 }
 
 func (v Body) String() string {
@@ -225,6 +228,8 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*ExpireOldTimeoutT).Pack(builder)
 	case BodySetLinkKey:
 		return t.Value.(*SetLinkKeyT).Pack(builder)
+	case BodyAssignPartitions:
+		return t.Value.(*AssignPartitionsT).Pack(builder)
 	}
 	return 0
 }
@@ -379,6 +384,10 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x SetLinkKey
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodySetLinkKey, Value: x.UnPack()}
+	case BodyAssignPartitions:
+		var x AssignPartitions
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyAssignPartitions, Value: x.UnPack()}
 	}
 	return nil
 }

@@ -19,6 +19,8 @@ type FrozenT struct {
 	AuthorityIncarnation uint64  `json:"authority_incarnation"`
 	Resource             string  `json:"resource"`
 	Version              uint64  `json:"version"`
+	Seek                 bool    `json:"seek"`
+	SeekNs               int64   `json:"seek_ns"`
 }
 
 func (t *FrozenT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -40,6 +42,8 @@ func (t *FrozenT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	FrozenAddAuthorityIncarnation(builder, t.AuthorityIncarnation)
 	FrozenAddResource(builder, resourceOffset)
 	FrozenAddVersion(builder, t.Version)
+	FrozenAddSeek(builder, t.Seek)
+	FrozenAddSeekNs(builder, t.SeekNs)
 	return FrozenEnd(builder)
 }
 
@@ -54,6 +58,8 @@ func (rcv *Frozen) UnPackTo(t *FrozenT) {
 	t.AuthorityIncarnation = rcv.AuthorityIncarnation()
 	t.Resource = string(rcv.Resource())
 	t.Version = rcv.Version()
+	t.Seek = rcv.Seek()
+	t.SeekNs = rcv.SeekNs()
 }
 
 func (rcv *Frozen) UnPack() *FrozenT {
@@ -216,8 +222,32 @@ func (rcv *Frozen) MutateVersion(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(22, n)
 }
 
+func (rcv *Frozen) Seek() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *Frozen) MutateSeek(n bool) bool {
+	return rcv._tab.MutateBoolSlot(24, n)
+}
+
+func (rcv *Frozen) SeekNs() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(26))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Frozen) MutateSeekNs(n int64) bool {
+	return rcv._tab.MutateInt64Slot(26, n)
+}
+
 func FrozenStart(builder *flatbuffers.Builder) {
-	builder.StartObject(10)
+	builder.StartObject(12)
 }
 func FrozenAddOperation(builder *flatbuffers.Builder, operation uint32) {
 	builder.PrependUint32Slot(0, operation, 0)
@@ -248,6 +278,12 @@ func FrozenAddResource(builder *flatbuffers.Builder, resource flatbuffers.UOffse
 }
 func FrozenAddVersion(builder *flatbuffers.Builder, version uint64) {
 	builder.PrependUint64Slot(9, version, 0)
+}
+func FrozenAddSeek(builder *flatbuffers.Builder, seek bool) {
+	builder.PrependBoolSlot(10, seek, false)
+}
+func FrozenAddSeekNs(builder *flatbuffers.Builder, seekNs int64) {
+	builder.PrependInt64Slot(11, seekNs, 0)
 }
 func FrozenEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -18,6 +18,8 @@ type StartT struct {
 	Rate                 float64        `json:"rate"`
 	AuthorityNode        uint64         `json:"authority_node"`
 	AuthorityIncarnation uint64         `json:"authority_incarnation"`
+	Seek                 bool           `json:"seek"`
+	SeekNs               int64          `json:"seek_ns"`
 }
 
 func (t *StartT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -48,6 +50,8 @@ func (t *StartT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	StartAddRate(builder, t.Rate)
 	StartAddAuthorityNode(builder, t.AuthorityNode)
 	StartAddAuthorityIncarnation(builder, t.AuthorityIncarnation)
+	StartAddSeek(builder, t.Seek)
+	StartAddSeekNs(builder, t.SeekNs)
 	return StartEnd(builder)
 }
 
@@ -67,6 +71,8 @@ func (rcv *Start) UnPackTo(t *StartT) {
 	t.Rate = rcv.Rate()
 	t.AuthorityNode = rcv.AuthorityNode()
 	t.AuthorityIncarnation = rcv.AuthorityIncarnation()
+	t.Seek = rcv.Seek()
+	t.SeekNs = rcv.SeekNs()
 }
 
 func (rcv *Start) UnPack() *StartT {
@@ -228,8 +234,32 @@ func (rcv *Start) MutateAuthorityIncarnation(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(20, n)
 }
 
+func (rcv *Start) Seek() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *Start) MutateSeek(n bool) bool {
+	return rcv._tab.MutateBoolSlot(22, n)
+}
+
+func (rcv *Start) SeekNs() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Start) MutateSeekNs(n int64) bool {
+	return rcv._tab.MutateInt64Slot(24, n)
+}
+
 func StartStart(builder *flatbuffers.Builder) {
-	builder.StartObject(9)
+	builder.StartObject(11)
 }
 func StartAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -260,6 +290,12 @@ func StartAddAuthorityNode(builder *flatbuffers.Builder, authorityNode uint64) {
 }
 func StartAddAuthorityIncarnation(builder *flatbuffers.Builder, authorityIncarnation uint64) {
 	builder.PrependUint64Slot(8, authorityIncarnation, 0)
+}
+func StartAddSeek(builder *flatbuffers.Builder, seek bool) {
+	builder.PrependBoolSlot(9, seek, false)
+}
+func StartAddSeekNs(builder *flatbuffers.Builder, seekNs int64) {
+	builder.PrependInt64Slot(10, seekNs, 0)
 }
 func StartEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -34,6 +34,9 @@ type StoredDomainT struct {
 	Lifetimes            []*StoredLifetimesT  `json:"lifetimes"`
 	Ownership            *StoredOwnershipT    `json:"ownership"`
 	FailedStarts         uint64               `json:"failed_starts"`
+	SeekRevision         uint64               `json:"seek_revision"`
+	SeekNs               int64                `json:"seek_ns"`
+	Partitions           []*StoredPartitionsT `json:"partitions"`
 }
 
 func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -99,6 +102,19 @@ func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 		lifetimesOffset = builder.EndVector(lifetimesLength)
 	}
 	ownershipOffset := t.Ownership.Pack(builder)
+	partitionsOffset := flatbuffers.UOffsetT(0)
+	if t.Partitions != nil {
+		partitionsLength := len(t.Partitions)
+		partitionsOffsets := make([]flatbuffers.UOffsetT, partitionsLength)
+		for j := 0; j < partitionsLength; j++ {
+			partitionsOffsets[j] = t.Partitions[j].Pack(builder)
+		}
+		StoredDomainStartPartitionsVector(builder, partitionsLength)
+		for j := partitionsLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(partitionsOffsets[j])
+		}
+		partitionsOffset = builder.EndVector(partitionsLength)
+	}
 	StoredDomainStart(builder)
 	StoredDomainAddName(builder, nameOffset)
 	StoredDomainAddText(builder, textOffset)
@@ -125,6 +141,9 @@ func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	StoredDomainAddLifetimes(builder, lifetimesOffset)
 	StoredDomainAddOwnership(builder, ownershipOffset)
 	StoredDomainAddFailedStarts(builder, t.FailedStarts)
+	StoredDomainAddSeekRevision(builder, t.SeekRevision)
+	StoredDomainAddSeekNs(builder, t.SeekNs)
+	StoredDomainAddPartitions(builder, partitionsOffset)
 	return StoredDomainEnd(builder)
 }
 
@@ -178,6 +197,15 @@ func (rcv *StoredDomain) UnPackTo(t *StoredDomainT) {
 	}
 	t.Ownership = rcv.Ownership(nil).UnPack()
 	t.FailedStarts = rcv.FailedStarts()
+	t.SeekRevision = rcv.SeekRevision()
+	t.SeekNs = rcv.SeekNs()
+	partitionsLength := rcv.PartitionsLength()
+	t.Partitions = make([]*StoredPartitionsT, partitionsLength)
+	for j := 0; j < partitionsLength; j++ {
+		x := StoredPartitions{}
+		rcv.Partitions(&x, j)
+		t.Partitions[j] = x.UnPack()
+	}
 }
 
 func (rcv *StoredDomain) UnPack() *StoredDomainT {
@@ -583,8 +611,55 @@ func (rcv *StoredDomain) MutateFailedStarts(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(52, n)
 }
 
+func (rcv *StoredDomain) SeekRevision() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(54))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StoredDomain) MutateSeekRevision(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(54, n)
+}
+
+func (rcv *StoredDomain) SeekNs() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(56))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StoredDomain) MutateSeekNs(n int64) bool {
+	return rcv._tab.MutateInt64Slot(56, n)
+}
+
+func (rcv *StoredDomain) Partitions(obj *StoredPartitions, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(58))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(StoredPartitions)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *StoredDomain) PartitionsLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(58))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func StoredDomainStart(builder *flatbuffers.Builder) {
-	builder.StartObject(25)
+	builder.StartObject(28)
 }
 func StoredDomainAddName(builder *flatbuffers.Builder, name flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(name), 0)
@@ -675,6 +750,18 @@ func StoredDomainAddOwnership(builder *flatbuffers.Builder, ownership flatbuffer
 }
 func StoredDomainAddFailedStarts(builder *flatbuffers.Builder, failedStarts uint64) {
 	builder.PrependUint64Slot(24, failedStarts, 0)
+}
+func StoredDomainAddSeekRevision(builder *flatbuffers.Builder, seekRevision uint64) {
+	builder.PrependUint64Slot(25, seekRevision, 0)
+}
+func StoredDomainAddSeekNs(builder *flatbuffers.Builder, seekNs int64) {
+	builder.PrependInt64Slot(26, seekNs, 0)
+}
+func StoredDomainAddPartitions(builder *flatbuffers.Builder, partitions flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(27, flatbuffers.UOffsetT(partitions), 0)
+}
+func StoredDomainStartPartitionsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
 }
 func StoredDomainEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

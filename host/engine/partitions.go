@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/describe"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/host/node/ingestor"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// ObservedPartitions implements control.PartitionObserver. It covers the ingestors whose instances are
+// all open and divide partitions with positions in the domain's state.
+func (e *Engine) ObservedPartitions() (all []*registry.AssignPartitions) {
+	e.eachHealthy(func(x *execution) {
+		t := x.current()
+		for c, i := range t.ingestors {
+			source := t.graph.Ingestor(c.ref.Name).Source
+			if !source.Parallel() {
+				continue
+			}
+			partitions, ok := i.Partitions()
+			if o := i.Observe(); !ok || len(partitions) == 0 || !o.Ready || o.StoresPositions {
+				continue
+			}
+			b := &registry.AssignPartitions{
+				Domain: c.ref.Domain, Ingestor: c.ref.Name, Changed: t.domain.Definitions.At(keyOf(c.ref)).Changed,
+				OwnerEpoch: x.built.Ownership.OwnerEpoch, Instances: uint32(max(source.Instances, 1)),
+			}
+			for _, p := range partitions {
+				b.Partitions = append(b.Partitions, p.Number)
+			}
+			slices.Sort(b.Partitions)
+			all = append(all, b)
+		}
+	})
+	return all
+}
+
+func describePartitions(partitions []ingestor.Partition, fields []string) []describe.Partition {
+	slices.SortStableFunc(partitions, func(a, b ingestor.Partition) int { return cmp.Compare(a.Number, b.Number) })
+	all := make([]describe.Partition, len(partitions))
+	for n, p := range partitions {
+		all[n] = describe.Partition{Number: p.Number, Name: p.Name, Instance: uint64(p.Instance), CaughtUp: p.CaughtUp}
+		beforeFirst := func(f describe.PositionField) bool { return int64(f.Value) < 0 }
+		all[n].Position = slices.DeleteFunc(storedPosition(p.Position, fields), beforeFirst)
+		if lag := uint64(p.Lag); p.Lag >= 0 {
+			all[n].Lag = &lag
+		}
+	}
+	return all
+}
+
+// addAssignment shows the revision of the committed assignment if the partitions follow it.
+func (in inspection) addAssignment(plan *model.Ingestor, seen *describe.IngestorObservation) {
+	committed := in.d.Partitions[plan.Ref.Name]
+	follows := func(p describe.Partition, a registry.AssignedPartition) bool {
+		return p.Number == a.Number && p.Instance == uint64(a.Instance)
+	}
+	seen.Assigned = true
+	if int(committed.Instances) == max(plan.Source.Instances, 1) && slices.EqualFunc(seen.Partitions, committed.Partitions, follows) {
+		seen.Assignment = uint64(committed.Revision)
+	}
+}
+
+// addStoredPartitions shows where the instances of an ingestor that does not run would resume.
+func (in inspection) addStoredPartitions(plan *model.Ingestor, fields []string, seen *describe.IngestorObservation) error {
+	stored, err := in.e.config.Store.GetPartitions(positionKey(in.d, plan.Ref.Name))
+	var named []ingestor.Partition
+	for _, s := range stored {
+		if p := (connector.Partition{Number: uint32(s.Instance), Name: s.Name, Position: s.Bytes}); p.Name != "" {
+			named = append(named, ingestor.Partition{
+				Partition: p, Instance: descriptor.InstanceOf(p.Number, plan.Source.Instances), Lag: -1,
+			})
+		}
+	}
+	if len(named) > 0 {
+		seen.Partitions = describePartitions(named, fields)
+		in.addAssignment(plan, seen)
+	}
+	return err
+}
