@@ -17,8 +17,9 @@ func HTTP() descriptor.Descriptor {
 		),
 		Source: &descriptor.Source{
 			Options:  []descriptor.Option{{Name: descriptor.Every, Type: descriptor.TypeDuration, Required: true}},
-			Metadata: []descriptor.Column{{Name: "line", Type: descriptor.ColumnI64}, descriptor.Headers},
-			Modes:    []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckParallel},
+			Metadata: bodyMetadata(),
+			Position: []string{"request", "line"},
+			Modes:    []descriptor.Mode{descriptor.NoAckParallel},
 			Quiesce:  []descriptor.Quiesce{descriptor.Suspend, descriptor.BufferOverflow},
 			Polled:   true,
 		},
@@ -44,9 +45,16 @@ func Endpoint() descriptor.Descriptor {
 			{Name: "endpoint", Type: descriptor.TypeString, Required: true},
 		},
 		Source: &descriptor.Source{
-			Metadata: []descriptor.Column{{Name: "line", Type: descriptor.ColumnI64}, descriptor.Headers},
+			Metadata: bodyMetadata(),
+			Position: []string{"request", "line"},
 			Modes:    []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckSequential},
 			Quiesce:  []descriptor.Quiesce{descriptor.Reject, descriptor.Buffer},
 		},
 	}
+}
+
+// bodyMetadata returns the metadata of a record in an HTTP body, in the order that package httpbody
+// sets it.
+func bodyMetadata() []descriptor.Column {
+	return []descriptor.Column{{Name: "line", Type: descriptor.ColumnI64}, descriptor.Headers}
 }

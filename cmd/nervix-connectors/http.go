@@ -1,0 +1,7 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import httpconn "github.com/nervix-go/nervix/connectors/http"
+
+func init() { kinds["http"] = httpconn.Connector }
