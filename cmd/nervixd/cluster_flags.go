@@ -164,10 +164,17 @@ func serveCluster(o serveOptions) error {
 		c.Flags = append(c.Flags, "--secrets", filepath.Join(o.data, datadir.SecretsName))
 	}
 	listens := map[string]string{"session-listen": o.session, "http-listen": o.http, "admin-listen": o.admin, "link-listen": cmp.Or(o.link, ":47392")}
+	if o.https != "" {
+		listens["https-listen"] = o.https
+	}
 	for flag, address := range listens {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil || host != "" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
 			return usage(fmt.Sprintf("--%s %s: with --nodes the hosts are 127.0.0.1, 127.0.0.2 and so on; write 127.0.0.1:PORT", flag, address))
+		}
+		if flag == "https-listen" {
+			c.HTTPSPort = port
+			continue
 		}
 		c.Ports = append(c.Ports, local.Port{Flag: flag, Number: port, Given: o.given.Changed(flag)})
 	}

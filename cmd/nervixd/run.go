@@ -46,6 +46,7 @@ const (
 type runOptions struct {
 	data, connectors, fileRoot string
 	secrets                    string
+	http, https                string
 	format, logFormat          string
 	prune, verbose, strict     bool
 	drain                      time.Duration
@@ -88,6 +89,8 @@ Exit codes:
 	f.StringVar(&o.connectors, "connectors", "", "directory of additional or replacement connectors (default: connectors next to this binary)")
 	f.StringVar(&o.secrets, "secrets", "", "directory with one file for each {{ secret.NAME }} (default: secrets in the data directory)")
 	f.StringVar(&o.fileRoot, "file-root", "", "directory that pipelines may read and write (default: the working directory)")
+	f.StringVar(&o.http, "http-listen", "", "TCP address of endpoints (default: none)")
+	f.StringVar(&o.https, "https-listen", "", "TCP address of endpoints whose virtual host has TLS (default: none)")
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
 	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long rows in flight and sink commands may take to finish when stopping")
@@ -141,7 +144,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	n, err := daemon.Open(ctx, daemon.Options{
 		Data: o.data, Temporary: temporary, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(),
 		Log: o.nodeLog(r.log), LogFailed: logFailed, Outdated: func(d *registry.Domain) bool { return again.outdated(ctx, d) },
-		DrainTimeout: o.drain, Secrets: o.secrets,
+		DrainTimeout: o.drain, HTTP: o.http, HTTPS: o.https, Secrets: o.secrets,
 		BuiltIn: builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
 	})
 	if err != nil {
@@ -157,6 +160,9 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	began := osclock.Mono()
 	if err = r.apply(ctx, statements, again); err == nil {
 		err = r.checkRunning(path)
+	}
+	if err == nil {
+		err = r.listen()
 	}
 	if err != nil {
 		if r.anyRunning() { // started before the rejected statement
@@ -311,6 +317,7 @@ func (r *fileRun) checkRunning(path string) error {
 	case len(r.node.Engine().Failures()) > 0: // they end the run
 	case sources == 0:
 		return fmt.Errorf("%w after the last statement of %s\n  hint: a program needs an INGESTOR and ends with START;", errIdle, path)
+	case r.node.HasEndpoints(): // listen says how to stop
 	case r.node.Engine().Progress().Finite == 0:
 		fmt.Fprintf(stderr, "nervixd: no finite source runs after the last statement of %s; press Ctrl-C to stop\n"+
 			"  hint: FOLLOW waits for new data; remove it to stop at the end of the input\n", path)

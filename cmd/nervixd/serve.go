@@ -24,6 +24,7 @@ type serveOptions struct {
 	data, connectors, fileRoot string
 	secrets                    string
 	session, http, admin       string
+	https                      string
 	advertise                  []string
 	reach                      reach.Names // follows from session and advertise
 	drain, shutdown            time.Duration
@@ -65,7 +66,8 @@ Exit codes:
 	f.StringVar(&o.connectors, "connectors", "", "directory of additional or replacement connectors (default: connectors next to this binary)")
 	f.StringVar(&o.session, "session-listen", "127.0.0.1:47391", "UDP address of client sessions; port 0 picks a free one")
 	f.StringArrayVar(&o.advertise, "session-advertise", nil, "`HOST[:PORT]` that clients connect to; repeatable: all are added to the certificate, the first to context.json")
-	f.StringVar(&o.http, "http-listen", "127.0.0.1:47420", "TCP address of the HTTP listener, which serves nothing in this version")
+	f.StringVar(&o.http, "http-listen", "127.0.0.1:47420", "TCP address of endpoints")
+	f.StringVar(&o.https, "https-listen", "", "TCP address of endpoints whose virtual host has TLS (default: none)")
 	f.StringVar(&o.admin, "admin-listen", "127.0.0.1:47430", "TCP address of health, metrics and profiles")
 	f.StringVar(&o.secrets, "secrets", "", "directory with one file for each {{ secret.NAME }} (default: secrets in the data directory)")
 	f.StringVar(&o.fileRoot, "file-root", "", "directory that pipelines may read and write (default: the working directory)")
@@ -101,7 +103,7 @@ func serve(o serveOptions) error {
 		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
 		DrainTimeout: o.drain, Secrets: o.secrets,
 		BuiltIn: builtin.Set{Processes: true, AllowExec: o.allowExec},
-		Session: o.session, HTTP: o.http, Admin: o.admin, Reach: o.reach,
+		Session: o.session, HTTP: o.http, HTTPS: o.https, Admin: o.admin, Reach: o.reach,
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite, Private: o.private,
 		FailureTimeout: o.failureTimeout,
 	})

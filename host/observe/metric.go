@@ -20,6 +20,7 @@ const (
 	BranchInstances
 	BranchEvictionsTotal
 	RejectedTotal
+	SourceLag
 	ConnectorRestartsTotal
 	GuestRestartsTotal
 	GuestErrorsTotal
@@ -38,6 +39,7 @@ const (
 	CheckpointFailuresTotal
 	GuestStateBytes
 	ClusterNodes
+	EndpointRequestsTotal
 	metricCount
 )
 
@@ -72,6 +74,8 @@ var definitions = [metricCount]definition{
 	CheckpointSeconds:       {"nervix_checkpoint_seconds", "Duration of the completed stages of checkpoints (snapshot, persistence).", false, append(objectLabels[:4:4], "stage")},
 	CheckpointFailuresTotal: {"nervix_checkpoint_failures_total", "Failed checkpoints, by stage (authority, snapshot, persistence).", true, append(objectLabels[:4:4], "stage")},
 	ClusterNodes:            {"nervix_cluster_nodes", "Nodes of the cluster as this one sees them, by state (up, unavailable, joining).", false, []string{"state"}},
+	SourceLag:               {"nervix_source_lag_records", "Records that a source holds and that are not acknowledged yet.", false, objectLabels},
+	EndpointRequestsTotal:   {"nervix_endpoint_requests_total", "Requests to an endpoint, by the node that received them and the HTTP status of the response.", true, []string{"domain", "name", "node", "status"}},
 	GuestStateBytes:         {"nervix_guest_state_bytes", "Saved guest state in the store of a node, including evicted branches.", false, []string{"node"}},
 	GuestMemoryBytes:        {"nervix_guest_memory_bytes", "Linear memory of all guest instances of a node.", false, []string{"node"}},
 }

@@ -14,7 +14,7 @@ import (
 // state, so that it need not know their kinds.
 
 // ModuleBinding is a module and the limits under which an operator runs it. It is sent between
-// nodes as JSON.
+// nodes as JSON. If Processor is a virtual host, it describes that host's TLS bundle instead.
 type ModuleBinding struct {
 	Processor ident.Ref
 	Resource  ident.Name
@@ -23,11 +23,15 @@ type ModuleBinding struct {
 	File      string   // the path inside the version
 	MaxMemory uint64   // in bytes
 	MaxFuel   uint64   // per call
+	Hosts     []string `json:",omitempty"` // the names that a TLS bundle must be valid for
 }
 
 // BindingOf returns the module that s binds and the span at which to report its errors. ok is false
 // if s binds no existing version.
 func BindingOf(d *registry.Domain, s ast.Statement) (_ ModuleBinding, _ fault.Span, ok bool) {
+	if v, ok := s.(*ast.CreateVhost); ok && v.TLS != nil {
+		return bundleOf(d, v)
+	}
 	w, ok := s.(*ast.CreateWASM)
 	if !ok || w.Version.Latest {
 		return ModuleBinding{}, fault.Span{}, false
@@ -41,6 +45,19 @@ func BindingOf(d *registry.Domain, s ast.Statement) (_ ModuleBinding, _ fault.Sp
 		Version: w.Version.Number, Digest: r.Version(w.Version.Number).Digest, File: w.File.Value,
 		MaxMemory: w.MaxMemory.Bytes, MaxFuel: w.MaxFuel.Value,
 	}, w.File.Span, true
+}
+
+func bundleOf(d *registry.Domain, v *ast.CreateVhost) (b ModuleBinding, _ fault.Span, ok bool) {
+	r, number := d.Resources[v.TLS.Resource.Name], v.TLS.Version.Number
+	if r == nil || r.Version(number) == nil {
+		return b, fault.Span{}, false
+	}
+	b.Processor = ident.Ref{Domain: d.Name, Kind: ident.KindVhost, Name: v.DefName()}
+	b.Resource, b.Version, b.Digest = r.Name, number, r.Version(number).Digest
+	for _, host := range v.Hosts {
+		b.Hosts = append(b.Hosts, host.Value)
+	}
+	return b, v.TLS.Resource.Span, true
 }
 
 // StatefulOperator returns the operator whose state generations the registry keeps under name.

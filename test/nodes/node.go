@@ -33,6 +33,8 @@ type Node struct {
 	Options
 	// Name, Admin, Session and Link are from the ready line.
 	Name, Admin, Session, Link string
+	// HTTP and HTTPS are the addresses of endpoints. HTTPS is empty without --https-listen.
+	HTTP, HTTPS string
 }
 
 // Output is what a process wrote to standard error, complete once it has ended.
@@ -143,6 +145,7 @@ func (n *Node) AwaitReady() error {
 		return fmt.Errorf("exit %d: %s", n.Exit(), n.log)
 	}
 	n.Name, n.Session, n.Admin, n.Link = field(line, "node="), field(line, "session="), field(line, "admin="), field(line, "link=")
+	n.HTTP, n.HTTPS = field(line, "http="), field(line, "https=")
 	if !strings.HasPrefix(line, "nervixd ready node=") || n.Session == "" || n.Admin == "" {
 		return fmt.Errorf("the ready line is %q", line)
 	}

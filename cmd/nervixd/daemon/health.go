@@ -21,7 +21,7 @@ func (n *Node) serveHealth() {
 		if !n.serving.Load() {
 			return append(n.raftReadings(), n.linkReadings()...)
 		}
-		return slices.Concat(n.readings(), n.raftReadings(), n.linkReadings())
+		return slices.Concat(n.readings(), n.raftReadings(), n.linkReadings(), n.endpointReadings())
 	}), n.checks())
 }
 

@@ -8,12 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/reach"
-	"github.com/nervix-go/nervix/host/edge/admin"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/session/commands"
@@ -28,12 +26,11 @@ type listeners struct {
 	renewal  *reach.Renewal
 	draining atomic.Bool
 	sessions *transport.Server
-	web      *admin.Server
 	context  *contextFile
 }
 
-// Addresses are those that a node has bound. Link is nil without one.
-type Addresses struct{ Session, HTTP, Admin, Link net.Addr }
+// Addresses are those that a node has bound. HTTPS and Link may be nil.
+type Addresses struct{ Session, HTTP, HTTPS, Admin, Link net.Addr }
 
 // String is the end of the ready line.
 func (a Addresses) String() string {
@@ -41,18 +38,28 @@ func (a Addresses) String() string {
 	if a.Link != nil {
 		text += " link=" + a.Link.String()
 	}
+	if a.HTTPS != nil {
+		text += " https=" + a.HTTPS.String()
+	}
 	return text
 }
 
-// Listen serves sessions until Close, and writes context.json.
+// Listen serves sessions and endpoints until Close, and writes context.json.
 func (n *Node) Listen() (Addresses, error) {
+	at, err := n.ListenEndpoints()
+	if err != nil {
+		return Addresses{}, err
+	}
 	l, err := n.listen()
 	if err != nil {
 		return Addresses{}, err
 	}
 	n.listeners = l
 	n.serving.Store(true)
-	at := Addresses{Session: n.sockets.Session.LocalAddr(), HTTP: l.web.Addr(), Admin: n.health.Addr()}
+	if err := n.CheckEndpoints(); err != nil {
+		n.options.Log.Warn("an endpoint is not available on this node", "error", err)
+	}
+	at.Session, at.Admin = n.sockets.Session.LocalAddr(), n.health.Addr()
 	if n.linked() {
 		at.Link = n.sockets.Link.LocalAddr()
 	}
@@ -99,7 +106,6 @@ func (n *Node) listen() (l *listeners, err error) {
 	if err = l.sessions.ListenOn(n.sockets.Session, &certificates.ResetKey); err != nil {
 		return l, fmt.Errorf("--session-listen: %w", err)
 	}
-	l.web = admin.Serve(n.sockets.HTTP, o.Log, http.NotFoundHandler())
 	if l.context, err = n.keepContext(certificates.CAPEM, l.judge); err != nil {
 		return l, err
 	}
@@ -133,9 +139,6 @@ func (l *listeners) close() {
 			_ = l.sessions.Wait(ctx)
 		}
 		done()
-	}
-	if l.web != nil {
-		_ = l.web.Close(ctx)
 	}
 	if l.context != nil {
 		l.context.close()

@@ -77,6 +77,8 @@ type Options struct {
 	// Session, HTTP and Admin are the addresses that Open binds, unless Session is empty; Reach is how clients come to the first.
 	Session, HTTP, Admin string
 	Reach                reach.Names
+	// HTTPS is the address of the virtual hosts with TLS; empty for none.
+	HTTPS string
 	// Link is the address that other nodes call, LinkAdvertise how they come to it. Empty: the node is alone.
 	Link, LinkAdvertise string
 	// LinkSocket stands in for Link, for a network that is simulated.
@@ -110,6 +112,7 @@ type Node struct {
 	// statements are filled by the parts of the cluster before the control plane opens.
 	statements  map[ast.NodeVerb]control.NodeStatement
 	listeners   *listeners // nil before Listen
+	endpoints   endpoints
 	dir         *datadir.Dir
 	admin       datadir.Credentials
 	store       *state.Store
@@ -211,7 +214,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		StopError: stopError(n.engine), Activated: n.engine.Activated,
 		Inspector: n.newInspector(), Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
 		Protobuf: n.compileProtobuf,
-		Modules:  moduleJudge{n.modules}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: inspect.ListDomains,
+		Modules:  uploadChecker{n}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: inspect.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,
 		Node:   n.announced(),
 		Logger: o.Log,
@@ -302,6 +305,7 @@ func (n *Node) Close() error {
 		defer cancel()
 		errs = append(errs, f(ctx))
 	}
+	bounded(n.endpoints.close)
 	if n.listeners != nil {
 		n.listeners.close()
 	}

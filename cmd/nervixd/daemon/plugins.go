@@ -48,6 +48,7 @@ func (n *Node) openPlugins() error {
 	n.secrets = supervise.NewSecrets(secrets)
 	log := n.secrets.Logger(o.Log)
 	installed = o.BuiltIn.Beside(installed, folder, log)
+	n.openEndpoints(installed, log)
 	n.plugins = supervise.New(supervise.Options{
 		Connectors: installed, Launcher: supervise.GoPlugin{RunDir: run, Log: log},
 		FileRoot: o.FileRoot, Private: append(private, o.Private...), Secrets: n.secrets, Log: log,

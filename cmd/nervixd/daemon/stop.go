@@ -21,7 +21,9 @@ func (n *Node) Wait(ctx context.Context) error {
 		return n.store.Err()
 	case <-n.listeners.sessions.Ended():
 		return errors.New("the socket of --session-listen has failed; restart the node")
-	case <-n.listeners.web.Ended():
+	case <-n.endpoints.secure.Ended():
+		return errors.New("the socket of --https-listen has failed; restart the node")
+	case <-n.endpoints.plain.Ended():
 		return errors.New("the socket of --http-listen has failed; restart the node")
 	case <-n.health.Ended():
 		return errors.New("the socket of --admin-listen has failed; restart the node")
@@ -58,6 +60,7 @@ func (n *Node) Stop(drain time.Duration, entering func(phase string)) (err error
 // whether all did in time. Positions that settled are durable when it returns. Clocks, link and replication work throughout.
 func (n *Node) Drain(timeout time.Duration) (completed bool) {
 	log := n.options.Log
+	n.endpoints.router.Drain()
 	ctx, cancel := osclock.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	moving, moved := osclock.WithTimeout(ctx, timeout/3*2) // a move that hangs leaves time for the domains that stay

@@ -37,6 +37,8 @@ type Cluster struct {
 	Data  string
 	Nodes int
 	Ports []Port
+	// HTTPSPort is the port of --https-listen; empty for none.
+	HTTPSPort string
 	// Flags go to every node.
 	Flags []string
 	// Out gets the ready lines, Err the logs.

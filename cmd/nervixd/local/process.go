@@ -32,6 +32,9 @@ func (c *Cluster) start(k int, more ...string) error {
 		return err
 	}
 	arguments := append([]string{"serve", "--data", folder}, c.Flags...)
+	if c.HTTPSPort != "" { // a data directory does not keep this address
+		arguments = append(arguments, fmt.Sprintf("--https-listen=127.0.0.%d:%s", k, c.HTTPSPort))
+	}
 	p := &process{number: k, again: shellLine(append([]string{self}, arguments...))}
 	kept, _ := datadir.ReadAddresses(c.folder(k)) // the node tells what is wrong with them
 	for _, port := range c.Ports {

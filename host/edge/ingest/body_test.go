@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ingest
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/iotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+func TestReadSizes(t *testing.T) {
+	var m memory
+	for _, size := range []int{0, 1, minBuffer, minBuffer + 1, firstBuffer, firstBuffer + 1, MaxBodyBytes} {
+		want := bytes.Repeat([]byte("abcdefg"), size/7+1)[:size]
+		for _, length := range []int{size, -1} {
+			b := m.newBody(ident.Ref{})
+			if err := b.read(t.Context(), iotest.HalfReader(bytes.NewReader(want)), length); err != nil || !bytes.Equal(b.data, want) {
+				t.Errorf("%d bytes, declared as %d: got %d, %v", size, length, len(b.data), err)
+			}
+			b.release()
+		}
+	}
+	b := m.newBody(ident.Ref{})
+	if err := b.read(t.Context(), strings.NewReader("short"), 6); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("a short body: %v", err)
+	}
+	if b.release(); m.used != 0 || len(m.endpoints) != 0 {
+		t.Errorf("%d bytes of %d endpoints are still reserved", m.used, len(m.endpoints))
+	}
+}
+
+// Requests that together need far more than the limit all finish, although each grows in steps.
+func TestMemoryIsBoundedWithoutDeadlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m memory
+		var requests sync.WaitGroup
+		var held atomic.Int64
+		for range 100 {
+			requests.Go(func() {
+				b := m.newBody(ident.Ref{})
+				defer b.release()
+				for range 4 {
+					if err := m.reserve(t.Context(), b, MaxBodyBytes/4); err != nil {
+						t.Error(err)
+					}
+					if now := held.Add(MaxBodyBytes / 4); now > endpointMemory+MaxBodyBytes {
+						t.Errorf("%d bytes are held", now)
+					}
+					time.Sleep(time.Millisecond)
+				}
+				held.Add(-MaxBodyBytes)
+			})
+		}
+		requests.Wait()
+	})
+}
+
+func TestStalledEndpointsDoNotStarveOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m memory
+		reserve := func(endpoint ident.Name) (*body, error) {
+			b := m.newBody(ident.Ref{Name: endpoint})
+			return b, m.reserve(t.Context(), b, MaxBodyBytes)
+		}
+		stalled := []ident.Name{"a", "b", "c", "d", "e"}
+		for _, endpoint := range stalled {
+			b, err := reserve(endpoint)
+			for err == nil {
+				b, err = reserve(endpoint)
+			}
+			if b.release(); !errors.Is(err, errNoMemory) || len(m.waiting) > 0 {
+				t.Fatalf("%v, with %d waiters left", err, len(m.waiting))
+			}
+		}
+		if m.used > nodeMemory+len(stalled)*MaxBodyBytes {
+			t.Errorf("%d bytes are reserved", m.used)
+		}
+		if _, err := reserve("other"); err != nil {
+			t.Error(err)
+		}
+	})
+}
