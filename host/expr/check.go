@@ -54,6 +54,8 @@ func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) 
 	c.promote(&v, opts.Want)
 	if v.null {
 		c.report(v.span, fault.ExprNull, "NULL has no type here", "")
+	} else if v.emptyVec {
+		c.typed(v)
 	}
 	if len(c.faults) > 0 {
 		return nil, c.faults
@@ -101,7 +103,10 @@ type operand struct {
 	literal bool
 	// null is the literal NULL, which has no type. bad was reported already and silences what depends on it.
 	null, bad bool
-	span      fault.Span
+	// emptyVec is vec() without a type. items are the elements of a list constructor.
+	emptyVec bool
+	items    []operand
+	span     fault.Span
 }
 
 type checker struct {
@@ -151,7 +156,7 @@ func (c *checker) expr(e ast.Expr) operand {
 	case *ast.Path:
 		v = c.path(e)
 	case *ast.Call:
-		v = c.call(e)
+		v = c.call(e, want)
 	case *ast.Unary:
 		v = c.unary(e)
 	case *ast.Binary:
@@ -171,7 +176,7 @@ func (c *checker) expr(e ast.Expr) operand {
 	case *ast.Distinct:
 		v = c.distinct(e)
 	case *ast.List:
-		v = c.list(e)
+		v = c.list(e.Where(), types.Array, c.exprs(e.Items), want)
 	default:
 		v = c.report(e.Where(), fault.ExprPlace, "this expression is not available yet", "")
 	}
@@ -242,6 +247,10 @@ func (c *checker) derived(typ types.Type, n node, from ...operand) operand {
 func (c *checker) typed(o operand) bool {
 	if o.null {
 		c.report(o.span, fault.ExprNull, "NULL cannot be an operand or an argument", "test for null with `x IS NULL`; "+fault.Lookup(fault.ExprNull).Hint)
+		return false
+	}
+	if o.emptyVec {
+		c.report(o.span, fault.ExprType, "vec() has no element type here", "assign it to a VEC field, or write coalesce(list, vec())")
 		return false
 	}
 	return !o.bad

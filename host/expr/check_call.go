@@ -14,13 +14,16 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Function is one form of a builtin. Forms of one name differ in the number of arguments.
+// Function is one form of a builtin. Forms of one name differ in the number of arguments,
+// or in the type of the first; a form for lists comes last.
 type Function struct {
 	signature.Signature
 	// Topic is its heading in the manual, Summary its sentence there, and Example a condition that is TRUE.
 	Topic, Summary, Example string
 
 	kernel kernel
+	// recent is set if version 0.2 does not have it.
+	recent bool
 }
 
 // functions is the table as read; forms finds them by name or alias.
@@ -30,7 +33,7 @@ func readTable() (all []*Function, byName map[string][]*Function) {
 	byName = map[string][]*Function{}
 	for _, topic := range table {
 		for _, r := range topic.rows {
-			f := &Function{signature.MustParse(r.signature), topic.title, r.summary, r.example, r.kernel}
+			f := &Function{signature.MustParse(r.signature), topic.title, r.summary, r.example, r.kernel, recentTopics[topic.title]}
 			all = append(all, f)
 			for _, name := range append([]string{f.Name}, f.Aliases...) {
 				byName[name] = append(byName[name], f)
@@ -54,34 +57,41 @@ func Canonical(name string) (string, bool) {
 // FunctionNames lists all names and aliases in order, for completion.
 func FunctionNames() []string { return slices.Sorted(maps.Keys(forms)) }
 
-func (c *checker) call(e *ast.Call) operand {
+func (c *checker) call(e *ast.Call, want types.Type) operand {
 	args := c.exprs(e.Args)
-	f := c.form(e)
+	f := c.form(e, args)
 	if f == nil {
 		return bad(e.Where())
 	}
 	if f.Rule == signature.Volatile && c.opts.Constant {
 		return c.report(e.Where(), fault.ExprPlace, f.Name+" cannot be called in "+c.place(), "only constants are allowed here")
 	}
-	if len(args) > 1 && f.At(1).LikeFirst {
+	if f.recent {
+		c.usesNewFeature("the function " + f.Text)
+	}
+	switch {
+	case f.Name == "array":
+		return c.list(e.Where(), types.Array, args, want)
+	case f.Name == "vec":
+		return c.list(e.Where(), types.Vec, args, want)
+	case len(args) > 1 && f.At(1).LikeFirst:
 		c.unifyAll(args, types.Type{})
+	default:
+		c.promoteItems(f, args)
 	}
 	if !c.all(args...) || !c.arguments(f, args) {
+		return bad(e.Where())
+	}
+	typ := resultOf(f, args)
+	options, values, ok := c.timeOptions(f, e, args)
+	if !ok || !c.listFits(e.Where(), typ) {
 		return bad(e.Where())
 	}
 	if f.Name == "read_header" || f.Name == "read_headers" {
 		if args = append(args, c.headers(e)); args[1].bad {
 			return bad(e.Where())
 		}
-		c.usesNewFeature(f.Name)
-	}
-	typ := f.Result
-	if typ.Scalar == types.Invalid {
-		typ = args[0].typ
-	}
-	options, values, ok := c.timeOptions(f, e, args)
-	if !ok {
-		return bad(e.Where())
+		values = args
 	}
 	at := newSite(f.Name, typ, values)
 	at.time = options
@@ -115,10 +125,12 @@ var foreignFunctions = map[string]string{
 	"year": "date_part", "month": "date_part", "day": "date_part", "hour": "date_part", "extract": "date_part",
 	"from_unixtime": "from_unix", "unix_timestamp": "to_unix", "time_bucket": "date_bin", "date_sub": "date_add",
 	"ifnull": "coalesce", "nvl": "coalesce",
+	"cardinality": "count", "array_length": "count", "element_at": "nth", "avg": "mean",
+	"to_base64": "base64_encode", "from_base64": "base64_decode", "unhex": "hex_decode",
 }
 
 // form finds the function of a call, or reports why there is none.
-func (c *checker) form(e *ast.Call) *Function {
+func (c *checker) form(e *ast.Call, args []operand) *Function {
 	name := string(e.Name.Name)
 	candidates := forms[name]
 	if candidates == nil {
@@ -132,11 +144,18 @@ func (c *checker) form(e *ast.Call) *Function {
 		return nil
 	}
 	var texts []string
+	var chosen *Function
 	for _, f := range candidates {
-		if f.Takes(len(e.Args)) {
-			return f
+		if f.Takes(len(args)) && (chosen == nil || f.At(0).Has(args[0].typ) || args[0].typ.IsList()) {
+			chosen = f
 		}
 		texts = append(texts, f.Text)
+	}
+	if chosen != nil {
+		return chosen
+	}
+	if scalar, ok := map[string]string{"min": "least", "max": "greatest"}[name]; ok {
+		texts = append(texts, forms[scalar][0].Text)
 	}
 	message := candidates[0].Name + " takes " + arity(candidates) + ", not " + strconv.Itoa(len(e.Args))
 	c.report(e.Where(), fault.ExprArguments, message, "it is "+strings.Join(texts, " or "))
@@ -149,7 +168,7 @@ func arity(forms []*Function) string {
 	switch {
 	case longest.Variadic:
 		count = "at least " + count
-	case len(forms) > 1:
+	case len(longest.Parameters) > least:
 		return count + " to " + strconv.Itoa(len(longest.Parameters)) + " arguments"
 	case least == 0:
 		count = "no"
@@ -166,12 +185,16 @@ func (c *checker) arguments(f *Function, args []operand) bool {
 	for i, a := range args {
 		if p := f.At(i); !p.Has(a.typ) {
 			hint := "this is `" + p.Name + "` of " + f.Text
-			if text := types.Of(types.String); p.Has(text) && signature.IsTextList(a.typ) {
-				hint += "; " + ConversionHint(a.typ, text)
+			if p.Has(stringType) && (signature.IsTextList(a.typ) || a.typ.Scalar == types.Bytes) {
+				hint += "; " + ConversionHint(a.typ, stringType)
+			} else if binary := types.Of(types.Bytes); p.Has(binary) && a.typ.Scalar == types.String {
+				hint += "; " + ConversionHint(a.typ, binary)
 			}
 			c.report(a.span, fault.ExprType, f.Name+" needs "+p.Words+", not "+a.typ.String(), hint)
 		} else if p.LikeFirst && p.Has(args[0].typ) {
 			c.same(f.Name, a.span, args[0], a)
+		} else if (p.Item || p.SameItems) && f.At(0).Has(args[0].typ) {
+			c.sameItems(f, p, args[0], a)
 		}
 	}
 	return len(c.faults) == before

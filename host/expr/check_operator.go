@@ -3,6 +3,8 @@
 package expr
 
 import (
+	"cmp"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -115,7 +117,7 @@ func (c *checker) cast(e ast.Expr, to types.Scalar, toSpan fault.Span, try bool)
 	case !x.typ.IsScalar():
 		return c.report(toSpan, fault.ExprType, "lists cannot be converted: "+x.typ.String()+" to "+to.String(), ConversionHint(x.typ, types.Of(to)))
 	case (from == types.Bytes) != (to == types.Bytes):
-		return c.report(toSpan, fault.ExprType, from.String()+" does not convert to "+to.String(), "BYTES becomes text through functions only")
+		return c.report(toSpan, fault.ExprType, from.String()+" does not convert to "+to.String(), cmp.Or(ConversionHint(x.typ, types.Of(to)), "only functions such as hex_encode and hex_decode convert BYTES"))
 	}
 	v := c.derived(types.Of(to), newCast(x.node, from, to, try, c.inList), x)
 	v.optional = v.optional || try
@@ -160,7 +162,11 @@ func (c *checker) in(e *ast.In) operand {
 	x := c.expr(e.X)
 	ok := c.typed(x)
 	if ok && (!x.typ.IsScalar() || x.typ.Scalar == types.Bytes) {
-		c.report(x.span, fault.ExprType, "IN needs a number, BOOL, STRING or DATETIME, not "+x.typ.String(), "")
+		hint := "to search a list, write contains(list, x) or overlap(a, b)"
+		if x.typ.IsScalar() {
+			hint = "write hex_encode(x) IN ('00ff', ..)"
+		}
+		c.report(x.span, fault.ExprType, "IN needs a number, BOOL, STRING or DATETIME, not "+x.typ.String(), hint)
 		ok = false
 	}
 	set := make([]column, 0, len(e.List))
@@ -297,7 +303,8 @@ func (c *checker) results(results []operand, what string) (types.Type, bool) {
 		case result.null:
 			nulls++
 		case !result.typ.IsScalar():
-			c.report(result.span, fault.ExprType, "a result of "+what+" must have a scalar type, not "+result.typ.String(), "")
+			c.report(result.span, fault.ExprType, "a result of "+what+" must have a scalar type, not "+result.typ.String(),
+				"coalesce chooses between lists; otherwise use one route with WHERE for each case")
 			ok = false
 		case typ.Scalar == types.Invalid:
 			typ = result.typ

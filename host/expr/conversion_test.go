@@ -113,7 +113,7 @@ func TestTryCastSuppressesOnlyItself(t *testing.T) {
 func TestRefusedConversions(t *testing.T) {
 	w := newWorld(col{name: "b", kind: types.Bytes})
 	faults := refused(t, w, "b AS STRING")
-	if len(faults) != 1 || !strings.Contains(faults[0].Hint, "functions") {
+	if len(faults) != 1 || !strings.Contains(faults[0].Hint, "bytes_to_utf8") {
 		t.Errorf("got %v", faults)
 	}
 }

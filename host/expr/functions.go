@@ -5,6 +5,8 @@ package expr
 import (
 	"math"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/nervix-go/nervix/host/expr/builtin"
 )
 
@@ -15,6 +17,9 @@ type row struct {
 	kernel           kernel
 	summary, example string
 }
+
+// recentTopics are the topics whose functions version 0.2 does not have.
+var recentTopics = map[string]bool{"Headers": true, "Bytes and hashes": true, "Lists": true}
 
 // table holds all builtins. Of the forms of one name the shorter stands first.
 var table = []struct {
@@ -134,6 +139,55 @@ var table = []struct {
 		{"from_unix(fixed_unit STRING LITERAL, n INTEGER) DATETIME", fromUnix,
 			"the time n units after 1970-01-01 UTC",
 			"from_unix('millisecond', 1767225600000) = '2026-01-01T00:00:00Z' AS DATETIME"},
+	}},
+	{"Bytes and hashes", []row{
+		{"bytes_from_utf8(s STRING) BYTES", map1(func(s []byte) []byte { return s }),
+			"the UTF-8 encoding of s", "hex_encode(bytes_from_utf8('é')) = 'c3a9'"},
+		{"bytes_to_utf8(b BYTES) STRING", try1(builtin.ToUTF8),
+			"b as a string; `cast_failed` if it is not valid UTF-8", "bytes_to_utf8(hex_decode('c3a9')) = 'é'"},
+		{"base64_encode(b BYTES) STRING", grown(4.0/3, write1(builtin.EncodeBase64)),
+			"b in the standard alphabet, with padding", "base64_encode(hex_decode('00ff')) = 'AP8='"},
+		{"base64_decode(s STRING) BYTES", write1(builtin.DecodeBase64),
+			"the bytes that s encodes; `cast_failed` for the URL alphabet, wrong padding, nonzero trailing bits or whitespace",
+			"base64_decode('AP8=') = hex_decode('00ff')"},
+		{"hex_encode(b BYTES) STRING", grown(2, write1(builtin.EncodeHex)),
+			"two lower-case hexadecimal digits for each byte", "hex_encode(base64_decode('AP8=')) = '00ff'"},
+		{"hex_decode(s STRING) BYTES", write1(builtin.DecodeHex),
+			"the bytes that pairs of hexadecimal digits in either case encode; otherwise `cast_failed`",
+			"hex_decode('4F6b') = bytes_from_utf8('Ok')"},
+		{"octet_length(b BYTES) I64", map1(func(b []byte) int64 { return int64(len(b)) }),
+			"the number of bytes", "octet_length(hex_decode('00ff')) = 2"},
+		{"sha256(b BYTES) BYTES", write1(builtin.SHA256),
+			"the 32 bytes of the SHA-256 digest", "left(hex_encode(sha256(bytes_from_utf8('abc'))), 8) = 'ba7816bf'"},
+		{"xxh3_64(b BYTES) U64", map1(xxh3.Hash),
+			"the 64-bit XXH3 hash with seed 0; not cryptographic", "to_hex(xxh3_64(hex_decode(''))) = '2d06800538d394c2'"},
+	}},
+	{"Lists", []row{
+		// The checker handles the constructors itself; see checker.list.
+		{"array(a ANY, ...) ARRAY", nil, "an ARRAY of the arguments, also written `[a, ...]`; null if one of them is", "count(array(4, 5)) = 2"},
+		{"vec() VEC", nil, "an empty VEC, where a field or another argument gives its type", "count(coalesce(split(nullif('', ''), ','), vec())) = 0"},
+		{"vec(a ANY, ...) VEC", nil, "a VEC of the arguments; null if one of them is", "count(vec(4, 5)) = 2"},
+		{"count(list LIST) I64", strict(countItems), "the number of elements", "count([[1, 2, 3], [4, 5, 6]]) = 2"},
+		{"first(list LIST<SIMPLE>) ITEM OPTIONAL", strict(firstItem), "the first element; null for an empty list", "first([4, 5]) = 4"},
+		{"last(list LIST<SIMPLE>) ITEM OPTIONAL", strict(lastItem), "the last element; null for an empty list", "last([4, 5]) = 5"},
+		{"nth(list LIST<SIMPLE>, i INTEGER) ITEM OPTIONAL", strict(nthItem),
+			"element i, counting from 0; null if there is none", "nth(['a', 'b'], 1) = 'b'"},
+		{"min(list LIST<SIMPLE>) ITEM OPTIONAL", extremeItem(-1),
+			"the smallest element; null for an empty list; floats are in IEEE 754 total order, so -0.0 is below 0.0", "min([5, 4, 6]) = 4"},
+		{"max(list LIST<SIMPLE>) ITEM OPTIONAL", extremeItem(1), "the largest element, in the order of `min`", "max([5, 6, 4]) = 6"},
+		{"sum(list LIST<NUMBER>) ITEM OPTIONAL", reduceSum.kernel,
+			"the elements added from first to last, with the errors of `+`; null for an empty list", "sum([1, 2, 3]) = 6"},
+		{"mean(list LIST<NUMBER>) F64 OPTIONAL", reduceMean.kernel, "the arithmetic mean; null for an empty list", "mean([1, 2]) = 1.5"},
+		{"contains(list LIST<SCALAR>, x ITEM) BOOL", strict(containsItem), "whether an element equals x", "contains(['rain', 'fog'], 'fog')"},
+		{"overlap(a LIST<SCALAR>, b LIST<ITEM>) BOOL", strict(overlap), "whether the lists have an element in common", "overlap([1, 2], vec(2, 3))"},
+		{"slice(list LIST, from INTEGER, n INTEGER) VEC", strict(sliceList),
+			"at most n elements starting at an index, counting from 0; a negative argument counts as 0", "sum(slice([1, 2, 3, 4], 1, 2)) = 5"},
+		{"concat(list LIST, ...) LIST", strict(concatLists),
+			"the elements of all lists; an ARRAY if all are, otherwise a VEC; null if one is null", "count(concat([1], vec(2, 3))) = 3"},
+		{"dot(a LIST<NUMBER>, b LIST<ITEM>) ITEM", reduceDot.kernel,
+			"the dot product, with the errors of `*` and `+`; `invalid_argument` if the lengths differ", "dot([1, 2], [3, 4]) = 11"},
+		{"distance(a LIST<NUMBER>, b LIST<ITEM>) F64", reduceDistance.kernel,
+			"the Euclidean distance; `invalid_argument` if the lengths differ", "distance([0, 0], [3, 4]) = 5.0"},
 	}},
 	{"Numbers", []row{
 		{"abs(x NUMBER) LIKE x", newAbs, "the absolute value; `overflow` for the smallest value of a signed integer type", "abs(-5) = 5"},

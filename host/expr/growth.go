@@ -44,6 +44,9 @@ func (c *checker) weigh(v operand) float64 {
 			size *= 1 + float64(len(x.args))/rarity
 		}
 	case *call:
+		if v.typ.IsList() { // each argument takes a batch.Span, and a number becomes part of the value
+			size += float64(len(x.args)) / 2
+		}
 		size = min(size*max(x.factor, 1), maxWork)
 	case *constant:
 		return float64(len(x.col.text)) / RowFloor
@@ -74,6 +77,14 @@ func grownBy(argument int, k kernel) kernel {
 		default:
 			s.factor, _ = constantNumber(by)
 		}
+		return k(s)
+	}
+}
+
+// grown marks a function whose result is up to factor times as long as its argument.
+func grown(factor float64, k kernel) kernel {
+	return func(s site) node {
+		s.factor = factor
 		return k(s)
 	}
 }

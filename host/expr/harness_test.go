@@ -42,6 +42,16 @@ func (w *world) Resolve(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 	return expr.Ref{Record: record, Column: i, Field: f.Name, Type: f.Type, Optional: f.Optional, Sensitive: f.Sensitive}, nil
 }
 
+// Headers reads the input field `headers`. A world without one has a column in which no row has any.
+func (w *world) Headers() (expr.Ref, string) {
+	ref := expr.Ref{Record: expr.RecordMetadata, Field: "headers", Type: types.Of(types.Bytes), Optional: true}
+	w.env.Columns[expr.RecordMetadata] = []arrow.Array{expr.Nulls(nil, ref.Type, w.env.Rows)}
+	if i, ok := w.input.Index("headers"); ok {
+		w.env.Columns[expr.RecordMetadata][0] = w.env.Columns[expr.RecordInput][i]
+	}
+	return ref, ""
+}
+
 // col is a column of a world: values are nil, bool, string, time as int64, or a number of the Go type of the column.
 type col struct {
 	name      string

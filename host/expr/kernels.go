@@ -23,6 +23,8 @@ type site struct {
 	args   []node
 	// first is the type of the first argument.
 	first types.Scalar
+	// types are those of all arguments.
+	types []types.Type
 	// pattern is set by regular, factor by grownBy.
 	pattern *builtin.Pattern
 	factor  float64
@@ -33,7 +35,7 @@ type site struct {
 func newSite(name string, result types.Type, args []operand) site {
 	s := site{name: name, result: result}
 	for _, a := range args {
-		s.args, s.first = append(s.args, a.node), args[0].typ.Scalar
+		s.args, s.types, s.first = append(s.args, a.node), append(s.types, a.typ), args[0].typ.Scalar
 	}
 	return s
 }

@@ -11,9 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/signature"
 	"github.com/nervix-go/nervix/host/kernel/batch"
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // A list column is always an Arrow array, in src. Those that an evaluation makes belong to it until it ends.
@@ -48,7 +46,7 @@ func loadLists(dst []builtin.Texts, c *column, from int) {
 	}
 }
 
-// writeLists makes a list of texts for each row: write adds the items of row i to the Row. An item weighs its offset too.
+// writeLists makes a VEC of texts for each row: write adds the items of row i to the Row. An item weighs its offset too.
 func (f *frame) writeLists(write func(row *builtin.Row, i int)) {
 	r, t, row := f.run, f.call.result, f.row()
 	lists := array.NewBuilder(cleared{r.env.alloc()}, t.Arrow()).(array.ListLikeBuilder)
@@ -71,8 +69,6 @@ func (f *frame) writeLists(write func(row *builtin.Row, i int)) {
 				from = end
 			}
 			r.made += len(row.Text) + 4*len(row.Ends)
-		} else if t.Scalar == types.Array {
-			items.AppendEmptyValues(int(t.Dims[0]))
 		}
 	}
 	f.out = r.own(lists.NewArray(), t, f.out.konst)
@@ -83,27 +79,6 @@ func list2(fn func(r *builtin.Row, a, b []byte)) kernel {
 	return strict(func(f *frame) {
 		a, b := f.args[0].texts(), f.args[1].texts()
 		f.writeLists(func(row *builtin.Row, i int) { fn(row, a.At(i), b.At(i)) })
-	})
-}
-
-// list checks [a, b]: an ARRAY of that width, null where an element is.
-func (c *checker) list(e *ast.List) operand {
-	items := c.exprs(e.Items)
-	if !c.all(items...) {
-		return bad(e.Where())
-	}
-	if len(items) == 0 || slices.ContainsFunc(items, func(o operand) bool { return o.typ.Scalar != types.String }) {
-		return c.report(e.Where(), fault.ExprType, "list literals can only hold STRING values", "")
-	}
-	typ := types.Type{Scalar: types.Array, Elem: new(types.Of(types.String)), Dims: []uint32{uint32(len(items))}}
-	return c.derived(typ, &call{site: newSite("list", typ, items), work: listOfArguments}, items...)
-}
-
-func listOfArguments(f *frame) {
-	f.writeLists(func(row *builtin.Row, i int) {
-		for j := range f.args {
-			row.Item(f.args[j].span(f.args[j].at(i)))
-		}
 	})
 }
 
@@ -142,6 +117,10 @@ func ConversionHint(from, to types.Type) string {
 		return ""
 	case from.IsScalar() && to.IsScalar():
 		return "types are not converted implicitly: write `... AS " + to.String() + "`"
+	case from.Scalar == types.Array && to.Scalar == types.Vec:
+		return "ARRAY and VEC are different types: write vec(a, b) in place of [a, b], or slice(list, 0, count(list))"
+	case from.Scalar == types.Vec && to.Scalar == types.Array:
+		return "ARRAY and VEC are different types: build an ARRAY from its elements, as in [nth(list, 0), nth(list, 1)]"
 	case signature.IsTextList(from) && to.Scalar == types.String:
 		return "write `join(..., ', ')` for the list as text"
 	default:

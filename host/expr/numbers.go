@@ -3,6 +3,7 @@
 package expr
 
 import (
+	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -15,6 +16,9 @@ type number struct {
 	member  func(a node, set []column, not bool) node
 	compare func(dst []byte, op cmpOp, a, b []byte)
 	wins    func(dst, a, b []byte, n int, least bool)
+	// comparer and reduce serve the list functions.
+	comparer func(a, b []byte) func(i, j int) int
+	reduce   [reductions]func(*frame)
 
 	convert      func(from, to types.Scalar) (fillFunc, fineFunc)
 	fromBool     fillFunc
@@ -32,7 +36,8 @@ var numbers = [...]number{
 
 func numberOf[T loop.Number](lowest T) number {
 	return number{
-		member: newMember[T], compare: compareNumbers[T], wins: winValues[T],
+		member: newMember[T], compare: compareNumbers[T], wins: winValues[T], comparer: numberComparer[T],
+		reduce:  [reductions]func(*frame){reduceMean: reduce(builtin.Mean[T]), reduceDistance: reduce(builtin.Distance[T])},
 		convert: convertFrom[T], fromBool: boolTo[T], toI64: copyNumbers[T, int64], toF64: copyNumbers[T, float64],
 		negate: func(kind types.Scalar, a node, abs bool) node {
 			return &negate[T]{a: a, kind: kind, abs: abs, lowest: lowest}
@@ -44,6 +49,7 @@ func integerOf[T loop.Integer]() number {
 	lowest := loop.Lowest[T]()
 	n := numberOf(lowest)
 	n.arith, n.parse, n.print = intArith[T], putWhole[T](-uint64(lowest), uint64(^lowest)), writeUnsigned[T]
+	n.reduce[reduceSum], n.reduce[reduceDot] = reduce(builtin.SumIntegers[T]), reduce(builtin.DotIntegers[T])
 	if lowest < 0 {
 		n.print = writeSigned[T]
 	}
@@ -53,5 +59,6 @@ func integerOf[T loop.Integer]() number {
 func floatOf[T loop.Float](bits int) number {
 	n := numberOf[T](0)
 	n.arith, n.parse, n.print = floatArith[T], putFloat[T](bits), writeFloat[T]
+	n.reduce[reduceSum], n.reduce[reduceDot] = reduce(builtin.SumFloats[T]), reduce(builtin.DotFloats[T])
 	return n
 }

@@ -286,7 +286,7 @@ func TestDiagnostics(t *testing.T) {
 		{"price = NULL", fault.ExprNull, "NULL", []string{"IS NULL"}},
 		{"ok AND price", fault.ExprType, "price", []string{"AND", "I64"}},
 		{"price BETWEEN 1 AND 'a'", fault.ExprType, "'a'", []string{"BETWEEN"}},
-		{"[1, 2]", fault.ExprType, "[1, 2]", []string{"only hold STRING"}},
+		{"[1, TRUE]", fault.ExprType, "TRUE", []string{"the same type"}},
 	}
 	for _, c := range cases {
 		faults := refused(t, w, c.src)

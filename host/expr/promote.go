@@ -11,7 +11,11 @@ import (
 // promote converts o to the given type if o is a literal that fits it. Otherwise it leaves o
 // unchanged, and the caller reports the mismatch.
 func (c *checker) promote(o *operand, to types.Type) {
-	if !o.literal || o.typ.Equal(to) {
+	if !o.literal || o.typ.Equal(to) && !o.emptyVec {
+		return
+	}
+	if o.typ.IsList() && to.IsList() {
+		c.promoteList(o, to.Item())
 		return
 	}
 	var col column
@@ -70,7 +74,7 @@ func (c *checker) unify(operands ...*operand) {
 			to = o.typ
 			break
 		}
-		if o.typ.Scalar.Float() {
+		if o.typ.Leaf().Float() || len(o.items) > 0 && to.Scalar == types.Invalid {
 			to = o.typ
 		}
 	}
@@ -95,8 +99,8 @@ func mismatchHint(a, b operand) string {
 	}
 	x, y := a.typ.Scalar, b.typ.Scalar
 	switch {
-	case !a.typ.IsScalar() || !b.typ.IsScalar():
-		return ""
+	case !a.typ.IsScalar() || !b.typ.IsScalar(), x == types.Bytes, y == types.Bytes:
+		return ConversionHint(b.typ, a.typ)
 	case b.literal && x == types.Datetime && y == types.String:
 		return "write a time as '2026-03-01', '2026-03-01 09:00:00' or '2026-03-01T10:00:00+01:00'"
 	case b.literal && x.Integer() && y.Integer():

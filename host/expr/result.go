@@ -48,8 +48,8 @@ func (r *run) finish(c column, t types.Type) arrow.Array {
 }
 
 // wrap builds the array and hands it the buffers.
-func wrap(t arrow.DataType, n int, buffers []*memory.Buffer, nulls int) arrow.Array {
-	data := array.NewData(t, n, buffers, nil, nulls, 0)
+func wrap(t arrow.DataType, n int, buffers []*memory.Buffer, nulls int, children ...arrow.ArrayData) arrow.Array {
+	data := array.NewData(t, n, buffers, children, nulls, 0)
 	for _, b := range buffers {
 		if b != nil {
 			b.Release()

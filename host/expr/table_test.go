@@ -28,9 +28,10 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// drawable leaves out random results, and functions with literal arguments, which datetime_test.go covers.
+// drawable leaves out random results, and the functions that datetime_test.go and types_test.go cover.
 func drawable(f *expr.Function) bool {
-	return !strings.HasPrefix(f.Name, "uuid_") && !strings.Contains(f.Text, "LITERAL")
+	return !slices.Contains([]string{"Headers", "Bytes and hashes", "Lists"}, f.Topic) &&
+		!strings.HasPrefix(f.Name, "uuid_") && !strings.Contains(f.Text, "LITERAL")
 }
 
 func gives(f *expr.Function, k types.Scalar) bool {

@@ -5,7 +5,8 @@
 //	name|alias(parameter TYPE, ...) TYPE RULE
 //
 // TYPE is a scalar type or a VEC of one, a class such as INTEGER, or `LIKE p` for the exact type of the first parameter p. A last `...` stands for any number
-// of further arguments of the type of the first. Without a Rule the result is optional and sensitive where an argument is.
+// of further arguments of the type of the first. ITEM is the element type of the first parameter; see also Derived.
+// Without a Rule the result is optional and sensitive where an argument is.
 package signature
 
 import (
@@ -39,9 +40,31 @@ var classes = map[string]Class{
 	"FLOAT":        {"F32 or F64", func(t types.Type) bool { return t.Scalar.Float() }},
 	"ORDERED":      {"a number, STRING or DATETIME", func(t types.Type) bool { return t.Scalar.Ordered() }},
 	"LIST<STRING>": {"an ARRAY or VEC of STRING", IsTextList},
-	"SCALAR":       {"a scalar", types.Type.IsScalar},
-	"ANY":          {"a value", func(types.Type) bool { return true }},
+	"LIST":         {"an ARRAY or VEC", types.Type.IsList},
+	"LIST<ITEM>":   {"an ARRAY or VEC", types.Type.IsList},
+	"LIST<NUMBER>": {"an ARRAY or VEC of numbers", listOf(types.Scalar.Numeric)},
+	"LIST<SCALAR>": {"an ARRAY or VEC of scalars", listOf(func(s types.Scalar) bool { return types.Of(s).IsScalar() })},
+	"LIST<SIMPLE>": {"an ARRAY or VEC of numbers, BOOL, STRING or DATETIME",
+		listOf(func(s types.Scalar) bool { return s.Ordered() || s == types.Bool })},
+	"ITEM":   {"a scalar", types.Type.IsScalar},
+	"SCALAR": {"a scalar", types.Type.IsScalar},
+	"ANY":    {"a value", func(types.Type) bool { return true }},
 }
+
+func listOf(item func(types.Scalar) bool) func(types.Type) bool {
+	return func(t types.Type) bool { return t.IsList() && item(t.Item().Scalar) }
+}
+
+// Derived names a result type that follows from the elements of the arguments.
+type Derived string
+
+// The derived types.
+const (
+	Item  Derived = "ITEM"  // an element of the first argument
+	Vec   Derived = "VEC"   // a VEC of such elements, or of the arguments of a constructor
+	Array Derived = "ARRAY" // an ARRAY of the arguments
+	List  Derived = "LIST"  // an ARRAY if all arguments are, otherwise a VEC
+)
 
 // IsTextList says whether t is a VEC, or an ARRAY with one axis, of STRING.
 func IsTextList(t types.Type) bool {
@@ -54,6 +77,8 @@ type Parameter struct {
 	Class
 	// LikeFirst demands the exact type of the first argument.
 	LikeFirst bool
+	// Item demands the element type of the first argument, and SameItems a list of that type.
+	Item, SameItems bool
 	// Literal requires the argument to be written as a literal. It is declared by LITERAL after the type.
 	Literal bool
 }
@@ -64,9 +89,10 @@ type Signature struct {
 	Aliases    []string
 	Parameters []Parameter
 	Variadic   bool
-	// Result is the zero Type where it is that of the first argument.
-	Result types.Type
-	Rule   Rule
+	// Result is the zero Type where it is Derived, or else that of the first argument.
+	Result  types.Type
+	Derived Derived
+	Rule    Rule
 	// Text is the declaration without aliases.
 	Text string
 }
@@ -88,7 +114,9 @@ func MustParse(text string) Signature {
 			result, s.Rule = before, rule
 		}
 	}
-	if !s.likeFirst(result) {
+	if d := Derived(result); d == Item || d == Vec || d == Array || d == List {
+		s.Derived = d
+	} else if !s.likeFirst(result) {
 		s.Result = s.exact(result)
 	}
 	return s
@@ -104,7 +132,7 @@ func (s *Signature) parameter(text string) Parameter {
 	if !ok {
 		class = Class{word, s.exact(word).Equal}
 	}
-	return Parameter{Name: name, Class: class, Literal: literal}
+	return Parameter{Name: name, Class: class, Literal: literal, Item: word == "ITEM", SameItems: word == "LIST<ITEM>"}
 }
 
 func (s *Signature) likeFirst(word string) bool {
@@ -130,6 +158,8 @@ func (s *Signature) Takes(n int) bool {
 // At is the parameter for argument i of a call that the signature takes.
 func (s *Signature) At(i int) Parameter {
 	p := s.Parameters[min(i, len(s.Parameters)-1)]
-	p.LikeFirst = p.LikeFirst || i >= len(s.Parameters)
+	if i >= len(s.Parameters) {
+		p.LikeFirst, p.SameItems = s.Derived != List, s.Derived == List
+	}
 	return p
 }
