@@ -27,6 +27,9 @@ const (
 	// Forms only: their columns are those of opString and opDatetime.
 	opJSON
 	opEpoch
+	// Forms whose columns are those of opString until the end of a call; see list.go.
+	opBytes
+	opList
 )
 
 // field is a compiled binding. Fields stand in wire order, those of one object together.
@@ -47,6 +50,10 @@ type field struct {
 	unit     Unit // of opEpoch
 	whole    bool // INTEGER on the wire
 	quoted   bool // an EPOCH that is a STRING on the wire
+	// leaf describes the scalars of a BYTES or list field, and is nil for any other.
+	leaf *field
+	// lengths has the length of each level of a list, outermost first; 0 for a VEC.
+	lengths []int
 }
 
 // Plan is a checked binding of a wire schema and an internal schema. It is immutable and shared by decoders and encoders.
@@ -126,31 +133,50 @@ func bindField(w WireField, s types.Field, time *binding.Time) (f field, text st
 		return f, text
 	}
 	f = field{name: w.Name, want: w.Type.String(), optional: w.Optional, path: w.path(), whole: w.Type == Integer}
-	f.bindType(s.Type.Scalar)
+	f.bindType(s.Type.Leaf())
 	switch f.form = f.op; {
 	case w.Type == JSON:
 		f.form = opJSON
 	case time != nil && time.Epoch != 0:
 		f.form, f.unit, f.want = opEpoch, Unit(time.Epoch), w.Type.String()
 		f.quoted = w.Type == String
+	case s.Type.Leaf() == types.Bytes:
+		f.form = opBytes
+	}
+	if s.Type.IsList() || f.form == opBytes {
+		f.bindLeaf(s.Type)
 	}
 	return f, ""
 }
 
+// bindLeaf turns a field that is bound to the scalars of t into one that is bound to t.
+func (f *field) bindLeaf(t types.Type) {
+	if f.form == opEpoch {
+		f.want = Number.String()
+	} else if f.form != opDatetime {
+		f.want = wireFor(t.Leaf()).String()
+	}
+	f.leaf, f.op = new(*f), opString
+	for ; t.IsList(); t = t.Item() {
+		f.form, f.lengths = opList, append(f.lengths, 0)
+		if t.Scalar == types.Array {
+			f.lengths[len(f.lengths)-1] = int(t.Dims[0])
+		}
+	}
+}
+
 // typeMismatch says why a wire type cannot carry a field; it is empty if it can.
 func typeMismatch(w WireType, s types.Field, time *binding.Time) string {
-	want, ok := wireFor(s.Type.Scalar)
+	want := wireFor(s.Type.Scalar)
 	datetime, numeric, epoch := s.Type.Scalar == types.Datetime, w == Integer || w == Number, time != nil && time.Epoch != 0
 	sides := "is " + w.String() + " on the wire and " + s.Type.String() + " inside"
 	switch {
-	case epoch && datetime && (numeric || w == String):
+	case epoch && datetime && (numeric || w == String), w == Array && w == want && s.Type.Leaf() == types.Datetime:
 		return ""
 	case epoch:
 		return sides + "; ENCODE AS EPOCH needs INTEGER, NUMBER or STRING on the wire and a DATETIME field"
 	case time != nil && !datetime:
 		return "ENCODE AS RFC3339 needs an internal DATETIME, not " + s.Type.String()
-	case !ok:
-		return "has the internal type " + s.Type.String() + ", which a JSON wire schema cannot carry yet"
 	case datetime && numeric:
 		return sides + ": write ENCODE " + string(s.Name) + " AS EPOCH SECONDS, or MILLISECONDS, MICROSECONDS, NANOSECONDS"
 	case w == String && s.Type.Scalar.Numeric():
@@ -165,18 +191,20 @@ func typeMismatch(w WireType, s types.Field, time *binding.Time) string {
 }
 
 // wireFor gives the JSON type that a column of this type binds to.
-func wireFor(s types.Scalar) (WireType, bool) {
+func wireFor(s types.Scalar) WireType {
 	switch {
 	case s.Integer():
-		return Integer, true
+		return Integer
 	case s.Float():
-		return Number, true
+		return Number
 	case s == types.Bool:
-		return Boolean, true
-	case s == types.String, s == types.Datetime:
-		return String, true
+		return Boolean
+	case s == types.Bytes:
+		return Bytes
+	case s == types.Array, s == types.Vec:
+		return Array
 	default:
-		return 0, false
+		return String
 	}
 }
 
@@ -188,7 +216,7 @@ func (f *field) bindType(s types.Scalar) {
 		f.op = opF64
 	case types.Bool:
 		f.op = opBool
-	case types.String:
+	case types.String, types.Bytes:
 		f.op = opString
 	case types.Datetime:
 		f.op, f.want = opDatetime, "a STRING with an RFC 3339 time"

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/codec"
+	builder "github.com/nervix-go/nervix/host/codec/column"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -45,6 +46,10 @@ type decoder struct {
 	entered  []uint64 // by node of a tree: the attempt in which it was last met
 	repeated uint64   // the last attempt in which a node was met twice
 	list     *list    // nil unless it reads the envelopes of EACH
+
+	built   []*builder.Builder // by field; nil unless it is BYTES or a list
+	decoded []byte             // buffer of leafText
+	maxRows int
 }
 
 // NewDecoder makes a decoder for one lane.
@@ -57,8 +62,12 @@ func (p *Plan) NewDecoder() codec.Decoder {
 
 func (p *Plan) newDecoder() *decoder {
 	d := &decoder{plan: p, cols: make([]column, len(p.fields)), seen: make([]uint64, len(p.fields)), next: make([]int, len(p.fields)+1)}
-	for i := range p.fields {
+	d.built, d.maxRows = make([]*builder.Builder, len(p.fields)), rowLimit(p.schema)
+	for i, f := range p.fields {
 		d.next[i] = (i + 1) % len(p.fields)
+		if f.leaf != nil {
+			d.built[i] = builder.New(p.schema.Field(f.column).Type)
+		}
 	}
 	if p.tree != nil {
 		d.entered = make([]uint64, p.tree.nodes)
@@ -72,6 +81,9 @@ func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 	out := codec.Decoded{Rows: slices.Clone(rows)}
 	if rows == nil {
 		out.Rows = allRows(payloads)
+	}
+	if len(out.Rows) > d.maxRows {
+		out.Rows, out.Left = out.Rows[:d.maxRows], len(out.Rows)-d.maxRows
 	}
 	d.open(mem, payloads, len(out.Rows))
 	defer d.drop()
@@ -110,7 +122,12 @@ func (d *decoder) open(mem memory.Allocator, payloads *array.Binary, count int) 
 func (d *decoder) drop() {
 	d.buf = nil
 	for i := range d.cols {
-		d.cols[i].drop()
+		if d.cols[i].drop(); d.built[i] != nil {
+			d.built[i].Truncate(0)
+		}
+	}
+	if cap(d.decoded) > keptScratch {
+		d.decoded = nil
 	}
 }
 
@@ -148,18 +165,20 @@ func (d *decoder) general(c cursor) bool {
 
 // finish adds the columns, in schema order, from decoders that have all fields between them.
 func finish(mem memory.Allocator, out codec.Decoded, parts ...*decoder) (codec.Decoded, error) {
-	for _, d := range parts {
-		for i := range d.cols {
-			if d.plan.fields[i].op == opString && !d.cols[i].copyStrings(mem, d.buf, out.Len()) {
-				return codec.Decoded{}, fault.New(fault.CodecSize, "jsoncodec.Decode", ident.Ref{}, "a text column would be beyond 2 GiB", nil)
-			}
-		}
-	}
 	out.Columns = make([]arrow.Array, parts[0].plan.schema.Len())
 	for _, d := range parts {
 		for i := range d.cols {
-			f := &d.plan.fields[i]
-			out.Columns[f.column] = d.cols[i].array(d.plan.schema.Field(f.column).Type.Arrow(), f.op, out.Len())
+			f, fits := &d.plan.fields[i], true
+			if f.leaf != nil {
+				out.Columns[f.column], fits = d.spliceBuilt(mem, i, out.Len())
+			} else if fits = f.op != opString || d.cols[i].copyStrings(mem, d.buf, out.Len()); fits {
+				out.Columns[f.column] = d.cols[i].array(d.plan.schema.Field(f.column).Type.Arrow(), f.op, out.Len())
+			}
+			if !fits {
+				out.Columns = slices.DeleteFunc(out.Columns, func(c arrow.Array) bool { return c == nil })
+				out.Release()
+				return codec.Decoded{}, fault.New(fault.CodecSize, "jsoncodec.Decode", ident.Ref{}, "a text column would be beyond 2 GiB", nil)
+			}
 		}
 	}
 	return out, nil
@@ -290,6 +309,8 @@ func (d *decoder) value(f *field, c *column, index, i int) int {
 		j := d.skipValue(i, f.depth)
 		c.spans[d.row] = newSpan(i, max(i, j), false)
 		return j
+	case opBytes, opList:
+		return d.builtValue(f, c, index, i)
 	case opEpoch:
 		v, j := d.epoch(f, index, i)
 		c.u64[d.row] = v

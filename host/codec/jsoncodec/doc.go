@@ -16,5 +16,7 @@
 // decoder reads what surrounds the list, and another takes its elements for payloads (each.go). Fields under a [*] have a
 // decoder for each level (wildcard.go).
 //
+// BYTES and list fields are decoded into builders, and put into row order at the end (list.go).
+//
 // Reading ahead may look into the next payload of the same column; nothing found there is used.
 package jsoncodec

@@ -139,6 +139,9 @@ func (p *Plan) newUnfolder() *unfolder {
 		spare: make([]column, len(p.fields)), selector: p.selector,
 	}
 	u.envelope.list, u.list.limit = &u.list, MaxElements(len(p.fields))
+	if size := p.schema.ArrayBytes(); size > 0 {
+		u.list.limit = min(u.list.limit, max(maxUnfoldedBytes/size, 1))
+	}
 	u.decoders = []*decoder{u.envelope, u.element}
 	for _, plan := range p.parents {
 		d := plan.newDecoder()
@@ -225,7 +228,7 @@ func (u *unfolder) read(mem memory.Allocator, payloads *array.Binary, rows []int
 
 // envelopes reads payloads as long as their elements fit into a group.
 func (u *unfolder) envelopes(payloads *array.Binary, rows []int32, guess bool) (rejects []codec.Reject) {
-	l, text := &u.list, 0
+	l, text, groupRows := &u.list, 0, min(codec.GroupRows, u.element.maxRows)
 	l.truncate(0)
 	u.owners, u.begins, u.unmatched = u.owners[:0], u.begins[:0], 0
 	var block []cursor
@@ -241,7 +244,7 @@ func (u *unfolder) envelopes(payloads *array.Binary, rows []int32, guess bool) (
 		} else if !l.matched {
 			u.unmatched++
 		}
-		if text += u.repeatedText(k) + l.parentBytes(); l.first > 0 && l.count() > 0 && (len(l.elements) > codec.GroupRows || text > types.MaxPayload) {
+		if text += u.repeatedText(k) + l.parentBytes(); l.first > 0 && l.count() > 0 && (len(l.elements) > groupRows || text > types.MaxPayload) {
 			l.drop()
 			break
 		}
@@ -251,7 +254,7 @@ func (u *unfolder) envelopes(payloads *array.Binary, rows []int32, guess bool) (
 			owners = append(owners, int32(k))
 		}
 		u.owners = owners
-		if len(l.elements)+l.count() > codec.GroupRows { // another one like it would be read in vain
+		if len(l.elements)+l.count() > groupRows { // another one like it would be read in vain
 			break
 		}
 	}

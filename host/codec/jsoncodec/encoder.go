@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -61,6 +62,8 @@ type source struct {
 	date     [16]byte
 	midnight int64
 	field    *field
+	// leaf holds the scalars of a list column.
+	leaf *source
 }
 
 // NewEncoder makes an encoder for one lane, of a plan that Encodes.
@@ -142,32 +145,48 @@ func (e *encoder) bind(record arrow.RecordBatch) error {
 		if want := e.plan.schema.Field(f.column).Type.Arrow(); !arrow.TypeEqual(a.DataType(), want) {
 			return fault.New(fault.CodecMisuse, "jsoncodec.Encode", ident.Ref{}, "column "+f.name+" is "+a.DataType().String()+", not "+want.String(), nil)
 		}
-		*s = source{field: f, array: a, nulls: a.NullN() > 0}
-		buffers, from, n := a.Data().Buffers(), a.Data().Offset(), a.Len()
-		if n == 0 {
+		if f.form != opList {
+			e.texts += s.view(f, a)
 			continue
 		}
-		fixed := buffers[1].Bytes()
-		switch f.op {
-		case opString:
-			s.offsets = arrow.Int32Traits.CastFromBytes(fixed)[from : from+n+1]
-			if buffers[2] != nil {
-				s.text = buffers[2].Bytes()
-			}
-			e.texts += int(s.offsets[n] - s.offsets[0])
-		case opBool:
-			s.u8, s.firstBit = fixed, from
-		case opInt8:
-			s.u8 = fixed[from : from+n]
-		case opInt16:
-			s.u16 = arrow.Uint16Traits.CastFromBytes(fixed)[from : from+n]
-		case opInt32, opF32:
-			s.u32 = arrow.Uint32Traits.CastFromBytes(fixed)[from : from+n]
-		default:
-			s.u64 = arrow.Uint64Traits.CastFromBytes(fixed)[from : from+n]
+		*s = source{field: f, array: a, nulls: a.NullN() > 0, leaf: new(source)}
+		e.texts += len(f.lengths) * batch.ValueBytes(a.Data(), 0, a.Len()) // each level adds brackets
+		for range f.lengths {
+			a = a.(array.ListLike).ListValues()
 		}
+		s.leaf.view(f.leaf, a)
 	}
 	return nil
+}
+
+// view makes s read a column of scalars and returns the size of its texts. It does not write to a,
+// which other lanes may be reading.
+func (s *source) view(f *field, a arrow.Array) (texts int) {
+	*s = source{field: f, array: a, nulls: a.Data().NullN() != 0}
+	buffers, from, n := a.Data().Buffers(), a.Data().Offset(), a.Len()
+	if n == 0 {
+		return 0
+	}
+	fixed := buffers[1].Bytes()
+	switch f.op {
+	case opString:
+		s.offsets = arrow.Int32Traits.CastFromBytes(fixed)[from : from+n+1]
+		if buffers[2] != nil {
+			s.text = buffers[2].Bytes()
+		}
+		return int(s.offsets[n] - s.offsets[0])
+	case opBool:
+		s.u8, s.firstBit = fixed, from
+	case opInt8:
+		s.u8 = fixed[from : from+n]
+	case opInt16:
+		s.u16 = arrow.Uint16Traits.CastFromBytes(fixed)[from : from+n]
+	case opInt32, opF32:
+		s.u32 = arrow.Uint32Traits.CastFromBytes(fixed)[from : from+n]
+	default:
+		s.u64 = arrow.Uint64Traits.CastFromBytes(fixed)[from : from+n]
+	}
+	return 0
 }
 
 // grow makes room for n more bytes.
@@ -228,6 +247,10 @@ func (e *encoder) value(f *field, c *source, index, r int) bool {
 		n := c.putValue(e.out[e.w:], r, e.rowMost)
 		e.w += n
 		return n > 0 || e.json(c.text[c.offsets[r]:c.offsets[r+1]], index)
+	case opBytes:
+		return e.base64(c.text[c.offsets[r]:c.offsets[r+1]], index)
+	case opList:
+		return e.list(c.array.Data(), r, c.leaf, index)
 	case opEpoch:
 		e.epoch(f, int64(c.u64[r]))
 	case opString:

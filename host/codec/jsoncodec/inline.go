@@ -9,13 +9,12 @@ import (
 
 // BindSchema returns the plan for a schema that has no wire schema, as in DECODE JSON. Each field
 // is a top-level key, matched ignoring ASCII case and written in lower case. Unknown keys are
-// ignored, and DATETIME is RFC 3339. The mismatches name fields of a type that JSON cannot carry.
+// ignored, and DATETIME is RFC 3339.
 func BindSchema(schema *types.Schema) (*Plan, []Mismatch) {
 	var wire []WireField
 	var times []Encoding
 	for _, f := range schema.Fields() {
-		kind, _ := wireFor(f.Type.Scalar)
-		wire = append(wire, WireField{Name: string(f.Name), Type: kind, Optional: f.Optional})
+		wire = append(wire, WireField{Name: string(f.Name), Type: wireFor(f.Type.Scalar), Optional: f.Optional})
 		if f.Type.Scalar == types.Datetime {
 			times = append(times, Encoding{Field: f.Name})
 		}

@@ -20,7 +20,7 @@ const (
 // WireType is a type of a WIRE JSON SCHEMA (nspl 5.1).
 type WireType uint8
 
-// The wire types. Bytes and Array are words of the language that this codec does not bind yet.
+// The wire types. Bytes is a string of base64, and Array binds both ARRAY and VEC.
 const (
 	Integer WireType = iota + 1
 	Number
