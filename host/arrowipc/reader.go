@@ -119,7 +119,7 @@ func (r *Reader) decode(m message, owner *memory.Buffer, bodyAt int) (arrow.Reco
 	}
 	checked := w
 	for i := range r.layouts {
-		if err := checked.check(&r.layouts[i], int(rows), true); err != nil {
+		if err := checked.check(&r.layouts[i], int(rows), true, cover{}); err != nil {
 			return nil, err
 		}
 	}

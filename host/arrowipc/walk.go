@@ -10,6 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
@@ -51,7 +52,7 @@ func (w *walk) bytes() ([]byte, bool) {
 
 // check verifies one field of want rows and everything below it. exact is false below a list, where more values may be present than
 // the offsets name; then want is the least number.
-func (w *walk) check(l *layout, want int, exact bool) error {
+func (w *walk) check(l *layout, want int, exact bool, above cover) error {
 	length, nulls := w.node()
 	if length < int64(want) || exact && length != int64(want) || length > int64(w.maxValues()) {
 		return l.wrong("has another length than its parent")
@@ -60,6 +61,12 @@ func (w *walk) check(l *layout, want int, exact bool) error {
 	validity, err := w.checkValidity(l, n, nulls)
 	if err != nil {
 		return err
+	}
+	if validity != nil && !l.nullable {
+		if !above.hides(validity, n) {
+			return l.wrong("is not nullable but has nulls")
+		}
+		validity = nil // build drops it, so the values below these nulls are validated too
 	}
 	switch l.shape {
 	case shapeFixed:
@@ -79,20 +86,40 @@ func (w *walk) check(l *layout, want int, exact bool) error {
 		if err != nil {
 			return err
 		}
-		return w.check(&l.children[0], last, false)
+		return w.check(&l.children[0], last, false, cover{})
 	case shapeRuns:
 		if l.width > 0 && n > w.maxValues()/l.width {
 			return l.wrong("has too many values")
 		}
-		return w.check(&l.children[0], n*l.width, true)
+		if validity != nil {
+			above = cover{validity, 1}
+		}
+		return w.check(&l.children[0], n*l.width, true, cover{above.validity, above.width * l.width})
 	case shapeStruct:
 		for i := range l.children {
-			if err := w.check(&l.children[i], n, true); err != nil {
+			if err := w.check(&l.children[i], n, true, cover{}); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// cover is the validity bitmap of an enclosing fixed-size list, and the number of values below each of
+// its rows. Arrow libraries fill a null list with nulls, even if its elements are not nullable.
+type cover struct {
+	validity []byte
+	width    int
+}
+
+// hides reports whether every null among n values lies below a null of the enclosing list.
+func (c cover) hides(validity []byte, n int) bool {
+	for i := range n {
+		if bitutil.BitIsNotSet(validity, i) && (c.validity == nil || bitutil.BitIsSet(c.validity, i/c.width)) {
+			return false
+		}
+	}
+	return true
 }
 
 func (l *layout) wrong(what string) error { return invalid("column " + l.name + " " + what) }
@@ -105,9 +132,6 @@ func (w *walk) checkValidity(l *layout, n int, nulls int64) ([]byte, error) {
 	}
 	if nulls < 0 || nulls > int64(n) {
 		return nil, l.wrong("has an impossible null count")
-	}
-	if nulls > 0 && !l.nullable {
-		return nil, l.wrong("is not nullable but has nulls")
 	}
 	if len(validity) == 0 {
 		if nulls != 0 {
@@ -261,6 +285,9 @@ func (w *walk) build(l *layout) *array.Data {
 	length, nulls := w.node()
 	buffers := make([]*memory.Buffer, 0, 3)
 	validity := w.slice()
+	if !l.nullable {
+		nulls = 0 // see cover
+	}
 	if nulls == 0 && validity != nil {
 		validity.Release()
 		validity = nil

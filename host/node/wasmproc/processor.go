@@ -130,7 +130,7 @@ func New(c Config) (*Processor, error) {
 	declared := make([]protocol.Route, len(c.Plan.Routes))
 	for i := range c.Plan.Routes {
 		r := &c.Plan.Routes[i]
-		p.rowBytes = append(p.rowBytes, rowBytes(r.Relay.Schema.Arrow()))
+		p.rowBytes = append(p.rowBytes, rowBytes(r.Relay.Schema))
 		declared[i] = protocol.Route{Relay: r.Relay.Ref.Name, Schema: r.Relay.Schema}
 	}
 	for range c.Lanes.Len() {

@@ -5,11 +5,11 @@ package wasmproc
 import (
 	"fmt"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/node/wasmproc/outputs"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
@@ -86,13 +86,9 @@ func (s *state) checkSizes(out *output) error {
 }
 
 // rowBytes is the fixed part of a row of a schema.
-func rowBytes(s *arrow.Schema) (total int64) {
+func rowBytes(s *types.Schema) (total int64) {
 	for _, f := range s.Fields() {
-		if t, ok := f.Type.(arrow.FixedWidthDataType); ok {
-			total += int64((t.BitWidth() + 7) / 8)
-		} else {
-			total += 4
-		}
+		total += int64(f.Type.FixedBytes())
 	}
 	return total
 }

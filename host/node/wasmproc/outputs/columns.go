@@ -113,8 +113,8 @@ func Release(columns []arrow.Array) {
 	}
 }
 
-// CopiedBytes is the size of the text and bytes in the input columns of a selection; it stops counting
-// above most.
+// CopiedBytes is the size of the strings, bytes and lists in the input columns of a selection. It stops
+// counting above most.
 func CopiedBytes(list inputs.Retained, sel *protocol.Selection, columns []protocol.Column, most int64) (total int64) {
 	counted := make(map[uint32]bool)
 	for _, c := range columns {
@@ -125,7 +125,7 @@ func CopiedBytes(list inputs.Retained, sel *protocol.Selection, columns []protoc
 		for _, part := range stretches(list, sel) {
 			column := part.in.Record.Column(int(c.Index)).Data()
 			for _, row := range part.rows {
-				if total += valueBytes(column, int(row)); total > most {
+				if total += int64(batch.ValueBytes(column, int(row), int(row)+1)); total > most {
 					return total
 				}
 			}
@@ -134,10 +134,6 @@ func CopiedBytes(list inputs.Retained, sel *protocol.Selection, columns []protoc
 	return total
 }
 
-func variable(t arrow.DataType) bool { return t.ID() == arrow.STRING || t.ID() == arrow.BINARY }
-
-// valueBytes is the size of a text or of bytes.
-func valueBytes(d arrow.ArrayData, row int) int64 {
-	offsets := arrow.Int32Traits.CastFromBytes(d.Buffers()[1].Bytes())[d.Offset()+row:]
-	return int64(offsets[1] - offsets[0])
+func variable(t arrow.DataType) bool {
+	return t.ID() == arrow.STRING || t.ID() == arrow.BINARY || batch.IsList(t)
 }
