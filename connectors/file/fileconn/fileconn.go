@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fileconn is the source and the sink of the FILE connector (nspl 14.6). It is apart from the command so that the conformance
+// Package fileconn is the source and the sink of the FILE connector. It is apart from the command so that the conformance
 // suite and graph tests run it without a process.
 //
 // Source: one payload a line, of one file (single) or of all that match (pattern); both deliver through a reader. Sink: one line a payload, one

@@ -132,7 +132,7 @@ func (r *reader) repeat(f io.ReaderAt, at position, from *lines, b *sdk.Batch) e
 	var l line
 	err := from.seek(io.NewSectionReader(f, 0, at.end+1), position{place: place{end: at.start, line: at.line - 1}})
 	if err == nil {
-		from.split.SetLayout(r.layout)
+		from.split.SetLayout(r.layout) // it tells the splitter that no header follows
 		from.split.Replay(at.end - at.start)
 		l, err = from.next()
 		// Only the record's last line number is stored, so count back from that.

@@ -14,20 +14,21 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// beginning is the file that a source goes on with, and where.
+// beginning is the file in which a source resumes, and the position.
 type beginning struct {
 	file *input
 	id   identity
 	at   position
-	// anew says that this is another content than that of the position given; why, if nobody could expect it.
-	anew bool
-	why  string
+	// restarted reports that the stored position does not apply to this file. why is set if that
+	// deserves a warning.
+	restarted bool
+	why       string
 }
 
 // attempts is how often the search is begun again because files were renamed meanwhile.
 const attempts = 20
 
-// resume finds the file to go on with. The one that was read comes first, under whatever name it has in its folder now. When nothing is left in it
+// resume finds the file to read next. The one that was read comes first, under whatever name it has in its folder now. When nothing is left in it
 // and it is complete its successor follows, the next younger of the files that rotation renamed, in the end the one the path names.
 func (d folder) resume(r sdk.SourceRequest, seen *endings, path string) (b beginning, err error) {
 	s := search{folder: d, path: path, request: r}
@@ -60,7 +61,7 @@ func (d folder) resume(r sdk.SourceRequest, seen *endings, path string) (b begin
 	return beginning{}, err
 }
 
-// search is one search for the file to go on with after a position.
+// search is one search for the file to read after a position.
 type search struct {
 	folder
 	path     string
@@ -151,7 +152,7 @@ func (s *search) find(all []beside) (f *input, which beside, same bool, err erro
 }
 
 // renumbered finds the file that was read by what it holds, when no file has its device and inode: at the path, compressed, or rotated while nobody looked. The
-// search goes on with the identity of that one.
+// search continues with that file's identity.
 func (s *search) renumbered(all []beside) (*input, beside, error) {
 	for _, one := range all {
 		if !s.id.telling(s.at) || !one.current && (s.endKnown && !packedName(one.name) || !s.rotated(one.name)) {
@@ -186,7 +187,7 @@ func (s *search) goOnOr(f *input, size int64, err error) (beginning, error) {
 	return s.goOn(f, size)
 }
 
-// rewritten begins anew in a file that was cut or overwritten, unless rotation left a copy that holds the rest of what it held before.
+// rewritten restarts a file that was cut or overwritten, unless rotation left a copy that holds the rest of what it held before.
 func (s *search) rewritten(all []beside, f *input, which beside) (beginning, error) {
 	why := errRewritten.Error()
 	if s.at.end > f.size(which.info) {
@@ -358,21 +359,21 @@ func (o opened) worthReading() (bool, error) {
 }
 
 // current begins the file that the path names.
-func (s *search) current(why string, anew bool) (beginning, error) {
+func (s *search) current(why string, restarted bool) (beginning, error) {
 	f, _, err := s.open(s.name)
 	if err != nil {
 		return beginning{}, err
 	}
-	return s.start(f, why, anew)
+	return s.start(f, why, restarted)
 }
 
-func (s *search) start(f *input, why string, anew bool) (beginning, error) {
+func (s *search) start(f *input, why string, restarted bool) (beginning, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return beginning{}, errors.Join(err, f.Close())
 	}
 	id, err := identityOf(f, min(f.size(info), hashedBytes))
-	return beginning{file: f, id: id, anew: anew, why: why}, err
+	return beginning{file: f, id: id, restarted: restarted, why: why}, err
 }
 
 func (s *search) named(name string, err error) error {

@@ -43,8 +43,8 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 		}
 	}
 	b.id.tag = tagOf(s.name)
-	out := sdk.SourceOpened{Identity: b.id.bytes(), Constants: map[string]string{"path": s.path}, Restarted: b.anew}
-	if b.why != "" { // anew without a reason is the ordinary way on
+	out := sdk.SourceOpened{Identity: b.id.bytes(), Constants: map[string]string{"path": s.path}, Restarted: b.restarted}
+	if b.why != "" { // an ordinary rotation has no reason
 		out.Detail = s.path + ": " + b.why + "; reading begins at its start"
 	}
 	return out, s.seek(&s.lines, s.file)
@@ -57,7 +57,7 @@ func (d folder) once(r sdk.SourceRequest) (beginning, error) {
 		return beginning{}, err
 	}
 	id, at, why, err := recognize(f, info.Size(), r.Identity, r.Position)
-	return beginning{file: f, id: id, at: at, anew: why != "", why: why}, err
+	return beginning{file: f, id: id, at: at, restarted: why != "", why: why}, err
 }
 
 func (s *single) read(ctx context.Context, b *sdk.Batch) (err error) {

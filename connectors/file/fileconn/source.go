@@ -31,7 +31,7 @@ type files interface {
 	// settled says that every delivery up to this one is durable.
 	settled(at position)
 	// contains reports whether a position still names the record that it was made for.
-	contains(at position) bool
+	contains(identity []byte, at position) bool
 	close() error
 }
 

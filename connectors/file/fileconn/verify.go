@@ -14,19 +14,25 @@ import (
 // opposite mistake would skip them.
 func (s *source) changed(positions []sdk.Partition, restarted bool) (numbers []uint32) {
 	for _, p := range positions {
-		if at, ok := parsePosition(p.Position); !ok || restarted || at.partition != p.Number || !s.files.contains(at) {
+		at, ok := parsePosition(p.Position)
+		if !ok || restarted || at.partition != p.Number || !s.files.contains(p.Identity, at) {
 			numbers = append(numbers, p.Number)
 		}
 	}
 	return numbers
 }
 
-func (s *single) contains(at position) bool {
-	ok, _ := at.standsIn(s.file)
+func (s *single) contains(stored []byte, at position) bool {
+	id, known := parseIdentity(stored)
+	if !known {
+		id = identity{sum: hashOf(nil)}
+	}
+	ok, _ := id.fits(s.file, at)
 	return ok && at.partition == 0
 }
 
-func (p *pattern) contains(at position) bool {
+// contains uses the identity of the member, because changed content gets another number.
+func (p *pattern) contains(_ []byte, at position) bool {
 	m := p.numberedMember(at.partition)
 	if m == nil { // a parked file delivers nothing until it has been verified against its position
 		return slices.ContainsFunc(p.parked, func(m *member) bool { return m.last.partition == at.partition && at.end <= m.last.end })

@@ -4,7 +4,6 @@ package pipeconn
 
 import (
 	"context"
-	"encoding/binary"
 	"io"
 	"os"
 	"slices"
@@ -116,21 +115,4 @@ func TestUnsupportedOutputEndsTheSource(t *testing.T) {
 	src := open(t, h, connector.SourcePlan{Kind: "pipe", Client: map[string]string{"command": `printf 'PK\003\004'; yes`}})
 	defer src.Close()
 	src.State(connector.Finished) // although the command is blocked on its output
-}
-
-func TestBacklogKeepsRecordsWhileReusingSpace(t *testing.T) {
-	b := newBacklog()
-	for round := range 500 {
-		records := make([]textstream.Record, 1+round%7)
-		for i := range records {
-			records[i].Line = int64(b.last()) + int64(i) + 1
-		}
-		b.add(scanned{records: records})
-		for i, r := range b.lines {
-			if r.Line != int64(b.settled)+int64(i)+1 {
-				t.Fatalf("round %d: %+v after %d", round, b.lines, b.settled)
-			}
-		}
-		b.settle(binary.LittleEndian.AppendUint64(nil, b.last()-uint64(round%11)))
-	}
 }

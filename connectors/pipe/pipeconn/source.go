@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,7 +33,6 @@ const (
 type source struct {
 	*shared
 	kept    *backlog
-	sent    uint64   // the number of the last line
 	program *program // nil for standard input
 	closing atomic.Bool
 	follow  bool
@@ -56,11 +54,12 @@ func (s *source) Open(_ context.Context, r sdk.SourceRequest) (opened sdk.Source
 		return opened, err
 	}
 	if s.kept.identity == string(r.Identity) {
-		s.kept.settle(r.Position)
+		s.kept.Acknowledge(r.Position)
 	} else {
 		opened.Restarted = len(r.Identity) > 0
 	}
-	s.sent, opened.Identity = s.kept.settled, []byte(s.kept.identity)
+	s.kept.Append, opened.Identity = s.add, []byte(s.kept.identity)
+	s.kept.Rewind()
 	return opened, nil
 }
 
@@ -98,9 +97,8 @@ func (s *source) takeInput() error {
 // Read waits for the first line only.
 func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 	for !b.Full() {
-		if s.sent < s.kept.last() {
-			s.sent++
-			s.add(b, s.sent)
+		if s.kept.Unread() > 0 {
+			s.kept.Read(b)
 			continue
 		}
 		if b.Rows() > 0 && len(s.kept.more) == 0 {
@@ -145,11 +143,9 @@ func (s *source) ended(ctx context.Context, b *sdk.Batch) error {
 	return io.EOF
 }
 
-func (s *source) add(b *sdk.Batch, n uint64) {
-	position := binary.LittleEndian.AppendUint64(make([]byte, 0, 8), n)
-	l := &s.kept.lines[n-s.kept.settled-1]
-	if layout := s.kept.layout(n); layout != nil {
-		b.UseLayout(layout)
+func (s *source) add(b *sdk.Batch, l *record, position []byte) {
+	if l.read.layout != nil {
+		b.UseLayout(l.read.layout)
 	}
 	switch {
 	case l.Truncated:
@@ -163,9 +159,7 @@ func (s *source) add(b *sdk.Batch, n uint64) {
 			b.Incomplete()
 		}
 	default:
-		if b.Skip(1); n == s.kept.settled+1 { // nobody acknowledges a blank line
-			s.kept.settle(position)
-		}
+		b.Skip(1)
 		return
 	}
 	b.SetInt64(0, l.Line)
@@ -180,18 +174,12 @@ func truncatedDocument(text []byte) bool {
 
 // Reject implements sdk.Source.
 func (s *source) Reject(_ context.Context, position []byte, b *sdk.Batch) error {
-	n, kept := s.kept.number(position)
-	if !kept {
-		return errors.New("the rejected line is not kept")
-	}
-	s.add(b, n)
-	return nil
+	return s.kept.Reject(position, b)
 }
 
 // Acknowledge implements sdk.Acknowledger.
 func (s *source) Acknowledge(_ context.Context, position []byte) error {
-	s.kept.settle(position)
-	s.sent = max(s.sent, s.kept.settled)
+	s.kept.Acknowledge(position)
 	return nil
 }
 
@@ -214,7 +202,7 @@ func (s *source) Close() error {
 	case s.kept == nil:
 	case s.program == nil:
 		s.taken = false
-	case len(s.kept.lines) > 0:
+	case s.kept.Len() > 0:
 		s.left = append(slices.Delete(s.left, 0, len(s.left)/maxLeft), s.kept)
 	}
 	return nil
