@@ -38,13 +38,16 @@ func (b bench) choose(names string) ([]contender, error) {
 		return ""
 	}
 	all := []contender{
-		{name: "run", tenfold: true, run: command(b.nervixd, "run", b.place("pipeline.nspl", pipeline), "--file-root", b.dir)},
+		{name: "run", tenfold: true, run: command(b.nervixd, "run", b.place("pipeline.nspl", b.program()), "--file-root", b.dir)},
 		{name: "node", tenfold: true, run: b.node},
 		{name: "duckdb", tenfold: true, lacks: unset("-python", b.python), run: command(b.python, "-c", engines, "duckdb", b.input(), b.output())},
 		{name: "polars", lacks: unset("-python", b.python), run: command(b.python, "-c", engines, "polars", b.input(), b.output())},
 		{name: "kernels", run: command(self, "-dir", b.dir, "-mode", "kernels")},
 		{name: "loop", run: command(self, "-dir", b.dir, "-mode", "loop")},
 		{name: "benthos", reorders: true, lacks: unset("-peers", b.peers), run: command(b.peers, "run", b.place("benthos.yaml", benthos))},
+	}
+	if b.csv {
+		all = slices.DeleteFunc(all, func(c contender) bool { return c.name != "run" && c.name != "duckdb" })
 	}
 	if names == "" {
 		return slices.DeleteFunc(all, func(c contender) bool { return c.lacks != "" }), nil

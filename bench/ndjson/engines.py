@@ -17,13 +17,16 @@ def with_duckdb(source: str, target: str) -> None:
     def literal(text: str) -> str:
         return "'" + text.replace("'", "''") + "'"
 
+    reader, written = "read_json(%s, format = 'newline_delimited'", "json"
+    if source.endswith(".csv"):
+        reader, written = "read_csv(%s, header = true, auto_detect = false", "csv"
     duckdb.connect(config={"threads": 1}).execute(f"""
         COPY (
             SELECT * REPLACE (upper(message) AS message)
-            FROM read_json({literal(source)}, format = 'newline_delimited', columns = {{
+            FROM {reader % literal(source)}, columns = {{
                 'id': 'BIGINT', 'device': 'VARCHAR', 'at': 'TIMESTAMP', 'value': 'DOUBLE', 'ok': 'BOOLEAN', 'message': 'VARCHAR'}})
             WHERE contains(message, 'omega')
-        ) TO {literal(target)} (FORMAT json, TIMESTAMPFORMAT '{RFC3339}')""")
+        ) TO {literal(target)} (FORMAT {written}, TIMESTAMPFORMAT '{RFC3339}')""")
 
 
 def with_polars(source: str, target: str) -> None:

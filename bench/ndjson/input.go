@@ -19,6 +19,8 @@ var words = strings.Fields("alpha beta gamma delta epsilon zeta eta theta iota k
 // word is what kept messages contain.
 const word = "omega"
 
+const csvHeader = "id,device,at,value,ok,message"
+
 // input describes the input file and the rows that it must give.
 type input struct {
 	lines int
@@ -33,6 +35,11 @@ func generate(path string, lines int) input {
 	check(err)
 	w := bufio.NewWriterSize(f, 1<<20)
 	r := rand.New(rand.NewPCG(7, 7))
+	row := `{"id":%d,"device":"dev-%04d","at":"2026-01-01T00:00:%02dZ","value":%.3f,"ok":%t,"message":"%s"}` + "\n"
+	if strings.HasSuffix(path, ".csv") {
+		row = "%d,dev-%04d,2026-01-01T00:00:%02dZ,%.3f,%t,%s\n"
+		fmt.Fprintln(w, csvHeader)
+	}
 	var message []byte
 	for i := range lines {
 		message = message[:0]
@@ -49,8 +56,7 @@ func generate(path string, lines int) input {
 				Value: value, OK: i%2 == 0, Message: strings.ToUpper(string(message)),
 			})
 		}
-		fmt.Fprintf(w, `{"id":%d,"device":"dev-%04d","at":"2026-01-01T00:00:%02dZ","value":%.3f,"ok":%t,"message":"%s"}`+"\n",
-			i, i%1000, i%60, value, i%2 == 0, message)
+		fmt.Fprintf(w, row, i, i%1000, i%60, value, i%2 == 0, message)
 	}
 	check(w.Flush())
 	info, err := f.Stat()

@@ -6,6 +6,7 @@
 //
 //	make bench-ndjson
 //	go run ./bench/ndjson -contenders run,loop -parts way
+//	go run ./bench/ndjson -csv -parts way -python PYTHON
 //
 // docs/reference/benchmarks.md describes contenders and parts.
 package main
@@ -25,10 +26,27 @@ import (
 type bench struct {
 	nervixd, python, peers, dir  string
 	lines, rounds, tenfoldRounds int
+	// csv makes input and output CSV with a header.
+	csv bool
 }
 
-func (b bench) input() string  { return filepath.Join(b.dir, "in.ndjson") }
-func (b bench) output() string { return filepath.Join(b.dir, "out.ndjson") }
+func (b bench) input() string  { return filepath.Join(b.dir, "in"+b.extension()) }
+func (b bench) output() string { return filepath.Join(b.dir, "out"+b.extension()) }
+
+func (b bench) extension() string {
+	if b.csv {
+		return ".csv"
+	}
+	return ".ndjson"
+}
+
+// program returns the NSPL text of the job.
+func (b bench) program() string {
+	if b.csv {
+		return strings.NewReplacer("WIRE JSON", "WIRE CSV", "MODE STRICT", "MODE STRICT HEADER", ".ndjson", ".csv").Replace(pipeline)
+	}
+	return pipeline
+}
 
 func main() {
 	var b bench
@@ -39,6 +57,7 @@ func main() {
 	flag.IntVar(&b.lines, "lines", 1_000_000, "input lines")
 	flag.IntVar(&b.rounds, "rounds", 5, "runs of each")
 	flag.IntVar(&b.tenfoldRounds, "tenfold-rounds", 1, "runs of each with ten times the file")
+	flag.BoolVar(&b.csv, "csv", false, "read and write CSV; only for the contenders run and duckdb, and without tenfold")
 	names := flag.String("contenders", "", "some of run,node,duckdb,polars,kernels,loop,benthos (default: all whose program is given)")
 	parts := flag.String("parts", "way,start,tenfold", "some of way,start,tenfold,profile")
 	mode := flag.String("mode", "", "internal: run one contender in this process")
@@ -64,6 +83,9 @@ func (b bench) measure(contenders []contender, parts []string) error {
 		if !slices.Contains([]string{"way", "start", "tenfold", "profile"}, p) {
 			return fmt.Errorf("-parts: %q is unknown: use way, start, tenfold or profile", p)
 		}
+	}
+	if b.csv && slices.Contains(parts, "tenfold") {
+		return fmt.Errorf("-csv needs -parts without tenfold")
 	}
 	if b.lines < 100 || min(b.rounds, b.tenfoldRounds) < 1 {
 		return fmt.Errorf("-lines is at least 100 and there is at least one round")
@@ -119,7 +141,7 @@ func (b bench) tenfold(contenders []contender, in input, once map[string]results
 func (b bench) profile() {
 	_ = os.Remove(b.output())
 	file := filepath.Join(b.dir, "cpu.prof")
-	_, err := command(b.nervixd, "run", b.place("pipeline.nspl", pipeline), "--file-root", b.dir, "--cpu-profile", file)()
+	_, err := command(b.nervixd, "run", b.place("pipeline.nspl", b.program()), "--file-root", b.dir, "--cpu-profile", file)()
 	check(err)
 	out, err := exec.Command("go", "tool", "pprof", "-top", "-nodecount=25", b.nervixd, file).Output()
 	check(err)

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"hash/maphash"
@@ -68,9 +69,17 @@ func (j *judge) verify(path string, anyOrder bool) error {
 func digestOf(r io.Reader) (d digest, err error) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 256<<10), 256<<10)
-	for lines.Scan() {
+	for csv := false; lines.Scan(); {
+		line := lines.Bytes()
+		if !csv && d.rows == 0 && string(line) == csvHeader {
+			csv = true
+			continue
+		}
+		if v := bytes.Split(line, []byte{','}); csv && len(v) == 6 { // no value of this job needs quotes
+			line = fmt.Appendf(nil, `{"id":%s,"device":%q,"at":%q,"value":%s,"ok":%s,"message":%q}`, v[0], v[1], v[2], v[3], v[4], v[5])
+		}
 		var e event
-		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
+		if err := json.Unmarshal(line, &e); err != nil {
 			return d, err
 		}
 		d.add(e)
