@@ -25,7 +25,7 @@ func buildEmitter(s site) (runner, error) {
 	setup, plan := s.setup(), *s.graph.Emitter(s.ref.Name)
 	plan.Node = *setup.Plan
 	return emitter.New(emitter.Config{
-		Plan: &plan, Error: s.target(plan.Policy.Relay), Sinks: s.x.engine.config.Sinks, Lease: s.x.lease,
+		Plan: &plan, Error: s.target(plan.Policy.Relay), Sinks: s.x.engine.config.Sinks, Lease: s.x.lease, ID: s.connectorID(),
 		Clock: setup.Clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
 	}), nil
 }

@@ -127,7 +127,7 @@ func (n *node) encoder(def *ast.CreateEmitter, plan *Emitter) {
 		return
 	}
 	if codec.NewEncoder == nil {
-		n.r.check(fault.ModelDirection, def.Sink.Encode.Span, object(codec.Ref)+" cannot encode: a codec with EACH, or with [n] in a PATH, only decodes; give the emitter a codec without them", codec.Ref)
+		n.r.check(fault.ModelDirection, def.Sink.Encode.Span, object(codec.Ref)+" cannot encode: "+codec.DecodeOnly, codec.Ref)
 		return
 	}
 	plan.Codec, plan.Sink.Format = codec, codec.Payloads

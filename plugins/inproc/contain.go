@@ -14,7 +14,13 @@ import (
 func contain(c sdk.Connector, panicked catcher) sdk.Connector {
 	contained := c
 	if c.Sink != nil {
-		contained.Sink = func() sdk.Sink { return containedSink{panicked, c.Sink()} }
+		contained.Sink = func() sdk.Sink {
+			s := containedSink{panicked, c.Sink()}
+			if stager, ok := s.sink.(sdk.Stager); ok {
+				return containedStager{s, stager}
+			}
+			return s
+		}
 	}
 	return contained
 }
@@ -55,4 +61,14 @@ func (c containedSink) Drain(ctx context.Context) (err error) {
 func (c containedSink) Close() (err error) {
 	defer c.catch(&err)
 	return c.sink.Close()
+}
+
+type containedStager struct {
+	containedSink
+	stager sdk.Stager
+}
+
+func (c containedStager) Commit(ctx context.Context) (err error) {
+	defer c.catch(&err)
+	return c.stager.Commit(ctx)
 }

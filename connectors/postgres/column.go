@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+)
+
+// The OIDs of built-in types.
+const (
+	oidBool        = 16
+	oidBytea       = 17
+	oidInt8        = 20
+	oidInt2        = 21
+	oidInt4        = 23
+	oidText        = 25
+	oidJSON        = 114
+	oidFloat4      = 700
+	oidFloat8      = 701
+	oidChar        = 1042
+	oidVarchar     = 1043
+	oidTimestamp   = 1114
+	oidTimestamptz = 1184
+	oidJSONB       = 3802
+)
+
+// The values of pg_type.typcategory that matter here.
+const (
+	categoryTime   = "D"
+	categoryEnum   = "E"
+	categoryNumber = "N"
+	categoryString = "S"
+)
+
+// column is how one value of the emitter reaches its column of the table.
+type column struct {
+	name string
+	typ  pgType
+	// native means that the value can be sent in the binary format of typ. Others are sent as text.
+	native bool
+	// json means that the text is JSON.
+	json bool
+}
+
+// newColumn reports whether values of an NSPL type can fill a column. A mismatch is a configuration
+// error: sending such values anyway would reject every row.
+func newColumn(name, source string, typ pgType) (c column, ok bool) {
+	c = column{name: name, typ: typ}
+	isJSON := typ.oid == oidJSON || typ.oid == oidJSONB
+	if list := strings.LastIndexByte(source, '<'); list >= 0 {
+		if typ.element == nil { // pgvector's types read JSON arrays too
+			c.json = true
+			return c, isJSON || typ.category == categoryString || strings.HasSuffix(typ.name, "vector") ||
+				strings.HasSuffix(typ.name, "halfvec")
+		}
+		leaf := source[list+1:]
+		_, ok = newColumn(name, leaf[:strings.IndexAny(leaf, ",>")], *typ.element)
+		return c, ok
+	}
+	is := func(oids ...uint32) bool { return slices.Contains(oids, typ.oid) }
+	switch source {
+	case "STRING":
+		return c, true
+	case "BYTES":
+		c.native = is(oidBytea)
+		return c, c.native
+	case "BOOL":
+		c.native = is(oidBool)
+	case "DATETIME":
+		c.native, ok = is(oidTimestamp, oidTimestamptz), typ.category == categoryTime
+	case "F32":
+		c.native, ok = is(oidFloat4, oidFloat8), typ.category == categoryNumber
+	case "F64":
+		c.native, ok = is(oidFloat8), typ.category == categoryNumber
+	default:
+		c.native, ok = is(oidInt2, oidInt4, oidInt8), typ.category == categoryNumber
+	}
+	c.json = isJSON
+	return c, ok || c.native || isJSON || typ.category == categoryString
+}
+
+// parsedInCopy reports whether the column needs a COPY in text format. The binary format of strings,
+// enums and JSON is their text.
+func (c column) parsedInCopy() bool {
+	return !c.native && c.typ.category != categoryEnum &&
+		!slices.Contains([]uint32{oidText, oidVarchar, oidChar, oidJSON, oidJSONB}, c.typ.oid)
+}
+
+// appender appends the encoding of a row's value, which must not be null.
+type appender func(dst []byte, row int) []byte
+
+// field is a column bound to the values of one attempt.
+type field struct {
+	value appender
+	// valid is the bitmap of the values that are not null, from bit offset on; nil if all are.
+	valid  []byte
+	offset int
+}
+
+func (f *field) null(row int) bool {
+	row += f.offset
+	return f.valid != nil && f.valid[row>>3]>>(row&7)&1 == 0
+}
+
+// appendSized appends the length and the bytes of a value, as binary COPY and arrays have it.
+func (f *field) appendSized(dst []byte, row int) []byte {
+	if f.null(row) {
+		return append(dst, 0xff, 0xff, 0xff, 0xff)
+	}
+	at := len(dst)
+	dst = f.value(append(dst, 0, 0, 0, 0), row)
+	binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
+	return dst
+}
+
+// bind returns the encoder of a for the statement of p.
+func (c column) bind(a arrow.Array, p *plan) field {
+	f := field{offset: a.Data().Offset()}
+	if a.NullN() > 0 {
+		f.valid = a.NullBitmapBytes()
+	}
+	switch _, isString := a.(*array.String); {
+	case c.native && p.binary:
+		f.value = nativeValue(a, c.typ.oid)
+	case c.json && !isString:
+		f.value = jsonValue(a)
+	default:
+		f.value = textValue(a, c.typ.category == categoryString)
+	}
+	if text := f.value; p.copies && p.binary && c.typ.oid == oidJSONB {
+		const version = 1
+		f.value = func(dst []byte, row int) []byte { return text(append(dst, version), row) }
+	}
+	return f
+}
+
+// pgEpoch is 2000-01-01 in microseconds since 1970.
+const pgEpoch = 946_684_800_000_000
+
+// microseconds truncates a time in nanoseconds toward the past.
+func microseconds(t arrow.Timestamp) int64 {
+	us := int64(t) / 1000
+	if int64(t)%1000 < 0 {
+		us--
+	}
+	return us
+}
+
+func nativeValue(a arrow.Array, oid uint32) appender {
+	be := binary.BigEndian
+	switch a := a.(type) {
+	case *array.Binary:
+		return func(dst []byte, row int) []byte { return append(dst, a.Value(row)...) }
+	case *array.Boolean:
+		return func(dst []byte, row int) []byte {
+			if a.Value(row) {
+				return append(dst, 1)
+			}
+			return append(dst, 0)
+		}
+	case *array.Timestamp:
+		return func(dst []byte, row int) []byte {
+			return be.AppendUint64(dst, uint64(microseconds(a.Value(row))-pgEpoch))
+		}
+	case *array.Float64:
+		return func(dst []byte, row int) []byte { return be.AppendUint64(dst, math.Float64bits(a.Value(row))) }
+	case *array.Float32:
+		if oid == oidFloat8 {
+			return func(dst []byte, row int) []byte { return be.AppendUint64(dst, math.Float64bits(float64(a.Value(row)))) }
+		}
+		return func(dst []byte, row int) []byte { return be.AppendUint32(dst, math.Float32bits(a.Value(row))) }
+	}
+	return integersOf(a).native(oid)
+}
+
+// integers is a column of any integer type.
+type integers interface {
+	native(oid uint32) appender
+	text() appender
+	// outside calls found for each value that the integer type oid cannot hold.
+	outside(oid uint32, found func(row int))
+}
+
+type integerColumn[T int8 | int16 | int32 | int64 | uint8 | uint16 | uint32 | uint64] []T
+
+// integersOf returns nil if a does not hold integers.
+func integersOf(a arrow.Array) integers {
+	switch a := a.(type) {
+	case *array.Int8:
+		return integerColumn[int8](a.Int8Values())
+	case *array.Int16:
+		return integerColumn[int16](a.Int16Values())
+	case *array.Int32:
+		return integerColumn[int32](a.Int32Values())
+	case *array.Int64:
+		return integerColumn[int64](a.Int64Values())
+	case *array.Uint8:
+		return integerColumn[uint8](a.Uint8Values())
+	case *array.Uint16:
+		return integerColumn[uint16](a.Uint16Values())
+	case *array.Uint32:
+		return integerColumn[uint32](a.Uint32Values())
+	case *array.Uint64:
+		return integerColumn[uint64](a.Uint64Values())
+	}
+	return nil
+}
+
+func (v integerColumn[T]) native(oid uint32) appender {
+	switch oid {
+	case oidInt2:
+		return func(dst []byte, row int) []byte { return binary.BigEndian.AppendUint16(dst, uint16(v[row])) }
+	case oidInt4:
+		return func(dst []byte, row int) []byte { return binary.BigEndian.AppendUint32(dst, uint32(v[row])) }
+	}
+	return func(dst []byte, row int) []byte { return binary.BigEndian.AppendUint64(dst, uint64(v[row])) }
+}
+
+func (v integerColumn[T]) outside(oid uint32, found func(row int)) {
+	most := int64(math.MaxInt64)
+	switch oid {
+	case oidInt2:
+		most = math.MaxInt16
+	case oidInt4:
+		most = math.MaxInt32
+	}
+	for row, n := range v {
+		if n > 0 && uint64(n) > uint64(most) || n < 0 && int64(n) < -most-1 {
+			found(row)
+		}
+	}
+}
+
+// validate calls reject for the rows whose value cannot be sent. Binary integers would wrap around.
+// NUL is the most common bad string, and finding it here saves a search by the server.
+func (c column) validate(a arrow.Array, reject func(row int, reason string)) {
+	if v := integersOf(a); v != nil && c.native {
+		v.outside(c.typ.oid, func(row int) {
+			if a.IsValid(row) {
+				reject(row, "a number is out of range for "+c.typ.name+" (SQLSTATE 22003), column "+quote(c.name))
+			}
+		})
+	}
+	if texts, ok := a.(*array.String); ok && bytes.IndexByte(texts.ValueBytes(), 0) >= 0 {
+		for row := range texts.Len() {
+			if a.IsValid(row) && strings.IndexByte(texts.Value(row), 0) >= 0 {
+				reject(row, "a string contains NUL, which PostgreSQL cannot store (SQLSTATE 22021), column "+quote(c.name))
+			}
+		}
+	}
+}

@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package postgres is the connector that inserts the VALUES of an emitter into a PostgreSQL table.
+//
+// The result equals inserting the rows one by one, in order. Where the table allows it, many rows go
+// into one COPY or INSERT, encoded straight from their Arrow columns. If such a statement fails because
+// of its data, it is rolled back and bisected under savepoints until the bad row stands alone.
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	// openTimeout is shorter than the host's own, so that the error names the server.
+	openTimeout = 8 * time.Second
+	// planLifetime bounds how long a new trigger or constraint goes unnoticed. A change of a column's
+	// type is noticed at once.
+	planLifetime = 10 * time.Second
+	// A transaction starts no further chunk after transactionTime, so that a slow table makes progress
+	// before its attempt times out.
+	transactionTime = time.Second
+	// maxSavepoints stays below the 64 subtransactions that the server caches for each session.
+	maxSavepoints = 60
+	// maxRejections ends an attempt early, so that its answer fits into a frame.
+	maxRejections = 1 << 13
+	// The number of rows that are written at a time starts at firstChunk and adapts up to maxChunk.
+	firstChunk, maxChunk = 16, 1 << 16
+)
+
+// Connector returns the PostgreSQL connector.
+func Connector() sdk.Connector {
+	return sdk.Connector{Descriptor: bundled.Postgres(), Sink: func() sdk.Sink { return &sink{chunk: firstChunk} }}
+}
+
+// sink owns one connection. After any failure that is not a row's, it has the host open a new sink,
+// which reads the secrets and the table again.
+type sink struct {
+	address           string
+	target            *target
+	lease             *sdk.Lease
+	conn              *pgconn.PgConn
+	lockKey           int64
+	lockSQL, probeSQL string
+
+	plan    *plan
+	types   []uint32 // of the columns when plan was made
+	expires osclock.Deadline
+	writer  writer
+	rows    []int32
+
+	chunk int
+	// careful is set while rows are being rejected; chunks are then written under savepoints.
+	careful bool
+}
+
+func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
+	config, err := configure(r.Client)
+	if err == nil {
+		s.target, err = newTarget(r)
+	}
+	if err != nil {
+		return sdk.Definitive(err)
+	}
+	s.address, s.lease, s.lockKey = address(config), r.Environment.Lease, lockKey(r.ID)
+	s.lockSQL, s.probeSQL = lockQuery(s.lockKey), s.target.probe()
+	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	if s.conn, err = pgconn.ConnectConfig(ctx, config); err == nil {
+		_, err = s.target.columns(ctx, s.conn)
+	}
+	if err != nil {
+		return s.failure(err)
+	}
+	return nil
+}
+
+func (s *sink) failure(err error) error {
+	return fmt.Errorf("PostgreSQL at %s: %s", s.address, cause(err))
+}
+
+// Close rolls back an open transaction by closing the connection.
+func (s *sink) Close() error {
+	if s.conn == nil {
+		return nil
+	}
+	ctx, cancel := osclock.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	_ = s.conn.Close(ctx) // everything delivered is committed
+	select {
+	case <-s.conn.CleanupDone(): // the driver cancels an interrupted statement in the background
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
+	defer s.writer.release()
+	for next, rejections := 0, 0; next < p.Len() && rejections < maxRejections; {
+		t := transaction{sink: s, payloads: p, end: next}
+		if err := t.run(ctx); err != nil {
+			// The connection is closed now, because its locks must not wait for the host.
+			_ = s.Close()
+			return sdk.Reopen(s.failure(err))
+		}
+		rejections += t.answer(next, a)
+		next = t.end
+	}
+	return nil
+}
+
+// transaction writes a prefix of the unanswered payloads.
+type transaction struct {
+	*sink
+	payloads sdk.Payloads
+	// end is the first payload that is neither written nor rejected.
+	end int
+	// rejected holds reasons by payload. They count only after the commit, because a conflict may be
+	// with a row of this transaction.
+	rejected map[int]string
+}
+
+// run commits the payloads up to the new t.end. It leaves t.end unchanged and returns nil if it had to
+// roll back in order to start over with savepoints.
+func (t *transaction) run(ctx context.Context) error {
+	types, err := t.begin(ctx)
+	if err != nil {
+		return err
+	}
+	if t.plan == nil || !slices.Equal(types, t.types) || t.expires.Left() <= 0 {
+		if t.plan, err = t.target.plan(ctx, t.conn); err != nil {
+			return err
+		}
+		t.types, t.expires = types, osclock.After(planLifetime)
+	}
+	t.writer.bind(t.plan, t.payloads)
+	rows, end := t.candidates()
+	left, err := t.write(ctx, rows)
+	if isolatable(err) && !t.careful {
+		t.careful = true
+		return t.exec(ctx, "ROLLBACK")
+	}
+	if err == nil {
+		err = t.commit(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if t.end = end; len(left) > 0 {
+		t.end = int(left[0])
+	}
+	return nil
+}
+
+// isolatable reports whether err may go away, or shrink to one row, with fewer rows in a statement.
+func isolatable(err error) bool { return rowError(err) || sqlState(err) == cardinalityViolation }
+
+func (t *transaction) reject(row int, reason string) {
+	if t.rejected == nil {
+		t.rejected = map[int]string{}
+	}
+	if t.rejected[row] == "" {
+		t.rejected[row] = reason
+	}
+}
+
+// candidates rejects the payloads that cannot be encoded and returns the other unanswered ones
+// before end.
+func (t *transaction) candidates() (rows []int32, end int) {
+	for i, c := range t.plan.columns {
+		c.validate(t.payloads.Value(i), t.reject)
+	}
+	t.rows = t.rows[:0]
+	for end = t.end; end < t.payloads.Len() && end-t.end-len(t.rows) < maxRejections; end++ {
+		if t.rejected == nil || t.rejected[end] == "" {
+			t.rows = append(t.rows, int32(end))
+		}
+	}
+	return t.rows, end
+}
+
+// write inserts or rejects a prefix of rows, chunk by chunk, and returns the rest.
+//
+// A failed chunk is bisected. The chunk size halves with each failure and doubles with each quick
+// success, so it follows the distance between bad rows, and the rows sent stay proportional to the rows.
+func (t *transaction) write(ctx context.Context, rows []int32) (left []int32, err error) {
+	if t.careful {
+		if err := t.exec(ctx, "SAVEPOINT chunk"); err != nil {
+			return nil, err
+		}
+	}
+	deadline, savepoints, failed := osclock.After(transactionTime), 0, false
+	suspects := 0 // rows[:suspects] contains a row that fails
+	for total := len(rows); len(rows) > 0 && (len(rows) == total || deadline.Left() > 0 && savepoints < maxSavepoints); {
+		n := min(t.chunk, len(rows))
+		if suspects > 0 {
+			n = (suspects + 1) / 2
+		}
+		quick := osclock.After(transactionTime / 4)
+		err := t.writer.write(ctx, t.conn, rows[:n], t.target.keys)
+		if suspects == 0 {
+			t.adapt(n, err == nil && quick.Left() > 0)
+		}
+		done := n
+		switch {
+		case err == nil && !t.careful:
+		case err == nil:
+			savepoints, err = savepoints+1, t.exec(ctx, "RELEASE chunk; SAVEPOINT chunk")
+		case !t.careful || !isolatable(err) || n == 1 && !rowError(err):
+			return nil, err
+		default:
+			if n == 1 {
+				t.reject(int(rows[0]), t.target.rejection(err))
+			} else {
+				done = 0
+			}
+			suspects, failed, err = n, true, t.exec(ctx, "ROLLBACK TO chunk")
+		}
+		if err != nil {
+			return nil, err
+		}
+		rows, suspects = rows[done:], max(suspects-done, 0)
+	}
+	t.careful = failed
+	return rows, nil
+}
+
+// adapt sets the size of the next chunk after one of n rows.
+func (s *sink) adapt(n int, grow bool) {
+	if grow {
+		s.chunk = min(max(s.chunk, 2*n), maxChunk)
+	} else {
+		s.chunk = max(n/2, 1)
+	}
+}
+
+// answer reports the payloads [from, t.end) and returns how many were rejected.
+func (t *transaction) answer(from int, a *sdk.Answers) (rejections int) {
+	p := t.payloads
+	for row := from; row < t.end && t.rejected != nil; row++ {
+		if reason := t.rejected[row]; reason != "" {
+			if from < row {
+				a.Delivered(p.ID(from), p.ID(row-1))
+			}
+			a.Rejected(p.ID(row), p.ID(row), reason)
+			from, rejections = row+1, rejections+1
+		}
+	}
+	if from < t.end {
+		a.Delivered(p.ID(from), p.ID(t.end-1))
+	}
+	return rejections
+}

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// target is what an emitter asks for.
+type target struct {
+	table  string // quoted
+	values []descriptor.Column
+	into   string // the table and its column list
+	// conflict is the ON CONFLICT clause, or "".
+	conflict string
+	// keys, under DO UPDATE, are the indexes of the values that are conflict columns.
+	keys []int
+}
+
+func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+func quoteAll(names []string, separator string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = quote(name)
+	}
+	return strings.Join(quoted, separator)
+}
+
+func newTarget(r sdk.SinkRequest) (*target, error) {
+	var names, keys, assignments []string
+	if text := r.Options["conflict_columns"]; text != "" && json.Unmarshal([]byte(text), &keys) != nil {
+		return nil, errors.New(`conflict_columns must be a JSON array of names, such as ["id"]`)
+	}
+	t := &target{table: quoteAll(strings.Split(r.Options["table"], "."), "."), values: r.Values}
+	for i, v := range r.Values {
+		if names = append(names, v.Name); slices.Contains(keys, v.Name) {
+			t.keys = append(t.keys, i)
+		} else {
+			assignments = append(assignments, quote(v.Name)+" = EXCLUDED."+quote(v.Name))
+		}
+	}
+	t.into = t.table + " (" + quoteAll(names, ", ") + ")"
+	if t.conflict = " ON CONFLICT"; len(keys) > 0 {
+		t.conflict += " (" + quoteAll(keys, ", ") + ")"
+	}
+	switch action := r.Options["on_conflict"]; {
+	case len(names) == 0:
+		return nil, errors.New("the emitter has no VALUES")
+	case strings.ContainsRune(t.into+t.conflict, 0):
+		return nil, errors.New("a table or column name contains NUL")
+	case action == "" && len(keys) > 0:
+		return nil, errors.New("conflict_columns needs on_conflict")
+	case action == "":
+		t.conflict = ""
+	case action == "update" && len(keys) == 0:
+		return nil, errors.New("DO UPDATE needs conflict columns")
+	case action == "update" && len(assignments) > 0:
+		t.conflict += " DO UPDATE SET " + strings.Join(assignments, ", ")
+	default: // also an update in which every column is a key
+		t.conflict, t.keys = t.conflict+" DO NOTHING", nil
+	}
+	return t, nil
+}
+
+// insert returns an INSERT statement. Like COPY, it writes the given values to identity columns.
+func (t *target) insert(source string) string {
+	return "INSERT INTO " + t.into + " OVERRIDING SYSTEM VALUE " + source
+}
+
+// probe returns a statement whose parameters have the types of the columns. It is never executed.
+func (t *target) probe() string {
+	parameters := make([]string, len(t.values))
+	for i := range parameters {
+		parameters[i] = "$" + strconv.Itoa(i+1)
+	}
+	return t.insert("VALUES (" + strings.Join(parameters, ", ") + ")")
+}
+
+// pgType is the type of a column, with domains resolved to their base type.
+type pgType struct {
+	oid uint32
+	// name is the SQL name without a length. A cast to a type with a length would truncate silently;
+	// the assignment to the column validates it instead.
+	name     string
+	category string // pg_type.typcategory
+	element  *pgType
+}
+
+const columnsQuery = `
+WITH RECURSIVE c (name, base) AS (
+  SELECT attname, atttypid FROM pg_catalog.pg_attribute
+  WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped
+  UNION ALL
+  SELECT name, typbasetype FROM c JOIN pg_catalog.pg_type ON oid = base WHERE typtype = 'd')
+SELECT name, base, pg_catalog.format_type(base, -1), t.typcategory,
+  coalesce(nullif(e.typbasetype, 0), e.oid), e.typcategory
+FROM c JOIN pg_catalog.pg_type t ON t.oid = base AND t.typtype <> 'd'
+  LEFT JOIN pg_catalog.pg_type e ON e.oid = t.typelem AND t.typcategory = 'A'`
+
+// columns reads the table's definition and returns how each value is sent. It takes no lock.
+func (t *target) columns(ctx context.Context, conn *pgconn.PgConn) ([]column, error) {
+	result := conn.ExecParams(ctx, columnsQuery, [][]byte{[]byte(t.table)}, nil, nil, nil).Read()
+	if result.Err != nil {
+		return nil, result.Err
+	}
+	if len(result.Rows) == 0 {
+		return nil, fmt.Errorf("the table %s does not exist; create it, or check its schema and the case of its name", t.table)
+	}
+	oid := func(text []byte) uint32 {
+		n, _ := strconv.ParseUint(string(text), 10, 32)
+		return uint32(n)
+	}
+	types, names := map[string]pgType{}, []string{}
+	for _, row := range result.Rows {
+		typ := pgType{oid: oid(row[1]), name: string(row[2]), category: string(row[3])}
+		if row[4] != nil {
+			typ.element = &pgType{oid: oid(row[4]), category: string(row[5])}
+		}
+		types[string(row[0])], names = typ, append(names, string(row[0]))
+	}
+	columns := make([]column, len(t.values))
+	for i, v := range t.values {
+		typ, ok := types[v.Name]
+		if !ok {
+			return nil, fmt.Errorf("the table %s has no column %s; its columns are %s",
+				t.table, quote(v.Name), quoteAll(names[:min(len(names), 40)], ", "))
+		}
+		source, _ := v.Base()
+		if columns[i], ok = newColumn(v.Name, source, typ); !ok {
+			return nil, fmt.Errorf("the column %s of %s is %s and cannot take a value of type %s; convert the value in VALUES",
+				quote(v.Name), t.table, typ.name, source)
+		}
+	}
+	return columns, nil
+}
+
+// behaviourQuery reports whether a statement with many rows could have another result than one
+// statement per row, and whether row security rules out COPY. The results differ with rules, with
+// triggers other than BEFORE ROW, and with constraints between the table's own rows that are checked at
+// the end of a statement. The bits of tgtype are ROW 1, BEFORE 2, INSERT 4 and UPDATE 16.
+const behaviourQuery = `
+WITH tree AS (
+  SELECT pg_catalog.to_regclass($1)::oid AS id
+  UNION SELECT relid FROM pg_catalog.pg_partition_tree(pg_catalog.to_regclass($1)))
+SELECT relkind NOT IN ('r', 'p') OR relhasrules
+  OR EXISTS (SELECT FROM pg_catalog.pg_trigger JOIN tree ON tgrelid = id
+    WHERE NOT tgisinternal AND tgenabled <> 'D' AND tgtype & 20 <> 0 AND tgtype & 3 <> 3)
+  OR EXISTS (SELECT FROM pg_catalog.pg_constraint JOIN tree ON conrelid = id
+    WHERE confrelid IN (SELECT id FROM tree) OR condeferrable AND contype <> 'f'),
+  relrowsecurity
+FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass($1)`
+
+// plan is how rows are written to the table as it is currently defined.
+type plan struct {
+	columns []column
+	// sql is a COPY if copies is set, and otherwise an INSERT with one array parameter per column.
+	sql    string
+	copies bool
+	// binary is false for a COPY in text format, which is needed if the server must parse a column.
+	binary bool
+	// single limits each statement to one row.
+	single bool
+}
+
+func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
+	columns, err := t.columns(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	result := conn.ExecParams(ctx, behaviourQuery, [][]byte{[]byte(t.table)}, nil, nil, nil).Read()
+	if result.Err != nil {
+		return nil, result.Err
+	}
+	if len(result.Rows) != 1 {
+		return nil, fmt.Errorf("the table %s does not exist", t.table)
+	}
+	p := &plan{columns: columns, single: string(result.Rows[0][0]) == "t", binary: true}
+	if p.copies = t.conflict == "" && !p.single && string(result.Rows[0][1]) != "t"; p.copies {
+		p.sql = "COPY " + t.into + " FROM STDIN"
+		if p.binary = !slices.ContainsFunc(columns, column.parsedInCopy); p.binary {
+			p.sql += " (FORMAT binary)"
+		}
+		return p, nil
+	}
+	var casts, arrays, aliases []string
+	for i, c := range columns {
+		n, element := strconv.Itoa(i+1), "text"
+		if c.native {
+			element = c.typ.name
+		}
+		casts, aliases = append(casts, "c"+n+"::"+c.typ.name), append(aliases, "c"+n)
+		arrays = append(arrays, "pg_catalog.unnest($"+n+"::"+element+"[])")
+	}
+	p.sql = t.insert("SELECT "+strings.Join(casts, ", ")+" FROM ROWS FROM ("+strings.Join(arrays, ", ")+
+		") AS v ("+strings.Join(aliases, ", ")+")") + t.conflict
+	return p, nil
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+)
+
+// textValue returns the encoder of PostgreSQL's text input format. Unless nanoseconds is set, times
+// are truncated to microseconds as in the binary format; the server would round them.
+func textValue(a arrow.Array, nanoseconds bool) appender {
+	switch a := a.(type) {
+	case *array.String:
+		return func(dst []byte, row int) []byte { return append(dst, a.Value(row)...) }
+	case *array.Binary:
+		return func(dst []byte, row int) []byte { return hex.AppendEncode(append(dst, `\x`...), a.Value(row)) }
+	case *array.Boolean:
+		return func(dst []byte, row int) []byte { return strconv.AppendBool(dst, a.Value(row)) }
+	case *array.Float32:
+		return func(dst []byte, row int) []byte { return appendFloat(dst, float64(a.Value(row)), 32) }
+	case *array.Float64:
+		return func(dst []byte, row int) []byte { return appendFloat(dst, a.Value(row), 64) }
+	case *array.Timestamp:
+		return func(dst []byte, row int) []byte {
+			t := time.Unix(0, int64(a.Value(row)))
+			if !nanoseconds {
+				t = time.UnixMicro(microseconds(a.Value(row)))
+			}
+			return t.UTC().AppendFormat(dst, time.RFC3339Nano)
+		}
+	case array.ListLike:
+		item := textValue(a.ListValues(), nanoseconds)
+		switch a.ListValues().(type) {
+		case *array.String, *array.Binary:
+			item = quoted(escaped(item, arraySpecial, arraySpecial))
+		}
+		return listValue(a, '{', '}', item)
+	}
+	return integersOf(a).text()
+}
+
+func (v integerColumn[T]) text() appender {
+	return func(dst []byte, row int) []byte {
+		if v[row] < 0 {
+			return strconv.AppendInt(dst, int64(v[row]), 10)
+		}
+		return strconv.AppendUint(dst, uint64(v[row]), 10)
+	}
+}
+
+// appendFloat avoids exponents where it can, so that whole numbers also fit integer columns.
+func appendFloat(dst []byte, f float64, bits int) []byte {
+	switch size := math.Abs(f); {
+	case math.IsInf(f, 1):
+		return append(dst, "Infinity"...)
+	case math.IsInf(f, -1):
+		return append(dst, "-Infinity"...)
+	case size != 0 && (size < 1e-6 || size >= 1e21):
+		return strconv.AppendFloat(dst, f, 'e', -1, bits)
+	}
+	return strconv.AppendFloat(dst, f, 'f', -1, bits)
+}
+
+// jsonValue returns an encoder of JSON. The server rejects the floats that JSON cannot express.
+func jsonValue(a arrow.Array) appender {
+	switch a := a.(type) {
+	case *array.String:
+		return func(dst []byte, row int) []byte {
+			text, _ := json.Marshal(a.Value(row)) // a string cannot fail
+			return append(dst, text...)
+		}
+	case *array.Binary:
+		return quoted(func(dst []byte, row int) []byte { return base64.StdEncoding.AppendEncode(dst, a.Value(row)) })
+	case *array.Timestamp:
+		return quoted(textValue(a, true))
+	case array.ListLike:
+		return listValue(a, '[', ']', jsonValue(a.ListValues()))
+	}
+	return textValue(a, true)
+}
+
+func listValue(a array.ListLike, open, end byte, item appender) appender {
+	return func(dst []byte, row int) []byte {
+		dst = append(dst, open)
+		from, to := a.ValueOffsets(row)
+		for i := from; i < to; i++ {
+			if i > from {
+				dst = append(dst, ',')
+			}
+			dst = item(dst, int(i))
+		}
+		return append(dst, end)
+	}
+}
+
+func quoted(value appender) appender {
+	return func(dst []byte, row int) []byte { return append(value(append(dst, '"'), row), '"') }
+}
+
+// The bytes that need a backslash in an array literal and in a text COPY, and what follows it in a COPY.
+const (
+	arraySpecial = `"\`
+	copySpecial  = "\\\n\r\t"
+	copyEscapes  = `\nrt`
+)
+
+// escaped returns an encoder that writes each byte special[i] of value as a backslash and escapes[i].
+func escaped(value appender, special, escapes string) appender {
+	var table [256]byte
+	for i := range len(special) {
+		table[special[i]] = escapes[i]
+	}
+	var plain []byte
+	return func(dst []byte, row int) []byte {
+		at := len(dst)
+		dst = value(dst, row)
+		first := bytes.IndexAny(dst[at:], special)
+		if first < 0 {
+			return dst
+		}
+		plain, dst = append(plain[:0], dst[at+first:]...), dst[:at+first]
+		for _, b := range plain {
+			if table[b] != 0 {
+				dst = append(dst, '\\', table[b])
+			} else {
+				dst = append(dst, b)
+			}
+		}
+		return dst
+	}
+}
