@@ -44,6 +44,11 @@ func (t *topology) appendReadings(out []observe.Reading, node string) []observe.
 			out = append(out, s.Metrics()...)
 		}
 	}
+	for c, i := range t.ingestors {
+		if lag, ok := i.Lag(); ok {
+			put(observe.SourceLag, c.ref, lag)
+		}
+	}
 	return out
 }
 

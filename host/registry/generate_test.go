@@ -172,6 +172,9 @@ func (g *generator) authority() clock.Authority {
 // opening mostly fits the domain.
 func (g *generator) opening(name ident.Domain) registry.Opening {
 	o := registry.Opening{RestartPositions: g.pick("restart", 2) == 0}
+	if o.Seek = g.pick("seek", 2) == 0; o.Seek {
+		o.SeekAt = vtime.LogicalFromNS(int64(g.pick("seek at", 3)) - 1)
+	}
 	if d := g.state.Domains[name]; d != nil && d.Pace == registry.Paced == (g.pick("fitting", 6) > 0) {
 		o.Mapping = clock.Mapping{
 			WallStartedAt: vtime.UTCFromNS(g.milli * 1e6), LogicalStart: vtime.LogicalFromNS(int64(g.pick("origin", 5)) - 2),
