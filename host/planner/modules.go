@@ -89,14 +89,3 @@ type Usage struct {
 	From uint64     `json:"from"`
 	To   uint64     `json:"to"`
 }
-
-// Usages returns the operators that s selects, sorted by name. The result is not nil.
-func (d Domain) Usages(s *ast.Rebind) []Usage {
-	usages := []Usage{}
-	for def := range d.Catalog.OfKind(ident.KindWASM) {
-		if w, ok := def.(*ast.CreateWASM); ok && s.Selects(w) {
-			usages = append(usages, Usage{w.DefKind().String(), w.DefName(), w.Version.Number, s.Version.Number})
-		}
-	}
-	return usages
-}
