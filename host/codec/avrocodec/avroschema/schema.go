@@ -5,6 +5,7 @@
 package avroschema
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -77,19 +78,44 @@ func (t *Type) String() string {
 	return t.Kind.String()
 }
 
-// Parse parses a schema in its JSON form. Names need not follow Avro's rules, because several
-// writers do not enforce them.
+// Parse parses a writer's schema in its JSON form. Names, defaults and aliases need not follow
+// Avro's rules: several writers do not enforce them, and they do not affect the encoding.
 func Parse(text []byte) (*Type, error) {
 	if len(text) > MaxBytes {
 		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(text), MaxBytes)
 	}
 	schema, err := avro.Parse(string(text), avro.WithLaxNames(nil))
+	var tree any
+	if err != nil && json.Unmarshal(text, &tree) == nil {
+		for _, key := range []string{"default", "aliases"} {
+			deleteKey(tree, key)
+			text, _ = json.Marshal(tree) // it was JSON
+			if schema, err = avro.Parse(string(text), avro.WithLaxNames(nil)); err == nil {
+				break
+			}
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
 	c := converter{named: map[string]*Type{}}
 	t := c.convert(schema.Root(), "")
 	return t, c.err
+}
+
+// deleteKey removes a key from all objects in a decoded JSON value.
+func deleteKey(value any, key string) {
+	switch value := value.(type) {
+	case map[string]any:
+		delete(value, key)
+		for _, member := range value {
+			deleteKey(member, key)
+		}
+	case []any:
+		for _, element := range value {
+			deleteKey(element, key)
+		}
+	}
 }
 
 // converter resolves the references by name in a parsed schema.
