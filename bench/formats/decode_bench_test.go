@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/twmb/avro"
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
@@ -17,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/bench/formats/orderpb"
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/recycler"
 	"github.com/nervix-go/nervix/internal/codectest"
 )
 
@@ -129,11 +129,12 @@ func compare(b *testing.B, c *model.Codec, random func(*rand.Rand) ([]byte, erro
 		rows[i] = int32(i)
 	}
 	column, decoder := codectest.Payloads(payloads...), c.NewDecoder()
+	mem := new(recycler.Allocator) // as in a node
 	var ours, theirs time.Duration
 	for b.Loop() {
 		start := cpuTime()
 		for at := 0; at < len(rows); at += codec.GroupRows {
-			got, err := decoder.Decode(memory.DefaultAllocator, column, rows[at:at+codec.GroupRows])
+			got, err := decoder.Decode(mem, column, rows[at:at+codec.GroupRows])
 			if err != nil || got.Len() != codec.GroupRows {
 				b.Fatal(err, got.Rejects)
 			}

@@ -24,8 +24,8 @@ const (
 	maxLayouts = 256
 	maxCached  = 32 << 20
 	visitBytes = 256
-	// maxListBytes bounds the memory of one list value, which enums and decimals can expand.
-	maxListBytes = 256 << 20
+	// maxExpanded bounds the bytes of text that the enums and decimals of one payload become.
+	maxExpanded = 64 << 20
 
 	// rejected is the offset that reports a failure whose reason is in decoder.bad. Other negative
 	// offsets are those of avroschema.
@@ -46,8 +46,9 @@ type decoder struct {
 	programs map[string]*program
 	cached   int // the sum of their costs
 
-	bad     codec.Reject
-	scratch []byte
+	expanded int // by the current payload
+	bad      codec.Reject
+	scratch  []byte
 }
 
 // NewDecoder returns a [codec.LayoutDecoder] whose layouts are writer's schemas as JSON.
@@ -90,6 +91,7 @@ func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 }
 
 func (d *decoder) decode(payload []byte, _ int) *codec.Reject {
+	d.expanded = 0
 	switch end := d.run(d.program.ops, payload, 0); {
 	case end == len(payload):
 		return nil
@@ -140,9 +142,7 @@ func (d *decoder) run(ops []op, data []byte, i int) int {
 			if uint64(n) > uint64(len(data)-i) {
 				return d.malformed(o, start, o.writer.Skip(data, start))
 			}
-			if !o.column.AppendText(data[i : i+int(n)]) {
-				return d.fail(o, start, codec.Text, "is not valid UTF-8; declare it BYTES")
-			}
+			o.column.AppendPadded(data[i : i+int(n)])
 			i += int(n)
 		case opTime:
 			ns, ok := o.unit.Nanos(n)
@@ -194,7 +194,9 @@ func (d *decoder) run(ops []op, data []byte, i int) int {
 			if uint64(n) >= uint64(len(o.symbols)) {
 				return d.malformed(o, start, avroschema.Malformed)
 			}
-			o.column.AppendText(o.symbols[n]) // a JSON string is valid UTF-8
+			if o.column.AppendPadded(o.symbols[n]); !d.expand(len(o.symbols[n])) {
+				return d.tooLarge(o, start)
+			}
 		case opUnion:
 			if uint64(n) >= uint64(len(o.nested)) {
 				return d.malformed(o, start, avroschema.Malformed)
@@ -213,7 +215,6 @@ func (d *decoder) run(ops []op, data []byte, i int) int {
 }
 
 func (d *decoder) array(o *op, data []byte, start int) int {
-	limit := o.column.Size() + maxListBytes
 	for i := start; ; {
 		var count int64
 		if count, _, i = avroschema.ReadBlock(data, i); i < 0 {
@@ -230,11 +231,18 @@ func (d *decoder) array(o *op, data []byte, start int) int {
 			if i = d.run(o.nested[0], data, i); i < 0 {
 				return i
 			}
-			if o.column.Size() > limit {
-				return d.fail(o, start, codec.Size, "expands to more than 256 MiB")
-			}
 		}
 	}
+}
+
+// expand accounts for text that is longer than its encoding, and reports whether it is within the limit.
+func (d *decoder) expand(size int) bool {
+	d.expanded += size
+	return d.expanded <= maxExpanded
+}
+
+func (d *decoder) tooLarge(o *op, at int) int {
+	return d.fail(o, at, codec.Size, "expands to more than 64 MiB of text")
 }
 
 func (d *decoder) fail(o *op, at int, reason codec.Reason, text string) int {

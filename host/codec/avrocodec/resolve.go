@@ -288,8 +288,7 @@ func (o *op) choose() (problem string) {
 			if len(s) > maxSymbolBytes {
 				return "with a symbol of more than 1024 bytes"
 			}
-			// The spare capacity lets AppendText take its fast path.
-			o.symbols = append(o.symbols, append(make([]byte, 0, 32), s...))
+			o.symbols = append(o.symbols, append(make([]byte, 0, column.Padding), s...))
 		}
 	case v.derived:
 		return "which cannot be read as " + v.inner.String()

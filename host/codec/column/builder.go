@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -34,6 +35,7 @@ type Builder struct {
 	span  uint64
 	nulls []int32 // ascending
 
+	name   ident.Name // of the field, in a Set
 	scalar types.Scalar
 	arrow  arrow.DataType
 	elem   *Builder
@@ -139,24 +141,12 @@ func (b *Builder) Truncate(n int) {
 	if b.elem == nil && len(b.data) == 0 {
 		return
 	}
-	end := 0
-	if len(b.words) > 0 {
-		end = int(b.words[len(b.words)-1])
-	}
+	end := b.start(len(b.words))
 	if b.elem != nil {
 		b.elem.Truncate(end)
 	} else {
 		b.data = b.data[:end]
 	}
-}
-
-// Size returns the approximate memory that the values use, in bytes.
-func (b *Builder) Size() int {
-	n := 8*len(b.words) + len(b.data)
-	if b.elem != nil {
-		n += b.elem.Size()
-	}
-	return n
 }
 
 // Finish returns the values as an array, which the caller releases, and empties the builder.

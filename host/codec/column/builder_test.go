@@ -5,23 +5,53 @@ package column
 import (
 	"bytes"
 	"math"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-func TestAppendTextValidatesExactlyTheValue(t *testing.T) {
-	b := New(types.Of(types.String))
-	for length := range 40 {
-		for bad := range 48 {
-			buffer := bytes.Repeat([]byte{'a'}, 48)
-			buffer[bad] = 0xff
-			if got := b.AppendText(buffer[:length]); got != (bad >= length) || !bytes.HasSuffix(b.data, buffer[:length]) {
-				t.Fatalf("length %d with an invalid byte at %d: valid is %v", length, bad, got)
+func TestAppendPaddedCopiesExactlyTheValue(t *testing.T) {
+	b, source := New(types.Of(types.Bytes)), bytes.Repeat([]byte("abcdefg"), 20)
+	var want []byte
+	for length := range 80 {
+		for _, v := range [][]byte{source[:length], source[1 : 1+length : 1+length]} {
+			b.AppendPadded(v)
+			if want = append(want, v...); !bytes.Equal(b.data, want) || b.start(b.Len()) != len(want) {
+				t.Fatalf("wrong content after %d bytes with a capacity of %d", length, cap(v))
 			}
+		}
+	}
+}
+
+func TestDecodeRejectsInvalidText(t *testing.T) {
+	text := types.Of(types.String)
+	set := NewSet(types.NewSchema("s", []types.Field{{Name: "raw", Type: types.Of(types.Bytes)}, {Name: "words", Type: types.VecOf(text)}}))
+	for payloads, want := range map[string][]int32{
+		"é a|b||é":         {0, 1, 2, 3},
+		"a|\xff|b":         {0, 2},
+		"\xc3|\xa9|b":      {2}, // valid only if concatenated
+		"a|\xc3  \xa9|é c": {0, 2},
+	} {
+		in := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
+		in.AppendStringValues(strings.Split(payloads, "|"), nil)
+		count := in.Len()
+		got, err := set.Decode(memory.DefaultAllocator, in.NewBinaryArray(), nil, func(payload []byte, _ int) *codec.Reject {
+			set[0].AppendBytes([]byte{0xff})
+			for word := range bytes.SplitSeq(payload, []byte(" ")) {
+				set[1].Elem().AppendPadded(word)
+			}
+			set[1].EndList()
+			return nil
+		})
+		if err != nil || !slices.Equal(got.Rows, want) || got.Columns[1].Len() != len(want) || len(got.Rejects) != count-len(want) {
+			t.Errorf("%q: got rows %v and %v: %v", payloads, got.Rows, got.Rejects, err)
 		}
 	}
 }

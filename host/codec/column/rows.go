@@ -16,6 +16,7 @@ import (
 
 // Decode implements [codec.Decoder] for a format with one row per payload. decode either appends one
 // value to each builder of s, which holds done rows, or returns a reject. Its Row need not be set.
+// decode need not validate UTF-8, and may be called twice for a payload.
 func (s Set) Decode(
 	mem memory.Allocator, payloads *array.Binary, rows []int32, decode func(payload []byte, done int) *codec.Reject,
 ) (out codec.Decoded, err error) {
@@ -26,24 +27,51 @@ func (s Set) Decode(
 	if most := s.maxRows(); count > most {
 		count, out.Left = most, count-most
 	}
-	in := NewReader(payloads.Data())
-	out.Rows = make([]int32, 0, count)
-	for n := range count {
-		row := int32(n)
-		if rows != nil {
-			row = rows[n]
-		}
-		if bad := decode(in.Bytes(int(row)), len(out.Rows)); bad != nil {
-			s.Truncate(len(out.Rows))
-			out.Rejects = appendReject(out.Rejects, *bad, row)
-			continue
-		}
-		out.Rows = append(out.Rows, row)
+	// Validating each column's text at once is much faster than validating each value. Only a group
+	// with invalid text is decoded again, to find the rows.
+	s.fill(&out, payloads, rows, count, decode)
+	if s.invalidText(0) != nil {
+		s.Truncate(0)
+		s.fill(&out, payloads, rows, count, func(payload []byte, done int) *codec.Reject {
+			if bad := decode(payload, done); bad != nil {
+				return bad
+			}
+			return s.invalidText(done)
+		})
 	}
 	if out.Columns, err = s.Finish(mem); err != nil {
 		return codec.Decoded{}, err
 	}
 	return out, nil
+}
+
+// fill decodes count payloads into s, and sets the rows and rejects of out.
+func (s Set) fill(out *codec.Decoded, payloads *array.Binary, rows []int32, count int, decode func([]byte, int) *codec.Reject) {
+	in, kept := NewReader(payloads.Data()), make([]int32, 0, count)
+	out.Rejects = nil
+	for n := range count {
+		row := int32(n)
+		if rows != nil {
+			row = rows[n]
+		}
+		if bad := decode(in.Bytes(int(row)), len(kept)); bad != nil {
+			s.Truncate(len(kept))
+			out.Rejects = appendReject(out.Rejects, *bad, row)
+			continue
+		}
+		kept = append(kept, row)
+	}
+	out.Rows = kept
+}
+
+// invalidText returns a reject if a string in the rows from index first on is not UTF-8.
+func (s Set) invalidText(first int) *codec.Reject {
+	for _, b := range s {
+		if !b.validText(first) {
+			return &codec.Reject{Reason: codec.Text, Text: "field " + string(b.name) + " is not valid UTF-8"}
+		}
+	}
+	return nil
 }
 
 // maxRows bounds the memory of ARRAY columns, which a null fills from no input at all.

@@ -18,6 +18,7 @@ func NewSet(schema *types.Schema) Set {
 	set := make(Set, schema.Len())
 	for i, f := range schema.Fields() {
 		set[i] = New(f.Type)
+		set[i].name = f.Name
 	}
 	return set
 }

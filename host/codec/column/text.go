@@ -3,34 +3,54 @@
 package column
 
 import (
-	"encoding/binary"
 	"unicode/utf8"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// AppendText copies a value into a STRING column and reports whether it is valid UTF-8. If it is
-// not, the caller must Truncate the row. It may read from the spare capacity of v.
-func (b *Builder) AppendText(v []byte) bool {
-	const short = 32
-	at, n := len(b.data), len(v)
-	b.words = append(b.words, uint64(at+n))
-	if n > short || cap(v) < short || cap(b.data)-at < short {
+// Padding is the capacity that a value needs for the fast path of AppendPadded.
+const Padding = 64
+
+// AppendPadded is AppendBytes, but it may read from the spare capacity of v. Copying a constant
+// length needs no call and no branch that depends on the length.
+func (b *Builder) AppendPadded(v []byte) {
+	at, end := len(b.data), len(b.data)+len(v)
+	b.words = append(b.words, uint64(end))
+	if len(v) > Padding || cap(v) < Padding || cap(b.data)-at < Padding {
 		b.data = append(b.data, v...)
-		return utf8.Valid(v)
+		return
 	}
-	// Copying and testing a constant length needs no calls and no branches that depend on the length.
-	from, mask := (*[short]byte)(v[:short]), (*[short]byte)(highBits[short-n:])
-	*(*[short]byte)(b.data[at : at+short]) = *from
-	b.data = b.data[:at+n]
-	le := binary.LittleEndian
-	high := le.Uint64(from[:])&le.Uint64(mask[:]) | le.Uint64(from[8:])&le.Uint64(mask[8:]) |
-		le.Uint64(from[16:])&le.Uint64(mask[16:]) | le.Uint64(from[24:])&le.Uint64(mask[24:])
-	return high == 0 || utf8.Valid(v)
+	// The compiler would call memmove for a longer array, because the two might overlap.
+	type chunk = [16]byte
+	to, from := b.data[at:at+Padding], v[:Padding]
+	*(*chunk)(to) = chunk(from)
+	*(*chunk)(to[16:]) = chunk(from[16:])
+	*(*chunk)(to[32:]) = chunk(from[32:])
+	*(*chunk)(to[48:]) = chunk(from[48:])
+	b.data = b.data[:end]
 }
 
-// highBits[32-n:] selects the high bit of each of n bytes.
-var highBits = func() (mask [64]byte) {
-	for i := range 32 {
-		mask[i] = 0x80
+// start returns where the content of value i begins.
+func (b *Builder) start(i int) int {
+	if i == 0 {
+		return 0
 	}
-	return mask
-}()
+	return int(b.words[i-1])
+}
+
+// validText reports whether all strings in the values from index first on are UTF-8. They are if
+// their concatenation is, and none begins inside a character.
+func (b *Builder) validText(first int) bool {
+	if b.elem != nil {
+		return b.elem.validText(b.start(first))
+	}
+	if b.scalar != types.String {
+		return true
+	}
+	for _, end := range b.words[first:] {
+		if end < uint64(len(b.data)) && !utf8.RuneStart(b.data[end]) {
+			return false
+		}
+	}
+	return utf8.Valid(b.data[b.start(first):])
+}

@@ -18,8 +18,8 @@ import (
 	"github.com/nervix-go/nervix/host/codec/varint"
 )
 
-// maxListBytes bounds the memory of one list value, which the names of an enum can expand.
-const maxListBytes = 256 << 20
+// maxExpanded bounds the bytes of text that the enums of one payload become.
+const maxExpanded = 64 << 20
 
 // decoder appends each value to its column as soon as it is read. A value that a later one replaces
 // is truncated away. When the payload ends, finish gives a value to the columns that have none.
@@ -28,10 +28,11 @@ type decoder struct {
 	columns column.Set
 	states  []state // by the index of a field or oneof
 	// payload numbers the payloads. A state is current if it has this number, so none needs resetting.
-	payload uint64
-	row     int // the number of complete rows in the columns
-	bad     codec.Reject
-	scratch []byte
+	payload  uint64
+	row      int // the number of complete rows in the columns
+	expanded int // by the current payload
+	bad      codec.Reject
+	scratch  []byte
 }
 
 type state struct {
@@ -39,8 +40,6 @@ type state struct {
 	column  *column.Builder
 	// time accumulates a Timestamp, whose occurrences merge.
 	time timestamp
-	// limit is the size of a repeated field's column at which the row is too large.
-	limit int
 	// member is the field of a oneof that is set.
 	member *field
 }
@@ -70,7 +69,7 @@ func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 }
 
 func (d *decoder) decode(payload []byte, done int) *codec.Reject {
-	d.payload, d.row = d.payload+1, done
+	d.payload, d.row, d.expanded = d.payload+1, done, 0
 	if d.parse(d.plan.root, payload, 0) && d.finish(d.plan.root, true) {
 		return nil
 	}
@@ -134,7 +133,7 @@ func (d *decoder) parse(m *message, data []byte, i int) bool {
 		ok := true
 		switch {
 		case f.op == opString:
-			ok = s.column.AppendText(data[content:i]) || d.invalidText(f)
+			s.column.AppendPadded(data[content:i])
 		case f.op == opInt64 && f.unit == 0:
 			ok = s.column.AppendInt(int64(v)) || d.outOfRange(f)
 		case f.op == opDouble:
@@ -202,13 +201,9 @@ func (d *decoder) general(f *field, wire protowire.Type, v uint64, data []byte, 
 			wire, f.descriptor.FullName(), typeName(f.descriptor)))
 	case f.op == opMessage:
 		return d.parse(f.message, data, content)
+	case packed:
+		return d.packed(f, s, data[content:])
 	case f.repeated:
-		if !again {
-			s.limit = s.column.Size() + maxListBytes
-		}
-		if packed {
-			return d.packed(f, s, data[content:])
-		}
 		return d.element(f, s, v, data[content:])
 	case f.op == opTimestamp:
 		if !again {
@@ -255,12 +250,9 @@ func (d *decoder) packed(f *field, s *state, content []byte) bool {
 }
 
 func (d *decoder) element(f *field, s *state, v uint64, content []byte) bool {
-	switch {
-	case f.op == opTimestamp:
+	if f.op == opTimestamp {
 		var t timestamp
 		return d.mergeTime(f, &t, content) && d.appendTime(f, s.column.Elem(), t)
-	case f.op == opEnumName && s.column.Size() > s.limit:
-		return d.fail(f, codec.Size, "expands to more than 256 MiB")
 	}
 	return d.scalar(f, s.column.Elem(), v, content)
 }
@@ -273,8 +265,7 @@ func (d *decoder) scalar(f *field, to *column.Builder, v uint64, content []byte)
 		// A negative int32 is sign-extended to 64 bits, but some writers send only 32.
 		n, fits = int64(int32(v)), v <= math.MaxUint32 || n == int64(int32(v))
 		if f.op == opEnumName && fits {
-			d.appendEnum(f, to, int32(n))
-			return true
+			return d.appendEnum(f, to, int32(n))
 		}
 	case opUint32:
 		fits = v <= math.MaxUint32
@@ -294,10 +285,8 @@ func (d *decoder) scalar(f *field, to *column.Builder, v uint64, content []byte)
 	case opDouble:
 		to.AppendFloat(math.Float64frombits(v))
 		return true
-	case opString:
-		return to.AppendText(content) || d.invalidText(f)
-	case opBytes:
-		to.AppendBytes(content)
+	case opString, opBytes:
+		to.AppendPadded(content)
 		return true
 	case opTimeText:
 		ns, reason, problem := f.format.Parse(content)
@@ -316,13 +305,15 @@ func (d *decoder) scalar(f *field, to *column.Builder, v uint64, content []byte)
 }
 
 // appendEnum appends the name of a value, or the number of one that a newer writer has added.
-func (d *decoder) appendEnum(f *field, to *column.Builder, n int32) {
+func (d *decoder) appendEnum(f *field, to *column.Builder, n int32) bool {
 	name := f.enum.name(n)
 	if name == nil {
 		d.scratch = strconv.AppendInt(d.scratch[:0], int64(n), 10)
 		name = d.scratch
 	}
-	to.AppendText(name)
+	to.AppendPadded(name)
+	d.expanded += len(name)
+	return d.expanded <= maxExpanded || d.fail(f, codec.Size, "expands to more than 64 MiB of text")
 }
 
 // mergeTime reads a google.protobuf.Timestamp into t.
@@ -383,7 +374,7 @@ func (d *decoder) finish(m *message, present bool) bool {
 		case f.repeated:
 			ok = s.column.EndList() || d.fail(f, codec.Range, "does not have the length of "+f.inner.String())
 		case !set && f.op == opEnumName:
-			d.appendEnum(f, s.column, 0)
+			ok = d.appendEnum(f, s.column, 0)
 		case !set && f.op == opTimeText && f.optional:
 			s.column.AppendNull()
 		case !set && f.op == opTimeText:
@@ -409,8 +400,6 @@ func (d *decoder) fail(f *field, reason codec.Reason, text string) bool {
 func (d *decoder) outOfRange(f *field) bool {
 	return d.fail(f, codec.Range, "is out of range for "+f.inner.String())
 }
-
-func (d *decoder) invalidText(f *field) bool { return d.fail(f, codec.Text, "is not valid UTF-8") }
 
 func (d *decoder) malformed(at, code int) bool {
 	reason, text := codec.Syntax, "a wire type or group is invalid"

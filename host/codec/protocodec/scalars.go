@@ -171,8 +171,7 @@ func newEnum(d protoreflect.EnumDescriptor) *enum {
 		if e.numbers[string(v.Name())] = n; e.names[n] != nil {
 			continue
 		}
-		// The spare capacity lets AppendText take its fast path.
-		e.names[n] = append(make([]byte, 0, 32), v.Name()...)
+		e.names[n] = append(make([]byte, 0, column.Padding), v.Name()...)
 		if 0 <= n && n < maxDense {
 			e.dense = append(e.dense, make([][]byte, max(0, int(n)+1-len(e.dense)))...)
 			e.dense[n] = e.names[n]
