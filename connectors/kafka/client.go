@@ -30,7 +30,7 @@ const (
 	requestTimeout = 5 * time.Second
 	// openTimeout bounds all requests of Open. It is below the host's own limit, so that the user sees
 	// which broker did not respond.
-	openTimeout = 8 * time.Second
+	openTimeout = 7 * time.Second
 )
 
 // client is a franz-go client that remembers why its last connection failed. franz-go retries such

@@ -47,7 +47,7 @@ func (t topic) fingerprint() [16]byte {
 }
 
 // owns reports whether this instance reads a partition under OFFSET BY DOMAIN.
-func (s *source) owns(id int32) bool { return int(id)%s.request.Instances == s.request.Instance }
+func (s *source) owns(id int32) bool { return s.request.Owns(number(id)) }
 
 func (s *source) latest() bool { return s.request.Client["auto.offset.reset"] == "latest" }
 

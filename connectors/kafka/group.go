@@ -25,7 +25,7 @@ const (
 	// revokeTimeout is how long the rows of a revoked partition may take to be acknowledged and committed.
 	revokeTimeout = 5 * time.Second
 	// closeTimeout bounds the last commit, and then the request that leaves the group.
-	closeTimeout = 3 * time.Second
+	closeTimeout = 2 * time.Second
 )
 
 // openGroup joins the consumer group. Partitions arrive later, through assigned.

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -203,6 +202,11 @@ func (s *source) fail(err error) {
 	}
 }
 
+var _ interface {
+	sdk.Acknowledger
+	sdk.Reporter
+} = (*source)(nil)
+
 // Read implements sdk.Source.
 func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 	s.mu.Lock()
@@ -299,8 +303,8 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	b.SetInt64(columnPartition, int64(r.Partition))
 	b.SetInt64(columnOffset, r.Offset)
 	b.SetInt64(columnTimestamp, r.Timestamp.UnixNano())
-	if r.Key != nil && b.Wants(columnKey) && utf8.Valid(r.Key) {
-		b.SetBytes(columnKey, r.Key)
+	if r.Key != nil {
+		b.SetBytes(columnKey, r.Key) // stays null unless it is UTF-8
 	}
 	if len(r.Headers) > 0 && b.Wants(columnHeaders) {
 		s.headers = s.headers[:0]
