@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes and reads records with Confluent's serializers: confluent.py BROKER REGISTRY LOGIN FUNCTION TOPIC."""
+
+import base64
+import io
+import json
+import sys
+
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
+from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
+from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
+from confluent_kafka.serialization import MessageField, SerializationContext
+from fastavro import schemaless_reader
+from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory, text_format
+
+broker, url, login, function, topic = sys.argv[1:]
+registry = SchemaRegistryClient({"url": url, "basic.auth.user.info": login})
+context = SerializationContext(topic, MessageField.VALUE)
+
+ID = {"name": "id", "type": "long"}
+NAME = {"name": "name", "type": ["null", "string"], "default": None}
+
+
+def produce(values):
+    producer = Producer({"bootstrap.servers": broker, "enable.idempotence": True})
+    for value in values:
+        producer.produce(topic, value)
+    assert producer.flush(120) == 0
+
+
+def consume():
+    consumer = Consumer({"bootstrap.servers": broker, "group.id": "check", "enable.partition.eof": True})
+    consumer.assign([TopicPartition(topic, 0, 0)])
+    while not (record := consumer.poll(120)).error():
+        yield record.value()
+    assert record.error().code() == KafkaError._PARTITION_EOF, record.error()
+
+
+def avro_schema(*fields, name="Order", references=()):
+    text = json.dumps({"type": "record", "name": name, "namespace": "shop", "doc": "by a user", "fields": fields})
+    return Schema(text, "AVRO", list(references))
+
+
+def write_avro():
+    registry.register_schema("money", avro_schema({"name": "cents", "type": "long"}, name="Money"))
+    money = SchemaReference("shop.Money", "money", 1)
+    prices = {"name": "net", "type": "shop.Money"}, {"name": "gross", "type": "Money"}
+    first = AvroSerializer(registry, avro_schema({"name": "id", "type": "int"}))
+    second = AvroSerializer(registry, avro_schema(NAME, ID))
+    third = AvroSerializer(registry, avro_schema(*prices, ID, NAME, references=[money]))
+    produce([
+        first({"id": 1}, context),
+        second({"id": 2, "name": "ann"}, context),
+        b"\0" + (999).to_bytes(4, "big") + b"\2",
+        first({"id": 3}, context),
+        b'{"id": 5}',
+        third({"id": 4, "name": "bob", "net": {"cents": 1}, "gross": {"cents": 2}}, context),
+    ])
+
+
+def register_avro():
+    registry.register_schema(topic + "-value", avro_schema(NAME, ID))
+    registry.register_schema(topic + "-value", avro_schema(ID, NAME))
+    registry.register_schema(topic + "-value", avro_schema(ID))
+
+
+def read_avro():
+    deserialize = AvroDeserializer(registry)
+    for value in consume():
+        print(json.dumps(deserialize(value, context)))
+
+
+def proto_classes(messages):
+    pool = descriptor_pool.DescriptorPool()
+    text = f'name: "shop.proto" package: "shop" syntax: "proto3" {messages}'
+    pool.Add(text_format.Parse(text, descriptor_pb2.FileDescriptorProto()))
+    return lambda name: message_factory.GetMessageClass(pool.FindMessageTypeByName(name))
+
+
+def write_protobuf():
+    def field(name, number, kind):
+        return f'field {{ name: "{name}" number: {number} type: TYPE_{kind} label: LABEL_OPTIONAL }}'
+
+    def events(*fields):
+        return f'message_type {{ name: "Events" nested_type {{ name: "Order" {" ".join(fields)} }} }}'
+
+    number = field("id", 1, "INT64")
+    old = proto_classes(events(number))
+    new = proto_classes(
+        f'message_type {{ name: "Other" {number} }}' + events(number, field("name", 2, "STRING"), field("vip", 3, "BOOL"))
+    )
+    messages = old("shop.Events.Order")(id=1), new("shop.Other")(id=7), new("shop.Events.Order")(id=2, name="ann", vip=True)
+    produce([ProtobufSerializer(type(m), registry)(m, context) for m in messages])
+
+
+def read_protobuf():
+    """Decodes each record with nothing but its prefix and the registry."""
+
+    def load(pool, schema):
+        for r in schema.references or []:
+            load(pool, registry.get_version(r.subject, r.version).schema)
+        return pool.AddSerializedFile(base64.b64decode(schema.schema_str))
+
+    for value in consume():
+        assert value[0] == 0
+        file = load(descriptor_pool.DescriptorPool(), registry.get_schema(int.from_bytes(value[1:5], "big")))
+        rest = io.BytesIO(value[5:])
+        indexes = [schemaless_reader(rest, "int") for _ in range(schemaless_reader(rest, "int"))] or [0]
+        message = list(file.message_types_by_name.values())[indexes[0]]
+        for index in indexes[1:]:
+            message = message.nested_types[index]
+        decoded = message_factory.GetMessageClass(message).FromString(rest.read())
+        print(indexes, message.full_name, json.dumps(json_format.MessageToDict(decoded)))
+
+
+globals()[function]()
