@@ -51,7 +51,8 @@ func run(args []string) int {
 		Args:          cobra.ArbitraryArgs,
 		RunE:          noCommand,
 	}
-	root.AddCommand(serveCommand(), runCommand(), guestCommand(), reformCommand(), resetPasswordCommand(), versionCommand())
+	root.AddCommand(serveCommand(), runCommand(), guestCommand(), connectorCommand())
+	root.AddCommand(reformCommand(), resetPasswordCommand(), versionCommand())
 	root.InitDefaultCompletionCmd() // by itself it answers an unknown shell with its help and success
 	if c, _, err := root.Find([]string{"completion"}); err == nil {
 		c.Args, c.RunE = cobra.ArbitraryArgs, noCommand

@@ -34,11 +34,7 @@ func (t Tool) Run(ctx context.Context, file string) (exit int) {
 		fmt.Fprintf(t.Err, "%s: %s\n", file, plain(err))
 		return ExitUnreadable
 	}
-	write := report.WriteText
-	if t.Format == "jsonl" {
-		write = report.WriteLines
-	}
-	if err := write(t.Out); err != nil {
+	if err := report.Write(t.Out, t.Format); err != nil {
 		fmt.Fprintln(t.Err, err)
 		return ExitFails
 	}

@@ -32,12 +32,14 @@ var connectors = map[string]func() sdk.Connector{fileconn.Kind: fileconn.Connect
 
 // Serve does not return in a process that was started as a connector. main calls it first.
 func Serve() {
-	if len(os.Args) != 3 || os.Args[1] != verb || connectors[os.Args[2]] == nil {
+	if len(os.Args) < 3 || os.Args[1] != verb || connectors[os.Args[2]] == nil {
 		return
 	}
 	_ = os.WriteFile("/proc/self/comm", []byte("nervix-"+os.Args[2]), 0) // else top calls it `exe`
 	signal.Ignore(syscall.SIGXFSZ)                                       // a file size limit shall be an error of the write
-	sdk.Serve(connectors[os.Args[2]]())
+	connector := connectors[os.Args[2]]()
+	os.Args = slices.Delete(os.Args, 1, 3) // leaves --descriptor
+	sdk.Serve(connector)
 }
 
 // Set says how a node runs the built-in connectors.

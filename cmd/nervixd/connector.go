@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/plugins/verify"
+)
+
+type verifyOptions struct {
+	config, format, fileRoot, secrets string
+	timeout                           time.Duration
+}
+
+func connectorCommand() *cobra.Command {
+	var o verifyOptions
+	c := &cobra.Command{
+		Use:   "verify BINARY --config FILE",
+		Short: "Check a connector against the system behind it",
+		Long: `Runs the conformance suite on a connector: it reads, rejects, resumes and writes
+test records, and kills the connector in between. Use a topic, table or file
+made for the purpose.
+
+FILE is a JSON object:
+  kind            the connector's kind
+  client          the CONFIG of its client
+  source, sink    the options of each side to check
+  feed            a command that makes each line of its input a source record
+  read            a command that prints the records that the sink has written
+  values          optional constants for the VALUES that the sink declares
+
+Exit codes:
+  0  all checks hold or do not apply
+  1  a check fails
+  2  invalid command line or FILE, or BINARY is not such a connector`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 || o.config == "" {
+				return usage("specify one connector program and --config FILE")
+			}
+			return nil
+		},
+		RunE: func(_ *cobra.Command, args []string) error { return verifyConnector(args[0], o) },
+	}
+	f := c.Flags()
+	f.StringVar(&o.config, "config", "", "JSON file that says how to reach the system (required)")
+	f.StringVar(&o.format, "format", "text", "text or jsonl")
+	f.StringVar(&o.fileRoot, "file-root", "", "directory that the connector may read and write (default: the working directory)")
+	f.StringVar(&o.secrets, "secrets", "secrets", "directory with one file for each {{ secret.NAME }}")
+	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long each check may take")
+	parent := &cobra.Command{Use: "connector", Short: "Check connector programs", RunE: noCommand}
+	parent.AddCommand(c)
+	return parent
+}
+
+func verifyConnector(program string, o verifyOptions) (err error) {
+	if o.format != "text" && o.format != "jsonl" {
+		return usage(fmt.Sprintf("--format %q is unknown: use text or jsonl", o.format))
+	}
+	if o.fileRoot, err = fileRoot(o.fileRoot); err != nil {
+		return err
+	}
+	text, err := os.ReadFile(o.config)
+	if err != nil {
+		return usage(err.Error())
+	}
+	config, err := verify.ParseConfig(text)
+	if err != nil {
+		return usage(o.config + ": " + err.Error())
+	}
+	ctx, stop := stopSignals()
+	defer stop()
+	loading, cancel := osclock.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	installed, err := verify.Load(loading, program, config.Kind)
+	if err != nil {
+		return usage(program + ": " + err.Error())
+	}
+	// The findings repeat what matters from the log, and the kills would fill it with expected errors.
+	log := slog.New(slog.DiscardHandler)
+	host := supervise.New(supervise.Options{
+		Connectors: map[string]supervise.Installed{config.Kind: installed},
+		FileRoot:   o.fileRoot, Secrets: supervise.NewSecrets(o.secrets), Log: log,
+	})
+	defer host.Close(context.Background())
+	report := verify.Run(ctx, host, config, o.timeout)
+	if err := report.Write(plain.Writer{To: os.Stdout}, o.format); err != nil {
+		return err
+	}
+	if fmt.Fprintf(stderr, "%s: %s\n", program, report.Summary()); report.Failed() > 0 {
+		return failed{}
+	}
+	return nil
+}

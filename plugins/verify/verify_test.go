@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package verify_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/checklist"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/plugins/verify"
+)
+
+// The test binary is also a connector that reads and writes lines, with one defect at a time.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "lines" {
+		os.Args = slices.Delete(os.Args, 1, 2)
+		sdk.Serve(sdk.Connector{
+			Descriptor: descriptor.Descriptor{
+				Kind: "lines", Protocol: descriptor.Range{Min: 1, Max: 1},
+				Client: []descriptor.Option{{Name: "file", Type: descriptor.TypeString}, {Name: "defect", Type: descriptor.TypeString}},
+				Source: &descriptor.Source{Position: []string{"line"}, Finite: true}, Sink: &descriptor.Sink{},
+			},
+			Source: func() sdk.Source { return new(lineSource) },
+			Sink:   func() sdk.Sink { return new(lineSink) },
+		})
+	}
+	os.Exit(m.Run())
+}
+
+type lineSource struct {
+	defect string
+	lines  [][]byte
+	next   uint64
+}
+
+var opens int // in this process
+
+func (s *lineSource) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened, error) {
+	text, err := os.ReadFile(r.Client["file"])
+	s.defect, s.lines = r.Client["defect"], bytes.Split(bytes.TrimSpace(text), []byte("\n"))
+	if opens++; len(r.Position) > 0 && s.defect != "starts over" {
+		s.next = binary.LittleEndian.Uint64(r.Position)
+		if s.defect == "skips after a restart" || s.defect == "skips after a crash" && opens == 1 {
+			s.next++
+		}
+	}
+	if s.defect == "drops the last line" {
+		s.lines = s.lines[:len(s.lines)-1]
+	}
+	return sdk.SourceOpened{Identity: []byte("lines")}, err
+}
+
+func (s *lineSource) Read(_ context.Context, b *sdk.Batch) error {
+	for rows := 0; s.next < uint64(len(s.lines)); rows++ {
+		if b.Full() && (s.defect != "ignores credit" || rows > 1000) {
+			return nil
+		}
+		s.next++
+		b.Append(s.lines[s.next-1], binary.LittleEndian.AppendUint64(nil, s.next))
+	}
+	return io.EOF
+}
+
+func (s *lineSource) Reject(_ context.Context, position []byte, b *sdk.Batch) error {
+	line := binary.LittleEndian.Uint64(position)
+	if s.defect == "redelivers another line" {
+		line++
+	}
+	b.Append(s.lines[line-1], position)
+	return nil
+}
+
+func (*lineSource) Close() error { return nil }
+
+type lineSink struct {
+	defect string
+	file   *os.File
+	held   []byte
+}
+
+func (s *lineSink) Open(_ context.Context, r sdk.SinkRequest) (err error) {
+	flags := os.O_CREATE | os.O_WRONLY | os.O_APPEND
+	if s.defect = r.Client["defect"]; s.defect == "overwrites" {
+		flags |= os.O_TRUNC
+	}
+	s.file, err = os.OpenFile(r.Client["file"]+".out", flags, 0o600)
+	return err
+}
+
+func (s *lineSink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) error {
+	for i := range p.Len() {
+		line := p.Payload(i)
+		switch s.defect {
+		case "reorders":
+			line = p.Payload(p.Len() - 1 - i)
+		case "duplicates":
+			line = slices.Concat(line, []byte("\n"), line)
+		case "truncates":
+			line = line[:min(len(line), 64<<10)]
+		}
+		s.held = append(append(s.held, line...), '\n')
+	}
+	if a.AllDelivered(p); s.defect == "buffers" && bytes.Contains(s.held, []byte("durable")) {
+		return nil
+	}
+	_, err := s.file.Write(s.held)
+	s.held = nil
+	return err
+}
+
+func (s *lineSink) Close() error { return s.file.Close() }
+
+func TestEachDefectFailsItsCheck(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	installed, err := verify.Load(t.Context(), self, "lines")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		defect, want string
+		timesOut     bool
+	}{
+		{defect: "none"},
+		{defect: "drops the last line", want: "source.read"},
+		{defect: "redelivers another line", want: "source.reject"},
+		{defect: "skips after a restart", want: "source.resume"},
+		{defect: "starts over", want: "source.position"},
+		{defect: "skips after a crash", want: "source.crash"},
+		{defect: "reorders", want: "sink.write"},
+		{defect: "duplicates", want: "sink.write"},
+		{defect: "truncates", want: "sink.large"},
+		{defect: "ignores credit", want: "source.window"},
+		{defect: "buffers", want: "sink.durable", timesOut: true},
+		{defect: "overwrites", want: "sink.crash", timesOut: true},
+	} {
+		t.Run(c.defect, func(t *testing.T) {
+			if testing.Short() && c.timesOut {
+				t.Skip("waits for a timeout")
+			}
+			t.Parallel()
+			file := filepath.Join(t.TempDir(), "lines")
+			config := verify.Config{
+				Kind: "lines", Client: verify.Options{"file": file, "defect": c.defect},
+				Source: verify.Options{}, Feed: verify.Command{"tee", file},
+				Sink: verify.Options{}, Read: verify.Command{"cat", file + ".out"},
+			}
+			timeout := 2 * time.Minute
+			if c.timesOut {
+				config.Source, timeout = nil, 30*time.Second
+			}
+			host := supervise.New(supervise.Options{Connectors: map[string]supervise.Installed{"lines": installed}})
+			defer host.Close(context.Background())
+			report := verify.Run(t.Context(), host, config, timeout)
+			var failed []string
+			for _, f := range report.Findings {
+				if f.Outcome == checklist.Fails || c.want == "" && f.Outcome != checklist.Holds {
+					failed = append(failed, f.Check)
+				}
+			}
+			if strings.Join(failed, " ") != c.want {
+				t.Errorf("want %q to fail:\n%+v", c.want, report.Findings)
+			}
+		})
+	}
+}
+
+func TestParseConfig(t *testing.T) {
+	c, err := verify.ParseConfig([]byte("\ufeff" +
+		`{"kind":"k","client":{"n":10000000,"b":true,"s":"x"},"source":{},"feed":"cat","sink":{},"read":["cat","a b"]}`))
+	if err != nil || c.Client["n"] != "10000000" || c.Client["b"] != "true" || c.Client["s"] != "x" ||
+		!slices.Equal(c.Feed, []string{"/bin/sh", "-c", "cat"}) || !slices.Equal(c.Read, []string{"cat", "a b"}) {
+		t.Errorf("got %+v, %v", c, err)
+	}
+	for text, want := range map[string]string{
+		`{"sink":{}}`:                    "kind is required",
+		`{"kind":"k"}`:                   "source or sink",
+		`{"kind":"k","source":{}}`:       "needs feed",
+		`{"kind":"k","sink":{}}`:         "needs read",
+		`{"kind":"k","sinks":{}}`:        `unknown field "sinks"`,
+		`{"kind":"k","client":{"a":[]}}`: "option a must be",
+	} {
+		if _, err := verify.ParseConfig([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
