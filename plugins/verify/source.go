@@ -93,6 +93,8 @@ func (s *source) checkRead(ctx context.Context) error {
 func (s *source) checkReject(ctx context.Context) error {
 	if s.status.Fails {
 		return notApplicable("the sender of this source retries")
+	} else if s.positionless() {
+		return notApplicable("the source has no position")
 	}
 	known, epoch := len(s.pending), s.status.Epoch
 	want := s.pending[slices.IndexFunc(s.pending, func(d delivery) bool { return len(d.records) > 0 })]
@@ -124,7 +126,7 @@ func (s *source) checkResume(ctx context.Context) error {
 }
 
 func (s *source) checkPosition(context.Context) error {
-	if len(s.descriptor.Source.Position) == 0 && s.status.StoresPositions {
+	if s.positionless() {
 		return notApplicable("the source has no position")
 	} else if s.status.Restarted {
 		return notApplicable("the source reports that it starts over: " + s.status.Detail)
@@ -135,6 +137,11 @@ func (s *source) checkPosition(context.Context) error {
 		}
 	}
 	return nil
+}
+
+// positionless reports whether the source cannot return to an earlier record, as a poll cannot.
+func (s *source) positionless() bool {
+	return len(s.descriptor.Source.Position) == 0 && s.status.StoresPositions
 }
 
 func (s *source) checkCrash(ctx context.Context) error {
@@ -156,9 +163,6 @@ func (s *source) checkWindow(ctx context.Context) error {
 	}
 	if err := s.receiveRest(ctx, true); err != nil {
 		return err
-	}
-	if s.status.Epoch > 1 {
-		return fmt.Errorf("the source had to be reopened: %s", s.trouble)
 	}
 	return s.close(ctx)
 }
@@ -197,7 +201,7 @@ func (s *source) storedPartitions(context.Context) (all []connector.Partition, _
 }
 
 // receiveRest waits until every record is acknowledged or pending. If eager is set, it acknowledges
-// rows as they arrive.
+// rows as they arrive, and the source must stay open.
 func (s *source) receiveRest(ctx context.Context, eager bool) error {
 	for {
 		seen := maps.Clone(s.acked)
@@ -214,6 +218,8 @@ func (s *source) receiveRest(ctx context.Context, eager bool) error {
 		}
 		if err := s.receive(ctx); err != nil {
 			return fmt.Errorf("%d of %d records did not arrive: %w", fedRecords-len(seen), fedRecords, err)
+		} else if eager && s.status.Epoch > 1 {
+			return fmt.Errorf("the source had to be reopened: %s", s.trouble)
 		}
 	}
 }
