@@ -76,7 +76,7 @@ func newColumn(name, source string, typ pgType) (c column, ok bool) {
 	case "DATETIME":
 		c.native, ok = is(oidTimestamp, oidTimestamptz), typ.category == categoryTime
 	case "F32":
-		c.native, ok = is(oidFloat4, oidFloat8), typ.category == categoryNumber
+		c.native, ok = is(oidFloat4), typ.category == categoryNumber
 	case "F64":
 		c.native, ok = is(oidFloat8), typ.category == categoryNumber
 	default:
@@ -172,9 +172,6 @@ func nativeValue(a arrow.Array, oid uint32) appender {
 	case *array.Float64:
 		return func(dst []byte, row int) []byte { return be.AppendUint64(dst, math.Float64bits(a.Value(row))) }
 	case *array.Float32:
-		if oid == oidFloat8 {
-			return func(dst []byte, row int) []byte { return be.AppendUint64(dst, math.Float64bits(float64(a.Value(row)))) }
-		}
 		return func(dst []byte, row int) []byte { return be.AppendUint32(dst, math.Float32bits(a.Value(row))) }
 	}
 	return integersOf(a).native(oid)

@@ -99,15 +99,16 @@ type pgType struct {
 }
 
 const columnsQuery = `
-WITH RECURSIVE c (name, base) AS (
-  SELECT attname, atttypid FROM pg_catalog.pg_attribute
+WITH RECURSIVE c (number, name, base) AS (
+  SELECT attnum, attname, atttypid FROM pg_catalog.pg_attribute
   WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped
   UNION ALL
-  SELECT name, typbasetype FROM c JOIN pg_catalog.pg_type ON oid = base WHERE typtype = 'd')
+  SELECT number, name, typbasetype FROM c JOIN pg_catalog.pg_type ON oid = base WHERE typtype = 'd')
 SELECT name, base, pg_catalog.format_type(base, -1), t.typcategory,
   coalesce(nullif(e.typbasetype, 0), e.oid), e.typcategory
 FROM c JOIN pg_catalog.pg_type t ON t.oid = base AND t.typtype <> 'd'
-  LEFT JOIN pg_catalog.pg_type e ON e.oid = t.typelem AND t.typcategory = 'A'`
+  LEFT JOIN pg_catalog.pg_type e ON e.oid = t.typelem AND t.typcategory = 'A'
+ORDER BY number`
 
 // columns reads the table's definition and returns how each value is sent. It takes no lock.
 func (t *target) columns(ctx context.Context, conn *pgconn.PgConn) ([]column, error) {

@@ -22,8 +22,8 @@ import (
 
 // attemptTimeout is how long an attempt may take before it is cancelled, unless the emitter or its
 // client sets a longer timeout. cancelGrace is how long the sink then has to return before its
-// process, which other emitters share, is killed. Tests shorten them.
-var attemptTimeout, cancelGrace = 60 * time.Second, 15 * time.Second
+// process, which other emitters share, is killed.
+const attemptTimeout, cancelGrace = 60 * time.Second, 15 * time.Second
 
 // The notes that only sinks receive.
 const (

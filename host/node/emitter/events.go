@@ -26,8 +26,9 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 	}
 	switch s.State {
 	case connector.Open:
-		e.sink.open, e.sink.reported, e.commit.stages = true, "", s.Stages
+		e.sink.open, e.commit.stages = true, s.Stages
 		if e.sink.failures == 0 { // otherwise only a successful attempt clears the error
+			e.sink.reported = ""
 			e.stats.opened()
 		}
 		e.publish(l)

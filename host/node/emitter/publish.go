@@ -246,7 +246,7 @@ func (e *Emitter) apply(l *lanes.Lane, a connector.SinkAnswer) {
 func (e *Emitter) complete(l *lanes.Lane) {
 	e.bundled, e.due, e.sink.slow = false, false, false
 	if !e.commit.due { // the backoff of a failing commit keeps growing
-		e.sink.failures = 0
+		e.sink.failures, e.sink.reported = 0, ""
 	}
 	if e.commit.stages {
 		e.stage(l)
