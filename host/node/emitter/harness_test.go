@@ -60,12 +60,21 @@ type bench struct {
 // run builds and starts an emitter and calls use in a bubble.
 func run(t *testing.T, text string, sink *nodetest.Sink, use func(b *bench)) {
 	t.Helper()
+	runWith(t, text, func(b *bench) connector.Sinks {
+		b.sink = sink
+		return sink
+	}, use)
+}
+
+// runWith is run with the sinks that open returns inside the bubble. open may change the plan.
+func runWith(t *testing.T, text string, open func(b *bench) connector.Sinks, use func(b *bench)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := nodetest.New(t, text, 2)
 		plan := w.Graph.Emitters[0]
-		b := &bench{World: w, sink: sink}
+		b := &bench{World: w}
 		b.e = emitter.New(emitter.Config{
-			Plan: plan, Error: w.Target(plan.Policy.Relay), Sinks: sink, Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
+			Plan: plan, Error: w.Target(plan.Policy.Relay), Sinks: open(b), ID: "c/d/sink", Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
 		})
 		for i, in := range plan.Inputs {
 			input := b.e.Node().Input(i)
