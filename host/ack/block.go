@@ -2,7 +2,7 @@
 
 // Package ack holds the acknowledgement state of rows on their way: blocks, which count the holders of an ingest batch, and the window
 // of source deliveries, which turns settled blocks into acknowledged positions. It implements the handle that host/kernel/lineage
-// names. Nothing here is stored, replicated or part of a snapshot.
+// names. Nothing here is stored, replicated or part of a snapshot.
 //
 // A block belongs to one batch that an ingest route flushed. Its members are the rows of that batch; each stands for a source delivery.
 // Holders are counted for the whole block, with one atomic operation a batch and hop; only failures name members. A block settles

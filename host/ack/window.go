@@ -12,7 +12,7 @@ import (
 // MaxPositionBytes is the longest position a window keeps.
 const MaxPositionBytes = 64
 
-// BlockedAfter is the number of failed attempts on row errors after which the oldest delivery blocks its source (nspl 14.6).
+// BlockedAfter is the number of failed attempts on row errors after which the oldest delivery blocks its source.
 const BlockedAfter = 3
 
 // Window is the deliveries of one source between arrival and durable position, in order of arrival. It is a pure state machine that the
@@ -20,7 +20,7 @@ const BlockedAfter = 3
 //
 // A delivery succeeds when its last row settled and none failed. It fails with the first failed row, or when it gave no sign of life
 // within ACK TIMEOUT; then it is due for redelivery after its backoff. Positions advance over the contiguous prefix of succeeded
-// deliveries only (K02). A token names one attempt at one delivery, so nothing of an earlier attempt or epoch can resolve a later one.
+// deliveries only. A token names one attempt at one delivery, so nothing of an earlier attempt or epoch can resolve a later one.
 type Window struct {
 	// NoAck makes a delivery succeed when it is sealed, whatever becomes of its rows.
 	NoAck bool
@@ -256,7 +256,7 @@ type Oldest struct {
 	Position []byte
 	Attempts int
 	Reason   error
-	// Blocked says that it failed BlockedAfter times on row errors (nspl 14.6).
+	// Blocked says that it failed BlockedAfter times on row errors.
 	Blocked bool
 }
 

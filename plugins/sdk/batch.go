@@ -80,7 +80,7 @@ func (b *Batch) Append(payload, position []byte) {
 	b.extend("")
 }
 
-// AppendError adds a row that could not be read as a payload (P-020); reason must not quote it.
+// AppendError adds a row that could not be read as a payload; reason must not quote it.
 func (b *Batch) AppendError(position []byte, reason string) {
 	b.payload.add(nil)
 	b.position.add(position)

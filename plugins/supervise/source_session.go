@@ -61,7 +61,7 @@ func (s *sourceSession) Acknowledge(epoch uint64, position []byte) {
 }
 
 // Reject implements connector.SourceSession. If the connector cannot serve it the epoch is lost, and the delivery comes again because
-// it lies behind the committed position (P-023).
+// it lies behind the committed position.
 func (s *sourceSession) Reject(epoch uint64, position []byte) {
 	s.box.put(note{kind: noteReject, epoch: epoch, position: append([]byte(nil), position...)})
 }
@@ -267,7 +267,7 @@ func (s *sourceSession) granted(epoch uint64, g wire.Credit) {
 
 func (s *sourceSession) reject(epoch uint64, position []byte) {
 	if epoch != s.epoch || s.channel == 0 {
-		return // it comes again by itself (P-019)
+		return // it comes again by itself
 	}
 	ctx, cancel := osclock.WithTimeout(s.life, callTimeout)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 // MaxPositionBytes is the longest position of one delivery.
 const MaxPositionBytes = 64
 
-// SourcePlan is everything a source needs, decided once per committed revision (P-003). It names no relay, branch or schedule (P-001).
+// SourcePlan is everything a source needs, decided once per committed revision. It names no relay, branch or schedule.
 type SourcePlan struct {
 	// Ingestor is for logs and status only.
 	Ingestor ident.Ref
@@ -90,8 +90,8 @@ type MetadataColumn struct {
 type Sources interface {
 	// OpenSource begins a session and returns once its first attempt has an outcome. An error means that there is no session and that no
 	// event follows: a definitive refusal (missing file, bad option), a connector that cannot be started (a changed or missing binary,
-	// another protocol, an end before the handshake) or that dies of every attempt, or the end of ctx (nspl 14.2: a failed startup fails
-	// the command). The caller may call again. A refusal that may pass, and every later loss, is reported as Lost and retried by the
+	// another protocol, an end before the handshake) or that dies of every attempt, or the end of ctx. A failed start fails
+	// the statement. The caller may call again. A refusal that may pass, and every later loss, is reported as Lost and retried by the
 	// session with backoff.
 	OpenSource(ctx context.Context, plan SourcePlan, events SourceEvents) (SourceSession, error)
 }
@@ -144,7 +144,7 @@ type SourceSession interface {
 	// Acknowledge tells that every delivery up to and including position is settled and durable; sources with a protocol
 	// acknowledgement use it, others ignore it.
 	Acknowledge(epoch uint64, position []byte)
-	// Reject asks for the delivery at the position again, after the host's own backoff (P-023).
+	// Reject asks for the delivery at the position again, after the host's own backoff.
 	Reject(epoch uint64, position []byte)
 	// Close ends the session and waits until the connector let go of the source, bounded by ctx. No event follows it.
 	Close(ctx context.Context) error

@@ -18,8 +18,8 @@ import (
 // Clock is the execution clock of an ingestor.
 type Clock interface {
 	runtime.Clock
-	// Window is one read that gives the execution snapshot of a group and the window that admits its rows (C-125). paced is false in unpaced domains,
-	// whose window is meaningless: they admit every timestamp (C-133).
+	// Window is one read that gives the execution snapshot of a group and the window that admits its rows. paced is false in unpaced domains,
+	// whose window is meaningless: they admit every timestamp.
 	Window() (now vtime.Snapshot, window clock.Window, paced bool, err error)
 }
 
@@ -32,9 +32,9 @@ const (
 	ReasonBetween   = "between"
 )
 
-// admit gives every row its event time, low and high watermark alike (nspl 14.2), and lets those pass that have one which the window of the group admits.
-// The column is resolved once, and one bitmap selects rows, times and deliveries together (C-130). The others go to the policy of every route and
-// disturb nobody (C-131).
+// admit gives every row its event time, low and high watermark alike, and lets those pass that have one which the window of the group admits.
+// The column is resolved once, and one bitmap selects rows, times and deliveries together. The others go to the policy of every route and
+// disturb nobody.
 func (g *group) admit(l *lanes.Lane, m *message) {
 	n := int(m.record.NumRows())
 	m.marks = make([]int64, n)

@@ -148,7 +148,7 @@ func (i *instance) saved(l *lanes.Lane, w write, err error) {
 	i.turn(l)
 }
 
-// redeliver asks the source again for deliveries whose backoff is over, and arms the timer for the next ones (P-023).
+// redeliver asks the source again for deliveries whose backoff is over, and arms the timer for the next ones.
 func (i *instance) redeliver(l *lanes.Lane) {
 	if i.session == nil || i.stopping {
 		return

@@ -86,8 +86,8 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 	i.observe()
 }
 
-// forget ends the epoch. Nothing is judged: what it delivered is forgotten here, and the next one begins at the durable position (P-007, P-010). A
-// write under way belongs to an epoch that is over, so it gives no places back.
+// forget ends the epoch. Its deliveries neither fail nor succeed: the next epoch begins at the durable
+// position. A write in flight belongs to the old epoch, so it returns no credit.
 func (i *instance) forget() {
 	i.window.Reset()
 	i.commit.count, i.epoch = 0, 0

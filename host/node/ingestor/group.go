@@ -21,7 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
-// groupRows bounds the messages of one group (nspl 10.5).
+// groupRows bounds the messages of one group.
 const groupRows = codec.GroupRows
 
 // group is the working memory of the present ingest group.

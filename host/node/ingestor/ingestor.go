@@ -36,7 +36,7 @@ type Positions interface {
 // Target is where one route leads.
 type Target = runtime.Targets
 
-// Config is what an ingestor is built from. Nothing in it changes while it runs (P-003).
+// Config is what an ingestor is built from. Nothing in it changes while it runs.
 type Config struct {
 	Plan      *model.Ingestor
 	Targets   []Target // one a route

@@ -183,8 +183,12 @@ func (i *instance) withhold(in *queued) {
 	if name == "" {
 		name = i.plan.Source.Options["path"]
 	}
-	i.notices.leaveOut(name, g.place(last)+"the last line is unfinished: the input ends inside a record ("+decoded.Rejects[0].Text+
-		"); the position stays before it, and the next START reads it again")
+	reason := g.place(last) + "the last line is unfinished: the input ends inside a record (" + decoded.Rejects[0].Text +
+		"); the position stays before it, and the next START reads it again"
+	if i.partitions.superseded(whole.Column(connector.SourcePosition).(*array.Binary).Value(last)) {
+		reason = "in the rotated file that had this name, " + reason
+	}
+	i.notices.leaveOut(name, reason)
 	// Half a line is normal in a log that is being written. Half a document may be the whole input.
 	if text := payloads.Value(last); i.readsJSON() && bytes.HasPrefix(text, []byte{'['}) || bytes.IndexByte(text, '\n') >= 0 {
 		i.notices.incomplete.Store(true)

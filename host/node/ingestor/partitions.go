@@ -177,6 +177,18 @@ func (p *partitions) show(durable partitionChange) {
 	durable.apply(p.shown.all)
 }
 
+// superseded reports whether a newer partition has taken the name of a position's partition, as a new
+// file does after a rotation.
+func (p *partitions) superseded(position []byte) bool {
+	own, ok := p.all[connector.PartitionOf(position)]
+	for _, other := range p.all {
+		if p.active && ok && other.Name == own.Name && other.Number > own.Number {
+			return true
+		}
+	}
+	return false
+}
+
 func (p *partitions) unsaved() bool { return p.active && len(p.dirty) > 0 }
 
 // arrived notes that the next rows of a batch took places in the window. Rows that come again take none, and have batches of their own.

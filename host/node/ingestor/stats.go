@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/node/runtime"
 )
 
-// Status is the state DESCRIBE INGESTOR shows (nspl 14.6).
+// Status is the state DESCRIBE INGESTOR shows.
 type Status string
 
 // The states.
