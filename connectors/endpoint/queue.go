@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -263,6 +264,8 @@ func (q *queue) acknowledge(p httpbody.Position) {
 // complete responds to a delivery whose rows have all been acknowledged.
 func (q *queue) complete(d *delivery) {
 	switch {
+	case d.invalid > 0 && d.rows == 1:
+		q.finish(d, ingest.Response{Status: http.StatusBadRequest, Text: "the body is invalid: " + d.firstReason})
 	case d.invalid > 0:
 		text := fmt.Sprintf("%d of %d records are invalid; the others were processed. The first is on %s",
 			d.invalid, d.rows, d.firstReason)
@@ -282,16 +285,25 @@ func (q *queue) fail(p httpbody.Position, f sdk.Failure) {
 		return
 	}
 	d := q.started[i]
-	if d.invalid > 0 && f.Invalid {
-		d.invalid++
-		return
+	if !f.Invalid {
+		q.abort(d, ingest.Unavailable("a row could not be delivered"+partly))
+	} else if d.invalid++; d.invalid == 1 {
+		d.firstReason = q.explain(p, f)
 	}
-	reason := fmt.Sprintf("line %d: %.1000s", p.Line, f.Reason)
-	if f.Invalid {
-		d.invalid, d.firstReason = 1, reason
-	} else {
-		q.abort(d, ingest.Unavailable(reason+partly))
+}
+
+// explain tells a sender why its row is invalid. Only the ingestor's own reasons are passed on; those
+// of other operators may name hosts and tables that the sender should not learn of.
+func (q *queue) explain(p httpbody.Position, f sdk.Failure) string {
+	subject := fmt.Sprintf("INGESTOR %s in domain %s: ", q.request.Name, q.request.Client["domain"])
+	reason, own := strings.CutPrefix(f.Reason, subject)
+	switch {
+	case !own:
+		reason = "the pipeline rejected the row; see the node's log"
+	case strings.HasPrefix(reason, "line "):
+		return fmt.Sprintf("%.1000s", reason)
 	}
+	return fmt.Sprintf("line %d: %.1000s", p.Line, reason)
 }
 
 // attach makes s the source of the queue.
