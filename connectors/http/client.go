@@ -132,14 +132,15 @@ func (c *client) failure(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("the request to %s timed out after %v (timeout_ms)", c.endpoint.Host, c.timeout)
 	}
-	if strings.Contains(err.Error(), "malformed") { // net/http quotes the response, which may echo a row
+	// net/http has no types for these errors.
+	failed := fmt.Errorf("the request to %s failed: %w", c.endpoint.Host, err)
+	switch text := err.Error(); {
+	case strings.Contains(text, "tls: "): // the certificate files may have been renewed
+		return sdk.Reopen(failed)
+	case strings.Contains(text, `"`), strings.Contains(text, "malformed"): // a quoted response may echo a row
 		return fmt.Errorf("the response of %s is not valid HTTP/1.1", c.endpoint.Host)
 	}
-	err = fmt.Errorf("the request to %s failed: %w", c.endpoint.Host, err)
-	if strings.Contains(err.Error(), "tls: ") { // the certificate files may have been renewed
-		return sdk.Reopen(err)
-	}
-	return err
+	return failed
 }
 
 // statusError describes a response that is not a success. After a failed login it asks to be reopened,
