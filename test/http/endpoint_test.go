@@ -4,6 +4,8 @@ package http_test
 
 import (
 	"bufio"
+	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
@@ -15,6 +17,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
@@ -36,6 +39,7 @@ func TestEndpoint(t *testing.T) {
 		"routing": testRouting, "bodies": testBodies, "broken": testBrokenBodies, "badrows": testBadRows,
 		"token": testToken, "csv": testCSV, "text": testText, "headers": testHeaders, "waits": testResponseWaitsForSink,
 		"several": testSeveralIngestors, "reject": testReject, "buffer": testBuffer, "alter": testAlterUnderLoad,
+		"binary": testBinaryFormats, "backlog": testBackpressure, "downstream": testRejectedBySink, "stop": testStopUnderLoad,
 	})
 }
 
@@ -151,7 +155,7 @@ func testBadRows(t *testing.T, p *pipeline) {
 	p.startToFile()
 	const bad = `{"id":"private"}`
 	r := p.postTo("/log", lines(slices.Concat(items(1, 2), []string{bad}, items(3, 300), []string{"{"})), ndjson)
-	if r.want(t, 400, "2 of 302", "line 3"); strings.Contains(r.text, "private") {
+	if r.want(t, 400, "2 of 302", `is on line 3: field "id"`); strings.Contains(r.text, "private") {
 		t.Errorf("the response quotes the row: %s", r.text)
 	}
 	p.postTo("/log", bad).want(t, 400)
@@ -228,6 +232,32 @@ func testText(t *testing.T, p *pipeline) {
 	p.wantOutput(slices.Concat(items(1, 3), items(5, 7), items(1, 1))...)
 }
 
+func testBinaryFormats(t *testing.T, p *pipeline) {
+	dir := t.TempDir()
+	nodes.WriteFile(t, dir+"/item.proto", []byte(`syntax = "proto3"; message Item { int64 id = 1; string name = 2; }`))
+	p.Do("CREATE RESOURCE protos")
+	if _, err := p.Upload(t.Context(), client.UploadOptions{Domain: p.domain, Resource: "protos", Directory: dir}); err != nil {
+		t.Fatal(err)
+	}
+	p.Do("CREATE CODEC pb FROM PROTOBUF USING RESOURCE protos VERSION 1 CONFIG {} MESSAGE 'Item' TO SCHEMA item",
+		"CREATE WIRE AVRO SCHEMA w MODE LOOSE (id LONG, name STRING OPTIONAL)", "CREATE CODEC av FROM WIRE AVRO SCHEMA w TO SCHEMA item",
+		"CREATE ENDPOINT other ON v PATH '/avro' TYPE HTTP",
+		"CREATE INGESTOR messages FROM ENDPOINT e DECODE USING pb TO items ON MESSAGE ERROR LOG",
+		"CREATE INGESTOR datums FROM ENDPOINT other DECODE USING av TO items ON MESSAGE ERROR LOG")
+	p.startToFile()
+	p.post("\x08\x0a\x12\x03n10").want(t, 200) // the id is a newline
+	p.post("").want(t, 200)
+	p.post("\x08").want(t, 400)
+	const schema = `{"type":"record","name":"r","fields":[{"name":"name","type":"string"},{"name":"id","type":"int"}]}`
+	const marker = "0123456789abcdef"
+	container := string(binary.AppendVarint([]byte("Obj\x01\x02\x16avro.schema"), int64(len(schema)))) + schema + "\x00" + marker +
+		"\x04\x10" + "\x04n1\x02" + "\x04n2\x04" + marker
+	p.postTo("/avro", container[:len(container)-20]).want(t, 400)
+	p.postTo("/avro", container).want(t, 200)
+	p.postTo("/avro", "\x06\x02\x04n3").want(t, 200) // the codec's own schema applies again
+	p.wantOutput(item(10), `{"id":0,"name":""}`, item(1), item(2), item(3))
+}
+
 func testHeaders(t *testing.T, p *pipeline) {
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e MODE ACK PARALLEL MAX 10000 DECODE JSON TO items INHERIT id " +
 		"SET name = concat(coalesce(read_header('x-prefix'), read_header('host')), input.name)")
@@ -264,6 +294,72 @@ func testResponseWaitsForSink(t *testing.T, p *pipeline) {
 	release()
 	(<-response).want(t, 200)
 	slow.wantBodies(t, items(1, 3)...)
+}
+
+// A request that cannot start within ACK TIMEOUT is refused and leaves no rows. One whose sender
+// disconnects does not block those after it.
+func testBackpressure(t *testing.T, p *pipeline) {
+	s, release := stalledServer(t)
+	p.Do("CREATE INGESTOR reader FROM ENDPOINT e MODE ACK PARALLEL MAX 1 ACK TIMEOUT 300ms " + retry + " DECODE JSON TO items")
+	p.emitTo(s)
+	p.Do("START")
+	// On an overloaded machine any request may meet so short a timeout, so each is repeated.
+	ctx, disconnect := context.WithCancel(t.Context())
+	url := "http://" + p.node.HTTP + "/in"
+	var first sync.WaitGroup
+	first.Go(func() {
+		for ctx.Err() == nil {
+			request, _ := http.NewRequestWithContext(ctx, "POST", url, strings.NewReader(lines(items(1, 50))))
+			request.Host = p.host()
+			request.Header.Set("Content-Type", "application/x-ndjson")
+			if response, err := sender.Do(request); err == nil {
+				_ = response.Body.Close()
+			}
+		}
+	})
+	s.await(t, 1)
+	refused := 100
+	nodes.Eventually(t, "a request is refused", func() bool {
+		refused++
+		r := send(impatient, "POST", url, item(refused), "Host: "+p.host())
+		return r.status == 503 && strings.Contains(r.text, "backpressure")
+	})
+	disconnect()
+	first.Wait()
+	release()
+	nodes.Eventually(t, "requests are accepted", func() bool { return p.post(item(99)).status == 200 })
+	if slices.Contains(s.bodies(), item(refused)) {
+		t.Error("the refused row was delivered")
+	}
+}
+
+func testRejectedBySink(t *testing.T, p *pipeline) {
+	s := newServer(t, func(n int, w http.ResponseWriter, _ *http.Request) { w.WriteHeader([]int{200, 422, 200}[n]) })
+	p.readEndpoint()
+	p.connect("out", s.URL, "")
+	p.Do("CREATE EMITTER sender FROM items TO HTTP out ENCODE JSON ON MESSAGE ERROR LOG", "START")
+	if r := p.post(lines(items(1, 3)), ndjson).want(t, 400, "1 of 3", "line 2"); strings.Contains(r.text, "127.0.0.1") {
+		t.Errorf("the response names the sink's host: %s", r.text)
+	}
+}
+
+// STOP delivers every row that got a 202.
+func testStopUnderLoad(t *testing.T, p *pipeline) {
+	p.Do("CREATE INGESTOR reader FROM ENDPOINT e " + noAck + " DECODE JSON TO items")
+	p.startToFile()
+	accepted := make(chan int)
+	go func() {
+		last := 0
+		for p.post(lines(items(last+1, last+100)), ndjson).status == 202 {
+			last += 100
+		}
+		accepted <- last
+	}()
+	nodes.Eventually(t, "rows flow", func() bool { return len(p.output()) > 300 })
+	p.Do("STOP")
+	if want, got := items(1, <-accepted), p.output(); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
+		t.Errorf("%d rows were accepted, and %d were written", len(want), len(got))
+	}
 }
 
 func testSeveralIngestors(t *testing.T, p *pipeline) {

@@ -108,7 +108,8 @@ func TestVirtualHostWithTLS(t *testing.T) {
 	post(first, p.host(), p.host(), 0).want(t, 0, "unrecognized name")
 	p.post(item(0), "Host: "+host).want(t, 404)
 
-	p.Do("BEGIN", "DROP VHOST s", vhost("2"), "COMMIT")
+	p.Refused("REBIND RESOURCE cert TO VERSION 3")
+	p.Do("REBIND RESOURCE cert TO VERSION 2")
 	post(first, host, host, 0).want(t, 0, "certificate")
 	post(second, host, host, 3).want(t, 200)
 	p.wantOutput(items(1, 3)...)
