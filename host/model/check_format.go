@@ -60,7 +60,7 @@ func (b *builder) inlineCodec(r *report, name ast.InlineFormat, schemaName ident
 	return plan
 }
 
-// formatSyntax is NewSyntax for wire schemas and codecs.
+// formatSyntax is NewSyntax for the statements about wire schemas and codecs.
 func formatSyntax(stmt ast.Statement) string {
 	switch def := stmt.(type) {
 	case *ast.CreateWire:
@@ -71,6 +71,10 @@ func formatSyntax(stmt ast.Statement) string {
 			if f.Type == ast.WireBytes || f.Type == ast.WireArray {
 				return "the wire type " + string(f.Type)
 			}
+		}
+	case *ast.Rebind:
+		if len(def.ForCodecs)+len(def.ForVhosts) > 0 {
+			return "REBIND FOR CODEC or VHOST"
 		}
 	case *ast.CreateCodec:
 		body, ok := def.Body.(*ast.WireCodec)

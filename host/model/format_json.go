@@ -6,7 +6,6 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/codec/jsoncodec"
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -34,11 +33,7 @@ func bindJSON(r *report, c *wireCodec) (*Codec, []binding.Mismatch) {
 	}
 	encodes := make([]jsoncodec.Encoding, len(c.times))
 	for i, t := range c.times {
-		if t.Format != "" {
-			r.at(fault.StageCheck, fault.ModelCodec, c.def.Encode[i].Span, "a JSON codec does not take ENCODE AS FORMAT",
-				"decode the field as a STRING and convert it in SET")
-		}
-		encodes[i] = jsoncodec.Encoding{Field: t.Field, Epoch: jsoncodec.Unit(t.Epoch)}
+		encodes[i] = jsoncodec.Encoding{Field: t.Field, Epoch: jsoncodec.Unit(t.Epoch), Format: t.Format, Zone: t.Zone}
 	}
 	plan, mismatches := jsoncodec.Bind(mode, jsonFields(c.wire), c.schema, encodes, jsonPath(r, c.def.Each))
 	if plan != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
+	"github.com/nervix-go/nervix/host/codec/timeformat"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -27,6 +28,7 @@ const (
 	// Forms only: their columns are those of opString and opDatetime.
 	opJSON
 	opEpoch
+	opTimeFormat
 	// Forms whose columns are those of opString until the end of a call; see list.go.
 	opBytes
 	opList
@@ -46,10 +48,11 @@ type field struct {
 	name     string
 	want     string // the wire type for messages
 	path     jsonpath.Path
-	depth    int  // objects and arrays around the value
-	unit     Unit // of opEpoch
-	whole    bool // INTEGER on the wire
-	quoted   bool // an EPOCH that is a STRING on the wire
+	depth    int                // objects and arrays around the value
+	unit     Unit               // of opEpoch
+	format   *timeformat.Format // of opTimeFormat
+	whole    bool               // INTEGER on the wire
+	quoted   bool               // an EPOCH that is a STRING on the wire
 	// leaf describes the scalars of a BYTES or list field, and is nil for any other.
 	leaf *field
 	// lengths has the length of each level of a list, outermost first; 0 for a VEC.
@@ -89,10 +92,13 @@ func (p *Plan) Encodes() bool { return p.element == nil && (p.tree == nil || !p.
 // NewFeature names something in the plan that version 0.2 rejects, or returns "".
 func (p *Plan) NewFeature() string { return p.newFeature }
 
-// Encoding is an entry of ENCODE: how an internal DATETIME field stands on the wire. Without Epoch it is RFC 3339.
+// Encoding is an entry of ENCODE: how an internal DATETIME field stands on the wire. Without Epoch and
+// Format it is RFC 3339.
 type Encoding struct {
 	Field ident.Name
 	Epoch Unit
+	// Format is the pattern of AS FORMAT. Zone is its TIME ZONE, or empty.
+	Format, Zone string
 }
 
 // Mismatch is one reason why a codec cannot be created.
@@ -108,7 +114,7 @@ func Bind(mode Mode, wire []WireField, schema *types.Schema, encodes []Encoding,
 	}
 	times := make([]binding.Time, len(encodes))
 	for i, e := range encodes {
-		times[i] = binding.Time{Field: e.Field, Epoch: binding.Unit(e.Epoch)}
+		times[i] = binding.Time{Field: e.Field, Epoch: binding.Unit(e.Epoch), Format: e.Format, Zone: e.Zone}
 	}
 	_, bad := binding.Match(fields, schema, times, func(pair binding.Pair) string {
 		f, text := bindField(wire[pair.Position], pair.Field, pair.Time)
@@ -140,6 +146,12 @@ func bindField(w WireField, s types.Field, time *binding.Time) (f field, text st
 	case time != nil && time.Epoch != 0:
 		f.form, f.unit, f.want = opEpoch, Unit(time.Epoch), w.Type.String()
 		f.quoted = w.Type == String
+	case time != nil && time.Format != "":
+		var err error
+		if f.format, err = timeformat.Compile(*time); err != nil {
+			return f, "has an invalid ENCODE: " + err.Error()
+		}
+		f.form, f.want = opTimeFormat, String.String()
 	case s.Type.Leaf() == types.Bytes:
 		f.form = opBytes
 	}
@@ -175,6 +187,8 @@ func typeMismatch(w WireType, s types.Field, time *binding.Time) string {
 		return ""
 	case epoch:
 		return sides + "; ENCODE AS EPOCH needs INTEGER, NUMBER or STRING on the wire and a DATETIME field"
+	case time != nil && !datetime && time.Format != "":
+		return "ENCODE AS FORMAT needs an internal DATETIME, not " + s.Type.String()
 	case time != nil && !datetime:
 		return "ENCODE AS RFC3339 needs an internal DATETIME, not " + s.Type.String()
 	case datetime && numeric:

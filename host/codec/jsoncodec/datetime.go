@@ -10,8 +10,8 @@ import (
 // maxTimeText is the longest time whose escapes are resolved; RFC 3339 needs 35 bytes at nanosecond precision.
 const maxTimeText = 256
 
-// datetime reads an RFC 3339 time as nanoseconds from 1970-01-01 UTC.
-func (d *decoder) datetime(index, i int) (ns int64, next int) {
+// datetime reads a time in RFC 3339 or the field's FORMAT as nanoseconds from 1970-01-01 UTC.
+func (d *decoder) datetime(f *field, index, i int) (ns int64, next int) {
 	if d.buf[i] != '"' {
 		return 0, d.failType(i, index)
 	}
@@ -22,6 +22,13 @@ func (d *decoder) datetime(index, i int) (ns int64, next int) {
 	raw := d.buf[i+1 : quote]
 	if escaped {
 		raw = d.unescaped(raw)
+	}
+	if f.format != nil {
+		ns, reason, problem := f.format.Parse(raw)
+		if problem != "" {
+			return 0, d.failNamed(reason, i, index, problem)
+		}
+		return ns, quote + 1
 	}
 	ns, flaw := vtime.Parse(raw)
 	switch flaw {

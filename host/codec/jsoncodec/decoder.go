@@ -337,8 +337,8 @@ func (d *decoder) value(f *field, c *column, index, i int) int {
 		v, j := d.boolean(index, i)
 		c.setBit(d.row, v)
 		return j
-	case opDatetime:
-		v, j := d.datetime(index, i)
+	case opDatetime, opTimeFormat:
+		v, j := d.datetime(f, index, i)
 		c.u64[d.row] = uint64(v)
 		return j
 	case opF32:

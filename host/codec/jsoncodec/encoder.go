@@ -34,6 +34,8 @@ type encoder struct {
 	// average is the size of a row without its texts last time, to begin with enough memory.
 	average int
 	bad     failure
+	// time is scratch memory for a time in a FORMAT.
+	time []byte
 	// begin is where the row in work begins.
 	begin int
 	// texts is the size of all texts of the record.
@@ -251,6 +253,9 @@ func (e *encoder) value(f *field, c *source, index, r int) bool {
 		return e.base64(c.text[c.offsets[r]:c.offsets[r+1]], index)
 	case opList:
 		return e.list(c.array.Data(), r, c.leaf, index)
+	case opTimeFormat:
+		e.time = f.format.Append(e.time[:0], int64(c.u64[r]))
+		return e.text(e.time, 0, len(e.time), index)
 	case opEpoch:
 		e.epoch(f, int64(c.u64[r]))
 	case opString:

@@ -101,8 +101,8 @@ func (d *decoder) leafValue(f *field, b *builder.Builder, index, i int) (next in
 		v, next := d.boolean(index, i)
 		b.AppendBool(v)
 		return next
-	case opDatetime:
-		ns, next := d.datetime(index, i)
+	case opDatetime, opTimeFormat:
+		ns, next := d.datetime(f, index, i)
 		b.AppendInt(ns)
 		return next
 	case opEpoch:
