@@ -44,6 +44,7 @@ func build(folder string) error {
 	for _, b := range []struct{ output, path string }{
 		{filepath.Join(folder, "nervixd"), "cmd/nervixd"},
 		{filepath.Join(folder, "nervix"), "cmd/nervix"},
+		{filepath.Join(folder, "nervix-connectors"), "cmd/nervix-connectors"},
 		{file, "connectors/file"},
 	} {
 		c := exec.Command("go", "build", "-o", b.output, module+b.path)
