@@ -5,11 +5,13 @@ package desired
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/planner"
 )
@@ -73,11 +75,18 @@ func (a Actual) Export() string {
 // exportOrder returns the definitions with WASM processors last. Within a kind, the users of one
 // version are adjacent and share an upload.
 func (a Actual) exportOrder() []ast.Definition {
-	rank := map[ident.Kind]int{ident.KindWASM: len(a.Definitions)}
-	for i, def := range a.Definitions {
-		if _, ok := rank[def.DefKind()]; !ok {
-			rank[def.DefKind()] = i
-		}
+	rank := map[ident.Kind]int{}
+	for i, kind := range parse.DomainKinds() {
+		rank[kind] = 2 * i
+	}
+	rank[ident.KindWASM] = math.MaxInt
+	// Unless a codec needs them earlier, resources follow the relays. Exports are kept in version
+	// control, and that is where released versions put them.
+	if !slices.ContainsFunc(a.Definitions, func(def ast.Definition) bool {
+		_, pins := ast.PinOf(def)
+		return pins && def.DefKind() == ident.KindCodec
+	}) {
+		rank[ident.KindResource] = rank[ident.KindRelay] + 1
 	}
 	return slices.SortedStableFunc(slices.Values(a.Definitions), func(x, y ast.Definition) int {
 		p, _ := ast.PinOf(x)
