@@ -4,6 +4,7 @@ package scaffold
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,9 @@ type column struct {
 	values, nulls int
 	quotedEmpty   bool // some value is "", which is null unless the column is a STRING
 
+	// numberLike counts the first values that look like a quantity, up to probedValues of them.
+	numberLike int
+
 	notBool, notRFC3339, notNumber bool
 	numbers                        shape
 	// point is the decimal separator of the numbers, or 0. certain reports that it cannot separate
@@ -26,6 +30,11 @@ type column struct {
 	certain bool
 	dates   []dateFormat
 }
+
+const probedValues = 100
+
+// quantity matches a number with any sign, separators and currency, but without a leading zero.
+var quantity = regexp.MustCompile(`^[\s(\-\x{2212}\p{Sc}]*(?:0|[1-9][0-9]*)(?:[.,' \x{a0}\x{202f}][0-9]{3})*(?:[.,][0-9]+)?[\s\x{a0})%\-\p{Sc}]*$`)
 
 type dateFormat struct {
 	text   string
@@ -47,6 +56,9 @@ func (c *column) add(value []byte) {
 	}
 	c.notBool = c.notBool || !bytes.EqualFold(value, []byte("true")) && !bytes.EqualFold(value, []byte("false"))
 	c.notNumber = c.notNumber || !c.addNumber(value)
+	if c.values <= probedValues && quantity.Match(value) {
+		c.numberLike++
+	}
 	if !c.notRFC3339 {
 		_, flaw := vtime.Parse(value)
 		c.notRFC3339 = flaw != vtime.Sound

@@ -188,6 +188,9 @@ func (s *sample) typeField(f *field, c *column, point byte, certain, inline bool
 			s.note("%s is read as UTC; for local times, add TIME ZONE 'Europe/Berlin' or the like after its FORMAT", f.name)
 		}
 		return
+	case 2*c.numberLike > min(c.values, probedValues):
+		s.note("%s stays a STRING, because not all of its values are plain numbers that fit 64 bits; "+
+			"look for thousands separators, spaces, units or a row of totals", f.name)
 	}
 	f.shape.strings, f.shape.notTime, f.optional = c.values, true, c.nulls > 0
 }

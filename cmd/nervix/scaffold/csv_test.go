@@ -25,6 +25,7 @@ var tables = [][]string{
 	{"a.csv", "id,day\n1,2026-01-02\n", "day STRING", "DECODE CSV TO", "FORMAT '%Y-%m-%d'"},
 	{"a.csv", "id;n\n1;1.234\n", "n STRING", "decimals or thousands"},
 	{"a.csv", "id;n\n1;1,234\n", "n STRING", "DECIMAL ','"},
+	{"a.csv", "id,n\n1,\"1,219.5\"\n2,7\n", "n STRING", "thousands separators"},
 	{"a.csv", "id;n;m\n1;1,234;0,5\n", "n F64"},
 	{"a.csv", "amount\n1,5\n2,5\n", "(amount F64)"},
 	{"a.csv", "name\nAda\nBob\n\"Li, Wu\"\n", "(name STRING)"},

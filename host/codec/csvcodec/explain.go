@@ -120,13 +120,18 @@ func (d *decoder) failNumber(want string, text []byte) bool {
 	case hint != "":
 	case !digits && want == "INTEGER" && validFloat(text, d.plan.point):
 		hint = "; it has an exponent, so a spreadsheet may have rounded it"
+	case !digits && bytes.ContainsAny(text, "0123456789"):
+		hint = "; it has a unit, another kind of sign or other text" + asString
 	case !digits:
+		hint = "; it has no digits (a missing value must be an empty field)"
 	case commas+points > 1 || bytes.ContainsAny(text, "' \u00a0\u202f"):
 		hint = "; it has thousands separators" + asString
 	case commas == 1 && !d.plan.DecimalComma:
 		hint = "; it has a comma" + d.plan.advise("DECIMAL ',' if that is a decimal comma")
 	case points == 1 && d.plan.DecimalComma:
 		hint = "; it has a point, which under DECIMAL ',' could be a thousands separator" + asString
+	case bytes.ContainsAny(text[1:], "+-"):
+		hint = "; it has a sign after a digit" + asString
 	case commas+points == 1 && want == "INTEGER":
 		hint = "; it has a fraction or a thousands separator"
 	}

@@ -32,15 +32,20 @@ func equal(w uint64, c byte) uint64 {
 
 // fieldEnd returns the index of the first c in row at or after i, or len(row).
 func fieldEnd(row []byte, i int, c byte) int {
-	for ; i < len(row) && i+8 <= cap(row); i += 8 {
+	// Most fields are too short to pay for a call of IndexByte.
+	if i+16 <= cap(row) {
 		if m := equal(load(row, i), c); m != 0 {
 			return min(i+bits.TrailingZeros64(m)>>3, len(row))
 		}
+		if m := equal(load(row, i+8), c); m != 0 || i+16 >= len(row) {
+			return min(i+8+bits.TrailingZeros64(m)>>3, len(row))
+		}
+		i += 16
 	}
-	for i < len(row) && row[i] != c {
-		i++
+	if n := bytes.IndexByte(row[i:], c); n >= 0 {
+		return i + n
 	}
-	return min(i, len(row))
+	return len(row)
 }
 
 func isASCII(text []byte) bool {
