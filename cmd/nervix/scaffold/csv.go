@@ -3,6 +3,7 @@
 package scaffold
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -58,7 +59,7 @@ func (s *sample) planCSV(head []byte, r io.Reader, p *program) error {
 	if err := s.finish(c.rows, "CSV row", err); err != nil {
 		return err
 	}
-	c.windows1252 = c.invalid > c.unicode || !utf8.Valid(layout)
+	c.windows1252 = (c.invalid > c.unicode || !utf8.Valid(layout)) && !bytes.HasPrefix(layout, []byte("\ufeff"))
 	dialect.Windows1252 = c.windows1252
 	names := dialect.ParseLayout(layout).Names
 	if c.header && len(names) != c.width || !utf8.ValidString(strings.Join(names, "")) {
@@ -200,7 +201,7 @@ func (c *csvPlan) options() string {
 	text, skip := "MODE LOOSE HEADER", c.titles
 	if c.byPosition {
 		if text = "MODE STRICT"; c.header {
-			skip++
+			skip += c.blanks + 1
 		}
 	}
 	if c.delimiter == '\t' {

@@ -3,6 +3,7 @@
 package scaffold
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
 )
@@ -31,7 +32,7 @@ var tables = [][]string{
 	{"a.csv", "name\nAda\nBob\n\"Li, Wu\"\n", "(name STRING)"},
 	{"a.csv", "1,5;a\n2,5;b\n", "MODE STRICT DELIMITER ';' DECIMAL ',' (column_1 NUMBER, column_2 STRING)"},
 	{"a.csv", ",a\n0,x\n", "SKIP ROWS 1 (column_1 INTEGER, a STRING)"},
-	{"a.csv", "a,a\n1,2\n", "(a I64, a_2 I64)"},
+	{"a.csv", "\na,a\n1,2\n", "(a I64, a_2 I64)", "SKIP ROWS 2"},
 	{"a.csv", "a,b,\n1,2,\n", "(a I64, b I64)"},
 	{"a.csv", "country,2025,2026\nDE,1,2\n", "COLUMN '2025'"},
 	{"a.csv", "a,b\n1,2\n3\n4,\"5\n6,7\n", "line 3: the row has 1 fields", "line 4: a quote is not closed"},
@@ -57,6 +58,21 @@ func TestTablesAndLogs(t *testing.T) {
 				t.Errorf("%q: no %q in\n%s", c[1], want, got)
 			}
 		}
+	}
+}
+
+func TestRandomTablesGiveValidPrograms(t *testing.T) {
+	parts := []string{
+		",", ",", ";", "\t", "\n", "\n", "\n", "\r", `"`, " ", "a", "A", "é", "\xe9", "'", "$", "1", "0", ".", "true",
+		"31.01.2026", "sep=;", "\ufeff", "\x00",
+	}
+	r := rand.New(rand.NewPCG(1, 1))
+	for range 1000 {
+		var input string
+		for range r.IntN(20) {
+			input += parts[r.IntN(len(parts))]
+		}
+		generate(t, input, Options{Format: CSV})
 	}
 }
 

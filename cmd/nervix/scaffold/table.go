@@ -23,6 +23,7 @@ type table struct {
 	delimiter byte
 	width     int // fields per row
 	titles    int // rows before the header, or before the data if there is none
+	blanks    int // rows before it if all of them are blank; titles is 0 then
 	header    bool
 	// convincing reports that the input is CSV even if its name does not say so.
 	convincing bool
@@ -79,7 +80,7 @@ func findTable(head []byte) table {
 		return table{delimiter: best.delimiter, width: max(1, len(content[0])), header: content[0].names()}
 	}
 	best.convincing = best.header && regular > 1 && 10*(regular+best.titles) >= 9*len(content) &&
-		!slices.ContainsFunc(rows[best.titles], logCell.Match)
+		!slices.ContainsFunc(rows[best.titles+best.blanks], logCell.Match)
 	return best
 }
 
@@ -149,6 +150,6 @@ func (t *table) findHeader(rows []cells) {
 		t.titles = slices.IndexFunc(rows, func(row cells) bool { return len(row) == t.width })
 	}
 	if !slices.ContainsFunc(rows[:t.titles], func(row cells) bool { return row != nil }) {
-		t.titles, rows[0] = 0, rows[t.titles] // blank rows need no option
+		t.blanks, t.titles = t.titles, 0
 	}
 }
