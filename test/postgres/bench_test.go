@@ -73,12 +73,14 @@ func (db *database) backendCPU() time.Duration {
 // BenchmarkInsert loads the same rows into a table without indexes in several ways:
 //
 //   - nervix: `nervixd run` and its connector, from their start, reading and decoding an NDJSON file.
-//   - pgx-json: pgx.CopyFrom in transactions of 10,000 rows, decoding that file with encoding/json.
+//   - nervix-bulk: the same with flushes of about 25,000 rows. nervix-upsert adds a primary key.
+//   - pgx-json: pgx.CopyFrom in transactions of 25,000 rows, decoding that file with encoding/json.
 //   - pgx-memory: the same loop over structs that are already in memory.
 //
 // rows/client-cpu-s counts only those programs; rows/cpu-s adds the server's session.
 func BenchmarkInsert(b *testing.B) {
-	const rows, perCopy = 2_000_000, 10_000
+	const rows, perCopy = 2_000_000, 25_000
+	const bulkSource, bulkFlush = "MODE ACK PARALLEL MAX 65536", " FLUSH EACH 100ms MAX BATCH SIZE 2MiB"
 	db, dir := newDatabase(b, orderTable), b.TempDir()
 	orders := make([]order, 0, rows)
 	writeOrders(b, dir, rows, func(o order) { orders = append(orders, o) })
@@ -99,9 +101,9 @@ func BenchmarkInsert(b *testing.B) {
 			b.ReportMetric(float64(b.N*rows)/(client+server).Seconds(), "rows/cpu-s")
 		})
 	}
-	nervix := func(sink string) func(*testing.B) {
+	nervix := func(source, sink string) func(*testing.B) {
 		return func(b *testing.B) {
-			nodes.WriteFile(b, dir+"/p.nspl", []byte(program(addr(db.url), orderFields, "", sink)))
+			nodes.WriteFile(b, dir+"/p.nspl", []byte(program(addr(db.url), orderFields, source, sink)))
 			if done := nodes.Run(b, dir, "run", "p.nspl"); done.Code != 0 {
 				b.Fatal(done.Stderr)
 			}
@@ -125,7 +127,8 @@ func BenchmarkInsert(b *testing.B) {
 		}
 		_ = conn.Close(ctx)
 	}
-	measure("nervix", syscall.RUSAGE_CHILDREN, nervix("'t'"))
+	measure("nervix", syscall.RUSAGE_CHILDREN, nervix("", "'t'"))
+	measure("nervix-bulk", syscall.RUSAGE_CHILDREN, nervix(bulkSource, "'t'"+bulkFlush))
 	measure("pgx-json", syscall.RUSAGE_SELF, func(b *testing.B) {
 		f, err := os.Open(dir + "/in")
 		if err != nil {
@@ -147,7 +150,7 @@ func BenchmarkInsert(b *testing.B) {
 		})
 	})
 	db.query("TRUNCATE t; ALTER TABLE t ADD PRIMARY KEY (n)")
-	measure("nervix-upsert", syscall.RUSAGE_CHILDREN, nervix("'t' ON CONFLICT ('n') DO UPDATE"))
+	measure("nervix-upsert", syscall.RUSAGE_CHILDREN, nervix(bulkSource, "'t' ON CONFLICT ('n') DO UPDATE"+bulkFlush))
 }
 
 // peakMemory returns the sum of the highest resident sizes of processes, in MiB.
