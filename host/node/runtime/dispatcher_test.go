@@ -80,7 +80,10 @@ func (x *table) offer(n int64, each int, keys ...int) {
 	}
 	var block *ack.Block
 	x.with(func(w *ack.Window) {
-		tokens, _ := w.ArriveRun(nil, nil, make([]int32, p.Len()+1))
+		tokens := make([]uint64, p.Len())
+		for row := range tokens {
+			tokens[row], _ = w.Arrive(fmt.Append(nil, n, row))
+		}
 		w.Expect(tokens...)
 		w.Seal(tokens...)
 		block = ack.NewBlock(x, tokens, 0)
