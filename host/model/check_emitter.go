@@ -79,8 +79,6 @@ func (n *node) sinkBatch(b *ast.Batch, plan *Emitter) {
 	case plan.Sink.Kind == httpKind:
 		n.r.at(fault.StageCheck, fault.ModelOption, b.Span, "an HTTP emitter sends one request per row and cannot have BATCH",
 			"remove the BATCH clause")
-	case b.MaxSize.Bytes == 0:
-		n.r.at(fault.StageCheck, fault.ModelBound, b.MaxSize.Span, "MAX SIZE of BATCH must be positive", "write a size such as 1MiB")
 	case plan.Codec != nil && plan.Sink.Format.Name != "json":
 		n.r.at(fault.StageCheck, fault.ModelOption, b.Span,
 			"BATCH packs rows into a JSON array, and the format "+plan.Codec.Format+" has no such container",
