@@ -3,7 +3,11 @@
 package kafka
 
 import (
+	"encoding/binary"
 	"fmt"
+	"os"
+	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/nervix-go/nervix/connectors/kafka"
+	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
@@ -347,4 +353,84 @@ func TestMissingTopicRefusesStart(t *testing.T) {
 		w.do("START")
 		w.expect(rows(1, 1))
 	})
+}
+
+// The marker of an aborted transaction lies behind an open one, so the consumer receives nothing at all.
+func TestOffsetPassesAbortedRecordsWithoutAMarker(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1)
+	var producers [2]*kgo.Client
+	for n := range producers {
+		producers[n] = w.connect(kgo.TransactionalID(fmt.Sprint(w.group, "-", n)), kgo.DefaultProduceTopic(w.in),
+			kgo.TransactionTimeout(10*time.Minute))
+		w.check(producers[n].BeginTransaction())
+		w.check(producers[n].ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprintf(`{"n":%d}`, n))).FirstErr())
+	}
+	w.check(producers[0].EndTransaction(t.Context(), kgo.TryAbort))
+	w.define(pipeline{})
+	w.eventually("the aborted record is committed", func() bool { return w.committed(0) == 1 })
+	w.awaitLag(0)
+	w.check(producers[1].EndTransaction(t.Context(), kgo.TryCommit))
+	w.expect(rows(1, 1))
+}
+
+// No operator asks for verification yet, so this test calls the connector directly.
+func TestOpenVerifiesPositions(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.create(w.in, 3)
+	for p := range 3 {
+		w.produce(rows(1, 2), "-p", fmt.Sprint(p))
+	}
+	open := func(verify []sdk.Partition) (opened sdk.SourceOpened) {
+		w.eventually("the source opens", func() bool {
+			source := kafka.Connector().Source()
+			defer source.Close()
+			var err error
+			opened, err = source.Open(t.Context(), sdk.SourceRequest{
+				Client:  map[string]string{"bootstrap.servers": w.broker.Addr, "auto.offset.reset": "latest"},
+				Options: map[string]string{"topic": w.in}, Verify: verify,
+			})
+			return err == nil
+		})
+		slices.Sort(opened.Changed)
+		return opened
+	}
+	// A position starts with the offset and the leader epoch.
+	last := open(nil).Partitions
+	binary.LittleEndian.PutUint32(last[0].Position[8:], 0)
+	binary.LittleEndian.PutUint64(last[1].Position, 2)     // past the end
+	binary.LittleEndian.PutUint32(last[2].Position[8:], 7) // written under a leader that the log does not know
+	if got := open(last).Changed; !slices.Equal(got, []uint32{2, 3}) {
+		t.Errorf("changed partitions are %v, want 2 and 3", got)
+	}
+	w.recreate(w.in, 3)
+	w.produce(rows(1, 5), "-p", "0")
+	if got := open(last).Changed; len(got) != 3 {
+		t.Errorf("changed partitions of a new topic are %v, want all", got)
+	}
+}
+
+func TestRunCommitsAndLeavesOnInterrupt(t *testing.T) {
+	t.Parallel()
+	w, dir := newWorld(t), t.TempDir()
+	w.create(w.in, 1)
+	w.create(w.out, 1)
+	w.produce(rows(1, 3))
+	nodes.WriteFile(t, dir+"/copy.nspl", []byte(w.expand(`CREATE DOMAIN d; USE d;
+CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER, `+longSession+`};
+CREATE SCHEMA numbered (n I64);
+CREATE RELAY numbers SCHEMA numbered UNBRANCHED;
+CREATE INGESTOR feed FROM KAFKA k TOPIC $IN OFFSET BY $GROUP DECODE JSON TO numbers;
+CREATE EMITTER drain FROM numbers TO KAFKA k TOPIC $OUT ENCODE JSON;
+START;`)))
+	run := exec.Command(nodes.Built().Daemon, "run", "copy.nspl")
+	run.Dir = dir
+	w.check(run.Start())
+	defer run.Wait()
+	defer run.Process.Kill()
+	w.expect(rows(1, 3))
+	w.check(run.Process.Signal(os.Interrupt))
+	w.awaitCommitted()
+	w.awaitMembers(0)
 }
