@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -205,4 +207,25 @@ func Matches(got, want string) bool {
 		return strings.HasPrefix(got, reason+": ") && strings.Contains(got, text)
 	}
 	return got == want
+}
+
+// Mutations returns count copies of the payloads, each with a few bytes changed, added or removed.
+// The result depends only on the arguments.
+func Mutations(payloads [][]byte, count int) [][]byte {
+	r, mutated := rand.New(rand.NewPCG(3, 4)), make([][]byte, count)
+	for i := range mutated {
+		p := slices.Clone(payloads[i%len(payloads)])
+		for n := 1 + r.IntN(2); n > 0 && len(p) > 0; n-- {
+			switch at := r.IntN(len(p)); r.IntN(4) {
+			case 0:
+				p = slices.Delete(p, at, at+1)
+			case 1:
+				p = slices.Insert(p, at, byte(r.Uint32()))
+			default:
+				p[at] ^= 1 << r.IntN(8)
+			}
+		}
+		mutated[i] = p
+	}
+	return mutated
 }

@@ -54,7 +54,9 @@ func TestPagesRun(t *testing.T) {
 		"docs/tutorial/bad-rows.md",
 		"docs/tutorial/branches.md",
 		"docs/tutorial/server-and-apply.md",
+		"docs/reference/avro.md",
 		"docs/reference/csv.md",
+		"docs/reference/protobuf.md",
 		"docs/how-to/read-a-spreadsheet.md",
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) {

@@ -4,8 +4,10 @@ package avrocodec_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -151,13 +153,28 @@ func FuzzPayload(f *testing.F) {
 		if got[0] != got[2] {
 			t.Fatalf("the payload changed its neighbor from %s to %s", got[0], got[2])
 		}
-		if got[1][0] == '!' {
-			return
-		}
-		if want, ok := referenceRow(writer, payload); ok && got[1] != want {
-			t.Fatalf("got  %s\nwant %s", got[1], want)
-		}
+		compare(t, writer, payload, got[1])
 	})
+}
+
+func TestMutatedPayloads(t *testing.T) {
+	payloads, writer := codectest.Mutations(randomPayloads(t, 200), 2000), avro.MustParse(everyWriter)
+	for i, got := range codectest.Decode(t, decoderFor(newCodec(t, everySchema, everyWire), everyWriter), payloads...) {
+		compare(t, writer, payloads[i], got)
+	}
+}
+
+// compare checks our result for a payload that may be invalid. The reference also accepts invalid
+// UTF-8, any byte as a boolean, and values that do not fit our columns.
+func compare(t *testing.T, writer *avro.Schema, payload []byte, got string) {
+	t.Helper()
+	stricter := slices.ContainsFunc([]string{"!text: ", "!range: ", "!syntax: boolean"},
+		func(reject string) bool { return codectest.Matches(got, reject) })
+	// A block with a negative count has a size too, which we use to skip it and the reference ignores.
+	count, _ := binary.Varint(payload)
+	if want, ok := referenceRow(writer, payload); ok && got != want && !stricter && count >= 0 {
+		t.Fatalf("payload %x\ngot  %s\nwant %s", payload, got, want)
+	}
 }
 
 func FuzzSchema(f *testing.F) {

@@ -243,6 +243,7 @@ func (p *Plan) addOneof(m *message, d protoreflect.OneofDescriptor) {
 		f := m.byNumber[members.Get(i).Number()]
 		if f == nil {
 			f = p.add(m, members.Get(i))
+			f.wire = wireType(f.descriptor)
 		}
 		f.oneof = o
 	}

@@ -84,6 +84,7 @@ func TestDecode(t *testing.T) {
 		{choice, "b BOOL OPTIONAL, s STRING OPTIONAL", "", message(1, 0), "false null"},
 		{choice, "b BOOL OPTIONAL, s STRING OPTIONAL", "", message(2, "a", 1, 1), "true null"},
 		{choice, "b BOOL OPTIONAL, s STRING OPTIONAL", "", message(2, "a", 3, 1), "null null"},
+		{choice, "b BOOL OPTIONAL, s STRING OPTIONAL", "", message(2, "a", 3, "not an int64"), `null "a"`},
 
 		{"string v = 1;", "v STRING", "", message(1, "first", 1, "last"), `"last"`},
 		{"string v = 1;", "v STRING", "", message(1, "\xff"), "!text: field v is not valid UTF-8"},

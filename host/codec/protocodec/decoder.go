@@ -181,6 +181,9 @@ func readOther(data []byte, i int, number uint64, wire protowire.Type) (v uint64
 
 // general handles any value of a field. If it has content, that is data[content:].
 func (d *decoder) general(f *field, wire protowire.Type, v uint64, data []byte, content int) bool {
+	if f.op == opUnbound && wire != f.wire {
+		return true // an unknown field, which replaces nothing
+	}
 	if f.oneof != nil {
 		o := &d.states[f.oneof.index]
 		if o.payload == d.payload && o.member != f {

@@ -195,12 +195,25 @@ func FuzzPayload(f *testing.F) {
 		if got[0] != got[2] {
 			t.Fatalf("the payload changed its neighbor from %s to %s", got[0], got[2])
 		}
-		want, ok := referenceRow(descriptor, payload)
-		// We reject what the reference silently skips or truncates, and do not validate unbound messages.
-		stricter := slices.ContainsFunc([]string{"!type: ", "!range: ", "!syntax: Timestamp", "!syntax: field number"},
-			func(reject string) bool { return codectest.Matches(got[1], reject) })
-		if ok && got[1] != want && !stricter {
-			t.Fatalf("got  %s\nwant %s", got[1], want)
-		}
+		compare(t, descriptor, payload, got[1])
 	})
+}
+
+func TestMutatedPayloads(t *testing.T) {
+	c, descriptor := everyCodec(t)
+	payloads := codectest.Mutations(randomPayloads(t, descriptor, 200), 2000)
+	for i, got := range codectest.Decode(t, c.NewDecoder(), payloads...) {
+		compare(t, descriptor, payloads[i], got)
+	}
+}
+
+// compare checks our result for a payload that may be invalid. We reject what the reference silently
+// skips or truncates, and unlike it we do not validate unbound messages or replaced strings.
+func compare(t *testing.T, descriptor protoreflect.MessageDescriptor, payload []byte, got string) {
+	t.Helper()
+	stricter := slices.ContainsFunc([]string{"!type: ", "!range: ", "!syntax: Timestamp", "!syntax: field number"},
+		func(reject string) bool { return codectest.Matches(got, reject) })
+	if want, ok := referenceRow(descriptor, payload); ok && got != want && !stricter {
+		t.Fatalf("payload %x\ngot  %s\nwant %s", payload, got, want)
+	}
 }

@@ -62,6 +62,17 @@ var scalars = map[protoreflect.Kind]struct {
 	protoreflect.EnumKind:     {opEnumName, protowire.VarintType, types.String},
 }
 
+// wireType returns the wire type of one value of a field.
+func wireType(d protoreflect.FieldDescriptor) protowire.Type {
+	switch d.Kind() {
+	case protoreflect.MessageKind:
+		return protowire.BytesType
+	case protoreflect.GroupKind:
+		return protowire.StartGroupType
+	}
+	return scalars[d.Kind()].wire
+}
+
 // isWrapper reports whether d is a single google.protobuf.Int32Value or the like.
 func isWrapper(d protoreflect.FieldDescriptor) bool {
 	if d.Kind() != protoreflect.MessageKind || d.IsList() {
