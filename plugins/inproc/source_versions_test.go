@@ -121,7 +121,9 @@ func TestSourceExtensionsAreNegotiated(t *testing.T) {
 			defer host.Close(context.Background())
 			session, err := host.OpenSource(t.Context(), connector.SourcePlan{
 				Kind: "modern", CreditBatches: 4, CreditBytes: 1 << 20,
-				Metadata: []connector.MetadataColumn{{Name: "offset", Type: "I64"}, {Name: "key", Type: "STRING", Unused: true}},
+				Metadata: []connector.MetadataColumn{
+					{Name: "offset", Type: "I64", Unused: true}, {Name: "key", Type: "STRING", Unused: true},
+				},
 				Verify: func() []connector.Partition {
 					return []connector.Partition{{Number: 1, Position: []byte("same")}, {Number: 2, Position: []byte("replaced")}}
 				},

@@ -109,10 +109,12 @@ func partitionMessages(all []connector.Partition) (sent []*pluginv1.Partition) {
 	return sent
 }
 
-// usedMetadata returns the names of the metadata columns that the connector has to send.
+// usedMetadata returns the names of the metadata columns that the connector has to send. Its
+// sequence column is always among them.
 func (s *sourceSession) usedMetadata() (names []string) {
 	for i, c := range s.metadata {
-		if s.plan.Metadata == nil || s.plan.Metadata[i].Required || !s.plan.Metadata[i].Unused {
+		unused := s.plan.Metadata != nil && s.plan.Metadata[i].Unused && !s.plan.Metadata[i].Required
+		if !unused || c.Name == s.p.kind.Descriptor.Source.Sequence {
 			names = append(names, c.Name)
 		}
 	}

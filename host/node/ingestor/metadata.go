@@ -24,8 +24,7 @@ func metadataColumns(plan *model.Ingestor) []connector.MetadataColumn {
 		if field.Optional {
 			m.Type += descriptor.Optional
 		}
-		sequence := source.Terms != nil && source.Terms.Sequence == m.Name
-		m.Unused = !read && !sequence && c != eventTime && !slices.Contains(placeColumns, m.Name)
+		m.Unused = !read && c != eventTime && !slices.Contains(placeColumns, m.Name)
 		columns[c] = m
 	}
 	return columns
