@@ -53,6 +53,7 @@ var edges = []edge{
 	{"host/expr", "host/nspl/ast", "expressions are compiled from the tree"},
 	{"host/expr", "host/expr", "column loops, text scans and construction are its parts"},
 	{"host/codec", "host/codec", "each format implements the codec port"},
+	{"host/codec/timeformat", "host/expr/calendar", "codecs and functions share one syntax for date formats"},
 	{"host/model", "host/nspl/ast", "definitions are checked from the tree"},
 	{"host/model", "host/nspl/print", "a change of spelling shows in the canonical text"},
 	{"host/model", "host/expr", "expressions of definitions are checked and compiled"},
