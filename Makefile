@@ -96,7 +96,8 @@ manual: build
 
 # Long tests: 200 kills under load, 200 cluster faults, 100 kills during changes, longer fuzzing.
 soak:
-	NERVIX_SOAK=1 $(GO) test -tags invariants -count=1 -timeout 120m ./...
+	tools/servers.sh install
+	NERVIX_SOAK=1 NERVIX_SERVERS=required $(GO) test -tags invariants -count=1 -timeout 240m ./...
 
 # The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos.
 bench: build bench-out/python/ready
