@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
@@ -78,7 +79,10 @@ var quietClasses = []string{"08", "0A", "25", "28", "3D", "3F", "40", "42", "53"
 func cause(err error) string {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	connect, connecting := errors.AsType[*pgconn.ConnectError](err)
+	network, unreachable := errors.AsType[*net.OpError](err)
 	switch {
+	case !ok && connecting && unreachable:
+		return "cannot connect: " + network.Error()
 	case !ok && connecting:
 		return "cannot connect: " + strings.ReplaceAll(connect.Unwrap().Error(), "\n", "; ")
 	case !ok:

@@ -150,8 +150,8 @@ func randomRows(conflict string) (input, script string) {
 	return input, script
 }
 
-// These situations come from bug reports against other PostgreSQL sinks.
-func TestReportedSituations(t *testing.T) {
+// The cases with a comment come from bug reports against other PostgreSQL sinks.
+func TestEdgeCases(t *testing.T) {
 	t.Parallel()
 	const twice = `{"n":1,"s":"a"}` + "\n" + `{"n":2,"s":"b"}` + "\n" + `{"n":1,"s":"c"}` + "\n"
 	for name, c := range map[string]struct{ setup, sink, input, query, want, failure string }{
@@ -174,6 +174,10 @@ func TestReportedSituations(t *testing.T) {
 			setup: `CREATE TABLE t (n int, s text); CREATE TABLE child () INHERITS (t);
 CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN INSERT INTO child VALUES (NEW.*); RETURN NULL; END$$;
 CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f();`, sink: "'t'", want: "1|a\n1|c\n2|b",
+		},
+		"reference to a later row": {
+			setup: "CREATE TABLE t (n int PRIMARY KEY, s int REFERENCES t);", sink: "'t'",
+			input: `{"n":1,"s":"2"}` + "\n" + `{"n":2,"s":"2"}` + "\n", want: "2|2", failure: "foreign key violation",
 		},
 		"names need quotes": {
 			setup: `CREATE TABLE "Or""der" ("select" int PRIMARY KEY, "a b""; --" text);`,
