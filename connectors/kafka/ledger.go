@@ -84,8 +84,10 @@ type run struct {
 	records   []*kgo.Record
 	// gap means that the only record stands for offsets that hold no data.
 	gap bool
-	// serial is that of the first record, once the run is delivered.
+	// Once the run is delivered, serial is that of its first record. bytes is its size at that time, and
+	// is retained until the whole run is acknowledged.
 	serial uint64
+	bytes  int
 }
 
 // ledger tracks records from fetch to commit. The host acknowledges deliveries in order, whatever their
@@ -163,11 +165,11 @@ func (l *ledger) deliver(n int) {
 	if l.queue[0].records = r.records[n:]; n == len(r.records) {
 		l.queue = dropFirst(l.queue)
 	}
-	r.records, r.serial = r.records[:n], l.serial
+	r.records, r.serial, r.bytes = r.records[:n], l.serial, recordBytes(r.records[:n])
 	l.flight = append(l.flight, r)
 	l.serial += uint64(n)
 	l.outstanding += n
-	l.retained += recordBytes(r.records)
+	l.retained += r.bytes
 	r.partition.inFlight += n
 	r.partition.delivered, r.partition.caughtUp = r.records[n-1].Offset+1, false
 }
@@ -197,9 +199,9 @@ func (l *ledger) acknowledge(serial uint64) {
 		} else {
 			l.outstanding -= n
 		}
-		l.retained -= recordBytes(r.records[:n])
 		r.records, r.serial = r.records[n:], r.serial+uint64(n)
 		if len(r.records) == 0 {
+			l.retained -= r.bytes
 			l.flight = dropFirst(l.flight)
 		}
 	}

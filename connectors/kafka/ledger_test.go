@@ -91,7 +91,7 @@ func TestLedger(t *testing.T) {
 				for id, p := range l.partitions {
 					repeats += int(max(0, p.delivered-max(broker[id], p.acknowledged.Offset-int64(p.uncommitted))))
 				}
-				if repeats > l.window || l.retained != len(deliveries)-acknowledged {
+				if repeats > l.window || l.retained < len(deliveries)-acknowledged {
 					t.Fatalf("%d records would repeat, %d bytes are retained", repeats, l.retained)
 				}
 				for serial := range len(deliveries) + 1 {
@@ -108,7 +108,7 @@ func TestLedger(t *testing.T) {
 		for _, c := range l.due() {
 			l.committed(c)
 		}
-		if l.outstanding != 0 || len(l.due()) != 0 {
+		if l.outstanding != 0 || l.retained != 0 || len(l.due()) != 0 {
 			t.Fatalf("%d deliveries still count toward the window", l.outstanding)
 		}
 	})

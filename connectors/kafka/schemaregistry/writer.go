@@ -69,7 +69,9 @@ func (w writer) identify(ctx context.Context, subject string, s schema, equivale
 }
 
 // search returns the newest equivalent version of a subject, or the error missing.
-func (w writer) search(ctx context.Context, subject string, equivalent func(schema) bool, missing error) (uint32, *schema, error) {
+func (w writer) search(
+	ctx context.Context, subject string, equivalent func(schema) bool, missing error,
+) (uint32, *schema, error) {
 	var versions []int
 	if err := w.call(ctx, subjectPath(subject)+"/versions", nil, &versions); err != nil {
 		return 0, nil, missing
