@@ -103,21 +103,22 @@ func (w *world) copyWithLoop(rows int) float64 {
 
 // BenchmarkKafkaToKafka reads JSON rows from four partitions, keeps half, applies upper and writes them
 // to another topic. Each iteration runs Nervix and then a franz-go loop with encoding/json, and compares
-// their outputs. The broker's CPU time is not counted. The results are medians.
+// their outputs. The broker's CPU time is not counted. The results are medians. The run with ten times
+// the backlog shows memory use, and has no baseline.
 func BenchmarkKafkaToKafka(b *testing.B) {
 	for _, rows := range []int{1_000_000, 10_000_000} {
 		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
 			w := newWorld(b)
 			w.create(w.in, 4)
 			w.writeEvents(rows)
-			samples := map[string][]float64{}
+			samples, compare := map[string][]float64{}, rows == 1_000_000
 			run := func(copyRows func()) (sample []string) {
 				w.out, w.group = fmt.Sprint("out", worlds.Add(1)), fmt.Sprint("group", worlds.Add(1))
 				w.create(w.out, 1)
 				if copyRows(); w.count(w.out) != rows/2 {
 					b.Fatalf("the output has %d rows, want %d", w.count(w.out), rows/2)
 				}
-				if rows <= 1_000_000 {
+				if compare {
 					sample = slices.Sorted(slices.Values(w.consume(w.out, 0, "%s")))
 				}
 				_, err := w.admin.DeleteTopic(b.Context(), w.out)
@@ -128,13 +129,17 @@ func BenchmarkKafkaToKafka(b *testing.B) {
 				var cpu, peak [2]float64
 				var loop float64
 				ours := strings.Join(run(func() { cpu, peak = w.copyWithNervix(rows) }), "\n")
-				if theirs := run(func() { loop = w.copyWithLoop(rows) }); ours != strings.Join(theirs, "\n") {
-					b.Fatal("the outputs differ")
-				}
-				for unit, value := range map[string]float64{
-					"rows/cpu-s": float64(rows) / (cpu[0] + cpu[1]), "loop-rows/cpu-s": float64(rows) / loop, "x-loop": loop / (cpu[0] + cpu[1]),
+				results := map[string]float64{
+					"rows/cpu-s": float64(rows) / (cpu[0] + cpu[1]),
 					"node-cpu-s": cpu[0], "connector-cpu-s": cpu[1], "node-MiB": peak[0], "connector-MiB": peak[1],
-				} {
+				}
+				if compare {
+					if theirs := run(func() { loop = w.copyWithLoop(rows) }); ours != strings.Join(theirs, "\n") {
+						b.Fatal("the outputs differ")
+					}
+					results["loop-rows/cpu-s"], results["x-loop"] = float64(rows)/loop, loop/(cpu[0]+cpu[1])
+				}
+				for unit, value := range results {
 					samples[unit] = append(samples[unit], value)
 				}
 			}
