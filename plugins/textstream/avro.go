@@ -54,6 +54,8 @@ type avroReader struct {
 	sync   [avroSyncSize]byte
 	blocks int // how many have been started
 	err    error
+	// resumed reports that reading began at a checkpoint, so the numbers of the blocks are unknown.
+	resumed bool
 
 	stored, plain bytes.Buffer // the current block, before and after decompression
 	records       []byte       // the output for the current block
@@ -172,6 +174,9 @@ func (r *avroReader) readMetadata() (schema []byte, _ error) {
 func (r *avroReader) readBlock() error {
 	r.blocks++
 	what := fmt.Sprintf("Avro block %d", r.blocks)
+	if r.resumed {
+		what = "an Avro block"
+	}
 	count, err := binary.ReadVarint(r.in)
 	if err != nil {
 		return err

@@ -30,26 +30,34 @@ const (
 // mark is kept. Detection happens in the first Read, which fails with ErrUnsupported for a known
 // format that cannot be read. Truncated input fails with io.ErrUnexpectedEOF. The reader starts no
 // goroutine and needs no closing.
-func NewReader(r io.Reader) io.Reader { return &reader{from: r} }
+func NewReader(r io.Reader) io.Reader { return &Reader{from: r} }
 
 // NewReaderFor is NewReader for a stream with a known framing. See DetectFor.
-func NewReaderFor(r io.Reader, kind framing.Kind) io.Reader { return &reader{from: r, kind: kind} }
+func NewReaderFor(r io.Reader, kind framing.Kind) io.Reader { return &Reader{from: r, kind: kind} }
 
-type reader struct {
+// Reader decodes a stream as described at NewReader.
+type Reader struct {
 	from   io.Reader
 	kind   framing.Kind
 	depth  int    // number of enclosing compression layers
 	format Format // empty until detected
 	err    error
+
+	// The stored bytes pass through source (only under NewReaderAt), head and in, in that order.
+	source counter
+	head   bytes.Reader
+	in     *bufio.Reader // nil if there is nothing to decode
+	out    int64         // offset in the decoded stream
 }
 
 // Read implements io.Reader.
-func (r *reader) Read(p []byte) (n int, err error) {
+func (r *Reader) Read(p []byte) (n int, err error) {
 	if r.format == "" {
 		r.err = r.detect()
 	}
 	if r.err == nil {
 		n, r.err = r.from.Read(p)
+		r.out += int64(n)
 	}
 	if r.err != nil && r.err != io.EOF && r.format.Compressed() {
 		return n, fmt.Errorf("%s: %w", r.format, r.err)
@@ -57,17 +65,23 @@ func (r *reader) Read(p []byte) (n int, err error) {
 	return n, r.err
 }
 
-func (r *reader) detect() (err error) {
+func (r *Reader) detect() (err error) {
 	head, rest := peek(r.from, r.kind)
-	r.from = io.MultiReader(bytes.NewReader(head), rest)
+	r.head.Reset(head)
+	r.from = io.MultiReader(&r.head, rest)
 	if r.format, err = DetectFor(head, r.kind); err != nil || r.format == UTF8 || len(head) == 0 {
 		return err
 	}
 	if r.format.Compressed() && r.depth == maxLayers {
 		return fmt.Errorf("the input is compressed more than %d times; %w", maxLayers, ErrUnsupported)
 	}
+	return r.start()
+}
+
+// start puts the decoder of r.format in front of r.from.
+func (r *Reader) start() (err error) {
 	in := bufio.NewReaderSize(r.from, readBytes)
-	switch r.format {
+	switch r.in = in; r.format {
 	case Gzip:
 		m := &gzipMembers{in: in}
 		r.from, err = m, m.next()
@@ -89,7 +103,7 @@ func (r *reader) detect() (err error) {
 		r.from = &crLines{in: in}
 	}
 	if r.format.Compressed() {
-		r.from = &reader{from: r.from, kind: r.kind, depth: r.depth + 1}
+		r.from = &Reader{from: r.from, kind: r.kind, depth: r.depth + 1}
 	}
 	return err
 }

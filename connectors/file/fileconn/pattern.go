@@ -261,6 +261,9 @@ func (p *pattern) deliver(m *member, b *sdk.Batch) error {
 		p.runs = append(p.runs, run{m, m.last.end})
 		m.unsettled++
 	}
+	if m.file.packed() {
+		m.checkpoints = m.file.unpacked.Checkpoints
+	}
 	changed, failed := m.trackArchive()
 	if changed {
 		b.Announce(m.last.partition, m.name, m.partition().Identity)

@@ -7,11 +7,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
 // member is one file of a pattern and one partition of the source. It follows its content through
@@ -32,6 +34,8 @@ type member struct {
 	// unverified covers the compressed bytes that were delivered before their checksum was verified.
 	unverified rawPrefix
 	compressed bool
+	// checkpoints let a new decoder skip what was read of a growing Avro or transcoded file.
+	checkpoints []textstream.Checkpoint
 	// divided reports that a WHOLE file is read in parts: it is CSV, Avro or an oversized array.
 	divided bool
 	parking parking
@@ -91,6 +95,23 @@ func (m *member) seal(f *input) bool {
 		m.sealed, m.unverified = seal{m.seen.size, m.seen.modified, m.last.end}, rawPrefix{}
 	}
 	return ends
+}
+
+// useCheckpoints lets a newly opened file be decoded from shortly before the position. It uses only
+// checkpoints that precede the bytes of the position's checksum, and only if that checksum then
+// matches: a file that was written anew may have the same records in other blocks.
+func (m *member) useCheckpoints(f *input) {
+	usable := slices.DeleteFunc(slices.Clone(m.checkpoints), func(at textstream.Checkpoint) bool {
+		return at.Out > checkedFrom(m.last.end)
+	})
+	if len(usable) == 0 || !m.last.checked || !f.packed() || f.compressed {
+		return
+	}
+	unread := *f.unpacked
+	f.unpacked.Checkpoints = usable
+	if ok, _ := m.last.standsIn(f); !ok { // an error recurs when the file is read
+		*f.unpacked, m.checkpoints = unread, nil
+	}
 }
 
 func (m *member) inode() inode { return inode{m.id.dev, m.id.ino} }
@@ -193,6 +214,7 @@ func (p *pattern) reach(m *member) error {
 	}
 	f, _, err := p.look(m.found)
 	if err == nil {
+		m.useCheckpoints(f)
 		p.hold(m, f)
 	}
 	return err

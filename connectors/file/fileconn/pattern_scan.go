@@ -173,6 +173,7 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 	if err != nil {
 		return false, err
 	}
+	m.useCheckpoints(f)
 	id, err := identityOf(f, min(f.size(info), hashedBytes))
 	same := id.inode(m.id)
 	untouched := same && stampOf(info) == m.seen

@@ -2,7 +2,7 @@
 
 // Package unpack provides random access to the text of a compressed or transcoded file, in bounded
 // memory and without a temporary copy. Seeking forward decodes the skipped bytes; seeking back
-// beyond a window restarts from the beginning.
+// beyond a window restarts from a checkpoint or the beginning.
 package unpack
 
 import (
@@ -24,6 +24,9 @@ const (
 	window = 4 << 20
 	// headBytes are kept for good: a file is recognized by them again and again.
 	headBytes = 1 << 10
+	// A Reader keeps its last maxCheckpoints checkpoints, which are at least checkpointBytes apart.
+	checkpointBytes = 64 << 10
+	maxCheckpoints  = 64
 )
 
 // PlainName returns name without its compression extension and reports whether it had one. Names
@@ -43,6 +46,9 @@ type Reader struct {
 	Interrupted func() error
 	// Framing affects how the format is detected; see textstream.DetectFor.
 	Framing framing.Kind
+	// Checkpoints are recent points from which decoding can resume, in ascending order. Before the
+	// first read, they may be set to those of an earlier Reader of a file that has only grown since.
+	Checkpoints []textstream.Checkpoint
 
 	from io.ReaderAt
 	head []byte
@@ -95,16 +101,24 @@ func (r *Reader) ReadAt(p []byte, offset int64) (n int, err error) {
 }
 
 func (r *Reader) streamBefore(offset int64) *stream {
-	if r.front == nil {
-		r.front = &stream{}
+	at, s := r.checkpointBefore(offset), &r.front
+	if r.front != nil && r.front.start > offset {
+		s = &r.back
 	}
-	if r.front.start <= offset {
-		return r.front
+	if *s == nil || (*s).start > offset || (*s).end() < at.Out {
+		*s = &stream{decoder: textstream.NewReaderAt(r.from, r.Framing, at), start: at.Out}
 	}
-	if r.back == nil || r.back.start > offset {
-		r.back = &stream{}
+	return *s
+}
+
+// checkpointBefore returns the last checkpoint at or before an offset, or else the zero one.
+func (r *Reader) checkpointBefore(offset int64) textstream.Checkpoint {
+	for _, at := range slices.Backward(r.Checkpoints) {
+		if at.Out <= offset {
+			return at
+		}
 	}
-	return r.back
+	return textstream.Checkpoint{}
 }
 
 // advance unpacks some more. Its errors are those of the file system and of Interrupted.
@@ -114,9 +128,11 @@ func (r *Reader) advance(s *stream) error {
 			return err
 		}
 	}
-	err := s.read(r.from, r.Framing)
-	offset, _ := s.raw.Seek(0, io.SeekCurrent) // cannot fail
-	r.consumed = max(r.consumed, offset)
+	err := s.read()
+	r.consumed = max(r.consumed, s.decoder.Consumed())
+	if at, ok := s.decoder.Checkpoint(); ok && at.Out >= r.checkpointBefore(math.MaxInt64).Out+checkpointBytes {
+		r.Checkpoints = append(r.Checkpoints[len(r.Checkpoints)/maxCheckpoints:], at)
+	}
 	if s.start == 0 && len(r.head) < min(len(s.kept), headBytes) {
 		r.head = slices.Clone(s.kept[:min(len(s.kept), headBytes)])
 	}
@@ -135,19 +151,14 @@ func (r *Reader) advance(s *stream) error {
 
 // stream is one pass over the content.
 type stream struct {
-	raw     *io.SectionReader
-	decoder io.Reader
-	start   int64 // offset of kept
+	decoder *textstream.Reader // nil after the end
+	start   int64              // offset of kept
 	kept    []byte
 }
 
 func (s *stream) end() int64 { return s.start + int64(len(s.kept)) }
 
-func (s *stream) read(from io.ReaderAt, kind framing.Kind) error {
-	if s.decoder == nil {
-		s.raw = io.NewSectionReader(from, 0, math.MaxInt64)
-		s.decoder = textstream.NewReaderFor(s.raw, kind)
-	}
+func (s *stream) read() error {
 	if len(s.kept) >= 2*window {
 		s.start, s.kept = s.start+window, s.kept[:copy(s.kept, s.kept[window:])]
 	} else if len(s.kept) == cap(s.kept) {
