@@ -127,6 +127,9 @@ var decodings = []struct {
 	{header, person, "id,name\n1\n2,a,b\n3,c\n", "3|c\nerror: the row has 1 field, but the header has 2\nerror: the row has 3 fields..."},
 	{header, person, "id,name\n1,\"a\"b\n2,\"c\n", "error: text follows a closing quote...\nerror: the quote at byte 2 is not closed"},
 	{header, person, "id,name\n,a\nid,name\n", "error: field \"id\" (column 1) is empty...\nerror: the row repeats the header..."},
+	{header, "a STRING, b STRING", "a,b\r\na,b\r\n\ufeffa,b\r\n\"a\",b\r\n1,2\r", "a|b\n1|2\nerror: the row repeats...\nerror: the row repeats..."},
+	{header, "a STRING", "a\na\n", "a"},
+	{Options{}, "a STRING", "\ufeffx\n\ufeff\"y\"\n", "x\ny"},
 	{header, person, "name\na\n", `error: the header has no column "id"...`},
 	{header, person, "Report\nid,name\n", "error: row 1 is taken as the header...SKIP ROWS n...\nerror: row 1..."},
 	{header, person, "id:name\n1:a\n", "error: the header is separated by ':'...DELIMITER ':'..."},
@@ -203,6 +206,7 @@ func TestEncode(t *testing.T) {
 		{Options{EscapeFormulas: true}, "a I64, b STRING", "a,b\n-1,=1+1\n1,\" @x,\"\n1,a=b\n", "-1,'=1+1\n1,\"' @x,\"\n1,a=b\n"},
 		{ansi, person, "id,name\n1,€ö\n2,名\n", "id,name\n1,\x80\xf6\nerror: ...Windows-1252 cannot express..."},
 		{header, "a STRING?", "a,b\n ,1\n,1\n", "a\n\" \"\nerror: ...blank line..."},
+		{header, "a STRING, b STRING", "b,a\n\"b\",a\n", "a,b\n\"a\",b\n"},
 		{header, "a I64?", "a,b\n,1\n", "a\n\"\"\n"},
 	} {
 		got, rejects := encode(t, bind(t, c.options, c.fields), readStream(t, bind(t, header, c.fields), c.input).Columns)

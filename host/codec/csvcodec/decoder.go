@@ -109,6 +109,13 @@ func (d *decoder) row(row []byte) bool {
 		if row = trimMessage(row); len(row) == 0 || bytes.Equal(row, l.Header) {
 			return d.explain(row)
 		}
+	} else {
+		if !d.ascii && !l.Windows1252 { // concatenated files have a byte order mark each
+			row = bytes.TrimPrefix(row, []byte("\ufeff"))
+		}
+		if l.repeatsHeader(row) {
+			return d.explain(row)
+		}
 	}
 	at, n := 0, 0
 	for ; at <= len(row); n++ {

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -160,10 +161,27 @@ func (e *encoder) row(b []byte, r int) []byte {
 		}
 		b = append(b, delimiter)
 	}
+	if len(e.sources) > 1 && bytes.Equal(b[start:len(b)-1], e.plan.header) {
+		return e.limit(e.quoteBare(b[:len(b)-1], start), start)
+	}
 	if first := b[start]; first <= ' ' || first == delimiter || first == 0xef {
 		return e.protect(b[:len(b)-1], start)
 	}
 	return e.limit(b[:len(b)-1], start)
+}
+
+// quoteBare quotes the first unquoted value of the row b[start:], so that a reader does not take a
+// row of the column names for a repeated header.
+func (e *encoder) quoteBare(b []byte, start int) []byte {
+	for at := start; at < len(b); at++ {
+		if b[at] == '"' {
+			_, at = unquote(b, at, &e.scratch)
+			continue
+		}
+		end := fieldEnd(b, at, e.plan.written)
+		return slices.Insert(slices.Insert(b, end, '"'), at, '"')
+	}
+	return b
 }
 
 func (e *encoder) limit(b []byte, start int) []byte {
