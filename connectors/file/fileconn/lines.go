@@ -49,6 +49,8 @@ type line struct {
 	unended bool // the file ends inside the record
 	// truncated is unended for a binary record, which then has no text.
 	truncated bool
+	// continued is framing.Record.Continued.
+	continued bool
 	// content is false if there is nothing to deliver.
 	content bool
 	first   int64 // number of its first line; place has that of its last
@@ -139,7 +141,8 @@ func (l *lines) next() (line, error) {
 		size, r := l.split.Next(l.buf[l.from:l.to], input)
 		switch l.advance(size); {
 		case r != nil:
-			return line{r.Text, r.TooLong, r.Unfinished, r.Truncated, !r.Blank, r.Line, place{l.at - r.Size, l.at, l.split.Line()}}, nil
+			at := place{l.at - r.Size, l.at, l.split.Line()}
+			return line{r.Text, r.TooLong, r.Unfinished, r.Truncated, r.Continued, !r.Blank, r.Line, at}, nil
 		case size > 0:
 		case l.eof:
 			return line{}, io.EOF
@@ -184,7 +187,7 @@ func (l *lines) fill() error {
 		l.from, l.to = history, copy(l.buf, l.buf[drop:l.to])
 	}
 	if len(l.buf)-l.to < chunk+checkLead {
-		grown := make([]byte, min(2*len(l.buf), l.split.Limit+2*chunk))
+		grown := make([]byte, min(2*len(l.buf), l.split.Longest()+2*chunk))
 		copy(grown, l.buf[:l.to])
 		l.buf = grown
 	}

@@ -41,16 +41,16 @@ func (b *backlog) add(read *scanned) {
 	}
 }
 
-// feed starts a goroutine that sends the records of r to b.more until r ends. complete reports, at
-// that point, whether an unfinished last record counts or was cut off by stopping the command.
-func (b *backlog) feed(r io.Reader, split framing.Splitter, complete func() bool) {
+// feed starts a goroutine that sends the records of r to b.more until r ends. If the last record
+// is unfinished, keep reports whether to send it, and may modify it.
+func (b *backlog) feed(r io.Reader, split framing.Splitter, keep func(last *textstream.Record) bool) {
 	b.more, b.failure = make(chan *scanned, 4), nil
 	go func() {
 		defer close(b.more)
 		for s := textstream.NewScanner(r, split); b.failure == nil; {
 			var records []textstream.Record
 			records, b.failure = s.Scan()
-			if n := len(records); n > 0 && records[n-1].Unfinished && !complete() {
+			if n := len(records); n > 0 && records[n-1].Unfinished && !keep(&records[n-1]) {
 				records = records[:n-1]
 			}
 			if len(records) > 0 {

@@ -44,3 +44,18 @@ func TestCrashCountsOnlyAfterAcknowledgedRows(t *testing.T) {
 		}
 	}
 }
+
+func TestLastRowOfAFailedCommandIsAnError(t *testing.T) {
+	for end, want := range map[string]conformance.Row{
+		"exit 0":     {Payload: "12"},
+		"kill -9 $$": {Error: "the input ends inside a record"},
+	} {
+		h, _ := host(t, Streams{})
+		client := map[string]string{"command": `printf '1\n12'; ` + end}
+		src := open(t, h, connector.SourcePlan{Kind: "pipe", Client: client, Framing: "csv"})
+		if rows := src.Take(2); rows[0].Payload != "1" || rows[1].Payload != want.Payload || rows[1].Error != want.Error {
+			t.Errorf("%s: %+v", end, rows)
+		}
+		src.Close()
+	}
+}

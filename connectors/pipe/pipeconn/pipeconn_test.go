@@ -95,7 +95,7 @@ func FuzzSplit(f *testing.F) {
 			pieces = append(pieces, strings.NewReader(string(piece)))
 		}
 		b := newBacklog()
-		b.feed(io.MultiReader(pieces...), framing.Splitter{Limit: 4}, func() bool { return false })
+		b.feed(io.MultiReader(pieces...), framing.Splitter{Limit: 4}, func(*textstream.Record) bool { return false })
 		var got []textstream.Record
 		for records := range b.more {
 			got = append(got, records.records...)

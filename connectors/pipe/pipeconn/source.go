@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
 const (
@@ -35,6 +36,7 @@ type source struct {
 	kept    *backlog
 	program *program // nil for standard input
 	closing atomic.Bool
+	killed  chan struct{} // closed when Close has ended the program
 	follow  bool
 	split   framing.Splitter
 	env     sdk.Environment
@@ -74,8 +76,26 @@ func (s *source) run(command, identity string) (err error) {
 		s.kept = s.left[i]
 		s.left = slices.Delete(s.left, i, i+1)
 	}
-	s.kept.feed(s.program.pipe, s.split, func() bool { return !s.closing.Load() })
+	s.killed = make(chan struct{})
+	s.kept.feed(s.program.pipe, s.split, s.keepUnfinished)
 	return nil
+}
+
+// keepUnfinished reports whether a command's last record, which has no terminator, is delivered. It
+// is not if Close cut it off. Where half a record looks like a whole one, the command's exit status
+// decides whether it is truncated.
+func (s *source) keepUnfinished(last *textstream.Record) bool {
+	if s.closing.Load() {
+		return false
+	}
+	if s.split.Kind.Unchecked() && !last.Blank {
+		select {
+		case <-s.program.exited:
+		case <-s.killed:
+		}
+		last.Truncated = s.program.running() || s.program.failure != nil
+	}
+	return true
 }
 
 func (s *source) takeInput() error {
@@ -88,7 +108,7 @@ func (s *source) takeInput() error {
 		return sdk.Definitive(errors.New("another ingestor reads standard input already; give that one several routes"))
 	case s.input == nil:
 		s.input = newBacklog()
-		s.input.feed(s.In, s.split, func() bool { return true })
+		s.input.feed(s.In, s.split, func(*textstream.Record) bool { return true })
 	}
 	s.kept, s.taken = s.input, true
 	return nil
@@ -189,6 +209,7 @@ func (s *source) Close() error {
 		s.closing.Store(p.running())
 		p.signal(syscall.SIGTERM)
 		p.end(sourceGrace, s.env.Lease)
+		close(s.killed)
 		ctx, cancel := osclock.WithTimeout(context.Background(), sourceGrace) // who has left the group may hold the pipe open
 		defer cancel()
 		context.AfterFunc(ctx, func() { _ = p.pipe.Close() })

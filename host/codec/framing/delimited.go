@@ -8,6 +8,18 @@ import (
 	"math"
 )
 
+// maxAvroSchema is the size of the largest writer's schema that a container can have.
+const maxAvroSchema = 1 << 20
+
+// Longest returns the most bytes that the next payload may have. The schema of an Avro container is
+// not subject to Limit, since no record could be read without it.
+func (s *Splitter) Longest() int {
+	if s.Kind == Avro && s.layout == nil {
+		return max(s.Limit, maxAvroSchema)
+	}
+	return s.Limit
+}
+
 // nextDelimited is Next for records that follow their length as a varint. Line numbers count
 // records. After an invalid length no boundary can be found, so the rest of the input is one
 // truncated record.
@@ -18,7 +30,7 @@ func (s *Splitter) nextDelimited(data []byte, input Input) (int, *Record) {
 		switch {
 		case prefix < 0 || length > math.MaxInt32:
 			q.left = math.MaxInt64
-		case length > uint64(s.Limit):
+		case length > uint64(s.Longest()):
 			q.left = int64(prefix) + int64(length)
 		case prefix > 0 && int(length) <= len(data)-prefix:
 			size := prefix + int(length)

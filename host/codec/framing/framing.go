@@ -36,6 +36,9 @@ const (
 // Binary reports whether the records of k are not text.
 func (k Kind) Binary() bool { return k == Delimited || k == Avro }
 
+// Unchecked reports whether the start of a record of k can look like a whole record.
+func (k Kind) Unchecked() bool { return k == Text || k.IsCSV() }
+
 // IsJSON reports whether k splits JSON values.
 func (k Kind) IsJSON() bool { return k == JSON || k.Divides() }
 
@@ -74,6 +77,9 @@ type Record struct {
 	Unfinished bool
 	// Truncated reports an Unfinished record that is known to lack bytes. It has no payload.
 	Truncated bool
+	// Continued reports, under an Unchecked framing, the rest of a line whose start was consumed as an
+	// Unfinished record before Resume. Neither part was a whole record.
+	Continued bool
 	// Blank reports a line or CSV row without content, which sources count and skip.
 	Blank bool
 }
@@ -257,6 +263,8 @@ func (s *Splitter) emit(raw []byte, c cut) *Record {
 	}
 	if line, ok := bytes.CutSuffix(text, []byte{'\n'}); ok {
 		text = bytes.TrimSuffix(line, []byte{'\r'})
+	} else if s.Kind.Unchecked() { // the input ends inside a CRLF
+		text = bytes.TrimSuffix(text, []byte{'\r'})
 	}
 	if c.openArray {
 		text = slices.Concat(text[:len(text)-1], s.envelope().suffix)
@@ -270,6 +278,7 @@ func (s *Splitter) emit(raw []byte, c cut) *Record {
 		text = bytes.Trim(text, rs)
 	}
 	*r = Record{Text: text, Size: s.search.skipped + int64(len(raw)), Unfinished: c.unfinished}
+	r.Continued = s.midLine() && !s.Skipping() && s.Kind.Unchecked()
 	if r.Line = s.consume(raw, c.oneLine); s.Skipping() {
 		r.Line = s.search.firstLine
 	}
