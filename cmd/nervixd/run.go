@@ -320,7 +320,7 @@ func (r *fileRun) checkRunning(path string) error {
 	case r.node.HasEndpoints(): // listen says how to stop
 	case r.node.Engine().Progress().Finite == 0:
 		fmt.Fprintf(stderr, "nervixd: no finite source runs after the last statement of %s; press Ctrl-C to stop\n"+
-			"  hint: FOLLOW waits for new data; remove it to stop at the end of the input\n", path)
+			"  hint: Kafka, HTTP polling and FOLLOW wait for new data; without FOLLOW, a file is read to its end\n", path)
 	}
 	return nil
 }
