@@ -59,7 +59,12 @@ func (ld *Leader) change(h call) response {
 			}
 			return response{diagnostics: bad}
 		}
+		release, taken := ld.preflight.ClaimAddresses(plan)
+		if len(taken) > 0 {
+			return response{diagnostics: taken.In(1)}
+		}
 		a, stale := ld.mutate(h, d, plan, replyTo(plan))
+		release()
 		if stale {
 			continue
 		}

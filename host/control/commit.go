@@ -44,6 +44,11 @@ func (ld *Leader) commit(h call) response {
 	if len(bad) > 0 {
 		return response{diagnostics: bad.In(0)}
 	}
+	release, bad := ld.preflight.ClaimAddresses(steps...)
+	if len(bad) > 0 {
+		return response{diagnostics: bad.In(0)}
+	}
+	defer release()
 	res, failed := ld.submit(h, &registry.Command{
 		Body: &registry.SetTransactionState{
 			Transaction: t.ID, To: registry.TransactionCommitting, Frozen: frozen, Report: ld.reportToStore(d, steps, nil),

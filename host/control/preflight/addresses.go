@@ -3,6 +3,8 @@
 package preflight
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -11,21 +13,55 @@ import (
 	"github.com/nervix-go/nervix/host/planner"
 )
 
-// checkAddresses rejects an endpoint whose host and path belong to an endpoint of another domain,
-// running or not. The error is reported at the endpoint or, if only that changed, at its VHOST.
-func (v *Validator) checkAddresses(s planner.Step) planner.Findings {
-	own := s.After.Catalog
+// ClaimAddresses reserves the endpoint addresses of steps, so that a concurrent command in another
+// domain cannot take them too. The caller holds the lock of the steps' domain. Unless there are
+// findings, it must call release once the steps are committed or have failed.
+func (v *Validator) ClaimAddresses(steps ...planner.Step) (release func(), bad planner.Findings) {
+	steps = slices.DeleteFunc(slices.Clone(steps), func(s planner.Step) bool { return len(addressOperations(s)) == 0 })
+	if len(steps) == 0 {
+		return func() {}, nil
+	}
+	v.claiming.Lock()
+	defer v.claiming.Unlock()
+	var claimed []catalog.Catalog
+	for _, s := range steps {
+		if bad := v.checkAddresses(s); len(bad) > 0 {
+			return nil, bad
+		}
+		claimed = append(claimed, s.After.Catalog)
+	}
+	domain := claimed[0].Domain
+	v.claims.Store(domain, claimed)
+	return func() { v.claims.Delete(domain) }, nil
+}
+
+// addressOperations returns the operation that defines each VHOST and ENDPOINT of a step.
+func addressOperations(s planner.Step) map[ident.Ref]int {
 	operations := map[ident.Ref]int{}
 	for operation, def := range s.Definitions {
 		if kind := def.DefKind(); kind == ident.KindVhost || kind == ident.KindEndpoint {
-			operations[own.Ref(def)] = operation
+			operations[s.After.Catalog.Ref(def)] = operation
 		}
 	}
+	return operations
+}
+
+// checkAddresses rejects an endpoint whose host and path belong to an endpoint of another domain,
+// running or not. The error is reported at the endpoint or, if only that changed, at its VHOST.
+func (v *Validator) checkAddresses(s planner.Step) planner.Findings {
+	own, operations := s.After.Catalog, addressOperations(s)
 	if len(operations) == 0 {
 		return nil
 	}
+	// A claim is released after its commit, so reading the claims before the state misses neither.
+	var claimed []catalog.Catalog
+	for domain, catalogs := range v.claims.Range {
+		if domain != own.Domain {
+			claimed = append(claimed, catalogs.([]catalog.Catalog)...)
+		}
+	}
 	taken := map[catalog.Address]ident.Ref{}
-	for _, other := range v.others(s) {
+	for _, other := range append(claimed, v.others(s)...) {
 		for address, def := range other.Addresses() {
 			taken[address] = other.Ref(def)
 		}

@@ -54,6 +54,9 @@ type Validator struct {
 
 	domains sync.Map // ident.Domain to the planner.Domain last read
 	drafts  sync.Map // ident.Reference to *planner.Draft; a draft is removed while it is in use
+
+	claims   sync.Map   // ident.Domain to the []catalog.Catalog that a command is committing
+	claiming sync.Mutex // makes checking and storing a claim atomic
 }
 
 // Read parses a committed domain, reusing the definitions that have not changed since the last call.

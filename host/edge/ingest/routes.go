@@ -89,8 +89,8 @@ func newTable(state *registry.State, old *table) *table {
 		state: state, domains: map[ident.Domain]*domainRoutes{},
 		addresses: map[address]*Route{}, endpoints: map[ident.Ref]*Route{}, bundles: map[string]*bundle{},
 	}
-	// Several domains may name one host, and concurrent statements can even claim one path. On every
-	// node, the first domain by name wins.
+	// Several domains may name one host, and across a change of leader they can even claim one path. On
+	// every node, the first domain by name wins.
 	for _, name := range slices.Backward(state.DomainNames()) {
 		d, routes := state.Domains[name], old.domains[name]
 		if routes == nil || routes.created != d.Created || routes.model != d.Model {
