@@ -91,6 +91,7 @@ func (c *checker) call(e *ast.Call, want types.Type) operand {
 		if args = append(args, c.headers(e)); args[1].bad {
 			return bad(e.Where())
 		}
+		c.warnOfHeaderName(args[0])
 		values = args
 	}
 	at := newSite(f.Name, typ, values)

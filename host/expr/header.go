@@ -4,6 +4,7 @@ package expr
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -14,6 +15,21 @@ import (
 type HeaderScope interface {
 	// Headers returns the BYTES column of packed headers. If there is none, it returns the reason.
 	Headers() (ref Ref, reason string)
+}
+
+// LowerCaseHeaderScope is a HeaderScope that knows how its source spells the names of headers.
+type LowerCaseHeaderScope interface {
+	// LowerCaseHeaders reports whether the source converts all names to lower case.
+	LowerCaseHeaders() bool
+}
+
+// warnOfHeaderName reports a constant name that no header of the source can have.
+func (c *checker) warnOfHeaderName(name operand) {
+	text, _ := constantText(name.node)
+	lower := strings.ToLower(string(text))
+	if s, ok := c.scope.(LowerCaseHeaderScope); ok && s.LowerCaseHeaders() && lower != string(text) {
+		c.warn(name.span, "the names of HTTP headers are in lower case, so this one is never found", "write '"+lower+"'")
+	}
 }
 
 // headers returns the hidden argument of read_header and read_headers.

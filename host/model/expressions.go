@@ -17,6 +17,9 @@ func (n *node) records() construct.Records {
 		Place: n.kind.Noun(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead,
 		Warn: n.r.warn, NewFeature: n.r.newFeature,
 	}
+	if def, ok := n.e.def.(*ast.CreateIngestor); ok {
+		rec.LowerCaseHeaders = def.Source.Form == ast.ClientHTTP || def.Source.Form == ast.ClientEndpoint
+	}
 	if n.branch != nil {
 		rec.Branch = n.branch.Schema
 	}

@@ -21,6 +21,8 @@ type Records struct {
 	Metadata *types.Schema
 	// MetadataRead, unless nil, has a place for each field of Metadata; checking an expression sets those that it reads.
 	MetadataRead []bool
+	// LowerCaseHeaders means that the source converts the names of its headers to lower case.
+	LowerCaseHeaders bool
 	// Warn receives findings that do not make the definition invalid. It may be nil.
 	Warn func(fault.Diagnostic)
 	// NewFeature receives the name of each construct that version 0.2 rejects. It may be nil.

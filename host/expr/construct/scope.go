@@ -48,6 +48,8 @@ type scope struct {
 	generated bool
 	// metadataRead is Records.MetadataRead.
 	metadataRead []bool
+	// lowerCaseHeaders is Records.LowerCaseHeaders.
+	lowerCaseHeaders bool
 	// warn and newFeature are those of Records.
 	warn       func(fault.Diagnostic)
 	newFeature func(name string)
@@ -55,6 +57,7 @@ type scope struct {
 
 func (r Records) scope() *scope {
 	s := &scope{place: r.Place, metadataRead: r.MetadataRead, warn: r.Warn, newFeature: r.NewFeature}
+	s.lowerCaseHeaders = r.LowerCaseHeaders
 	s.records[expr.RecordInput] = r.Input
 	s.records[expr.RecordBranch] = r.Branch
 	s.records[expr.RecordMetadata] = r.Metadata
@@ -110,6 +113,9 @@ func (s *scope) Headers() (expr.Ref, string) {
 	}
 	return refer(expr.RecordMetadata, metadata, i), ""
 }
+
+// LowerCaseHeaders implements expr.LowerCaseHeaderScope.
+func (s *scope) LowerCaseHeaders() bool { return s.lowerCaseHeaders }
 
 func (s *scope) read(p *ast.Path, how reading) (expr.Ref, *fault.Diagnostic) {
 	switch how {
