@@ -181,7 +181,12 @@ func (c *sourceChannel) loop() error {
 		r := c.mu.requests
 		c.mu.requests, c.mu.urgent = requests{}, false
 		c.mu.Unlock()
-		if err := c.settle(r); err != nil || r.last {
+		if err := c.settle(r); err != nil {
+			return err
+		}
+		// A pause applies even if it arrives with the last frame: a paused source keeps its buffer for
+		// its successor.
+		if err := c.setIntake(r.intake); err != nil || r.last {
 			return err
 		}
 		if err := c.serve(r); err != nil {
@@ -225,17 +230,21 @@ func (c *sourceChannel) settle(r requests) error {
 	})
 }
 
-// serve pauses, polls and reports as requested.
-func (c *sourceChannel) serve(r requests) error {
-	if r.intake != pluginv1.Control_UNCHANGED {
-		was, paused := c.intake == pluginv1.Control_PAUSE, r.intake == pluginv1.Control_PAUSE
-		c.intake = r.intake
-		if p, ok := c.source.(Pauser); ok && paused != was {
-			if err := c.call(c.ctx, func(ctx context.Context) error { return p.Pause(ctx, paused) }); err != nil {
-				return err
-			}
-		}
+// setIntake tells a Pauser when a pause begins or ends.
+func (c *sourceChannel) setIntake(intake pluginv1.Control_Intake) error {
+	if intake == pluginv1.Control_UNCHANGED {
+		return nil
 	}
+	was, paused := c.intake == pluginv1.Control_PAUSE, intake == pluginv1.Control_PAUSE
+	c.intake = intake
+	if p, ok := c.source.(Pauser); ok && paused != was {
+		return c.call(c.ctx, func(ctx context.Context) error { return p.Pause(ctx, paused) })
+	}
+	return nil
+}
+
+// serve polls and reports as requested.
+func (c *sourceChannel) serve(r requests) error {
 	c.due = cmp.Or(r.poll, c.due)
 	// What was buffered during a pause is read before the next poll.
 	if p, ok := c.source.(Poller); ok && c.due != nil && (!c.fetched || c.intake == pluginv1.Control_PAUSE) {
