@@ -4,6 +4,7 @@ package guests
 
 import (
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -31,8 +32,18 @@ CREATE RESOURCE guests;
 UPLOAD RESOURCE guests VERSION '` + root + `/guests';
 `
 	chain := []string{"c_passthrough", "tests/c_mirror", "tests/rust_mirror", "tests/assemblyscript_mirror", "c_passthrough"}
+	for i := range chain {
+		chain[i] = "../../wasm/guest/testdata/" + chain[i]
+	}
+	if !testing.Short() { // the Go module is too large to commit
+		built := t.TempDir()
+		if out, err := exec.Command("bash", "../../wasm/guest/build.sh", "go", built, "tests/mirror").CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		chain = append(chain, built+"/tests/go_mirror")
+	}
 	for i, guest := range chain {
-		nodes.WriteFile(t, fmt.Sprintf("%s/guests/%d.wasm", root, i), nodes.ReadFile(t, "../../wasm/guest/testdata/"+guest+".wasm"))
+		nodes.WriteFile(t, fmt.Sprintf("%s/guests/%d.wasm", root, i), nodes.ReadFile(t, guest+".wasm"))
 		program += fmt.Sprintf(`CREATE RELAY r%[2]d SCHEMA frame BRANCHED BY by_lane;
 CREATE WASM PROCESSOR g%[1]d FROM r%[1]d WHERE id %% 10 != %[1]d USING RESOURCE guests VERSION 1 FILE '%[1]d.wasm'
   MAX FUEL 1000000000 MAX MEMORY 32MiB TO r%[2]d ON GLOBAL ERROR LOG;
