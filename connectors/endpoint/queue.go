@@ -264,8 +264,9 @@ func (q *queue) acknowledge(p httpbody.Position) {
 // complete responds to a delivery whose rows have all been acknowledged.
 func (q *queue) complete(d *delivery) {
 	switch {
-	case d.invalid > 0 && d.rows == 1:
-		q.finish(d, ingest.Response{Status: http.StatusBadRequest, Text: "the body is invalid: " + d.firstReason})
+	case d.invalid > 0 && d.rows == 1: // one payload, which may be an array of many records
+		text := "the body has an invalid record; any valid ones were processed. The first error is on " + d.firstReason
+		q.finish(d, ingest.Response{Status: http.StatusBadRequest, Text: text})
 	case d.invalid > 0:
 		text := fmt.Sprintf("%d of %d records are invalid; the others were processed. The first is on %s",
 			d.invalid, d.rows, d.firstReason)

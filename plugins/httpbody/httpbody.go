@@ -27,6 +27,9 @@ const MaxBytes = 16 << 20
 // ErrTooLarge reports a body of more than MaxBytes.
 var ErrTooLarge = fmt.Errorf("the body has more than %d bytes after decompression", MaxBytes)
 
+var errJoinedLines = errors.New("it is one line that starts like a CSV header, and has no rows; " +
+	"its line breaks may have been removed, as by curl -d (use --data-binary)")
+
 // The metadata columns of both sources.
 const (
 	lineColumn    = 0
@@ -104,10 +107,25 @@ func NewCursor(m Message, number uint64, r *sdk.SourceRequest) (*Cursor, error) 
 	if err != nil {
 		return nil, err
 	}
+	if kind.IsCSV() && hasJoinedLines(c.rest, kind) {
+		return nil, errJoinedLines
+	}
 	if c.whole = r.Format.Name == "json" && !hasLines(m.Header); c.whole {
 		c.rest = bytes.TrimPrefix(c.rest, []byte("\ufeff"))
 	}
 	return c, nil
+}
+
+// hasJoinedLines reports whether a CSV body has no line break and more than the codec's column names.
+// All of it would be consumed as a header or a title, so its rows would be lost without an error. A
+// header that names no column at all is left to the codec, which reports it.
+func hasJoinedLines(body []byte, kind framing.Kind) bool {
+	if bytes.IndexByte(body, '\n') >= 0 || len(bytes.TrimSpace(body)) == 0 {
+		return false
+	}
+	dialect := kind.CSV()
+	header := dialect.ParseLayout(body)
+	return len(header.Names) > header.Matches && (dialect.SkipRows > 0 || dialect.Header && header.Matches > 0)
 }
 
 // ReadAll reads r to its end, or fails with ErrTooLarge.

@@ -210,7 +210,7 @@ func testRetriesAreFrozen(t *testing.T, p *pipeline) {
 			t.Fatalf("%+v was retried as %+v", retries[0], r)
 		}
 	}
-	p.post(item(2)).want(t, 200)
+	p.postAfterChange(item(2)).want(t, 200)
 	if r := s.seen()[len(retries)]; r.method != "PUT" || r.target != "/new" {
 		t.Errorf("the request after ALTER is %+v", r)
 	}

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/nervix-go/nervix/client"
@@ -50,7 +51,7 @@ func testRouting(t *testing.T, p *pipeline) {
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e " + acked + " ON QUIESCE REJECT RETRY AFTER 1500ms DECODE JSON TO items")
 	p.post(item(1), "Host: ROUTING.Example:8080").want(t, 200)
 	p.postTo("/in?source=test", item(2)).want(t, 200)
-	p.post(item(0), "Host: other.example").want(t, 404)
+	p.post(item(0), "Host: other.example").want(t, 404, `"other.example"`, `"/in"`)
 	for _, path := range []string{"/", "/in/", "/IN", "/in/more"} {
 		p.postTo(path, item(0)).want(t, 404)
 	}
@@ -160,7 +161,7 @@ func testBadRows(t *testing.T, p *pipeline) {
 	}
 	p.postTo("/log", bad).want(t, 400)
 	p.postTo("/log", "").want(t, 400)
-	p.postTo("/log", item(301)).want(t, 200)
+	p.postTo("/log", "["+bad+","+item(301)+"]").want(t, 400, "valid ones were processed")
 	p.postTo("/warn", lines([]string{bad, item(302)}), ndjson).want(t, 200)
 	p.wantOutput(items(1, 302)...)
 	p.postTo("/noack", lines([]string{bad, item(303)}), ndjson).want(t, 202)
@@ -203,6 +204,8 @@ func testCSV(t *testing.T, p *pipeline) {
 	p.post("id,name\n1,n1\n2,n2\n").want(t, 200)
 	p.post("name;id\r\n\"n3\";3\r\n").want(t, 200)
 	p.post("id,name\n").want(t, 200)
+	p.post("id,name").want(t, 200)
+	p.post("id,name8,n89,n9").want(t, 400, "--data-binary") // as curl -d sends a file
 	p.post("\xff\xfe"+strings.Join(strings.Split("name\tid\nn4\t4\n", ""), "\x00")+"\x00").want(t, 200)
 	p.post("name\nn0\n").want(t, 400, "id")
 	p.wantOutput(items(1, 4)...)
@@ -229,6 +232,7 @@ func testText(t *testing.T, p *pipeline) {
 	p.startToFile()
 	p.post("n1\nn2\r\nn3\n\nn5\nn6\nn7").want(t, 200)
 	p.post("n1").want(t, 200)
+	p.post("--b\r\n\r\nn0\r\n--b--\r\n", "Content-Type: Multipart/Form-Data; boundary=b").want(t, 415, "--data-binary")
 	p.wantOutput(slices.Concat(items(1, 3), items(5, 7), items(1, 1))...)
 }
 
@@ -260,10 +264,10 @@ func testBinaryFormats(t *testing.T, p *pipeline) {
 
 func testHeaders(t *testing.T, p *pipeline) {
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e MODE ACK PARALLEL MAX 10000 DECODE JSON TO items INHERIT id " +
-		"SET name = concat(coalesce(read_header('x-prefix'), read_header('host')), input.name)")
+		"SET name = concat(coalesce(read_header('x-prefix'), read_header('host')), join(read_headers('via'), '+'), input.name)")
 	p.startToFile()
-	p.post(`{"id":1,"name":"/"}`).want(t, 200)
-	want := []string{`{"id":1,"name":"headers.example/"}`}
+	p.post(`{"id":1,"name":"/"}`, "Via: b", "Via: a").want(t, 200)
+	want := []string{`{"id":1,"name":"headers.exampleb+a/"}`}
 	var body []string
 	for id := 2; id <= 2000; id++ {
 		body, want = append(body, fmt.Sprintf(`{"id":%d,"name":"%[1]d"}`, id)), append(want, item(id))
@@ -407,7 +411,7 @@ func testReject(t *testing.T, p *pipeline) {
 	p.post(item(2)).want(t, 503, "paused")
 	resume()
 	(<-first).want(t, 200)
-	p.post(item(3)).want(t, 200)
+	p.postAfterChange(item(3)).want(t, 200)
 	s.wantBodies(t, item(1), negated(3))
 }
 
@@ -458,4 +462,39 @@ func testAlterUnderLoad(t *testing.T, p *pipeline) {
 	}
 	close(stop)
 	p.awaitOutput(items(1, <-sent)...)
+}
+
+// Of concurrent commands that give one address to several domains, exactly one succeeds.
+func TestAddressHasOneOwner(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	var pipelines []*pipeline
+	for i := range 4 {
+		p := newPipeline(t, n, fmt.Sprint("d", i))
+		p.Do("CREATE VHOST shared 'shared.example'")
+		pipelines = append(pipelines, p)
+	}
+	for round := range 10 {
+		create := fmt.Sprintf("CREATE ENDPOINT e%d ON shared PATH '/%[1]d' TYPE HTTP", round)
+		if round%2 == 1 {
+			create = "BEGIN; " + create + "; COMMIT"
+		}
+		var created atomic.Int64
+		var commands sync.WaitGroup
+		for _, p := range pipelines {
+			s := n.DialFor(t) // a rejected COMMIT leaves its transaction open
+			s.Use(p.domain)
+			commands.Go(func() {
+				out, err := s.Try(create)
+				if err == nil && out.Disposition == client.Completed {
+					created.Add(1)
+				} else if !strings.Contains(fmt.Sprint(out.Diagnostics), "already serves") {
+					t.Errorf("%s: %+v, %v", create, out, err)
+				}
+			})
+		}
+		if commands.Wait(); created.Load() != 1 {
+			t.Fatalf("%s succeeded in %d domains", create, created.Load())
+		}
+	}
 }

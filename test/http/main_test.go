@@ -188,6 +188,17 @@ func (p *pipeline) postTo(path, body string, headers ...string) reply {
 	return send(sender, "POST", "http://"+p.node.HTTP+path, body, append([]string{"Host: " + p.host()}, headers...)...)
 }
 
+// postAfterChange repeats a request while the ingestor is paused. Its source resumes asynchronously,
+// possibly after an ALTER has completed.
+func (p *pipeline) postAfterChange(body string) (r reply) {
+	p.t.Helper()
+	nodes.Eventually(p.t, "the ingestor resumes", func() bool {
+		r = p.post(body)
+		return r.status != 503 || !strings.Contains(r.text, "paused")
+	})
+	return r
+}
+
 func (p *pipeline) postLater(body string, headers ...string) <-chan reply {
 	done := make(chan reply, 1)
 	go func() { done <- p.post(body, headers...) }()

@@ -49,6 +49,9 @@ var (
 	errTooLarge = fmt.Errorf("the body has more than %d bytes after decompression; send smaller requests", MaxBodyBytes)
 	errEncoding = errors.New("the only supported Content-Encoding is gzip")
 	errNoMemory = errors.New("too many requests are in flight")
+
+	errMultipart = errors.New("multipart bodies are not supported; send the data as the whole body, " +
+		"as with curl --data-binary @FILE")
 )
 
 // bodyFailure returns the response to an error of reading a body.
@@ -56,7 +59,7 @@ func bodyFailure(err error) Response {
 	switch {
 	case errors.Is(err, errTooLarge):
 		return Response{http.StatusRequestEntityTooLarge, errTooLarge.Error()}
-	case errors.Is(err, errEncoding):
+	case errors.Is(err, errEncoding), errors.Is(err, errMultipart):
 		return Response{http.StatusUnsupportedMediaType, err.Error()}
 	case errors.Is(err, errNoMemory):
 		return Unavailable(err.Error())
@@ -194,6 +197,10 @@ func (b *body) grow(ctx context.Context, size int) error {
 
 // readRequest reads the body of r and removes its Content-Encoding.
 func (b *body) readRequest(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
+	// A text codec would take the boundaries and part headers for rows.
+	if strings.HasPrefix(strings.ToLower(r.Header.Get("Content-Type")), "multipart/") {
+		return errMultipart
+	}
 	in := &timedReader{from: r.Body, control: http.NewResponseController(w), deadline: osclock.After(bodyTimeout)}
 	switch strings.ToLower(strings.Join(r.Header.Values("Content-Encoding"), ",")) {
 	case "", "identity":

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/registry"
@@ -179,7 +180,8 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (rt *Router) serve(w http.ResponseWriter, r *http.Request, route *Route) Response {
 	switch {
 	case route == nil:
-		return Response{http.StatusNotFound, "no endpoint has this host and path"}
+		text := fmt.Sprintf("no endpoint has the host %.253q and the path %.200q", ast.HostName(r.Host), r.URL.Path)
+		return Response{http.StatusNotFound, text}
 	case r.Method != http.MethodPost:
 		return Response{http.StatusMethodNotAllowed, "an endpoint accepts only POST"}
 	}
