@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -35,6 +36,18 @@ func TestReadSizes(t *testing.T) {
 	}
 	if b.release(); m.used != 0 || len(m.endpoints) != 0 {
 		t.Errorf("%d bytes of %d endpoints are still reserved", m.used, len(m.endpoints))
+	}
+}
+
+// Empty deflate blocks yield no output, so only the limit on the compressed size ends such a body.
+func TestCompressedSizeIsBounded(t *testing.T) {
+	const header, emptyBlock = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff", "\x00\x00\x00\xff\xff"
+	r := httptest.NewRequest("POST", "/", strings.NewReader(header+strings.Repeat(emptyBlock, maxWireBytes/4)))
+	r.Header.Set("Content-Encoding", "gzip")
+	b := new(memory).newBody(ident.Ref{})
+	defer b.release()
+	if err := b.readRequest(t.Context(), httptest.NewRecorder(), r); !errors.Is(err, errTooLarge) {
+		t.Errorf("got %v, want %v", err, errTooLarge)
 	}
 }
 
