@@ -36,6 +36,7 @@ var tables = [][]string{
 	{"a.csv", "a,b,\n1,2,\n", "(a I64, b I64)"},
 	{"a.csv", "country,2025,2026\nDE,1,2\n", "COLUMN '2025'"},
 	{"a.csv", "a,b\n1,2\n3\n4,\"5\n6,7\n", "line 3: the row has 1 fields", "line 4: a quote is not closed"},
+	{"a.csv", "a,b\n1,2\n\ufeffa,b\n3,4\n", "(a I64, b I64)", "line 3: the row repeats the header"},
 	{"a.csv", "a,b\n", "error: the input has a header but no rows"},
 	{"a.csv", "", "error: the input is empty"},
 	{"a.tsv", "Title\na\tb\n1\t2\n", `DELIMITER '\t' SKIP ROWS 1`},

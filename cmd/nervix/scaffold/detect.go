@@ -63,8 +63,12 @@ func detectFormat(head []byte, extension string) Format {
 // positive. It sets s.partial if it stops early, and returns the layout of the stream.
 func (s *sample) scan(r io.Reader, kind framing.Kind, limit int, add func(textstream.Record)) ([]byte, error) {
 	scanner := textstream.NewScanner(r, framing.Splitter{Kind: kind, Limit: int(descriptor.MaxLineBytes.Max)})
+	var header *framing.CSVLayout
 	for size := 0; ; {
 		records, err := scanner.Scan()
+		if header == nil && kind.IsCSV() && len(records) > 0 {
+			header = new(kind.CSV().ParseLayout(scanner.Layout()))
+		}
 		for _, record := range records {
 			if record.Blank {
 				continue
@@ -73,7 +77,11 @@ func (s *sample) scan(r io.Reader, kind framing.Kind, limit int, add func(textst
 				return scanner.Layout(), nil
 			}
 			size += len(record.Text)
-			add(record)
+			if header != nil && header.Repeats(bytes.TrimPrefix(record.Text, []byte("\ufeff"))) {
+				s.reject(record.Line, "the row repeats the header")
+			} else {
+				add(record)
+			}
 		}
 		if errors.Is(err, io.EOF) {
 			return scanner.Layout(), nil

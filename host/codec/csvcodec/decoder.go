@@ -113,7 +113,7 @@ func (d *decoder) row(row []byte) bool {
 		if !d.ascii && !l.Windows1252 { // concatenated files have a byte order mark each
 			row = bytes.TrimPrefix(row, []byte("\ufeff"))
 		}
-		if l.repeatsHeader(row) {
+		if l.Repeats(row) {
 			return d.explain(row)
 		}
 	}

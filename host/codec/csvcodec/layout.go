@@ -3,7 +3,6 @@
 package csvcodec
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
@@ -46,12 +45,6 @@ func (p *Plan) newLayout(serialized []byte) *layout {
 	}
 	l.Header, l.open = p.header, !p.Strict && !p.Header
 	return l
-}
-
-// repeatsHeader reports whether a row of a stream is its header again, as in concatenated files. The
-// name of a single column is too likely to be a value as well.
-func (l *layout) repeatsHeader(row []byte) bool {
-	return len(l.Names) > 1 && bytes.Equal(row, l.Header)
 }
 
 // bindHeader finds the column of each field. It returns a Reject with a Text if it cannot.

@@ -63,6 +63,10 @@ type CSVLayout struct {
 	Matches int
 }
 
+// Repeats reports whether a row is the header again, as in concatenated files. The name of a single
+// column is too likely to be a value as well.
+func (l *CSVLayout) Repeats(row []byte) bool { return len(l.Names) > 1 && bytes.Equal(row, l.Header) }
+
 // ParseLayout interprets a serialized layout. The delimiter is the first of these: that of the
 // "sep=" line, c.Delimiter, and the one under which the header has the most of c.Names.
 func (c *CSV) ParseLayout(layout []byte) CSVLayout {
