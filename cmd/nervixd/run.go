@@ -39,7 +39,8 @@ const (
 	stuckAfter = 15 * time.Second
 	// stuckDrain bounds the drain of a run that gave up.
 	stuckDrain = time.Second
-	// blockedAfter is how long a source stays blocked, with all else settled, before the run ends.
+	// blockedAfter is how long a source or an output file stays blocked, with all else settled,
+	// before the run ends.
 	blockedAfter = time.Second
 )
 
@@ -352,6 +353,8 @@ func (r *fileRun) watch(ctx context.Context, o runOptions) error {
 			return r.blocked()
 		case p.Failing != "" && o.piped.Load() && outputGone():
 			return errOutputClosed
+		case p.Finite > 0 && p.RefusedFile != "" && now.Sub(movedAt) >= blockedAfter:
+			return fmt.Errorf("%w on an unusable output file: %s", errStalled, p.RefusedFile)
 		case p.Failing != "" && now.Sub(movedAt) >= stuckAfter:
 			return fmt.Errorf("%w: %s", errStalled, p.Failing)
 		case p.Finite > 0 && p.Ended+p.Blocked == p.Finite && p.SinkWait > o.drain && now.Sub(pausedAt) > o.drain:

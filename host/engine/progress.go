@@ -23,6 +23,9 @@ type Progress struct {
 	// Failing is the error of a failing sink, or describes a deadlock between a stateful operator and
 	// its sources. Otherwise it is empty.
 	Failing string
+	// RefusedFile is the error of a FILE sink that cannot use its output file. Unlike a server, that
+	// file will not recover by itself.
+	RefusedFile string
 }
 
 // Progress polls all running operators. It must not be called on a lane.
@@ -59,6 +62,9 @@ func (p *Progress) add(t *topology) {
 		if o.Failing() {
 			prefix := c.ref.String() + ": "
 			p.Failing = prefix + strings.TrimPrefix(o.Detail, prefix)
+			if o.Refused && t.graph.Emitter(c.ref.Name).Sink.Kind == "file" {
+				p.RefusedFile = p.Failing
+			}
 		}
 	}
 	if p.Failing == "" && !endless {

@@ -111,6 +111,16 @@ func TestLastRowOfAFileThatIsBeingWritten(t *testing.T) {
 	want(t, run(t, dir, text), dir+"/out.csv", "id,name\n1,a\n23,b\n")
 }
 
+func TestOutputWithAnotherHeaderEndsTheRun(t *testing.T) {
+	dir := t.TempDir()
+	appendTo(t, dir+"/in.csv", "id\n1\n")
+	appendTo(t, dir+"/out.csv", "x,y\n")
+	done := run(t, dir, program("FILE 'in.csv' DECODE CSV", "FILE 'out.csv' ENCODE CSV"))
+	if done.Code != 1 || !strings.Contains(done.Stderr, "unusable output file") || content(dir+"/out.csv") != "x,y\n" {
+		t.Errorf("%+v", done)
+	}
+}
+
 func TestStandardStreams(t *testing.T) {
 	const lines = `CREATE DOMAIN d; USE d; CREATE SCHEMA s (line STRING); CREATE RELAY r SCHEMA s UNBRANCHED;
 CREATE INGESTOR i FROM STDIN DECODE TEXT TO r; CREATE EMITTER e FROM r TO STDOUT ENCODE TEXT; START;`

@@ -24,6 +24,7 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 	if e.closed {
 		return
 	}
+	e.stats.setRefused(s.State == connector.Failed)
 	switch s.State {
 	case connector.Open:
 		e.sink.open, e.commit.stages = true, s.Stages

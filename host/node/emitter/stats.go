@@ -15,6 +15,8 @@ type Observation struct {
 	// Status is OK or ERROR; Detail says why.
 	Status string
 	Detail string
+	// Refused reports that the sink could not be opened and does not expect a retry to help.
+	Refused bool
 	// Transient is the last failure of the sink, empty when there is none.
 	Transient string
 	// Backoff is the pause before the next attempt and Wait what is left of it. Both are 0 without one.
@@ -143,6 +145,12 @@ func (s *stats) failed(cause error, wait time.Duration) {
 func (s *stats) opened() {
 	s.mu.Lock()
 	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "OK", "", "", 0
+	s.mu.Unlock()
+}
+
+func (s *stats) setRefused(refused bool) {
+	s.mu.Lock()
+	s.o.Refused = refused
 	s.mu.Unlock()
 }
 
