@@ -92,6 +92,7 @@ type instance struct {
 	tasks     *taskGroup            // ends when the operator stops
 	opening   *taskGroup            // also ends with the execution's intake
 	openErr   atomic.Pointer[error] // of the last attempt to open it
+	backoff   atomic.Int64          // between the attempts of retryOpen, in nanoseconds; 0 once it has ended
 	attempted chan struct{}         // closed after the first attempt
 
 	holding  chan struct{} // holds a token while the source is being held or released
@@ -180,8 +181,12 @@ func (i *instance) openError() error { return *cmp.Or(i.openErr.Load(), new(erro
 func (i *instance) retryOpen(err error) {
 	i.opening.spawn(func(ctx context.Context) {
 		i.x.engine.config.Log.Warn("a "+string(i.role)+" is missing; retrying", "domain", i.ref.Domain, "error", err)
-		for backoff := minBackoff; osclock.Wait(ctx, backoff) == nil && i.open() != nil; {
-			backoff = min(2*backoff, maxBackoff)
+		defer i.backoff.Store(0)
+		for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+			i.backoff.Store(int64(backoff))
+			if osclock.Wait(ctx, backoff) != nil || i.open() == nil {
+				return
+			}
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"github.com/nervix-go/nervix/host/describe"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -88,6 +89,7 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 		Unresolved: uint64(o.Unresolved), Rejected: describe.SumCounts(c.earlier.rejected, o.Rejected), Skipped: o.Skipped,
 		TransientError: o.Transient, Unread: i.Unread(), Holds: h.total,
 		Buffered: o.Buffered, Dropped: o.Dropped, Refused: o.Refused,
+		ReconnectBackoff: max(o.Backoff, time.Duration(c.backoff.Load())),
 	}
 	if lag, ok := i.Lag(); ok {
 		seen.Lag = &lag

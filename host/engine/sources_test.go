@@ -260,15 +260,17 @@ func TestServerThatIsDownDoesNotFailStart(t *testing.T) {
 		s.stopDomain()
 		state.Store(1)
 		s.must(s.startDomain(false))
-		s.show(describeReader, "ready: no", "broker:9092 does not respond")
+		s.show(describeReader, "ready: no", "broker:9092 does not respond", "reconnect backoff: 100ms")
+		pass(2 * time.Minute)
+		s.show(describeReader, "reconnect backoff: 5s")
 		state.Store(2) // after START, even a refusal is retried
 		pass(time.Minute)
-		s.show(describeReader, "wrong password")
+		s.show(describeReader, "wrong password", "reconnect backoff: 5s")
 		state.Store(3)
 		pass(time.Minute)
 		s.read(0, rowsAt(0, 1))
 		s.wrote(row(1, ""))
-		s.show(describeReader, "ready: yes", "transient error: -")
+		s.show(describeReader, "ready: yes", "transient error: -", "reconnect backoff: -")
 	})
 }
 
@@ -467,6 +469,35 @@ func TestInstancesDividePartitions(t *testing.T) {
 		s.stopDomain()
 		s.show(describeReader, "assignment: committed", "partition=0 instance=0 offset=11", "partition=1 instance=1 offset=20",
 			"partition=2 instance=2 offset=31", "partition=3 instance=0 line=0")
+	})
+}
+
+func TestReopenedInstanceSeesWhatTheOthersHaveStored(t *testing.T) {
+	scripted(t, func(s *script) {
+		s.partitioned()
+		s.run(pipeline("'instances' = 2", scriptedMode+jsonRows))
+		s.read(0, rowsAt(1, 10))
+		s.steps[1] <- func(*sdk.Batch) error { return errors.New("connection reset") }
+		pass(time.Second)
+		if got := s.request(1).Partitions; len(got) != 5 || offsetOf(got[0].Position) != 10 {
+			t.Errorf("instance 1 was reopened with %+v", got)
+		}
+	})
+}
+
+func TestBackoffIsShownAfterARefusedChange(t *testing.T) {
+	scripted(t, func(s *script) {
+		s.terms.Source.Parallel = true
+		s.open = func(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened, error) {
+			if r.Instances > 1 {
+				return sdk.SourceOpened{}, sdk.Definitive(errors.New("no such topic"))
+			}
+			return sdk.SourceOpened{StoresPositions: true}, nil
+		}
+		s.run(pipeline("", scriptedMode+jsonRows))
+		s.pause(pipeline("'instances' = 2", scriptedMode+jsonRows))()
+		pass(time.Minute)
+		s.show(describeReader, "no such topic", "reconnect backoff: "+maxBackoff.String())
 	})
 }
 

@@ -28,6 +28,8 @@ type session struct {
 	emitting sync.Mutex // held during callbacks; Close takes it to be sure that none follows
 	silent   bool
 
+	retrying func(delay time.Duration) // called by retry unless nil; set before run
+
 	renewal  renewal
 	closeErr error // read after done
 
@@ -103,6 +105,9 @@ func (s *session) retry() {
 	s.delay = min(max(2*s.delay, firstBackoff), lastBackoff)
 	s.alarm.Reset(s.delay)
 	s.armed = true
+	if s.retrying != nil {
+		s.emit(func() { s.retrying(s.delay) })
+	}
 }
 
 // loop serves the mailbox until handle ends it. Until then it hears of its process, also while Close waits for an answer of it.

@@ -34,6 +34,9 @@ func (h *Host) OpenSource(ctx context.Context, plan connector.SourcePlan, events
 		return nil, err
 	}
 	s := newSourceSession(p, plan, metadata, events)
+	if shown, ok := events.(connector.BackoffEvents); ok {
+		s.retrying = shown.SourceBackoff
+	}
 	go s.run()
 	p.attach(s)
 	select {

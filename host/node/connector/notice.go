@@ -2,7 +2,10 @@
 
 package connector
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"time"
+)
 
 // Limits of a partitioned source.
 const (
@@ -77,4 +80,10 @@ type LayoutRun struct {
 type NoticeEvents interface {
 	// SourceNotice comes in order with the batches of its epoch.
 	SourceNotice(epoch uint64, n Notice)
+}
+
+// BackoffEvents is implemented by SourceEvents that show when a lost source is opened again.
+type BackoffEvents interface {
+	// SourceBackoff reports the delay before the next attempt. It holds until the state Open.
+	SourceBackoff(delay time.Duration)
 }

@@ -3,6 +3,8 @@
 package ingestor
 
 import (
+	"time"
+
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/lanes"
@@ -39,6 +41,15 @@ func (e events) SourceState(s connector.SourceStatus) {
 	}))
 }
 
+// SourceBackoff implements connector.BackoffEvents.
+func (e events) SourceBackoff(delay time.Duration) {
+	e.i.lane.Post(lanes.Func(func(*lanes.Lane) {
+		if e.life == e.i.next.life {
+			e.i.stats.setBackoff(delay)
+		}
+	}))
+}
+
 func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 	if i.closed {
 		return
@@ -62,10 +73,14 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		}
 		i.poll(l)
 	case connector.Lost:
+		message := "the source was lost; reopening it"
+		if i.epoch == 0 {
+			message = "the source cannot be opened; retrying"
+		}
 		i.forget()
 		i.stats.lost(s.Detail)
 		if i.plan.GeneralLog {
-			i.config.Log.Error("the source was lost; reopening it", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", s.Detail)
+			i.config.Log.Error(message, "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", s.Detail)
 		}
 	case connector.Finished:
 		if len(i.commit.stored) == 0 && len(i.queue) == 0 && i.window.Volatile() == 0 {

@@ -112,9 +112,7 @@ func (i *instance) open(ctx context.Context, identity, position []byte, stored [
 	i.onLane(func(l *lanes.Lane) {
 		plan, to = i.sourcePlan(identity, position), events{i, i.next.life} // reads the codec, which Reconfigure replaces
 		i.identity, i.position, i.commit.stored = identity, position, identity
-		i.partitions.load(stored, func(number uint32) bool {
-			return descriptor.InstanceOf(number, i.plan.Source.Instances) == i.number
-		})
+		i.partitions.load(stored, i.owns)
 		i.armCheck(l)
 	})
 	session, err := i.config.Sources.OpenSource(ctx, plan, to)

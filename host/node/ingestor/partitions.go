@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/connector"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // partitions tracks what one instance reads. A source without partitions has only a lag, under
@@ -21,8 +22,6 @@ type partitions struct {
 	// Lane only. active says that the source was last opened as a partitioned one.
 	partitionTable
 	active bool
-	// others are the stored partitions of the other instances, as of the start.
-	others []connector.Partition
 
 	// shown is written on the lane and read by DESCRIBE.
 	shown struct {
@@ -97,16 +96,8 @@ func (in *Ingestor) PartitionName(position []byte) (name string) {
 }
 
 // load begins with the stored partitions that belong to the instance.
-func (p *partitions) load(stored []connector.Partition, owns func(number uint32) bool) {
-	var own []connector.Partition
-	p.others = nil
-	for _, s := range stored {
-		if owns(s.Number) {
-			own = append(own, s)
-		} else {
-			p.others = append(p.others, s)
-		}
-	}
+func (p *partitions) load(stored []connector.Partition, owns func(connector.Partition) bool) {
+	own := slices.DeleteFunc(slices.Clone(stored), func(s connector.Partition) bool { return !owns(s) })
 	p.partitionTable = newPartitionTable(own)
 	p.shown.Lock()
 	defer p.shown.Unlock()
@@ -130,7 +121,7 @@ func (p *partitions) lost(external bool) {
 	clear(p.shown.caughtUp)
 	clear(p.shown.lag)
 	if external {
-		p.partitionTable, p.others = newPartitionTable(nil), nil
+		p.partitionTable = newPartitionTable(nil)
 		clear(p.shown.all)
 	}
 }
@@ -205,10 +196,24 @@ func (p *partitions) arrived(in *queued, rows int) {
 	}
 }
 
-// resumeAt implements connector.SourcePlan.Partitions. It goes through the lane, behind the events of the epoch before.
+func (i *instance) owns(p connector.Partition) bool {
+	return descriptor.InstanceOf(p.Number, i.plan.Source.Instances) == i.number
+}
+
+// resumeAt implements connector.SourcePlan.Partitions. The instance's own partitions come from the lane,
+// after the events of the previous epoch. Those of other instances come from the store each time: an
+// instance that has none learns only from them where reading began.
 func (i *instance) resumeAt(ctx context.Context) ([]connector.Partition, error) {
+	var others []connector.Partition
+	if i.plan.Source.Instances > 1 {
+		stored, err := i.config.Positions.LoadPartitions()
+		if err != nil {
+			return nil, err
+		}
+		others = slices.DeleteFunc(stored, i.owns)
+	}
 	answer := make(chan []connector.Partition, 1)
-	i.lane.Post(lanes.Func(func(*lanes.Lane) { answer <- append(i.partitions.list(), i.partitions.others...) }))
+	i.lane.Post(lanes.Func(func(*lanes.Lane) { answer <- append(i.partitions.list(), others...) }))
 	select {
 	case all := <-answer:
 		slices.SortFunc(all, func(a, b connector.Partition) int { return cmp.Compare(a.Number, b.Number) })

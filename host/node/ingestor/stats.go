@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/nervix-go/nervix/host/ack"
 	"github.com/nervix-go/nervix/host/node/connector"
@@ -51,6 +52,8 @@ type Observation struct {
 	// Transient is why the source does not deliver now: the last infrastructure failure, else a window that failed deliveries keep full; empty
 	// when there is neither.
 	Transient string
+	// Backoff is the delay between attempts to open the source, or 0 while it is open.
+	Backoff time.Duration
 	// BlockedAt and BlockedWhy say what holds a blocked source: position, attempts and reason.
 	BlockedAt       []byte
 	BlockedAttempts int
@@ -89,6 +92,7 @@ func (in *Ingestor) Observe() Observation {
 			all.BlockedAt, all.BlockedAttempts, all.BlockedWhy = o.BlockedAt, o.BlockedAttempts, o.BlockedWhy
 		}
 		all.Ready, all.Transient = all.Ready && o.Ready, cmp.Or(all.Transient, o.Transient)
+		all.Backoff = max(all.Backoff, o.Backoff)
 		all.Unresolved += o.Unresolved
 		all.Read += o.Read
 		all.Redelivered += o.Redelivered
@@ -121,6 +125,9 @@ func (i *instance) observation() Observation {
 	if o.Transient == "" && o.Status != Stopped {
 		o.Transient = cmp.Or(s.reported, s.full)
 	}
+	if o.Status == Stopped {
+		o.Backoff = 0
+	}
 	for _, r := range i.routes {
 		o.Sent = append(o.Sent, r.shared.Sent.Passed())
 	}
@@ -139,6 +146,12 @@ func (s *stats) setTransient(text string) {
 	s.mu.Unlock()
 }
 
+func (s *stats) setBackoff(delay time.Duration) {
+	s.mu.Lock()
+	s.o.Backoff = delay
+	s.mu.Unlock()
+}
+
 func (s *stats) setStatus(status Status) {
 	s.mu.Lock()
 	s.o.Status = status
@@ -147,7 +160,7 @@ func (s *stats) setStatus(status Status) {
 
 func (s *stats) opened(c connector.SourceStatus) {
 	s.mu.Lock()
-	s.o.Ready, s.o.Transient, s.reported = true, "", ""
+	s.o.Ready, s.o.Transient, s.o.Backoff, s.reported = true, "", 0, ""
 	s.o.StoresPositions = c.StoresPositions
 	s.ended = false
 	if s.o.Status != Stopped {

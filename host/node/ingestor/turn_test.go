@@ -143,7 +143,8 @@ func TestNextPartThatIsMissing(t *testing.T) {
 		b.src.Finish(0)
 		b.pass(time.Minute)
 		o := b.in.Observe()
-		if !strings.Contains(o.Transient, "/data/in.ndjson") || o.Status != ingestor.Running || b.in.Busy() {
+		if !strings.Contains(o.Transient, "/data/in.ndjson") || o.Status != ingestor.Running || b.in.Busy() ||
+			o.Backoff != 5*time.Second {
 			b.T.Fatalf("%+v", o)
 		}
 		if n := strings.Count(b.Logs.String(), "cannot be reopened yet"); n != 1 {
