@@ -129,6 +129,7 @@ var decodings = []struct {
 	{header, person, "id,name\n,a\nid,name\n", "error: field \"id\" (column 1) is empty...\nerror: the row repeats the header..."},
 	{header, "a STRING, b STRING", "a,b\r\na,b\r\n\ufeffa,b\r\n\"a\",b\r\n1,2\r", "a|b\n1|2\nerror: the row repeats...\nerror: the row repeats..."},
 	{header, "a STRING", "a\na\n", "a"},
+	{Options{Header: true, SkipRows: 1}, person, "Title\nsep=:\nid:name\n1:a\n", "1|a"},
 	{Options{}, "a STRING", "\ufeffx\n\ufeff\"y\"\n", "x\ny"},
 	{header, person, "name\na\n", `error: the header has no column "id"...`},
 	{header, person, "Report\nid,name\n", "error: row 1 is taken as the header...SKIP ROWS n...\nerror: row 1..."},
@@ -184,6 +185,14 @@ func TestMessagesHaveNoHeader(t *testing.T) {
 	}
 }
 
+func TestIntegerUnixTimeHasNoFraction(t *testing.T) {
+	schema := types.NewSchema("s", []types.Field{{Name: "at", Type: types.Of(types.Datetime)}})
+	p, _ := Bind(Options{}, []binding.Field{{Name: "at", Type: "INTEGER"}}, schema, []binding.Time{{Field: "at", Epoch: binding.Seconds}})
+	if got := show(decode(t, p, nil, "1", "1.5")); !matches(got, "1970-01-01...00:00:01...\nerror: ...with a fraction") {
+		t.Error(got)
+	}
+}
+
 func TestErrorsDoNotQuoteTheInput(t *testing.T) {
 	for _, input := range []string{"id,name\nsecret,a\n", "id,name,secret\n1,a,b\n", "secret\n", "id,name\n1,\"secret"} {
 		if got := show(readStream(t, bind(t, strict, person), input)); !strings.Contains(got, "error") || strings.Contains(got, "secret") {
@@ -204,6 +213,7 @@ func TestEncode(t *testing.T) {
 		{german, "a F64, b STRING", "a,b\n1.5,\"x,y\"\n1e-7,x;y\n", "a;b\n1,5;x,y\n1e-07;\"x;y\"\n"},
 		{Options{DecimalComma: true, Delimiter: ','}, "a F64", "a\n1.5\n", "\"1,5\"\n"},
 		{Options{EscapeFormulas: true}, "a I64, b STRING", "a,b\n-1,=1+1\n1,\" @x,\"\n1,a=b\n", "-1,'=1+1\n1,\"' @x,\"\n1,a=b\n"},
+		{Options{EscapeFormulas: true}, "a STRING", "a\n+1\n-1\n\tx\n\"\nx\"\n", "'+1\n'-1\n'\tx\n\"'\nx\"\n"},
 		{ansi, person, "id,name\n1,€ö\n2,名\n", "id,name\n1,\x80\xf6\nerror: ...Windows-1252 cannot express..."},
 		{header, "a STRING?", "a,b\n ,1\n,1\n", "a\n\" \"\nerror: ...blank line..."},
 		{header, "a STRING, b STRING", "b,a\n\"b\",a\n", "a,b\n\"a\",b\n"},
@@ -230,7 +240,7 @@ func FuzzDecode(f *testing.F) {
 		decode(t, p, nil, input)
 		first := readStream(t, p, input)
 		text, rejects := encode(t, p, first.Columns)
-		if first.Rejects = nil; len(rejects) > 0 || p.Windows1252 || !p.Header {
+		if first.Rejects = nil; len(rejects) > 0 || p.Windows1252 || !p.Header || p.SkipRows > 0 {
 			return
 		}
 		if again := readStream(t, p, text); show(again) != show(first) {
