@@ -26,6 +26,7 @@ const (
 	oidFloat8      = 701
 	oidChar        = 1042
 	oidVarchar     = 1043
+	oidDate        = 1082
 	oidTimestamp   = 1114
 	oidTimestamptz = 1184
 	oidJSONB       = 3802
@@ -33,7 +34,6 @@ const (
 
 // The values of pg_type.typcategory that matter here.
 const (
-	categoryTime   = "D"
 	categoryEnum   = "E"
 	categoryNumber = "N"
 	categoryString = "S"
@@ -74,7 +74,7 @@ func newColumn(name, source string, typ pgType) (c column, ok bool) {
 	case "BOOL":
 		c.native = is(oidBool)
 	case "DATETIME":
-		c.native, ok = is(oidTimestamp, oidTimestamptz), typ.category == categoryTime
+		c.native, ok = is(oidTimestamp, oidTimestamptz), is(oidDate)
 	case "F32":
 		c.native, ok = is(oidFloat4), typ.category == categoryNumber
 	case "F64":

@@ -72,8 +72,18 @@ func (t *target) copyColumn(where string) string {
 	return ""
 }
 
-// quietClasses are the SQLSTATE classes whose messages name objects and conditions, but no values.
-var quietClasses = []string{"08", "0A", "25", "28", "3D", "3F", "40", "42", "53", "54", "55", "57", "58"}
+// quietCodes are the SQLSTATE classes and codes whose messages name objects and conditions, but no
+// values. Most of class 42 is missing: types such as tsvector and regclass use it for bad input, and
+// so does dynamic SQL in a trigger.
+var quietCodes = []string{
+	"08", "0A", "25", "28", "3D", "40", "53", "54", "55", "57", "58", "42501", "42809", "428C9", "42P10", "42P17",
+}
+
+// quiet reports whether the message of e is free of values. An error with a position is about the text
+// of our statement, which has none.
+func quiet(e *pgconn.PgError) bool {
+	return e.Position > 0 || slices.ContainsFunc(quietCodes, func(code string) bool { return strings.HasPrefix(e.Code, code) })
+}
 
 // cause returns err without the connection settings and without text that may quote a row.
 func cause(err error) string {
@@ -89,7 +99,7 @@ func cause(err error) string {
 		return err.Error()
 	case !connecting && e.Routine == "exec_stmt_raise":
 		return "a trigger or function raised SQLSTATE " + e.Code + "; the server's log has its message"
-	case connecting, len(e.Code) == 5 && slices.Contains(quietClasses, e.Code[:2]):
+	case connecting, quiet(e):
 		return e.Message + " (SQLSTATE " + e.Code + ")"
 	}
 	return "SQLSTATE " + e.Code + "; the server's log has its message"

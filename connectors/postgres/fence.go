@@ -56,20 +56,20 @@ WHERE locktype = 'advisory' AND granted AND classid = %d AND objid = %d AND objs
 
 // begin starts a transaction that holds the advisory lock, and returns the types of the columns. They
 // cannot change before it ends.
-func (s *sink) begin(ctx context.Context) ([]uint32, error) {
+func (t *transaction) begin(ctx context.Context) ([]uint32, error) {
 	for patience := osclock.After(lockPatience); ; {
-		if err := s.lease.Check(); err != nil {
+		if err := t.lease.Check(); err != nil {
 			return nil, err
 		}
-		locked, types, err := s.tryBegin(ctx)
+		locked, types, err := t.tryBegin(ctx)
 		if err != nil || locked {
 			return types, err
 		}
-		if err := s.exec(ctx, "ROLLBACK; "+evictQuery(s.lockKey)); err != nil {
+		if err := t.exec(ctx, "ROLLBACK; "+evictQuery(t.lockKey)); err != nil {
 			return nil, err
 		}
 		if patience.Left() <= 0 {
-			return nil, fmt.Errorf("another session holds this emitter's advisory lock %d; see pg_locks", s.lockKey)
+			return nil, fmt.Errorf("another session holds this emitter's advisory lock %d; see pg_locks", t.lockKey)
 		}
 		if err := osclock.Wait(ctx, lockPoll); err != nil {
 			return nil, err
@@ -80,12 +80,12 @@ func (s *sink) begin(ctx context.Context) ([]uint32, error) {
 // tryBegin takes one round trip. Deferred constraints are made immediate, so that a violation is
 // reported by its own statement. Parsing the probe locks the table against ALTER, and needs no
 // privilege that the insert does not need.
-func (s *sink) tryBegin(ctx context.Context) (locked bool, types []uint32, err error) {
-	pipeline := s.conn.StartPipeline(ctx)
-	for _, sql := range []string{"BEGIN ISOLATION LEVEL READ COMMITTED", s.lockSQL, "SET CONSTRAINTS ALL IMMEDIATE"} {
+func (t *transaction) tryBegin(ctx context.Context) (locked bool, types []uint32, err error) {
+	pipeline := t.conn.StartPipeline(ctx)
+	for _, sql := range []string{"BEGIN ISOLATION LEVEL READ COMMITTED", t.lockSQL, "SET CONSTRAINTS ALL IMMEDIATE"} {
 		pipeline.SendQueryParams(sql, nil, nil, nil, nil)
 	}
-	pipeline.SendPrepare("", s.probeSQL, nil)
+	pipeline.SendPrepare("", t.probeSQL, nil)
 	for err = pipeline.Sync(); err == nil; {
 		var result any
 		switch result, err = pipeline.GetResults(); result := result.(type) {
@@ -103,15 +103,17 @@ func (s *sink) tryBegin(ctx context.Context) (locked bool, types []uint32, err e
 }
 
 // commit ends the transaction, unless the lease has ended.
-func (s *sink) commit(ctx context.Context) error {
-	if err := s.lease.Check(); err != nil {
+func (t *transaction) commit(ctx context.Context) error {
+	if err := t.lease.Check(); err != nil {
 		return err
 	}
-	results, err := s.conn.Exec(ctx, "COMMIT").ReadAll()
+	results, err := t.conn.Exec(ctx, "COMMIT").ReadAll()
 	if err == nil && (len(results) != 1 || results[0].CommandTag.String() != "COMMIT") {
 		return errors.New("the server rolled the transaction back")
 	}
 	return err
 }
 
-func (s *sink) exec(ctx context.Context, sql string) error { return s.conn.Exec(ctx, sql).Close() }
+func (t *transaction) exec(ctx context.Context, sql string) error {
+	return t.conn.Exec(ctx, sql).Close()
+}

@@ -39,16 +39,21 @@ const (
 
 // Connector returns the PostgreSQL connector.
 func Connector() sdk.Connector {
-	return sdk.Connector{Descriptor: bundled.Postgres(), Sink: func() sdk.Sink { return &sink{chunk: firstChunk} }}
+	all := &pools{shared: map[string]*pool{}}
+	return sdk.Connector{
+		Descriptor: bundled.Postgres(),
+		Sink:       func() sdk.Sink { return &sink{pools: all, chunk: firstChunk} },
+	}
 }
 
-// sink owns one connection. After any failure that is not a row's, it has the host open a new sink,
-// which reads the secrets and the table again.
+// sink writes the rows of one emitter. After any failure that is not a row's, it has the host open a
+// new sink, which reads the secrets and the table again.
 type sink struct {
-	address           string
+	pools             *pools
+	pool              *pool
+	config            *pgconn.Config
 	target            *target
 	lease             *sdk.Lease
-	conn              *pgconn.PgConn
 	lockKey           int64
 	lockSQL, probeSQL string
 
@@ -63,21 +68,24 @@ type sink struct {
 	careful bool
 }
 
-func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
-	config, err := configure(r.Client)
-	if err == nil {
+func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
+	if s.config, err = configure(r.Client); err == nil {
 		s.target, err = newTarget(r)
 	}
 	if err != nil {
 		return sdk.Definitive(err)
 	}
-	s.address, s.lease, s.lockKey = address(config), r.Environment.Lease, lockKey(r.ID)
+	s.lease, s.lockKey = r.Environment.Lease, lockKey(r.ID)
 	s.lockSQL, s.probeSQL = lockQuery(s.lockKey), s.target.probe()
+	if s.pool = s.pools.join(r.Pool); !s.pool.tryReserve() {
+		return nil // a full pool is not a failure; the first transaction checks the table
+	}
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	if s.conn, err = pgconn.ConnectConfig(ctx, config); err == nil {
-		_, err = s.target.columns(ctx, s.conn)
-	}
+	err = s.pool.use(ctx, s.config, func(conn *pgconn.PgConn) error {
+		_, err := s.target.columns(ctx, conn)
+		return err
+	})
 	if err != nil {
 		return s.failure(err)
 	}
@@ -85,20 +93,12 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 }
 
 func (s *sink) failure(err error) error {
-	return fmt.Errorf("PostgreSQL at %s: %s", s.address, cause(err))
+	return fmt.Errorf("PostgreSQL at %s: %s", address(s.config), cause(err))
 }
 
-// Close rolls back an open transaction by closing the connection.
 func (s *sink) Close() error {
-	if s.conn == nil {
-		return nil
-	}
-	ctx, cancel := osclock.WithTimeout(context.Background(), 2*time.Second)
-	defer cancel()
-	_ = s.conn.Close(ctx) // everything delivered is committed
-	select {
-	case <-s.conn.CleanupDone(): // the driver cancels an interrupted statement in the background
-	case <-ctx.Done():
+	if s.pool != nil {
+		s.pool.leave()
 	}
 	return nil
 }
@@ -106,10 +106,15 @@ func (s *sink) Close() error {
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
 	defer s.writer.release()
 	for next, rejections := 0, 0; next < p.Len() && rejections < maxRejections; {
+		if err := s.pool.reserve(ctx); err != nil {
+			return s.failure(err)
+		}
 		t := transaction{sink: s, payloads: p, end: next}
-		if err := t.run(ctx); err != nil {
-			// The connection is closed now, because its locks must not wait for the host.
-			_ = s.Close()
+		err := s.pool.use(ctx, s.config, func(conn *pgconn.PgConn) error {
+			t.conn = conn
+			return t.run(ctx)
+		})
+		if err != nil {
 			return sdk.Reopen(s.failure(err))
 		}
 		rejections += t.answer(next, a)
@@ -121,6 +126,7 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 // transaction writes a prefix of the unanswered payloads.
 type transaction struct {
 	*sink
+	conn     *pgconn.PgConn
 	payloads sdk.Payloads
 	// end is the first payload that is neither written nor rejected.
 	end int

@@ -147,20 +147,29 @@ func (t *target) columns(ctx context.Context, conn *pgconn.PgConn) ([]column, er
 	return columns, nil
 }
 
-// behaviourQuery reports whether a statement with many rows could have another result than one
-// statement per row, and whether row security rules out COPY. The results differ with rules, with
-// triggers other than BEFORE ROW, and with constraints between the table's own rows that are checked at
-// the end of a statement. The bits of tgtype are ROW 1, BEFORE 2, INSERT 4 and UPDATE 16.
+// behaviourQuery reports three things about a table:
+//
+//  1. Whether a statement with many rows could have another result than one statement per row. It can
+//     with rules, with triggers other than BEFORE ROW, and with constraints between the table's own rows
+//     that are checked at the end of a statement.
+//  2. Whether row security rules out COPY.
+//  3. Whether an insert may run further statements that rely on a deferred constraint, as a BEFORE
+//     trigger does that writes a reference to the new row. The constraint may be on any table.
+//
+// The bits of tgtype are ROW 1, BEFORE 2, INSERT 4 and UPDATE 16.
 const behaviourQuery = `
 WITH tree AS (
   SELECT pg_catalog.to_regclass($1)::oid AS id
-  UNION SELECT relid FROM pg_catalog.pg_partition_tree(pg_catalog.to_regclass($1)))
+  UNION SELECT relid FROM pg_catalog.pg_partition_tree(pg_catalog.to_regclass($1))),
+triggers AS (
+  SELECT tgtype FROM pg_catalog.pg_trigger JOIN tree ON tgrelid = id
+  WHERE NOT tgisinternal AND tgenabled <> 'D' AND tgtype & 20 <> 0)
 SELECT relkind NOT IN ('r', 'p') OR relhasrules
-  OR EXISTS (SELECT FROM pg_catalog.pg_trigger JOIN tree ON tgrelid = id
-    WHERE NOT tgisinternal AND tgenabled <> 'D' AND tgtype & 20 <> 0 AND tgtype & 3 <> 3)
+  OR EXISTS (SELECT FROM triggers WHERE tgtype & 3 <> 3)
   OR EXISTS (SELECT FROM pg_catalog.pg_constraint JOIN tree ON conrelid = id
     WHERE confrelid IN (SELECT id FROM tree) OR condeferrable AND contype <> 'f'),
-  relrowsecurity
+  relrowsecurity,
+  (relhasrules OR EXISTS (SELECT FROM triggers)) AND EXISTS (SELECT FROM pg_catalog.pg_constraint WHERE condeferred)
 FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass($1)`
 
 // plan is how rows are written to the table as it is currently defined.
@@ -173,6 +182,8 @@ type plan struct {
 	binary bool
 	// single limits each statement to one row.
 	single bool
+	// defers postpones deferrable constraints to the end of each row's statement. It implies single.
+	defers bool
 }
 
 func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
@@ -187,8 +198,9 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 	if len(result.Rows) != 1 {
 		return nil, fmt.Errorf("the table %s does not exist", t.table)
 	}
-	p := &plan{columns: columns, single: string(result.Rows[0][0]) == "t", binary: true}
-	if p.copies = t.conflict == "" && !p.single && string(result.Rows[0][1]) != "t"; p.copies {
+	holds := func(i int) bool { return string(result.Rows[0][i]) == "t" }
+	p := &plan{columns: columns, single: holds(0) || holds(2), defers: holds(2), binary: true}
+	if p.copies = t.conflict == "" && !p.single && !holds(1); p.copies {
 		p.sql = "COPY " + t.into + " FROM STDIN"
 		if p.binary = !slices.ContainsFunc(columns, column.parsedInCopy); p.binary {
 			p.sql += " (FORMAT binary)"

@@ -60,9 +60,14 @@ func (w *writer) write(ctx context.Context, conn *pgconn.PgConn, rows []int32, k
 			n = w.distinct(rows, keys)
 		}
 		// Only the unnamed statement is used, so that transaction poolers work.
-		if arrays := w.arrays(rows[:n]); first {
+		switch arrays := w.arrays(rows[:n]); {
+		case w.plan.defers: // the last statement runs the checks that a COMMIT after this row would
+			statements.ExecParams("SET CONSTRAINTS ALL DEFERRED", nil, nil, nil, nil)
 			statements.ExecParams(w.plan.sql, arrays, nil, formats, nil)
-		} else {
+			statements.ExecParams("SET CONSTRAINTS ALL IMMEDIATE", nil, nil, nil, nil)
+		case first:
+			statements.ExecParams(w.plan.sql, arrays, nil, formats, nil)
+		default:
 			statements.ExecPrepared("", arrays, formats, nil)
 		}
 		rows = rows[n:]

@@ -3,7 +3,6 @@
 package model
 
 import (
-	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
@@ -170,28 +169,12 @@ func (n *node) checkBundledConnection(client *ast.CreateClient) {
 			}
 		}
 	case ast.ClientPostgres:
-		n.checkPool(client, c.Client.Span)
 		if parts := strings.Split(options.text("table"), "."); len(parts) > 2 || slices.Contains(parts, "") {
 			options.reject("table", "this is not the name of a table", "write 'table' or 'schema.table'")
 		}
 		if strings.EqualFold(options.text("on_conflict"), "update") && options.Find("conflict_columns") == nil {
 			options.reject("on_conflict", "DO UPDATE needs the columns that identify a row",
 				"name the columns of a unique index: ON CONFLICT ('id') DO UPDATE")
-		}
-	}
-}
-
-// checkPool enforces POOL SIZE MAX. Each emitter keeps one connection, and none can wait for another's.
-func (n *node) checkPool(client *ast.CreateClient, at fault.Span) {
-	if client.Pool == nil {
-		return
-	}
-	ref, users := n.b.c.now.Ref(client), uint64(0)
-	for range n.b.c.now.Referrers(ref) {
-		if users++; users > client.Pool.Max.Value {
-			message := fmt.Sprintf("%s has more emitters than its POOL SIZE MAX %d", object(ref), client.Pool.Max.Value)
-			n.r.at(fault.StageCheck, fault.ModelRange, at, message, "each emitter keeps one connection: raise MAX, or omit POOL SIZE", ref)
-			return
 		}
 	}
 }

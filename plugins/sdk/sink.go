@@ -26,6 +26,14 @@ type SinkRequest struct {
 	Mode       descriptor.Mode
 	Window     int64
 	AckTimeout time.Duration
+	// Pool is zero unless the client has a POOL SIZE.
+	Pool Pool
+}
+
+// Pool limits the connections of a client: all sinks with the same Name may have Max together.
+type Pool struct {
+	Name string
+	Max  uint64
 }
 
 // ValueIndex returns the index of the named column of Values, or -1 if the emitter does not compute it.

@@ -51,6 +51,7 @@ func sinkRequest(r *pluginv1.OpenSinkRequest, env Environment) SinkRequest {
 		Client: r.GetClient(), Options: r.GetOptions(), Environment: env, ID: r.GetId(),
 		Format: Format{Name: f.GetName(), Framing: f.GetFraming(), Layout: f.GetLayout(), Message: f.GetMessage()},
 		Mode:   descriptor.Mode(r.GetMode()), Window: r.GetWindow(), AckTimeout: time.Duration(r.GetAckTimeout()),
+		Pool: Pool{Name: r.GetPool(), Max: r.GetPoolMax()},
 	}
 	for _, c := range r.GetValues() {
 		request.Values = append(request.Values, descriptor.Column{Name: c.GetName(), Type: c.GetType()})

@@ -113,6 +113,7 @@ func (s *sinkSession) cancel() bool {
 }
 
 func (s *sinkSession) tell(state connector.State, detail string) {
+	detail = s.p.secrets.Redact(detail)
 	now := connector.SinkStatus{State: state, Epoch: s.epoch, Detail: detail, Stages: state == connector.Open && s.stages}
 	if s.armed && state != connector.Open {
 		now.Backoff = s.delay
@@ -238,7 +239,7 @@ func (s *sinkSession) request(channel uint32) *pluginv1.OpenSinkRequest {
 	r := &pluginv1.OpenSinkRequest{
 		Channel: channel, Client: p.Client, Options: p.Options, Lease: s.leaseFor(channel), Id: p.ID, Headers: p.Headers,
 		Format: &pluginv1.Format{Name: f.Name, Framing: string(f.Framing), Layout: f.Layout, Message: f.Message},
-		Mode:   string(p.Mode), Window: p.Window, AckTimeout: int64(p.AckTimeout),
+		Mode:   string(p.Mode), Window: p.Window, AckTimeout: int64(p.AckTimeout), Pool: p.Pool, PoolMax: p.PoolMax,
 	}
 	for _, v := range p.Values {
 		c := &pluginv1.Column{Name: string(v.Name), Type: v.Type.String()}
@@ -323,7 +324,7 @@ func (s *sinkSession) receive(f frame) (ended bool) {
 	case wire.KindAnswer:
 		return s.answered(f)
 	case wire.KindFailed:
-		s.giveUp(s.p.secrets.Redact(bodyText(f)))
+		s.giveUp(bodyText(f))
 		return s.closing
 	default:
 		s.violated(fmt.Errorf("a frame of kind %d", f.h.Kind))

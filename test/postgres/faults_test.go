@@ -90,6 +90,29 @@ CREATE EMITTER second FROM more TO POSTGRES db INSERT TO TABLE 'other'`)
 	db.await(counts, "20|20")
 }
 
+// The first emitter holds the only connection while its table is locked.
+//
+// req: P-052
+func TestEmittersShareThePool(t *testing.T) {
+	t.Parallel()
+	db, root := newDatabase(t, plainTable+"CREATE TABLE other (LIKE t);"), t.TempDir()
+	p := &pipeline{input: newInput(t, root), t: t, node: nodes.Start(t, nodes.Options{Data: t.TempDir(), Root: root})}
+	p.session = p.node.Dial()
+	release := db.hold("LOCK t;")
+	p.session.Do(strings.Replace(program(addr(db.url), numbered, "FOLLOW", "'t'"), "POSTGRES", "POSTGRES POOL SIZE MIN 0 MAX 1", 1))
+	p.feed(10)
+	db.await(db.sessions("wait_event = 'relation'"), "1")
+	p.session.Do(`CREATE RELAY more SCHEMA item UNBRANCHED;
+CREATE EMITTER second FROM more TO POSTGRES db INSERT TO TABLE 'other';
+CREATE INGESTOR again FROM FILE 'in' FOLLOW DECODE JSON TO more;`)
+	release()
+	p.feed(10)
+	db.await("SELECT count(*) FROM (TABLE t UNION ALL TABLE other) x", "40")
+	db.await(db.sessions("true"), "1")
+	p.session.Do("STOP;")
+	db.await(db.sessions("true"), "0")
+}
+
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, plainTable)

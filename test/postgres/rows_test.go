@@ -87,6 +87,9 @@ func TestResultEqualsOneInsertPerRow(t *testing.T) {
 	const counting = `CREATE FUNCTION @_count() RETURNS trigger LANGUAGE plpgsql AS
 $$BEGIN UPDATE @ SET qty = 1000 + (SELECT count(*) FROM @) WHERE k = NEW.k; RETURN NULL; END$$;
 CREATE TRIGGER count AFTER INSERT ON @ FOR EACH ROW EXECUTE FUNCTION @_count();`
+	const auditing = `CREATE TABLE @_audit (k numeric REFERENCES @ INITIALLY DEFERRED);
+CREATE FUNCTION @_note() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN INSERT INTO @_audit VALUES (NEW.k); RETURN NEW; END$$;
+CREATE TRIGGER note BEFORE INSERT ON @ FOR EACH ROW EXECUTE FUNCTION @_note();`
 	for name, c := range map[string]struct{ table, clause, sql string }{
 		"insert":         {table: "CREATE TABLE @ (%s);"},
 		"do nothing":     {"CREATE TABLE @ (%s);", " ON CONFLICT DO NOTHING", " ON CONFLICT DO NOTHING"},
@@ -95,7 +98,8 @@ CREATE TRIGGER count AFTER INSERT ON @ FOR EACH ROW EXECUTE FUNCTION @_count();`
 		"after trigger":  {table: "CREATE TABLE @ (%s);" + counting},
 		"deferred key": {table: "CREATE TABLE @_parents AS SELECT generate_series(0, 180)::numeric k; ALTER TABLE @_parents ADD UNIQUE (k);" +
 			"CREATE TABLE @ (%s REFERENCES @_parents (k) DEFERRABLE INITIALLY DEFERRED);"},
-		"view": {table: "CREATE TABLE @_base (%s); CREATE VIEW @ AS SELECT * FROM @_base;"},
+		"trigger relies on a deferred key": {table: "CREATE TABLE @ (%s REFERENCES @ INITIALLY DEFERRED);" + auditing},
+		"view":                             {table: "CREATE TABLE @_base (%s); CREATE VIEW @ AS SELECT * FROM @_base;"},
 		"partitions": {"CREATE TABLE @ (%s) PARTITION BY RANGE (k); CREATE TABLE @_low PARTITION OF @ FOR VALUES FROM (0) TO (150);",
 			upsert, upsertSQL},
 	} {

@@ -36,6 +36,10 @@ type SinkPlan struct {
 	// Window and AckTimeout are zero unless Mode is ACK PARALLEL or ACK SEQUENTIAL.
 	Window     int64
 	AckTimeout time.Duration
+	// Pool identifies a client with a POOL SIZE, whose sinks share PoolMax connections. Both are zero
+	// for other clients.
+	Pool    string
+	PoolMax uint64
 }
 
 // Schema returns the schema of the batches of the sink: id, payload, the Values and, if they are

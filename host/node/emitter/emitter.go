@@ -122,10 +122,15 @@ func growth(plan *model.Emitter) float64 {
 
 func (e *Emitter) sinkPlan() connector.SinkPlan {
 	s := &e.plan.Sink
-	return connector.SinkPlan{
+	plan := connector.SinkPlan{
 		Emitter: e.plan.Ref, Kind: s.Kind, Client: e.plan.Client.Config, Options: s.Options, Lease: e.config.Lease, ID: e.config.ID,
 		Format: s.Format, Values: s.Values, Headers: s.Headers, Mode: s.Mode, Window: s.Window, AckTimeout: s.AckTimeout,
 	}
+	if c := e.plan.Client; c.PoolMax > 0 {
+		// The fingerprint keeps a replaced client from inheriting connections to another server.
+		plan.Pool, plan.PoolMax = c.Ref.String()+" "+c.Fingerprint.String(), c.PoolMax
+	}
+	return plan
 }
 
 // Start opens the sink. A sink that cannot be opened now is reported and retried; an error means that

@@ -1168,6 +1168,9 @@ type OpenSinkRequest struct {
 	// Bounds the unconfirmed payloads, and the wait for a confirmation in ns; 0 if the mode has none.
 	Window     int64 `protobuf:"varint,9,opt,name=window,proto3" json:"window,omitempty"`
 	AckTimeout int64 `protobuf:"varint,10,opt,name=ack_timeout,json=ackTimeout,proto3" json:"ack_timeout,omitempty"`
+	// Sinks with the same pool share at most pool_max connections. Empty and 0 without POOL SIZE.
+	Pool    string `protobuf:"bytes,11,opt,name=pool,proto3" json:"pool,omitempty"`
+	PoolMax uint64 `protobuf:"varint,12,opt,name=pool_max,json=poolMax,proto3" json:"pool_max,omitempty"`
 	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
 	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1270,6 +1273,20 @@ func (x *OpenSinkRequest) GetWindow() int64 {
 func (x *OpenSinkRequest) GetAckTimeout() int64 {
 	if x != nil {
 		return x.AckTimeout
+	}
+	return 0
+}
+
+func (x *OpenSinkRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *OpenSinkRequest) GetPoolMax() uint64 {
+	if x != nil {
+		return x.PoolMax
 	}
 	return 0
 }
@@ -1930,7 +1947,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\f\n" +
 	"\n" +
-	"_transient\"\xa4\x04\n" +
+	"_transient\"\xd3\x04\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12E\n" +
 	"\x06client\x18\x02 \x03(\v2-.nervix.plugin.v1.OpenSinkRequest.ClientEntryR\x06client\x12H\n" +
@@ -1943,7 +1960,9 @@ const file_connector_proto_rawDesc = "" +
 	"\x06window\x18\t \x01(\x03R\x06window\x12\x1f\n" +
 	"\vack_timeout\x18\n" +
 	" \x01(\x03R\n" +
-	"ackTimeout\x12\x14\n" +
+	"ackTimeout\x12\x12\n" +
+	"\x04pool\x18\v \x01(\tR\x04pool\x12\x19\n" +
+	"\bpool_max\x18\f \x01(\x04R\apoolMax\x12\x14\n" +
 	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// req: P-056
+func TestCauseQuotesOnlyMessagesWithoutValues(t *testing.T) {
+	for _, c := range []struct {
+		err    pgconn.PgError
+		quoted bool
+	}{
+		{pgconn.PgError{Code: "42601", Message: `syntax error in tsvector: "private"`}, false},
+		{pgconn.PgError{Code: "42P01", Message: `relation "t_private" does not exist`, InternalPosition: 13}, false},
+		{pgconn.PgError{Code: "3F000", Message: `schema "private" does not exist`}, false},
+		{pgconn.PgError{Code: "42501", Message: "private", Routine: "exec_stmt_raise"}, false},
+		{pgconn.PgError{Code: "42703", Message: `column "id" does not exist`, Position: 80}, true},
+		{pgconn.PgError{Code: "42501", Message: "permission denied for table t"}, true},
+		{pgconn.PgError{Code: "40P01", Message: "deadlock detected"}, true},
+	} {
+		if got := cause(&c.err); strings.Contains(got, c.err.Message) != c.quoted || !strings.Contains(got, c.err.Code) {
+			t.Errorf("%s: got %q", c.err.Message, got)
+		}
+	}
+}
+
+// The server cannot parse a timestamp as a time of day, so every row would be rejected.
+func TestDatetimeDoesNotFillATimeColumn(t *testing.T) {
+	const oidTime = 1083
+	if _, ok := newColumn("at", "DATETIME", pgType{oid: oidTime, category: "D"}); ok {
+		t.Error("the column was accepted")
+	}
+}
