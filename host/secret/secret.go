@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 )
 
 // MaxBytes is the size limit of a secret's file.
@@ -92,6 +93,9 @@ func (s Store) read(name string) (string, error) {
 	var content []byte
 	if err == nil {
 		content, err = fs.ReadFile(s.Files, name)
+	}
+	if err == nil && !utf8.Valid(content) {
+		err = errors.New("it must be UTF-8 text")
 	}
 	if err != nil {
 		return "", fmt.Errorf("secret %s in %s cannot be read: %w", name, s.Path, err)

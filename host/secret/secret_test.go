@@ -19,6 +19,7 @@ func TestExpand(t *testing.T) {
 		"url":     {Data: []byte("postgres://u:p%40@h/d")},
 		"nested":  {Data: []byte("{{ secret.pw }}")},
 		"huge":    {Data: make([]byte, secret.MaxBytes+1)},
+		"utf16":   {Data: []byte("\xff\xfep\x00")},
 		"dir/x":   {},
 	}}
 	for _, c := range []struct{ text, want, err string }{
@@ -30,6 +31,7 @@ func TestExpand(t *testing.T) {
 		{text: "{{ .Name }} {{ secret.../x }}", want: "{{ .Name }} {{ secret.../x }}"},
 		{text: "{{ secret.pw }}{{ secret.absent }}", err: "create the file /s/absent"},
 		{text: "{{ secret.huge }}", err: "at most 65536 bytes"},
+		{text: "{{ secret.utf16 }}", err: "UTF-8"},
 		{text: "{{ secret.dir }}", err: "regular file"},
 	} {
 		got, err := store.Expand(c.text)

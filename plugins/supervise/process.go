@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -142,7 +143,10 @@ func (p *process) status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.mu.status
-	s.LastLines = append([]string(nil), s.LastLines...)
+	s.Reason, s.LastLines = p.secrets.Redact(s.Reason), slices.Clone(s.LastLines)
+	for i, line := range s.LastLines {
+		s.LastLines[i] = p.secrets.Redact(line)
+	}
 	return s
 }
 

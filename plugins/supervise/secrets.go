@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -22,8 +23,12 @@ import (
 const (
 	// minRedacted is the length below which a value would match too much ordinary text.
 	minRedacted = 4
+	// minRedactedLine is the same for a single line of a longer value, such as a PEM key.
+	minRedactedLine = 16
 	// maxRedacted bounds the remembered values, which grow with each rotation.
 	maxRedacted = 4096
+	// redacted takes the place of a value.
+	redacted = "<secret>"
 )
 
 // Secrets reads a node's secrets and remembers their values, to remove them from the errors and logs
@@ -53,18 +58,48 @@ func (s *Secrets) Expand(text string) (string, error) {
 }
 
 func (s *Secrets) remember(value string) {
-	forms := []string{value, printable([]byte(value), len(value))}
-	if u, err := url.Parse(value); err == nil && u.User != nil {
-		password, _ := u.User.Password()
-		forms = append(forms, password)
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, form := range forms {
+	if slices.Contains(s.values, value) {
+		return
+	}
+	for _, form := range spellings(value) {
 		if len(form) >= minRedacted && !slices.Contains(s.values, form) {
 			s.values, s.replacer = append(s.values[max(0, len(s.values)+1-maxRedacted):], form), nil
 		}
 	}
+}
+
+// spellings returns value and the forms in which it, or its confidential part, can reach a log.
+func spellings(value string) (forms []string) {
+	parts := []string{value}
+	if u, err := url.Parse(value); err == nil && u.User != nil {
+		password, _ := u.User.Password()
+		parts = append(parts, password)
+	}
+	for line := range strings.Lines(value) { // a connector's output is logged line by line
+		if line = strings.TrimSpace(line); len(line) >= minRedactedLine {
+			parts = append(parts, line)
+		}
+	}
+	for _, part := range parts {
+		// %q and the SDK's JSON logger escape quotes and backslashes, and printable escapes them again.
+		quoted := strconv.Quote(part)
+		for _, form := range []string{part, quoted[1 : len(quoted)-1]} {
+			forms = append(forms, form, printable([]byte(form), len(form)))
+		}
+	}
+	return forms
+}
+
+// refersToSecret reports whether the CONFIG of a client has a secret reference.
+func refersToSecret(client map[string]string) bool {
+	for _, text := range client {
+		if names, _ := secret.Names(text); len(names) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // Redact replaces the secrets in text with a placeholder.
@@ -77,9 +112,9 @@ func (s *Secrets) Redact(text string) string {
 	if s.replacer == nil {
 		// A Replacer takes the first match, and one secret may be a prefix of another.
 		longestFirst := func(a, b string) int { return cmp.Compare(len(b), len(a)) }
-		var pairs []string
+		pairs := []string{redacted, redacted} // some texts are redacted twice
 		for _, value := range slices.SortedFunc(slices.Values(s.values), longestFirst) {
-			pairs = append(pairs, value, "<secret>")
+			pairs = append(pairs, value, redacted)
 		}
 		s.replacer = strings.NewReplacer(pairs...)
 	}
@@ -97,17 +132,17 @@ type redactingHandler struct {
 }
 
 func (h redactingHandler) Handle(ctx context.Context, r slog.Record) error {
-	redacted := slog.NewRecord(r.Time, r.Level, h.secrets.Redact(r.Message), r.PC)
+	clean := slog.NewRecord(r.Time, r.Level, h.secrets.Redact(r.Message), r.PC)
 	r.Attrs(func(a slog.Attr) bool {
 		if text := a.Value.String(); a.Value.Kind() == slog.KindString || a.Value.Kind() == slog.KindAny {
 			if safe := h.secrets.Redact(text); safe != text {
 				a.Value = slog.StringValue(safe)
 			}
 		}
-		redacted.AddAttrs(a)
+		clean.AddAttrs(a)
 		return true
 	})
-	return h.Handler.Handle(ctx, redacted)
+	return h.Handler.Handle(ctx, clean)
 }
 
 func (h redactingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

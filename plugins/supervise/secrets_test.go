@@ -76,3 +76,128 @@ func TestSecretsAreReadAtEachOpenAndRedacted(t *testing.T) {
 		t.Errorf("got %s", &log)
 	}
 }
+
+// crashing is a connector process that prints a secret as it ends.
+type crashing struct{ supervise.Running }
+
+const crashText = "panic: hunter2"
+
+func (crashing) Reason() string      { return crashText }
+func (crashing) LastLines() []string { return []string{crashText} }
+
+type crashingLauncher struct {
+	supervise.Launcher
+	started chan supervise.Running
+}
+
+func (l crashingLauncher) Launch(ctx context.Context, c supervise.Installed) (supervise.Running, error) {
+	r, err := l.Launcher.Launch(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case l.started <- r:
+	default:
+	}
+	return crashing{r}, nil
+}
+
+// idleEnd is a source and sink that accepts only the password hunter2.
+type idleEnd struct{}
+
+func (idleEnd) login(client map[string]string) error {
+	if client["password"] != "hunter2" {
+		return sdk.Definitive(errors.New("login failed"))
+	}
+	return nil
+}
+
+func (idleEnd) Read(ctx context.Context, _ *sdk.Batch) error {
+	<-ctx.Done()
+	return nil
+}
+
+func (idleEnd) Reject(context.Context, []byte, *sdk.Batch) error          { return nil }
+func (idleEnd) Publish(context.Context, sdk.Payloads, *sdk.Answers) error { return nil }
+func (idleEnd) Close() error                                              { return nil }
+
+type loginSource struct{ idleEnd }
+
+func (s loginSource) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened, error) {
+	return sdk.SourceOpened{}, s.login(r.Client)
+}
+
+type loginSink struct{ idleEnd }
+
+func (s loginSink) Open(_ context.Context, r sdk.SinkRequest) error { return s.login(r.Client) }
+
+func TestSecretRotationAndCrash(t *testing.T) {
+	dir := t.TempDir()
+	write := func(value string) {
+		if err := os.WriteFile(filepath.Join(dir, "pw"), []byte(value), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d := descriptor.Descriptor{
+		Kind: "login", Protocol: descriptor.Range{Min: 1, Max: 1}, Source: &descriptor.Source{}, Sink: &descriptor.Sink{},
+		Client: []descriptor.Option{{Name: "password", Type: descriptor.TypeString}},
+	}
+	inside, _ := inproc.New(slog.New(slog.DiscardHandler), sdk.Connector{
+		Descriptor: d, Source: func() sdk.Source { return loginSource{} }, Sink: func() sdk.Sink { return loginSink{} },
+	})
+	launcher := crashingLauncher{inside, make(chan supervise.Running, 1)}
+	host := supervise.New(supervise.Options{
+		Connectors: map[string]supervise.Installed{d.Kind: {Descriptor: d}}, Launcher: launcher, Secrets: supervise.NewSecrets(dir),
+	})
+	defer host.Close(context.Background())
+	client := map[string]string{"password": "{{ secret.pw }}"}
+	plan := connector.SourcePlan{Kind: d.Kind, Client: client, CreditRows: 1}
+
+	if _, err := conformance.OpenSource(t, host, plan); err == nil || !strings.Contains(err.Error(), "create the file") {
+		t.Fatalf("without the secret: %v", err)
+	}
+	write("hunter2")
+	source, err := conformance.OpenSource(t, host, plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	sink := conformance.OpenSink(t, host, connector.SinkPlan{Kind: d.Kind, Client: client})
+	defer sink.Close()
+	source.State(connector.Open)
+	sink.State(connector.Open)
+
+	write("stale")
+	(<-launcher.started).Kill()
+	shown := fmt.Sprint(sink.State(connector.Lost), source.State(connector.Lost), host.Status())
+	if strings.Contains(shown, "hunter2") || !strings.Contains(shown, "panic: <secret>") {
+		t.Errorf("got %s", shown)
+	}
+	for !strings.Contains(source.State(connector.Lost).Detail, "login failed") {
+	}
+	write("hunter2")
+	source.State(connector.Open)
+}
+
+func TestRedactKnowsTheSpellingsOfASecret(t *testing.T) {
+	dir := t.TempDir()
+	for value, texts := range map[string][]string{
+		`pa"ss\word`:                            {`pa"ss\word`, `pa\"ss\\word`, `pa\\"ss\\\\word`},
+		"BEGIN KEY\nMIIEvQIBADANBgkqhkiG9w0B\n": {"MIIEvQIBADANBgkqhkiG9w0B"},
+		"db://app:in%2Furl@host":                {"in/url"},
+		"secret":                                {"secret", "<secret>"},
+	} {
+		if err := os.WriteFile(filepath.Join(dir, "s"), []byte(value), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		secrets := supervise.NewSecrets(dir)
+		if _, err := secrets.Expand("{{ secret.s }}"); err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range texts {
+			if got := secrets.Redact(text); got != "<secret>" {
+				t.Errorf("Redact(%q) = %q", text, got)
+			}
+		}
+	}
+}

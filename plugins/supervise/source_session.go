@@ -175,7 +175,9 @@ func (s *sourceSession) open() (ended bool) {
 		}
 		s.lose("connector " + s.plan.Kind + ": " + whyNot(err))
 		s.retry()
-	case reply.GetRefusal().GetDefinitive():
+	case reply.GetRefusal().GetDefinitive() && !(s.answered && refersToSecret(s.plan.Client)):
+		// A started source with a secret keeps trying instead: during a rotation, the file and the
+		// server's password do not change at the same moment.
 		l.forget(channel)
 		return s.fail(reply.GetRefusal().GetMessage())
 	case reply.GetRefusal() != nil:
@@ -193,7 +195,7 @@ func (s *sourceSession) open() (ended bool) {
 func (s *sourceSession) exhausted(err error) error {
 	detail := fmt.Sprintf("connector %s failed in each of %d attempts to open the source", s.plan.Kind, s.attempts)
 	if s.lost != "" {
-		detail += " (" + s.lost + ")"
+		detail += " (" + s.p.secrets.Redact(s.lost) + ")"
 	}
 	return fault.New(fault.PluginExited, "supervise.OpenSource", s.plan.Ingestor, detail, err)
 }
