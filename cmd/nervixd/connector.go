@@ -3,16 +3,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/supervise"
 	"github.com/nervix-go/nervix/plugins/verify"
 )
@@ -39,6 +43,9 @@ FILE is a JSON object:
   read            a command that prints the records that the sink has written
   values          optional constants for the VALUES that the sink declares
 
+A sink without payloads, such as postgres, writes each record to the column
+"payload".
+
 Exit codes:
   0  all checks hold or do not apply
   1  a check fails
@@ -54,7 +61,7 @@ Exit codes:
 	f := c.Flags()
 	f.StringVar(&o.config, "config", "", "JSON file that says how to reach the system (required)")
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
-	f.StringVar(&o.fileRoot, "file-root", "", "directory that the connector may read and write (default: the working directory)")
+	f.StringVar(&o.fileRoot, "file-root", "", "directory that the connector may read and write (default: the client's root if absolute, else the working directory)")
 	f.StringVar(&o.secrets, "secrets", "secrets", "directory with one file for each {{ secret.NAME }}")
 	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long each check may take")
 	parent := &cobra.Command{Use: "connector", Short: "Check connector programs", RunE: noCommand}
@@ -62,12 +69,9 @@ Exit codes:
 	return parent
 }
 
-func verifyConnector(program string, o verifyOptions) (err error) {
+func verifyConnector(program string, o verifyOptions) error {
 	if o.format != "text" && o.format != "jsonl" {
 		return usage(fmt.Sprintf("--format %q is unknown: use text or jsonl", o.format))
-	}
-	if o.fileRoot, err = fileRoot(o.fileRoot); err != nil {
-		return err
 	}
 	text, err := os.ReadFile(o.config)
 	if err != nil {
@@ -76,6 +80,16 @@ func verifyConnector(program string, o verifyOptions) (err error) {
 	config, err := verify.ParseConfig(text)
 	if err != nil {
 		return usage(o.config + ": " + err.Error())
+	}
+	if root := config.Client[descriptor.Root]; o.fileRoot == "" && filepath.IsAbs(root) {
+		o.fileRoot = root
+	}
+	if o.fileRoot, err = fileRoot(o.fileRoot); err != nil {
+		return err
+	}
+	if _, err := os.Stat(program); err != nil {
+		installed, _ := exec.LookPath(program)
+		program = cmp.Or(installed, program)
 	}
 	ctx, stop := stopSignals()
 	defer stop()

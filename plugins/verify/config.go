@@ -45,6 +45,7 @@ func ParseConfig(text []byte) (c Config, err error) {
 	case c.Sink != nil && len(c.Read) == 0:
 		return c, errors.New("a sink needs read, a command that prints the records that arrived")
 	}
+	c.Kind = strings.ToLower(c.Kind) // statements write TYPE KAFKA
 	return c, nil
 }
 

@@ -51,6 +51,15 @@ func TestFile(t *testing.T) {
 	}
 }
 
+// The root is outside the working directory, and the kind is spelled as in a statement.
+func TestAbsoluteRoot(t *testing.T) {
+	root := t.TempDir()
+	passes(t, t.TempDir(), nodes.Built().File, object{
+		"kind": "FILE", "client": object{"root": root},
+		"sink": object{"path": "out"}, "read": []string{"cat", filepath.Join(root, "out")},
+	}, "source.")
+}
+
 func TestPipe(t *testing.T) {
 	dir := t.TempDir()
 	passes(t, dir, nodes.Built().Daemon, object{

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package builtin
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+func TestMissingProgramNamesTheInstallCommand(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, bundled.Program)
+	admit := networkConnectors(path)["kafka"].Admit
+	want := "GOBIN=" + dir + " go install ./cmd/nervix-connectors"
+	if err := admit(nil); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+	if err := os.WriteFile(path, nil, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := admit(nil); err != nil {
+		t.Errorf("after the installation: %v", err)
+	}
+}
