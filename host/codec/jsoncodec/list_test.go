@@ -201,7 +201,7 @@ func TestListsWithEach(t *testing.T) {
 
 func TestListOfEpochs(t *testing.T) {
 	schema := types.NewSchema("s", []types.Field{{Name: "v", Type: vecOf(types.Datetime)}})
-	p, bad := Bind(Strict, []WireField{{Name: "v", Type: Array}}, schema, []Encoding{{"v", Seconds}}, nil)
+	p, bad := Bind(Strict, []WireField{{Name: "v", Type: Array}}, schema, []Encoding{{Field: "v", Epoch: Seconds}}, nil)
 	if bad != nil {
 		t.Fatal(bad)
 	}

@@ -48,7 +48,7 @@ func bindPaths(t tester, mode Mode, each, text string) testBinding {
 		scalar, _ := types.ParseScalar(words[2])
 		unit := map[string]Unit{"s": Seconds, "ms": Milliseconds, "us": Microseconds, "ns": Nanoseconds}[words[2]]
 		if unit != 0 || scalar == types.Datetime {
-			scalar, times = types.Datetime, append(times, Encoding{name, unit})
+			scalar, times = types.Datetime, append(times, Encoding{Field: name, Epoch: unit})
 		}
 		b.wire, b.units = append(b.wire, WireField{string(name), kind, optional, path(words[0])}), append(b.units, unit)
 		fields = append(fields, types.Field{Name: name, Type: types.Of(scalar), Optional: optional})
