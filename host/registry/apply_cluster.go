@@ -42,7 +42,7 @@ func (s *State) nodeStarted(b *NodeStarted) (*State, Result) {
 	return s.withMember(n).failUploads(n.ID).cancelMoves(n.ID), applied()
 }
 
-// alreadyExisted is the answer of CREATE IF NOT EXISTS that found the name taken (nspl 2.3).
+// alreadyExisted is the answer of CREATE IF NOT EXISTS that found the name taken.
 func alreadyExisted(what string) Result {
 	return Result{Verdict: Applied, Outcome: Outcome{Text: what + " already exists; nothing changed", AlreadyExisted: true}}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
-// start is the whole transition in one entry: running, the next generation, and in a paced domain mapping and authority (C-023).
+// start is the whole transition in one entry: running, the next generation, and in a paced domain mapping and authority.
 func (s *State) start(c *Command, b *Start) (*State, Result) {
 	d, res, ok := s.mutable(c, b.Domain)
 	if !ok {
@@ -77,7 +77,7 @@ func (s *State) stop(c *Command, b *Stop) (*State, Result) {
 	return s.stopped(d), applied()
 }
 
-// stopped removes the mapping and revokes the authority in the same transition (C-028).
+// stopped removes the mapping and revokes the authority in the same transition.
 func (s *State) stopped(d *Domain) *State {
 	next := *d
 	next.Status = Stopped
@@ -88,7 +88,7 @@ func (s *State) stopped(d *Domain) *State {
 	return s.withDomain(&next)
 }
 
-// reconcileAuthority is a compare-and-set (C-040): it passes the fence of a committing transaction, because it changes neither model nor
+// reconcileAuthority is a compare-and-set: it passes the fence of a committing transaction, because it changes neither model nor
 // lifecycle. Work computed for an earlier generation or fence is stale.
 func (s *State) reconcileAuthority(b *ReconcileAuthority) (*State, Result) {
 	d := s.Domains[b.Domain]

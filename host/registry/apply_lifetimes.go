@@ -18,7 +18,7 @@ func (s *State) withLifetimes(d *Domain, processor ident.Name, l *Lifetimes) *St
 }
 
 // renew begins binding epochs in d, which is the candidate and still private to the caller. Another module also gives every branch a new
-// generation, and clears resets and attempts (W-139).
+// generation, and clears resets and attempts.
 func (d *Domain) renew(list []Renewal, at ident.Revision) (Result, bool) {
 	for _, r := range list {
 		old := d.Lifetimes(r.Processor)
@@ -47,7 +47,7 @@ func (s *State) Lifetimes(domain ident.Domain, processor ident.Name) *Lifetimes 
 	return nil
 }
 
-// publishReset is the point of no return of a reset (W-147). What guests cause passes the fence of a committing transaction, because it changes
+// publishReset is the point of no return of a reset. What guests cause passes the fence of a committing transaction, because it changes
 // neither model nor lifecycle.
 func (s *State) publishReset(c *Command, b *PublishReset) (*State, Result) {
 	d, old, reset := s.Domains[b.Domain], s.Lifetimes(b.Domain, b.Processor), b.Reset

@@ -25,7 +25,7 @@ func (s *State) applyVersion(c *Command) (next *State, res Result, known bool) {
 	return next, res, true
 }
 
-// resource finds a resource whatever its domain is doing: uploads change nothing that runs and nothing a COMMIT depends on (nspl 13.1).
+// resource finds a resource whatever its domain is doing: uploads change nothing that runs and nothing a COMMIT depends on.
 func (s *State) resource(domain ident.Domain, name ident.Name) (*Domain, *Resource, Result, bool) {
 	d := s.Domains[domain]
 	if d == nil {

@@ -14,7 +14,7 @@ type Command struct {
 	// Reference is the execution reference; zero for steps of the system itself, whose bodies are safe to repeat.
 	Reference ident.Reference
 	User      ident.Name
-	Domain    ident.Domain // the selected domain, part of the command's identity
+	Domain    ident.Domain // the selected domain, part of the command's identity
 	Digest    Digest
 	Text      string // what the client is told when the command applies
 	Data      string // the same as JSON; mostly empty
@@ -76,7 +76,7 @@ type Put struct {
 	Grammar      uint32
 	Dependencies []Key
 	// CapacityOnly says that the proposer found no other difference to the stored definition than the capacity of a relay. A running domain
-	// takes such puts (Q54).
+	// takes such puts.
 	CapacityOnly bool
 	// Paused says that only module, limits or policies of a WASM processor differ, and that the proposer holds it still if it runs.
 	Paused bool
@@ -130,7 +130,7 @@ type Binding struct {
 }
 
 // Start runs a stopped domain. Base is the revision of the models that it was planned against. The other members are those of
-// Opening: a START has one kind of transition, whether it stands alone or is a step of a transaction (C-201).
+// Opening: a START has one kind of transition, whether it stands alone or is a step of a transaction.
 type Start struct {
 	Domain           ident.Domain
 	Base             ident.Revision
@@ -142,11 +142,11 @@ type Start struct {
 	SeekAt           vtime.Logical
 }
 
-// Opening is what a START decided about the generation it begins (C-019..C-022).
+// Opening is what a START decided about the generation it begins.
 type Opening struct {
 	// RestartPositions is START AT NOW: domain-owned source positions begin anew.
 	RestartPositions bool
-	// Mapping and Authority are set for a paced domain and zero for an unpaced one (C-023).
+	// Mapping and Authority are set for a paced domain and zero for an unpaced one.
 	Mapping   clock.Mapping
 	Authority clock.Authority
 	// Seek is set by START AT, from cluster version 1: sources that can seek by time begin at SeekAt.
@@ -241,7 +241,7 @@ type FailVersion struct {
 	Version  uint64
 }
 
-// ReconcileAuthority moves the tick authority of a running paced domain when generation and fence are still the expected ones (C-040). A zero
+// ReconcileAuthority moves the tick authority of a running paced domain when generation and fence are still the expected ones. A zero
 // Authority revokes. Anything else is stale and has no effect.
 type ReconcileAuthority struct {
 	Domain     ident.Domain

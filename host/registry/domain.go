@@ -29,7 +29,7 @@ func (p Pace) String() string {
 	return "UNPACED"
 }
 
-// Placement is the default placement policy of a domain (nspl 11.1). The numbers are stored.
+// Placement is the default placement policy of a domain. The numbers are stored.
 type Placement uint8
 
 // The placement policies.
@@ -56,7 +56,7 @@ func (p Placement) String() string {
 // Status is the committed lifecycle of a domain. The numbers are stored.
 type Status uint8
 
-// The lifecycles. The pause inside an alteration is not one (nspl 11.2).
+// The lifecycles. The pause inside an alteration is not one.
 const (
 	Stopped Status = 1
 	Running Status = 2
@@ -69,7 +69,7 @@ func (s Status) String() string {
 	return "STOPPED"
 }
 
-// Key names one definition inside a domain: a name is unique within its kind (nspl 2.1).
+// Key names one definition inside a domain: a name is unique within its kind.
 type Key struct {
 	Kind ident.Kind
 	Name ident.Name
@@ -110,7 +110,7 @@ type Domain struct {
 	// Pacing is set in a paced domain.
 	Pacing clock.Pace
 	Status Status
-	// Mapping is set while a paced generation runs (C-012, C-028).
+	// Mapping is set while a paced generation runs.
 	Mapping clock.Mapping
 	// Fence is who may produce the ticks of a paced domain. Its revisions begin at the domain's own, so that no report for an earlier domain
 	// of the same name matches a later one.

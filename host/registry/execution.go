@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Digest stands for the meaning of a command: same reference and same digest is the same command.
+// Digest stands for the meaning of a command: same reference and same digest is the same command.
 type Digest [DigestBytes]byte
 
 // Outcome is what a client is told. An empty Code is success. It holds no secret and no payload value.
@@ -40,7 +40,7 @@ type Execution struct {
 // refusal builds the outcome of a refused command.
 func refusal(code fault.Code, text string) Outcome { return Outcome{Code: code, Text: text} }
 
-// Difference names what distinguishes a repetition from the recorded command, user before domain before content; empty when nothing does.
+// Difference names what distinguishes a repetition from the recorded command, user before domain before content; empty when nothing does.
 func (e *Execution) Difference(owner ident.Name, domain ident.Domain, digest Digest) string {
 	switch {
 	case e.Owner != owner:

@@ -14,7 +14,7 @@ const (
 	SnapshotFormat uint16 = 3
 	// ReferenceValidity is how long an outcome is kept, counted from the time inside its UUIDv7.
 	ReferenceValidity = 15 * time.Minute
-	// ReferenceAhead is how far the time inside a reference may lie ahead of the proposer's.
+	// ReferenceAhead is how far the time inside a reference may lie ahead of the proposer's.
 	ReferenceAhead = 5 * time.Minute
 	// DigestBytes is the size of the digest of a command's meaning.
 	DigestBytes = 32

@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/sorted"
 )
 
-// Lifetimes says which saved state of a WASM processor is current (W-130). It is immutable. Branches are named by their fingerprints; the
+// Lifetimes says which saved state of a WASM processor is current. It is immutable. Branches are named by their fingerprints; the
 // unbranched instance has the empty one.
 type Lifetimes struct {
 	epoch ident.Revision
@@ -51,12 +51,12 @@ func (l *Lifetimes) Origin(branch string) uint64 {
 	return max(l.Default, l.own.get(branch).generation)
 }
 
-// Spent says that the current lifetime of a branch has had its one recovery attempt (W-177).
+// Spent says that the current lifetime of a branch has had its one recovery attempt.
 func (l *Lifetimes) Spent(branch string) bool { return l.own.get(branch).spentIn == l.epoch }
 
 // Reset is one replacement of lifetimes.
 type Reset struct {
-	// Reference names the request; repeating it begins no further generation (W-153).
+	// Reference names the request; repeating it begins no further generation.
 	Reference string
 	Scope     ResetScope
 	Branch    string // with ScopeBranch
@@ -91,7 +91,7 @@ func (r ResetReason) String() string {
 	return [...]string{"?", "TRANSACTION", "GUEST", "REJECTED_STATE"}[r&3]
 }
 
-// Recovery is the one attempt to replace a lifetime whose saved state the guest refused. It holds nothing of that state (W-182).
+// Recovery is the one attempt to replace a lifetime whose saved state the guest refused. It holds nothing of that state.
 type Recovery struct {
 	Branch     string
 	Generation uint64 // that was refused

@@ -4,7 +4,7 @@ package registry
 
 import "time"
 
-// Limits bound what clients can make the replicated state hold (G-061, X-073). They are replicated, so every replica judges alike.
+// Limits bound what clients can make the replicated state hold. They are replicated, so every replica judges alike.
 type Limits struct {
 	Statements  uint32        // of one transaction
 	SourceBytes uint64        // of one transaction's canonical text
@@ -16,7 +16,7 @@ type Limits struct {
 	// stays far below the size that can be stored, whatever clients do.
 	OpenSourceBytes uint64
 	DefinitionBytes uint64
-	// ResourceVersions bounds the recorded versions of one resource, Versions those of all resources together (G-061). Versions are never
+	// ResourceVersions bounds the recorded versions of one resource, Versions those of all resources together. Versions are never
 	// deleted, so both are far above what anybody uploads; their records stay small because the files lie elsewhere.
 	ResourceVersions uint32
 	Versions         uint32

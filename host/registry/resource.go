@@ -13,7 +13,7 @@ import (
 // VersionState is the place of a version in its life. The numbers are stored.
 type VersionState uint8
 
-// The states. Only a completed version can be bound (nspl 13.1).
+// The states. Only a completed version can be bound.
 const (
 	VersionUploading VersionState = 1
 	VersionCompleted VersionState = 2
@@ -45,7 +45,7 @@ type Version struct {
 	Number uint64
 	State  VersionState
 	Content
-	// Upload is the upload identity and Owner its user: both together name one version for ever.
+	// Upload is the upload identity and Owner its user: both together name one version for ever.
 	Upload    ident.Reference
 	Owner     ident.Name
 	Node      ident.Node // received it

@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// TransactionState is the place of a transaction in its life (G-055). The numbers are stored.
+// TransactionState is the place of a transaction in its life. The numbers are stored.
 type TransactionState uint8
 
 // The states.
@@ -53,7 +53,7 @@ type Statement struct {
 	Grammar uint32
 }
 
-// Frozen is what the plan of an admitted COMMIT decided about one operation (C-027). Restart and recovery execute it as it stands, also when the
+// Frozen is what the plan of an admitted COMMIT decided about one operation. Restart and recovery execute it as it stands, also when the
 // same question would have another answer by then.
 type Frozen struct {
 	Operation uint32

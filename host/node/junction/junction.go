@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package junction is the stateless transforming fan-out: every row of its inputs is offered to every route (nspl 15.1, 9.2). It works
-// on whole bundles, keeps nothing for a branch, and merges batches in its route buffers.
+// Package junction is the stateless transforming fan-out: every row of its inputs is offered to every route. It works
+// on whole bundles, keeps nothing for a branch, and merges batches in its route buffers.
 package junction
 
 import (

@@ -41,7 +41,7 @@ func EncodeSnapshot(s *registry.State) []byte {
 	return binary.LittleEndian.AppendUint64(b, xxh3.Hash(b))
 }
 
-// DecodeSnapshot reads it back. Every defect is an error that says what is wrong; there is no partial state (G-014).
+// DecodeSnapshot reads it back. Every defect is an error that says what is wrong; there is no partial state.
 func DecodeSnapshot(b []byte) (*registry.State, error) {
 	if len(b) < snapshotHeader+snapshotTrail || string(b[:4]) != snapshotMagic {
 		return nil, corrupt("not a control plane snapshot")
