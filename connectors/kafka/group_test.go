@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// member returns a source without a broker that has delivered offsets 10 to 12 of partition 0.
+func member(t *testing.T) (*source, *partition) {
+	s := &source{log: slog.New(slog.DiscardHandler), life: t.Context(), changed: make(chan struct{})}
+	s.ledger = ledger{commits: true, partitions: map[int32]*partition{}}
+	p := s.ledger.assign(0, kgo.EpochOffset{Offset: 10})
+	s.ledger.add(p, []*kgo.Record{{Offset: 10}, {Offset: 11}, {Offset: 12}}) // tombstones need no columns
+	s.ledger.deliver(3)
+	return s, p
+}
+
+// delivery returns the position of one of member's records.
+func delivery(serial uint64) []byte {
+	return position{offset: 10 + int64(serial), serial: serial}.put(new([positionBytes]byte))
+}
+
+func wantDue(t *testing.T, s *source, offset int64) (c commit) {
+	t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	due := s.ledger.due()
+	if len(due) != 1 || due[0].offset.Offset != offset {
+		t.Fatalf("due are %+v, want offset %d", due, offset)
+	}
+	return due[0]
+}
+
+// req: P-021
+func TestCommitCoversExactlyWhatIsAcknowledged(t *testing.T) {
+	s, _ := member(t)
+	_ = s.Acknowledge(t.Context(), delivery(0))
+	first := wantDue(t, s, 11)
+	_ = s.Acknowledge(t.Context(), delivery(1)) // while the first commit is in flight
+	s.ledger.committed(first)
+	s.ledger.committed(wantDue(t, s, 12))
+	if due := s.ledger.due(); len(due) > 0 {
+		t.Errorf("due are %+v", due)
+	}
+}
+
+// req: P-024
+func TestRevocationWaitsForTheCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := member(t)
+		go s.revoke([]int32{0}, revokeTimeout)
+		synctest.Wait()
+		_ = s.Acknowledge(t.Context(), delivery(2))
+		synctest.Wait()
+		c := wantDue(t, s, 13)
+		s.update(func() { s.ledger.committed(c) })
+		if synctest.Wait(); !p.released {
+			t.Error("the partition is not released after its commit")
+		}
+	})
+}
+
+// The host acknowledges a withdrawn row, so no row may be withdrawn while its partition still commits.
+//
+// req: P-024
+func TestRowsAreWithdrawnOnlyAfterTheLastCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := member(t)
+		go s.revoke([]int32{0}, revokeTimeout)
+		time.Sleep(revokeTimeout - time.Millisecond)
+		if err := s.Reject(t.Context(), delivery(0), new(sdk.Batch)); err != nil {
+			t.Errorf("before the timeout: %v", err)
+		}
+		time.Sleep(time.Second)
+		if err := s.Reject(t.Context(), delivery(0), new(sdk.Batch)); !errors.Is(err, sdk.ErrWithdrawn) {
+			t.Errorf("after the timeout: %v", err)
+		}
+		s.update(func() { s.ledger.assign(0, kgo.EpochOffset{Offset: 10}) })
+		_ = s.Acknowledge(t.Context(), delivery(2))
+		if due := s.ledger.due(); len(due) > 0 {
+			t.Errorf("the earlier assignment commits %+v", due)
+		}
+	})
+}
