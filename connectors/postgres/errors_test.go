@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,5 +35,19 @@ func TestDatetimeDoesNotFillATimeColumn(t *testing.T) {
 	const oidTime = 1083
 	if _, ok := newColumn("at", "DATETIME", pgType{oid: oidTime, category: "D"}); ok {
 		t.Error("the column was accepted")
+	}
+}
+
+// The binary format would wrap these values around without an error.
+func TestIntegersOutsideTheColumn(t *testing.T) {
+	for oid, values := range map[uint32]integers{
+		oidInt2: integerColumn[int32]{-1<<15 - 1, -1 << 15, 1<<15 - 1, 1 << 15},
+		oidInt4: integerColumn[int64]{-1<<31 - 1, -1 << 31, 1<<31 - 1, 1 << 31},
+		oidInt8: integerColumn[uint64]{1<<64 - 1, 0, 1<<63 - 1, 1 << 63},
+	} {
+		var rows []int
+		if values.outside(oid, func(row int) { rows = append(rows, row) }); !slices.Equal(rows, []int{0, 3}) {
+			t.Errorf("type %d: rejected rows %v", oid, rows)
+		}
 	}
 }
