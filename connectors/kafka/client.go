@@ -46,6 +46,8 @@ type client struct {
 type brokerError struct {
 	address string
 	cause   error
+	// advertised means that the address came from the cluster's metadata and is not in bootstrap.servers.
+	advertised bool
 }
 
 func (e *brokerError) Unwrap() error { return e.cause }
@@ -53,15 +55,24 @@ func (e *brokerError) Unwrap() error { return e.cause }
 func (e *brokerError) Error() string {
 	var certificate *tls.CertificateVerificationError
 	var network *net.OpError
+	var closed *kgo.ErrFirstReadEOF
+	origin := ""
+	if e.advertised {
+		origin = "; the address is from the broker's advertised.listeners"
+	}
 	switch {
 	case errors.Is(e.cause, kerr.SaslAuthenticationFailed):
 		return "Kafka broker " + e.address + ": authentication failed; check sasl.username and sasl.password"
 	case errors.As(e.cause, &certificate):
 		return fmt.Sprintf("Kafka broker %s: %v; check ssl.ca.location", e.address, certificate)
 	case errors.Is(e.cause, context.DeadlineExceeded):
-		return "Kafka broker " + e.address + ": timed out"
+		return "Kafka broker " + e.address + ": timed out" + origin
+	case errors.As(e.cause, &closed):
+		return "Kafka broker " + e.address + ": it closed the connection at once; check security.protocol"
+	case strings.Contains(e.cause.Error(), " response size "): // franz-go does not export these errors
+		return fmt.Sprintf("Kafka broker %s: check the port and security.protocol: %v", e.address, e.cause)
 	case errors.As(e.cause, &network):
-		return fmt.Sprintf("Kafka broker %s: %v", e.address, network.Err)
+		return fmt.Sprintf("Kafka broker %s: %v%s", e.address, network.Err, origin)
 	}
 	return fmt.Sprintf("Kafka broker %s: %v", e.address, e.cause)
 }
@@ -178,7 +189,8 @@ func (c leasedConn) Write(p []byte) (int, error) {
 func (c *client) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	address := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
 	if err != nil && !errors.Is(err, context.Canceled) {
-		c.failed.Store(&brokerError{address, err})
+		advertised := broker.NodeID >= 0 && !slices.Contains(c.seeds, address) // seeds have negative ids
+		c.failed.Store(&brokerError{address, err, advertised})
 	} else if last := c.failed.Load(); err == nil && last != nil && last.address == address {
 		c.failed.CompareAndSwap(last, nil)
 	}
@@ -190,7 +202,7 @@ func (c *client) explain(err error) error {
 	if last := c.failed.Load(); last != nil && (loginFailed(err) || !errors.As(err, &response)) {
 		return last
 	}
-	return &brokerError{strings.Join(c.seeds, ","), err}
+	return &brokerError{address: strings.Join(c.seeds, ","), cause: err}
 }
 
 // close ends the client without waiting for any broker. It accepts nil.
@@ -225,7 +237,7 @@ func (c *client) probe(ctx context.Context, name string) (topic, error) {
 		go func() {
 			response, err := metadataRequest(name).RequestWith(ctx, seed)
 			if err != nil {
-				err = &brokerError{c.seeds[i], err}
+				err = &brokerError{address: c.seeds[i], cause: err}
 			}
 			results <- result{response, err}
 		}()

@@ -3,10 +3,13 @@
 package kafka
 
 import (
+	"context"
 	"errors"
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -59,6 +62,26 @@ func TestUnreachableBrokersAreNamed(t *testing.T) {
 	for _, address := range addresses {
 		if err == nil || sdk.IsDefinitive(err) || !strings.Contains(err.Error(), "Kafka broker "+address+": ") {
 			t.Errorf("got %v, want a transient error that names %s", err, address)
+		}
+	}
+}
+
+func TestConnectionErrorsNameTheSetting(t *testing.T) {
+	refused := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	for _, c := range []struct {
+		broker kgo.BrokerMetadata
+		cause  error
+		want   string
+	}{
+		{kgo.BrokerMetadata{NodeID: 1, Host: "seed"}, refused, "seed:9092: connection refused"},
+		{kgo.BrokerMetadata{NodeID: 1, Host: "inner"}, refused, "from the broker's advertised.listeners"},
+		{kgo.BrokerMetadata{Host: "seed"}, new(kgo.ErrFirstReadEOF), "check security.protocol"},
+	} {
+		client := &client{seeds: []string{"seed:9092"}}
+		c.broker.Port = 9092
+		client.OnBrokerConnect(c.broker, 0, nil, c.cause)
+		if got := client.explain(context.DeadlineExceeded).Error(); !strings.HasSuffix(got, c.want) {
+			t.Errorf("got %q, want it to end in %q", got, c.want)
 		}
 	}
 }

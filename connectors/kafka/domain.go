@@ -127,9 +127,7 @@ func (s *source) listStarts(ctx context.Context, at time.Time, latest bool) (map
 	var err error
 	switch {
 	case !at.IsZero():
-		// Negative timestamps have other meanings in the protocol.
-		listed, err = admin.ListOffsetsAfterMilli(ctx, max(0, at.UnixMilli()), s.topic.name)
-		err = cmp.Or(err, listed.Error())
+		listed, err = listAfter(ctx, admin, s.topic.name, at)
 	case latest:
 		listed, err = s.listEnds(ctx)
 		err = cmp.Or(err, listed.Error())
@@ -144,6 +142,32 @@ func (s *source) listStarts(ctx context.Context, at time.Time, latest bool) (map
 	starts := make(map[int32]int64)
 	listed.Each(func(o kadm.ListedOffset) { starts[o.Partition] = max(0, o.Offset) })
 	return starts, nil
+}
+
+// offsetLister is the part of kadm.Client that listAfter uses.
+type offsetLister interface {
+	ListEndOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
+	ListOffsetsAfterMilli(ctx context.Context, millisecond int64, topics ...string) (kadm.ListedOffsets, error)
+}
+
+// listAfter returns the offset of each partition's first record at or after a time, or else its end.
+//
+// kadm asks for the end only after it has found no such record, which would skip a record written
+// between the two requests. The ends are therefore listed first.
+func listAfter(ctx context.Context, admin offsetLister, topic string, at time.Time) (kadm.ListedOffsets, error) {
+	ends, err := admin.ListEndOffsets(ctx, topic)
+	if err = cmp.Or(err, ends.Error()); err != nil {
+		return nil, err
+	}
+	// Negative timestamps have other meanings in the protocol.
+	listed, err := admin.ListOffsetsAfterMilli(ctx, max(0, at.UnixMilli()), topic)
+	for id, o := range listed[topic] {
+		if o.Timestamp < 0 {
+			o.Offset = ends[topic][id].Offset
+			listed[topic][id] = o
+		}
+	}
+	return listed, cmp.Or(err, listed.Error())
 }
 
 // addPartition starts reading a partition that was created after Open.

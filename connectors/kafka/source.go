@@ -287,6 +287,9 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	case limit > 0 && recordBytes([]*kgo.Record{r}) > limit:
 		b.AppendError(at, fmt.Sprintf("the record has %d bytes, the limit is %d", recordBytes([]*kgo.Record{r}), limit))
 		r = &kgo.Record{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp}
+	case s.schemas == nil && len(r.Value) > 0 && r.Value[0] == 0 && neverStartsWithZero(s.request.Format.Name):
+		b.AppendError(at, "the record starts with a zero byte, like one written with a schema registry; "+
+			"reading those needs an Avro or Protobuf codec and schema.registry.url")
 	case s.schemas == nil:
 		b.Append(r.Value, at)
 	default:
@@ -315,6 +318,9 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	}
 	return true
 }
+
+// neverStartsWithZero reports whether no valid payload of a format starts with a zero byte.
+func neverStartsWithZero(format string) bool { return format == "json" || format == "protobuf" }
 
 // Reject implements sdk.Source.
 func (s *source) Reject(ctx context.Context, at []byte, b *sdk.Batch) error {

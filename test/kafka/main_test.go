@@ -169,6 +169,16 @@ func (w *world) awaitCommitted() {
 	})
 }
 
+// stop stops the domain after its group, if it has one, has committed everything. STOP itself waits
+// only briefly for the last commit.
+func (w *world) stop(offsets string) {
+	w.t.Helper()
+	if offsets == "$GROUP" {
+		w.awaitCommitted()
+	}
+	w.do("STOP")
+}
+
 func (w *world) run(input string, program string, arguments ...string) string {
 	w.t.Helper()
 	var stderr bytes.Buffer

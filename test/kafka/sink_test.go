@@ -158,7 +158,7 @@ func TestTLSAndSASL(t *testing.T) {
 		w.setSecret("kafka", w.broker.Password)
 		w.do("START")
 		w.expect(rows(0, n))
-		w.do("STOP")
+		w.stop("$GROUP")
 	}
 
 	w.defineWith("untrusted", strings.Replace(w.secureConfig("PLAIN"), "'ssl.ca.location' = '"+w.broker.CA+"', ", "", 1), "$BROKER")

@@ -29,7 +29,7 @@ func TestStopAndStartRepeatNothing(t *testing.T) {
 		w.expect(rows(1, 1000))
 		w.awaitLag(0)
 		w.eventually("three partitions", func() bool { return len(w.ingestor().Partitions) == 3 })
-		w.do("STOP")
+		w.stop(offsets)
 		if offsets == "$GROUP" {
 			w.awaitMembers(0)
 		}
@@ -110,6 +110,40 @@ func TestTombstonesAreSkippedAndCommitted(t *testing.T) {
 	w.awaitCommitted()
 	w.awaitLag(0)
 	w.eventually("two records are skipped", func() bool { return w.ingestor().Skipped == 2 })
+}
+
+func TestRegistryPrefixIsNamed(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1)
+	w.produce("\x00\x00\x00\x00\x01" + rows(1, 2))
+	w.define(pipeline{})
+	w.expect(rows(2, 2))
+	w.awaitLogged("like one written with a schema registry")
+}
+
+// Each record value is one payload, with or without a line ending.
+func TestCSVAndTextRecords(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1)
+	w.produce("1,a|2,b\n|3,\"c\nd\"\r\n|4,e\n5,f|", "-D|")
+	w.do("CREATE DOMAIN d")
+	w.Use("d")
+	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
+CREATE SCHEMA named (n I64, name STRING);
+CREATE SCHEMA raw (line STRING);
+CREATE RELAY names SCHEMA named UNBRANCHED;
+CREATE RELAY lines SCHEMA raw UNBRANCHED;
+CREATE INGESTOR feed FROM KAFKA k TOPIC $IN OFFSET BY DOMAIN DECODE CSV TO names;
+CREATE INGESTOR whole FROM KAFKA k TOPIC $IN OFFSET BY DOMAIN DECODE TEXT FILTER WHERE metadata.offset = 3 TO lines;
+CREATE EMITTER drain FROM names TO KAFKA k TOPIC $OUT ENCODE JSON;
+CREATE EMITTER copy FROM lines TO KAFKA k TOPIC $OUT ENCODE JSON;
+START;
+`)
+	w.expect(`{"n":1,"name":"a"}
+{"n":2,"name":"b"}
+{"n":3,"name":"c\nd"}
+{"line":"4,e\n5,f"}`)
+	w.awaitLogged("more than one row")
 }
 
 // req: P-020
@@ -196,10 +230,7 @@ func TestOffsetPassesTransactionMarkers(t *testing.T) {
 		w.define(pipeline{offsets: offsets})
 		w.expect(rows(1, 1))
 		w.awaitLag(0)
-		if offsets == "$GROUP" {
-			w.awaitCommitted()
-		}
-		w.do("STOP")
+		w.stop(offsets)
 		w.define(pipeline{domain: "all", offsets: "DOMAIN", config: "'isolation.level' = 'read_uncommitted'"})
 		w.expect(rows(1, 1) + rows(0, 2))
 	})
@@ -213,7 +244,7 @@ func TestExpiredOffsetResumesAtTheOldestRecord(t *testing.T) {
 		w.produce(rows(1, 2), "-p", "0")
 		w.produce(rows(3, 3), "-p", "1")
 		w.expect(rows(1, 3))
-		w.do("STOP")
+		w.stop(offsets)
 		w.produce(rows(4, 9), "-p", "0")
 		w.produce(rows(10, 12), "-p", "1")
 		var before kadm.Offsets
@@ -236,7 +267,7 @@ func TestLatestSkipsOnlyOnce(t *testing.T) {
 		w.produce(rows(1, 5))
 		w.define(pipeline{offsets: offsets, config: "'auto.offset.reset' = 'latest'"})
 		w.awaitLag(0)
-		w.do("STOP")
+		w.stop(offsets)
 		w.produce(rows(6, 7))
 		w.do("START")
 		w.expect(rows(6, 7))
