@@ -61,7 +61,7 @@ func (p SinkPlan) Schema() *arrow.Schema {
 // Sinks opens sinks.
 type Sinks interface {
 	// OpenSink begins a session and returns at once; only an unknown kind or a wrong option is an error. A sink that cannot be opened now,
-	// its connector not started included, is reported as Failed or Lost, and the session goes on trying with backoff (nspl 18.2: sink
+	// its connector not started included, is reported as Failed or Lost, and the session goes on trying with backoff (sink
 	// startup never probes).
 	OpenSink(ctx context.Context, plan SinkPlan, events SinkEvents) (SinkSession, error)
 }
@@ -77,17 +77,17 @@ const (
 	SinkValues  = 2 // the first of the VALUES columns and headers, if there are any
 )
 
-// SinkAnswer judges a range of payloads of one attempt. Identities that no answer names are unresolved and are offered again (P-039).
+// SinkAnswer judges a range of payloads of one attempt. Identities that no answer names are unresolved and are offered again.
 type SinkAnswer struct {
 	FirstID, LastID uint64
-	// Rejected is empty for delivered payloads; otherwise the record-specific reason (P-055).
+	// Rejected is empty for delivered payloads; otherwise the record-specific reason.
 	Rejected string
 }
 
 // SinkEvents receives what a sink reports.
 type SinkEvents interface {
 	// SinkAnswered ends one attempt: at most one answer covers each identity. failure is the attempt's failure, nil if there was none;
-	// payloads without an answer are retried after the emitter's backoff, or after delay if that is longer (P-043).
+	// payloads without an answer are retried after the emitter's backoff, or after delay if that is longer.
 	SinkAnswered(attempt uint64, answers []SinkAnswer, failure error)
 	// SinkState reports a change. Lost ends every attempt under way without an answer.
 	SinkState(s SinkStatus)
