@@ -65,7 +65,8 @@ func runCommand() *cobra.Command {
 		Long: `Run a program until its sources reach the end of their input, then print a
 summary. The program must end with START.
 
-Without --data, every run reads its sources from the beginning. With --data, a run
+Without --data, every run reads its sources from the beginning, except that a Kafka
+consumer group keeps its offsets. With --data, a run
 applies any changes to the program and resumes where the previous run ended.
 
 Exit codes:

@@ -93,8 +93,8 @@ func (s *source) checkRead(ctx context.Context) error {
 func (s *source) checkReject(ctx context.Context) error {
 	if s.status.Fails {
 		return notApplicable("the sender of this source retries")
-	} else if s.positionless() {
-		return notApplicable("the source has no position")
+	} else if s.descriptor.Source.Polled {
+		return notApplicable("a poll cannot be repeated")
 	}
 	known, epoch := len(s.pending), s.status.Epoch
 	want := s.pending[slices.IndexFunc(s.pending, func(d delivery) bool { return len(d.records) > 0 })]
@@ -126,8 +126,8 @@ func (s *source) checkResume(ctx context.Context) error {
 }
 
 func (s *source) checkPosition(context.Context) error {
-	if s.positionless() {
-		return notApplicable("the source has no position")
+	if s.descriptor.Source.Polled {
+		return notApplicable("a poll cannot be repeated")
 	} else if s.status.Restarted {
 		return notApplicable("the source reports that it starts over: " + s.status.Detail)
 	}
@@ -137,11 +137,6 @@ func (s *source) checkPosition(context.Context) error {
 		}
 	}
 	return nil
-}
-
-// positionless reports whether the source cannot return to an earlier record, as a poll cannot.
-func (s *source) positionless() bool {
-	return len(s.descriptor.Source.Position) == 0 && s.status.StoresPositions
 }
 
 func (s *source) checkCrash(ctx context.Context) error {

@@ -41,6 +41,11 @@ func (n *Node) openPlugins() error {
 	if err != nil {
 		return err
 	}
+	if o.Secrets != "" {
+		// Connectors recognize a private directory by its inode, so it must exist before they open files.
+		// If it cannot be created, reading a secret reports that.
+		_ = os.MkdirAll(secrets, 0o700)
+	}
 	private := append(installation.Programs(folder, installed, o.FileRoot), data, secrets)
 	if drivers, err := builtin.DriversPath(); err == nil {
 		private = append(private, drivers)
