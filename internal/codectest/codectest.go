@@ -102,7 +102,7 @@ func Decode(t testing.TB, d codec.Decoder, payloads ...[]byte) []string {
 // payload, or nil and a line as that of Decode.
 func Encode(t testing.TB, c *model.Codec, rows string) (payloads [][]byte, rejects []string) {
 	t.Helper()
-	record, _, err := array.RecordFromJSON(memory.DefaultAllocator, c.Schema.Arrow(), strings.NewReader(rows), array.WithUseNumber())
+	record, _, err := array.RecordFromJSON(memory.DefaultAllocator, c.Schema.Arrow(), strings.NewReader(rows))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 type Payloads struct {
 	ids     *array.Uint64
 	payload *array.Binary
-	values  []arrow.Array
+	batch   arrow.RecordBatch
 	headers *array.Binary // nil if the emitter writes none
 	end     int           // bytes of each value that follow its payload: 1 in a block of lines, else 0
 }
@@ -25,9 +25,9 @@ type Payloads struct {
 // payloadsOf wraps a batch whose schema has passed wire.CheckSinkSchema.
 func payloadsOf(b arrow.RecordBatch, lines bool) Payloads {
 	columns := b.Columns()
-	p := Payloads{ids: columns[0].(*array.Uint64), payload: columns[1].(*array.Binary), values: columns[2:]}
+	p := Payloads{ids: columns[0].(*array.Uint64), payload: columns[1].(*array.Binary), batch: b}
 	if last := len(columns) - 1; b.ColumnName(last) == descriptor.Headers.Name {
-		p.values, p.headers = columns[2:last], columns[last].(*array.Binary)
+		p.headers = columns[last].(*array.Binary)
 	}
 	if lines {
 		p.end = 1
@@ -49,7 +49,7 @@ func (p Payloads) Payload(i int) []byte {
 
 // Value returns a column of SinkRequest.Values, with one value for each payload. DATETIME is an
 // array.Timestamp in nanoseconds, VEC an array.List, and ARRAY nested array.FixedSizeList values.
-func (p Payloads) Value(column int) arrow.Array { return p.values[column] }
+func (p Payloads) Value(column int) arrow.Array { return p.batch.Column(2 + column) }
 
 // Headers returns the headers of payload i for descriptor.EachHeader, or nil if it has none.
 func (p Payloads) Headers(i int) []byte {
