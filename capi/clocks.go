@@ -43,7 +43,8 @@ func (s *session) detachClock(ctx context.Context, domain string) error {
 	}
 	err := s.client.DetachDomainClock(ctx, domain)
 	if client.Code(err) == string(fault.SessionDetaching) {
-		return newFailure(C.NX_ERR_UNCERTAIN, fault.SessionDetaching, "the node has not confirmed detaching the clock of domain "+domain+" yet")
+		return newFailure(C.NX_ERR_UNCERTAIN, fault.SessionDetaching,
+			"the node has not confirmed detaching the clock of domain "+domain+" yet")
 	}
 	return err
 }

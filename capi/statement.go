@@ -34,7 +34,8 @@ func (s *session) execute(ctx context.Context, command client.Command) (client.O
 	case [4]string{"ATTACH", "DOMAIN", "CLOCK"}:
 		return client.Outcome{Text: "the session follows the clock of domain " + command.Domain}, s.attachClock(ctx, command.Domain)
 	case [4]string{"DETACH", "DOMAIN", "CLOCK"}:
-		return client.Outcome{Text: "the session no longer follows the clock of domain " + command.Domain}, s.detachClock(ctx, command.Domain)
+		return client.Outcome{Text: "the session no longer follows the clock of domain " + command.Domain},
+			s.detachClock(ctx, command.Domain)
 	}
 	outcome, err := s.client.Execute(ctx, command)
 	switch {

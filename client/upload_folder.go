@@ -68,7 +68,8 @@ func (f *Folder) within(l archive.Limits, path string) error {
 	var why string
 	switch {
 	case f.space > l.Archive:
-		why = fmt.Sprintf("with %s the archive of the directory has %d bytes, and a version may have %d", archive.Quote(path), f.space, l.Archive)
+		why = fmt.Sprintf("with %s the archive of the directory has %d bytes, and a version may have %d",
+			archive.Quote(path), f.space, l.Archive)
 	case max(f.files, f.dirs) > l.Files:
 		why = fmt.Sprintf("the directory has more than %d files or directories", l.Files)
 	default:
@@ -239,7 +240,8 @@ func FolderChecksum(ctx context.Context, path, want string) (string, error) {
 	}
 	got := fmt.Sprintf("blake3:%x", digest.Sum(nil))
 	if want != "" && got != want {
-		return "", unusable("the directory "+archive.Quote(path)+" has the checksum "+got+", not the one that CHECKSUM names", nil)
+		return "", unusable(
+			"the directory "+archive.Quote(path)+" has the checksum "+got+", not the one that CHECKSUM names", nil)
 	}
 	return got, nil
 }

@@ -96,7 +96,8 @@ func (l *Log) Read(ctx context.Context) (*registry.State, error) {
 		}
 		timeout = min(grown(timeout, err), max(maxReadTimeout, l.requestTimeout))
 		if ctx.Err() != nil || r.rest(ctx) != nil {
-			return nil, fault.New(fault.ControlUnavailable, "dragon.Read", ident.Ref{}, "no leader with a quorum responded in time", err)
+			return nil, fault.New(fault.ControlUnavailable, "dragon.Read", ident.Ref{},
+				"no leader with a quorum responded in time", err)
 		}
 	}
 }
@@ -118,7 +119,8 @@ func (l *Log) Resign(ctx context.Context, to ident.Node) error {
 	for r := l.reigns.Load(); r.leader == l.self || r.leader == 0; r = l.reigns.Load() {
 		_ = l.host.RequestLeaderTransfer(shardID, uint64(to)) // refused while one is under way
 		if err := errors.Join(r.rest(ctx), l.ctx.Err()); err != nil {
-			return fault.New(fault.ControlUnavailable, "dragon.Resign", ident.Ref{}, "node "+to.String()+" did not become the leader", err)
+			return fault.New(fault.ControlUnavailable, "dragon.Resign", ident.Ref{},
+				"node "+to.String()+" did not become the leader", err)
 		}
 	}
 	return nil

@@ -106,7 +106,8 @@ func (l *Log) awaitRoom(ctx context.Context, entry []byte) error {
 	for ; retained > retainedBytes && l.ctx.Err() == nil; retained = l.machine.bytes.Load() {
 		l.machine.askForSnapshot()
 		if osclock.Wait(ctx, pause) != nil {
-			return lost(false, fmt.Errorf("the log retains %d bytes that wait for a snapshot, and the limit is %d; check the disk of %s", retained, retainedBytes, l.self))
+			return lost(false, fmt.Errorf("the log retains %d bytes that wait for a snapshot, and the limit is %d; "+
+				"check the disk of %s", retained, retainedBytes, l.self))
 		}
 	}
 	return nil

@@ -143,7 +143,8 @@ func (t *transport) step(batch raftpb.MessageBatch) bool {
 
 func (t *transport) oldCopy(proof string) {
 	t.log.cancel()
-	t.log.machine.fatal("the data directory is an old copy", fault.New(fault.ClusterRetired, "dragon", ident.Ref{}, "is an old copy: "+proof, nil))
+	t.log.machine.fatal("the data directory is an old copy",
+		fault.New(fault.ClusterRetired, "dragon", ident.Ref{}, "is an old copy: "+proof, nil))
 }
 
 // GetConnection never fails and never waits.

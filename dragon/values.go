@@ -16,7 +16,8 @@ const (
 	// to the leader. A slow disk looks the same, so each retry doubles it, up to maxRequestTimeout.
 	minRequestTimeout = 300 * time.Millisecond
 	maxRequestTimeout = 30 * time.Second
-	// timeoutPerMiB is added for a large entry. Storing it may itself cause an election, which it mostly survives; a repetition would cause the next.
+	// timeoutPerMiB extends the timeout for a large entry. Storing the entry may itself cause an
+	// election, which the entry usually survives; a retry would cause another election.
 	timeoutPerMiB = 100 * time.Millisecond
 	// maxReadTimeout is the last timeout of a read, which costs nothing to repeat.
 	maxReadTimeout = 5 * time.Second

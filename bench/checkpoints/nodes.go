@@ -67,7 +67,7 @@ func newDomain(o registry.Ownership) *registry.Domain {
 	return d
 }
 
-// commit tells both nodes a revision with one running domain.
+// commit applies a revision with one running domain to both nodes.
 func (p *pair) commit(revision ident.Revision, o registry.Ownership) (*registry.State, *registry.Domain) {
 	d := newDomain(o)
 	s := &registry.State{Revision: revision, Nodes: map[ident.Node]registry.Node{1: {}, 2: {}, 3: {}}, Domains: map[ident.Domain]*registry.Domain{d.Name: d}}

@@ -80,7 +80,9 @@ func (b *bench) replicate(t *traffic, stores ...replica.Store) {
 	_, d := p.commit(1, replicated)
 	primary := must(p.copies[0].Own(context.Background(), d, 0))
 	<-p.complete
-	t.measure(b, checkpointsOf(func(at operator.StateKey, c operator.Checkpoint, done func(error)) { primary.Put(at, c, 1, done) }))
+	t.measure(b, checkpointsOf(func(at operator.StateKey, c operator.Checkpoint, done func(error)) {
+		primary.Put(at, c, 1, done)
+	}))
 }
 
 // checkpointsOf lets each branch wait for its own checkpoint.
@@ -91,7 +93,8 @@ func checkpointsOf(put func(operator.StateKey, operator.Checkpoint, func(error))
 		var branches sync.WaitGroup
 		for i := range replicaBranches {
 			branches.Go(func() {
-				at, answer := operator.StateKey{Domain: "bench", Processor: "p", Branch: fmt.Sprintf("%064x", i)}, make(chan error, 1)
+				at, answer := operator.StateKey{Domain: "bench", Processor: "p", Branch: fmt.Sprintf("%064x", i)},
+					make(chan error, 1)
 				for end.Left() > 0 {
 					put(at, operator.Checkpoint{State: value, Revision: uint64(states.Add(1))}, func(err error) { answer <- err })
 					check(<-answer)

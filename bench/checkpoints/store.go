@@ -29,7 +29,9 @@ func saveWhile(s *state.Store, branches, size int, during func()) (saved int, to
 	var running sync.WaitGroup
 	content, saves := noise(size), make([]func(), branches)
 	for i := range saves {
-		place := operator.StateKey{Domain: "bench", Processor: "copying", Branch: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))}
+		place := operator.StateKey{
+			Domain: "bench", Processor: "copying", Branch: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i))),
+		}
 		c := operator.Checkpoint{State: content}
 		done := func(err error) {
 			check(err)

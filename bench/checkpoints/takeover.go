@@ -113,7 +113,10 @@ func (c *counters) fill(p *pair, store *state.Store) (took float64) {
 	defer cancel()
 	_, d := p.commit(1, registry.Ownership{})
 	primary := must(p.copies[0].Own(ctx, d, 0))
-	at := operator.StateKey{Domain: d.Name, Processor: c.plan.Ref.Name, DomainCreated: 1, Created: 1, Epoch: 1, Schemas: c.plan.Schemas(), Generation: 1}
+	at := operator.StateKey{
+		Domain: d.Name, Processor: c.plan.Ref.Name, DomainCreated: 1, Created: 1, Epoch: 1,
+		Schemas: c.plan.Schemas(), Generation: 1,
+	}
 	var work sync.WaitGroup
 	for part := range slices.Chunk(c.keys, 4096) {
 		work.Add(len(part))
@@ -144,7 +147,9 @@ func (c *counters) prepare(p *pair, store *state.Store) float64 {
 	successor := (&counters{modules: made, plan: c.plan}).standby(p, 2, store)
 	defer successor.Close()
 	took := seconds(func() {
-		_, d := p.commit(3, registry.Ownership{Node: 2, OwnerEpoch: 3, From: 1, Forced: true, Recovering: true, Sources: []ident.Node{1, 2}})
+		_, d := p.commit(3, registry.Ownership{
+			Node: 2, OwnerEpoch: 3, From: 1, Forced: true, Recovering: true, Sources: []ident.Node{1, 2},
+		})
 		check(successor.Prepare(context.Background(), d, 0))
 	})
 	if n := made.guests.Load(); n != int64(len(c.keys)) {

@@ -59,7 +59,8 @@ func main() {
 		{must(filepath.Abs(*nervixd)), "run", "bench.nspl", "--http-listen", "127.0.0.1:0", "--cpu-profile", *profile},
 		{must(os.Executable()), "-baseline"},
 	}
-	fmt.Println("| Rows per request | Connections | Program | Rows per CPU-second | Rows per second | p50, ms | p99, ms | Peak MiB |")
+	fmt.Println("| Rows per request | Connections | Program | Rows per CPU-second | Rows per second | " +
+		"p50, ms | p99, ms | Peak MiB |")
 	fmt.Println("| --- | --- | --- | --- | --- | --- | --- | --- |")
 	for i, w := range []workload{{1500, 1000, 8}, {1500, 1000, 80}, {1600, 1000, 800}, {20_000, 2, 32}} {
 		if *only != 0 && *only != i+1 {
@@ -80,7 +81,8 @@ func main() {
 				return quantile(values, 0.5)
 			}
 			fmt.Printf("| %d | %d | %s | %.0f | %.0f | %.1f | %.1f | %.0f |\n", w.rows, w.connections, name,
-				median(func(r result) float64 { return r.rowsPerCPUSecond }), median(func(r result) float64 { return r.rowsPerSecond }),
+				median(func(r result) float64 { return r.rowsPerCPUSecond }),
+				median(func(r result) float64 { return r.rowsPerSecond }),
 				median(func(r result) float64 { return r.p50 }), median(func(r result) float64 { return r.p99 }),
 				median(func(r result) float64 { return r.peakMiB }))
 		}
@@ -139,7 +141,8 @@ func send(url string, w workload) []float64 {
 	var body []byte
 	for i := range w.rows {
 		body = fmt.Appendf(body, `{"id":%d,"customer":"customer-%04d","amount":%d.25,"paid":%t,`+
-			`"at":"2030-01-01T10:%02d:00Z","note":"deliver to the back door"}`+"\n", 1_000_000+i, i*7%10_000, 10+i%900, i%2 == 0, i%60)
+			`"at":"2030-01-01T10:%02d:00Z","note":"deliver to the back door"}`+"\n",
+			1_000_000+i, i*7%10_000, 10+i%900, i%2 == 0, i%60)
 	}
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: w.connections}}
 	defer client.CloseIdleConnections()

@@ -43,7 +43,8 @@ func (b bench) extension() string {
 // program returns the NSPL text of the job.
 func (b bench) program() string {
 	if b.csv {
-		return strings.NewReplacer("WIRE JSON", "WIRE CSV", "MODE STRICT", "MODE STRICT HEADER", ".ndjson", ".csv").Replace(pipeline)
+		return strings.NewReplacer("WIRE JSON", "WIRE CSV", "MODE STRICT", "MODE STRICT HEADER",
+			".ndjson", ".csv").Replace(pipeline)
 	}
 	return pipeline
 }

@@ -76,7 +76,8 @@ func digestOf(r io.Reader) (d digest, err error) {
 			continue
 		}
 		if v := bytes.Split(line, []byte{','}); csv && len(v) == 6 { // no value of this job needs quotes
-			line = fmt.Appendf(nil, `{"id":%s,"device":%q,"at":%q,"value":%s,"ok":%s,"message":%q}`, v[0], v[1], v[2], v[3], v[4], v[5])
+			line = fmt.Appendf(nil, `{"id":%s,"device":%q,"at":%q,"value":%s,"ok":%s,"message":%q}`,
+				v[0], v[1], v[2], v[3], v[4], v[5])
 		}
 		var e event
 		if err := json.Unmarshal(line, &e); err != nil {

@@ -106,7 +106,8 @@ func (a *application) planUsers(ctx context.Context, program *desired.Program) (
 	_, err := catalog{a.node}.ask(ctx, "", &ast.ShowGrants{}, &users)
 	if err == nil && (len(users) == 0 || !program.NamesOnly(users[0].Name)) {
 		if len(users) > 0 && !users[0].Admin {
-			return nil, exit(exitFailed, "the file names other users, which needs the ADMIN privilege; nothing was changed\n  hint: keep users and grants in a file of their own")
+			return nil, exit(exitFailed, "the file names other users, which needs the ADMIN privilege; "+
+				"nothing was changed\n  hint: keep users and grants in a file of their own")
 		}
 		_, err = catalog{a.node}.ask(ctx, "", &ast.ListObjects{Kind: ident.KindUser}, &users)
 	}

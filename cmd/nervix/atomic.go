@@ -190,7 +190,9 @@ func withoutDoubt(err error) error {
 	}
 	var e *client.Error
 	if errors.As(err, &e) {
-		return &client.Error{Kind: client.ErrConnect, Reference: e.Reference, Detail: "no response before COMMIT; nothing was applied"}
+		return &client.Error{
+			Kind: client.ErrConnect, Reference: e.Reference, Detail: "no response before COMMIT; nothing was applied",
+		}
 	}
 	return client.ErrConnect
 }

@@ -52,7 +52,8 @@ func (b *batch) run(ctx context.Context) int {
 		}
 	}
 	if b.open {
-		b.print.notef("COMMIT is missing: the script ends inside a transaction, so the node reverts it and nothing in it was applied")
+		b.print.notef("COMMIT is missing: " +
+			"the script ends inside a transaction, so the node reverts it and nothing in it was applied")
 	}
 	return code
 }

@@ -77,7 +77,9 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 }
 
 // checkModels validates statements offline. selected is the domain before the first USE, if any.
-func checkModels(list []parse.Parsed, connectors planner.Connectors, selected ident.Domain) (script planner.Script, defects []defect) {
+func checkModels(
+	list []parse.Parsed, connectors planner.Connectors, selected ident.Domain,
+) (script planner.Script, defects []defect) {
 	script.Connectors, script.Selected, script.Protobuf = connectors, selected, compileProtobuf
 	for _, p := range list {
 		script.Next(p.Stmt)

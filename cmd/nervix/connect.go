@@ -28,15 +28,18 @@ func connect(ctx context.Context, t terminal, o options) (*client.Client, error)
 	case errors.Is(err, client.ErrAddress):
 		return nil, exit(exitUsage, "context file %s: %v", path, err)
 	case errors.Is(err, client.ErrAuthentication):
-		return nil, exit(exitAuthentication, "%v\n  the node at %s rejected user %s with the password in %s\n  hint: write the current password into that file, or "+
-			"name another file with --context\n  if it is lost: ask an administrator to run ALTER USER, or run `nervixd reset-password` for admin",
+		return nil, exit(exitAuthentication, "%v\n  the node at %s rejected user %s with the password in %s\n"+
+			"  hint: write the current password into that file, or "+
+			"name another file with --context\n"+
+			"  if it is lost: ask an administrator to run ALTER USER, or run `nervixd reset-password` for admin",
 			err, c.Server, c.Username, path)
 	case errors.As(err, new(x509.HostnameError)):
 		return nil, exit(exitConnect, "%v\n  context file: %s\n  hint: start the node with --session-advertise and the host of %s", err, path, c.Server)
 	case errors.As(err, new(x509.CertificateInvalidError)):
 		return nil, exit(exitConnect, "%v\n  context file: %s\n  hint: compare the clocks of this machine and the node; if both are right, copy the node's context.json again", err, path)
 	case errors.Is(err, client.ErrTLS):
-		return nil, exit(exitConnect, "%v\n  context file: %s\n  hint: the certificate authority in the context file does not match the node; use the context.json in the data directory of this node", err, path)
+		return nil, exit(exitConnect, "%v\n  context file: %s\n  hint: the certificate authority in the context "+
+			"file does not match the node; use the context.json in the data directory of this node", err, path)
 	}
 	return nil, exit(exitConnect, "%v\n  server %s, context file %s\n  hint: %s", err, c.Server, path, fault.Lookup(fault.CLIUnreachable).Hint)
 }
@@ -66,7 +69,8 @@ func (p printer) staleContext(o options, altered []*ast.AlterUser) {
 		}
 	}
 	if stale {
-		p.notef("the context file %s still holds the old password of user %s, so the next command with it will fail\n  hint: write the new password into that file; nervixd keeps it there across restarts", path, c.Username)
+		p.notef("the context file %s still holds the old password of user %s, so the next command with it will fail\n"+
+			"  hint: write the new password into that file; nervixd keeps it there across restarts", path, c.Username)
 	}
 }
 

@@ -55,7 +55,8 @@ func (r *result) answered(out client.Outcome) {
 	r.text, r.data, r.diagnostics = out.Text, out.Data, out.Diagnostics
 	if r.data != "" && !json.Valid([]byte(r.data)) {
 		r.disposition, r.data = client.Failed, ""
-		r.diagnostics = append(r.diagnostics, complaint(fault.StageActivate, fault.SessionViolated, "the node's response is not valid JSON"))
+		r.diagnostics = append(r.diagnostics,
+			complaint(fault.StageActivate, fault.SessionViolated, "the node's response is not valid JSON"))
 	}
 	switch r.disposition {
 	case client.Completed:

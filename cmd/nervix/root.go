@@ -75,7 +75,8 @@ func rootCommand(t terminal) *cobra.Command {
 	own.StringVar(&o.onError, "on-error", "stop", "stop or continue after a statement fails")
 	own.StringVar(&o.reference, "reference", "", "idempotency key for retrying a statement whose outcome is unknown")
 	own.BoolVar(&o.atomic, "atomic", false, "wrap the statements in one transaction")
-	own.StringArrayVarP(&o.commands, "command", "c", nil, "statements to run; repeatable (visible in ps: pass passwords with -f -)")
+	own.StringArrayVarP(&o.commands, "command", "c", nil,
+		"statements to run; repeatable (visible in ps: pass passwords with -f -)")
 	own.StringArrayVarP(&o.files, "file", "f", nil, "file of statements, - for standard input")
 	root.AddCommand(statusCommand(t, &o), checkCommand(t, &o), domainClockCommand(t, &o), uploadCommand(t, &o), versionCommand(t, &o))
 	root.AddCommand(applyCommand(t, &o), exportCommand(t, &o), graphCommand(t, &o), functionsCommand(t, &o), initCommand(t))
@@ -117,7 +118,8 @@ func unknownCommand(root *cobra.Command, args []string) error {
 	for _, c := range root.Commands() {
 		names = append(names, c.Name())
 	}
-	return usage("unexpected argument: pass statements with -c TEXT or -f FILE, and the commands are " + strings.Join(names, ", "))
+	return usage("unexpected argument: pass statements with -c TEXT or -f FILE, and the commands are " +
+		strings.Join(names, ", "))
 }
 
 // none refuses positional arguments without quoting them.

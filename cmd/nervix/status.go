@@ -22,7 +22,7 @@ type statusReport struct {
 	Role        string            `json:"role"`
 	Connectors  []connectorReport `json:"connectors"`
 	Blocked     []blockedReport   `json:"blocked,omitempty"`
-	// BlockedError says why the pipelines could not be checked.
+	// BlockedError is the reason why the pipelines could not be checked.
 	BlockedError string `json:"blocked_error,omitempty"`
 }
 

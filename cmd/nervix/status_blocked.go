@@ -26,7 +26,7 @@ const (
 	statusWorkers = 16
 )
 
-// blockedReport says why an operator makes no progress. Its kind is "domain" if the whole
+// blockedReport describes why an operator makes no progress. Its kind is "domain" if the whole
 // domain is unavailable.
 type blockedReport struct {
 	Domain ident.Domain `json:"domain"`
@@ -108,7 +108,8 @@ func blockedIn(ctx context.Context, c catalog, d listed) (found []blockedReport,
 				return found, err
 			}
 			if d.Status == "RUNNING" && h.Status == "stopped" && h.reason() == "" {
-				const reason = "not running on its owner: it is starting or moving, or there is no quorum (see SHOW CLUSTER STATUS)"
+				const reason = "not running on its owner: " +
+					"it is starting or moving, or there is no quorum (see SHOW CLUSTER STATUS)"
 				return append(found, blockedReport{d.Name, "domain", d.Name, h.Owner, reason}), nil
 			}
 			if reason := h.reason(); reason != "" {

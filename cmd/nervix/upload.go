@@ -133,7 +133,8 @@ const uploadAgain = "run the command again to restart the upload"
 
 // givenUp says what became of an upload that was interrupted before the whole folder was sent.
 func givenUp(resource string) string {
-	return "interrupted: the upload to resource " + resource + " was cancelled and no version was created; its version number will not be reused"
+	return "interrupted: the upload to resource " + resource +
+		" was cancelled and no version was created; its version number will not be reused"
 }
 
 // quote shows a path that may hold anything.

@@ -35,8 +35,10 @@ type clusterOptions struct {
 
 func (o *clusterOptions) flags(f *pflag.FlagSet) {
 	o.given = f
-	f.StringVar(&o.link, "link-listen", "", "UDP address `HOST:PORT` for other nodes; remembered in the data directory (default: run standalone)")
-	f.StringVar(&o.linkAdvertise, "link-advertise", "", "`HOST[:PORT]` at which other nodes reach this one; remembered with --link-listen")
+	f.StringVar(&o.link, "link-listen", "",
+		"UDP address `HOST:PORT` for other nodes; remembered in the data directory (default: run standalone)")
+	f.StringVar(&o.linkAdvertise, "link-advertise", "",
+		"`HOST[:PORT]` at which other nodes reach this one; remembered with --link-listen")
 	f.StringVar(&o.join, "join", "", "`FILE` with the output of INVITE NODE, or - for standard input; ignored after joining")
 	f.IntVar(&o.nodes, "nodes", 1, "run a cluster of 3 or 5 processes on this machine, in subdirectories of --data")
 	f.DurationVar(&o.failureTimeout, "failure-timeout", registry.DefaultFailureTimeout,
@@ -71,7 +73,8 @@ func (o *serveOptions) prepareCluster() error {
 			return usage(err.Error())
 		}
 		if everywhere && (o.linkAdvertise == "" || o.advertise == nil && o.given.Changed("link-listen")) {
-			return usage("--link-listen " + o.link + " names no host: set --link-advertise and --session-advertise to the addresses that other nodes and clients should use")
+			return usage("--link-listen " + o.link + " names no host: " +
+				"set --link-advertise and --session-advertise to the addresses that other nodes and clients should use")
 		}
 	}
 	if o.join == "" {
@@ -94,7 +97,8 @@ func refuseMember(data string) error {
 	if err != nil || kept.Link == "" {
 		return err
 	}
-	return usage(data + " belongs to a cluster node, which run cannot use: start it with `nervixd serve` and use `nervix apply`, or choose another --data")
+	return usage(data + " belongs to a cluster node, which run cannot use: " +
+		"start it with `nervixd serve` and use `nervix apply`, or choose another --data")
 }
 
 // recallAddresses takes a kept address where its flag is missing, or asks for any port of the same host: the others look for the node there.
@@ -157,7 +161,8 @@ func serveCluster(o serveOptions) error {
 		return usage(fmt.Sprintf("--nodes %d: a cluster on one machine has 1, 3 or 5 nodes", o.nodes))
 	}
 	if o.join != "" || o.linkAdvertise != "" || o.advertise != nil {
-		return usage("--nodes creates a local cluster on 127.0.0.x and cannot be combined with --join, --link-advertise or --session-advertise")
+		return usage("--nodes creates a local cluster on 127.0.0.x and cannot be combined with --join, " +
+			"--link-advertise or --session-advertise")
 	}
 	c := local.Cluster{Data: o.data, Nodes: o.nodes, Flags: []string{"--file-root", o.fileRoot}, Out: os.Stdout, Err: os.Stderr}
 	if o.secrets == "" {

@@ -61,7 +61,8 @@ Exit codes:
 	f := c.Flags()
 	f.StringVar(&o.config, "config", "", "JSON file that says how to reach the system (required)")
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
-	f.StringVar(&o.fileRoot, "file-root", "", "directory that the connector may read and write (default: the client's root if absolute, else the working directory)")
+	f.StringVar(&o.fileRoot, "file-root", "", "directory that the connector may read and write "+
+		"(default: the client's root if absolute, else the working directory)")
 	f.StringVar(&o.secrets, "secrets", "secrets", "directory with one file for each {{ secret.NAME }}")
 	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long each check may take")
 	parent := &cobra.Command{Use: "connector", Short: "Check connector programs", RunE: noCommand}

@@ -87,7 +87,8 @@ func (o *guestOptions) flags(f *pflag.FlagSet) {
 	f.IntVar(&o.max, "max-guests", lim.Stores, "maximum number of guest instances; each branch of a WASM processor has one")
 	f.StringVar(&o.profile, "guest-profile", "auto", "layout of guest memory: guard (fastest code), dense (up to 100,000 guests) or auto")
 	f.DurationVar(&o.recoveryBudget, "recovery-budget", 0,
-		"after a failover, erase a processor's state if restoring its live branches takes more CPU time per core than this (0: no limit)")
+		"after a failover, erase a processor's state if restoring its live branches takes more "+
+			"CPU time per core than this (0: no limit)")
 }
 
 func (o *guestOptions) check() error {

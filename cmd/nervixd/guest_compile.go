@@ -12,9 +12,11 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 )
 
-// guestCompiler compiles modules in a process of its own: a module may keep the compiler busy for minutes, and nothing bounds it in this one.
-// . profile is a resolved one, lim the limits of the engine that runs the code. The process is this program, as it was started:
-// a binary that was replaced meanwhile would make code of another version.
+// guestCompiler returns a compiler that runs in a separate process, because a module may take
+// minutes to compile and nothing can limit that in this process. profile must be resolved; lim
+// holds the limits of the engine that runs the code. The child process runs the executable that
+// this one was started from, because a binary that has been replaced since would generate code for
+// another version.
 func guestCompiler(profile engine.Profile, lim engine.Limits) engine.Compiler {
 	return shim.Options{}.Isolated(profile, lim, "/proc/self/exe", "guest", "compile")
 }

@@ -90,7 +90,9 @@ func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
 func incomplete(r engine.Report) error {
 	for _, i := range r.Ingestors {
 		if i.Incomplete {
-			return fmt.Errorf("INGESTOR %s could not read all its input: fix what the summary lists as unread, or narrow the glob", i.Name)
+			return fmt.Errorf(
+				"INGESTOR %s could not read all its input: fix what the summary lists as unread, or narrow the glob",
+				i.Name)
 		}
 	}
 	return nil

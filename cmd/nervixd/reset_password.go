@@ -54,7 +54,8 @@ func resetPassword(ctx context.Context, out io.Writer, data string) error {
 	defer cancel()
 	for datadir.ResetRequested(node) {
 		if osclock.Wait(ctx, 20*time.Millisecond) != nil {
-			return fmt.Errorf("the node has not reset the password within %v, see its log; it will do so once it is ready and has a quorum", resetTimeout)
+			return fmt.Errorf("the node has not reset the password within %v, see its log; "+
+				"it will do so once it is ready and has a quorum", resetTimeout)
 		}
 	}
 	if node != data {

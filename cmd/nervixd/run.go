@@ -65,9 +65,9 @@ func runCommand() *cobra.Command {
 		Long: `Run a program until its sources reach the end of their input, then print a
 summary. The program must end with START.
 
-Without --data, every run reads its sources from the beginning, except that a Kafka
-consumer group keeps its offsets. With --data, a run
-applies any changes to the program and resumes where the previous run ended.
+Without --data, every run reads its sources from the beginning, except that a
+Kafka consumer group keeps its offsets. With --data, a run applies any changes
+to the program and resumes where the previous run ended.
 
 Exit codes:
   0  all input was processed
@@ -88,14 +88,17 @@ Exit codes:
 	f.BoolVar(&o.prune, "prune", false, "with --data: drop what the file no longer defines")
 	f.BoolVar(&o.strict, "strict", false, "exit 1 if any row was skipped because of an error")
 	f.BoolVar(&o.verbose, "verbose", false, "also log INFO messages (implied by --log-format json)")
-	f.StringVar(&o.connectors, "connectors", "", "directory of additional or replacement connectors (default: connectors next to this binary)")
-	f.StringVar(&o.secrets, "secrets", "", "directory with one file for each {{ secret.NAME }} (default: secrets in the data directory)")
+	f.StringVar(&o.connectors, "connectors", "",
+		"directory of additional or replacement connectors (default: connectors next to this binary)")
+	f.StringVar(&o.secrets, "secrets", "",
+		"directory with one file for each {{ secret.NAME }} (default: secrets in the data directory)")
 	f.StringVar(&o.fileRoot, "file-root", "", "directory that pipelines may read and write (default: the working directory)")
 	f.StringVar(&o.http, "http-listen", "", "TCP address of endpoints (default: none)")
 	f.StringVar(&o.https, "https-listen", "", "TCP address of endpoints whose virtual host has TLS (default: none)")
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
-	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long rows in flight and sink commands may take to finish when stopping")
+	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second,
+		"how long rows in flight and sink commands may take to finish when stopping")
 	f.BoolVar(&o.allowExec, "allow-exec", false, "allow the pipe connector to run shell commands as this user")
 	o.guests.flags(f)
 	f.StringVar(&o.cpuProfile, "cpu-profile", "", "write a CPU profile of the daemon to this file")
@@ -318,7 +321,8 @@ func (r *fileRun) checkRunning(path string) error {
 	switch {
 	case len(r.node.Engine().Failures()) > 0: // they end the run
 	case sources == 0:
-		return fmt.Errorf("%w after the last statement of %s\n  hint: a program needs an INGESTOR and ends with START;", errIdle, path)
+		return fmt.Errorf("%w after the last statement of %s\n  hint: a program needs an INGESTOR and ends with START;",
+			errIdle, path)
 	case r.node.HasEndpoints(): // listen says how to stop
 	case r.node.Engine().Progress().Finite == 0:
 		fmt.Fprintf(stderr, "nervixd: no finite source runs after the last statement of %s; press Ctrl-C to stop\n"+

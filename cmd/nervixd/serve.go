@@ -63,16 +63,21 @@ Exit codes:
 	}
 	f := c.Flags()
 	f.StringVar(&o.data, "data", "", "data directory, created if missing (required)")
-	f.StringVar(&o.connectors, "connectors", "", "directory of additional or replacement connectors (default: connectors next to this binary)")
+	f.StringVar(&o.connectors, "connectors", "",
+		"directory of additional or replacement connectors (default: connectors next to this binary)")
 	f.StringVar(&o.session, "session-listen", "127.0.0.1:47391", "UDP address of client sessions; port 0 picks a free one")
-	f.StringArrayVar(&o.advertise, "session-advertise", nil, "`HOST[:PORT]` that clients connect to; repeatable: all are added to the certificate, the first to context.json")
+	f.StringArrayVar(&o.advertise, "session-advertise", nil, "`HOST[:PORT]` that clients connect to; "+
+		"repeatable: all are added to the certificate, the first to context.json")
 	f.StringVar(&o.http, "http-listen", "127.0.0.1:47420", "TCP address of endpoints")
 	f.StringVar(&o.https, "https-listen", "", "TCP address of endpoints whose virtual host has TLS (default: none)")
 	f.StringVar(&o.admin, "admin-listen", "127.0.0.1:47430", "TCP address of health, metrics and profiles")
-	f.StringVar(&o.secrets, "secrets", "", "directory with one file for each {{ secret.NAME }} (default: secrets in the data directory)")
+	f.StringVar(&o.secrets, "secrets", "",
+		"directory with one file for each {{ secret.NAME }} (default: secrets in the data directory)")
 	f.StringVar(&o.fileRoot, "file-root", "", "directory that pipelines may read and write (default: the working directory)")
-	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second, "how long rows in flight and sink commands may take to finish when stopping")
-	f.DurationVar(&o.shutdown, "shutdown-timeout", 0, "exit 1 if shutdown takes longer than this (default: --drain-timeout plus 20s)")
+	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second,
+		"how long rows in flight and sink commands may take to finish when stopping")
+	f.DurationVar(&o.shutdown, "shutdown-timeout", 0,
+		"exit 1 if shutdown takes longer than this (default: --drain-timeout plus 20s)")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
 	f.BoolVar(&o.allowExec, "allow-exec", false, "allow the pipe connector to run shell commands as this user")
 	o.guests.flags(f)

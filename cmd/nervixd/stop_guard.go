@@ -15,8 +15,9 @@ import (
 // teardownTime is what the default of --shutdown-timeout adds to --drain-timeout, so that a long drain is not cut short by a flag nobody gave.
 const teardownTime = 20 * time.Second
 
-// guardStop ends the process when a stop takes longer than timeout, counted from the end of stopping. It needs no lock of the node,
-// and no reader of the log. entering tells it the phase; release ends the guard.
+// guardStop exits the process if shutdown takes longer than timeout, counted from when stopping is
+// done. It takes none of the node's locks and works even if nobody reads the log. entering records
+// the current phase; release cancels the guard.
 func guardStop(stopping context.Context, timeout time.Duration, log *slog.Logger) (entering func(phase string), release func()) {
 	var phase atomic.Value
 	phase.Store("start")
@@ -24,7 +25,8 @@ func guardStop(stopping context.Context, timeout time.Duration, log *slog.Logger
 	context.AfterFunc(stopping, func() {
 		if osclock.Wait(guarding, timeout) == nil {
 			exitSaying(func() {
-				log.Error("--shutdown-timeout has passed; unacknowledged rows will be redelivered", "phase", phase.Load(), "outcome", "forced", "timeout", timeout.String())
+				log.Error("--shutdown-timeout has passed; unacknowledged rows will be redelivered",
+					"phase", phase.Load(), "outcome", "forced", "timeout", timeout.String())
 			})
 		}
 	})

@@ -293,8 +293,9 @@ func (q *queue) fail(p httpbody.Position, f sdk.Failure) {
 	}
 }
 
-// explain tells a sender why its row is invalid. Only the ingestor's own reasons are passed on; those
-// of other operators may name hosts and tables that the sender should not learn of.
+// explain returns the message for a sender whose row is invalid. Only the ingestor's own reasons
+// are passed on; those of other operators may name hosts and tables that the sender should not
+// learn of.
 func (q *queue) explain(p httpbody.Position, f sdk.Failure) string {
 	subject := fmt.Sprintf("INGESTOR %s in domain %s: ", q.request.Name, q.request.Client["domain"])
 	reason, own := strings.CutPrefix(f.Reason, subject)

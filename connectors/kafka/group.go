@@ -72,7 +72,8 @@ var invalidInInstanceID = regexp.MustCompile(`[^a-zA-Z0-9._-]`)
 // one, and takes over the partitions without waiting for the session to time out.
 func (s *source) instanceID() string {
 	sum := sha256.Sum256([]byte(s.request.ID))
-	return fmt.Sprintf("nervix-%.200s-%x-%d", invalidInInstanceID.ReplaceAllString(s.request.ID, "."), sum[:4], s.request.Instance)
+	return fmt.Sprintf("nervix-%.200s-%x-%d", invalidInInstanceID.ReplaceAllString(s.request.ID, "."),
+		sum[:4], s.request.Instance)
 }
 
 // assigned receives new partitions with their committed offsets, before any of their records.

@@ -120,7 +120,7 @@ func (l *ledger) assign(id int32, from kgo.EpochOffset) *partition {
 	return p
 }
 
-// release gives up a partition. Its deliveries stay in flight, but no longer move any offset.
+// release stops tracking a partition. Its deliveries stay in flight, but no longer move any offset.
 func (l *ledger) release(p *partition) {
 	p.revoked, p.released, p.dirty = true, true, false
 	l.outstanding -= p.uncommitted

@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// Report tells the host what has changed while it does not call Read.
+// Report adds to b the changes that occurred while the host was not calling Read.
 func (s *source) Report(b *sdk.Batch) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -22,7 +22,8 @@ func (s *source) Report(b *sdk.Batch) error {
 // partitionName returns the name that Kafka's own tools use.
 func (s *source) partitionName(id int32) string { return fmt.Sprintf("%s-%d", s.topic.name, id) }
 
-// announce tells the host which partitions this instance has gained and lost. The caller holds mu.
+// announce notifies the host of the partitions that this instance has gained and lost. The caller
+// holds mu.
 func (s *source) announce(b *sdk.Batch) {
 	s.ledger.released = slices.DeleteFunc(s.ledger.released, func(p *partition) bool {
 		switch {
@@ -45,8 +46,8 @@ func (s *source) announce(b *sdk.Batch) {
 	}
 }
 
-// report tells the host about lag, problems and warnings. A lag that stays above zero is reported only
-// after each check of the watcher. The caller holds mu.
+// report notifies the host of lag, problems and warnings. A lag that stays above zero is reported
+// only after each check of the watcher. The caller holds mu.
 func (s *source) report(b *sdk.Batch) {
 	news := false
 	for id, p := range s.ledger.partitions {

@@ -172,7 +172,8 @@ func (s *source) nextRecord(ctx context.Context, t topic, id int32, from int64) 
 	wanted := kmsg.NewFetchRequestTopicPartition()
 	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = id, from, 64<<10
 	request := kmsg.NewPtrFetchRequest()
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id,
+		Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
 	if s.readCommitted() {
 		request.IsolationLevel = 1
 	}

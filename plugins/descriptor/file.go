@@ -19,14 +19,20 @@ func File() Descriptor {
 		Kind:     "file",
 		Protocol: Range{Min: 1, Max: 1},
 		Client: []Option{
-			{Name: Root, Type: TypePath, Required: true, Help: "directory at or below the node's file root: absolute, or relative to it"},
+			{
+				Name: Root, Type: TypePath, Required: true,
+				Help: "directory at or below the node's file root: absolute, or relative to it",
+			},
 			MaxLineBytes,
 		},
 		Source: &Source{
 			Options: []Option{
 				path,
 				{Name: "whole", Type: TypeBool, Default: "false", Help: "a file is one payload, of at most max_line_bytes"},
-				{Name: Follow, Type: TypeBool, Default: "false", Help: "wait for the file to grow, and continue with the new file after rotation"},
+				{
+					Name: Follow, Type: TypeBool, Default: "false",
+					Help: "wait for the file to grow, and continue with the new file after rotation",
+				},
 			},
 			Metadata: []Column{{Name: "path", Type: ColumnString}, {Name: "line", Type: ColumnI64}, {Name: "offset", Type: ColumnI64}},
 			Position: []string{"start", "offset", "line"},

@@ -27,7 +27,8 @@ var (
 	// ErrAbove says that a path leads out of the node's file root.
 	ErrAbove = errors.New("the path escapes from the file root of the node; start the node with a --file-root that holds it and the targets of its links")
 	// ErrPrivate says that a name leads to a folder or file of the node.
-	ErrPrivate = errors.New("the data directory, the binary and the connectors of the node cannot be used as a source or sink; choose another path")
+	ErrPrivate = errors.New("the data directory, " +
+		"the binary and the connectors of the node cannot be used as a source or sink; choose another path")
 )
 
 // Root is the open root folder of a client. Names are relative to it. Its methods may be called concurrently, except Close.

@@ -93,7 +93,8 @@ func (b *Batch) describeRows(n *pluginv1.Notice) {
 			n.LayoutRuns = append(n.LayoutRuns, uint32(run.first), run.number)
 		}
 		if run.size > wire.MaxLayoutBytes {
-			b.failRows(run.first, end, fmt.Sprintf("its header or schema has %d bytes, the limit is %d", run.size, wire.MaxLayoutBytes))
+			b.failRows(run.first, end,
+				fmt.Sprintf("its header or schema has %d bytes, the limit is %d", run.size, wire.MaxLayoutBytes))
 		}
 	}
 }

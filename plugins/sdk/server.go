@@ -138,7 +138,9 @@ func (s *Server) Configure(_ context.Context, r *pluginv1.ConfigureRequest) (*pl
 		s.mu.batchRows = defaultBatchRows
 	}
 	d := s.connector.Descriptor
-	return &pluginv1.ConfigureReply{Kind: d.Kind, Source: d.Source != nil, Sink: d.Sink != nil, Leases: true, SinkControl: true}, nil
+	return &pluginv1.ConfigureReply{
+		Kind: d.Kind, Source: d.Source != nil, Sink: d.Sink != nil, Leases: true, SinkControl: true,
+	}, nil
 }
 
 func (s *Server) ready() (Environment, error) {

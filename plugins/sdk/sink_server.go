@@ -21,7 +21,9 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 		return nil, err
 	}
 	if s.connector.Sink == nil {
-		return &pluginv1.OpenSinkReply{Refusal: refusal(Definitive(fmt.Errorf("%s is not a sink", s.connector.Descriptor.Kind)))}, nil
+		return &pluginv1.OpenSinkReply{
+			Refusal: refusal(Definitive(fmt.Errorf("%s is not a sink", s.connector.Descriptor.Kind))),
+		}, nil
 	}
 	sink := s.connector.Sink()
 	_, stages := sink.(Stager)

@@ -230,7 +230,7 @@ func (c *sourceChannel) settle(r requests) error {
 	})
 }
 
-// setIntake tells a Pauser when a pause begins or ends.
+// setIntake notifies a Pauser when a pause begins or ends.
 func (c *sourceChannel) setIntake(intake pluginv1.Control_Intake) error {
 	if intake == pluginv1.Control_UNCHANGED {
 		return nil

@@ -15,7 +15,7 @@ import (
 // Acknowledge may also name the withdrawn position itself.
 var ErrWithdrawn = errors.New("the row was withdrawn")
 
-// Start says where in time the current run of a domain started.
+// Start describes the point in time at which the current run of a domain started.
 type Start struct {
 	// At is the domain time of the start. It is zero for an unpaced domain that was started without AT.
 	// A source that can seek by time starts there if it has no position.
@@ -45,7 +45,7 @@ type Failer interface {
 	Fail(ctx context.Context, position []byte, f Failure) error
 }
 
-// Failure says why a row was not processed.
+// Failure describes why a row was not processed.
 type Failure struct {
 	// Invalid means that the row itself is at fault, so sending it again cannot help.
 	Invalid bool

@@ -88,7 +88,9 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 	switch {
 	case err != nil:
 	case opened.Partitioned && !notices:
-		err = Definitive(fmt.Errorf("this source of %s needs a position for each partition, which this version of the node cannot keep", d.Kind))
+		err = Definitive(fmt.Errorf(
+			"this source of %s needs a position for each partition, which this version of the node cannot keep",
+			d.Kind))
 	case d.Source.Polled && !r.GetExtended():
 		err = Definitive(fmt.Errorf("this version of the node cannot poll %s; upgrade the node", d.Kind))
 	case d.Source.Polled && !polls:
@@ -151,8 +153,10 @@ func sourceRequest(r *pluginv1.OpenSourceRequest, env Environment) SourceRequest
 		Client: r.GetClient(), Options: r.GetOptions(), Identity: r.GetIdentity(), Position: r.GetPosition(),
 		Environment: env, Partitions: partitionsFromHost(r.GetPartitions()), Framing: r.GetFraming(),
 		// A host that names no format has only JSON.
-		Format: Format{Name: cmp.Or(f.GetName(), "json"), Framing: r.GetFraming(), Layout: f.GetLayout(), Message: f.GetMessage()},
-		ID:     r.GetId(), Name: r.GetName(), Instance: int(r.GetInstance()), Instances: max(int(r.GetInstances()), 1),
+		Format: Format{
+			Name: cmp.Or(f.GetName(), "json"), Framing: r.GetFraming(), Layout: f.GetLayout(), Message: f.GetMessage(),
+		},
+		ID: r.GetId(), Name: r.GetName(), Instance: int(r.GetInstance()), Instances: max(int(r.GetInstances()), 1),
 		Mode: descriptor.Mode(r.GetMode()), Window: r.GetWindow(), AckTimeout: time.Duration(r.GetAckTimeout()),
 		Quiesce: Quiesce{
 			Mode: cmp.Or(descriptor.Quiesce(q.GetMode()), descriptor.Suspend), RetryAfter: time.Duration(q.GetRetryAfter()),

@@ -30,7 +30,8 @@ func TLSConfig(caFile, certFile, keyFile string) (*tls.Config, error) {
 	if certFile != "" {
 		pair, err := tls.LoadX509KeyPair(certFile, keyFile)
 		if err != nil {
-			return nil, Definitive(fmt.Errorf("cannot load the client certificate %s with the key %s: %w", certFile, keyFile, err))
+			return nil, Definitive(fmt.Errorf("cannot load the client certificate %s with the key %s: %w",
+				certFile, keyFile, err))
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}

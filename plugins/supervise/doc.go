@@ -8,8 +8,9 @@
 // process with its channels. A session is one source or sink of the graph: it outlives incarnations, opens a channel in each, and is
 // the only goroutine that calls the session's events.
 //
-// What the host never does: wait for a connector without a bound, trust a byte of it, or judge a row because a process
-// died. A connector that breaks the protocol is cut off: its process is killed, reported, and started again with backoff.
+// The host never waits for a connector without a timeout, never trusts its data, and never treats a
+// row as delivered or rejected because a process died. If a connector violates the protocol, its
+// process is killed, reported, and restarted with backoff.
 //
 // Goroutines: one per kind (process), one per incarnation for reading (link), one for pings, one per session. Host.Close ends all.
 package supervise

@@ -91,12 +91,14 @@ func (g GoPlugin) Launch(ctx context.Context, c Installed) (Running, error) {
 	return p, nil
 }
 
-// launchFault explains a failed start: protocol mismatches apart, since only another build mends them.
+// launchFault returns the error for a failed start. Protocol mismatches have their own code,
+// because only a different build fixes them.
 func launchFault(c Installed, p *osProcess, err error) error {
 	text := err.Error()
 	if strings.Contains(text, "incompatible API version") || strings.Contains(text, "incompatible core API version") || strings.Contains(text, "unsupported plugin protocol") {
 		return fault.New(fault.PluginProtocol, "supervise.Launch", ident.Ref{},
-			fmt.Sprintf("connector %s (%s) does not support this host's plugin protocol (version %d)", c.Descriptor.Kind, c.Path, pluginv1.Version), err)
+			fmt.Sprintf("connector %s (%s) does not support this host's plugin protocol (version %d)",
+				c.Descriptor.Kind, c.Path, pluginv1.Version), err)
 	}
 	if strings.HasPrefix(text, "Unrecognized remote plugin message") && p.runner != nil {
 		err = errors.New("no handshake received: " + p.runner.Diagnose(context.Background()))

@@ -192,7 +192,7 @@ const (
 	maxAnswer = 16 << 20
 )
 
-// accept judges a header before its body is read.
+// accept validates a header before its body is read.
 func (l *link) accept(h wire.Header) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 // CheckPath says why connectors may not touch an absolute path as links stand; nil if they may.
 func (h *Host) CheckPath(path string) error { return fileroot.Check(path, h.o.FileRoot, h.o.Private) }
 
-// forbidden says why a source or sink is not offered to its connector: its file lies in a directory of the node. It is empty otherwise. Connectors
-// keep to that themselves, but not those that were built before they were told of such directories.
+// forbidden returns the reason why a source or sink must not be passed to its connector: its file
+// is in one of the node's private directories. Otherwise it returns "". Connectors enforce this
+// themselves, except those built before the protocol included these directories.
 func (p *process) forbidden(client, options map[string]string) string {
 	if client["root"] == "" {
 		return ""

@@ -86,7 +86,8 @@ type Status struct {
 
 func newProcess(c Installed, o Options) *process {
 	p := &process{
-		kind: c, secrets: o.Secrets, launcher: o.Launcher, maxBody: o.MaxBodyBytes, pingEvery: o.pingEvery, pingLimit: o.pingTimeout, startLimit: o.startTimeout,
+		kind: c, secrets: o.Secrets, launcher: o.Launcher, maxBody: o.MaxBodyBytes, pingEvery: o.pingEvery,
+		pingLimit: o.pingTimeout, startLimit: o.startTimeout,
 		stopGrace: o.stopGrace, m: machine{grace: o.stopGrace}, log: o.Log.With("connector", c.Descriptor.Kind),
 		configure: &pluginv1.ConfigureRequest{
 			FileRoot: o.FileRoot, MaxBodyBytes: uint64(o.MaxBodyBytes), BatchBytes: uint64(o.BatchBytes), BatchRows: uint32(o.BatchRows),
@@ -305,7 +306,8 @@ func (p *process) configureLink(ctx context.Context, l *link) error {
 	l.leases, l.sinkControl = reply.GetLeases(), reply.GetSinkControl()
 	d := p.kind.Descriptor
 	if reply.GetKind() != d.Kind || reply.GetSource() != (d.Source != nil) || reply.GetSink() != (d.Sink != nil) {
-		return fault.New(fault.PluginDescriptor, "supervise.configure", ident.Ref{}, "connector "+d.Kind+" has capabilities that differ from its descriptor", nil)
+		return fault.New(fault.PluginDescriptor, "supervise.configure", ident.Ref{},
+			"connector "+d.Kind+" has capabilities that differ from its descriptor", nil)
 	}
 	return nil
 }

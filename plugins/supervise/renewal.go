@@ -72,7 +72,8 @@ func (s *session) leaseFor(channel uint32) int64 {
 	if !s.link.leases {
 		r.to.Store(nil)
 		s.link.unfenced.Do(func() {
-			s.p.log.Warn("the connector does not support leases: while this node is frozen it keeps its sources and sinks open, and may finish a write " +
+			s.p.log.Warn("the connector does not support leases: " +
+				"while this node is frozen it keeps its sources and sinks open, and may finish a write " +
 				"after another node has taken over; build it with the current SDK")
 		})
 		return 0

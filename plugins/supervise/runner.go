@@ -60,7 +60,10 @@ func newRunner(path string, env []string, data *os.File, log *slog.Logger) (*run
 	}
 	cmd.ExtraFiles = []*os.File{data, guardChild}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	return &runner{cmd: cmd, path: path, log: newOutputLog(log), guard: guard, stderrStub: io.NopCloser(strings.NewReader("")), exited: make(chan struct{})}, nil
+	return &runner{
+		cmd: cmd, path: path, log: newOutputLog(log), guard: guard, stderrStub: io.NopCloser(strings.NewReader("")),
+		exited: make(chan struct{}),
+	}, nil
 }
 
 // Start implements runner.Runner.

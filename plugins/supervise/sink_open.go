@@ -17,7 +17,8 @@ func (h *Host) OpenSink(_ context.Context, plan connector.SinkPlan, events conne
 	}
 	d := p.kind.Descriptor
 	if d.Sink == nil {
-		return nil, fault.New(fault.PluginRefused, "supervise.OpenSink", plan.Emitter, "connector "+plan.Kind+" is not a sink", nil)
+		return nil, fault.New(fault.PluginRefused, "supervise.OpenSink", plan.Emitter,
+			"connector "+plan.Kind+" is not a sink", nil)
 	}
 	if plan.Client, plan.Options, err = checked(plan.Emitter, d.Client, d.Sink.Options, plan.Client, plan.Options); err != nil {
 		return nil, err

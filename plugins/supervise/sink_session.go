@@ -296,10 +296,12 @@ func (s *sinkSession) publish(attempt uint64, batches []arrow.RecordBatch) {
 	h := wire.Header{Kind: wire.KindBatch, Channel: s.channel, Arg: attempt}
 	switch {
 	case err != nil:
-		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "the batch is empty or has the wrong schema", err))
+		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter,
+			"the batch is empty or has the wrong schema", err))
 	case size > s.p.maxBody && len(ids) == 1: // no attempt can ever carry it, and it must not block later payloads
 		answer := connector.SinkAnswer{FirstID: ids[0], LastID: ids[0]}
-		answer.Rejected = fmt.Sprintf("the payload is too long for a connector: %d bytes in all, the limit is %d", size, s.p.maxBody)
+		answer.Rejected = fmt.Sprintf("the payload is too long for a connector: %d bytes in all, the limit is %d",
+			size, s.p.maxBody)
 		s.emit(func() { s.events.SinkAnswered(attempt, []connector.SinkAnswer{answer}, nil) })
 	case size > s.p.maxBody:
 		err = fmt.Errorf("the batch has %d bytes, the limit is %d", size, s.p.maxBody)

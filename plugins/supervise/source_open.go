@@ -14,19 +14,24 @@ import (
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 )
 
-// OpenSource implements connector.Sources. It waits until the source is open or the connector gave an answer. The error is a definitive
-// refusal, a process that could not be started (plugin.checksum, plugin.protocol, plugin.descriptor, plugin.start), one that ended in each
-// of openAttempts attempts, or the end of ctx.
-func (h *Host) OpenSource(ctx context.Context, plan connector.SourcePlan, events connector.SourceEvents) (connector.SourceSession, error) {
+// OpenSource implements connector.Sources. It waits until the source is open or the connector has
+// responded. It returns an error if the connector refuses definitively, if the process cannot be
+// started (plugin.checksum, plugin.protocol, plugin.descriptor, plugin.start), if the process exits
+// in each of openAttempts attempts, or if ctx ends.
+func (h *Host) OpenSource(
+	ctx context.Context, plan connector.SourcePlan, events connector.SourceEvents,
+) (connector.SourceSession, error) {
 	p, err := h.process(plan.Kind, plan.Client, plan.Ingestor)
 	if err != nil {
 		return nil, err
 	}
 	d := p.kind.Descriptor
 	if d.Source == nil {
-		return nil, fault.New(fault.PluginRefused, "supervise.OpenSource", plan.Ingestor, "connector "+plan.Kind+" is not a source", nil)
+		return nil, fault.New(fault.PluginRefused, "supervise.OpenSource", plan.Ingestor,
+			"connector "+plan.Kind+" is not a source", nil)
 	}
-	if plan.Client, plan.Options, err = checked(plan.Ingestor, d.Client, d.Source.Options, plan.Client, plan.Options); err != nil {
+	if plan.Client, plan.Options, err = checked(plan.Ingestor, d.Client, d.Source.Options,
+		plan.Client, plan.Options); err != nil {
 		return nil, err
 	}
 	metadata, err := wantedMetadata(plan, d.Source.Metadata)
@@ -107,7 +112,9 @@ func openSourceRequest(p *connector.SourcePlan) *pluginv1.OpenSourceRequest {
 
 func partitionMessages(all []connector.Partition) (sent []*pluginv1.Partition) {
 	for _, p := range all {
-		sent = append(sent, &pluginv1.Partition{Number: p.Number, Name: []byte(p.Name), Identity: p.Identity, Position: p.Position})
+		sent = append(sent, &pluginv1.Partition{
+			Number: p.Number, Name: []byte(p.Name), Identity: p.Identity, Position: p.Position,
+		})
 	}
 	return sent
 }
@@ -135,7 +142,9 @@ func (s *sourceSession) accept(reply *pluginv1.OpenSourceReply) (*sourceColumns,
 	if reply.GetExtended() {
 		s.abilities = abilities{true, reply.GetStoresPositions(), reply.GetFails(), reply.GetReports()}
 		used := s.usedMetadata()
-		offered = slices.DeleteFunc(slices.Clone(offered), func(c descriptor.Column) bool { return !slices.Contains(used, c.Name) })
+		offered = slices.DeleteFunc(slices.Clone(offered), func(c descriptor.Column) bool {
+			return !slices.Contains(used, c.Name)
+		})
 	}
 	partitions, err := checkPartitions(reply.GetPartitions())
 	switch {

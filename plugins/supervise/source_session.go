@@ -73,7 +73,8 @@ func (s *sourceSession) Close(ctx context.Context) error { return s.shut(ctx) }
 func (s *sourceSession) giveUp(ctx context.Context) error {
 	s.leave()
 	s.hush()
-	return fault.New(fault.PluginHung, "supervise.OpenSource", s.plan.Ingestor, "connector "+s.plan.Kind+" did not open the source in time", context.Cause(ctx))
+	return fault.New(fault.PluginHung, "supervise.OpenSource", s.plan.Ingestor,
+		"connector "+s.plan.Kind+" did not open the source in time", context.Cause(ctx))
 }
 
 func (s *sourceSession) run() { s.loop(s.handle, s.open, s.requestReport) }
@@ -269,7 +270,7 @@ func (s *sourceSession) granted(epoch uint64, g wire.Credit) {
 
 func (s *sourceSession) reject(epoch uint64, position []byte) {
 	if epoch != s.epoch || s.channel == 0 {
-		return // it comes again by itself
+		return // the source redelivers the record without a request
 	}
 	ctx, cancel := osclock.WithTimeout(s.life, callTimeout)
 	defer cancel()

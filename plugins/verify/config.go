@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Config says how to reach the system behind a connector. Its JSON form is the file of
+// Config describes how to reach the system behind a connector. Its JSON form is the file of
 // `nervixd connector verify --config`.
 type Config struct {
 	Kind   string  `json:"kind"`

@@ -182,7 +182,9 @@ func (s *sink) write(ctx context.Context, records int, text string) error {
 			if a.Rejected != "" {
 				return fmt.Errorf("%w: %s", errRejected, a.Rejected)
 			}
-			unanswered = slices.DeleteFunc(unanswered, func(n int) bool { return a.FirstID <= uint64(n) && uint64(n) <= a.LastID })
+			unanswered = slices.DeleteFunc(unanswered, func(n int) bool {
+				return a.FirstID <= uint64(n) && uint64(n) <= a.LastID
+			})
 		}
 	}
 	for n := s.next - records; n < s.next; n++ {
@@ -231,7 +233,8 @@ func (s *sink) batch(numbers []int, text string) arrow.RecordBatch {
 		b.Field(connector.SinkPayload).(*array.BinaryBuilder).AppendString(payload)
 		for i, f := range s.plan.Values {
 			name := string(f.Name)
-			b.Field(connector.SinkValues + i).(*array.StringBuilder).Append(cmp.Or(value, s.Values[name], defaultValues[name], s.id))
+			b.Field(connector.SinkValues + i).(*array.StringBuilder).Append(
+				cmp.Or(value, s.Values[name], defaultValues[name], s.id))
 		}
 	}
 	return b.NewRecordBatch()

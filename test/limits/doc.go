@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package limits holds docs/reference/limits.md to the code, and tries limits at their value and one beyond on a node with a memory cap.
-// With -v it tells how long each answer took; NERVIX_SOAK=1 adds those that take long to reach.
+// Package limits checks docs/reference/limits.md against the code, and tests limits at their value
+// and one beyond on a node with a memory cap. With -v it logs how long each response took.
+// NERVIX_SOAK=1 adds the limits that take long to reach.
 package limits

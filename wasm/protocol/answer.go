@@ -25,7 +25,8 @@ func JudgeStatus(export string, code int32) error {
 	case code < 0:
 		return refuse(fault.WasmResult, "JudgeStatus", fmt.Sprintf("wasm guest rejected the call of %s with code %d", export, code), nil)
 	default:
-		return refuse(fault.WasmResult, "JudgeStatus", fmt.Sprintf("wasm guest call %s returned %d, which is not a status code", export, code), nil)
+		return refuse(fault.WasmResult, "JudgeStatus",
+			fmt.Sprintf("wasm guest call %s returned %d, which is not a status code", export, code), nil)
 	}
 }
 

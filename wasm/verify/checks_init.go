@@ -37,7 +37,8 @@ func initAccepted(k *kit) error {
 		}
 	}
 	if len(k.accepted) == 0 {
-		return fail("the guest rejects all schemas that it was offered; specify those it was written for with --schemas (see docs/tutorial/first-wasm-module.md): %w", last)
+		return fail("the guest rejects all schemas that it was offered; "+
+			"specify those it was written for with --schemas (see docs/tutorial/first-wasm-module.md): %w", last)
 	}
 	return nil
 }

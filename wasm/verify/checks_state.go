@@ -271,7 +271,8 @@ func stateForeign(k *kit) error {
 			continue // such an instance cannot be
 		}
 		if g.load(state) == nil {
-			return fail("state of branch %s, schemas `%s`, domain type %s is accepted by branch %s, schemas `%s`, domain type %s", shown(c.key), c.name, c.kind, shown(o.key), o.name, o.kind)
+			return fail("state of branch %s, schemas `%s`, domain type %s is accepted by branch %s, schemas `%s`, "+
+				"domain type %s", shown(c.key), c.name, c.kind, shown(o.key), o.name, o.kind)
 		}
 	}
 	return nil

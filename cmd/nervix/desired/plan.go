@@ -79,8 +79,8 @@ type planning struct {
 	stored  map[key]ast.Definition
 	written map[key]ast.Definition
 	defects fault.Diagnostics
-	// outdated creates anew the clients that differ in their descriptors alone. That is done only
-	// for a text that needs it.
+	// outdated holds the statements that recreate clients that differ only in their descriptors.
+	// They are used only if the file does not validate without them.
 	outdated []ast.Statement
 }
 
@@ -228,7 +228,7 @@ func (p *planning) equalButHidden(client *ast.CreateClient) bool {
 	return model.Equivalent(&seen, old)
 }
 
-// describe gives a client the descriptor that the node would give it.
+// describe sets a client's descriptor to the one that the node would assign.
 func (p *planning) describe(client *ast.CreateClient) {
 	bound, unknown := p.have.Connectors.Describe(client)
 	client.Descriptor = bound.Descriptor

@@ -71,7 +71,10 @@ func (p *Program) PlanUsers(known []User) (steps []Step, defects fault.Diagnosti
 	steps = append(steps, p.regrant(have, want)...)
 	for _, u := range p.Users {
 		if u.Restricted && want[holding{user: u.DefName()}] == ident.RightAdmin {
-			steps = append(steps, Step{Action: Keep, Kind: ident.KindUser, Name: u.DefName(), Note: "still an administrator despite RESTRICTED; REVOKE ADMIN changes that"})
+			steps = append(steps, Step{
+				Action: Keep, Kind: ident.KindUser, Name: u.DefName(),
+				Note: "still an administrator despite RESTRICTED; REVOKE ADMIN changes that",
+			})
 		}
 	}
 	return steps, defects

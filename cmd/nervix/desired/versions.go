@@ -25,7 +25,8 @@ func (p *planning) uploads() {
 		case u.version > 0:
 		case u.Unusable != "" && u.Checksum != nil:
 			p.refuse(fault.ResourceFolder, u.Directory.Span, fmt.Sprintf("RESOURCE %s has no version with this checksum, and %s", name, u.Unusable),
-				fmt.Sprintf("put the files of that version into the directory %q, or name their directory here; apply then uploads it", u.Directory.Value))
+				fmt.Sprintf("put the files of that version into the directory %q, or name their directory here; "+
+					"apply then uploads it", u.Directory.Value))
 		case u.Unusable != "":
 			p.refuse(fault.ResourceFolder, u.Directory.Span, u.Unusable, fault.Lookup(fault.ResourceFolder).Hint)
 		default:
@@ -73,7 +74,8 @@ func (p *planning) bind(written ast.Definition, pin ast.Pin) ast.Definition {
 			files = strconv.Quote(w.File.Value)
 		}
 		p.refuse(fault.ResourceVersionUnknown, pin.Version.Span, "RESOURCE "+string(name)+" has no such version",
-			fmt.Sprintf("upload the directory that holds %s: write UPLOAD RESOURCE %s VERSION 'directory' before this, and VERSION LATEST here", files, name))
+			fmt.Sprintf("upload the directory that holds %s: "+
+				"write UPLOAD RESOURCE %s VERSION 'directory' before this, and VERSION LATEST here", files, name))
 	}
 	return ast.WithVersion(written, version)
 }

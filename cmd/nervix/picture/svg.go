@@ -116,7 +116,9 @@ func (p *Picture) layOut(domain ident.Domain, direction string) (*layout, error)
 		l.arrows, l.paths = append(l.arrows, a), append(l.paths, path)
 	}
 	if n := l.parts(); n > MaxLaidOut {
-		return nil, fmt.Errorf("domain %s has %d boxes and edge segments, and the limit for SVG is %d; use --format dot with Graphviz", domain, n, MaxLaidOut)
+		return nil, fmt.Errorf(
+			"domain %s has %d boxes and edge segments, and the limit for SVG is %d; use --format dot with Graphviz",
+			domain, n, MaxLaidOut)
 	}
 	if err := dagro.Layout(g); err != nil {
 		return nil, err

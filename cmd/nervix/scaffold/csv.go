@@ -158,8 +158,8 @@ func (s *sample) csvFields(c *csvPlan, names []string, p *program) {
 	s.noteChanges(p.fields)
 }
 
-// typeField gives a field the type that keeps every value of its column. Values that can be read in
-// two ways stay strings. So do ISO dates if nothing else needs a codec.
+// typeField sets a field's type to one that preserves every value of its column. Ambiguous values
+// stay strings. So do ISO dates if nothing else needs a codec.
 func (s *sample) typeField(f *field, c *column, point byte, certain, inline bool) {
 	f.shape, f.optional = &shape{}, c.nulls > 0 || c.quotedEmpty
 	switch format, other := c.date(); {

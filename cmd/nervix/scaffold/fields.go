@@ -91,7 +91,7 @@ func flatten(fields []field, object field, depth int) []field {
 	return fields
 }
 
-// assignNames gives each field a unique name. Keys that are valid names keep them.
+// assignNames assigns each field a unique name. Keys that are valid names are used unchanged.
 func assignNames(fields []field) {
 	taken := map[string]bool{}
 	for i, f := range fields {

@@ -86,7 +86,8 @@ func (s *sample) planJSON(r io.Reader, p *program, extension string) error {
 		return err
 	}
 	if s.salvaged && (p.Each != nil || p.strict || slices.ContainsFunc(p.fields, needsCodec)) {
-		return errors.New("these records need a named codec, which rejects an array that has a malformed element; fix that element")
+		return errors.New(
+			"these records need a named codec, which rejects an array that has a malformed element; fix that element")
 	}
 	return nil
 }

@@ -76,7 +76,8 @@ func (s *sample) elementsAt(each jsonpath.Path) (rows *shape, outside []string, 
 	for i, step := range steps {
 		var next *shape
 		switch {
-		case step.Wildcard && i == len(each.Steps) && rows.arrays == 0 && rows.objects > 0 && slices.Contains(each.Steps, everyElement):
+		case step.Wildcard && i == len(each.Steps) && rows.arrays == 0 && rows.objects > 0 &&
+			slices.Contains(each.Steps, everyElement):
 			next = rows // as in 'edges[*].node'
 		case step.Wildcard:
 			next = rows.element

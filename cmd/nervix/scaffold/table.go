@@ -70,7 +70,9 @@ func findTable(head []byte) table {
 		return table{delimiter: ',', width: 1, header: true}
 	}
 	numbers := len(content[0]) == 1 && best.width == 2 && best.delimiter == ',' &&
-		!slices.ContainsFunc(content[1:], func(c cells) bool { return len(c) != 1 && !commaCell.Match(bytes.Join(c, []byte{','})) })
+		!slices.ContainsFunc(content[1:], func(c cells) bool {
+			return len(c) != 1 && !commaCell.Match(bytes.Join(c, []byte{','}))
+		})
 	if numbers {
 		return table{delimiter: ';', width: 1, header: content[0].names()}
 	}
@@ -142,7 +144,8 @@ func (t *table) findHeader(rows []cells) {
 	t.titles, t.header = first, rows[first].names()
 	// A title such as "Created;2026-01-31" can fill a narrow table. Then a full row of names follows.
 	for i := first + 1; !t.header && i < min(first+10, len(rows)); i++ {
-		if row := rows[i]; len(row) == t.width && row.filled() == used && row.names() && (rows[i-1] == nil || rows[i-1].filled() < used) {
+		if row := rows[i]; len(row) == t.width && row.filled() == used && row.names() &&
+			(rows[i-1] == nil || rows[i-1].filled() < used) {
 			t.titles, t.header = i, true
 		}
 	}

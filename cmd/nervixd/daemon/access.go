@@ -68,7 +68,8 @@ func (a access) while(holds func(*registry.State) bool) (_ <-chan struct{}, rele
 	})
 }
 
-// Operator is the user as whom the owner of the data directory acts: the first user, or another administrator if that is none any more.
+// Operator returns the user that the owner of the data directory acts as: the first user, or
+// another administrator if the first user is no longer one.
 func (n *Node) Operator() ident.Name {
 	if s := n.raft.State(); !s.May(datadir.AdminUser, ident.RightAdmin, "") {
 		return s.Administrators()[0]

@@ -25,8 +25,9 @@ func (n *Node) openClocks(self clock.Authority) {
 	n.ticks = timekeeper.Produce(production)
 }
 
-// followFences installs changes of clock authority ahead of the graph of their revision, so that a takeover never waits for a drain.
-// In a cluster it lets ticks flow between the nodes under those fences.
+// followFences installs changes of clock authority before the graph of the same revision, so that a
+// failover never waits for a drain. In a cluster it also lets the nodes exchange ticks under those
+// fences.
 func (n *Node) followFences() {
 	n.unfence = n.raft.Watch(func(s *registry.State) { n.clocks.InstallFences(engine.Clocks(s), s.Revision) })
 	if n.network == nil {

@@ -22,8 +22,9 @@ type controlLog interface {
 	Close() error
 }
 
-// openLog opens Raft's log in the data directory. Nobody ever reads the log of a temporary directory again, so that one is kept in memory and needs
-// no election (ADR 0010).
+// openLog opens the Raft log in the data directory. The log of a temporary directory is never read
+// again, so it is kept in memory and needs no election
+// (docs/internals/adr/0010-built-in-file.md).
 func (n *Node) openLog() (controlLog, error) {
 	if n.options.Temporary {
 		return temporaryLog{memlog.New()}, nil

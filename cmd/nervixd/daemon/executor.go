@@ -63,7 +63,8 @@ func (e executor) Revert(ctx context.Context, r commands.RevertRequest) {
 		return
 	}
 	if err := e.n.control.EndSession(ctx, userName(r.User), id, !r.Later); err != nil {
-		e.n.options.Log.Warn("cannot roll back the transaction of a closed session; it will expire", "transaction", id.String(), "error", err)
+		e.n.options.Log.Warn("cannot roll back the transaction of a closed session; it will expire",
+			"transaction", id.String(), "error", err)
 	}
 }
 
@@ -95,7 +96,9 @@ func commitReport(r *control.CommitReport) *wire.CommitReport {
 	}
 	out := &wire.CommitReport{Applied: r.Applied, Failed: r.Failed}
 	for _, o := range r.Operations {
-		out.Operations = append(out.Operations, wire.OperationResult{Number: o.Number, Fate: fate(o.Status), Text: o.Text, Diagnostics: o.Diagnostics})
+		out.Operations = append(out.Operations, wire.OperationResult{
+			Number: o.Number, Fate: fate(o.Status), Text: o.Text, Diagnostics: o.Diagnostics,
+		})
 	}
 	return out
 }

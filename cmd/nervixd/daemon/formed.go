@@ -17,8 +17,9 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// checkFormed refuses a directory that has lost a part of what it held. It is called before any of the parts is opened, because each of them would be
-// made anew when it is missing. It returns the revision that the log must reach.
+// checkFormed rejects a data directory that has lost part of its contents. It must be called before
+// any part is opened, because opening a missing part would recreate it. It returns the revision
+// that the log must reach.
 func (n *Node) checkFormed() (ident.Revision, error) {
 	revision, formed, err := n.dir.Formed()
 	if err != nil || !formed {
@@ -51,7 +52,8 @@ func (n *Node) checkReplayed(ctx context.Context, reached ident.Revision) error 
 
 func (n *Node) checkReached(end, reached ident.Revision) error {
 	if end < reached {
-		return n.damage(fmt.Sprintf("has lost definitions: the log in directory raft ends at revision %d, and %d was applied", end, reached))
+		return n.damage(fmt.Sprintf(
+			"has lost definitions: the log in directory raft ends at revision %d, and %d was applied", end, reached))
 	}
 	return nil
 }
@@ -63,8 +65,8 @@ func (n *Node) damage(what string) error {
 	return fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{}, "data directory "+n.dir.Path()+" "+what, nil)
 }
 
-// revisionKeeper writes the highest applied revision into the data directory. It writes beside the way of a command: what it holds may be behind, and
-// never ahead.
+// revisionKeeper writes the highest applied revision to the data directory. Commands do not wait
+// for the write, so the stored revision may lag behind the applied one, but is never ahead of it.
 type revisionKeeper struct {
 	n      *Node
 	latest atomic.Uint64

@@ -41,7 +41,8 @@ func (n *Node) openFolder(ctx context.Context) (err error) {
 	identity := n.dir.Identity()
 	if o.Join != nil && o.Join.Cluster != identity.Cluster {
 		return fault.New(fault.DaemonForeign, "nervixd", ident.Ref{}, fmt.Sprintf(
-			"data directory %s is node %s of another cluster than the invite is for; join with an empty directory, or omit --join", n.dir.Path(), identity.Node), nil)
+			"data directory %s is node %s of another cluster than the invite is for; "+
+				"join with an empty directory, or omit --join", n.dir.Path(), identity.Node), nil)
 	}
 	if why, retired := n.dir.Retired(); retired {
 		return member.Retired(n.dir.Path(), identity.Node, why)
@@ -67,7 +68,8 @@ func (n *Node) refuseWiped(ctx context.Context) error {
 		return err
 	}
 	return fault.New(fault.ClusterRetired, "nervixd", ident.Ref{}, fmt.Sprintf(
-		"data directory %s was wiped, or is the wrong one: it has no node, and the cluster at %s expects its node %s here. %s. Another cluster needs another --link-listen",
+		"data directory %s was wiped, or is the wrong one: it has no node, "+
+			"and the cluster at %s expects its node %s here. %s. Another cluster needs another --link-listen",
 		o.Data, search.From, search.For, members.Rejoin(search.For, o.Link)), nil)
 }
 

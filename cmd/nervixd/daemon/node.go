@@ -236,8 +236,9 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	return n, err
 }
 
-// firstUsers reads or makes the credentials of the first user, and gives the users that an empty state begins with. A directory that has reached a
-// revision has its users, and spends no time on a hash.
+// firstUsers reads or creates the credentials of the first user, and returns the initial users of
+// an empty state. A directory that has reached a revision already has its users, so no time is
+// spent on hashing a password.
 func (n *Node) firstUsers(reached ident.Revision) (_ []registry.User, err error) {
 	var phc string
 	n.admin, err = n.dir.Admin(func() (password string) {
@@ -253,8 +254,8 @@ func (n *Node) firstUsers(reached ident.Revision) (_ []registry.User, err error)
 	return []registry.User{{Name: datadir.AdminUser, PHC: phc}}, err
 }
 
-// raftFailed tells that the log of the control plane can no longer be stored or applied. While the node opens it is the directory that is
-// damaged, unless the system refused a call.
+// raftFailed reports that the control plane's log can no longer be stored or applied. While the
+// node is opening, this means that the data directory is damaged, unless a system call failed.
 func (n *Node) raftFailed(reason string, err error) {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == fault.ClusterRetired {
 		n.retire(f.Detail)
@@ -276,8 +277,9 @@ func (n *Node) raftFailed(reason string, err error) {
 // maxRunFolder is the longest path that leaves room for a socket's name: the system bounds the whole at 108 bytes.
 const maxRunFolder = 60
 
-// runFolder is where the sockets of connectors live. A killed host leaves some there, so it is emptied at each start. A data directory with a long
-// path has them in the system's temporary directory.
+// runFolder returns the directory for connector sockets. It is emptied at each start, because a
+// killed host leaves sockets behind. If the path of the data directory is too long, runFolder
+// returns "" and the sockets are created in the system's temporary directory.
 func (n *Node) runFolder() (string, error) {
 	path := filepath.Join(n.dir.Path(), "run")
 	if len(path) > maxRunFolder {

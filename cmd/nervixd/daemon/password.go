@@ -34,7 +34,8 @@ func (n *Node) followPassword() {
 			return
 		}
 	}
-	n.options.Log.Warn("the context file does not hold the current password of admin, which ALTER USER changed; write it into the file, or use nervixd reset-password", "file", path, "user", datadir.AdminUser)
+	n.options.Log.Warn("the context file does not hold the current password of admin, which ALTER USER changed; "+
+		"write it into the file, or use nervixd reset-password", "file", path, "user", datadir.AdminUser)
 }
 
 // hasher hashes passwords before they are proposed.

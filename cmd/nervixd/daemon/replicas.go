@@ -64,7 +64,7 @@ func (n *Node) commitFact(ctx context.Context, b registry.Body) error {
 }
 
 // closeReplicas stops replication. The engine must have stopped, which interrupts running restores.
-// It gives up when ctx ends, because a write to a failed store may never finish.
+// It stops waiting when ctx ends, because a write to a failed store may never finish.
 func (n *Node) closeReplicas(ctx context.Context) error {
 	if n.copies == nil {
 		return nil

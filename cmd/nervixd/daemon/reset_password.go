@@ -78,7 +78,8 @@ func (n *Node) adoptReset(hash string) bool {
 	}
 	n.admin.Password, n.admin.Chosen = password, false
 	if err := n.dir.SetGeneratedPassword(password); err != nil {
-		n.options.Log.Warn("the password that was reset is not recorded in the data directory before the next start", "error", err)
+		n.options.Log.Warn("the password that was reset is not recorded in the data directory before the next start",
+			"error", err)
 	}
 	return true
 }

@@ -48,7 +48,9 @@ func (n *Node) describeMembers(s *registry.State, out *describe.ClusterStatus) {
 			out.Warnings = append(out.Warnings, warning)
 		}
 		for _, l := range n.link.Links() {
-			out.Links = append(out.Links, describe.LinkStatus{Node: l.Node.String(), State: string(l.State), Reason: l.Reason, RoundTrip: l.RoundTrip})
+			out.Links = append(out.Links, describe.LinkStatus{
+				Node: l.Node.String(), State: string(l.State), Reason: l.Reason, RoundTrip: l.RoundTrip,
+			})
 		}
 	}
 }

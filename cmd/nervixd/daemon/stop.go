@@ -11,7 +11,8 @@ import (
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
-// Wait returns when a node that listens is to be stopped: with nil when ctx ends, else with the failure of its store or of a listener.
+// Wait blocks until a listening node should be stopped. It returns nil when ctx ends, or an error
+// if the store or a listener fails.
 func (n *Node) Wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -30,8 +31,10 @@ func (n *Node) Wait(ctx context.Context) error {
 	}
 }
 
-// Stop ends the node in three phases and logs the outcome of each; entering is told their names. drain bounds the second. Work that it
-// abandons stays at its source and is no error. A bound of the whole is the caller's, who alone can end the process.
+// Stop shuts the node down in three phases and logs the outcome of each. It calls entering with the
+// name of each phase. drain is the timeout of the second phase; work that is abandoned stays at its
+// source and is not an error. An overall timeout is up to the caller, because only the caller can
+// end the process.
 func (n *Node) Stop(drain time.Duration, entering func(phase string)) (err error) {
 	phase := func(name, failure string, run func() (completed bool)) {
 		entering(name)
@@ -39,7 +42,8 @@ func (n *Node) Stop(drain time.Duration, entering func(phase string)) (err error
 		if !run() {
 			outcome = failure
 		}
-		n.options.Log.Info("shutdown phase finished", "phase", name, "outcome", outcome, "took", osclock.Mono().Sub(began).Round(time.Millisecond).String())
+		n.options.Log.Info("shutdown phase finished", "phase", name, "outcome", outcome,
+			"took", osclock.Mono().Sub(began).Round(time.Millisecond).String())
 	}
 	phase("admission", "", func() bool {
 		if n.listeners != nil {
@@ -71,7 +75,8 @@ func (n *Node) Drain(timeout time.Duration) (completed bool) {
 	n.engine.Retire()
 	unsettled := n.engine.Drain(ctx)
 	for _, domain := range unsettled {
-		log.Warn("the drain ran out of time; unacknowledged rows will be redelivered if their source supports it", "domain", domain, "outstanding", n.engine.Outstanding(domain))
+		log.Warn("the drain ran out of time; unacknowledged rows will be redelivered if their source supports it",
+			"domain", domain, "outstanding", n.engine.Outstanding(domain))
 	}
 	commands := n.control.AwaitAdmitted(ctx)
 	if commands > 0 {

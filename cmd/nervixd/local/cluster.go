@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package local runs a whole cluster on one machine, for `nervixd serve --nodes`: a process for each node, joined as an operator would.
+// Package local runs a whole cluster on one machine, for `nervixd serve --nodes`. It starts a
+// process for each node and joins the nodes as an operator would.
 package local
 
 import (

@@ -59,8 +59,10 @@ func CheckAlone(folder string) error {
 
 func (c *Cluster) checkFolder() error {
 	if datadir.HasNode(c.Data) {
-		return misuse("%s is the directory of a single node. To grow it, start it with --link-listen HOST:PORT; then, for each further node, `nervix "+
-			"-c 'INVITE NODE' > new.invite` and `nervixd serve --data EMPTY_DIR --link-listen HOST:PORT --join new.invite` with listeners of its own", c.Data)
+		return misuse("%s is the directory of a single node. To grow it, start it with --link-listen HOST:PORT; "+
+			"then, for each further node, `nervix -c 'INVITE NODE' > new.invite` and "+
+			"`nervixd serve --data EMPTY_DIR --link-listen HOST:PORT --join new.invite` with listeners of its own",
+			c.Data)
 	}
 	n := made(c.Data)
 	if n > c.Nodes {
@@ -72,7 +74,8 @@ func (c *Cluster) checkFolder() error {
 	entries, err := os.ReadDir(c.Data)
 	for _, e := range entries {
 		if n == 0 && !ownNames.MatchString(e.Name()) && e.Name() != datadir.SecretsName {
-			return fault.New(fault.DaemonForeign, "nervixd", ident.Ref{}, c.Data+" is not the directory of a Nervix cluster: it holds "+e.Name(), nil)
+			return fault.New(fault.DaemonForeign, "nervixd", ident.Ref{},
+				c.Data+" is not the directory of a Nervix cluster: it holds "+e.Name(), nil)
 		}
 	}
 	return err

@@ -14,7 +14,8 @@ type endings struct {
 // ending is how a file ended for its reader.
 type ending struct {
 	id identity
-	// shorter says that the file was truncated or overwritten: what was read is not in it any more. Otherwise it was renamed and is complete.
+	// shorter is true if the file was truncated or overwritten, so that it no longer holds what was
+	// read. Otherwise the file was renamed and is complete.
 	shorter bool
 	// size is that of a complete file; last is the end of its last line.
 	size, last int64

@@ -3,8 +3,10 @@
 // Package fileconn is the source and the sink of the FILE connector. It is apart from the command so that the conformance
 // suite and graph tests run it without a process.
 //
-// Source: one payload a line, of one file (single) or of all that match (pattern); both deliver through a reader. Sink: one line a payload, one
-// data sync a publish. Both stay below their root, which stays below the node's file root. docs/reference/file-connector.md says what users can rely on.
+// The source delivers one payload per line, from one file (single) or from all matching files
+// (pattern); both use a reader. The sink writes one line per payload and syncs the data once per
+// publish. Source and sink stay below their root, which must be below the node's file root.
+// docs/reference/file-connector.md describes what users can rely on.
 package fileconn
 
 import (

@@ -218,7 +218,8 @@ func (p *pattern) turn(m *member, b *sdk.Batch) error {
 		if m.file.packed() && m.seal(m.file) {
 			b.Announce(m.last.partition, m.name, m.partition().Identity)
 		}
-	case p.follow && (m.file == nil || errors.Is(err, errRewritten) || errors.Is(err, errEncoding) || errors.Is(err, textstream.ErrUnsupported)):
+	case p.follow && (m.file == nil || errors.Is(err, errRewritten) || errors.Is(err, errEncoding) ||
+		errors.Is(err, textstream.ErrUnsupported)):
 		// The next scan determines what happened to the file.
 		m.seen, m.queued = stamp{}, false
 	default:

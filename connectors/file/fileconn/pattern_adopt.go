@@ -120,7 +120,8 @@ func (s *scan) nameOf(m *member) string {
 		holds := func(file beside) bool { return s.holds(file, m) }
 		// The checksums cover only part of a file. A file under another name and inode could differ
 		// elsewhere, so it inherits the position only if the old name is unknown.
-		if m.id.tag == 0 && holds(one) || slices.ContainsFunc(s.neighbours(one.name).rotations(folder{root: s.root, name: one.name}), holds) {
+		if m.id.tag == 0 && holds(one) ||
+			slices.ContainsFunc(s.neighbours(one.name).rotations(folder{root: s.root, name: one.name}), holds) {
 			return one.name
 		}
 	}

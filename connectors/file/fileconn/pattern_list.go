@@ -19,7 +19,8 @@ import (
 // maxMatches leaves each file that matches room for a predecessor that is still read.
 const maxMatches = sdk.MaxPartitions / 2
 
-var errTooMany = fmt.Errorf("more than %d files match; move some away, or split them among ingestors with narrower globs", maxMatches)
+var errTooMany = fmt.Errorf(
+	"more than %d files match; move some away, or split them among ingestors with narrower globs", maxMatches)
 
 // inode names a file while it exists.
 type inode struct{ dev, ino uint64 }

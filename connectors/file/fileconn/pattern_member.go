@@ -99,7 +99,7 @@ func (m *member) seal(f *input) bool {
 
 // useCheckpoints lets a newly opened file be decoded from shortly before the position. It uses only
 // checkpoints that precede the bytes of the position's checksum, and only if that checksum then
-// matches: a file that was written anew may have the same records in other blocks.
+// matches: a rewritten file may have the same records in other blocks.
 func (m *member) useCheckpoints(f *input) {
 	usable := slices.DeleteFunc(slices.Clone(m.checkpoints), func(at textstream.Checkpoint) bool {
 		return at.Out > checkedFrom(m.last.end)

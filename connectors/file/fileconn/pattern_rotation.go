@@ -258,7 +258,8 @@ func (s *scan) wasRotated(m *member) bool {
 	_, succeeded := s.matching.named(m.name)
 	stem, _, _ := strings.Cut(filepath.Base(m.home), ".")
 	dated := year.MatchString(filepath.Base(m.found.name)) && !year.MatchString(filepath.Base(m.home))
-	return succeeded && dated && strings.Contains(filepath.Base(m.found.name), stem) || folder{root: s.root, name: m.home}.rotated(m.found.name)
+	return succeeded && dated && strings.Contains(filepath.Base(m.found.name), stem) ||
+		folder{root: s.root, name: m.home}.rotated(m.found.name)
 }
 
 var year = regexp.MustCompile(`20[0-9][0-9]`)

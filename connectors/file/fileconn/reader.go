@@ -94,7 +94,8 @@ func (r *reader) add(from *lines, l line, b *sdk.Batch) {
 		}
 		return
 	case l.tooLong, l.truncated:
-		why := fmt.Sprintf("the record in line %d at offset %d is longer than max_line_bytes (%d)", l.first, l.place.start, from.split.Limit)
+		why := fmt.Sprintf("the record in line %d at offset %d is longer than max_line_bytes (%d)",
+			l.first, l.place.start, from.split.Limit)
 		if l.truncated {
 			why = fmt.Sprintf("record %d at offset %d is shorter than its length prefix", l.first, l.place.start)
 		}
@@ -167,7 +168,9 @@ func (r *reader) whole(f *input, limit int, b *sdk.Batch) error {
 	}
 	switch {
 	case len(text) > limit:
-		b.AppendError(at.put(&r.encoded), fmt.Sprintf("the file is longer than max_line_bytes (%d), which limits WHOLE; raise it, or write one record per line", limit))
+		b.AppendError(at.put(&r.encoded), fmt.Sprintf(
+			"the file is longer than max_line_bytes (%d), which limits WHOLE; raise it, or write one record per line",
+			limit))
 	case !binary && len(bytes.TrimSpace(text)) == 0:
 		b.Skip(1)
 		return nil

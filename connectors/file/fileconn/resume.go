@@ -28,8 +28,9 @@ type beginning struct {
 // attempts is how often the search is begun again because files were renamed meanwhile.
 const attempts = 20
 
-// resume finds the file to read next. The one that was read comes first, under whatever name it has in its folder now. When nothing is left in it
-// and it is complete its successor follows, the next younger of the files that rotation renamed, in the end the one the path names.
+// resume finds the file to read next. It starts with the file that was being read, under whatever
+// name that file now has in its directory. If that file is complete and fully read, its successor
+// follows: the next newer rotated file, and finally the file that the path names.
 func (d folder) resume(r sdk.SourceRequest, seen *endings, path string) (b beginning, err error) {
 	s := search{folder: d, path: path, request: r}
 	known, ok := parseIdentity(r.Identity)

@@ -72,8 +72,9 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 	return s.repair()
 }
 
-// create opens the file, making it and its directories; their entries are synced so that a confirmed line cannot vanish with them. It is appended
-// to, so that no line of somebody else is overwritten.
+// create opens the file, creating it and its directories if needed. Their directory entries are
+// fsynced so that a confirmed line cannot be lost with them. The file is opened for appending, so
+// that lines of other writers are never overwritten.
 func (s *sink) create(name string) (err error) {
 	const flag = os.O_RDWR | os.O_APPEND
 	if s.file, err = s.root.OpenFile(name, flag, 0); errors.Is(err, os.ErrNotExist) {

@@ -29,7 +29,8 @@ func (s *sink) checkHeader(size int64) (empty bool, err error) {
 	if s.framer.Kind == framing.Avro {
 		// The bytes include the compression codec and the sync marker, which new blocks must share.
 		if s.format == nil && !startsLike(s.file, s.framer.Header) {
-			return false, sdk.Definitive(errors.New("the file was written with another Avro schema or by another program" + remedy))
+			return false, sdk.Definitive(errors.New(
+				"the file was written with another Avro schema or by another program" + remedy))
 		}
 		layout, err := s.readLayout(framing.Avro, size)
 		if err == nil && layout != nil && !bytes.Equal(layout, s.request.Format.Layout) {
@@ -45,7 +46,8 @@ func (s *sink) checkHeader(size int64) (empty bool, err error) {
 	}
 	found, want := dialect.ParseLayout(layout), dialect.ParseLayout(s.request.Format.Layout)
 	sameName := func(a, b string) bool { return framing.FoldName(a) == framing.FoldName(b) }
-	if found.Delimiter != want.Delimiter || found.Windows1252 != want.Windows1252 || !slices.EqualFunc(found.Names, want.Names, sameName) {
+	if found.Delimiter != want.Delimiter || found.Windows1252 != want.Windows1252 ||
+		!slices.EqualFunc(found.Names, want.Names, sameName) {
 		return false, sdk.Definitive(fmt.Errorf("the file does not start with this emitter's header, %.200q, "+
 			"so appended rows would be misread"+remedy, s.request.Format.Layout))
 	}

@@ -73,7 +73,8 @@ func (s *sink) repairLines(size int64) (int64, error) {
 	return size, s.file.Sync()
 }
 
-// tornFrom returns where the publication began that a file of this size ends in the middle of; beyond any offset if nothing proves one.
+// tornFrom returns the start offset of the publish that is incomplete in a file of this size. It
+// returns math.MaxInt64 if there is no evidence of an incomplete publish.
 func (s *sink) tornFrom(size int64) int64 {
 	note := s.intent.get()
 	if len(note) <= 8 || size%sector != 0 {

@@ -103,7 +103,10 @@ func (s *source) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	}
 	switched := previous == nil && len(r.Partitions) > 0
 	if !p.whole && !encoded && !switched && !p.outgrows(previous, f) {
-		one := &single{shared: s.shared, lines: p.lines, reader: reader{name: d.name, path: d.root.Path(d.name), finite: !p.follow}}
+		one := &single{
+			shared: s.shared, lines: p.lines,
+			reader: reader{name: d.name, path: d.root.Path(d.name), finite: !p.follow},
+		}
 		s.files = one
 		if opened, err := one.open(d, r); !errors.Is(err, errDamagedRotation) {
 			return opened, err

@@ -35,7 +35,9 @@ func (s *single) contains(stored []byte, at position) bool {
 func (p *pattern) contains(_ []byte, at position) bool {
 	m := p.numberedMember(at.partition)
 	if m == nil { // a parked file delivers nothing until it has been verified against its position
-		return slices.ContainsFunc(p.parked, func(m *member) bool { return m.last.partition == at.partition && at.end <= m.last.end })
+		return slices.ContainsFunc(p.parked, func(m *member) bool {
+			return m.last.partition == at.partition && at.end <= m.last.end
+		})
 	}
 	f, info, err := p.open(cmp.Or(m.found.name, m.name))
 	if err != nil {
@@ -56,7 +58,9 @@ func (p *pattern) contains(_ []byte, at position) bool {
 
 // numberedMember returns the member that is a partition, or nil.
 func (p *pattern) numberedMember(partition uint32) *member {
-	i, ok := slices.BinarySearchFunc(p.members, partition, func(m *member, n uint32) int { return cmp.Compare(m.last.partition, n) })
+	i, ok := slices.BinarySearchFunc(p.members, partition, func(m *member, n uint32) int {
+		return cmp.Compare(m.last.partition, n)
+	})
 	if !ok {
 		return nil
 	}

@@ -43,7 +43,8 @@ func (c *client) resolveAvro(ctx context.Context, s schema) ([]byte, error) {
 		}
 		found, err := c.version(ctx, r.Subject, r.Version)
 		if notFound(err) {
-			return nil, invalidSchema{fmt.Errorf("version %d of subject %q, which it refers to, does not exist", r.Version, r.Subject)}
+			return nil, invalidSchema{fmt.Errorf("version %d of subject %q, which it refers to, does not exist",
+				r.Version, r.Subject)}
 		} else if err != nil {
 			return nil, err
 		}

@@ -118,7 +118,7 @@ func (s *sink) Drain(ctx context.Context) error {
 	return s.command.crash
 }
 
-// writeHeader gives an output without rows its header.
+// writeHeader writes the header of an output that has no rows.
 func (s *sink) writeHeader(ctx context.Context) (err error) {
 	switch c := s.command; {
 	case len(s.framer.Header) == 0:

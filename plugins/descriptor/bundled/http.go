@@ -10,10 +10,19 @@ func HTTP() descriptor.Descriptor {
 		Kind:     "http",
 		Protocol: protocol,
 		Client: withTLS(
-			descriptor.Option{Name: "endpoint", Type: descriptor.TypeString, Required: true, Help: "URL to poll, or origin to send to"},
+			descriptor.Option{
+				Name: "endpoint", Type: descriptor.TypeString, Required: true,
+				Help: "URL to poll, or origin to send to",
+			},
 			descriptor.Option{Name: "method", Type: descriptor.TypeString, Default: "GET", Help: "method of a poll"},
-			descriptor.Option{Name: "timeout_ms", Type: descriptor.TypeUint, Default: "30000", Min: 1, Max: 3_600_000, Unit: "milliseconds"},
-			descriptor.Option{Name: "authorization", Type: descriptor.TypeString, Secret: true, Help: "value of the Authorization header"},
+			descriptor.Option{
+				Name: "timeout_ms", Type: descriptor.TypeUint, Default: "30000", Min: 1, Max: 3_600_000,
+				Unit: "milliseconds",
+			},
+			descriptor.Option{
+				Name: "authorization", Type: descriptor.TypeString, Secret: true,
+				Help: "value of the Authorization header",
+			},
 		),
 		Source: &descriptor.Source{
 			Options:  []descriptor.Option{{Name: descriptor.Every, Type: descriptor.TypeDuration, Required: true}},

@@ -2,8 +2,9 @@
 
 // Package reference is the plain backend of wasm/engine: public wasmtime-go calls only, the
 // library's own linear memories, one crossing per guest call. It is slow and simple, and the shim
-// is tested against it. Two things it cannot know, because the public interface does not tell: a
-// growth that the ceiling rejected (the guest sees -1 and goes on), and memory maps.
+// is tested against it. The public interface does not expose two things, so this backend cannot
+// report them: memory growth that the limit rejected (the guest sees -1 and continues), and memory
+// maps.
 package reference
 
 import (

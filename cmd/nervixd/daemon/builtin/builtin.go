@@ -54,8 +54,8 @@ type Set struct {
 	Streams *atomic.Bool
 }
 
-// Beside adds the built-in connectors to those of a directory. A program there keeps its place even if it cannot be used: ours would read its
-// files in another way.
+// Beside adds the built-in connectors to those installed in a directory. An installed program takes
+// precedence even if it is unusable, because the built-in one would read its files differently.
 func (s *Set) Beside(installed map[string]supervise.Installed, folder string, log *slog.Logger) map[string]supervise.Installed {
 	all := map[string]supervise.Installed{}
 	for kind, connector := range connectors {
@@ -81,7 +81,8 @@ func (s *Set) Beside(installed map[string]supervise.Installed, folder string, lo
 	return all
 }
 
-// replaced reports whether the directory has another program for a kind than a build of ours. A directory, as in a source tree, is no program.
+// replaced reports whether the directory has a program for kind that is not a build of the Nervix
+// connector. A subdirectory, as in a source tree, does not count as a program.
 func replaced(folder, kind string) bool {
 	return slices.ContainsFunc([]string{kind, descriptor.Prefix + kind}, func(name string) bool {
 		file := filepath.Join(folder, name)

@@ -60,7 +60,8 @@ func (s *Set) admit(client map[string]string) error {
 	case runs && !s.AllowExec:
 		return errors.New("a 'command' runs only where nervixd was started with --allow-exec")
 	case !runs && s.Streams == nil:
-		return errors.New("only `nervixd run` can use standard input and output; specify a program with CONFIG {'command' = '..'}")
+		return errors.New(
+			"only `nervixd run` can use standard input and output; specify a program with CONFIG {'command' = '..'}")
 	case !runs:
 		s.Streams.Store(true)
 	}

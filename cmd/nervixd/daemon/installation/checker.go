@@ -17,7 +17,8 @@ import (
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
-// Checker judges by what only this installation knows: which connectors exist and where files may lie.
+// Checker validates definitions against what only this installation knows: which connectors exist
+// and where files may be located.
 type Checker struct {
 	Plugins  *supervise.Host
 	FileRoot string

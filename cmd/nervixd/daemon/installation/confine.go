@@ -47,7 +47,8 @@ func (c Checker) confined(def ast.Definition, client *ast.CreateClient) fault.Di
 			return nil
 		}
 		return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelOption, root.Span,
-			"root lies outside the file root of this node, "+c.FileRoot, "start the node with a --file-root that holds it, or choose a directory below")}
+			"root lies outside the file root of this node, "+c.FileRoot,
+			"start the node with a --file-root that holds it, or choose a directory below")}
 	}
 	names := []string{"."}
 	if file := ast.FileOf(def, client.Descriptor); file != nil {

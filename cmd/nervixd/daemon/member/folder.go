@@ -21,7 +21,8 @@ import (
 // Retired is the error of a folder whose node may not take part in its cluster. why goes on from "the data folder".
 func Retired(folder string, n ident.Node, why string) error {
 	kept, _ := datadir.ReadAddresses(folder)
-	return fault.New(fault.ClusterRetired, "nervixd", ident.Ref{}, "data directory "+folder+" "+why+". "+members.Rejoin(n, cmp.Or(kept.Link, "HOST:PORT")), nil)
+	return fault.New(fault.ClusterRetired, "nervixd", ident.Ref{},
+		"data directory "+folder+" "+why+". "+members.Rejoin(n, cmp.Or(kept.Link, "HOST:PORT")), nil)
 }
 
 // Reform makes the node of a folder that is not in use a cluster of one, and gives the last revision that it had. All other nodes are dropped.

@@ -54,7 +54,8 @@ func Join(ctx context.Context, folder string, invite members.Invite, socket net.
 			return errors.Join(err, applicant.Abandon())
 		case deadline.Left() <= 0 || osclock.Wait(ctx, 250*time.Millisecond) != nil:
 			_ = applicant.Close()
-			return fmt.Errorf("the cluster has not responded to the join request; check that it has a quorum and is reachable over UDP, then repeat this command: %w", err)
+			return fmt.Errorf("the cluster has not responded to the join request; "+
+				"check that it has a quorum and is reachable over UDP, then repeat this command: %w", err)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func (m *Member) watchLatency(ctx context.Context) {
 	})
 }
 
-// LatencyWarning says why the failure timeout is too short, or returns "" if it is not.
+// LatencyWarning returns the reason why the failure timeout is too short, or "" if it is not.
 func (m *Member) LatencyWarning() string { return *cmp.Or(m.slow.Load(), new("")) }
 
 func latencyWarning(timeout, roundTrip, fsync time.Duration) string {

@@ -127,7 +127,8 @@ func (m *Member) admit(c peer.Caller) error {
 		return fmt.Errorf("node %s was dropped", c.Node)
 	}
 	if known := s.Nodes[c.Node].Incarnation; c.Incarnation < known {
-		return fmt.Errorf("node %s runs on an old copy of its data directory (start count %d, already seen %d)", c.Node, c.Incarnation, known)
+		return fmt.Errorf("node %s runs on an old copy of its data directory (start count %d, already seen %d)",
+			c.Node, c.Incarnation, known)
 	}
 	return nil
 }

@@ -102,7 +102,8 @@ func (r *Renewal) renew() {
 // load never makes another authority, which no client would trust.
 func (r *Renewal) load() (datadir.Certificates, error) {
 	if lost := r.dir.Lost("tls/ca.pem"); len(lost) > 0 {
-		return datadir.Certificates{}, fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{}, "data directory "+r.dir.Path()+" has lost "+lost[0], nil)
+		return datadir.Certificates{}, fault.New(fault.DaemonDamaged, "nervixd", ident.Ref{},
+			"data directory "+r.dir.Path()+" has lost "+lost[0], nil)
 	}
 	return r.dir.Certificates(osclock.UTC(), r.hosts()...)
 }

@@ -141,10 +141,12 @@ func (r *Reader) advance(s *stream) error {
 	}
 	switch r.size, s.decoder = s.end(), nil; {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		r.damage = fmt.Errorf("the file is truncated after byte %d of its content (%w); replace it with a complete copy", r.size, err)
+		r.damage = fmt.Errorf(
+			"the file is truncated after byte %d of its content (%w); replace it with a complete copy", r.size, err)
 	case err != io.EOF:
-		r.damage = fmt.Errorf("the file is corrupt (%w), so any record delivered from its first %d bytes of content may be wrong; "+
-			"replace it with an intact copy", err, r.size)
+		r.damage = fmt.Errorf(
+			"the file is corrupt (%w), so any record delivered from its first %d bytes of content may be wrong; "+
+				"replace it with an intact copy", err, r.size)
 	}
 	return nil
 }
