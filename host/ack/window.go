@@ -24,7 +24,7 @@ const BlockedAfter = 3
 type Window struct {
 	// NoAck makes a delivery succeed when it is sealed, whatever becomes of its rows.
 	NoAck bool
-	// Abandon gives up on a delivery at its first failure, for a source whose sender retries. The
+	// Abandon stops retrying a delivery at its first failure, for a source whose sender retries. The
 	// delivery then counts as succeeded, and Abandoned returns it.
 	Abandon bool
 
@@ -256,7 +256,7 @@ type Oldest struct {
 	Position []byte
 	Attempts int
 	Reason   error
-	// Blocked says that it failed BlockedAfter times on row errors.
+	// Blocked reports whether it failed BlockedAfter times on row errors.
 	Blocked bool
 }
 

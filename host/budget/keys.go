@@ -81,7 +81,8 @@ func (a *Account) StateKeys(operator ident.Ref) func(bytes int64) {
 		if k.setPinned(t, bytes) {
 			a.err.CompareAndSwap(nil, fault.New(fault.NodeFailed, "budget", operator, fmt.Sprintf(
 				"its branch keys take %d MiB, and the node's budget for keys (%d MiB) is exhausted; "+
-					"set MAX INSTANCES or a shorter TTL on the branch, or give the node more memory", bytes>>20, k.limit>>20), nil))
+					"set MAX INSTANCES or a shorter TTL on the branch, or give the node more memory", bytes>>20,
+				k.limit>>20), nil))
 		}
 	}
 }

@@ -71,13 +71,16 @@ func (m Mapping) physical(op string, d uint64) (time.Duration, error) {
 	}
 	w, fits := f.ceilDivide(d)
 	if !fits || w > math.MaxInt64 {
-		return 0, failure(fault.ClockUnschedulable, op, vtime.ErrRange, "%s of domain time at TIME RATE %g exceeds the longest timer of %s", length(d), m.Rate, time.Duration(math.MaxInt64))
+		return 0, failure(fault.ClockUnschedulable, op, vtime.ErrRange,
+			"%s of domain time at TIME RATE %g exceeds the longest timer of %s", length(d), m.Rate,
+			time.Duration(math.MaxInt64))
 	}
 	return time.Duration(w), nil
 }
 
 func (m Mapping) projectionFailure(wall vtime.UTC) error {
-	return failure(fault.ClockRange, "clock.At", vtime.ErrRange, "domain time at %s exceeds the maximum of %s: it started at %s from %s with TIME RATE %g",
+	return failure(fault.ClockRange, "clock.At", vtime.ErrRange,
+		"domain time at %s exceeds the maximum of %s: it started at %s from %s with TIME RATE %g",
 		instant(wall.NS()), instant(math.MaxInt64), instant(m.WallStartedAt.NS()), instant(m.LogicalStart.NS()), m.Rate)
 }
 

@@ -36,7 +36,8 @@ func (s State) Readable(op string, domain ident.Domain) error {
 	case Stopped:
 		return fault.New(fault.DomainStopped, op, subject(domain), "the domain is stopped; it has no time until it is started", nil)
 	case Uninstalled:
-		return fault.New(fault.ClockUninstalled, op, subject(domain), "the paced domain is running, but no node currently drives its clock", nil)
+		return fault.New(fault.ClockUninstalled, op, subject(domain),
+			"the paced domain is running, but no node currently drives its clock", nil)
 	default:
 		return fault.New(fault.ClockMissing, op, subject(domain), "the domain does not exist on this node", nil)
 	}

@@ -88,7 +88,8 @@ func (r StartRequest) mapping(in StartInputs) (Mapping, error) {
 			origin = *in.Readable
 		}
 		if r.RateStated && rate != 1 { // the language has no such form
-			return Mapping{}, failure(fault.ClockRate, "clock.Start", nil, "TIME RATE requires START AT; a plain START runs at rate 1")
+			return Mapping{}, failure(fault.ClockRate, "clock.Start", nil,
+				"TIME RATE requires START AT; a plain START runs at rate 1")
 		}
 	}
 	return NewMapping(in.UTC, origin, rate)

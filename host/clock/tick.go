@@ -28,7 +28,8 @@ func Boundary(m Mapping, p Pace, id uint64) (Tick, error) {
 	}
 	hi, offset := bits.Mul64(id-1, p.Period)
 	if hi != 0 || offset > uint64(math.MaxInt64)-uint64(m.LogicalStart.NS()) {
-		return Tick{}, failure(fault.ClockRange, op, vtime.ErrRange, "tick %d is after %s, the maximum domain time: ticks began at %s with PERIOD %s",
+		return Tick{}, failure(fault.ClockRange, op, vtime.ErrRange,
+			"tick %d is after %s, the maximum domain time: ticks began at %s with PERIOD %s",
 			id, instant(math.MaxInt64), instant(m.LogicalStart.NS()), length(p.Period))
 	}
 	return Tick{ID: id, Boundary: vtime.LogicalFromNS(int64(uint64(m.LogicalStart.NS()) + offset))}, nil

@@ -41,7 +41,8 @@ func WindowAt(m Mapping, p Pace, now vtime.Logical) (Window, error) {
 		return Window{}, paceFailure(op)
 	}
 	if now.Before(m.LogicalStart) {
-		return Window{}, failure(fault.ClockReading, op, nil, "the reading %s is before the start of the generation, %s", instant(now.NS()), instant(m.LogicalStart.NS()))
+		return Window{}, failure(fault.ClockReading, op, nil,
+			"the reading %s is before the start of the generation, %s", instant(now.NS()), instant(m.LogicalStart.NS()))
 	}
 	w := Window{now: now, period: p.Period, skew: p.Skew}
 	origin := uint64(m.LogicalStart.NS())

@@ -209,7 +209,8 @@ func misplaced(p parse.Parsed, bound bool) fault.Diagnostic {
 	switch one := p.Stmt.(type) {
 	case *ast.Upload:
 		return diagnosticAt(fault.StageAdmit, fault.RequestClient, p.Span,
-			"UPLOAD RESOURCE "+string(one.Resource.Name)+" reads files of the client's machine, so the client executes it; the server got only its text")
+			"UPLOAD RESOURCE "+string(one.Resource.Name)+
+				" reads files of the client's machine, so the client executes it; the server got only its text")
 	case *ast.DetachDomainClock:
 		return clockRequest(p, "DETACH", bound)
 	default:

@@ -126,7 +126,8 @@ func listObjects(state *registry.State, user ident.Name, d *registry.Domain, s *
 			break
 		}
 		if !s.Definitions && size > maxListBytes {
-			why := fmt.Sprintf("the list has more than %d bytes; read it in pages with LIST %s WITH DEFINITIONS [AFTER name]", maxListBytes, s.Kind.Plural())
+			why := fmt.Sprintf("the list has more than %d bytes; read it in pages with LIST %s WITH DEFINITIONS "+
+				"[AFTER name]", maxListBytes, s.Kind.Plural())
 			return Inspection{}, fault.New(fault.RequestUnsupported, "", ident.Ref{}, why, nil)
 		}
 		p.add(line, element)

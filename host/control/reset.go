@@ -153,7 +153,8 @@ func (c *core) logReset(message string, op ident.Ref, r registry.Reset) {
 // resetTimeout is how long a statement waits for steps 3 and 4.
 const resetTimeout = 90 * time.Second
 
-const resetIncomplete = "the reset is committed and the old state is gone, but its first checkpoints are not complete; the node finishes it by itself"
+const resetIncomplete = "the reset is committed and the old state is gone, but its first checkpoints are not " +
+	"complete; the node finishes it by itself"
 
 // resetState executes RESET outside a transaction. It releases the domain lock before waiting, so
 // that a STOP can end the wait.

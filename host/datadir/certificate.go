@@ -119,7 +119,8 @@ func (d *Dir) authority(at time.Time) (tls.Certificate, error) {
 	return d.makePair("ca", template, nil)
 }
 
-// redate returns the authority other dates under the same name and key, so that clients who hold its former certificate go on trusting the node.
+// redate reissues the authority with new dates under the same name and key, so that clients that hold
+// its previous certificate still trust the node.
 func (d *Dir) redate(authority tls.Certificate, template *x509.Certificate) (tls.Certificate, error) {
 	template.RawSubject, template.SubjectKeyId = authority.Leaf.RawSubject, authority.Leaf.SubjectKeyId
 	der, err := x509.CreateCertificate(rand.Reader, template, template, authority.Leaf.PublicKey, authority.PrivateKey)
@@ -169,7 +170,7 @@ func (d *Dir) server(at time.Time, authority tls.Certificate, hosts []string) (t
 	return d.makePair("server", template, &authority)
 }
 
-// current reports whether a certificate can go on being shown.
+// current reports whether a certificate can still be presented.
 func current(leaf *x509.Certificate, at time.Time, authority *x509.Certificate, hosts []string) bool {
 	if leaf.CheckSignatureFrom(authority) != nil || !lasts(leaf, at) {
 		return false

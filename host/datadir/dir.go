@@ -37,8 +37,9 @@ type Dir struct {
 	created     bool
 }
 
-// Open takes the directory for this process, makes it if it is missing or empty, and counts the start. now dates the identity of a new
-// cluster. Faults, all with exit 3: daemon.locked with the holder's process id, daemon.foreign, daemon.newer, daemon.damaged.
+// Open locks the directory for this process, initializes it if it is missing or empty, and counts the
+// start. now is the creation time in the identity of a new cluster. The faults, all with exit code 3,
+// are daemon.locked (with the holder's process id), daemon.foreign, daemon.newer and daemon.damaged.
 func Open(path string, now vtime.UTC) (*Dir, error) {
 	d, err := take(path)
 	if err != nil {
@@ -93,7 +94,8 @@ func judgeBefore(path string) error {
 	}
 	for _, e := range entries {
 		switch e.Name() {
-		case lockName, identityName + temporarySuffix, joiningName + temporarySuffix, "lost+found": // a first start was cut here, or the directory is a mount point
+		case lockName, identityName + temporarySuffix, joiningName + temporarySuffix, "lost+found":
+			// a first start was interrupted, or the directory is a mount point
 		case SecretsName: // operators may provide it before the first start
 		case incarnationName, tlsName, adminName:
 			return damaged(path, fmt.Errorf("%s is missing beside %s", identityName, e.Name()))
@@ -186,7 +188,7 @@ func (d *Dir) Identity() Identity { return d.identity }
 // Incarnation is the number of this start, from 1.
 func (d *Dir) Incarnation() ident.Incarnation { return d.incarnation }
 
-// Created says that this start made the directory.
+// Created reports whether this start created the directory.
 func (d *Dir) Created() bool { return d.created }
 
 // Sub returns the path of a directory inside, for another package, and makes it.

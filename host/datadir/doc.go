@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package datadir owns the data directory of a node: who may use it, which node it belongs to, how often the node has started, its private
-// certificate authority, and the context file that lets a client on the same machine in.
+// Package datadir owns the data directory of a node: who may use it, which node it belongs to, how
+// often the node has started, its private certificate authority, and the context file that lets a
+// client on the same machine connect.
 //
 //	DIR/identity       node, cluster, format version; written once (docs/internals/formats/session.md)
 //	DIR/incarnation    count of starts; synced before anything else happens in a start

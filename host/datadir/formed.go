@@ -45,7 +45,8 @@ func (d *Dir) SetFormed(revision ident.Revision) error {
 	return replace(d.join(formedName), seal(fmt.Sprintf("revision %d\n", revision)), privateFile)
 }
 
-// Lost lists the names inside a formed directory that must be there and are not: without this check a lost file would quietly be made anew.
+// Lost returns the required names that are missing from a formed directory. Without this check a lost
+// file would be silently recreated.
 func (d *Dir) Lost(names ...string) []string {
 	var lost []string
 	for _, name := range names {

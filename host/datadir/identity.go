@@ -21,7 +21,7 @@ const FormatVersion = 1
 // magic is the first line of the identity file.
 const magic = "nervix data folder"
 
-// Identity says whose data a directory holds. It is written once.
+// Identity records whose data a directory holds. It is written once.
 type Identity struct {
 	Node ident.Node
 	// Cluster is a UUIDv7 made with the cluster.

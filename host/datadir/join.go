@@ -112,7 +112,8 @@ func (a *Applicant) Complete(cluster ident.Reference, g Grant) error {
 	return replace(d.join(identityName), encodeIdentity(Identity{Node: g.Node, Cluster: cluster}), publicFile)
 }
 
-// Abandon leaves the directory empty after a refusal. The claim of an earlier process stays: it may have been made with another invite.
+// Abandon leaves the directory empty after a refusal. The claim of an earlier process stays: it may
+// have been made with another invite.
 func (a *Applicant) Abandon() error {
 	if a.Resumed {
 		return a.Close()

@@ -28,7 +28,8 @@ func (d *Dir) LinkKey() (ed25519.PrivateKey, error) {
 		return nil, err
 	}
 	if len(seed) != ed25519.SeedSize {
-		return nil, damaged(d.path, fmt.Errorf("%s/%s has %d bytes instead of %d", tlsName, linkKeyName, len(seed), ed25519.SeedSize))
+		return nil, damaged(d.path, fmt.Errorf("%s/%s has %d bytes instead of %d", tlsName, linkKeyName, len(seed),
+			ed25519.SeedSize))
 	}
 	return ed25519.NewKeyFromSeed(seed), nil
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// acquire locks the directory for this process. The lock belongs to the open file, so it ends with the process however that ends; the
-// process id in the file is for people.
+// acquire locks the directory for this process. The lock belongs to the open file, so it is released
+// however the process exits. The process id in the file is only informational.
 func acquire(folder string) (*os.File, error) {
 	path := filepath.Join(folder, lockName)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, publicFile)

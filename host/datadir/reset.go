@@ -10,8 +10,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
-// resetName is an empty file that asks the node for another password of the first user. Whoever can make it owns the directory, and it holds no
-// password, so only who can read the directory gains from it.
+// resetName is an empty file that requests a new password for the first user. Anyone who can create
+// it owns the directory. It holds no password, so it only benefits someone who can read the
+// directory.
 const resetName = "reset-password"
 
 // RequestReset leaves that request in the directory of a node, whether it runs or not.

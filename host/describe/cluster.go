@@ -38,7 +38,7 @@ type ShardStatus struct {
 	Owner, PreferredOwner string
 	Replicas              []string
 	Epoch                 ident.Revision
-	// Waiting says why the shard is stalled, and Reason why it last moved. Both may be empty.
+	// Waiting explains why the shard is stalled, and Reason why it last moved. Both may be empty.
 	Waiting, Reason string
 }
 

@@ -22,7 +22,7 @@ type DomainStatus struct {
 	Generation ident.Generation
 	// FailedStarts counts the generations that never became ready.
 	FailedStarts uint64
-	// Waiting says why a failover is not possible. It is usually empty.
+	// Waiting explains why a failover is not possible. It is usually empty.
 	Waiting string
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Placement says where an operator or relay runs.
+// Placement describes where an operator or relay runs.
 type Placement struct {
 	// Owner is the node name of the primary owner, empty when it is not scheduled.
 	Owner string

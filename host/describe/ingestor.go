@@ -24,7 +24,7 @@ const (
 	StatusStopped  IngestorStatus = "stopped"
 )
 
-// QuiesceState says why a source is held.
+// QuiesceState explains why a source is held.
 type QuiesceState string
 
 // The reasons.

@@ -43,7 +43,7 @@ func partitions(plan *model.Ingestor, seen IngestorObservation) (lines section) 
 	return append(lines, pair{"partition count", uint64(len(seen.Partitions))}, pair{"partitions", list})
 }
 
-// assignment says who has assigned the partitions to instances.
+// assignment returns who has assigned the partitions to instances.
 func assignment(seen IngestorObservation) any {
 	switch {
 	case seen.Assignment != 0:

@@ -68,8 +68,8 @@ type WASMObservation struct {
 	Restarts uint64
 	// Recycled counts instances that were replaced for their memory.
 	Recycled uint64
-	// TakeoverWarning says that restoring the live branches on another node would need over half its
-	// budget; mostly empty.
+	// TakeoverWarning warns that restoring the live branches on another node would need over half its
+	// budget. It is usually empty.
 	TakeoverWarning string
 }
 
@@ -160,7 +160,8 @@ func lastErrors(list []WASMError) rows {
 			module = e.Module
 		}
 		out = append(out, record{
-			{"at", e.At.UTC().Format(time.RFC3339Nano)}, {"code", string(e.Code)}, {"module", module}, {"first_row", known(e.FirstRow)},
+			{"at", e.At.UTC().Format(time.RFC3339Nano)}, {"code", string(e.Code)}, {"module", module},
+			{"first_row", known(e.FirstRow)},
 			{"message", e.Text},
 		})
 	}

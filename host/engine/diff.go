@@ -84,7 +84,7 @@ func (d *diff) components(match func(action) bool) (matching []*component) {
 	return matching
 }
 
-// depth says how far an operator must be drained.
+// depth describes how far an operator must be drained.
 type depth uint8
 
 const (

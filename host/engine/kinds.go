@@ -18,7 +18,7 @@ type KindConfig struct {
 	WASM wasmop.Config
 }
 
-// kind tells the engine how to run the operators of one row of ast.Kinds.
+// kind describes how the engine runs the operators of one row of ast.Kinds.
 type kind struct {
 	build func(site) (runner, error)
 	// compare returns how a running operator follows a change of its plan.

@@ -63,7 +63,8 @@ func (in inspection) addAssignment(plan *model.Ingestor, seen *describe.Ingestor
 		return p.Number == a.Number && p.Instance == uint64(a.Instance)
 	}
 	seen.Assigned = true
-	if int(committed.Instances) == max(plan.Source.Instances, 1) && slices.EqualFunc(seen.Partitions, committed.Partitions, follows) {
+	if int(committed.Instances) == max(plan.Source.Instances, 1) &&
+		slices.EqualFunc(seen.Partitions, committed.Partitions, follows) {
 		seen.Assignment = uint64(committed.Revision)
 	}
 }

@@ -32,7 +32,7 @@ type IngestorReport struct {
 	// Rejected counts failed rows by class, and Warned those that ON MESSAGE ERROR WARN skipped.
 	Rejected map[string]uint64
 	Warned   uint64
-	// Blocked says which delivery blocks the source and why. It is empty if none does.
+	// Blocked describes which delivery blocks the source and why. It is empty if none does.
 	Blocked string
 	// Unread maps the name of each input that was neither read nor rejected to the reason. Incomplete
 	// is set if any of them should have been read.
@@ -112,7 +112,8 @@ func (x *execution) addTo(r *Report) {
 		n := counts[c]
 		emitted, _ := sum(n.Sent)
 		r.Emitters = append(r.Emitters, EmitterReport{
-			Domain: c.ref.Domain, Name: c.ref.Name, Emitted: emitted, Filtered: n.Filtered, Rejected: n.Rejected, Warned: n.Warned,
+			Domain: c.ref.Domain, Name: c.ref.Name, Emitted: emitted, Filtered: n.Filtered, Rejected: n.Rejected,
+			Warned: n.Warned,
 		})
 	}
 }

@@ -246,11 +246,13 @@ func (c *checker) derived(typ types.Type, n node, from ...operand) operand {
 // typed refuses the literal NULL as an operand and says whether the operand can be used.
 func (c *checker) typed(o operand) bool {
 	if o.null {
-		c.report(o.span, fault.ExprNull, "NULL cannot be an operand or an argument", "test for null with `x IS NULL`; "+fault.Lookup(fault.ExprNull).Hint)
+		c.report(o.span, fault.ExprNull, "NULL cannot be an operand or an argument",
+			"test for null with `x IS NULL`; "+fault.Lookup(fault.ExprNull).Hint)
 		return false
 	}
 	if o.emptyVec {
-		c.report(o.span, fault.ExprType, "vec() has no element type here", "assign it to a VEC field, or write coalesce(list, vec())")
+		c.report(o.span, fault.ExprType, "vec() has no element type here",
+			"assign it to a VEC field, or write coalesce(list, vec())")
 		return false
 	}
 	return !o.bad

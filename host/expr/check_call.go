@@ -33,7 +33,10 @@ func readTable() (all []*Function, byName map[string][]*Function) {
 	byName = map[string][]*Function{}
 	for _, topic := range table {
 		for _, r := range topic.rows {
-			f := &Function{signature.MustParse(r.signature), topic.title, r.summary, r.example, r.kernel, recentTopics[topic.title]}
+			f := &Function{
+				signature.MustParse(r.signature), topic.title, r.summary, r.example, r.kernel,
+				recentTopics[topic.title],
+			}
 			all = append(all, f)
 			for _, name := range append([]string{f.Name}, f.Aliases...) {
 				byName[name] = append(byName[name], f)

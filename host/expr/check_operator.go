@@ -68,14 +68,16 @@ func (c *checker) logic(e *ast.Binary, x, y operand) operand {
 func (c *checker) comparison(e *ast.Binary, x, y operand) operand {
 	sign := "`" + e.Op.String() + "`"
 	if !x.typ.IsScalar() || !y.typ.IsScalar() {
-		return c.report(e.OpSpan, fault.ExprType, sign+" cannot compare "+x.typ.String()+" and "+y.typ.String(), "lists cannot be compared")
+		return c.report(e.OpSpan, fault.ExprType, sign+" cannot compare "+x.typ.String()+" and "+y.typ.String(),
+			"lists cannot be compared")
 	}
 	if !c.same(sign, e.OpSpan, x, y) {
 		return bad(e.Where())
 	}
 	op := cmpOps[e.Op]
 	if op != opEQ && op != opNE && !x.typ.Scalar.Ordered() {
-		return c.report(e.OpSpan, fault.ExprType, sign+" is not defined for "+x.typ.String(), "numbers, STRING and DATETIME have an order")
+		return c.report(e.OpSpan, fault.ExprType, sign+" is not defined for "+x.typ.String(),
+			"numbers, STRING and DATETIME have an order")
 	}
 	return c.derived(boolType, &compare{a: x.node, b: y.node, op: op}, x, y)
 }
@@ -115,9 +117,12 @@ func (c *checker) cast(e ast.Expr, to types.Scalar, toSpan fault.Span, try bool)
 	from := x.typ.Scalar
 	switch {
 	case !x.typ.IsScalar():
-		return c.report(toSpan, fault.ExprType, "lists cannot be converted: "+x.typ.String()+" to "+to.String(), ConversionHint(x.typ, types.Of(to)))
+		return c.report(toSpan, fault.ExprType, "lists cannot be converted: "+x.typ.String()+" to "+to.String(),
+			ConversionHint(x.typ, types.Of(to)))
 	case (from == types.Bytes) != (to == types.Bytes):
-		return c.report(toSpan, fault.ExprType, from.String()+" does not convert to "+to.String(), cmp.Or(ConversionHint(x.typ, types.Of(to)), "only functions such as hex_encode and hex_decode convert BYTES"))
+		return c.report(toSpan, fault.ExprType, from.String()+" does not convert to "+to.String(),
+			cmp.Or(ConversionHint(x.typ, types.Of(to)),
+				"only functions such as hex_encode and hex_decode convert BYTES"))
 	}
 	v := c.derived(types.Of(to), newCast(x.node, from, to, try, c.inList), x)
 	v.optional = v.optional || try
@@ -146,7 +151,8 @@ func (c *checker) distinct(e *ast.Distinct) operand {
 		return bad(e.Where())
 	}
 	if !x.typ.IsScalar() || !y.typ.IsScalar() {
-		return c.report(e.Where(), fault.ExprType, "IS DISTINCT FROM cannot compare "+x.typ.String()+" and "+y.typ.String(), "lists cannot be compared")
+		return c.report(e.Where(), fault.ExprType, "IS DISTINCT FROM cannot compare "+x.typ.String()+" and "+
+			y.typ.String(), "lists cannot be compared")
 	}
 	c.unify(&x, &y)
 	if !c.same("IS DISTINCT FROM", e.Where(), x, y) {
@@ -309,7 +315,8 @@ func (c *checker) results(results []operand, what string) (types.Type, bool) {
 		case typ.Scalar == types.Invalid:
 			typ = result.typ
 		case !typ.Equal(result.typ):
-			c.report(result.span, fault.ExprType, "all results of "+what+" must have the same type, not "+typ.String()+" and "+result.typ.String(), "")
+			c.report(result.span, fault.ExprType, "all results of "+what+" must have the same type, not "+typ.String()+
+				" and "+result.typ.String(), "")
 			ok = false
 		}
 	}

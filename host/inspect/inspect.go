@@ -139,7 +139,9 @@ func (i *Inspector) describeOperator(
 	plan := graph.Node(stmt.Kind, name)
 	if plan == nil {
 		message := stmt.Kind.String() + " " + string(name) + " does not exist in domain " + string(d.Name)
-		return control.Inspection{}, fault.Diagnostics{fault.At(fault.StageResolve, fault.ResolveUnknown, stmt.Name.Span, message, "")}
+		return control.Inspection{}, fault.Diagnostics{
+			fault.At(fault.StageResolve, fault.ResolveUnknown, stmt.Name.Span, message, ""),
+		}
 	}
 	seen, err := i.gather(ctx, d, describe.Query{Kind: stmt.Kind, Name: name})
 	if err != nil {

@@ -52,9 +52,11 @@ func (e *Endpoint) bind(c *connection, g greeting) error {
 	self := e.cfg.Self.Node
 	switch {
 	case g.Contract != e.cfg.Contract:
-		return refuse(otherContract, "incompatible wire contract: %s has %q, %s has %q; run compatible versions", c.from.Node, g.Contract, self, e.cfg.Contract)
+		return refuse(otherContract, "incompatible wire contract: %s has %q, %s has %q; run compatible versions",
+			c.from.Node, g.Contract, self, e.cfg.Contract)
 	case ident.Node(g.Node) != c.from.Node:
-		return refuse(badGreeting, "certificate of another node: %s presented the certificate of %s", ident.Node(g.Node), c.from.Node)
+		return refuse(badGreeting, "certificate of another node: %s presented the certificate of %s",
+			ident.Node(g.Node), c.from.Node)
 	case c.from.Node == self:
 		return refuse(badGreeting, "two processes are node %s; stop the one on a copied directory", self)
 	case g.Class < peer.Control || g.Class > peer.Bulk || c.dialed && g.Class != c.class:
@@ -90,7 +92,8 @@ func (e *Endpoint) greet(c *connection, want ident.Node) error {
 	}
 	node, life, refused := e.identity.verify(c.ConnectionState().TLS.PeerCertificates)
 	if refused == nil && node != want {
-		refused = refuse(badCertificate, "certificate of another node: %s expected %s at %s but found %s; check --link-advertise", e.cfg.Self.Node, want, c.RemoteAddr(), node)
+		refused = refuse(badCertificate, "certificate of another node: %s expected %s at %s but found %s; "+
+			"check --link-advertise", e.cfg.Self.Node, want, c.RemoteAddr(), node)
 	}
 	if refused != nil {
 		_, _ = greeting{Refusal: refused.text, Seeks: uint64(want)}.exchange(s) // ends when the other side has read it and closes

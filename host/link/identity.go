@@ -98,14 +98,18 @@ func (id *identity) verify(chain []*x509.Certificate) (ident.Node, time.Duration
 	case !named:
 		return 0, 0, refuse(badCertificate, "%s received a certificate that names no node", id.node)
 	case cluster != id.cluster:
-		return 0, 0, refuse(badCertificate, "certificate of another cluster: %s belongs to %s, %s to %s; check addresses and data directories", node, cluster, id.node, id.cluster)
+		return 0, 0, refuse(badCertificate, "certificate of another cluster: %s belongs to %s, %s to %s; "+
+			"check addresses and data directories", node, cluster, id.node, id.cluster)
 	case leaf.CheckSignatureFrom(id.authority.Leaf) != nil:
-		return 0, 0, refuse(badCertificate, "the certificate of %s is not signed by the authority that %s holds; compare tls/ca.pem in their directories", node, id.node)
+		return 0, 0, refuse(badCertificate, "the certificate of %s is not signed by the authority that %s holds; "+
+			"compare tls/ca.pem in their directories", node, id.node)
 	case now.Before(leaf.NotBefore):
-		return 0, 0, refuse(badCertificate, "the certificate of %s is not yet valid: it begins %s, and the clock of %s says %s; synchronize the clocks",
+		return 0, 0, refuse(badCertificate,
+			"the certificate of %s is not yet valid: it begins %s, and the clock of %s says %s; synchronize the clocks",
 			node, leaf.NotBefore.Format(time.RFC3339), id.node, now.Format(time.RFC3339))
 	case now.After(leaf.NotAfter):
-		return 0, 0, refuse(badCertificate, "the certificate of %s expired %s, and the clock of %s says %s; synchronize the clocks",
+		return 0, 0, refuse(badCertificate,
+			"the certificate of %s expired %s, and the clock of %s says %s; synchronize the clocks",
 			node, leaf.NotAfter.Format(time.RFC3339), id.node, now.Format(time.RFC3339))
 	}
 	return node, leaf.NotAfter.Sub(now), nil

@@ -58,7 +58,8 @@ func (e *Endpoint) answerJoin(conn *quic.Conn) {
 	}
 	contract, request := cutLabel(message)
 	if string(contract) != e.cfg.Contract {
-		r := refuse(otherContract, "incompatible wire contract: the joining node has %q, the cluster %q; run compatible versions", contract, e.cfg.Contract)
+		r := refuse(otherContract, "incompatible wire contract: the joining node has %q, the cluster %q; "+
+			"run compatible versions", contract, e.cfg.Contract)
 		e.tell(conn.RemoteAddr(), r)
 		_ = conn.CloseWithError(r.code, r.text)
 		return

@@ -67,7 +67,8 @@ func (r *remote) outranks(from peer.Caller) error {
 	if r == nil || from.Incarnation >= r.incarnation || len(r.connections) == 0 {
 		return nil
 	}
-	return refuse(badGreeting, "%s connected as incarnation %d while its incarnation %d is connected; stop the process on a copied directory", r.node, from.Incarnation, r.incarnation)
+	return refuse(badGreeting, "%s connected as incarnation %d while its incarnation %d is connected; "+
+		"stop the process on a copied directory", r.node, from.Incarnation, r.incarnation)
 }
 
 func (r *remote) retire(which func(*connection) bool) {

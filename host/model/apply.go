@@ -40,7 +40,8 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 func (c *candidate) create(i int, def ast.Definition) (existed bool, notice string) {
 	head := def.Head()
 	if !modelKind(def.DefKind()) {
-		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, head.Name.Span, def.DefKind().String()+" is not part of a domain", ""))
+		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, head.Name.Span,
+			def.DefKind().String()+" is not part of a domain", ""))
 		return false, ""
 	}
 	ref := c.ref(def.DefKind(), def.DefName())
@@ -63,7 +64,8 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 func (c *candidate) drop(i int, s *ast.Drop) {
 	ref := c.ref(s.Kind, s.Name.Name)
 	if !modelKind(s.Kind) {
-		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span, s.Kind.String()+" is not part of a domain", ""))
+		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span,
+			s.Kind.String()+" is not part of a domain", ""))
 		return
 	}
 	if c.entry(ref) == nil {

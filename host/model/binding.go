@@ -18,9 +18,11 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Key builds the concrete branch that `WHERE (field = literal, ..)` of DESCRIBE RELAY names: every key field exactly once. Integers
-// fit any integer field in range, strings fit STRING and, as RFC 3339, DATETIME, TRUE and FALSE fit BOOL, NULL fits optional fields;
-// nothing else fits. Errors without a place of their own are reported at span, the name of the relay. No message repeats a value.
+// Key builds the concrete branch that `WHERE (field = literal, ..)` of DESCRIBE RELAY names: every
+// key field exactly once. Integers fit any integer field in range, strings fit STRING and, as RFC
+// 3339, DATETIME, TRUE and FALSE fit BOOL, NULL fits optional fields; nothing else fits. Errors
+// without a place of their own are reported at span, the name of the relay. No message repeats a
+// value.
 func (r *Relay) Key(bindings []ast.Binding, span fault.Span) (*batch.Key, fault.Diagnostics) {
 	if r.Branch == nil {
 		return nil, fault.Diagnostics{keyFault(span, object(r.Ref)+" is UNBRANCHED: it has no branches to describe", "leave out WHERE")}

@@ -21,7 +21,8 @@ type builder struct {
 	broken map[ident.Ref]bool
 }
 
-// build checks some objects of the candidate and makes the graph of their scope. Errors are in c.found; then the graph is incomplete.
+// build checks some objects of the candidate and makes the graph of their scope. Errors are in
+// c.found; then the graph is incomplete.
 func build(c *candidate, objects []ident.Ref) *Graph {
 	c.focus(objects)
 	b := &builder{
@@ -71,8 +72,8 @@ func (b *builder) each(kind ident.Kind, check func(*report, *entry)) {
 	}
 }
 
-// resolve finds references that name nothing. A stored definition that lost something to a DROP is reported at the DROP, all referrers
-// together; everything else where the name stands.
+// resolve finds references that name nothing. A stored definition that lost something to a DROP is
+// reported at the DROP, all referrers together; everything else where the name appears.
 func (b *builder) resolve() {
 	referrers := make(map[ident.Ref][]ident.Ref)
 	for _, e := range b.c.scope {

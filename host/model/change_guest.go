@@ -112,7 +112,8 @@ func (c *candidate) renewals(graph *Graph) (list []Renewal) {
 	return list
 }
 
-// CheckReset validates a RESET against the definitions of its domain. The key is that of BRANCH VALUES, built as by Relay.Key, and nil for the other scopes.
+// CheckReset validates a RESET against the definitions of its domain. The key is that of BRANCH
+// VALUES, built as by Relay.Key, and nil for the other scopes.
 func CheckReset(definitions catalog.Catalog, s *ast.ResetState) (*batch.Key, fault.Diagnostics) {
 	c := newCandidate(definitions, nil)
 	c.changes = []ast.Statement{s}

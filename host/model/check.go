@@ -13,8 +13,8 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
-// Build makes the graph of a domain from its stored definitions, in any order. Diagnostics are reported without a place, because no statement
-// was submitted; then there is no graph.
+// Build makes the graph of a domain from its stored definitions, in any order. Diagnostics are
+// reported without a place, because no statement was submitted; then there is no graph.
 func Build(domain ident.Domain, definitions []ast.Definition, options ...Option) (*Graph, fault.Diagnostics) {
 	c, all := newWhole(domain, definitions, options)
 	graph := build(c, all)
@@ -83,9 +83,11 @@ func (c *Candidate) Level(running bool) Level {
 	return c.level
 }
 
-// Check applies CREATE, ALTER and DROP statements of one model run to the base in written order and validates the result as one graph. The
-// spans of every diagnostic count bytes of the text that the change at Candidate.At was parsed from; an error of a stored definition is
-// told at the change that caused it, with the stored object in Related. The result is never nil. Statements are only read.
+// Check applies CREATE, ALTER and DROP statements of one model run to the base in written order and
+// validates the result as one graph. The spans of every diagnostic count bytes of the text that the
+// change at Candidate.At was parsed from; an error of a stored definition is reported at the change
+// that caused it, with the stored object in Related. The result is never nil. Statements are only
+// read.
 func Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement, options ...Option) (*Candidate, fault.Diagnostics) {
 	c, all := newWhole(domain, base, options)
 	return c.check(changes, func() []ident.Ref { return append(all, c.recent...) })

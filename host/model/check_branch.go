@@ -26,7 +26,8 @@ func (b *builder) branch(r *report, e *entry) {
 				b.c.ref(ident.KindSchema, schema.Name()))
 		case !f.Type.IsScalar():
 			r.check(fault.ModelUnsupported, def.Schema.Span,
-				"SCHEMA "+string(schema.Name())+" cannot be a branch key: field "+string(f.Name)+" is "+f.Type.String()+"; lists in keys are not supported by this version",
+				"SCHEMA "+string(schema.Name())+" cannot be a branch key: field "+string(f.Name)+" is "+f.Type.String()+
+					"; lists in keys are not supported by this version",
 				b.c.ref(ident.KindSchema, schema.Name()))
 		}
 	}

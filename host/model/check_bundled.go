@@ -71,8 +71,9 @@ func checkBundledClient(r *report, def *ast.CreateClient) {
 
 // misplacedKeys explain settings that other clients of a system have, by their owner and key.
 var misplacedKeys = map[string]string{
-	"a KAFKA client group.id":           "name the group in the ingestor: OFFSET BY CONSUMER GROUP 'name'",
-	"a KAFKA client enable.auto.commit": "offsets are committed when rows are acknowledged; the ingestor's MODE decides when that is",
+	"a KAFKA client group.id": "name the group in the ingestor: OFFSET BY CONSUMER GROUP 'name'",
+	"a KAFKA client enable.auto.commit": "offsets are committed when rows are acknowledged; " +
+		"the ingestor's MODE decides when that is",
 	"a KAFKA client acks":               "emitters always use acks=all",
 	"a KAFKA client enable.idempotence": "emitters are always idempotent",
 	"a KAFKA client sasl.jaas.config":   "write 'sasl.username' and 'sasl.password'",
@@ -84,7 +85,8 @@ func checkKafkaConfig(config settings) {
 	config.together("ssl.certificate.location", "ssl.key.location")
 	config.together("sasl.username", "sasl.password")
 	if strings.Trim(config.text("bootstrap.servers"), ", ") == "" {
-		config.reject("bootstrap.servers", "'bootstrap.servers' names no broker", "write 'host:9092', with commas between several")
+		config.reject("bootstrap.servers", "'bootstrap.servers' names no broker",
+			"write 'host:9092', with commas between several")
 	}
 	sasl := strings.HasPrefix(strings.ToUpper(config.text("security.protocol")), "SASL_")
 	switch user := config.Find("sasl.username") != nil; {

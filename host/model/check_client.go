@@ -170,10 +170,12 @@ func checkOptions(r *report, word, owner string, m ast.Map, known []descriptor.O
 		}
 		seen[key] = true
 		if o := descriptor.Find(known, key); o == nil {
-			hint := cmp.Or(misplacedKeys[owner+" "+key], suggestion(key, names), "its keys are "+cmp.Or(strings.Join(names, ", "), "none"))
+			hint := cmp.Or(misplacedKeys[owner+" "+key], suggestion(key, names),
+				"its keys are "+cmp.Or(strings.Join(names, ", "), "none"))
 			r.at(fault.StageCheck, fault.ModelOption, given.Key.Span, word+" of "+owner+" has no key '"+key+"'", hint)
 		} else if o.Secret && given.Hidden() {
-			r.at(fault.StageCheck, fault.ModelOption, given.Value.Span, "'"+key+"' is the placeholder of a secret", "write the real value; an administrator's export includes it")
+			r.at(fault.StageCheck, fault.ModelOption, given.Value.Span, "'"+key+"' is the placeholder of a secret",
+				"write the real value; an administrator's export includes it")
 		} else if text := problem(*o, given); text != "" {
 			r.check(fault.ModelOption, given.Value.Span, "'"+key+"' "+text)
 		}

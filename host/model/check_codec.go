@@ -151,7 +151,8 @@ func jsonPath(r *report, text *ast.Text) *jsonpath.Path {
 	}
 	path, err := jsonpath.Parse(text.Value)
 	if err != nil {
-		r.at(fault.StageCheck, fault.ModelCodec, text.Span, err.Error(), `for example 'buyer.name', '["@timestamp"]' or '$.points[0]'`)
+		r.at(fault.StageCheck, fault.ModelCodec, text.Span, err.Error(),
+			`for example 'buyer.name', '["@timestamp"]' or '$.points[0]'`)
 		return nil
 	}
 	return &path

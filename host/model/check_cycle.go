@@ -15,8 +15,9 @@ import (
 // earlyEdges is how far from each node a Run looks for a cycle. Without it, replacing all nodes of a chain would take the square of its length.
 const earlyEdges = 64
 
-// checkCycles rejects graphs in which a record could come back to a relay, error relays included. It looks at the definitions, so a
-// cycle is reported even when its nodes have other errors. Each cycle is reported once.
+// checkCycles rejects graphs in which a record could come back to a relay, error relays included. It
+// looks at the definitions, so a cycle is reported even when its nodes have other errors. Each cycle
+// is reported once.
 func (b *builder) checkCycles() {
 	var between []ident.Ref
 	for _, e := range b.c.scope {
@@ -91,5 +92,6 @@ func (b *builder) tellCycle(cycle []ident.Ref) {
 	}
 	words = append(words, words[0])
 	r := &report{c: b.c, e: culprit}
-	r.at(fault.StagePlan, fault.ModelCycle, r.name(), "rows would flow in a cycle: "+strings.Join(words, " -> "), "", slices.Clone(cycle)...)
+	r.at(fault.StagePlan, fault.ModelCycle, r.name(), "rows would flow in a cycle: "+strings.Join(words, " -> "), "",
+		slices.Clone(cycle)...)
 }

@@ -104,7 +104,10 @@ func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) *descriptor.Sink {
 	client, d := n.connection("sink")
 	plan.Client, plan.Retry = client, checkRetry(n.r, def.Sink.Retry)
 	s := &plan.Sink
-	*s = Sink{Kind: n.b.c.now.Client(def).Type.Kind(), Options: def.Sink.Options.Texts(), Shown: n.shownOptions(), Mode: def.Sink.Mode}
+	*s = Sink{
+		Kind: n.b.c.now.Client(def).Type.Kind(), Options: def.Sink.Options.Texts(), Shown: n.shownOptions(),
+		Mode: def.Sink.Mode,
+	}
 	switch s.Mode {
 	case descriptor.AckParallel:
 		s.Window, s.AckTimeout = int64(min(def.Sink.MaxParallel.Value, math.MaxInt64)), duration(def.Sink.AckTimeout)

@@ -79,7 +79,8 @@ func (n *node) distinct(routes []ast.Route) {
 	seen := make(map[ident.Name]bool, len(routes))
 	for _, route := range routes {
 		if seen[route.To.Name] {
-			n.r.at(fault.StageCheck, fault.ModelDuplicate, route.To.Span, "RELAY "+string(route.To.Name)+" has two routes, but a guest selects a route by its relay",
+			n.r.at(fault.StageCheck, fault.ModelDuplicate, route.To.Span,
+				"RELAY "+string(route.To.Name)+" has two routes, but a guest selects a route by its relay",
 				"write one route for each relay, or let a junction split what the guest sends")
 		}
 		seen[route.To.Name] = true

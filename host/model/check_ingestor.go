@@ -129,7 +129,8 @@ func (n *node) decoder(def *ast.CreateIngestor, plan *Ingestor) {
 func (n *node) timestamp(def *ast.CreateIngestor, plan *Ingestor) {
 	if def.Timestamp == nil {
 		if n.b.c.paced {
-			n.r.at(fault.StageCheck, fault.ModelTimestamp, n.r.name(), "the domain is PACED, and "+n.word()+" has no TIMESTAMP clause",
+			n.r.at(fault.StageCheck, fault.ModelTimestamp, n.r.name(),
+				"the domain is PACED, and "+n.word()+" has no TIMESTAMP clause",
 				"write TIMESTAMP AT field or TIMESTAMP NOW before the first TO")
 		}
 		return

@@ -50,7 +50,8 @@ func (n *node) inputs(from ast.Inputs) []Input {
 		case ast.OwnBranch:
 			n.sameBranch(relay, n.branch, in.Relay.Span, "")
 		case ast.OneBranch:
-			n.sameBranch(relay, n.branch, in.Relay.Span, "all inputs must have the same branch; write one "+n.kind.Noun()+" for each branch")
+			n.sameBranch(relay, n.branch, in.Relay.Span,
+				"all inputs must have the same branch; write one "+n.kind.Noun()+" for each branch")
 		}
 		inputs = append(inputs, Input{Relay: relay})
 	}
@@ -119,7 +120,8 @@ func (n *node) route(index int, route ast.Route) (Route, bool) {
 	return plan, ok && (route.OnError.Policy != ast.PolicySendTo || plan.Policy.Relay != nil)
 }
 
-// routeBranch requires that a bound route declares exactly the branch of its relay, and compiles the key unless the rows have it already.
+// routeBranch requires that a bound route declares exactly the branch of its relay, and compiles the
+// key unless the rows have it already.
 func (n *node) routeBranch(clause ast.RouteBranch, relay *Relay) (key *construct.Plan, ok bool) {
 	span := clause.Span
 	if clause.Branch != nil {

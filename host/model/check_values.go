@@ -43,7 +43,8 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 		case seen[key]:
 			n.r.check(fault.ModelDuplicate, v.Key.Span, "VALUES has the key '"+key+"' twice")
 		case key == "" || strings.ContainsRune(key, 0):
-			n.r.at(fault.StageCheck, fault.ModelOption, v.Key.Span, "a key of VALUES is empty or contains NUL", "write the name of a column")
+			n.r.at(fault.StageCheck, fault.ModelOption, v.Key.Span, "a key of VALUES is empty or contains NUL",
+				"write the name of a column")
 		case at >= 0:
 			want = known[at].Type
 		case !open:
@@ -52,7 +53,10 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 		seen[key] = true
 		c := Computed{Operation: opValues, Index: i, Fields: []string{plan.Sink.Kind + "." + key}, Label: "VALUES '" + key + "'"}
 		if check := httpCheck(plan, key); check != nil {
-			c = Computed{Operation: opPublish, Index: construct.NoIndex, Fields: []string{key}, Label: strings.ToUpper(key), Check: check}
+			c = Computed{
+				Operation: opPublish, Index: construct.NoIndex, Fields: []string{key}, Label: strings.ToUpper(key),
+				Check: check,
+			}
 		}
 		field := n.computed(&c, v.Expr, want, plan)
 		field.Name = ident.Name(key)
@@ -98,7 +102,8 @@ func httpCheck(plan *Emitter, key string) func(string) error {
 func (n *node) sinkHeaders(def *ast.CreateEmitter, plan *Emitter, terms *descriptor.Sink) {
 	calls := def.Invoke.Headers
 	if plan.Sink.Headers = len(calls) > 0; plan.Sink.Headers && terms != nil && !terms.Headers {
-		n.r.at(fault.StageCheck, fault.ModelOption, def.Invoke.Span, n.sinkName()+" has no headers, so it cannot use write_header",
+		n.r.at(fault.StageCheck, fault.ModelOption, def.Invoke.Span,
+			n.sinkName()+" has no headers, so it cannot use write_header",
 			"remove the INVOKE clause")
 		return
 	}

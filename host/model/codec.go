@@ -36,7 +36,7 @@ type Codec struct {
 	NewDecoder func() codec.Decoder
 	// NewEncoder makes an encoder; nil when the codec cannot encode.
 	NewEncoder func() codec.Encoder
-	// DecodeOnly says why NewEncoder is nil, and what to do about it.
+	// DecodeOnly explains why NewEncoder is nil, and what to do about it.
 	DecodeOnly string
 }
 

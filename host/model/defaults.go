@@ -135,7 +135,9 @@ func (x *expansion) branchKey(r *ast.Route) bool {
 	r.Branch.Set = make([]ast.Assignment, len(key.Fields))
 	for i, f := range key.Fields {
 		field := ast.Ident{Name: f.Name.Name, Span: at.Span}
-		r.Branch.Set[i] = ast.Assignment{Node: at, Field: field, Value: &ast.Path{Node: at, Scope: ast.ScopeMessage, Field: field}}
+		r.Branch.Set[i] = ast.Assignment{
+			Node: at, Field: field, Value: &ast.Path{Node: at, Scope: ast.ScopeMessage, Field: field},
+		}
 	}
 	return true
 }

@@ -70,8 +70,8 @@ type Sink struct {
 	Commit Commit
 }
 
-// Commit says when staged payloads are committed: after Each of domain time, or as soon as MaxBytes
-// are staged. A zero Each commits every flush, and a zero MaxBytes is no bound.
+// Commit describes when staged payloads are committed: after Each of domain time, or as soon as
+// MaxBytes are staged. A zero Each commits every flush, and a zero MaxBytes is no bound.
 type Commit struct {
 	Each     time.Duration
 	MaxBytes int64

@@ -44,12 +44,12 @@ func (c *candidate) atChange(change int, d fault.Diagnostic) {
 	c.found = append(c.found, finding{change: change, Diagnostic: d})
 }
 
-// report reports an error of one definition. An error of a stored definition has no place in the submitted text: it is reported at the change
-// that caused it, with the stored object related.
+// report reports an error of one definition. An error of a stored definition has no place in the
+// submitted text: it is reported at the change that caused it, with the stored object related.
 type report struct {
 	c *candidate
 	e *entry
-	// failed says whether an error was reported.
+	// failed is set if an error was reported.
 	failed bool
 }
 

@@ -55,7 +55,8 @@ func (b *builder) protobufCodec(r *report, def *ast.ProtobufCodec) *Codec {
 			span = def.Paths[i].Path.Span
 		}
 		r.at(fault.StageCheck, fault.ModelCodec, encodingSpan(def.Encode, m.Field, span), "field "+m.Field+" "+m.Text,
-			"each field of the schema needs a field of the message with a matching type", b.c.ref(ident.KindSchema, schema.Name()))
+			"each field of the schema needs a field of the message with a matching type",
+			b.c.ref(ident.KindSchema, schema.Name()))
 	}
 	if plan == nil {
 		return nil
@@ -107,7 +108,8 @@ func protobufPaths(r *report, def *ast.ProtobufCodec, schema *types.Schema) map[
 	for _, p := range def.Paths {
 		name := p.Field.Name
 		if _, ok := schema.Index(name); !ok {
-			r.check(fault.ModelCodec, p.Field.Span, fmt.Sprintf("field %s is named in PATHS but is not a field of SCHEMA %s", name, schema.Name()),
+			r.check(fault.ModelCodec, p.Field.Span,
+				fmt.Sprintf("field %s is named in PATHS but is not a field of SCHEMA %s", name, schema.Name()),
 				r.c.ref(ident.KindSchema, schema.Name()))
 		}
 		if _, twice := paths[name]; twice {

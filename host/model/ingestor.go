@@ -50,7 +50,7 @@ type Source struct {
 // Parallel reports whether the source divides its partitions among instances.
 func (s Source) Parallel() bool { return s.Terms != nil && s.Terms.Parallel }
 
-// SourceMode says how deliveries are admitted and acknowledged.
+// SourceMode describes how deliveries are admitted and acknowledged.
 type SourceMode struct {
 	// Ack says whether the source gets acknowledgements.
 	Ack bool

@@ -44,7 +44,7 @@ type Flush struct {
 	MaxBytes  int64
 }
 
-// PolicyKind says what happens to a failed row.
+// PolicyKind describes what happens to a failed row.
 type PolicyKind uint8
 
 // The policies.

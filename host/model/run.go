@@ -31,8 +31,9 @@ func NewRun(base catalog.Catalog, options ...Option) *Run {
 // Catalog has the definitions after the changes so far.
 func (r *Run) Catalog() catalog.Catalog { return r.c.now }
 
-// Add appends changes and tells the errors that no later change can fix; after one, the run is of no further use. Of the result, only Existed
-// and Notices of these changes are set, and At, which counts from the first change of the run.
+// Add appends changes and reports the errors that no later change can fix; after one, the run is of
+// no further use. Of the result, only Existed and Notices of these changes are set, and At, which
+// counts from the first change of the run.
 func (r *Run) Add(changes []ast.Statement) (result Candidate, refused fault.Diagnostics) {
 	r.c.found, r.c.hints = nil, maxHints
 	result.Existed, result.Notices = r.c.apply(changes)
@@ -51,7 +52,7 @@ func (r *Run) Add(changes []ast.Statement) (result Candidate, refused fault.Diag
 	return result, refused
 }
 
-// mendable says that an error involves other objects, so that another statement may end it.
+// mendable reports whether an error involves other objects, so that another statement may fix it.
 func mendable(d fault.Diagnostic) bool {
 	return d.Code == fault.ResolveUnknown || d.Code != fault.ObjectExists && len(d.Related) > 0
 }

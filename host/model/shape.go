@@ -69,7 +69,8 @@ func writeStruct(b *strings.Builder, v reflect.Value) {
 	b.WriteString(t.Name() + "{")
 	for i := range t.NumField() {
 		f := t.Field(i)
-		if f.Type == spanType || f.Type == nodeType || f.Type == termsType || f.Name == "Implied" || (t == createType && f.Name == "IfNotExists") {
+		if f.Type == spanType || f.Type == nodeType || f.Type == termsType || f.Name == "Implied" ||
+			(t == createType && f.Name == "IfNotExists") {
 			continue
 		}
 		b.WriteString(f.Name + ":")

@@ -67,7 +67,7 @@ type ResetRequest struct {
 	Branch string
 	// Epoch and Generation identify the state to replace.
 	Epoch, Generation uint64
-	// Rejection says why stored state was unusable. It is zero if user code requested the reset.
+	// Rejection explains why stored state was unusable. It is zero if user code requested the reset.
 	Rejection registry.Rejection
 	// Prepare is Runtime.PrepareReset for this state. It fails if the state was already replaced.
 	Prepare func(ctx context.Context) (PreparedReset, error)

@@ -59,7 +59,7 @@ type Stateful interface {
 type Retention struct {
 	// Rows is set if there are any, and Timers if the operator may emit them without further input.
 	Rows, Timers bool
-	// DrainHint tells the user what to do if Drain does not release the rows. TimerHint says how to
+	// DrainHint is advice for the user if Drain does not release the rows. TimerHint explains how to
 	// release them without further input.
 	DrainHint, TimerHint string
 }

@@ -26,7 +26,8 @@ func (all Connectors) Describe(client *ast.CreateClient) (*ast.CreateClient, fau
 	if bound.Descriptor = all[kind]; bound.Descriptor != nil {
 		return &bound, nil
 	}
-	hint := "put its binary and its descriptor in the connectors directory and restart; installed: " + cmp.Or(strings.Join(slices.Sorted(maps.Keys(all)), ", "), "none")
+	hint := "put its binary and its descriptor in the connectors directory and restart; installed: " +
+		cmp.Or(strings.Join(slices.Sorted(maps.Keys(all)), ", "), "none")
 	return &bound, fault.Diagnostics{fault.At(fault.StageCheck, fault.PluginUnknown, client.Span, "no connector of kind `"+kind+"` is installed on this node", hint)}
 }
 
@@ -43,7 +44,8 @@ func (d Domain) describe(client *ast.CreateClient) (*ast.CreateClient, fault.Dia
 	return bound, unknown
 }
 
-// outdated tells of each error of a step that the installed descriptor would fix, that its client has to be created anew.
+// outdated adds, to each error of a step that the installed descriptor would fix, that its client
+// must be recreated.
 func (d Domain) outdated(s Step, bad Findings) Findings {
 	for i, f := range bad[:min(len(bad), parse.MaxDiagnostics)] {
 		def, _ := s.Statements[f.Operation-s.First].(ast.Definition)
@@ -57,7 +59,8 @@ func (d Domain) outdated(s Step, bad Findings) Findings {
 		}
 		_, left := model.CheckChanges(d.Catalog.Without(d.Catalog.Ref(def)).With(client), []ast.Statement{def}, d.pace())
 		if !slices.ContainsFunc(left, func(l fault.Diagnostic) bool { return l.Span == f.Span }) {
-			bad[i].Hint = fmt.Sprintf("this needs a newer descriptor than CLIENT %[1]s was created with. Recreate it, which keeps positions: "+
+			bad[i].Hint = fmt.Sprintf("this needs a newer descriptor than CLIENT %[1]s was created with. "+
+				"Recreate it, which keeps positions: "+
 				"BEGIN; DROP CLIENT %[1]s; CREATE CLIENT %[1]s ..; COMMIT; or use nervix apply", old.DefName())
 		}
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Draft is the plan of an open transaction. It validates a further statement without planning the earlier ones again. It belongs to one goroutine.
+// Draft is the plan of an open transaction. It validates a further statement without planning the
+// earlier ones again. It belongs to one goroutine.
 type Draft struct {
 	at    Domain      // before the open run
 	level model.Level // the highest of the steps before it
@@ -110,7 +111,10 @@ func (t *Draft) finish(s Step) (Step, Findings) {
 
 func (t *Draft) extend(s Step) (q Queued, settled Step, bad Findings) {
 	if t.run == nil {
-		t.run = &openRun{Step: Step{First: s.First}, check: model.NewRun(t.at.Catalog, t.at.pace(), t.protobuf()), levels: map[ident.Ref]model.Level{}}
+		t.run = &openRun{
+			Step: Step{First: s.First}, check: model.NewRun(t.at.Catalog, t.at.pace(), t.protobuf()),
+			levels: map[ident.Ref]model.Level{},
+		}
 	}
 	r, now := t.run, t.at
 	now.Catalog = r.check.Catalog()

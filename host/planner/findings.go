@@ -40,8 +40,8 @@ func (l Findings) first() Findings {
 	return cut
 }
 
-// In returns the diagnostics for the request that brought operation number current: only its spans are places of the submitted text, all
-// others are reported by number.
+// In returns the diagnostics for the request that brought operation number current: only its spans
+// are places of the submitted text, all others are reported by number.
 func (l Findings) In(current int) fault.Diagnostics {
 	var list fault.Diagnostics
 	for _, one := range l.first() {
@@ -55,8 +55,8 @@ func (l Findings) In(current int) fault.Diagnostics {
 	return list
 }
 
-// Of returns the diagnostics of an operation that failed at COMMIT. None is a place of a submitted text; those told at other operations of the
-// same step say so.
+// Of returns the diagnostics of an operation that failed at COMMIT. None has a position in a
+// submitted text; those reported at other operations of the same step are marked as such.
 func (l Findings) Of(operation int) fault.Diagnostics {
 	list := l.In(operation)
 	for i := range list {

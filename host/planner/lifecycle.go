@@ -16,14 +16,17 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// lifecycle validates START and STOP. Of a START it finds what no time of day mends: an origin or a rate in an unpaced domain, or a bad rate.
+// lifecycle validates START and STOP. For START it finds the errors that do not depend on the current
+// time: an origin or a rate in an unpaced domain, or an invalid rate.
 func (d Domain) lifecycle(operation int, stmt ast.Statement) Findings {
 	s, start := stmt.(*ast.Start)
 	switch {
 	case start && d.Running:
-		return refusal(operation, fault.StagePlan, fault.DomainRunning, stmt.Where(), "the domain is already running at this point")
+		return refusal(operation, fault.StagePlan, fault.DomainRunning, stmt.Where(),
+			"the domain is already running at this point")
 	case !start && !d.Running:
-		return refusal(operation, fault.StagePlan, fault.DomainStopped, stmt.Where(), "the domain is already stopped at this point")
+		return refusal(operation, fault.StagePlan, fault.DomainStopped, stmt.Where(),
+			"the domain is already stopped at this point")
 	case start:
 		_, bad := Open(d.Stored, s, clock.StartInputs{Candidates: []clock.Authority{{Node: 1, Incarnation: 1}}})
 		return At(operation, bad)

@@ -221,7 +221,8 @@ func (t *Script) plan(name ident.Domain) {
 			t.Findings = append(t.Findings, Finding{numbers[f.Operation-1], f.Diagnostic})
 		} else {
 			t.doubt(f.Code, f.Span, "going by this file alone, "+f.Message,
-				"the statement can succeed only with objects that the server already has; the rest of this domain was not validated")
+				"the statement can succeed only with objects that the server already has; "+
+					"the rest of this domain was not validated")
 		}
 	}
 }

@@ -26,7 +26,8 @@ type binder struct {
 	frozen []registry.Frozen
 }
 
-// bind returns the step with descriptors for its clients and numbers in place of LATEST. An IF NOT EXISTS whose object exists binds nothing.
+// bind returns the step with descriptors for its clients and numbers in place of LATEST. An IF NOT
+// EXISTS whose object exists binds nothing.
 func (d Domain) bind(s Step, frozen []registry.Frozen) (_ Step, bad Findings) {
 	s.Statements = slices.Clone(s.Statements)
 	for i, stmt := range s.Statements {

@@ -149,7 +149,8 @@ func (d *Domain) change(b *MutateModels, at ident.Revision) (Result, bool) {
 	return Result{}, true
 }
 
-// needsStop says what part of the mutation a running domain does not take; empty when it takes all of it.
+// needsStop returns the part of the mutation that a running domain cannot apply, or "" if it can
+// apply all of it.
 func (b *MutateModels) needsStop(d *Domain) string {
 	for _, k := range b.Drops {
 		return "dropping " + k.In("").String() + " needs it stopped"

@@ -58,7 +58,8 @@ func (s *State) stop(c *Command, b *Stop) (*State, Result) {
 	if b.Generation != 0 {
 		// The end of a failed start is no client's command: it passes the fence of the transaction the start belongs to.
 		d, exists := s.Domains[b.Domain]
-		if !exists || d.Status != Running || d.Generation != b.Generation || b.OwnedBefore != 0 && d.Ownership.OwnerEpoch >= b.OwnedBefore {
+		if !exists || d.Status != Running || d.Generation != b.Generation ||
+			b.OwnedBefore != 0 && d.Ownership.OwnerEpoch >= b.OwnedBefore {
 			return s, unchanged()
 		}
 		next := *d

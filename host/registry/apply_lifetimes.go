@@ -47,8 +47,8 @@ func (s *State) Lifetimes(domain ident.Domain, processor ident.Name) *Lifetimes 
 	return nil
 }
 
-// publishReset is the point of no return of a reset. What guests cause passes the fence of a committing transaction, because it changes
-// neither model nor lifecycle.
+// publishReset is the point of no return of a reset. What guests cause passes the fence of a
+// committing transaction, because it changes neither model nor lifecycle.
 func (s *State) publishReset(c *Command, b *PublishReset) (*State, Result) {
 	d, old, reset := s.Domains[b.Domain], s.Lifetimes(b.Domain, b.Processor), b.Reset
 	if reset.Reason == ReasonTransaction {

@@ -84,7 +84,7 @@ type Put struct {
 	Descriptor string
 }
 
-// Assignment says where an operator or relay runs.
+// Assignment describes where an operator or relay runs.
 type Assignment struct {
 	Key  Key
 	Node ident.Node
@@ -95,10 +95,10 @@ type Assignment struct {
 	Preferred ident.Node
 }
 
-// MutateModels changes the definitions of a domain as one candidate, planned against revision Base of its models. Drops come first.
-// Assign lists the new operators and relays, for members of cluster version 0.
-// Binds are the versions of resources that the puts name: a mutation that
-// binds a version which is not completed is refused, and one whose LATEST is no longer the latest is stale.
+// MutateModels changes the definitions of a domain as one candidate, planned against revision Base of
+// its models. Drops come first. Assign lists the new operators and relays, for members of cluster
+// version 0. Binds are the versions of resources that the puts name: a mutation that binds a version
+// which is not completed is refused, and one whose LATEST is no longer the latest is stale.
 type MutateModels struct {
 	Domain ident.Domain
 	Base   ident.Revision
@@ -241,8 +241,8 @@ type FailVersion struct {
 	Version  uint64
 }
 
-// ReconcileAuthority moves the tick authority of a running paced domain when generation and fence are still the expected ones. A zero
-// Authority revokes. Anything else is stale and has no effect.
+// ReconcileAuthority moves the tick authority of a running paced domain when generation and fence are
+// still the expected ones. A zero Authority revokes. Anything else is stale and has no effect.
 type ReconcileAuthority struct {
 	Domain     ident.Domain
 	Generation ident.Generation

@@ -40,7 +40,8 @@ type Execution struct {
 // refusal builds the outcome of a refused command.
 func refusal(code fault.Code, text string) Outcome { return Outcome{Code: code, Text: text} }
 
-// Difference names what distinguishes a repetition from the recorded command, user before domain before content; empty when nothing does.
+// Difference names what distinguishes a repetition from the recorded command, user before domain
+// before content; empty when nothing does.
 func (e *Execution) Difference(owner ident.Name, domain ident.Domain, digest Digest) string {
 	switch {
 	case e.Owner != owner:

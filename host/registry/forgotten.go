@@ -10,9 +10,9 @@ import (
 // span is a stretch of Unix milliseconds, both ends included.
 type span struct{ first, last int64 }
 
-// forgotten covers the time of every reference whose outcome was dropped, so that its effect never starts again whatever the clock does.
-// One bound would do that too, but a clock that ran ahead would push it over the present. The spans are ascending and apart, at most
-// maxForgotten, and immutable.
+// forgotten covers the time of every reference whose outcome was dropped, so that its effect never
+// starts again whatever the clock does. One bound would do that too, but a clock that ran ahead would
+// push it over the present. The spans are ascending and apart, at most maxForgotten, and immutable.
 type forgotten []span
 
 func (f forgotten) covers(milli int64) bool {

@@ -10,8 +10,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/sorted"
 )
 
-// Lifetimes says which saved state of a WASM processor is current. It is immutable. Branches are named by their fingerprints; the
-// unbranched instance has the empty one.
+// Lifetimes records which saved state of a WASM processor is current. It is immutable. Branches are
+// named by their fingerprints; the unbranched instance has the empty one.
 type Lifetimes struct {
 	epoch ident.Revision
 	// Default is the generation of every branch without one of its own, Highest the greatest that was ever given.
@@ -51,7 +51,7 @@ func (l *Lifetimes) Origin(branch string) uint64 {
 	return max(l.Default, l.own.get(branch).generation)
 }
 
-// Spent says that the current lifetime of a branch has had its one recovery attempt.
+// Spent reports whether the current lifetime of a branch has had its one recovery attempt.
 func (l *Lifetimes) Spent(branch string) bool { return l.own.get(branch).spentIn == l.epoch }
 
 // Reset is one replacement of lifetimes.

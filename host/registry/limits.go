@@ -4,7 +4,8 @@ package registry
 
 import "time"
 
-// Limits bound what clients can make the replicated state hold. They are replicated, so every replica judges alike.
+// Limits bound what clients can make the replicated state hold. They are replicated, so every replica
+// makes the same decision.
 type Limits struct {
 	Statements  uint32        // of one transaction
 	SourceBytes uint64        // of one transaction's canonical text

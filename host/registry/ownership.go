@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Ownership says which nodes hold a shard, running or stopped. The zero value is a shard that has
+// Ownership records which nodes hold a shard, running or stopped. The zero value is a shard that has
 // never left node 1.
 //
 // The owner changes in one of two ways, and each begins a new ownership epoch:
@@ -33,8 +33,8 @@ type Ownership struct {
 	// until its lease expires.
 	From   ident.Node
 	Forced bool
-	// Reason says why the shard is moving to Successor or, without one, why it left From. It may be
-	// empty.
+	// Reason explains why the shard is moving to Successor or, without one, why it left From. It may
+	// be empty.
 	Reason string
 	// Recovering is set from a failover until EndRecovery.
 	Recovering bool
@@ -52,7 +52,7 @@ type Ownership struct {
 	// Move is the revision that began the last move of this epoch, and Failure is why that failed.
 	Move    ident.Revision
 	Failure MoveFailure
-	// Waiting says why the shard can neither make progress nor fail over. It is normally empty.
+	// Waiting explains why the shard can neither make progress nor fail over. It is normally empty.
 	Waiting string
 }
 

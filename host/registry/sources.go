@@ -33,7 +33,7 @@ type AssignPartitions struct {
 
 func (*AssignPartitions) body() {}
 
-// PartitionAssignment says which instance of an ingestor reads which partition. It is immutable.
+// PartitionAssignment records which instance of an ingestor reads which partition. It is immutable.
 type PartitionAssignment struct {
 	Revision  ident.Revision
 	Instances uint32

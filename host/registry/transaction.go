@@ -53,8 +53,8 @@ type Statement struct {
 	Grammar uint32
 }
 
-// Frozen is what the plan of an admitted COMMIT decided about one operation. Restart and recovery execute it as it stands, also when the
-// same question would have another answer by then.
+// Frozen is what the plan of an admitted COMMIT decided about one operation. Restart and recovery
+// execute it as it stands, also when the same question would have another answer by then.
 type Frozen struct {
 	Operation uint32
 	// Start is set for a START.

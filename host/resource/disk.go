@@ -78,7 +78,8 @@ func (s *Store) broken(op, doing string, err error) error {
 // Room fails when less of the disk is free than uploads leave for the node itself.
 func (s *Store) Room() error {
 	if free, err := s.disk.Free(s.dir); err == nil && free < s.options.Reserve {
-		return fmt.Errorf("the disk of the data directory is nearly full: %d MiB are free, less than %d; the node exits when it is full", free>>20, s.options.Reserve>>20)
+		return fmt.Errorf("the disk of the data directory is nearly full: %d MiB are free, less than %d; "+
+			"the node exits when it is full", free>>20, s.options.Reserve>>20)
 	}
 	return nil
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/archive"
 )
 
-// The manifest of a version (docs/internals/formats/resource.md): head, one record a file in the order of the archive, tail. Its last 32 bytes are
-// the BLAKE3 digest of all before them. Integers are little-endian.
+// The manifest of a version (docs/internals/formats/resource.md): head, one record a file in the
+// order of the archive, tail. Its last 32 bytes are the BLAKE3 digest of all before them. Integers
+// are little-endian.
 const (
 	manifestMagic   = "NVXRSRCM"
 	manifestVersion = 1

@@ -186,7 +186,8 @@ func (in *intake) room() error {
 	}
 	if free < s.options.Reserve+freeEvery {
 		return fault.New(fault.ResourceDiskFull, "resource.Receive", ident.Ref{}, fmt.Sprintf(
-			"the disk of %s has %d bytes free after %d bytes of the upload, and uploads must leave %d bytes free", s.dir, free, in.bytes, s.options.Reserve), nil)
+			"the disk of %s has %d bytes free after %d bytes of the upload, and uploads must leave %d bytes free",
+			s.dir, free, in.bytes, s.options.Reserve), nil)
 	}
 	return nil
 }
@@ -248,7 +249,8 @@ func (s *Store) publish(folder string, d Digest) error {
 		}
 		return nil
 	}
-	return fault.New(fault.ResourceStorage, "resource.Publish", ident.Ref{}, "the version "+d.String()+" cannot be moved into "+s.dir, nil)
+	return fault.New(fault.ResourceStorage, "resource.Publish", ident.Ref{},
+		"the version "+d.String()+" cannot be moved into "+s.dir, nil)
 }
 
 // Release ends the hold of a published version; what was not published is removed.

@@ -74,7 +74,8 @@ func (p *Plan) failoverTarget(sh registry.Shard, missing Missing) (target ident.
 	if len(awaited) == 0 {
 		return p.Target(sh, missing)
 	}
-	return 0, fmt.Sprintf("all of its state is only on %s; after %v the partial copies are merged", strings.Join(awaited, ", "), goneAfter)
+	return 0, fmt.Sprintf("all of its state is only on %s; after %v the partial copies are merged",
+		strings.Join(awaited, ", "), goneAfter)
 }
 
 // awaitedState returns the reason for waiting if all complete copies are on lost nodes, of which at

@@ -40,7 +40,8 @@ func (p *Plan) wantedReplicas(sh registry.Shard, owner ident.Node) []ident.Node 
 		fresh := r.Node == 0
 		silent := p.Lost(n) || fresh && p.Status(n) != Up
 		return []int{
-			cost(silent), cost(!silent && p.nodes[n].Disk != DiskOK), cost(!silent && node.Terminating), cost(!silent && node.Cordoned),
+			cost(silent), cost(!silent && p.nodes[n].Disk != DiskOK), cost(!silent && node.Terminating),
+			cost(!silent && node.Cordoned),
 			cost(fresh), cost(!r.Complete), int(r.Since), cost(fresh) * p.copies[pair{owner, n}], cost(n < owner),
 		}
 	})

@@ -63,7 +63,9 @@ type checkpointDB struct {
 
 // openCheckpoints opens the database of checkpoints if there is one.
 func (s *Store) openCheckpoints(o Options) error {
-	d := &checkpointDB{dir: o.FS.PathJoin(s.dir, checkpointDir), options: o, fs: &freezer{FS: o.FS, hooks: s.hooks}, hooks: s.hooks}
+	d := &checkpointDB{
+		dir: o.FS.PathJoin(s.dir, checkpointDir), options: o, fs: &freezer{FS: o.FS, hooks: s.hooks}, hooks: s.hooks,
+	}
 	d.rounds = queue{workers: 1, batchSize: roundRequests, work: d.commit}
 	d.files = queue{workers: 2, batchSize: 1, work: d.writeFile}
 	d.reads = queue{workers: 4, batchSize: 16, work: runEach}

@@ -49,7 +49,8 @@ func (h *Handle) Wait(ctx context.Context, d Deadline) (vtime.Snapshot, error) {
 	}
 	if d.cell != h.cell || d.generation != h.generation || h.any {
 		return unavailable(fault.New(fault.ClockStale, op, subject,
-			fmt.Sprintf("the deadline belongs to %s, generation %d, but the handle to generation %d", d.domain, d.generation, h.generation), nil))
+			fmt.Sprintf("the deadline belongs to %s, generation %d, but the handle to generation %d", d.domain,
+				d.generation, h.generation), nil))
 	}
 	var alarm *osclock.Alarm
 	for {

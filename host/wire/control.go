@@ -76,7 +76,8 @@ func judge(root int, b []byte, limit int) error {
 	// Log and snapshots have checksums, so what the schema does not declare was written on purpose: by a later version.
 	var v *verify.Violation
 	if errors.As(err, &v) && (v.Rule == verify.RuleUnknownMember || v.Rule == verify.RuleUnion || v.Rule == verify.RuleEnum) {
-		const detail = "stored control data uses features that this version does not support; open the data directory with the version that wrote it, or a later one"
+		const detail = "stored control data uses features that this version does not support; " +
+			"open the data directory with the version that wrote it, or a later one"
 		return fault.New(fault.ControlFormat, "wire.DecodeControl", ident.Ref{}, detail, err)
 	}
 	return fault.New(fault.WireInvalid, "wire.DecodeControl", ident.Ref{}, "stored control data is corrupt", err)

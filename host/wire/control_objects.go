@@ -4,8 +4,8 @@ package wire
 
 import "github.com/nervix-go/nervix/host/wire/gen/controlfb"
 
-// The objects of the control plane's stored forms (docs/internals/formats/control.md). host/registry fills them from its own types and reads them
-// back; nothing else uses them.
+// The objects of the control plane's stored forms (docs/internals/formats/control.md). host/registry
+// fills them from its own types and reads them back; nothing else uses them.
 type (
 	ControlKey                 = controlfb.KeyT
 	ControlRelated             = controlfb.RelatedT

@@ -84,7 +84,8 @@ func clientIdentity(f ClientFrame) error {
 	switch f.Body.(type) {
 	case Hello, Keepalive:
 		if f.RequestID != 0 {
-			return fault.New(fault.WireRequestID, "wire.DecodeClient", ident.Ref{}, "a frame that is not a request has a request identity", nil)
+			return fault.New(fault.WireRequestID, "wire.DecodeClient", ident.Ref{},
+				"a frame that is not a request has a request identity", nil)
 		}
 	default:
 		if f.RequestID == 0 {

@@ -30,7 +30,7 @@ func (h *Holder) CatchUp(ctx context.Context, domain ident.Domain, former ident.
 	return nil
 }
 
-// resignIfSkewed gives up leadership while a majority agrees that this node's clock is wrong. Such a
+// resignIfSkewed resigns leadership while a majority agrees that this node's clock is wrong. Such a
 // leader would reject every command as expired.
 func (h *Holder) resignIfSkewed(ctx context.Context) {
 	osclock.Every(ctx, 2*time.Second, func() {

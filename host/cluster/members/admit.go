@@ -69,7 +69,8 @@ func validate(s *registry.State, t Ticket, c *registry.AdmitNode) error {
 		return Refusal("the invite has expired")
 	case user.Link == c.Link && user.Role != registry.Joining:
 		return fault.New(fault.ClusterRetired, "join", ident.Ref{}, fmt.Sprintf(
-			"the data directory was wiped: the invite is used, by node %s at this address. %s", user.ID, Rejoin(user.ID, c.Link)), nil)
+			"the data directory was wiped: the invite is used, by node %s at this address. %s", user.ID,
+			Rejoin(user.ID, c.Link)), nil)
 	}
 	_, res, err := registry.Apply(s, s.Revision+1, &registry.Command{UTC: now, Body: c})
 	if err == nil && res.Outcome.Failed() {

@@ -42,7 +42,9 @@ var (
 	// catchUpRequest returns once the node has applied everything that was committed before it.
 	catchUpRequest = peer.Request[struct{}, struct{}]{Operation: peer.Operation{Name: "members.caught_up", Class: peer.Control}}
 	// pingRequest is answered by any running node, with or without a quorum.
-	pingRequest = peer.Request[struct{}, pong]{Operation: peer.Operation{Name: "members.runs", Class: peer.Control}, Timeout: time.Second}
+	pingRequest = peer.Request[struct{}, pong]{
+		Operation: peer.Operation{Name: "members.runs", Class: peer.Control}, Timeout: time.Second,
+	}
 )
 
 type pong struct {

@@ -52,7 +52,8 @@ func (c *Controller) balanceOne(ctx context.Context) bool {
 		c.mu.Lock()
 		delay := c.mu.balancer.Failed(c.cfg.Log.State(), t.Shard, osclock.Boot())
 		c.mu.Unlock()
-		c.logger(t.Shard).Warn("automatic move failed", "reason", t.Reason, "error", failureOf(err).Text, "retry_in", delay.String())
+		c.logger(t.Shard).Warn("automatic move failed", "reason", t.Reason, "error", failureOf(err).Text,
+			"retry_in", delay.String())
 	}
 	return true
 }
@@ -83,7 +84,9 @@ func (c *Controller) Rebalance(ctx context.Context) (outcomes []Outcome, _ error
 		t, ok := plan.Rebalance(tried)
 		if !ok {
 			// Failback to a node that took part would upset the balance again.
-			return outcomes, c.preferOwners(ctx, func(sh registry.Shard) bool { return sh.Running() && plan.Available(sh.Preferred) })
+			return outcomes, c.preferOwners(ctx, func(sh registry.Shard) bool {
+				return sh.Running() && plan.Available(sh.Preferred)
+			})
 		}
 		tried[t] = true
 		err := c.transfer(ctx, t, true)

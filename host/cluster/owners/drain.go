@@ -100,7 +100,9 @@ func (c *Controller) throttle(ctx context.Context, id ident.ShardID, from ident.
 func (c *Controller) awaitReplicasReplaced(ctx context.Context, n ident.Node) (left []Outcome) {
 	ctx, cancel := osclock.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	late := registry.MoveFailure{Code: fault.ClusterMove, Text: "the replica that replaces node " + n.String() + " is still catching up"}
+	late := registry.MoveFailure{
+		Code: fault.ClusterMove, Text: "the replica that replaces node " + n.String() + " is still catching up",
+	}
 	_ = c.until(ctx, func(state *registry.State) bool {
 		left = nil
 		plan := c.plan(state)

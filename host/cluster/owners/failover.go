@@ -91,7 +91,7 @@ func (c *Controller) replaceUnreachableReplicas(ctx context.Context, state *regi
 	}
 }
 
-// failOver gives a shard to another node, or records why none can take it.
+// failOver reassigns a shard to another node, or records why none can take it.
 func (c *Controller) failOver(ctx context.Context, term uint64, sh registry.Shard) {
 	var missing schedule.Missing
 	plan := c.reserve(sh)

@@ -59,7 +59,9 @@ func (c *Controller) move(ctx context.Context, id ident.ShardID, from ident.Node
 }
 
 // awaitSteady waits until a shard has left owner, or has neither a move nor a failover pending.
-func (c *Controller) awaitSteady(ctx context.Context, id ident.ShardID, owner ident.Node) (sh registry.Shard, exists bool, err error) {
+func (c *Controller) awaitSteady(
+	ctx context.Context, id ident.ShardID, owner ident.Node,
+) (sh registry.Shard, exists bool, err error) {
 	err = c.until(ctx, func(state *registry.State) bool {
 		if sh, exists = state.Shard(id); !exists || sh.Owner() != owner {
 			return true

@@ -38,7 +38,9 @@ func (c *Controller) releaseLoop(ctx context.Context) {
 			}
 			o := previous[sh.ID]
 			if o.epoch != sh.OwnerEpoch {
-				o = ownedShard{epoch: sh.OwnerEpoch, writableAt: schedule.TimingOf(state).WritableAt(sh.Ownership, osclock.Boot())}
+				o = ownedShard{
+					epoch: sh.OwnerEpoch, writableAt: schedule.TimingOf(state).WritableAt(sh.Ownership, osclock.Boot()),
+				}
 				c.cfg.Lease.Refresh() // the shard starts only after a read that shows this epoch
 			}
 			if sh.Successor != 0 && sh.Move != o.move {

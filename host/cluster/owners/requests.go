@@ -115,7 +115,7 @@ func (c *Controller) whileUp(ctx context.Context, n ident.Node) (_ context.Conte
 	})
 }
 
-// awaitProbes gives nodes that have just started a moment to answer a probe, so that they count as
+// awaitProbes waits briefly for nodes that have just started to answer a probe, so that they count as
 // candidates.
 func (c *Controller) awaitProbes(ctx context.Context) {
 	c.cfg.Lease.Refresh()

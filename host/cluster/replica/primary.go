@@ -178,7 +178,8 @@ func (p *Primary) Flush(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return errReplication("the replicas of domain "+string(p.id.Domain)+" have not confirmed its last state", context.Cause(ctx))
+		return errReplication("the replicas of domain "+string(p.id.Domain)+" have not confirmed its last state",
+			context.Cause(ctx))
 	}
 }
 

@@ -51,7 +51,7 @@ type field struct {
 	optional bool
 }
 
-// value says how the values of a field, or the elements of a list, are represented.
+// value describes how the values of a field, or the elements of a list, are represented.
 type value struct {
 	name  string // for messages
 	wire  avroschema.Kind
@@ -72,7 +72,9 @@ var wireKinds = map[string]avroschema.Kind{
 
 // Bind binds the wire schema called name to a schema. It returns either the plan or all mismatches.
 // A strict plan rejects payloads whose writer's schema has a field that the wire schema lacks.
-func Bind(name string, strict bool, wire []binding.Field, schema *types.Schema, times []binding.Time) (*Plan, []binding.Mismatch) {
+func Bind(
+	name string, strict bool, wire []binding.Field, schema *types.Schema, times []binding.Time,
+) (*Plan, []binding.Mismatch) {
 	root, leaves, bad := arrange(wire)
 	if len(bad) > 0 {
 		return nil, bad

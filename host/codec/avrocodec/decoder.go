@@ -96,7 +96,9 @@ func (d *decoder) decode(payload []byte, _ int) *codec.Reject {
 	case end == len(payload):
 		return nil
 	case end >= 0:
-		d.bad = codec.Reject{Reason: codec.Trailing, Offset: end, Text: fmt.Sprintf("%d bytes follow the Avro datum", len(payload)-end)}
+		d.bad = codec.Reject{
+			Reason: codec.Trailing, Offset: end, Text: fmt.Sprintf("%d bytes follow the Avro datum", len(payload)-end),
+		}
 	case len(payload) == 0 && d.bad.Reason == codec.Truncated:
 		d.bad = codec.Reject{Reason: codec.Empty, Text: "the payload is empty"}
 		return &d.bad

@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// opcode says how a value of the writer is read.
+// opcode describes how a value of the writer is read.
 type opcode uint8
 
 // The operations before opDouble begin by reading a long.
@@ -97,7 +97,8 @@ func (r *resolver) program(layout []byte, root *node) []op {
 	writer, err := avroschema.Parse(layout)
 	if err != nil {
 		text := err.Error()
-		return rejecting(reject(codec.Syntax, "the writer's Avro schema is invalid: "+strings.ToValidUTF8(text[:min(len(text), 300)], "")))
+		return rejecting(reject(codec.Syntax,
+			"the writer's Avro schema is invalid: "+strings.ToValidUTF8(text[:min(len(text), 300)], "")))
 	}
 	ops, bad := r.resolve(writer, r.target(root))
 	if r.visits > maxVisits { // a union may have deferred the error
@@ -185,7 +186,8 @@ func (r *resolver) union(t *avroschema.Type, to target) ([]op, *codec.Reject) {
 
 func (r *resolver) record(t *avroschema.Type, n *node) (ops []op, bad *codec.Reject) {
 	if t.Kind != avroschema.Record {
-		return nil, reject(codec.Type, recordName(n)+" is "+t.String()+" in the writer's schema, but field "+n.owner+" needs a record")
+		return nil, reject(codec.Type, recordName(n)+" is "+t.String()+" in the writer's schema, but field "+n.owner+
+			" needs a record")
 	}
 	bound, found := matchFields(t, n)
 	for i, f := range t.Fields {
@@ -209,7 +211,8 @@ func (r *resolver) record(t *avroschema.Type, n *node) (ops []op, bad *codec.Rej
 		}
 		o := r.absent(r.target(child), "is not in the writer's schema")
 		if o.reject != nil {
-			if i := slices.IndexFunc(t.Fields, func(f avroschema.Field) bool { return strings.EqualFold(f.Name, child.key) }); i >= 0 {
+			if i := slices.IndexFunc(t.Fields,
+				func(f avroschema.Field) bool { return strings.EqualFold(f.Name, child.key) }); i >= 0 {
 				o.reject.Text += " (names are case-sensitive; it has " + quote(t.Fields[i].Name) + ")"
 			}
 			return nil, o.reject

@@ -80,7 +80,9 @@ func Match(wire []Field, schema *types.Schema, times []Time, fit func(Pair) stri
 		}
 		timeOf[name] = &t
 		if _, ok := schema.Index(name); !ok {
-			bad = append(bad, Mismatch{string(t.Field), "is named in ENCODE but is not a field of SCHEMA " + string(schema.Name())})
+			bad = append(bad, Mismatch{
+				string(t.Field), "is named in ENCODE but is not a field of SCHEMA " + string(schema.Name()),
+			})
 		}
 	}
 	var pairs []Pair
@@ -89,7 +91,9 @@ func Match(wire []Field, schema *types.Schema, times []Time, fit func(Pair) stri
 		name := fold(w.Name)
 		column, ok := schema.Index(name)
 		if !ok {
-			bad = append(bad, Mismatch{w.Name, "is in the wire schema but SCHEMA " + string(schema.Name()) + " has no field " + string(name)})
+			bad = append(bad, Mismatch{
+				w.Name, "is in the wire schema but SCHEMA " + string(schema.Name()) + " has no field " + string(name),
+			})
 			continue
 		}
 		if other, twice := boundBy[column]; twice {
@@ -105,7 +109,9 @@ func Match(wire []Field, schema *types.Schema, times []Time, fit func(Pair) stri
 	}
 	for i, f := range schema.Fields() {
 		if _, ok := boundBy[i]; !ok {
-			bad = append(bad, Mismatch{string(f.Name), "is a field of SCHEMA " + string(schema.Name()) + " but not of the wire schema"})
+			bad = append(bad, Mismatch{
+				string(f.Name), "is a field of SCHEMA " + string(schema.Name()) + " but not of the wire schema",
+			})
 		}
 	}
 	if len(bad) > 0 {

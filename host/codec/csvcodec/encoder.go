@@ -240,7 +240,8 @@ func (e *encoder) protect(b []byte, start int) []byte {
 		return append(b, `""`...)
 	}
 	blank := len(bytes.Trim(row, delimiter+" \t\x1a")) == 0
-	if value := bytes.TrimLeft(row, delimiter); len(value) > 0 && (blank || row[0] == 0 || bytes.HasPrefix(row, []byte("\ufeff"))) {
+	if value := bytes.TrimLeft(row, delimiter); len(value) > 0 &&
+		(blank || row[0] == 0 || bytes.HasPrefix(row, []byte("\ufeff"))) {
 		end := fieldEnd(value, 0, e.plan.written)
 		e.scratch = append(e.scratch[:0], value...)
 		b = append(appendQuoted(b[:len(b)-len(value)], e.scratch[:end]), e.scratch[end:]...)

@@ -68,7 +68,8 @@ func (p *Plan) bindHeader(l *layout) codec.Reject {
 		}
 		if len(found) != 1 || l.columns[found[0]] != ignored {
 			return codec.Reject{Reason: codec.DuplicateField, Text: fmt.Sprintf(
-				"the header has no unique column %q; rename one, or bind by position with SKIP ROWS instead of HEADER", f.heading)}
+				"the header has no unique column %q; rename one, or bind by position with SKIP ROWS instead of HEADER",
+				f.heading)}
 		}
 		l.columns[found[0]] = f
 	}
@@ -81,14 +82,15 @@ func (p *Plan) bindHeader(l *layout) codec.Reject {
 		} else if l.columns[i] == ignored {
 			const text = "column %d of the header%s is not in the wire schema (MODE STRICT)"
 			return codec.Reject{
-				Reason: codec.UnknownField, Text: fmt.Sprintf(text, i+1, ""), Private: fmt.Sprintf(text, i+1, ", "+shown(name)+","),
+				Reason: codec.UnknownField, Text: fmt.Sprintf(text, i+1, ""),
+				Private: fmt.Sprintf(text, i+1, ", "+shown(name)+","),
 			}
 		}
 	}
 	return codec.Reject{}
 }
 
-// headerProblem says why the first row is no header for this plan, or returns "".
+// headerProblem returns why the first row is not a valid header for this plan, or "".
 func (p *Plan) headerProblem(l *layout) string {
 	switch {
 	case len(l.Header) == 0:

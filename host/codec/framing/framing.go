@@ -42,7 +42,7 @@ func (k Kind) Unchecked() bool { return k == Text || k.IsCSV() }
 // IsJSON reports whether k splits JSON values.
 func (k Kind) IsJSON() bool { return k == JSON || k.Divides() }
 
-// Input says what follows the bytes passed to Next.
+// Input describes what follows the bytes passed to Next.
 type Input uint8
 
 const (

@@ -244,7 +244,8 @@ func (u *unfolder) envelopes(payloads *array.Binary, rows []int32, guess bool) (
 		} else if !l.matched {
 			u.unmatched++
 		}
-		if text += u.repeatedText(k) + l.parentBytes(); l.first > 0 && l.count() > 0 && (len(l.elements) > groupRows || text > types.MaxPayload) {
+		if text += u.repeatedText(k) + l.parentBytes(); l.first > 0 && l.count() > 0 &&
+			(len(l.elements) > groupRows || text > types.MaxPayload) {
 			l.drop()
 			break
 		}

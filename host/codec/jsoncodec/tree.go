@@ -67,7 +67,8 @@ func (t *tree) add(path jsonpath.Path, field int, owner string) (conflict string
 		n = child
 	}
 	if n.id < known {
-		return "and " + n.owner + " both take " + n.name() + ": a path cannot equal or contain another; read the value or its parts"
+		return "and " + n.owner + " both take " + n.name() + ": a path cannot equal or contain another; " +
+			"read the value or its parts"
 	}
 	n.field = field
 	return ""

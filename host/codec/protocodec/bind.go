@@ -187,7 +187,8 @@ func findField(m protoreflect.MessageDescriptor, name string) (found protoreflec
 			continue
 		}
 		if found != nil {
-			return nil, fmt.Sprintf("matches both %s and %s of message %s; choose one with PATHS", found.Name(), d.Name(), m.FullName())
+			return nil, fmt.Sprintf("matches both %s and %s of message %s; choose one with PATHS", found.Name(),
+				d.Name(), m.FullName())
 		}
 		found = d
 	}
@@ -223,7 +224,8 @@ func (p *Plan) complete(m *message) {
 	required := m.descriptor.RequiredNumbers()
 	for i := range required.Len() {
 		if n := required.Get(i); m.byNumber[n] == nil {
-			p.decodeOnly = "the required field " + string(m.descriptor.Fields().ByNumber(n).FullName()) + " is not bound; add it to the schema"
+			p.decodeOnly = "the required field " + string(m.descriptor.Fields().ByNumber(n).FullName()) +
+				" is not bound; add it to the schema"
 		}
 	}
 }

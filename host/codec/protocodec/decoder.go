@@ -200,8 +200,9 @@ func (d *decoder) general(f *field, wire protowire.Type, v uint64, data []byte, 
 		return true
 	case wire != f.wire && !packed:
 		// Protobuf would treat it as an unknown field, and the column would silently be zero.
-		return d.fail(f, codec.Type, fmt.Sprintf("has wire type %d, but %s is %s; was the payload written with another message type?",
-			wire, f.descriptor.FullName(), typeName(f.descriptor)))
+		return d.fail(f, codec.Type,
+			fmt.Sprintf("has wire type %d, but %s is %s; was the payload written with another message type?",
+				wire, f.descriptor.FullName(), typeName(f.descriptor)))
 	case f.op == opMessage:
 		return d.parse(f.message, data, content)
 	case packed:

@@ -35,10 +35,11 @@ func (p *Plan) NewEncoder() codec.Encoder {
 // Encode implements [codec.Encoder].
 func (e *encoder) Encode(mem memory.Allocator, record arrow.RecordBatch, rows []int32) (codec.Encoded, error) {
 	defer func() { e.columns = nil }()
-	return e.payloads.Encode(mem, e.plan.schema, record, rows, func(dst []byte, columns []column.Reader, row int) ([]byte, *codec.Reject) {
-		e.columns, e.row, e.payload = columns, row, e.payload+1
-		return e.message(dst, e.plan.root)
-	})
+	return e.payloads.Encode(mem, e.plan.schema, record, rows,
+		func(dst []byte, columns []column.Reader, row int) ([]byte, *codec.Reject) {
+			e.columns, e.row, e.payload = columns, row, e.payload+1
+			return e.message(dst, e.plan.root)
+		})
 }
 
 func unwritable(f *field, text string) *codec.Reject {

@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// opcode says how a value is converted. The wire type says how it is delimited.
+// opcode selects how a value is converted. The wire type determines how it is delimited.
 type opcode uint8
 
 // The opcodes up to opSint64 are those of integers.
@@ -38,7 +38,7 @@ const (
 	opUnbound // a member of a oneof that only replaces the others
 )
 
-// scalars gives the representation of each scalar kind, and the type that holds all its values.
+// scalars maps each scalar kind to its representation and the type that holds all its values.
 var scalars = map[protoreflect.Kind]struct {
 	op      opcode
 	wire    protowire.Type
@@ -79,7 +79,8 @@ func isWrapper(d protoreflect.FieldDescriptor) bool {
 		return false
 	}
 	switch strings.TrimPrefix(string(d.Message().FullName()), "google.protobuf.") {
-	case "DoubleValue", "FloatValue", "Int64Value", "UInt64Value", "Int32Value", "UInt32Value", "BoolValue", "StringValue", "BytesValue":
+	case "DoubleValue", "FloatValue", "Int64Value", "UInt64Value", "Int32Value", "UInt32Value", "BoolValue",
+		"StringValue", "BytesValue":
 		return d.Message().ParentFile().Package() == "google.protobuf"
 	}
 	return false

@@ -131,7 +131,7 @@ func (b *builder) add(c Category, ref ident.Ref, detail string) {
 	}
 }
 
-// explain gives a reason to the operations that name ref.
+// explain attaches a reason to the operations that name ref.
 func (b *builder) explain(ref ident.Ref, reason string) {
 	for _, n := range b.namedBy[objectOf(ref)] {
 		op := &b.operations[n-b.First]

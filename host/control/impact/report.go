@@ -35,7 +35,7 @@ type Report struct {
 	Summary     Summary      `json:"summary"`
 }
 
-// Completeness says whether a plan could be committed as it is.
+// Completeness indicates whether a plan could be committed as it is.
 type Completeness string
 
 // The values of Completeness.

@@ -74,7 +74,9 @@ func (v *Validator) checkAddresses(s planner.Step) planner.Findings {
 		d := addressTaken(def, address, other)
 		operation, changed := operations[own.Ref(def)]
 		if !changed {
-			if operation, changed = operations[ident.Ref{Domain: own.Domain, Kind: ident.KindVhost, Name: def.Vhost.Name}]; !changed {
+			if operation, changed = operations[ident.Ref{
+				Domain: own.Domain, Kind: ident.KindVhost, Name: def.Vhost.Name,
+			}]; !changed {
 				continue
 			}
 			d.Span = s.Statements[operation-s.First].(ast.Definition).Head().Name.Span

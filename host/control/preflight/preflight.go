@@ -207,7 +207,9 @@ func (v *Validator) Sweep() {
 // Check returns the errors of the first check that a step fails.
 func (v *Validator) Check(steps ...planner.Step) planner.Findings {
 	for _, s := range steps {
-		for _, check := range []func(planner.Step) planner.Findings{v.CheckNode, v.checkWriters, v.checkAddresses, v.checkCycles} {
+		for _, check := range []func(planner.Step) planner.Findings{
+			v.CheckNode, v.checkWriters, v.checkAddresses, v.checkCycles,
+		} {
 			if bad := check(s); len(bad) > 0 {
 				return bad
 			}

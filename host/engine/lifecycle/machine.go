@@ -37,8 +37,8 @@ type Config struct {
 	Leased bool
 	// Prepares is set if each ownership epoch must begin with a Prepare action.
 	Prepares bool
-	// Fence returns how long a node can go on writing after its last lease renewal. It is called
-	// with the newest committed state.
+	// Fence returns how long a node can keep writing after its last lease renewal. It is called with
+	// the newest committed state.
 	Fence func(*registry.State) time.Duration
 }
 

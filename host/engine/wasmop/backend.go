@@ -73,7 +73,8 @@ func (b *Backend) Recover(s *registry.State) {
 		for _, key := range d.Keys() {
 			// Stores of format 1 were written by a version that kept guest state in memory.
 			if key.Kind == ident.KindWASM && d.Generation > 0 && b.node.Store.Format() == 1 {
-				b.node.Log.Info("the data directory holds no guest state yet: guests begin EMPTY, and their state is stored from now on",
+				b.node.Log.Info("the data directory holds no guest state yet: "+
+					"guests begin EMPTY, and their state is stored from now on",
 					"domain", name, "processor", key.Name)
 			}
 		}

@@ -82,7 +82,9 @@ func (o *Operator) inspectReplication(out *describe.WASMObservation) {
 // Metrics implements operator.Stateful.
 func (o *Operator) Metrics() []observe.Reading {
 	labels := func(stage ...string) []string {
-		return append([]string{string(o.ref.Domain), o.ref.Kind.String(), string(o.ref.Name), o.backend.node.ID.String()}, stage...)
+		return append([]string{
+			string(o.ref.Domain), o.ref.Kind.String(), string(o.ref.Name), o.backend.node.ID.String(),
+		}, stage...)
 	}
 	failures := func(stage string, n uint64) observe.Reading {
 		return observe.Reading{Metric: observe.CheckpointFailuresTotal, Value: float64(n), Labels: labels(stage)}

@@ -20,7 +20,9 @@ const (
 	maxPatternBytes = 256 << 10
 )
 
-var patternTooLarge = &Defect{Text: "the pattern is longer than 256 KiB or compiles to more than 10 MiB; shorten it or lower its repeat counts"}
+var patternTooLarge = &Defect{
+	Text: "the pattern is longer than 256 KiB or compiles to more than 10 MiB; shorten it or lower its repeat counts",
+}
 
 // Pattern is a regular expression, or the reason why a text is none. Lanes may share it.
 type Pattern struct {

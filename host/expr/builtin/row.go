@@ -24,7 +24,10 @@ var (
 	NotFinite  = &Defect{Text: "the argument or the result is NaN or infinite"}
 	Undefined  = &Defect{Text: "there is no finite result for the argument; test it first with IF"}
 	TooLong    = &Defect{Overflow: true, Text: "the result would be " + types.BeyondMaxPayload}
-	NoRoom     = &Defect{Overflow: true, Text: "the expression makes more than 256 MiB of text at once, intermediate results included; shorten its input"}
+	NoRoom     = &Defect{
+		Overflow: true, Text: "the expression makes more than 256 MiB of text at once, intermediate results " +
+			"included; shorten its input",
+	}
 )
 
 // Null is no failure: the function has no value for the row. Its signature must say OPTIONAL.

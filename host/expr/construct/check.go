@@ -38,15 +38,17 @@ func Check(r Route) (*Plan, fault.Diagnostics) {
 	c.uninherited(r)
 	c.unset(r.Span, false)
 	if len(c.faults) == 0 && len(c.plan.steps) == 0 {
-		c.warn(r.Span, fault.ConstructUninitialised, "no field of schema `"+string(c.target.Name())+"` is set, so every row holds only nulls",
+		c.warn(r.Span, fault.ConstructUninitialised,
+			"no field of schema `"+string(c.target.Name())+"` is set, so every row holds only nulls",
 			"copy fields of the same name with INHERIT ALL, or assign them with SET")
 	}
 	c.where(r.Construct.Where)
 	return c.done()
 }
 
-// CheckGenerated checks and compiles the SET and WHERE of a set-only route over a record that the node made; the package
-// comment has the rules. Output is the schema of both the record and the target relay; an INHERIT is rejected. The plan runs with RunOver.
+// CheckGenerated checks and compiles the SET and WHERE of a set-only route over a record that the
+// node made; the package comment has the rules. Output is the schema of both the record and the
+// target relay; an INHERIT is rejected. The plan runs with RunOver.
 func CheckGenerated(r Route) (*Plan, fault.Diagnostics) {
 	c := &checker{
 		scope: GeneratedScope(r.Records, r.Output), target: r.Output, leaving: r.Leaving, keepConstants: r.KeepConstants,
@@ -221,7 +223,8 @@ func (c *checker) unset(span fault.Span, all bool) {
 	if len(missing) > 1 {
 		what += "s"
 	}
-	c.report(span, fault.ConstructUninitialised, what+" "+strings.Join(missing, ", ")+" of schema `"+string(c.target.Name())+"` never set", c.unsetHint)
+	c.report(span, fault.ConstructUninitialised,
+		what+" "+strings.Join(missing, ", ")+" of schema `"+string(c.target.Name())+"` never set", c.unsetHint)
 }
 
 // where compiles WHERE, which reads the finished output.

@@ -4,9 +4,10 @@
 // record of a failed row (ON MESSAGE ERROR SEND TO .. SET).
 // Check is for routes that transform an input record, CheckGenerated for set-only routes over a record that the node made.
 //
-// A definition is checked once against what its place offers (Records) and becomes an immutable Plan that all lanes share. Running a Plan over a
-// batch returns an Outcome: the columns of the target schema, the rows WHERE keeps, and the rows that failed with the operation that
-// failed. Rows are not dropped here; the caller selects them, so that lineage and watermarks stay aligned.
+// A definition is checked once against what its place offers (Records) and becomes an immutable Plan
+// that all lanes share. Running a Plan over a batch returns an Outcome: the columns of the target
+// schema, the rows WHERE keeps, and the rows that failed with the operation that failed. Rows are not
+// dropped here; the caller selects them, so that lineage and watermarks stay aligned.
 //
 // Reading rules. While a route is being built, `message.f` and bare `f` read the output field once it was set, before that the
 // input field if its type and nullability are the same or if the output has no such field. WHERE reads the finished output. Assignments are unconditional, so which

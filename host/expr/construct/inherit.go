@@ -143,9 +143,11 @@ func (c *checker) inheritListed(in *ast.Inherit) {
 		case seen[f.Field.Name]:
 			c.report(f.Field.Span, fault.ConstructInherit, "`"+name+"` is listed twice", "list it once")
 		case !inOutput:
-			c.report(f.Field.Span, fault.ConstructTarget, "the output has no field `"+name+"`", expr.FieldHint(f.Field.Name, c.target))
+			c.report(f.Field.Span, fault.ConstructTarget, "the output has no field `"+name+"`",
+				expr.FieldHint(f.Field.Name, c.target))
 		case !inInput:
-			c.report(f.Field.Span, fault.ConstructTarget, "the input has no field `"+name+"`", expr.FieldHint(f.Field.Name, c.input))
+			c.report(f.Field.Span, fault.ConstructTarget, "the input has no field `"+name+"`",
+				expr.FieldHint(f.Field.Name, c.input))
 		case !copyable(c.input.Field(j), c.target.Field(i)):
 			c.report(f.Field.Span, fault.ConstructInherit, mismatch(c.input.Field(j), c.target.Field(i)),
 				"use "+conversion(c.input.Field(j), c.target.Field(i)))
@@ -162,6 +164,8 @@ func (c *checker) inheritListed(in *ast.Inherit) {
 func (c *checker) copyField(span fault.Span, i, j int, leak bool, hint string) {
 	name := string(c.target.Field(i).Name)
 	c.sensitive(span, name, c.input.Field(j).Sensitive && !leak, i, hint)
-	c.plan.steps = append(c.plan.steps, step{field: i, inherit: true, input: j, paths: paths(c.assigned(name), []string{"input." + name})})
+	c.plan.steps = append(c.plan.steps, step{
+		field: i, inherit: true, input: j, paths: paths(c.assigned(name), []string{"input." + name}),
+	})
 	c.scope.Initialise(i)
 }

@@ -102,8 +102,8 @@ type ErrorRecords struct {
 	Records
 	// Output is the schema of the failed operation's output; partial_output has its fields, all optional. Nil: there is no output.
 	Output *types.Schema
-	// OptionalInput says that a row may have no input record, so that every input field may be null: it failed in decoding, or a
-	// guest made it without a source token.
+	// OptionalInput is set if a row may have no input record, so that every input field may be null:
+	// it failed in decoding, or a guest made it without a source token.
 	OptionalInput bool
 }
 

@@ -86,7 +86,8 @@ func (s *scope) Resolve(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 		return s.unknown(p, s.records[record])
 	}
 	if s.target != nil && record == s.targetRecord && !s.set[i] {
-		return s.unreadable(p, "`output."+string(p.Field.Name)+"` is not set yet at this point", "assignments run in order: set it first, or read input."+string(p.Field.Name))
+		return s.unreadable(p, "`output."+string(p.Field.Name)+"` is not set yet at this point",
+			"assignments run in order: set it first, or read input."+string(p.Field.Name))
 	}
 	s.noteWidening(s.bare == readLive && record == s.targetRecord && s.widened != nil && s.widened[i])
 	if record == expr.RecordMetadata && s.metadataRead != nil {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package archive is the form in which the files of a resource version travel and are kept (docs/internals/formats/resource.md): a POSIX tar of
-// directories and regular files that has exactly one encoding for one set of files, so that equal files have equal bytes and one identity,
+// Package archive implements the format in which the files of a resource version are transferred and
+// stored (docs/internals/formats/resource.md): a POSIX tar of directories and regular files that has
+// exactly one encoding for one set of files, so that equal files have equal bytes and one identity,
 // whoever packed them and when.
 //
 // Client and node share it. The Writer is what a client sends with; the Reader takes bytes from outside as hostile: it accepts what the

@@ -28,7 +28,8 @@ type Finding struct {
 	// Title is what the check asks, in words.
 	Title   string  `json:"title"`
 	Outcome Outcome `json:"outcome"`
-	// Detail says what went wrong, or why the check does not apply; mostly empty if it holds.
+	// Detail describes what went wrong, or why the check does not apply. It is usually empty if the
+	// check passes.
 	Detail string `json:"detail,omitempty"`
 	// Requirements are the rows of the specification that the check stands for.
 	Requirements []string `json:"requirements"`

@@ -25,7 +25,8 @@ func clientCodes() []Entry {
 	return []Entry{
 		{SessionAddress, ClassUser, RetryNever, "A server address is malformed.", "write it as nervix://host:port"},
 		{SessionTLS, ClassUser, RetryNever, "One side rejected the other's certificate.",
-			"use the certificate authority from context.json in the node's data directory, and a host name listed in the node's certificate"},
+			"use the certificate authority from context.json in the node's data directory, and a host name listed in " +
+				"the node's certificate"},
 		{SessionClosed, ClassUser, RetryNever, "The application closed the session.", "open a new session"},
 		{SessionRequestInvalid, ClassUser, RetryNever, "The request is invalid.",
 			"fix the reported problem; a statement must fit in one frame, 4 MiB by default"},

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package catalog holds the definitions of a domain with the indexes by which a change finds what it concerns. It validates nothing: a definition
-// may name what does not exist.
+// Package catalog holds the definitions of a domain with the indexes by which a change finds what it
+// concerns. It validates nothing: a definition may name what does not exist.
 package catalog
 
 import (

@@ -33,8 +33,9 @@ func (c Catalog) neighbours(ref ident.Ref, towards role) iter.Seq[ident.Ref] {
 	}
 }
 
-// Around returns relays and nodes among which every cycle through one of the nodes lies: all downstream or all upstream. It takes the time of the
-// smaller side, so a graph grows as cheaply from its sources as from its sinks. It gives none if both sides have more edges than limit.
+// Around returns relays and nodes among which every cycle through one of the nodes lies: all
+// downstream or all upstream. It takes the time of the smaller side, so a graph grows as cheaply from
+// its sources as from its sinks. It returns none if both sides have more edges than limit.
 func (c Catalog) Around(nodes []ident.Ref, limit int) []ident.Ref {
 	for steps := 4 * len(nodes); steps <= limit; steps *= 2 {
 		for _, towards := range []role{reads, writes} {

@@ -7,8 +7,10 @@
 // session reports through an events value that the host handed over at Open; it calls that from its own goroutine, in order, and the
 // receiver must not block either (a receiver on a lane posts a message).
 //
-// A session has epochs. An epoch begins each time the connector process (again) has the source or sink open: State Open carries its
-// number. Death of the process ends the epoch: State Lost. A source's deliveries, positions and rejections are meaningless outside
-// their epoch; unresolved ones are dropped without being judged, and the source resumes at the committed position. A sink's
-// payloads belong to the host and are offered again, byte for byte, in the next epoch. Loss of a process judges nothing.
+// A session has epochs. An epoch begins each time the connector process opens or reopens the source
+// or sink; State Open carries its number. The epoch ends with State Lost when the process dies. A
+// source's deliveries, positions and rejections are valid only within their epoch. Unresolved ones
+// are dropped without an outcome, and the source resumes at the committed position. A sink's payloads
+// belong to the host and are offered again, byte for byte, in the next epoch. Losing a process counts
+// as neither success nor failure of any of them.
 package connector

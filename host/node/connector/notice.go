@@ -62,8 +62,8 @@ type Notice struct {
 	Lag map[uint32]int64
 	// Transient, if not nil, replaces the failure from which the source is recovering; it may be empty.
 	Transient *string
-	// Polled says that the requested poll has ended. With Reopen, the source asks for a new session before
-	// the next one.
+	// Polled is set when the requested poll has ended. With Reopen, the source asks for a new session
+	// before the next one.
 	Polled, Reopen bool
 	// Buffered, Dropped and Refused count payloads that arrived during a pause, since the last notice.
 	Buffered, Dropped, Refused uint64

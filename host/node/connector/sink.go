@@ -60,9 +60,9 @@ func (p SinkPlan) Schema() *arrow.Schema {
 
 // Sinks opens sinks.
 type Sinks interface {
-	// OpenSink begins a session and returns at once; only an unknown kind or a wrong option is an error. A sink that cannot be opened now,
-	// its connector not started included, is reported as Failed or Lost, and the session goes on trying with backoff (sink
-	// startup never probes).
+	// OpenSink begins a session and returns immediately. Only an unknown kind or an invalid option is
+	// an error. A sink that cannot be opened now, even because its connector has not started, is
+	// reported as Failed or Lost, and the session retries with backoff (sink startup never probes).
 	OpenSink(ctx context.Context, plan SinkPlan, events SinkEvents) (SinkSession, error)
 }
 
@@ -77,7 +77,8 @@ const (
 	SinkValues  = 2 // the first of the VALUES columns and headers, if there are any
 )
 
-// SinkAnswer judges a range of payloads of one attempt. Identities that no answer names are unresolved and are offered again.
+// SinkAnswer is the outcome of a range of payloads of one attempt. Identities that no answer names
+// are unresolved and are offered again.
 type SinkAnswer struct {
 	FirstID, LastID uint64
 	// Rejected is empty for delivered payloads; otherwise the record-specific reason.

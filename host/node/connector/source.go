@@ -88,11 +88,12 @@ type MetadataColumn struct {
 
 // Sources opens sources.
 type Sources interface {
-	// OpenSource begins a session and returns once its first attempt has an outcome. An error means that there is no session and that no
-	// event follows: a definitive refusal (missing file, bad option), a connector that cannot be started (a changed or missing binary,
-	// another protocol, an end before the handshake) or that dies of every attempt, or the end of ctx. A failed start fails
-	// the statement. The caller may call again. A refusal that may pass, and every later loss, is reported as Lost and retried by the
-	// session with backoff.
+	// OpenSource begins a session and returns once its first attempt has an outcome. After an error
+	// there is no session and no event follows. The causes are a permanent rejection (missing file,
+	// bad option), a connector that cannot be started (a changed or missing binary, another protocol,
+	// an exit before the handshake) or that dies on every attempt, and ctx being done. A failed start
+	// fails the statement. The caller may call again. A temporary rejection, and every later loss, is
+	// reported as Lost and retried by the session with backoff.
 	OpenSource(ctx context.Context, plan SourcePlan, events SourceEvents) (SourceSession, error)
 }
 
@@ -127,10 +128,10 @@ type SourceStatus struct {
 	// Partitioned says, with Open, that the source has a position for each partition; Partitions replaces all that were known.
 	Partitioned bool
 	Partitions  []Partition
-	// StoresPositions says, with Open, that the host must not store positions. It acknowledges rows as soon
-	// as they are processed, and keeps the session open until it has acknowledged the last.
+	// StoresPositions is set, with Open, if the host must not store positions. It acknowledges rows
+	// as soon as they are processed, and keeps the session open until it has acknowledged the last.
 	StoresPositions bool
-	// Fails says, with Open, that failed deliveries go to SourceControl.Fail instead of Reject.
+	// Fails is set, with Open, if failed deliveries go to SourceControl.Fail instead of Reject.
 	Fails bool
 	// Changed lists, with Open, the numbers of the SourcePlan.Verify entries that no longer name the same
 	// record. A source that cannot tell changes them all.
@@ -150,7 +151,7 @@ type SourceSession interface {
 	Close(ctx context.Context) error
 }
 
-// Intake says whether a source is to deliver new rows. Redeliveries continue in every state.
+// Intake controls whether a source is to deliver new rows. Redeliveries continue in every state.
 type Intake uint8
 
 // The states of intake.
@@ -173,7 +174,7 @@ type SourceControl interface {
 	Poll(epoch uint64, scheduled vtime.Logical)
 }
 
-// Failure says why a delivery was not processed.
+// Failure explains why a delivery was not processed.
 type Failure struct {
 	Position []byte
 	// Invalid means that a row was at fault, so that sending it again cannot help.

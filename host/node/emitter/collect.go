@@ -80,7 +80,9 @@ func (e *Emitter) Handle(l *lanes.Lane, _ *runtime.Branch, input int, in *batch.
 		plan.Run(&w.Env, &w.Out)
 		work.Filtered += w.Filtered(nil)
 		if len(w.Out.Failures) > 0 {
-			c.fail(runtime.FromConstruct(nil, w.Out.Failures), func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) })
+			c.fail(runtime.FromConstruct(nil, w.Out.Failures), func() ([]arrow.Array, error) {
+				return plan.Partial(&w.Env, &w.Out)
+			})
 		}
 		if !w.Out.All {
 			keep = w.Out.Keep
@@ -206,7 +208,8 @@ func encodeFailures(rejects []codec.Reject) []runtime.Failure {
 
 func encodeFailure(row uint32, class, reason string) runtime.Failure {
 	return runtime.Failure{
-		Row: row, Code: runtime.CodeValidation, Operation: runtime.OpEncode, Index: construct.NoIndex, Reason: reason, Class: class,
+		Row: row, Code: runtime.CodeValidation, Operation: runtime.OpEncode, Index: construct.NoIndex, Reason: reason,
+		Class: class,
 	}
 }
 

@@ -79,7 +79,7 @@ type sinkState struct {
 	parked   bool // the relays are held back
 	attempt  uint64
 	last     uint64     // the newest payload of the attempt
-	under    bool       // an attempt is under way
+	under    bool       // an attempt is in progress
 	slow     bool       // an attempt of this flush was incomplete because of backpressure
 	failures int        // attempts that failed since the last completed flush
 	started  vtime.Mono // of the last attempt
@@ -123,7 +123,8 @@ func growth(plan *model.Emitter) float64 {
 func (e *Emitter) sinkPlan() connector.SinkPlan {
 	s := &e.plan.Sink
 	plan := connector.SinkPlan{
-		Emitter: e.plan.Ref, Kind: s.Kind, Client: e.plan.Client.Config, Options: s.Options, Lease: e.config.Lease, ID: e.config.ID,
+		Emitter: e.plan.Ref, Kind: s.Kind, Client: e.plan.Client.Config, Options: s.Options, Lease: e.config.Lease,
+		ID:     e.config.ID,
 		Format: s.Format, Values: s.Values, Headers: s.Headers, Mode: s.Mode, Window: s.Window, AckTimeout: s.AckTimeout,
 	}
 	if c := e.plan.Client; c.PoolMax > 0 {
@@ -169,8 +170,9 @@ func (e *Emitter) Flush() {
 	e.Node().ForceFlush()
 }
 
-// Busy reports whether rows are held, worked or published. It looks in the order in which rows move, so that none slips between two looks: from
-// the node to the held payloads, and from there, as error records, back to the node's outlets.
+// Busy reports whether rows are being held, processed or published. It checks in the order in which
+// rows move, so that none is missed between two checks: from the node to the held payloads, and from
+// there, as error records, back to the node's outlets.
 func (e *Emitter) Busy() bool { return e.Node().Busy() || e.stats.holding() > 0 || e.Node().Busy() }
 
 // Close fails the rows still held, which stay unacknowledged at their source, and waits until the

@@ -39,7 +39,8 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 		e.stats.lost(s.Detail, s.Backoff)
 		e.unstage(l)
 		if e.plan.GeneralLog && e.sink.reported != s.Detail {
-			e.config.Log.Error("the sink is unavailable; retrying", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain, "reason", s.Detail)
+			e.config.Log.Error("the sink is unavailable; retrying", "emitter", e.plan.Ref.Name,
+				"domain", e.plan.Ref.Domain, "reason", s.Detail)
 		}
 		e.sink.reported = s.Detail
 	}

@@ -222,7 +222,8 @@ func (e *Emitter) retry(l *lanes.Lane, failure error) {
 	}
 	e.stats.failed(failure, wait)
 	if failure != nil && e.sink.failures == 1 && e.plan.GeneralLog {
-		e.config.Log.Error("publishing failed; retrying", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain, "error", failure)
+		e.config.Log.Error("publishing failed; retrying", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain,
+			"error", failure)
 	}
 	e.sink.waiting = true
 	l.Arm(&e.sink.retry, wait, lanes.Func(func(l *lanes.Lane) {

@@ -55,7 +55,10 @@ func (e *Emitter) Observe() Observation {
 // Counts has what the sink confirmed as its one output.
 func (e *Emitter) Counts() runtime.Counts {
 	o := e.Observe()
-	c := runtime.Counts{Received: o.Inputs, Sent: []runtime.Passed{{Rows: o.Emitted, Batches: o.Flushes}}, Filtered: o.Filtered, Rejected: o.Rejected}
+	c := runtime.Counts{
+		Received: o.Inputs, Sent: []runtime.Passed{{Rows: o.Emitted, Batches: o.Flushes}}, Filtered: o.Filtered,
+		Rejected: o.Rejected,
+	}
 	c.Warned, c.LastWarning = e.Warnings().Read()
 	return c
 }

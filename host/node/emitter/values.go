@@ -120,7 +120,8 @@ func (v *evaluation) headers(plan *model.Emitter) arrow.Array {
 			}
 		}
 		if len(packed) > maxHeaderColumn-b.DataLen() {
-			v.fail(row, last, runtime.CodeValidation, last.Operation, "the headers of this batch exceed 1 GiB; write shorter headers")
+			v.fail(row, last, runtime.CodeValidation, last.Operation,
+				"the headers of this batch exceed 1 GiB; write shorter headers")
 			packed = packed[:0]
 		}
 		b.Append(packed)

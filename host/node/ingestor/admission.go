@@ -18,8 +18,9 @@ import (
 // Clock is the execution clock of an ingestor.
 type Clock interface {
 	runtime.Clock
-	// Window is one read that gives the execution snapshot of a group and the window that admits its rows. paced is false in unpaced domains,
-	// whose window is meaningless: they admit every timestamp.
+	// Window returns, in one read, the execution snapshot of a group and the window that admits its
+	// rows. paced is false in unpaced domains, whose window is meaningless: they admit every
+	// timestamp.
 	Window() (now vtime.Snapshot, window clock.Window, paced bool, err error)
 }
 
@@ -32,9 +33,9 @@ const (
 	ReasonBetween   = "between"
 )
 
-// admit gives every row its event time, low and high watermark alike, and lets those pass that have one which the window of the group admits.
-// The column is resolved once, and one bitmap selects rows, times and deliveries together. The others go to the policy of every route and
-// disturb nobody.
+// admit sets each row's event time, as both its low and high watermark, and passes the rows that have
+// a time within the group's window. The column is resolved once, and one bitmap selects rows, times
+// and deliveries together. The other rows go to the policy of every route and do not affect the rest.
 func (g *group) admit(l *lanes.Lane, m *message) {
 	n := int(m.record.NumRows())
 	m.marks = make([]int64, n)
@@ -65,7 +66,7 @@ func (g *group) admit(l *lanes.Lane, m *message) {
 	}
 }
 
-// useEventTime gives rows the source's own time, where it has one. That happens only without a
+// useEventTime assigns rows the source's own time, where it has one. That happens only without a
 // TIMESTAMP clause, and therefore in unpaced domains, which admit every time.
 func (g *group) useEventTime(m *message) {
 	c := eventTimeColumn(g.i.plan)

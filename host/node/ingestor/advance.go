@@ -26,8 +26,8 @@ type commit struct {
 	stored []byte
 }
 
-// mark makes durable which part of an endless source is being read, before anything of it has settled: the path may name another file by the time
-// somebody asks again.
+// mark persists which part of an endless source is being read before any of it has settled, because
+// the path may name another file by the next time it is looked up.
 func (i *instance) mark(anew bool) {
 	if i.external {
 		i.save()
@@ -63,7 +63,7 @@ func (i *instance) advance(l *lanes.Lane) {
 	i.observe()
 }
 
-// reportAbandoned tells a source whose sender retries which deliveries have failed.
+// reportAbandoned reports failed deliveries to a source whose sender retries.
 func (i *instance) reportAbandoned() {
 	abandoned := i.window.Abandoned()
 	control, ok := i.session.(connector.SourceControl)
@@ -79,7 +79,7 @@ func (i *instance) reportAbandoned() {
 	control.Fail(i.epoch, failures)
 }
 
-// save hands the position to the store unless a write is under way. The position of a source that
+// save hands the position to the store unless a write is in progress. The position of a source that
 // stores its own counts as durable at once.
 func (i *instance) save() {
 	if i.commit.writing || i.commit.failed || i.commit.count == 0 && i.commit.begun == nil && !i.partitions.unsaved() {
@@ -123,7 +123,8 @@ func (i *instance) saved(l *lanes.Lane, w write, err error) {
 		i.commit.failed = true
 		i.marked()
 		i.stats.setTransient(err.Error())
-		i.config.Log.Error("the position cannot be stored; the ingestor is stalled", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "error", err)
+		i.config.Log.Error("the position cannot be stored; the ingestor is stalled", "ingestor", i.plan.Ref.Name,
+			"domain", i.plan.Ref.Domain, "error", err)
 		return
 	}
 	i.stats.setPosition(w.identity, w.position)

@@ -115,7 +115,8 @@ func (i *instance) forget() {
 func (i *instance) observe() {
 	if i.stats.observe(i.window, len(i.queue) > 0, i.rowCredit()) {
 		oldest, _ := i.window.Oldest()
-		i.config.Log.Error("the source is blocked by its oldest delivery, which keeps failing and is being retried", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain,
+		i.config.Log.Error("the source is blocked by its oldest delivery, which keeps failing and is being retried",
+			"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain,
 			"attempts", oldest.Attempts, "reason", oldest.Reason)
 	}
 }

@@ -117,7 +117,8 @@ func (in *Ingestor) Start(ctx context.Context) error {
 	}
 	return in.each(func(i *instance) error {
 		if !i.begin(ctx, sessions[i.number]) {
-			return fault.New(fault.NodeFailed, "ingestor.Start", ref, "the ingestor was stopped while its source was opened", errEnded)
+			return fault.New(fault.NodeFailed, "ingestor.Start", ref,
+				"the ingestor was stopped while its source was opened", errEnded)
 		}
 		return nil
 	})

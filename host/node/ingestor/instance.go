@@ -22,14 +22,16 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// Credit is what may be under way from a source to its ingestor at once, besides the rows that PARALLEL MAX bounds.
+// Credit limits what may be in flight from a source to its ingestor, in addition to the row limit of
+// PARALLEL MAX.
 const (
 	creditBatches = 4
 	creditBytes   = 4 << 20
 )
 
-// leastSilence is the shortest ACK TIMEOUT that can be told from life: what waits is reported alive every 100 ms, and a busy node is late with
-// that. A shorter one counts as this.
+// leastSilence is the shortest effective ACK TIMEOUT; shorter ones are raised to it. Waiting work is
+// reported alive every 100 ms, and later on a busy node, so a shorter timeout could not distinguish
+// it from lost work.
 const leastSilence = 500 * time.Millisecond
 
 // instance is one source session of an ingestor, with its own lane, window and route buffers.
@@ -59,7 +61,7 @@ type instance struct {
 	window   *ack.Window
 	epoch    uint64
 	identity []byte
-	part     uint64 // of the source: one more whenever reading begins anew
+	part     uint64 // of the source; incremented whenever reading restarts
 	position []byte // durable, in this part
 	next     turning
 	queue    []queued
@@ -105,7 +107,9 @@ func newInstance(c Config, number int, warnings *runtime.Warnings) *instance {
 }
 
 // open opens a session at the stored positions. Its batches wait until begin.
-func (i *instance) open(ctx context.Context, identity, position []byte, stored []connector.Partition) (connector.SourceSession, error) {
+func (i *instance) open(
+	ctx context.Context, identity, position []byte, stored []connector.Partition,
+) (connector.SourceSession, error) {
 	i.stats.setPosition(identity, position)
 	var plan connector.SourcePlan
 	var to events
@@ -344,10 +348,12 @@ func (i *instance) armCheck(l *lanes.Lane) {
 			return
 		}
 		n := i.window.Silent(osclock.Mono(), func(silence time.Duration) error {
-			return fault.New(fault.AckTimeout, "ingestor", i.plan.Ref, "no sign of life for "+silence.Round(time.Millisecond).String(), nil)
+			return fault.New(fault.AckTimeout, "ingestor", i.plan.Ref,
+				"no sign of life for "+silence.Round(time.Millisecond).String(), nil)
 		})
 		if n > 0 {
-			i.config.Log.Warn("deliveries timed out and will be redelivered", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "batches", n)
+			i.config.Log.Warn("deliveries timed out and will be redelivered", "ingestor", i.plan.Ref.Name,
+				"domain", i.plan.Ref.Domain, "batches", n)
 			i.advance(l)
 		}
 		i.armCheck(l)

@@ -182,7 +182,8 @@ func (p *partitions) superseded(position []byte) bool {
 
 func (p *partitions) unsaved() bool { return p.active && len(p.dirty) > 0 }
 
-// arrived notes that the next rows of a batch took places in the window. Rows that come again take none, and have batches of their own.
+// arrived records that the next rows of a batch took slots in the window. Redelivered rows take none,
+// and arrive in separate batches.
 func (p *partitions) arrived(in *queued, rows int) {
 	if !p.active {
 		return

@@ -244,7 +244,8 @@ func fullWords(w *ack.Window, oldest ack.Oldest, bound int64) string {
 	waiting := w.Unresolved()
 	return fmt.Sprintf("the source window is full, so all branches are stalled: of its %d rows, %d are in flight and %d "+
 		"succeeded but wait for the oldest, which failed %s: %v; fix the cause, skip the row (ON MESSAGE ERROR WARN, "+
-		"SEND TO or IGNORE; ON GLOBAL ERROR IGNORE), or raise PARALLEL MAX", bound, waiting, w.Volatile()-waiting, times(oldest.Attempts), oldest.Reason)
+		"SEND TO or IGNORE; ON GLOBAL ERROR IGNORE), or raise PARALLEL MAX", bound, waiting, w.Volatile()-waiting,
+		times(oldest.Attempts), oldest.Reason)
 }
 
 func times(n int) string {

@@ -83,7 +83,8 @@ func (i *instance) reopen(ctx context.Context, plan connector.SourcePlan, events
 		i.stats.setTransient(err.Error())
 		if !told && i.plan.GeneralLog {
 			told = true
-			i.config.Log.Error("the source cannot be reopened yet; retrying", "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "error", err)
+			i.config.Log.Error("the source cannot be reopened yet; retrying", "ingestor", i.plan.Ref.Name,
+				"domain", i.plan.Ref.Domain, "error", err)
 		}
 		pause = min(max(2*pause, turnFirst), refusedLast)
 		i.stats.setBackoff(pause)

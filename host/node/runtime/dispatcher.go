@@ -109,7 +109,9 @@ func (d *dispatcher) dispatch(most int) int {
 	d.turn = d.turn[:0]
 	for d.splitter.bundle != nil && len(d.turn) < most {
 		b := d.splitter.next()
-		d.turn = append(d.turn, arrival{batch: b, input: d.input, bytes: batch.Piece{Record: b.Record}.Bytes() + 16*int64(b.Rows()) + sliceOverhead})
+		d.turn = append(d.turn, arrival{
+			batch: b, input: d.input, bytes: batch.Piece{Record: b.Record}.Bytes() + 16*int64(b.Rows()) + sliceOverhead,
+		})
 	}
 	if reason := d.enqueue(); reason != nil {
 		for _, a := range d.turn {

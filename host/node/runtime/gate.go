@@ -48,9 +48,9 @@ func (n *Node) upstreamsLocked() (ups []Upstream) {
 	return ups
 }
 
-// MarkStalled tells the dispatcher not to wait for a branch that was parked on purpose. The mark lasts
-// until the branch starts its next batch. Gate cannot stop a single branch, because its rows share
-// bundles with others.
+// MarkStalled stops the dispatcher from waiting for a branch that was parked on purpose. The mark
+// lasts until the branch starts its next batch. Gate cannot stop a single branch, because its rows
+// share bundles with others.
 func (b *Branch) MarkStalled() {
 	b.node.mu.Lock()
 	defer b.node.mu.Unlock()

@@ -108,7 +108,9 @@ func NewNode(c Config, handler Handler) *Node {
 		if c.Stateless {
 			n.shares = append(n.shares, &Branch{node: n, lane: lane})
 		} else if !c.Merged {
-			n.dispatchers = append(n.dispatchers, &dispatcher{node: n, lane: lane, splitter: splitter{alloc: cmp.Or(c.Alloc, memory.DefaultAllocator)}})
+			n.dispatchers = append(n.dispatchers, &dispatcher{
+				node: n, lane: lane, splitter: splitter{alloc: cmp.Or(c.Alloc, memory.DefaultAllocator)},
+			})
 		}
 	}
 	return n

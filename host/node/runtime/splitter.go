@@ -71,7 +71,9 @@ func (s *splitter) next() *batch.Batch {
 		}
 	}
 	b.Record.Retain()
-	record, low, high := batch.Gather(b.Record.Schema(), []batch.Piece{{Record: b.Record, Rows: s.rows, Low: b.Low, High: b.High}}, s.alloc)
+	record, low, high := batch.Gather(b.Record.Schema(), []batch.Piece{
+		{Record: b.Record, Rows: s.rows, Low: b.Low, High: b.High},
+	}, s.alloc)
 	if s.dispatched++; s.dispatched == len(s.firsts) {
 		s.bundle, s.cutter = nil, lineage.Cutter{}
 		b.Settle()

@@ -56,7 +56,8 @@ func Fingerprint(key *batch.Key) string {
 }
 
 func errEvicted(ref ident.Ref) error {
-	return fault.New(fault.WasmEvicted, "wasmproc.Evicted", ref, "the branch was evicted by its TTL or instance limit while its guest held the input", nil)
+	return fault.New(fault.WasmEvicted, "wasmproc.Evicted", ref,
+		"the branch was evicted by its TTL or instance limit while its guest held the input", nil)
 }
 
 // advance steps the machine and performs its effects until one is asynchronous or the work is done.

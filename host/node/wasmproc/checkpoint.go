@@ -119,7 +119,10 @@ func (s *state) persisted(err error) event {
 		s.metrics.stage.Store(uint32(StageFailed))
 		return event{kind: evStored, outcome: faulty}
 	}
-	return event{kind: evStored, memory: s.metrics.memory.Load(), bound: s.pending.Ledger.Live() > 0 || len(s.instance.timeouts.heap) > 0}
+	return event{
+		kind: evStored, memory: s.metrics.memory.Load(),
+		bound: s.pending.Ledger.Live() > 0 || len(s.instance.timeouts.heap) > 0,
+	}
 }
 
 // notDurable counts a checkpoint that failed after its capture, and gives the failure its stage.

@@ -141,7 +141,8 @@ func (s *state) sources(acks *protocol.Sidecar, rows []uint32, w *runtime.Workbe
 			}
 		}
 		var err error
-		if columns[c], err = expr.Gather(w.Alloc(), schema.Field(c).Type, picks); err != nil { // too much text for one column, so the error records omit it
+		// too much text for one column, so the error records omit it
+		if columns[c], err = expr.Gather(w.Alloc(), schema.Field(c).Type, picks); err != nil {
 			columns[c] = expr.Nulls(w.Alloc(), schema.Field(c).Type, len(rows))
 		}
 	}
@@ -196,7 +197,8 @@ func (s *state) decide(l *lanes.Lane, w *runtime.Workbench, out *protocol.Bound)
 	for i := range acks.Nacked() {
 		tokens, text := acks.NackedSet(i)
 		s.p.rows.nacked.Add(uint64(tokens.Len()))
-		reason := fault.New(fault.WasmNacked, "wasmproc.decide", s.p.plan.Ref, "the guest rejected the input: "+reasonOf(text), nil)
+		reason := fault.New(fault.WasmNacked, "wasmproc.decide", s.p.plan.Ref,
+			"the guest rejected the input: "+reasonOf(text), nil)
 		s.byBatch(tokens, func(in *inputs.Batch, rows []uint32) {
 			in.Refused += len(rows)
 			in.Lin.FailRows(rows, reason)

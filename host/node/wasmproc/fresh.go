@@ -51,7 +51,8 @@ func (x *Pause) Reset(ctx context.Context, scope Scope) (branches int, err error
 	for _, key := range keys {
 		state, err := p.freshState(key)
 		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
-			return 0, fault.New(fault.WasmReset, "wasmproc.Reset", ident.Ref{}, "a new guest instance could not be created, so the state is unchanged: "+messageOf(err), nil)
+			return 0, fault.New(fault.WasmReset, "wasmproc.Reset", ident.Ref{},
+				"a new guest instance could not be created, so the state is unchanged: "+messageOf(err), nil)
 		}
 		x.first = append(x.first, firstCheckpoint{Fingerprint(key), state})
 	}
@@ -66,7 +67,8 @@ func (p *Processor) selected(scope Scope) (*batch.Key, error) {
 	if at := scope.Asked; at != nil {
 		s := p.live.find(at.Branch)
 		if s == nil || p.StateKey(at.Branch) != *at || scope.Rejected && !p.installed.Load().resetRejected {
-			return nil, fault.New(fault.WasmReset, "wasmproc.Reset", p.plan.Ref, "the state was already reset, or the policy has changed", nil)
+			return nil, fault.New(fault.WasmReset, "wasmproc.Reset", p.plan.Ref,
+				"the state was already reset, or the policy has changed", nil)
 		}
 		return s.b.Key, nil
 	}

@@ -66,7 +66,9 @@ func (s *state) spawn(l *lanes.Lane, saved operator.Checkpoint) (guest protocol.
 	return guest, answer.Memory, fine
 }
 
-func instantiate(module protocol.Module, limits protocol.Limits, now vtime.Logical, init protocol.Message, saved operator.Checkpoint) (g protocol.Guest, a protocol.Answer, asked []protocol.Timeout, err error) {
+func instantiate(
+	module protocol.Module, limits protocol.Limits, now vtime.Logical, init protocol.Message, saved operator.Checkpoint,
+) (g protocol.Guest, a protocol.Answer, asked []protocol.Timeout, err error) {
 	g, err = module.Instantiate(limits, now)
 	if err != nil {
 		return nil, a, nil, err

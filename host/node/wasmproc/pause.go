@@ -54,7 +54,10 @@ type Pause struct {
 func (p *Processor) Pause(ctx context.Context) (*Pause, error) {
 	select {
 	case p.turn <- struct{}{}:
-		return &Pause{p: p, before: p.installed.Load().settings, still: make(chan struct{}), keys: make([][]*batch.Key, len(p.kits))}, nil
+		return &Pause{
+			p: p, before: p.installed.Load().settings, still: make(chan struct{}),
+			keys: make([][]*batch.Key, len(p.kits)),
+		}, nil
 	case <-ctx.Done():
 		return nil, fault.New(fault.DomainBusy, "wasmproc.Pause", p.plan.Ref, "a reset of its state is still in progress", nil)
 	}

@@ -192,7 +192,10 @@ func (p *Processor) acquire(ctx context.Context, m model.Module, into *atomic.Po
 
 // Open implements runtime.Handler.
 func (p *Processor) Open(l *lanes.Lane, b *runtime.Branch) {
-	s := &state{p: p, b: b, lane: l, pending: inputs.NewPending(p.firstToken(), &p.kit(l).inputs), instance: instance{handle: p.handles.Load() + 1}}
+	s := &state{
+		p: p, b: b, lane: l, pending: inputs.NewPending(p.firstToken(), &p.kit(l).inputs),
+		instance: instance{handle: p.handles.Load() + 1},
+	}
 	b.State = s
 	s.trouble.reason = p.enter()
 	s.closed = s.trouble.reason != nil

@@ -7,9 +7,9 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 )
 
-// Recycling says when an instance is replaced because it holds far more linear memory than it began
-// with: WebAssembly gives no page back (docs/internals/adr/0008-recycling.md). The successor is
-// restored from the checkpoint that the callback just committed, so nothing is lost that a guest
+// Recycling controls when an instance is replaced because it holds far more linear memory than it
+// began with: WebAssembly never releases a page (docs/internals/adr/0008-recycling.md). The successor
+// is restored from the checkpoint that the callback just committed, so nothing is lost that a guest
 // saves. A guest that holds inputs or waits for a timeout is left alone. The zero value means the
 // defaults.
 type Recycling struct {

@@ -89,7 +89,9 @@ func (s *state) ignored(rows int) {
 	if total, due := s.p.errors.drop(rows, osclock.Mono()); due {
 		cause := s.why()
 		text := fmt.Sprintf("%s; ON GLOBAL ERROR IGNORE drops rows, %d so far (logged once a minute)", messageOf(cause), total)
-		s.p.record(slog.LevelWarn, "a WASM processor drops rows", RuntimeError{Code: fault.CodeOf(cause), Message: text, FirstRow: s.pending.FirstRow})
+		s.p.record(slog.LevelWarn, "a WASM processor drops rows", RuntimeError{
+			Code: fault.CodeOf(cause), Message: text, FirstRow: s.pending.FirstRow,
+		})
 	}
 }
 

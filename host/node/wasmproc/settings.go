@@ -49,7 +49,9 @@ type lifetime struct{ epoch, generation uint64 }
 // Follow installs the module, limits, policies and lifetimes of a committed revision. Affected
 // branches must be paused; they switch when they resume.
 func (p *Processor) Follow(plan *model.WASM, l Lifetimes) {
-	p.installed.Store(&revisionSettings{settings{plan.Module, plan.MaxFuel, plan.MaxMemory, plan.GlobalLog, plan.ResetRejected}, l})
+	p.installed.Store(&revisionSettings{
+		settings{plan.Module, plan.MaxFuel, plan.MaxMemory, plan.GlobalLog, plan.ResetRejected}, l,
+	})
 }
 
 // Paused reports whether a Pause exists.

@@ -49,7 +49,8 @@ func (d *deadlines) Pop() any {
 // and one that overflows the clock never expires.
 func (s *state) ask(now vtime.Logical, asked []protocol.Timeout) error {
 	if len(s.instance.timeouts.heap)+len(asked) > maxTimeouts {
-		return fault.New(fault.WasmOutput, "wasmproc.ask", ident.Ref{}, fmt.Sprintf("the guest has more than %d pending timeouts", maxTimeouts), nil)
+		return fault.New(fault.WasmOutput, "wasmproc.ask", ident.Ref{},
+			fmt.Sprintf("the guest has more than %d pending timeouts", maxTimeouts), nil)
 	}
 	for _, t := range asked {
 		at, err := now.Add(time.Duration(max(0, t.Delay)))

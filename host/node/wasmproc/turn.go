@@ -178,5 +178,6 @@ func (s *state) Unpark(l *lanes.Lane) {
 
 // quiet reports whether nothing runs, waits or is due. The guest may hold inputs.
 func (s *state) quiet() bool {
-	return s.closed || s.m.free() && s.m.phase != resetting && !s.turn.held && s.turn.blocked == 0 && !s.pending.Queued() && !s.instance.timeouts.due
+	return s.closed || s.m.free() && s.m.phase != resetting && !s.turn.held && s.turn.blocked == 0 &&
+		!s.pending.Queued() && !s.instance.timeouts.due
 }

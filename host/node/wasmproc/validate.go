@@ -78,7 +78,8 @@ func (s *state) checkSizes(out *output) error {
 			}
 			if total > maxCopiedBytes {
 				return fault.New(fault.WasmOutput, "wasmproc.validate", ident.Ref{},
-					fmt.Sprintf("the rows of one callback would take more than %d bytes, excluding shared columns", int64(maxCopiedBytes)), nil)
+					fmt.Sprintf("the rows of one callback would take more than %d bytes, excluding shared columns",
+						int64(maxCopiedBytes)), nil)
 			}
 		}
 	}

@@ -2,8 +2,9 @@
 
 package ast
 
-// Version says which version of a resource is bound: `VERSION n` or `VERSION LATEST`. One of them is always written. A stored
-// definition never has Latest: control replaces it by the number it resolved.
+// Version describes which version of a resource is bound: `VERSION n` or `VERSION LATEST`. One of
+// them is always written. A stored definition never has Latest: control replaces it by the number it
+// resolved.
 type Version struct {
 	Node
 	Latest bool

@@ -7,7 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// WireMode says what happens to a payload field that the wire schema does not name.
+// WireMode describes what happens to a payload field that the wire schema does not name.
 type WireMode uint8
 
 // The modes: STRICT rejects the payload, LOOSE drops the field.

@@ -2,9 +2,9 @@
 
 package ast
 
-// ReservedWords are the words that read as keywords wherever an expression may appear; as a bare field, a function name or the target of an
-// assignment they are written in backquotes. The list holds words of clauses that are still to come, so that stored texts keep
-// their meaning.
+// ReservedWords are the words that read as keywords wherever an expression may appear; as a bare
+// field, a function name or the target of an assignment they are written in backquotes. The list
+// holds words of clauses that are still to come, so that stored texts keep their meaning.
 const ReservedWords = `WHERE SET INHERIT ALL EXCEPT LEAK SENSITIVE INVOKE AS TRY_CAST JSON_VALUE TRY_JSON_VALUE JSON_EXISTS
 	AND OR NOT TRUE FALSE NULL IF CASE WHEN THEN ELSE END IN BETWEEN IS DISTINCT FROM UDF`
 

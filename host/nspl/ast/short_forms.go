@@ -7,7 +7,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
-// ShortForm gives a connector its own keywords: `FROM FILE c PATH 'x' FOLLOW` means
+// ShortForm defines a connector's own keywords: `FROM FILE c PATH 'x' FOLLOW` means
 // `FROM PLUGIN c OPTIONS {'path' = 'x', 'follow' = TRUE}`.
 type ShortForm struct {
 	Type         ClientType
@@ -32,13 +32,13 @@ type ShortSide struct {
 	FixedMode bool
 	// Quiesce lists the ON QUIESCE modes of a source. None means SUSPEND.
 	Quiesce []descriptor.Quiesce
-	// Payload says what follows the mode of a sink.
+	// Payload describes what follows the mode of a sink.
 	Payload Payload
 	// Hints explain misplaced keywords. A key may hold several, separated by spaces.
 	Hints map[string]string
 }
 
-// Payload says how a sink describes its payloads.
+// Payload describes how a sink describes its payloads.
 type Payload uint8
 
 // The payload rules.
@@ -148,7 +148,9 @@ var ShortForms = []ShortForm{
 		Sink: ShortSide{
 			Phrases: []Phrase{topicPhrase, valuesPhrase},
 			Modes:   bundled.Kafka().Sink.Modes,
-			Hints:   map[string]string{"KEY": "the key is set directly after the topic, with its name in quotes: VALUES {'key' = input.field}"},
+			Hints: map[string]string{
+				"KEY": "the key is set directly after the topic, with its name in quotes: VALUES {'key' = input.field}",
+			},
 		},
 		Descriptor: new(bundled.Kafka()),
 	},

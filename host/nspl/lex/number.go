@@ -58,7 +58,8 @@ func classify(text string) Token {
 	case isExponent(text):
 		return Token{Kind: Exponent, Text: text}
 	case strings.Contains(text, "."):
-		return invalid("`"+shorten(text)+"` is not a valid number", "durations and sizes take whole numbers, such as 1500ms instead of 1.5s")
+		return invalid("`"+shorten(text)+"` is not a valid number",
+			"durations and sizes take whole numbers, such as 1500ms instead of 1.5s")
 	case strings.Contains(text, "_"):
 		return invalid("`"+shorten(text)+"` is not a valid number", "digits are written without separators")
 	case len(text) > 1 && text[0] == '0' && text[1]|0x20 == 'x':

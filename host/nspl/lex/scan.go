@@ -190,7 +190,8 @@ func (s *scanner) sign() Token {
 	if len(rest) > 1 && rest[0] == '.' && isDigit(rest[1]) {
 		s.pos++
 		s.take(isWordByte)
-		return invalid("a number may not begin with a dot", "write a digit before the dot, as in 0.5; put a field name that begins with a digit in backquotes")
+		return invalid("a number may not begin with a dot",
+			"write a digit before the dot, as in 0.5; put a field name that begins with a digit in backquotes")
 	}
 	if strings.IndexByte(oneByteSigns, rest[0]) >= 0 {
 		s.pos++
@@ -199,10 +200,12 @@ func (s *scanner) sign() Token {
 	r, n := utf8.DecodeRuneInString(rest)
 	s.pos += n
 	if r < 0x20 {
-		return invalid("stray "+visible(string(r)), "control characters other than tab, line feed and carriage return are allowed only in strings and comments")
+		return invalid("stray "+visible(string(r)),
+			"control characters other than tab, line feed and carriage return are allowed only in strings and comments")
 	}
 	if r >= utf8.RuneSelf {
-		return invalid("stray "+visible(string(r)), "only ASCII is allowed outside strings and comments; names are made of A-Z a-z 0-9 _ - ~ .")
+		return invalid("stray "+visible(string(r)),
+			"only ASCII is allowed outside strings and comments; names are made of A-Z a-z 0-9 _ - ~ .")
 	}
 	return invalid("stray "+visible(string(r)), "")
 }

@@ -17,7 +17,9 @@ func (p *parser) coding() (c ast.Coding) {
 		return c
 	}
 	c.Span = p.tok.Span
-	p.advising("a named codec follows USING; only JSON, CSV and TEXT need no codec", func() { c.Format = choose(p, inlineFormats) })
+	p.advising("a named codec follows USING; only JSON, CSV and TEXT need no codec", func() {
+		c.Format = choose(p, inlineFormats)
+	})
 	if p.accept("SCHEMA") {
 		c.Schema = p.named(ident.KindSchema)
 	}

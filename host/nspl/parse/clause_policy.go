@@ -83,7 +83,9 @@ func (p *parser) guestPolicies(s *ast.GuestPolicies) {
 	p.advising(last, func() { rejected = choose(p, guestTails) })
 	if rejected {
 		p.note("TO", "put ON REJECTED STATE after the last route")
-		p.advising("PRESERVE keeps state that the guest rejects; RESET discards it", func() { s.OnRejected = choose(p, rejectedPolicies) })
+		p.advising("PRESERVE keeps state that the guest rejects; RESET discards it", func() {
+			s.OnRejected = choose(p, rejectedPolicies)
+		})
 		start = p.tok.Span.Offset
 		p.advising(last, func() { p.expect("ON GLOBAL ERROR") })
 	}

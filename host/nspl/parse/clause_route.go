@@ -25,7 +25,9 @@ func (p *parser) route(k *ast.Kind) ast.Route {
 	r := ast.Route{To: p.named(ident.KindRelay)}
 	switch k.Routes {
 	case ast.PlainRoutes:
-		p.noteAll(notes{"BRANCHED UNBRANCHED": "the branch of " + withArticle(k.Noun()) + " is declared once, before its first TO"})
+		p.noteAll(notes{
+			"BRANCHED UNBRANCHED": "the branch of " + withArticle(k.Noun()) + " is declared once, before its first TO",
+		})
 		r.Construct, r.Flush = p.construct(), p.flush()
 	case ast.BoundRoutes:
 		r.Construct, r.Branch, r.Flush = p.construct(), p.routeBranch(), p.flush()

@@ -45,7 +45,8 @@ func (p *parser) noteWireTypes(kind ident.Kind) {
 	case ident.KindWireJSON:
 		p.note("DATETIME", "JSON has no timestamp type: use STRING, and add ENCODE field AS RFC3339 to the codec")
 	case ident.KindWireCSV:
-		p.note("DATETIME", "CSV has no timestamp type: use STRING, and add ENCODE field AS RFC3339 or AS FORMAT '..' to the codec")
+		p.note("DATETIME",
+			"CSV has no timestamp type: use STRING, and add ENCODE field AS RFC3339 or AS FORMAT '..' to the codec")
 		p.note("PATH", "CSV is flat; COLUMN 'name' gives the name in the header")
 	case ident.KindWireAvro:
 		integer, float = "INT or LONG", "FLOAT or DOUBLE"

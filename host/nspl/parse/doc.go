@@ -3,9 +3,10 @@
 // Package parse reads NSPL text into trees of host/nspl/ast: a recursive descent parser with one token of look-ahead, and precedence climbing
 // for expressions.
 //
-// Every test of the current token is noted, so that at each place the parser knows the set of things it could have read. A diagnostic
-// lists that set, and completion (Expected) is the same set. A statement reports its first error; parsing goes on after the next `;`, so
-// that every statement of a text is validated.
+// Every test of the current token is recorded, so that at each position the parser knows the set of
+// things it could have read. A diagnostic lists that set, and completion (Expected) uses the same
+// set. A statement reports its first error; parsing resumes after the next `;`, so that every
+// statement of a text is validated.
 //
 // Adding a statement is one file and one line in table.go; adding a source, a sink, a codec body, a relay operation or an object kind is one
 // file and one line in the table of its clause. Node kinds are read by their rows in ast.Kinds.

@@ -4,10 +4,12 @@ package parse
 
 import "github.com/nervix-go/nervix/host/nspl/lex"
 
-// Expected lists what may appear at a byte offset of a text: keywords and signs as they are written, `;`, and classes in lower case such as
-// `relay name`, `field`, `duration`. When a word touches the offset from the left, the list is that of the place where this word begins, so
-// that it can be completed; of alternatives that the grammar tries after a word that already fits, some may be missing then. The list is
-// empty inside strings and comments and after an error of the same statement.
+// Expected lists what may appear at a byte offset of a text: keywords and signs as they are written,
+// `;`, and classes in lower case such as `relay name`, `field`, `duration`. When a word touches the
+// offset from the left, the list is that of the place where this word begins, so that it can be
+// completed; of alternatives that the grammar tries after a word that already fits, some may be
+// missing then. The list is empty inside strings and comments and after an error of the same
+// statement.
 func Expected(src string, offset int) []string {
 	src = src[:max(0, min(offset, len(src)))]
 	if lex.FirstInvalidByte(src) >= 0 {

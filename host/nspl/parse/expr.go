@@ -46,7 +46,7 @@ var operators = []operator{
 // predicates are the comparisons with a form of their own.
 var predicates = []string{"IS", "IN", "BETWEEN", "LIKE", "ILIKE", "NOT"}
 
-// expr reads an expression as far as one can go on.
+// expr parses the longest possible expression.
 func (p *parser) expr() ast.Expr {
 	p.enter()
 	x := p.binary(levelOr)
@@ -219,7 +219,8 @@ func (p *parser) casts(start int, x ast.Expr) ast.Expr {
 	}
 }
 
-// lastAs reports whether the AS at the current token is the one of the CAST or TRY_CAST around it: only a type and the `)` follow.
+// lastAs reports whether the AS at the current token is the one of the CAST or TRY_CAST around it:
+// only a type and the `)` follow.
 func (p *parser) lastAs() bool {
 	word := lex.Next(p.src, p.tok.Span.End())
 	after := lex.Next(p.src, word.Span.End())

@@ -54,7 +54,12 @@ var (
 		"ISNULL": "write x IS NULL",
 	}
 	foreignTypes = func() map[string]string {
-		const text, integer, float, when = "text is STRING", "integers are I8 to I64 and U8 to U64", "floats are F32 and F64", "timestamps are DATETIME"
+		const (
+			text    = "text is STRING"
+			integer = "integers are I8 to I64 and U8 to U64"
+			float   = "floats are F32 and F64"
+			when    = "timestamps are DATETIME"
+		)
 		return map[string]string{
 			"VARCHAR": text, "TEXT": text, "CHAR": text, "STR": text, "INT": integer, "INTEGER": integer, "BIGINT": integer, "SMALLINT": integer, "LONG": integer,
 			"FLOAT": float, "DOUBLE": float, "DECIMAL": float, "REAL": float, "NUMBER": "numbers are I8 to I64, U8 to U64, F32 and F64",

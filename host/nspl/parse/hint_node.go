@@ -64,10 +64,16 @@ var ownHints = map[ident.Kind]map[string]clauseHints{
 			"MATERIALIZED":                 notMaterialized,
 			"DECODE":                       "a guest reads records of the input schema; there is no codec",
 		}},
-		"Resource":  {missing: "USING RESOURCE name VERSION n FILE 'module.wasm' names the module, directly after the inputs and their FILTER WHERE"},
-		"Version":   {misplaced: notes{"FILTER": "put FILTER WHERE directly after the inputs, before USING RESOURCE"}},
-		"File":      {missing: "FILE 'module.wasm' names the module inside the version"},
-		"MaxFuel":   {missing: guestLimits, value: "MAX FUEL is a whole number without a unit: the instruction budget of one guest call"},
+		"Resource": {
+			missing: "USING RESOURCE name VERSION n FILE 'module.wasm' names the module, " +
+				"directly after the inputs and their FILTER WHERE",
+		},
+		"Version": {misplaced: notes{"FILTER": "put FILTER WHERE directly after the inputs, before USING RESOURCE"}},
+		"File":    {missing: "FILE 'module.wasm' names the module inside the version"},
+		"MaxFuel": {
+			missing: guestLimits,
+			value:   "MAX FUEL is a whole number without a unit: the instruction budget of one guest call",
+		},
 		"MaxMemory": {missing: guestLimits},
 		"Branch": {
 			misplaced: notes{"USING": "write USING RESOURCE once, before FILE; " + notMaterialized},

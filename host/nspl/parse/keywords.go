@@ -11,7 +11,8 @@ import (
 
 // needless are words that people write after a statement, with the hint for them.
 var needless = map[string][2]string{
-	"BEGIN": {"TRANSACTION", "write BEGIN without TRANSACTION"}, "STOP": {"DOMAIN", "START and STOP take no name: USE the domain first"},
+	"BEGIN": {"TRANSACTION", "write BEGIN without TRANSACTION"},
+	"STOP":  {"DOMAIN", "START and STOP take no name: USE the domain first"},
 }
 
 // withKeywordStatements adds the forms that ast.Rows spells out. Messages and completion show first words in the order of the result.

@@ -78,8 +78,8 @@ func (p *parser) skipEmpty() bool {
 	return p.tok.Kind != lex.EOF
 }
 
-// statement parses one statement up to its `;`. After an error the cursor stands at the next `;`, or, when only a `;` was missing, at the
-// statement that follows.
+// statement parses one statement up to its `;`. After an error the cursor is at the next `;`, or,
+// when only a `;` was missing, at the statement that follows.
 func (p *parser) statement() (ast.Statement, *fault.Diagnostic) {
 	p.begin()
 	var stmt ast.Statement

@@ -22,7 +22,8 @@ func parseRebind(p *parser, start int) ast.Statement {
 			one := p.named(kind)
 			ref := ident.Ref{Kind: kind, Name: one.Name}
 			if seen[ref] {
-				p.refuse(fault.SyntaxUnexpected, one.Span, kind.String()+" "+string(one.Name)+" is named twice", "list each one once")
+				p.refuse(fault.SyntaxUnexpected, one.Span, kind.String()+" "+string(one.Name)+" is named twice",
+					"list each one once")
 			}
 			seen[ref] = true
 			*s.Named(kind) = append(*s.Named(kind), one)

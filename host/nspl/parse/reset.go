@@ -11,7 +11,8 @@ var resetScopes = []choice[ast.ResetScope]{{"UNBRANCHED", ast.ResetUnbranched}, 
 
 func parseReset(p *parser, start int) ast.Statement {
 	s := &ast.ResetState{Name: p.named(ident.KindWASM)}
-	p.advising("a reset discards state, so the domain and scope are required: STATE IN DOMAIN d FOR UNBRANCHED, ALL BRANCHES or BRANCH VALUES { field = 'value' }", func() {
+	p.advising("a reset discards state, so the domain and scope are required: STATE IN DOMAIN d FOR UNBRANCHED, "+
+		"ALL BRANCHES or BRANCH VALUES { field = 'value' }", func() {
 		p.expect("STATE IN DOMAIN")
 		s.Domain = p.named(ident.KindDomain)
 		p.expect("FOR")

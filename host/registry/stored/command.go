@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/wire"
 )
 
-// EncodeCommand gives the log entry of a command (docs/internals/formats/control.md).
+// EncodeCommand returns the log entry of a command (docs/internals/formats/control.md).
 func EncodeCommand(c *registry.Command) []byte {
 	w := &wire.ControlCommand{
 		Format: cmp.Or(c.OlderFormat, registry.CommandFormat),
@@ -125,7 +125,8 @@ func (r *reader) body(b *wire.ControlBody) registry.Body {
 	case *wire.ControlObserveClock:
 		return &registry.ObserveClock{}
 	}
-	if body := cmp.Or(r.membershipBody(b), r.resourceBody(b), r.lifetimesBody(b), r.ownershipBody(b), r.settingBody(b)); body != nil {
+	if body := cmp.Or(r.membershipBody(b), r.resourceBody(b), r.lifetimesBody(b), r.ownershipBody(b),
+		r.settingBody(b)); body != nil {
 		return body
 	}
 	r.fail("command body %d", b.Type)

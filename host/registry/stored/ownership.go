@@ -97,7 +97,8 @@ func (r *reader) ownership(w *wire.ControlStoredOwnership) registry.Ownership {
 		return registry.Ownership{}
 	}
 	return registry.Ownership{
-		Node: ident.Node(w.Node), OwnerEpoch: ident.Revision(w.Tenure), Changed: ident.Revision(w.Changed), From: ident.Node(w.Former), Forced: w.Forced,
+		Node: ident.Node(w.Node), OwnerEpoch: ident.Revision(w.Tenure), Changed: ident.Revision(w.Changed),
+		From: ident.Node(w.Former), Forced: w.Forced,
 		Sources: nodes(w.Sources), Recovering: w.Recovering, Recovered: each(w.Recovered, r.recovered), Successor: ident.Node(w.Successor),
 		Move: ident.Revision(w.Move), Failure: registry.MoveFailure{Code: fault.Code(w.FailureCode), Text: w.FailureText}, Waiting: w.Waiting,
 		Preferred: ident.Node(w.Preferred), Permanent: w.Permanent, Reason: w.Reason,

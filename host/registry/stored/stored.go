@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package stored gives the commands, results and states of package registry the bytes in which the log keeps them (docs/internals/formats/control.md).
+// Package stored encodes the commands, results and states of package registry for storage in the log
+// (docs/internals/formats/control.md).
 package stored
 
 import (

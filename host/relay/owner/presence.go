@@ -105,7 +105,8 @@ func (o *Owner) Observe() Observation {
 		ev[k] = v
 	}
 	return Observation{
-		Capacity: o.mu.capacity, Depth: o.mu.depth, Waiting: len(o.mu.waiting) + len(o.mu.paused), Branches: o.mu.branches.Len(), Consumers: len(o.mu.subs),
+		Capacity: o.mu.capacity, Depth: o.mu.depth, Waiting: len(o.mu.waiting) + len(o.mu.paused),
+		Branches: o.mu.branches.Len(), Consumers: len(o.mu.subs),
 		Batches: o.batches.Load(), Rows: o.rows.Load(), Evictions: ev, Depths: o.mu.depths,
 	}
 }

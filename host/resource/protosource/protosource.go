@@ -71,7 +71,8 @@ func Compile(ctx context.Context, tree Tree, files, includes []string, message s
 	})
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(&set)
 	if len(data) > MaxDescriptorBytes {
-		return nil, fmt.Errorf("%s and its imports compile to %d bytes, and the limit is %d; move the message to a file with fewer imports",
+		return nil, fmt.Errorf("%s and its imports compile to %d bytes, and the limit is %d; "+
+			"move the message to a file with fewer imports",
 			found.ParentFile().Path(), len(data), MaxDescriptorBytes)
 	}
 	return data, err
@@ -96,7 +97,8 @@ func (l *loader) importNames(files []string) (names []string, _ error) {
 	case len(files) == 0:
 		return nil, errors.New("it has no .proto file")
 	case len(files) > MaxFiles:
-		return nil, fmt.Errorf("it has %d .proto files, and the limit is %d; choose some with CONFIG {'files' = '..'}", len(files), MaxFiles)
+		return nil, fmt.Errorf("it has %d .proto files, and the limit is %d; choose some with CONFIG {'files' = '..'}",
+			len(files), MaxFiles)
 	}
 	for _, file := range files {
 		if file = path.Clean(file); !l.exists[file] {
@@ -109,9 +111,12 @@ func (l *loader) importNames(files []string) (names []string, _ error) {
 	return slices.Compact(names), nil
 }
 
-var standardImports = protocompile.WithStandardImports(protocompile.ResolverFunc(func(name string) (protocompile.SearchResult, error) {
-	return protocompile.SearchResult{}, fmt.Errorf("the import %q is not found; upload it, or name its root with CONFIG {'include' = 'directory'}", name)
-}))
+var standardImports = protocompile.WithStandardImports(protocompile.ResolverFunc(
+	func(name string) (protocompile.SearchResult, error) {
+		return protocompile.SearchResult{}, fmt.Errorf(
+			"the import %q is not found; upload it, or name its root with CONFIG {'include' = 'directory'}", name)
+	},
+))
 
 // FindFileByPath implements [protocompile.Resolver].
 func (l *loader) FindFileByPath(name string) (protocompile.SearchResult, error) {

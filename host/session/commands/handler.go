@@ -32,7 +32,10 @@ func New(e Executor, n Node, user string, domain ident.Domain) *Handler {
 func (h *Handler) Command(ctx context.Context, r wire.CommandRequest, admit func() bool) wire.ServerBody {
 	reference, err := ident.ParseReference(r.Reference)
 	if err != nil {
-		return wire.RequestRejected{Kind: wire.RejectInvalid, Field: "reference", Text: "an execution reference must be a UUIDv7 in its 36 character form"}
+		return wire.RequestRejected{
+			Kind:  wire.RejectInvalid,
+			Field: "reference", Text: "an execution reference must be a UUIDv7 in its 36 character form",
+		}
 	}
 	domain := ident.Domain(r.Domain)
 	if domain == "" {

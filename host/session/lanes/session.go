@@ -156,9 +156,13 @@ func (s *Session) register(r *request) *wire.RequestRejected {
 	defer s.mu.Unlock()
 	switch {
 	case s.mu.ended || s.mu.draining:
-		return &wire.RequestRejected{Kind: wire.RejectServerBusy, Text: "the session is closing; use another node or a new session"}
+		return &wire.RequestRejected{
+			Kind: wire.RejectServerBusy, Text: "the session is closing; use another node or a new session",
+		}
 	case s.mu.flight[r.id] != nil:
-		return &wire.RequestRejected{Kind: wire.RejectDuplicateID, Field: "request_id", Text: "a request with this ID is in flight"}
+		return &wire.RequestRejected{
+			Kind: wire.RejectDuplicateID, Field: "request_id", Text: "a request with this ID is in flight",
+		}
 	case len(s.mu.flight) >= s.limit:
 		return &wire.RequestRejected{Kind: wire.RejectTooManyInFlight, Text: "wait for a reply before the next request"}
 	}

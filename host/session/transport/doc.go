@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package transport carries client sessions over QUIC (docs/internals/formats/session.md): one connection is one session, its first bidirectional
-// stream is the ordered lane and its second the control lane. It greets, authenticates before anything else is read, delimits and
-// verifies frames, and ends sessions with a typed reason. What requests mean is the business of host/session/lanes and of the handler
-// that the opener supplies.
+// Package transport carries client sessions over QUIC (docs/internals/formats/session.md): one
+// connection is one session, its first bidirectional stream is the ordered lane and its second the
+// control lane. It greets, authenticates before anything else is read, delimits and verifies frames,
+// and ends sessions with a typed reason. What requests mean is the business of host/session/lanes and
+// of the handler that the opener supplies.
 //
 // Uploads. When Config.Uploads is there, a client of protocol 2 may open up to MaxUploads further bidirectional streams at once, each for
 // one upload. The transport hands such a stream to Uploads.Upload, which reads and writes length-prefixed frames of its own kind:

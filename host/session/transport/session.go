@@ -189,7 +189,9 @@ func (s *session) Send(lane lanes.Lane, f wire.ServerFrame) bool {
 		s.server.config.Log.Warn("reply replaced by a rejection", "remote", s.opened.Remote, "error", err.Error())
 		r := wire.RequestRejected{Kind: wire.RejectReplyTooLarge, Text: "the reply is larger than a frame"}
 		if !fault.Has(err, fault.WireTooLarge) {
-			r = wire.RequestRejected{Kind: wire.RejectUnsupportedValue, Text: "the reply cannot be encoded in this protocol: " + err.Error()}
+			r = wire.RequestRejected{
+				Kind: wire.RejectUnsupportedValue, Text: "the reply cannot be encoded in this protocol: " + err.Error(),
+			}
 		}
 		if frame, err = wire.EncodeServer(wire.ServerFrame{RequestID: f.RequestID, Body: r}, limit); err != nil {
 			return false

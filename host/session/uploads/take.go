@@ -61,7 +61,9 @@ func (u *Uploads) receive(ctx context.Context, r Request, admitted Admitted, fro
 	}
 	if admitted.Completed && admitted.Digest != s.Digest {
 		ref := ident.Ref{Domain: r.Domain, Kind: ident.KindResource, Name: r.Resource}
-		return none, fault.New(fault.ResourceConflict, "uploads.Upload", ref, fmt.Sprintf("this upload identity was already used for different content, as version %d", admitted.Version), nil)
+		return none, fault.New(fault.ResourceConflict, "uploads.Upload", ref,
+			fmt.Sprintf("this upload identity was already used for different content, as version %d", admitted.Version),
+			nil)
 	}
 	if err := received.Publish(); err != nil {
 		return none, err
@@ -81,6 +83,7 @@ func (u *Uploads) fail(ctx context.Context, r Request, version uint64) {
 	defer cancel()
 	err := u.config.Control.Fail(detached, r, version)
 	if err != nil && !fault.Has(err, fault.ResourceConflict) {
-		u.config.Log.Warn("a failed upload will be listed as uploading until the node restarts", "domain", r.Domain, "resource", r.Resource, "version", version, "error", err)
+		u.config.Log.Warn("a failed upload will be listed as uploading until the node restarts", "domain", r.Domain,
+			"resource", r.Resource, "version", version, "error", err)
 	}
 }

@@ -56,7 +56,8 @@ func announced(end *wire.UploadEnd, s Stored) error {
 	case end.ArchiveBytes != s.ArchiveBytes:
 		return fault.New(fault.ResourceTransfer, "uploads.Upload", ident.Ref{}, fmt.Sprintf("%d bytes arrived, the client sent %d", s.ArchiveBytes, end.ArchiveBytes), nil)
 	case end.Digest != s.Digest:
-		return fault.New(fault.ResourceTransfer, "uploads.Upload", ident.Ref{}, "the checksum of the received data does not match the client's", nil)
+		return fault.New(fault.ResourceTransfer, "uploads.Upload", ident.Ref{},
+			"the checksum of the received data does not match the client's", nil)
 	}
 	return nil
 }
@@ -73,7 +74,8 @@ func (u *upload) open() error {
 	}
 	u.request.Domain, u.request.Resource = ident.Name(strings.ToLower(open.Domain)), ident.Name(strings.ToLower(open.Resource))
 	if u.request.Reference, err = ident.ParseReference(open.Reference); err != nil {
-		return fault.New(fault.ControlReference, "uploads.Upload", ident.Ref{}, "the reference of the upload is not a UUIDv7 in its 36 character form", nil)
+		return fault.New(fault.ControlReference, "uploads.Upload", ident.Ref{},
+			"the reference of the upload is not a UUIDv7 in its 36 character form", nil)
 	}
 	return nil
 }

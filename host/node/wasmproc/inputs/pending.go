@@ -75,7 +75,8 @@ func (p *Pending) Halve() {
 	rows, at := all.Rows(), all.Rows()/2
 	head, tail := all.Lineage.Split(at)
 	p.Fresh = batch.New(all.Record.NewSlice(0, int64(at)), all.Sole(), head, all.Low[:at:at], all.High[:at:at])
-	p.queue = slices.Insert(p.queue, 0, batch.New(all.Record.NewSlice(int64(at), int64(rows)), all.Sole(), tail, all.Low[at:], all.High[at:]))
+	p.queue = slices.Insert(p.queue, 0,
+		batch.New(all.Record.NewSlice(int64(at), int64(rows)), all.Sole(), tail, all.Low[at:], all.High[at:]))
 	p.taken -= uint64(rows - at)
 }
 

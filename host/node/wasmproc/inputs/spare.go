@@ -28,7 +28,9 @@ func (list Retained) Spares(but *Batch, room int64) (spares Retained) {
 		}
 		if in != but {
 			in.Record.Retain()
-			spares = append(spares, &Batch{First: in.First, Rows: in.Rows, Record: in.Record, Low: in.Low, High: in.High, Spare: true})
+			spares = append(spares, &Batch{
+				First: in.First, Rows: in.Rows, Record: in.Record, Low: in.Low, High: in.High, Spare: true,
+			})
 		}
 	}
 	slices.Reverse(spares)

@@ -18,7 +18,10 @@ import (
 
 // Columns returns the columns of an output, reusing the slice columns. Generated columns are shared,
 // input columns follow the selection, and uninitialized ones are nil. The caller must release them.
-func Columns(list inputs.Retained, columns []arrow.Array, g *protocol.Group, out *protocol.Bound, sel *protocol.Selection, alloc memory.Allocator) []arrow.Array {
+func Columns(
+	list inputs.Retained, columns []arrow.Array, g *protocol.Group, out *protocol.Bound, sel *protocol.Selection,
+	alloc memory.Allocator,
+) []arrow.Array {
 	columns = slices.Grow(columns[:0], len(out.Columns))[:len(out.Columns)]
 	copied := false
 	for i, c := range out.Columns {
@@ -43,7 +46,10 @@ func Columns(list inputs.Retained, columns []arrow.Array, g *protocol.Group, out
 }
 
 // copyColumns copies the input columns of a selection that is not a contiguous range of one batch.
-func copyColumns(list inputs.Retained, columns []arrow.Array, sources []protocol.Column, sel *protocol.Selection, alloc memory.Allocator) {
+func copyColumns(
+	list inputs.Retained, columns []arrow.Array, sources []protocol.Column, sel *protocol.Selection,
+	alloc memory.Allocator,
+) {
 	from := stretches(list, sel)
 	var fields []arrow.Field
 	var indexes []int // of the fields in the input

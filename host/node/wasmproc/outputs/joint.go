@@ -99,7 +99,8 @@ type joiner struct {
 
 func newJoiner(rows int) *joiner {
 	return &joiner{
-		j: &joint{starts: make([]uint32, 1, rows+1), refs: make([]member, 0, rows)}, numbers: make(map[lineage.Block]uint32), cursors: make(map[*inputs.Batch]*cursor),
+		j:       &joint{starts: make([]uint32, 1, rows+1), refs: make([]member, 0, rows)},
+		numbers: make(map[lineage.Block]uint32), cursors: make(map[*inputs.Batch]*cursor),
 	}
 }
 

@@ -22,7 +22,9 @@ const maxRuns = 64
 
 // ProvenanceOf returns the provenance of an output. Selections that keep rows in order cost nothing
 // per row.
-func ProvenanceOf(list inputs.Retained, sel *protocol.Selection, acks *protocol.Sidecar, ledger *protocol.Ledger, now vtime.Logical) Provenance {
+func ProvenanceOf(
+	list inputs.Retained, sel *protocol.Selection, acks *protocol.Sidecar, ledger *protocol.Ledger, now vtime.Logical,
+) Provenance {
 	if !sel.Plain {
 		return joined(list, acks, ledger, now)
 	}
