@@ -8,7 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/wire"
 )
 
-// request is one request in flight. started, admitted and cancelled are guarded by the session's lock.
+// request is one request in flight. started, admitted, cancelled and replying are guarded by the session's lock.
 type request struct {
 	id   uint64
 	lane Lane
@@ -19,6 +19,7 @@ type request struct {
 	started   bool
 	admitted  bool
 	cancelled bool
+	replying  bool // its terminal reply is being queued
 }
 
 func (s *Session) newRequest(id uint64, lane Lane) *request {
@@ -65,7 +66,7 @@ func (s *Session) giveUpLocked(r *request, cause error) (due bool) {
 // admitted, else the ordinary one.
 func (s *Session) cancel(lane Lane, id, target uint64) {
 	s.mu.Lock()
-	if s.mu.flight[id] != nil {
+	if s.inUseLocked(id) {
 		s.mu.Unlock()
 		s.send.Send(lane, wire.ServerFrame{RequestID: id, Body: wire.RequestRejected{Kind: wire.RejectDuplicateID, Field: "request_id",
 			Text: "a request with this ID is in flight"}})

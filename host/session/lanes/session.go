@@ -44,6 +44,8 @@ type Session struct {
 		sync.Mutex
 		flight  map[uint64]*request
 		waiting []*request // the ordered lane, oldest first
+		// displaced counts requests whose reply is still being queued while their ID is used again.
+		displaced int
 		draining,
 		ended bool
 	}
@@ -159,12 +161,15 @@ func (s *Session) register(r *request) *wire.RequestRejected {
 		return &wire.RequestRejected{
 			Kind: wire.RejectServerBusy, Text: "the session is closing; use another node or a new session",
 		}
-	case s.mu.flight[r.id] != nil:
+	case s.inUseLocked(r.id):
 		return &wire.RequestRejected{
 			Kind: wire.RejectDuplicateID, Field: "request_id", Text: "a request with this ID is in flight",
 		}
-	case len(s.mu.flight) >= s.limit:
+	case len(s.mu.flight)+s.mu.displaced >= s.limit:
 		return &wire.RequestRejected{Kind: wire.RejectTooManyInFlight, Text: "wait for a reply before the next request"}
+	}
+	if s.mu.flight[r.id] != nil {
+		s.mu.displaced++
 	}
 	s.mu.flight[r.id] = r
 	if r.lane == Ordered {
@@ -179,24 +184,36 @@ func (s *Session) register(r *request) *wire.RequestRejected {
 // very reply was queued.
 func (s *Session) answer(r *request, body wire.ServerBody) bool {
 	s.mu.Lock()
-	if s.mu.flight[r.id] != r {
+	if s.mu.flight[r.id] != r || r.replying {
 		s.mu.Unlock()
 		return false // answered already
 	}
 	ended := s.mu.ended
+	r.replying = true
 	s.mu.Unlock()
 	queued := !ended && s.send.Send(r.lane, wire.ServerFrame{RequestID: r.id, Body: body})
 	s.mu.Lock()
-	delete(s.mu.flight, r.id)
+	if s.mu.flight[r.id] == r {
+		delete(s.mu.flight, r.id)
+	} else {
+		s.mu.displaced--
+	}
 	s.settleLocked()
 	s.mu.Unlock()
 	r.release()
 	return queued
 }
 
+// inUseLocked reports whether an ID belongs to an unanswered request. The client can receive a reply, and
+// reuse its ID, before Send has returned.
+func (s *Session) inUseLocked(id uint64) bool {
+	r := s.mu.flight[id]
+	return r != nil && !r.replying
+}
+
 // settleLocked reports a draining session without requests.
 func (s *Session) settleLocked() {
-	if (s.mu.draining || s.mu.ended) && len(s.mu.flight) == 0 {
+	if (s.mu.draining || s.mu.ended) && len(s.mu.flight)+s.mu.displaced == 0 {
 		s.once.Do(func() { close(s.idle) })
 	}
 }
