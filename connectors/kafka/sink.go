@@ -44,6 +44,10 @@ type sink struct {
 	// window is the mode's bound on a flight. limit is the current one, which is lower after the broker
 	// has rejected a batch.
 	window, limit int
+	// knowsTopic is set by the first delivery. Until the producer has the topic's metadata, it partitions
+	// records while it already sends them, so a later one could overtake a batch that the broker rejects.
+	// Flights therefore hold one record until then.
+	knowsTopic bool
 
 	flight flight
 	// done and rejected are the outcome of the current attempt, by index of the payload.
@@ -147,7 +151,11 @@ func (s *sink) produce(p sdk.Payloads, next int) {
 		keys, _ = p.Value(s.keyColumn).(*array.String)
 	}
 	now := time.Unix(0, osclock.UTC().NS())
-	for i := next; i < p.Len() && len(f.ids) < s.limit; i++ {
+	limit := s.limit
+	if !s.knowsTopic {
+		limit = 1
+	}
+	for i := next; i < p.Len() && len(f.ids) < limit; i++ {
 		if s.done[i] {
 			continue
 		}
@@ -215,7 +223,7 @@ func (s *sink) land(p sdk.Payloads) (failure error) {
 			err = f.failed[&f.records[j]]
 		}
 		if err == nil {
-			s.done[i] = true
+			s.done[i], s.knowsTopic = true, true
 		} else if reason := s.rejection(&f.records[j], err); reason == "" {
 			failure = err
 		} else if suspects++; len(f.ids) == 1 {
