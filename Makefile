@@ -113,6 +113,12 @@ bench: build bench-out/python/ready
 	$(GO) test ./test/alter -run '^$$' -bench EntityPause -benchtime 300x
 	$(GO) test ./host/link -run '^$$' -bench Bulk -count 5
 	$(GO) test ./bench/definitions -run '^$$' -bench . -benchtime 1x
+	$(GO) test ./bench/formats -run '^$$' -bench . -cpu 1 -benchtime 30x -count 3
+	$(GO) run ./bench/httpingest -nervixd $(BIN)/nervixd
+	tools/servers.sh install
+	$(GO) test ./test/kafka -run '^$$' -bench 'KafkaToKafka/rows=1000000$$' -benchtime 5x
+	$(GO) test ./test/postgres -run '^$$' -bench . -benchtime 1x
+	$(NDJSON) -csv -parts way -lines 2000000
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .
 	$(NDJSON) -peers bench-out/peers
 
