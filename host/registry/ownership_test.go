@@ -149,7 +149,7 @@ func TestFailbackSurvivesASnapshot(t *testing.T) {
 	if w.state.Failback != registry.DefaultFailback {
 		t.Errorf("default %v", w.state.Failback)
 	}
-	for _, delay := range []time.Duration{0, registry.FailbackOff, time.Minute} {
+	for _, delay := range []time.Duration{0, registry.FailbackOff, time.Hour} {
 		if w.ends(registry.Applied, &registry.SetFailback{Delay: delay}); w.state.Failback != delay {
 			t.Errorf("got %v, want %v", w.state.Failback, delay)
 		}

@@ -21,7 +21,7 @@ const CurrentVersion ClusterVersion = 1
 // The defaults are part of the stored format, which omits them.
 const (
 	// DefaultFailback is State.Failback until a SetFailback.
-	DefaultFailback = 20 * time.Second
+	DefaultFailback = time.Minute
 	// DefaultFailureTimeout is the failure timeout of a node that has committed none.
 	DefaultFailureTimeout = time.Second
 )

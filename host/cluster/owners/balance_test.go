@@ -44,9 +44,9 @@ func TestFailbackWaitsUntilThePreferredOwnerIsStable(t *testing.T) {
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		c.run("a", "b")
 		c.outage(1)
-		c.after(15*time.Second, 0, 1, 1)
+		c.after(55*time.Second, 0, 1, 1)
 		c.outage(1)
-		c.after(19*time.Second, 0, 1, 1)
+		c.after(59*time.Second, 0, 1, 1)
 		c.leader.Store(2)
 		c.after(3*time.Second, 2, 0, 0)
 	})
@@ -57,7 +57,7 @@ func TestFailbackCanBeTurnedOffAndBacksOff(t *testing.T) {
 		c.run("a")
 		c.do(&registry.SetFailback{Delay: registry.FailbackOff})
 		c.outage(1)
-		c.after(30*time.Second, 0, 1, 0)
+		c.after(70*time.Second, 0, 1, 0)
 		c.fails("prove a n1", "no restore")
 		c.do(&registry.SetFailback{Delay: 5 * time.Second})
 		c.after(15*time.Second, 0, 1, 0) // attempts at 0 s and 10 s
@@ -75,7 +75,7 @@ func TestNothingReturnsToADrainedNode(t *testing.T) {
 		c.run("b", "c", "d", "e", "f")
 		c.drain(1)
 		c.do(&registry.Cordon{Node: 1})
-		c.after(30*time.Second, 0, 3, 3)
+		c.after(70*time.Second, 0, 3, 3)
 	})
 }
 
@@ -88,7 +88,7 @@ func TestRebalance(t *testing.T) {
 		if r := c.rebalance(); len(r.Moves) != 4 || len(r.Failures) != 1 || r.Failures[0].Domain != "b" || r.Err == nil {
 			t.Fatal(r.Text)
 		}
-		c.after(30*time.Second, 2, 2, 2)
+		c.after(70*time.Second, 2, 2, 2)
 		if r := c.rebalance(); len(r.Moves) != 0 || r.Err != nil {
 			t.Fatal(r.Text)
 		}

@@ -514,7 +514,7 @@ func (rcv *Snapshot) FailbackNs() int64 {
 	if o != 0 {
 		return rcv._tab.GetInt64(o + rcv._tab.Pos)
 	}
-	return 20000000000
+	return 60000000000
 }
 
 func (rcv *Snapshot) MutateFailbackNs(n int64) bool {
@@ -615,7 +615,7 @@ func SnapshotAddVersion(builder *flatbuffers.Builder, version uint32) {
 	builder.PrependUint32Slot(14, version, 0)
 }
 func SnapshotAddFailbackNs(builder *flatbuffers.Builder, failbackNs int64) {
-	builder.PrependInt64Slot(15, failbackNs, 20000000000)
+	builder.PrependInt64Slot(15, failbackNs, 60000000000)
 }
 func SnapshotAddOldTimeoutNs(builder *flatbuffers.Builder, oldTimeoutNs int64) {
 	builder.PrependInt64Slot(16, oldTimeoutNs, 0)
