@@ -30,8 +30,35 @@ const (
 	tableCount
 )
 
-// asideSuffix follows the key of an outbox entry whose relay no route leads to.
-const asideSuffix = "\x00"
+// A tag may follow the number in the key of an outbox entry.
+const (
+	// asideTag marks an entry whose relay no route leads to. Any bytes after it keep the key unique.
+	asideTag = 0
+	// inheritedTag marks an entry that was stored before a rescale. Its stream follows, big-endian.
+	inheritedTag = 1
+)
+
+// outboxKey returns the key of a parcel's entries. inherited is 0 for the operator's current stream.
+func outboxKey(first uint64, inherited origin.Stream) []byte {
+	key := binary.BigEndian.AppendUint64(nil, first)
+	if inherited != 0 {
+		key = binary.BigEndian.AppendUint64(append(key, inheritedTag), uint64(inherited))
+	}
+	return key
+}
+
+// parseOutboxKey is the inverse of outboxKey. It also accepts the keys of entries that are set aside.
+func parseOutboxKey(key []byte) (first uint64, inherited origin.Stream, aside bool, err error) {
+	switch {
+	case len(key) > 8 && key[8] == asideTag:
+		aside = true
+	case len(key) == 17 && key[8] == inheritedTag:
+		inherited = origin.Stream(binary.BigEndian.Uint64(key[9:]))
+	case len(key) != 8:
+		return 0, 0, false, errMalformed
+	}
+	return binary.BigEndian.Uint64(key), inherited, aside, nil
+}
 
 // formatVersion is the first byte of a meta record. It covers all three tables.
 const formatVersion = 1
@@ -158,7 +185,8 @@ func appendText(b []byte, s string) []byte {
 // parcelDecoder collects the entries of one parcel.
 type parcelDecoder struct {
 	parcel
-	rows *rowcodec.Decoder
+	rows  *rowcodec.Decoder
+	aside bool // its entries were set aside
 }
 
 // decode appends the runs of an entry whose header has been read. form is nil for unbranched rows.

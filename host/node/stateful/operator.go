@@ -69,6 +69,9 @@ type Operator struct {
 
 	writer  *origin.Writer         // set before the units start
 	changed atomic.Pointer[func()] // notifies the operators downstream
+	// inherited has the streams of the results that were stored before a rescale. Several subtasks may
+	// hold results of one such stream, so none raises its floor. It is set before the units start.
+	inherited map[origin.Stream]*origin.Writer
 	// inputs and inputTags have one entry for each input. They are set before the units start.
 	inputs    []storedInput
 	inputTags []origin.Stream

@@ -3,7 +3,6 @@
 package stateful
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
@@ -60,6 +59,8 @@ type parcel struct {
 	// first is the number of the first row that the parcel was created with, and the key of its entries.
 	first  uint64
 	groups []uint8
+	// inherited is the stream of the numbers if the parcel was stored before a rescale, and otherwise 0.
+	inherited origin.Stream
 	// piece has the rows that are not acknowledged, and numbers their origins. piece.Rows is nil.
 	piece   batch.Piece
 	numbers []uint64
@@ -103,7 +104,7 @@ func (u *unit) enqueue(to target, piece batch.Piece) {
 	for i := range p.numbers {
 		p.numbers[i] = p.first + uint64(i)
 	}
-	key := binary.BigEndian.AppendUint64(nil, p.first)
+	key := outboxKey(p.first, 0)
 	u.locked(func() {
 		u.outbox.codec.encode(to.relay(o.Plan), p.piece, func(group uint8, value []byte) {
 			p.groups = append(p.groups, group)
@@ -130,7 +131,11 @@ func (u *unit) send(l *lanes.Lane, p *parcel) {
 	if u.op.closing.Load() {
 		return
 	}
-	table := &origin.Table{Writers: []*origin.Writer{u.op.writer}, Members: make([]origin.Member, len(p.numbers))}
+	writer := u.op.writer
+	if p.inherited != 0 {
+		writer = u.op.inherited[p.inherited]
+	}
+	table := &origin.Table{Writers: []*origin.Writer{writer}, Members: make([]origin.Member, len(p.numbers))}
 	for i, number := range p.numbers {
 		table.Members[i] = origin.Member{Sequence: number, Earlier: origin.NoTime}
 	}
@@ -161,7 +166,7 @@ func (u *unit) settle(l *lanes.Lane, p *parcel, b *ack.Block) {
 	if len(failed) == 0 {
 		p.release()
 		p.failure, box.bytes, box.stale = nil, box.bytes-p.bytes, true
-		key := binary.BigEndian.AppendUint64(nil, p.first)
+		key := outboxKey(p.first, p.inherited)
 		u.locked(func() {
 			for _, group := range p.groups {
 				u.state.Delete(keyed.Shared(group), tableOutbox, key)

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -36,12 +37,16 @@ func ParallelismKey() []byte {
 // logs[i] belongs to subtask i. There must be a freshly opened one for every subtask that exists or has
 // stored entries, and no subtask may run before Rescale has succeeded.
 //
+// Results that are not acknowledged keep their origins, so that operators downstream recognize those that
+// they have applied. Each subtask therefore leaves its stream to them and begins a new one.
+//
 // It copies every entry before it deletes any, and a copy equals its original. So after a crash it can
 // simply be called again, also with another parallelism.
 func Rescale(ctx context.Context, logs []keyed.Log, parallelism int) error {
 	r := &rescaler{ctx: ctx, logs: logs, parallelism: parallelism, deltas: make([][]byte, len(logs))}
 	for _, step := range []func() error{
 		r.begin,
+		r.tagResults,
 		r.shareRecords,
 		func() error { return r.eachMisplaced(r.copy) },
 		func() error { return r.eachMisplaced(r.delete) },
@@ -112,6 +117,51 @@ func (r *rescaler) scan(subtask int, from, to []byte, f func(key, value []byte) 
 	return cmp.Or(err, failed)
 }
 
+// scanShared calls f for the entries of a log in the driver's tables from first to last.
+func (r *rescaler) scanShared(subtask int, first, last keyed.Table, f func(key, value []byte) error) (err error) {
+	for g := 0; g < keyed.Groups && err == nil; g++ {
+		shared := keyed.Shared(uint8(g))
+		err = r.scan(subtask, keyed.EntryKey(shared, first, nil), keyed.EntryKey(shared, last+1, nil), f)
+	}
+	return err
+}
+
+// tagResults stores each unacknowledged result under a key that names its stream. The streams are replaced
+// only when this step is durable, so a log that still has an untagged result also has its stream.
+func (r *rescaler) tagResults() error {
+	for i := range r.logs {
+		var stream origin.Stream
+		err := r.scanShared(i, tableMeta, tableMeta, func(key, value []byte) error {
+			_, _, subkey, err := keyed.SplitEntryKey(key)
+			if err == nil && len(subkey) == 0 {
+				var m meta
+				m, err = decodeMeta(value)
+				stream = m.stream
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if err := r.scanShared(i, tableOutbox, tableOutbox, func(key, value []byte) error {
+			_, _, subkey, err := keyed.SplitEntryKey(key)
+			if err != nil || len(subkey) != 8 {
+				return err
+			} else if stream == 0 {
+				return errMalformed
+			}
+			tagged := keyed.EntryKey(keyed.Shared(key[0]), tableOutbox, outboxKey(binary.BigEndian.Uint64(subkey), stream))
+			if err := r.put(i, tagged, value); err != nil {
+				return err
+			}
+			return r.delete(i, key, nil)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // describesSubtask reports whether an entry belongs to its subtask as a whole, whatever its key group.
 func describesSubtask(key []byte) (bool, error) {
 	_, table, _, err := keyed.SplitEntryKey(key)
@@ -153,10 +203,9 @@ func (r *rescaler) copy(from int, key, value []byte) error {
 	if shared, err := describesSubtask(key); shared || err != nil {
 		return err
 	}
-	// Each subtask numbers its results in its own stream, where this result's numbers may have been
-	// acknowledged already. An entry that is set aside gets new ones when it is loaded.
-	if _, table, _, _ := keyed.SplitEntryKey(key); table == tableOutbox {
-		key = append(slices.Concat(key, []byte(asideSuffix)), byte(from))
+	// Entries that two subtasks have set aside can have the same number.
+	if _, table, subkey, _ := keyed.SplitEntryKey(key); table == tableOutbox && len(subkey) > 8 && subkey[8] == asideTag {
+		key = append(slices.Clip(key), byte(from))
 	}
 	return r.put(int(ident.SubtaskOf(key[0], r.parallelism).Index), key, value)
 }
@@ -168,7 +217,7 @@ func (r *rescaler) delete(from int, key, _ []byte) error {
 
 // records is the union of the driver's records in all logs.
 type records struct {
-	metas   [][]meta // by subtask
+	metas   []map[uint8]meta // by subtask and key group
 	inputs  inputList
 	applied map[string]*origin.Set // by the prefix of an input
 }
@@ -185,9 +234,7 @@ func (all *records) add(subtask int, key, value []byte) error {
 		all.applied[prefix] = cmp.Or(all.applied[prefix], new(origin.Set))
 		err = all.applied[prefix].Load(subkey[end:], value)
 	case len(subkey) == 0:
-		var m meta
-		m, err = decodeMeta(value)
-		all.metas[subtask] = append(all.metas[subtask], m)
+		all.metas[subtask][key[0]], err = decodeMeta(value)
 	case string(subkey) == inputsKey:
 		var list inputList
 		if list, err = decodeInputs(value); list.version > all.inputs.version {
@@ -200,20 +247,19 @@ func (all *records) add(subtask int, key, value []byte) error {
 // shareRecords copies to every subtask what a restore loads into every unit: all applied origins, since a
 // redelivered row now goes to another subtask, and the greatest watermark.
 func (r *rescaler) shareRecords() (err error) {
-	all := records{metas: make([][]meta, len(r.logs)), applied: make(map[string]*origin.Set)}
-	for i := range r.logs {
-		for g := 0; g < keyed.Groups && err == nil; g++ {
-			shared := keyed.Shared(uint8(g))
-			err = r.scan(i, keyed.EntryKey(shared, tableMeta, nil), keyed.EntryKey(shared, tableOutbox, nil),
-				func(key, value []byte) error { return all.add(i, key, value) })
-		}
+	all := records{applied: make(map[string]*origin.Set)}
+	var metas []meta
+	for i := 0; i < len(r.logs) && err == nil; i++ {
+		all.metas = append(all.metas, make(map[uint8]meta))
+		err = r.scanShared(i, tableMeta, tableApplied, func(key, value []byte) error { return all.add(i, key, value) })
+		metas = slices.AppendSeq(metas, maps.Values(all.metas[i]))
 	}
-	metas := slices.Concat(all.metas...)
 	if err != nil || len(metas) == 0 {
 		return err
 	}
 	union := meta{watermark: origin.NoTime, latest: origin.NoTime, resetAt: origin.NoTime, shape: metas[0].shape}
 	for _, m := range metas {
+		union.next = max(union.next, m.next) // new results then follow all inherited ones
 		union.watermark, union.latest = max(union.watermark, m.watermark), max(union.latest, m.latest)
 		if union.resetAt = max(union.resetAt, m.resetAt); m.shape != union.shape {
 			union.shape = 0 // a reset was interrupted, so every subtask must repeat it
@@ -237,28 +283,26 @@ func (r *rescaler) shareRecords() (err error) {
 	return cmp.Or(err, r.shareMeta(union, all.metas))
 }
 
-// shareMeta stores union in each subtask, with the subtask's own stream. The rows that the state stands
-// for are not counted by key group, so only the sum over all subtasks stays right.
-func (r *rescaler) shareMeta(union meta, metas [][]meta) (err error) {
-	var firstStream origin.Stream
-	for i, own := range metas {
-		m, to, group := union, i, mergedGroup
-		switch {
-		case i >= r.parallelism:
-			m.stream, to, group = firstStream, 0, heldGroup+i
-			for _, one := range own {
-				m.held += one.held
-			}
-			if m.held == 0 {
-				continue
-			}
-		case len(own) > 0:
-			m.stream = own[0].stream
-		default:
-			m.stream = origin.Stream(rand.Uint64() | 1)
+// shareMeta stores union in each subtask, and gives all records of a subtask one new stream. The rows that
+// the state stands for are not counted by key group, so only the sum over all subtasks stays right.
+func (r *rescaler) shareMeta(union meta, metas []map[uint8]meta) (err error) {
+	for i := r.parallelism; i < len(metas); i++ {
+		m := union
+		for _, one := range metas[i] {
+			m.held += one.held
 		}
-		firstStream = cmp.Or(firstStream, m.stream)
-		err = cmp.Or(err, r.put(to, keyed.EntryKey(keyed.Shared(uint8(group)), tableMeta, nil), m.append(nil)))
+		if m.held != 0 {
+			metas[0][uint8(heldGroup+i)] = m
+		}
+	}
+	for i, own := range metas[:r.parallelism] {
+		own[mergedGroup] = union
+		stream := origin.Stream(rand.Uint64() | 1)
+		for _, group := range slices.Sorted(maps.Keys(own)) {
+			m := own[group]
+			m.stream = stream
+			err = cmp.Or(err, r.put(i, keyed.EntryKey(keyed.Shared(group), tableMeta, nil), m.append(nil)))
+		}
 	}
 	return err
 }

@@ -6,11 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/keyed"
+	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/nodetest"
+	"github.com/nervix-go/nervix/host/node/runtime"
 	"github.com/nervix-go/nervix/host/node/stateful"
 	"github.com/nervix-go/nervix/host/node/stateful/statefultest"
 	"github.com/nervix-go/nervix/host/origin"
@@ -30,20 +35,16 @@ func (l crashingLog) Append(delta []byte, done func(error)) {
 	l.Log.Append(delta, done)
 }
 
-// Every rescale is interrupted several times, also on the way to other parallelisms, and is followed by a
-// redelivery of all earlier rows. The window must still count each row once.
-func TestRescaleKeepsEveryRowOnce(t *testing.T) {
-	const keys = 40
-	w, random := nodetest.New(t, chainText("10s"), 2), rand.New(rand.NewPCG(1, 2))
-	defer w.Close()
+// newSubtasks returns five stopped subtasks of the operator o0, and a function that rescales them and
+// fails after a number of deltas.
+func newSubtasks(t *testing.T, w *nodetest.World) (subtasks []*statefultest.Harness, rescale func(n, deltas int) error) {
 	plan, spec := operatorOf(w.Graph, "o0")
-	var subtasks []*statefultest.Harness
 	for i := range 5 {
 		subtasks = append(subtasks, statefultest.New(t, w, plan, spec, uint64(i)))
 		subtasks[i].Close()
 		subtasks[i].Disk = statefultest.NewDisk()
 	}
-	rescale := func(n, deltas int) error {
+	return subtasks, func(n, deltas int) error {
 		var logs []keyed.Log
 		for _, h := range subtasks {
 			opened, _ := h.Disk.Open(t.Context(), 1)
@@ -52,6 +53,15 @@ func TestRescaleKeepsEveryRowOnce(t *testing.T) {
 		}
 		return stateful.Rescale(t.Context(), logs, n)
 	}
+}
+
+// Every rescale is interrupted several times, also on the way to other parallelisms, and is followed by a
+// redelivery of all earlier rows. The window must still count each row once.
+func TestRescaleKeepsEveryRowOnce(t *testing.T) {
+	const keys = 40
+	w, random := nodetest.New(t, chainText("10s"), 2), rand.New(rand.NewPCG(1, 2))
+	defer w.Close()
+	subtasks, rescale := newSubtasks(t, w)
 	var rows []statefultest.Row
 	source, steps := &origin.Writer{Stream: 7}, []int{1, 3, 5, 2, 4}
 	for step, n := range steps {
@@ -99,5 +109,103 @@ func TestRescaleKeepsEveryRowOnce(t *testing.T) {
 	}
 	if len(results) != keys {
 		t.Errorf("got results for %d keys, want %d", len(results), keys)
+	}
+}
+
+// sendResults runs a subtask with final input until it has sent a number of results, and calls each for
+// them. Unless acknowledge is set, they stay in the outbox.
+func sendResults(
+	t *testing.T, w *nodetest.World, h *statefultest.Harness, count int, acknowledge bool,
+	each func(key string, o origin.Origin, out origin.Output),
+) {
+	exec, upstream := lanes.New(1+count%3), &statefultest.Upstream{}
+	upstream.Set(origin.Progress{Final: true})
+	var mu sync.Mutex
+	var held []*batch.Batch
+	sent := 0
+	op, err := statefultest.Start(w, stateful.Config{
+		Setup: runtime.Setup{Plan: h.Plan, Lanes: exec, Clock: &statefultest.Clock{}},
+		Spec:  h.Spec, Upstream: upstream, Open: h.Disk.Open,
+	}, func(_ *model.Relay, b *batch.Batch) {
+		mu.Lock()
+		defer mu.Unlock()
+		held, sent = append(held, b), sent+b.Rows()
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	await := func(done func() bool) {
+		for rounds := 0; !done(); rounds++ {
+			if rounds > 1e6 {
+				t.Fatalf("the subtask does not send %d results: %+v", count, op.Observe())
+			}
+			op.Wake()
+			op.Flush()
+			statefultest.Sync(exec)
+		}
+	}
+	await(func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return sent >= count
+	})
+	for _, b := range held {
+		var rows origin.Rows
+		rows.Read(b.Lineage, b.Rows(), true)
+		for i, result := range statefultest.Outputs(b) {
+			each(result.Key, rows.Origins[i], upstream.Output())
+		}
+		if acknowledge {
+			b.Settle()
+		} else {
+			b.Fail(errInjected)
+		}
+	}
+	await(func() bool { return !acknowledge || !op.Busy() })
+	statefultest.Stop(t.Context(), op)
+	_ = exec.Close(t.Context())
+}
+
+// An operator downstream skips a result that it has applied only if the result has the same origin, and
+// skips one wrongly if a floor has passed it.
+func TestUnacknowledgedResultsKeepTheirOriginsInARescale(t *testing.T) {
+	const keys = 40
+	w, random := nodetest.New(t, chainText("10s"), 2), rand.New(rand.NewPCG(3, 4))
+	defer w.Close()
+	subtasks, rescale := newSubtasks(t, w)
+	origins, distinct, steps := map[string]origin.Origin{}, map[origin.Origin]bool{}, []int{2, 5, 3, 1}
+	for step, n := range steps {
+		for range 6 {
+			if err := rescale(1+random.IntN(5), random.IntN(20)); err != nil && !errors.Is(err, errInjected) {
+				t.Fatal(err)
+			}
+		}
+		if err := rescale(n, 1000); err != nil {
+			t.Fatal(err)
+		}
+		for i, h := range subtasks[:n] {
+			var own []statefultest.Row
+			for k := range keys {
+				if key := fmt.Sprint(k); ident.NewSubtask(i, n).Holds(w.Key("r0", key).Group()) {
+					own = append(own, statefultest.Row{Key: []string{key}, Values: "0|1", Time: second})
+				}
+			}
+			if step == 0 {
+				h.Restart(2)
+				h.Feed(0, own...)
+				h.Close()
+			}
+			sendResults(t, w, h, len(own), step == len(steps)-1, func(key string, o origin.Origin, out origin.Output) {
+				if step == 0 {
+					origins[key], distinct[o] = o, true
+				}
+				if floor, own := out.Floor(o.Stream); o != origins[key] || !own || floor > o.Sequence {
+					t.Errorf("at parallelism %d, %s has the origin %v and the floor %d, %t; want %v", n, key, o, floor, own, origins[key])
+				}
+			})
+		}
+	}
+	if subtasks[0].Restart(1); len(distinct) != keys || len(subtasks[0].Take("r1")) > 0 {
+		t.Errorf("%d keys have %d origins, or acknowledged results were sent again", keys, len(distinct))
 	}
 }

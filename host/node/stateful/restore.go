@@ -95,6 +95,7 @@ func (o *Operator) merge(ctx context.Context, all []*restored) error {
 	if err := o.mergeOrigins(all); err != nil {
 		return o.unreadable(err)
 	}
+	o.inherited = make(map[origin.Stream]*origin.Writer)
 	for _, r := range all {
 		if err := cmp.Or(o.loadOutbox(r), r.state.Err()); err != nil {
 			return o.unreadable(err)
@@ -297,8 +298,8 @@ func (o *Operator) loadOutbox(r *restored) (err error) {
 		r.state.Scan(keyed.Shared(g), tableOutbox, nil, nil, false, func(key, value []byte) bool {
 			in := &reader{rest: value}
 			id, relay, rows := in.fixed(), in.bytes(), in.fixed()
-			isAside := len(key) > 8 && key[8] == asideSuffix[0]
-			if in.failed || len(key) != 8 && !isAside {
+			first, inherited, isAside, invalid := parseOutboxKey(key)
+			if in.failed || invalid != nil {
 				err = errMalformed
 				return false
 			}
@@ -308,15 +309,15 @@ func (o *Operator) loadOutbox(r *restored) (err error) {
 			}
 			if !ok {
 				if orphans[string(relay)] += int(rows); !isAside {
-					aside[string(key)+asideSuffix] = bytes.Clone(value)
+					aside[string(slices.Concat(key[:8], []byte{asideTag}, key[8:]))] = bytes.Clone(value)
 					o.Reject(classUndeliverable, int(rows))
 				}
 				return true
 			}
 			d := decoders[string(key)]
 			if d == nil {
-				p := parcel{target: to, first: binary.BigEndian.Uint64(key)}
-				d = &parcelDecoder{p, rowcodec.NewSchemaDecoder(to.relay(o.built).Schema.Arrow())}
+				p := parcel{target: to, first: first, inherited: inherited}
+				d = &parcelDecoder{p, rowcodec.NewSchemaDecoder(to.relay(o.built).Schema.Arrow()), isAside}
 				decoders[string(key)] = d
 			}
 			d.groups = append(d.groups, g)
@@ -340,10 +341,12 @@ func (o *Operator) loadOutbox(r *restored) (err error) {
 		for _, c := range columns {
 			c.Release()
 		}
-		if p.piece = o.compact(p.piece); len(key) == 8 {
-			r.parcels = append(r.parcels, &p)
-		} else {
+		if p.piece = o.compact(p.piece); d.aside {
 			r.returned = append(r.returned, &p)
+			continue
+		}
+		if r.parcels = append(r.parcels, &p); p.inherited != 0 && o.inherited[p.inherited] == nil {
+			o.inherited[p.inherited] = &origin.Writer{Stream: p.inherited}
 		}
 	}
 	for relay, rows := range orphans {

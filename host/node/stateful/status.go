@@ -194,6 +194,9 @@ func (o output) Progress(now int64, idle origin.Idleness) origin.Progress {
 }
 
 func (o output) Floor(stream origin.Stream) (floor uint64, ok bool) {
+	if o.inherited[stream] != nil {
+		return 0, true
+	}
 	return o.writer.Floor(), stream == o.writer.Stream
 }
 
