@@ -1,31 +1,36 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Runs real servers for tests, on 127.0.0.1 and free ports. KIND is kafka or postgres.
+# Runs real servers for tests, on 127.0.0.1 and free ports. KIND is kafka, postgres, prometheus, s3
+# (SeaweedFS, with an Iceberg catalog), nats, mosquitto, redis or rabbitmq.
 #
-#   servers.sh install          downloads Kafka and the Python clients into the cache
-#   servers.sh check KIND       fails unless the server is installed; KIND may also be python
+#   servers.sh install          downloads the servers, except PostgreSQL, and the Python clients into the
+#                               cache; it installs no system package and starts no service
+#   servers.sh check KIND       fails unless the server is installed; KIND may also be python or a
+#                               client (promtool, mosquitto_pub, mosquitto_sub, redis-cli); prints its path
 #   servers.sh start DIR KIND   starts a server with its state in DIR and prints NAME=VALUE lines;
 #                               after kill or stop, it restarts with the same data and ports
 #   servers.sh kill DIR KIND    sends SIGKILL to that server and waits for its end
 #   servers.sh stop DIR         does the same for all servers in DIR
 #
-# Needs Java 17, Maven, PostgreSQL, OpenSSL and Python 3. NERVIX_SERVERS_CACHE overrides the cache.
+# Needs Java 17, Maven, PostgreSQL, OpenSSL and Python 3. Servers that are not on PATH come from Debian
+# (apt-get download) and conda-forge (micromamba). NERVIX_SERVERS_CACHE overrides the cache.
 set -euo pipefail
 
 kafka_version=4.4.0
 cache=${NERVIX_SERVERS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/nervix-servers}
 jars=$cache/kafka-$kafka_version
 requirements=$(dirname "$0")/servers-requirements.txt
+debian=$cache/debian
+PATH=$debian/bin:$cache/seaweedfs/bin:$PATH:/usr/lib/rabbitmq/bin:/usr/sbin
 
 fail() {
   echo "$*" >&2
   exit 1
 }
 
-install() {
-  if [[ ! -d $jars ]]; then
-    mkdir -p "$cache"
-    cat >"$cache/pom.xml" <<POM
+install_kafka() {
+  [[ ! -d $jars ]] || return 0
+  cat >"$cache/pom.xml" <<POM
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion><groupId>test</groupId><artifactId>test</artifactId><version>1</version>
   <dependencies><dependency>
@@ -33,14 +38,57 @@ install() {
   </dependency></dependencies>
 </project>
 POM
-    mvn -q -B -f "$cache/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$jars.part"
-    mv "$jars.part" "$jars"
-  fi
-  if ! cmp -s "$requirements" "$cache/python/requirements.txt"; then
-    python3 -m venv "$cache/python"
-    "$cache/python/bin/pip" install --quiet --disable-pip-version-check -r "$requirements"
-    cp "$requirements" "$cache/python/requirements.txt"
-  fi
+  mvn -q -B -f "$cache/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$jars.part"
+  mv "$jars.part" "$jars"
+}
+
+install_python() {
+  ! cmp -s "$requirements" "$cache/python/requirements.txt" || return 0
+  python3 -m venv "$cache/python"
+  "$cache/python/bin/pip" install --quiet --disable-pip-version-check --no-compile -r "$requirements"
+  cp "$requirements" "$cache/python/requirements.txt"
+}
+
+install_seaweedfs() {
+  type -P weed >/dev/null || micromamba create -y -q --no-deps -p "$cache/seaweedfs" -c conda-forge seaweedfs=4.18 >&2
+}
+
+# Unpacks the Debian packages that the system lacks, and writes a wrapper for each program that finds the
+# unpacked libraries. Installing the packages instead would start their services.
+install_debian() {
+  local programs=(prometheus promtool nats-server mosquitto mosquitto_{pub,sub,passwd} redis-{server,cli} rabbitmq-server)
+  ! type -P "${programs[@]}" >/dev/null || return 0
+  local part=$debian.part packages name file
+  rm -rf "$part" "$debian"
+  mkdir -p "$part/bin"
+  packages=$(apt-get install -s --no-install-recommends prometheus nats-server mosquitto mosquitto-clients \
+    redis-server rabbitmq-server | awk '/^Inst/ && $2 !~ /^(libjs|fonts)-/ {print $2}') ||
+    fail "cannot resolve the Debian packages; run apt-get update, or put these on PATH: ${programs[*]}"
+  (cd "$part" && xargs -n 8 -P 4 apt-get download -qq -o APT::Sandbox::User="$(id -un)" <<<"$packages")
+  for file in "$part"/*.deb; do dpkg -x "$file" "$part" && rm "$file"; done
+  file=$part/usr/lib/erlang/bin/erl
+  [[ ! -f $file ]] || sed -i "s|ROOTDIR=/usr/lib/erlang|ROOTDIR='$debian/usr/lib/erlang'|" "$file"
+  for name in "${programs[@]}" erl epmd; do
+    for file in usr/lib/rabbitmq/bin/"$name" usr/bin/"$name" usr/sbin/"$name"; do
+      [[ -x $part/$file ]] || continue
+      printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "$debian/usr/lib/$(uname -m)-linux-gnu" \
+        "$debian/$file" >"$part/bin/$name"
+      chmod +x "$part/bin/$name"
+      break
+    done
+  done
+  mv "$part" "$debian"
+}
+
+install() {
+  local jobs=() job failed=0
+  mkdir -p "$cache"
+  install_kafka & jobs+=($!)
+  install_python & jobs+=($!)
+  install_seaweedfs & jobs+=($!)
+  install_debian & jobs+=($!)
+  for job in "${jobs[@]}"; do wait "$job" || failed=1; done
+  ((!failed)) || fail "some servers could not be installed"
   check postgres >/dev/null
 }
 
@@ -49,6 +97,9 @@ check() {
   case $1 in
   kafka) [[ -d $jars ]] && echo "$jars" && return ;;
   python) [[ -f $cache/python/requirements.txt ]] && echo "$cache/python/bin/python" && return ;;
+  s3) type -P weed && return ;;
+  prometheus | promtool | mosquitto | mosquitto_pub | mosquitto_sub | redis-cli) type -P "$1" && return ;;
+  nats | redis | rabbitmq) type -P "$1-server" && return ;;
   postgres)
     local program
     for program in "$(type -P postgres || true)" /usr/lib/postgresql/*/bin/postgres; do
@@ -176,6 +227,140 @@ postgres() {
     "CA=$dir/postgres.crt" "KEY=$dir/postgres.key" "PSQL=$bin/psql"
 }
 
+# Prints the lines that the servers below have in common. Arguments: the plaintext and the TLS port.
+addresses() {
+  await listening "$1"
+  await listening "$2"
+  printf '%s\n' "ADDR=127.0.0.1:$1" "TLS_ADDR=127.0.0.1:$2" "CA=$dir/$kind.crt" "KEY=$dir/$kind.key" \
+    USER=app PASSWORD=app-password
+}
+
+# Two servers with separate data: a plaintext one, and one with TLS and basic authentication. Both accept
+# remote writes, and scrape the first every second as job "prometheus".
+prometheus() {
+  local plain secure common
+  plain=$(port prometheus) secure=$(port prometheus-tls)
+  certificate
+  cat >"$dir/prometheus.yml" <<YAML
+global: {scrape_interval: 1s}
+scrape_configs: [{job_name: prometheus, static_configs: [{targets: ['127.0.0.1:$plain']}]}]
+YAML
+  cat >"$dir/prometheus-web.yml" <<'YAML'
+tls_server_config: {cert_file: prometheus.crt, key_file: prometheus.key}
+basic_auth_users: {app: '$2b$04$k7aur7LQSBU5YTjy3gXY7.p3xHj7ZBhQGH2BBlgC6kaI64HyLG2I.'}
+YAML
+  common=("$(check prometheus)" --config.file="$dir/prometheus.yml" --web.enable-remote-write-receiver)
+  kind=prometheus-tls launch "${common[@]}" --storage.tsdb.path="$dir/prometheus-tls" \
+    --web.listen-address="127.0.0.1:$secure" --web.config.file="$dir/prometheus-web.yml"
+  launch "${common[@]}" --storage.tsdb.path="$dir/prometheus" --web.listen-address="127.0.0.1:$plain"
+  await curl -f --noproxy '*' "http://127.0.0.1:$plain/-/ready"
+  await curl -f --noproxy '*' --cacert "$dir/prometheus.crt" -u app:app-password "https://127.0.0.1:$secure/-/ready"
+  addresses "$plain" "$secure"
+}
+
+# USER and PASSWORD are the access key and its secret. The Iceberg REST catalog has no TLS.
+s3() {
+  local plain secure catalog master name ports=()
+  plain=$(port s3) secure=$(port s3-tls) catalog=$(port s3-catalog) master=$(port s3-master)
+  for name in master.port.grpc volume.port volume.port.grpc filer.port filer.port.grpc s3.port.grpc; do
+    ports+=("-$name=$(port "s3-$name")")
+  done
+  certificate
+  mkdir -p "$dir/s3"
+  echo '{"identities": [{"name": "app", "credentials": [{"accessKey": "app", "secretKey": "app-password"}],
+    "actions": ["Admin", "Read", "Write", "List", "Tagging"]}]}' >"$dir/s3.json"
+  launch weed server -ip=127.0.0.1 -ip.bind=127.0.0.1 -dir="$dir/s3" -master.port="$master" "${ports[@]}" \
+    -master.telemetry=false -master.electionTimeout=300ms -master.heartbeatInterval=100ms \
+    -master.volumeSizeLimitMB=256 -volume.max=1000 -volume.minFreeSpace=0 \
+    -filer -filer.localSocket="$dir/filer.sock" -s3 -s3.localSocket="$dir/s3.sock" -s3.config="$dir/s3.json" \
+    -s3.port="$plain" -s3.port.https="$secure" -s3.port.iceberg="$catalog" \
+    -s3.cert.file="$dir/s3.crt" -s3.key.file="$dir/s3.key"
+  await listening "$catalog"
+  await volumes "$master"
+  addresses "$plain" "$secure"
+  printf '%s\n' "URL=http://127.0.0.1:$plain" "CATALOG=http://127.0.0.1:$catalog"
+}
+
+# Succeeds once the volume server has registered with the SeaweedFS master; writes fail before that.
+volumes() { [[ $(curl -f --noproxy '*' "http://127.0.0.1:$1/dir/status") == *'"Url"'* ]]; }
+
+# NATS with JetStream. One port serves plaintext and TLS. NATS, Mosquitto and Redis accept both
+# anonymous clients and USER with PASSWORD; RabbitMQ only the latter.
+nats() {
+  local number
+  number=$(port nats)
+  certificate
+  cat >"$dir/nats.conf" <<CONF
+listen: "127.0.0.1:$number"
+jetstream { store_dir: "$dir/nats" }
+tls { cert_file: "$dir/nats.crt", key_file: "$dir/nats.key", timeout: 60 }
+allow_non_tls: true
+authorization { timeout: 60, users: [{user: app, password: "app-password"}, {user: anonymous, password: none}] }
+no_auth_user: anonymous
+CONF
+  launch nats-server -c "$dir/nats.conf"
+  addresses "$number" "$number"
+}
+
+# Mosquitto keeps messages in memory and saves them periodically, so a kill loses the last second.
+mosquitto() {
+  local plain secure
+  plain=$(port mosquitto) secure=$(port mosquitto-tls)
+  certificate
+  mkdir -p "$dir/mosquitto"
+  mosquitto_passwd -c -b "$dir/mosquitto.passwords" app app-password
+  cat >"$dir/mosquitto.conf" <<CONF
+user $(id -un)
+allow_anonymous true
+password_file $dir/mosquitto.passwords
+persistence true
+persistence_location $dir/mosquitto/
+autosave_interval 1
+max_queued_messages 0
+max_packet_size 1048576
+listener $plain 127.0.0.1
+listener $secure 127.0.0.1
+certfile $dir/mosquitto.crt
+keyfile $dir/mosquitto.key
+CONF
+  launch "$(check mosquitto)" -c "$dir/mosquitto.conf"
+  addresses "$plain" "$secure"
+}
+
+redis() {
+  local plain secure
+  plain=$(port redis) secure=$(port redis-tls)
+  certificate
+  mkdir -p "$dir/redis"
+  launch redis-server --bind 127.0.0.1 --port "$plain" --dir "$dir/redis" --appendonly yes --save '' \
+    --tls-port "$secure" --tls-cert-file "$dir/redis.crt" --tls-key-file "$dir/redis.key" --tls-auth-clients no \
+    --user app on '>app-password' '~*' '&*' +@all
+  await redis-cli -e -h 127.0.0.1 -p "$plain" dbsize # fails while the log is being loaded
+  addresses "$plain" "$secure"
+}
+
+rabbitmq() {
+  local plain secure erlang mapper
+  plain=$(port rabbitmq) secure=$(port rabbitmq-tls) erlang=$(port rabbitmq-erlang) mapper=$(port rabbitmq-epmd)
+  certificate
+  mkdir -p "$dir/rabbitmq"
+  cat >"$dir/rabbitmq.config" <<CONF
+[{kernel, [{inet_dist_use_interface, {127,0,0,1}}]},
+ {rabbit, [{tcp_listeners, [{"127.0.0.1", $plain}]}, {ssl_listeners, [{"127.0.0.1", $secure}]},
+   {ssl_options, [{certfile, "$dir/rabbitmq.crt"}, {keyfile, "$dir/rabbitmq.key"}]},
+   {default_user, <<"app">>}, {default_pass, <<"app-password">>}, {max_message_size, 1048576},
+   {handshake_timeout, 60000}, {ssl_handshake_timeout, 60000}]}].
+CONF
+  kind=rabbitmq-epmd launch epmd -address 127.0.0.1 -port "$mapper" # or RabbitMQ leaves a daemon behind
+  kind=rabbitmq-epmd await listening "$mapper"
+  launch env HOME="$dir/rabbitmq" ERL_EPMD_ADDRESS=127.0.0.1 ERL_EPMD_PORT="$mapper" RABBITMQ_DIST_PORT="$erlang" \
+    RABBITMQ_NODENAME=test@localhost RABBITMQ_CONFIG_FILE="$dir/rabbitmq.config" RABBITMQ_CONF_ENV_FILE=/dev/null \
+    RABBITMQ_MNESIA_BASE="$dir/rabbitmq" RABBITMQ_LOG_BASE="$dir/rabbitmq" RABBITMQ_LOGS=- RABBITMQ_ALLOW_INPUT=1 \
+    RABBITMQ_ENABLED_PLUGINS_FILE="$dir/rabbitmq/plugins" RABBITMQ_PLUGINS_EXPAND_DIR="$dir/rabbitmq/expand" \
+    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS='-noinput +S 1 +sbwt none +sbwtdcpu none +sbwtdio none' rabbitmq-server
+  addresses "$plain" "$secure"
+}
+
 # Kills the server of a pid file and its children, which PostgreSQL puts in sessions of their own.
 end() {
   [[ -f $1 ]] || return 0
@@ -201,9 +386,15 @@ start | kill | stop)
   case $verb/$kind in
   start/kafka) kafka ;;
   start/postgres) postgres ;;
-  kill/?*) end "$dir/$kind.pid" ;;
+  start/prometheus) prometheus ;;
+  start/s3) s3 ;;
+  start/nats) nats ;;
+  start/mosquitto) mosquitto ;;
+  start/redis) redis ;;
+  start/rabbitmq) rabbitmq ;;
+  kill/?*) for file in "$dir/$kind"*.pid; do end "$file"; done ;;
   stop/) for file in "$dir"/*.pid; do end "$file"; done ;;
-  *) fail "the kind must be kafka or postgres" ;;
+  *) fail "the kind must be kafka, postgres, prometheus, s3, nats, mosquitto, redis or rabbitmq" ;;
   esac
   ;;
 *) fail "usage: $0 install | check KIND | start DIR KIND | kill DIR KIND | stop DIR" ;;

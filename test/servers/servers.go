@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package servers starts real Kafka and PostgreSQL servers for tests, through tools/servers.sh. A test
-// binary has one server of each kind, which starts on first use.
+// Package servers starts real brokers, databases and object stores for tests, through tools/servers.sh.
+// A test binary has one server of each kind, which starts on first use.
 //
 // Tests that need a server skip under -short. They also skip if it is not installed, unless
 // NERVIX_SERVERS=required is set, as `make test-all` does.
@@ -30,12 +30,17 @@ type Server struct {
 	// Key is the private key of CA. With it, CA is also a client certificate: for Kafka at
 	// MutualTLSAddr, and for the PostgreSQL user localhost.
 	Key, MutualTLSAddr string
-	// TLSAddr is Kafka's SASL_SSL listener, which accepts User and Password by PLAIN and SCRAM.
+	// TLSAddr is the TLS listener, which accepts User and Password (Kafka: by PLAIN and SCRAM). For S3
+	// they are the access key and its secret. PostgreSQL serves TLS at Addr.
 	TLSAddr, User, Password string
 	// URL connects to PostgreSQL as a superuser; other users need a password. Psql is the path of psql.
+	// For S3, URL is the plaintext endpoint.
 	URL, Psql string
+	// Catalog is the URL of the S3 server's Iceberg REST catalog, which requires SigV4.
+	Catalog string
 
 	kind, dir string
+	mu        sync.Mutex // serializes Kill and Start
 	running   bool
 }
 
@@ -63,14 +68,36 @@ func Kafka(t testing.TB) *Server { return shared(t, "kafka") }
 // Postgres returns the PostgreSQL server.
 func Postgres(t testing.TB) *Server { return shared(t, "postgres") }
 
+// Prometheus returns a server that scrapes itself every second as job "prometheus" and accepts remote
+// writes. TLSAddr is a second server with its own data, which requires User and Password.
+func Prometheus(t testing.TB) *Server { return shared(t, "prometheus") }
+
+// S3 returns a SeaweedFS server without buckets.
+func S3(t testing.TB) *Server { return shared(t, "s3") }
+
+// NATS returns a server with JetStream.
+func NATS(t testing.TB) *Server { return shared(t, "nats") }
+
+// Mosquitto returns an MQTT broker. It saves its messages once a second, so Kill can lose the latest.
+func Mosquitto(t testing.TB) *Server { return shared(t, "mosquitto") }
+
+// Redis returns a server with an append-only file.
+func Redis(t testing.TB) *Server { return shared(t, "redis") }
+
+// RabbitMQ returns a broker, which requires User and Password on both listeners.
+func RabbitMQ(t testing.TB) *Server { return shared(t, "rabbitmq") }
+
+// Program returns the path of a client: promtool, mosquitto_pub, mosquitto_sub or redis-cli.
+func Program(t testing.TB, name string) string { return require(t, name) }
+
 // Python returns an interpreter with the packages of tools/servers-requirements.txt.
 func Python(t testing.TB) string { return require(t, "python") }
 
 // Kill ends the server with SIGKILL. If the test does not restart it, the next one that asks for it does.
 func (s *Server) Kill(t testing.TB) {
 	t.Helper()
-	mu.Lock()
-	defer mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if _, err := script("kill", s.dir, s.kind); err != nil {
 		t.Fatal(err)
 	}
@@ -80,8 +107,8 @@ func (s *Server) Kill(t testing.TB) {
 // Start restarts the server with its data and ports, and waits until it accepts connections.
 func (s *Server) Start(t testing.TB) {
 	t.Helper()
-	mu.Lock()
-	defer mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.running {
 		return
 	}
@@ -95,7 +122,7 @@ func (s *Server) Start(t testing.TB) {
 	}
 	fields := map[string]*string{
 		"ADDR": &s.Addr, "CA": &s.CA, "TLS_ADDR": &s.TLSAddr, "USER": &s.User, "PASSWORD": &s.Password,
-		"URL": &s.URL, "PSQL": &s.Psql, "KEY": &s.Key, "MUTUAL_TLS_ADDR": &s.MutualTLSAddr,
+		"URL": &s.URL, "PSQL": &s.Psql, "KEY": &s.Key, "MUTUAL_TLS_ADDR": &s.MutualTLSAddr, "CATALOG": &s.Catalog,
 	}
 	for line := range strings.SplitSeq(out, "\n") {
 		name, value, _ := strings.Cut(line, "=")
