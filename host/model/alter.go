@@ -358,15 +358,30 @@ func (a *alteration) sink(s *ast.Sink) {
 		*s = a.op.Value.(ast.Sink)
 	case ast.SetMode:
 		m := a.op.Value.(ast.SinkMode)
-		if !slices.Contains(form.Sink.Modes, m.Mode) {
+		if m.Mode != "" && !slices.Contains(form.Sink.Modes, m.Mode) {
 			a.fail(fault.ModelClient, "writes to "+string(s.Form)+", which has no MODE "+string(m.Mode), hint)
 		}
+		if !prefixFits(form.Sink.ModePrefixes, m) {
+			a.fail(fault.ModelClient, "writes to "+cmp.Or(string(s.Form), "PLUGIN")+", which has no MODE "+
+				cmp.Or(string(m.Prefix), string(m.Mode)), "write the MODE as in CREATE EMITTER, or "+hint)
+		}
 		s.SetMode(m)
+	case ast.SetCommit:
+		if !slices.ContainsFunc(form.Sink.Phrases, func(p ast.Phrase) bool { return p.Key == descriptor.CommitEach }) {
+			a.fail(fault.ModelClient, "writes to "+cmp.Or(string(s.Form), "PLUGIN")+", which has no COMMIT clause", hint)
+		}
+		set := a.op.Value.(ast.Map)
+		kept := slices.DeleteFunc(s.Options.Entries, func(e ast.MapEntry) bool { return set.Find(e.Key.Value) != nil })
+		s.Options.Entries = append(kept, set.Entries...)
 	case ast.SetClient:
 		if s.Form != "" && form.Descriptor == nil {
 			a.fail(fault.ModelClient, "writes to "+string(s.Form)+", which takes no client", hint)
 		}
-		s.Client = a.op.Value.(ast.Ident)
+		if s.Storage.Name != "" {
+			s.Storage = a.op.Value.(ast.Ident)
+		} else {
+			s.Client = a.op.Value.(ast.Ident)
+		}
 	case ast.SetEncode:
 		if form.Sink.Payload == ast.NoPayload {
 			a.fail(fault.ModelCodec, "writes to "+string(s.Form)+", which takes VALUES and no encoding", hint)

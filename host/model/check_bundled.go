@@ -66,6 +66,15 @@ func checkBundledClient(r *report, def *ast.CreateClient) {
 		checkHTTPConfig(config)
 	case ast.ClientPostgres:
 		checkPostgresConfig(config)
+	case ast.ClientPrometheus:
+		config.together(bundled.TLSCertFile, bundled.TLSKeyFile)
+		config.requireHTTP("addr")
+	case ast.ClientS3:
+		checkS3Config(config)
+	case ast.ClientIceberg:
+		checkIcebergConfig(config)
+	case ast.ClientNATS, ast.ClientMQTT, ast.ClientRedis, ast.ClientRabbitMQ:
+		checkBrokerConfig(def.Type, config)
 	}
 }
 
@@ -171,7 +180,20 @@ func (n *node) checkBundledConnection(client *ast.CreateClient) {
 				n.r.check(fault.ModelOption, c.Client.Span, object(ref)+": "+err.Error(), ref)
 			}
 		}
+	case ast.ClientPrometheus:
+		if strings.TrimSpace(options.text("query")) == "" {
+			options.reject("query", "the query must not be empty", "write a PromQL expression, such as QUERY 'up'")
+		}
+	case ast.ClientS3:
+		checkS3Options(options)
+	case ast.ClientIceberg:
+		checkIcebergOptions(options)
+	case ast.ClientNATS, ast.ClientMQTT, ast.ClientRedis, ast.ClientRabbitMQ:
+		n.checkBrokerConnection(client.Type, options)
 	case ast.ClientPostgres:
+		if !sink {
+			return
+		}
 		if parts := strings.Split(options.text("table"), "."); len(parts) > 2 || slices.Contains(parts, "") {
 			options.reject("table", "this is not the name of a table", "write 'table' or 'schema.table'")
 		}

@@ -78,6 +78,8 @@ func (b *builder) codec(r *report, e *entry) {
 		plan = b.wireCodec(r, body)
 	case *ast.TextCodec:
 		plan = b.inlineCodec(r, ast.InlineText, body.Schema.Name, body.Schema.Span)
+	case *ast.ParquetCodec:
+		plan = b.inlineCodec(r, ast.InlineParquet, body.Schema.Name, body.Schema.Span)
 	case *ast.ProtobufCodec:
 		plan = b.protobufCodec(r, body)
 	}

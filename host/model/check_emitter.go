@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -113,6 +114,12 @@ func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) *descriptor.Sink {
 	*s = Sink{
 		Kind: n.b.c.now.Client(def).Type.Kind(), Options: def.Sink.Options.Texts(), Shown: n.shownOptions(),
 		Mode: def.Sink.Mode,
+	}
+	if level, ok := strings.CutPrefix(string(def.Sink.ModePrefix), "QOS "); ok {
+		s.Options["qos"], s.Shown["qos"] = level, level
+	}
+	if def.Sink.Storage.Name != "" {
+		plan.Client = n.withStorage(client, def.Sink.Storage)
 	}
 	switch s.Mode {
 	case descriptor.AckParallel:

@@ -30,6 +30,7 @@ var (
 	}
 	inlineFormats = map[ast.InlineFormat]*format{
 		ast.InlineJSON: &jsonFormat, ast.InlineCSV: &csvFormat, ast.InlineText: &textFormat,
+		ast.InlineParquet: &parquetFormat,
 	}
 )
 

@@ -3,6 +3,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -41,6 +42,11 @@ func (x *expansion) sinkMode(s *ast.Sink) bool {
 	if s.Mode != "" {
 		return false
 	}
+	if prefixes := s.Form.Short().Sink.ModePrefixes; len(prefixes) > 0 {
+		s.ModePrefix = cmp.Or(s.ModePrefix, prefixes[0])
+		s.Mode, s.MaxParallel = descriptor.AckParallel, defaultWindow
+		return true
+	}
 	side, _ := x.terms().Side(true)
 	if s.Mode = descriptor.Ack; s.AckTimeout.Text != "" ||
 		!slices.Contains(side.Modes, descriptor.Ack) && slices.ContainsFunc(side.Modes, ast.Windowed) {
@@ -64,21 +70,33 @@ func (x *expansion) quiesce(s *ast.Source) bool {
 func (x *expansion) phraseDefaults(part any) (changed bool) {
 	switch v := part.(type) {
 	case *ast.Source:
-		for _, p := range v.Form.Short().Source.Phrases {
-			if p.Default != nil && v.Options.Find(p.Key) == nil {
-				entry := ast.MapEntry{Key: ast.Text{Value: p.Key}, Value: p.Default}
-				v.Options.Entries, changed = append(slices.Clip(v.Options.Entries), entry), true
-			}
-		}
+		return optionDefaults(&v.Options, v.Form.Short().Source.Phrases, v.Mode != "" && !ast.Windowed(v.Mode))
 	case *ast.Sink:
-		for _, p := range v.Form.Short().Sink.Phrases {
-			if p.Default != nil && v.Values.Find(p.Key) == nil {
+		phrases := v.Form.Short().Sink.Phrases
+		changed = optionDefaults(&v.Options, phrases, false)
+		for _, p := range phrases {
+			if p.Default != nil && p.Operand == ast.Expression && v.Values.Find(p.Key) == nil {
 				value := *p.Default
 				value.Span = v.Client.Span
 				entry := ast.Value{Key: ast.Text{Value: p.Key, Span: value.Span}, Expr: &value}
 				v.Values.Entries, changed = append(slices.Clip(v.Values.Entries), entry), true
 			}
 		}
+	}
+	return changed
+}
+
+// optionDefaults adds the default of each phrase whose option is not set.
+func optionDefaults(options *ast.Map, phrases []ast.Phrase, noAck bool) (changed bool) {
+	for _, p := range phrases {
+		if noAck {
+			p.Default = cmp.Or(p.NoAckDefault, p.Default)
+		}
+		if p.Default != nil && p.Operand != ast.Expression && options.Find(p.Key) == nil {
+			entry := ast.MapEntry{Key: ast.Text{Value: p.Key}, Value: p.Default}
+			options.Entries, changed = append(slices.Clip(options.Entries), entry), true
+		}
+		changed = optionDefaults(options, p.Then, noAck) || changed
 	}
 	return changed
 }

@@ -122,6 +122,8 @@ func connectionSyntax(part any) string {
 		switch {
 		case ast.Windowed(v.Mode):
 			return "a sink with MODE " + string(v.Mode)
+		case v.Form != "" && v.Options.Find(descriptor.CommitEach) != nil:
+			return "COMMIT EACH"
 		case len(v.Values.Entries) > 0:
 			return "VALUES"
 		case v.Encode == ast.Coding{}:

@@ -75,7 +75,7 @@ var operands = map[ast.Verb]string{
 	ast.AddRoute: "route", ast.ReplaceRoute: "route", ast.SetGeneralError: "(LOG | IGNORE)",
 	ast.SetSource: "source", ast.SetDecode: "coding", ast.SetTimestamp: "(NOW | AT field)",
 	ast.SetSink: "sink", ast.SetMode: "mode [ACK TIMEOUT duration] [retry]", ast.SetClient: "client",
-	ast.SetQuiesce: "quiesce", ast.SetBatch: "batch",
+	ast.SetQuiesce: "quiesce", ast.SetCommit: "duration [MAX SIZE size]", ast.SetBatch: "batch",
 	ast.SetEncode: "coding", ast.SetFlush: "flush",
 	ast.SetMaxFuel: "n", ast.SetMaxMemory: "size", ast.SetRejectedState: "(PRESERVE | RESET)",
 	ast.SetGlobalError: "(LOG | IGNORE)", ast.SetResource: "resource VERSION (n | LATEST) FILE 'path'",

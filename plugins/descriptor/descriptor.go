@@ -59,6 +59,8 @@ type Source struct {
 	// Polled means that the host calls sdk.Poller on the domain's clock, at the interval in the
 	// option Every.
 	Polled bool `json:"polled,omitempty"`
+	// DelayFirstPoll means that the first poll is due one interval after the start, not at once.
+	DelayFirstPoll bool `json:"delay_first_poll,omitempty"`
 	// Parallel means that an ingestor may open several instances, as many as the option Instances.
 	Parallel bool `json:"parallel,omitempty"`
 }

@@ -111,7 +111,7 @@ func (d *Descriptor) Stored() string {
 	t := Descriptor{Kind: d.Kind, Client: withoutHelp(d.Client)}
 	if s := d.Source; s != nil {
 		t.Source = &Source{Options: withoutHelp(s.Options), Metadata: s.Metadata, Finite: s.Finite, Modes: s.Modes,
-			Quiesce: s.Quiesce, EventTime: s.EventTime, Polled: s.Polled, Parallel: s.Parallel}
+			Quiesce: s.Quiesce, EventTime: s.EventTime, Polled: s.Polled, DelayFirstPoll: s.DelayFirstPoll, Parallel: s.Parallel}
 	}
 	if s := d.Sink; s != nil {
 		t.Sink = &Sink{Options: withoutHelp(s.Options), Modes: s.Modes, Target: s.Target,

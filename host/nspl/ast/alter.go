@@ -99,10 +99,11 @@ const (
 	SetDecode     Verb = "SET DECODE"    // Coding
 	SetTimestamp  Verb = "SET TIMESTAMP" // Timestamp
 	DropTimestamp Verb = "DROP TIMESTAMP"
-	SetSink       Verb = "SET TO"     // Sink
-	SetMode       Verb = "SET MODE"   // SinkMode
-	SetClient     Verb = "SET CLIENT" // Ident
-	SetEncode     Verb = "SET ENCODE" // Coding
+	SetSink       Verb = "SET TO"          // Sink
+	SetMode       Verb = "SET MODE"        // SinkMode
+	SetCommit     Verb = "SET COMMIT EACH" // Map with the options of CommitPhrase
+	SetClient     Verb = "SET CLIENT"      // Ident
+	SetEncode     Verb = "SET ENCODE"      // Coding
 	DropEncode    Verb = "DROP ENCODE"
 	SetBatch      Verb = "SET BATCH" // Batch
 	DropBatch     Verb = "DROP BATCH"
@@ -130,8 +131,9 @@ const (
 	RenameTo    Verb = "RENAME TO" // Ident
 )
 
-// SinkMode is `mode [ACK TIMEOUT ..] [RETRY POLICY ..]`. Its fields are those of Sink.
+// SinkMode is `[prefix] mode [ACK TIMEOUT ..] [RETRY POLICY ..]`. Its fields are those of Sink.
 type SinkMode struct {
+	Prefix      ModePrefix
 	Mode        descriptor.Mode
 	MaxParallel Uint
 	AckTimeout  Duration
@@ -140,6 +142,7 @@ type SinkMode struct {
 
 // SetMode replaces the mode of the sink and its details.
 func (s *Sink) SetMode(m SinkMode) {
+	s.ModePrefix = m.Prefix
 	s.Mode, s.MaxParallel, s.AckTimeout, s.Retry = m.Mode, m.MaxParallel, m.AckTimeout, m.Retry
 }
 
@@ -174,7 +177,7 @@ var clauseVerbs = map[string][]Verb{
 	"Source":        {SetSource, SetQuiesce},
 	"Decode":        {SetDecode},
 	"Timestamp":     {SetTimestamp, DropTimestamp},
-	"Sink":          {SetSink, SetMode, SetClient, SetEncode, DropEncode},
+	"Sink":          {SetSink, SetMode, SetCommit, SetClient, SetEncode, DropEncode},
 	"Batch":         {SetBatch, DropBatch},
 	"Flush":         {SetFlush},
 	"Resource":      {SetResource},

@@ -12,6 +12,8 @@ const (
 	InlineJSON InlineFormat = "JSON" // one flat object per row
 	InlineCSV  InlineFormat = "CSV"  // a header and one record per row
 	InlineText InlineFormat = "TEXT" // the payload is one STRING
+
+	InlineParquet InlineFormat = "PARQUET" // columns by name
 )
 
 // Coding follows DECODE or ENCODE. It is either `USING Codec` or `Format [SCHEMA Schema]`. Unused

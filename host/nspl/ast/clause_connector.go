@@ -17,7 +17,9 @@ type Connection struct {
 	Form ClientType
 	// Client has no name if the connection is Inline. It names the endpoint of FROM ENDPOINT and the
 	// schema of CLIENT SCHEMA.
-	Client  Ident
+	Client Ident
+	// Storage is the S3 client of TO ICEBERG, whose Client is the catalog. Other forms have none.
+	Storage Ident
 	Options Map
 	// Mode is empty if omitted.
 	Mode descriptor.Mode
@@ -51,6 +53,9 @@ func (c Connection) references() []Reference {
 		return []Reference{refer(ident.KindSchema, c.Client)}
 	case c.Form == ClientEndpoint:
 		return []Reference{refer(ident.KindEndpoint, c.Client)}
+	}
+	if c.Storage.Name != "" {
+		return []Reference{refer(ident.KindClient, c.Client), refer(ident.KindClient, c.Storage)}
 	}
 	return []Reference{refer(ident.KindClient, c.Client)}
 }
@@ -87,6 +92,8 @@ type Sink struct {
 	Connection
 	// Values includes what a short form writes with keywords, such as METHOD and PATH.
 	Values Values
+	// ModePrefix is empty unless the form has prefixes.
+	ModePrefix ModePrefix
 	// MaxParallel limits the unconfirmed payloads under ACK PARALLEL. AckTimeout applies to that
 	// mode and to ACK SEQUENTIAL. Both are zero under other modes.
 	MaxParallel Uint

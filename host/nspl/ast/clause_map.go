@@ -31,7 +31,7 @@ func (m Map) Find(key string) *Literal {
 }
 
 // Texts returns the values as connectors get them: strings as they are, numbers as they were written,
-// TRUE and FALSE in lower case, and durations in the syntax of time.ParseDuration.
+// TRUE and FALSE in lower case, sizes in bytes, and durations in the syntax of time.ParseDuration.
 func (m Map) Texts() map[string]string {
 	texts := make(map[string]string, len(m.Entries))
 	for _, e := range m.Entries {
@@ -47,6 +47,8 @@ func (e MapEntry) Text() string {
 		return strconv.FormatBool(e.Value.Bool)
 	case LiteralDuration:
 		return time.Duration(e.Value.Int).String()
+	case LiteralSize:
+		return strconv.FormatUint(e.Value.Int, 10)
 	}
 	return e.Value.Text
 }

@@ -14,7 +14,7 @@ type CreateCodec struct {
 	Body CodecBody
 }
 
-// CodecBody is a WireCodec, a TextCodec or a ProtobufCodec.
+// CodecBody is the format of a codec, such as a WireCodec.
 type CodecBody interface {
 	// Format returns the keywords of the format, such as "WIRE JSON".
 	Format() string
@@ -37,6 +37,19 @@ type WireCodec struct {
 type TextCodec struct {
 	Node
 	Schema Ident
+}
+
+// ParquetCodec is `FROM PARQUET TO SCHEMA schema`.
+type ParquetCodec struct {
+	Node
+	Schema Ident
+}
+
+// Format returns "PARQUET".
+func (*ParquetCodec) Format() string { return "PARQUET" }
+
+func (p *ParquetCodec) references() []Reference {
+	return []Reference{refer(ident.KindSchema, p.Schema)}
 }
 
 // ProtobufCodec is `FROM PROTOBUF USING RESOURCE r VERSION v [CONFIG map] MESSAGE 'name' TO SCHEMA

@@ -29,6 +29,8 @@ const (
 	LiteralString
 	// LiteralDuration occurs only in the options of a short form. Int counts nanoseconds.
 	LiteralDuration
+	// LiteralSize occurs only in the options of a short form. Int is in bytes.
+	LiteralSize
 )
 
 // Literal is a constant. Numbers have no sign: `-5` is OpNeg applied to 5.

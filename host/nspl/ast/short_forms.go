@@ -3,6 +3,8 @@
 package ast
 
 import (
+	"strconv"
+
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -24,8 +26,14 @@ type ShortForm struct {
 
 // ShortSide is the short form of a source or sink.
 type ShortSide struct {
+	// Keyword follows FROM or TO. Empty means the form's Type.
+	Keyword string
 	// Phrases follow the name of the client, in this order.
 	Phrases []Phrase
+	// LateClient means that the name of the client is the operand of a phrase instead.
+	LateClient bool
+	// ModePrefixes are the words that a sink has after MODE. The first is the default.
+	ModePrefixes []ModePrefix
 	// Modes is empty if the form cannot be used on this side.
 	Modes []descriptor.Mode
 	// FixedMode means that MODE is neither written nor printed. The mode is the only one of Modes.
@@ -57,7 +65,8 @@ type Phrase struct {
 	Key      string
 	Optional bool
 	// Default is the value of an Optional phrase that is left out; nil for none.
-	Default *Literal
+	// NoAckDefault, if not nil, replaces it for a source under NO_ACK.
+	Default, NoAckDefault *Literal
 	// Constant is the value of a phrase whose Operand is Fixed.
 	Constant    *Literal
 	Then, OneOf []Phrase
@@ -70,15 +79,19 @@ type Operand uint8
 
 // The operands.
 const (
-	NoOperand  Operand = iota
-	Fixed              // none; the option is set to Phrase.Constant
-	Quoted             // a string
-	External           // the name of something outside Nervix: a string, or a word whose case is kept
-	Count              // a positive integer
-	Interval           // a positive duration
-	Columns            // strings in parentheses; the option is a JSON array
-	Expression         // an expression
-	ValueMap           // the braces of VALUES
+	NoOperand   Operand = iota
+	Fixed               // none; the option is set to Phrase.Constant
+	Quoted              // a string
+	External            // the name of something outside Nervix: a string, or a word whose case is kept
+	Count               // a positive integer
+	Interval            // a positive duration
+	Columns             // strings in parentheses; the option is a JSON array
+	Expression          // an expression
+	ValueMap            // the braces of VALUES
+	Number              // an integer that may be 0
+	ByteSize            // a size
+	ClientName          // sets Connection.Client
+	StorageName         // sets Connection.Storage
 )
 
 // SourceModes, SinkModes and QuiesceModes list all modes. They must not be modified.
@@ -94,10 +107,17 @@ var (
 
 // The types of the connectors that have a short form and a name in code.
 const (
-	ClientFile     ClientType = "FILE"
-	ClientKafka    ClientType = "KAFKA"
-	ClientHTTP     ClientType = "HTTP"
-	ClientPostgres ClientType = "POSTGRES"
+	ClientFile       ClientType = "FILE"
+	ClientKafka      ClientType = "KAFKA"
+	ClientHTTP       ClientType = "HTTP"
+	ClientPostgres   ClientType = "POSTGRES"
+	ClientPrometheus ClientType = "PROMETHEUS"
+	ClientS3         ClientType = "S3"
+	ClientIceberg    ClientType = "ICEBERG_REST"
+	ClientNATS       ClientType = "NATS"
+	ClientMQTT       ClientType = "MQTT"
+	ClientRedis      ClientType = "REDIS"
+	ClientRabbitMQ   ClientType = "RABBITMQ"
 	// ClientEndpoint is the form whose name is that of an endpoint rather than a client.
 	ClientEndpoint ClientType = "ENDPOINT"
 )
@@ -121,7 +141,7 @@ var ShortForms = []ShortForm{
 				"NO_ACK SEQUENTIAL": "a file is read with MODE ACK PARALLEL MAX n",
 			},
 		},
-		Sink:       ShortSide{Phrases: []Phrase{pathPhrase}, Modes: []descriptor.Mode{descriptor.Ack}},
+		Sink:       ShortSide{Phrases: []Phrase{pathPhrase, CommitPhrase}, Modes: []descriptor.Mode{descriptor.Ack}},
 		Descriptor: fileRoot.Descriptor,
 		Inline:     fileRoot,
 	},
@@ -138,10 +158,7 @@ var ShortForms = []ShortForm{
 					Missing: "say who stores the offsets: OFFSET BY CONSUMER GROUP 'name' for Kafka, " +
 						"or OFFSET BY DOMAIN for Nervix",
 				},
-				{
-					Words: "INSTANCES", Operand: Count, Key: descriptor.Instances, Optional: true,
-					Default: &Literal{Kind: LiteralInt, Int: 1, Text: "1"},
-				},
+				instancesPhrase,
 			},
 			Modes: bundled.Kafka().Source.Modes,
 		},
@@ -183,6 +200,10 @@ var ShortForms = []ShortForm{
 	},
 	{
 		Type: ClientPostgres,
+		Source: ShortSide{
+			Phrases: []Phrase{external("SLOT", "slot"), external("PUBLICATION", "publication")},
+			Modes:   bundled.Postgres().Source.Modes,
+		},
 		Sink: ShortSide{
 			Phrases: []Phrase{
 				{Words: "INSERT TO TABLE", Operand: External, Key: "table", Missing: "write INSERT TO TABLE 'name'"},
@@ -202,6 +223,7 @@ var ShortForms = []ShortForm{
 		Descriptor: new(bundled.Postgres()),
 		Pooled:     true,
 	},
+	prometheusForm, s3Form, icebergForm, natsForm, mqttForm, redisForm, rabbitMQForm,
 }
 
 // The phrases that several forms have.
@@ -209,7 +231,18 @@ var (
 	pathPhrase   = Phrase{Words: "PATH", Operand: Quoted, Key: descriptor.Path}
 	topicPhrase  = Phrase{Words: "TOPIC", Operand: External, Key: "topic"}
 	valuesPhrase = Phrase{Words: "VALUES", Operand: ValueMap, Optional: true}
+
+	instancesPhrase = Phrase{
+		Words: "INSTANCES", Operand: Count, Key: descriptor.Instances, Optional: true, Default: intLiteral(1),
+	}
 )
+
+// external returns a required phrase that names something outside Nervix.
+func external(words, key string) Phrase { return Phrase{Words: words, Operand: External, Key: key} }
+
+func intLiteral(n uint64) *Literal {
+	return &Literal{Kind: LiteralInt, Int: n, Text: strconv.FormatUint(n, 10)}
+}
 
 // flag returns an optional keyword that sets an option to TRUE.
 func flag(word, key string) Phrase {

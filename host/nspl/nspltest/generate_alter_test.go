@@ -35,6 +35,10 @@ func alterValues(t *rapid.T, kind ident.Kind) map[ast.Verb]any {
 		ast.SetMode: sinkMode(t, ast.SinkModes), ast.SetQuiesce: quiesce(t, ast.QuiesceModes), ast.SetBatch: batch(t),
 		ast.SetParallelism: parallelism(t),
 	}
+	commit, required := ast.Map{}, ast.CommitPhrase
+	required.Optional = false
+	phrase(t, required, &commit, nil)
+	v[ast.SetCommit] = commit
 	switch kind {
 	case ident.KindRelay, ident.KindBranch:
 	case ident.KindPlacement:

@@ -15,7 +15,7 @@ import (
 )
 
 func createClient(t *rapid.T) ast.Statement {
-	kinds := []ast.ClientType{ast.ClientFile, ast.ClientKafka, ast.ClientHTTP, ast.ClientPostgres, "CSV", "PLUGIN"}
+	kinds := []ast.ClientType{ast.ClientFile, ast.ClientKafka, ast.ClientHTTP, ast.ClientRedis, ast.ClientIceberg, "CSV", "PLUGIN"}
 	c := &ast.CreateClient{Create: head(t), Type: rapid.SampledFrom(kinds).Draw(t, "type"), Config: options(t)}
 	form := c.Type.Short()
 	c.Plugin = c.Type != ast.ClientFile && form.Descriptor != nil && rapid.Bool().Draw(t, "plugin")
@@ -91,6 +91,11 @@ func sink(t *rapid.T) (s ast.Sink) {
 	form, side := shortForm(t, func(f ast.ShortForm) ast.ShortSide { return f.Sink })
 	s.Connection = connection(t, form, side, &s.Values)
 	s.SetMode(sinkMode(t, side.Modes))
+	if s.Mode == descriptor.NoAck && slices.Contains(side.ModePrefixes, ast.QOS0) {
+		s.ModePrefix = ast.QOS0
+	} else if ast.Windowed(s.Mode) && len(side.ModePrefixes) > 0 {
+		s.ModePrefix = side.ModePrefixes[len(side.ModePrefixes)-1]
+	}
 	switch payload := rapid.IntRange(0, 2).Draw(t, "payload"); {
 	case side.Payload == ast.NoPayload, side.Payload == ast.AnyPayload && payload == 2:
 	case side.Payload != ast.Encoded && payload == 1:
@@ -121,6 +126,9 @@ func connection(t *rapid.T, form ast.ShortForm, side ast.ShortSide, values *ast.
 	if form.Type == "" {
 		c.Options = options(t)
 	}
+	if form.Type == ast.ClientIceberg {
+		c.Storage = name(t)
+	}
 	for _, p := range side.Phrases {
 		phrase(t, p, &c.Options, values)
 	}
@@ -135,7 +143,10 @@ func phrase(t *rapid.T, p ast.Phrase, options *ast.Map, values *ast.Values) {
 	switch p.Operand {
 	case ast.Quoted, ast.External:
 		value = &ast.Literal{Kind: ast.LiteralString, Text: externals().Draw(t, p.Words)}
-	case ast.Count:
+	case ast.ByteSize:
+		s := size(t)
+		value = &ast.Literal{Kind: ast.LiteralSize, Int: s.Bytes, Text: s.Text}
+	case ast.Count, ast.Number:
 		n := count(t).Value
 		value = &ast.Literal{Kind: ast.LiteralInt, Int: n, Text: strconv.FormatUint(n, 10)}
 	case ast.Interval:

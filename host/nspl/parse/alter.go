@@ -180,7 +180,12 @@ func (p *parser) operatorValue(k *ast.Kind, verb ast.Verb) any {
 	case ast.SetSink:
 		return p.sink()
 	case ast.SetMode:
-		return p.sinkMode(p.mode(ast.SinkModes), ast.SinkModes)
+		prefix, mode := p.prefixedMode(ast.ModePrefixes, ast.SinkModes, true)
+		return p.sinkMode(prefix, mode, ast.SinkModes)
+	case ast.SetCommit:
+		var c ast.Connection
+		p.phraseBody(ast.CommitPhrase, start, settings{connection: &c})
+		return c.Options
 	case ast.SetQuiesce:
 		return p.quiesce(ast.QuiesceModes)
 	case ast.SetBatch:

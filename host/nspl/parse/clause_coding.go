@@ -7,9 +7,11 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-var inlineFormats = []choice[ast.InlineFormat]{{"JSON", ast.InlineJSON}, {"CSV", ast.InlineCSV}, {"TEXT", ast.InlineText}}
+var inlineFormats = []choice[ast.InlineFormat]{
+	{"JSON", ast.InlineJSON}, {"CSV", ast.InlineCSV}, {"TEXT", ast.InlineText}, {"PARQUET", ast.InlineParquet},
+}
 
-// coding parses what follows DECODE or ENCODE: USING codec | (JSON | CSV | TEXT) [SCHEMA schema].
+// coding parses what follows DECODE or ENCODE: USING codec | (JSON | CSV | TEXT | PARQUET) [SCHEMA schema].
 func (p *parser) coding() (c ast.Coding) {
 	if p.accept("USING") {
 		c.Codec = p.named(ident.KindCodec)
@@ -17,7 +19,7 @@ func (p *parser) coding() (c ast.Coding) {
 		return c
 	}
 	c.Span = p.tok.Span
-	p.advising("a named codec follows USING; only JSON, CSV and TEXT need no codec", func() {
+	p.advising("a named codec follows USING; only JSON, CSV, TEXT and PARQUET need no codec", func() {
 		c.Format = choose(p, inlineFormats)
 	})
 	if p.accept("SCHEMA") {

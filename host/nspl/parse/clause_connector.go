@@ -3,6 +3,7 @@
 package parse
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -14,17 +15,21 @@ import (
 
 // The forms that may follow TYPE, FROM and TO.
 var (
-	clientForms = connectorForms(func(f ast.ShortForm) bool { return f.Descriptor != nil })
-	sourceForms = append(connectorForms(func(f ast.ShortForm) bool { return f.Source.Modes != nil }), rowsForm)
-	sinkForms   = append(connectorForms(func(f ast.ShortForm) bool { return f.Sink.Modes != nil }), rowsForm)
-	rowsForm    = choice[ast.ShortForm]{string(ast.ClientRows), ast.ClientRows.Short()}
+	clientForms = connectorForms(func(f ast.ShortForm) (string, bool) { return "", f.Descriptor != nil })
+	sourceForms = append(connectorForms(func(f ast.ShortForm) (string, bool) {
+		return f.Source.Keyword, f.Source.Modes != nil
+	}), rowsForm)
+	sinkForms = append(connectorForms(func(f ast.ShortForm) (string, bool) {
+		return f.Sink.Keyword, f.Sink.Modes != nil
+	}), rowsForm)
+	rowsForm = choice[ast.ShortForm]{string(ast.ClientRows), ast.ClientRows.Short()}
 )
 
 // connectorForms returns the short forms that pass keep, and PLUGIN as a form without a type.
-func connectorForms(keep func(ast.ShortForm) bool) (table []choice[ast.ShortForm]) {
+func connectorForms(keep func(ast.ShortForm) (keyword string, ok bool)) (table []choice[ast.ShortForm]) {
 	for _, form := range ast.ShortForms {
-		if keep(form) {
-			table = append(table, choice[ast.ShortForm]{string(form.Type), form})
+		if keyword, ok := keep(form); ok {
+			table = append(table, choice[ast.ShortForm]{cmp.Or(keyword, string(form.Type)), form})
 		}
 	}
 	return append(table, choice[ast.ShortForm]{"PLUGIN", ast.PluginForm})
@@ -36,6 +41,11 @@ func (p *parser) source() (s ast.Source) {
 	p.rejectUnsupported("a source")
 	form := choose(p, sourceForms)
 	s.Connection = p.connection(form, form.Source, nil)
+	if form.Source.FixedMode {
+		s.Mode = form.Source.Modes[0]
+	} else if p.accept("MODE") {
+		s.Mode = p.mode(form.Source.Modes)
+	}
 	if s.Mode == descriptor.AckParallel {
 		s.MaxParallel = p.count("PARALLEL MAX")
 		if form.Inline == nil && form.Type != ast.ClientRows && p.accept("BATCH TIMEOUT") {
@@ -62,7 +72,11 @@ func (p *parser) sink() (s ast.Sink) {
 	p.rejectUnsupported("a sink")
 	form := choose(p, sinkForms)
 	s.Connection = p.connection(form, form.Sink, &s.Values)
-	s.SetMode(p.sinkMode(s.Mode, form.Sink.Modes))
+	var prefix ast.ModePrefix
+	if p.accept("MODE") {
+		prefix, s.Mode = p.prefixedMode(form.Sink.ModePrefixes, form.Sink.Modes, false)
+	}
+	s.SetMode(p.sinkMode(prefix, s.Mode, form.Sink.Modes))
 	switch payload := form.Sink.Payload; {
 	case payload == ast.NoPayload:
 	case p.accept("ENCODE"):
@@ -76,14 +90,14 @@ func (p *parser) sink() (s ast.Sink) {
 	return s
 }
 
-// connection parses the client, options and mode of a source or sink. A sink also has values.
+// connection parses the client and options of a source or sink. A sink also has values.
 func (p *parser) connection(form ast.ShortForm, side ast.ShortSide, values *ast.Values) ast.Connection {
 	c := ast.Connection{Form: form.Type}
 	p.advice = "" // it was about the choice of form
 	p.noteAll(side.Hints)
 	inline := form.Inline != nil && (form.Descriptor == nil || p.tok.Kind == lex.String)
 	switch {
-	case inline:
+	case inline, side.LateClient:
 	case form.Type == ast.ClientRows:
 		const hint = "applications exchange rows with CLIENT SCHEMA name; to use a client, write its type, as in KAFKA name"
 		p.advising(hint, func() { p.expect("SCHEMA") })
@@ -95,14 +109,10 @@ func (p *parser) connection(form ast.ShortForm, side ast.ShortSide, values *ast.
 		p.advice = fmt.Sprintf("write %[1]s '..', or %[1]s client %s '..'", form.Type, side.Phrases[0].Words)
 		c.Client = p.named(ident.KindClient)
 		p.name = "" // the advice is more useful than a guess that the name is missing
-	case form.Type != "" && p.tok.Kind == lex.String:
-		p.refuse(fault.SyntaxUnexpected, p.tok.Span, "expected a client name, found a string",
-			fmt.Sprintf("the address belongs in a client: CREATE CLIENT name TYPE %s CONFIG {'%s' = '..'}",
-				form.Type, form.Descriptor.Client[0].Name))
 	default:
-		c.Client = p.named(ident.KindClient)
+		c.Client = p.clientName(form.Type)
 	}
-	start, phrases, into := p.tok.Span.Offset, side.Phrases, settings{&c.Options, values}
+	start, phrases, into := p.tok.Span.Offset, side.Phrases, settings{&c, values}
 	if form.Type == "" {
 		c.Options = p.optionalMap("OPTIONS")
 	} else if inline && len(phrases) > 0 {
@@ -113,10 +123,15 @@ func (p *parser) connection(form ast.ShortForm, side ast.ShortSide, values *ast.
 	if p.advice = ""; form.Type != "" {
 		c.Options.Node = p.from(start)
 	}
-	if side.FixedMode {
-		c.Mode = side.Modes[0]
-	} else if p.accept("MODE") {
-		c.Mode = p.mode(side.Modes)
-	}
 	return c
+}
+
+// clientName parses the name of a client of the given type, which is empty for PLUGIN.
+func (p *parser) clientName(t ast.ClientType) ast.Ident {
+	if t != "" && p.tok.Kind == lex.String {
+		p.refuse(fault.SyntaxUnexpected, p.tok.Span, "expected a client name, found a string",
+			fmt.Sprintf("the address belongs in a client: CREATE CLIENT name TYPE %s CONFIG {'%s' = '..'}",
+				t, t.Short().Descriptor.Client[0].Name))
+	}
+	return p.named(ident.KindClient)
 }

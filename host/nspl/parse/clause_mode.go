@@ -4,8 +4,11 @@ package parse
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -33,9 +36,39 @@ func (p *parser) mode(modes []descriptor.Mode) descriptor.Mode {
 	}
 }
 
+// prefixedMode parses what follows MODE in a sink, up to the number of ACK PARALLEL MAX. If the sink
+// has prefixes, a windowed mode needs one, unless anySink is set. A prefix alone leaves the mode empty.
+func (p *parser) prefixedMode(prefixes []ast.ModePrefix, modes []descriptor.Mode, anySink bool) (ast.ModePrefix, descriptor.Mode) {
+	var prefix ast.ModePrefix
+	switch jetStream := slices.Contains(prefixes, ast.JetStream); {
+	case jetStream && p.accept("JETSTREAM"):
+		prefix = ast.JetStream
+	case slices.Contains(prefixes, ast.QOS0) && p.accept("QOS"):
+		level := p.number()
+		if level.Value > 2 {
+			p.refuse(fault.SyntaxNumber, level.Span, "QOS is out of range", "write QOS 0, QOS 1 or QOS 2")
+		}
+		prefix = [...]ast.ModePrefix{ast.QOS0, ast.QOS1, ast.QOS2}[level.Value]
+	case len(prefixes) == 0 || anySink:
+		return "", p.mode(modes)
+	case jetStream && p.accept("NO_ACK"):
+		return "", descriptor.NoAck
+	default:
+		p.advising("write MODE "+string(prefixes[0])+" ACK PARALLEL MAX n", p.fail)
+	}
+	if prefix == ast.QOS0 {
+		return prefix, descriptor.NoAck
+	}
+	p.expected.add("ACK", groupNone)
+	if !p.is("ACK") || strings.EqualFold(lex.Next(p.src, p.tok.Span.End()).Text, "TIMEOUT") {
+		return prefix, ""
+	}
+	return prefix, p.mode([]descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential})
+}
+
 // sinkMode parses what follows the keywords of a sink's mode, which is empty if it was omitted.
-func (p *parser) sinkMode(mode descriptor.Mode, modes []descriptor.Mode) ast.SinkMode {
-	m := ast.SinkMode{Mode: mode}
+func (p *parser) sinkMode(prefix ast.ModePrefix, mode descriptor.Mode, modes []descriptor.Mode) ast.SinkMode {
+	m := ast.SinkMode{Prefix: prefix, Mode: mode}
 	if mode == descriptor.AckParallel {
 		m.MaxParallel = p.count("PARALLEL MAX")
 	}

@@ -15,8 +15,8 @@ import (
 
 // settings receive what the phrases of a short form set. values is nil for a source.
 type settings struct {
-	options *ast.Map
-	values  *ast.Values
+	connection *ast.Connection
+	values     *ast.Values
 }
 
 // phrases parses a list of phrases in order.
@@ -33,7 +33,8 @@ func (p *parser) phraseWords(phrase ast.Phrase) bool {
 	switch rest, on := strings.CutPrefix(phrase.Words, "ON "); {
 	case phrase.Operand == ast.Columns:
 		return p.acceptSign("(")
-	case on:
+	case phrase.Words == "":
+	case on && phrase.Optional:
 		return p.acceptOn(rest)
 	case phrase.Optional:
 		return p.accept(phrase.Words)
@@ -49,6 +50,10 @@ func (p *parser) phraseWords(phrase ast.Phrase) bool {
 func (p *parser) phraseBody(phrase ast.Phrase, start int, into settings) {
 	switch phrase.Operand {
 	case ast.NoOperand:
+	case ast.ClientName:
+		into.connection.Client = p.clientName(into.connection.Form)
+	case ast.StorageName:
+		into.connection.Storage = p.clientName(ast.ClientS3)
 	case ast.ValueMap:
 		*into.values = p.values(start)
 	case ast.Expression:
@@ -61,7 +66,7 @@ func (p *parser) phraseBody(phrase ast.Phrase, start int, into settings) {
 	default:
 		value := p.operand(phrase, start)
 		entry := ast.MapEntry{Key: ast.Text{Value: phrase.Key, Span: value.Span}, Value: &value}
-		into.options.Entries = append(into.options.Entries, entry)
+		into.connection.Options.Entries = append(into.connection.Options.Entries, entry)
 	}
 	p.phrases(phrase.Then, into)
 	if phrase.OneOf != nil {
@@ -97,6 +102,12 @@ func (p *parser) operand(phrase ast.Phrase, start int) (value ast.Literal) {
 	case ast.Count:
 		value.Kind, value.Int = ast.LiteralInt, p.count(phrase.Words).Value
 		value.Text = strconv.FormatUint(value.Int, 10)
+	case ast.Number:
+		value.Kind, value.Int = ast.LiteralInt, p.number().Value
+		value.Text = strconv.FormatUint(value.Int, 10)
+	case ast.ByteSize:
+		size := p.size()
+		value.Kind, value.Int, value.Text = ast.LiteralSize, size.Bytes, size.Text
 	case ast.Interval:
 		d := p.duration(phrase.Words)
 		if d.NS > math.MaxInt64 {

@@ -14,6 +14,7 @@ var codecForms = []choice[func(*parser, int) ast.CodecBody]{
 	{"WIRE AVRO SCHEMA", wireCodec(ident.KindWireAvro)},
 	{"TEXT", textCodec},
 	{"PROTOBUF", protobufCodec},
+	{"PARQUET", parquetCodec},
 }
 
 var timeEncodings = []choice[ast.EpochUnit]{
@@ -44,6 +45,12 @@ func textCodec(p *parser, start int) ast.CodecBody {
 	p.expect("TO SCHEMA")
 	schema := p.named(ident.KindSchema)
 	return &ast.TextCodec{Node: p.from(start), Schema: schema}
+}
+
+func parquetCodec(p *parser, start int) ast.CodecBody {
+	p.expect("TO SCHEMA")
+	schema := p.named(ident.KindSchema)
+	return &ast.ParquetCodec{Node: p.from(start), Schema: schema}
 }
 
 func protobufCodec(p *parser, start int) ast.CodecBody {

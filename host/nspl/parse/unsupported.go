@@ -9,12 +9,13 @@ import (
 )
 
 // unsupportedKinds are the systems that NSPL has a keyword for and this version has no connector for.
-var unsupportedKinds = wordSet(`AZURE_BLOB CLICKHOUSE GCS ICEBERG ICEBERG_REST MONGODB MQTT MYSQL NATS OTEL PROMETHEUS
-	PULSAR RABBITMQ REDIS S3 SENTRY SQS SYSLOG WEBSOCKETS ZEROMQ`)
+var unsupportedKinds = wordSet(`AZURE_BLOB CLICKHOUSE GCS MONGODB MYSQL OTEL PULSAR SENTRY SQS SYSLOG WEBSOCKETS ZEROMQ`)
 
 // wrongPlace explains forms that exist, but not in the place where they stand.
 var wrongPlace = map[[2]string]string{
-	{"a source", "POSTGRES"}: "POSTGRES is a sink only; change data capture is not supported in this version",
+	{"a source", "ICEBERG"}:  "ICEBERG is a sink only; read Parquet files with FROM S3",
+	{"a client", "ICEBERG"}:  "TO ICEBERG takes two clients, of TYPE S3 and TYPE ICEBERG_REST",
+	{"a sink", "PROMETHEUS"}: "PROMETHEUS is a source only",
 	{"a sink", "ENDPOINT"}:   "an endpoint receives requests; send them with TO HTTP client",
 	{"a client", "ENDPOINT"}: "an endpoint needs no client: CREATE VHOST, CREATE ENDPOINT, then FROM ENDPOINT name",
 }
@@ -28,7 +29,7 @@ func (p *parser) rejectUnsupported(role string) {
 	}
 	if unsupportedKinds[word] {
 		p.refuse(fault.SyntaxUnexpected, p.tok.Span, word+" is not supported in this version",
-			"the connectors are FILE, KAFKA, HTTP and POSTGRES; a client of one that you install has TYPE PLUGIN '"+
+			"LIST CONNECTORS shows the connectors; a client of one that you install has TYPE PLUGIN '"+
 				strings.ToLower(word)+"'")
 	}
 }

@@ -40,6 +40,8 @@ func (p *printer) alterValue(kind ident.Kind, value any) string {
 	case ast.SinkMode:
 		clause.delivery(v, nil)
 		keyword = "MODE "
+	case ast.Map:
+		return strings.TrimPrefix(strings.Join(phraseWords(ast.CommitPhrase, ast.Connection{Options: v}), " "), "COMMIT EACH ")
 	case ast.Flush:
 		clause.flush(0, v)
 		keyword = "FLUSH "

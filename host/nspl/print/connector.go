@@ -78,7 +78,9 @@ func Quiesce(q ast.Quiesce) string {
 
 func (p *printer) sink(s ast.Sink) {
 	p.connection("TO ", s.Connection, s.Form.Short().Sink, s.Values)
-	p.delivery(ast.SinkMode{Mode: s.Mode, MaxParallel: s.MaxParallel, AckTimeout: s.AckTimeout, Retry: s.Retry}, nil)
+	p.delivery(ast.SinkMode{
+		Prefix: s.ModePrefix, Mode: s.Mode, MaxParallel: s.MaxParallel, AckTimeout: s.AckTimeout, Retry: s.Retry,
+	}, nil)
 	if s.WithoutBody {
 		p.line(4, "WITHOUT BODY")
 	} else if s.Encode != (ast.Coding{}) {
@@ -89,7 +91,12 @@ func (p *printer) sink(s ast.Sink) {
 // delivery prints the mode of a source or sink and its details on one line. Each may be omitted.
 func (p *printer) delivery(m ast.SinkMode, batchTimeout *ast.Duration) {
 	var words []string
-	if m.Mode != "" {
+	switch {
+	case m.Prefix == ast.QOS0, m.Prefix != "" && m.Mode == "":
+		words = append(words, "MODE "+string(m.Prefix))
+	case m.Prefix != "":
+		words = append(words, "MODE "+string(m.Prefix), string(m.Mode))
+	case m.Mode != "":
 		words = append(words, "MODE "+string(m.Mode))
 	}
 	if m.Mode == descriptor.AckParallel {
@@ -121,11 +128,11 @@ func coding(c ast.Coding) string {
 
 // connection prints a source or sink up to its mode. line is the keyword that precedes it.
 func (p *printer) connection(line string, c ast.Connection, side ast.ShortSide, values ast.Values) {
-	line += cmp.Or(string(c.Form), "PLUGIN")
+	line += cmp.Or(side.Keyword, string(c.Form), "PLUGIN")
 	if c.Form == ast.ClientRows {
 		line += " SCHEMA"
 	}
-	if !c.Inline() {
+	if !c.Inline() && !side.LateClient {
 		line += " " + name(c.Client)
 	}
 	if c.Form == "" && !c.Options.Omitted {
@@ -145,7 +152,8 @@ func (p *printer) connection(line string, c ast.Connection, side ast.ShortSide, 
 				p.line(4, phrase.Words+" "+Expr(x))
 			}
 		default:
-			if words := strings.Join(phraseWords(phrase, c.Options), " "); strings.HasPrefix(words, "ON ") {
+			words := strings.Join(phraseWords(phrase, c), " ")
+			if first, _, _ := strings.Cut(words, " "); i > 0 && (first == "ON" || first == "LOCATION" || first == "COMMIT") {
 				p.line(4, words)
 			} else if words != "" {
 				p.b.WriteString(" " + words)
@@ -155,13 +163,18 @@ func (p *printer) connection(line string, c ast.Connection, side ast.ShortSide, 
 }
 
 // phraseWords returns the parts of a phrase that sets options, or nil if it is optional and absent.
-func phraseWords(phrase ast.Phrase, options ast.Map) []string {
+func phraseWords(phrase ast.Phrase, c ast.Connection) []string {
+	options := c.Options
 	if phrase.Optional && !present(phrase, options) {
 		return nil
 	}
 	words := strings.Fields(phrase.Words)
 	switch value := options.Find(phrase.Key); {
-	case value == nil, phrase.Operand == ast.Fixed:
+	case phrase.Operand == ast.ClientName:
+		words = append(words, name(c.Client))
+	case phrase.Operand == ast.StorageName:
+		words = append(words, name(c.Storage))
+	case value == nil, phrase.Operand == ast.Fixed, phrase.Operand == ast.NoOperand:
 	case phrase.Operand == ast.Quoted:
 		words = append(words, text(value.Text))
 	case phrase.Operand == ast.External:
@@ -177,7 +190,7 @@ func phraseWords(phrase ast.Phrase, options ast.Map) []string {
 		words = append(words, value.Text)
 	}
 	for _, next := range phrase.Then {
-		words = append(words, phraseWords(next, options)...)
+		words = append(words, phraseWords(next, c)...)
 	}
 	if phrase.OneOf != nil {
 		// If no alternative has set an option, the one that sets none was written. It is the last.
@@ -185,7 +198,7 @@ func phraseWords(phrase ast.Phrase, options ast.Map) []string {
 		if i < 0 {
 			i = len(phrase.OneOf) - 1
 		}
-		words = append(words, phraseWords(phrase.OneOf[i], options)...)
+		words = append(words, phraseWords(phrase.OneOf[i], c)...)
 	}
 	return words
 }

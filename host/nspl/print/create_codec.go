@@ -60,6 +60,8 @@ func (p *printer) createCodec(s *ast.CreateCodec) {
 		p.fieldEncodings(body.Encode)
 	case *ast.TextCodec:
 		p.line(2, "FROM TEXT TO SCHEMA "+name(body.Schema))
+	case *ast.ParquetCodec:
+		p.line(2, "FROM PARQUET TO SCHEMA "+name(body.Schema))
 	case *ast.ProtobufCodec:
 		p.protobufCodec(body)
 	default:

@@ -11,7 +11,9 @@ import "github.com/nervix-go/nervix/plugins/descriptor"
 const Program = "nervix-connectors"
 
 // Drivers returns the descriptors of the kinds that Program serves.
-func Drivers() []descriptor.Descriptor { return []descriptor.Descriptor{Kafka(), HTTP(), Postgres()} }
+func Drivers() []descriptor.Descriptor {
+	return []descriptor.Descriptor{Kafka(), HTTP(), Postgres(), Prometheus(), S3(), NATS(), MQTT(), Redis(), RabbitMQ()}
+}
 
 var protocol = descriptor.Range{Min: 1, Max: 1}
 
@@ -21,6 +23,24 @@ const (
 	TLSCertFile = "tls_cert_file"
 	TLSKeyFile  = "tls_key_file"
 )
+
+// addrOption returns the required URL of a server. It is secret because it may hold a password.
+func addrOption(help string) descriptor.Option {
+	return descriptor.Option{Name: "addr", Type: descriptor.TypeString, Required: true, Secret: true, Help: help}
+}
+
+// instancesOption is the number of instances of a parallel source.
+var instancesOption = descriptor.Option{Name: descriptor.Instances, Type: descriptor.TypeUint, Default: "1", Min: 1, Max: 64}
+
+// commitOptions appends the options of COMMIT EACH .. MAX SIZE.
+func commitOptions(options ...descriptor.Option) []descriptor.Option {
+	return append(options,
+		descriptor.Option{Name: descriptor.CommitEach, Type: descriptor.TypeDuration, Default: "10s"},
+		descriptor.Option{
+			Name: descriptor.CommitMaxSize, Type: descriptor.TypeUint, Default: "67108864", Min: 1, Max: 1 << 30, Unit: "bytes",
+		},
+	)
+}
 
 // withTLS appends the options for TLS files.
 func withTLS(options ...descriptor.Option) []descriptor.Option {

@@ -4,7 +4,7 @@ package bundled
 
 import "github.com/nervix-go/nervix/plugins/descriptor"
 
-// Postgres describes the PostgreSQL sink.
+// Postgres describes the PostgreSQL sink and the source for change data capture.
 func Postgres() descriptor.Descriptor {
 	return descriptor.Descriptor{
 		Kind:     "postgres",
@@ -13,6 +13,20 @@ func Postgres() descriptor.Descriptor {
 			Name: "addr", Type: descriptor.TypeString, Required: true, Secret: true,
 			Help: "postgres://user:password@host:port/database?sslmode=disable, or sslmode=verify-full",
 		}),
+		Source: &descriptor.Source{
+			Options: []descriptor.Option{
+				{Name: "slot", Type: descriptor.TypeString, Required: true, Help: "logical replication slot with pgoutput"},
+				{Name: "publication", Type: descriptor.TypeString, Required: true},
+			},
+			Metadata: []descriptor.Column{
+				{Name: "lsn", Type: descriptor.ColumnI64},
+				{Name: "commit_time", Type: descriptor.ColumnDatetime},
+				{Name: "xid", Type: descriptor.ColumnI64},
+			},
+			Position:  []string{"lsn"},
+			Modes:     []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential},
+			EventTime: "commit_time",
+		},
 		Sink: &descriptor.Sink{
 			Options: []descriptor.Option{
 				{Name: "table", Type: descriptor.TypeString, Required: true, Help: "table, or schema.table"},

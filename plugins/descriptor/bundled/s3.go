@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bundled
+
+import "github.com/nervix-go/nervix/plugins/descriptor"
+
+// S3 describes the connector that reads and writes the objects under a prefix of a bucket.
+func S3() descriptor.Descriptor {
+	const text, number = descriptor.TypeString, descriptor.TypeUint
+	bucket := descriptor.Option{Name: "bucket", Type: text, Required: true}
+	prefix := descriptor.Option{Name: "prefix", Type: text, Help: "the beginning of the keys, such as in/"}
+	return descriptor.Descriptor{
+		Kind:     "s3",
+		Protocol: protocol,
+		Client: withTLS(
+			descriptor.Option{Name: "endpoint", Type: text, Help: "URL of the service; without it, Amazon S3"},
+			descriptor.Option{Name: "region", Type: text, Default: "us-east-1"},
+			descriptor.Option{Name: "access_key_id", Type: text, Help: "without it, requests are anonymous"},
+			descriptor.Option{Name: "secret_access_key", Type: text, Secret: true},
+			descriptor.Option{Name: "session_token", Type: text, Secret: true},
+			descriptor.Option{Name: "path_style_access", Type: descriptor.TypeBool, Default: "false"},
+			descriptor.Option{
+				Name: "list_interval_ms", Type: number, Default: "5000", Min: 10, Max: 3_600_000, Unit: "milliseconds",
+				Help: "time between listings under FOLLOW",
+			},
+			descriptor.Option{
+				Name: descriptor.TimeoutMS, Type: number, Default: "60000", Min: 1, Max: 3_600_000, Unit: "milliseconds",
+			},
+			descriptor.MaxLineBytes,
+		),
+		Source: &descriptor.Source{
+			Options: []descriptor.Option{
+				bucket, prefix,
+				{Name: descriptor.Follow, Type: descriptor.TypeBool, Default: "false", Help: "wait for new objects"},
+			},
+			Metadata: []descriptor.Column{
+				{Name: "key", Type: descriptor.ColumnString},
+				{Name: "line", Type: descriptor.ColumnI64},
+				{Name: "offset", Type: descriptor.ColumnI64},
+			},
+			Position: []string{"offset", "line"},
+			Modes:    []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential},
+			Finite:   true,
+		},
+		Sink: &descriptor.Sink{Options: commitOptions(bucket, prefix), Lines: true},
+	}
+}
