@@ -61,7 +61,10 @@ func (l *leaf) insert(pos int, key []byte) {
 
 // seek returns the position of the first key that is not less than key. The set must have a leaf.
 func (s *keySet) seek(key []byte) cursor {
-	if !s.isPosition(s.hint, key) {
+	if s.isPosition(s.hint, key) {
+		return s.hint
+	}
+	if s.hint.pos++; !s.isPosition(s.hint, key) { // ascending keys follow the one inserted last
 		s.hint = s.search(key)
 	}
 	return s.hint

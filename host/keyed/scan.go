@@ -9,6 +9,15 @@ const loadBatch = 128
 
 // Scan implements State.
 func (s *Tables) Scan(b Branch, t Table, from, to []byte, descending bool, yield func(subkey, value []byte) bool) {
+	s.scan(b, t, from, to, descending, true, yield)
+}
+
+// ScanKeys implements State.
+func (s *Tables) ScanKeys(b Branch, t Table, from []byte, yield func(subkey, value []byte) bool) {
+	s.scan(b, t, from, nil, false, false, yield)
+}
+
+func (s *Tables) scan(b Branch, t Table, from, to []byte, descending, values bool, yield func(subkey, value []byte) bool) {
 	if s.counts[t] == 0 {
 		return
 	}
@@ -25,7 +34,7 @@ func (s *Tables) Scan(b Branch, t Table, from, to []byte, descending bool, yield
 	lo, hi := s.bounds[start:mid:mid], s.bounds[mid:len(s.bounds):len(s.bounds)]
 	s.scans++
 	if s.traits[t].sorted {
-		s.scanSorted(b, lo, hi, descending, yield)
+		s.scanSorted(b, lo, hi, descending, values, yield)
 	} else {
 		s.scanAll(lo, hi, yield)
 	}
@@ -34,9 +43,12 @@ func (s *Tables) Scan(b Branch, t Table, from, to []byte, descending bool, yield
 }
 
 // scanSorted alternates between loading a part of the range and visiting that part in memory.
-func (s *Tables) scanSorted(b Branch, lo, hi []byte, descending bool, yield func(subkey, value []byte) bool) {
+func (s *Tables) scanSorted(b Branch, lo, hi []byte, descending, values bool, yield func(subkey, value []byte) bool) {
 	prefix, set := prefixLen(lo), s.setOf(lo)
 	visit := func(key []byte) ([]byte, bool) {
+		if !values { // a set never overwrites the bytes of its keys
+			return key, yield(key[prefix:], nil)
+		}
 		_, r := s.index.find(&s.arena, s.hash(key), key)
 		key, value, _ := splitRecord(s.arena.record(r))
 		return key, yield(key[prefix:], value)

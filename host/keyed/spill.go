@@ -168,14 +168,18 @@ func (s *Tables) limitMemory() {
 	sp.short = s.memory() > allowed && (sp.requested < sp.since || sp.unrequested > allowed/16)
 }
 
-// minGarbageBytes is the least size of deltas that is worth an early merge.
-const minGarbageBytes = 2 << 20
+// minGarbageBytes returns the least size of this lane's deltas that is worth an early merge. For all lanes
+// together it is about a quarter of what the store keeps in memory.
+func (s *Tables) minGarbageBytes() int64 {
+	return min(max(s.allowance()/128, 2<<20), 4<<20) / int64(s.config.Lanes)
+}
 
 // requestMerge asks the Log to merge if that would let enough be spilled, or if the deltas are mostly
 // overwritten entries. Those are cheapest to merge while the store still has them in memory.
 func (s *Tables) requestMerge() {
 	sp := &s.spill
-	if garbage := sp.unrequested > max(minGarbageBytes, 2*s.bytes); (sp.short || garbage) && sp.requested < s.deltas {
+	garbage := sp.unrequested > 2*s.bytes && sp.unrequested > s.minGarbageBytes()
+	if (sp.short || garbage) && sp.requested < s.deltas {
 		sp.requested, sp.unrequested = s.deltas, 0
 		s.config.Log.Compact()
 	}

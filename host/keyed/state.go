@@ -107,6 +107,8 @@ type State interface {
 	// Scan calls yield for each entry with from <= subkey < to until it returns false. A nil bound is
 	// open. yield may update and delete entries, but must not add any to the scanned table.
 	Scan(b Branch, t Table, from, to []byte, descending bool, yield func(subkey, value []byte) bool)
+	// ScanKeys is an ascending Scan that may pass nil for each value, which saves a lookup.
+	ScanKeys(b Branch, t Table, from []byte, yield func(subkey, value []byte) bool)
 	// Expire removes at most limit entries of an Expiring table whose time is before the given one,
 	// and reports whether more may remain. Removal may lag, so readers compare the time themselves.
 	Expire(t Table, before int64, limit int) (more bool)

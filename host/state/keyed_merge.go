@@ -11,6 +11,7 @@ import (
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/objstorage"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -187,11 +188,19 @@ func (d *keyedDB) runCompactions() {
 		delete(d.mu.shrink, slot)
 		run := slot != 0 && d.unavailableLocked() == nil
 		d.mu.compacting = run
+		parts := []byte{keyedDeltas, keyedMerged}
+		for _, st := range d.mu.streams {
+			if st.slot == slot && st.unmerged > 0 {
+				// Compacting would flush and rewrite deltas that the next merge deletes. That merge
+				// decides again, and further commits push the deletions down meanwhile.
+				parts = parts[1:]
+			}
+		}
 		d.mu.Unlock()
 		if !run {
 			return
 		}
-		for _, part := range [...]byte{keyedDeltas, keyedMerged} {
+		for _, part := range parts {
 			_ = d.write("compaction", func(db *pebble.DB) error {
 				if err := db.Compact(d.closing, slotKey(part, slot), slotKey(part, slot+1), false); !errors.Is(err, context.Canceled) {
 					return err
@@ -220,10 +229,41 @@ func (t *tableWriter) start() bool {
 		t.path = d.fs.PathJoin(d.dir, fmt.Sprintf("%s%d.dbtmp", ingestPrefix, d.lastFile.Add(1)))
 		var f vfs.File
 		if f, t.err = d.fs.Create(t.path, vfs.WriteCategoryUnspecified); t.err == nil {
-			t.w = sstable.NewWriter(objstorageprovider.NewFileWritable(f), d.settings.MakeWriterOptions(0, d.db.Load().TableFormat()))
+			t.w = sstable.NewWriter(newBufferedTable(f), d.settings.MakeWriterOptions(0, d.db.Load().TableFormat()))
 		}
 	}
 	return t.err == nil
+}
+
+// bufferedTable joins the blocks of a table into large writes. Pebble's own buffer holds only one.
+type bufferedTable struct {
+	objstorage.Writable
+	pending []byte
+}
+
+func newBufferedTable(f vfs.File) *bufferedTable {
+	return &bufferedTable{Writable: objstorageprovider.NewFileWritable(f)}
+}
+
+func (b *bufferedTable) Write(p []byte) error {
+	if b.pending = append(b.pending, p...); len(b.pending) < tableBufferBytes {
+		return nil
+	}
+	return b.flush()
+}
+
+func (b *bufferedTable) flush() error {
+	err := b.Writable.Write(b.pending)
+	b.pending = b.pending[:0]
+	return err
+}
+
+func (b *bufferedTable) Finish() error {
+	if err := b.flush(); err != nil {
+		b.Abort()
+		return err
+	}
+	return b.Writable.Finish()
 }
 
 // setStamp must precede the entries of a table.

@@ -85,9 +85,11 @@ const (
 	mergeInterval = 30 * time.Second
 	maxMergeBytes = 64 << 20
 	// A round is closed at keyedRoundBytes, which bounds the duration of its fsync.
-	keyedRoundBytes    = 2 << 20
-	keyedMemtableBytes = 8 << 20
-	keyedCacheBytes    = (memtablesStop + 2) * keyedMemtableBytes
+	keyedRoundBytes = 2 << 20
+	// keyedBlockCacheBytes is the part of the cache that memtables never take.
+	keyedBlockCacheBytes = 16 << 20
+	// tableBufferBytes is the size of the writes to a table of merged entries.
+	tableBufferBytes = 256 << 10
 	// spaceCheckInterval is the time between checks of a disk that has plenty of space.
 	spaceCheckInterval = 100 * time.Millisecond
 	// keyedRewriteBytes is the largest compaction expected.
@@ -98,10 +100,15 @@ const (
 // memory, with an index of about the same size.
 func (o Options) mergeBytes() int { return int(min(o.KeyedMemory/16+1, maxMergeBytes)) }
 
+// keyedMemtableBytes returns the size to which the memtables of the keyed database grow. Deltas that are
+// merged and deleted before their memtable is full are never written to a table.
+func (o Options) keyedMemtableBytes() int64 { return min(max(o.KeyedMemory/32, 8<<20), 16<<20) }
+
 // keyedOptions compacts late, because each merge adds a table that spans all keys of an operator.
 func (o Options) keyedOptions(hooks *hooks) *pebble.Options {
 	p := o.checkpointOptions(hooks)
-	p.CacheSize, p.MemTableSize, p.LBaseMaxBytes = keyedCacheBytes, keyedMemtableBytes, keyedRewriteBytes
+	p.MemTableSize, p.LBaseMaxBytes = uint64(o.keyedMemtableBytes()), keyedRewriteBytes
+	p.CacheSize = memtablesStop*o.keyedMemtableBytes() + keyedBlockCacheBytes
 	// Operators filter absent keys themselves. Filters of large tables would not fit the cache, and be
 	// read again for each lookup.
 	p.Levels[0].FilterPolicy = nil

@@ -184,7 +184,7 @@ func (a *aligned) addRun(b keyed.Branch, rows []uint32) int {
 // the first one that starts at or after through.
 func (a *aligned) list(b keyed.Branch, from []byte, limit int, through int64) []int64 {
 	a.found, a.limit, a.through = a.found[:0], limit, through
-	a.m.state.Scan(b, panes, from, nil, false, a.visit)
+	a.m.state.ScanKeys(b, panes, from, a.visit)
 	return a.found
 }
 
@@ -267,6 +267,21 @@ func (a *aligned) tumble(b keyed.Branch, until int64, evicted bool) (end int64, 
 	return 0, false
 }
 
+// warmFront prepares the lookups of the panes that leave the loaded queue when the windows up to until
+// are emitted. Each pane names the next, so otherwise every lookup would wait for the one before.
+func (a *aligned) warmFront(until int64) {
+	m, q := a.m, &a.queue
+	if q.length <= windowsPerTimer { // a short queue was used recently
+		return
+	}
+	id := q.first
+	for range min(elapsed(a.emitted[0], until)/a.step+1, windowsPerTimer) {
+		m.state.Hint(q.branch, panes, m.key(id))
+		id += a.step
+	}
+	m.state.Warm()
+}
+
 // slide is advance for windows that overlap.
 func (a *aligned) slide(b keyed.Branch, until int64, evicted bool) (end int64, more bool) {
 	m, q := a.m, &a.queue
@@ -278,6 +293,9 @@ func (a *aligned) slide(b keyed.Branch, until int64, evicted bool) (end int64, m
 	// The list outlasts the loop unless it reaches the last pane of the branch.
 	perStep := 1 + int(min(a.rest, 1))
 	waiting := a.list(b, from, perStep*windowsPerTimer+1, until)
+	if queued {
+		a.warmFront(until)
+	}
 	for n := 0; q.length > 0 || len(waiting) > 0; n++ {
 		if end = a.emitted[0] + a.step; q.length == 0 {
 			end = a.firstEnd(waiting[0])
