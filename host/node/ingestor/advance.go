@@ -26,13 +26,20 @@ type commit struct {
 	begun chan struct{}
 	// stored is the identity that the store has, or will have.
 	stored []byte
-	// timer runs while a write is postponed, and sets overdue.
+	// timer runs for delay while a write is postponed, and sets overdue.
 	timer   lanes.Timer
+	delay   time.Duration
 	overdue bool
 }
 
-// maxSaveDelay bounds how long a settled position waits for later rows to settle.
-const maxSaveDelay = 10 * time.Millisecond
+const (
+	// maxSaveDelay bounds how long a settled position waits for later rows to settle.
+	maxSaveDelay = 10 * time.Millisecond
+	// maxBatchDelay bounds how long a large batch waits for the next one.
+	maxBatchDelay = 2 * time.Millisecond
+	// A batch is large if it has either size.
+	backlogBytes, backlogRows = 128 << 10, 2048
+)
 
 // mark persists which part of an endless source is being read before any of it has settled, because
 // the path may name another file by the next time it is looked up.
@@ -124,24 +131,49 @@ func (i *instance) save() {
 	}
 }
 
-// postponeSave reports whether the write of a tracked ingestor should wait, for at most maxSaveDelay.
+// postponeSave reports whether the write of a tracked ingestor should wait, and sets a timer if so.
 //
-// The rows of one flush go to several partitions, so the first to acknowledge settles a prefix of only a
-// few rows. Storing that would return credit for a tiny batch, which costs as many fsyncs as a full one.
-// The write therefore waits until four fifths of the rows in flight have settled.
+// Each write costs an fsync, and the rows that it releases cost each stateful operator a commit, however
+// few they are. So a write waits briefly when more rows are about to join it.
 func (i *instance) postponeSave() bool {
 	c := &i.commit
-	if c.overdue || c.count == 0 || c.count >= 4*i.window.Unresolved() || c.begun != nil || i.external ||
-		i.stopping || i.tracking.Urgent() {
+	if c.overdue || c.begun != nil || i.stopping {
 		return false
 	}
-	if !c.timer.Armed() {
-		i.lane.Arm(&c.timer, maxSaveDelay, lanes.Func(func(*lanes.Lane) {
+	var delay time.Duration
+	switch {
+	case i.tracking.Urgent() && i.expectsBatch():
+		delay = maxBatchDelay
+	case !i.tracking.Urgent() && !i.external && c.count > 0 && c.count < 4*i.window.Unresolved():
+		// The rows of one flush go to several partitions, so the first to acknowledge settles a prefix
+		// of only a few rows. Wait until four fifths of the rows in flight have settled.
+		delay = maxSaveDelay
+	default:
+		return false
+	}
+	if !c.timer.Armed() || delay < c.delay {
+		c.delay = delay
+		i.lane.Arm(&c.timer, delay, lanes.Func(func(*lanes.Lane) {
 			c.overdue = true
 			i.save()
 		}))
 	}
 	return true
+}
+
+// expectsBatch reports whether another batch is likely to follow the queued ones at once: the last was
+// large, which shows a backlog, and the source has credit left.
+func (i *instance) expectsBatch() bool {
+	if len(i.queue) == 0 || len(i.queue) >= creditBatches || i.tracking.ended {
+		return false
+	}
+	rows, bytes := int64(i.window.Volatile()), int64(0)
+	for _, in := range i.queue {
+		rows, bytes = rows+in.batch.NumRows()-int64(in.next), bytes+in.bytes
+	}
+	last := &i.queue[len(i.queue)-1]
+	large := last.bytes >= backlogBytes || last.batch.NumRows() >= backlogRows
+	return large && len(last.caughtUp) == 0 && rows < i.rowCredit() && bytes < creditBytes
 }
 
 // write is one position on its way to disk, with the number of deliveries it settles.

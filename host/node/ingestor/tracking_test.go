@@ -374,6 +374,41 @@ func TestTimeWaitsForUnsettledRows(t *testing.T) {
 	}
 }
 
+func TestBatchesOfABacklogShareAWrite(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		size, rows int
+		waits      bool
+	}{
+		{"small batch", 2047, 2047, false},
+		{"large batch", 2048, 2048, true},
+		{"no credit for batches", 2048, 4 * 2048, false},
+		{"no credit for rows", 5000, 10000, false},
+	} {
+		d := new(disk)
+		runTracked(t, source(wide, "TIMESTAMP AT seen"+toBeds+log+general), nil, d, func(b *tracked) {
+			b.src.End, b.src.Size = false, c.size
+			b.track()
+			b.start()
+			b.take()
+			b.src.Add(slices.Repeat([]string{timed(0, 1)}, c.rows)...)
+			synctest.Wait()
+			if waits := d.pending == nil; waits != c.waits {
+				t.Errorf("%s: the write waits: %v, want %v", c.name, waits, c.waits)
+			}
+			b.pass(2 * time.Millisecond)
+			d.sync()
+			b.pass(10 * time.Millisecond)
+			batches := b.reader.Kept()
+			if got := len(originsOf(batches)); got != c.rows {
+				t.Errorf("%s: one write released %d rows, want %d", c.name, got, c.rows)
+			}
+			settle(batches)
+			b.take()
+		})
+	}
+}
+
 func TestTrackingBeginsWhileRowsAreInFlight(t *testing.T) {
 	d := new(disk)
 	runTracked(t, source(wide, "TIMESTAMP AT seen"+toBeds+log+general), []string{timed(0, 1)}, d, func(b *tracked) {
