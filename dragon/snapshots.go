@@ -45,10 +45,14 @@ type transfer struct {
 	out outgoing
 }
 
-func (t *transfer) Close() { t.out.close() }
+func (t *transfer) Close() {
+	t.out.t.sending.Delete(t)
+	t.out.close()
+}
 
 // SendChunk waits for the receiver's byte: Dragonboat takes the return of the last one for the arrival of the snapshot.
 func (t *transfer) SendChunk(chunk raftpb.Chunk) error {
+	t.out.t.sending.Store(t, chunk.Index)
 	if err := t.out.write(t.ctx, frameOf(&chunk)); err != nil {
 		return err
 	}
@@ -116,11 +120,10 @@ func (l *Log) awaitRoom(ctx context.Context, entry []byte) error {
 // snapshotMoved says that the folder, or the name of the host, has changed since the last snapshot. Dragonboat loads it from where it is, but
 // sends it from where it was written, and panics when nothing is there.
 func (l *Log) snapshotMoved() bool {
-	last := l.reader.Snapshot()
+	last := l.latestSnapshot()
 	if raftpb.IsEmptySnapshot(last) {
 		return false
 	}
-	_ = last.Unref() // reading it has pinned its file
 	path := last.Filepath
 	_, err := os.Stat(path)
 	return err != nil || !strings.HasPrefix(path, l.host.NodeHostConfig().NodeHostDir+string(filepath.Separator))

@@ -56,6 +56,8 @@ type transport struct {
 	chunks     raftio.ChunkHandler
 	// network is nil until Connect: everything is dropped.
 	network atomic.Pointer[peer.Network]
+	// sending maps each open *transfer to the index of its snapshot.
+	sending sync.Map
 	// renewing holds snapshots back; see snapshotMoved.
 	renewing atomic.Bool
 	// told is the highest commit index that left this node.

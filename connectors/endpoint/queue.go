@@ -53,6 +53,8 @@ type queue struct {
 	buffered, overhead int64
 	// unreported counts the requests that a pause has buffered or refused, for DESCRIBE.
 	unreported struct{ buffered, refused int }
+	// backlog counts the deliveries that have backlogged set, and their bodies.
+	backlog struct{ requests, bytes int64 }
 }
 
 // delivery is one request for one ingestor.
@@ -67,6 +69,8 @@ type delivery struct {
 	detached bool
 	// buffered and overhead are its share of the buffer; zero unless it arrived during a pause.
 	buffered, overhead int64
+	// backlogged is set from its arrival during a pause until it is first started, or is finished.
+	backlogged bool
 
 	number      uint64
 	cursor      *httpbody.Cursor // nil unless it is started and has records left
@@ -103,7 +107,15 @@ func (q *queue) refuses(m httpbody.Message) string {
 func (q *queue) report(b *sdk.Batch) {
 	b.Buffered(q.unreported.buffered)
 	b.Refused(q.unreported.refused)
+	b.Backlog(int(q.backlog.requests), q.backlog.bytes)
 	q.unreported.buffered, q.unreported.refused = 0, 0
+}
+
+func (q *queue) leaveBacklog(d *delivery) {
+	if d.backlogged {
+		d.backlogged = false
+		q.backlog.requests, q.backlog.bytes = q.backlog.requests-1, q.backlog.bytes-d.buffered
+	}
 }
 
 func (q *queue) refusesLocked(m httpbody.Message) string {
@@ -144,6 +156,7 @@ func (q *queue) offer(m httpbody.Message) *delivery {
 	q.unreported.buffered++
 	d.buffered, d.overhead = footprint(m)
 	q.buffered, q.overhead = q.buffered+d.buffered, q.overhead+d.overhead
+	d.backlogged, q.backlog.requests, q.backlog.bytes = true, q.backlog.requests+1, q.backlog.bytes+d.buffered
 	if q.acknowledged() {
 		return d // the buffer is volatile, so the sender waits for its rows as always
 	}
@@ -195,13 +208,14 @@ func (q *queue) finish(d *delivery, r ingest.Response) {
 		q.request.Environment.Log.Warn("a buffered request failed", "ingestor", q.request.Name, "reason", r.Text)
 	}
 	q.buffered, q.overhead = q.buffered-d.buffered, q.overhead-d.overhead
+	q.leaveBacklog(d)
 	d.message, d.cursor, d.response = httpbody.Message{}, nil, r
 	close(d.done)
 }
 
 // fill passes rows to the host until b is full or no request is left.
 func (q *queue) fill(b *sdk.Batch) {
-	q.report(b)
+	defer q.report(b)
 	for room := true; room; {
 		d := q.current()
 		if d == nil {
@@ -225,6 +239,7 @@ func (q *queue) current() *delivery {
 	}
 	for len(q.waiting) > 0 {
 		d := shift(&q.waiting)
+		q.leaveBacklog(d)
 		q.numbered++
 		cursor, err := httpbody.NewCursor(d.message, q.numbered, &q.request)
 		switch {

@@ -44,11 +44,18 @@ type buffer struct {
 	delivered uint32
 	// buffered and dropped count the responses that a pause has kept and lost since the last report.
 	buffered, dropped int
+	// backlogged is set from the first response that a pause keeps until the buffer is empty.
+	backlogged bool
 }
 
 func (b *buffer) report(batch *sdk.Batch) {
 	batch.Buffered(b.buffered)
 	batch.Dropped(b.dropped)
+	if b.backlogged = (b.backlogged || b.buffered > 0) && len(b.responses) > 0; b.backlogged {
+		batch.Backlog(len(b.responses), b.bytes)
+	} else {
+		batch.Backlog(0, 0)
+	}
 	b.buffered, b.dropped = 0, 0
 }
 
@@ -150,7 +157,7 @@ func (p *poller) keep(m httpbody.Message) {
 // Read implements sdk.Source. It returns io.EOF once all responses so far have been delivered.
 func (p *poller) Read(_ context.Context, batch *sdk.Batch) (err error) {
 	b := p.buffer
-	b.report(batch)
+	defer b.report(batch)
 	for room := true; len(b.responses) > 0; {
 		if !room {
 			return nil

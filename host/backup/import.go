@@ -155,7 +155,7 @@ func (im *importer) importSection(ctx context.Context, s *backupfmt.Section, fro
 	im.pending = append(im.pending, w)
 	switch l.Storage {
 	case operator.StoresPositions:
-		return backupfmt.ReadRecords(s, content, func(key, value []byte) error {
+		return im.readRecords(s, content, func(key, value []byte) error {
 			im.putPosition(primary, state.StoredPosition{Value: value, Key: state.PositionKey{
 				Domain: ref.Domain, Ingestor: ref.Name, Subtask: s.Task.Subtask, Epoch: state.Epoch(l.Epoch),
 				Instance: state.Instance(binary.BigEndian.Uint32(key)),
@@ -163,7 +163,7 @@ func (im *importer) importSection(ctx context.Context, s *backupfmt.Section, fro
 			return nil
 		})
 	case operator.StoresCheckpoints:
-		return backupfmt.ReadRecords(s, content, func(branch, value []byte) error {
+		return im.readRecords(s, content, func(branch, value []byte) error {
 			key := l.StateKey(string(branch))
 			c := operator.Checkpoint{Revision: max(binary.LittleEndian.Uint64(value), 1), State: value[8:]}
 			if primary != nil {
@@ -195,7 +195,7 @@ func (im *importer) putEntries(s *backupfmt.Section, content []byte, w *writes) 
 		delta = nil
 		return nil
 	}
-	err := backupfmt.ReadRecords(s, content, func(key, value []byte) error {
+	err := im.readRecords(s, content, func(key, value []byte) error {
 		if delta == nil {
 			delta = slices.Grow(keyed.EmptyDelta(), min(len(content), deltaBytes+deltaBytes/8))
 		}

@@ -63,7 +63,7 @@ func (j *job) serveRestore(ctx context.Context) error {
 		return j.reply(result)
 	}
 	finish := func() {
-		_ = r.file.Close()
+		r.meter.closeRestore(r.file)
 		release()
 	}
 	if err := j.await(ctx, func() { defer finish(); result = r.run(j.ctx) }); err != nil {
@@ -98,6 +98,7 @@ func (r *restorer) receive() (err error) {
 	}
 	r.discard()
 	r.file = staged.file
+	r.meter.restores.Store(r.file, nil)
 	if err = backupfmt.WriteFrame(r.stream, backupfmt.Reply{Ready: true}); err == nil {
 		r.archive, err = backupfmt.NewReader(io.TeeReader(r.stream, staged))
 	}
@@ -108,7 +109,7 @@ func (r *restorer) receive() (err error) {
 		r.report, err = r.archive.Verify()
 	}
 	if err != nil {
-		_ = r.file.Close()
+		r.meter.closeRestore(r.file)
 		return err
 	}
 	r.sections, r.resources = map[ident.Domain][]int{}, map[string]int{}

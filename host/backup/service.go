@@ -100,6 +100,7 @@ type Service struct {
 
 	jobs    locks[ident.Reference]
 	imports locks[ident.Domain]
+	meter   meter
 
 	mu struct {
 		sync.Mutex

@@ -124,6 +124,7 @@ func (j *job) openRetained() (*retained, *os.File, error) {
 // sweep removes the archives that are older than age, and what interrupted jobs have left. Downloads in
 // progress keep their open files.
 func (s *Service) sweep(age time.Duration) {
+	s.meter.sweeps.Add(1)
 	entries, _ := os.ReadDir(s.cfg.Dir)
 	for _, e := range entries {
 		name, _, _ := strings.Cut(e.Name(), ".")
@@ -146,6 +147,9 @@ func (s *Service) sweep(age time.Duration) {
 
 // discard removes the files of the job's reference.
 func (j *job) discard() {
+	if info, err := os.Stat(j.path(bodyExtension)); err == nil {
+		j.meter.reclaimed.Add(uint64(info.Size()))
+	}
 	for _, extension := range []string{retainedExtension, bodyExtension} {
 		if err := os.Remove(j.path(extension)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			j.cfg.Log.Warn("cannot remove a staged backup", "error", err)

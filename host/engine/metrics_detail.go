@@ -28,9 +28,9 @@ func (r *readings) put(m observe.Metric, ref ident.Ref, value uint64, more ...st
 	r.all = append(r.all, observe.Reading{Metric: m, Value: float64(value), Labels: r.labels(ref, more...)})
 }
 
-func (r *readings) putOutcomes(m observe.Metric, ref ident.Ref, counts map[string]uint64) {
+func (r *readings) putOutcomes(m observe.Metric, ref ident.Ref, counts map[string]uint64, more ...string) {
 	for outcome, n := range counts {
-		r.put(m, ref, n, outcome)
+		r.put(m, ref, n, append([]string{outcome}, more...)...)
 	}
 }
 
@@ -56,10 +56,7 @@ func (e *Engine) DetailReadings() []observe.Reading {
 	r := readings{node: e.NodeName()}
 	e.eachHealthy(func(x *execution) {
 		r.addExecution(x)
-		r.putDomain(observe.Workers, x.shard.Domain, uint64(x.exec.Len()))
-		for i := range x.exec.Len() {
-			r.putDomain(observe.WorkerTasksTotal, x.shard.Domain, x.exec.At(i).Tasks())
-		}
+		r.addWorkers(x)
 	})
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -67,6 +64,19 @@ func (e *Engine) DetailReadings() []observe.Reading {
 		r.putDomain(observe.DomainFailed, domain, 1)
 	}
 	return r.all
+}
+
+func (r *readings) addWorkers(x *execution) {
+	p := observe.Pool{Workers: x.exec.Len()}
+	for i := range p.Workers {
+		load := x.exec.At(i).Load()
+		if load.Running {
+			p.Running++
+		}
+		p.Pending, p.Admitted, p.Completed = p.Pending+load.Pending, p.Admitted+load.Admitted, p.Completed+load.Completed
+		p.Queued, p.Busy = p.Queued+load.Queued, p.Busy+load.Busy
+	}
+	r.all = append(r.all, p.Readings("data", string(x.shard.Domain), r.node)...)
 }
 
 func (r *readings) addExecution(x *execution) {
@@ -81,7 +91,11 @@ func (r *readings) addExecution(x *execution) {
 			observe.Histogram{Bounds: batchBounds, Counts: sizes.Batches[:], Sum: float64(sizes.Rows)})
 	}
 	for l, out := range t.outlets {
-		r.addChannel(ident.Ref{Domain: x.shard.Domain, Kind: ident.KindRelay, Name: l.Relay}, "out", out.Status())
+		relay := ident.Ref{Domain: x.shard.Domain, Kind: ident.KindRelay, Name: l.Relay}
+		r.addChannel(relay, "out", out.Status())
+		if sender, ok := out.(*remote.Sender); ok {
+			r.all = append(r.all, sender.Readings(r.labels(relay))...)
+		}
 	}
 	for l, in := range t.inlets {
 		r.addChannel(ident.Ref{Domain: x.shard.Domain, Kind: ident.KindRelay, Name: l.Relay}, "in", in.Status())
@@ -130,10 +144,19 @@ func (r *readings) addIngestor(c *component, o ingestor.Observation) {
 	r.putOutcomes(observe.QuiescedTotal, c.ref, map[string]uint64{
 		"buffered": o.Buffered, "dropped": o.Dropped, "refused": o.Refused,
 	})
+	r.put(observe.QuiesceBufferedRecords, c.ref, o.Backlog.Payloads)
+	r.put(observe.QuiesceBufferedBytes, c.ref, o.Backlog.Bytes)
 	if source := c.x.streams.source(c.ref.Name); source != nil {
 		s := source.Stats()
 		r.put(observe.ClientStreams, c.ref, uint64(s.Producers))
-		r.putOutcomes(observe.ClientBatchesTotal, c.ref, map[string]uint64{"done": s.Done, "refused": s.Refused, "failed": s.Failed})
+		r.put(observe.ClientBatchesTotal, c.ref, s.Done, "done", "-")
+		for cause, n := range source.Causes() {
+			outcome := "failed"
+			if cause.Refused {
+				outcome = "refused"
+			}
+			r.put(observe.ClientBatchesTotal, c.ref, n, outcome, string(cause.Code))
+		}
 	}
 }
 
@@ -146,6 +169,6 @@ func (r *readings) addEmitter(c *component, e *emitter.Emitter) {
 		r.put(observe.ClientStreams, c.ref, uint64(s.Consumers))
 		r.putOutcomes(observe.ClientBatchesTotal, c.ref, map[string]uint64{
 			"acked": s.Acked, "nacked": s.Nacked, "rejected": s.Rejected, "timed_out": s.TimedOut, "revoked": s.Revoked,
-		})
+		}, "-")
 	}
 }

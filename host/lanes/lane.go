@@ -35,6 +35,7 @@ type Lane struct {
 		stopping bool
 		away     int             // tasks whose section is not over and which will want the lane back
 		returns  []chan struct{} // those of them whose section is over
+		load     load
 	}
 	returning atomic.Int32 // len(inbox.returns), for a look without the lock
 
@@ -46,7 +47,8 @@ type Lane struct {
 	timers  timerHeap
 	now     vtime.Mono
 	yielded vtime.Mono
-	round   []Task // taken from the inbox; the next one is round[at]
+	counted vtime.Mono // up to when inbox.load has the busy time; zero before the first round
+	round   []Task     // taken from the inbox; the next one is round[at]
 	at      int
 	runs    atomic.Uint64
 }
@@ -84,7 +86,9 @@ func (l *Lane) post(t Task, count uint64) bool {
 		return false
 	}
 	l.inbox.tasks = append(l.inbox.tasks, t)
-	l.inbox.posts += count
+	if l.inbox.posts += count; count > 0 && l.inbox.posts%sampleEvery == 0 {
+		l.inbox.load.sample()
+	}
 	if l.inbox.unused {
 		l.inbox.unused = false
 		l.exec.start(l)
@@ -154,6 +158,7 @@ func (l *Lane) loop() {
 		}
 		l.await(alarm)
 		l.yielded = osclock.Mono()
+		l.counted = l.yielded
 	}
 }
 
@@ -195,6 +200,7 @@ func (l *Lane) take() (more bool) {
 	defer l.inbox.Unlock()
 	l.round, l.at = l.inbox.tasks, 0
 	l.inbox.tasks = done
+	l.account()
 	return len(l.round) > 0 || !l.inbox.stopping || l.inbox.away > 0
 }
 

@@ -24,7 +24,9 @@ func Catalogue() []Description {
 			all[i].Type = "counter"
 		}
 	}
-	for _, m := range []Metric{CheckpointSeconds, MessagesPerBatch, DeliveryLatencySeconds} {
+	for _, m := range []Metric{
+		CheckpointSeconds, MessagesPerBatch, DeliveryLatencySeconds, RelayChannelAdmissionSeconds, ReplicationSeconds,
+	} {
 		all[m].Type = "histogram"
 	}
 	slices.SortFunc(all, func(a, b Description) int { return cmp.Compare(a.Name, b.Name) })

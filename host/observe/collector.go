@@ -3,6 +3,7 @@
 package observe
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -69,6 +70,11 @@ type series struct {
 	buckets map[float64]uint64
 }
 
+// maxima are the metrics whose readings are combined by their maximum instead of their sum.
+var maxima = []Metric{
+	WatermarkLagSeconds, OperatorFailing, RelayChannelWaitSeconds, RelayChannelOldestSeconds, ReplicationLagSeconds,
+}
+
 func (s *series) add(r Reading) {
 	switch {
 	case r.Durations != nil:
@@ -77,7 +83,7 @@ func (s *series) add(r Reading) {
 			buckets[bound] += n
 		}
 		s.count, s.Value, s.buckets = s.count+count, s.Value+sum, buckets
-	case r.Metric == WatermarkLagSeconds || r.Metric == OperatorFailing:
+	case slices.Contains(maxima, r.Metric):
 		s.Value = max(s.Value, r.Value)
 	default:
 		s.Value += r.Value

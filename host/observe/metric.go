@@ -72,10 +72,38 @@ const (
 	RaftTerm
 	ReplicationPending
 	Ready
+	QuiesceBufferedRecords
+	QuiesceBufferedBytes
+	RelayChannelBatchesTotal
+	RelayChannelAdmissionSeconds
+	RelayChannelWaitSeconds
+	RelayChannelOldestSeconds
+	WorkersRunning
+	WorkerTasksPending
+	WorkerTasksAdmittedTotal
+	WorkerTasksRejectedTotal
+	WorkerQueueSecondsTotal
+	WorkerBusySecondsTotal
+	RaftUnappliedEntries
+	RaftSnapshots
+	RaftSnapshotReaders
+	ReplicationLagSeconds
+	ReplicationSeconds
+	StagingBytes
+	StagingArchives
+	StagingLimitBytes
+	StagingDiskFreeBytes
+	StagingReclaimedBytesTotal
+	StagingSweepsTotal
+	RestoredKeysTotal
 	metricCount
 )
 
-var objectLabels = []string{"domain", "kind", "name", "node"}
+var (
+	objectLabels      = []string{"domain", "kind", "name", "node"}
+	workerLabels      = []string{"class", "domain", "node"}
+	replicationLabels = []string{"domain", "node", "kind"}
+)
 
 type definition struct {
 	name, help string
@@ -244,8 +272,9 @@ var definitions = [metricCount]definition{
 	ClientBatchesTotal: {
 		"nervix_client_batches_total",
 		"Batches of producers (done, refused, failed) and deliveries to consumers " +
-			"(acked, nacked, rejected, timed_out, revoked), by outcome.",
-		true, append(objectLabels[:4:4], "outcome"),
+			"(acked, nacked, rejected, timed_out, revoked), by outcome. " +
+			"The cause is the error code of a producer's batch, or -.",
+		true, append(objectLabels[:4:4], "outcome", "cause"),
 	},
 	Subscriptions: {
 		"nervix_subscriptions", "Open subscriptions to the relays of a node.",
@@ -264,12 +293,12 @@ var definitions = [metricCount]definition{
 		false, []string{"domain", "node"},
 	},
 	Workers: {
-		"nervix_workers", "Worker goroutines of a domain.",
-		false, []string{"domain", "node"},
+		"nervix_workers", "Workers by class: data (those of a domain) or login (password checks, with the domain -).",
+		false, workerLabels,
 	},
 	WorkerTasksTotal: {
-		"nervix_worker_tasks_total", "Tasks that the workers of a domain have completed.",
-		true, []string{"domain", "node"},
+		"nervix_worker_tasks_total", "Tasks that workers have completed.",
+		true, workerLabels,
 	},
 	LinkConnections: {
 		"nervix_link_connections", "Open connections to other nodes.",
@@ -320,11 +349,115 @@ var definitions = [metricCount]definition{
 		false, []string{"domain", "kind", "name", "node", "direction"},
 	},
 	ReplicationPending: {
-		"nervix_replication_pending_writes", "Writes of state that wait for a replica.",
-		false, []string{"domain", "node"},
+		"nervix_replication_pending_writes",
+		"Writes of state that wait for a replica, by kind (checkpoint, keyed, positions).",
+		false, replicationLabels,
 	},
 	Ready: {
 		"nervix_ready", "1 if a check of /readyz passes.",
 		false, []string{"check"},
+	},
+	QuiesceBufferedRecords: {
+		"nervix_quiesce_buffered_records", "Payloads that a paused ingestor has buffered and not read yet.",
+		false, objectLabels,
+	},
+	QuiesceBufferedBytes: {
+		"nervix_quiesce_buffered_bytes", "Size of the payloads that a paused ingestor has buffered.",
+		false, objectLabels,
+	},
+	RelayChannelBatchesTotal: {
+		"nervix_relay_channel_batches_total", "Batches that a relay has sent to other nodes. None is sent twice.",
+		true, objectLabels,
+	},
+	RelayChannelAdmissionSeconds: {
+		"nervix_relay_channel_admission_seconds",
+		"Time from sending batches until another node granted the next send, by outcome (admitted, failed).",
+		false, append(objectLabels[:4:4], "outcome"),
+	},
+	RelayChannelWaitSeconds: {
+		"nervix_relay_channel_wait_seconds",
+		"Time for which a relay has been waiting for another node to admit batches, or 0.",
+		false, objectLabels,
+	},
+	RelayChannelOldestSeconds: {
+		"nervix_relay_channel_unacknowledged_seconds",
+		"Age of the oldest batch that a relay has sent to another node and that is unacknowledged, or 0.",
+		false, objectLabels,
+	},
+	WorkersRunning: {
+		"nervix_workers_running", "Workers that are not idle.",
+		false, workerLabels,
+	},
+	WorkerTasksPending: {
+		"nervix_worker_tasks_pending", "Tasks that are queued or running.",
+		false, workerLabels,
+	},
+	WorkerTasksAdmittedTotal: {
+		"nervix_worker_tasks_admitted_total", "Tasks that were queued.",
+		true, workerLabels,
+	},
+	WorkerTasksRejectedTotal: {
+		"nervix_worker_tasks_rejected_total",
+		"Tasks that found the queue full or timed out in it. The class data applies backpressure instead.",
+		true, workerLabels,
+	},
+	WorkerQueueSecondsTotal: {
+		"nervix_worker_queue_seconds_total",
+		"Time that tasks have spent queued. For the class data, it is estimated from one task in 64.",
+		true, workerLabels,
+	},
+	WorkerBusySecondsTotal: {
+		"nervix_worker_busy_seconds_total", "Time for which workers were not idle.",
+		true, workerLabels,
+	},
+	RaftUnappliedEntries: {
+		"nervix_raft_unapplied_entries", "Raft entries on this node's disk that it has not applied.",
+		false, nil,
+	},
+	RaftSnapshots: {
+		"nervix_raft_snapshots",
+		"Raft snapshots on disk, by state: current, pinned (older, and being sent), incomplete, unreferenced.",
+		false, []string{"state"},
+	},
+	RaftSnapshotReaders: {
+		"nervix_raft_snapshot_readers", "Transfers of Raft snapshots to other nodes.",
+		false, nil,
+	},
+	ReplicationLagSeconds: {
+		"nervix_replication_lag_seconds", "Age of the oldest write of state that waits for a replica, or 0.",
+		false, replicationLabels,
+	},
+	ReplicationSeconds: {
+		"nervix_replication_seconds", "Time from the owner's fsync of a write until the replicas confirmed it.",
+		false, replicationLabels,
+	},
+	StagingBytes: {
+		"nervix_staging_bytes", "Size of the archives that a node has staged, by operation (backup, restore).",
+		false, []string{"operation"},
+	},
+	StagingArchives: {
+		"nervix_staging_archives", "Staged archives, including backups that can still be downloaded.",
+		false, []string{"operation"},
+	},
+	StagingLimitBytes: {
+		"nervix_staging_limit_bytes", "Size that the staged archives can reach with the present free disk space.",
+		false, nil,
+	},
+	StagingDiskFreeBytes: {
+		"nervix_staging_disk_free_bytes", "Free space on the disk that holds staged archives.",
+		false, nil,
+	},
+	StagingReclaimedBytesTotal: {
+		"nervix_staging_reclaimed_bytes_total", "Size of the staged archives that were removed.",
+		true, nil,
+	},
+	StagingSweepsTotal: {
+		"nervix_staging_sweeps_total", "Scans for expired and abandoned archives.",
+		true, nil,
+	},
+	RestoredKeysTotal: {
+		"nervix_restored_keys_total",
+		"Positions, checkpoints and entries of keyed state that restores have written.",
+		true, nil,
 	},
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/osclock"
 )
 
@@ -29,6 +30,7 @@ type Judge struct {
 	mu        struct {
 		sync.Mutex
 		queue
+		load observe.Pool
 	}
 	arrived chan struct{} // wakes the worker; capacity 1
 	stop    context.CancelFunc
@@ -52,11 +54,24 @@ func (j *Judge) Close() {
 	j.work.Wait()
 }
 
+// Load describes the password checks since the start.
+func (j *Judge) Load() observe.Pool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	load := j.mu.load
+	load.Workers, load.Pending = 1, len(j.mu.waiting)+load.Running
+	return load
+}
+
 func (j *Judge) worker() {
 	for j.life.Err() == nil {
 		now := osclock.Mono()
 		j.mu.Lock()
 		a, wait := j.mu.take(now)
+		if a != nil {
+			j.mu.load.Running = 1
+			j.mu.load.Queued += max(now.Sub(a.arrived), 0)
+		}
 		j.mu.Unlock()
 		if a == nil {
 			j.rest(wait)
@@ -65,6 +80,9 @@ func (j *Judge) worker() {
 		right := a.compare()
 		j.mu.Lock()
 		j.mu.judged(a.caller, right, now) // also when the client has left meanwhile
+		j.mu.load.Running = 0
+		j.mu.load.Completed++
+		j.mu.load.Busy += osclock.Mono().Sub(now)
 		j.mu.Unlock()
 		a.result <- right
 	}
@@ -106,13 +124,18 @@ func (j *Judge) Authenticate(ctx context.Context, user, password string, from ne
 		}
 	}
 	compare := func() bool { return against.verify(password) && known }
-	return j.await(ctx, &attempt{caller{account{user, keyed}, from}, compare, make(chan bool, 1)})
+	return j.await(ctx, &attempt{caller{account{user, keyed}, from}, compare, make(chan bool, 1), osclock.Mono()})
 }
 
 // await queues an attempt and gives its judgement.
 func (j *Judge) await(ctx context.Context, a *attempt) error {
 	j.mu.Lock()
 	room := j.mu.add(a)
+	if room {
+		j.mu.load.Admitted++
+	} else {
+		j.mu.load.Rejected++
+	}
 	j.mu.Unlock()
 	if !room {
 		return unavailable("too many logins at once", nil)
@@ -130,7 +153,10 @@ func (j *Judge) await(ctx context.Context, a *attempt) error {
 	case <-ctx.Done():
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.mu.remove(a)
+		if j.mu.remove(a) {
+			j.mu.load.Rejected++
+			j.mu.load.Queued += osclock.Mono().Sub(a.arrived)
+		}
 		return unavailable("the login attempt was rate-limited", context.Cause(ctx))
 	case <-j.life.Done():
 		return unavailable("the node is shutting down", nil)

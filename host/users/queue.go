@@ -37,6 +37,7 @@ type attempt struct {
 	caller
 	compare func() bool
 	result  chan bool // capacity 1
+	arrived vtime.Mono
 }
 
 // queue orders the attempts that wait. A turn is given when it is due and never promised ahead, so an attempt that left costs nobody
@@ -61,11 +62,13 @@ func (q *queue) add(a *attempt) bool {
 	return true
 }
 
-// remove gives back the place of an attempt, if it still has one.
-func (q *queue) remove(a *attempt) {
-	if i := slices.Index(q.waiting, a); i >= 0 {
+// remove takes an attempt out of the queue, and reports whether it was still there.
+func (q *queue) remove(a *attempt) bool {
+	i := slices.Index(q.waiting, a)
+	if i >= 0 {
 		q.waiting = slices.Delete(q.waiting, i, i+1)
 	}
+	return i >= 0
 }
 
 // take gives the attempt whose turn it is. Without one, wait is the time until one is due, or zero when none waits.

@@ -90,7 +90,7 @@ var edges = []edge{
 	{"host", "host/osclock", "the only reader of the clock serves every driver"},
 	{"host", "host/operator", "the contracts of running operators"},
 	{"host/operator", "host/describe", "stateful operators report typed observations"},
-	{"host/operator", "host/observe", "and metrics"},
+	{"host", "host/observe", "every driver may report metrics"},
 	{"host/control/remote", "host/describe", "it carries observations between nodes"},
 	{"host/inspect", "host/describe", "it renders observations"},
 	{"host/inspect", "host/control", "it implements the Inspector port"},

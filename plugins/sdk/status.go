@@ -24,6 +24,8 @@ type sourceStatus struct {
 	told     map[uint32]bool
 
 	transient, pollError, shown string
+
+	backlog, sentBacklog [2]uint64 // payloads and bytes
 }
 
 func newStatus(extended bool) sourceStatus {
@@ -59,6 +61,12 @@ func (b *Batch) Buffered(n int) {
 	}
 }
 
+// Backlog reports how many of the payloads that were buffered during a pause have not been added to a
+// batch yet, and their size in bytes.
+func (b *Batch) Backlog(payloads int, bytes int64) {
+	b.status.backlog = [2]uint64{uint64(max(payloads, 0)), uint64(max(bytes, 0))}
+}
+
 // Dropped counts payloads that the source discarded during a pause.
 func (b *Batch) Dropped(n int) {
 	if n > 0 {
@@ -86,6 +94,10 @@ func (b *Batch) describeStatus(n *pluginv1.Notice) {
 		s.shown = reason
 		reason = strings.ToValidUTF8(reason, "\uFFFD")
 		n.Transient = &reason
+	}
+	if s.backlog != s.sentBacklog {
+		s.sentBacklog = s.backlog
+		n.BacklogPayloads, n.BacklogBytes = new(s.backlog[0]), new(s.backlog[1])
 	}
 	if b.Rows() > 0 {
 		clear(s.told)

@@ -57,6 +57,9 @@ func parseNotice(body []byte, layouts *layoutTable, secrets *Secrets) (n connect
 		reason := shown(sent.GetTransient())
 		n.Transient = &reason
 	}
+	if sent.BacklogPayloads != nil {
+		n.Backlog = &connector.Backlog{Payloads: sent.GetBacklogPayloads(), Bytes: sent.GetBacklogBytes()}
+	}
 	if !slices.IsSorted(n.Progress) {
 		return n, errors.New("progress rows that do not ascend")
 	}

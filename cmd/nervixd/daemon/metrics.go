@@ -39,7 +39,11 @@ func (n *Node) controlReadings() []observe.Reading {
 		}
 		u := log.Usage()
 		out = append(out, reading(observe.RaftLastIndex, u.Last), reading(observe.RaftRetainedBytes, u.RetainedBytes),
-			index(observe.RaftSnapshotIndex, u.Snapshot), index(observe.RaftPurgedIndex, u.Purged))
+			index(observe.RaftSnapshotIndex, u.Snapshot), index(observe.RaftPurgedIndex, u.Purged),
+			reading(observe.RaftUnappliedEntries, u.Unapplied), reading(observe.RaftSnapshotReaders, u.Readers),
+			boolReading(observe.RaftSnapshots, u.Snapshot > 0, "current"), reading(observe.RaftSnapshots, u.Pinned, "pinned"),
+			reading(observe.RaftSnapshots, u.Incomplete, "incomplete"),
+			reading(observe.RaftSnapshots, u.Unreferenced, "unreferenced"))
 	}
 	return out
 }
@@ -72,10 +76,12 @@ func (n *Node) dataReadings() []observe.Reading {
 	me := n.engine.NodeName()
 	open, lost := n.listeners.rows.Subscriptions()
 	out := append(n.engine.DetailReadings(), reading(observe.Subscriptions, open, me), reading(observe.SubscriptionLostTotal, lost, me))
+	out = append(out, n.listeners.judge.Load().Readings("login", "-", me)...)
 	if n.copies != nil {
-		for domain, writes := range n.copies.Unconfirmed() {
-			out = append(out, reading(observe.ReplicationPending, writes, string(domain), me))
-		}
+		out = append(out, n.copies.Readings(me)...)
+	}
+	if n.backups != nil {
+		out = append(out, n.backups.Readings()...)
 	}
 	return out
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/state"
 )
 
@@ -25,7 +27,7 @@ type backlog struct {
 func (b *backlog) end() uint64 { return b.first + uint64(len(b.writes)) }
 
 func (b *backlog) add(w *Write) {
-	w.number, w.queued = b.end(), true
+	w.number, w.queued, w.since = b.end(), true, osclock.Mono()
 	if b.bytes+len(w.record.Value) > maxBacklogBytes {
 		w.record.Value, w.onDisk = nil, true
 	}
@@ -57,6 +59,7 @@ type Write struct {
 	// Set when it enters the backlog.
 	queued, onDisk bool
 	number         uint64
+	since          vtime.Mono
 	err            error // guarded by p.mu
 }
 
@@ -96,6 +99,9 @@ func (p *Primary) change(f func()) {
 		if err == nil && replicas < w.minReplicas {
 			err = errReplication(fmt.Sprintf("the checkpoint was taken for %d replicas, and %d are assigned",
 				w.minReplicas, replicas), nil)
+		}
+		if err == nil && replicas > 0 {
+			p.confirmations[w.kind()].Add(osclock.Mono().Sub(w.since))
 		}
 		w.done(err)
 	}

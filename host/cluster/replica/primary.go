@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -27,6 +28,8 @@ type Primary struct {
 	sequence atomic.Uint64 // stamps the positions that are sent
 	replicas atomic.Int32
 	work     sync.WaitGroup
+	// confirmations has the time that replicas took to confirm writes, by their kind.
+	confirmations [len(writeKinds)]observe.Durations
 
 	mu struct {
 		sync.Mutex

@@ -67,9 +67,14 @@ type Notice struct {
 	Polled, Reopen bool
 	// Buffered, Dropped and Refused count payloads that arrived during a pause, since the last notice.
 	Buffered, Dropped, Refused uint64
+	// Backlog is nil unless it has changed.
+	Backlog *Backlog
 	// Claims is a request for SourcePlan.Share, which the session has passed on. It is usually nil.
 	Claims *Claims
 }
+
+// Backlog is what a source has buffered during a pause and not sent yet.
+type Backlog struct{ Payloads, Bytes uint64 }
 
 // LayoutRun is the layout of the rows of a batch from Row on; see codec.LayoutDecoder. Layout is never
 // modified, and is nil for the codec's own.

@@ -45,6 +45,7 @@ type Observation struct {
 	Read, Redelivered, Filtered, Skipped uint64
 	// Buffered, Dropped and Refused count what the source did with payloads while it was paused.
 	Buffered, Dropped, Refused uint64
+	Backlog                    connector.Backlog
 	// Batches counts the groups taken up.
 	Batches uint64
 	// Sent counts what each route published.
@@ -101,6 +102,8 @@ func (in *Ingestor) Observe() Observation {
 		all.Buffered += o.Buffered
 		all.Dropped += o.Dropped
 		all.Refused += o.Refused
+		all.Backlog.Payloads += o.Backlog.Payloads
+		all.Backlog.Bytes += o.Backlog.Bytes
 		all.Batches += o.Batches
 		for reason, n := range o.Rejected {
 			all.Rejected[reason] += n
@@ -161,7 +164,7 @@ func (s *stats) setStatus(status Status) {
 func (s *stats) opened(c connector.SourceStatus) {
 	s.mu.Lock()
 	s.o.Ready, s.o.Transient, s.o.Backoff, s.reported = true, "", 0, ""
-	s.o.StoresPositions = c.StoresPositions
+	s.o.StoresPositions, s.o.Backlog = c.StoresPositions, connector.Backlog{}
 	s.ended = false
 	if s.o.Status != Stopped {
 		s.o.Status = Running
@@ -192,6 +195,9 @@ func (s *stats) notice(n connector.Notice) (failing bool) {
 	s.o.Buffered += n.Buffered
 	s.o.Dropped += n.Dropped
 	s.o.Refused += n.Refused
+	if n.Backlog != nil {
+		s.o.Backlog = *n.Backlog
+	}
 	if n.Transient != nil {
 		failing, s.reported = s.reported == "" && *n.Transient != "", *n.Transient
 	}

@@ -8,6 +8,7 @@
 package producers
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/arrowipc"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/connector"
 )
@@ -40,6 +42,12 @@ type Stats struct {
 	Done, Refused, Failed uint64
 }
 
+// Cause is why batches were refused, or else why they failed.
+type Cause struct {
+	Refused bool
+	Code    fault.Code
+}
+
 // Source is the source of one run of an ingestor. It is safe for concurrent use.
 type Source struct {
 	contract string
@@ -56,6 +64,7 @@ type Source struct {
 	queue             []submission           // after offered
 	open              map[uint64]func(error) // up to offered, without an outcome
 	stats             Stats
+	causes            map[Cause]uint64
 }
 
 type submission struct {
@@ -67,7 +76,7 @@ type submission struct {
 func New(plan *model.Ingestor) *Source {
 	return &Source{
 		contract: plan.Contract(), window: int(min(plan.Mode.Max, 1<<30)),
-		closed: make(chan struct{}), open: make(map[uint64]func(error)),
+		closed: make(chan struct{}), open: make(map[uint64]func(error)), causes: make(map[Cause]uint64),
 		schema: arrow.NewSchema([]arrow.Field{
 			connector.SourcePayload:  {Name: "payload", Type: arrow.BinaryTypes.Binary},
 			connector.SourcePosition: {Name: "position", Type: arrow.BinaryTypes.Binary},
@@ -89,7 +98,19 @@ func (s *Source) Connect() (disconnect func()) {
 }
 
 // CountRefused counts a batch that was refused instead of submitted.
-func (s *Source) CountRefused() { s.count(func(c *Stats) { c.Refused++ }) }
+func (s *Source) CountRefused(code fault.Code) {
+	s.count(func(c *Stats) {
+		c.Refused++
+		s.causes[Cause{Refused: true, Code: code}]++
+	})
+}
+
+// Causes returns Stats.Refused and Stats.Failed by their causes.
+func (s *Source) Causes() map[Cause]uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.causes)
+}
 
 func (s *Source) count(f func(*Stats)) {
 	s.mu.Lock()
@@ -225,6 +246,7 @@ func (v session) Outcome(position []byte, failure error) {
 		s.stats.Done++
 	} else {
 		s.stats.Failed++
+		s.causes[Cause{Code: cmp.Or(fault.CodeOf(failure), fault.RowInternal)}]++
 	}
 	outcome(failure)
 	s.offerLocked()

@@ -99,6 +99,7 @@ type Sender struct {
 	retired bool
 	broken  error
 	stream  peer.Stream // nil while there is none
+	meter   meter
 }
 
 // taken is a batch in Sender.out.
@@ -238,6 +239,7 @@ func (s *Sender) session(ctx context.Context, stream peer.Stream) (err error) {
 			s.broken = cmp.Or(s.broken, err)
 			err = s.broken
 		}
+		s.meter.end(&s.meter.failed, osclock.Mono())
 		s.stream = nil
 	}()
 
@@ -297,7 +299,11 @@ func (s *Sender) readReports(stream io.Reader) error {
 func (s *Sender) handle(r channel.Report) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.machine.Handle(r, osclock.Mono())
+	now := osclock.Mono()
+	err := s.machine.Handle(r, now)
+	if r.Kind == channel.Admitted && err == nil {
+		s.meter.end(&s.meter.admitted, now)
+	}
 	if r.Kind == channel.Admitted && len(s.queue) > 0 || s.retired {
 		signal(s.wake)
 	}
@@ -334,6 +340,7 @@ func (s *Sender) sendSlot(stream io.Writer) error {
 		putHead(s.out[t.head:], s.machine.Send(t.Lineage, uint32(t.Rows()), i < len(s.taken)-1, now))
 		t.Record.Release()
 	}
+	s.meter.begin(len(s.taken), now)
 	s.filling = false
 	s.mu.Unlock()
 	clear(s.taken)

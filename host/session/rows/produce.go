@@ -146,7 +146,7 @@ func (p *producer) receiveBatch(b wire.RowsBatch) *ending {
 	}
 	if code, text := p.check(message); code != "" {
 		message.Release()
-		p.source.CountRefused()
+		p.source.CountRefused(code)
 		p.report(wire.RowsOutcome{ID: b.ID, Result: wire.RowsRefused, Code: string(code), Text: text}, cost)
 		return nil
 	}

@@ -1189,10 +1189,13 @@ type Notice struct {
 	Dropped  uint64 `protobuf:"varint,17,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	Refused  uint64 `protobuf:"varint,18,opt,name=refused,proto3" json:"refused,omitempty"`
 	// With polled: open the source again before the next poll, unless rows are unacknowledged then.
-	Reopen        bool    `protobuf:"varint,19,opt,name=reopen,proto3" json:"reopen,omitempty"`
-	Claims        *Claims `protobuf:"bytes,20,opt,name=claims,proto3" json:"claims,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reopen bool    `protobuf:"varint,19,opt,name=reopen,proto3" json:"reopen,omitempty"`
+	Claims *Claims `protobuf:"bytes,20,opt,name=claims,proto3" json:"claims,omitempty"`
+	// The payloads that a pause has buffered and that are not sent yet. Each is present when it has changed.
+	BacklogPayloads *uint64 `protobuf:"varint,21,opt,name=backlog_payloads,json=backlogPayloads,proto3,oneof" json:"backlog_payloads,omitempty"`
+	BacklogBytes    *uint64 `protobuf:"varint,22,opt,name=backlog_bytes,json=backlogBytes,proto3,oneof" json:"backlog_bytes,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Notice) Reset() {
@@ -1363,6 +1366,20 @@ func (x *Notice) GetClaims() *Claims {
 		return x.Claims
 	}
 	return nil
+}
+
+func (x *Notice) GetBacklogPayloads() uint64 {
+	if x != nil && x.BacklogPayloads != nil {
+		return *x.BacklogPayloads
+	}
+	return 0
+}
+
+func (x *Notice) GetBacklogBytes() uint64 {
+	if x != nil && x.BacklogBytes != nil {
+		return *x.BacklogBytes
+	}
+	return 0
 }
 
 type OpenSinkRequest struct {
@@ -2141,7 +2158,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x1a\n" +
 	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"\xbb\x06\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\xbc\a\n" +
 	"\x06Notice\x12\x18\n" +
 	"\askipped\x18\x01 \x01(\x04R\askipped\x12\x1e\n" +
 	"\n" +
@@ -2170,7 +2187,9 @@ const file_connector_proto_rawDesc = "" +
 	"\adropped\x18\x11 \x01(\x04R\adropped\x12\x18\n" +
 	"\arefused\x18\x12 \x01(\x04R\arefused\x12\x16\n" +
 	"\x06reopen\x18\x13 \x01(\bR\x06reopen\x120\n" +
-	"\x06claims\x18\x14 \x01(\v2\x18.nervix.plugin.v1.ClaimsR\x06claims\x1a9\n" +
+	"\x06claims\x18\x14 \x01(\v2\x18.nervix.plugin.v1.ClaimsR\x06claims\x12.\n" +
+	"\x10backlog_payloads\x18\x15 \x01(\x04H\x01R\x0fbacklogPayloads\x88\x01\x01\x12(\n" +
+	"\rbacklog_bytes\x18\x16 \x01(\x04H\x02R\fbacklogBytes\x88\x01\x01\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
@@ -2178,7 +2197,9 @@ const file_connector_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\f\n" +
 	"\n" +
-	"_transient\"\xd3\x04\n" +
+	"_transientB\x13\n" +
+	"\x11_backlog_payloadsB\x10\n" +
+	"\x0e_backlog_bytes\"\xd3\x04\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12E\n" +
 	"\x06client\x18\x02 \x03(\v2-.nervix.plugin.v1.OpenSinkRequest.ClientEntryR\x06client\x12H\n" +

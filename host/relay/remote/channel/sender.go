@@ -5,6 +5,7 @@ package channel
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -37,6 +38,7 @@ type Sender struct {
 type sent struct {
 	lineage lineage.Lineage
 	rows    uint32
+	at      vtime.Mono
 	// held lists the rows that are not acknowledged. It is nil until the first partial Ack.
 	held []uint32
 	// ticks counts the calls of Tick, up to the one that narrows the lineage.
@@ -48,6 +50,14 @@ func (s *Sender) Ready() bool { return !s.full }
 
 // Unresolved returns the number of deliveries.
 func (s *Sender) Unresolved() int { return len(s.deliveries) }
+
+// OldestAge returns the time since the oldest delivery was sent, or 0 if there is none.
+func (s *Sender) OldestAge(now vtime.Mono) (age time.Duration) {
+	for _, d := range s.deliveries {
+		age = max(age, now.Sub(d.at))
+	}
+	return age
+}
 
 // Idle reports whether the channel can end without losing a row or an acknowledgement.
 func (s *Sender) Idle() bool { return !s.full && len(s.deliveries) == 0 }
@@ -63,7 +73,7 @@ func (s *Sender) Send(l lineage.Lineage, rows uint32, more bool, now vtime.Mono)
 		if s.deliveries == nil {
 			s.deliveries = make(map[uint64]*sent)
 		}
-		s.deliveries[s.seq] = &sent{lineage: l, rows: rows}
+		s.deliveries[s.seq] = &sent{lineage: l, rows: rows, at: now}
 	}
 	return Head{Seq: s.seq, Rows: rows, Tracked: l.Tracked(), More: more}
 }
