@@ -4,4 +4,4 @@ package main
 
 import httpconn "github.com/nervix-go/nervix/connectors/http"
 
-func init() { kinds["http"] = httpconn.Connector }
+func init() { kinds["http"], kinds["prometheus"] = httpconn.Connector, httpconn.Prometheus }

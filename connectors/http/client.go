@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package httpconn is the HTTP connector: a source that polls a URL and a sink that sends one request
-// for each row. It speaks HTTP/1.1, and uses no redirects, cookies or proxies.
+// for each row. The Prometheus source is built on the same poller. It speaks HTTP/1.1, and uses
+// no redirects, cookies or proxies.
 package httpconn
 
 import (
@@ -35,7 +36,7 @@ func Connector() sdk.Connector {
 	parked := &parkedBuffers{}
 	return sdk.Connector{
 		Descriptor: bundled.HTTP(),
-		Source:     func() sdk.Source { return &poller{parked: parked} },
+		Source:     func() sdk.Source { return &poller{parked: parked, newCursor: newBodyCursor} },
 		Sink:       func() sdk.Sink { return &sink{} },
 	}
 }

@@ -32,8 +32,26 @@ type poller struct {
 	paused  bool
 	warned  bool // of an overflow, since the last call of Pause
 	buffer  *buffer
-	cursor  *httpbody.Cursor // of the oldest response; nil until it is read
-	number  uint64           // of that response
+	cursor  cursor // of the oldest response; nil until it is read
+	number  uint64 // of that response
+
+	newCursor func(m httpbody.Message, number uint64, r *sdk.SourceRequest) (cursor, error)
+}
+
+// cursor adds the rows of one response to batches, as httpbody.Cursor does.
+type cursor interface {
+	Fill(b *sdk.Batch) (room bool)
+	Skip(rows uint32)
+	Rows() uint32
+	Done() bool
+}
+
+func newBodyCursor(m httpbody.Message, number uint64, r *sdk.SourceRequest) (cursor, error) {
+	c, err := httpbody.NewCursor(m, number, r)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // buffer holds the responses that have not been delivered completely, oldest first.
@@ -164,7 +182,7 @@ func (p *poller) Read(_ context.Context, batch *sdk.Batch) (err error) {
 		}
 		if p.cursor == nil {
 			p.number++
-			if p.cursor, err = httpbody.NewCursor(b.responses[0], p.number, &p.request); err != nil {
+			if p.cursor, err = p.newCursor(b.responses[0], p.number, &p.request); err != nil {
 				b.pop() // it was valid for the codec before an ALTER
 				batch.Dropped(1)
 				continue

@@ -35,6 +35,9 @@ func (i *instance) poll(l *lanes.Lane) {
 	if snapshot, err := i.config.Clock.Snapshot(); err == nil {
 		if p.cadence == nil {
 			cadence := clock.NewCadence(snapshot.Now, i.plan.Source.Every)
+			if terms := i.plan.Source.Terms; terms != nil && terms.DelayFirstPoll {
+				cadence.Take(snapshot.Now)
+			}
 			p.cadence = &cadence
 		}
 		if p.reopen && !snapshot.Now.Before(p.cadence.Next()) && i.intake == connector.Reading && i.window.Volatile() == 0 {

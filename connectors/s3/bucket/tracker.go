@@ -1,0 +1,365 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bucket
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	// rememberedObjects is how many of the most recently modified objects keep a position after they
+	// have been read.
+	rememberedObjects = 10_000
+	// trackedObjects bounds the positions, and so the objects that one listing yields.
+	trackedObjects = 50_000
+	// probeTimeout is how long opening waits for the server to reject the configuration.
+	probeTimeout = 5 * time.Second
+	// maxUnread bounds the objects that DESCRIBE lists as not read.
+	maxUnread = 100
+)
+
+// objectID is a hash of the bucket, key and ETag. A key alone can exceed the size of a partition.
+type objectID [16]byte
+
+func hash(texts ...string) objectID {
+	sum := sha256.Sum256([]byte(strings.Join(texts, "\x00")))
+	return objectID(sum[:16])
+}
+
+// age orders objects by their modification time, without ties.
+type age struct {
+	modified int64
+	id       objectID
+}
+
+func (a age) compare(b age) int {
+	return cmp.Or(cmp.Compare(a.modified, b.modified), bytes.Compare(a.id[:], b.id[:]))
+}
+
+func (p *Part) age() age { return age{p.Modified, p.id} }
+
+func byAge(a, b *Part) int { return a.age().compare(b.age()) }
+
+// Tracker decides which objects under a prefix a source reads, and remembers them.
+//
+// Remembering only the last key would miss an object that arrives later with a smaller key, so every
+// object has a position. To bound their number, the oldest completed ones are replaced by a floor.
+// The invariant is that every listed object at or below the floor has been read and acknowledged.
+//
+// A source calls Take until it returns nil. For each part, it calls Begin, adds the rows, and calls
+// Finish. Then it calls Await, and repeats. Except for Download, a Tracker is not safe for concurrent
+// use.
+type Tracker struct {
+	bucket   *Bucket
+	prefix   string
+	follow   bool
+	interval time.Duration
+	log      *slog.Logger
+	// remembered and tracked are the constants above, except in tests.
+	remembered, tracked int
+
+	parts       map[objectID]*Part // those with a partition
+	floor       age
+	floorNumber uint32 // the partition that stores floor; 0 if there is none
+	lastNumber  uint32
+	queue       []*Part // the rest of the last listing
+	inFlight    []*Part // begun and not completely acknowledged, in order
+	unread      int
+	listed      bool // the last listing yielded all that was left
+	announced   bool // the host knows which of the restored objects are complete
+	listing     chan listing
+
+	trouble  atomic.Pointer[string]
+	troubled chan struct{}
+	ctx      context.Context
+	cancel   context.CancelFunc
+	workers  sync.WaitGroup
+}
+
+// Track opens the bucket of a source and restores its positions. A server that rejects the
+// configuration gives a definitive error; one that cannot be reached gives none.
+func Track(ctx context.Context, r sdk.SourceRequest) (*Tracker, sdk.SourceOpened, error) {
+	opened := sdk.SourceOpened{Partitioned: true}
+	b, err := Open(r.Client, r.Options["bucket"], r.Environment.Lease)
+	if err != nil {
+		return nil, opened, err
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	err = b.List(ctx, r.Options["prefix"], 1, func(Object) bool { return false })
+	if cause, ok := errors.AsType[errMisconfigured](err); ok {
+		b.Close()
+		return nil, opened, sdk.Definitive(cause)
+	}
+	milliseconds, _ := strconv.Atoi(r.Client["list_interval_ms"]) // validated by the host
+	t := &Tracker{
+		bucket: b, prefix: r.Options["prefix"], follow: r.Options[descriptor.Follow] == "true",
+		interval: time.Duration(milliseconds) * time.Millisecond, log: cmp.Or(r.Environment.Log, slog.Default()),
+		remembered: rememberedObjects, tracked: trackedObjects,
+		parts: map[objectID]*Part{}, floor: age{modified: math.MinInt64}, troubled: make(chan struct{}, 1),
+	}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	for _, p := range r.Partitions {
+		if t.lastNumber = max(t.lastNumber, p.Number); t.restore(p) {
+			opened.Partitions = append(opened.Partitions, p)
+		}
+	}
+	return t, opened, nil
+}
+
+// restore takes over a stored partition and reports whether it still applies.
+func (t *Tracker) restore(p sdk.Partition) bool {
+	scope := t.scope()
+	if floor, ok := bytes.CutPrefix(p.Identity, scope[:]); ok && len(floor) == 24 {
+		t.floor, t.floorNumber = age{int64(binary.LittleEndian.Uint64(floor)), objectID(floor[8:])}, p.Number
+		return true
+	}
+	if len(p.Identity) != len(objectID{}) {
+		return false
+	}
+	part := &Part{At: ParsePosition(p.Position), id: objectID(p.Identity), number: p.Number}
+	part.complete, t.parts[part.id] = part.At.end == completed, part
+	return true
+}
+
+// scope identifies the objects that a floor applies to.
+func (t *Tracker) scope() objectID { return hash(t.bucket.name, t.prefix) }
+
+// Go runs f in a goroutine. Close cancels its context and waits for it.
+func (t *Tracker) Go(f func(context.Context)) { t.workers.Go(func() { f(t.ctx) }) }
+
+// Close stops all requests. t may be nil.
+func (t *Tracker) Close() {
+	if t != nil {
+		t.cancel()
+		t.workers.Wait()
+		t.bucket.Close()
+	}
+}
+
+// Troubled signals that a request has failed, so that a waiting source can return and Report it.
+func (t *Tracker) Troubled() <-chan struct{} { return t.troubled }
+
+// Report sets or clears the transient error.
+func (t *Tracker) Report(b *sdk.Batch) { b.Transient(*cmp.Or(t.trouble.Load(), new(string))) }
+
+// Take returns the next object of the last listing, in key order, or nil.
+func (t *Tracker) Take() *Part {
+	if len(t.queue) == 0 {
+		return nil
+	}
+	p := t.queue[0]
+	t.queue[0], t.queue = nil, t.queue[1:]
+	return p
+}
+
+// Begin precedes the rows of a part. The previous part must be finished.
+func (t *Tracker) Begin(p *Part) {
+	p.inFlight, t.inFlight = true, append(t.inFlight, p)
+}
+
+// Finish follows the rows of a part, and adds a position to b, which must not be full. If problem is
+// not nil, the part was not read to its end. After ErrGone or ErrArchived it is resumed when it is
+// listed again; after any other problem it is not.
+func (t *Tracker) Finish(b *sdk.Batch, p *Part, problem error) {
+	p.At.end, p.At.number = completed, p.number
+	if errors.Is(problem, ErrGone) || errors.Is(problem, ErrArchived) {
+		p.At.end = abandoned
+	}
+	p.complete = p.At.end == completed
+	b.Progress(p.At.put(make([]byte, PositionBytes)))
+	b.CaughtUp(p.number)
+	if problem == nil {
+		if p.reported {
+			b.Unread(p.Key, "")
+		}
+		return
+	}
+	if !t.follow {
+		b.Incomplete()
+	}
+	if !p.reported && t.unread < maxUnread {
+		b.Unread(p.Key, problem.Error())
+		t.unread++
+	} else if !p.reported {
+		t.log.Warn("an object was not read to its end", "bucket", t.bucket.name, "key", p.Key, "reason", problem)
+	}
+	p.reported = true
+}
+
+// Acknowledge notes that all rows up to a position are durable.
+func (t *Tracker) Acknowledge(at Position) {
+	i := slices.IndexFunc(t.inFlight, func(p *Part) bool { return p.Has(at) })
+	if i < 0 {
+		return
+	} else if at.end != notEnded {
+		i++
+	}
+	for _, p := range t.inFlight[:i] {
+		p.inFlight = false
+	}
+	t.inFlight = slices.Delete(t.inFlight, 0, i)
+}
+
+// listing is the result of listing the whole prefix.
+type listing struct {
+	// known has the objects that have a position; fresh has the oldest of those that need one.
+	known map[objectID]Object
+	fresh []*Part
+	// more means that fresh was cut off.
+	more bool
+	err  error
+}
+
+// Await waits for the next listing, or until ctx ends or a request fails. A listing continues in the
+// background between calls. The result is io.EOF if a finite source has read everything.
+func (t *Tracker) Await(ctx context.Context, b *sdk.Batch) error {
+	if t.listed && !t.follow {
+		return io.EOF
+	}
+	if t.listing == nil {
+		result, known, floor, wait := make(chan listing, 1), maps.Clone(t.parts), t.floor, time.Duration(0)
+		if t.listing = result; t.listed {
+			wait = t.interval
+		}
+		t.Go(func(ctx context.Context) {
+			var l listing
+			_ = osclock.Wait(ctx, wait) // list reports the end of ctx
+			l.err = t.retry(ctx, func() (err error) {
+				l, err = t.list(ctx, known, floor)
+				return err
+			})
+			result <- l
+		})
+	}
+	select {
+	case l := <-t.listing:
+		if t.listing = nil; l.err != nil {
+			return l.err
+		}
+		t.apply(b, l)
+	case <-t.troubled:
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// list holds a bounded number of objects, however many the prefix has. It reads only the keys of known.
+func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age) (listing, error) {
+	l, limit := listing{known: make(map[objectID]Object, len(known))}, max(1, t.tracked-len(known))
+	trim := func() {
+		if slices.SortFunc(l.fresh, byAge); len(l.fresh) > limit {
+			l.fresh, l.more = slices.Delete(l.fresh, limit, len(l.fresh)), true
+		}
+	}
+	err := t.bucket.List(ctx, t.prefix, 0, func(o Object) bool {
+		switch id := hash(t.bucket.name, o.Key, o.ETag); {
+		case o.Size == 0: // a directory marker, _SUCCESS or the like
+		case known[id] != nil:
+			l.known[id] = o
+		case floor.compare(age{o.Modified, id}) < 0:
+			if l.fresh = append(l.fresh, &Part{Object: o, id: id}); len(l.fresh) > 2*limit {
+				trim()
+			}
+		}
+		return true
+	})
+	trim()
+	return l, err
+}
+
+// apply fills the queue from a listing, and retires the positions that are no longer needed.
+func (t *Tracker) apply(b *sdk.Batch, l listing) {
+	t.queue, t.listed = l.fresh, !l.more
+	var done, retired []*Part
+	oldestOpen := age{modified: math.MaxInt64}
+	if len(l.fresh) > 0 {
+		oldestOpen = l.fresh[0].age()
+	}
+	for id, p := range t.parts {
+		o, exists := l.known[id]
+		if !exists {
+			if !p.inFlight {
+				retired = append(retired, p)
+			}
+			continue
+		}
+		if p.Object = o; p.complete && !p.inFlight {
+			done = append(done, p)
+			continue
+		}
+		if p.age().compare(oldestOpen) < 0 {
+			oldestOpen = p.age()
+		}
+		if !p.inFlight {
+			t.queue = append(t.queue, p)
+		}
+	}
+	slices.SortFunc(t.queue, func(a, b *Part) int { return strings.Compare(a.Key, b.Key) })
+	if excess := len(t.parts) - len(retired) - t.remembered; excess > 0 {
+		slices.SortFunc(done, byAge)
+		n, _ := slices.BinarySearchFunc(done, oldestOpen, func(p *Part, limit age) int { return p.age().compare(limit) })
+		if done = done[:min(n, excess)]; len(done) > 0 {
+			t.raiseFloor(b, done[len(done)-1].age())
+			retired = append(retired, done...)
+		}
+	}
+	for _, p := range retired {
+		b.Retire(p.number)
+		delete(t.parts, p.id)
+	}
+	t.announce(b)
+}
+
+// announce gives the queued objects their partitions. Doing so before any of them is read keeps the
+// watermark from passing the rows of a later one. Partitions that have no more rows must not hold it.
+func (t *Tracker) announce(b *sdk.Batch) {
+	for _, p := range t.queue {
+		if p.number == 0 {
+			t.lastNumber++
+			p.number, t.parts[p.id] = t.lastNumber, p
+			b.Announce(p.number, strings.ToValidUTF8(p.Key[:min(len(p.Key), 900)], ""), p.id[:])
+		}
+	}
+	if t.announced {
+		return
+	}
+	t.announced = true
+	for _, p := range t.parts {
+		if p.complete {
+			b.CaughtUp(p.number)
+		}
+	}
+}
+
+// raiseFloor must precede the retirement of the positions that the floor replaces.
+func (t *Tracker) raiseFloor(b *sdk.Batch, to age) {
+	if t.floor.compare(to) >= 0 {
+		return
+	}
+	if t.floor = to; t.floorNumber == 0 {
+		t.lastNumber++
+		t.floorNumber = t.lastNumber
+	}
+	scope := t.scope()
+	b.Announce(t.floorNumber, "", append(binary.LittleEndian.AppendUint64(scope[:], uint64(to.modified)), to.id[:]...))
+}
