@@ -37,6 +37,8 @@ var owners = []Owner{
 	{"connectors/kafka/schemaregistry", Physical, "field:IdleConnTimeout field:Timeout osclock.After osclock.WithTimeout", "request timeouts and retries"},
 	{"connectors/pipe/pipeconn", Physical, "osclock.Wait osclock.WithTimeout", "grace and restart of a program, timeouts for a reader"},
 	{"connectors/postgres", Physical, "osclock.After osclock.Wait osclock.WithTimeout", "timeouts of connections and transactions; the wait for the advisory lock"},
+	{"connectors/s3/bucket", Physical, "field:IdleConnTimeout field:Timeout method:SetDeadline method:SetReadDeadline osclock.Wait osclock.WithTimeout", "timeouts of connections, backoff, the interval of listings"},
+	{"connectors/s3/bucket", UTC, "osclock.UTC", "deadlines of connections, names of objects"},
 	{"dragon", Physical, "osclock.After osclock.AfterFunc osclock.Every osclock.Wait osclock.WithTimeout", "attempts and pauses of proposals and of the start, stalled streams"},
 	{"dragon", UTC, "osclock.UTC", "the time in the commands of a reform"},
 	{"host/backup", Physical, "osclock.After osclock.AfterFunc osclock.Every osclock.Mono osclock.NewAlarm osclock.Wait osclock.WithTimeout", "timeouts of pauses and transfers, progress, retries"},
