@@ -30,6 +30,18 @@ func (l *Backlog[T]) Len() int { return len(l.items) }
 // Unread returns the number of items that Read has yet to deliver.
 func (l *Backlog[T]) Unread() int { return len(l.items) - l.sent }
 
+// Items returns the items that are not acknowledged, oldest first. They are valid until the next Add
+// or Acknowledge.
+func (l *Backlog[T]) Items() []T { return l.items }
+
+// Through returns those of Items that Acknowledge would discard for position.
+func (l *Backlog[T]) Through(position []byte) []T {
+	if i, ok := l.find(position); ok {
+		return l.items[:i+1]
+	}
+	return nil
+}
+
 // Add appends items. It reuses the space of acknowledged ones.
 func (l *Backlog[T]) Add(items ...T) {
 	if need := len(l.items) + len(items); need > cap(l.items) {

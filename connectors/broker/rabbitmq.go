@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// RabbitMQ returns the connector for RabbitMQ queues.
+func RabbitMQ() sdk.Connector {
+	return (&kind{
+		descriptor: bundled.RabbitMQ(),
+		protocol: protocol{
+			name: "RabbitMQ", plain: "amqp", secure: "amqps", plainPort: "5672", securePort: "5671",
+			parameters: []string{"heartbeat", "auth_mechanism"},
+		},
+		consumer: func(sdk.SourceRequest) consumer { return new(rabbitConsumer) },
+		producer: func() producer { return new(rabbitProducer) },
+	}).connector()
+}
+
+// rabbitClient is a connection with one channel.
+type rabbitClient struct {
+	link    *link
+	queue   string
+	socket  batchedConn
+	conn    *amqp.Connection
+	channel *amqp.Channel
+	closed  chan *amqp.Error // why the channel was closed
+}
+
+func (c *rabbitClient) connect(l *link, queue string) error {
+	c.link, c.queue = l, queue
+	u := *l.urls[0]
+	u.Scheme = "amqp" // the link does TLS
+	if _, err := amqp.ParseURI(u.String()); err != nil {
+		return sdk.Definitive(errors.New("'addr' is not a valid AMQP URL"))
+	}
+	conn, err := amqp.DialConfig(u.String(), amqp.Config{
+		Heartbeat:  responseTimeout * 2 / 3, // the library gives up after one and a half intervals
+		Properties: amqp.Table{"product": "nervix"},
+		Dial: func(string, string) (_ net.Conn, err error) {
+			c.socket.Conn, err = l.dial()
+			return &c.socket, err
+		},
+	})
+	if err != nil {
+		return rabbitError(err)
+	}
+	c.conn = conn
+	return c.openChannel()
+}
+
+func (c *rabbitClient) openChannel() (err error) {
+	if c.channel, err = c.conn.Channel(); err == nil {
+		c.closed = c.channel.NotifyClose(make(chan *amqp.Error, 1))
+	}
+	return err
+}
+
+// rabbitError marks a refused login and a missing queue as definitive. A queue whose node is down or
+// still starting is also reported as not found, but with another text.
+func rabbitError(err error) error {
+	e, ok := errors.AsType[*amqp.Error](err)
+	if ok && (e.Code == amqp.AccessRefused || e.Code == amqp.NotAllowed ||
+		e.Code == amqp.NotFound && strings.Contains(e.Reason, "no queue")) {
+		return sdk.Definitive(errors.New(e.Reason))
+	}
+	return err
+}
+
+// whyClosed returns the reason for which the channel was closed, once, and otherwise err.
+func (c *rabbitClient) whyClosed(err error) error {
+	if c.channel.IsClosed() {
+		select {
+		case reason := <-c.closed:
+			if reason != nil {
+				return reason
+			}
+		case <-c.link.life.Done():
+		}
+	}
+	return err
+}
+
+func (c *rabbitClient) close() {
+	if c.channel != nil {
+		_ = c.channel.Close() // returns after the broker has processed all acknowledgements
+	}
+	if c.conn != nil {
+		_ = c.conn.Close()
+	}
+}
+
+// rabbitConsumer reads a queue. A message's tag is its delivery tag.
+type rabbitConsumer struct {
+	rabbitClient
+	request sdk.SourceRequest
+}
+
+func (c *rabbitConsumer) open(s *source) error {
+	c.request = s.request
+	if err := c.connect(s.link, s.request.Options["queue"]); err != nil {
+		return err
+	}
+	if err := c.channel.Qos(s.window, 0, false); err != nil {
+		return err
+	}
+	deliveries, err := c.channel.Consume(c.queue, "", false, false, false, false, nil)
+	if err != nil {
+		return rabbitError(err)
+	}
+	s.link.run(func() error {
+		for d := range deliveries {
+			m := message{payload: d.Body, tag: d.DeliveryTag}
+			if len(d.Headers) > 0 {
+				for _, name := range slices.Sorted(maps.Keys(d.Headers)) {
+					m.headers = appendRabbitHeader(m.headers, name, d.Headers[name])
+				}
+			}
+			s.push(m)
+		}
+		if c.channel.IsClosed() {
+			return c.whyClosed(nil) // nil after close
+		}
+		return fmt.Errorf("the subscription to queue %q was cancelled; the queue may have been deleted", c.queue)
+	})
+	return nil
+}
+
+// appendRabbitHeader packs a typed header as text. An array becomes a repeated header, and the fields of
+// a table become headers named name.field.
+func appendRabbitHeader(packed []byte, name string, value any) []byte {
+	switch v := value.(type) {
+	case nil:
+		return packed
+	case []byte:
+		return descriptor.AppendHeader(packed, name, v)
+	case time.Time:
+		return descriptor.AppendHeader(packed, name, v.UTC().Format(time.RFC3339))
+	case amqp.Decimal:
+		text := strconv.FormatFloat(float64(v.Value)/math.Pow10(int(v.Scale)), 'f', int(v.Scale), 64)
+		return descriptor.AppendHeader(packed, name, text)
+	case []any:
+		for _, item := range v {
+			packed = appendRabbitHeader(packed, name, item)
+		}
+		return packed
+	case amqp.Table:
+		for _, field := range slices.Sorted(maps.Keys(v)) {
+			packed = appendRabbitHeader(packed, name+"."+field, v[field])
+		}
+		return packed
+	}
+	return descriptor.AppendHeader(packed, name, fmt.Sprint(value))
+}
+
+func (c *rabbitConsumer) acknowledge(messages []message) error {
+	return c.channel.Ack(messages[len(messages)-1].tag, true)
+}
+
+func (c *rabbitConsumer) waiting() (int64, error) {
+	q, err := c.channel.QueueDeclarePassive(c.queue, false, false, false, false, nil)
+	return share(int64(q.Messages), c.request), err
+}
+
+// rabbitProducer publishes persistent messages to a queue through the default exchange.
+type rabbitProducer struct {
+	rabbitClient
+	returned chan amqp.Return
+	confirms []*amqp.DeferredConfirmation
+	// The broker does not tell its max_message_size. It closes the channel instead, which loses the
+	// confirmations of earlier messages. A message is therefore sent alone if it is larger than fits,
+	// the largest that was confirmed.
+	fits int
+}
+
+func (p *rabbitProducer) open(l *link, r sdk.SinkRequest) error {
+	if err := p.connect(l, r.Options["queue"]); err != nil {
+		return err
+	}
+	// A user who may only write is refused here, and learns of a missing queue from a returned message.
+	if _, err := p.channel.QueueDeclarePassive(p.queue, false, false, false, false, nil); err != nil {
+		if e, ok := errors.AsType[*amqp.Error](err); !ok || e.Code != amqp.AccessRefused {
+			return rabbitError(err)
+		}
+	}
+	blocked := p.conn.NotifyBlocked(make(chan amqp.Blocking, 1))
+	l.run(func() error {
+		for b := range blocked {
+			if b.Active && r.Environment.Log != nil {
+				r.Environment.Log.Warn("RabbitMQ is blocking publishers", "queue", p.queue, "reason", b.Reason)
+			}
+		}
+		return nil
+	})
+	return p.prepare()
+}
+
+// prepare puts the channel, or a new one if it is closed, in confirm mode.
+func (p *rabbitProducer) prepare() error {
+	if p.channel.IsClosed() {
+		if err := p.openChannel(); err != nil {
+			return err
+		}
+	}
+	p.returned = p.channel.NotifyReturn(make(chan amqp.Return, maxFlight))
+	return p.channel.Confirm(false)
+}
+
+func (p *rabbitProducer) send(f *flight) error {
+	for from, to := 0, 0; from < f.len(); from = to {
+		size := len(f.payload(from))
+		for to = from + 1; size <= p.fits && to < f.len() && len(f.payload(to)) <= p.fits; {
+			to++
+		}
+		err := p.publish(f, from, to)
+		e, _ := errors.AsType[*amqp.Error](err)
+		if size > p.fits && e != nil && e.Code == amqp.PreconditionFailed && strings.Contains(e.Reason, "message size") {
+			f.reject(from, "the message is too large: "+strings.TrimPrefix(e.Reason, "PRECONDITION_FAILED - "))
+			err = p.prepare()
+		} else if f.outcomes[from].rejected == "" {
+			p.fits = max(p.fits, size)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// publish sends the payloads from index from up to to, and waits for their confirmations.
+func (p *rabbitProducer) publish(f *flight, from, to int) (err error) {
+	p.confirms = p.confirms[:0]
+	p.socket.hold()
+	for i := from; i < to && err == nil; i++ {
+		var confirm *amqp.DeferredConfirmation
+		if headers, problem := p.table(f.headers(i)); problem != "" {
+			f.reject(i, problem)
+		} else {
+			m := amqp.Publishing{Body: f.payload(i), Headers: headers, DeliveryMode: amqp.Persistent}
+			confirm, err = p.channel.PublishWithDeferredConfirm("", p.queue, true, false, m)
+		}
+		p.confirms = append(p.confirms, confirm)
+	}
+	if err = cmp.Or(p.socket.flush(), err); err != nil {
+		return p.whyClosed(err)
+	}
+	for i, confirm := range p.confirms {
+		if confirm == nil {
+			continue
+		}
+		acked, waitErr := confirm.WaitContext(p.link.life)
+		switch {
+		case waitErr != nil:
+			return waitErr
+		case len(p.returned) > 0: // a message without a queue is first returned and then confirmed
+			return fmt.Errorf("queue %q does not exist", p.queue)
+		case acked:
+			f.confirm(from + i)
+		case err == nil:
+			err = p.whyClosed(fmt.Errorf("queue %q refused a message; it may be full", p.queue))
+		}
+	}
+	return err
+}
+
+// table returns packed headers as a table, in which the last value of a name wins. It returns a problem
+// instead for headers that would make the broker close the channel.
+func (p *rabbitProducer) table(packed []byte) (table amqp.Table, problem string) {
+	if len(packed) == 0 {
+		return nil, ""
+	}
+	table = amqp.Table{}
+	size := 32 // of the frame around the table
+	for name, value := range descriptor.EachHeader(packed) {
+		table[string(name)], size = string(value), size+len(name)+len(value)+6
+		if len(name) > 255 {
+			return nil, "the name of a header exceeds 255 bytes"
+		}
+	}
+	if table["CC"] != nil || table["BCC"] != nil {
+		return nil, "RabbitMQ reserves the headers CC and BCC for routing"
+	}
+	if limit := p.conn.Config.FrameSize; limit > 0 && size > limit {
+		return nil, fmt.Sprintf("the headers are too large: %d bytes exceed the frame size (%d)", size, limit)
+	}
+	return table, ""
+}
