@@ -53,6 +53,7 @@ func (n *node) checkBrokerConnection(t ast.ClientType, options settings) {
 		}
 	}
 	c, sink := ast.ConnectionOf(n.e.def)
+	checkBrokerNames(t, options, sink)
 	has := func(key string) bool { return options.Find(key) != nil }
 	reject := func(message, hint string) { n.r.at(fault.StageCheck, fault.ModelOption, c.Span, message, hint) }
 	switch {
@@ -81,6 +82,42 @@ func (n *node) checkBrokerConnection(t ast.ClientType, options settings) {
 			reject("ON QUIESCE SUSPEND needs SESSION PERSISTENT QOS 1", lossyQuiesceHint)
 		}
 	}
+}
+
+// checkBrokerNames rejects the subjects, topics and names that no broker of a kind accepts.
+func checkBrokerNames(t ast.ClientType, options settings, sink bool) {
+	switch subject, topic := options.text("subject"), options.text("topic"); {
+	case t == ast.ClientRabbitMQ && len(options.text("queue")) > 255:
+		options.reject("queue", "the name of a queue has at most 255 bytes", "")
+	case t == ast.ClientMQTT && sink && strings.ContainsAny(topic, "+#"):
+		options.reject("topic", "an emitter's topic cannot have wildcards", "name one topic, without + and #")
+	case t == ast.ClientMQTT && !validTopicFilter(topic):
+		options.reject("topic", "this is not an MQTT topic",
+			"+ and # each stand for whole levels, and # comes last, as in 'sensors/+/state/#'")
+	case t == ast.ClientNATS && subject != "":
+		tokens := strings.Split(subject, ".")
+		if slices.Contains(tokens, "") || slices.Contains(tokens[:len(tokens)-1], ">") || strings.ContainsAny(subject, " \t\r\n") {
+			options.reject("subject", "this is not a NATS subject", "write words without spaces, separated by dots; > comes last")
+		} else if sink && (slices.Contains(tokens, "*") || slices.Contains(tokens, ">")) {
+			options.reject("subject", "an emitter's subject cannot have wildcards", "name one subject, without * and >")
+		}
+	}
+	for _, key := range []string{"stream", "consumer"} {
+		if t == ast.ClientNATS && strings.ContainsAny(options.text(key), ".*>/\\ \t\r\n") {
+			options.reject(key, "this is not the name of a JetStream "+key, "write it without spaces, slashes, '.', '*' and '>'")
+		}
+	}
+}
+
+func validTopicFilter(filter string) bool {
+	levels := strings.Split(filter, "/")
+	for i, level := range levels {
+		if strings.ContainsAny(level, "+#") && level != "+" && (level != "#" || i < len(levels)-1) {
+			return false
+		}
+	}
+	// The protocol allows 65535 bytes, some of which a shared subscription needs.
+	return len(filter) <= 65000 && !strings.ContainsRune(filter, 0)
 }
 
 const lossyQuiesceHint = "say what a pause does with messages: ON QUIESCE DROP, " +
