@@ -88,7 +88,7 @@ func (c catalog) domain(ctx context.Context, d listed) (desired.Actual, error) {
 
 // recentKinds are the kinds that version 0.2 lacks.
 var recentKinds = []ident.Kind{
-	ident.KindWireCSV, ident.KindWireAvro, ident.KindVhost, ident.KindEndpoint, ident.KindPlacement,
+	ident.KindWireCSV, ident.KindWireAvro, ident.KindWireCBOR, ident.KindVhost, ident.KindEndpoint, ident.KindPlacement,
 }
 
 func (c catalog) appendDefinitions(ctx context.Context, all []ast.Definition, domain ident.Domain, kind ident.Kind) ([]ast.Definition, error) {

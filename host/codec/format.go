@@ -6,7 +6,7 @@ import "github.com/nervix-go/nervix/host/codec/framing"
 
 // Format describes the payloads of a codec to connectors.
 type Format struct {
-	// Name is json, csv, text, avro or protobuf.
+	// Name is json, csv, text, cbor, avro or protobuf.
 	Name string
 	// Framing is how records are delimited in a byte stream.
 	Framing framing.Kind

@@ -20,11 +20,13 @@ const (
 	DuplicateField               // STRICT: a field twice
 	Unwritable                   // encode: a value the format has no form for
 	Size                         // the payload unfolds into more than the limit
+	Program                      // a JAQ program failed
 )
 
 var reasonWords = [...]string{
 	Empty: "empty", Truncated: "truncated", Trailing: "trailing", Syntax: "syntax", Text: "text", Depth: "depth", Type: "type", Range: "range",
 	Missing: "missing", UnknownField: "unknown_field", DuplicateField: "duplicate_field", Unwritable: "unwritable", Size: "size",
+	Program: "program",
 }
 
 // String is the word used as a metric label.

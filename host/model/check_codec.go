@@ -80,6 +80,8 @@ func (b *builder) codec(r *report, e *entry) {
 		plan = b.inlineCodec(r, ast.InlineText, body.Schema.Name, body.Schema.Span)
 	case *ast.ParquetCodec:
 		plan = b.inlineCodec(r, ast.InlineParquet, body.Schema.Name, body.Schema.Span)
+	case *ast.JaqCodec:
+		plan = b.jaqCodec(r, body)
 	case *ast.ProtobufCodec:
 		plan = b.protobufCodec(r, body)
 	}
@@ -102,8 +104,8 @@ type wireCodec struct {
 
 func (b *builder) wireCodec(r *report, def *ast.WireCodec) *Codec {
 	c := &wireCodec{def, b.g.Wire(def.WireKind, def.Wire.Name), b.g.Schema(def.Schema.Name), timeEncodings(r, def.Encode)}
-	if def.Each != nil && def.WireKind != ident.KindWireJSON {
-		r.at(fault.StageCheck, fault.ModelCodec, def.Each.Span, "EACH needs a WIRE JSON SCHEMA", "remove EACH")
+	if def.Each != nil && def.WireKind != ident.KindWireJSON && def.WireKind != ident.KindWireCBOR {
+		r.at(fault.StageCheck, fault.ModelCodec, def.Each.Span, "EACH needs a WIRE JSON SCHEMA or a WIRE CBOR SCHEMA", "remove EACH")
 	}
 	if c.wire == nil || c.schema == nil || r.failed {
 		return nil

@@ -86,12 +86,18 @@ func (n *node) sinkBatch(b *ast.Batch, plan *Emitter) {
 	case plan.Sink.Kind == httpKind:
 		n.r.at(fault.StageCheck, fault.ModelOption, b.Span, "an HTTP emitter sends one request per row and cannot have BATCH",
 			"remove the BATCH clause")
-	case plan.Codec != nil && plan.Sink.Format.Name != "json":
+	case plan.Codec != nil && plan.Sink.Format.Name == "protobuf" && plan.Codec.NewPacker == nil:
+		n.r.at(fault.StageCheck, fault.ModelOption, b.Span, "BATCH needs a PROTOBUF codec with a BATCH MESSAGE",
+			"give the codec a BATCH MESSAGE and JAQ TRANSFORMATIONS, or remove the BATCH clause")
+	case plan.Codec != nil && plan.Sink.Format.Name != "json" && plan.Codec.NewPacker == nil:
 		n.r.at(fault.StageCheck, fault.ModelOption, b.Span,
 			"BATCH packs rows into a JSON array, and the format "+plan.Codec.Format+" has no such container",
 			"remove the BATCH clause; FLUSH already sends many payloads at a time")
 	default:
 		plan.Batch = Batch{MaxMessages: int(b.MaxMessages.Value), MaxBytes: int64(min(b.MaxSize.Bytes, math.MaxInt64))}
+		if plan.Codec != nil && plan.Codec.BatchMessage != "" {
+			plan.Sink.Format.Message = plan.Codec.BatchMessage
+		}
 	}
 }
 

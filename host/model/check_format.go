@@ -27,6 +27,7 @@ type format struct {
 var (
 	wireFormats = map[ident.Kind]*format{
 		ident.KindWireJSON: &jsonFormat, ident.KindWireCSV: &csvFormat, ident.KindWireAvro: &avroFormat,
+		ident.KindWireCBOR: &cborFormat,
 	}
 	inlineFormats = map[ast.InlineFormat]*format{
 		ast.InlineJSON: &jsonFormat, ast.InlineCSV: &csvFormat, ast.InlineText: &textFormat,

@@ -62,7 +62,7 @@ func (b *builder) hashMap(r *report, e *entry) {
 		return
 	}
 	if plan.Codec.NewDecoder == nil {
-		r.check(fault.ModelCodec, def.Codec.Span, "CODEC "+plan.Codec.Name()+" cannot decode")
+		r.check(fault.ModelCodec, def.Codec.Span, "CODEC "+plan.Codec.Name()+" cannot decode: it has no ON INGESTION")
 	}
 	if plan.Table = hashMapTable(r, def, plan.Codec.Schema); r.failed {
 		return

@@ -36,6 +36,11 @@ type Codec struct {
 	NewDecoder func() codec.Decoder
 	// NewEncoder makes an encoder; nil when the codec cannot encode.
 	NewEncoder func() codec.Encoder
+	// NewPacker makes the encoder of an emitter with BATCH. It is nil if the format has no container, or if
+	// that is a plain JSON array.
+	NewPacker func() codec.Packer
+	// BatchMessage is the full name of the Protobuf message that a packer writes.
+	BatchMessage string
 	// DecodeOnly explains why NewEncoder is nil, and what to do about it.
 	DecodeOnly string
 }

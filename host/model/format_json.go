@@ -26,7 +26,9 @@ func jsonFields(w *Wire) []jsoncodec.WireField {
 	return fields
 }
 
-func bindJSON(r *report, c *wireCodec) (*Codec, []binding.Mismatch) {
+func bindJSON(r *report, c *wireCodec) (*Codec, []binding.Mismatch) { return jsonCodec(jsonPlan(r, c)) }
+
+func jsonPlan(r *report, c *wireCodec) (*jsoncodec.Plan, []binding.Mismatch) {
 	mode := jsoncodec.Loose
 	if c.wire.Strict {
 		mode = jsoncodec.Strict
@@ -39,7 +41,7 @@ func bindJSON(r *report, c *wireCodec) (*Codec, []binding.Mismatch) {
 	if plan != nil {
 		r.newFeature(plan.NewFeature())
 	}
-	return jsonCodec(plan, mismatches)
+	return plan, mismatches
 }
 
 func jsonCodec(plan *jsoncodec.Plan, mismatches []binding.Mismatch) (*Codec, []binding.Mismatch) {

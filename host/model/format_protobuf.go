@@ -36,6 +36,8 @@ func (b *builder) protobufCodec(r *report, def *ast.ProtobufCodec) *Codec {
 	switch {
 	case r.failed:
 		return nil
+	case def.Jaq != nil:
+		return jaqProtobuf(r, def, schema)
 	case def.Descriptors == "":
 		// An offline check continues with the users of the codec. Its graph never runs.
 		return &Codec{

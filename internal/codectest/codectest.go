@@ -28,8 +28,13 @@ import (
 // Try returns the codec c of statements that are separated by semicolons. Every resource holds one
 // file with the text proto.
 func Try(statements, proto string) (*model.Codec, error) {
+	return TryEach(proto, strings.Split(statements, ";")...)
+}
+
+// TryEach is Try for statements that may contain semicolons.
+func TryEach(proto string, statements ...string) (*model.Codec, error) {
 	var changes []ast.Statement
-	for text := range strings.SplitSeq(statements, ";") {
+	for _, text := range statements {
 		stmt, bad := parse.Statement(text)
 		if len(bad) > 0 {
 			return nil, bad

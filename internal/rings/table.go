@@ -167,6 +167,8 @@ var pureMay = map[string]string{
 	"host/kernel/lineage sync/atomic":        "", "host/ack sync/atomic": "", "host/clock sync/atomic": "",
 	"host/origin sync/atomic":           "blocks of origins are released on any lane",
 	"host/codec/timeformat sync/atomic": "a table is built on first use",
+	"host/codec/jaqcodec context":       "the interpreter counts its steps through a context",
+	"host/codec/jaqcodec sync":          "a pattern is compiled on first use",
 	"host/aggregate math/rand/v2":       "a seeded generator, not the global one",
 	"host/wire/tablegen os":             "a generator reads and writes files",
 }
@@ -178,5 +180,6 @@ var timeReads = map[string]bool{
 
 // timeMay excepts packages that are not part of a node, or that do not matter to the order of its events.
 var timeMay = map[string]string{
-	"host/osclock": "the reader",
+	"host/osclock":        "the reader",
+	"host/codec/jaqcodec": "a deadline stops a program whose steps are slow",
 }

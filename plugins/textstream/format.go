@@ -132,7 +132,7 @@ func DetectFor(head []byte, kind framing.Kind) (Format, error) {
 		return Avro, nil
 	case kind == framing.Avro && err == nil:
 		return format, fmt.Errorf("the input is not an Avro container file; %w", ErrUnsupported)
-	case kind == framing.Delimited && format != Avro:
+	case (kind == framing.Delimited || kind == framing.CBOR) && format != Avro:
 		return UTF8, nil
 	case format == UTF8 && kind.IsCSV() && framing.LoneCR(head[:min(len(head), HeadBytes)]):
 		return CRLines, nil

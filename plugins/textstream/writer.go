@@ -46,6 +46,8 @@ func (f Framer) Append(dst, payload []byte) []byte {
 	switch f.Kind {
 	case framing.Avro:
 		return AppendAvroBlock(dst, f.Sync(), 1, payload)
+	case framing.CBOR:
+		return append(dst, payload...)
 	case framing.Delimited:
 		return append(binary.AppendUvarint(dst, uint64(len(payload))), payload...)
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fxamacker/cbor/v2"
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -20,8 +21,8 @@ import (
 )
 
 type event struct {
-	ID   int64  `avro:"id"`
-	Text string `avro:"text"`
+	ID   int64  `avro:"id" cbor:"id"`
+	Text string `avro:"text" cbor:"text"`
 }
 
 // format writes and reads files of events without our codecs.
@@ -61,6 +62,24 @@ var formats = map[string]format{
 			}
 			if err == io.EOF {
 				err = nil
+			}
+			return ids, err
+		},
+	},
+	"cbor": {
+		codec: "CREATE WIRE CBOR SCHEMA w MODE STRICT (id INTEGER, text STRING);\nCREATE CODEC c FROM WIRE CBOR SCHEMA w TO SCHEMA s;\n",
+		write: func(_ *testing.T, count int) (file []byte) {
+			for id := int64(1); id <= int64(count); id++ {
+				item, _ := cbor.Marshal(event{id, textOf(id)})
+				file = append(file, item...)
+			}
+			return file
+		},
+		read: func(file []byte) (ids []int64, err error) {
+			for e := (event{}); err == nil && len(file) > 0; {
+				if file, err = cbor.UnmarshalFirst(file, &e); err == nil && e.Text == textOf(e.ID) {
+					ids = append(ids, e.ID)
+				}
 			}
 			return ids, err
 		},

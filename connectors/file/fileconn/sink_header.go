@@ -146,7 +146,9 @@ func (s *sink) checkLastRecord(size int64) (err error) {
 // starts at from.
 func (s *sink) lastRecordEnd(from, size int64) (end int64, err error) {
 	split, quoted := framing.Splitter{Kind: framing.Delimited}, false // with no limit it buffers nothing
-	end = from
+	if end = from; s.framer.Kind == framing.CBOR {
+		split.Kind = framing.CBOR
+	}
 	for buf := make([]byte, chunk); from < size; {
 		data := buf[:min(chunk, size-from)]
 		if _, err := s.file.ReadAt(data, from); err != nil {

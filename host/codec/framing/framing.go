@@ -31,10 +31,12 @@ const (
 	// Avro is the framing of Avro container files. Package textstream converts a container to the
 	// form that a Splitter reads: Delimited, with the writer's schema as the first record.
 	Avro Kind = "avro"
+	// CBOR makes each item of a CBOR sequence (RFC 8742) a record.
+	CBOR Kind = "cbor"
 )
 
 // Binary reports whether the records of k are not text.
-func (k Kind) Binary() bool { return k == Delimited || k == Avro }
+func (k Kind) Binary() bool { return k == Delimited || k == Avro || k == CBOR }
 
 // Unchecked reports whether the start of a record of k can look like a whole record.
 func (k Kind) Unchecked() bool { return k == Text || k.IsCSV() }
@@ -115,6 +117,7 @@ type search struct {
 	left      int64 // bytes of an oversized delimited record that are still to be consumed
 	json      jsonSearch
 	csv       csvSearch
+	cbor      cborSearch
 }
 
 // Resume positions s after a record that ended on the given line with the given byte.
@@ -180,6 +183,8 @@ func (s *Splitter) Next(data []byte, input Input) (int, *Record) {
 	}
 	var c cut
 	switch {
+	case s.Kind == CBOR:
+		return s.nextCBOR(data, input)
 	case s.Kind.Binary():
 		return s.nextDelimited(data, input)
 	case s.replay > 0:

@@ -30,6 +30,7 @@ type collected struct {
 	lineage lineage.Lineage
 	input   int
 	pack    model.Batch       // zero unless the payloads go into containers
+	packer  packer            // zero if those are JSON arrays
 	refused []runtime.Failure // by the sink, and not reported yet
 
 	// For error records.
@@ -249,7 +250,13 @@ func (c *collection) record(payloads arrow.Array, computed []arrow.Array, rows [
 func (c *collection) dropOversized(record arrow.RecordBatch, computed []arrow.Array, rows []int32) (arrow.RecordBatch, []int32) {
 	payloads := record.Column(connector.SinkPayload).(*array.Binary)
 	size := func(i int) int { return payloads.ValueLen(i) + brackets }
-	if c.encoder == nil {
+	if p, ok := c.encoder.(packer); ok {
+		var alone []byte
+		size = func(i int) int {
+			alone, _ = p.Pack(alone[:0], [][]byte{payloads.Value(i)})
+			return len(alone)
+		}
+	} else if c.encoder == nil {
 		size = (&offer{record: record}).size
 	}
 	var failures []runtime.Failure
@@ -295,6 +302,7 @@ func (c *collection) hold(input int, record arrow.RecordBatch, rows []int32) {
 	}
 	if e.encoder != nil {
 		p.pack = e.plan.Batch
+		p.packer, _ = e.encoder.(packer)
 	}
 	if len(e.held.batches) == 0 {
 		e.deadline.Arm(c.l, e.plan.Flush, e.Clock, c.now)

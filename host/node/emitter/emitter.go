@@ -106,6 +106,9 @@ func newEncoder(plan *model.Emitter) codec.Encoder {
 	if plan.Codec == nil || plan.ToClient() {
 		return nil
 	}
+	if plan.Batch.MaxMessages > 0 && plan.Codec.NewPacker != nil {
+		return packer{plan.Codec.NewPacker()}
+	}
 	return plan.Codec.NewEncoder()
 }
 

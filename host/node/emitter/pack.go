@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/node/connector"
 )
@@ -32,7 +33,7 @@ func (m member) payload() []byte {
 // joins reports whether two rows may share a container, which has one origin and one set of VALUES
 // and headers.
 func (m member) joins(o member) bool {
-	if m.of.input != o.of.input || m.of.pack != o.of.pack || !m.key.Equal(o.key) {
+	if m.of.input != o.of.input || m.of.pack != o.of.pack || m.of.packer != o.of.packer || !m.key.Equal(o.key) {
 		return false
 	}
 	for c := connector.SinkValues; c < int(m.of.record.NumCols()); c++ {
@@ -76,7 +77,7 @@ func members(batches []*collected) []member {
 	return append(all, member{before: size})
 }
 
-// pack queues the payloads of batches as JSON arrays, in order. A container takes as many rows as
+// pack queues the payloads of batches in containers, in order. A container takes as many rows as
 // MAX MESSAGES allows, and is halved until it fits MAX SIZE. Rows that do not fit alone were rejected
 // when they were collected.
 func (e *Emitter) pack(batches []*collected) {
@@ -92,14 +93,11 @@ func (e *Emitter) pack(batches []*collected) {
 			run++
 		}
 		n, limit := min(run-from, head.of.pack.MaxMessages), int(min(head.of.pack.MaxBytes, connector.MaxAttemptBytes))
-		for n > 1 && all[from+n].before-head.before-len(",")+brackets > limit {
-			n = (n + 1) / 2
+		if p := head.of.packer; p.Packer != nil {
+			text, n = p.fit(text[:0], all[from:from+n], limit)
+		} else {
+			text, n = fitArray(text[:0], all[from:from+n+1], limit)
 		}
-		text = append(text[:0], '[')
-		for _, m := range all[from : from+n] {
-			text = append(append(text, m.payload()...), ',')
-		}
-		text[len(text)-1] = ']'
 		payloads.Append(text)
 		heads, from = append(heads, int32(head.row)), from+n
 		if last := all[from-1]; all[from].of != head.of {
@@ -110,6 +108,39 @@ func (e *Emitter) pack(batches []*collected) {
 	for _, c := range batches {
 		c.record.Release()
 		c.record = nil
+	}
+}
+
+// fitArray appends a JSON array of the first n members. The last one only supplies a size.
+func fitArray(dst []byte, all []member, limit int) (_ []byte, n int) {
+	for n = len(all) - 1; n > 1 && all[n].before-all[0].before-len(",")+brackets > limit; {
+		n = (n + 1) / 2
+	}
+	dst = append(dst, '[')
+	for _, m := range all[:n] {
+		dst = append(append(dst, m.payload()...), ',')
+	}
+	dst[len(dst)-1] = ']'
+	return dst, n
+}
+
+// packer marks an encoder whose payloads are members of its own containers.
+type packer struct{ codec.Packer }
+
+// fit appends the container of the first n members. It also halves n if the codec cannot pack them.
+func (p packer) fit(dst []byte, all []member, limit int) (_ []byte, n int) {
+	// The size of a container is known only once it is made. Skip those that are very unlikely to fit.
+	for n = len(all); n > 1 && all[n-1].before-all[0].before > 16*limit; {
+		n = (n + 1) / 2
+	}
+	payloads := make([][]byte, n)
+	for i := range payloads {
+		payloads[i] = all[i].payload()
+	}
+	for ; ; n = (n + 1) / 2 {
+		if container, ok := p.Pack(dst, payloads[:n]); n == 1 || ok && len(container) <= limit {
+			return container, n
+		}
 	}
 }
 

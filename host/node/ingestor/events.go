@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/node/connector"
 	"github.com/nervix-go/nervix/host/node/runtime"
@@ -168,7 +169,11 @@ func (i *instance) takeGroup(l *lanes.Lane) bool {
 	}
 	rows := int(in.batch.NumRows())
 	if before := i.window.Volatile(); in.next < rows {
-		end := runtime.PortionEnd(in.batch, in.next, min(in.next+groupRows, rows), i.growth)
+		most := groupRows
+		if d, ok := i.group.decoder.(codec.Paced); ok {
+			most = d.Pace()
+		}
+		end := runtime.PortionEnd(in.batch, in.next, min(in.next+most, rows), i.growth)
 		i.group.run(l, in, in.next, end)
 		i.partitions.arrived(in, i.window.Volatile()-before)
 		if in.next = end; i.tracking.Reader != nil {

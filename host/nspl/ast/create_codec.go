@@ -52,8 +52,32 @@ func (p *ParquetCodec) references() []Reference {
 	return []Reference{refer(ident.KindSchema, p.Schema)}
 }
 
+// JaqCodec is `FROM (JSON|CBOR) TO SCHEMA schema WITH JAQ TRANSFORMATIONS ..`.
+type JaqCodec struct {
+	Node
+	CBOR   bool
+	Schema Ident
+	Jaq    Jaq
+}
+
+// Jaq is `WITH JAQ TRANSFORMATIONS [ON INGESTION program] [ON EMITTING program [ON EMITTING BATCH program]]`.
+// An omitted program is nil.
+type Jaq struct {
+	Ingestion, Emitting, Batch *Text
+}
+
+// Format returns "JSON" or "CBOR".
+func (j *JaqCodec) Format() string {
+	if j.CBOR {
+		return "CBOR"
+	}
+	return "JSON"
+}
+
+func (j *JaqCodec) references() []Reference { return []Reference{refer(ident.KindSchema, j.Schema)} }
+
 // ProtobufCodec is `FROM PROTOBUF USING RESOURCE r VERSION v [CONFIG map] MESSAGE 'name' TO SCHEMA
-// schema [PATHS ..] [ENCODE ..]`.
+// schema`, followed by `[PATHS ..] [ENCODE ..]` or by a Jaq.
 type ProtobufCodec struct {
 	Node
 	Resource Ident
@@ -63,6 +87,9 @@ type ProtobufCodec struct {
 	Schema   Ident
 	Paths    []FieldPath
 	Encode   []FieldEncoding
+	// Jaq is nil if fields bind by name. Only with it can there be a BatchMessage.
+	Jaq          *Jaq
+	BatchMessage *Text
 	// Descriptors is not part of the text. It is the serialized FileDescriptorSet that defines Message,
 	// or empty until the sources are compiled.
 	Descriptors string

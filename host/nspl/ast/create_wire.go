@@ -44,11 +44,12 @@ const (
 )
 
 // WireKinds lists the kinds of wire schemas.
-var WireKinds = []ident.Kind{ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro}
+var WireKinds = []ident.Kind{ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro, ident.KindWireCBOR}
 
 // WireTypes lists the wire types of each kind of wire schema.
 var WireTypes = map[ident.Kind][]WireType{
 	ident.KindWireJSON: {WireInteger, WireNumber, WireBoolean, WireString, WireJSON, WireBytes, WireArray},
+	ident.KindWireCBOR: {WireInteger, WireNumber, WireBoolean, WireString, WireJSON, WireBytes, WireArray},
 	ident.KindWireCSV:  {WireInteger, WireNumber, WireBoolean, WireString, WireBytes},
 	ident.KindWireAvro: {WireInt, WireLong, WireFloat, WireDouble, WireBoolean, WireString, WireBytes, WireArray},
 }

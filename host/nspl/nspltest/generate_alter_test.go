@@ -46,7 +46,7 @@ func alterValues(t *rapid.T, kind ident.Kind) map[ast.Verb]any {
 	case ident.KindSchema:
 		f := createSchema(t).(*ast.CreateSchema).Fields[0]
 		v[ast.AddField], v[ast.SetType] = f, f.Type
-	case ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro:
+	case ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro, ident.KindWireCBOR:
 		w := wireOf(t, kind)
 		v[ast.AddField], v[ast.SetType], v[ast.SetWireMode] = w.Fields[0], w.Fields[0].Type, w.Mode
 	default:

@@ -184,6 +184,12 @@ func maybePath(t *rapid.T) *ast.Text {
 }
 
 func createCodec(t *rapid.T) ast.Statement {
+	if jaq := (ast.Jaq{Ingestion: maybePath(t), Emitting: maybePath(t)}); jaq != (ast.Jaq{}) && rapid.Bool().Draw(t, "jaq") {
+		if jaq.Emitting != nil {
+			jaq.Batch = maybePath(t)
+		}
+		return &ast.CreateCodec{Create: head(t), Body: &ast.JaqCodec{CBOR: rapid.Bool().Draw(t, "cbor"), Schema: name(t), Jaq: jaq}}
+	}
 	units := []ast.EpochUnit{"", ast.EpochSeconds, ast.EpochMilliseconds, ast.EpochMicroseconds, ast.EpochNanoseconds}
 	body := &ast.WireCodec{WireKind: ident.KindWireJSON, Wire: name(t), Each: maybePath(t), Schema: name(t)}
 	for range rapid.IntRange(0, 8).Draw(t, "encodings") {

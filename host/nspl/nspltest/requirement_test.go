@@ -146,7 +146,7 @@ func TestTTLBelongsToBranches(t *testing.T) {
 // TestNotInTheLanguageYet: forms of later versions are syntax errors with an expected set.
 func TestNotInTheLanguageYet(t *testing.T) {
 	for _, src := range []string{
-		"CREATE WIRE CBOR SCHEMA s MODE STRICT (a STRING)",
+		"CREATE CODEC c FROM YAML TO SCHEMA s WITH JAQ TRANSFORMATIONS ON INGESTION '.'",
 		"PAUSE",
 	} {
 		if d := mustRefuse(t, src); d.Code != fault.SyntaxUnexpected || len(d.Expected) == 0 {

@@ -12,6 +12,9 @@ var codecForms = []choice[func(*parser, int) ast.CodecBody]{
 	{"WIRE JSON SCHEMA", wireCodec(ident.KindWireJSON)},
 	{"WIRE CSV SCHEMA", wireCodec(ident.KindWireCSV)},
 	{"WIRE AVRO SCHEMA", wireCodec(ident.KindWireAvro)},
+	{"WIRE CBOR SCHEMA", wireCodec(ident.KindWireCBOR)},
+	{"JSON", jaqCodec(false)},
+	{"CBOR", jaqCodec(true)},
 	{"TEXT", textCodec},
 	{"PROTOBUF", protobufCodec},
 	{"PARQUET", parquetCodec},
@@ -25,6 +28,7 @@ var timeEncodings = []choice[ast.EpochUnit]{
 func parseCreateCodec(p *parser, _ ast.Ident) created {
 	start := p.tok.Span.Offset
 	p.expect("FROM")
+	p.noteAll(notes{"YAML TOML XML": "this format is not supported; convert the data to JSON first"})
 	return &ast.CreateCodec{Body: choose(p, codecForms)(p, start)}
 }
 
@@ -34,11 +38,41 @@ func wireCodec(kind ident.Kind) func(*parser, int) ast.CodecBody {
 		p.expect("TO SCHEMA")
 		c.Schema = p.named(ident.KindSchema)
 		p.note("EACH", "write EACH once, before ENCODE")
+		p.note("WITH", "a codec has either a wire schema or JAQ: FROM JSON TO SCHEMA name WITH JAQ TRANSFORMATIONS ..")
 		c.Each = p.textAfter("EACH")
 		c.Encode = p.fieldEncodings()
 		c.Node = p.from(start)
 		return c
 	}
+}
+
+func jaqCodec(cbor bool) func(*parser, int) ast.CodecBody {
+	return func(p *parser, start int) ast.CodecBody {
+		c := &ast.JaqCodec{CBOR: cbor}
+		p.note("SCHEMA", "a wire schema follows FROM WIRE "+c.Format()+" SCHEMA")
+		p.expect("TO SCHEMA")
+		c.Schema = p.named(ident.KindSchema)
+		p.advising("a codec without JAQ needs a wire schema: FROM WIRE "+c.Format()+" SCHEMA name",
+			func() { p.expect(jaqKeywords) })
+		c.Jaq = p.jaq()
+		c.Node = p.from(start)
+		return c
+	}
+}
+
+const jaqKeywords = "WITH JAQ TRANSFORMATIONS"
+
+// jaq parses the programs that follow jaqKeywords. There is at least one.
+func (p *parser) jaq() (j ast.Jaq) {
+	p.expect("ON")
+	if j.Ingestion = p.textAfter("INGESTION"); j.Ingestion != nil && !p.accept("ON") {
+		return j
+	}
+	p.note("BATCH", "ON EMITTING BATCH follows an ON EMITTING program")
+	p.expect("EMITTING")
+	j.Emitting = new(p.text())
+	j.Batch = p.textAfter("ON EMITTING BATCH")
+	return j
 }
 
 func textCodec(p *parser, start int) ast.CodecBody {
@@ -61,12 +95,19 @@ func protobufCodec(p *parser, start int) ast.CodecBody {
 	}
 	p.expect("MESSAGE")
 	c.Message = p.text()
-	p.noteAll(notes{
-		"WITH":  "JAQ is not supported; fields bind by name, and PATHS name = 'buyer.name' reads nested ones",
-		"BATCH": "BATCH MESSAGE is not supported; each payload is one MESSAGE",
-	})
+	c.BatchMessage = p.textAfter("BATCH MESSAGE")
 	p.expect("TO SCHEMA")
 	c.Schema = p.named(ident.KindSchema)
+	if c.BatchMessage != nil {
+		p.advising("BATCH MESSAGE needs WITH JAQ TRANSFORMATIONS; ON EMITTING '.' writes the fields as they are",
+			func() { p.expect(jaqKeywords) })
+	}
+	if c.BatchMessage != nil || p.accept(jaqKeywords) {
+		c.Jaq = new(p.jaq())
+		c.Node = p.from(start)
+		return c
+	}
+	p.note("WITH", "a codec has either PATHS and ENCODE, or JAQ")
 	if p.accept("PATHS") {
 		p.list(func() {
 			field := p.field()

@@ -44,6 +44,8 @@ func (p *parser) noteWireTypes(kind ident.Kind) {
 	switch kind {
 	case ident.KindWireJSON:
 		p.note("DATETIME", "JSON has no timestamp type: use STRING, and add ENCODE field AS RFC3339 to the codec")
+	case ident.KindWireCBOR:
+		p.note("DATETIME", "use STRING or NUMBER, and add ENCODE field AS RFC3339 or AS EPOCH SECONDS to the codec")
 	case ident.KindWireCSV:
 		p.note("DATETIME",
 			"CSV has no timestamp type: use STRING, and add ENCODE field AS RFC3339 or AS FORMAT '..' to the codec")

@@ -12,7 +12,7 @@ import (
 )
 
 // planned are words of NSPL whose clauses and statements are not part of this version of the language.
-var planned = wordSet(`CBOR MOUNT RELOCATE SIGNALING` + plannedKinds())
+var planned = wordSet(`MOUNT RELOCATE SIGNALING` + plannedKinds())
 
 // plannedKinds are the first words of the node kinds that have a number and no row.
 func plannedKinds() (words string) {

@@ -56,6 +56,7 @@ var creations = append([]choice[creation]{
 	wireCreation(ident.KindWireJSON),
 	wireCreation(ident.KindWireCSV),
 	wireCreation(ident.KindWireAvro),
+	wireCreation(ident.KindWireCBOR),
 	{"CODEC", creation{ident.KindCodec, parseCreateCodec}},
 	{"BRANCH", creation{ident.KindBranch, parseCreateBranch}},
 	{"RELAY", creation{ident.KindRelay, parseCreateRelay}},
@@ -72,6 +73,7 @@ var creations = append([]choice[creation]{
 // knows USER.
 var definedKinds = append(withNodes(
 	ident.KindDomain, ident.KindResource, ident.KindSchema, ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro,
+	ident.KindWireCBOR,
 	ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindClient, ident.KindVhost, ident.KindEndpoint,
 	ident.KindHashMap, ident.KindUDF,
 ), ident.KindPlacement)

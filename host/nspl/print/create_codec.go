@@ -62,6 +62,9 @@ func (p *printer) createCodec(s *ast.CreateCodec) {
 		p.line(2, "FROM TEXT TO SCHEMA "+name(body.Schema))
 	case *ast.ParquetCodec:
 		p.line(2, "FROM PARQUET TO SCHEMA "+name(body.Schema))
+	case *ast.JaqCodec:
+		p.line(2, "FROM "+body.Format()+" TO SCHEMA "+name(body.Schema))
+		p.jaq(&body.Jaq)
 	case *ast.ProtobufCodec:
 		p.protobufCodec(body)
 	default:
@@ -72,7 +75,10 @@ func (p *printer) createCodec(s *ast.CreateCodec) {
 func (p *printer) protobufCodec(c *ast.ProtobufCodec) {
 	p.line(2, "FROM PROTOBUF USING RESOURCE "+name(c.Resource)+" "+version(c.Version))
 	p.configMap(2, "CONFIG", c.Config)
-	p.line(2, "MESSAGE "+text(c.Message.Value)+" TO SCHEMA "+name(c.Schema))
+	p.line(2, "MESSAGE "+text(c.Message.Value)+textAfter("BATCH MESSAGE", c.BatchMessage)+" TO SCHEMA "+name(c.Schema))
+	if c.Jaq != nil {
+		p.jaq(c.Jaq)
+	}
 	if len(c.Paths) > 0 {
 		items := make([]string, len(c.Paths))
 		for i, path := range c.Paths {
@@ -81,6 +87,15 @@ func (p *printer) protobufCodec(c *ast.ProtobufCodec) {
 		p.list(2, "PATHS", items)
 	}
 	p.fieldEncodings(c.Encode)
+}
+
+func (p *printer) jaq(j *ast.Jaq) {
+	p.line(2, "WITH JAQ TRANSFORMATIONS")
+	for i, program := range []*ast.Text{j.Ingestion, j.Emitting, j.Batch} {
+		if program != nil {
+			p.line(4, [...]string{"ON INGESTION ", "ON EMITTING ", "ON EMITTING BATCH "}[i]+text(program.Value))
+		}
+	}
 }
 
 func (p *printer) fieldEncodings(list []ast.FieldEncoding) {

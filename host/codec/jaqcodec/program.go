@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package jaqcodec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"sync"
+	"time"
+
+	"github.com/itchyny/gojq"
+
+	"github.com/nervix-go/nervix/host/codec"
+)
+
+// The limits of a program for one payload or record. Steps are instructions of the interpreter, so a
+// program that exceeds them does so on every machine. The deadline is for slow steps, such as sorting.
+const (
+	decodeSteps  = 2_000_000
+	encodeSteps  = 200_000
+	stepsPerByte = 100
+	deadline     = 10 * time.Second
+	// clockSteps is how many steps pass between two readings of the clock.
+	clockSteps = 256
+)
+
+// Program is a compiled jq program. It is immutable, and has no environment, modules or further input.
+type Program struct {
+	code *gojq.Code
+	// clause is ON INGESTION, ON EMITTING or ON EMITTING BATCH.
+	clause string
+}
+
+// Compile compiles the program of a clause.
+func Compile(clause, text string) (*Program, error) {
+	query, err := gojq.Parse(text)
+	if e, ok := errors.AsType[*gojq.ParseError](err); ok {
+		return nil, fmt.Errorf("%w, at byte %d", err, max(e.Offset-len(e.Token), 0))
+	} else if err != nil {
+		return nil, err
+	}
+	code, err := gojq.Compile(query)
+	if err != nil {
+		return nil, err
+	}
+	return &Program{code, clause}, nil
+}
+
+// meter enforces the limits. The interpreter calls Done of its context before each step, so a meter
+// counts there and needs neither a timer nor a goroutine.
+type meter struct {
+	context.Context
+	steps, limit int
+	started      time.Time // zero until the clock is first read
+	err          error
+}
+
+var (
+	errDeadline = fmt.Errorf("the program ran for more than %v", deadline)
+	expired     = func() chan struct{} {
+		c := make(chan struct{})
+		close(c)
+		return c
+	}()
+)
+
+// reset starts the measurement for an input of the given size.
+func (m *meter) reset(steps, bytes int) {
+	*m = meter{Context: context.Background(), limit: steps + stepsPerByte*bytes}
+}
+
+func (m *meter) Err() error { return m.err }
+
+func (m *meter) Done() <-chan struct{} {
+	if m.steps++; m.steps%clockSteps == 0 && m.err == nil {
+		switch {
+		case m.steps > m.limit:
+			m.err = fmt.Errorf("the program took more than %d steps", m.limit)
+		case m.started.IsZero():
+			m.started = time.Now()
+		case time.Since(m.started) > deadline:
+			m.err = errDeadline
+		}
+	}
+	if m.err != nil {
+		return expired
+	}
+	return nil
+}
+
+// run passes each output of the program to yield, and returns the first failure of either.
+func (p *Program) run(m *meter, input any, yield func(any) *codec.Reject) (failure *codec.Reject) {
+	defer func() {
+		// The interpreter keeps no state between runs, so its bug need not stop the domain.
+		if recover() != nil {
+			failure = &codec.Reject{Reason: codec.Program, Text: "the interpreter failed"}
+		}
+	}()
+	for outputs := p.code.RunWithContext(m, input); failure == nil; {
+		output, ok := outputs.Next()
+		err, failed := output.(error)
+		switch halt, _ := err.(*gojq.HaltError); {
+		case !ok, halt != nil && halt.Value() == nil:
+			return nil
+		case failed && m.err != nil:
+			return &codec.Reject{Reason: codec.Program, Text: m.err.Error()}
+		case failed:
+			return explain(err)
+		}
+		failure = yield(output)
+	}
+	return failure
+}
+
+// explain returns the failure for an error of the interpreter. Most of those quote a value, so Text has
+// only the known phrases that a message starts with.
+func explain(err error) *codec.Reject {
+	const maxPrivate = 200
+	r := &codec.Reject{Reason: codec.Program, Text: "the program failed", Private: fmt.Sprintf("%.*s", maxPrivate, err)}
+	if _, raised := err.(gojq.ValueError); raised {
+		r.Text = "the program raised an error"
+	} else if phrase := phrases().FindString(err.Error()); phrase != "" {
+		r.Text += ": " + phrase
+	}
+	return r
+}
+
+// phrases is compiled on first use, so that programs without JAQ do not pay for it at their start.
+var phrases = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(expected an? [a-z ]+ but got|cannot (iterate over|[a-z]+)|[a-z_0-9]+ cannot be applied to|` +
+		`invalid (path|regular expression)|array index [a-z ]+)(: (null|boolean|number|string|array|object)\b)?`)
+})
