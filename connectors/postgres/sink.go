@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package postgres is the connector that inserts the VALUES of an emitter into a PostgreSQL table.
+// Package postgres is the PostgreSQL connector. Its source reads a logical replication slot, and its sink
+// inserts the VALUES of an emitter into a table.
 //
-// The result equals inserting the rows one by one, in order. Where the table allows it, many rows go
+// The sink's result equals inserting the rows one by one, in order. Where the table allows it, many rows go
 // into one COPY or INSERT, encoded straight from their Arrow columns. If such a statement fails because
 // of its data, it is rolled back and bisected under savepoints until the bad row stands alone.
 package postgres
@@ -42,6 +43,7 @@ func Connector() sdk.Connector {
 	all := &pools{shared: map[string]*pool{}}
 	return sdk.Connector{
 		Descriptor: bundled.Postgres(),
+		Source:     func() sdk.Source { return &source{} },
 		Sink:       func() sdk.Sink { return &sink{pools: all, chunk: firstChunk} },
 	}
 }

@@ -192,6 +192,7 @@ func (n *node) checkBundledConnection(client *ast.CreateClient) {
 		n.checkBrokerConnection(client.Type, options)
 	case ast.ClientPostgres:
 		if !sink {
+			checkSlot(options)
 			return
 		}
 		if parts := strings.Split(options.text("table"), "."); len(parts) > 2 || slices.Contains(parts, "") {
@@ -201,5 +202,18 @@ func (n *node) checkBundledConnection(client *ast.CreateClient) {
 			options.reject("on_conflict", "DO UPDATE needs the columns that identify a row",
 				"name the columns of a unique index: ON CONFLICT ('id') DO UPDATE")
 		}
+	}
+}
+
+// checkSlot validates the names of a PostgreSQL source by the server's rules.
+func checkSlot(options settings) {
+	const longestName = 63
+	slot, publication := options.text("slot"), options.text("publication")
+	if slot == "" || len(slot) > longestName || strings.Trim(slot, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
+		options.reject("slot", "this is not the name of a replication slot",
+			"use at most 63 lower-case letters, digits and underscores")
+	}
+	if publication == "" || len(publication) > longestName || strings.Contains(publication, "\x00") {
+		options.reject("publication", "this is not the name of a publication", "name one publication, in at most 63 bytes")
 	}
 }

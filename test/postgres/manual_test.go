@@ -16,8 +16,16 @@ import (
 // TestHowTo saves the page's files, runs its sh blocks, and compares their output with its text block.
 func TestHowTo(t *testing.T) {
 	t.Parallel()
+	for _, name := range []string{"write-to-postgres.md", "capture-postgres-changes.md"} {
+		t.Run(name, func(t *testing.T) { runPage(t, name) })
+	}
+}
+
+func runPage(t *testing.T, name string) {
 	db, dir := newDatabase(t, ""), t.TempDir()
-	page := string(nodes.ReadFile(t, "../../docs/how-to/write-to-postgres.md"))
+	page := strings.ReplaceAll(string(nodes.ReadFile(t, "../../docs/how-to/"+name)), "stock_changes", db.schema)
+	page = strings.ReplaceAll(page, "nervix_stock", db.schema)
+	t.Cleanup((&capture{database: db}).dropSlot)
 	page = strings.ReplaceAll(page, "postgres://app@localhost/shop?sslmode=disable", db.url)
 	var script, want string
 	for _, b := range regexp.MustCompile("(?ms)^```(\\w*)(?: file=(\\S+))?\n(.*?)^```$").FindAllStringSubmatch(page, -1) {

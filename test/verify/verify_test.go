@@ -114,13 +114,16 @@ for f in admin.create_topics([NewTopic(name, 3) for name in ("in", "out")], requ
 
 func TestPostgres(t *testing.T) {
 	db := servers.Postgres(t)
-	if out, err := exec.Command(db.Psql, db.URL, "-c", "CREATE TABLE t (n serial, payload text)").CombinedOutput(); err != nil {
+	if out, err := exec.Command(db.Psql, db.URL, "-c", "CREATE TABLE t (n serial, payload text); CREATE TABLE fed (payload json)",
+		"-c", "CREATE PUBLICATION fed FOR TABLE fed", "-c", "SELECT pg_create_logical_replication_slot('fed', 'pgoutput')",
+	).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	passes(t, t.TempDir(), nodes.Built().Drivers, object{
 		"kind": "postgres", "client": object{"addr": db.URL},
 		"sink": object{"table": "t"}, "read": []string{db.Psql, db.URL, "-Atc", "SELECT payload FROM t ORDER BY n"},
-	}, "source.")
+		"source": object{"slot": "fed", "publication": "fed"}, "feed": []string{db.Psql, db.URL, "-c", "COPY fed FROM STDIN"},
+	})
 }
 
 func TestExitCodes(t *testing.T) {

@@ -22,10 +22,13 @@ func Postgres() descriptor.Descriptor {
 				{Name: "lsn", Type: descriptor.ColumnI64},
 				{Name: "commit_time", Type: descriptor.ColumnDatetime},
 				{Name: "xid", Type: descriptor.ColumnI64},
+				{Name: "sequence", Type: descriptor.ColumnI64},
+				{Name: "unchanged", Type: descriptor.ColumnString + descriptor.Optional},
 			},
-			Position:  []string{"lsn"},
+			Position:  []string{"lsn", "change", "sequence"},
 			Modes:     []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential},
 			EventTime: "commit_time",
+			Sequence:  "sequence",
 		},
 		Sink: &descriptor.Sink{
 			Options: []descriptor.Option{

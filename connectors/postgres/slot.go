@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// position is where reading resumes: with the transactions that commit at lsn or later, after the first
+// `change` changes of the one that commits exactly there. Everything that committed earlier has been
+// read, so lsn can be confirmed to the server. Positions ascend.
+type position struct {
+	lsn, change uint64
+	// sequence counts the changes since the ingestor first read the slot.
+	sequence uint64
+}
+
+const positionBytes = 24
+
+func (p position) put(b *[positionBytes]byte) []byte {
+	binary.LittleEndian.PutUint64(b[0:], p.lsn)
+	binary.LittleEndian.PutUint64(b[8:], p.change)
+	binary.LittleEndian.PutUint64(b[16:], p.sequence)
+	return b[:]
+}
+
+func parsePosition(b []byte) (p position, ok bool) {
+	if len(b) != positionBytes {
+		return p, false
+	}
+	return position{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])}, true
+}
+
+func (p position) compare(o position) int {
+	return cmp.Or(cmp.Compare(p.lsn, o.lsn), cmp.Compare(p.change, o.change))
+}
+
+func formatLSN(lsn uint64) string { return fmt.Sprintf("%X/%X", lsn>>32, uint32(lsn)) }
+
+func parseLSN(text []byte) uint64 {
+	first, second, _ := strings.Cut(string(text), "/")
+	high, _ := strconv.ParseUint(first, 16, 32)
+	low, _ := strconv.ParseUint(second, 16, 32)
+	return high<<32 | low
+}
+
+// literal quotes a string for SQL, whatever standard_conforming_strings is.
+func literal(text string) string {
+	return "E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(text) + "'"
+}
+
+// slot is the state of a replication slot before it is read.
+type slot struct {
+	name, publication string
+	// history names the sequence of changes. A promoted standby or a recovered backup has a new timeline,
+	// in which the same LSN means other changes.
+	history string
+	// confirmed is the earliest LSN that the server can send from, and end is the end of its log.
+	confirmed, end uint64
+}
+
+// inspectSlot validates a slot and a publication over a replication connection.
+func inspectSlot(ctx context.Context, conn *pgconn.PgConn, name, publication string) (s slot, err error) {
+	s = slot{name: name, publication: publication}
+	system, err := conn.Exec(ctx, "IDENTIFY_SYSTEM").ReadAll()
+	if err != nil {
+		return s, err
+	}
+	// Such a connection takes no parameters. wal_status is read through JSON because version 12 lacks it.
+	results, err := conn.Exec(ctx, fmt.Sprintf(`SELECT plugin, database, confirmed_flush_lsn, to_json(s)->>'wal_status'
+FROM pg_catalog.pg_replication_slots s WHERE slot_name = %s;
+SELECT FROM pg_catalog.pg_publication WHERE pubname = %s`, literal(name), literal(publication))).ReadAll()
+	if err != nil {
+		return s, err
+	}
+	if len(system) != 1 || len(system[0].Rows) != 1 || len(system[0].Rows[0]) < 4 || len(results) != 2 {
+		return s, errors.New("the server does not respond like a PostgreSQL server with logical replication")
+	}
+	refuse := func(format string, a ...any) (slot, error) { return s, sdk.Definitive(fmt.Errorf(format, a...)) }
+	server, database := system[0].Rows[0], system[0].Rows[0][3]
+	if len(results[1].Rows) == 0 {
+		return refuse("database %q has no publication %q; create it before the slot: CREATE PUBLICATION %s FOR TABLE ...",
+			database, publication, quote(publication))
+	}
+	if len(results[0].Rows) == 0 {
+		return refuse("there is no replication slot %q; create it: SELECT pg_create_logical_replication_slot('%s', 'pgoutput')",
+			name, name)
+	}
+	switch row := results[0].Rows[0]; {
+	case string(row[0]) != "pgoutput":
+		return refuse("slot %q is not a logical slot with the plugin pgoutput", name)
+	case !bytes.Equal(row[1], database):
+		return refuse("slot %q belongs to database %q, and addr names %q", name, row[1], database)
+	case string(row[3]) == "lost":
+		return refuse("the server has removed changes that slot %q still needed (see max_slot_wal_keep_size); "+
+			"drop the slot and create it again", name)
+	case row[2] == nil:
+		return s, fmt.Errorf("slot %q is still being created", name)
+	default:
+		s.history = fmt.Sprintf("%s %s %q %q from ", server[0], server[1], name, publication)
+		s.confirmed, s.end = parseLSN(row[2]), parseLSN(server[2])
+		return s, nil
+	}
+}
+
+// resume decides where to read. The stored position is preferred to the slot's, which has only whole
+// transactions and goes back when the server crashes. gap describes changes that can no longer be read.
+func (s slot) resume(r sdk.SourceRequest) (at position, opened sdk.SourceOpened, gap string) {
+	at, stored := parsePosition(r.Position)
+	switch {
+	case !stored:
+	case !bytes.HasPrefix(r.Identity, []byte(s.history)):
+		opened.Detail = "the server, its timeline, the slot or the publication has changed"
+	case at.lsn > s.end:
+		opened.Detail = "the server's log ends before the stored position " + formatLSN(at.lsn)
+	case at.lsn < s.confirmed:
+		gap = fmt.Sprintf("the slot was advanced or created again; any changes from %s to %s were not read",
+			formatLSN(at.lsn), formatLSN(s.confirmed))
+		opened.Detail = gap
+	default:
+		opened.Identity = r.Identity
+	}
+	if opened.Identity == nil {
+		// The identity includes where the sequence starts, so that its numbers always name the same changes.
+		at, opened.Identity, opened.Restarted = position{lsn: s.confirmed}, []byte(s.history+formatLSN(s.confirmed)), stored
+	}
+	for _, p := range r.Verify {
+		if furthest, ok := parsePosition(p.Position); !ok || furthest.lsn > s.end || !bytes.Equal(p.Identity, opened.Identity) {
+			opened.Changed = append(opened.Changed, p.Number)
+		}
+	}
+	return at, opened, gap
+}
+
+// startCommand returns the command that streams the slot from an LSN. Its strings have no backslash escapes.
+func (s slot) startCommand(lsn uint64) string {
+	return fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names '%s')",
+		quote(s.name), formatLSN(lsn), strings.ReplaceAll(quote(s.publication), "'", "''"))
+}

@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
+	"github.com/nervix-go/nervix/host/osclock"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// The metadata columns, in the order of the descriptor.
+const (
+	columnLSN = iota
+	columnCommitTime
+	columnXID
+	columnSequence
+	columnUnchanged
+)
+
+const (
+	// tick is the interval of status updates. They continue under backpressure, which keeps the session alive.
+	tick = time.Second
+	// senderTimeout is how long the server lets a frozen or unreachable node keep the slot.
+	senderTimeout = "15s"
+	// silentTicks is how long the server may leave requests for a keepalive unanswered.
+	silentTicks = 60
+	// releaseTime is how long Open waits for the previous session to release the slot.
+	releaseTime = 2 * time.Second
+	// maxRetained bounds the bytes of unacknowledged changes. Reading pauses beyond it.
+	maxRetained = 256 << 20
+)
+
+// source reads the changes of a logical replication slot. The host stores its position, and the slot is
+// advanced to that position once it is durable. Beside the host's calls, one goroutine reads the
+// connection and another writes to it.
+type source struct {
+	config *pgconn.Config
+	slot   slot
+	gap    string // a warning that Read has yet to report
+
+	conn      net.Conn
+	stop      context.CancelCauseFunc
+	workers   sync.WaitGroup
+	chunks    chan *chunk // closed after failure is set
+	failure   error
+	confirmed atomic.Uint64
+	confirm   chan struct{} // wakes the writer
+
+	// retained has the chunks with unacknowledged entries. unread is the part of the last one that Read has
+	// yet to deliver.
+	retained      []*chunk
+	retainedBytes int
+	unread        []entry
+}
+
+var _ sdk.Acknowledger = (*source)(nil)
+
+// Open implements sdk.Source.
+func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.SourceOpened, err error) {
+	if s.config, err = configure(r.Client); err != nil {
+		return opened, sdk.Definitive(err)
+	}
+	maps.Copy(s.config.RuntimeParams, pgoutput.Settings())
+	s.config.RuntimeParams["replication"], s.config.RuntimeParams["wal_sender_timeout"] = "database", senderTimeout
+	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	for patience := osclock.After(releaseTime); ; {
+		opened, err = s.open(ctx, r)
+		if sqlState(err) != objectInUse || patience.Left() <= 0 || osclock.Wait(ctx, releaseTime/20) != nil {
+			break
+		}
+	}
+	if code := sqlState(err); sdk.IsDefinitive(err) || strings.HasPrefix(code, "28") || slices.Contains(refusals, code) {
+		return opened, sdk.Definitive(s.explain(err))
+	} else if err != nil {
+		return opened, s.explain(err)
+	}
+	return opened, nil
+}
+
+const objectInUse = "55006"
+
+// refusals are the SQLSTATEs, beside failed logins, that only an administrator can fix: a missing
+// database, privilege or slot, and a server or slot that cannot decode.
+var refusals = []string{"3D000", "42501", "42704", "55000"}
+
+func (s *source) explain(err error) error {
+	text := cause(err)
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42704" {
+		text = e.Message + "; a publication must be older than the slot that it is read with"
+	}
+	return fmt.Errorf("PostgreSQL at %s: %s", address(s.config), text)
+}
+
+func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.SourceOpened, err error) {
+	var last atomic.Pointer[socket] // pgconn dials again to cancel a query
+	config := s.config.Copy()
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := s.config.DialFunc(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		raw := &socket{Conn: conn}
+		last.Store(raw)
+		return raw, nil
+	}
+	session, err := pgconn.ConnectConfig(ctx, config)
+	if err != nil {
+		return opened, err
+	}
+	conn, raw := session.Conn(), last.Load()
+	defer func() {
+		if err != nil {
+			_ = conn.Close()
+		}
+	}()
+	if s.slot, err = inspectSlot(ctx, session, r.Options["slot"], r.Options["publication"]); err != nil {
+		return opened, err
+	}
+	if err = session.SyncConn(ctx); err != nil {
+		return opened, err
+	}
+	if _, err = session.Hijack(); err != nil {
+		return opened, err
+	}
+	var at position
+	at, opened, s.gap = s.slot.resume(r)
+	life, stop := context.WithCancelCause(context.Background())
+	s.chunks, s.confirm = make(chan *chunk, 2), make(chan struct{}, 1)
+	in := &stream{
+		ctx: life, conn: conn, out: s.chunks, maxPayload: cmp.Or(r.Environment.MaxPayload, maxRetained),
+		openedAt: s.slot.end, last: at,
+	}
+	in.in, raw.stream = bufio.NewReaderSize(conn, chunkBytes), in
+	keep := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if err = in.start(s.slot.startCommand(at.lsn)); !keep() {
+		err = errors.New("the server did not start replication in time")
+	}
+	if err != nil {
+		stop(nil)
+		return opened, err
+	}
+	s.conn, s.stop = conn, stop
+	s.confirmed.Store(at.lsn)
+	s.workers.Go(func() {
+		err := in.run()
+		s.failure = s.explain(cmp.Or(context.Cause(life), err))
+		close(s.chunks)
+	})
+	s.workers.Go(func() {
+		stop(s.sendStatus(life, in, r.Environment.Lease))
+		_ = conn.Close()
+	})
+	return opened, nil
+}
+
+// sendStatus confirms the acknowledged LSN whenever it changes, at each tick, and when ctx ends. A tick
+// also requests a keepalive, which brings the server's progress.
+func (s *source) sendStatus(ctx context.Context, in *stream, lease *sdk.Lease) error {
+	alarm := osclock.NewAlarm(0)
+	defer alarm.Stop()
+	for ended := false; !ended; {
+		ticked := false
+		select {
+		case <-alarm.C():
+			alarm.Reset(tick)
+			ticked = true
+			in.progressDue.Store(true)
+			if n := in.silence.Load(); n > silentTicks {
+				return fmt.Errorf("the server has not responded for %v", silentTicks*tick)
+			} else if n > 0 {
+				in.silence.CompareAndSwap(n, n+1)
+			}
+		case <-s.confirm:
+		case <-ctx.Done():
+			ended = true
+		}
+		if err := lease.Check(); err != nil {
+			return err
+		}
+		if _, err := s.conn.Write(statusUpdate(s.confirmed.Load(), ticked)); err != nil {
+			<-ctx.Done() // the reader fails too, and may have the server's reason
+			return nil
+		}
+	}
+	_, _ = s.conn.Write([]byte{'X', 0, 0, 0, 4}) // Terminate
+	return nil
+}
+
+// Read implements sdk.Source.
+func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
+	if s.gap != "" {
+		b.Unread("slot "+s.slot.name, s.gap)
+		s.gap = ""
+		return nil
+	}
+	for !b.Full() {
+		if len(s.unread) == 0 {
+			if b.Rows() > 0 && (len(s.chunks) == 0 || s.retainedBytes > maxRetained) {
+				return nil
+			}
+			chunks := s.chunks
+			if s.retainedBytes > maxRetained {
+				chunks = nil // an acknowledgement ends ctx
+			}
+			select {
+			case <-ctx.Done():
+				return nil
+			case c, ok := <-chunks:
+				if !ok {
+					return s.failure
+				} else if len(c.entries) == 0 {
+					b.CaughtUp(0)
+					return nil
+				}
+				s.retained, s.retainedBytes, s.unread = append(s.retained, c), s.retainedBytes+len(c.text), c.entries
+			}
+		}
+		c := s.retained[len(s.retained)-1]
+		for ; len(s.unread) > 0 && !b.Full(); s.unread = s.unread[1:] {
+			c.append(b, &s.unread[0])
+		}
+		if len(s.unread) == 0 && c.caughtUp {
+			b.CaughtUp(0)
+		}
+	}
+	return nil
+}
+
+func (c *chunk) append(b *sdk.Batch, e *entry) {
+	var buffer [positionBytes]byte
+	switch at, note := e.put(&buffer), c.text[e.split:e.end]; {
+	case e.start == e.end:
+		b.Progress(at)
+		return
+	case e.start == e.split:
+		b.AppendError(at, string(note))
+	default:
+		if b.Append(c.text[e.start:e.split], at); len(note) > 0 {
+			b.SetBytes(columnUnchanged, note)
+		}
+	}
+	b.SetInt64(columnLSN, int64(e.transaction.LSN))
+	b.SetInt64(columnXID, int64(e.transaction.XID))
+	b.SetInt64(columnCommitTime, e.transaction.Time)
+	b.SetInt64(columnSequence, int64(e.sequence))
+}
+
+// search returns the index of the first retained chunk that has an entry at or after a position, and
+// whether that is its last entry.
+func (s *source) search(at position) (i int, last bool) {
+	return slices.BinarySearchFunc(s.retained, at, func(c *chunk, at position) int {
+		return c.entries[len(c.entries)-1].compare(at)
+	})
+}
+
+// Reject implements sdk.Source.
+func (s *source) Reject(_ context.Context, encoded []byte, b *sdk.Batch) error {
+	at, _ := parsePosition(encoded)
+	if i, _ := s.search(at); i < len(s.retained) {
+		c := s.retained[i]
+		if n, ok := slices.BinarySearchFunc(c.entries, at, func(e entry, at position) int { return e.compare(at) }); ok {
+			c.append(b, &c.entries[n])
+			return nil
+		}
+	}
+	return errors.New("the rejected change is no longer in memory")
+}
+
+// Acknowledge implements sdk.Acknowledger.
+func (s *source) Acknowledge(_ context.Context, encoded []byte) error {
+	at, _ := parsePosition(encoded)
+	n, last := s.search(at)
+	if n == len(s.retained) {
+		return nil // not a position of this session
+	} else if last {
+		n++
+	}
+	for _, c := range s.retained[:n] {
+		s.retainedBytes -= len(c.text)
+	}
+	clear(s.retained[:n])
+	if s.retained = s.retained[n:]; at.lsn > s.confirmed.Load() {
+		s.confirmed.Store(at.lsn)
+		select {
+		case s.confirm <- struct{}{}:
+		default:
+		}
+	}
+	return nil
+}
+
+// Close implements sdk.Source.
+func (s *source) Close() error {
+	if s.stop != nil {
+		s.stop(nil)
+		defer osclock.AfterFunc(tick, func() { _ = s.conn.Close() }).Stop() // in case the last status blocks
+		s.workers.Wait()
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// copyData returns a replication message. Numbers are written big-endian, and strings as they are.
+func copyData(fields ...any) []byte {
+	m := []byte{'d', 0, 0, 0, 0}
+	for _, f := range fields {
+		if text, ok := f.(string); ok {
+			m = append(m, text...)
+		} else {
+			m, _ = binary.Append(m, binary.BigEndian, f)
+		}
+	}
+	binary.BigEndian.PutUint32(m[1:], uint32(len(m)-1))
+	return m
+}
+
+func wal(fields ...any) []byte { return copyData(append([]any{"w", [3]uint64{}}, fields...)...) }
+
+func begin(lsn uint64) []byte     { return wal("B", lsn, uint64(0), uint32(7)) }
+func commit(end uint64) []byte    { return wal("C\x00", uint64(0), end, uint64(0)) }
+func keepalive(lsn uint64) []byte { return copyData("k", lsn, uint64(0), "\x00") }
+
+func insert(text string) []byte {
+	return wal("I", uint32(1), "N", uint16(1), "t", uint32(len(text)), text)
+}
+
+func relation(oid uint32) []byte {
+	return wal("R", uint32(1), "s\x00t\x00d", uint16(1), "\x01a\x00", oid, uint32(0))
+}
+
+// readStream returns the chunks that a stream makes of messages, with a flush after each.
+func readStream(from position, messages ...[]byte) (all []*chunk) {
+	out := make(chan *chunk, 1)
+	s := &stream{ctx: context.Background(), out: out, maxPayload: 100, last: from}
+	s.in = bufio.NewReaderSize(bytes.NewReader(slices.Concat(messages...)), chunkBytes)
+	for {
+		s.progressDue.Store(true)
+		if _, err := s.receive(); err != nil {
+			return all
+		}
+		if _ = s.flush(); len(out) > 0 {
+			all = append(all, <-out)
+		}
+	}
+}
+
+func TestStreamPositions(t *testing.T) {
+	messages := [][]byte{
+		keepalive(5), begin(10), relation(25), insert("a"), keepalive(99), insert(strings.Repeat("x", 100)),
+		insert(strings.Repeat("x", 2*chunkBytes)), insert("b"), commit(20), keepalive(20),
+		begin(20), insert("c"), commit(30), begin(30), commit(40), keepalive(50), begin(60), insert("incomplete"),
+	}
+	all := []string{
+		"{5 0 0} ", "{10 1 1} a", "{10 2 2} too long", "{10 3 3} too long", "{20 0 4} b", "{30 0 5} c", "{40 0 5} ", "{50 0 5} ",
+	}
+	for from, want := range map[position][]string{{}: all, {10, 2, 2}: all[3:], {20, 0, 4}: all[5:]} {
+		var got []string
+		for _, c := range readStream(from, messages...) {
+			for _, e := range c.entries {
+				var event struct{ Row struct{ A string } }
+				if _ = json.Unmarshal(c.text[e.start:e.split], &event); bytes.HasSuffix(c.text[e.split:e.end], []byte("limit is 100")) {
+					event.Row.A = "too long"
+				}
+				got = append(got, fmt.Sprint(e.position, " ", event.Row.A))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("from %v: got %q, want %q", from, got, want)
+		}
+	}
+}
+
+func TestResume(t *testing.T) {
+	s, fresh := slot{history: "h ", confirmed: 10, end: 50}, position{lsn: 10}
+	for _, c := range []struct {
+		name, identity string
+		stored, want   position
+		gap            bool
+	}{
+		{"ahead of the slot", "h 0/1", position{20, 3, 9}, position{20, 3, 9}, false},
+		{"inside the slot's next transaction", "h 0/1", position{10, 3, 9}, position{10, 3, 9}, false},
+		{"another timeline", "other 0/1", position{20, 3, 9}, fresh, false},
+		{"the server was restored", "h 0/1", position{60, 0, 9}, fresh, false},
+		{"the slot was advanced", "h 0/1", position{9, 0, 9}, fresh, true},
+	} {
+		identity, stored := []byte(c.identity), c.stored.put(new([positionBytes]byte))
+		at, opened, gap := s.resume(sdk.SourceRequest{
+			Identity: identity, Position: stored, Verify: []sdk.Partition{{Identity: identity, Position: stored}},
+		})
+		restarted := c.want == fresh
+		if at != c.want || opened.Restarted != restarted || (len(opened.Changed) > 0) != restarted || (gap != "") != c.gap {
+			t.Errorf("%s: got %v, %+v, %q", c.name, at, opened, gap)
+		}
+	}
+}
+
+func FuzzStream(f *testing.F) {
+	for _, oid := range []uint32{16, 17, 1184, 1009, 1001} {
+		f.Add(slices.Concat(begin(1), relation(oid), insert(`{"\\x00",NULL}`), wal("T", uint32(1), "\x00", uint32(1)), commit(2)))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		for _, c := range readStream(position{}, data) {
+			for _, e := range c.entries {
+				if e.start > e.split || e.split > e.end || e.end > len(c.text) {
+					t.Fatalf("entry %+v of %d bytes", e, len(c.text))
+				}
+			}
+		}
+	})
+}
