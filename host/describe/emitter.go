@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // EmitterStatus is the state of a sink.
@@ -51,7 +52,7 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		pair{"from", from(def.Inputs)},
 		pair{"attachment", def.Attachment.String()},
 		pair{"codec", codec},
-		pair{"sink", strings.ToUpper(plan.Sink.Kind)},
+		pair{"sink", strings.ToUpper(bundled.ClientKind(plan.Sink.Kind))},
 		pair{"client", optional(string(plan.Client.Ref.Name))},
 		pair{"options", options(plan.Sink.Shown)},
 		pair{"construction", construction(def.Construct)},

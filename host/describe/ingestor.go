@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // IngestorStatus is the state of a source.
@@ -96,7 +97,7 @@ type Blocked struct {
 // Ingestor describes an ingestor.
 func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Inspection {
 	lines := append(head(plan.Ref, at),
-		pair{"source", strings.ToUpper(plan.Source.Kind)},
+		pair{"source", strings.ToUpper(bundled.ClientKind(plan.Source.Kind))},
 		pair{"client", optional(string(plan.Client.Ref.Name))},
 		pair{"options", options(plan.Source.Shown)},
 		pair{"codec", plan.Codec.Name()},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/node/ingestor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // Progress describes how far the finite sources of all executions have been processed.
@@ -64,7 +65,7 @@ func (p *Progress) add(t *topology) {
 		if o.Failing() {
 			prefix := c.ref.String() + ": "
 			p.Failing = prefix + strings.TrimPrefix(o.Detail, prefix)
-			if o.Refused && t.graph.Emitter(c.ref.Name).Sink.Kind == "file" {
+			if o.Refused && bundled.ClientKind(t.graph.Emitter(c.ref.Name).Sink.Kind) == "file" {
 				p.RefusedFile = p.Failing
 			}
 		}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/secret"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -73,7 +75,12 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 	if implied {
 		client = &Client{Kind: def.Type.Kind(), Config: def.Config.Texts()}
 	}
-	d := def.Terms()
+	d, parquet := def.Terms(), n.b.c.now.UsesParquet(n.e.def)
+	if parquet {
+		if d = n.parquetTerms(def); d == nil {
+			return nil, nil
+		}
+	}
 	side, has := d.Side(sink)
 	switch ref := n.b.c.now.Ref(def); {
 	case !implied && c.Form != "" && c.Form != def.Type:
@@ -83,16 +90,23 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 		n.r.at(fault.StageCheck, fault.PluginUnknown, c.Span, "the connector `"+d.Kind+"` cannot be used as a "+word,
 			"LIST CONNECTORS shows which connectors are sources and which are sinks", ref)
 		return nil, nil
-	case d == nil, n.e.written == nil && (implied || n.b.c.entry(ref).written == nil):
+	case d == nil, n.e.written == nil && (implied || n.b.c.entry(ref).written == nil) && !n.codecWritten():
 		return client, d
 	}
 	owner := owner(def, word)
+	if parquet {
+		owner += " of Parquet"
+	}
 	root, hint := "the root of the client", ""
 	if c.Inline() {
 		root, hint = "the file root", "name a file below the file root; nervixd --file-root sets that directory"
 	}
 	checkOptions(n.r, "OPTIONS", owner, c.Options, side.Options, func(o descriptor.Option, given ast.MapEntry) string {
-		if problem := relativePath(given.Text(), root); problem != "" && side.File && o.Name == descriptor.Path {
+		text := given.Text()
+		if parquet && sink { // the path of a directory
+			text = strings.TrimSuffix(text, "/")
+		}
+		if problem := relativePath(text, root); problem != "" && side.File && o.Name == descriptor.Path {
 			n.r.at(fault.StageCheck, fault.ModelPath, given.Value.Span, "the path of "+owner+" "+problem, hint)
 			return ""
 		}
@@ -109,6 +123,18 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 		n.warnOfOmittedFields(e.Sink.Values)
 	}
 	return client, d
+}
+
+// codecWritten reports whether the request defines the codec of the source or sink in a way that
+// can change which options it has.
+func (n *node) codecWritten() bool {
+	name := catalog.CodingOf(n.e.def).Codec.Name
+	c, _ := ast.ConnectionOf(n.e.def)
+	if name == "" || c.Options.Find(descriptor.CommitEach) == nil && !n.b.c.now.UsesParquet(n.e.def) {
+		return false
+	}
+	e := n.b.c.entry(n.b.c.ref(ident.KindCodec, name))
+	return e != nil && e.written != nil
 }
 
 // warnOfUnexpandedSecrets points out references in options and header values, where they are
@@ -169,7 +195,12 @@ func checkOptions(r *report, word, owner string, m ast.Map, known []descriptor.O
 			r.check(fault.ModelDuplicate, given.Key.Span, word+" has the key '"+key+"' twice")
 		}
 		seen[key] = true
-		if o := descriptor.Find(known, key); o == nil {
+		if o := descriptor.Find(known, key); o == nil && owner == "a FILE sink" && strings.HasPrefix(key, "commit_") {
+			if key == descriptor.CommitEach || m.Find(descriptor.CommitEach) == nil {
+				r.at(fault.StageCheck, fault.ModelOption, given.Key.Span, "a FILE sink has COMMIT EACH only if it writes PARQUET",
+					"remove the clause; other formats are appended at each FLUSH")
+			}
+		} else if o == nil {
 			hint := cmp.Or(misplacedKeys[owner+" "+key], suggestion(key, names),
 				"its keys are "+cmp.Or(strings.Join(names, ", "), "none"))
 			r.at(fault.StageCheck, fault.ModelOption, given.Key.Span, word+" of "+owner+" has no key '"+key+"'", hint)

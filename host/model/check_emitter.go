@@ -39,7 +39,9 @@ func (n *node) emitter() {
 	} else if def.Construct.Where != nil {
 		plan.Where = n.predicate(def.Construct.Where)
 	}
-	n.sinkValues(def, plan, terms)
+	if n.sinkValues(def, plan, terms); encodes && plan.Codec.Columnar {
+		n.columnValues(plan)
+	}
 	n.sinkHeaders(def, plan, terms)
 	n.sinkBatch(def.Batch, plan)
 	plan.Policy = n.emitterPolicy(def, plan)
@@ -135,6 +137,9 @@ func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) *descriptor.Sink {
 	}
 	if d == nil {
 		return nil
+	}
+	if n.b.c.now.UsesParquet(def) {
+		s.Kind = d.Kind
 	}
 	// The options were validated by connection; absent ones parse as zero.
 	s.Commit.Each, _ = time.ParseDuration(descriptor.Value(d.Sink.Options, s.Options, descriptor.CommitEach))

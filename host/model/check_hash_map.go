@@ -63,6 +63,9 @@ func (b *builder) hashMap(r *report, e *entry) {
 	}
 	if plan.Codec.NewDecoder == nil {
 		r.check(fault.ModelCodec, def.Codec.Span, "CODEC "+plan.Codec.Name()+" cannot decode: it has no ON INGESTION")
+	} else if plan.Codec.Columnar {
+		r.at(fault.StageCheck, fault.ModelCodec, def.Codec.Span, "a hash map cannot be loaded from PARQUET",
+			"convert the file to CSV, JSON or Avro")
 	}
 	if plan.Table = hashMapTable(r, def, plan.Codec.Schema); r.failed {
 		return

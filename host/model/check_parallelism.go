@@ -120,6 +120,9 @@ func (n *node) parallelSource(def *ast.CreateIngestor, plan *Node) {
 	if file := ast.FileOf(def, d); file == nil || client.Type != ast.ClientFile {
 		n.r.rejectParallelism(owner(client, "source")+" has no partitions to divide among subtasks",
 			"remove the clause; a route that builds keys still spreads the rows over a branch with PARALLELISM")
+	} else if n.b.c.now.UsesParquet(def) {
+		n.r.rejectParallelism("PARQUET files cannot be divided among subtasks",
+			"remove the clause; a route that builds keys still spreads the rows over a branch with PARALLELISM")
 	} else if !strings.ContainsAny(file.Text, "*{") {
 		n.r.rejectParallelism("a single file cannot be divided among subtasks", "use a glob, such as 'part-*'")
 	}

@@ -32,6 +32,9 @@ type Codec struct {
 	Format string
 	// Payloads describes the format to connectors.
 	Payloads codec.Format
+	// Columnar means that the connector reads and writes the format. A payload of the source is a batch
+	// of rows, and the sink receives the fields as VALUES, so NewEncoder returns nil.
+	Columnar bool
 	// NewDecoder makes a decoder; nil when the codec cannot decode.
 	NewDecoder func() codec.Decoder
 	// NewEncoder makes an encoder; nil when the codec cannot encode.

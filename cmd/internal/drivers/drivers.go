@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package drivers lets nervix-connectors detect that the nervixd which started it expects another
-// version of a connector.
+// Package drivers is the main function of the programs that serve several kinds of connectors. They
+// detect that the nervixd which started them expects another version of a connector.
 package drivers
 
 import (

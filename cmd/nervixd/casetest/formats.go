@@ -28,18 +28,22 @@ import (
 
 var alloc = memory.DefaultAllocator
 
-// adapt gives every ingestor one source, and lets operators that exchange rows with applications use
-// a connector and JSON like the others.
+// adapt gives every ingestor one source, and lets operators that exchange rows with applications or
+// columns with a connector use JSON payloads like the others.
 func adapt(g *model.Graph) {
 	for _, plan := range g.Ingestors {
-		if plan.Source.Instances = 0; plan.FromClient() {
+		if plan.Source.Instances = 0; plan.FromClient() || plan.Codec.Columnar {
 			def := *plan.Definition
 			def.Source.Form = ""
 			plan.Definition, plan.Codec = &def, jsonCodec(plan.Codec.Schema)
 		}
 	}
 	for _, plan := range g.Emitters {
-		if plan.ToClient() {
+		columnar := plan.Codec != nil && plan.Codec.Columnar
+		if columnar {
+			plan.Values, plan.Sink.Values = nil, nil
+		}
+		if plan.ToClient() || columnar {
 			def := *plan.Definition
 			def.Sink.Form = ""
 			plan.Definition, plan.Codec, plan.Batch = &def, jsonCodec(plan.Codec.Schema), model.Batch{}

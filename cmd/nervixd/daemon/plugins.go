@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/builtin"
 	"github.com/nervix-go/nervix/cmd/nervixd/daemon/installation"
 	"github.com/nervix-go/nervix/host/datadir"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
@@ -51,7 +52,7 @@ func (n *Node) openPlugins() error {
 	}
 	private := append(installation.Programs(folder, installed, o.FileRoot), data, secrets)
 	if drivers, err := builtin.DriversPath(); err == nil {
-		private = append(private, drivers)
+		private = append(private, drivers, filepath.Join(filepath.Dir(drivers), bundled.LakeProgram))
 	}
 	n.secrets = supervise.NewSecrets(secrets)
 	log := n.secrets.Logger(o.Log)

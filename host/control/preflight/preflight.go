@@ -27,6 +27,8 @@ type Use struct {
 	Definition ast.Definition
 	// Client is the definition's client, or the definition itself. It is nil if there is none.
 	Client *ast.CreateClient
+	// Parquet means that the codec is FROM PARQUET, which has connectors of its own.
+	Parquet bool
 }
 
 // Checker validates definitions against the connectors and permitted paths of a node.
@@ -231,7 +233,7 @@ func (v *Validator) CheckNode(s planner.Step) planner.Findings {
 	for operation, def := range s.Definitions {
 		if c, _ := ast.ConnectionOf(def); c != nil && c.Form != ast.ClientRows || def.DefKind() == ident.KindClient {
 			clients[operation] = s.After.Catalog.Client(def)
-			uses = append(uses, Use{operation, def, clients[operation]})
+			uses = append(uses, Use{operation, def, clients[operation], s.After.Catalog.UsesParquet(def)})
 		}
 	}
 	if len(uses) == 0 {

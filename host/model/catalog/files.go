@@ -34,6 +34,31 @@ func (c Catalog) Client(def ast.Definition) *ast.CreateClient {
 	return client
 }
 
+// CodingOf returns the DECODE or ENCODE clause of an ingestor or emitter, and zero for other definitions.
+func CodingOf(def ast.Definition) ast.Coding {
+	switch def := def.(type) {
+	case *ast.CreateIngestor:
+		return def.Decode
+	case *ast.CreateEmitter:
+		return def.Sink.Encode
+	}
+	return ast.Coding{}
+}
+
+// UsesParquet reports whether an ingestor or emitter reads or writes Parquet.
+func (c Catalog) UsesParquet(def ast.Definition) bool {
+	coding := CodingOf(def)
+	return coding.Format == ast.InlineParquet || IsParquetCodec(c.definitions.At(key{ident.KindCodec, coding.Codec.Name}))
+}
+
+// IsParquetCodec reports whether def, which may be nil, is a codec FROM PARQUET.
+func IsParquetCodec(def ast.Definition) (is bool) {
+	if codec, ok := def.(*ast.CreateCodec); ok {
+		_, is = codec.Body.(*ast.ParquetCodec)
+	}
+	return is
+}
+
 // File returns the file that a definition reads or writes, and the root that it counts from; both are empty if there is none.
 func (c Catalog) File(def ast.Definition) (root, name string) {
 	client := c.Client(def)

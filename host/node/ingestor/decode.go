@@ -61,6 +61,9 @@ func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
 		if decoded.Unmatched > 0 {
 			g.i.unmatched(decoded.Selector, decoded.Unmatched)
 		}
+		if g.i.plan.Codec.Columnar {
+			g.surplus += max(decoded.Len()-1, 0)
+		}
 		to := end
 		decoded.Left += len(in.rows) - len(round)
 		if in.advance(&decoded); len(in.rows) > 0 {

@@ -49,6 +49,7 @@ type group struct {
 	locator locator
 
 	again    int
+	surplus  int // rows of columnar payloads, beyond one for each
 	rejected map[string]uint64
 }
 
@@ -64,7 +65,7 @@ func (i *instance) reject(class string, rows int) { i.group.rejected[class] += u
 
 // run takes up rows from..to of a source batch: decode, timestamp, filter, routes.
 func (g *group) run(l *lanes.Lane, in *queued, from, to int) {
-	g.batch, g.first, g.again = in.batch, from, 0
+	g.batch, g.first, g.again, g.surplus = in.batch, from, 0, 0
 	g.arrive(from, to)
 	if t := &g.i.tracking; t.Reader != nil {
 		t.Reading()
@@ -91,7 +92,7 @@ func (g *group) run(l *lanes.Lane, in *queued, from, to int) {
 		return
 	}
 	g.i.window.Seal(g.tokens...)
-	g.i.stats.count(payloads, g.again, filtered, g.rejected)
+	g.i.stats.count(payloads+g.surplus, g.again, filtered, g.rejected)
 	clear(g.rejected)
 	g.batch = nil
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/nervix-go/nervix/cmd/internal/drivers"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
@@ -19,24 +20,32 @@ func DriversPath() (string, error) {
 	return filepath.Join(filepath.Dir(self), bundled.Program), err
 }
 
-// networkConnectors returns the kinds that the program at path serves. The program is looked for at
-// each use, so it can be installed while the node runs.
+// networkConnectors returns the kinds that the program at path serves, and those of the lake program
+// beside it. The programs are looked for at each use, so they can be installed while the node runs.
 func networkConnectors(path string) map[string]supervise.Installed {
-	all := map[string]supervise.Installed{}
+	all, dir := map[string]supervise.Installed{}, filepath.Dir(path)
 	for _, d := range bundled.Drivers() {
-		all[d.Kind] = supervise.Installed{
-			Descriptor: d, Path: path, Unlisted: true,
-			Prepare: func(c *exec.Cmd) {
-				c.Args, c.Env = []string{path, d.Kind}, append(c.Env, drivers.TermsVariable+"="+drivers.Terms(d))
-			},
-			Admit: func(map[string]string) error {
-				if _, err := exec.LookPath(path); err != nil {
-					return fmt.Errorf("it needs the program %s, which is not installed; copy it from the release archive, "+
-						"or run in the source tree: GOBIN=%s go install ./cmd/%s", path, filepath.Dir(path), bundled.Program)
-				}
-				return nil
-			},
-		}
+		all[d.Kind] = servedBy(path, d, "./cmd/"+bundled.Program)
+	}
+	for _, d := range bundled.Lake() {
+		all[d.Kind] = servedBy(filepath.Join(dir, bundled.LakeProgram), d, "-C cmd/"+bundled.LakeProgram+" .")
 	}
 	return all
+}
+
+// servedBy returns a kind of the program at path, which `go install` builds with the given arguments.
+func servedBy(path string, d descriptor.Descriptor, install string) supervise.Installed {
+	return supervise.Installed{
+		Descriptor: d, Path: path, Unlisted: true,
+		Prepare: func(c *exec.Cmd) {
+			c.Args, c.Env = []string{path, d.Kind}, append(c.Env, drivers.TermsVariable+"="+drivers.Terms(d))
+		},
+		Admit: func(map[string]string) error {
+			if _, err := exec.LookPath(path); err != nil {
+				return fmt.Errorf("it needs the program %s, which is not installed; copy it from the release archive, "+
+					"or run in the source tree: GOBIN=%s go install %s", path, filepath.Dir(path), install)
+			}
+			return nil
+		},
+	}
 }

@@ -19,6 +19,12 @@ func TestMissingProgramNamesTheInstallCommand(t *testing.T) {
 	if err := admit(nil); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
 	}
+	for _, kind := range []string{"iceberg_rest", "parquet_file", "parquet_s3"} {
+		want := "GOBIN=" + dir + " go install -C cmd/nervix-connectors-lake ."
+		if err := networkConnectors(path)[kind].Admit(nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", kind, err, want)
+		}
+	}
 	if err := os.WriteFile(path, nil, 0o700); err != nil {
 		t.Fatal(err)
 	}

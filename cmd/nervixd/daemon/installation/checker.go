@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -14,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
@@ -36,7 +38,7 @@ func (c Checker) Check(domain ident.Domain, uses []preflight.Use) (found planner
 		if u.Client == nil {
 			continue
 		}
-		client, bad := installed.Describe(u.Client)
+		client, bad := installed.Describe(served(u.Client, u.Parquet))
 		if bad != nil {
 			bad[0].Span = u.Definition.Where()
 		} else if err := c.fit(u.Definition, client); err != nil {
@@ -47,6 +49,18 @@ func (c Checker) Check(domain ident.Domain, uses []preflight.Use) (found planner
 		found = append(found, planner.At(u.Operation, bad)...)
 	}
 	return found
+}
+
+// served returns a client whose type is the kind of the connector that serves it under a codec.
+func served(client *ast.CreateClient, parquet bool) *ast.CreateClient {
+	if !parquet {
+		return client
+	}
+	routed := *client
+	if d := bundled.Parquet(client.Type.Kind()); d != nil {
+		routed.Type, routed.Descriptor = ast.ClientType(strings.ToUpper(d.Kind)), d
+	}
+	return &routed
 }
 
 // fit says why the connector here would refuse a definition that another descriptor has let pass. client has the descriptor of here.

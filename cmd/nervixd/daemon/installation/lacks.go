@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/planner"
 	"github.com/nervix-go/nervix/host/registry"
@@ -75,6 +76,13 @@ func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connec
 		}
 		client = tree.(*ast.CreateClient)
 	}
+	coding := catalog.CodingOf(def)
+	parquet := coding.Format == ast.InlineParquet
+	if stored := d.Definitions.At(registry.Key{Kind: ident.KindCodec, Name: coding.Codec.Name}); stored != nil {
+		codec, _ := planner.Parse(stored.Text, "")
+		parquet = catalog.IsParquetCodec(codec)
+	}
+	client = served(client, parquet)
 	name := "connector " + client.Type.Kind()
 	if here, unknown := installed.Describe(client); unknown != nil {
 		missing = []string{name}

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package convert
+
+import (
+	"fmt"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// Name returns the name of a type for messages. It is that of NSPL where there is one.
+func Name(t arrow.DataType) string {
+	switch t := t.(type) {
+	case *arrow.ListType:
+		return "VEC<" + Name(t.Elem()) + ">"
+	case *arrow.FixedSizeListType:
+		return fmt.Sprintf("ARRAY<%s, %d>", Name(t.Elem()), t.Len())
+	case *arrow.StructType, *arrow.MapType:
+		return "a " + t.Name()
+	}
+	for s := types.U8; s <= types.Datetime; s++ {
+		if s.Arrow().ID() == t.ID() {
+			return s.String()
+		}
+	}
+	return t.String()
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package iceberg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/apache/iceberg-go/catalog"
+	"github.com/apache/iceberg-go/catalog/rest"
+	iceio "github.com/apache/iceberg-go/io"
+	"github.com/apache/iceberg-go/table"
+	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// restCatalog implements table.CatalogIO. Its tables use the S3 client of the sink, never storage
+// settings or credentials that the catalog or the environment offers.
+type restCatalog struct {
+	rest      *rest.Catalog
+	transport *http.Transport
+	storage   *storage
+	host      string
+}
+
+// leased checks the lease before each request.
+type leased struct {
+	http.RoundTripper
+	lease *sdk.Lease
+}
+
+// RoundTrip implements http.RoundTripper.
+func (l leased) RoundTrip(r *http.Request) (*http.Response, error) {
+	if err := l.lease.Check(); err != nil {
+		return nil, err
+	}
+	return l.RoundTripper.RoundTrip(r)
+}
+
+func openCatalog(ctx context.Context, config map[string]string, lease *sdk.Lease, s *storage) (*restCatalog, error) {
+	tls, err := sdk.TLSConfig(config[bundled.TLSCAFile], config[bundled.TLSCertFile], config[bundled.TLSKeyFile])
+	if err != nil {
+		return nil, err
+	}
+	uri, err := url.Parse(config["uri"])
+	if err != nil || uri.Scheme != "http" && uri.Scheme != "https" || uri.Host == "" {
+		return nil, sdk.Definitive(errors.New("'uri' is not an HTTP URL"))
+	}
+	c := &restCatalog{transport: &http.Transport{TLSClientConfig: tls}, storage: s, host: uri.Host}
+	options := []rest.Option{
+		rest.WithCustomTransport(leased{c.transport, lease}),
+		rest.WithWarehouseLocation(config["warehouse"]),
+		rest.WithPrefix(config["prefix"]),
+		rest.WithOAuthToken(config["token"]),
+		// The catalog can turn signing on by itself. Without this option, the library would then search
+		// the environment and the instance metadata service for credentials.
+		rest.WithAwsConfig(aws.Config{Region: s.config["region"], Credentials: staticCredentials(s.config)}),
+	}
+	if config["sigv4"] == "true" {
+		options = append(options, rest.WithSigV4RegionSvc(s.config["region"], signingName(uri.Hostname())))
+	}
+	if c.rest, err = rest.NewCatalog(ctx, "nervix", config["uri"], options...); err != nil {
+		c.transport.CloseIdleConnections()
+		return nil, c.explain(err)
+	}
+	return c, nil
+}
+
+func staticCredentials(config map[string]string) aws.CredentialsProviderFunc {
+	return func(context.Context) (aws.Credentials, error) {
+		if config["access_key_id"] == "" {
+			return aws.Credentials{}, errors.New("SigV4 needs 'access_key_id' and 'secret_access_key' in the S3 client")
+		}
+		return aws.Credentials{
+			AccessKeyID: config["access_key_id"], SecretAccessKey: config["secret_access_key"],
+			SessionToken: config["session_token"],
+		}, nil
+	}
+}
+
+// signingName returns the service for which requests to a catalog are signed.
+func signingName(host string) string {
+	for label := range strings.SplitSeq(host, ".") {
+		if label == "glue" || label == "s3tables" || label == "execute-api" {
+			return label
+		}
+	}
+	return "s3"
+}
+
+func (c *restCatalog) close() error {
+	defer c.transport.CloseIdleConnections()
+	return c.rest.Close()
+}
+
+// explain names the catalog in an error, and has the sink reopened if its credentials are rejected.
+func (c *restCatalog) explain(err error) error {
+	if errors.Is(err, rest.ErrUnauthorized) || errors.Is(err, rest.ErrForbidden) ||
+		errors.Is(err, rest.ErrAuthorizationExpired) {
+		return sdk.Reopen(fmt.Errorf("the catalog at %s denied access: %w; check 'token' or 'sigv4'", c.host, err))
+	}
+	return fmt.Errorf("catalog at %s: %w", c.host, err)
+}
+
+// LoadTable implements table.CatalogIO.
+func (c *restCatalog) LoadTable(ctx context.Context, name table.Identifier) (*table.Table, error) {
+	t, err := c.rest.LoadTable(ctx, name)
+	if errors.Is(err, catalog.ErrNoSuchTable) {
+		return nil, fmt.Errorf("the catalog at %s has no table %s; create it, or check 'warehouse' and 'prefix'",
+			c.host, strings.Join(name, "."))
+	} else if err != nil {
+		return nil, c.explain(err)
+	}
+	return c.table(name, t.Metadata(), t.MetadataLocation()), nil
+}
+
+func (c *restCatalog) table(name table.Identifier, m table.Metadata, location string) *table.Table {
+	return table.New(name, m, location, func(ctx context.Context) (iceio.IO, error) { return files{ctx, c.storage}, nil }, c)
+}
+
+// errConflict hides a conflict from the library. Its own retry would not notice that the commit which
+// won is an earlier attempt of the same one.
+var errConflict = errors.New("another writer has changed the table")
+
+// CommitTable implements table.CatalogIO.
+func (c *restCatalog) CommitTable(
+	ctx context.Context, name table.Identifier, requirements []table.Requirement, updates []table.Update,
+) (table.Metadata, string, error) {
+	if err := c.storage.takeFailure(); err != nil {
+		return nil, "", err
+	}
+	m, location, err := c.rest.CommitTable(ctx, name, requirements, updates)
+	if errors.Is(err, rest.ErrCommitFailed) {
+		return nil, "", errConflict
+	} else if err != nil {
+		return nil, "", c.explain(err)
+	}
+	return m, location, nil
+}

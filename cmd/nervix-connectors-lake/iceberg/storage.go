@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package iceberg
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"strings"
+	"sync"
+
+	iceio "github.com/apache/iceberg-go/io"
+
+	"github.com/nervix-go/nervix/connectors/s3/bucket"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// storage reaches the files of a table with the S3 client of the sink. It is safe for concurrent use.
+type storage struct {
+	config map[string]string
+	lease  *sdk.Lease
+
+	mu      sync.Mutex
+	buckets map[string]*bucket.Bucket
+	failure error // the first failed upload since takeFailure
+}
+
+func newStorage(client map[string]string, lease *sdk.Lease) *storage {
+	s := &storage{config: map[string]string{}, lease: lease, buckets: map[string]*bucket.Bucket{}}
+	for key, value := range client {
+		if key, ok := strings.CutPrefix(key, bundled.StoragePrefix); ok {
+			s.config[key] = value
+		}
+	}
+	return s
+}
+
+// resolve splits a location. Iceberg does not decode percent signs in a key.
+func (s *storage) resolve(location string) (b *bucket.Bucket, key string, err error) {
+	scheme, rest, _ := strings.Cut(location, "://")
+	name, key, _ := strings.Cut(rest, "/")
+	if scheme != "s3" && scheme != "s3a" && scheme != "s3n" || key == "" {
+		return nil, "", fmt.Errorf("its file %s is not stored in S3", location)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b = s.buckets[name]; b == nil {
+		if b, err = bucket.Open(s.config, name, s.lease); err != nil {
+			return nil, "", err
+		}
+		s.buckets[name] = b
+	}
+	return b, key, nil
+}
+
+// takeFailure returns and forgets a failed upload. Uploads happen when the library closes a file. A
+// snapshot must not refer to a missing one, even if the library has dropped the error.
+func (s *storage) takeFailure() (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err, s.failure = s.failure, nil
+	return err
+}
+
+func (s *storage) close() {
+	for _, b := range s.buckets {
+		b.Close()
+	}
+}
+
+// files implements iceio.WriteFileIO for one call of the library.
+type files struct {
+	ctx context.Context
+	*storage
+}
+
+// Open implements iceio.IO. An append reads only manifests and their lists, which fit in memory.
+func (f files) Open(name string) (iceio.File, error) {
+	b, key, err := f.resolve(name)
+	if err != nil {
+		return nil, err
+	}
+	body, err := b.Read(f.ctx, bucket.Object{Key: key, Size: math.MaxInt64}, 0, math.MaxInt64)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	defer body.Close()
+	data, err := io.ReadAll(body)
+	return download{bytes.NewReader(data)}, err
+}
+
+// Remove implements iceio.IO. It does nothing: removing unreferenced files is left to the table's
+// maintenance, and the sink needs no permission to delete.
+func (files) Remove(string) error { return nil }
+
+// Create implements iceio.WriteFileIO.
+func (f files) Create(name string) (iceio.FileWriter, error) {
+	u := &upload{}
+	u.finish = sync.OnceValue(func() error {
+		defer func() { u.Buffer = bytes.Buffer{} }()
+		return f.WriteFile(name, u.Bytes())
+	})
+	return u, nil
+}
+
+// WriteFile implements iceio.WriteFileIO.
+func (f files) WriteFile(name string, data []byte) error {
+	b, key, err := f.resolve(name)
+	if err == nil {
+		err = b.Put(f.ctx, key, "application/octet-stream", data)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.failure == nil {
+		f.failure = err
+	}
+	return err
+}
+
+type download struct{ *bytes.Reader }
+
+// Stat implements fs.File.
+func (download) Stat() (fs.FileInfo, error) { return nil, errors.ErrUnsupported }
+
+// Close implements fs.File.
+func (download) Close() error { return nil }
+
+type upload struct {
+	bytes.Buffer
+	finish func() error
+}
+
+// Close stores the file.
+func (u *upload) Close() error { return u.finish() }

@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parquet
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/fileroot"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	magic = "PAR1"
+	// headBytes at the start of a file are part of its version.
+	headBytes = 64 << 10
+)
+
+// directory is the store of a FILE client.
+type directory struct {
+	root  *fileroot.Root
+	lease *sdk.Lease
+	path  string
+
+	glob  fileroot.Glob
+	known map[string]inspected // the last listing
+
+	// A sink's files are named prefix plus a suffix. Until they are complete, their names begin with temporary.
+	folder, prefix, temporary string
+}
+
+// inspected is a file and the attributes at which its version was computed.
+type inspected struct {
+	object
+	stamp stamp
+}
+
+type stamp struct {
+	inode   uint64
+	size    int64
+	changed syscall.Timespec
+}
+
+func stampOf(info fs.FileInfo) stamp {
+	stat := info.Sys().(*syscall.Stat_t)
+	return stamp{stat.Ino, stat.Size, stat.Ctim}
+}
+
+func openDirectory(_ context.Context, client, options map[string]string, env sdk.Environment, writer string) (store, error) {
+	root, err := fileroot.Open(client[descriptor.Root], env.FileRoot, env.Private)
+	if err != nil {
+		return nil, sdk.Definitive(err)
+	}
+	d := &directory{root: root, lease: env.Lease, path: path.Clean(options[descriptor.Path])}
+	if writer != "" {
+		d.prepareWriting(writer)
+	} else if d.glob, err = fileroot.ParseGlob(d.path); err != nil {
+		return nil, sdk.Definitive(errors.Join(err, root.Close()))
+	}
+	return d, nil
+}
+
+// prepareWriting derives the names of a sink's files, and removes what it left unfinished in a crash.
+func (d *directory) prepareWriting(writer string) {
+	d.folder = d.path
+	if stem, ok := strings.CutSuffix(path.Base(d.path), extension); ok {
+		d.folder, d.prefix = path.Dir(d.path), stem+"-"
+	}
+	d.temporary = fmt.Sprintf(".nervix-%016x-", xxh3.HashString(writer+"\x00"+d.path))
+	names, _ := d.root.Names(d.folder) // put reports an unusable directory
+	for _, name := range names {
+		if strings.HasPrefix(name, d.temporary) {
+			_ = d.root.Remove(path.Join(d.folder, name))
+		}
+	}
+}
+
+func (d *directory) close() error { return d.root.Close() }
+
+func (d *directory) locate(name string) string { return d.root.Path(name) }
+
+func (d *directory) interval() time.Duration {
+	return 100*time.Millisecond + time.Duration(len(d.known))*200*time.Microsecond
+}
+
+// matches returns the attributes of the matching files, and the directories that cannot be listed.
+func (d *directory) matches() (files map[string]fs.FileInfo, unlisted []object) {
+	files = map[string]fs.FileInfo{}
+	d.glob.Walk(d.root.Path("."), func(dir string, _ fileroot.Glob) []fs.DirEntry {
+		entries, err := d.root.Entries(dir)
+		if errors.Is(err, fs.ErrPermission) {
+			unlisted = append(unlisted, object{name: dir, problem: err.Error()})
+		}
+		return entries
+	}, func(name string) bool {
+		if info, err := os.Stat(d.root.Path(name)); err == nil && info.Mode().IsRegular() && !isMarker(name) {
+			files[name] = info
+		}
+		return len(files) <= maxFiles
+	})
+	return files, unlisted
+}
+
+// isMarker reports whether a name is like those that Spark and Hadoop put beside data: _SUCCESS, .x.crc.
+func isMarker(name string) bool {
+	base := path.Base(name)
+	return (base[0] == '_' || base[0] == '.') && !strings.HasSuffix(base, extension)
+}
+
+func (d *directory) requireMatch() error {
+	if files, unlisted := d.matches(); len(files)+len(unlisted) == 0 {
+		return sdk.Definitive(fmt.Errorf("%s: no such file; create it, or add FOLLOW to wait for it", d.root.Path(d.path)))
+	}
+	return nil
+}
+
+func (d *directory) list(ctx context.Context) ([]object, error) {
+	files, objects := d.matches()
+	known := make(map[string]inspected, len(files))
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		f := d.known[name]
+		if now := stampOf(files[name]); f.stamp != now || f.problem != "" {
+			f = inspected{object{name: name}, now}
+			file, err := d.root.OpenFile(name, os.O_RDONLY, 0)
+			if errors.Is(err, fileroot.ErrPrivate) || errors.Is(err, fs.ErrNotExist) {
+				continue
+			} else if err == nil {
+				f.version, f.size, err = versionOf(file)
+				_ = file.Close() // it was only read
+			}
+			if err != nil {
+				f.problem = err.Error()
+			}
+		}
+		known[name], objects = f, append(objects, f.object)
+	}
+	d.known = known
+	return objects, nil
+}
+
+// versionOf hashes the start and the footer of a file. Unlike its inode and times, they are the same
+// in a copy on another node.
+func versionOf(file *os.File) (version string, size int64, err error) {
+	info, err := file.Stat()
+	if err != nil {
+		return "", 0, err
+	}
+	var head [len(magic)]byte
+	var tail [8]byte
+	size = info.Size()
+	_, _ = file.ReadAt(head[:], 0) // a failure leaves no magic number
+	_, _ = file.ReadAt(tail[:], size-8)
+	footer := int64(binary.LittleEndian.Uint32(tail[:])) + 8
+	switch {
+	case string(tail[4:]) == "PARE":
+		return "", 0, errors.New("encrypted Parquet files are not supported")
+	case size >= 4 && string(head[:]) != magic:
+		return "", 0, errors.New("not a Parquet file: it does not begin with " + magic)
+	case !bytes.HasSuffix(tail[:], []byte(magic)) || footer > size:
+		return "", 0, errors.New("the Parquet footer is missing: the file is truncated or still being written")
+	}
+	h := xxh3.New()
+	_, err = io.Copy(h, io.MultiReader(io.NewSectionReader(file, 0, headBytes), io.NewSectionReader(file, size-footer, footer)))
+	return fmt.Sprintf("%d-%016x", size, h.Sum64()), size, err
+}
+
+func (d *directory) open(_ context.Context, o object) (content, error) {
+	file, err := d.root.OpenFile(o.name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	info, err := file.Stat()
+	if version, _, _ := versionOf(file); err == nil && version != o.version {
+		err = errChanged
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return unchanged{file, info.ModTime()}, nil
+}
+
+// unchanged is a file whose reads fail once it has been overwritten in place.
+type unchanged struct {
+	*os.File
+	modified time.Time
+}
+
+// ReadAt implements io.ReaderAt.
+func (f unchanged) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := f.File.ReadAt(p, offset)
+	if info, failed := f.Stat(); failed == nil && !info.ModTime().Equal(f.modified) {
+		return 0, errChanged
+	}
+	return n, err
+}
+
+func (d *directory) put(_ context.Context, suffix string, data []byte) (err error) {
+	temporary := d.temporary + suffix + ".tmp"
+	file, err := d.root.OpenFile(path.Join(d.folder, temporary), os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			_ = d.root.Remove(path.Join(d.folder, temporary))
+		}
+	}()
+	_, err = file.Write(data)
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	folder, err := d.root.OpenFile(d.folder, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+	if err := d.lease.Check(); err != nil {
+		return err
+	}
+	if err := syscall.Renameat(int(folder.Fd()), temporary, int(folder.Fd()), d.prefix+suffix); err != nil {
+		return fmt.Errorf("rename %s: %w", d.root.Path(path.Join(d.folder, temporary)), err)
+	}
+	return folder.Sync()
+}

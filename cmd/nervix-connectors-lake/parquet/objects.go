@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parquet
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/connectors/s3/bucket"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// objects is the store of an S3 client. The version of an object is its ETag.
+type objects struct {
+	bucket *bucket.Bucket
+	prefix string
+	every  time.Duration
+}
+
+func openBucket(ctx context.Context, client, options map[string]string, env sdk.Environment, writer string) (store, error) {
+	b, err := bucket.Open(client, options["bucket"], env.Lease)
+	if err != nil {
+		return nil, err
+	}
+	if writer == "" {
+		if err := b.Probe(ctx, options["prefix"]); err != nil {
+			b.Close()
+			return nil, err
+		}
+	}
+	ms, _ := strconv.Atoi(client["list_interval_ms"]) // validated by the host
+	return &objects{b, options["prefix"], time.Duration(ms) * time.Millisecond}, nil
+}
+
+func (s *objects) close() error {
+	s.bucket.Close()
+	return nil
+}
+
+func (s *objects) locate(name string) string { return name }
+
+func (s *objects) interval() time.Duration { return s.every }
+
+func (s *objects) list(ctx context.Context) (all []object, err error) {
+	err = s.bucket.List(ctx, s.prefix, 0, func(o bucket.Object) bool {
+		if o.Size > 0 && !strings.HasSuffix(o.Key, "/") && !isMarker(o.Key) {
+			all = append(all, object{name: o.Key, version: o.ETag, size: o.Size})
+		}
+		return len(all) <= maxFiles
+	})
+	return all, err
+}
+
+func (s *objects) put(ctx context.Context, suffix string, data []byte) error {
+	return s.bucket.Put(ctx, s.prefix+suffix, "application/vnd.apache.parquet", data)
+}
+
+func (s *objects) open(ctx context.Context, o object) (content, error) {
+	return &download{ctx: ctx, bucket: s.bucket, object: bucket.Object{Key: o.name, ETag: o.version, Size: o.size}}, nil
+}
+
+// tailBytes at the end of an object are fetched with one request. They usually hold the footer, and
+// all of a small object.
+const tailBytes = 1 << 20
+
+// download reads ranges of an object.
+type download struct {
+	ctx    context.Context
+	bucket *bucket.Bucket
+	object bucket.Object
+	tail   []byte
+}
+
+// ReadAt implements io.ReaderAt for ranges within the object.
+func (d *download) ReadAt(p []byte, offset int64) (int, error) {
+	start := max(d.object.Size-tailBytes, 0)
+	if offset < start {
+		return d.fetch(p, offset)
+	}
+	if d.tail == nil {
+		tail := make([]byte, d.object.Size-start)
+		if _, err := d.fetch(tail, start); err != nil {
+			return 0, err
+		}
+		d.tail = tail
+	}
+	return copy(p, d.tail[offset-start:]), nil
+}
+
+func (d *download) fetch(p []byte, offset int64) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	body, err := d.bucket.Read(d.ctx, d.object, offset, offset+int64(len(p)))
+	if err != nil {
+		return 0, err
+	}
+	defer body.Close()
+	n, err := io.ReadFull(body, p)
+	if err != nil {
+		return n, fmt.Errorf("the download was interrupted: %v", err)
+	}
+	return n, nil
+}
+
+// Close implements io.Closer.
+func (*download) Close() error { return nil }

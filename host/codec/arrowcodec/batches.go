@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package arrowcodec
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/arrowipc"
+	"github.com/nervix-go/nervix/host/codec"
+)
+
+type batchDecoder struct {
+	reader *arrowipc.Reader
+	err    error
+	rows   []int32
+}
+
+// NewBatchDecoder returns a decoder for the payloads of a connector that decodes a columnar format
+// itself. Each call of Decode copies and decodes one payload, and reports the others as left.
+func NewBatchDecoder(schema *arrow.Schema) codec.Decoder {
+	reader, err := arrowipc.NewReader(schema, arrowipc.Limits{MaxRows: codec.GroupRows})
+	return &batchDecoder{reader: reader, err: err}
+}
+
+// Decode implements codec.Decoder.
+func (d *batchDecoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (out codec.Decoded, _ error) {
+	row, count := int32(0), payloads.Len()
+	if rows != nil {
+		count = len(rows)
+	}
+	if d.err != nil || count == 0 {
+		return out, d.err
+	}
+	if out.Left = count - 1; rows != nil {
+		row = rows[0]
+	}
+	message := memory.NewResizableBuffer(mem)
+	defer message.Release()
+	message.Resize(payloads.ValueLen(int(row)))
+	copy(message.Bytes(), payloads.Value(int(row)))
+	record, err := d.reader.Decode(message)
+	if err != nil {
+		out.Rejects = []codec.Reject{{Row: row, Reason: codec.Syntax, Text: "the connector sent invalid columns: " + err.Error()}}
+		return out, nil
+	}
+	defer record.Release()
+	for _, c := range record.Columns() {
+		c.Retain()
+		out.Columns = append(out.Columns, c)
+	}
+	d.rows = d.rows[:0]
+	for range record.NumRows() {
+		d.rows = append(d.rows, row)
+	}
+	out.Rows = d.rows
+	return out, nil
+}
