@@ -53,7 +53,7 @@ test: build
 # Every test. Code that runs inside a test binary gets the race detector, and a tag that overwrites released
 # buffers to expose use after release. The tests below test/ drive separate programs, and mostly wait for them,
 # so they run beside the others.
-test-all: build
+test-all: build lake
 	tools/servers.sh install
 	NERVIX_SERVERS=required $(MAKE) -k -j2 -Otarget test-race test-programs test-sequential TEST_JOBS=$$(( ($(TEST_JOBS) + 1) / 2 ))
 
@@ -68,6 +68,7 @@ test-race:
 	  $$($(GO) list ./... | grep -v /nervix/test/ | grep -vxF "$$($(GO) list $(SEQUENTIAL))")
 test-sequential:
 	$(TEST) -tags invariants -timeout 30m $(SEQUENTIAL)
+	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./parquet
 test-programs:
 	$(TEST) -timeout 30m ./test/...
 
@@ -122,7 +123,7 @@ soak:
 	NERVIX_SOAK=1 NERVIX_SERVERS=required $(GO) test -tags invariants -count=1 -timeout 240m ./...
 
 # The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos.
-bench: build bench-out/python/ready bench-windows bench-nexmark
+bench: build bench-out/python/ready bench-lake bench-windows bench-nexmark
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
 	$(GO) run ./bench/checkpoints
@@ -161,7 +162,7 @@ bench-out/python/ready: bench/ndjson/requirements.txt
 dist: dist-programs dist-capi
 # Released clients are static. Other builds keep cgo on, so that dependencies compile only once.
 dist-programs: STATIC = CGO_ENABLED=0
-dist-programs: build
+dist-programs: build lake
 	@GO=$(GO) packaging/archive.sh $(BIN) $(DIST)
 
 # The C library: capi, dist-capi, capi-test, capi-lint, bench-capi.
@@ -173,12 +174,16 @@ include test/console/console.mk
 # Stateful operators beside DuckDB and Flink: bench-nexmark, bench-windows.
 include bench/nexmark/nexmark.mk
 
+# Iceberg and Parquet: lake, lake-test, bench-lake.
+include cmd/nervix-connectors-lake/lake.mk
+
 # Inferencers: onnx, onnx-models, onnx-test, bench-onnx.
 include plugins/onnx/onnx.mk
 
 licenses:
 	@cd tools && $(GO) build -o ../$(BIN)/licenses ./licenses
 	@$(BIN)/licenses ./cmd/... ./connectors/... ./capi
+	@cd $(LAKE) && $(abspath $(BIN))/licenses .
 
 clean:
 	rm -rf $(BIN) dist demo-out bench-out

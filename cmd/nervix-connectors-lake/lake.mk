@@ -1,0 +1,16 @@
+# The Iceberg and Parquet connectors. They are a module of their own, which `make build` skips.
+LAKE := cmd/nervix-connectors-lake
+.PHONY: lake lake-test bench-lake
+
+lake:
+	$(STATIC) $(GO) build -C $(LAKE) -o $(abspath $(BIN))/nervix-connectors-lake .
+
+# test/lake skips without the program, unless NERVIX_SERVERS=required is set.
+lake-test: build lake
+	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./parquet
+	NERVIX_SERVERS=required $(TEST) ./test/lake
+
+bench-lake: build lake
+	tools/servers.sh install
+	$(GO) build -C $(LAKE) -o $(abspath $(BIN))/iceberg-loop ./bench
+	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -vet=off ./test/lake -run '^$$' -bench . -benchtime 1x
