@@ -163,9 +163,15 @@ func (b *Batch) write(conn *wire.Conn, h wire.Header, parts [][]byte, size int) 
 		return conn.Write(h, parts...)
 	}
 	err := conn.WriteBlock(h, b.block, parts...)
-	b.block = wire.NewBlock(headBytes+4*b.targetRows, size+size/4) // the offsets of the payloads stand before them
+	b.block = conn.NewBlock(headBytes+4*b.targetRows, size+size/4) // the offsets precede the payloads
 	b.payload.values = b.block.Bytes()
 	return err
+}
+
+// release frees the block that was kept for the next batch.
+func (b *Batch) release() {
+	b.block.Release()
+	b.block, b.payload.values = wire.Block{}, nil
 }
 
 func (b *Batch) errorColumn(rows int) (nulls int) {

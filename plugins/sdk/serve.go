@@ -3,13 +3,20 @@
 package sdk
 
 import (
+	"bufio"
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
+	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
+	"strconv"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-plugin"
@@ -40,7 +47,11 @@ func Serve(c Connector) {
 	if err != nil {
 		fail("data socket: %v", err)
 	}
-	server := NewServer(c, data, slog.New(slog.NewJSONHandler(stderr, nil)))
+	config, err := setUpTLS()
+	if err != nil {
+		fail("control connection: %v", err)
+	}
+	server := NewServer(c, joinShared(data), slog.New(slog.NewJSONHandler(stderr, nil)))
 	go func() {
 		_ = server.Run()
 		leave(server.Stopped())
@@ -48,6 +59,7 @@ func Serve(c Connector) {
 	plugin.Serve(&plugin.ServeConfig{
 		HandshakeConfig:  pluginv1.Handshake,
 		VersionedPlugins: pluginv1.Set(&processServer{server, stderr}),
+		TLSProvider:      func() (*tls.Config, error) { return config, nil },
 		GRPCServer: func(options []grpc.ServerOption) *grpc.Server {
 			return grpc.NewServer(append(options, grpc.MaxRecvMsgSize(2*MaxPartitions*MaxPartitionBytes))...) // an open call holds all partitions
 		},
@@ -82,6 +94,53 @@ func divertStdout() error {
 	return nil
 }
 
+// setUpTLS returns the configuration of the control service. go-plugin announces only a certificate
+// that it has generated itself, so os.Stdout becomes a pipe that adds ours to the handshake line.
+func setUpTLS() (*tls.Config, error) {
+	config, err := pluginv1.NewTLSConfig()
+	if err != nil {
+		return nil, err
+	}
+	if !config.ClientCAs.AppendCertsFromPEM([]byte(os.Getenv(pluginv1.HostCertificateVariable))) {
+		return nil, errors.New(pluginv1.HostCertificateVariable + " does not hold the host's certificate")
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	stdout, certificate := os.Stdout, base64.RawStdEncoding.EncodeToString(config.Certificates[0].Certificate[0])
+	os.Stdout = w
+	go func() { // ends with the process
+		lines := bufio.NewReader(r)
+		for {
+			line, err := lines.ReadString('\n')
+			if strings.HasSuffix(line, "|grpc|\n") {
+				line = line[:len(line)-1] + certificate + "\n"
+			}
+			if _, _ = stdout.WriteString(line); err != nil {
+				return
+			}
+		}
+	}()
+	return config, nil
+}
+
+// joinShared adds the host's memory file to the data socket. Without a usable one, the socket carries
+// everything.
+func joinShared(data net.Conn) net.Conn {
+	fd, err := strconv.ParseUint(os.Getenv(wire.SharedVariable), 10, 16)
+	if err != nil {
+		return data
+	}
+	_ = os.Unsetenv(wire.SharedVariable)
+	file := os.NewFile(uintptr(fd), "nervix-shared")
+	defer file.Close()
+	if shared, err := wire.JoinShared(data, file); err == nil {
+		return shared
+	}
+	return data
+}
+
 // leave ends the process after the data socket ended. After Stop that is an orderly end, and the host takes what is left of the process
 // group along. Otherwise the host is gone or cut us off: its guard pipe may be noticed later than its socket, and children must not stay.
 func leave(stopped <-chan struct{}) {
@@ -100,7 +159,7 @@ func killGroup() {
 	_ = unix.Kill(os.Getpid(), unix.SIGKILL)
 }
 
-// watchGuard ends this process and everything it started as soon as the host is gone, however it went (P-008). Nothing is flushed: a
+// watchGuard ends this process and everything it started as soon as the host is gone, however it went. Nothing is flushed: a
 // connector whose host is gone writes nothing more.
 func watchGuard() error {
 	unix.CloseOnExec(pluginv1.GuardFD)

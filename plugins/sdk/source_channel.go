@@ -173,6 +173,7 @@ func (c *sourceChannel) run() {
 	}
 	<-c.ctx.Done()
 	c.failed = c.close()
+	c.batch.release()
 	_ = c.conn.Write(wire.Header{Kind: wire.KindClosed, Channel: c.id})
 }
 

@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"context"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -52,28 +53,45 @@ func (g GoPlugin) Launch(ctx context.Context, c Installed) (Running, error) {
 	if err := c.verify(); err != nil {
 		return nil, err
 	}
+	config, err := pluginv1.NewTLSConfig()
+	if err != nil {
+		return nil, startFault(c, "certificate", err)
+	}
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: config.Certificates[0].Certificate[0]})
 	host, child, err := wire.Pair()
 	if err != nil {
 		return nil, startFault(c, "data socket", err)
 	}
 	p := &osProcess{data: host}
 	log := g.Log.With("connector", c.Descriptor.Kind)
+	shared, sharedFile, err := wire.Share(host)
+	if err != nil {
+		log.Warn("cannot share memory with the connector; using the slower socket", "error", err)
+	} else {
+		p.data = shared
+		defer sharedFile.Close()
+	}
 	p.client = plugin.NewClient(&plugin.ClientConfig{
 		HandshakeConfig:  pluginv1.Handshake,
 		VersionedPlugins: pluginv1.Set(nil),
 		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
-		AutoMTLS:         true,
+		TLSConfig:        config,
 		SkipHostEnv:      true,
 		StartTimeout:     math.MaxInt64, // ctx bounds the start
 		Logger:           hclog.NewNullLogger(),
 		UnixSocketConfig: &plugin.UnixSocketConfig{TempDir: g.runDir()},
 		RunnerFunc: func(_ hclog.Logger, cmd *exec.Cmd, _ string) (goplugin.Runner, error) {
-			r, err := newRunner(c.Path, cmd.Env, child, log)
+			env := append(cmd.Env, pluginv1.HostCertificateVariable+"="+string(certificate))
+			r, err := newRunner(c.Path, env, child, log)
 			if err != nil {
 				return nil, err
 			}
 			if c.Prepare != nil {
 				c.Prepare(r.cmd)
+			}
+			if sharedFile != nil { // after Prepare, whose files have fixed numbers
+				r.cmd.Env = append(r.cmd.Env, fmt.Sprintf("%s=%d", wire.SharedVariable, 3+len(r.cmd.ExtraFiles)))
+				r.cmd.ExtraFiles = append(r.cmd.ExtraFiles, sharedFile)
 			}
 			p.runner = r
 			if !p.give(r) {

@@ -82,7 +82,7 @@ func (b *sinkBody) front() int { return sinkHeadBytes + sinkRowBytes*len(b.ids) 
 
 // write sends the batches that were measured last.
 func (b *sinkBody) write(conn *wire.Conn, h wire.Header, batches []arrow.RecordBatch, bytes int) error {
-	block := wire.NewBlock(b.front(), bytes+8) // padding follows
+	block := conn.NewBlock(b.front(), bytes+8) // padding follows
 	values := block.Bytes()
 	b.offsets = append(b.offsets[:0], 0)
 	for _, batch := range batches {

@@ -27,7 +27,8 @@ type Conn struct {
 	c       net.Conn
 	maxBody int
 	in      *reader
-	local   *pipeEnd // nil unless c is of Pipe
+	local   *pipeEnd   // nil unless c is from Pipe
+	shared  *sharedEnd // nil unless the connection is from Share or JoinShared
 
 	out struct {
 		sync.Mutex
@@ -38,13 +39,22 @@ type Conn struct {
 
 // New wraps c and takes it over. maxBody bounds what Read accepts.
 func New(c net.Conn, maxBody int) *Conn {
-	conn := &Conn{c: c, maxBody: maxBody, in: newReader(c)}
+	shared, ok := c.(*sharedEnd)
+	if ok {
+		c = shared.Conn // vectored I/O needs the socket itself
+	}
+	conn := &Conn{c: c, maxBody: maxBody, in: newReader(c), shared: shared}
 	conn.local, _ = c.(*pipeEnd)
 	return conn
 }
 
 // Close ends the connection; blocked calls of Read and Write return with an error.
-func (c *Conn) Close() error { return c.c.Close() }
+func (c *Conn) Close() error {
+	if c.shared != nil {
+		return c.shared.Close()
+	}
+	return c.c.Close()
+}
 
 // Write sends one frame; h.Length is filled in. Frames of concurrent writers do not mix.
 func (c *Conn) Write(h Header, parts ...[]byte) error {
@@ -74,11 +84,16 @@ func (c *Conn) Read(accept func(Header) error) (Header, *memory.Buffer, error) {
 		return Header{}, nil, err
 	}
 	h, ok := parseHeader(head)
-	if !ok {
+	shared := head[sharedAt] == 1
+	if !ok || shared && c.shared == nil {
 		return Header{}, nil, violation("a frame of kind %d with reserved bytes %d %d", head[4], head[6], head[7])
 	}
 	if err := c.judge(h, accept); err != nil {
 		return h, nil, err
+	}
+	if shared {
+		body, err := c.readShared(int(h.Length))
+		return h, body, err
 	}
 	if h.Length == 0 {
 		return h, nil, nil

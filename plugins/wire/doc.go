@@ -9,5 +9,6 @@
 // may overdraw the bytes. Overdrawing batches, a body above the limit, an unknown channel or kind is a violation: the connection is cut.
 //
 // Buffers: a received body lives in a pooled buffer; the reference Read returns belongs to the caller. Parts given to Write are read
-// until it returns. Over a Pipe, a body that was built in a Block reaches the reader without a copy.
+// until it returns. A body that was built in a Block bypasses the socket if the connection is a Pipe or has
+// shared memory (Share).
 package wire

@@ -49,6 +49,9 @@ type Header struct {
 // HeaderBytes is the size of an encoded header; a multiple of 8 so that bodies keep their alignment.
 const HeaderBytes = 24
 
+// sharedAt is the offset of the header byte that is 1 if the body is in shared memory.
+const sharedAt = 6
+
 func (h Header) put(b []byte) {
 	binary.LittleEndian.PutUint32(b, h.Length)
 	b[4], b[5], b[6], b[7] = byte(h.Kind), h.Flags, 0, 0
@@ -66,5 +69,5 @@ func parseHeader(b []byte) (Header, bool) {
 		Count:   binary.LittleEndian.Uint32(b[12:]),
 		Arg:     binary.LittleEndian.Uint64(b[16:]),
 	}
-	return h, h.Kind.valid() && b[6] == 0 && b[7] == 0
+	return h, h.Kind.valid() && b[sharedAt] <= 1 && b[7] == 0
 }
