@@ -157,6 +157,20 @@ func TestPatternGoesOnInCompressedParts(t *testing.T) {
 	}
 }
 
+func TestCompressedCopyOfAFileThatMovedAwayIsNotReadAgain(t *testing.T) {
+	eachBound(t, func(w world) {
+		w.must(os.Mkdir(w.path("old"), 0o755))
+		w.write("app.log.1", "1\n2\n")
+		w.write("old/copy", packed(".gz", "1\n2\n3\n"))
+		k := w.keep(w.followPlan("app.log*"))
+		w.took(k.src, "1", "2") // unacknowledged, so the source waits for a copy however slow the test is
+		w.rename("app.log.1", "old/app.log.1")
+		w.rename("old/copy", "app.log.2.gz")
+		k.took("3")
+		k.lists("app.log.2.gz")
+	})
+}
+
 func TestWholeFileComesOnceForEachContent(t *testing.T) {
 	eachBound(t, func(w world) {
 		document := func(middle string) string { return long('x') + "\n" + middle + "\n" + long('y') + "\n" }

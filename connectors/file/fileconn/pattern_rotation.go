@@ -99,29 +99,55 @@ func (s *scan) depart(m *member) {
 			return
 		}
 	}
-	if m.found.name == "" && !m.linked() && s.compressed(m, rotations) && s.matching.has(m.found) {
+	if m.found.name == "" && s.compressed(m, rotations) && s.matching.has(m.found) {
 		s.matched(m, s.matching.byInode[m.inode()])
 		return
 	}
 	s.judge(m)
 }
 
-// compressed moves a member whose file was removed to its compressed or decompressed copy, so that
-// the copy is not read as new.
+// compressed moves a member whose file was removed or left the directory to its compressed or
+// decompressed copy, so that the copy is not read as new.
 func (s *scan) compressed(m *member, rotations []beside) bool {
+	moved := m.linked()
+	if moved && beingWritten(m.file.raw) {
+		return false
+	}
 	if m.file != nil && !m.id.telling(m.last) { // it was empty when it had a name
 		if id, err := identityOf(m.file, min(m.seen.size, hashedBytes)); err == nil {
 			m.id = id
 		}
 	}
 	kin := func(one beside) bool { return packedName(one.name) && filepath.Dir(one.name) == filepath.Dir(m.home) }
-	claims := func(one beside) bool { return kin(one) && s.claimRotated(m, one, true) }
+	takes := func(one beside) bool { return (!moved || s.holdsRest(m, one)) && s.claimRotated(m, one, true) }
+	claims := func(one beside) bool { return kin(one) && takes(one) }
 	if plain, packed := unpack.PlainName(m.name); packed {
-		if one, ok := s.matching.named(plain); ok && s.claimRotated(m, one, true) {
+		if one, ok := s.matching.named(plain); ok && takes(one) {
 			return true
 		}
 	}
 	return slices.ContainsFunc(rotations, claims) || slices.ContainsFunc(s.freePacked, claims)
+}
+
+// holdsRest reports whether a possible copy is long enough to have the unread part of a member's open
+// file. Otherwise switching to it would lose that part.
+func (s *scan) holdsRest(m *member, one beside) bool {
+	if m.file.packed() { // its length is unknown until it has been read
+		return !m.due
+	}
+	if s.claimed[one.inode()] {
+		return false
+	}
+	f, _, err := s.look(one)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	if fits, _ := m.id.fits(f, m.last); !fits {
+		return false
+	}
+	n, _ := f.ReadAt(make([]byte, 1), m.seen.size-1)
+	return n == 1
 }
 
 func (m *member) lost() bool { return m.file == nil && m.found.name == "" }
