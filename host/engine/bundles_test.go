@@ -56,6 +56,7 @@ func sieved(n int) int {
 // in the order of its branch and way.
 func TestEveryRowKeepsItsBranchAndOrder(t *testing.T) {
 	// req: R-010 half: ingestors, junctions and emitters, error records included; subscriptions come later
+	// req: R-101 half: routes of junctions, and error routes of junctions and emitters
 	seeds := uint64(30)
 	if os.Getenv("NERVIX_SOAK") != "" {
 		seeds = 1500

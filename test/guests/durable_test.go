@@ -32,7 +32,7 @@ func countingArena(t *testing.T, window int) *arena {
 // Rows go to the beds in turn, and the window is one row a bed. So when a row is given, all earlier ones of its bed are acknowledged, and its count
 // must be at least its place among them. A kill may add one to each bed, for the row under way; that surplus must stay too.
 func TestKillsWhileGuestsCount(t *testing.T) {
-	// req: W-117, W-223, W-228
+	// req: W-117, W-223, W-228, R-072
 	// req: W-157 half: a source with acknowledgements, and an owner that comes back
 	// req: W-222 half: there are no replicas
 	if testing.Short() {

@@ -260,6 +260,7 @@ func laborious(d time.Duration) func(*guest, []byte) int32 {
 }
 
 func TestAPreparationThatFailsResetsEveryBranch(t *testing.T) {
+	// req: W-176 half: owner loss resets without a verdict; TestOnlyAVerdictDiscardsState shows that other faults do not
 	// req: W-137 half: one policy for rejected state, and a budget of the test's own
 	for _, load := range []func(*guest, []byte) int32{func(*guest, []byte) int32 { return -8 }, laborious(2 * trialBudget)} {
 		onLimitedFarm(t, standby.Config{RestoreLimit: trialBudget}, func(f *clusterFarm) {

@@ -264,6 +264,28 @@ func TestSlotBoundsWhatIsSent(t *testing.T) {
 	})
 }
 
+// req: R-044
+func TestSlotDoesNotGrowWithCapacity(t *testing.T) {
+	f, _ := formats(t)
+	inMesh(t, f, f, func(t *testing.T, h *hop, got chan *batch.Batch) {
+		h.inlet.Pause()
+		h.publish(newBatch(f, 0), make([]uint64, 1), nil)
+		time.Sleep(time.Second)
+		h.from.SetCapacity(100)
+		for id := range int64(100) {
+			h.publish(newBatch(f, id+1), make([]uint64, 1), nil)
+		}
+		time.Sleep(time.Second)
+		if sent, kept := h.sender.Status().Unresolved, h.from.Observe().Depth; sent != 1 || kept != 100 {
+			t.Fatalf("%d batches were sent and %d kept", sent, kept)
+		}
+		h.inlet.Resume()
+		for range 101 {
+			<-got
+		}
+	})
+}
+
 func FuzzBody(f *testing.F) {
 	_, format := formats(f)
 	b := newBatch(format, 1, 2, 1)
