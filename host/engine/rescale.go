@@ -8,9 +8,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"math"
-	"path"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -20,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/node/upstream"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/state"
+	"github.com/nervix-go/nervix/plugins/fileroot/rotation"
 )
 
 // A change of parallelism is committed while one shard holds all subtasks of the operator, so its owner
@@ -172,7 +171,10 @@ func dividePartitions(
 		at, _ := slices.BinarySearchFunc(own, m.From.Instance, func(p state.Partition, n state.Instance) int {
 			return cmp.Compare(p.Instance, n)
 		})
-		name := originalName(own[at].Name, names)
+		name := own[at].Name
+		if original, found := rotation.Original(name, func(name string) bool { return names[name] }); found {
+			name = original
+		}
 		if _, known := byName[name]; !known {
 			byName[name] = uint8(len(byName) % n)
 		}
@@ -189,28 +191,4 @@ func dividePartitions(
 		put[key] = &state.Position{Sequence: 1, Identity: append([]byte{0, 0}, next.partition().Identity...)}
 	}
 	return slices.DeleteFunc(moves, func(m state.PartitionMove) bool { return m.Subtask == m.From.Subtask }), put
-}
-
-// originalName returns the one among names that a file seems to be a rotated copy of, or else name. Rotation
-// adds a suffix, as in app.log.1.gz, or a number before the extension, as in app-2024-05-01.log.gz. A false
-// match only makes the division less even.
-func originalName(name string, names map[string]bool) string {
-	for i := strings.LastIndexByte(name, '/') + 2; i < len(name)-1; i++ {
-		if !strings.ContainsRune(".-_", rune(name[i])) {
-			continue
-		}
-		stem, added := name[:i], name[i:]
-		if names[stem] {
-			return stem
-		}
-		if '0' <= added[1] && added[1] <= '9' || strings.HasPrefix(added, ".old.") {
-			last := path.Ext(added)
-			for _, ext := range [...]string{path.Ext(strings.TrimSuffix(added, last)), last} {
-				if len(ext) < len(added) && names[stem+ext] {
-					return stem + ext
-				}
-			}
-		}
-	}
-	return name
 }

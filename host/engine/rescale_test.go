@@ -34,7 +34,9 @@ func TestRescaleDividesPartitions(t *testing.T) {
 		{true, []string{"t", "t", "t", "t"}, []uint8{0, 1, 2, 0}},
 		{false, []string{"part-1", "part-2", "part-10", "part-1"}, []uint8{0, 1, 2, 0}},
 		{false, []string{"app.log.2.gz", "db.log", "app.log.1", "app.log", "db.log-20240501"}, []uint8{0, 1, 0, 0, 1}},
-		{false, []string{"a.log", "a-eu.log", "a-2024-05-01.log.gz", "a.1.log", "a.old.log"}, []uint8{0, 1, 0, 0, 0}},
+		{false, []string{"a.log", "a-eu.log", "a-2024-05-01.log.gz", "a.1.log", "a.log.old"}, []uint8{0, 1, 0, 0, 0}},
+		{false, []string{"p-0", "p-1", "p-0.1", "p-1.2.gz", "p-1.gz", "p-0_2031-05-01T10:00Z"}, []uint8{0, 1, 0, 1, 1, 0}},
+		{false, []string{"a.log", "a.log.1b", "a.log-", "b/a.log.1"}, []uint8{0, 1, 2, 0}},
 		{false, []string{"a", "a.d/b", "a.d/b.1"}, []uint8{0, 1, 1}},
 	} {
 		if got := subtasksAfter(3, c.numbered, c.names...); !slices.Equal(got, c.want) {

@@ -12,11 +12,11 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/plugins/fileroot"
+	"github.com/nervix-go/nervix/plugins/fileroot/rotation"
 	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
@@ -133,9 +133,6 @@ func (d folder) look(b beside) (*input, fs.FileInfo, error) {
 	return f, info, nil
 }
 
-// counter is what rotation puts into a name: numbers and dates. old is the other custom.
-var counter = regexp.MustCompile(`^[-._][-._:+TZ0-9]*[0-9]Z?$`)
-
 // number is a counter that grows with the age of the file; dates grow with its youth.
 var number = regexp.MustCompile(`^[-._][0-9]{1,3}$`)
 
@@ -184,31 +181,13 @@ func btoi(b bool) int {
 	return 0
 }
 
-// rotated says whether a name is one that rotation gives to the files that had the path before: `app.log.1`, `app.log-20310501`, `app-2031-05-01.log`,
-// `app.log.old`, each also compressed. Other streams (`app-errors.log`) are none, nor is what an emitter writes under such a name.
+// rotated reports whether name is that of a rotated copy of the path, and not the output of an emitter.
 func (d folder) rotated(name string) bool {
 	return d.counter(name) != "" && !isOutput(d.root.Path(name))
 }
 
-// counter is what rotation added to the name; empty if it did not.
-func (d folder) counter(name string) string {
-	if filepath.Dir(name) != filepath.Dir(d.name) {
-		return ""
-	}
-	base, name := filepath.Base(d.name), filepath.Base(name)
-	if !packedName(base) {
-		name, _ = unpack.PlainName(name)
-	}
-	if rest, ok := strings.CutPrefix(name, base); ok && (counter.MatchString(rest) || rest == ".old") {
-		return rest
-	}
-	extension := filepath.Ext(base)
-	rest, ok := strings.CutPrefix(name, strings.TrimSuffix(base, extension))
-	if rest, cut := strings.CutSuffix(rest, extension); ok && cut && extension != "" && counter.MatchString(rest) {
-		return rest
-	}
-	return ""
-}
+// counter returns what rotation has added to the path to make name, or "".
+func (d folder) counter(name string) string { return rotation.Counter(d.name, name) }
 
 // startsLike says whether f begins with the bytes.
 func startsLike(f io.ReaderAt, head []byte) bool {

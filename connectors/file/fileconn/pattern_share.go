@@ -6,13 +6,10 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"path/filepath"
-	"regexp"
-	"sync"
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
+	"github.com/nervix-go/nervix/plugins/fileroot/rotation"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -58,7 +55,7 @@ func (s *scan) assign(b *sdk.Batch) bool {
 		one := s.matching.all[s.assigned]
 		file := sighting{one.name, one.inode()}
 		if _, known := h.mine[file]; !known {
-			claims, h.asked = append(claims, claimOf(one.name, s.identify(one))), append(h.asked, file)
+			claims, h.asked = append(claims, s.claimOf(one.name, s.identify(one))), append(h.asked, file)
 		}
 	}
 	if h.asking = len(claims) > 0; h.asking {
@@ -83,11 +80,11 @@ func (s *scan) report(b *sdk.Batch) {
 	if h.held == nil {
 		h.mine, s.assigned = make(map[sighting]bool), 0
 		for _, m := range s.members {
-			h.held = append(h.held, claimOf(m.name, m.id))
+			h.held = append(h.held, s.claimOf(m.name, m.id))
 			h.mine[sighting{m.name, m.inode()}] = true
 		}
 		for _, m := range s.parked {
-			if c := claimOf("", m.id); c[0] != 0 {
+			if c := s.claimOf("", m.id); c[0] != 0 {
 				h.held = append(h.held, c)
 			}
 		}
@@ -109,23 +106,21 @@ func (s *scan) identify(one beside) identity {
 	return identity{ino: one.inode().ino, born: birth(f.raw)}
 }
 
-// rotationSuffix matches what rotation adds to a name, at its end or before its extension.
-var rotationSuffix = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?:[-._][-._:+TZ0-9]*[0-9]Z?|\.old)(\.[^.]*[^.0-9][^.]*)?$`)
-})
-
 // claimOf returns the claim for a file, whose name may be empty. The device is left out, because each
 // node numbers its mounts differently. A compressed or rotated copy goes to the subtask of its original,
 // which alone can tell what has been read of it.
-func claimOf(name string, id identity) (c sdk.Claim) {
+func (s *scan) claimOf(name string, id identity) (c sdk.Claim) {
 	if id.ino != 0 {
 		le := binary.LittleEndian
 		c[0] = xxh3.Hash(le.AppendUint64(le.AppendUint64([]byte{0}, id.ino), uint64(id.born))) | 1
 	}
 	if name != "" {
-		plain, _ := unpack.PlainName(name)
-		dir, base := filepath.Split(plain)
-		for i, n := range [...]string{name, plain, dir + rotationSuffix().ReplaceAllString(base, "$1")} {
+		plain, _ := rotation.PlainName(name)
+		original, _ := rotation.Original(name, func(name string) bool {
+			_, listed := s.matching.named(name)
+			return listed
+		})
+		for i, n := range [...]string{name, plain, original} {
 			c[1+i] = xxh3.HashString(n) | 1
 		}
 	}

@@ -11,11 +11,10 @@ import (
 	"io"
 	"io/fs"
 	"math"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/codec/framing"
+	"github.com/nervix-go/nervix/plugins/fileroot/rotation"
 	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
@@ -29,16 +28,8 @@ const (
 	maxCheckpoints  = 64
 )
 
-// PlainName returns name without its compression extension and reports whether it had one. Names
-// only identify rotated files; content decides how a file is read. Unsupported formats are listed
-// too, so that such a rotated file is reported rather than overlooked.
-func PlainName(name string) (plain string, packed bool) {
-	switch end := filepath.Ext(name); strings.ToLower(end) {
-	case ".gz", ".gzip", ".zst", ".zstd", ".bz2", ".xz", ".lz4", ".zip":
-		return strings.TrimSuffix(name, end), true
-	}
-	return name, false
-}
+// PlainName is rotation.PlainName.
+func PlainName(name string) (plain string, packed bool) { return rotation.PlainName(name) }
 
 // Reader is the content of a compressed file that does not change. It is for one goroutine at a time, and needs no closing.
 type Reader struct {
