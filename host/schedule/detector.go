@@ -52,6 +52,8 @@ type probeHistory struct {
 	// probing is the sum of the probe intervals since lastAnswer. Unlike elapsed time, it does not
 	// grow while this process is frozen.
 	probing time.Duration
+	// leasedProbing is the part of probing in which this node had a lease.
+	leasedProbing time.Duration
 }
 
 // NewFailureDetector returns a detector that has no lease and has heard no node.
@@ -93,9 +95,11 @@ func (d *FailureDetector) Term(term uint64, now vtime.Boot) {
 }
 
 // Probed records the probe of one probe interval.
-func (d *FailureDetector) Probed(n ident.Node) {
+func (d *FailureDetector) Probed(n ident.Node, now vtime.Boot) {
 	p := d.peers[n]
-	p.probing += d.timing.ProbeInterval
+	if p.probing += d.timing.ProbeInterval; d.HasLease(now) {
+		p.leasedProbing += d.timing.ProbeInterval
+	}
 	d.peers[n] = p
 }
 
@@ -127,6 +131,9 @@ func (d *FailureDetector) Status(n ident.Node, now vtime.Boot) Status {
 		return Unknown
 	case p.probing < timeout*8/10, !p.everAnswered && now.Sub(d.firstLease) < startGrace:
 		return Unknown
+	case p.leasedProbing >= goneAfter:
+		// An overloaded node may never keep its lease for goneAfter without a break.
+		return Gone
 	case now.Sub(d.leasedSince) < goneAfter, p.everAnswered && now.Sub(p.lastAnswer) < goneAfter:
 		return Lost
 	}

@@ -32,13 +32,17 @@ func TestStatus(t *testing.T) {
 		n(".", 50) + "t" + n(".", 50): schedule.Lost,
 		"a" + n(".", 299):             schedule.Lost,
 		"a" + n(".", 300):             schedule.Gone,
+
+		"a" + n(n(".", 100)+n("x", 20), 2) + n(".", 20): schedule.Lost,
+		"a" + n(n(".", 100)+n("x", 20), 3) + n(".", 20): schedule.Gone,
+		"a" + n("x", 400) + n(".", 20):                  schedule.Lost,
 	} {
 		w, now := schedule.NewFailureDetector(1), vtime.BootFromNS(1e12)
 		for i, round := range rounds {
 			if now = now.Add(defaults.ProbeInterval); round == 'z' {
 				continue
 			}
-			if w.Probed(2); round != 'x' {
+			if w.Probed(2, now); round != 'x' {
 				w.Read(registry.NewState(), now, now)
 			}
 			switch round {

@@ -161,7 +161,7 @@ func (s *sim) round(n *simNode) {
 	now := s.boot(n)
 	n.detector.Term(s.term, now)
 	for _, other := range s.nodes {
-		n.detector.Probed(other.id)
+		n.detector.Probed(other.id, now)
 		if !n.cut && other.reachable() && !other.mute && (s.rule == alwaysAnswers || other.detector.HasLease(s.boot(other))) {
 			n.detector.Heard(other.id, now)
 		}

@@ -51,7 +51,7 @@ func (h *Holder) beginInterval() {
 	h.recordLocked(h.cfg.Self.Node, nodeReport{registry.CurrentVersion, disk, now})
 	h.mu.detector.Term(h.cfg.Log.Term(), now)
 	for _, n := range others {
-		h.mu.detector.Probed(n)
+		h.mu.detector.Probed(n, now)
 	}
 	for n, health := range h.mu.peers {
 		health.Up = h.mu.detector.Status(n, now) == schedule.Up
