@@ -41,6 +41,10 @@ var edges = []edge{
 		return p.try(text + "CREATE PLACEMENT wide FROM " + strings.Join(names[:from], ", ") + " TO " +
 			strings.Join(names, ", ") + " NEUTRAL; COMMIT")
 	}},
+	{"members in a list of `PLACEMENT` or `RELOCATE`", "256 members", func(p *probe, n int) error {
+		return errors.Join(p.try("CREATE PLACEMENT long FROM a"+repeat(", a", n-1)+" TO b NEUTRAL"),
+			p.try("RELOCATE RELAY a"+repeat(", RELAY a", n-1)+" ONTO NODE n1 IGNORE PREFERENCES"))
+	}},
 	{"expression depth", "200", func(p *probe, n int) error { return p.junction(repeat("trim(", n-1) + "input.text" + repeat(")", n-1)) }},
 	{"terms per statement", "65536", func(p *probe, n int) error { return p.junction("concat(input.text" + repeat(", 'a'", n-2) + ")") }},
 	{"arguments of a UDF", "8 arguments", func(p *probe, n int) error {

@@ -202,9 +202,15 @@ func TestInvalidBatchIsRejectedBeforeAdmission(t *testing.T) {
 }
 
 func TestBatchWithTooManyRowsIsNotSent(t *testing.T) {
-	record := array.NewRecordBatch(arrow.NewSchema(nil, nil), nil, maxRows+1)
-	_, err := new(bodyEncoder).append(nil, Format{}, &batch.Batch{Record: record})
-	if err == nil || !strings.Contains(err.Error(), "MAX BATCH SIZE") {
+	encode := func(rows int64) error {
+		record := array.NewRecordBatch(arrow.NewSchema(nil, nil), nil, rows)
+		_, err := new(bodyEncoder).append(nil, Format{}, &batch.Batch{Record: record})
+		return err
+	}
+	if err := encode(maxRows); err != nil {
+		t.Fatal(err)
+	}
+	if err := encode(maxRows + 1); err == nil || !strings.Contains(err.Error(), "MAX BATCH SIZE") {
 		t.Fatal(err)
 	}
 }
