@@ -3,11 +3,13 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/nodetest"
+	"github.com/nervix-go/nervix/host/peer"
 	"github.com/nervix-go/nervix/host/peer/peertest"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -25,6 +28,8 @@ type trio struct {
 	engines map[ident.Node]*Engine
 	mesh    *peertest.Mesh
 	mu      sync.Mutex // serializes revisions
+	// corrupt is the number of batches that node 1 has yet to corrupt when it sends them.
+	corrupt atomic.Int32
 }
 
 // onThreeNodes runs a test in virtual time.
@@ -37,6 +42,9 @@ func onThreeNodes(t *testing.T, use func(c *trio)) {
 		config.Clocks, config.Propose = nil, c.propose
 		for id := ident.Node(1); id <= 3; id++ {
 			config.Node, config.Lanes, config.Network = id, 4-int(id), c.mesh.Start(id)
+			if id == 1 {
+				config.Network = corruptingNetwork{config.Network, &c.corrupt}
+			}
 			e := New(config)
 			c.engines[id] = e
 			c.must(install(e, nil, c.state))
@@ -44,6 +52,34 @@ func onThreeNodes(t *testing.T, use func(c *trio)) {
 		}
 		use(c)
 	})
+}
+
+type corruptingNetwork struct {
+	peer.Network
+	left *atomic.Int32
+}
+
+func (n corruptingNetwork) Open(ctx context.Context, to ident.Node, op peer.Operation) (peer.Stream, error) {
+	s, err := n.Network.Open(ctx, to, op)
+	if err == nil && op == channelOperation {
+		s = corruptingStream{s, n.left}
+	}
+	return s, err
+}
+
+type corruptingStream struct {
+	peer.Stream
+	left *atomic.Int32
+}
+
+// Write overwrites the start of an Arrow message, which is a marker and the length of its metadata.
+func (s corruptingStream) Write(p []byte) (int, error) {
+	if at := bytes.Index(p, []byte{0xff, 0xff, 0xff, 0xff}); at >= 0 && s.left.Load() > 0 {
+		s.left.Add(-1)
+		p = bytes.Clone(p)
+		copy(p[at:], "not arrow")
+	}
+	return s.Stream.Write(p)
 }
 
 // revise passes the next revision to all engines, without waiting for them.

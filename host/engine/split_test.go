@@ -74,6 +74,21 @@ func TestSlowSinkOnAnotherNodeAppliesBackpressure(t *testing.T) {
 	})
 }
 
+func TestInvalidBatchIsRedeliveredWithoutARestart(t *testing.T) {
+	onThreeNodes(t, func(c *trio) {
+		src := c.source("probes", bedRows(100, 1)...)
+		c.corrupt.Store(1)
+		c.spread(short, apart)
+		pass(10 * time.Second)
+		src.Add(bedRows(101, 50)...)
+		pass(time.Second)
+		c.wantInOrder(100, 51, false)
+		if rejects := src.Rejects(); len(rejects) != 1 || !strings.Contains(c.logs.String(), "from another node is invalid") {
+			t.Errorf("rejected lines %v\n%s", rejects, c.logs)
+		}
+	})
+}
+
 // req: R-033
 func TestBrokenLinkRestartsTheDomain(t *testing.T) {
 	onThreeNodes(t, func(c *trio) {

@@ -77,7 +77,7 @@ type feed struct {
 	c       *cluster
 	domain  string
 	written atomic.Int64
-	burst   atomic.Int64 // lines every 2 ms
+	burst   atomic.Int64 // lines in each write
 }
 
 // share makes a file that is the same in the file roots of all nodes.

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -36,6 +37,7 @@ func TestARollingUpgradeWithGuests(t *testing.T) {
 	other := otherBuild(t)
 	c := startCluster(t, 3, func(_ int, o *nodes.Options) { o.Command = []string{other} })
 	flows := []*flow{c.countingFlow("a", 16), c.countingFlow("b", 100)}
+	older := !strings.Contains(c.do("SHOW CLUSTER STATUS"), "cluster_version")
 	for range rounds(10) {
 		for i := range c.Nodes {
 			c.smoothly("a restart of "+c.Nodes[i].Name, flows, func() {
@@ -43,6 +45,12 @@ func TestARollingUpgradeWithGuests(t *testing.T) {
 				c.Nodes[i].Command = nil
 				c.restart(c.Nodes[i])
 			})
+			if older && i == 0 && c.Nodes[1].Command != nil {
+				mixed := c.Nodes[0].Dial()
+				mixed.Use("a")
+				t.Log(mixed.Refused("ALTER BRANCH by_lane SET PARALLELISM 3"))
+				t.Log(mixed.Refused("RELOCATE RELAY trends ONTO NODE " + c.Others(c.owner("a"))[0].Name + " IGNORE PREFERENCES"))
+			}
 		}
 	}
 	// The upgraded cluster can spread a domain that the other build has started.
@@ -53,7 +61,15 @@ func TestARollingUpgradeWithGuests(t *testing.T) {
 		out, err := s.Try("ALTER BRANCH by_lane SET PARALLELISM 3")
 		return err == nil && out.Disposition == client.Completed
 	})
-	flows[0].goesOn()
+	for _, f := range flows {
+		f.goesOn()
+	}
+	c.smoothly("RELOCATE", flows, func() {
+		c.do("USE b;\nRELOCATE WASM PROCESSOR counter ONTO NODE " + c.Others(c.owner("b"))[0].Name + " IGNORE PREFERENCES")
+	})
+	if len(c.shards()) < 3+2 {
+		t.Errorf("the domains are not divided: %+v", c.shards())
+	}
 }
 
 // No lock keeps a change apart from a move: either may come at any step of the other.

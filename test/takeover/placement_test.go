@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
@@ -102,4 +103,67 @@ START`)
 		t.Fatalf("the group is not with its source: %s", said)
 	}
 	flows("REQUIRE COLOCATION")
+}
+
+const everyKind = `CREATE SCHEMA item (k I64);
+CREATE SCHEMA note (k I64, text STRING OPTIONAL);
+CREATE WIRE JSON SCHEMA note_wire MODE LOOSE (k INTEGER, text STRING OPTIONAL);
+CREATE CODEC note_codec FROM WIRE JSON SCHEMA note_wire TO SCHEMA note;
+CREATE HASH MAP notes KEY k FROM RESOURCE tables VERSION 1 PATH 'notes' DECODE USING note_codec;
+CREATE BRANCH by_k SCHEMA item TTL 1h;
+CREATE RELAY latest SCHEMA item UNBRANCHED WITH MATERIALIZED STATE LAST BY TIMESTAMP;
+CREATE RELAY questions SCHEMA item UNBRANCHED;
+CREATE RELAY answers SCHEMA note UNBRANCHED;
+CREATE RELAY keyed SCHEMA note BRANCHED BY by_k;
+CREATE INGESTOR facts FROM FILE 'facts' FOLLOW DECODE JSON TO latest;
+CREATE INGESTOR asking FROM FILE 'questions' FOLLOW DECODE JSON TO questions;
+CREATE JUNCTION reader FROM questions USING MATERIALIZED STATE latest REQUIRED SKIP
+  TO answers SET k = relay_state.latest.k, text = LOOKUP_HASH_MAP('notes', 0, 'text');
+CREATE CORRELATOR pairs LEFT FROM latest RIGHT FROM questions
+  CORRELATE WHERE left.k = right.k MATCH EARLIEST MAX TIME 1h ON CORRELATION TIMEOUT DROP, DROP
+  TO answers SET k = left.k, text = 'matched';
+CREATE REORDERER sorter FROM latest BY k MAX TIME 1h TO answers SET k = input.k, text = 'sorted';
+CREATE GENERATOR repeater USING MATERIALIZED STATE latest EACH 200ms
+  TO answers SET k = relay_state.latest.k, text = 'generated';
+CREATE REINGESTOR regroup FROM answers TO keyed;
+CREATE EMITTER out FROM keyed TO FILE 'out' ENCODE JSON;
+START`
+
+// Each member moves between a fact, which becomes state, and the question that needs that state.
+// TestAnImpossiblePlacementMovesNothing moves windows and guests.
+func TestEveryKindOfMemberMovesWithItsState(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	t.Parallel()
+	c := startCluster(t, 3, withCores, withoutFailovers)
+	facts, questions, s, tables := c.share("facts"), c.share("questions"), c.dial(), t.TempDir()
+	s.Do("CREATE DOMAIN d;\nUSE d;\nCREATE RESOURCE tables")
+	nodes.WriteFile(t, tables+"/notes", []byte(`{"k":0,"text":"looked up"}`+"\n"))
+	if _, err := s.Upload(t.Context(), client.UploadOptions{Domain: "d", Resource: "tables", Directory: tables}); err != nil {
+		t.Fatal(err)
+	}
+	s.Do(everyKind)
+	for k, member := range []string{
+		"RELAY latest", "CORRELATOR pairs", "REORDERER sorter", "GENERATOR repeater", "HASH MAP notes", "JUNCTION reader",
+		"REINGESTOR regroup", "EMITTER out", "INGESTOR facts",
+	} {
+		fmt.Fprintf(facts, "{\"k\":%d}\n", k)
+		nodes.Eventually(t, "the fact is acknowledged", func() bool { return s.Ingestor("facts").Position.Line > int64(k) })
+		to := fmt.Sprint("n", 2+k%2)
+		s.Do("RELOCATE " + member + " ONTO NODE " + to + " IGNORE PREFERENCES")
+		fmt.Fprintf(questions, "{\"k\":%d}\n", k)
+		for _, text := range []string{"looked up", "matched", "generated"} {
+			line := fmt.Sprintf(`{"k":%d,"text":%q}`, k, text)
+			nodes.Eventually(t, line+" comes out after the move of "+member, func() bool {
+				return strings.Contains(string(nodes.ReadFile(t, c.Root+"/out")), line)
+			})
+		}
+		var moved struct{ Owner string }
+		var sorter struct{ State struct{ Rows int } }
+		s.Describe(member, &moved)
+		if text := s.Describe("REORDERER sorter", &sorter); sorter.State.Rows != k+1 || moved.Owner != to {
+			t.Fatalf("%s is on %s, want %s; the reorderer should hold %d rows: %s", member, moved.Owner, to, k+1, text)
+		}
+	}
 }

@@ -4,6 +4,7 @@ package takeover
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -128,4 +129,32 @@ func cpuSeconds(node int) (seconds float64) {
 		}
 	}
 	return seconds
+}
+
+// BenchmarkRelocate moves a subtask of a guest and of a window, with their state, while 400 lines a second
+// flow through three subtasks. It reports the hold_ms of RELOCATE, and the time from sending the statement
+// until every branch has put out a line that was written after its response.
+func BenchmarkRelocate(b *testing.B) {
+	c := startCluster(b, 3, withoutFailovers)
+	f := c.spreadFlow("wide", 3)
+	f.spreads()
+	var holds, totals []float64
+	for b.Loop() {
+		c.heals()
+		to, began := c.Others(c.Node(f.owners("WASM PROCESSOR counter")[1]))[len(holds)%2], time.Now()
+		data := f.do("RELOCATE WASM PROCESSOR counter SUBTASK 1, WINDOW PROCESSOR sums SUBTASK 1 ONTO NODE " +
+			to.Name + " IGNORE PREFERENCES")
+		var reply struct {
+			Hold float64 `json:"hold_ms"`
+		}
+		if err := json.Unmarshal([]byte(data), &reply); err != nil {
+			b.Fatal(err)
+		}
+		f.goesOn()
+		holds, totals = append(holds, reply.Hold), append(totals, msSince(began))
+	}
+	f.settles()
+	report(b, "hold-ms", holds)
+	report(b, "total-ms", totals)
+	b.ReportMetric(float64(f.repeated), "repeated")
 }

@@ -26,7 +26,8 @@ const (
 )
 
 // spreadGraph counts each line in a guest, as counting does, and sums the lines of each branch and window.
-// Its parameters are the domain and the parallelism.
+// Its parameters are the domain and the parallelism. Without COLLECT, the guest would take one checkpoint for
+// each line, and fall behind on a busy machine.
 const spreadGraph = `CREATE SCHEMA item (id I64, at DATETIME);
 CREATE SCHEMA reading (lane I64, location STRING, date DATETIME, temp_max F64);
 CREATE SCHEMA trend (location STRING, date DATETIME, temp_max F64, days I64, mean F64);
@@ -41,7 +42,7 @@ CREATE INGESTOR feed PARALLELISM %[2]d FROM FILE '%[1]s.part-*' FOLLOW
   MODE ACK PARALLEL MAX 2000 RETRY POLICY BACKOFF 50ms MAX 1s DECODE JSON SCHEMA item TIMESTAMP AT at
   TO readings SET lane = input.id %% 24, location = input.id AS STRING, date = input.at, temp_max = 0.0
     FLUSH EACH 5ms MAX BATCH SIZE 64KiB ON MESSAGE ERROR LOG;
-CREATE WASM PROCESSOR counter FROM readings USING RESOURCE guests VERSION 1 FILE 'counter.wasm'
+CREATE WASM PROCESSOR counter FROM readings COLLECT FOR 100ms USING RESOURCE guests VERSION 1 FILE 'counter.wasm'
   MAX FUEL 100000000 MAX MEMORY 16MiB TO trends ON MESSAGE ERROR LOG ON GLOBAL ERROR LOG;
 CREATE EMITTER out FROM trends TO FILE '%[1]s.out' RETRY POLICY BACKOFF 50ms MAX 1s ENCODE JSON SCHEMA tally
   SET id = input.location AS I64, n = input.days FLUSH EACH 5ms MAX BATCH SIZE 256KiB ON MESSAGE ERROR LOG;
@@ -81,8 +82,9 @@ func (c *cluster) spreadFlow(name string, parallelism int) *spreadFlow {
 		feed: &feed{c: c, domain: name}, ledger: newLedger(spreadBranches), output: c.share(name + ".out"),
 	}}
 	f.counted = true
+	f.burst.Store(4 * spreadFiles)
 	every(c.t, 40*time.Millisecond, func() {
-		for range spreadFiles {
+		for range f.burst.Load() {
 			id := f.written.Add(1)
 			at := time.Unix(id, 0).UTC().Format(time.RFC3339)
 			if _, err := fmt.Fprintf(parts[id%spreadFiles], "{\"id\":%d,\"at\":%q}\n", id, at); err != nil {

@@ -3,6 +3,7 @@
 package takeover
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -184,6 +185,9 @@ var spreadFaults = map[string]func(spreadTrial, []*nodes.Node){
 	"blackout": func(r spreadTrial, _ []*nodes.Node) { r.kill(r.rest(nil))() },
 	// Two owners reach the leader, but not each other. Their shards have to come together.
 	"sever": func(r spreadTrial, _ []*nodes.Node) {
+		nodes.Eventually(r.t, "all shards have failed back", func() bool {
+			return !slices.ContainsFunc(r.shards(), func(s shardStatus) bool { return s.Owner != s.Preferred })
+		})
 		followers := r.rest([]*nodes.Node{r.Leader()})
 		r.continuesWithout(followers, r.part(followers[:1], followers[1:]))
 	},
@@ -229,7 +233,8 @@ func (r spreadTrial) during(text string, victims []*nodes.Node) {
 	_ = s.Close()
 }
 
-// The soak makes 200 faults. NERVIX_SEED repeats its choices, and NERVIX_FAULTS lists other faults.
+// The soak makes 200 faults. NERVIX_SEED repeats its choices, NERVIX_FAULTS lists other faults, and
+// NERVIX_FAILURE_TIMEOUT sets that of the nodes.
 func TestFaultsOfASpreadDomain(t *testing.T) {
 	// req
 	if testing.Short() {
@@ -242,9 +247,11 @@ func TestFaultsOfASpreadDomain(t *testing.T) {
 			seed = rand.Uint64()
 		}
 		t.Logf("NERVIX_SEED=%d", seed)
-		// With the default, a busy machine adds failovers of its own, and a shard waits after two in a row.
+		// With the default of 1 s, a busy machine adds failovers of its own. If a fault follows one before
+		// its new replica is complete, the shard waits 30 s for the node that has the only complete copy.
+		timeout := cmp.Or(os.Getenv("NERVIX_FAILURE_TIMEOUT"), "3s")
 		c := startCluster(t, 3, between.Attach, withCores, func(_ int, o *nodes.Options) {
-			o.Flags = append(o.Flags, "--failure-timeout=3s")
+			o.Flags = append(o.Flags, "--failure-timeout="+timeout)
 		})
 		c.do("ALTER CLUSTER SET REBALANCE AFTER 500ms")
 		r := spreadTrial{&trial{cluster: c, network: between, random: rand.New(rand.NewPCG(seed, 0))}, c.spreadFlow("wide", 3)}
