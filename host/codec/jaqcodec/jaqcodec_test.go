@@ -104,6 +104,9 @@ func TestPayloadDecodesWholeOrNotAtAll(t *testing.T) {
 }
 
 func TestPrograms(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs programs to their limits")
+	}
 	t.Setenv("JAQ_TEST", "secret")
 	for program, want := range map[string]string{
 		`{v: ([env.JAQ_TEST, $ENV.JAQ_TEST] | tojson)}`: "[null,null]",
@@ -112,14 +115,19 @@ func TestPrograms(t *testing.T) {
 		`try (def f: f; f) catch {v: "caught"}`:         "more than 2001400 steps",
 		`reduce range(200) as $i ({}; {v: .})`:          "nested deeper than 128",
 		`("x" * 9000000) as $x | {v: [range(8) | $x]}`:  "longer than the payload limit",
-		`error(.a)`:                      "the program raised an error",
-		`error({a})`:                     "the program raised an error",
-		`.a | halt_error`:                "the program raised an error",
-		`.a | tonumber`:                  "the program failed",
-		`.a + 1`:                         "the program failed: cannot add: string",
-		`.a.b`:                           "the program failed: expected an object but got: string",
-		`.a as $a | .a | test("(" + $a)`: "the program failed",
-		`.a as $a | format($a)`:          "the program failed",
+		`{v: (1e9 * .a)}`:                               "too long",
+		`.a *= 1e9`:                                     "too long",
+		`.a * 6e6 | until(false; . + .)`:                "too long",
+		`.a * 6e6 | until(false; "\(.)\(.)")`:           "too long",
+		`.a *= 6e6 | until(false; .a += .a)`:            "too long",
+		`error(.a)`:                                     "the program raised an error",
+		`error({a})`:                                    "the program raised an error",
+		`.a | halt_error`:                               "the program raised an error",
+		`.a | tonumber`:                                 "the program failed",
+		`.a + 1`:                                        "the program failed: cannot add: string",
+		`.a.b`:                                          "the program failed: expected an object but got: string",
+		`.a as $a | .a | test("(" + $a)`:                "the program failed",
+		`.a as $a | format($a)`:                         "the program failed",
 	} {
 		got := decode(t, must(t, "JSON", "v STRING", "ON INGESTION '"+program+"'"), `{"a":"secret"}`)[0]
 		if got != want && !(got[0] == '!' && strings.Contains(got, want)) || strings.Contains(got, "secret") {
@@ -246,13 +254,14 @@ func FuzzDecode(f *testing.F) {
 }
 
 func TestAgreesWithJQ(t *testing.T) {
-	if _, err := exec.LookPath("jq"); err != nil {
+	if _, err := exec.LookPath("jq"); err != nil || testing.Short() {
 		t.Skip("needs jq")
 	}
 	const payload = `{"a":[{"k":"x\u00e9\n","n":1.5},{"k":"y","n":-2}],"t":1700000000,"s":"a,b"} {"a":[],"t":0,"s":""}`
 	for _, program := range []string{
 		`.a[] | select(.n > 0) | .k`, `[.a[].n] | add`, `.t | todate`, `.s | split(",") | map(ascii_upcase)`,
 		`.a | group_by(.n < 0) | map(length)`, `"\(.s)-\(.t / 4)" | @base64`, `.missing // "none"`, `[paths] | length`,
+		`[(1, 2) + (10, 20) * (1, 3)]`, `.a[].n *= 2 | .t += (1, 2) | [.t, .a[0].n]`, `def f: "\(.t)x"; {(f): 1} * {"\(.s)": 2} | length`,
 	} {
 		program = "{v: ((" + program + ") | tojson)}"
 		jq := exec.Command("jq", "-r", program+" | .v")

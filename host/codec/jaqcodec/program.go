@@ -41,7 +41,7 @@ func Compile(clause, text string) (*Program, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	code, err := gojq.Compile(query)
+	code, err := compileGuarded(query)
 	if err != nil {
 		return nil, err
 	}
@@ -121,6 +121,8 @@ func explain(err error) *codec.Reject {
 	r := &codec.Reject{Reason: codec.Program, Text: "the program failed", Private: fmt.Sprintf("%.*s", maxPrivate, err)}
 	if _, raised := err.(gojq.ValueError); raised {
 		r.Text = "the program raised an error"
+	} else if errors.Is(err, errGrowth) {
+		r.Text += ": " + errGrowth.Error()
 	} else if phrase := phrases().FindString(err.Error()); phrase != "" {
 		r.Text += ": " + phrase
 	}
