@@ -91,7 +91,8 @@ func (u *uploadStream) exchange(ctx context.Context) (wire.UploadResult, *Error)
 		u.digest.Sum(end.Digest[:0])
 		u.ended = true
 		if err = u.write(end); err == nil {
-			err = u.stream.Close()
+			// This fails if the node has read the last frame and stopped reading. Its result is then on its way.
+			_ = u.stream.Close()
 		}
 	}
 	if err != nil {
@@ -104,8 +105,10 @@ func (u *uploadStream) exchange(ctx context.Context) (wire.UploadResult, *Error)
 	if result, over := last.(wire.UploadResult); over {
 		return result, nil
 	}
-	return wire.UploadResult{}, failure(ErrProtocol, "the node accepted an upload twice", nil)
+	return wire.UploadResult{}, errAcceptedTwice()
 }
+
+func errAcceptedTwice() *Error { return failure(ErrProtocol, "the node accepted an upload twice", nil) }
 
 // Write implements io.Writer for the archive: it gathers chunks, and sends full ones.
 func (u *uploadStream) Write(p []byte) (int, error) {
@@ -191,13 +194,15 @@ func (u *uploadStream) why(ctx context.Context, err error) (wire.UploadResult, *
 	if !errors.As(err, &stopped) || !stopped.Remote {
 		return wire.UploadResult{}, u.lost(ctx, err)
 	}
-	for { // the acceptance may not have been taken yet
+	for accepted := u.accepted; ; accepted = true { // the acceptance may not have been read yet
 		body, failed := u.reply(ctx, uploadLastWord)
 		if failed != nil {
 			return wire.UploadResult{}, u.lost(ctx, err)
 		}
 		if result, over := body.(wire.UploadResult); over {
 			return result, nil
+		} else if accepted {
+			return wire.UploadResult{}, errAcceptedTwice()
 		}
 	}
 }
