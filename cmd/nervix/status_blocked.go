@@ -40,6 +40,7 @@ type blockedReport struct {
 type operatorHealth struct {
 	Owner, Status, Detail string
 	TransientError        string `json:"transient_error"`
+	Consumers             uint64
 	Blocked               *struct {
 		Path, Reason string
 		Line         uint64
@@ -49,6 +50,8 @@ type operatorHealth struct {
 func (h operatorHealth) reason() string {
 	b := h.Blocked
 	switch {
+	case h.Consumers > 0 && !strings.EqualFold(h.Status, "error"):
+		return "" // the detail only says that deliveries are in flight
 	case b == nil:
 		return cmp.Or(h.Detail, h.TransientError)
 	case b.Line == 0 || strings.Contains(b.Reason, fmt.Sprintf("line %d", b.Line)) && strings.Contains(b.Reason, b.Path):

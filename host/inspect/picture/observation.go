@@ -19,6 +19,7 @@ type Observation struct {
 		Line   uint64
 		Reason string
 	}
+	Consumers  uint64
 	Owner      string
 	Replicas   []string
 	Subtasks   []struct{ Owner string }
@@ -95,6 +96,8 @@ func (p *Picture) place(b *box, seen Observation) {
 
 func (o Observation) obstacle() string {
 	switch {
+	case o.Consumers > 0 && !strings.EqualFold(o.Status, "error"):
+		return "" // the detail only says that deliveries are in flight
 	case o.Blocked == nil:
 		return cmp.Or(o.Detail, o.TransientError)
 	case o.Blocked.Line > 0:

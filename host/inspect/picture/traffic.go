@@ -127,7 +127,11 @@ func (d *described) obstacle() string {
 	var state string
 	var source struct{ Reason string }
 	_, _ = json.Unmarshal(d.Blocked, &state), json.Unmarshal(d.Blocked, &source) // at most one applies
-	if why := cmp.Or(state, source.Reason, d.Detail, d.TransientError); why != "" {
+	detail := d.Detail
+	if d.Consumers != nil && !strings.EqualFold(d.Status, "error") {
+		detail = "" // a healthy emitter TO CLIENT also has one while deliveries are in flight
+	}
+	if why := cmp.Or(state, source.Reason, detail, d.TransientError); why != "" {
 		return why
 	}
 	if d.Consumers != nil && *d.Consumers == 0 && d.Deliveries.Waiting > 0 {
