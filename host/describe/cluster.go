@@ -124,6 +124,8 @@ type Scheduled struct {
 	At  Placement
 	// Subtask is shown if it is one of several.
 	Subtask ident.Subtask
+	// Shard is nil if the domain has only one.
+	Shard *ident.Shard
 }
 
 // Recovery is one outcome of state recovery after the loss of an owner. Resets are `component:cause` words.
@@ -160,7 +162,11 @@ func Cluster(s ClusterStatus) Inspection {
 		if n.Subtask.Parallel() {
 			row = append(row, pair{"subtask", uint64(n.Subtask.Index)})
 		}
-		scheduled = append(scheduled, append(row, pair{"owner", optional(n.At.Owner)}, pair{"replicas", replicas(n.At)}))
+		row = append(row, pair{"owner", optional(n.At.Owner)}, pair{"replicas", replicas(n.At)})
+		if n.Shard != nil {
+			row = append(row, pair{"shard", uint64(*n.Shard)})
+		}
+		scheduled = append(scheduled, row)
 	}
 	recoveries := make(rows, 0, len(s.Recoveries))
 	for _, r := range s.Recoveries {

@@ -48,7 +48,11 @@ func (i *Inspector) clusterStatus(s *registry.State) (out describe.ClusterStatus
 				for _, node := range a.Replicas {
 					at.Replicas = append(at.Replicas, node.String())
 				}
-				out.Scheduled = append(out.Scheduled, describe.Scheduled{Ref: a.Key.In(name), At: at, Subtask: subtask})
+				one := describe.Scheduled{Ref: a.Key.In(name), At: at, Subtask: subtask}
+				if d.Split() {
+					one.Shard = &a.Shard
+				}
+				out.Scheduled = append(out.Scheduled, one)
 			}
 		}
 		for _, o := range d.Shards() {

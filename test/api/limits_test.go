@@ -4,10 +4,17 @@ package api
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/test/api/apitest"
@@ -62,25 +69,90 @@ func cpuMillis(b *testing.B, n *nodes.Node) float64 {
 	return (user + system) * 10
 }
 
-// BenchmarkViewers reports the node's CPU time per second while viewers poll a graph of 201 nodes.
+// BenchmarkViewers measures what ten open pages cost a graph of 203 nodes: their CPU time on the node while
+// it is idle, and the change of throughput while it runs at full speed. Each iteration has two seconds
+// with viewers and two without.
 func BenchmarkViewers(b *testing.B) {
 	n := start(b)
 	c := apitest.Admin(b, n)
 	define(b, n, c, "d", 100)
-	c.Run("d", "START")
-	for _, viewers := range []int{0, 10} {
-		b.Run(fmt.Sprint(viewers), func(b *testing.B) {
-			before, second := cpuMillis(b, n), time.NewTicker(time.Second)
-			defer second.Stop()
-			for b.Loop() {
-				for range viewers {
-					c.Get("/domains/d/traffic").Want(200, "")
+	c.Run("d", "CREATE INGESTOR reader FROM CLIENT SCHEMA s TO r0; "+
+		"CREATE EMITTER writer FROM r100 WHERE input.n < 0 TO FILE 'none' ENCODE JSON; START")
+	// rates returns the growth of a counter per second, without and with viewers.
+	rates := func(b *testing.B, counter func() float64) (without, with float64) {
+		var growth, seconds [2]float64
+		for i := 0; b.Loop(); i++ {
+			for _, watched := range []int{i % 2, 1 - i%2} { // alternating the order cancels a drift
+				began, before := time.Now(), counter()
+				var viewers sync.WaitGroup
+				for viewer := range 10 * watched {
+					viewers.Go(func() { view(b, n, c, viewer) })
 				}
-				<-second.C
+				time.Sleep(2 * time.Second)
+				viewers.Wait()
+				growth[watched] += counter() - before
+				seconds[watched] += time.Since(began).Seconds()
 			}
-			b.ReportMetric((cpuMillis(b, n)-before)/float64(b.N), "cpu-ms")
-		})
+		}
+		return growth[0] / seconds[0], growth[1] / seconds[1]
 	}
+	b.Run("idle", func(b *testing.B) {
+		without, with := rates(b, func() float64 { return cpuMillis(b, n) })
+		b.ReportMetric((with-without)/10, "%core")
+	})
+	b.Run("busy", func(b *testing.B) {
+		rows := saturate(b, n)
+		without, with := rates(b, func() float64 { return float64(rows.Load()) })
+		b.ReportMetric(without, "rows/s")
+		b.ReportMetric(100*(1-with/without), "%lost")
+	})
+}
+
+// view makes the requests of an open graph page for two seconds. It does not validate the responses, which
+// would take CPU time from the node.
+func view(b *testing.B, n *nodes.Node, c apitest.Client, viewer int) {
+	send := func(method, path, body string) {
+		request, _ := http.NewRequest(method, "http://"+n.Console+"/api/v1"+path, strings.NewReader(body))
+		request.Header = http.Header{"Authorization": {"Bearer " + c.Token}, "Content-Type": {"application/json"}}
+		response, err := viewers.Do(request)
+		if err != nil || response.StatusCode != http.StatusOK {
+			b.Error(response, err)
+			return
+		}
+		_, _ = io.Copy(io.Discard, response.Body)
+		_ = response.Body.Close()
+	}
+	time.Sleep(time.Duration(viewer) * 90 * time.Millisecond)
+	send("GET", "/domains/d/traffic", "")
+	send("POST", "/statements", `{"text":"LIST DOMAINS"}`)
+	time.Sleep(time.Second)
+	send("GET", "/domains/d/traffic", "")
+}
+
+var viewers = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 10}}
+
+// saturate sends batches to the ingestor reader until the benchmark ends, and counts their acknowledged rows.
+func saturate(b *testing.B, n *nodes.Node) *atomic.Int64 {
+	producer, err := n.DialFor(b).Produce(b.Context(), "d", "reader")
+	if err != nil {
+		b.Fatal(err)
+	}
+	builder := array.NewRecordBuilder(memory.DefaultAllocator, producer.Schema())
+	builder.Field(0).(*array.Int64Builder).AppendValues(make([]int64, 1024), nil)
+	batch, rows := builder.NewRecordBatch(), new(atomic.Int64)
+	var senders sync.WaitGroup
+	senders.Go(func() {
+		for err := error(nil); err == nil; {
+			_, err = producer.Send(b.Context(), batch)
+		}
+	})
+	senders.Go(func() {
+		for o, err := producer.Next(b.Context()); err == nil && o.Err == nil; o, err = producer.Next(b.Context()) {
+			rows.Add(batch.NumRows())
+		}
+	})
+	b.Cleanup(senders.Wait)
+	return rows
 }
 
 // BenchmarkSuggest reports the latency of completing relay names among 10,002 definitions.

@@ -23,9 +23,10 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/test/nodes"
+	"github.com/nervix-go/nervix/test/servers"
 )
 
-func TestMain(m *testing.M) { nodes.Main(m) }
+func TestMain(m *testing.M) { servers.Main(m) }
 
 // TestOneNode uses every page below the subpath of a proxy.
 //
@@ -45,7 +46,7 @@ func TestOneNode(t *testing.T) {
 	b.run(t, "one_node.js", c, public+"/")
 }
 
-// TestThreeNodes works through a follower, drains a node and loses the one that serves the page.
+// TestThreeNodes works through a follower, spreads a domain, drains a node and loses the one that serves the page.
 //
 // req: X-306 X-309 X-311
 // half: X-311 (a follower is killed, and not during a command)
@@ -67,8 +68,7 @@ func TestScreenshots(t *testing.T) {
 	b.run(t, "screenshots.js", c, "http://"+c.Nodes[0].Console+"/")
 }
 
-// BenchmarkConsole prints how long a graph of 200 nodes takes to appear, and what ten open graphs
-// cost the node. Run it with -benchtime 1x.
+// BenchmarkConsole prints how long a graph of 200 nodes takes to appear. Run it with -benchtime 1x.
 func BenchmarkConsole(b *testing.B) {
 	browser := findBrowser(b)
 	c := nodes.StartCluster(b, 1, nodes.Options{})
@@ -98,7 +98,11 @@ func require(t testing.TB, what string, find func() (string, error)) string {
 }
 
 // browser holds the paths of Node.js, Chromium and the npm packages.
-type browser struct{ node, chromium, tools string }
+type browser struct {
+	node, chromium, tools string
+	// actions are further requests that a script can make.
+	actions map[string]func()
+}
 
 func findBrowser(t testing.TB) browser {
 	t.Helper()
@@ -161,7 +165,7 @@ func (b browser) run(t testing.TB, script string, c *nodes.Cluster, address stri
 		case "restart":
 			c.Restart(c.Node(name))
 		default:
-			t.Fatalf("unknown request %q", lines.Text())
+			b.actions[verb]()
 		}
 		fmt.Fprintln(replies)
 	}

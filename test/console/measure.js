@@ -1,22 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Measures how long a large graph takes to appear, and what open graphs cost the node.
+// Measures how long a large graph takes to appear.
 
 import { readFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
-import { append, go, largeDomain, load, login, newTab, nspl, scenario, see, setup, shop } from "./browser.js";
+import { go, largeDomain, load, login, newTab, scenario, setup } from "./browser.js";
 
 /** Returns the CPU time of the node in milliseconds. */
 function nodeTime() {
   const fields = readFileSync(`/proc/${setup.pid}/stat`, "utf8").split(") ")[1].split(" ");
   return 10 * (Number(fields[11]) + Number(fields[12]));
-}
-
-/** Returns the share of one core that the node uses, in percent. */
-async function nodeLoad() {
-  const before = nodeTime();
-  await sleep(20000);
-  return (nodeTime() - before) / 200;
 }
 
 const page = await newTab();
@@ -43,18 +35,5 @@ await scenario({
       const [inPage, inNode] = [Math.round((await pageTime()) - before[0]), nodeTime() - before[1]];
       console.log(`appeared after ${elapsed} ms; CPU time: page ${inPage} ms, node ${inNode} ms`);
     }
-  },
-
-  async "ten open graphs"() {
-    append("shop.ndjson");
-    await nspl(shop("shop") + "START;");
-    await page.goto("about:blank");
-    const idle = await nodeLoad();
-    for (let i = 0; i < 10; i++) {
-      const tab = await page.context().newPage();
-      await tab.goto(setup.url + "console/#/graph/shop");
-      await see(tab, /^LIVE$/);
-    }
-    console.log(`the node uses ${idle}% of a core without them, and ${await nodeLoad()}% with them`);
   },
 });

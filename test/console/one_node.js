@@ -207,30 +207,18 @@ await scenario({
     await audit(page);
   },
 
-  async "the diagnosis lists the bottleneck, lag, watermark and row errors"() {
+  // kafka.js has real lag, watermarks and bottlenecks. No real row error quotes a payload.
+  async "markup in a diagnosis stays text, and failed rows do not count as output"() {
     await page.route("**/traffic", async (route) => {
       const json = await (await route.fetch()).json();
-      json.blockers = [
-        { node: "emitter/copy", cause: "backpressure", reason: "slow sink", waiting: ["junction/trim"] },
-      ];
-      Object.assign(json.nodes["relay/receipts"], { buffered: 2, capacity: 2 });
-      Object.assign(json.nodes["ingestor/reader"], { lag: 1200, partitions: [{ partition: "orders/3", lag: 1200 }] });
-      Object.assign(json.nodes["junction/trim"], { watermark: { time: null, held_by: "orders/7" }, errors: [markup] });
+      Object.assign(json.nodes["junction/trim"], { watermark: { time: null, held_by: "<i>x" }, errors: [markup] });
       // Two of the emitter's rows a second fail, and go to an error relay.
       Object.assign(json.nodes["emitter/copy"], { in: { rate: 79, total: 79 }, out: { rate: 2, total: 2 } });
       json.edges["emitter/copy>relay/purchases"] = { rate: 2, total: 2 };
       await route.fulfill({ json });
     });
-    for (const text of [
-      "Emitter copy is the bottleneck.",
-      "2 / 2",
-      "1,200 records behind",
-      "orders/3",
-      "Held by orders/7",
-      markup,
-    ]) {
-      await see(panel, text);
-    }
+    await see(panel, "Held by <i>x");
+    await see(panel, markup);
     await see(page.locator(".tile", { hasText: "Rows out" }), "77/s");
     await page.unrouteAll({ behavior: "wait" });
   },

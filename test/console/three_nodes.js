@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import {
   append,
+  audit,
   cell,
   click,
   confirm,
@@ -32,6 +33,38 @@ await scenario({
     local = await page.locator(".status .badge").textContent();
     await go(page, "cluster");
     await see(page, "3 of 3");
+  },
+
+  async "a domain that is spread over nodes shows its shards and their rows"() {
+    append("spread.ndjson", '{"id":1,"customer":"ann"}');
+    await nspl(shop("spread"));
+    for (const text of [
+      "RELOCATE INGESTOR reader, RELAY purchases ONTO NODE n1 IGNORE PREFERENCES",
+      "RELOCATE JUNCTION trim, RELAY receipts, EMITTER writer ONTO NODE n2 IGNORE PREFERENCES",
+      "START",
+    ]) {
+      await until(text, () => nspl("USE spread; " + text).catch(console.log)); // a node may seem down for a moment
+    }
+    await until("each shard lists its members", async () => {
+      const lists = await row("Placement", "spread").locator(".chips").allInnerTexts();
+      const members = lists.map((text) => text.split(/\s+/).toSorted().join(" "));
+      return members.includes("purchases reader") && members.includes("receipts trim writer");
+    });
+    await audit(page);
+    await row("Placement", "spread").getByRole("link", { name: "writer" }).click();
+    await see(page.getByRole("complementary"), "EMITTER writer");
+    await until("the row has crossed to the other node", () =>
+      page.evaluate(async () => {
+        const { nodes } = await (await fetch("../api/v1/domains/spread/traffic")).json();
+        return nodes["emitter/writer"].in.total > 0;
+      }),
+    );
+    await until("the graph shows an owner for each part", async () => {
+      const owner = async (name) => /n\d/.exec(await row("Operators and relays", name).textContent())?.[0];
+      return (await owner("reader")) && (await owner("writer"));
+    });
+    await nspl("USE spread; STOP; DROP DOMAIN spread");
+    await go(page, "cluster");
   },
 
   async "a drained node shows the rows and rates of another"() {

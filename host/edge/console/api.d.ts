@@ -64,7 +64,10 @@ interface ClusterStatus {
     domain: string; shard: number; owner: string; preferred_owner: string; replicas: string[] | null;
     waiting: string | null;
   }[];
+  scheduled_nodes: Member[];
 }
+/** An operator, relay or subtask. It has a shard only if its domain has several. */
+interface Member { domain: string; kind: string; name: string; subtask?: number; shard?: number }
 
 interface Named { kind: string; name: string; detail?: string }
 interface Step {

@@ -8,6 +8,7 @@ import { count, quoteName, quoteString, words } from "./text.js";
 import { ask, badge, button, card, code, field, icon, notice, pageHead, problem, table, tile } from "./widgets.js";
 
 const maxShards = 500;
+const maxMembers = 12;
 
 /** @type {(visit: Visit) => Page} */
 export function clusterPage({ signal }) {
@@ -65,8 +66,23 @@ export function clusterPage({ signal }) {
  * @typedef {(verb: string, subject: string, text: string, about: string, dangerous?: boolean) => Child} Action
  */
 
+/** @type {(members: Member[] | undefined) => Child} */
+function memberList(members = []) {
+  return h(
+    "div",
+    "chips",
+    members.slice(0, maxMembers).map(({ domain, kind, name, subtask }) => {
+      const href = link("graph", domain, kind === "lookup" ? "hash_map" : kind, name);
+      return h("a", { class: "chip", href, title: words(kind) }, subtask === undefined ? name : `${name}[${subtask}]`);
+    }),
+    members.length > maxMembers && h("span", "muted", `and ${members.length - maxMembers} more`),
+    members.length === 0 && "–",
+  );
+}
+
 /** @type {(cluster: ClusterStatus, action: Action | false) => Child} */
-function status({ leader, nodes, shards, warnings }, action) {
+function status({ leader, nodes, shards, warnings, scheduled_nodes: scheduled }, action) {
+  const members = Map.groupBy(scheduled, (m) => `${m.shard ?? 0} ${m.domain}`);
   const up = nodes.filter((n) => n.state === "up");
   const voters = nodes.filter((n) => n.role === "voter");
   const spare = up.filter((n) => n.role === "voter").length - Math.floor(voters.length / 2) - 1;
@@ -129,12 +145,13 @@ function status({ leader, nodes, shards, warnings }, action) {
         "Placement",
         table(
           "Placement",
-          ["Domain", "Shard", "Owner", "Preferred owner", "Replicas", "Waiting for"],
+          ["Domain", "Shard", "Members", "Owner", "Preferred owner", "Replicas", "Waiting for"],
           shards
             .slice(0, maxShards)
             .map((s) => [
               h("a", { href: link("graph", s.domain) }, s.domain),
               s.shard,
+              memberList(members.get(`${s.shard} ${s.domain}`)),
               s.owner,
               s.preferred_owner,
               s.replicas?.join(", ") || "–",
