@@ -177,3 +177,18 @@ func TestAChosenPasswordIsPacedHoweverLong(t *testing.T) {
 		})
 	}
 }
+
+func TestLoad(t *testing.T) {
+	// req: M-012 half: the class login
+	court(t, func(t *testing.T, j *Judge) {
+		end := storm(t, j, "ann", 3) // the first is checked at once, and the others wait for their turns
+		if load := j.Load(); load.Admitted != 3 || load.Completed != 1 || load.Pending != 2 {
+			t.Errorf("during the storm: %+v", load)
+		}
+		time.Sleep(paceInterval / 2)
+		end()
+		if load := j.Load(); load.Rejected != 2 || load.Pending != 0 || load.Queued != paceInterval {
+			t.Errorf("after it: %+v", load)
+		}
+	})
+}

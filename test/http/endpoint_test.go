@@ -430,8 +430,23 @@ func testBuffer(t *testing.T, p *pipeline) {
 	if r := p.post(item(4)).want(t, 503, "full"); r.header.Get("Retry-After") != "" {
 		t.Errorf("Retry-After is set under BUFFER")
 	}
+	p.awaitBacklog(t, 2, 2*len(item(2)))
 	resume()
 	s.wantBodies(t, item(1), negated(2), negated(3))
+	p.awaitBacklog(t, 0, 0)
+}
+
+// awaitBacklog waits until the metrics show what the ingestor reader has buffered during a pause.
+//
+// req: M-004 half: the buffer of a pause
+func (p *pipeline) awaitBacklog(t *testing.T, records, bytes int) {
+	t.Helper()
+	series := fmt.Sprintf(`{domain="%s",kind="INGESTOR",name="reader",node="n1"}`, p.domain)
+	nodes.Eventually(t, fmt.Sprintf("%d records are buffered", records), func() bool {
+		page := p.node.Get("/metrics")
+		return strings.Contains(page, fmt.Sprintf("nervix_quiesce_buffered_records%s %d\n", series, records)) &&
+			strings.Contains(page, fmt.Sprintf("nervix_quiesce_buffered_bytes%s %d\n", series, bytes))
+	})
 }
 
 // Under BUFFER, changes that reopen the source refuse no request, and lose or repeat no row.

@@ -143,6 +143,11 @@ func invalidBatches(t *testing.T, n *nodes.Node) {
 	r.equal("a valid batch", s.frame(), wire.RowsOutcome{ID: 100, Result: wire.RowsDone})
 	r.shows("INGESTOR i", `"done":1,"refused":9,"failed":0`)
 	r.shows("EMITTER f", `"published":65536`)
+	// req: M-004 half: the outcomes and causes of a producer's batches
+	series := `nervix_client_batches_total{cause="batch.invalid",domain="` + r.domain + `",kind="INGESTOR",name="i",node="n1",outcome="refused"} 9`
+	if !strings.Contains(n.Get("/metrics"), series) {
+		t.Errorf("the metrics lack %s", series)
+	}
 }
 
 func overCredit(t *testing.T, n *nodes.Node) {
