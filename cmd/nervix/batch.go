@@ -10,9 +10,10 @@ import (
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/cmd/nervix/desired"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/session/script"
+	"github.com/nervix-go/nervix/host/wire"
 )
 
 // node is the session of a run.
@@ -32,6 +33,8 @@ type batch struct {
 	// domain is that of the next statement; open says that the session holds a transaction.
 	domain string
 	open   bool
+	// transaction is the ID of the last transaction that was open.
+	transaction string
 	// altered are the users whose passwords were changed.
 	altered []*ast.AlterUser
 }
@@ -77,52 +80,81 @@ func (b *batch) execute(ctx context.Context, statement int) result {
 	if usesArchive(p.Stmt) {
 		return b.archive(ctx, statement)
 	}
-	inside := b.open
-	out, err := b.node.Execute(ctx, b.command(p))
-	r := b.source.settle(ctx, statement, out, err)
-	b.open = err == nil && out.Transaction.State == "open"
-	switch s := p.Stmt.(type) {
-	case *ast.Use:
-		// Also when it was refused: what follows was meant for that domain and must not reach the one before.
-		b.domain = string(s.Name.Name)
-	case *ast.AlterUser:
-		if r.completed() {
-			b.altered = append(b.altered, s)
-		}
-	case *ast.Stop:
-		// Who clears a domain away need not know how far its file came.
-		if len(r.diagnostics) == 1 && r.diagnostics[0].Code == fault.DomainStopped && !inside && b.dropsDomain(statement+1) {
-			r.answered(client.Outcome{Disposition: client.Completed, Reference: r.reference, Text: "domain " + b.domain + " is stopped already"})
-		}
-	case *ast.Begin:
-		// What follows was meant for the transaction and must not take effect on its own.
-		r.final = r.final || !r.completed() && !b.open
+	s := b.script(ctx)
+	r := s.Execute(statement)
+	if b.domain, b.open = s.Domain, s.Open; r.Open {
+		b.transaction = r.Transaction
 	}
-	if inside && r.exit == exitUncertain {
-		r.final = true // the session that held the transaction may be gone
+	if user, ok := p.Stmt.(*ast.AlterUser); ok && r.Completed() {
+		b.altered = append(b.altered, user)
 	}
-	if inside && len(r.diagnostics) > 0 && (r.diagnostics[0].Code == fault.TransactionState || r.diagnostics[0].Code == fault.TransactionUnknown) {
-		r.final = true // it has expired
+	return b.resultOf(r)
+}
+
+// script returns the input as a script in the current state of the session.
+func (b *batch) script(ctx context.Context) *script.Script {
+	return &script.Script{
+		Text: b.source.text, Statements: b.source.statements, Reference: b.reference, Domain: b.domain, Open: b.open,
+		Send: func(c script.Command) script.Result { return b.command(ctx, c) },
+	}
+}
+
+// command sends one statement of a script. The format jsonl asks for results as data.
+func (b *batch) command(ctx context.Context, c script.Command) script.Result {
+	out, err := b.node.Execute(ctx, client.Command{
+		Text: c.Text, Domain: c.Domain, Reference: c.Reference, JSON: b.print.format == formatJSONL && !c.Implied,
+	})
+	if c.Tentative {
+		err = withoutDoubt(err)
+	}
+	r := result{parsed: parse.Parsed{Stmt: c.Stmt}}
+	r.settle(ctx, out, err)
+	sent := script.Result{
+		Disposition: wire.DispositionFailed, Reference: r.reference, AlreadyExisted: r.alreadyExisted,
+		Text: r.text, Data: r.data, Diagnostics: r.diagnostics, Final: r.final,
+		Open: err == nil && out.Transaction.State == "open", Transaction: out.Transaction.Reference,
+	}
+	switch r.disposition {
+	case client.Completed:
+		sent.Disposition = wire.DispositionCompleted
+	case client.Unknown:
+		sent.Disposition = wire.DispositionUnknown
+	}
+	if report := out.Commit; report != nil && err == nil {
+		fates := map[client.Fate]wire.Fate{client.FateApplied: wire.FateApplied, client.FateFailed: wire.FateFailed}
+		sent.Commit = &wire.CommitReport{Applied: uint32(report.Applied), Failed: uint32(report.Failed)}
+		for _, o := range report.Operations {
+			sent.Commit.Operations = append(sent.Commit.Operations,
+				wire.OperationResult{Fate: fates[o.Fate], Text: o.Text, Diagnostics: o.Diagnostics})
+		}
+	}
+	return sent
+}
+
+// resultOf adds the exit code to a result of the script.
+func (b *batch) resultOf(from script.Result) result {
+	r := result{
+		statement: from.Statement, parsed: b.source.statements[from.Statement-1],
+		disposition: client.Disposition(from.Disposition.String()), reference: from.Reference,
+		alreadyExisted: from.AlreadyExisted, text: from.Text, data: from.Data, diagnostics: from.Diagnostics,
+		exit: exitFailed, final: from.Final, consequence: from.Consequence,
+	}
+	switch {
+	case from.Completed():
+		r.exit = exitDone
+	case r.disposition == client.Unknown:
+		r.exit = exitUncertain
+	case from.Code() == fault.SessionUnauthenticated && from.Final:
+		r.exit = exitAuthentication
+	case from.Code() == fault.CLIUnreachable:
+		r.exit = exitConnect
 	}
 	return r
 }
 
-// dropsDomain says whether the text has a statement of that number which drops the selected domain.
-func (b *batch) dropsDomain(statement int) bool {
-	if statement > len(b.source.statements) {
-		return false
-	}
-	drop, ok := b.source.statements[statement-1].Stmt.(*ast.Drop)
-	return ok && drop.Kind == ident.KindDomain && string(drop.Name.Name) == b.domain
-}
-
-// command is the request of a statement. jsonl asks for the data of what is read, in whatever format the text would show it.
-func (b *batch) command(p parse.Parsed) client.Command {
-	c := client.Command{Text: b.source.textOf(p), Domain: b.domain, JSON: b.print.format == formatJSONL}
-	if _, use := p.Stmt.(*ast.Use); !use {
-		c.Reference = b.reference
-	}
-	return c
+// send executes a text that is not in the input.
+func (b *batch) send(ctx context.Context, text string) (client.Outcome, error) {
+	return b.node.Execute(ctx, client.Command{Text: text, Domain: b.domain})
 }
 
 // describe says how far a text came, for people.

@@ -5,6 +5,7 @@ package main
 import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/session/script"
 )
 
 // checkReference judges --reference: it names one execution, so the input is one statement, beside any USE.
@@ -15,17 +16,12 @@ func checkReference(o options, src *source) error {
 	if _, err := ident.ParseReference(o.reference); err != nil {
 		return usage("--reference takes the UUID (version 7) that was printed with an unknown result")
 	}
-	count := 0
 	for _, p := range src.statements {
-		switch p.Stmt.(type) {
-		case *ast.Use:
-		case *ast.Upload:
+		if _, upload := p.Stmt.(*ast.Upload); upload {
 			return usage("an upload is repeated with nervix upload --reference")
-		default:
-			count++
 		}
 	}
-	if o.atomic || count != 1 {
+	if o.atomic || !script.Single(src.statements) {
 		return usage("--reference repeats one statement: send it alone, with the same domain and without --atomic")
 	}
 	return nil

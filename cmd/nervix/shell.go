@@ -59,6 +59,7 @@ type shell struct {
 	editor  *readline.Shell
 	history *history
 	streams streams
+	watcher watcher
 
 	mu     sync.Mutex
 	cancel context.CancelFunc // of the running input; nil at the prompt
@@ -79,10 +80,14 @@ func runShell(ctx context.Context, t terminal, o options) error {
 	s.editor = s.newEditor(ctx)
 	s.streams.open(ctx, c, s.editor.Hint.SetTransient)
 	defer s.streams.close()
+	s.watcher.events = &s.streams.events
+	s.watcher.dial = func(ctx context.Context) (*client.Client, error) { return connect(ctx, t, o) }
+	s.streams.readers.Go(func() { s.watcher.run(s.streams.ctx) })
 	defer s.handleSignals()()
 
 	fmt.Fprintf(t.out, "Connected to node %s. Type help for keys, or exit to leave.\n", c.Node())
 	for {
+		s.watcher.selectDomain(s.batch.domain)
 		s.editor.Hint.ClearTransient()
 		s.streams.events.flush(t.out)
 		text, err := s.editor.Readline()
@@ -145,7 +150,9 @@ func (s *shell) prompt() string {
 	if s.batch.domain != "" {
 		prompt += "[" + plain.Line(s.batch.domain) + "]"
 	}
-	if s.batch.open {
+	if _, state := s.watcher.transaction(); state == "COMMITTING" {
+		prompt += " committing"
+	} else if state == "OPEN" || s.batch.open {
 		prompt += " tx"
 	}
 	return prompt + "> "
@@ -261,10 +268,27 @@ func (s *shell) execute(ctx context.Context, statement int) result {
 	if len(r.diagnostics) > 0 && r.diagnostics[0].Code == fault.CLICancelled {
 		b.open = open
 	}
+	s.followCommit(ctx, r, open)
 	if asTable && r.completed() && r.data != "" {
 		r.text, r.data = renderTables(r.data, terminalWidth()), ""
 	}
 	return r
+}
+
+// followCommit has the watcher track a COMMIT that was interrupted or timed out, until the transaction
+// ends. wasOpen is whether the session held one before the statement.
+func (s *shell) followCommit(ctx context.Context, r result, wasOpen bool) {
+	id, _ := s.watcher.transaction()
+	switch r.parsed.Stmt.(type) {
+	case *ast.Commit, *ast.Revert:
+		if r.disposition == client.Unknown && (wasOpen || id != "") {
+			s.batch.open = false // the prompt shows the replicated state instead
+			s.watcher.follow(s.batch.transaction)
+			s.watcher.pollTransaction(context.WithoutCancel(ctx))
+		} else if r.completed() {
+			s.watcher.follow("")
+		}
+	}
 }
 
 // dataNode asks for results as JSON.

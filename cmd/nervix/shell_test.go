@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 	"slices"
 	"strings"
@@ -93,5 +94,30 @@ func TestCommonEdit(t *testing.T) {
 		if edit, ok := commonEdit(c.text, len(c.text), candidates); ok != (c.want != "") || ok && edit.Text != c.want {
 			t.Errorf("%+v: %+v %t", c, edit, ok)
 		}
+	}
+}
+
+func TestTopologyEvents(t *testing.T) {
+	// req: X-291 half: topology events
+	var last facts
+	for i, step := range []struct{ status, want string }{
+		{status: `{"leader":"n1","nodes":[{"node":"n1","state":"up"},{"node":"n2","state":"up"}]}`},
+		{`{"leader":"n1","nodes":[{"node":"n1","state":"up"},{"node":"n2","state":"up","cordoned":true}],
+			"shards":[{"domain":"d","shard":1,"owner":"n1"}],"warnings":["links take 80 ms"]}`,
+			"topology node n2 is up, cordoned; server WARN: links take 80 ms"},
+		{`{"leader":null,"nodes":[{"node":"n1","state":"unavailable"},{"node":"n3","state":"joining"}],
+			"shards":[{"domain":"d","shard":1,"owner":"n3"}],"warnings":["links take 115 ms"]}`,
+			"topology the leader is unknown; topology node n1 is unavailable; topology node n3 is joining; " +
+				"topology shard 1 of domain d has moved to n3; topology node n2 has left the cluster"},
+	} {
+		var status clusterStatus
+		if err := json.Unmarshal([]byte(step.status), &status); err != nil {
+			t.Fatal(err)
+		}
+		next := status.facts()
+		if got := strings.Join(last.diff(next), "; "); i > 0 && got != step.want || len(next.diff(next)) > 0 {
+			t.Errorf("step %d: %s", i, got)
+		}
+		last = next
 	}
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/nervix-go/nervix/client/report"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/session/script"
 )
 
 // source is the whole input. All spans that are shown count its bytes.
@@ -26,32 +26,13 @@ type defect struct {
 
 // parseSource parses the input; with defects the source is only good for showing them.
 func parseSource(text string) (*source, []defect) {
-	list, diagnostics := parse.Text(text)
-	src := &source{text: text, statements: list, shown: report.NewSource(text)}
-	return src, number(text, list, diagnostics)
+	list, problems := script.Parse(text)
+	return &source{text: text, statements: list, shown: report.NewSource(text)}, defectsOf(problems)
 }
 
-// number tells for each diagnostic of the parser in which statement it stands. The parser gives good statements and defects as two lists in
-// the order of the text; a statement and a defect share a number when the statement is whole and its `;` is missing, and so do two defects
-// at the same place, of which the second says that the rest was not read.
-func number(text string, list []parse.Parsed, diagnostics fault.Diagnostics) []defect {
-	defects := make([]defect, 0, len(diagnostics))
-	statement, next, unfinished := 0, 0, false
-	for i, d := range diagnostics {
-		for next < len(list) && list[next].Span.Offset <= d.Span.Offset {
-			statement++
-			after := lex.Next(text, list[next].Span.End())
-			unfinished = after.Kind != lex.EOF && after.Text != ";" && after.Span.Offset == d.Span.Offset
-			next++
-			if unfinished {
-				break
-			}
-		}
-		if repeated := i > 0 && diagnostics[i-1].Span == d.Span; !unfinished && !repeated {
-			statement++
-		}
-		unfinished = false
-		defects = append(defects, defect{statement, d})
+func defectsOf(problems []script.Problem) (defects []defect) {
+	for _, p := range problems {
+		defects = append(defects, defect{p.Statement, p.Diagnostic})
 	}
 	return defects
 }
@@ -61,13 +42,7 @@ func (s *source) textOf(p parse.Parsed) string { return s.text[p.Span.Offset:p.S
 
 // locate moves the diagnostics of a statement, as the node gave them, to the whole input. One without a place gets that of the statement.
 func (s *source) locate(p parse.Parsed, list fault.Diagnostics) fault.Diagnostics {
-	out := list.Shift(p.Span.Offset)
-	for i, d := range out {
-		if !d.Located || d.Span.Offset < p.Span.Offset || d.Span.Length < 0 || d.Span.End() > p.Span.End() {
-			out[i].Span, out[i].Located = p.Span, true
-		}
-	}
-	return out
+	return script.Locate(p.Span, list)
 }
 
 // render draws a diagnostic whose place counts bytes of the whole input.

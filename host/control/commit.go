@@ -30,6 +30,9 @@ func (ld *Leader) commit(h call) response {
 	defer ld.unlock(t.Domain)
 	steps, rejected := ld.preflight.Commit(d, t)
 	if len(rejected) == 0 {
+		if why := h.preview.difference(d, t, steps); why != "" {
+			return h.stalePreview(why)
+		}
 		rejected = checkStepsSupported(ld.State(), steps...).In(0)
 	}
 	if len(rejected) > 0 {
@@ -59,12 +62,28 @@ func (ld *Leader) commit(h call) response {
 		return *failed
 	}
 	if res.Pending {
-		if now := ld.State().Domains[d.Name]; now == nil || now.Model != d.Model || now.Status != d.Status {
-			steps = nil // the domain changed before the transaction fenced it
-		}
-		ld.apply(t.ID, h.reference, steps...)
+		ld.applyPlanned(h, d, t, steps)
 	}
 	return ld.awaitOutcome(h, res)
+}
+
+// applyPlanned applies a transaction that has just become COMMITTING. Its steps were planned for d and t
+// under the domain's lock, but two changes do not take that lock: a failure that stops the domain, and a
+// statement from another session of the transaction. From now on the committed state excludes both.
+func (ld *Leader) applyPlanned(h call, d *registry.Domain, t *registry.Transaction, steps []planner.Step) {
+	state := ld.State()
+	fenced, known := state.Transaction(t.ID)
+	now := state.Domains[d.Name]
+	if !known || now == nil || now.Model != d.Model || now.Status != d.Status || fenced.Count != t.Count {
+		if known && now != nil {
+			if why := h.preview.difference(now, fenced, steps); why != "" {
+				ld.fail(fenced, h.reference, 1, fault.Diagnostics{diagnostic(fault.StagePlan, fault.APIStalePreview, why)})
+				return
+			}
+		}
+		steps = nil
+	}
+	ld.apply(t.ID, h.reference, steps...)
 }
 
 func committedText(operations uint32, frozen []registry.Frozen) string {

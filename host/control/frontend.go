@@ -68,6 +68,9 @@ func (fe *Frontend) forward(ctx context.Context, req Request, list []parse.Parse
 	if bad := fe.checkForwardable(ctx, list); len(bad) > 0 {
 		return req.outcome(response{diagnostics: bad})
 	}
+	if a, stale := fe.checkPreviewForOldLeader(ctx, req, list); stale {
+		return req.outcome(a)
+	}
 	out, err := fe.cfg.Others.Execute(ctx, req)
 	switch {
 	case fault.Has(err, fault.ControlUncertain):

@@ -142,7 +142,7 @@ func (ld *Leader) perform(req Request, list []parse.Parsed) Outcome {
 		h := call{
 			reference: subReference(req.Reference, i), user: req.User, domain: req.Domain, digest: digestOf(req, list,
 				i), span: p.Span, stmt: p.Stmt,
-			transaction: session.Transaction, rest: list[i:],
+			transaction: session.Transaction, rest: list[i:], preview: req.Preview,
 		}
 		a := ld.dispatch(h)
 		if !a.transaction.IsZero() {

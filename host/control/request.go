@@ -30,6 +30,8 @@ type Request struct {
 	Transaction ident.Reference
 	// Attach takes Transaction over from a lost session.
 	Attach bool
+	// Preview applies only to COMMIT.
+	Preview Preview `json:",omitzero"`
 }
 
 // Disposition is what is known about the effect of a request.
@@ -182,7 +184,8 @@ type call struct {
 	span        fault.Span
 	stmt        ast.Statement
 	transaction ident.Reference // the open transaction of the session
-	rest        []parse.Parsed  // the request from this statement on
+	preview     Preview
+	rest        []parse.Parsed // the request from this statement on
 }
 
 // sign sets the identity of cmd to that of the statement.

@@ -53,6 +53,7 @@ func testTransaction(t *testing.T, _ *nodes.Node, c apitest.Client) {
 	stale := s.Call("statements", object{"text": "COMMIT", "basis": basis}).Want(422, "api.stale_preview")
 	equal(t, stale.Get("transaction.id"), id)
 	basis = s.Run("DESCRIBE TRANSACTION").Get("results.0.data.basis")
+	s.Call("statements", object{"text": "COMMIT", "basis": basis, "position": 0}).Want(422, "api.stale_preview")
 	equal(t, s.Call("statements", object{"text": "COMMIT", "basis": basis}).Want(200, "").Get("transaction"), "null")
 	equal(t, relays(other), "purchases refunds")
 	c.Get("/domains/staged/graph?transaction="+id).Want(404, "transaction.unknown")

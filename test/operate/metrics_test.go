@@ -82,10 +82,11 @@ func TestMetricsOfAPipeline(t *testing.T) {
 	// req: M-001 half: a node without a leader is in TestMetricsOfACluster
 	// req: M-002
 	// req: M-003 half: only nervix_edge_messages_total has the label relay
-	// req: M-004 half: no increments of quiesce counters, client outcomes or lost subscription rows
+	// req: M-004 half: the buffer of a pause is in test/http; no lost subscription rows
 	// req: M-005
 	// req: M-009
-	// req: M-012 half: workers, tasks and memory; there are no execution classes
+	// req: M-012 half: saturation is in host/lanes and host/users
+	// req: M-016
 	// req: M-013 half: the series exist; the CPU is not starved
 	t.Parallel()
 	n := startNode(t)
@@ -139,6 +140,8 @@ func TestMetricsOfAPipeline(t *testing.T) {
 		"nervix_client_batches_total name=feed outcome=done == 0", "nervix_client_batches_total name=app outcome=acked == 0",
 		"nervix_subscriptions == 1", "nervix_subscription_lost_total == 0",
 		"nervix_workers domain=shop >= 1", "nervix_worker_tasks_total domain=shop >= 1", "nervix_row_budget_bytes >= 1",
+		"nervix_worker_busy_seconds_total class=data >= 0.000001", "nervix_workers class=login domain=- == 1",
+		"nervix_raft_unapplied_entries == 0", "nervix_raft_snapshots == 0",
 		"nervix_raft_last_index >= 10", "nervix_raft_snapshot_index == -1", "nervix_raft_purged_index == -1",
 		"nervix_raft_retained_bytes >= 100", "nervix_raft_term >= 1", "nervix_guest_memory_bytes == 0",
 		"go_goroutines >= 1", "go_memstats_heap_inuse_bytes >= 1", "go_memstats_heap_released_bytes >= 0",
@@ -155,14 +158,38 @@ func TestMetricsOfAPipeline(t *testing.T) {
 	s.Do("STOP")
 	awaitMetrics(t, n, "nervix_domain_running domain=shop == 0", "nervix_subscriptions == 0")
 	nodes.Eventually(t, "the series of the operators are removed", func() bool { return !strings.Contains(n.Get("/metrics"), `name="`) })
+	checkStaging(t, n)
+}
+
+// checkStaging backs up the domain shop, drops it and restores it.
+func checkStaging(t *testing.T, n *nodes.Node) {
+	awaitMetrics(t, n, "nervix_staging_bytes == 0", "nervix_staging_sweeps_total >= 1", "nervix_staging_disk_free_bytes >= 1",
+		"nervix_staging_limit_bytes >= 0", "nervix_restored_keys_total == 0")
+	cli, err := nodes.CLI()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	for _, arguments := range [][]string{
+		{"backup", "domain", "shop", "--output", "a"}, {"-c", "DROP DOMAIN shop"}, {"restore", "domain", "shop", "--input", "a"},
+	} {
+		arguments = append(arguments, "--context", n.Data+"/context.json")
+		if done := nodes.RunCommand(t, dir, exec.Command(cli, arguments...)); done.Code != 0 {
+			t.Fatal(done)
+		}
+	}
+	size := len(nodes.ReadFile(t, dir+"/a"))
+	awaitMetrics(t, n, "nervix_staging_archives operation=backup == 1", "nervix_staging_bytes operation=backup >= 1",
+		"nervix_staging_archives operation=restore == 0", fmt.Sprint("nervix_staging_reclaimed_bytes_total >= ", size),
+		"nervix_restored_keys_total >= 1")
 }
 
 func TestMetricsOfACluster(t *testing.T) {
 	// req: M-001
 	// req: M-010 half: the outcomes of streams are in host/link
-	// req: M-011 half: channels and unacknowledged batches; no grants, admissions or ages
-	// req: M-014 half: no snapshot generations or readers, which Dragonboat manages
-	// req: M-015 half: pending writes
+	// req: M-011 half: a stalled receiver is in host/relay/remote
+	// req: M-014 half: snapshots are in dragon
+	// req: M-015 half: a stalled replica is in host/cluster/replica
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
@@ -199,7 +226,9 @@ func TestMetricsOfACluster(t *testing.T) {
 
 	// The emitter has no consumer, so the row stays unacknowledged on the relay's channel.
 	for _, selector := range []string{"nervix_relay_channels name=r direction=in",
-		"nervix_relay_channels name=r direction=out state=busy", "nervix_relay_channel_unacknowledged_batches name=r direction=out"} {
+		"nervix_relay_channels name=r direction=out state=busy", "nervix_relay_channel_unacknowledged_batches name=r direction=out",
+		"nervix_relay_channel_batches_total name=r", "nervix_relay_channel_admission_seconds_count name=r outcome=admitted",
+		"nervix_relay_channel_unacknowledged_seconds name=r"} {
 		nodes.Eventually(t, selector, func() bool {
 			return slices.ContainsFunc(c.Nodes, func(n *nodes.Node) bool {
 				sum, _ := total(n.Get("/metrics"), selector)
@@ -207,6 +236,11 @@ func TestMetricsOfACluster(t *testing.T) {
 			})
 		})
 	}
+
+	// req: X-291 half: topology events
+	shell := openShell(t, leader, t.TempDir())
+	shell.send("USE shop\r")
+	shell.awaitEvent("server ERROR: emitter unread of domain shop is blocked") // so it has seen the cluster
 
 	for _, n := range c.Others(leader) {
 		n.Kill()
@@ -218,6 +252,7 @@ func TestMetricsOfACluster(t *testing.T) {
 			strings.Contains(leader.Get("/metrics"), `nervix_ready{check="raft leader"} 0`)
 	})
 	awaitMetrics(t, leader, "nervix_cluster_nodes state=unavailable == 2")
+	shell.awaitEvent(`topology node n\d is unavailable`)
 }
 
 // dashboardQueries returns the queries of the panels, with values for Grafana's variables.

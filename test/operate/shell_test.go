@@ -130,7 +130,7 @@ func startNode(t *testing.T) *nodes.Node {
 
 func TestShell(t *testing.T) {
 	// req: X-285 half: the shell is the mode without a subcommand or statements
-	// req: X-287 half: Ctrl-C clears the input; the prompt has no "committing"
+	// req: X-287 half: Ctrl-C clears the input; "committing" is in TestShellServerEvents
 	// req: X-288 half: further pages
 	// req: X-289
 	t.Parallel()
@@ -187,7 +187,7 @@ nervix[shop]>`)
 
 func TestShellEventsAndSignals(t *testing.T) {
 	// req: X-290 half: events; the errors are in TestShell
-	// req: X-291 half: rows and clocks
+	// req: X-291 half: rows and clocks; the others are in TestShellServerEvents
 	// req: X-292
 	if testing.Short() {
 		t.Skip("starts a second node")
@@ -239,4 +239,66 @@ func TestShellEventsAndSignals(t *testing.T) {
 	if state, err := term.GetState(int(s.tty.Fd())); err == nil && *state == *atPrompt {
 		t.Error("SIGTERM left the terminal in raw mode")
 	}
+}
+
+// awaitEvent presses Enter until the shell has printed an event that matches a pattern.
+func (s *terminal) awaitEvent(pattern string) {
+	s.t.Helper()
+	event := regexp.MustCompile(`\[events\] ` + pattern)
+	nodes.Eventually(s.t, pattern, func() bool {
+		text := s.text()
+		if strings.HasSuffix(text, " event") || strings.HasSuffix(text, " events") {
+			s.send("\r")
+			nodes.Eventually(s.t, "the screen changes", func() bool { return s.text() != text })
+		}
+		return event.MatchString(text)
+	})
+}
+
+func TestShellServerEvents(t *testing.T) {
+	// req: X-287 X-291
+	if testing.Short() {
+		t.Skip("waits for several polls")
+	}
+	t.Parallel()
+	n := startNode(t)
+	nodes.WriteFile(t, n.Root+"/in.ndjson", []byte("{}\n"))
+	nodes.WriteFile(t, n.Root+"/good.ndjson", []byte(`{"n":1}`+"\n"))
+	session := n.Dial()
+	session.Do(`CREATE DOMAIN shop;
+		USE shop;
+		CREATE SCHEMA s (n I64);
+		CREATE RELAY r SCHEMA s UNBRANCHED;
+		CREATE RELAY strict SCHEMA s UNBRANCHED;
+		CREATE EMITTER writer FROM strict TO FILE 'out.ndjson' ENCODE JSON;
+		CREATE INGESTOR stuck FROM FILE 'in.ndjson' FOLLOW DECODE JSON TO strict ON MESSAGE ERROR LOG;
+		CREATE INGESTOR good FROM FILE 'good.ndjson' DECODE JSON TO r;
+		CREATE EMITTER app FROM r TO CLIENT SCHEMA s;
+		START;`)
+	s := openShell(t, n, t.TempDir())
+	s.send("USE shop\r")
+	s.awaitEvent("server ERROR: ingestor stuck of domain shop is blocked: .*line 1")
+	session.Do("ALTER INGESTOR stuck REPLACE ROUTE TO strict ON MESSAGE ERROR IGNORE")
+	s.awaitEvent("server INFO: ingestor stuck of domain shop is no longer blocked")
+
+	// The COMMIT drains the source, whose row waits for a consumer.
+	s.awaitEvent("server ERROR: emitter app of domain shop is blocked: no consumer")
+	s.send("BEGIN; DROP INGESTOR good; COMMIT;\r")
+	nodes.Eventually(t, "the transaction is committing", func() bool {
+		return strings.Contains(session.Do("SHOW TRANSACTIONS").Text, "COMMITTING")
+	})
+	_ = s.cmd.Process.Signal(os.Interrupt)
+	nodes.Eventually(t, "the prompt says so", func() bool { return strings.Contains(s.text(), "nervix[shop] committing>") })
+	consumer, err := session.Consume(t.Context(), "shop", "app")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer consumer.Close()
+	delivery, err := consumer.Next(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = delivery.Ack(t.Context())
+	s.awaitEvent(`server INFO: transaction \S+ is COMMITTED`)
+	s.ends("\nnervix[shop]>")
 }

@@ -32,6 +32,7 @@ func (e executor) Execute(ctx context.Context, r commands.Request) commands.Outc
 	}
 	out := e.n.control.Execute(ctx, control.Request{
 		Reference: r.Reference, User: userName(r.User), Domain: r.Domain, Text: r.Text, Transaction: transaction, Attach: r.Attach,
+		Preview: control.Preview(r.Preview),
 	})
 	return translate(out)
 }

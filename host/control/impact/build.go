@@ -40,7 +40,6 @@ func Build(d *registry.Domain, steps []planner.Step, findings planner.Findings) 
 	for _, f := range findings {
 		r.Completeness, r.Diagnostics = Incomplete, append(r.Diagnostics, Diagnostic{f.Operation, f.Code, f.Message})
 	}
-	basis := fmt.Append(nil, d.Created, d.Model, d.Status, d.Generation)
 	level, items := model.LevelDynamic, 0
 	for _, s := range steps {
 		if items += len(s.Statements); items > maxItems {
@@ -57,14 +56,22 @@ func Build(d *registry.Domain, steps []planner.Step, findings planner.Findings) 
 			return nil, ErrTooLarge
 		}
 		r.Steps, r.Operations = append(r.Steps, b.out), append(r.Operations, b.operations...)
+	}
+	r.Basis = Basis(d, steps)
+	r.Summary = Summary{union(r.Steps, level), level.String(), model.LevelDynamic.String()}
+	return r, nil
+}
+
+// Basis returns the fingerprint of the domain and the resource versions that steps were planned against.
+func Basis(d *registry.Domain, steps []planner.Step) string {
+	basis := fmt.Append(nil, d.Created, d.Model, d.Status, d.Generation)
+	for _, s := range steps {
 		for _, f := range s.Resolved {
 			basis = fmt.Append(basis, f.Resource, f.Version)
 		}
 	}
 	sum := sha256.Sum256(basis)
-	r.Basis = hex.EncodeToString(sum[:8])
-	r.Summary = Summary{union(r.Steps, level), level.String(), model.LevelDynamic.String()}
-	return r, nil
+	return hex.EncodeToString(sum[:8])
 }
 
 // union merges the pauses of steps whose highest level is given.

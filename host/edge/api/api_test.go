@@ -18,8 +18,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/google/uuid"
-
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -190,18 +188,20 @@ func TestRejectedLargeBody(t *testing.T) {
 	}
 }
 
-// A COMMIT that resumes a transaction must not run if its basis could not be checked.
-func TestUncheckedBasis(t *testing.T) {
-	for want, describe := range map[fault.Code]commands.Outcome{
-		fault.ControlUnavailable: {Disposition: wire.DispositionUnknown},
-		fault.ControlClosed:      {Diagnostics: fault.Diagnostics{{Code: fault.ControlClosed}}},
-		fault.APIStalePreview:    {Disposition: wire.DispositionCompleted, Data: `{"basis":"other","state":"OPEN"}`},
+func TestAmbiguousJSON(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"text":"a","text":"b"}`:                "the member text occurs twice",
+		`{"text":"a","domain":"d","TEXT":null}`:  "the member text occurs twice",
+		`{"te\u0078t":"a","text":"b"}`:           "the member text occurs twice",
+		`{"text":"\ud83d"}`:                      "unpaired surrogate at byte 9",
+		`{"text":"\ude00\ud83d"}`:                "unpaired surrogate at byte 9",
+		`{"text":"\uD83D\u0041"}`:                "unpaired surrogate at byte 9",
+		`{"text":"\ud83d\uDE00\\ud83d\"\ufffd"}`: "",
+		`{"text":"\"text\":1","domain":"text"}`:  "",
 	} {
-		n := session{handler: commands.New(&node{outcomes: map[string]commands.Outcome{"DESCRIBE TRANSACTION": describe}}, nil, "ann", "")}
-		id := uuid.Must(uuid.NewV7()).String()
-		out, rejected := n.checkBasis(t.Context(), "reviewed", wire.CommandRequest{Reference: id, Attach: id})
-		if !rejected || out.Diagnostics[0].Code != want {
-			t.Errorf("want %s, got %+v", want, out)
+		err := decode([]byte(body), new(statementsRequest))
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", body, err, want)
 		}
 	}
 }
@@ -226,7 +226,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add(`{"text":"BEGIN","reference":"x"} `)
 	f.Fuzz(func(t *testing.T, body string) {
 		var r statementsRequest
-		s := &script{}
+		s := &execution{}
 		err := decode([]byte(body), &r)
 		if err == nil {
 			if bad := s.prepare(r, true); bad != nil {

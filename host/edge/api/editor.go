@@ -12,8 +12,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/complete"
-	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/session/script"
 )
 
 // MaxCheckTokens is the number of tokens that check returns. The rest of a text is still validated.
@@ -50,30 +50,6 @@ func (s *source) place(d fault.Diagnostic) diagnostic {
 	}
 	s.offset, s.column = offset, s.column+utf8.RuneCountInString(passed)
 	return diagnostic{d.Stage, d.Code, d.Message, d.Span.Offset, d.Span.Length, s.line + 1, s.column + 1, d.Hint, ""}
-}
-
-// within returns d, located at the whole statement unless it has a position inside it.
-func within(d fault.Diagnostic, statement fault.Span) fault.Diagnostic {
-	if !d.Located || d.Span.Offset < statement.Offset || d.Span.Length < 0 || d.Span.End() > statement.End() {
-		d.Span, d.Located = statement, true
-	}
-	return d
-}
-
-// statementNumbers returns the statement, from 1, of each diagnostic. They must be in source order.
-func statementNumbers(text string, list fault.Diagnostics) (numbers []int) {
-	number, begun, t := 1, false, lex.Next(text, 0)
-	for _, d := range list {
-		for ; t.Kind != lex.EOF && t.Span.Offset < d.Span.Offset; t = lex.Next(text, t.Span.End()) {
-			ends := t.Kind == lex.Sign && t.Text == ";"
-			if ends && begun {
-				number++
-			}
-			begun = !ends
-		}
-		numbers = append(numbers, number)
-	}
-	return numbers
 }
 
 // viewer returns the definitions that a request may see.
@@ -121,10 +97,10 @@ func check(r checkRequest, view viewer) (any, error) {
 	if len(bad) == 0 && len(statements) > 0 {
 		errs, warnings := view().Check(domain, statements)
 		for _, f := range errs {
-			add("error", within(f.Diagnostic, statements[max(1, min(f.Operation, len(statements)))-1].Span))
+			add("error", script.Within(statements[max(1, min(f.Operation, len(statements)))-1].Span, f.Diagnostic))
 		}
 		for _, d := range warnings {
-			add("warning", within(d, fault.Span{Length: len(src.text)}))
+			add("warning", script.Within(fault.Span{Length: len(src.text)}, d))
 		}
 	}
 	return map[string]any{"diagnostics": list, "tokens": complete.Tokens(src.text, MaxCheckTokens)}, nil

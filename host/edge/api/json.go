@@ -13,9 +13,11 @@ import (
 	"mime"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -182,7 +184,7 @@ func bodyError(err error) error {
 	return failf(fault.APIInvalid, "the body is malformed or incomplete")
 }
 
-// decode reads exactly one JSON object without unknown members. Its errors quote no value, since
+// decode reads exactly one JSON object without unknown or repeated members. Its errors quote no value, since
 // one may be a password.
 func decode(text []byte, into any) error {
 	if !utf8.Valid(text) {
@@ -208,6 +210,49 @@ func decode(text []byte, into any) error {
 		return failf(fault.APIInvalid, "%.100s", strings.TrimPrefix(err.Error(), "json: "))
 	case len(bytes.TrimSpace(text[d.InputOffset():])) > 0:
 		return failf(fault.APIInvalid, "text follows the JSON object at byte %d", d.InputOffset())
+	}
+	return cmp.Or(checkMembers(text), checkSurrogates(text))
+}
+
+// checkMembers rejects a valid object in which a member occurs twice. encoding/json would take the last,
+// whatever its case, although a proxy may have inspected the first. Requests have no nested objects.
+func checkMembers(object []byte) error {
+	d := json.NewDecoder(bytes.NewReader(object))
+	_, _ = d.Token()
+	var seen []string // few, because unknown members have been rejected
+	for d.More() {
+		token, _ := d.Token()
+		name, _ := token.(string)
+		if slices.ContainsFunc(seen, func(other string) bool { return strings.EqualFold(name, other) }) {
+			return failf(fault.APIInvalid, "the member %s occurs twice", strings.ToLower(name))
+		}
+		seen = append(seen, name)
+		_ = d.Decode(new(json.RawMessage))
+	}
+	return nil
+}
+
+// checkSurrogates rejects valid JSON that escapes half of a surrogate pair. encoding/json would replace it
+// with U+FFFD, and so silently change a statement or a password.
+func checkSurrogates(text []byte) error {
+	escaped := func(at int) rune { // the code unit of a \u escape, or 0
+		if !bytes.HasPrefix(text[at:], []byte(`\u`)) {
+			return 0
+		}
+		unit, _ := strconv.ParseUint(string(text[at+2:at+6]), 16, 16)
+		return rune(unit)
+	}
+	for i := 0; i < len(text); i++ {
+		if text[i] != '\\' {
+			continue
+		}
+		if first := escaped(i); utf16.IsSurrogate(first) {
+			if utf16.DecodeRune(first, escaped(i+6)) == utf8.RuneError {
+				return failf(fault.APIInvalid, "the JSON has an unpaired surrogate at byte %d", i)
+			}
+			i += 6
+		}
+		i++ // the escaped character may be a backslash
 	}
 	return nil
 }

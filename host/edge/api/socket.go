@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/complete"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/session/clocks"
+	"github.com/nervix-go/nervix/host/session/commands"
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/wire"
@@ -362,11 +362,12 @@ func (k *socket) release(c *call) {
 
 type socketStatements struct {
 	statementsRequest
-	Transaction, Basis string
+	Transaction string
+	commands.Preview
 }
 
 func (k *socket) statements(c *call, r socketStatements) any {
-	k.attach = ""
+	k.attach, k.preview = "", r.Preview
 	if open := k.handler.Transaction(); open.IsZero() || r.Transaction != open.String() {
 		k.attach = r.Transaction
 	}
@@ -375,10 +376,6 @@ func (k *socket) statements(c *call, r socketStatements) any {
 		case *ast.AttachDomainClock, *ast.DetachDomainClock:
 			if request.Attach == "" {
 				return k.followClock(c.id, stmt, request), true
-			}
-		case *ast.Commit:
-			if r.Basis != "" {
-				return k.checkBasis(c.ctx, r.Basis, request)
 			}
 		}
 		return wire.CommandOutcome{}, false
@@ -393,31 +390,4 @@ func (k *socket) statements(c *call, r socketStatements) any {
 		reply["error"], reply["status"] = out.Error, out.Error.status
 	}
 	return reply
-}
-
-// checkBasis rejects a COMMIT unless the plan of the open transaction is known to be the reviewed one.
-// The check and the COMMIT are separate commands, so a change between them goes unnoticed.
-func (n *session) checkBasis(ctx context.Context, basis string, commit wire.CommandRequest) (_ wire.CommandOutcome, rejected bool) {
-	if commit.Attach == "" && !n.handler.InTransaction() {
-		return wire.CommandOutcome{}, false // COMMIT reports the error
-	}
-	ctx, cancel := osclock.WithTimeout(ctx, statementTimeout)
-	defer cancel()
-	commit.Text = "DESCRIBE TRANSACTION"
-	out, answered := n.handler.Command(ctx, commit, func() bool { return true }).(wire.CommandOutcome)
-	ended := func(d fault.Diagnostic) bool {
-		return d.Code == fault.TransactionUnknown || d.Code == fault.TransactionState
-	}
-	var report struct{ Basis, State string }
-	switch {
-	case !answered || slices.ContainsFunc(out.Diagnostics, ended):
-		return wire.CommandOutcome{}, false // COMMIT reports the error, or the outcome of an earlier COMMIT
-	case json.Unmarshal([]byte(out.Data), &report) != nil:
-		if f := failureOfOutcome(out); f != nil && f.Code != fault.ControlUncertain {
-			return failedWith(f.Code, "the plan cannot be compared with the preview: "+f.Message), true
-		}
-		return failedWith(fault.ControlUnavailable, "the plan cannot be compared with the preview now"), true
-	}
-	return failedWith(fault.APIStalePreview, "the transaction or its domain has changed since the preview; it stays open"),
-		strings.EqualFold(report.State, wire.TransactionOpen.String()) && report.Basis != basis
 }

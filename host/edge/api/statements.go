@@ -3,10 +3,12 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -17,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/session/commands"
+	"github.com/nervix-go/nervix/host/session/script"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
@@ -59,6 +62,8 @@ type session struct {
 	domain ident.Domain
 	// attach is a transaction that the next command resumes.
 	attach string
+	// preview is what a COMMIT of the current request relies on.
+	preview commands.Preview
 	// intercept, if set, may execute a statement in place of the handler.
 	intercept func(stmt ast.Statement, request wire.CommandRequest) (_ wire.CommandOutcome, done bool)
 }
@@ -84,105 +89,118 @@ func (n *session) end(keep bool) {
 	n.handler.End(ctx, keep)
 }
 
-// script is one request while it runs.
-type script struct {
+// execution is one request while it runs.
+type execution struct {
 	*session
 	source
-	statements []parse.Parsed
-	selected   ident.Domain
-	reference  string
-	out        results
-	bytes      int
+	script script.Script
+	out    results
+	bytes  int
 }
 
 // run executes statements in order until one does not complete or ctx ends. With whole set, the text
 // must end each transaction that it begins.
 func (n *session) run(ctx context.Context, r statementsRequest, whole bool) results {
-	s := &script{session: n, selected: n.domain, reference: r.Reference, out: results{Results: []result{}}}
-	if s.out.Error = s.prepare(r, whole); s.out.Error != nil || len(s.statements) == 0 {
-		return s.out
+	x := &execution{session: n, out: results{Results: []result{}}}
+	s := &x.script
+	s.Domain, s.Reference, s.Open = string(n.domain), r.Reference, n.handler.InTransaction()
+	s.Send = func(c script.Command) script.Result { return x.send(ctx, c) }
+	if x.out.Error = x.prepare(r, whole); x.out.Error != nil || len(s.Statements) == 0 {
+		return x.out
 	}
 	if r.Atomic {
-		s.atomic(ctx)
-	} else {
-		s.each(ctx)
+		t := s.Atomic()
+		for _, one := range t.Results {
+			x.add(one)
+		}
+		if x.out.Error = failureOfResult(t.End); t.End.Disposition == wire.DispositionUnknown {
+			x.out.Error.Hint = "SHOW TRANSACTIONS reports whether the transaction was committed"
+		}
+		return x.out
 	}
-	return s.out
+	for i := 0; i < len(s.Statements) && x.out.Error == nil; i++ {
+		one := s.Execute(i + 1)
+		if use, ok := s.Statements[i].Stmt.(*ast.Use); ok && one.Completed() {
+			n.domain = use.Name.Name
+		}
+		x.add(one)
+		x.out.Error = failureOfResult(one)
+	}
+	return x.out
 }
 
 // prepare parses and validates the request, and returns why nothing may run.
-func (s *script) prepare(r statementsRequest, whole bool) *failure {
+func (x *execution) prepare(r statementsRequest, whole bool) *failure {
+	s := &x.script
 	domain, err := parseName("domain", r.Domain)
 	if err != nil {
 		return failureOf(err)
 	} else if r.Text == nil {
 		return failf(fault.APIInvalid, "the member text is required")
-	} else if domain != "" {
-		s.selected = domain
 	}
-	var bad fault.Diagnostics
-	s.text = *r.Text
-	if s.statements, bad = parse.Text(s.text); len(bad) == 0 {
-		bad = misplaced(s.statements, r.Atomic, whole)
+	x.text, s.Text, s.Domain = *r.Text, *r.Text, cmp.Or(string(domain), s.Domain)
+	var bad []script.Problem
+	switch s.Statements, bad = script.Parse(s.Text); {
+	case len(bad) > 0:
+	case r.Atomic:
+		bad = script.CheckAtomic(s.Statements, "atomic")
+	case whole:
+		bad = unfinished(s.Statements)
 	}
 	if len(bad) > 0 {
-		s.reject(bad)
-		return failureOf(bad).withStatus(http.StatusBadRequest)
-	}
-	others := 0
-	for _, p := range s.statements {
-		if _, use := p.Stmt.(*ast.Use); !use {
-			others++
-		}
+		x.reject(bad)
+		return failureOf(fault.Diagnostics{bad[0].Diagnostic}).withStatus(http.StatusBadRequest)
 	}
 	_, err = ident.ParseReference(r.Reference)
 	switch {
-	case r.Atomic && s.selected == "":
+	case r.Atomic && s.Domain == "":
 		return failf(fault.APIInvalid, "atomic needs domain, because a transaction belongs to one domain")
 	case r.Reference != "" && err != nil:
 		return failf(fault.APIInvalid, "reference must be a UUID of version 7 in its 36 character form")
-	case r.Reference != "" && (r.Atomic || others != 1):
+	case r.Reference != "" && (r.Atomic || !script.Single(s.Statements)):
 		return failf(fault.APIInvalid, "reference identifies one statement: send it alone, without atomic")
 	}
 	return nil
 }
 
-// misplaced reports what atomic does not allow, and with whole set a transaction that does not end.
-func misplaced(statements []parse.Parsed, atomic, whole bool) (bad fault.Diagnostics) {
-	var begin *parse.Parsed
-	for i, p := range statements {
+// unfinished reports a transaction that does not end.
+func unfinished(statements []parse.Parsed) []script.Problem {
+	for i, p := range slices.Backward(statements) {
 		switch p.Stmt.(type) {
-		case *ast.Begin:
-			begin = &statements[i]
 		case *ast.Commit, *ast.Revert:
-			begin = nil
-		case *ast.Use, *ast.CreateDomain, *ast.Upload:
-		default:
-			continue
-		}
-		if atomic && len(bad) < parse.MaxDiagnostics {
-			bad = append(bad, fault.At(fault.StageAdmit, fault.CLIAtomic, p.Span,
-				"this statement is not allowed with atomic", "leave out BEGIN, COMMIT, REVERT, USE, CREATE DOMAIN and UPLOAD"))
+			return nil
+		case *ast.Begin:
+			return []script.Problem{{Statement: i + 1, Diagnostic: fault.At(fault.StageAdmit, fault.TransactionActive, p.Span,
+				"the transaction does not end in this request",
+				"add COMMIT, or use the WebSocket to keep a transaction open between requests")}}
 		}
 	}
-	if begin != nil && whole && !atomic {
-		bad = append(bad, fault.At(fault.StageAdmit, fault.TransactionActive, begin.Span,
-			"the transaction does not end in this request",
-			"add COMMIT, or use the WebSocket to keep a transaction open between requests"))
-	}
-	return bad
+	return nil
 }
 
 // reject records the errors of a text that is not run, one result for each statement that has any.
-func (s *script) reject(bad fault.Diagnostics) {
-	numbers := statementNumbers(s.text, bad)
-	for i, d := range bad {
-		if i == 0 || numbers[i] != numbers[i-1] {
-			s.out.Results = append(s.out.Results, result{Statement: numbers[i], Disposition: wire.DispositionFailed.String()})
+func (x *execution) reject(bad []script.Problem) {
+	for i, p := range bad {
+		if i == 0 || p.Statement != bad[i-1].Statement {
+			x.add(script.Result{Statement: p.Statement, Disposition: wire.DispositionFailed})
 		}
-		last := &s.out.Results[len(s.out.Results)-1]
-		last.Diagnostics = append(last.Diagnostics, s.place(d))
+		last := &x.out.Results[len(x.out.Results)-1]
+		last.Diagnostics = append(last.Diagnostics, x.place(p.Diagnostic))
 	}
+}
+
+func (x *execution) add(from script.Result) {
+	r := result{
+		Statement: from.Statement, Disposition: from.Disposition.String(), Reference: from.Reference,
+		AlreadyExisted: from.AlreadyExisted, Text: from.Text, Diagnostics: []diagnostic{},
+	}
+	if from.Data != "" {
+		r.Data = json.RawMessage(from.Data)
+	}
+	for _, d := range from.Diagnostics {
+		r.Diagnostics = append(r.Diagnostics, x.place(d))
+	}
+	x.out.Results = append(x.out.Results, r)
 }
 
 func failedWith(code fault.Code, message string) wire.CommandOutcome {
@@ -190,178 +208,68 @@ func failedWith(code fault.Code, message string) wire.CommandOutcome {
 	return wire.CommandOutcome{Disposition: wire.DispositionFailed, Diagnostics: fault.Diagnostics{d}}
 }
 
-// command executes a text. stmt is its parsed form. Only a read is interrupted when ctx ends: the
-// session has to learn the outcome of a change, for example to revert a transaction that it began.
-func (s *script) command(ctx context.Context, stmt ast.Statement, text, reference string) wire.CommandOutcome {
-	if reference == "" {
-		reference = uuid.Must(uuid.NewV7()).String()
+// send implements script.Script.Send. It does not run a statement of the text if the request has to stop.
+func (x *execution) send(ctx context.Context, c script.Command) script.Result {
+	var out wire.CommandOutcome
+	switch {
+	case !c.Implied && x.server.draining.Err() != nil:
+		out = failedWith(fault.ControlClosed, "the node is shutting down; the statement did not run")
+	case !c.Implied && ctx.Err() != nil:
+		out = failedWith(fault.CLICancelled, "the request was cancelled; the statement did not run")
+	case !c.Implied && x.bytes > MaxResultBytes:
+		out = failedWith(fault.APITooLarge, fmt.Sprintf(
+			"the results have more than %d bytes; the statement did not run", MaxResultBytes))
+	default:
+		out = x.command(ctx, c)
 	}
-	r := wire.CommandRequest{
-		Reference: reference, Domain: string(s.selected), Text: text, Format: wire.FormatJSON, Attach: s.attach,
+	if c.Tentative && out.Disposition == wire.DispositionUnknown {
+		reference := out.Reference
+		out = failedWith(fault.ControlUnavailable, "no response before COMMIT; nothing was applied")
+		out.Reference = reference
 	}
-	if s.intercept != nil {
-		if out, done := s.intercept(stmt, r); done {
+	x.bytes += len(out.Text) + len(out.Data)
+	return script.Result{
+		Disposition: out.Disposition, Reference: out.Reference, AlreadyExisted: out.AlreadyExisted, Text: out.Text,
+		Data: out.Data, Diagnostics: out.Diagnostics, Commit: out.Commit, Open: x.handler.InTransaction(),
+	}
+}
+
+// command executes one statement. Only a read is interrupted when ctx ends: the session has to learn
+// the outcome of a change, for example to revert a transaction that it began.
+func (n *session) command(ctx context.Context, c script.Command) wire.CommandOutcome {
+	r := wire.CommandRequest{Reference: c.Reference, Domain: c.Domain, Text: c.Text, Format: wire.FormatJSON, Attach: n.attach}
+	if r.Reference == "" {
+		r.Reference = uuid.Must(uuid.NewV7()).String()
+	}
+	if n.intercept != nil {
+		if out, done := n.intercept(c.Stmt, r); done {
 			return out
 		}
 	}
-	if s.attach = ""; !ast.TraitsOf(stmt).Reads() {
-		ctx = s.server.ctx
+	if n.attach = ""; !ast.TraitsOf(c.Stmt).Reads() {
+		ctx = n.server.ctx
 	}
 	ctx, cancel := osclock.WithTimeout(ctx, statementTimeout)
 	defer cancel()
-	reply := s.handler.Command(ctx, r, func() bool { return true })
+	reply := n.handler.Reviewed(ctx, r, n.preview, func() bool { return true })
 	if rejected, ok := reply.(wire.RequestRejected); ok {
 		return failedWith(fault.APIInvalid, rejected.Text)
 	}
 	return reply.(wire.CommandOutcome) // a command that is always admitted is never cancelled
 }
 
-// execute runs statement i unless the request has to stop.
-func (s *script) execute(ctx context.Context, i int) wire.CommandOutcome {
-	p := s.statements[i]
+// failureOfResult returns the error of a statement, or nil if it completed.
+func failureOfResult(r script.Result) *failure {
 	switch {
-	case s.server.draining.Err() != nil:
-		return failedWith(fault.ControlClosed, "the node is shutting down; the statement did not run")
-	case ctx.Err() != nil:
-		return failedWith(fault.CLICancelled, "the request was cancelled; the statement did not run")
-	case s.bytes > MaxResultBytes:
-		return failedWith(fault.APITooLarge, fmt.Sprintf(
-			"the results have more than %d bytes; the statement did not run", MaxResultBytes))
-	}
-	reference := s.reference
-	use, isUse := p.Stmt.(*ast.Use)
-	if isUse {
-		reference = ""
-	}
-	out := s.command(ctx, p.Stmt, s.text[p.Span.Offset:p.Span.End()], reference)
-	if isUse && out.Disposition == wire.DispositionCompleted {
-		s.selected, s.domain = use.Name.Name, use.Name.Name
-	}
-	// As in the CLI, a script that removes a domain need not know whether it is running.
-	if len(out.Diagnostics) == 1 && out.Diagnostics[0].Code == fault.DomainStopped && s.stopsToDrop(i) {
-		out = wire.CommandOutcome{
-			Disposition: wire.DispositionCompleted, Reference: out.Reference,
-			Text: "domain " + string(s.selected) + " is stopped already",
-		}
-	}
-	s.bytes += len(out.Text) + len(out.Data)
-	return out
-}
-
-func (s *script) stopsToDrop(i int) bool {
-	if _, stop := s.statements[i].Stmt.(*ast.Stop); !stop || i+1 == len(s.statements) || s.handler.InTransaction() {
-		return false
-	}
-	drop, ok := s.statements[i+1].Stmt.(*ast.Drop)
-	return ok && drop.Kind == ident.KindDomain && drop.Name.Name == s.selected
-}
-
-// resultOf converts the outcome of statement i.
-func (s *script) resultOf(i int, out wire.CommandOutcome) result {
-	r := result{
-		Statement: i + 1, Disposition: out.Disposition.String(), Reference: out.Reference,
-		AlreadyExisted: out.AlreadyExisted, Text: out.Text, Diagnostics: []diagnostic{},
-	}
-	if out.Data != "" {
-		r.Data = json.RawMessage(out.Data)
-	}
-	at := s.statements[i].Span
-	for _, d := range out.Diagnostics.Shift(at.Offset) {
-		r.Diagnostics = append(r.Diagnostics, s.place(within(d, at)))
-	}
-	return r
-}
-
-// failureOfOutcome returns the error of a command, or nil if it completed.
-func failureOfOutcome(out wire.CommandOutcome) *failure {
-	switch {
-	case out.Disposition == wire.DispositionCompleted:
+	case r.Completed():
 		return nil
-	case out.Disposition == wire.DispositionUnknown:
+	case r.Disposition == wire.DispositionUnknown:
 		f := newFailure(fault.ControlUncertain, "it is not known whether the statement took effect",
 			"send the statement again with this reference and the same domain; it takes effect only once")
-		f.Reference = out.Reference
+		f.Reference = r.Reference
 		return f
-	case len(out.Diagnostics) == 0:
-		return failf(fault.CLIRejected, "%s", out.Text)
+	case len(r.Diagnostics) == 0:
+		return failf(fault.CLIRejected, "%s", r.Text)
 	}
-	return failureOf(out.Diagnostics)
-}
-
-func (s *script) each(ctx context.Context) {
-	for i := 0; i < len(s.statements) && s.out.Error == nil; i++ {
-		out := s.execute(ctx, i)
-		s.out.Results, s.out.Error = append(s.out.Results, s.resultOf(i, out)), failureOfOutcome(out)
-	}
-}
-
-// atomic runs the statements in one transaction, and then gives each the outcome that the
-// transaction had for it.
-func (s *script) atomic(ctx context.Context) {
-	if out := s.command(ctx, &ast.Begin{}, "BEGIN", ""); out.Disposition != wire.DispositionCompleted {
-		out.Diagnostics = unlocated(out.Diagnostics)
-		s.out = results{[]result{s.resultOf(0, out)}, failureOfOutcome(out)}
-		s.withoutDoubt()
-		return
-	}
-	s.each(ctx)
-	queuing, last := s.out.Error != nil, len(s.out.Results)-1
-	var commit wire.CommandOutcome
-	if queuing {
-		s.withoutDoubt()
-	} else {
-		commit = s.command(ctx, &ast.Commit{}, "COMMIT", "")
-		if s.out.Error = failureOfOutcome(commit); s.out.Error == nil {
-			return
-		}
-		commit.Diagnostics = unlocated(commit.Diagnostics)
-	}
-	if s.handler.InTransaction() && commit.Disposition != wire.DispositionUnknown {
-		s.command(ctx, &ast.Revert{}, "REVERT", "")
-	}
-	others, applied, failed := failedWith(fault.CLINotApplied, "nothing was applied, the transaction was reverted"), 0, 0
-	switch {
-	case commit.Disposition == wire.DispositionUnknown:
-		others, s.out.Error.Hint = commit, "SHOW TRANSACTIONS reports whether the transaction was committed"
-	case commit.Commit != nil: // the steps before the failed operation stay applied
-		applied, failed = int(commit.Commit.Applied), int(commit.Commit.Failed)
-		others = failedWith(fault.CLINotApplied, "it was not applied, because another statement failed")
-		for _, o := range commit.Commit.Operations {
-			if o.Fate == wire.FateFailed && len(o.Diagnostics) > 0 {
-				commit.Diagnostics = unlocated(o.Diagnostics)
-			}
-		}
-	}
-	operation := 0
-	for i := range s.out.Results {
-		out, reads := others, ast.TraitsOf(s.statements[i].Stmt).Reads()
-		if !reads {
-			operation++
-		}
-		switch {
-		case !queuing && (failed == 0 && i == last || !reads && operation == failed):
-			out = commit
-		case reads || operation <= applied || queuing && i == last:
-			continue
-		}
-		out.Reference, out.Data = s.out.Results[i].Reference, ""
-		s.out.Results[i] = s.resultOf(i, out)
-	}
-}
-
-// withoutDoubt reports an unknown outcome before COMMIT as a failure, since it can have no effect.
-func (s *script) withoutDoubt() {
-	if s.out.Error.Code == fault.ControlUncertain {
-		s.out.Results[len(s.out.Results)-1].Disposition = wire.DispositionFailed.String()
-		s.out.Error = failf(fault.ControlUnavailable, "no response before COMMIT; nothing was applied")
-	}
-}
-
-// unlocated removes positions that refer to a BEGIN or COMMIT which is not in the request's text.
-func unlocated(list fault.Diagnostics) (next fault.Diagnostics) {
-	for _, d := range list {
-		d.Located = false
-		next = append(next, d)
-	}
-	return next
+	return failureOf(r.Diagnostics)
 }

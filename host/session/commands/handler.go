@@ -33,6 +33,11 @@ func New(e Executor, n Node, user string, domain ident.Domain) *Handler {
 
 // Command executes one command. admit is called by the executor; see Executor.
 func (h *Handler) Command(ctx context.Context, r wire.CommandRequest, admit func() bool) wire.ServerBody {
+	return h.Reviewed(ctx, r, Preview{}, admit)
+}
+
+// Reviewed is like Command, but a COMMIT fails unless its transaction still matches the preview.
+func (h *Handler) Reviewed(ctx context.Context, r wire.CommandRequest, preview Preview, admit func() bool) wire.ServerBody {
 	reference, err := ident.ParseReference(r.Reference)
 	if err != nil {
 		return wire.RequestRejected{
@@ -52,7 +57,7 @@ func (h *Handler) Command(ctx context.Context, r wire.CommandRequest, admit func
 		bound = Transaction{State: wire.TransactionOpen, Reference: r.Attach}
 	}
 	out := h.executor.Execute(ctx, Request{Reference: reference, User: h.user, Domain: domain, Text: r.Text,
-		JSON: r.Format == wire.FormatJSON, Transaction: bound, Attach: bound != h.bound, Admit: admit})
+		JSON: r.Format == wire.FormatJSON, Transaction: bound, Attach: bound != h.bound, Admit: admit, Preview: preview})
 	if out.Cancelled {
 		return wire.RequestCancelled{}
 	}

@@ -37,6 +37,15 @@ type Request struct {
 	Attach bool
 	// Admit decides against a cancellation; see Executor.
 	Admit func() bool
+	// Preview applies only to COMMIT.
+	Preview Preview
+}
+
+// Preview identifies the impact report that a user has reviewed. Zero fields are not compared.
+type Preview struct {
+	// Basis is that of the report, and Position its number of operations.
+	Basis    string
+	Position *uint32
 }
 
 // Transaction binds a session to a transaction of the control plane. The session keeps what the last outcome said and hands it back; it

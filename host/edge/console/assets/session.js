@@ -41,10 +41,11 @@ async function resume() {
  * statement is sent again with the same idempotency key, so it takes effect once.
  * @param {string} text
  * @param {string} domain
- * @param {{single?: boolean, basis?: string}} options basis is that of the report that a COMMIT relies on
+ * @param {{single?: boolean, preview?: {basis: string, position: number}}} options preview identifies the report
+ *   that a COMMIT relies on
  * @returns {Promise<{results: Result[], domain: string}>} domain differs from the argument after a USE
  */
-export async function run(text, domain, { single = false, basis } = {}) {
+export async function run(text, domain, { single = false, preview } = {}) {
   const reference = single ? newReference() : undefined;
   const before = state.transaction;
   const deadline = performance.now() + maxWait;
@@ -58,7 +59,7 @@ export async function run(text, domain, { single = false, basis } = {}) {
         : new Disconnected(false);
     }
     try {
-      const exchange = session.exchange("statements", { text, domain: domain || undefined, reference, basis });
+      const exchange = session.exchange("statements", { text, domain: domain || undefined, reference, ...preview });
       running = session.lastID;
       return await finish(await exchange, text, domain);
     } catch (error) {

@@ -89,13 +89,14 @@ export function transactionPage({ domain, signal }) {
     busy = true;
     render();
     try {
-      await run("COMMIT", domain, { single: true, basis: report.basis });
+      const preview = { basis: report.basis, position: report.operations.length };
+      await run("COMMIT", domain, { single: true, preview });
       patch(alerts, notice("good", "The transaction is committed."));
     } catch (error) {
       patch(
         alerts,
         error instanceof Failure && error.code === "api.stale_preview"
-          ? notice("warn", "The domain has changed, so nothing was committed. Review the new report and commit again.")
+          ? notice("warn", "The plan has changed, so nothing was committed. Review the new report and commit again.")
           : problem(error),
       );
     }
