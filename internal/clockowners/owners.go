@@ -56,7 +56,7 @@ var owners = []Owner{
 	{"host/cluster/mirror", Physical, "osclock.After osclock.AfterFunc osclock.Wait", "stalled transfers of resource files, pauses between attempts"},
 	{"host/cluster/owners", Physical, "osclock.Boot osclock.Every osclock.Mono osclock.NewAlarm osclock.Wait osclock.WithTimeout", "the fence of an ownership epoch, bounds of moves"},
 	{"host/cluster/owners", UTC, "osclock.UTC", "the time that every command carries"},
-	{"host/cluster/replica", Physical, "osclock.After osclock.AfterFunc osclock.Wait", "timeouts for other copies, pauses between attempts and warnings"},
+	{"host/cluster/replica", Physical, "osclock.After osclock.AfterFunc osclock.Mono osclock.Wait", "timeouts for other copies, pauses between attempts, warnings and lag"},
 	{"host/cluster/standby", Physical, "osclock.After osclock.Every osclock.Mono osclock.NewAlarm osclock.ThreadTime osclock.Wait", "the budget of a recovery, the pace of rosters and samples"},
 	{"host/cluster/ticks", Physical, "osclock.After osclock.NewAlarm osclock.Wait", "repetition and lapse of advertised clock revisions"},
 	{"host/codec/jaqcodec", Physical, "time.Now time.Since", "the deadline of a jq program"},
