@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package httpconn
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func success(kind, result string) string {
+	return `{"status":"success","data":{"resultType":"` + kind + `","result":` + result + `}}`
+}
+
+const atOne = `"timestamp":"1970-01-01T00:00:01Z"}`
+
+// flattenCases map a response to its rows, or to "error".
+var flattenCases = map[string]string{
+	success("vector", `[]`):   "",
+	success("vector", `null`): "",
+	success("vector", `[{"metric":{"a":"\"é"},"value":[1780000000.123,"1e21"]}]`): `{"a":"\"é","value":1000000000000000000000,` +
+		`"timestamp":"2026-05-28T20:26:40.123Z"}`,
+	success("vector", `[{"metric":{},"value":[1,"NaN"]},{"metric":{ },"value":[ 1 , "-Inf" ]}]`): `{"value":null,` + atOne +
+		` {"value":null,` + atOne,
+	success("vector", `[{"metric":{"value":"a","exported_value":"b","x":"timestamp"},"value":[1,"-0.5"]}]`): `{"exported_exported_value":"a",` +
+		`"exported_value":"b","x":"timestamp","value":-0.5,` + atOne,
+	success("vector", `[{"metric":{},"histogram":[1,{"count":"1","sum":"2"}]},{"value":[1,"2"]}]`): ` {"value":2,` + atOne,
+	success("matrix", `[{"metric":{"a":"b"},"values":[[1,"1"],[2,"2"]]}]`): `{"a":"b","value":1,` + atOne +
+		` {"a":"b","value":2,"timestamp":"1970-01-01T00:00:02Z"}`,
+	success("scalar", `[1,"3"]`):                  `{"value":3,` + atOne,
+	success("string", `[1,"a,\"b"]`):              `{"value":"a,\"b",` + atOne,
+	success("scalar", `[1,"x"]`):                  "error",
+	success("scalar", `[1e30,"1"]`):               "error",
+	success("scalar", `[1,"1","2"]`):              "error",
+	success("vector", `[{"metric":{}}]`):          "error",
+	success("vector", `[{"value":[1,"1"]}]`)[:60]: "error",
+	`{"hello":1}`: "error",
+	"<html>":      "error",
+}
+
+func flattened(response string) ([]string, error) {
+	result, err := flatten([]byte(response))
+	var rows []string
+	for c := (sampleCursor{rest: result.samples}); !c.Done(); {
+		_, object := c.next()
+		rows = append(rows, string(object))
+	}
+	return rows, err
+}
+
+func TestFlatten(t *testing.T) {
+	for response, want := range flattenCases {
+		rows, err := flattened(response)
+		got := strings.Join(rows, " ")
+		if err != nil {
+			got = "error"
+		}
+		if got != want {
+			t.Errorf("%s\n got %s\nwant %s", response, got, want)
+		}
+	}
+}
+
+func FuzzFlatten(f *testing.F) {
+	for response := range flattenCases {
+		f.Add(response)
+	}
+	f.Fuzz(func(t *testing.T, response string) {
+		rows, _ := flattened(response)
+		for _, row := range rows {
+			if row != "" && !json.Valid([]byte(row)) {
+				t.Errorf("the row %s is not JSON", row)
+			}
+		}
+	})
+}
