@@ -31,6 +31,7 @@ type record struct {
 type chunk struct {
 	records []record
 	layout  []byte
+	bytes   int // of the object that the records keep in memory
 	blank   int // lines that were skipped
 }
 
@@ -103,11 +104,12 @@ func (s *scanner) fill() (err error) {
 // cut splits the pending bytes. It stops, and reports behind, at the first record that precedes
 // s.resume. By then the splitter has the object's CSV header or Avro schema, which a position lacks.
 func (s *scanner) cut(input framing.Input) (c *chunk, behind bool) {
+	buffered := len(s.pending)
 	c = &chunk{records: make([]record, 0, s.perChunk+s.perChunk/16)}
 	for {
 		size, r := s.split.Next(s.pending, input)
 		if r == nil && size == 0 {
-			c.layout, s.perChunk = s.split.Layout(), len(c.records)
+			c.layout, c.bytes, s.perChunk = s.split.Layout(), buffered, len(c.records)
 			return c, false
 		}
 		var previous byte

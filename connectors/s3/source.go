@@ -25,6 +25,9 @@ const (
 // downloads is how many objects are fetched at once, which hides the latency of small ones.
 const downloads = 8
 
+// maxKeptBytes bounds the unacknowledged records. The window alone does not, if records are large.
+const maxKeptBytes = 256 << 20
+
 // source delivers one object after another. Requests run in goroutines of the tracker, because every
 // acknowledgement interrupts Read.
 type source struct {
@@ -32,8 +35,9 @@ type source struct {
 	split   framing.Splitter
 	streams []*stream // the first is being delivered
 	// kept has the chunks with unacknowledged records, in order. Reject redelivers from them.
-	kept     []keptChunk
-	position [bucket.PositionBytes]byte
+	kept      []keptChunk
+	keptBytes int
+	position  [bucket.PositionBytes]byte
 }
 
 // stream is an object that is being downloaded.
@@ -114,14 +118,18 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 // receive takes the next chunk of st, or notes its end. It reports whether it did either.
 func (s *source) receive(ctx context.Context, b *sdk.Batch, st *stream) bool {
 	var c *chunk
+	chunks := st.chunks
+	if s.keptBytes >= maxKeptBytes {
+		chunks = nil // an acknowledgement ends ctx
+	}
 	select {
-	case c = <-st.chunks:
+	case c = <-chunks:
 	default:
 		if b.Rows() > 0 {
 			return false
 		}
 		select {
-		case c = <-st.chunks:
+		case c = <-chunks:
 		case <-s.tracker.Troubled():
 			return false
 		case <-ctx.Done():
@@ -141,7 +149,7 @@ func (s *source) receive(ctx context.Context, b *sdk.Batch, st *stream) bool {
 	}
 	b.Skip(c.blank)
 	if st.rest, st.layout = c.records, c.layout; len(c.records) > 0 {
-		s.kept = append(s.kept, keptChunk{c, st.part})
+		s.kept, s.keptBytes = append(s.kept, keptChunk{c, st.part}), s.keptBytes+c.bytes
 	}
 	return true
 }
@@ -194,7 +202,11 @@ func (s *source) Acknowledge(_ context.Context, position []byte) error {
 	at := bucket.ParsePosition(position)
 	s.tracker.Acknowledge(at)
 	s.kept = slices.DeleteFunc(s.kept, func(c keptChunk) bool {
-		return !c.part.InFlight() || c.part.Has(at) && comparePositions(c.records[len(c.records)-1].after, at) <= 0
+		if c.part.InFlight() && (!c.part.Has(at) || comparePositions(c.records[len(c.records)-1].after, at) > 0) {
+			return false
+		}
+		s.keptBytes -= c.bytes
+		return true
 	})
 	return nil
 }

@@ -211,3 +211,39 @@ func TestFormerOwnerWritesNothing(t *testing.T) {
 	nodes.Eventually(t, "the next object is copied", func() bool { return strings.Contains(strings.Join(m.written(), ""), rows(101, 101)) })
 	wantAll(t, strings.Join(m.written(), ""), 101, 0)
 }
+
+// A window waits for the objects that are still unread, but not for those that were read before a restart.
+func TestWatermark(t *testing.T) {
+	t.Parallel()
+	m, p := newMock(t), newPipeline(t)
+	at := func(hours ...int) (text string) {
+		for _, hour := range hours {
+			text += fmt.Sprintf(`{"at":"2020-01-01T%02d:00:00Z"}`+"\n", hour)
+		}
+		return text
+	}
+	m.put("in/1", at(0, 1))
+	m.put("in/2", at(0, 1))
+	p.Do(program(config(m.URL), "CREATE SCHEMA event (at DATETIME)", "CREATE RELAY events SCHEMA event UNBRANCHED",
+		"CREATE INGESTOR reader FROM S3 s BUCKET mock FOLLOW DECODE JSON TIMESTAMP AT at TO events",
+		"CREATE WINDOW PROCESSOR hourly FROM events WIDTH 1h DURATION STEP 1h DURATION ALIGNED ALLOWED LATENESS 0s "+
+			"TO items SET n = COUNT(at)", toFile, "START"))
+	p.awaitOutput(rows(2, 2))
+	p.Do("ALTER INGESTOR reader SET FROM S3 s BUCKET mock PREFIX 'in/' FOLLOW")
+	m.put("in/3", at(1, 2))
+	p.awaitOutput(rows(2, 3))
+}
+
+// Staged rows are not redelivered, although the commit comes after the source's ACK TIMEOUT.
+func TestCommitAfterAckTimeout(t *testing.T) {
+	t.Parallel()
+	if os.Getenv("NERVIX_SOAK") == "" {
+		t.Skip("waits for a timeout; set NERVIX_SOAK=1")
+	}
+	m := newMock(t)
+	m.put("in/1", rows(1, 100))
+	if done := run(t, t.TempDir(), program(config(m.URL), reader("mock", "ACK TIMEOUT 2s"), writer("mock", "8s"))); done.Code != 0 {
+		t.Fatalf("%+v", done)
+	}
+	wantAll(t, strings.Join(m.written(), ""), 100, 0)
+}

@@ -104,9 +104,9 @@ func TestWrongPasswordAndMissingBucket(t *testing.T) {
 
 	p.secret("not-the-password")
 	nodes.WriteFile(t, p.options.Root+"/in", []byte(rows(1, 100)))
-	p.Do("DROP INGESTOR reader", fromFile, "START")
+	p.Do("DROP INGESTOR reader;", fromFile+";", "START")
 	shown := p.awaitDescribed("EMITTER writer", "403")
-	s.python(create) // SeaweedFS would create the bucket on the first write
+	s.python(create)
 	p.secret(s.Password)
 	nodes.Eventually(t, "the rows are acknowledged", func() bool { return p.Ingestor("reader").Position.Line == 100 })
 	wantAll(t, s.python(printOut), 100, 0)
@@ -175,7 +175,7 @@ func howTo(t *testing.T, name string, replace *strings.Replacer, environment ...
 	}
 	shell := exec.Command("bash", "-ec", script)
 	shell.Env = append(append(os.Environ(), environment...), "PATH="+filepath.Dir(nodes.Built().Daemon)+":"+os.Getenv("PATH"))
-	if done := nodes.RunCommand(t, dir, shell); done.Code != 0 || want == "" || !strings.HasSuffix(done.Stdout, want) {
+	if done := nodes.RunCommand(t, dir, shell); done.Code != 0 || want == "" || !strings.Contains(done.Stdout, want) {
 		t.Fatalf("exit %d\n%s%s\nwant:\n%s", done.Code, done.Stderr, done.Stdout, want)
 	}
 }

@@ -74,8 +74,7 @@ type Tracker struct {
 	follow   bool
 	interval time.Duration
 	log      *slog.Logger
-	// remembered and tracked are the constants above, except in tests.
-	remembered, tracked int
+	tracked  int // trackedObjects, except in tests
 
 	parts       map[objectID]*Part // those with a partition
 	floor       age
@@ -103,19 +102,16 @@ func Track(ctx context.Context, r sdk.SourceRequest) (*Tracker, sdk.SourceOpened
 	if err != nil {
 		return nil, opened, err
 	}
-	ctx, cancel := osclock.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	err = b.List(ctx, r.Options["prefix"], 1, func(Object) bool { return false })
-	if cause, ok := errors.AsType[errMisconfigured](err); ok {
+	if err := b.Probe(ctx, r.Options["prefix"]); err != nil {
 		b.Close()
-		return nil, opened, sdk.Definitive(cause)
+		return nil, opened, err
 	}
 	milliseconds, _ := strconv.Atoi(r.Client["list_interval_ms"]) // validated by the host
 	t := &Tracker{
 		bucket: b, prefix: r.Options["prefix"], follow: r.Options[descriptor.Follow] == "true",
 		interval: time.Duration(milliseconds) * time.Millisecond, log: cmp.Or(r.Environment.Log, slog.Default()),
-		remembered: rememberedObjects, tracked: trackedObjects,
-		parts: map[objectID]*Part{}, floor: age{modified: math.MinInt64}, troubled: make(chan struct{}, 1),
+		tracked: trackedObjects,
+		parts:   map[objectID]*Part{}, floor: age{modified: math.MinInt64}, troubled: make(chan struct{}, 1),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	for _, p := range r.Partitions {
@@ -315,7 +311,7 @@ func (t *Tracker) apply(b *sdk.Batch, l listing) {
 		}
 	}
 	slices.SortFunc(t.queue, func(a, b *Part) int { return strings.Compare(a.Key, b.Key) })
-	if excess := len(t.parts) - len(retired) - t.remembered; excess > 0 {
+	if excess := len(t.parts) - len(retired) - rememberedObjects; excess > 0 {
 		slices.SortFunc(done, byAge)
 		n, _ := slices.BinarySearchFunc(done, oldestOpen, func(p *Part, limit age) int { return p.age().compare(limit) })
 		if done = done[:min(n, excess)]; len(done) > 0 {
