@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"strconv"
 	"strings"
@@ -32,127 +33,182 @@ type queryResult struct {
 	failure, warnings string
 }
 
-// point is `[seconds, "value"]`. It aliases the response.
-type point struct {
-	seconds float64
-	value   []byte // in quotes, or the object of a native histogram
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (p *point) UnmarshalJSON(text []byte) (err error) {
-	seconds, value, ok := bytes.Cut(text, []byte(","))
-	if !ok || text[0] != '[' {
-		return errNotAResult
-	}
-	p.seconds, err = strconv.ParseFloat(string(bytes.TrimSpace(seconds[1:])), 64)
-	p.value = bytes.TrimSpace(value[:len(value)-1])
-	if err != nil || math.Abs(p.seconds) >= math.MaxInt64/1e9 || p.value[0] == '"' && !json.Valid(p.value) {
-		return errNotAResult
-	}
-	return nil
-}
-
-// series is an element of a vector or matrix.
-type series struct {
-	Metric     json.RawMessage `json:"metric"`
-	Value      point           `json:"value"`
-	Histogram  point           `json:"histogram"`
-	Values     []point         `json:"values"`
-	Histograms []point         `json:"histograms"`
-}
-
 // flatten converts a response to one object per sample. Errors do not quote the response.
+//
+// It checks only the structure, and copies labels as they are, because the codec validates each row
+// anyway. Decoding with encoding/json would cost more than the rest of a pipeline.
 func flatten(body []byte) (r queryResult, err error) {
-	var response struct {
-		Status, ErrorType, Error string
-		Warnings                 []string
-		Data                     struct {
-			ResultType string
-			Result     resultList
+	var f flattener
+	var status, errorType, message, kind string
+	var warnings []string
+	var result []byte
+	for key, value := range f.items(body, '{') {
+		switch string(key) {
+		case "status":
+			f.decode(value, &status)
+		case "errorType":
+			f.decode(value, &errorType)
+		case "error":
+			f.decode(value, &message)
+		case "warnings":
+			f.decode(value, &warnings)
+		case "data":
+			for key, value := range f.items(value, '{') {
+				if string(key) == "resultType" {
+					f.decode(value, &kind)
+				} else if string(key) == "result" {
+					result = value
+				}
+			}
 		}
 	}
-	if err := json.Unmarshal(body, &response); err != nil {
+	f.text, f.out = kind == "string", make([]byte, 0, len(body)+len(body)/2)
+	switch {
+	case status == "error":
+		return queryResult{failure: errorType + ": " + message}, nil
+	case status != "success":
 		return r, errNotAResult
-	}
-	kind := response.Data.ResultType
-	if response.Status == "error" {
-		return queryResult{failure: response.ErrorType + ": " + response.Error}, nil
-	} else if response.Status != "success" || kind == "" {
-		return r, errNotAResult
-	}
-	f := flattener{text: kind == "string", out: make([]byte, 0, len(body)+len(body)/2)}
-	for _, s := range response.Data.Result {
-		if err := f.addSeries(s); err != nil {
-			return r, err
+	case kind == "scalar", kind == "string":
+		f.add(nil, result)
+	case kind == "vector", kind == "matrix":
+		for _, series := range f.items(result, '[') {
+			f.addSeries(series)
 		}
+	default:
+		return r, errNotAResult
 	}
-	return queryResult{samples: f.out, warnings: strings.Join(response.Warnings, "; ")}, nil
+	if f.err != nil {
+		return r, f.err
+	}
+	return queryResult{samples: f.out, warnings: strings.Join(warnings, "; ")}, nil
 }
 
-// resultList is the result of a query. A scalar or string becomes one series without labels.
-type resultList []series
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (l *resultList) UnmarshalJSON(text []byte) error {
-	if first := bytes.TrimLeft(text[1:], " \t\r\n"); text[0] != '[' || first[0] == '{' || first[0] == ']' {
-		return json.Unmarshal(text, (*[]series)(l))
-	}
-	*l = make(resultList, 1)
-	return (*l)[0].Value.UnmarshalJSON(text)
-}
-
+// flattener collects samples. After its first error, all its iterations end.
 type flattener struct {
 	text bool // values are strings
 	out  []byte
+	err  error
 	// stamp is the RFC 3339 form of the time of the last sample.
 	stamp     []byte
 	stampedAt int64
 }
 
-func (f *flattener) addSeries(s series) error {
-	labels, err := labelMembers(s.Metric)
-	if err != nil {
-		return err
+func (f *flattener) require(ok bool) bool {
+	if !ok && f.err == nil {
+		f.err = errNotAResult
 	}
-	before := len(f.out)
-	for _, points := range [][]point{{s.Value, s.Histogram}, s.Values, s.Histograms} {
-		for _, p := range points {
-			if p.value != nil {
-				err = errors.Join(err, f.add(labels, p))
+	return f.err == nil
+}
+
+func (f *flattener) decode(value []byte, into any) { f.require(json.Unmarshal(value, into) == nil) }
+
+// items iterates over the keys and values of an object, or the elements of an array, depending on the
+// opening bracket. Values are not empty. A null has no items.
+func (f *flattener) items(text []byte, bracket byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		rest := bytes.TrimSpace(text)
+		if string(rest) == "null" || !f.require(len(rest) >= 2 && rest[0] == bracket && rest[len(rest)-1] == bracket+2) {
+			return
+		}
+		for rest = bytes.TrimSpace(rest[1 : len(rest)-1]); len(rest) > 0; {
+			var key, value []byte
+			if bracket == '{' {
+				if key, rest = cutValue(rest, ':'); !f.require(len(key) >= 2 && key[0] == '"') {
+					return
+				}
+				key = key[1 : len(key)-1]
 			}
-			if len(f.out) > maxSampleBytes {
-				return fmt.Errorf("its samples have more than %d bytes; select fewer series or a shorter range", maxSampleBytes)
-			} else if err != nil {
-				return errNotAResult
+			if value, rest = cutValue(rest, ','); !f.require(len(value) > 0) || !yield(key, value) {
+				return
 			}
 		}
 	}
-	if len(f.out) == before && s.Values == nil {
-		return errNotAResult
-	}
-	return nil
 }
 
-func (f *flattener) add(labels []byte, p point) error {
-	at := int64(math.Round(p.seconds*1000)) * int64(time.Millisecond)
+// cutValue splits text at the first separator outside strings and brackets, or else at its end. The
+// value is nil if it is not closed.
+func cutValue(text []byte, separator byte) (value, rest []byte) {
+	depth, i := 0, 0
+	for ; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			for i++; i < len(text) && text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+		case c|0x20 == '{': // or [
+			depth++
+		case c|0x20 == '}':
+			depth--
+		case c == separator && depth == 0:
+			return bytes.TrimSpace(text[:i]), text[i+1:]
+		}
+	}
+	if depth != 0 || i > len(text) {
+		return nil, nil
+	}
+	return bytes.TrimSpace(text), nil
+}
+
+// addSeries adds the samples of an element of a vector or matrix.
+func (f *flattener) addSeries(series []byte) {
+	var metric, point, values, histograms []byte
+	for key, value := range f.items(series, '{') {
+		switch string(key) {
+		case "metric":
+			metric = value
+		case "value", "histogram":
+			point = value
+		case "values":
+			values = value
+		case "histograms":
+			histograms = value
+		}
+	}
+	labels, err := labelMembers(metric)
+	if f.require(err == nil && len(point)+len(values)+len(histograms) > 0) && point != nil {
+		f.add(labels, point)
+	}
+	for _, points := range [...][]byte{values, histograms} {
+		if points != nil {
+			for _, point := range f.items(points, '[') {
+				f.add(labels, point)
+			}
+		}
+	}
+}
+
+// add appends the sample of `[seconds, "value"]`.
+func (f *flattener) add(labels, point []byte) {
+	if !f.require(len(point) > 2 && point[0] == '[') {
+		return
+	}
+	first, rest := cutValue(point[1:len(point)-1], ',')
+	value, rest := cutValue(rest, ',')
+	seconds, err := strconv.ParseFloat(string(first), 64)
+	if !f.require(err == nil && math.Abs(seconds) < 9e9 && len(value) >= 2 && rest == nil) {
+		return
+	}
+	at := int64(math.Round(seconds*1000)) * int64(time.Millisecond)
 	if f.stamp == nil || at != f.stampedAt {
 		f.stamp, f.stampedAt = time.Unix(0, at).UTC().AppendFormat(f.stamp[:0], time.RFC3339Nano), at
 	}
 	out := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(f.out, uint64(at)), 0)
 	start := len(out)
-	if p.value[0] != '"' {
+	if value[0] != '"' {
 		f.out = out
-		return nil
+		f.require(value[0] == '{')
+		return
 	}
 	if out = append(append(out, '{'), labels...); len(labels) > 0 {
 		out = append(out, ',')
 	}
 	out = append(out, `"value":`...)
-	switch number, err := strconv.ParseFloat(string(p.value[1:len(p.value)-1]), 64); {
+	switch number, err := strconv.ParseFloat(string(value[1:len(value)-1]), 64); {
 	case f.text:
-		out = append(out, p.value...)
-	case err != nil:
-		return err
+		out = append(out, value...)
+	case !f.require(err == nil):
 	case math.IsNaN(number) || math.IsInf(number, 0): // JSON has neither
 		out = append(out, "null"...)
 	default:
@@ -160,7 +216,9 @@ func (f *flattener) add(labels []byte, p point) error {
 	}
 	f.out = append(append(append(out, `,"timestamp":"`...), f.stamp...), `"}`...)
 	binary.LittleEndian.PutUint32(f.out[start-4:], uint32(len(f.out)-start))
-	return nil
+	if len(f.out) > maxSampleBytes {
+		f.err = fmt.Errorf("its samples have more than %d bytes; select fewer series or a shorter range", maxSampleBytes)
+	}
 }
 
 // labelMembers returns the members of an object of labels, without the braces. Labels named value or
@@ -168,7 +226,7 @@ func (f *flattener) add(labels []byte, p point) error {
 func labelMembers(object []byte) ([]byte, error) {
 	if len(object) == 0 || string(object) == "null" {
 		return nil, nil
-	} else if object[0] != '{' {
+	} else if len(object) < 2 || object[0] != '{' {
 		return nil, errNotAResult
 	}
 	if bytes.Contains(object, []byte(`"value"`)) || bytes.Contains(object, []byte(`"timestamp"`)) {

@@ -68,7 +68,7 @@ func FuzzFlatten(f *testing.F) {
 	f.Fuzz(func(t *testing.T, response string) {
 		rows, _ := flattened(response)
 		for _, row := range rows {
-			if row != "" && !json.Valid([]byte(row)) {
+			if row != "" && json.Valid([]byte(response)) && !json.Valid([]byte(row)) {
 				t.Errorf("the row %s is not JSON", row)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"compress/gzip"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"strings"
@@ -62,6 +63,7 @@ func TestManyObjects(t *testing.T) {
 		Count int `json:"file_count"`
 	}
 	nodes.Eventually(t, "10,000 positions are left", func() bool {
+		m.awaitListings(t)
 		p.Describe("INGESTOR reader", &described)
 		return described.Count == 10_000
 	})
@@ -173,10 +175,10 @@ func TestFormerOwnerWritesNothing(t *testing.T) {
 	}
 	m, c := newMock(t), nodes.StartCluster(t, 3, nodes.Options{})
 	m.put("in/1", rows(1, 100))
-	var refused atomic.Int64
+	var firstKey atomic.Pointer[string] // the owner's retries reuse it
 	m.handle(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
-			refused.Add(1)
+			firstKey.CompareAndSwap(nil, &r.URL.Path)
 			w.WriteHeader(http.StatusServiceUnavailable)
 		} else {
 			m.serve(w, r)
@@ -184,7 +186,7 @@ func TestFormerOwnerWritesNothing(t *testing.T) {
 	})
 	c.Leader().Dial().Do(program(config(m.URL), reader("mock", "FOLLOW"),
 		strings.Replace(writer("mock", "10ms"), retry, " RETRY POLICY BACKOFF 500ms MAX 500ms ", 1), "START"))
-	nodes.Eventually(t, "a commit fails", func() bool { return refused.Load() > 0 })
+	nodes.Eventually(t, "a commit fails", func() bool { return firstKey.Load() != nil })
 	var owner *nodes.Node
 	var frozen []int
 	for _, n := range c.Nodes {
@@ -205,11 +207,16 @@ func TestFormerOwnerWritesNothing(t *testing.T) {
 	})
 	m.handle(m.serve)
 	nodes.Eventually(t, "the successor commits", func() bool { return len(m.written()) > 0 })
+	m.handle(func(w http.ResponseWriter, r *http.Request) {
+		if m.serve(w, r); r.URL.Path == *firstKey.Load() {
+			t.Error("the former owner has written its object")
+		}
+	})
 	signal(syscall.SIGCONT)
 	nodes.Eventually(t, "the former owner gives up", func() bool { return strings.Contains(owner.Log(), "the domain ends on this node") })
 	m.put("in/2", rows(101, 101))
 	nodes.Eventually(t, "the next object is copied", func() bool { return strings.Contains(strings.Join(m.written(), ""), rows(101, 101)) })
-	wantAll(t, strings.Join(m.written(), ""), 101, 0)
+	wantAll(t, strings.Join(m.written(), ""), 101, math.MaxInt32)
 }
 
 // A window waits for the objects that are still unread, but not for those that were read before a restart.
@@ -227,6 +234,7 @@ func TestWatermark(t *testing.T) {
 	p.Do(program(config(m.URL), "CREATE SCHEMA event (at DATETIME)", "CREATE RELAY events SCHEMA event UNBRANCHED",
 		"CREATE INGESTOR reader FROM S3 s BUCKET mock FOLLOW DECODE JSON TIMESTAMP AT at TO events",
 		"CREATE WINDOW PROCESSOR hourly FROM events WIDTH 1h DURATION STEP 1h DURATION ALIGNED ALLOWED LATENESS 0s "+
+			"IDLE TIMEOUT 10ms "+
 			"TO items SET n = COUNT(at)", toFile, "START"))
 	p.awaitOutput(rows(2, 2))
 	p.Do("ALTER INGESTOR reader SET FROM S3 s BUCKET mock PREFIX 'in/' FOLLOW")
@@ -240,10 +248,10 @@ func TestCommitAfterAckTimeout(t *testing.T) {
 	if os.Getenv("NERVIX_SOAK") == "" {
 		t.Skip("waits for a timeout; set NERVIX_SOAK=1")
 	}
-	m := newMock(t)
+	m, p := newMock(t), newPipeline(t)
 	m.put("in/1", rows(1, 100))
-	if done := run(t, t.TempDir(), program(config(m.URL), reader("mock", "ACK TIMEOUT 2s"), writer("mock", "8s"))); done.Code != 0 {
-		t.Fatalf("%+v", done)
-	}
+	p.Do(program(config(m.URL), reader("mock", "FOLLOW ACK TIMEOUT 2s"), writer("mock", "8s"), "START"))
+	nodes.Eventually(t, "the commit", func() bool { return len(m.written()) > 0 })
+	p.Do("STOP")
 	wantAll(t, strings.Join(m.written(), ""), 100, 0)
 }
