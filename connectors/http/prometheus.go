@@ -89,7 +89,8 @@ func (p *prometheus) Poll(ctx context.Context, due time.Time) error {
 	if len(form) <= maxQueryInURL {
 		request.URL.RawQuery = strings.TrimPrefix(request.URL.RawQuery+"&"+form, "&")
 	} else {
-		request.Method, request.Body, request.ContentLength = http.MethodPost, io.NopCloser(strings.NewReader(form)), int64(len(form))
+		request.Method = http.MethodPost
+		request.Body, request.ContentLength = io.NopCloser(strings.NewReader(form)), int64(len(form))
 		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	response, err := p.send(request.WithContext(ctx))

@@ -158,7 +158,8 @@ func (s *scanner) cutLines(c *chunk) {
 			text = text[:n-1]
 		}
 		s.pending, s.offset, line = s.pending[n+1:], start+int64(n+1), line+1
-		c.records = append(c.records, record{text, "", start, line, bucket.Position{Offset: s.offset, Line: line, Previous: '\n'}})
+		after := bucket.Position{Offset: s.offset, Line: line, Previous: '\n'}
+		c.records = append(c.records, record{text, "", start, line, after})
 	}
 }
 

@@ -34,7 +34,8 @@ func checkS3Options(options settings) {
 		options.reject("bucket", "this is not the name of a bucket",
 			"write 3 to 63 letters, digits, '.' and '-', without s3://; a path belongs in PREFIX")
 	}
-	if prefix := options.text("prefix"); strings.HasPrefix(prefix, "/") || len(prefix) > maxS3Prefix || !utf8.ValidString(prefix) {
+	prefix := options.text("prefix")
+	if strings.HasPrefix(prefix, "/") || len(prefix) > maxS3Prefix || !utf8.ValidString(prefix) {
 		options.reject("prefix", "a prefix has at most 900 bytes and does not begin with /", "write it like 'orders/2026/'")
 	}
 }

@@ -213,9 +213,13 @@ func TestFormerOwnerWritesNothing(t *testing.T) {
 		}
 	})
 	signal(syscall.SIGCONT)
-	nodes.Eventually(t, "the former owner gives up", func() bool { return strings.Contains(owner.Log(), "the domain ends on this node") })
+	nodes.Eventually(t, "the former owner gives up", func() bool {
+		return strings.Contains(owner.Log(), "the domain ends on this node")
+	})
 	m.put("in/2", rows(101, 101))
-	nodes.Eventually(t, "the next object is copied", func() bool { return strings.Contains(strings.Join(m.written(), ""), rows(101, 101)) })
+	nodes.Eventually(t, "the next object is copied", func() bool {
+		return strings.Contains(strings.Join(m.written(), ""), rows(101, 101))
+	})
 	wantAll(t, strings.Join(m.written(), ""), 101, math.MaxInt32)
 }
 

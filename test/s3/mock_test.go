@@ -107,7 +107,8 @@ func (m *mock) list(w io.Writer, prefix, from string) {
 		if !strings.HasPrefix(key, prefix) {
 			break
 		} else if i == 1000 {
-			fmt.Fprintf(w, "%s<IsTruncated>true</IsTruncated><NextContinuationToken>%s</NextContinuationToken></ListBucketResult>", page, key)
+			fmt.Fprintf(w, "%s<IsTruncated>true</IsTruncated>"+
+				"<NextContinuationToken>%s</NextContinuationToken></ListBucketResult>", page, key)
 			return
 		}
 		o := m.objects[key]

@@ -115,8 +115,8 @@ func TestPrometheusSchedule(t *testing.T) {
 	}))
 	defer server.Close()
 	p := newPipeline(t)
-	text := strings.NewReplacer("CREATE DOMAIN d", "CREATE PACED DOMAIN d WITH PERIOD 1s SKEW 1h", "DECODE JSON", "DECODE JSON TIMESTAMP NOW").
-		Replace(querying("'addr' = '"+server.URL+"'", "1", "1m"))
+	text := strings.NewReplacer("CREATE DOMAIN d", "CREATE PACED DOMAIN d WITH PERIOD 1s SKEW 1h",
+		"DECODE JSON", "DECODE JSON TIMESTAMP NOW").Replace(querying("'addr' = '"+server.URL+"'", "1", "1m"))
 	p.Do(text, "START AT '2020-01-01T00:00:00Z' TIME RATE 100")
 	p.awaitSamples(2)
 	p.Do("STOP")

@@ -94,8 +94,8 @@ type Tracker struct {
 	workers  sync.WaitGroup
 }
 
-// Track opens the bucket of a source and restores its positions. A server that rejects the
-// configuration gives a definitive error; one that cannot be reached gives none.
+// Track opens the bucket of a source and restores its positions. It returns the errors of Open and
+// Probe.
 func Track(ctx context.Context, r sdk.SourceRequest) (*Tracker, sdk.SourceOpened, error) {
 	opened := sdk.SourceOpened{Partitioned: true}
 	b, err := Open(r.Client, r.Options["bucket"], r.Environment.Lease)
@@ -326,7 +326,7 @@ func (t *Tracker) apply(b *sdk.Batch, l listing) {
 	t.announce(b)
 }
 
-// announce gives the queued objects their partitions. Doing so before any of them is read keeps the
+// announce assigns partitions to the queued objects. Doing so before any of them is read keeps the
 // watermark from passing the rows of a later one. Partitions that have no more rows must not hold it.
 func (t *Tracker) announce(b *sdk.Batch) {
 	for _, p := range t.queue {
