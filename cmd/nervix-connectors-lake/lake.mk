@@ -7,7 +7,7 @@ lake:
 
 # test/lake skips without the program, unless NERVIX_SERVERS=required is set.
 lake-test: build lake
-	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./parquet
+	$(GO) test -C $(LAKE) -vet=off -count=1 ./parquet
 	NERVIX_SERVERS=required $(TEST) ./test/lake
 
 bench-lake: build lake

@@ -13,7 +13,12 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
+// ballast raises the heap's target by its size, so that the garbage collector does not run for every
+// few pages that the Parquet library allocates. It is never touched.
+var ballast []byte
+
 func main() {
+	ballast = make([]byte, 48<<20)
 	drivers.Serve(map[string]func() sdk.Connector{
 		"iceberg_rest": iceberg.Connector,
 		"parquet_file": parquet.FileConnector,

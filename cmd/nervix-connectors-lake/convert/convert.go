@@ -82,6 +82,9 @@ func lists(from, to arrow.ListLikeType) Func {
 			offsets[row+1] = int32(end - first)
 		}
 		items := array.NewSlice(list.ListValues(), first, first+int64(offsets[n]))
+		if to.ID() == arrow.LIST && column.NullN() > 0 {
+			items = emptyNulls(column, items, offsets)
+		}
 		items = convertItems(items, func(item int, reason string) {
 			if next, _ := slices.BinarySearch(offsets, int32(item+1)); column.IsValid(next - 1) {
 				fail(next-1, "has an element that "+reason)
@@ -95,6 +98,26 @@ func lists(from, to arrow.ListLikeType) Func {
 		}
 		return array.MakeFromData(array.NewData(to, n, buffers, []arrow.ArrayData{items.Data()}, column.NullN(), 0))
 	}
+}
+
+// emptyNulls removes the items of null lists, which the Parquet writer rejects, and updates offsets.
+func emptyNulls(column, items arrow.Array, offsets []int32) arrow.Array {
+	var picks []int32
+	for row, item := 0, int32(0); row < column.Len(); row++ {
+		for ; item < offsets[row+1]; item++ {
+			if column.IsValid(row) {
+				picks = append(picks, item)
+			}
+		}
+		offsets[row+1] = int32(len(picks))
+	}
+	switch len(picks) {
+	case items.Len():
+		return items
+	case 0:
+		return array.NewSlice(items, 0, 0)
+	}
+	return batch.TakeColumn(items, picks, memory.DefaultAllocator)
 }
 
 // fixLengths returns size items for every row of a list column, as a fixed-size list needs them even

@@ -143,3 +143,13 @@ func (c *restCatalog) CommitTable(
 	}
 	return m, location, nil
 }
+
+// LoadTable returns a table for a program that uses the library directly, such as the baseline of the
+// benchmark. config is that of the sink's client. Its connections stay open until the program exits.
+func LoadTable(ctx context.Context, config map[string]string, name string) (*table.Table, error) {
+	c, err := openCatalog(ctx, config, nil, newStorage(config, nil))
+	if err != nil {
+		return nil, err
+	}
+	return c.LoadTable(ctx, strings.Split(name, "."))
+}

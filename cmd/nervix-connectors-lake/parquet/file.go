@@ -43,12 +43,15 @@ type fileReader struct {
 
 // column binds a field of the schema to a top-level field of the file.
 type column struct {
-	field   int          // in the file
+	field   *pqarrow.SchemaField
+	index   int          // of field in the file
 	convert convert.Func // nil if the file lacks the field
+	// One of these reads the current row group.
 	reader  *pqarrow.ColumnReader
+	strings *stringReader
 }
 
-// block is consecutive rows of one row group.
+// block is consecutive rows of one row group. It is valid until the next one is read.
 type block struct {
 	record arrow.RecordBatch
 	faults map[int]string // why rows of record are invalid
@@ -99,12 +102,51 @@ func bind(have []pqarrow.SchemaField, want arrow.Field) (column, error) {
 	case at < 0:
 		return column{}, fmt.Errorf("it has no column %q; remove the field from the schema, or make it OPTIONAL", want.Name)
 	}
-	c := column{field: at, convert: convert.To(have[at].Field.Type, want)}
+	c := column{field: &have[at], index: at, convert: convert.To(have[at].Field.Type, want)}
 	if c.convert == nil {
 		return c, fmt.Errorf("its column %q is %s, which cannot be read as %s; change the type of the field",
 			want.Name, convert.Name(have[at].Field.Type), convert.Name(want.Type))
 	}
+	if id := c.field.Field.Type.ID(); id == arrow.STRING || id == arrow.BINARY {
+		c.strings = new(stringReader)
+	}
 	return c, nil
+}
+
+func (c *column) open(r *fileReader) (err error) {
+	if c.strings != nil {
+		if c.strings.chunk != nil {
+			_ = c.strings.chunk.Close() // returns its page buffers to the file's pool
+			c.strings.chunk = nil
+		}
+		chunk, err := r.file.RowGroup(r.group).Column(c.field.ColIndex)
+		if err == nil {
+			c.strings.chunk = chunk.(*file.ByteArrayColumnChunkReader)
+		}
+		return err
+	}
+	if c.reader != nil {
+		c.reader.Release()
+	}
+	leaf := c.field
+	for len(leaf.Children) > 0 { // only lists have a conversion, and they have one child
+		leaf = &leaf.Children[0]
+	}
+	c.reader, err = r.arrow.GetFieldReader(context.Background(), c.index, map[int]bool{leaf.ColIndex: true}, []int{r.group})
+	return err
+}
+
+func (c *column) read(n int64) (arrow.Array, error) {
+	if c.strings != nil {
+		return c.strings.read(c.field.Field.Type, int(n))
+	}
+	chunks, err := c.reader.NextBatch(n)
+	if err != nil {
+		return nil, err
+	} else if len(chunks.Chunks()) != 1 || int64(chunks.Len()) != n {
+		return nil, fmt.Errorf("it has %d values where %d are expected", chunks.Len(), n)
+	}
+	return chunks.Chunk(0), nil
 }
 
 // read returns the block that contains a row, or io.EOF. Blocks do not depend on where reading
@@ -145,21 +187,10 @@ func (r *fileReader) openGroup(row int64) error {
 	r.rows, r.next = g.NumRows, r.start
 	r.step = min(max(blockBytes/max(g.TotalByteSize/r.rows, 1), 1), blockRows)
 	for i := range r.columns {
-		c := &r.columns[i]
-		if c.convert == nil {
-			continue
-		}
-		if c.reader != nil {
-			c.reader.Release() // returns its page buffers to the file's pool
-		}
-		leaf := &r.arrow.Manifest.Fields[c.field]
-		for len(leaf.Children) > 0 { // only lists have a conversion, and they have one child
-			leaf = &leaf.Children[0]
-		}
-		var err error
-		c.reader, err = r.arrow.GetFieldReader(context.Background(), c.field, map[int]bool{leaf.ColIndex: true}, []int{r.group})
-		if err != nil {
-			return fmt.Errorf("row group %d is corrupt: %w", r.group, err)
+		if c := &r.columns[i]; c.convert != nil {
+			if err := c.open(r); err != nil {
+				return fmt.Errorf("row group %d is corrupt: %w", r.group, err)
+			}
 		}
 	}
 	return nil
@@ -174,14 +205,11 @@ func (r *fileReader) decode() (block, error) {
 			columns[i] = convert.Nulls(f.Type, int(n))
 			continue
 		}
-		chunks, err := c.reader.NextBatch(n)
+		values, err := c.read(n)
 		if err != nil {
 			return b, fmt.Errorf("column %q: %w", f.Name, err)
 		}
-		if len(chunks.Chunks()) != 1 || int64(chunks.Len()) != n {
-			return b, fmt.Errorf("column %q has %d values where %d are expected", f.Name, chunks.Len(), n)
-		}
-		columns[i] = c.convert(chunks.Chunk(0), func(row int, reason string) {
+		columns[i] = c.convert(values, func(row int, reason string) {
 			if b.faults[row] == "" {
 				b.faults[row] = fmt.Sprintf("field %q %s", f.Name, reason)
 			}

@@ -15,14 +15,16 @@ import (
 	"github.com/apache/arrow-go/v18/parquet"
 	"github.com/apache/arrow-go/v18/parquet/compress"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
+	"github.com/klauspost/compress/s2"
 
+	"github.com/nervix-go/nervix/cmd/nervix-connectors-lake/convert"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// groupRows is the greatest length of a row group.
-const groupRows = 128 << 10
+// The greatest length of a row group, and the usual size of a page before compression.
+const groupRows, pageBytes = 128 << 10, 128 << 10
 
 // sink encodes staged rows in memory and stores one file at each commit.
 type sink struct {
@@ -55,7 +57,10 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 func (s *sink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) (err error) {
 	columns := make([]arrow.Array, len(s.values))
 	for i := range columns {
-		columns[i] = p.Value(i)
+		if columns[i] = p.Value(i); arrow.IsListLike(columns[i].DataType().ID()) {
+			from := columns[i].DataType()
+			columns[i] = convert.To(from, arrow.Field{Type: variable(from), Nullable: true})(columns[i], func(int, string) {})
+		}
 	}
 	if s.schema == nil {
 		fields := make([]arrow.Field, len(columns))
@@ -80,12 +85,38 @@ func (s *sink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) (err e
 	return nil
 }
 
+// variable returns a type with lists in place of fixed-size lists, which Parquet lacks. A conversion
+// to it cannot fail.
+func variable(t arrow.DataType) arrow.DataType {
+	if list, ok := t.(arrow.ListLikeType); ok {
+		return arrow.ListOfNonNullable(variable(list.Elem()))
+	}
+	return t
+}
+
 func writerProperties() *parquet.WriterProperties {
 	return parquet.NewWriterProperties(
 		parquet.WithCompression(compress.Codecs.Snappy),
 		parquet.WithMaxRowGroupLength(groupRows),
+		// Building the library's dictionaries costs more than all other work of a pipeline.
+		parquet.WithDictionaryDefault(false),
+		parquet.WithDataPageSize(pageBytes),
 	)
 }
+
+// fastSnappy replaces the library's Snappy encoder, which spends much time for slightly smaller pages.
+type fastSnappy struct{ compress.Codec }
+
+func init() {
+	usual, _ := compress.GetCodec(compress.Codecs.Snappy)
+	compress.RegisterCodec(compress.Codecs.Snappy, fastSnappy{usual})
+}
+
+// EncodeLevel implements compress.Codec.
+func (fastSnappy) EncodeLevel(dst, src []byte, _ int) []byte { return s2.EncodeSnappy(dst, src) }
+
+// DecodeWithError is what compress.Decode uses in place of Decode, which panics.
+func (fastSnappy) DecodeWithError(dst, src []byte) ([]byte, error) { return s2.Decode(dst, src) }
 
 // Commit implements sdk.Stager.
 func (s *sink) Commit(ctx context.Context) error {
