@@ -247,8 +247,8 @@ func TestFaultsOfASpreadDomain(t *testing.T) {
 			seed = rand.Uint64()
 		}
 		t.Logf("NERVIX_SEED=%d", seed)
-		// With the default of 1 s, a busy machine adds failovers of its own. If a fault follows one before
-		// its new replica is complete, the shard waits 30 s for the node that has the only complete copy.
+		// With the default of 1 s, leases on a busy machine expire every few seconds, and each time the
+		// domain restarts on all nodes.
 		timeout := cmp.Or(os.Getenv("NERVIX_FAILURE_TIMEOUT"), "3s")
 		c := startCluster(t, 3, between.Attach, withCores, func(_ int, o *nodes.Options) {
 			o.Flags = append(o.Flags, "--failure-timeout="+timeout)
