@@ -53,7 +53,7 @@ test: build
 # Every test. Code that runs inside a test binary gets the race detector, and a tag that overwrites released
 # buffers to expose use after release. The tests below test/ drive separate programs, and mostly wait for them,
 # so they run beside the others.
-test-all: build lake
+test-all: build lake capi
 	tools/servers.sh install
 	NERVIX_SERVERS=required $(MAKE) -k -j2 -Otarget test-race test-programs test-sequential TEST_JOBS=$$(( ($(TEST_JOBS) + 1) / 2 ))
 
@@ -94,6 +94,7 @@ lint:
 	$(GO) vet -tags capi ./...
 	$(GO) tool -modfile=tools/go.mod staticcheck -tags capi ./...
 	$(GO) vet -C plugins/onnx .
+	$(GO) vet -C $(LAKE) ./...
 
 # Only the WASM engine backends and capi may use cgo. Other packages must have no cgo files, and with cgo off
 # they must import nothing that needs it. Listing them shows both, without compiling everything again.
@@ -118,9 +119,9 @@ manual: build
 	$(BIN)/nervix functions --markdown > docs/reference/functions.md
 
 # Long tests: 200 kills under load, 200 cluster faults, 100 kills during changes, longer fuzzing.
-soak:
+soak: build lake capi
 	tools/servers.sh install
-	NERVIX_SOAK=1 NERVIX_SERVERS=required $(GO) test -tags invariants -count=1 -timeout 240m ./...
+	NERVIX_SOAK=1 NERVIX_SERVERS=required NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -tags invariants -count=1 -timeout 240m ./...
 
 # The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos.
 bench: build bench-out/python/ready bench-lake bench-windows bench-nexmark

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/test/nodes"
+	"github.com/nervix-go/nervix/test/servers"
 )
 
 const monitoring = "../../examples/monitoring/"
@@ -322,9 +322,7 @@ func checkQueries(t *testing.T, page string) {
 
 // TestPromtool runs the tests of the alert rules, parses the dashboard's queries, and lints a scrape.
 func TestPromtool(t *testing.T) {
-	if _, err := exec.LookPath("promtool"); testing.Short() || err != nil && os.Getenv("NERVIX_SERVERS") != "required" {
-		t.Skip("needs promtool")
-	}
+	promtool := servers.Program(t, "promtool")
 	t.Parallel()
 	rules := "groups:\n- name: dashboard\n  rules:\n"
 	for i, query := range dashboardQueries(t) {
@@ -343,7 +341,7 @@ func TestPromtool(t *testing.T) {
 	for _, arguments := range [][]string{
 		{"check", "rules", "alerts.yml", dashboard}, {"test", "rules", "alerts_test.yml"}, {"check", "metrics"},
 	} {
-		c := exec.Command("promtool", arguments...)
+		c := exec.Command(promtool, arguments...)
 		c.Stdin = strings.NewReader(page.String())
 		if done := nodes.RunCommand(t, monitoring, c); done.Code != 0 {
 			t.Errorf("promtool %v:\n%s%s", arguments, done.Stdout, done.Stderr)
