@@ -120,11 +120,11 @@ func testPollBuffer(t *testing.T, p *pipeline, side string, kept ...int) {
 	api.await(t, len(api.seen())+3) // the connector has been told by now
 	paused.Store(true)
 	nodes.Eventually(t, "polls continue", func() bool { return last.Load() > 6 })
+	p.awaitDescribed("INGESTOR reader", "dropped=3") // before the change restarts the ingestor and its counters
 	p.awaitBacklog(t, 2, 2*len(item(2)))
 	release()
 	wait()
 	s.wantBodies(t, item(1), item(kept[0]), item(kept[1]))
-	p.awaitDescribed("INGESTOR reader", "dropped=3")
 	p.awaitBacklog(t, 0, 0)
 }
 
