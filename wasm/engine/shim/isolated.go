@@ -59,7 +59,11 @@ func CompileMain(args []string, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(unix.Setrlimit(unix.RLIMIT_AS, &unix.Rlimit{Cur: compilerBytes, Max: compilerBytes}), unix.Setpriority(unix.PRIO_PROCESS, 0, 10)); err != nil {
+	// This niceness gives the compiler half the CPU share of a worker. With much less, a small module would
+	// exceed the compile timeout on a saturated machine.
+	const niceness = 3
+	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, niceness) // it fails if the node's own is greater
+	if err := unix.Setrlimit(unix.RLIMIT_AS, &unix.Rlimit{Cur: compilerBytes, Max: compilerBytes}); err != nil {
 		return err
 	}
 	b, err := Options{Trusted: trusted}.Open(engine.BackendOptions{Dense: profile == engine.ProfileDense, StackBytes: stack})
