@@ -23,4 +23,9 @@ func (r *fileRun) printWarnings(statements []parse.Parsed) {
 			fmt.Fprint(stderr, source.Warning(w))
 		}
 	}
+	for _, w := range script.Warnings() {
+		if w.Code == fault.TransactionActive {
+			fmt.Fprint(stderr, source.Warning(w))
+		}
+	}
 }

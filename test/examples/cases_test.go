@@ -144,6 +144,7 @@ func TestMalformedCases(t *testing.T) {
 		"ambiguous": {"feed orders\n  {}", ":2: several domains have orders"},
 		"fed":       {"feed web\n  {\"id\":", ":3: the row is not one JSON value"},
 		"expected":  {"expect table\n  {id:1}", ":3: the row is not one JSON value"},
+		"twice":     {"expect table\n  {\"id\":1,\"id\":2}", `:3: the row has the key "id" twice`},
 		"avro":      {"feed shop.orders\n  {\"id\":\"one\"}", ":3: the row does not fit schema purchase"},
 		"metadata":  {"feed shop.orders with {\"kee\":\"a\"}\n  {\"id\":1}", `:2: the source has no metadata "kee"`},
 		"header":    {"feed sheet\n  1,ann", ":2: feed has no rows"},
@@ -165,5 +166,6 @@ func TestMalformedCases(t *testing.T) {
 	wantOutput(t, nodes.Run(t, dir, "test", "bad.nspl", "good.case"), 2, "line 3")
 	nodes.WriteFile(t, dir+"/open.nspl", []byte("CREATE DOMAIN d; USE d; BEGIN; CREATE SCHEMA s (n I64);"))
 	wantOutput(t, nodes.Run(t, dir, "test", "open.nspl", "good.case"), 2, "never committed")
+	wantOutput(t, nodes.Run(t, dir, "run", "open.nspl"), 1, "never committed")
 	wantOutput(t, withConnectors(t, dir, "good.case", "--junit", "./good.case"), 2, "would overwrite")
 }

@@ -205,6 +205,9 @@ func (s *Step) parse(text string) error {
 			s.From = value
 		case option == "with" && value != "":
 			s.Metadata = value
+			if key, found := DuplicateKey(value); found {
+				return Errorf(s.Line, "the metadata has the key %.40q twice; remove one", key)
+			}
 		case option != "" || word == "":
 			return Errorf(s.Line, "expected `feed INGESTOR [from FILE | with METADATA]`; indent its rows below it")
 		}
@@ -285,22 +288,24 @@ func Format(payload string) string {
 	if plain {
 		return payload
 	}
-	return "raw " + strconv.Quote(payload)
+	return formatRaw(payload)
 }
 
+func formatRaw(payload string) string { return "raw " + strconv.Quote(payload) }
+
 // Rewrite returns the text of the file with the expectations changed as the diffs say. Comments and the
-// rows that matched keep their spelling.
+// rows that matched keep their spelling, and a row that is replaced keeps its Any.
 func (f *File) Rewrite(diffs []Diff) string {
 	removed, added := make(map[int]bool), make(map[int][]string) // added by the line that they follow
 	for _, d := range diffs {
-		after, indent := d.Step.Line, "  "
-		if rows := d.Step.Rows; len(rows) > 0 {
-			first := f.lines[rows[0].Line-1]
+		after, indent, rows := d.Step.Line, "  ", d.replacements()
+		if len(d.Step.Rows) > 0 {
+			first := f.lines[d.Step.Rows[0].Line-1]
 			indent = first[:len(first)-len(strings.TrimLeft(first, " \t"))]
 		}
 		for _, e := range d.Edits {
 			if e.Op == Unexpected {
-				added[after] = append(added[after], indent+Format(e.Text))
+				added[after], rows = append(added[after], indent+rows[0]), rows[1:]
 			} else {
 				after, removed[e.Line] = e.Line, e.Op == Missing
 			}

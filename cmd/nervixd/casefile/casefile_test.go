@@ -31,6 +31,7 @@ func TestMalformedLinesAreNamed(t *testing.T) {
 		{"restart\n  {}\n", "line 2: an indented line is a row"},
 		{"feed r from f\n  {}\n", "line 2: an indented line is a row"},
 		{"feed r {}\n", "line 1: expected `feed INGESTOR"},
+		{`feed r with {"key":"a","key":"b"}`, `line 1: the metadata has the key "key" twice`},
 		{"feed\n", "line 1: expected `feed INGESTOR"},
 		{"feed r\nexpect w\n", "line 1: feed has no rows"},
 		{"expect\n", "line 1: expected `expect"},
@@ -79,6 +80,7 @@ func TestCompare(t *testing.T) {
 		{"", `9007199254740993`, `9007199254740992`, true, "-+"},
 		{"", `9007199254740993.0`, `9007199254740992`, true, "-+"},
 		{"", `9007199254740993.0 1.0e1 1.50`, `9007199254740993 10 1.5`, true, "   "},
+		{"", `{"a":2}`, `{"a":1,"a":2}`, true, "-+"},
 		{"", `{"a":true}`, `{"a":false}`, true, "-+"},
 		{"", `{"a":null} {"a":"1"}`, `{} {"a":1}`, true, "--++"},
 		{"", `"2026-01-01T00:00:00Z" "aZ"`, `"2026-01-01T00:00:00+00:00" "a+00:00"`, true, " -+"},
@@ -114,8 +116,40 @@ func TestRewriteKeepsWhatMatches(t *testing.T) {
 	}
 }
 
+func TestRewriteKeepsAny(t *testing.T) {
+	f := parse(t, `expect w
+  {"id":"<any>","k":1,"n":1,"tags":[{"at":"<any>"}]}
+  {"id":"fixed","k":2,"n":1}
+`)
+	got := f.Rewrite([]Diff{Compare(f.Cases[0].Steps[0], []string{
+		`{"n":7, "id": "u1" ,"k":1,"tags":[{"at":[3]},{"at":4}]}`, `{"n":8,"id":"fixed","k":2}`, `{"n":9,"n":9}`,
+	}, true)})
+	want := `expect w
+  {"n":7, "id": "<any>" ,"k":1,"tags":[{"at":"<any>"},{"at":4}]}
+  {"n":8,"id":"fixed","k":2}
+  raw "{\"n\":9,\"n\":9}"
+`
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestDuplicateKey(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"a":1,"\u0061":2}`: "a", `[{"a":{"b":[],"c":{},"b":1e999}}]`: "b", `{"a":{"a":1},"a":1}`: "a",
+		`{"a":"a","b":["a","a"],"c":{"a":1}}`: "", `[{"a":1},{"a":1}]`: "", `]`: "",
+	} {
+		if got, found := DuplicateKey(text); got != want || found != (want != "") {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
+
 func TestRewrittenExpectationsHold(t *testing.T) {
-	row := rapid.OneOf(rapid.SampledFrom([]string{"1", "2", "3", "", "#", `raw "`, "\xff", "a\nb"}), rapid.String())
+	row := rapid.OneOf(rapid.SampledFrom([]string{
+		"1", "2", "3", "", "#", `raw "`, "\xff", "a\nb",
+		`{"a":"<any>","b":1}`, `{"a":2,"b":2}`, `{"a":[1]}`, `["<any>",1]`, `[[],2]`, `{"a":1,"a":1}`,
+	}), rapid.String())
 	rapid.Check(t, func(t *rapid.T) {
 		text := "expect w" + rapid.SampledFrom([]string{"", " in order"}).Draw(t, "order")
 		for _, want := range rapid.SliceOf(row).Draw(t, "want") {

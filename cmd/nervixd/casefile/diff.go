@@ -40,7 +40,8 @@ type Edit struct {
 type Diff struct {
 	Step *Step
 	// Edits has the expected rows in their order, and the unexpected ones among them.
-	Edits []Edit
+	Edits  []Edit
+	isJSON bool
 }
 
 // Count returns the number of rows with an outcome.
@@ -66,7 +67,7 @@ func Compare(s *Step, got []string, isJSON bool) Diff {
 	for i, row := range s.Rows {
 		m.want[i] = newValue(row.Text, isJSON)
 	}
-	d := Diff{Step: s}
+	d := Diff{Step: s, isJSON: isJSON}
 	expected := func(op Op, i int) { d.Edits = append(d.Edits, Edit{op, s.Rows[i].Line, s.Rows[i].Text}) }
 	if s.Ordered {
 		m.align(expected, func(j int) { d.Edits = append(d.Edits, Edit{Op: Unexpected, Text: got[j]}) })
@@ -122,9 +123,11 @@ func newValue(text string, isJSON bool) value {
 	if !isJSON || !json.Valid([]byte(text)) {
 		return value{key: "text " + text}
 	}
-	v, decoder := value{isJSON: true}, json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber()
-	_ = decoder.Decode(&v.tree) // it is valid
+	if _, found := DuplicateKey(text); found { // decoding would drop one of the values
+		return value{key: "text " + text}
+	}
+	v := value{isJSON: true}
+	_ = newDecoder(text).Decode(&v.tree) // it is valid
 	v.key, v.shape = string(appendKey(nil, v.tree, nil)), shapeOf(v.tree)
 	return v
 }

@@ -149,6 +149,11 @@ func (p *Program) compileExpect(s *step) (err error) {
 	if i := slices.IndexFunc(s.Rows, invalidJSON); s.isJSON && i >= 0 {
 		return jsonError(s.Rows[i], "")
 	}
+	for _, row := range s.Rows {
+		if key, found := casefile.DuplicateKey(row.Text); found && s.isJSON && !row.Raw {
+			return casefile.Errorf(row.Line, `the row has the key %.40q twice; remove one, or expect the exact bytes with raw "..."`, key)
+		}
+	}
 	return nil
 }
 
