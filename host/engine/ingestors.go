@@ -53,6 +53,11 @@ func (s site) connectorID() string {
 // domain, START AT NOW concerns only the ingestors that existed then.
 func startOf(d *registry.Domain, created ident.Revision) connector.Start {
 	start := connector.Start{Seek: uint64(d.Seek.Revision)}
+	if start.Seek != 0 && !d.Restore.Reference.IsZero() {
+		// Restored positions hold the value of another cluster, whose revisions can equal those of this one.
+		// The end of a reference is random, and the top bit is above every revision.
+		start.Seek ^= binary.LittleEndian.Uint64(d.Restore.Reference[8:]) | 1<<63
+	}
 	if d.Pace == registry.Paced {
 		start.At = &d.Mapping.LogicalStart
 	} else if created <= d.Seek.Revision {
