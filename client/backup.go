@@ -3,6 +3,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/quic-go/quic-go"
@@ -59,8 +61,13 @@ const (
 	restoreAttempts = 4
 )
 
-// archiveBuffer is the size of the buffer through which an archive is copied.
-const archiveBuffer = 256 << 10
+const (
+	// archiveBuffer is the size of the buffer through which an archive is copied.
+	archiveBuffer = 256 << 10
+	// syncBytes is how much is downloaded between two fsyncs in the background, which let the disk work
+	// during the transfer.
+	syncBytes = 64 << 20
+)
 
 // Backup writes an archive. It needs the privilege ADMIN. It retries after a failover, and continues
 // an interrupted download. Only ctx bounds the transfer. The errors are ErrBackup, ErrArgument,
@@ -113,6 +120,9 @@ type transfer struct {
 	request  backupfmt.Request
 	progress func(BackupProgress)
 	report   *BackupReport // the newest that a node has sent
+	// small is set if the archive is known to be smaller than backupfmt.SocketBytes.
+	small  bool
+	socket archiveSocket // of the current attempt
 }
 
 func (c *Client) newTransfer(reference string, progress func(BackupProgress)) *transfer {
@@ -185,6 +195,13 @@ func (t *transfer) once(ctx context.Context, attempt func(*quic.Stream) *Error) 
 	}
 	defer abort()
 	defer s.guard.after(ctx, abort)()
+	if !t.small {
+		offered, withdraw := context.WithCancel(ctx)
+		defer withdraw()
+		defer context.AfterFunc(s.conn.Context(), withdraw)()
+		t.socket = offerSocket(offered)
+		t.request.Socket = t.socket.offer
+	}
 	if err := backupfmt.WriteFrame(stream, t.request); err != nil {
 		return interrupted(err)
 	}
@@ -238,6 +255,25 @@ type download struct {
 	// that becomes target.
 	file   *os.File
 	target string
+
+	unsynced int // bytes written since the last fsync began
+	syncing  sync.WaitGroup
+	syncErr  error // valid after syncing.Wait
+}
+
+// write appends bytes of the archive.
+func (d *download) write(p []byte) error {
+	if _, err := d.to.Write(p); err != nil {
+		return err
+	}
+	d.digest.Write(p)
+	d.request.Offset += uint64(len(p))
+	if d.unsynced += len(p); d.target != "" && d.unsynced >= syncBytes {
+		d.syncing.Wait()
+		d.unsynced = 0
+		d.syncing.Go(func() { d.syncErr = cmp.Or(d.syncErr, d.file.Sync()) })
+	}
+	return nil
 }
 
 // create opens a temporary file beside path. A device or named pipe is written directly.
@@ -261,7 +297,8 @@ func (d *download) commit() error {
 	if d.target == "" {
 		return nil
 	}
-	if err := d.file.Sync(); err != nil {
+	d.syncing.Wait()
+	if err := cmp.Or(d.syncErr, d.file.Sync()); err != nil {
 		return err
 	}
 	if err := d.file.Close(); err != nil {
@@ -279,6 +316,7 @@ func (d *download) commit() error {
 }
 
 func (d *download) discard() {
+	d.syncing.Wait()
 	if _ = d.file.Close(); d.target != "" {
 		_ = os.Remove(d.file.Name())
 	}
@@ -298,13 +336,16 @@ func (d *download) attempt(stream *quic.Stream) *Error {
 		}
 	}
 	d.request.BLAKE3 = d.report.BLAKE3
+	from, failed := d.socket.carrier(r, stream)
+	if failed != nil {
+		return failed
+	}
 	for buffer, total := make([]byte, archiveBuffer), d.report.Bytes; d.request.Offset < total; {
-		n, err := io.ReadFull(stream, buffer[:min(archiveBuffer, total-d.request.Offset)])
-		if _, err := d.to.Write(buffer[:n]); err != nil {
+		n, err := io.ReadFull(from, buffer[:min(archiveBuffer, total-d.request.Offset)])
+		if err := d.write(buffer[:n]); err != nil {
 			return backupFailure(backupfmt.FileError("cannot write the archive", err))
 		}
-		d.digest.Write(buffer[:n])
-		if d.request.Offset += uint64(n); err != nil {
+		if err != nil {
 			return interrupted(err)
 		}
 		d.progress(BackupProgress{Phase: "downloading the archive", Bytes: d.request.Offset, Total: total})

@@ -99,7 +99,7 @@ func (c *Client) Restore(ctx context.Context, o RestoreOptions) (BackupReport, e
 		}
 		u.from = file
 	}
-	failed := readFailure(u.check(ctx))
+	failed := readFailure(u.check())
 	if failed == nil {
 		failed = t.run(ctx, restoreAttempts, u.attempt)
 	} else if ctx.Err() != nil {
@@ -129,42 +129,20 @@ type archiveUpload struct {
 	begun, arrived bool
 }
 
-// check reads the manifest, and verifies the rest if it can be read again. The node verifies it too.
-func (u *archiveUpload) check(ctx context.Context) error {
+// check reads and verifies the manifest. The node verifies the sections as they arrive.
+func (u *archiveUpload) check() error {
 	var head bytes.Buffer
-	from := io.TeeReader(u.from, &head)
-	if u.file != nil {
-		from = &progressReader{ctx, u.file, BackupProgress{Phase: "verifying the archive", Total: u.size}, u.progress}
-	}
-	r, err := backupfmt.NewReader(from)
+	r, err := backupfmt.NewReader(io.TeeReader(u.from, &head))
 	if err != nil {
 		return err
 	}
-	if u.file != nil {
-		if _, err := r.Verify(); err != nil {
-			return err
-		}
+	var size uint64
+	for _, s := range r.Manifest.Sections {
+		size += s.Size
 	}
-	u.request.Restore.Archive, u.from = r.ID, io.MultiReader(&head, u.from)
+	u.request.Restore.Archive, u.from, u.small = r.ID, io.MultiReader(&head, u.from), size < backupfmt.SocketBytes
 	_, err = r.Manifest.Select(u.request.Restore.Domain)
 	return err
-}
-
-type progressReader struct {
-	ctx      context.Context
-	from     io.Reader
-	progress BackupProgress
-	report   func(BackupProgress)
-}
-
-func (r *progressReader) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	n, err := r.from.Read(p)
-	r.progress.Bytes += uint64(n)
-	r.report(r.progress)
-	return n, err
 }
 
 func (u *archiveUpload) attempt(stream *quic.Stream) (failed *Error) {
@@ -177,8 +155,12 @@ func (u *archiveUpload) attempt(stream *quic.Stream) (failed *Error) {
 	} else if u.begun {
 		return failure(ErrConnect, "the transfer was interrupted, and the archive cannot be read again", nil)
 	}
+	to, failed := u.socket.carrier(r, stream)
+	if failed != nil {
+		return failed
+	}
 	u.begun = true
-	if failed := u.send(stream); failed != nil {
+	if failed := u.send(to); failed != nil {
 		return failed
 	}
 	if r, failed = u.reply(stream); failed == nil && r.Result == nil {
@@ -188,17 +170,17 @@ func (u *archiveUpload) attempt(stream *quic.Stream) (failed *Error) {
 }
 
 // send returns only errors of reading. If the node stops reading, its next frame says why.
-func (u *archiveUpload) send(stream *quic.Stream) *Error {
+func (u *archiveUpload) send(to io.WriteCloser) *Error {
 	progress := BackupProgress{Phase: "sending the archive", Total: u.size}
 	for buffer := make([]byte, archiveBuffer); ; {
 		n, err := u.from.Read(buffer)
-		if _, err := stream.Write(buffer[:n]); err != nil {
+		if _, err := to.Write(buffer[:n]); err != nil {
 			return nil
 		}
 		progress.Bytes += uint64(n)
 		if u.progress(progress); err == io.EOF {
 			u.arrived = true
-			_ = stream.Close()
+			_ = to.Close()
 			return nil
 		}
 		if err != nil {

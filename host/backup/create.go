@@ -55,10 +55,12 @@ func (j *job) serveBackup(ctx context.Context) error {
 	if j.request.BLAKE3 == r.Report.BLAKE3 {
 		result.Offset = min(j.request.Offset, r.Report.Bytes)
 	}
-	if err := j.reply(result); err != nil {
+	to, done, err := j.announce(ctx, backupfmt.Reply{Result: &result}, r.Report.Bytes >= backupfmt.SocketBytes)
+	if err != nil {
 		return err
 	}
-	return copyArchive(j.stream, r.Head, body, int64(result.Offset))
+	defer done()
+	return copyArchive(to, r.Head, body, int64(result.Offset))
 }
 
 // copyArchive writes head and body from an offset on.

@@ -44,9 +44,9 @@ type cutResponse struct {
 	Warnings []string
 }
 
-// cut captures one domain on the leader. Positions are captured on all owners before any state is. A
-// position advances only after the state of its rows is durable, so even without a pause the state is
-// never behind the positions.
+// cut captures one domain on the leader. A domain that is stopped or has drained does not change, so its
+// owners need no coordination. While rows are in flight, all owners hold their stores until each has its
+// snapshot, so that the cut is a state from which the domain would recover after a crash.
 func (s *Service) cut(ctx context.Context, ld *control.Leader, q cutRequest) (out cutResponse, err error) {
 	waiting, cancel := osclock.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -77,9 +77,8 @@ func (s *Service) cut(ctx context.Context, ld *control.Leader, q cutRequest) (ou
 	case d.Status != registry.Running:
 		err = s.pinAll(ctx, out.Owners, pins)
 	case q.Options.WithoutPause:
-		if out.Domain.Cut, err = backupfmt.AtLeastOnce, s.checkUnpaused(d); err == nil {
-			err = s.pinAll(ctx, out.Owners, pins)
-		}
+		out.Domain.Cut, pins.Hold = backupfmt.AtLeastOnce, true
+		err = s.pinAll(ctx, out.Owners, pins)
 	default:
 		pins.Frozen = true
 		err = s.pinFrozen(ctx, ld, pins, min(cmp.Or(time.Duration(q.Options.TimeoutNS), defaultTimeout), maxTimeout), &out)
@@ -90,29 +89,7 @@ func (s *Service) cut(ctx context.Context, ld *control.Leader, q cutRequest) (ou
 	return out, err
 }
 
-// checkUnpaused rejects a cut without a pause that could lose rows. Nodes take their snapshots at
-// different instants, so a result that one operator has sent to another might be in neither.
-func (s *Service) checkUnpaused(d *registry.Domain) error {
-	locations, err := s.cfg.Engine.Locations(d)
-	locations = slices.DeleteFunc(locations, func(l operator.Location) bool { return l.Storage == operator.StoresPositions })
-	if err != nil || len(locations) < 2 {
-		return err
-	}
-	nodes := map[ident.Node]bool{}
-	for _, l := range locations {
-		for _, shard := range d.ShardsOf(registry.Key{Kind: l.Ref.Kind, Name: l.Ref.Name}) {
-			nodes[d.Shard(shard).Owner()] = true
-		}
-	}
-	if len(nodes) == 1 {
-		return nil
-	}
-	return fault.Diagnostics{{
-		Stage: fault.StagePlan, Code: fault.RequestUnsupported, Hint: "omit WITHOUT PAUSE",
-		Message: "domain " + string(d.Name) + " has several stateful operators on different nodes, so its backup needs a pause",
-	}}
-}
-
+// pinAll has every owner pin its positions and its state.
 func (s *Service) pinAll(ctx context.Context, owners []ident.Node, q pinRequest) error {
 	ctx, cancel := osclock.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -120,6 +97,10 @@ func (s *Service) pinAll(ctx context.Context, owners []ident.Node, q pinRequest)
 		return err
 	}
 	after, err := snapshotRPC.callAll(ctx, s, owners, q)
+	if q.Hold { // also after an error, so that no owner has to wait for holdTimeout
+		_, late := releaseRPC.callAll(ctx, s, owners, q.ID)
+		err = cmp.Or(err, late)
+	}
 	if err == nil && q.Frozen && combine(after).Thawed {
 		err = errThawed(q.Domain)
 	}
@@ -163,7 +144,7 @@ func (s *Service) pinFrozen(ctx context.Context, ld *control.Leader, q pinReques
 			return errThawed(q.Domain)
 		case pending == "":
 			if why := cmp.Or(now.Waiting, now.Retrying); why != "" {
-				out.Domain.Cut = backupfmt.AtLeastOnce
+				out.Domain.Cut, q.Hold = backupfmt.AtLeastOnce, true
 				out.Warnings = append(out.Warnings, why+"; a restore reads them again")
 			}
 			return s.pinAll(ctx, out.Owners, q)

@@ -21,8 +21,13 @@ import (
 	"github.com/nervix-go/nervix/host/wire/backupfmt"
 )
 
-// claimTimeout is how long an owner keeps a pin that no coordinator has claimed.
-const claimTimeout = 2 * time.Minute
+const (
+	// claimTimeout is how long an owner keeps a pin that no coordinator has claimed.
+	claimTimeout = 2 * time.Minute
+	// holdTimeout is how long an owner holds its store for the snapshots of the others. A hold delays the
+	// acknowledgements of all domains on the node, and usually lasts one round trip.
+	holdTimeout = 2 * time.Second
+)
 
 // domainAt is a domain and a revision that the receiver must have installed.
 type domainAt struct {
@@ -37,6 +42,8 @@ type pinRequest struct {
 	domainAt
 	ID     pinID
 	Frozen bool
+	// Hold asks the owner to hold its store from before its snapshot until releaseRPC.
+	Hold bool `json:",omitempty"`
 }
 
 // pin is an owner's part of a cut. Whoever removes it from Service.mu.pins must close it.
@@ -45,6 +52,8 @@ type pin struct {
 	positions []state.StoredPosition
 	snapshot  *state.Snapshot // nil until pinState
 	claimed   context.CancelFunc
+	// release ends the hold of the store, and reports whether it had lasted until then.
+	release func() bool
 }
 
 func (p *pin) close() {
@@ -109,7 +118,19 @@ func (s *Service) pinPositions(ctx context.Context, q pinRequest) (nothing, erro
 }
 
 // pinState adds a snapshot to a pin, and reports whether the domain was still frozen after that.
-func (s *Service) pinState(ctx context.Context, q pinRequest) (operator.Settlement, error) {
+func (s *Service) pinState(ctx context.Context, q pinRequest) (_ operator.Settlement, err error) {
+	var positions []state.StoredPosition
+	var release func() bool
+	if q.Hold {
+		release = s.hold()
+		defer func() {
+			if err != nil {
+				release()
+			}
+		}()
+		// Positions are read again, because they name the streams whose rows the snapshots may have.
+		positions = s.cfg.Store.Positions(q.Domain)
+	}
 	snapshot, err := s.cfg.Store.Snapshot(q.Domain)
 	if err != nil {
 		return operator.Settlement{}, err
@@ -121,7 +142,9 @@ func (s *Service) pinState(ctx context.Context, q pinRequest) (operator.Settleme
 	if p := s.mu.pins[q.ID]; p == nil || p.snapshot != nil {
 		err = errUnpinned(s.cfg.Node)
 	} else if err == nil {
-		p.domain, p.snapshot = d, snapshot
+		if p.domain, p.snapshot = d, snapshot; q.Hold {
+			p.positions, p.release = positions, release
+		}
 	}
 	s.mu.Unlock()
 	if err != nil {
@@ -131,6 +154,34 @@ func (s *Service) pinState(ctx context.Context, q pinRequest) (operator.Settleme
 		return operator.Settlement{}, err
 	}
 	return s.settlement(ctx, q.domainAt)
+}
+
+// hold holds the store until release is called, holdTimeout has passed or the service is closed. release
+// reports whether it came first.
+func (s *Service) hold() (release func() bool) {
+	ctx, cancel := osclock.WithTimeout(s.ctx, holdTimeout)
+	end := s.cfg.Store.Hold()
+	stop := context.AfterFunc(ctx, end)
+	return func() bool {
+		defer cancel()
+		defer end()
+		return stop()
+	}
+}
+
+// release ends the hold of a pin. It fails if that has ended already, perhaps before another owner took
+// its snapshot.
+func (s *Service) release(_ context.Context, id pinID) (nothing, error) {
+	var release func() bool
+	s.mu.Lock()
+	if p := s.mu.pins[id]; p != nil {
+		release = p.release
+	}
+	s.mu.Unlock()
+	if release == nil || !release() {
+		return nothing{}, failed(fault.BackupInterrupted, "the owners did not all take their snapshots within "+holdTimeout.String())
+	}
+	return nothing{}, nil
 }
 
 func errUnpinned(node ident.Node) error {

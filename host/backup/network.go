@@ -33,6 +33,7 @@ var (
 	settleRPC    = rpc[domainAt, operator.Settlement]{"settle"}
 	positionsRPC = rpc[pinRequest, nothing]{"positions"}
 	snapshotRPC  = rpc[pinRequest, operator.Settlement]{"snapshot"}
+	releaseRPC   = rpc[pinID, nothing]{"release"}
 
 	exportOperation = peer.Operation{Name: "backup.export", Class: peer.Bulk, Slots: 2 * maxJobs}
 	importOperation = peer.Operation{Name: "backup.import", Class: peer.Bulk, Slots: 2 * maxJobs}
@@ -61,6 +62,7 @@ func (s *Service) serveRequests() {
 	settleRPC.serve(s, s.settlement)
 	positionsRPC.serve(s, s.pinPositions)
 	snapshotRPC.serve(s, s.pinState)
+	releaseRPC.serve(s, s.release)
 	s.network.Handle(exportOperation, s.serveExport)
 	s.network.Handle(importOperation, s.serveImport)
 }

@@ -54,7 +54,7 @@ func (j *job) serveRestore(ctx context.Context) error {
 	}
 	result, known := r.recall()
 	if !known {
-		if err = r.receive(); err != nil {
+		if err = r.receive(ctx); err != nil {
 			result = failure(err)
 		}
 	}
@@ -88,7 +88,7 @@ func (r *restorer) recall() (result backupfmt.Result, known bool) {
 }
 
 // receive stages and verifies the archive. Its file has no name, so nothing is left after a crash.
-func (r *restorer) receive() (err error) {
+func (r *restorer) receive(ctx context.Context) error {
 	if _, err := os.Stat(r.path(retainedExtension)); err == nil {
 		return failed(fault.ControlConflict, "reference "+r.reference.String()+" belongs to a backup")
 	}
@@ -99,8 +99,10 @@ func (r *restorer) receive() (err error) {
 	r.discard()
 	r.file = staged.file
 	r.meter.restores.Store(r.file, nil)
-	if err = backupfmt.WriteFrame(r.stream, backupfmt.Reply{Ready: true}); err == nil {
-		r.archive, err = backupfmt.NewReader(io.TeeReader(r.stream, staged))
+	from, done, err := r.announce(ctx, backupfmt.Reply{Ready: true}, true)
+	if err == nil {
+		defer done()
+		r.archive, err = backupfmt.NewReader(io.TeeReader(from, staged))
 	}
 	if err == nil && r.archive.ID != r.options.Archive {
 		err = failed(fault.BackupDamaged, "the archive is not the one that the request names")
@@ -194,6 +196,7 @@ func (r *restorer) run(ctx context.Context) backupfmt.Result {
 func (r *restorer) apply(ctx context.Context, users *registry.RestoreUsers, targets []*target) error {
 	if users != nil {
 		r.begin("restoring users", 0)
+		r.logStep("users", "")
 		err := r.retry(ctx, func() error { return r.cfg.Control.Propose(ctx, &registry.Command{User: r.user, Body: users}) })
 		if r.report.Steps[0].Fate = fateOf(err); err != nil {
 			return err
@@ -205,6 +208,10 @@ func (r *restorer) apply(ctx context.Context, users *registry.RestoreUsers, targ
 		}
 	}
 	return nil
+}
+
+func (r *restorer) logStep(name string, domain ident.Domain) {
+	r.cfg.Log.Info("a step of a restore begins", "step", name, "domain", domain, "reference", r.request.Reference)
 }
 
 func fateOf(err error) backupfmt.Fate {
@@ -231,6 +238,7 @@ func (r *restorer) restoreDomain(ctx context.Context, t *target) error {
 		t.steps[i].Fate = fateOf(err)
 		return err
 	}
+	r.logStep(stepNames[createStep], t.Name)
 	r.begin("creating domain "+string(t.Name), 0)
 	// The files are stored first, so that a committed version always has them on this node.
 	versions := versionsOf(t.Definitions)
@@ -247,13 +255,16 @@ func (r *restorer) restoreDomain(ctx context.Context, t *target) error {
 	if attempt == 0 { // an earlier attempt has finished
 		return cmp.Or(step(resourcesStep, nil), step(stateStep, nil), step(activateStep, r.checkResumed(ctx, t)))
 	}
+	r.logStep(stepNames[resourcesStep], t.Name)
 	if err := step(resourcesStep, r.spread(ctx, t, attempt, versions)); err != nil {
 		return err
 	}
+	r.logStep(stepNames[stateStep], t.Name)
 	written, err := r.writeState(ctx, t, attempt)
 	if step(stateStep, err) != nil {
 		return err
 	}
+	r.logStep(stepNames[activateStep], t.Name)
 	r.begin("activating domain "+string(t.Name), 0)
 	_, err = finishRPC.callLeader(ctx, r.Service, control.Activation{
 		User: r.user, Name: t.Name, Attempt: attempt, Written: written, Resume: t.Resume, Mapping: t.archived.Mapping,

@@ -137,6 +137,7 @@ func (d *checkpointDB) finish(q *queue, taken []*request, err error) {
 		ended = append(ended, r)
 	}
 	d.mu.Unlock()
+	d.hooks.hold.wait()
 	for _, r := range ended {
 		r.done(cmp.Or(err, r.err))
 	}

@@ -170,7 +170,9 @@ func (s *Store) run() {
 				}
 				break
 			}
-			r.complete(s.commit(r))
+			err := s.commit(r)
+			s.hooks.hold.wait()
+			r.complete(err)
 		}
 	}
 }

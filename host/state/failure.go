@@ -53,6 +53,7 @@ type hooks struct {
 	dir   string
 	log   *slog.Logger
 	latch *latch
+	hold  hold
 }
 
 // Infof implements pebble.Logger: Pebble's event log.

@@ -55,6 +55,7 @@ func (d *keyedDB) runCommits() {
 			return
 		}
 		d.commit(round)
+		d.hooks.hold.wait()
 		for _, r := range round {
 			r.done(r.at, r.err)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -101,5 +102,41 @@ func TestSnapshotOfKeyedState(t *testing.T) {
 		if !maps.Equal(got, want[i]) {
 			t.Errorf("snapshot %d has %q, want %q", i, got, want[i])
 		}
+	}
+}
+
+func TestHoldDelaysCompletions(t *testing.T) {
+	s := mustOpen(t, vfs.NewMem())
+	defer mustClose(t, s)
+	logs, err := s.OpenKeyed(t.Context(), counter, 1)
+	must(t, err)
+	defer logs[0].Close()
+	write := func(revision uint64) (done chan error) {
+		done = make(chan error, 3)
+		report := func(err error) { done <- err }
+		logs[0].Append(keyed.AppendEntry(keyed.EmptyDelta(), []byte{0, 0, 0, 1}, []byte("v")), report)
+		s.CopyRecord(NewRecord(branchKey(1), 0, saved(revision, 10)), report)
+		s.PutPosition(key(1, 1, 0), position(revision)).Notify(report)
+		return done
+	}
+	done := write(1) // creates the databases
+	for range 3 {
+		must(t, <-done)
+	}
+
+	first, second := s.Hold(), s.Hold()
+	defer second()
+	done = write(2)
+	first()
+	first()
+	// Each of the three workers must reach the hold instead of its callback.
+	for stacks := make([]byte, 1<<20); bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("(*hold).wait(")) < 3; {
+		if runtime.Gosched(); len(done) > 0 {
+			t.Fatalf("a write completed during a hold: %v", <-done)
+		}
+	}
+	second()
+	for range 3 {
+		must(t, <-done)
 	}
 }

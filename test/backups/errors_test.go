@@ -49,7 +49,6 @@ func TestBadArchives(t *testing.T) {
 		withManifest(func(m *backupfmt.Manifest) { m.Find("replay").Mapping = nil }): {"backup.damaged", "no clock mapping"},
 	} {
 		refused(t, nil, words("backup verify", path), want...)
-		// A stream is not verified before it is sent, so this reaches the node's own check.
 		_, err := s.Restore(t.Context(), client.RestoreOptions{Input: bytes.NewReader(nodes.ReadFile(t, path))})
 		if err == nil || !strings.Contains(err.Error(), want[0]) || !strings.Contains(err.Error(), want[1]) {
 			t.Errorf("want %v, got %v", want, err)
@@ -167,7 +166,7 @@ func TestTransfers(t *testing.T) {
 	// req: B-011, X-270
 	n, dir := newWorkload(t).start(), t.TempDir()
 	restore := command(t, n, words("restore cluster --input -")...)
-	restore.Stdin = io.MultiReader(bytes.NewReader(nodes.ReadFile(t, withBranches(t, 100, 40<<10)))) // a pipe
+	restore.Stdin = io.MultiReader(bytes.NewReader(nodes.ReadFile(t, withBranches(t, 110, 40<<10)))) // a pipe
 	if out := nodes.RunCommand(t, "", restore); out.Code != 0 || !strings.Contains(out.Stdout, "step activate weather: applied") {
 		t.Fatalf("%+v", out)
 	}

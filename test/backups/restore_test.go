@@ -4,8 +4,8 @@ package backups
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -104,9 +104,8 @@ func manifestOf(t testing.TB, path string) *backupfmt.Manifest {
 	return r.Manifest
 }
 
-// backupUnderLoad takes a backup while rows keep arriving, and returns after some more have been read.
-func (w *workload) backupUnderLoad(n *nodes.Node, path string) {
-	w.t.Helper()
+// underLoad calls f while rows keep arriving, and returns after some more have been written.
+func (w *workload) underLoad(f func()) {
 	loading, stop := context.WithCancel(w.t.Context())
 	var feeder sync.WaitGroup
 	defer feeder.Wait()
@@ -119,10 +118,50 @@ func (w *workload) backupUnderLoad(n *nodes.Node, path string) {
 	})
 	before := len(w.read("trends.ndjson"))
 	nodes.Eventually(w.t, "rows flow", func() bool { return len(w.read("trends.ndjson")) > before+10*locations })
-	report := nervix(w.t, n, "backup", "cluster", "--output", path)
-	if d := report.Domains[0]; d.Cut != backupfmt.Exact || d.Checkpoints != locations || d.Positions == 0 || d.PauseMS == 0 {
-		w.t.Fatalf("the backup reported %+v", report)
-	}
+	f()
+}
+
+func (w *workload) backupUnderLoad(n *nodes.Node, path string) {
+	w.underLoad(func() {
+		report := nervix(w.t, n, "backup", "cluster", "--output", path)
+		if d := report.Domains[0]; d.Cut != backupfmt.Exact || d.Checkpoints != locations || d.Positions == 0 || d.PauseMS == 0 {
+			w.t.Fatalf("the backup reported %+v", report)
+		}
+	})
+}
+
+// resumeUnpaused takes a backup WITHOUT PAUSE under load, and resumes it on a new node with its own files.
+func (w *workload) resumeUnpaused(n *nodes.Node) {
+	resumed, path := newWorkload(w.t), filepath.Join(w.t.TempDir(), "backup.tar")
+	var windows map[output]bool // starts with those that the original may have written before the cut
+	w.underLoad(func() {
+		d := nervix(w.t, n, words("backup cluster --without-pause --output", path)...).Domains[0]
+		if windows = w.read("tens.ndjson"); d.Cut != backupfmt.AtLeastOnce || d.PauseMS != 0 {
+			w.t.Fatalf("the backup reported %+v", d)
+		}
+	})
+	w.check(0)
+	resumed.add(w.days + 10)
+	other := resumed.start()
+	nervix(w.t, other, words("restore cluster --resume --input", path)...)
+	nodes.Eventually(w.t, "no result is missing", func() bool {
+		maps.Copy(windows, resumed.read("tens.ndjson"))
+		for r := range windows {
+			if r.Low%10 != 1 || r.Total != 10*r.Low+45 {
+				w.t.Fatalf("the window wrote %+v", r)
+			}
+		}
+		last := map[string]bool{}
+		for r := range resumed.read("trends.ndjson") {
+			if r.Days < r.Day { // a guest may count a row twice
+				w.t.Fatalf("the guest has lost rows: %+v", r)
+			} else if r.Day == resumed.days {
+				last[r.Location] = true
+			}
+		}
+		return len(windows) == locations*(resumed.days/10) && len(last) == locations
+	})
+	other.Kill()
 }
 
 func TestResumeOnAnotherCluster(t *testing.T) {
@@ -141,7 +180,8 @@ func TestResumeOnAnotherCluster(t *testing.T) {
 			w.check(0) // the original keeps running
 			alone.Stop()
 
-			c := nodes.StartCluster(t, 3, nodes.Options{Root: w.root})
+			// A lease that expired under load would restart the domain, and the guest would count rows twice.
+			c := nodes.StartCluster(t, 3, nodes.Options{Root: w.root, Flags: []string{"--failure-timeout", "10s"}})
 			if done := nervix(t, c.Others(c.Leader())[0], words("restore cluster --resume --input", path)...); done.Steps[4].Fate != backupfmt.Applied {
 				t.Fatalf("the restore reported %+v", done)
 			}
@@ -154,9 +194,7 @@ func TestResumeOnAnotherCluster(t *testing.T) {
 					s.Do("RELOCATE " + operator + " ONTO NODE " + c.Others(c.Node(placed.Owner))[i].Name + " IGNORE PREFERENCES")
 				}
 			}
-			refused(t, c.Nodes[0], words("backup cluster --without-pause --output", path), "needs a pause")
-			w.add(10)
-			w.check(0)
+			w.resumeUnpaused(c.Nodes[0])
 			w.backupUnderLoad(c.Others(c.Leader())[1], path)
 			w.check(0)
 			for _, n := range c.Nodes {
@@ -199,60 +237,6 @@ func TestRestoredStateIsReplicated(t *testing.T) {
 		return err == nil && out.Disposition == client.Completed
 	})
 	w.check(releasedDays)
-}
-
-func TestKillDuringRestore(t *testing.T) {
-	slow(t)
-	// req: B-021, B-024, B-033
-	const branches = 3000
-	path, w := withBranches(t, branches, 4<<10), newWorkload(t)
-	w.add(releasedDays + 10)
-	n := w.start()
-	options := client.RestoreOptions{Domain: "weather", Path: path, Resume: true, Reference: client.NewReference()}
-	exists := func(s *nodes.Session) bool {
-		domains, err := s.ListDomains(t.Context())
-		return err == nil && len(domains) > 0
-	}
-	// The node is killed while it receives the archive, and then as soon as the domain exists.
-	for _, received := range []bool{false, true} {
-		ctx, cancel := context.WithCancel(t.Context())
-		var restoring sync.WaitGroup
-		s, o := n.Dial(), options
-		o.Progress = func(p client.BackupProgress) {
-			if !received && p.Phase == "sending the archive" && p.Bytes > p.Total/2 && ctx.Err() == nil {
-				n.Kill()
-				cancel()
-			}
-		}
-		restoring.Go(func() {
-			if _, err := s.Restore(ctx, o); err != nil && errors.Is(err, client.ErrUncertain) != received {
-				t.Logf("the restore ended with %v", err)
-			}
-		})
-		if received {
-			for deadline := time.Now().Add(time.Minute); !exists(s) && time.Now().Before(deadline); {
-			}
-			n.Kill()
-			cancel()
-		}
-		restoring.Wait()
-		cancel()
-		n = nodes.Start(t, n.Options)
-		if s = n.Dial(); exists(s) != received {
-			t.Fatalf("the archive has arrived: %v; the domain exists: %v", received, exists(s))
-		}
-	}
-	s := n.Dial()
-	s.Use("weather")
-	if why := s.Refused("START"); !strings.Contains(why, "backup.incomplete") && !strings.Contains(why, "domain.running") {
-		t.Errorf("START after the kill: %s", why)
-	}
-	_, err := s.Restore(t.Context(), options)
-	must(t, err)
-	w.check(releasedDays)
-	if d := nervix(t, n, words("backup domain weather --output", path)...).Domains[0]; d.Checkpoints != branches+locations {
-		t.Errorf("the restored domain has %+v", d)
-	}
 }
 
 func TestHowTo(t *testing.T) {

@@ -34,6 +34,8 @@ type Request struct {
 	// Offset asks to continue an interrupted download of the archive with the digest BLAKE3.
 	Offset uint64 `json:"offset,omitempty"`
 	BLAKE3 string `json:"blake3,omitempty"`
+	// Socket is optional, and a node may ignore it.
+	Socket *Socket `json:"socket,omitempty"`
 }
 
 // Invalid returns why a request is malformed, or "".
@@ -42,6 +44,8 @@ func (r Request) Invalid() string {
 	switch b, s := r.Backup, r.Restore; {
 	case (b == nil) == (s == nil):
 		return "a request is either a backup or a restore"
+	case r.Socket != nil && !r.Socket.valid():
+		return "the name and the keys of a socket have 26 to 64 of the characters A-Z 2-7"
 	case b != nil && (b.TimeoutNS < 0 || b.WithoutState && b.WithoutPause || b.TimeoutNS > 0 && (b.WithoutState || b.WithoutPause)):
 		return "a backup takes only one of WITHOUT STATE, WITHOUT PAUSE and a positive TIMEOUT"
 	case b != nil:
@@ -102,6 +106,8 @@ type Reply struct {
 	// Ready asks the client to send the archive and then to close its side of the stream.
 	Ready  bool    `json:"ready,omitempty"`
 	Result *Result `json:"result,omitempty"`
+	// Socket means that the archive that follows this frame uses Request.Socket instead of the stream.
+	Socket bool `json:"socket,omitempty"`
 }
 
 // Progress describes the current phase of a backup or restore. Total is 0 if it is unknown.
