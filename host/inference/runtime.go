@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +42,8 @@ type Runtime struct {
 	Log     *slog.Logger
 
 	available atomic.Bool
+	sessions  sync.Map // has each open *Session as a key
+	restarts  atomic.Uint64
 }
 
 func failure(code fault.Code, format string, args ...any) error {

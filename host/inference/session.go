@@ -47,6 +47,8 @@ type Session struct {
 	replaced chan struct{} // closed when process changes
 	rowLimit int           // of a request, or zero
 	shrunkAt vtime.Mono    // when rowLimit was set
+	restarts uint64
+	startErr error // of the last attempt to replace process
 }
 
 // maxRows returns the most rows that a request may have, or zero for any number.
@@ -100,6 +102,7 @@ func (r *Runtime) Open(ctx context.Context, ref ident.Ref, version [32]byte, def
 		return nil, err
 	}
 	ctx, s.stop = context.WithCancel(context.Background())
+	r.sessions.Store(s, nil)
 	go s.supervise(ctx, s.process)
 	return s, nil
 }
@@ -114,6 +117,7 @@ func (s *Session) Close() error {
 // supervise replaces the process whenever it ends, until ctx does.
 func (s *Session) supervise(ctx context.Context, p *process) {
 	defer close(s.stopped)
+	defer s.runtime.sessions.Delete(s)
 	log := s.runtime.Log.With("domain", s.ref.Domain, "name", s.ref.Name)
 	for backoff := time.Duration(0); ; {
 		select {
@@ -136,8 +140,13 @@ func (s *Session) supervise(ctx context.Context, p *process) {
 			if p, _, err = s.runtime.launch(ctx, s.hello, s.def.Limits); err != nil && ctx.Err() == nil {
 				log.Error("the process of an inferencer cannot be restarted; retrying", "error", err)
 			}
+			s.mu.Lock()
+			s.startErr = err
+			s.mu.Unlock()
 		}
+		s.runtime.restarts.Add(1)
 		s.mu.Lock()
+		s.restarts++
 		close(s.replaced)
 		s.process, s.replaced = p, make(chan struct{})
 		s.mu.Unlock()

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
@@ -312,6 +313,11 @@ func TestKillsLoseNoRow(t *testing.T) {
 	}
 	nodes.Eventually(t, "all rows are scored", scored)
 	contains(t, n.Log(), "signal: killed")
+	nodes.Eventually(t, "the status has the new process", func() bool {
+		p := processOf(t, s)
+		return p.State == "running" && p.Restarts >= uint64(kills) && int(p.PID) == plugin(t, n, pid)
+	})
+	contains(t, n.Get("/metrics"), `nervix_connector_restarts_total{kind="onnx"`)
 
 	// A live change replaces the process, and none outlives its node.
 	pid = plugin(t, n, pid)
@@ -357,4 +363,56 @@ func TestLimitsRestartThePlugin(t *testing.T) {
 		nodes.Eventually(t, "the redelivered row", func() bool { return distinct(t, root+"/good.ndjson") == 2 })
 		nodes.Eventually(t, "the reason", func() bool { return strings.Contains(n.Log(), "TIMEOUT of 300ms") })
 	})
+}
+
+// processOf returns what the node of a session reports about the process of the inferencer m, if anything.
+func processOf(t *testing.T, s *nodes.Session) client.Connector {
+	t.Helper()
+	status, err := s.Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range status.Connectors {
+		if c.Kind == "onnx:d/m" {
+			return c
+		}
+	}
+	return client.Connector{}
+}
+
+func TestPlacementNeedsTheRuntime(t *testing.T) {
+	directory := models(t)
+	t.Parallel()
+	c := nodes.StartCluster(t, 1, nodes.Options{})
+	first, s := c.Nodes[0], c.Nodes[0].Dial()
+	s.Do("CREATE DOMAIN d;")
+	s.Use("d")
+	s.Do("CREATE RESOURCE r;")
+	upload(t, first, directory)
+	nodes.WriteFile(t, c.Root+"/in.ndjson", []byte(`{"id":1,"x":1}`+"\n"))
+	s.Do(strings.Replace(pipeline("x I64", "y F32", inferencer("gather", "", "'i' DENSE TENSOR<I64>[BATCH] = x",
+		"'y' DENSE TENSOR<F32>[BATCH]", "y = y")), "'in.ndjson'", "'in.ndjson' FOLLOW", 1), "START;")
+	nodes.Eventually(t, "the first row is scored", func() bool { return distinct(t, c.Root+"/good.ndjson") == 1 })
+
+	without, with := c.Join("--onnx-library", "absent.so"), c.Join()
+	without.AwaitVote()
+	with.AwaitVote()
+	first.AwaitReplicas()
+	contains(t, s.Refused("RELOCATE INFERENCER m ONTO NODE "+without.Name+" IGNORE PREFERENCES;"), "ONNX Runtime")
+
+	var placed struct{ Owner string }
+	if s.Describe("INGESTOR reader", &placed); placed.Owner == with.Name {
+		first, with = with, first
+	}
+	first.Kill()
+	file, err := os.OpenFile(c.Root+"/in.ndjson", os.O_APPEND|os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	fmt.Fprintln(file, `{"id":2,"x":2}`)
+	nodes.Eventually(t, "the second row is scored", func() bool { return distinct(t, c.Root+"/good.ndjson") == 2 })
+	if p := processOf(t, with.Dial()); p.State != "running" {
+		t.Errorf("the remaining node with the runtime reports %+v", p)
+	}
 }

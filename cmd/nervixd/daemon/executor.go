@@ -167,6 +167,7 @@ func (a about) Status(ctx context.Context) (wire.StatusReport, error) {
 		}
 		r.Connectors = append(r.Connectors, wire.ConnectorStatus{Kind: c.Kind, PID: uint64(c.PID), State: stateWords(c), Restarts: uint64(c.Restarts)})
 	}
+	r.Connectors = append(r.Connectors, a.modelProcesses()...)
 	return r, nil
 }
 

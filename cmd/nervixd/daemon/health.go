@@ -65,6 +65,11 @@ func (n *Node) readings() []observe.Reading {
 			Metric: observe.ConnectorRestartsTotal, Value: float64(c.Restarts), Labels: []string{c.Kind, n.engine.NodeName()},
 		})
 	}
+	if restarts := n.models.Restarts(); restarts > 0 {
+		out = append(out, observe.Reading{
+			Metric: observe.ConnectorRestartsTotal, Value: float64(restarts), Labels: []string{modelKind, n.engine.NodeName()},
+		})
+	}
 	guests, me := n.guests.Usage(), []string{n.engine.NodeName()}
 	keys, keyBudget := n.engine.Budget().Keys()
 	return append(out,

@@ -5,6 +5,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -12,8 +13,11 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/inference"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/planner"
+	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
 // modelsDirectory, in the data directory, holds a copy of the resource version of each running inferencer.
@@ -30,6 +34,28 @@ func (n *Node) openModels(connectors string) error {
 
 // runsModels is installation.Checker.RunsModels.
 func (n *Node) runsModels() bool { return n.models.Available(context.Background()) == nil }
+
+// modelKind stands for nervix-onnx where processes are listed by their kind of connector.
+const modelKind = "onnx"
+
+// modelProcesses returns the processes of the inferencers in the domains that the user may read.
+func (a about) modelProcesses() (list []wire.ConnectorStatus) {
+	committed := a.n.control.State()
+	for _, p := range a.n.models.Status() {
+		if !committed.May(a.user, ident.RightRead, p.Ref.Domain) {
+			continue
+		}
+		s := supervise.Status{State: p.State}
+		if committed.May(a.user, ident.RightAdmin, "") { // the reason may have paths of the node
+			s.Reason = p.Reason
+		}
+		list = append(list, wire.ConnectorStatus{
+			Kind: fmt.Sprintf("%s:%.120s/%.120s", modelKind, p.Ref.Domain, p.Ref.Name),
+			PID:  uint64(p.PID), State: stateWords(s), Restarts: p.Restarts,
+		})
+	}
+	return list
+}
 
 // extractVersion is inference.Runtime.Extract.
 func (n *Node) extractVersion(ctx context.Context, version [32]byte) (_ string, err error) {
