@@ -52,29 +52,28 @@ func cpuSeconds() float64 {
 	return total / 1e9
 }
 
+// BenchmarkFunctions measures an expression function beside the written-out expression, and a WASM function
+// of each SDK. The baseline of those is BenchmarkProcessor/numbering in bench/guests.
 func BenchmarkFunctions(b *testing.B) {
-	option, _ := host(b, compileC(b, "testdata/twice.c"))
-	functions := "CREATE RESOURCE r;" + wasmFunction("twice", "(x I64) RETURNS I64", "") +
-		function("fahrenheit", "(c F64) RETURNS F64", "c * 1.8 + 32.0")
-	for _, c := range []struct {
-		name, typ, value string
-		options          []model.Option
-	}{
-		{"written", "F64", "n AS F64 * 1.8 + 32.0", nil},
-		{"expression", "F64", "udf::fahrenheit(n AS F64)", nil},
-		{"wasm", "I64", "udf::twice(n)", []model.Option{option}},
-	} {
-		b.Run(c.name, func(b *testing.B) {
-			plan, env := compile(b, functions, c.typ, c.value, c.options...), environment(&recycler.Allocator{}, make([]int64, benchRows)...)
-			var out construct.Outcome
-			plan.Run(env, &out) // it starts an instance
-			began := cpuSeconds()
-			for b.Loop() {
-				if plan.Run(env, &out); !out.All {
-					b.Fatal(out.Failures[0])
-				}
+	measure := func(b *testing.B, functions, typ, value string, options ...model.Option) {
+		plan, env := compile(b, functions, typ, value, options...), environment(&recycler.Allocator{}, make([]int64, benchRows)...)
+		var out construct.Outcome
+		plan.Run(env, &out) // it starts an instance
+		began := cpuSeconds()
+		for b.Loop() {
+			if plan.Run(env, &out); !out.All {
+				b.Fatal(out.Failures[0])
 			}
-			b.ReportMetric((cpuSeconds()-began)*1e6/float64(b.N), "cpu-µs/op")
+		}
+		b.ReportMetric((cpuSeconds()-began)*1e6/float64(b.N), "cpu-µs/op")
+	}
+	fahrenheit := function("fahrenheit", "(c F64) RETURNS F64", "c * 1.8 + 32.0")
+	b.Run("written", func(b *testing.B) { measure(b, "", "F64", "n AS F64 * 1.8 + 32.0") })
+	b.Run("expression", func(b *testing.B) { measure(b, fahrenheit, "F64", "udf::fahrenheit(n AS F64)") })
+	for _, language := range sdks {
+		b.Run(language, func(b *testing.B) {
+			option, _ := host(b, example(b, language, "scale"))
+			measure(b, "CREATE RESOURCE r;"+scale, "I64", "udf::scale(n, 2)", option)
 		})
 	}
 }

@@ -4,8 +4,10 @@ package extensions
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -91,22 +93,43 @@ func TestWASMCalls(t *testing.T) {
 	contains(t, call(1)[0], "unavailable")
 }
 
+var sdks = []string{"c", "go", "rust", "assemblyscript"}
+
+// example builds a function of an SDK and returns its module. It skips the test if the toolchain is
+// missing, unless NERVIX_SDKS is "required".
+func example(t testing.TB, language, name string) string {
+	t.Helper()
+	if language == "c" || testing.Short() {
+		return compileC(t, "../../wasm/guest/c/functions/"+name+".c")
+	}
+	const noToolchain = 3
+	dir := t.TempDir()
+	out, err := exec.Command("../../wasm/guest/build.sh", language, dir, "functions/"+name).CombinedOutput()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == noToolchain && os.Getenv("NERVIX_SDKS") != "required" {
+		t.Skipf("%s", out)
+	} else if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return filepath.Join(dir, "functions", language+"_"+name+".wasm")
+}
+
+var scale = wasmFunction("scale", "(x I64, factor I32) RETURNS I64", "TEST udf::scale(-21, 2) = -42")
+
 func TestExamplesOfTheSDKs(t *testing.T) {
-	for language, source := range map[string]string{
-		"c": "functions/luhn.c", "go": "functions/luhn", "rust": "functions/luhn", "assemblyscript": "functions/luhn",
-	} {
+	t.Parallel()
+	for _, language := range sdks {
 		t.Run(language, func(t *testing.T) {
-			if language != "c" && os.Getenv("NERVIX_SOAK") == "" {
-				t.Skip("needs the SDK's toolchain; set NERVIX_SOAK=1")
+			t.Parallel()
+			option, _ := host(t, example(t, language, "scale"))
+			plan := compile(t, "CREATE RESOURCE r;"+scale, "I64", "udf::scale(n, (n % 10) AS I32)", option)
+			if got := evaluate(t, plan, 3, 1<<40+1, -12); fmt.Sprint(got) != "[9 7696581394439 24]" {
+				t.Errorf("got %q", got)
 			}
-			module := ""
-			if dir := t.TempDir(); language == "c" {
-				module = compileC(t, "../../wasm/guest/c/"+source)
-			} else {
-				command(t, "../..", "wasm/guest/build.sh", language, dir, source)
-				module = filepath.Join(dir, "functions", language+"_luhn.wasm")
+			if got := evaluate(t, plan, 3, 10, 4); language == "go" && (got[0]+got[2] != "916" || !strings.Contains(got[1], "is zero")) {
+				t.Errorf("around a rejected row: %q", got)
 			}
-			option, _ := host(t, module)
+
+			option, _ = host(t, example(t, language, "luhn"))
 			luhn := "CREATE RESOURCE r;" + wasmFunction("luhn", "(card STRING) RETURNS BOOL", "TEST udf::luhn('79927398713')")
 			got := evaluate(t, compile(t, luhn, "BOOL", "udf::luhn(n AS STRING)", option), 79927398713, 79927398714, -18, 18)
 			if want := "true false invalid_argument: field `v`: udf::luhn: rejected: a card number has only digits true"; strings.Join(got, " ") != want {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// udf::twice(x I64) -> I64, for the benchmark.
+// udf::twice(x I64) -> I64.
 #include "../../../wasm/guest/c/nervix_function.h"
 
 static int64_t twice(int64_t x) { return 2 * x; }

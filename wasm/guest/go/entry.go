@@ -66,6 +66,7 @@ type Batch struct {
 	columns []Column
 	message []byte
 	entries uint32 // the offsets of their tables
+	end     uint32 // of the part of message that has the entries
 }
 
 // Rows is the number of rows.
@@ -120,7 +121,7 @@ func (b *Batch) readEntries(r *flat.Reader, sidecar *flat.Table) {
 		tokens = r.Member(&row, 0, 4) - row.At()
 		last = row
 	}
-	b.entries, b.rows = rows.At, int(rows.Count)
+	b.entries, b.rows, b.end = rows.At, int(rows.Count), r.End
 }
 
 // plainRows passes over rows that have the layout of the row before and one token each, and stops before the first other: hosts write nothing

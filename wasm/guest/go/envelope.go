@@ -86,6 +86,13 @@ func writeDecisions(w *flat.Writer, member uint32, all []decision) {
 }
 
 func (r *Route) writeRows(w *flat.Writer) {
+	if b := r.whole; b != nil { // offsets are relative, so the entries stay valid in an aligned copy
+		w.Pad(16)
+		r.rowsAt = w.Len() + b.entries - 4
+		w.B = append(w.B, b.message[:b.end]...)
+		w.Pad(4)
+		return
+	}
 	w.Pad(4)
 	r.rowsAt = w.Len()
 	offset := w.Offsets(int(r.rows))

@@ -97,6 +97,7 @@ type Route struct {
 	sourceless bool
 	records    flat.Writer // the tables of the rows as they go into the message, but for the distance to their vtable
 	same       *Route      // the rows of this route instead
+	whole      *Batch      // all rows of this batch instead; only functions set it
 	acked      []uint64
 	nacked     []decision
 	failed     []decision

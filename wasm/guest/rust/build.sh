@@ -27,7 +27,8 @@ fi
 [[ -n "$rustc" ]] || { echo "build.sh: no rustc with the library of $target" >&2; exit 3; }
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
-flags=(--edition 2021 --target "$target" -C opt-level=3 -C panic=abort -C codegen-units=1 -C embed-bitcode=yes)
+flags=(--edition 2021 --target "$target" -C opt-level=3 -C panic=abort -C codegen-units=1 -C embed-bitcode=yes
+  -C target-feature=+bulk-memory) # without it, each copy is a loop that costs fuel
 "$rustc" "${flags[@]}" --crate-type rlib --crate-name nervix_guest --cfg 'feature="std"' src/lib.rs -o "$work/libnervix_guest.rlib"
 names=(first reference sessions tests/mirror)
 [[ -z "${2:-}" ]] || names=("$2")

@@ -68,6 +68,7 @@ export class Batch {
   columns: Array<Column> = []; // in the order of the input schema
   message: usize = 0;
   entries: u32 = 0; // where their offsets are
+  end: u32 = 0; // of the part of message that has the entries
 
   // A column, numbered as in the input schema.
   column(i: i32): Column {
@@ -105,6 +106,7 @@ export class Batch {
     for (let slot: u32 = 1; slot < 4; slot++) readSets(f, sidecar, slot);
     this.message = f.base;
     this.entries = rows;
+    this.end = f.end;
     this.rows = n;
   }
 }

@@ -86,6 +86,15 @@ function writeDecisions(b: Buffer, member: u32, all: Buffer, n: u32): void {
 }
 
 export function writeRows(b: Buffer, r: Route): void {
+  const whole = r.whole;
+  if (whole !== null) {
+    // Offsets are relative, so the entries stay valid in an aligned copy.
+    b.pad(16);
+    r.rowsAt = b.size + whole.entries - 4;
+    b.add(whole.message, whole.end);
+    b.pad(4);
+    return;
+  }
   b.pad(4);
   r.rowsAt = b.size;
   let offset = b.offsets(r.rows);

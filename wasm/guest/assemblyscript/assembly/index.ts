@@ -10,7 +10,7 @@
 //  - A panic, a failed assertion and `throw` end the instance: the host gets the text and makes a new instance from the state saved last.
 export { Batch, Entry, Held } from "./batch";
 export { Column, List, Slice } from "./column";
-export { registerFunction, Scalar } from "./function";
+export { registerFunction, registerNumeric1, registerNumeric2, Scalar } from "./function";
 export { Generated } from "./generated";
 export { panic } from "./host";
 export { Duration, Time, Timeout } from "./instant";

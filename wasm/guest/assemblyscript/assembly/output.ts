@@ -148,6 +148,7 @@ export class Route {
   failed: Buffer = new Buffer();
   nacks: u32 = 0;
   failures: u32 = 0;
+  whole: Batch | null = null; // all rows of this batch instead of records; only functions set it
   rowsAt: u32 = 0; // in the message
   sidecarAt: u32 = 0;
 
@@ -159,6 +160,7 @@ export class Route {
     this.to = to;
     this.columns.clear();
     this.records.clear();
+    this.whole = null;
     this.acked.clear();
     this.nacked.clear();
     this.failed.clear();

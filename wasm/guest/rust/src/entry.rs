@@ -73,6 +73,8 @@ pub struct Batch<'a> {
     pub(crate) columns: Vec<Column<'a>>,
     message: &'a [u8],
     entries: usize,
+    /// The end of the part of `message` that has the entries.
+    end: usize,
 }
 
 impl<'a> Batch<'a> {
@@ -130,7 +132,12 @@ impl<'a> Batch<'a> {
         for slot in 1..4 {
             read_sets(r, sidecar, slot);
         }
-        Batch { rows: rows.count, columns: Vec::new(), message: r.bytes, entries: rows.at }
+        Batch { rows: rows.count, columns: Vec::new(), message: r.bytes, entries: rows.at, end: r.end }
+    }
+
+    /// Returns the part of the input message that has the entries, and the position of their vector in it.
+    pub(crate) fn raw_entries(&self) -> (&'a [u8], usize) {
+        (&self.message[..self.end], self.entries - 4)
     }
 }
 

@@ -97,6 +97,13 @@ fn write_decisions(w: &mut Writer, member: usize, all: &[Decision]) {
 
 pub(crate) fn write_rows(w: &mut Writer, r: &mut Routed) {
     const RECORD_HEAD: usize = 24;
+    if let Some(at) = r.copied {
+        // Offsets are relative, so the entries stay valid in an aligned copy.
+        w.pad(16);
+        r.rows_at = w.len() + at;
+        w.b.extend_from_slice(&r.records.b);
+        return w.pad(4);
+    }
     w.pad(4);
     r.rows_at = w.len();
     let mut offset = w.offsets(r.rows);

@@ -32,8 +32,9 @@ macro_rules! function {
             }
 
             fn process_batch(&mut self, call: &mut $crate::Call<'_>, batch: &$crate::Batch<'_>) -> $crate::Result {
+                let columns: [&$crate::Column<'_>; [$(stringify!($arg)),+].len()] = core::array::from_fn(|i| batch.column(i));
                 $crate::answer_rows(call, batch, |row, result| {
-                    let mut columns = (0..).map(|i| batch.column(i));
+                    let mut columns = columns.iter();
                     let value: $result = $name($(<$arg as $crate::Argument>::read(columns.next().unwrap(), row)),+);
                     $crate::Answer::put(value, result)
                 })
@@ -66,6 +67,7 @@ macro_rules! scalars {
             fn spelling() -> String {
                 $word.into()
             }
+            #[inline]
             fn read(column: &Column<'a>, row: usize) -> Self {
                 column.$method(row)
             }
@@ -75,6 +77,7 @@ macro_rules! scalars {
             fn spelling() -> String {
                 $word.into()
             }
+            #[inline]
             fn put(self, column: &mut GeneratedColumn) -> Result<(), String> {
                 column.$method(self$(.$borrow())?);
                 Ok(())
@@ -158,9 +161,21 @@ pub fn answer_rows(call: &mut Call<'_>, batch: &Batch<'_>, mut scalar: impl FnMu
     let mut out = call.output();
     let (result, route) = (out.generate_at(to, 0), out.route(to));
     out[route].from_generated(&[result]);
-    out.map(route, batch, |out, row| match scalar(row, &mut out[result]) {
-        Ok(()) => crate::Verdict::Carry,
-        Err(reason) => crate::Verdict::MessageError(reason),
-    });
+    let (column, mut rejected) = (&mut out[result], Vec::new());
+    column.values.b.reserve(8 * batch.rows());
+    for row in 0..batch.rows() {
+        if let Err(reason) = scalar(row, column) {
+            rejected.push((row, reason));
+        }
+    }
+    if rejected.is_empty() {
+        out[route].carry_only(batch);
+    } else {
+        let mut rejected = rejected.into_iter().peekable();
+        out.map(route, batch, |_, row| match rejected.next_if(|(at, _)| *at == row) {
+            Some((_, reason)) => crate::Verdict::MessageError(reason),
+            None => crate::Verdict::Carry,
+        });
+    }
     call.emit(out)
 }

@@ -76,6 +76,8 @@ pub struct Routed {
     sourceless: bool,
     /// The tables of the rows as they go into the message, but for the distance to their vtable.
     pub(crate) records: Writer,
+    /// Set if `records` is a copy of [`Batch::raw_entries`], to the position of their vector.
+    pub(crate) copied: Option<usize>,
     pub(crate) same: Option<Route>,
     pub(crate) acked: Vec<u64>,
     pub(crate) nacked: Vec<Decision>,
@@ -121,6 +123,15 @@ impl Routed {
     pub fn carry_all(&mut self, batch: &Batch<'_>) {
         for i in 0..batch.rows() {
             self.carry(batch.entry(i));
+        }
+    }
+
+    /// Is `carry_all` for a route that gets no other rows and reads no input column. It copies the entries in one piece.
+    pub(crate) fn carry_only(&mut self, batch: &Batch<'_>) {
+        if batch.rows() > 0 {
+            let (bytes, at) = batch.raw_entries();
+            self.records.b.extend_from_slice(bytes);
+            (self.copied, self.rows) = (Some(at), batch.rows());
         }
     }
 
@@ -198,6 +209,7 @@ impl Output {
             rows: 0,
             sourceless: false,
             records: Writer::default(),
+            copied: None,
             same: None,
             acked: Vec::new(),
             nacked: Vec::new(),
