@@ -46,6 +46,9 @@ install_python() {
   ! cmp -s "$requirements" "$cache/python/requirements.txt" || return 0
   python3 -m venv "$cache/python"
   "$cache/python/bin/pip" install --quiet --disable-pip-version-check --no-compile -r "$requirements"
+  # Compiles only the modules that tests load, even where PYTHONDONTWRITEBYTECODE is set.
+  "$cache/python/bin/python" -E -c 'import boto3, cbor2, confluent_kafka.schema_registry.avro, duckdb, fastavro
+import confluent_kafka.schema_registry.protobuf, nats, pika, pyarrow.parquet, pyiceberg.catalog.rest, pyiceberg.io.pyarrow'
   cp "$requirements" "$cache/python/requirements.txt"
 }
 

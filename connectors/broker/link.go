@@ -190,11 +190,15 @@ func (l *link) every(period time.Duration, f func() error) {
 	})
 }
 
-// close gives disconnect a short time to end the session in order, and then stops everything.
-func (l *link) close(disconnect func()) {
-	_ = l.within(context.Background(), closeTimeout, func() error { disconnect(); return nil })
+// close gives disconnect a short time to end the session in order, and then stops everything. It
+// reports whether that time was enough.
+func (l *link) close(disconnect func()) (inTime bool) {
+	timeout := osclock.AfterFunc(closeTimeout, func() { l.abort(errClosed) })
+	disconnect()
+	inTime = timeout.Stop()
 	l.abort(errClosed)
 	l.workers.Wait()
+	return inTime
 }
 
 // leasedConn checks the lease before each write, which also covers a library's own heartbeats.

@@ -40,8 +40,12 @@ func MQTT() sdk.Connector {
 	}).connector()
 }
 
-// mqttFailure is the lowest reason code that reports a failure.
-const mqttFailure = 0x80
+const (
+	// mqttFailure is the lowest reason code that reports a failure.
+	mqttFailure = 0x80
+	// mqttMaxInstances is the limit of INSTANCES.
+	mqttMaxInstances = 64
+)
 
 // mqttClient is one connection.
 type mqttClient struct {
@@ -230,7 +234,7 @@ func (c *mqttConsumer) open(s *source) error {
 // includes their number, so that the session of a removed instance gets no share of the messages.
 func (c *mqttConsumer) subscribe(topic, group string, qos byte) error {
 	forms := []string{topic} // by the number of instances
-	for n := 2; n <= int(descriptor.Find(bundled.MQTT().Source.Options, descriptor.Instances).Max); n++ {
+	for n := 2; n <= max(mqttMaxInstances, c.source.request.Instances); n++ {
 		forms = append(forms, "$share/"+group+"-"+strconv.Itoa(n)+"/"+topic)
 	}
 	own := c.source.request.Instances - 1

@@ -273,12 +273,7 @@ func (c *jetStreamConsumer) waiting() (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("consumer %q: %w", c.source.request.Options["consumer"], err)
 	}
-	// Messages that are pending but not held here belong to another instance or await redelivery. Only
-	// a sole instance can count them as its own.
-	if r := c.source.request; r.Instances > 1 {
-		return share(int64(info.NumPending), r), nil
-	}
-	return int64(info.NumPending) + int64(max(0, info.NumAckPending-c.source.held())), nil
+	return c.source.undelivered(int64(info.NumPending), int64(info.NumAckPending)), nil
 }
 
 // close returns the unprocessed messages, which the server would otherwise redeliver only after its

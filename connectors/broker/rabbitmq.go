@@ -110,11 +110,11 @@ func (c *rabbitClient) close() {
 // rabbitConsumer reads a queue. A message's tag is its delivery tag.
 type rabbitConsumer struct {
 	rabbitClient
-	request sdk.SourceRequest
+	source *source
 }
 
 func (c *rabbitConsumer) open(s *source) error {
-	c.request = s.request
+	c.source = s
 	if err := c.connect(s.link, s.request.Options["queue"]); err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (c *rabbitConsumer) acknowledge(messages []message) error {
 
 func (c *rabbitConsumer) waiting() (int64, error) {
 	q, err := c.channel.QueueDeclarePassive(c.queue, false, false, false, false, nil)
-	return share(int64(q.Messages), c.request), err
+	return c.source.undelivered(int64(q.Messages), 0), err
 }
 
 // rabbitProducer publishes persistent messages to a queue through the default exchange.

@@ -100,6 +100,9 @@ type redisSubscriber struct {
 }
 
 func (c *redisSubscriber) open(s *source) error {
+	if s.request.Instances > 1 {
+		return sdk.Definitive(errors.New("a Pub/Sub channel is read by one instance, since each would get every message"))
+	}
 	if err := c.connect(s.link, 1); err != nil {
 		return err
 	}
@@ -209,7 +212,7 @@ func (c *redisStreamConsumer) waiting() (int64, error) {
 	groups, err := c.client.XInfoGroups(c.link.life, c.key).Result()
 	for _, g := range groups {
 		if g.Name == c.group && g.Lag >= 0 { // unknown after entries were deleted
-			return g.Lag + max(0, g.Pending-int64(c.source.held())), nil
+			return c.source.undelivered(g.Lag, g.Pending), nil
 		}
 	}
 	if redis.IsPermissionError(err) {

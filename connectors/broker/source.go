@@ -172,17 +172,16 @@ func (s *source) skip(n int) {
 
 func (s *source) heldLocked() int { return len(s.incoming) + s.backlog.Len() }
 
-// held returns the number of unacknowledged messages.
-func (s *source) held() int {
+// undelivered returns this instance's part of the broker's backlog, given the numbers of messages that
+// were never delivered and that are unacknowledged. The host adds the lags of all instances.
+func (s *source) undelivered(fresh, unacknowledged int64) int64 {
+	if instances := int64(s.request.Instances); instances > 1 {
+		return (fresh + instances - 1 - int64(s.request.Instance)) / instances
+	}
+	// Unacknowledged messages that a sole instance does not hold are waiting for redelivery.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.heldLocked()
-}
-
-// share returns an instance's part of a backlog that all instances see, since the host adds their lags.
-func share(backlog int64, r sdk.SourceRequest) int64 {
-	instances := int64(max(r.Instances, 1))
-	return (backlog + instances - 1 - int64(r.Instance)) / instances
+	return fresh + max(0, unacknowledged-int64(s.heldLocked()))
 }
 
 // awaitRoom returns how many messages a consumer may request, or 0 once the link has ended.
@@ -336,7 +335,9 @@ func (s *source) Acknowledge(ctx context.Context, position []byte) error {
 func (s *source) Close() error {
 	if s.link != nil {
 		failed := s.link.life.Err() != nil
-		s.link.close(s.consumer.close)
+		if !s.link.close(s.consumer.close) {
+			s.log.Warn("the broker did not respond to the disconnect; acknowledged messages may be redelivered")
+		}
 		s.park(failed)
 	}
 	return nil
