@@ -3,12 +3,13 @@
 package broker
 
 import (
+	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,7 +28,7 @@ func RabbitMQ() sdk.Connector {
 		descriptor: bundled.RabbitMQ(),
 		protocol: protocol{
 			name: "RabbitMQ", plain: "amqp", secure: "amqps", plainPort: "5672", securePort: "5671",
-			parameters: []string{"heartbeat", "auth_mechanism"},
+			parameters: []string{"auth_mechanism"},
 		},
 		consumer: func(sdk.SourceRequest) consumer { return new(rabbitConsumer) },
 		producer: func() producer { return new(rabbitProducer) },
@@ -46,18 +47,30 @@ type rabbitClient struct {
 
 func (c *rabbitClient) connect(l *link, queue string) error {
 	c.link, c.queue = l, queue
-	u := *l.urls[0]
-	u.Scheme = "amqp" // the link does TLS
-	if _, err := amqp.ParseURI(u.String()); err != nil {
+	uri, err := amqp.ParseURI(l.urls[0].String())
+	if err != nil {
 		return sdk.Definitive(errors.New("'addr' is not a valid AMQP URL"))
 	}
-	conn, err := amqp.DialConfig(u.String(), amqp.Config{
-		Heartbeat:  responseTimeout * 2 / 3, // the library gives up after one and a half intervals
-		Properties: amqp.Table{"product": "nervix"},
-		Dial: func(string, string) (_ net.Conn, err error) {
-			c.socket.Conn, err = l.dial()
-			return &c.socket, err
-		},
+	var login amqp.Authentication = uri.PlainAuth()
+	switch mechanism := strings.ToLower(l.urls[0].Query().Get("auth_mechanism")); mechanism {
+	case "external":
+		login = new(amqp.ExternalAuth)
+	case "", "plain":
+	default:
+		return sdk.Definitive(errors.New("the auth_mechanism of 'addr' must be plain or external"))
+	}
+	if c.socket.Conn, err = l.dial(); err != nil {
+		return err
+	}
+	// Given a net.Conn, the library wakes a goroutine for each frame to renew a read deadline. The link's
+	// timeouts detect a silent broker instead.
+	transport := struct {
+		io.Reader
+		io.WriteCloser
+	}{bufio.NewReaderSize(c.socket.Conn, bufferBytes), &c.socket}
+	conn, err := amqp.Open(transport, amqp.Config{
+		SASL: []amqp.Authentication{login}, Vhost: uri.Vhost, Locale: "en_US", FrameSize: 128 << 10,
+		Heartbeat: responseTimeout, Properties: amqp.Table{"product": "nervix"},
 	})
 	if err != nil {
 		return rabbitError(err)

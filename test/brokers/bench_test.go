@@ -218,7 +218,10 @@ func BenchmarkBrokerToBroker(b *testing.B) {
 		*kind
 		connect func(w *world, in, out string) client
 		rows    int
-	}{{natsKind, natsClient, 100_000}, {mqttKind, mqttClient, 60_000}, {redisKind, redisClient, 200_000}, {rabbitKind, rabbitClient, 40_000}} {
+	}{
+		{natsKind, natsClient, 200_000}, {mqttKind, mqttClient, 60_000},
+		{redisKind, redisClient, 400_000}, {rabbitKind, rabbitClient, 120_000},
+	} {
 		filled := func(b *testing.B, count int) *world {
 			w := newWorld(b, c.kind)
 			feeder := c.connect(w, w.out, w.in)
