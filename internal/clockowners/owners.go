@@ -30,7 +30,7 @@ var owners = []Owner{
 	{"cmd/nervixd/daemon/reach", Physical, "osclock.Every", "renewal of certificates"},
 	{"cmd/nervixd/daemon/reach", UTC, "osclock.UTC", "validity of certificates"},
 	{"cmd/nervixd/local", Physical, "osclock.Wait osclock.WithTimeout", "looks whether the nodes have a leader"},
-	{"connectors/broker", Physical, "osclock.After osclock.AfterFunc osclock.Wait osclock.WithTimeout", "timeouts of requests; heartbeats; polls for lag"},
+	{"connectors/broker", Physical, "field:ReadTimeout field:Timeout field:WriteTimeout osclock.After osclock.AfterFunc osclock.Wait osclock.WithTimeout", "timeouts of requests; heartbeats; polls for lag"},
 	{"connectors/endpoint", Physical, "osclock.After osclock.NewAlarm", "timeouts of waiting requests"},
 	{"connectors/file/fileconn", Physical, "osclock.After osclock.Every osclock.Mono osclock.Wait", "waits for the lock of a file, looks for growth of a followed one"},
 	{"connectors/file/fileconn", UTC, "osclock.UTC", "age of a file that was renamed, beside the times of the file system"},
