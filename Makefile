@@ -123,7 +123,8 @@ soak: build lake capi
 	tools/servers.sh install
 	NERVIX_SOAK=1 NERVIX_SERVERS=required NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -tags invariants -count=1 -timeout 240m ./...
 
-# The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos.
+# The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos. The last ones need
+# CMake, npm and Chromium.
 bench: build bench-out/python/ready bench-lake bench-windows bench-nexmark
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
@@ -134,17 +135,29 @@ bench: build bench-out/python/ready bench-lake bench-windows bench-nexmark
 	$(GO) test ./test/takeover -run '^$$' -bench 'Pause|Lapse|Idle' -benchtime 20x
 	$(GO) test ./test/takeover -run '^$$' -bench Lease -benchtime 300x
 	$(GO) test ./test/takeover -run '^$$' -bench Failover -benchtime 3x
+	$(GO) test ./test/takeover -run '^$$' -bench ScaleOut -benchtime 3x
+	$(GO) test ./test/takeover -run '^$$' -bench Relocate -benchtime 20x
+	$(GO) test ./host/relay/remote -run '^$$' -bench Hop -count 5
+	$(GO) test ./host/schedule -run '^$$' -bench Scale -benchtime 1x
 	$(GO) test ./test/alter -run '^$$' -bench EntityPause -benchtime 300x
+	$(GO) test ./test/backups -run '^$$' -bench Pause -benchtime 7x
+	$(GO) test ./test/backups -run '^$$' -bench Gibibyte -benchtime 1x
+	$(GO) test ./test/api -run '^$$' -bench 'Suggest|Graph|Viewers'
+	$(GO) test ./test/extensions -run '^$$' -bench Functions
 	$(GO) test ./host/link -run '^$$' -bench Bulk -count 5
 	$(GO) test ./bench/definitions -run '^$$' -bench . -benchtime 1x
 	$(GO) test ./bench/formats -run '^$$' -bench . -cpu 1 -benchtime 30x -count 3
+	$(GO) test ./host/codec/jaqcodec -run '^$$' -bench Formats -count 3
 	$(GO) run ./bench/httpingest -nervixd $(BIN)/nervixd
 	tools/servers.sh install
 	$(GO) test ./test/kafka -run '^$$' -bench 'KafkaToKafka/rows=1000000$$' -benchtime 5x
 	$(GO) test ./test/postgres -run '^$$' -bench . -benchtime 1x
+	$(GO) test ./test/s3 -run '^$$' -bench . -benchtime 1x
+	$(GO) test ./test/brokers -run '^$$' -bench . -benchtime 1x
 	$(NDJSON) -csv -parts way -lines 2000000
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .
 	$(NDJSON) -peers bench-out/peers
+	$(MAKE) bench-onnx bench-capi bench-console
 
 # Only the file-to-file benchmark, without Benthos. For example: make bench-ndjson NDJSON_FLAGS='-contenders run,duckdb -parts way'
 NDJSON = $(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -python bench-out/python/bin/python $(NDJSON_FLAGS)

@@ -18,7 +18,11 @@ lint-console:
 .PHONY: console-tools
 console-tools:
 	test/console/tools.sh
-test-all: console-tools
+test-all soak: console-tools
+
+.PHONY: bench-console
+bench-console: build-core console-tools
+	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -vet=off ./test/console -run '^$$' -bench . -benchtime 1x
 
 # Writes a picture of every page, in both themes and two widths, to bin/screenshots.
 .PHONY: screenshots
