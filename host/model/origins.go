@@ -214,6 +214,8 @@ func (a *flowAnalysis) route(n *Node, r *Route) *flow {
 		}
 	}
 	switch n.Ref.Kind {
+	case ident.KindDeduplicator:
+		a.assignOrigins(n, f)
 	case ident.KindIngestor:
 		// Each subtask numbers a partition's rows in a stream of its own.
 		if n.Parallelism > 1 && n.Definition.(*ast.CreateIngestor).Source.Options.Find("group") != nil {
@@ -245,6 +247,27 @@ func (a *flowAnalysis) route(n *Node, r *Route) *flow {
 		}
 	}
 	return f
+}
+
+// assignOrigins adjusts the flow after a deduplicator, which gives new origins to the rows of its ambiguous
+// inputs. The reason remains, because nothing shows that the key tells the repeats of a row from other rows.
+func (a *flowAnalysis) assignOrigins(n *Node, f *flow) {
+	if !n.Attached {
+		return
+	}
+	f.inexact, f.ambiguous = cmp.Or(f.ambiguous, f.inexact), ""
+	clear(f.paths)
+	for _, in := range n.Inputs {
+		input := a.relay(in.Relay.Ref.Name)
+		for from := range input.paths {
+			if input.ambiguous == "" {
+				f.paths[from]++
+			}
+		}
+	}
+	for from := range a.into(n).paths {
+		f.paths[from] = min(max(f.paths[from], 1), 2)
+	}
 }
 
 // decides notes a clause that selects or keys rows. A redelivered row must get the same answer.

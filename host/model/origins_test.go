@@ -34,6 +34,8 @@ func TestFeeds(t *testing.T) {
 			"", []bool{true, true}, "feed"},
 		{twice + "CREATE JUNCTION k FROM c TO b;" + fromB, "several paths lead from ingestor feed to relay c", []bool{false}, "feed"},
 		{"CREATE JUNCTION j FROM a TO c; CREATE JUNCTION k FROM a, c TO b;" + fromB, "several paths", []bool{false}, "feed"},
+		{twice + "CREATE DEDUPLICATOR e FROM c DEDUPLICATE ON input.n MAX TIME 1h TO b;" + fromB, "several paths", []bool{true}, "feed"},
+		{twice + "CREATE DEDUPLICATOR e FROM c DEDUPLICATE ON input.n MAX TIME 1h TO b TO b;" + fromB, "several paths", []bool{false}, "feed"},
 		{twice + "CREATE REORDERER r FROM c BY input.n MAX TIME 1s TO b;" + fromB, "several paths", []bool{true}, "r"},
 		{"CREATE REORDERER r FROM a BY input.n MAX TIME 1s TO b TO b;" + fromB, "", []bool{true}, "r"},
 		{"CREATE REORDERER r FROM a BY input.n MAX TIME 1s TO c; CREATE JUNCTION j FROM c TO b TO b;" + fromB,

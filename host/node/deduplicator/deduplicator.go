@@ -8,8 +8,10 @@
 // the winner is forwarded.
 //
 // A row without an origin cannot be recognized again. Its key is provisional until the row has been
-// acknowledged downstream, and a provisional key does not survive a restart. The duplicates that
-// arrive meanwhile fail if their winner fails.
+// acknowledged downstream. The duplicates that arrive meanwhile fail if their winner fails. After such a
+// failure or a restart, the next row with the key passes in the winner's place. An operator downstream may
+// have applied the first one, so both pass with the same origin, which is assigned here and stored with
+// the key.
 package deduplicator
 
 import (
@@ -17,6 +19,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/nervix-go/nervix/host/keyed"
 	"github.com/nervix-go/nervix/host/model"
@@ -51,13 +54,16 @@ func Spec(plan *model.Deduplicator) stateful.Spec {
 	}
 }
 
-// entry is what is stored for a key, as time:i64 [stream:u64 sequence:uvarint index:uvarint].
+// entry is what is stored for a key, as
+// time:i64 [stream:u64 sequence:uvarint index:uvarint [assigned stream:u64 assigned sequence:u64]].
 type entry struct {
 	at int64 // the domain time at which the winner arrived
 	// winner is zero once a winner without an origin has been acknowledged. Until then its Stream is
 	// zero and its Sequence is the step number. Other streams are XORed with the tag of the input, since
 	// one source row that arrives on two inputs is two rows.
 	winner origin.Origin
+	// assigned is the origin with which the rows of a provisional key pass.
+	assigned origin.Origin
 }
 
 func (e entry) append(b []byte) []byte {
@@ -66,7 +72,11 @@ func (e entry) append(b []byte) []byte {
 		return b
 	}
 	b = binary.LittleEndian.AppendUint64(b, uint64(e.winner.Stream))
-	return binary.AppendUvarint(binary.AppendUvarint(b, e.winner.Sequence), uint64(e.winner.Index))
+	b = binary.AppendUvarint(binary.AppendUvarint(b, e.winner.Sequence), uint64(e.winner.Index))
+	if e.assigned.Stream == 0 {
+		return b
+	}
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, uint64(e.assigned.Stream)), e.assigned.Sequence)
 }
 
 func decode(s *stateful.Step, b []byte) (e entry) {
@@ -77,7 +87,13 @@ func decode(s *stateful.Step, b []byte) (e entry) {
 		sequence, n := binary.Uvarint(b[16:])
 		if index, m := binary.Uvarint(b[16+max(n, 0):]); n > 0 && m > 0 {
 			stream := origin.Stream(binary.LittleEndian.Uint64(b[8:]))
-			return entry{int64(binary.LittleEndian.Uint64(b)), origin.Origin{Stream: stream, Sequence: sequence, Index: uint32(index)}}
+			e.at = int64(binary.LittleEndian.Uint64(b))
+			e.winner = origin.Origin{Stream: stream, Sequence: sequence, Index: uint32(index)}
+			if b = b[16+n+m:]; len(b) == 16 {
+				e.assigned.Stream = origin.Stream(binary.LittleEndian.Uint64(b))
+				e.assigned.Sequence = binary.LittleEndian.Uint64(b[8:])
+			}
+			return e
 		}
 	}
 	s.Err = errMalformed
@@ -93,6 +109,8 @@ type machine struct {
 	next  pending // the rows whose keys are looked up together
 	value []byte
 	rows  int // of the current step
+	// sequence is that of the next assigned origin, or 0 before the first.
+	sequence uint64
 }
 
 // pending lists rows of one step with their keys, in order.
@@ -165,7 +183,7 @@ func (m *machine) decide(s *stateful.Step, in *stateful.Input, waiting *pending)
 		from = r.keyEnd
 		e := entry{at: s.Now.NS(), winner: in.Origins[r.row]}
 		if e.winner.Stream == 0 {
-			e.winner = origin.Origin{Sequence: s.Number, Index: 1}
+			e.winner, e.assigned = origin.Origin{Sequence: s.Number, Index: 1}, m.nextOrigin(s)
 		} else {
 			e.winner.Stream ^= in.Tags[in.Index]
 		}
@@ -174,15 +192,22 @@ func (m *machine) decide(s *stateful.Step, in *stateful.Input, waiting *pending)
 		if wins {
 			copy(stored, m.value)
 		} else if old := decode(s, stored); old.at < horizon || m.lost(s, in, old) {
+			if old.at >= horizon && old.assigned.Stream != 0 { // even if this row has an origin of its own
+				e.winner, e.assigned = origin.Origin{Sequence: s.Number, Index: 1}, old.assigned
+				m.value = e.append(m.value[:0])
+			}
 			table.Put(r.branch, seen, key, m.value)
 			wins = true
 		} else {
 			wins, e = !e.provisional() && old.winner == e.winner, old
 		}
-		if wins {
-			s.Forward = append(s.Forward, r.row)
-		} else {
+		if !wins {
 			s.Duplicates++
+		} else if s.Forward = append(s.Forward, r.row); e.assigned.Stream != 0 {
+			s.Assigned = append(s.Assigned, stateful.Assigned{Row: r.row, Origin: e.assigned})
+			if e.assigned.Sequence == m.sequence {
+				m.sequence++
+			}
 		}
 		if e.provisional() {
 			waiting.keys = append(waiting.keys, key...)
@@ -190,6 +215,15 @@ func (m *machine) decide(s *stateful.Step, in *stateful.Input, waiting *pending)
 		}
 	}
 	m.next.rows, m.next.keys = m.next.rows[:0], m.next.keys[:0]
+}
+
+// nextOrigin returns the origin for the next new key without one. Its stream outlasts the key.
+func (m *machine) nextOrigin(s *stateful.Step) origin.Origin {
+	if m.sequence == 0 {
+		// Step numbers start at random. The multiplication separates the machines of consecutive steps.
+		m.sequence = s.Number*0x9e3779b97f4a7c15>>1 | 1
+	}
+	return origin.Origin{Stream: origin.Expiring(s.Now.NS(), time.Duration(m.plan.MaxTime)), Sequence: m.sequence}
 }
 
 // lost reports whether an entry's winner may never have arrived and cannot be redelivered as such.
@@ -206,7 +240,7 @@ func (m *machine) lost(s *stateful.Step, in *stateful.Input, e entry) bool {
 }
 
 // Resolve implements stateful.Forwarder. A duplicate's winner is in the same step or an earlier one, so
-// its key is final or gone by the time that the duplicate is looked at.
+// its key is final, lost or gone by the time that the duplicate is looked at.
 func (m *machine) Resolve(s *stateful.Step, provisional any, failed []uint32) (fail []uint32) {
 	p, from := provisional.(pending), 0
 	for _, r := range p.rows {
@@ -225,7 +259,9 @@ func (m *machine) Resolve(s *stateful.Step, provisional any, failed []uint32) (f
 			}
 		case !e.provisional() || e.winner.Sequence != p.step: // the key has expired since
 		case lost:
-			s.State.Delete(r.branch, seen, key)
+			e.winner.Sequence = s.Number - maxSteps // as if it had been written before a restart
+			m.value = e.append(m.value[:0])
+			s.State.Put(r.branch, seen, key, m.value)
 		default:
 			m.value = entry{at: e.at}.append(m.value[:0])
 			s.State.Put(r.branch, seen, key, m.value)

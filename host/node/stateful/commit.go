@@ -4,11 +4,13 @@ package stateful
 
 import (
 	"slices"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/keyed"
 	"github.com/nervix-go/nervix/host/lanes"
+	"github.com/nervix-go/nervix/host/origin"
 )
 
 // maxRoundBytes limits the input that a unit applies while a commit is in flight.
@@ -107,12 +109,24 @@ func (u *unit) currentMeta() meta {
 	return m
 }
 
+// floor is Upstream.Floor, also for the expiring streams of deduplicators.
+func (u *unit) floor(stream origin.Stream) uint64 {
+	end, expiring := stream.End()
+	if !expiring {
+		return u.op.config.Upstream.Floor(stream)
+	}
+	if now := u.step.Now.NS(); now != 0 && now/int64(time.Minute) > end { // Now is 0 before the first step
+		return origin.Ended
+	}
+	return 0
+}
+
 // storeOrigins forgets the origins that cannot be redelivered and stores the changes of the rest.
 func (u *unit) storeOrigins() {
 	own := keyed.Shared(uint8(u.index))
 	for i := range u.applied {
 		set := &u.applied[i]
-		if set.Prune(u.op.config.Upstream.Floor); !set.Changed() {
+		if set.Prune(u.floor); !set.Changed() {
 			continue
 		}
 		prefix := u.op.inputs[i].prefix()

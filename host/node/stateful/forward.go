@@ -24,6 +24,7 @@ var (
 type forward struct {
 	runtime.Passing
 	provisional any
+	assigned    []Assigned
 }
 
 // flight is a forwarded batch whose outcome the Forwarder needs. The rows downstream belong to a block
@@ -53,8 +54,8 @@ func (u *unit) holdForwarded(p runtime.Passing) {
 		p.Rows = []uint32{}
 	}
 	u.gathering.bytes += batch.Piece{Record: p.In.Record}.Bytes()
-	u.gathering.forwards = append(u.gathering.forwards, forward{p, s.Provisional})
-	s.Forward, s.Provisional = nil, nil
+	u.gathering.forwards = append(u.gathering.forwards, forward{p, s.Provisional, s.Assigned})
+	s.Forward, s.Provisional, s.Assigned = nil, nil, nil
 }
 
 // forward passes the chosen rows of a durable batch to the routes, as a junction does.
@@ -68,7 +69,7 @@ func (u *unit) forward(l *lanes.Lane, f forward) {
 		in, n := *p.In, p.In.Rows() // a copy, because other consumers share the batch
 		fl := &flight{unit: u, lineage: in.Lineage, provisional: f.provisional}
 		block := ack.NewBlock(fl, make([]uint64, n), l.Now().NS())
-		block.SetOrigins(originsOf(in.Lineage, n))
+		block.SetOrigins(originsOf(in.Lineage, n, f.assigned))
 		in.Lineage, u.flights = lineage.Of(block, n), append(u.flights, fl)
 		p.In = &in
 	}
@@ -88,8 +89,9 @@ func (u *unit) forward(l *lanes.Lane, f forward) {
 	p.In.Settle()
 }
 
-// originsOf returns the origins of n rows as one table, or nil if no row has one.
-func originsOf(l lineage.Lineage, n int) *origin.Table {
+// originsOf returns the origins of n rows as one table, or nil if no row has one. The assigned ones
+// replace those of the lineage.
+func originsOf(l lineage.Lineage, n int, assigned []Assigned) *origin.Table {
 	t := &origin.Table{Writers: []*origin.Writer{nil}}
 	pad := func(to int) {
 		for len(t.Members) < to {
@@ -110,10 +112,17 @@ func originsOf(l lineage.Lineage, n int) *origin.Table {
 		}
 		row += run.Members.Len()
 	}
-	if t.Members == nil {
+	if t.Members == nil && len(assigned) == 0 {
 		return nil
 	}
 	pad(n)
+	for i, a := range assigned {
+		if i == 0 || a.Origin.Stream != assigned[i-1].Origin.Stream {
+			t.Writers = append(t.Writers, &origin.Writer{Stream: a.Origin.Stream})
+		}
+		m := &t.Members[a.Row]
+		m.Writer, m.Sequence, m.Index = uint32(len(t.Writers)-1), a.Origin.Sequence, a.Origin.Index
+	}
 	return t
 }
 

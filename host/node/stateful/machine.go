@@ -112,9 +112,17 @@ type Step struct {
 	// order, and the caller takes ownership of it.
 	Forward     []uint32
 	Provisional any
+	// Assigned replaces the origins of some forwarded rows. It requires Provisional.
+	Assigned []Assigned
 	// Results and Rejections are appended to by the machine. The caller takes them after the step.
 	Results    []Result
 	Rejections []Rejection
+}
+
+// Assigned is the origin that a Forwarder gives a row of the Input.
+type Assigned struct {
+	Row    uint32
+	Origin origin.Origin
 }
 
 // Full reports whether the step has so many results that the machine should yield, so that the outbox

@@ -96,7 +96,7 @@ type scenario struct {
 	chain []string
 	// idle lets partitions drop out of the watermark, so that any row may be late.
 	idle bool
-	// anonymous withholds the origins, which must make the result wrong.
+	// anonymous withholds the origins from the first operator. Only a deduplicator can make up for that.
 	anonymous bool
 }
 
@@ -195,7 +195,7 @@ func (s *simulation) start() {
 	var storing *statefultest.Upstream // of the nearest operator upstream that stores rows
 	for i, st := range s.stages {
 		plan, spec := operatorOf(s.world.Graph, ident.Name(fmt.Sprint("o", i)))
-		if st.up = (&statefultest.Upstream{Behind: storing, Anonymous: s.anonymous}); !spec.Forwards {
+		if st.up = (&statefultest.Upstream{Behind: storing, Anonymous: s.anonymous && i == 0}); !spec.Forwards {
 			storing = st.up
 		}
 		var err error
@@ -486,6 +486,7 @@ func TestEachRowCountsOnce(t *testing.T) {
 		{chain: []string{"10s"}, idle: true},
 		{chain: []string{"dedup", "10s"}},
 		{chain: []string{"dedup", "10s"}, idle: true},
+		{chain: []string{"dedup", "10s"}, anonymous: true},
 		{chain: []string{"reorder", "10s"}},
 		{chain: []string{"dedup", "10s", "30s"}},
 	} {

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stateful_test
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/origin"
+)
+
+func forwardedOrigins(b *batch.Batch) []origin.Origin {
+	var rows origin.Rows
+	rows.Read(b.Lineage, b.Rows(), true)
+	return rows.Origins
+}
+
+// An operator downstream may have applied a winner that was never acknowledged, so the row that takes its
+// place needs the same origin.
+func TestReplacedWinnerKeepsItsAssignedOrigin(t *testing.T) {
+	withManual(t, chainText("dedup"), func(m *manual) {
+		m.up.Anonymous = true
+		m.feed(item(1, 1, 10, 0), item(1, 2, 20, 0))
+		b := m.take("1 1|10", "1 2|20")
+		first := forwardedOrigins(b)
+		if _, ok := first[1].Stream.End(); !ok || first[0] == first[1] {
+			t.Fatalf("the origins are %v", first)
+		}
+		b.Fail(errInjected)
+
+		m.feed(item(1, 2, 21, 0), item(1, 3, 30, 0))
+		b = m.take("1 2|21", "1 3|30")
+		if got := forwardedOrigins(b); got[0] != first[1] || got[1] == first[0] || got[1] == first[1] {
+			t.Errorf("after a failure: %v, and before: %v", got, first)
+		}
+		if err := m.restart(m.world.Graph); err != nil {
+			t.Fatal(err)
+		}
+		b.Fail(errInjected)
+
+		m.up.Anonymous = false // the same key from a source with origins
+		m.feed(item(1, 2, 22, 0))
+		b = m.take("1 2|22")
+		if got := forwardedOrigins(b); got[0] != first[1] {
+			t.Errorf("after a restart: %v, and before: %v", got, first)
+		}
+		b.Settle()
+	})
+}
+
+func TestExpiringOriginsOutlastTheirKeyAndThenLeaveTheStore(t *testing.T) {
+	for _, now := range []int64{math.MinInt64, -1, 59 * second, math.MaxInt64} {
+		for _, lifetime := range []time.Duration{0, 119 * time.Second, 24 * time.Hour, math.MaxInt64} {
+			if end, ok := origin.Expiring(now, lifetime).End(); !ok || float64(end) < float64(now)/60e9+lifetime.Minutes() {
+				t.Errorf("at %d for %v: ends at minute %d", now, lifetime, end)
+			}
+		}
+	}
+	h, _ := harness(t, chainText("10s"), 1)
+	// The repeat is recognized within the minute, and forgotten long after it.
+	repeated := from(&origin.Writer{Stream: origin.Expiring(second, time.Minute)}, 7, item(1, 1, 100, 0))
+	for _, now := range []time.Duration{time.Second, time.Minute, 10 * time.Minute} {
+		h.SetNow(int64(now))
+		h.Feed(0, item(1, 2, 1, 0))
+		h.Feed(0, repeated)
+	}
+	h.Final()
+	wantRows(t, h.Take("r1"), "1 0|203")
+}
