@@ -25,9 +25,9 @@ import (
 // newOrders returns a capture whose slot holds rows inserts, in transactions of the given size.
 func newOrders(b *testing.B, rows, perTransaction int) *capture {
 	c := newCapture(b, orderTable, "t")
-	c.query(fmt.Sprintf(`SET synchronous_commit = off; DO $$BEGIN FOR first IN 1..%d BY %d LOOP
+	c.query(fmt.Sprintf(`SET synchronous_commit = off; DO $$BEGIN FOR base IN 1..%d BY %d LOOP
 INSERT INTO t SELECT i, 'customer-' || i %% 9973, 'product number ' || i %% 499, i %% 17, i %% 100000 / 100.0,
-  to_timestamp(1780000000 + i) FROM generate_series(first, first + %[2]d - 1) i; COMMIT; END LOOP; END$$; CHECKPOINT`,
+  to_timestamp(1780000000 + i) FROM generate_series(base, base + %[2]d - 1) i; COMMIT; END LOOP; END$$; CHECKPOINT`,
 		rows, perTransaction))
 	return c
 }
@@ -115,7 +115,7 @@ func (c *capture) loopOrders(rows int) {
 // a node. It counts the CPU time of the readers, not of the server. The larger case has ten times the rows,
 // in one transaction.
 func BenchmarkCapture(b *testing.B) {
-	for _, size := range [][2]int{{200_000, 10}, {2_000_000, 2_000_000}} {
+	for _, size := range [][2]int{{100_000, 10}, {1_000_000, 1_000_000}} {
 		b.Run(fmt.Sprintf("rows=%d/transaction=%d", size[0], size[1]), func(b *testing.B) {
 			rows := size[0]
 			c := newOrders(b, rows, size[1])
