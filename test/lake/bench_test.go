@@ -64,7 +64,7 @@ print(time.process_time() - start)`, dir), 64)
 				report(b, rows, time.Duration(seconds*1e9))
 			})
 			const digest = `print(duckdb.execute("SELECT count(*), sum(hash(n, customer, product, quantity, amount)) FROM '%s/%s'").fetchall())`
-			equal(b, python(b, digest, dir, "out/*"), python(b, digest, dir, "duck.parquet"))
+			equal(b, python(b, digest, dir, "out/*.parquet"), python(b, digest, dir, "duck.parquet"))
 		})
 	}
 }
