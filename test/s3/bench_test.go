@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/nervix-go/nervix/test/nodes"
 )
@@ -77,9 +76,7 @@ type order struct {
 func BenchmarkS3(b *testing.B) {
 	const perObject = 100_000
 	s, ctx := newStore(b), context.Background()
-	client, err := minio.New(s.Addr, &minio.Options{Creds: credentials.NewStaticV4(s.User, s.Password, ""), Region: "us-east-1"})
-	must(b, err)
-	must(b, client.MakeBucket(ctx, s.bucket, minio.MakeBucketOptions{}))
+	client := s.create()
 	put := func(key string, data []byte) {
 		_, err := client.PutObject(ctx, s.bucket, key, bytes.NewReader(data), int64(len(data)),
 			minio.PutObjectOptions{DisableContentSha256: true, SendContentMd5: true})

@@ -13,6 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
 	"github.com/nervix-go/nervix/test/nodes"
 	"github.com/nervix-go/nervix/test/servers"
 )
@@ -46,10 +49,15 @@ def keys(prefix):
 `, s.URL, s.User, s.Password, s.bucket) + script}
 }
 
-const (
-	create   = "s3.create_bucket(Bucket=bucket)\n"
-	printOut = "for key in keys('out/'): sys.stdout.buffer.write(get(key))\n"
-)
+const printOut = "for key in keys('out/'): sys.stdout.buffer.write(get(key))\n"
+
+// create makes the bucket, and returns a client that is cheaper than boto3.
+func (s *store) create() *minio.Client {
+	client, err := minio.New(s.Addr, &minio.Options{Creds: credentials.NewStaticV4(s.User, s.Password, ""), Region: "us-east-1"})
+	must(s.t, err)
+	must(s.t, client.MakeBucket(s.t.Context(), s.bucket, minio.MakeBucketOptions{}))
+	return client
+}
 
 func (s *store) python(script string) string {
 	s.t.Helper()

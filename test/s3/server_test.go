@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/nervix-go/nervix/test/nodes"
 	"github.com/nervix-go/nervix/test/servers"
 )
@@ -20,9 +22,15 @@ import (
 func TestCopyBetweenPrefixes(t *testing.T) {
 	t.Parallel()
 	s, dir := newStore(t), t.TempDir()
-	s.python(create + `import gzip, concurrent.futures as f
+	client := s.create()
+	for n := 1; n <= 1010; n++ {
+		row := rows(n, n)
+		_, err := client.PutObject(t.Context(), s.bucket, fmt.Sprintf("in/a/%04d", n), strings.NewReader(row),
+			int64(len(row)), minio.PutObjectOptions{DisableContentSha256: true})
+		must(t, err)
+	}
+	s.python(`import gzip
 row = lambda n: b'{"n":%d}' % n
-list(f.ThreadPoolExecutor(4).map(lambda n: put("in/a/%04d" % n, row(n)), range(1, 1011)))
 put("in/b +%20&=?#<\u00e9>.json", row(1011))
 put("in/c.gz", gzip.compress(row(1012) + b"\n" + row(1013)))
 put("in/d", gzip.compress(row(1014)), ContentEncoding="gzip")
@@ -50,7 +58,8 @@ put("inside", row(0))
 func TestFormats(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
-	s.python(create + `import fastavro, io
+	s.create()
+	s.python(`import fastavro, io
 put("csv/1", b"n,x\n1,a\n")
 put("csv/2", b'x;n\r\n"a\nb";2\r\nc;3')
 for n, fields in ((4, ["n", "x"]), (5, ["x", "n"])):
@@ -81,6 +90,9 @@ for kind in read:
 func TestVerifyS3(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
+	s.create()
+	curl := fmt.Sprintf("curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u %s:%s "+
+		"-H x-amz-content-sha256:UNSIGNED-PAYLOAD %s/%s", s.User, s.Password, s.URL, s.bucket)
 	verify(t, map[string]any{
 		"kind": "s3",
 		"client": map[string]any{
@@ -88,7 +100,8 @@ func TestVerifyS3(t *testing.T) {
 		},
 		"source": map[string]any{"bucket": s.bucket, "prefix": "in/", "follow": true},
 		"sink":   map[string]any{"bucket": s.bucket, "prefix": "out/"},
-		"feed":   s.command(create + "put('in/1', sys.stdin.buffer.read())"), "read": s.command(printOut),
+		"feed":   curl + "/in/1 -X PUT -H Content-Type:text/plain --data-binary @-",
+		"read":   "for key in $(" + curl + " | grep -o 'out/[^<]*json'); do " + curl + "/$key; done",
 	}, 10)
 }
 
@@ -106,7 +119,7 @@ func TestWrongPasswordAndMissingBucket(t *testing.T) {
 	nodes.WriteFile(t, p.options.Root+"/in", []byte(rows(1, 100)))
 	p.Do("DROP INGESTOR reader;", fromFile+";", "START")
 	shown := p.awaitDescribed("EMITTER writer", "403")
-	s.python(create)
+	s.create()
 	p.secret(s.Password)
 	nodes.Eventually(t, "the rows are acknowledged", func() bool { return p.Ingestor("reader").Position.Line == 100 })
 	wantAll(t, s.python(printOut), 100, 0)
@@ -121,7 +134,8 @@ var sentLine = regexp.MustCompile(`line=(\d+)`)
 func TestKills(t *testing.T) {
 	const total, window = 60_000, 500
 	s, p := newStore(t), newPipeline(t)
-	s.python(create + fmt.Sprintf(`import gzip
+	s.create()
+	s.python(fmt.Sprintf(`import gzip
 rows = lambda a, b: b"".join(b'{"n":%%d}\n' %% n for n in range(a + 1, b + 1))
 put("in/1", rows(0, 10000))
 put("in/2", gzip.compress(rows(10000, 30000)))
@@ -183,7 +197,7 @@ func howTo(t *testing.T, name string, replace *strings.Replacer, environment ...
 func TestHowToS3(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
-	s.python(create)
+	s.create()
 	howTo(t, "use-s3.md", strings.NewReplacer("http://localhost:9000", s.URL, "'shop'", "'"+s.bucket+"'"), "S3_SECRET="+s.Password)
 }
 
