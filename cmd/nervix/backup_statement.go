@@ -179,8 +179,9 @@ func (b *batch) transfer(
 	}
 	s := stmt.(*ast.Backup)
 	o := client.BackupOptions{
-		Domain: nameOf(s.Domain), WithoutResources: s.WithoutResources, WithoutState: s.WithoutState, WithoutPause: s.WithoutPause,
-		Reference: reference, Progress: progress,
+		Domain: nameOf(s.Domain), WithoutResources: s.WithoutResources, WithoutState: s.WithoutState,
+		WithoutPause: s.WithoutPause,
+		Reference:    reference, Progress: progress,
 	}
 	if !s.Cluster && s.Domain == nil {
 		if o.Domain = b.domain; o.Domain == "" {

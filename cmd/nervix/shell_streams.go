@@ -96,7 +96,9 @@ func (s *streams) close() {
 }
 
 // execute runs a statement about a subscription or a clock, and reports whether it was one.
-func (s *streams) execute(ctx context.Context, domain string, stmt ast.Statement, text string) (result string, handled bool, err error) {
+func (s *streams) execute(
+	ctx context.Context, domain string, stmt ast.Statement, text string,
+) (result string, handled bool, err error) {
 	switch stmt.(type) {
 	case *ast.CreateSubscription, *ast.AttachDomainClock, *ast.DetachDomainClock:
 		if domain == "" {

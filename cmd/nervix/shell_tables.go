@@ -23,7 +23,8 @@ func tabular(stmt ast.Statement) bool {
 	switch s := stmt.(type) {
 	case *ast.ListObjects:
 		return !s.Definitions && s.Kind != ident.KindConnector
-	case *ast.ListDomains, *ast.ShowIngestors, *ast.ShowGrants, *ast.ShowTransactions, *ast.ShowMaterialized, *ast.ShowClusterStatus:
+	case *ast.ListDomains, *ast.ShowIngestors, *ast.ShowGrants, *ast.ShowTransactions, *ast.ShowMaterialized,
+		*ast.ShowClusterStatus:
 		return true
 	}
 	return false

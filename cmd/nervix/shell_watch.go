@@ -194,7 +194,8 @@ func (w *watcher) pollOperators(ctx context.Context, c catalog) {
 		}
 		name := fmt.Sprintf("%s %s of domain %s", b.Kind, b.Name, b.Domain)
 		next[name] = fact{
-			appeared: "server ERROR: " + name + " is blocked: " + b.Reason, gone: "server INFO: " + name + " is no longer blocked",
+			appeared: "server ERROR: " + name + " is blocked: " + b.Reason,
+			gone:     "server INFO: " + name + " is no longer blocked",
 		}
 	}
 	if err == nil {

@@ -174,7 +174,8 @@ func compileCases(p *casetest.Program, files []*caseFile, selected *regexp.Regex
 	for _, f := range files {
 		for i := 0; f.invalid == nil && i < len(f.parsed.Cases); i++ {
 			var c *casetest.Case
-			if c, f.invalid = p.Compile(f.parsed.Cases[i], filepath.Dir(f.path)); f.invalid == nil && selected.MatchString(c.Name) {
+			if c, f.invalid = p.Compile(f.parsed.Cases[i], filepath.Dir(f.path)); f.invalid == nil &&
+				selected.MatchString(c.Name) {
 				f.cases, count = append(f.cases, c), count+1
 			}
 		}

@@ -151,7 +151,9 @@ func writeJUnit(path string, files []*caseFile) error {
 		}
 		suite.Tests, suite.Time = len(suite.Cases), fmt.Sprintf("%.3f", seconds)
 		report.Suites = append(report.Suites, suite)
-		report.Tests, report.Failures, report.Errors = report.Tests+suite.Tests, report.Failures+suite.Failures, report.Errors+suite.Errors
+		report.Tests += suite.Tests
+		report.Failures += suite.Failures
+		report.Errors += suite.Errors
 	}
 	text, err := xml.MarshalIndent(report, "", "  ")
 	if err == nil {

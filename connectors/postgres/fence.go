@@ -26,8 +26,8 @@ import (
 // its successor.
 const stallTimeout = "5s"
 
-// lockPatience is how long a transaction waits for the advisory lock before it reports the holder.
-const lockPatience, lockPoll = 10 * time.Second, 50 * time.Millisecond
+// lockTimeout is how long a transaction waits for the advisory lock before it reports the holder.
+const lockTimeout, lockPoll = 10 * time.Second, 50 * time.Millisecond
 
 func lockKey(emitterID string) int64 {
 	sum := sha256.Sum256([]byte("nervix emitter " + emitterID))
@@ -57,7 +57,7 @@ WHERE locktype = 'advisory' AND granted AND classid = %d AND objid = %d AND objs
 // begin starts a transaction that holds the advisory lock, and returns the types of the columns. They
 // cannot change before it ends.
 func (t *transaction) begin(ctx context.Context) ([]uint32, error) {
-	for patience := osclock.After(lockPatience); ; {
+	for deadline := osclock.After(lockTimeout); ; {
 		if err := t.lease.Check(); err != nil {
 			return nil, err
 		}
@@ -68,7 +68,7 @@ func (t *transaction) begin(ctx context.Context) ([]uint32, error) {
 		if err := t.exec(ctx, "ROLLBACK; "+evictQuery(t.lockKey)); err != nil {
 			return nil, err
 		}
-		if patience.Left() <= 0 {
+		if deadline.Left() <= 0 {
 			return nil, fmt.Errorf("another session holds this emitter's advisory lock %d; see pg_locks", t.lockKey)
 		}
 		if err := osclock.Wait(ctx, lockPoll); err != nil {

@@ -79,9 +79,9 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	s.config.RuntimeParams["replication"], s.config.RuntimeParams["wal_sender_timeout"] = "database", senderTimeout
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	for patience := osclock.After(releaseTime); ; {
+	for deadline := osclock.After(releaseTime); ; {
 		opened, err = s.open(ctx, r)
-		if sqlState(err) != objectInUse || patience.Left() <= 0 || osclock.Wait(ctx, releaseTime/20) != nil {
+		if sqlState(err) != objectInUse || deadline.Left() <= 0 || osclock.Wait(ctx, releaseTime/20) != nil {
 			break
 		}
 	}

@@ -160,8 +160,9 @@ func (r *restorer) checkStartable(ctx context.Context, t *target) error {
 		return nil
 	}
 	list := fault.Diagnostics{{
-		Stage: fault.StagePlan, Code: fault.DomainFailed, Message: "domain " + string(t.Name) + " could not be resumed; nothing was changed",
-		Hint: "provide what is missing first, or restore without RESUME",
+		Stage: fault.StagePlan, Code: fault.DomainFailed,
+		Message: "domain " + string(t.Name) + " could not be resumed; nothing was changed",
+		Hint:    "provide what is missing first, or restore without RESUME",
 	}}
 	keys := slices.Sorted(maps.Keys(missing))
 	for _, key := range keys[:min(len(keys), maxUnstartable)] {

@@ -106,7 +106,8 @@ func (ld *Leader) FinishRestore(ctx context.Context, a Activation) error {
 		body.Start = &registry.Start{Domain: a.Name, Base: d.Model}
 		if m := a.Mapping; m != nil {
 			body.Start.Mapping = clock.Mapping{
-				WallStartedAt: vtime.UTCFromNS(m.WallStartedAtNS), LogicalStart: vtime.LogicalFromNS(m.LogicalStartNS), Rate: m.Rate,
+				WallStartedAt: vtime.UTCFromNS(m.WallStartedAtNS), LogicalStart: vtime.LogicalFromNS(m.LogicalStartNS),
+				Rate: m.Rate,
 			}
 			body.Start.Authority, _ = clock.Select(a.Name, ld.cfg.Voters())
 		}
@@ -219,14 +220,16 @@ func (r Restored) read(body *registry.RestoreDomain) (base *registry.Domain, sta
 		body.Create.Pace, body.Create.Pacing = registry.Paced, clock.Pace{Period: create.Period.NS, Skew: create.Skew.NS}
 	}
 	base = &registry.Domain{
-		Name: r.Name, Text: body.Create.Text, Pace: body.Create.Pace, Pacing: body.Create.Pacing, Placement: body.Create.Placement,
-		Status: registry.Stopped, Resources: map[ident.Name]*registry.Resource{},
+		Name: r.Name, Text: body.Create.Text, Pace: body.Create.Pace, Pacing: body.Create.Pacing,
+		Placement: body.Create.Placement,
+		Status:    registry.Stopped, Resources: map[ident.Name]*registry.Resource{},
 	}
 	for i, one := range archived.Definitions {
 		def, err := planner.Parse(one.Text, one.Descriptor)
 		switch {
 		case err != nil || def == nil: // the text is not quoted, because it may hold a secret
-			return nil, nil, r.unreadable(fault.BackupNewer, fmt.Sprintf("this version cannot parse its definition number %d", i+1))
+			return nil, nil, r.unreadable(fault.BackupNewer,
+				fmt.Sprintf("this version cannot parse its definition number %d", i+1))
 		case def.DefKind() == ident.KindResource:
 			key := registry.Key{Kind: ident.KindResource, Name: def.DefName()}
 			put := registry.Put{Key: key, Text: print.Statement(def), Grammar: GrammarVersion}

@@ -37,7 +37,7 @@ type pauseID struct {
 	Name   string
 }
 
-// arrival tells the other owners of a domain how far a node has come in a pause.
+// arrival reports a node's progress in a pause to the other owners of the domain.
 type arrival struct {
 	Pause  pauseID
 	Node   ident.Node

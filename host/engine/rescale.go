@@ -22,7 +22,7 @@ import (
 )
 
 // A change of parallelism is committed while one shard holds all subtasks of the operator, so its owner
-// has all their state. That node divides the state anew before a subtask uses it or moves away. If it
+// has all their state. That node redistributes the state before a subtask uses it or moves away. If it
 // fails first, the next owner of the shard does.
 
 // subtaskState is what the engine needs only for PARALLELISM. The zero value is ready to use.

@@ -22,7 +22,7 @@ import (
 // settleSpins is how often Settle looks again at once, before it starts to sleep between polls.
 const settleSpins = 200
 
-// Simulation configures an engine whose clocks stand still between calls of StepClock and have the
+// Simulation configures an engine whose clocks are stopped between calls of StepClock and have the
 // rate 1. Settle, StepClock and NextTimer must not be called concurrently.
 type Simulation struct {
 	// Adapt may modify each graph before it is used.

@@ -133,7 +133,8 @@ func (c *checker) lookup(e *ast.Call) operand {
 		m, reason = s.HashMap(names[0])
 	}
 	if m == nil {
-		return c.report(e.Args[0].Where(), fault.ExprPlace, reason, "look the value up in a filter or a route, after CREATE HASH MAP")
+		return c.report(e.Args[0].Where(), fault.ExprPlace, reason,
+			"look the value up in a filter or a route, after CREATE HASH MAP")
 	}
 	index, ok := m.Schema.Index(names[1])
 	if !ok {

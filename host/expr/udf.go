@@ -138,7 +138,8 @@ func (c *checker) udfCall(e *ast.Call, name ast.Ident) operand {
 	}
 	switch {
 	case f == nil:
-		return c.report(name.Span, fault.ExprFunction, "there is no UDF "+string(name.Name), "LIST UDFS shows the functions of the domain")
+		return c.report(name.Span, fault.ExprFunction, "there is no UDF "+string(name.Name),
+			"LIST UDFS shows the functions of the domain")
 	case len(e.Args) != f.Args.Len():
 		message := fmt.Sprintf("%s takes %d argument", e.Name.Name, f.Args.Len())
 		if f.Args.Len() > 1 {
@@ -189,7 +190,8 @@ func (c *checker) udfArguments(f *UDF, e *ast.Call) (args []operand, sizes []flo
 			arg.bad = true
 		case !arg.typ.Equal(want.Type):
 			arg = c.report(arg.span, fault.ExprType,
-				fmt.Sprintf("`%s` of %s is %s, not %s", want.Name, e.Name.Name, want.Type, arg.typ), ConversionHint(arg.typ, want.Type))
+				fmt.Sprintf("`%s` of %s is %s, not %s", want.Name, e.Name.Name, want.Type, arg.typ),
+				ConversionHint(arg.typ, want.Type))
 		}
 		args, sizes = append(args, arg), append(sizes, c.growth.Result-before)
 	}

@@ -98,7 +98,8 @@ func (l *loader) decode(records []textstream.Record) error {
 			}
 		}
 		if l.bytes > MaxBytes {
-			return fmt.Errorf("its records take more than %d GiB of memory; keep so much data in a materialized relay", MaxBytes>>30)
+			return fmt.Errorf("its records take more than %d GiB of memory; keep so much data in a materialized relay",
+				MaxBytes>>30)
 		}
 		rows = rows[len(rows)-d.Left:]
 	}

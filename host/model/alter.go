@@ -274,7 +274,8 @@ func setOrDrop[T any](a *alteration, clause **T, words string) {
 func (a *alteration) timing(t *ast.WindowTiming) {
 	switch {
 	case t.Lateness.Text == "":
-		a.fail(fault.ModelOption, "does not use event time", "only ALIGNED and SESSION windows have a lateness and an idle timeout")
+		a.fail(fault.ModelOption, "does not use event time",
+			"only ALIGNED and SESSION windows have a lateness and an idle timeout")
 	case a.op.Verb == ast.SetLateness:
 		t.Lateness = a.op.Value.(ast.Duration)
 	default:

@@ -96,7 +96,8 @@ func checkBrokerNames(t ast.ClientType, options settings, sink bool) {
 			"+ and # each stand for whole levels, and # comes last, as in 'sensors/+/state/#'")
 	case t == ast.ClientNATS && subject != "":
 		tokens := strings.Split(subject, ".")
-		if slices.Contains(tokens, "") || slices.Contains(tokens[:len(tokens)-1], ">") || strings.ContainsAny(subject, " \t\r\n") {
+		if slices.Contains(tokens, "") || slices.Contains(tokens[:len(tokens)-1], ">") ||
+			strings.ContainsAny(subject, " \t\r\n") {
 			options.reject("subject", "this is not a NATS subject", "write words without spaces, separated by dots; > comes last")
 		} else if sink && (slices.Contains(tokens, "*") || slices.Contains(tokens, ">")) {
 			options.reject("subject", "an emitter's subject cannot have wildcards", "name one subject, without * and >")

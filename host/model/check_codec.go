@@ -105,7 +105,8 @@ type wireCodec struct {
 func (b *builder) wireCodec(r *report, def *ast.WireCodec) *Codec {
 	c := &wireCodec{def, b.g.Wire(def.WireKind, def.Wire.Name), b.g.Schema(def.Schema.Name), timeEncodings(r, def.Encode)}
 	if def.Each != nil && def.WireKind != ident.KindWireJSON && def.WireKind != ident.KindWireCBOR {
-		r.at(fault.StageCheck, fault.ModelCodec, def.Each.Span, "EACH needs a WIRE JSON SCHEMA or a WIRE CBOR SCHEMA", "remove EACH")
+		r.at(fault.StageCheck, fault.ModelCodec, def.Each.Span, "EACH needs a WIRE JSON SCHEMA or a WIRE CBOR SCHEMA",
+			"remove EACH")
 	}
 	if c.wire == nil || c.schema == nil || r.failed {
 		return nil

@@ -84,7 +84,8 @@ func hashMapTable(r *report, def *ast.CreateHashMap, schema *types.Schema) *expr
 	name := "SCHEMA " + string(schema.Name())
 	for _, f := range schema.Fields() {
 		if f.Type.Leaf() == types.Bytes {
-			r.check(fault.ModelPlacement, def.Codec.Span, name+" cannot be used in a hash map: field "+string(f.Name)+" holds BYTES")
+			r.check(fault.ModelPlacement, def.Codec.Span,
+				name+" cannot be used in a hash map: field "+string(f.Name)+" holds BYTES")
 		}
 	}
 	key, ok := schema.Index(def.Key.Name)

@@ -73,7 +73,9 @@ func (n *node) inferencer() {
 		}
 		rec := n.records()
 		rec.Model = plan.Outputs
-		made, faults := construct.CheckSet(construct.Route{Construct: route.Construct, Records: rec, Output: output, Span: route.To.Span})
+		made, faults := construct.CheckSet(construct.Route{
+			Construct: route.Construct, Records: rec, Output: output, Span: route.To.Span,
+		})
 		n.r.all(faults)
 		return made
 	}
@@ -94,7 +96,8 @@ func (n *node) tensors(def *ast.CreateInferencer) bool {
 		case seen[key]:
 			r.check(fault.ModelDuplicate, t.Name.Span, "an earlier tensor has the same name")
 		case at >= 0 && slices.Contains(t.Dims[at+1:], ast.DimBatch):
-			r.at(fault.StageCheck, fault.ONNXSignature, t.Span, "a tensor has at most one BATCH axis", "write DYNAMIC for the other")
+			r.at(fault.StageCheck, fault.ONNXSignature, t.Span, "a tensor has at most one BATCH axis",
+				"write DYNAMIC for the other")
 		case at >= 0 != batched:
 			r.at(fault.StageCheck, fault.ONNXSignature, t.Span, "either every tensor has a BATCH axis or none has",
 				"without BATCH the model runs once for each row; write 1 for that axis")

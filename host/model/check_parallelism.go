@@ -151,7 +151,8 @@ func (n *node) parallelSink(def *ast.CreateEmitter, plan *Node) {
 	marked := func(key string) bool { return strings.Contains(def.Sink.Options.Texts()[key], ast.SubtaskMark) }
 	switch d := client.Terms(); {
 	case def.Sink.Form == ast.ClientRows, def.Sink.Inline() && ast.FileOf(def, d) == nil:
-		n.r.rejectParallelism("the sink of "+n.word()+" is a single stream", "remove the clause; the emitter then reads all subtasks")
+		n.r.rejectParallelism("the sink of "+n.word()+" is a single stream",
+			"remove the clause; the emitter then reads all subtasks")
 	case d != nil && d.Sink != nil && len(d.Sink.Target) > 0 && !slices.ContainsFunc(d.Sink.Target, marked):
 		what := "target"
 		if slices.Contains(d.Sink.Target, descriptor.Path) {

@@ -40,7 +40,7 @@ func (h Histogram) read() (count uint64, sum float64, buckets map[float64]uint64
 	return count + h.Counts[len(h.Bounds)], h.Sum, buckets
 }
 
-// Collector gives Prometheus the readings of a source at each scrape. Readings of the same series, as from
+// Collector exports the readings of a source at each Prometheus scrape. Readings of the same series, as from
 // the subtasks of an operator, are combined.
 type Collector struct {
 	read  func() []Reading

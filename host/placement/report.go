@@ -218,7 +218,8 @@ func (c Change) Moved() (n int) {
 	}
 	for k := range c.Before.Definitions.Keys() {
 		for _, subtask := range ident.Subtasks(c.Before.Parallelism(k)) {
-			if t := (ident.Task{Ref: k.In(c.Before.Name), Subtask: subtask}); c.Before.OwnerOf(t) != c.After.OwnerOf(t) && k.Kind.Runtime() {
+			t := ident.Task{Ref: k.In(c.Before.Name), Subtask: subtask}
+			if c.Before.OwnerOf(t) != c.After.OwnerOf(t) && k.Kind.Runtime() {
 				n++
 			}
 		}

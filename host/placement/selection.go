@@ -144,7 +144,8 @@ func (s *Selection) selectCorridor(stmt *ast.Relocate) fault.Diagnostics {
 					}
 				}
 				if !found {
-					return reject(span, fmt.Sprintf("the path passes through %s, which has %d subtasks", r.label(m), r.parallelism[m]),
+					return reject(span,
+						fmt.Sprintf("the path passes through %s, which has %d subtasks", r.label(m), r.parallelism[m]),
 						"list the members, each with its SUBTASK")
 				}
 			}

@@ -20,7 +20,8 @@ func (s Step) InvolvesParallelism() bool {
 				return true
 			}
 		}
-		return placement.Parallelism(c, p.Definition) > 1 || placement.Parallelism(s.Before.Catalog, s.Before.Catalog.Find(p.Ref)) > 1
+		return placement.Parallelism(c, p.Definition) > 1 ||
+			placement.Parallelism(s.Before.Catalog, s.Before.Catalog.Find(p.Ref)) > 1
 	})
 }
 

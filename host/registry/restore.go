@@ -122,7 +122,8 @@ func (s *State) restoreDomain(b *RestoreDomain) (*State, Result) {
 		d.lifetimes = d.lifetimes.With(Key{ident.KindWASM, processor}, &l)
 	}
 	if next = next.withDomain(&d); next.versions() > int(s.Limits.Versions) && len(b.Resources) > 0 {
-		return s, refused(fault.ControlStateFull, fmt.Sprintf("all resources together would have more than %d versions", s.Limits.Versions))
+		return s, refused(fault.ControlStateFull,
+			fmt.Sprintf("all resources together would have more than %d versions", s.Limits.Versions))
 	}
 	return s.ifRoom(next)
 }

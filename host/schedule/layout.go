@@ -91,7 +91,8 @@ func (l *draft) restarts(shard int, origins []int) bool {
 		return true
 	}
 	o := l.d.Shard(ident.Shard(shard))
-	return l.places[shard] != place{o.Owner(), o.PreferredOwner()} || slices.ContainsFunc(origins, func(s int) bool { return s != shard })
+	return l.places[shard] != place{o.Owner(), o.PreferredOwner()} ||
+		slices.ContainsFunc(origins, func(s int) bool { return s != shard })
 }
 
 func (l *draft) rename(to map[int]int) {
@@ -229,7 +230,8 @@ func (p *Plan) targetReplicas(d *registry.Domain, owner ident.Node, origins []in
 			copies, owned = copies+cost(n != o.Owner() && !o.Replica(n).Complete), owned || n == o.Owner()
 		}
 		return []int{
-			cost(p.apart(n, owner)), cost(p.nodes[n].Disk != DiskOK), cost(d.Generation > 0) * copies, cost(!p.state.Schedulable(n)),
+			cost(p.apart(n, owner)), cost(p.nodes[n].Disk != DiskOK), cost(d.Generation > 0) * copies,
+			cost(!p.state.Schedulable(n)),
 			cost(!owned), p.copies[pair{owner, n}],
 		}
 	})

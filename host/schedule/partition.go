@@ -43,7 +43,8 @@ func (p *Plan) apart(a, b ident.Node) bool { return p.usage.Broken[NewLink(a, b)
 
 // reachesOwners reports whether a node can exchange rows with the owners of a domain's shards.
 func (p *Plan) reachesOwners(n ident.Node, d *registry.Domain) bool {
-	return len(p.usage.Broken) == 0 || !d.Split() || !slices.ContainsFunc(d.Owners(), func(o ident.Node) bool { return p.apart(n, o) })
+	return len(p.usage.Broken) == 0 || !d.Split() ||
+		!slices.ContainsFunc(d.Owners(), func(o ident.Node) bool { return p.apart(n, o) })
 }
 
 // Severed returns two owners of a running domain that are up but cannot reach each other.

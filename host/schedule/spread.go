@@ -35,7 +35,8 @@ func (l *draft) spread(rules *placement.Rules, nodes []ident.Node, needs Needs) 
 			fits := func(n ident.Node) bool { return l.rejection(group, subtask, n, needs, true) == "" }
 			if !fits(l.places[shard].owner) {
 				shard = home
-				if others := slices.DeleteFunc(slices.Clone(nodes), func(n ident.Node) bool { return !fits(n) }); len(others) > 1 {
+				others := slices.DeleteFunc(slices.Clone(nodes), func(n ident.Node) bool { return !fits(n) })
+				if len(others) > 1 {
 					node := l.leastUsed(others, append(slices.Clone(usual[subtask+1:n]), chosen...))
 					if detours[[2]int{subtask, int(node)}] == 0 {
 						detours[[2]int{subtask, int(node)}] = l.add(node)

@@ -328,7 +328,8 @@ func (w *KeyedWriter) apply(kind KeyedKind, id keyed.ID, at Stamp, value []byte)
 
 func (w *KeyedWriter) begin(id keyed.ID, at Stamp, header []byte) error {
 	if len(header) > 0 && header[0] != snapshotVersion {
-		return errBadRecord(fmt.Sprintf("the snapshot has format %d, and this version reads format %d", header[0], snapshotVersion))
+		return errBadRecord(fmt.Sprintf("the snapshot has format %d, and this version reads format %d", header[0],
+			snapshotVersion))
 	}
 	if len(header) < 3 || header[1] > header[2] {
 		return errBadRecord("the header of the snapshot is damaged")
@@ -358,7 +359,8 @@ func (w *KeyedWriter) begin(id keyed.ID, at Stamp, header []byte) error {
 			return errBadRecord("its key groups were stored for another schema or definition than the rest")
 		}
 		// The result equals neither copy, so it needs a stamp that neither has.
-		at = Stamp{OwnerEpoch: max(at.OwnerEpoch, w.previous.last.OwnerEpoch), Revision: max(at.Revision, w.previous.last.Revision) + 1}
+		at = Stamp{OwnerEpoch: max(at.OwnerEpoch, w.previous.last.OwnerEpoch),
+			Revision: max(at.Revision, w.previous.last.Revision) + 1}
 	}
 	w.next.kept, w.next.merged = at, at
 	w.table.setStamp(at)

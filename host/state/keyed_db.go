@@ -213,7 +213,8 @@ func (d *keyedDB) load() error {
 
 func (d *keyedDB) loadStream(slot uint32, value []byte) (*stream, error) {
 	if len(value) > 0 && value[0] > catalogVersion {
-		return nil, fault.New(fault.DaemonNewer, "state.Open", ident.Ref{}, "store "+d.dir+" has keyed state of a newer version", nil)
+		return nil, fault.New(fault.DaemonNewer, "state.Open", ident.Ref{},
+			"store "+d.dir+" has keyed state of a newer version", nil)
 	}
 	id, ok := parseKeyedID(value[min(1, len(value)):])
 	if !ok || d.mu.streams[id] != nil {

@@ -202,7 +202,8 @@ func (d *keyedDB) runCompactions() {
 		}
 		for _, part := range parts {
 			_ = d.write("compaction", func(db *pebble.DB) error {
-				if err := db.Compact(d.closing, slotKey(part, slot), slotKey(part, slot+1), false); !errors.Is(err, context.Canceled) {
+				from, to := slotKey(part, slot), slotKey(part, slot+1)
+				if err := db.Compact(d.closing, from, to, false); !errors.Is(err, context.Canceled) {
 					return err
 				}
 				return nil

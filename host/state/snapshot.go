@@ -141,7 +141,9 @@ func (v *Snapshot) Checkpoints(
 	}
 	defer func() { err = errors.Join(err, entries.Close()) }()
 	// Inline states are in the same order as their entries, so one iterator passes over them once.
-	states, err := v.checkpoints.NewIter(&pebble.IterOptions{LowerBound: valueKey(prefix), UpperBound: prefixEnd(valueKey(prefix))})
+	states, err := v.checkpoints.NewIter(&pebble.IterOptions{
+		LowerBound: valueKey(prefix), UpperBound: prefixEnd(valueKey(prefix)),
+	})
 	if err != nil {
 		return err
 	}
@@ -189,7 +191,9 @@ func (v *Snapshot) Entries(id keyed.ID, yield func(key, value []byte) error) (er
 	if err := v.readUnmerged(st, &recent); err != nil {
 		return d.unreadable(st.stream, err)
 	}
-	it, err := v.keyed.NewIter(&pebble.IterOptions{LowerBound: groupBound(st.slot, 0), UpperBound: groupBound(st.slot, keyed.Groups)})
+	it, err := v.keyed.NewIter(&pebble.IterOptions{
+		LowerBound: groupBound(st.slot, 0), UpperBound: groupBound(st.slot, keyed.Groups),
+	})
 	if err != nil {
 		return d.unreadable(st.stream, err)
 	}

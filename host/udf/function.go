@@ -40,7 +40,8 @@ func Hosts(modules protocol.Modules) model.FunctionHosts {
 		return &function{
 			modules: modules, args: f.Args, volatile: f.Volatile,
 			result: types.NewSchema(resultField, []types.Field{{Name: resultField, Type: f.Result, Optional: f.Optional}}),
-			pin:    protocol.Pin{Domain: plan.Ref.Domain, Resource: plan.Module.Resource, Version: plan.Module.Version, File: plan.Module.File},
+			pin: protocol.Pin{Domain: plan.Ref.Domain, Resource: plan.Module.Resource, Version: plan.Module.Version,
+				File: plan.Module.File},
 			limits: protocol.Limits{Fuel: m.MaxFuel.Value, Memory: m.MaxMemory.Bytes, FirstHandle: 1},
 		}
 	}

@@ -163,7 +163,7 @@ type RowsAnswered struct {
 // object.changed and object.removed without Retry: those promise that the node admitted none of them.
 type RowsEnded struct {
 	Code, Text, Hint string
-	// Retry tells the client to open the stream again, for example because the owner moved.
+	// Retry asks the client to open the stream again, for example because the owner moved.
 	Retry bool
 }
 

@@ -77,7 +77,9 @@ func EncodeRowsServer(body RowsServerBody) ([]byte, error) {
 		t.Value = &sessionfb.RowsDataT{MessageBytes: &b.MessageBytes, Groups: b.Groups, Why: clean(b.Why), Lost: b.Lost}
 	case RowsOutcome:
 		t.Type = sessionfb.RowsServerBodyRowsOutcome
-		t.Value = &sessionfb.RowsOutcomeT{Result: new(sessionfb.RowsResult(b.Result)), Id: b.ID, Code: b.Code, Text: clean(b.Text)}
+		t.Value = &sessionfb.RowsOutcomeT{
+			Result: new(sessionfb.RowsResult(b.Result)), Id: b.ID, Code: b.Code, Text: clean(b.Text),
+		}
 	case RowsDelivery:
 		size, t.Type = len(b.Groups), sessionfb.RowsServerBodyRowsDelivery
 		t.Value = &sessionfb.RowsDeliveryT{MessageBytes: b.MessageBytes, First: b.First, Attempt: b.Attempt, Epoch: b.Epoch,

@@ -104,7 +104,9 @@ func openSourceRequest(p *connector.SourcePlan) *pluginv1.OpenSourceRequest {
 		r.Window, r.AckTimeout = p.CreditRows, int64(p.AckTimeout)
 	}
 	if s := p.Share; s != nil {
-		r.Share = &pluginv1.Share{Subtask: uint32(s.Subtask.Index), Subtasks: uint32(s.Subtask.Count), NumbersAbove: s.NumbersAbove}
+		r.Share = &pluginv1.Share{
+			Subtask: uint32(s.Subtask.Index), Subtasks: uint32(s.Subtask.Count), NumbersAbove: s.NumbersAbove,
+		}
 	}
 	if p.Start.At != nil {
 		ns := p.Start.At.NS()

@@ -133,7 +133,8 @@ func (b *Bids) Check() {
 		missing := maps.Clone(want)
 		defer func() {
 			if b.t.Failed() && len(missing) > 0 {
-				b.t.Logf("%s lacks %d of %d rows, such as %v", file, len(missing), len(want), slices.Collect(maps.Keys(missing))[0])
+				b.t.Logf("%s lacks %d of %d rows, such as %v", file, len(missing), len(want),
+					slices.Collect(maps.Keys(missing))[0])
 			}
 		}()
 		nodes.Within(b.t, 2*time.Minute, file+" is complete", func() bool {

@@ -202,7 +202,9 @@ func (f *inputFormat) split(data []byte, line int) (inputs []input, err error) {
 			return nil, casefile.Errorf(line, "the file ends inside a record")
 		}
 		if data = data[n:]; record != nil && !record.Blank {
-			inputs = append(inputs, input{line: line, text: string(record.Text), payload: bytes.Clone(record.Text), layout: s.Layout()})
+			inputs = append(inputs, input{
+				line: line, text: string(record.Text), payload: bytes.Clone(record.Text), layout: s.Layout(),
+			})
 		}
 	}
 	return inputs, nil

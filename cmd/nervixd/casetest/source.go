@@ -111,7 +111,9 @@ func (s *source) send(now int64) (bool, error) {
 		fields = append(fields, s.format.plan.Source.Metadata.Arrow().Fields()...)
 	}
 	if in.layout != nil {
-		s.events.(connector.NoticeEvents).SourceNotice(epoch, connector.Notice{Layouts: []connector.LayoutRun{{Layout: in.layout}}})
+		s.events.(connector.NoticeEvents).SourceNotice(epoch, connector.Notice{
+			Layouts: []connector.LayoutRun{{Layout: in.layout}},
+		})
 	}
 	s.events.SourceBatch(epoch, array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, 1), int64(len(in.payload)))
 	s.unsettled, s.unread, s.active = append(s.unsettled, s.next), true, now

@@ -75,7 +75,8 @@ func (n *Node) streamReadings() (out []observe.Reading) {
 func (n *Node) dataReadings() []observe.Reading {
 	me := n.engine.NodeName()
 	open, lost := n.listeners.rows.Subscriptions()
-	out := append(n.engine.DetailReadings(), reading(observe.Subscriptions, open, me), reading(observe.SubscriptionLostTotal, lost, me))
+	out := append(n.engine.DetailReadings(), reading(observe.Subscriptions, open, me),
+		reading(observe.SubscriptionLostTotal, lost, me))
 	out = append(out, n.listeners.judge.Load().Readings("login", "-", me)...)
 	if n.copies != nil {
 		out = append(out, n.copies.Readings(me)...)

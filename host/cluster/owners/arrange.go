@@ -184,7 +184,9 @@ func (c *Controller) relocateIfNeeded(
 }
 
 // moveShards moves the shards of a split domain that from owns, or one of them, in one relocation.
-func (c *Controller) moveShards(ctx context.Context, name ident.Domain, only []ident.Shard, from ident.Node, r moveRequest) error {
+func (c *Controller) moveShards(
+	ctx context.Context, name ident.Domain, only []ident.Shard, from ident.Node, r moveRequest,
+) error {
 	var unplaced error
 	_, err := c.relocate(ctx, name, true, func(ctx context.Context, p *schedule.Plan, d *registry.Domain) (*begin, error) {
 		targets := map[ident.Shard]ident.Node{}

@@ -86,7 +86,8 @@ func (c *Controller) coordinate(ctx context.Context, term uint64, d *registry.Do
 	}
 	_ = c.commit(ctx, &registry.EndRelocation{Domain: d.Name, Result: result})
 	if now := c.cfg.Log.State().Domains[d.Name]; now != nil && now.Relocated == result && err == nil {
-		c.cfg.Logger.Info("shards relocated", "domain", string(d.Name), "reason", d.Relocation.Reason, "hold", result.Hold.String())
+		c.cfg.Logger.Info("shards relocated", "domain", string(d.Name), "reason", d.Relocation.Reason,
+			"hold", result.Hold.String())
 	}
 }
 

@@ -85,7 +85,8 @@ func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 	d.sources, d.reader.elements = d.sources[:0], 0
 	read := 0
 	// Payloads that the JSON decoder leaves would be converted again, so stop where it probably will.
-	for ; read < len(rows) && len(d.texts.Buffer()) < jsontext.CallBytes && (!d.unfolds || d.reader.elements < codec.GroupRows); read++ {
+	for ; read < len(rows) && len(d.texts.Buffer()) < jsontext.CallBytes &&
+		(!d.unfolds || d.reader.elements < codec.GroupRows); read++ {
 		if failure := d.convert(payloads.Value(int(rows[read]))); failure != nil {
 			failure.Row = rows[read]
 			rejects = append(rejects, *failure)

@@ -98,7 +98,8 @@ func newFlowGraph(domains []catalog.Catalog, budget int, feeds func([]Source, []
 				root, file := c.File(def)
 				if _, sink := ast.ConnectionOf(def); file != "" && sink {
 					for _, s := range ident.Subtasks(ast.ParallelismOf(def).Count()) {
-						emitters, sinks = append(emitters, c.Ref(def)), append(sinks, path.Join(root, model.ExpandSubtask(file, s)))
+						emitters, sinks = append(emitters, c.Ref(def)),
+							append(sinks, path.Join(root, model.ExpandSubtask(file, s)))
 					}
 				} else if file != "" {
 					ingestors, sources = append(ingestors, c.Ref(def)), append(sources, Source{root, file})

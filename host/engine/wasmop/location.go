@@ -18,7 +18,8 @@ func (b *Backend) Locations(d *registry.Domain, graph *model.Graph) (all []opera
 	for _, op := range processors {
 		schemas := op.StateKey("").Schemas
 		all = append(all, operator.Location{
-			Ref: op.Ref(), Storage: operator.StoresCheckpoints, Fingerprint: hex.EncodeToString(schemas[:]), StateKey: op.StateKey,
+			Ref: op.Ref(), Storage: operator.StoresCheckpoints, Fingerprint: hex.EncodeToString(schemas[:]),
+			StateKey: op.StateKey,
 		})
 	}
 	return all

@@ -36,9 +36,11 @@ func (s *scope) relayState(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 		}
 	}
 	d := fault.At(fault.StageResolve, fault.ExprScope, p.Relay.Span,
-		"this "+s.place+" has no USING MATERIALIZED STATE "+relay, "it reads the state of "+strings.Join(slices.Compact(relays), ", "))
+		"this "+s.place+" has no USING MATERIALIZED STATE "+relay,
+		"it reads the state of "+strings.Join(slices.Compact(relays), ", "))
 	if fields != nil {
-		d = fault.At(fault.StageResolve, fault.ExprField, p.Field.Span, "relay `"+relay+"` has no field `"+string(p.Field.Name)+"`",
+		d = fault.At(fault.StageResolve, fault.ExprField, p.Field.Span,
+			"relay `"+relay+"` has no field `"+string(p.Field.Name)+"`",
 			expr.FieldHint(p.Field.Name, types.NewSchema(p.Relay.Name, fields)))
 	}
 	return expr.Ref{}, &d

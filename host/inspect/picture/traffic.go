@@ -308,7 +308,8 @@ func (a *analysis) blame(id, cause, reason string) {
 	for _, up := range waiting {
 		a.explained[up] = true
 		t := a.Nodes[up]
-		stalled := t.full() || t.unacknowledged > 0 || slices.ContainsFunc(a.down[up], func(id string) bool { return a.Nodes[id].full() })
+		stalled := t.full() || t.unacknowledged > 0 ||
+			slices.ContainsFunc(a.down[up], func(id string) bool { return a.Nodes[id].full() })
 		if t.Status == "running" && stalled {
 			t.Status = "backpressured"
 		}

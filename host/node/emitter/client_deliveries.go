@@ -268,7 +268,9 @@ func (s *clients) answer(l *lanes.Lane, c *Consumer, a wire.RowsAnswer) (confirm
 		if last := len(confirmed) - 1; last >= 0 && confirmed[last].Stale == stale {
 			confirmed[last].Count += uint32(to - number)
 		} else {
-			confirmed = append(confirmed, wire.RowsAnswered{First: number, Count: uint32(to - number), Attempt: a.Attempt, Stale: stale})
+			confirmed = append(confirmed, wire.RowsAnswered{
+				First: number, Count: uint32(to - number), Attempt: a.Attempt, Stale: stale,
+			})
 		}
 		number = to
 	}

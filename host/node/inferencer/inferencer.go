@@ -257,7 +257,8 @@ func (o *Inferencer) failures(j *job) (list []runtime.Failure) {
 				Reason: r.Reason, Class: opInput,
 			}
 		default:
-			f = runtime.Failure{Code: runtime.CodeEvaluation, Operation: opInference, Index: construct.NoIndex, Reason: r.Reason, Class: opInference}
+			f = runtime.Failure{Code: runtime.CodeEvaluation, Operation: opInference, Index: construct.NoIndex,
+				Reason: r.Reason, Class: opInference}
 			if r.Detail != "" && !o.plan.Outputs.Field(0).Sensitive {
 				f.Private = r.Reason + ": " + r.Detail
 			}

@@ -94,7 +94,8 @@ type keyForm struct {
 }
 
 func newKeyForm(declared *types.Schema) (f keyForm) {
-	fields := slices.SortedFunc(slices.Values(declared.Fields()), func(a, b types.Field) int { return cmp.Compare(a.Name, b.Name) })
+	fields := slices.SortedFunc(slices.Values(declared.Fields()),
+		func(a, b types.Field) int { return cmp.Compare(a.Name, b.Name) })
 	for _, field := range fields {
 		i, _ := declared.Index(field.Name)
 		f.indexes = append(f.indexes, i)

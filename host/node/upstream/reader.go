@@ -124,7 +124,9 @@ func (r *Reader) Verify(owns func(connector.Partition) bool) (list []connector.P
 
 // Opened begins an epoch. sequenced reports whether the batches have a sequence column. It returns the
 // number of partitions whose rows may now count twice.
-func (r *Reader) Opened(status connector.SourceStatus, sequenced bool, owns func(connector.Partition) bool, now int64) (changed int) {
+func (r *Reader) Opened(
+	status connector.SourceStatus, sequenced bool, owns func(connector.Partition) bool, now int64,
+) (changed int) {
 	r.partitioned, r.pushed, r.ended = status.Partitioned, !sequenced && !r.config.Finite, false
 	r.sequenced = sequenced && !r.config.NoAck && !status.Fails
 	opened := status.Partitions
@@ -216,7 +218,7 @@ func (r *Reader) announce(announced connector.Partition, now int64) {
 	}
 }
 
-// release gives up all assignments.
+// release drops all assignments.
 func (r *Reader) release() {
 	for _, a := range r.assignments {
 		if a.p.owner == a {

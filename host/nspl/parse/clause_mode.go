@@ -38,7 +38,9 @@ func (p *parser) mode(modes []descriptor.Mode) descriptor.Mode {
 
 // prefixedMode parses what follows MODE in a sink, up to the number of ACK PARALLEL MAX. If the sink
 // has prefixes, a windowed mode needs one, unless anySink is set. A prefix alone leaves the mode empty.
-func (p *parser) prefixedMode(prefixes []ast.ModePrefix, modes []descriptor.Mode, anySink bool) (ast.ModePrefix, descriptor.Mode) {
+func (p *parser) prefixedMode(
+	prefixes []ast.ModePrefix, modes []descriptor.Mode, anySink bool,
+) (ast.ModePrefix, descriptor.Mode) {
 	var prefix ast.ModePrefix
 	switch jetStream := slices.Contains(prefixes, ast.JetStream); {
 	case jetStream && p.accept("JETSTREAM"):

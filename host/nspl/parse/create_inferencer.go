@@ -79,7 +79,8 @@ func (p *parser) dim() ast.Dim {
 	case p.accept("DYNAMIC"):
 		return ast.DimDynamic
 	case p.tok.Kind == lex.Int && p.tok.Value == 0:
-		p.refuse(fault.SyntaxNumber, p.tok.Span, "the length of an axis must not be 0", "use DYNAMIC for an axis that may be empty")
+		p.refuse(fault.SyntaxNumber, p.tok.Span, "the length of an axis must not be 0",
+			"use DYNAMIC for an axis that may be empty")
 	}
 	return ast.Dim(p.axis())
 }

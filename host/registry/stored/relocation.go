@@ -146,7 +146,8 @@ func (r *reader) layout(d *registry.Domain, w *wire.ControlStoredDomain) {
 	}
 	if x := w.Relocation; x != nil {
 		d.Relocation = &registry.Relocation{
-			Began: ident.Revision(x.Began), Reason: x.Reason, Members: each(x.Members, r.member), Targets: each(x.Targets, target),
+			Began: ident.Revision(x.Began), Reason: x.Reason, Members: each(x.Members, r.member),
+			Targets: each(x.Targets, target),
 		}
 		for _, m := range d.Relocation.Members {
 			exist(m.Shards, d.Relocation)

@@ -83,7 +83,9 @@ func packRestore(x registry.Restore) *wire.ControlStoredRestore {
 	if x.Reference.IsZero() {
 		return nil
 	}
-	return &wire.ControlStoredRestore{Reference: packReference(x.Reference), Digest: packDigest(x.Digest), Attempt: uint64(x.Attempt)}
+	return &wire.ControlStoredRestore{
+		Reference: packReference(x.Reference), Digest: packDigest(x.Digest), Attempt: uint64(x.Attempt),
+	}
 }
 
 func (r *reader) restore(w *wire.ControlStoredRestore) registry.Restore {

@@ -111,7 +111,7 @@ func NewServer(c Config) *Server {
 	return s
 }
 
-// Close tells all streams to reopen on another node. It does not wait for them.
+// Close asks all streams to reopen on another node. It does not wait for them.
 func (s *Server) Close() { s.close.Do(func() { close(s.closing) }) }
 
 // Session serves the streams of one session.

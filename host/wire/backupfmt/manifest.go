@@ -52,7 +52,7 @@ type Manifest struct {
 	Sections  []Section `json:"sections"`
 }
 
-// Cut says how the state of a domain relates to its source positions.
+// Cut describes how the state of a domain relates to its source positions.
 type Cut string
 
 // The kinds of cuts.
@@ -97,7 +97,7 @@ type Mapping struct {
 	Rate            float64 `json:"rate"`
 }
 
-// SectionKind says what a section contains.
+// SectionKind is the type of a section's content.
 type SectionKind string
 
 // The kinds of sections. The last three consist of records.

@@ -51,7 +51,8 @@ func (m *Manifest) Report(bytes uint64, digest string) Report {
 	}
 	for _, s := range m.Sections {
 		if !s.Kind.Known() {
-			r.Warnings = append(r.Warnings, "section "+archive.Quote(s.Path)+" is skipped, because this version does not know its kind")
+			r.Warnings = append(r.Warnings,
+				"section "+archive.Quote(s.Path)+" is skipped, because this version does not know its kind")
 		}
 	}
 	return r

@@ -21,7 +21,7 @@ import (
 	"github.com/nervix-go/nervix/test/nodes"
 )
 
-const patience = time.Minute
+const waitLimit = time.Minute
 
 // Object is a JSON object.
 type Object = map[string]any
@@ -142,7 +142,7 @@ func (r Response) Want(status int, code string) Response {
 // Do sends a request with JSON as its content type, unless the pairs in header set another.
 func (c Client) Do(method, path, body string, header ...string) Response {
 	c.T.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*waitLimit)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, c.URL+path, strings.NewReader(body))
 	if err != nil {
@@ -273,7 +273,7 @@ func (s *Socket) read() error {
 		if text == nil {
 			return s.err
 		}
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		s.t.Fatal("no message arrives")
 	}
 	m, kind := Parse(s.t, text), "reply"
