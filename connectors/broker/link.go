@@ -190,7 +190,7 @@ func (l *link) every(period time.Duration, f func() error) {
 	})
 }
 
-// close gives disconnect a short time to end the session in order, and then stops everything. It
+// close allows disconnect a short time to end the session in order, and then stops everything. It
 // reports whether that time was enough.
 func (l *link) close(disconnect func()) (inTime bool) {
 	timeout := osclock.AfterFunc(closeTimeout, func() { l.abort(errClosed) })

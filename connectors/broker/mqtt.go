@@ -55,8 +55,9 @@ type mqttClient struct {
 	server  *packets.Properties
 	resumed bool // the broker had a session
 
-	writeMu sync.Mutex // a packet takes several writes
-	silent  atomic.Int32
+	writeMu sync.Mutex   // a packet takes several writes
+	silent  atomic.Int32 // pings since the last packet
+	stalled atomic.Bool  // the reader is applying backpressure
 	closing atomic.Bool
 	ended   chan struct{} // closed when the reader has ended; nil before it starts
 }
@@ -105,7 +106,7 @@ func (c *mqttClient) connect(l *link, request *packets.Connect, handle func(pack
 	l.run(func() error { return c.read(reader, handle) })
 	interval := min(responseTimeout, time.Duration(limitOr(c.server.ServerKeepAlive, math.MaxUint16))*time.Second) / 3
 	l.every(interval, func() error {
-		if time.Duration(c.silent.Add(1))*interval > responseTimeout {
+		if !c.stalled.Load() && time.Duration(c.silent.Add(1))*interval > responseTimeout {
 			return fmt.Errorf("no response within %v", responseTimeout)
 		}
 		return c.write(&packets.Pingreq{})
@@ -173,9 +174,13 @@ func (c *mqttClient) close() {
 // mqttConsumer reads a topic filter. A message's tag counts the QoS 1 messages of the connection.
 type mqttConsumer struct {
 	mqttClient
-	source     *source
-	filter     string // without a $share prefix
-	subscribed chan *packets.Suback
+	source *source
+	filter string // without a $share prefix
+	qos    byte
+	// subscribed ends the wait for SUBACK, and progress a wait of the reader.
+	subscribed chan error
+	progress   chan struct{}
+	opened     atomic.Bool
 	warned     bool // of a stale subscription; owned by the reader
 
 	// sessions maps the broker and client id of each open consumer to its ingestor.
@@ -196,7 +201,11 @@ type mqttDelivery struct {
 func (c *mqttConsumer) open(s *source) error {
 	r := s.request
 	topic, acknowledged := r.Options["topic"], r.Mode == descriptor.AckParallel || r.Mode == descriptor.AckSequential
-	c.source, c.filter, c.subscribed = s, topic, make(chan *packets.Suback, 1)
+	c.source, c.filter, c.subscribed = s, topic, make(chan error, 1)
+	c.progress = make(chan struct{}, 1)
+	if acknowledged || r.Options["qos"] == "1" {
+		c.qos = 1
+	}
 	if parts := strings.SplitN(topic, "/", 3); len(parts) == 3 && parts[0] == "$share" {
 		c.filter = parts[2]
 	}
@@ -223,16 +232,12 @@ func (c *mqttConsumer) open(s *source) error {
 	if err := c.connect(s.link, request, c.handle); err != nil {
 		return err
 	}
-	qos := byte(0)
-	if acknowledged || r.Options["qos"] == "1" {
-		qos = 1
-	}
-	return c.subscribe(topic, group, qos)
+	return c.subscribe(topic, group)
 }
 
 // subscribe subscribes to the topic, in a shared subscription if there are several instances. Its name
 // includes their number, so that the session of a removed instance gets no share of the messages.
-func (c *mqttConsumer) subscribe(topic, group string, qos byte) error {
+func (c *mqttConsumer) subscribe(topic, group string) error {
 	forms := []string{topic} // by the number of instances
 	for n := 2; n <= max(mqttMaxInstances, c.source.request.Instances); n++ {
 		forms = append(forms, "$share/"+group+"-"+strconv.Itoa(n)+"/"+topic)
@@ -243,7 +248,7 @@ func (c *mqttConsumer) subscribe(topic, group string, qos byte) error {
 	}
 	// Retain handling 1 sends retained messages only for a new subscription, not after each reconnect.
 	requests := []packets.Packet{&packets.Subscribe{
-		PacketID: 1, Subscriptions: []packets.SubOptions{{Topic: forms[own], QoS: qos, RetainHandling: 1}},
+		PacketID: 1, Subscriptions: []packets.SubOptions{{Topic: forms[own], QoS: c.qos, RetainHandling: 1}},
 	}}
 	if c.resumed { // possibly with another number of instances
 		for stale := range slices.Chunk(slices.Delete(forms, own, own+1), 8) { // some brokers take no more
@@ -254,28 +259,56 @@ func (c *mqttConsumer) subscribe(topic, group string, qos byte) error {
 		return err
 	}
 	select {
-	case ack := <-c.subscribed:
-		switch {
-		case len(ack.Reasons) != 1:
-			return errors.New("the SUBACK packet is malformed")
-		case ack.Reasons[0] >= mqttFailure:
-			return sdk.Definitive(fmt.Errorf("cannot subscribe to %q: %s", topic, ack.Reason(0)))
-		case ack.Reasons[0] < qos:
-			return sdk.Definitive(fmt.Errorf("the broker grants only QOS 0 for %q; use a NO_ACK mode", topic))
-		}
-		return nil
+	case err := <-c.subscribed:
+		return err
 	case <-c.link.life.Done():
 		return errClosed
+	}
+}
+
+func (c *mqttConsumer) subackError(ack *packets.Suback) error {
+	switch {
+	case len(ack.Reasons) != 1:
+		return errors.New("the SUBACK packet is malformed")
+	case ack.Reasons[0] >= mqttFailure:
+		return sdk.Definitive(fmt.Errorf("cannot subscribe to %q: %s", c.filter, ack.Reason(0)))
+	case ack.Reasons[0] < c.qos:
+		return sdk.Definitive(fmt.Errorf("the broker grants only QOS 0 for %q; use a NO_ACK mode", c.filter))
+	}
+	return nil
+}
+
+// finishOpen passes a result to open and returns nil, or returns the result if open already has one.
+func (c *mqttConsumer) finishOpen(result error) error {
+	if c.opened.Swap(true) {
+		return result
+	}
+	c.subscribed <- result
+	return nil
+}
+
+// awaitWindow stops the reader while the broker has exceeded Receive Maximum, as some do with the backlog
+// of a resumed session. SUBACK comes after that backlog, so open cannot wait for it.
+func (c *mqttConsumer) awaitWindow() {
+	for c.link.life.Err() == nil && !c.closing.Load() {
+		c.mu.Lock()
+		exceeded := len(c.unacked) > c.source.window
+		c.mu.Unlock()
+		if c.stalled.Store(exceeded); !exceeded {
+			return
+		}
+		_ = c.finishOpen(nil)
+		select {
+		case <-c.progress:
+		case <-c.link.life.Done():
+		}
 	}
 }
 
 func (c *mqttConsumer) handle(packet packets.Packet) error {
 	switch p := packet.(type) {
 	case *packets.Suback:
-		select {
-		case c.subscribed <- p:
-		default:
-		}
+		return c.finishOpen(c.subackError(p))
 	case *packets.Publish:
 		if p.QoS > 1 {
 			return errors.New("the session has a subscription with QoS 2 from another program; use another client_id")
@@ -289,6 +322,7 @@ func (c *mqttConsumer) handle(packet packets.Packet) error {
 		}
 		if topicMatches(c.filter, p.Topic) {
 			c.source.push(m)
+			c.awaitWindow()
 			return nil
 		}
 		if c.source.skip(1); !c.warned {
@@ -341,6 +375,7 @@ func (c *mqttConsumer) acknowledge(messages []message) error {
 	if len(acks) == 0 {
 		return nil
 	}
+	signal(c.progress)
 	_, err := c.conn.Write(acks)
 	return err
 }
@@ -348,117 +383,8 @@ func (c *mqttConsumer) acknowledge(messages []message) error {
 func (c *mqttConsumer) waiting() (int64, error) { return -1, nil }
 
 func (c *mqttConsumer) close() {
+	c.closing.Store(true)
+	signal(c.progress)
 	c.mqttClient.close()
 	c.sessions.Delete(c.session)
-}
-
-// mqttProducer publishes to a topic. Its session is clean, because the host offers unconfirmed payloads
-// again. The packet id of a message is its index in the flight plus one.
-type mqttProducer struct {
-	mqttClient
-	topic   string
-	qos     byte
-	replies chan packets.Packet
-}
-
-func (p *mqttProducer) open(l *link, r sdk.SinkRequest) error {
-	p.topic, p.replies = r.Options["topic"], make(chan packets.Packet, maxFlight)
-	if qos, _ := strconv.Atoi(r.Options["qos"]); r.Mode != descriptor.NoAck {
-		p.qos = byte(max(qos, 1))
-	}
-	// The id differs from that of an ingestor with the same client, whose session it would take over.
-	id := "nx" + shortHash(r.ID)
-	if configured := r.Client["client_id"]; configured != "" {
-		id = instanceID(configured, 0) + "-" + shortHash(r.ID)[:8]
-	}
-	err := p.connect(l, &packets.Connect{ClientID: id, CleanStart: true}, func(reply packets.Packet) error {
-		select {
-		case p.replies <- reply:
-			return nil
-		default:
-			return errors.New("the broker sent more confirmations than there are messages")
-		}
-	})
-	if err == nil && p.server.MaximumQOS != nil && *p.server.MaximumQOS < p.qos {
-		return fmt.Errorf("the broker supports at most QOS %d", *p.server.MaximumQOS)
-	}
-	return err
-}
-
-// packetSize returns the size of the PUBLISH packet for a payload.
-func (p *mqttProducer) packetSize(payload []byte) int {
-	rest := 2 + len(p.topic) + 2*int(min(p.qos, 1)) + 1 + len(payload)
-	var length [binary.MaxVarintLen64]byte
-	return 1 + binary.PutUvarint(length[:], uint64(rest)) + rest
-}
-
-// send keeps as many messages unconfirmed as the broker's Receive Maximum allows.
-func (p *mqttProducer) send(f *flight) (err error) {
-	quota, limit := limitOr(p.server.ReceiveMaximum, maxWindow), limitOr(p.server.MaximumPacketSize, 1<<28)
-	var out []packets.Packet
-	for next, unconfirmed := 0, 0; ; out = out[:0] {
-		// Wait for one reply, and take all others that have arrived.
-		for wait := unconfirmed > 0; wait || len(p.replies) > 0; wait = false {
-			var release packets.Packet
-			select {
-			case reply := <-p.replies:
-				release, err = p.settle(f, reply)
-			case <-p.link.life.Done():
-				err = errClosed
-			}
-			if err != nil {
-				return err
-			} else if release != nil {
-				out = append(out, release)
-			} else {
-				unconfirmed--
-			}
-		}
-		for ; next < f.len() && unconfirmed < quota; next++ {
-			if size := p.packetSize(f.payload(next)); size > limit {
-				f.reject(next, fmt.Sprintf("the message is too large: its packet has %d bytes, the broker's limit is %d", size, limit))
-				continue
-			}
-			out = append(out, &packets.Publish{Topic: p.topic, QoS: p.qos, PacketID: uint16(next + 1), Payload: f.payload(next)})
-			unconfirmed += int(min(p.qos, 1))
-		}
-		if err := p.write(out...); err != nil {
-			return err
-		}
-		if unconfirmed == 0 {
-			for i := range f.outcomes { // QoS 0 has no confirmation
-				f.outcomes[i].known = true
-			}
-			return nil
-		}
-	}
-}
-
-// settle records the outcome that a reply reports, or returns the packet that continues a QoS 2 handshake.
-func (p *mqttProducer) settle(f *flight, reply packets.Packet) (release packets.Packet, err error) {
-	var result packets.Puback
-	switch r := reply.(type) {
-	case *packets.Puback:
-		result = *r
-	case *packets.Pubrec:
-		if r.ReasonCode < mqttFailure {
-			return &packets.Pubrel{PacketID: r.PacketID}, nil
-		}
-		result.PacketID, result.ReasonCode = r.PacketID, r.ReasonCode
-	case *packets.Pubcomp:
-		result.PacketID, result.ReasonCode = r.PacketID, r.ReasonCode
-	}
-	switch i := int(result.PacketID) - 1; {
-	case i < 0 || i >= f.len() || f.outcomes[i].known:
-		return nil, errors.New("the broker sent an unexpected packet")
-	case result.ReasonCode < mqttFailure:
-		f.confirm(i)
-	case result.ReasonCode == packets.DisconnectPacketTooLarge: // Mosquitto's message_size_limit
-		f.reject(i, fmt.Sprintf("the message is too large: the broker rejected its %d bytes", len(f.payload(i))))
-	case result.ReasonCode == packets.PubackPayloadFormatInvalid:
-		f.reject(i, "the broker rejected the format of the payload")
-	default:
-		return nil, fmt.Errorf("cannot publish to %q: reason code %#x. %s", p.topic, result.ReasonCode, result.Reason())
-	}
-	return nil, nil
 }
