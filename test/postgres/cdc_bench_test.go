@@ -73,7 +73,7 @@ func processCPU(t testing.TB, pids ...int) (sum time.Duration) {
 // loopOrders is the hand-written counterpart of copyOrders, for this one table and without acknowledgements.
 func (c *capture) loopOrders(rows int) {
 	ctx := context.Background()
-	conn, err := pgconn.Connect(ctx, c.url+"&replication=database")
+	conn, err := pgconn.Connect(ctx, c.url+"&replication=database&wal_sender_timeout=0")
 	if err != nil {
 		c.t.Fatal(err)
 	}
