@@ -37,6 +37,8 @@ type Codec struct {
 	Columnar bool
 	// NewDecoder makes a decoder; nil when the codec cannot decode.
 	NewDecoder func() codec.Decoder
+	// Volatile means that a payload can be decoded to other rows when it is redelivered.
+	Volatile bool
 	// NewEncoder makes an encoder; nil when the codec cannot encode.
 	NewEncoder func() codec.Encoder
 	// NewPacker makes the encoder of an emitter with BATCH. It is nil if the format has no container, or if

@@ -80,7 +80,7 @@ func jaqPlan(r *report, def *ast.Jaq, schema *types.Schema, schemaSpan fault.Spa
 func withPrograms(plan *jaqcodec.Plan, payloads codec.Format) *Codec {
 	c := &Codec{Schema: plan.Rows.Schema(), Payloads: payloads}
 	if plan.Ingestion != nil {
-		c.NewDecoder = plan.NewDecoder
+		c.NewDecoder, c.Volatile = plan.NewDecoder, plan.Ingestion.Volatile()
 	}
 	if plan.Emitting == nil {
 		c.DecodeOnly = "it has no ON EMITTING"

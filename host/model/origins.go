@@ -121,6 +121,7 @@ func (f *flow) join(other *flow) {
 
 // flowAnalysis derives flows from the sources downwards. A graph has no cycles.
 type flowAnalysis struct {
+	graph   *Graph
 	writers map[ident.Name][]*Node
 	relays  map[ident.Name]*flow
 	inputs  map[*Node]*flow
@@ -128,7 +129,10 @@ type flowAnalysis struct {
 }
 
 func newFlowAnalysis(g *Graph) *flowAnalysis {
-	a := &flowAnalysis{udfs: g.function, writers: map[ident.Name][]*Node{}, relays: map[ident.Name]*flow{}, inputs: map[*Node]*flow{}}
+	a := &flowAnalysis{
+		graph: g, udfs: g.function,
+		writers: map[ident.Name][]*Node{}, relays: map[ident.Name]*flow{}, inputs: map[*Node]*flow{},
+	}
 	for _, n := range g.Nodes {
 		for _, r := range n.Routes {
 			for _, relay := range []*Relay{r.Relay, r.Policy.Relay} {
@@ -220,6 +224,10 @@ func (a *flowAnalysis) route(n *Node, r *Route) *flow {
 		// Each subtask numbers a partition's rows in a stream of its own.
 		if n.Parallelism > 1 && n.Definition.(*ast.CreateIngestor).Source.Options.Find("group") != nil {
 			f.inexact = "a consumer group can move partitions between the subtasks of " + noun(n)
+		}
+		// An origin is a row's index in its payload, which may then belong to another row in a redelivery.
+		if i := a.graph.Ingestor(n.Ref.Name); i != nil && i.Codec != nil && i.Codec.Volatile {
+			f.ambiguous = "the codec of " + noun(n) + " depends on time"
 		}
 	case ident.KindWASM:
 		f.ambiguous = cmp.Or(f.ambiguous, noun(n)+" is upstream")

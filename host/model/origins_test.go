@@ -56,6 +56,23 @@ func TestFeeds(t *testing.T) {
 	}
 }
 
+func TestCodecThatReadsTheClockIsNotExact(t *testing.T) {
+	for program, volatile := range map[string]bool{
+		`.items[] | select(.n > now - 60)`:         true,
+		`def f: {n: "\(now + 1)"}; f`:              true,
+		`{n: .now, now: "now"} | . as $now | $now`: false,
+	} {
+		g := nodetest.Graph(t, feedBase+`
+CREATE CODEC j FROM JSON TO SCHEMA s WITH JAQ TRANSFORMATIONS ON INGESTION '`+program+`' ON EMITTING 'now';
+CREATE INGESTOR i FROM FILE 'i.ndjson' DECODE USING j TO b;
+CREATE DEDUPLICATOR d FROM b DEDUPLICATE ON input.n MAX TIME 1h TO z;`)
+		feed := g.Feeds()[g.Deduplicator("d").Ref]
+		if (feed.Inexact != "") != volatile || feed.Identifies[0] == volatile {
+			t.Errorf("%s\nhas the feed %+v", program, feed)
+		}
+	}
+}
+
 func TestDetachedBeforeAnEventTimeWindow(t *testing.T) {
 	const aligned = " WIDTH 1s DURATION STEP 1s DURATION ALIGNED ALLOWED LATENESS 0s TO z SET n = COUNT(*);"
 	const detached = "CREATE DETACHED JUNCTION j FROM a TO b; CREATE JUNCTION k FROM b TO c;"

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"sync"
 	"time"
@@ -31,7 +32,12 @@ type Program struct {
 	code *gojq.Code
 	// clause is ON INGESTION, ON EMITTING or ON EMITTING BATCH.
 	clause string
+	// volatile is set if the program calls now.
+	volatile bool
 }
+
+// Volatile reports whether the program can give different outputs for the same input.
+func (p *Program) Volatile() bool { return p.volatile }
 
 // Compile compiles the program of a clause.
 func Compile(clause, text string) (*Program, error) {
@@ -45,7 +51,25 @@ func Compile(clause, text string) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Program{code, clause}, nil
+	return &Program{code, clause, callsNow(reflect.ValueOf(query))}, nil
+}
+
+// callsNow reports whether the syntax tree below v calls now, the only builtin that reads the clock.
+func callsNow(v reflect.Value) (found bool) {
+	switch v.Kind() {
+	case reflect.Slice:
+		for i := range v.Len() {
+			found = found || callsNow(v.Index(i))
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			found = found || callsNow(v.Field(i))
+		}
+	case reflect.Pointer:
+		f, _ := v.Interface().(*gojq.Func)
+		found = f != nil && f.Name == "now" || callsNow(v.Elem())
+	}
+	return found
 }
 
 // meter enforces the limits. The interpreter calls Done of its context before each step, so a meter
