@@ -24,6 +24,12 @@ func Expiring(now int64, lifetime time.Duration) Stream {
 	return expiringMarker<<32 | Stream(min(end+period-1-(end+period-1)%period, math.MaxUint32))
 }
 
+// Expired reports whether s is an expiring stream that has ended at domain time now.
+func (s Stream) Expired(now int64) bool {
+	end, expiring := s.End()
+	return expiring && now/int64(time.Minute) > end
+}
+
 // End returns the domain time, in minutes, at which an expiring stream ends. ok is false for any other.
 func (s Stream) End() (minute int64, ok bool) {
 	return int64(uint32(s)) - minuteBias, s>>32 == expiringMarker

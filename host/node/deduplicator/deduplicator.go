@@ -182,7 +182,9 @@ func (m *machine) decide(s *stateful.Step, in *stateful.Input, waiting *pending)
 		key := m.next.keys[from:r.keyEnd]
 		from = r.keyEnd
 		e := entry{at: s.Now.NS(), winner: in.Origins[r.row]}
-		if e.winner.Stream == 0 {
+		// A row whose origin another deduplicator has assigned may never return with it: its source need
+		// not redeliver, and its key there may expire first.
+		if _, assigned := e.winner.Stream.End(); assigned || e.winner.Stream == 0 {
 			e.winner, e.assigned = origin.Origin{Sequence: s.Number, Index: 1}, m.nextOrigin(s)
 		} else {
 			e.winner.Stream ^= in.Tags[in.Index]
@@ -192,7 +194,9 @@ func (m *machine) decide(s *stateful.Step, in *stateful.Input, waiting *pending)
 		if wins {
 			copy(stored, m.value)
 		} else if old := decode(s, stored); old.at < horizon || m.lost(s, in, old) {
-			if old.at >= horizon && old.assigned.Stream != 0 { // even if this row has an origin of its own
+			// The row takes over the assigned origin even if it has one of its own. Each replacement renews
+			// the key, so the key can outlast that stream, whose origins are no longer kept downstream.
+			if old.at >= horizon && old.assigned.Stream != 0 && !old.assigned.Stream.Expired(e.at) {
 				e.winner, e.assigned = origin.Origin{Sequence: s.Number, Index: 1}, old.assigned
 				m.value = e.append(m.value[:0])
 			}

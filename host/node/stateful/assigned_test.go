@@ -4,6 +4,7 @@ package stateful_test
 
 import (
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,6 +48,40 @@ func TestReplacedWinnerKeepsItsAssignedOrigin(t *testing.T) {
 			t.Errorf("after a restart: %v, and before: %v", got, first)
 		}
 		b.Settle()
+	})
+}
+
+// The row that failed may never be sent again, so its key must not hold back the next one.
+func TestOriginFromAnotherDeduplicatorLeavesTheKeyProvisional(t *testing.T) {
+	withManual(t, chainText("dedup"), func(m *manual) {
+		m.writer.Stream = origin.Expiring(0, time.Minute)
+		m.feed(item(1, 1, 10, 0))
+		duplicate := m.feed(item(1, 1, 11, 0))
+		m.take("1 1|10").Fail(errInjected)
+		m.wantFate(duplicate, true)
+		m.feed(item(1, 1, 12, 0))
+		m.take("1 1|12").Settle()
+	})
+}
+
+func TestReplacedWinnerLeavesAStreamThatHasEnded(t *testing.T) {
+	withManual(t, strings.Replace(chainText("dedup"), "100d", "1m", 1), func(m *manual) {
+		m.up.Anonymous = true
+		origins := make(map[origin.Origin]bool)
+		for now := second; now < 300*second; now += 50 * second {
+			m.clock.Store(now)
+			m.feed(item(1, 1, 10, 0))
+			b := m.take("1 1|10")
+			o := forwardedOrigins(b)[0]
+			if origins[o] = true; o.Stream.Expired(now) {
+				t.Errorf("at second %d, the stream has ended", now/second)
+			}
+			b.Fail(errInjected)
+			m.wait(time.Millisecond)
+		}
+		if len(origins) != 2 {
+			t.Errorf("the row had the origins %v, want two", origins)
+		}
 	})
 }
 

@@ -4,7 +4,6 @@ package stateful
 
 import (
 	"slices"
-	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
@@ -111,11 +110,10 @@ func (u *unit) currentMeta() meta {
 
 // floor is Upstream.Floor, also for the expiring streams of deduplicators.
 func (u *unit) floor(stream origin.Stream) uint64 {
-	end, expiring := stream.End()
-	if !expiring {
+	if _, expiring := stream.End(); !expiring {
 		return u.op.config.Upstream.Floor(stream)
 	}
-	if now := u.step.Now.NS(); now != 0 && now/int64(time.Minute) > end { // Now is 0 before the first step
+	if now := u.step.Now.NS(); now != 0 && stream.Expired(now) { // Now is 0 before the first step
 		return origin.Ended
 	}
 	return 0
