@@ -51,7 +51,7 @@ func TestArchive(t *testing.T) {
 	dist, top := t.TempDir(), t.TempDir()
 	build := []string{"make", "dist-programs", "BIN=" + t.TempDir(), "DIST=" + dist}
 	if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {
-		build = append(build, "--old-file=build", "BIN="+ready)
+		build = append(build, "--old-file=build", "--old-file=lake", "BIN="+ready)
 	}
 	tool(t, build...)
 	archives, _ := filepath.Glob(dist + "/nervix-[0-9]*-linux-" + runtime.GOARCH + ".tar.gz")
