@@ -209,3 +209,35 @@ func TestUnacknowledgedResultsKeepTheirOriginsInARescale(t *testing.T) {
 		t.Errorf("%d keys have %d origins, or acknowledged results were sent again", keys, len(distinct))
 	}
 }
+
+// A subtask that continued the old stream would raise its floor past the results that others have inherited.
+// One that numbered its results below its inherited ones would raise its own floor past them.
+func TestResultsAfterARescaleFollowInNewStreams(t *testing.T) {
+	w := nodetest.New(t, chainText("10s"), 2)
+	defer w.Close()
+	subtasks, rescale := newSubtasks(t, w)
+	const keys = 10
+	if err := rescale(1, 1000); err != nil {
+		t.Fatal(err)
+	}
+	first := subtasks[0]
+	first.Restart(1)
+	for k := range keys {
+		first.Feed(0, item(k, k, 1, 1))
+	}
+	first.Close()
+	var old origin.Stream
+	sendResults(t, w, first, keys, false, func(_ string, o origin.Origin, _ origin.Output) { old = o.Stream })
+	if err := rescale(2, 1000); err != nil {
+		t.Fatal(err)
+	}
+	for i, h := range subtasks[:2] {
+		h.Restart(1) // sends the inherited results, which the harness acknowledges
+		h.Take("r1")
+		h.Restart(1)
+		if floor, own := h.Upstream.Output().Floor(old); own || floor < keys {
+			t.Errorf("subtask %d continues at number %d; in the old stream: %t", i, floor, own)
+		}
+		h.Close()
+	}
+}
