@@ -5,9 +5,7 @@ package model
 import (
 	"cmp"
 	"math"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -49,6 +47,7 @@ func (n *node) emitter() {
 		return
 	}
 	b.g.Emitters = append(b.g.Emitters, plan)
+	n.warnOfSlowCommits()
 }
 
 // payloadFits reports whether the emitter has a codec exactly if its sink needs one, and builds no
@@ -141,9 +140,7 @@ func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) *descriptor.Sink {
 	if n.b.c.now.UsesParquet(def) {
 		s.Kind = d.Kind
 	}
-	// The options were validated by connection; absent ones parse as zero.
-	s.Commit.Each, _ = time.ParseDuration(descriptor.Value(d.Sink.Options, s.Options, descriptor.CommitEach))
-	s.Commit.MaxBytes, _ = strconv.ParseInt(descriptor.Value(d.Sink.Options, s.Options, descriptor.CommitMaxSize), 10, 64)
+	s.Commit = commitCadence(d.Sink.Options, s.Options)
 	return d.Sink
 }
 

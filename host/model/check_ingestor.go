@@ -31,6 +31,7 @@ func (n *node) ingestor() {
 	}
 	if n.routes(&plan.Node, def.Filter, def.Routes) && plan.Client != nil && n.add(&plan.Node) {
 		b.g.Ingestors = append(b.g.Ingestors, plan)
+		n.warnOfSlowCommits()
 	}
 }
 

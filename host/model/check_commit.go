@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// commitCadence parses the options of a sink, which connection validates. Absent ones are zero.
+func commitCadence(known []descriptor.Option, options map[string]string) (c Commit) {
+	c.Each, _ = time.ParseDuration(descriptor.Value(known, options, descriptor.CommitEach))
+	c.MaxBytes, _ = strconv.ParseInt(descriptor.Value(known, options, descriptor.CommitMaxSize), 10, 64)
+	return c
+}
+
+// warnOfSlowCommits warns if the ingestor or emitter being checked is one end of a path on which
+// COMMIT EACH throttles the source. Staged rows are not acknowledged, so a source sends at most MAX
+// rows per commit.
+func (n *node) warnOfSlowCommits() {
+	c := n.b.c
+	switch def := n.e.def.(type) {
+	case *ast.CreateEmitter:
+		if def.Sink.Options.Find(descriptor.CommitEach) == nil {
+			return
+		}
+		for _, ref := range n.statelessNeighbors(c.now.Upstream) {
+			if source, ok := c.now.Find(ref).(*ast.CreateIngestor); ok && n.warnOfSlowCommit(source, def) {
+				return
+			}
+		}
+	case *ast.CreateIngestor:
+		if n.e.origin == stored && !n.e.altered {
+			return
+		}
+		for _, ref := range n.statelessNeighbors(c.now.Downstream) {
+			// An emitter of the same request has its own warning.
+			sink, ok := c.now.Find(ref).(*ast.CreateEmitter)
+			if e := c.entries[ref]; ok && (e == nil || e.origin == stored) && n.warnOfSlowCommit(def, sink) {
+				return
+			}
+		}
+	}
+}
+
+// statelessNeighbors returns the objects that rows reach through relays and attached junctions. It
+// searches only the nearest, so that checking a long chain takes linear time.
+func (n *node) statelessNeighbors(next func(ident.Ref) iter.Seq[ident.Ref]) []ident.Ref {
+	const nearest = 32
+	found := []ident.Ref{n.e.ref}
+	for i := 0; i < len(found); i++ {
+		switch ref := found[i]; {
+		case i == 0, ref.Kind == ident.KindRelay:
+		case ref.Kind != ident.KindJunction:
+			continue
+		default:
+			if def := n.b.c.now.Find(ref); def == nil || ast.ProcessorOf(def).Attachment == ast.Detached {
+				continue
+			}
+		}
+		for ref := range next(found[i]) {
+			if len(found) == nearest {
+				return found
+			} else if !slices.Contains(found, ref) {
+				found = append(found, ref)
+			}
+		}
+	}
+	return found
+}
+
+// warnOfSlowCommit reports whether it warned. A MAX above the default is taken to be deliberate.
+func (n *node) warnOfSlowCommit(source *ast.CreateIngestor, sink *ast.CreateEmitter) bool {
+	const enoughPerSecond, smallRowBytes = 10_000, 16
+	window := source.Source.MaxParallel.Value
+	if source.Source.Mode == descriptor.AckSequential {
+		window = 1
+	} else if source.Source.Mode != descriptor.AckParallel || window == 0 || window > defaultWindow.Value {
+		return false
+	}
+	if sink.Attachment == ast.Detached || sink.Sink.Options.Find(descriptor.CommitEach) == nil {
+		return false
+	}
+	cadence := commitCadence(nil, sink.Sink.Options.Texts())
+	if float64(window) >= enoughPerSecond*cadence.Each.Seconds() ||
+		cadence.MaxBytes > 0 && uint64(cadence.MaxBytes) <= window*smallRowBytes {
+		return false
+	}
+	now := n.b.c.now
+	n.r.warn(fault.At(fault.StageCheck, fault.ModelRange, n.r.name(),
+		fmt.Sprintf("%s reads at most %s per %s, because %s acknowledges rows only when it commits",
+			object(now.Ref(source)), rowCount(window), cadence.Each, object(now.Ref(sink))),
+		"give the source MODE ACK PARALLEL MAX 1000000, or at least the rows of one interval, or shorten COMMIT EACH"))
+	return true
+}
+
+func rowCount(n uint64) string {
+	if n == 1 {
+		return "1 row"
+	}
+	return fmt.Sprintf("%d rows", n)
+}
