@@ -198,8 +198,8 @@ func (t *transfer) once(ctx context.Context, attempt func(*quic.Stream) *Error) 
 	if !t.small {
 		offered, withdraw := context.WithCancel(ctx)
 		defer withdraw()
-		defer context.AfterFunc(s.conn.Context(), withdraw)()
-		t.socket = offerSocket(offered)
+		defer s.guard.after(s.conn.Context(), withdraw)()
+		t.socket = offerSocket(offered, s.guard)
 		t.request.Socket = t.socket.offer
 	}
 	if err := backupfmt.WriteFrame(stream, t.request); err != nil {
@@ -271,7 +271,8 @@ func (d *download) write(p []byte) error {
 	if d.unsynced += len(p); d.target != "" && d.unsynced >= syncBytes {
 		d.syncing.Wait()
 		d.unsynced = 0
-		d.syncing.Go(func() { d.syncErr = cmp.Or(d.syncErr, d.file.Sync()) })
+		fsync := func() { d.syncErr = cmp.Or(d.syncErr, d.file.Sync()) }
+		d.syncing.Go(func() { d.client.config.Guard.run(fsync) })
 	}
 	return nil
 }

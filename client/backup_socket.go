@@ -15,12 +15,13 @@ import (
 // archiveSocket is the client's end of a backupfmt.Socket, for one attempt at a transfer.
 type archiveSocket struct {
 	ctx      context.Context // closes the listener and its connections when it ends
+	guard    Guard
 	offer    *backupfmt.Socket
 	listener net.Listener
 }
 
 // offerSocket listens until ctx ends. The offer is nil if this system has no abstract sockets.
-func offerSocket(ctx context.Context) archiveSocket {
+func offerSocket(ctx context.Context, guard Guard) archiveSocket {
 	if runtime.GOOS != "linux" {
 		return archiveSocket{}
 	}
@@ -29,8 +30,8 @@ func offerSocket(ctx context.Context) archiveSocket {
 	if err != nil {
 		return archiveSocket{}
 	}
-	context.AfterFunc(ctx, func() { _ = listener.Close() })
-	return archiveSocket{ctx, offer, listener}
+	guard.after(ctx, func() { _ = listener.Close() })
+	return archiveSocket{ctx, guard, offer, listener}
 }
 
 // carrier returns what carries the archive that follows a reply: the node's connection to the socket,
@@ -55,8 +56,8 @@ func (s archiveSocket) carrier(r backupfmt.Reply, stream io.ReadWriteCloser) (io
 				return nil, interrupted(err)
 			}
 		}
-		context.AfterFunc(s.ctx, func() { _ = conn.Close() })
-		go func() {
+		s.guard.after(s.ctx, func() { _ = conn.Close() })
+		go s.guard.run(func() {
 			if !backupfmt.ReadKey(conn, s.offer.NodeKey) {
 				_ = conn.Close()
 				return
@@ -67,6 +68,6 @@ func (s archiveSocket) carrier(r backupfmt.Reply, stream io.ReadWriteCloser) (io
 			default:
 			}
 			_ = s.listener.Close()
-		}()
+		})
 	}
 }
