@@ -160,7 +160,7 @@ func (u *archiveUpload) attempt(stream *quic.Stream) (failed *Error) {
 		return failed
 	}
 	u.begun = true
-	if failed := u.send(to); failed != nil {
+	if failed := u.send(to, stream); failed != nil {
 		return failed
 	}
 	if r, failed = u.reply(stream); failed == nil && r.Result == nil {
@@ -169,8 +169,9 @@ func (u *archiveUpload) attempt(stream *quic.Stream) (failed *Error) {
 	return failed
 }
 
-// send returns only errors of reading. If the node stops reading, its next frame says why.
-func (u *archiveUpload) send(to io.WriteCloser) *Error {
+// send writes the archive to its carrier, and confirms it by closing the stream. It returns only errors
+// of reading. If the node stops reading, its next frame says why.
+func (u *archiveUpload) send(to io.WriteCloser, stream io.Closer) *Error {
 	progress := BackupProgress{Phase: "sending the archive", Total: u.size}
 	for buffer := make([]byte, archiveBuffer); ; {
 		n, err := u.from.Read(buffer)
@@ -180,7 +181,7 @@ func (u *archiveUpload) send(to io.WriteCloser) *Error {
 		progress.Bytes += uint64(n)
 		if u.progress(progress); err == io.EOF {
 			u.arrived = true
-			_ = to.Close()
+			_, _ = to.Close(), stream.Close() // they may be the same
 			return nil
 		}
 		if err != nil {

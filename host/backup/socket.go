@@ -39,5 +39,10 @@ func (j *job) announce(ctx context.Context, frame backupfmt.Reply, useSocket boo
 		done()
 		return nil, nil, err
 	}
-	return socket, done, nil
+	// A socket also reaches its end when the client gives up or dies. Only the end of the stream confirms
+	// that an upload is complete.
+	return struct {
+		io.Reader
+		io.Writer
+	}{io.MultiReader(socket, j.stream), socket}, done, nil
 }

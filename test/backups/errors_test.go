@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/nervix-go/nervix/client"
@@ -223,6 +224,27 @@ func TestTransfers(t *testing.T) {
 	}
 	refused(t, n, words("backup cluster --output", filepath.Join(dir, "absent", "b.tar")), "backup.file", "b.tar")
 	refused(t, n, words("--domain idle -c", "BEGIN; BACKUP CLUSTER TO '"+path+"'; COMMIT"), "transaction.content")
+}
+
+// A client that has sent every byte and then gives up reports that nothing was restored. That must be true
+// for both the stream and the socket.
+func TestRestoreNeedsTheEndOfItsInput(t *testing.T) {
+	slow(t)
+	s := newWorkload(t).start().Dial()
+	for name, path := range map[string]string{"small": released, "large": withBranches(t, 110, 40<<10)} {
+		archive := bytes.NewReader(nodes.ReadFile(t, path))
+		o := client.RestoreOptions{Domain: "idle", As: name, Reference: client.NewReference()}
+		o.Input = io.MultiReader(archive, iotest.ErrReader(errors.New("the pipe broke")))
+		if _, err := s.Restore(t.Context(), o); err == nil || errors.Is(err, client.ErrUncertain) {
+			t.Fatalf("%s: the restore ended with %v", name, err)
+		}
+		// The node waits for the first attempt, and asks for the archive only if that had no outcome.
+		_, _ = archive.Seek(0, io.SeekStart)
+		o.Input = archive
+		if _, err := s.Restore(t.Context(), o); err != nil || archive.Len() > 0 {
+			t.Errorf("%s: the second attempt ended with %v and left %d bytes unread", name, err, archive.Len())
+		}
+	}
 }
 
 func TestUsage(t *testing.T) {
