@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"syscall"
 	"testing"
 
@@ -56,7 +57,8 @@ func TestLiveDemo(t *testing.T) {
 	bearer := "Bearer " + c.Post("/login", object{"code": printed[2]}).Want(200, "").Get("token")
 	nodes.Eventually(t, "the window has results", func() bool {
 		traffic := c.Get("/domains/wind/traffic", "Authorization", bearer).Want(200, "")
-		return traffic.Get("nodes.emitter/archive.in.total") != "0"
+		rows, _ := strconv.Atoi(traffic.Get("nodes.emitter/archive.in.total"))
+		return rows > 0
 	})
 
 	_ = syscall.Kill(group, syscall.SIGINT)
