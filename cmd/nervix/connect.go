@@ -19,6 +19,12 @@ func connect(ctx context.Context, t terminal, o options) (*client.Client, error)
 	if err != nil {
 		return nil, badContext(err)
 	}
+	return dial(ctx, path, c)
+}
+
+// dial opens a session with the context that was read from path. A command that needs the context twice
+// must keep it, because the file may be a pipe.
+func dial(ctx context.Context, path string, c client.Context) (*client.Client, error) {
 	config := c.Config()
 	config.Program = "nervix"
 	session, err := client.Dial(ctx, config)

@@ -75,10 +75,16 @@ func printSuggestions(ctx context.Context, t terminal, o options, r complete.Req
 	if err != nil {
 		return usage(err.Error())
 	}
-	if _, _, err := readContext(t, o); err != nil && o.context == "" {
+	var c *client.Client
+	path, login, err := readContext(t, o)
+	switch {
+	case err == nil:
+		c, err = dial(ctx, path, login)
+	case o.context == "":
 		return writeLine(t.out, result)
+	default:
+		err = badContext(err)
 	}
-	c, err := connect(ctx, t, o)
 	if err == nil {
 		defer func() { _ = c.Close() }()
 		var online complete.Result

@@ -69,7 +69,11 @@ func runShell(ctx context.Context, t terminal, o options) error {
 	if o.atomic || o.reference != "" {
 		return usage("--atomic and --reference need statements from -c or -f")
 	}
-	c, err := connect(ctx, t, o)
+	path, login, err := readContext(t, o)
+	if err != nil {
+		return badContext(err)
+	}
+	c, err := dial(ctx, path, login)
 	if err != nil {
 		return err
 	}
@@ -81,7 +85,7 @@ func runShell(ctx context.Context, t terminal, o options) error {
 	s.streams.open(ctx, c, s.editor.Hint.SetTransient)
 	defer s.streams.close()
 	s.watcher.events = &s.streams.events
-	s.watcher.dial = func(ctx context.Context) (*client.Client, error) { return connect(ctx, t, o) }
+	s.watcher.dial = func(ctx context.Context) (*client.Client, error) { return dial(ctx, path, login) }
 	s.streams.readers.Go(func() { s.watcher.run(s.streams.ctx) })
 	defer s.handleSignals()()
 

@@ -47,7 +47,8 @@ func openShell(t *testing.T, n *nodes.Node, home string, flags ...string) *termi
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.cmd = exec.Command(cli, append(flags, "--context", n.Data+"/context.json")...)
+	s.cmd = exec.Command(cli, append([]string{"--context", n.Data + "/context.json"}, flags...)...)
+	s.cmd.ExtraFiles = []*os.File{pipeOf(t, n.Data+"/context.json")} // for --context /dev/fd/3
 	s.cmd.Dir, s.cmd.Env = home, []string{"HOME=" + home, "TERM=xterm", "INPUTRC=/dev/null"}
 	s.cmd.Stdin, s.cmd.Stdout, s.cmd.Stderr = s.tty, s.tty, s.tty
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
@@ -275,7 +276,7 @@ func TestShellServerEvents(t *testing.T) {
 		CREATE INGESTOR good FROM FILE 'good.ndjson' DECODE JSON TO r;
 		CREATE EMITTER app FROM r TO CLIENT SCHEMA s;
 		START;`)
-	s := openShell(t, n, t.TempDir())
+	s := openShell(t, n, t.TempDir(), "--context", "/dev/fd/3") // the watcher cannot read it again
 	s.send("USE shop\r")
 	s.awaitEvent("server ERROR: ingestor stuck of domain shop is blocked: .*line 1")
 	session.Do("ALTER INGESTOR stuck REPLACE ROUTE TO strict ON MESSAGE ERROR IGNORE")
@@ -301,4 +302,36 @@ func TestShellServerEvents(t *testing.T) {
 	_ = delivery.Ack(t.Context())
 	s.awaitEvent(`server INFO: transaction \S+ is COMMITTED`)
 	s.ends("\nnervix[shop]>")
+}
+
+// pipeOf returns a pipe that holds the content of a small file, as a shell's <(cat FILE) does.
+func pipeOf(t *testing.T, path string) *os.File {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	t.Cleanup(func() { _ = r.Close() })
+	if _, err := w.Write(nodes.ReadFile(t, path)); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestSuggestWithContextFromPipe(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts another node")
+	}
+	t.Parallel()
+	n := startNode(t)
+	n.Dial().Do("CREATE DOMAIN shop")
+	cli, err := nodes.CLI()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := exec.Command(cli, "--context", "/dev/fd/3", "--suggest", "USE s", "--cursor", "5")
+	c.ExtraFiles = []*os.File{pipeOf(t, n.Data+"/context.json")}
+	if out := nodes.RunCommand(t, "", c); !strings.Contains(out.Stdout, `"shop"`) {
+		t.Errorf("got %+v", out)
+	}
 }
