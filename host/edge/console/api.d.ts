@@ -76,7 +76,7 @@ interface Step {
   planned_effects: Record<string, Named[]>; actual_effects: Record<string, Named[]>;
 }
 interface ImpactReport {
-  transaction: string; domain: string; state: string; basis: string; completeness: string;
+  transaction: string; domain: string; state: string; basis: string; position: number; completeness: string;
   diagnostics: { operation: number; message: string }[];
   operations: { number: number; text: string; reasons: string[] }[];
   steps: Step[];

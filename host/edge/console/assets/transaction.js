@@ -89,7 +89,7 @@ export function transactionPage({ domain, signal }) {
     busy = true;
     render();
     try {
-      const preview = { basis: report.basis, position: report.operations.length };
+      const preview = { basis: report.basis, position: report.position };
       await run("COMMIT", domain, { single: true, preview });
       patch(alerts, notice("good", "The transaction is committed."));
     } catch (error) {
