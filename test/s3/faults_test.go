@@ -67,12 +67,24 @@ func TestManyObjects(t *testing.T) {
 		p.Describe("INGESTOR reader", &described)
 		return described.Count == 10_000
 	})
+	awaitRow := func(n int) {
+		nodes.Eventually(t, "the new object is read", func() bool { return strings.Contains(p.output(), rows(n, n)) })
+	}
+	// A multipart upload is dated by its start, which may be below the floor.
+	m.putOld("in/late1", rows(objects+1, objects+1))
+	awaitRow(objects + 1)
 	p.Do("STOP")
-	m.put(key(0), rows(objects+1, objects+1))
+	m.put(key(0), rows(objects+2, objects+2))
+	m.putOld("in/late2", rows(objects+3, objects+3))
 	p.Do("START")
-	nodes.Eventually(t, "the new object is read", func() bool { return strings.Contains(p.output(), rows(objects+1, objects+1)) })
-	m.awaitListings(t)
-	wantAll(t, p.output(), objects+1, 0)
+	awaitRow(objects + 2)
+	awaitRow(objects + 3)
+	p.Do("STOP")
+	m.putOld("in/late3", rows(0, 0))
+	m.putOld("in/late4", rows(0, 0))
+	p.Do("START")
+	p.awaitDescribed("INGESTOR reader", "at least 2 objects were skipped")
+	wantAll(t, p.output(), objects+3, 0)
 }
 
 // cutOff aborts a response after a number of bytes.
@@ -244,6 +256,7 @@ func TestWatermark(t *testing.T) {
 	p.Do("ALTER INGESTOR reader SET FROM S3 s BUCKET mock PREFIX 'in/' FOLLOW")
 	m.put("in/3", at(1, 2))
 	p.awaitOutput(rows(2, 3))
+	p.awaitDescribed("WINDOW PROCESSOR hourly", "counting: exact")
 }
 
 // Staged rows are not redelivered, although the commit comes after the source's ACK TIMEOUT.

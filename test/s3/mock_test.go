@@ -61,6 +61,13 @@ func (m *mock) put(key, body string) {
 	}
 }
 
+// putOld stores an object that is dated before all others.
+func (m *mock) putOld(key, body string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.objects[key], m.sorted = mockObject{body, fmt.Sprintf(`"%x"`, md5.Sum([]byte(body))), time.Unix(1e9, 0).UTC()}, nil
+}
+
 // written returns the objects under out/, in key order.
 func (m *mock) written() (bodies []string) {
 	m.mu.Lock()

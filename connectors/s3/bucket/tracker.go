@@ -63,7 +63,8 @@ func byAge(a, b *Part) int { return a.age().compare(b.age()) }
 //
 // Remembering only the last key would miss an object that arrives later with a smaller key, so every
 // object has a position. To bound their number, the oldest completed ones are replaced by a floor.
-// The invariant is that every listed object at or below the floor has been read and acknowledged.
+// An object can still appear below the floor, because its modification time may be that of the start
+// of its upload. The history tells it from those that were read.
 //
 // A source calls Take until it returns nil. For each part, it calls Begin, adds the rows, and calls
 // Finish. Then it calls Await, and repeats. Except for Download, a Tracker is not safe for concurrent
@@ -74,11 +75,13 @@ type Tracker struct {
 	follow   bool
 	interval time.Duration
 	log      *slog.Logger
-	tracked  int // trackedObjects, except in tests
+	// These are rememberedObjects and trackedObjects, except in tests.
+	remembered, tracked int
 
 	parts       map[objectID]*Part // those with a partition
 	floor       age
 	floorNumber uint32 // the partition that stores floor; 0 if there is none
+	history     history
 	lastNumber  uint32
 	queue       []*Part // the rest of the last listing
 	inFlight    []*Part // begun and not completely acknowledged, in order
@@ -110,8 +113,8 @@ func Track(ctx context.Context, r sdk.SourceRequest) (*Tracker, sdk.SourceOpened
 	t := &Tracker{
 		bucket: b, prefix: r.Options["prefix"], follow: r.Options[descriptor.Follow] == "true",
 		interval: time.Duration(milliseconds) * time.Millisecond, log: cmp.Or(r.Environment.Log, slog.Default()),
-		tracked: trackedObjects,
-		parts:   map[objectID]*Part{}, floor: age{modified: math.MinInt64}, troubled: make(chan struct{}, 1),
+		remembered: rememberedObjects, tracked: trackedObjects,
+		parts: map[objectID]*Part{}, floor: age{modified: math.MinInt64}, troubled: make(chan struct{}, 1),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	for _, p := range r.Partitions {
@@ -125,8 +128,10 @@ func Track(ctx context.Context, r sdk.SourceRequest) (*Tracker, sdk.SourceOpened
 // restore takes over a stored partition and reports whether it still applies.
 func (t *Tracker) restore(p sdk.Partition) bool {
 	scope := t.scope()
-	if floor, ok := bytes.CutPrefix(p.Identity, scope[:]); ok && len(floor) == 24 {
-		t.floor, t.floorNumber = age{int64(binary.LittleEndian.Uint64(floor)), objectID(floor[8:])}, p.Number
+	if floor, ok := bytes.CutPrefix(p.Identity, scope[:]); ok && len(floor) == 40 {
+		e := binary.LittleEndian
+		t.floor, t.floorNumber = age{int64(e.Uint64(floor)), objectID(floor[8:])}, p.Number
+		t.history = history{restored: true, stored: digest{e.Uint64(floor[24:]), e.Uint64(floor[32:])}}
 		return true
 	}
 	if len(p.Identity) != len(objectID{}) {
@@ -221,6 +226,8 @@ type listing struct {
 	// known has the objects that have a position; fresh has the oldest of those that need one.
 	known map[objectID]Object
 	fresh []*Part
+	// older has the fingerprints of the objects below the floor that count as read, in order.
+	older []uint64
 	// more means that fresh was cut off.
 	more bool
 	err  error
@@ -259,7 +266,8 @@ func (t *Tracker) Await(ctx context.Context, b *sdk.Batch) error {
 	return nil
 }
 
-// list holds a bounded number of objects, however many the prefix has. It reads only the keys of known.
+// list holds a bounded number of objects, and eight bytes for each one below the floor. It reads only
+// the keys of known. t.history does not change while it runs.
 func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age) (listing, error) {
 	l, limit := listing{known: make(map[objectID]Object, len(known))}, max(1, t.tracked-len(known))
 	trim := func() {
@@ -272,7 +280,9 @@ func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age)
 		case o.Size == 0: // a directory marker, _SUCCESS or the like
 		case known[id] != nil:
 			l.known[id] = o
-		case floor.compare(age{o.Modified, id}) < 0:
+		case floor.compare(age{o.Modified, id}) >= 0 && t.history.has(id):
+			l.older = append(l.older, id.fingerprint())
+		default:
 			if l.fresh = append(l.fresh, &Part{Object: o, id: id}); len(l.fresh) > 2*limit {
 				trim()
 			}
@@ -280,12 +290,15 @@ func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age)
 		return true
 	})
 	trim()
+	slices.Sort(l.older)
 	return l, err
 }
 
 // apply fills the queue from a listing, and retires the positions that are no longer needed.
 func (t *Tracker) apply(b *sdk.Batch, l listing) {
 	t.queue, t.listed = l.fresh, !l.more
+	t.adoptHistory(b, l.older)
+	floor := t.floor
 	var done, retired []*Part
 	oldestOpen := age{modified: math.MaxInt64}
 	if len(l.fresh) > 0 {
@@ -311,14 +324,18 @@ func (t *Tracker) apply(b *sdk.Batch, l listing) {
 		}
 	}
 	slices.SortFunc(t.queue, func(a, b *Part) int { return strings.Compare(a.Key, b.Key) })
-	if excess := len(t.parts) - len(retired) - rememberedObjects; excess > 0 {
+	if excess := len(t.parts) - len(retired) - t.remembered; excess > 0 {
 		slices.SortFunc(done, byAge)
 		n, _ := slices.BinarySearchFunc(done, oldestOpen, func(p *Part, limit age) int { return p.age().compare(limit) })
 		if done = done[:min(n, excess)]; len(done) > 0 {
-			t.raiseFloor(b, done[len(done)-1].age())
+			if newest := done[len(done)-1].age(); floor.compare(newest) < 0 {
+				floor = newest
+			}
+			t.history.add(done)
 			retired = append(retired, done...)
 		}
 	}
+	t.storeFloor(b, floor)
 	for _, p := range retired {
 		b.Retire(p.number)
 		delete(t.parts, p.id)
@@ -347,15 +364,18 @@ func (t *Tracker) announce(b *sdk.Batch) {
 	}
 }
 
-// raiseFloor must precede the retirement of the positions that the floor replaces.
-func (t *Tracker) raiseFloor(b *sdk.Batch, to age) {
-	if t.floor.compare(to) >= 0 {
+// storeFloor announces the floor and the digest of the history if either has changed. It must precede
+// the retirement of the positions that they replace.
+func (t *Tracker) storeFloor(b *sdk.Batch, floor age) {
+	d := digestOf(t.history.read)
+	if floor == t.floor && d == t.history.stored {
 		return
 	}
-	if t.floor = to; t.floorNumber == 0 {
+	if t.floor, t.history.stored = floor, d; t.floorNumber == 0 {
 		t.lastNumber++
 		t.floorNumber = t.lastNumber
 	}
-	scope := t.scope()
-	b.Announce(t.floorNumber, "", append(binary.LittleEndian.AppendUint64(scope[:], uint64(to.modified)), to.id[:]...))
+	e, scope := binary.LittleEndian, t.scope()
+	identity := append(e.AppendUint64(scope[:], uint64(floor.modified)), floor.id[:]...)
+	b.Announce(t.floorNumber, "", e.AppendUint64(e.AppendUint64(identity, d.count), d.sum))
 }

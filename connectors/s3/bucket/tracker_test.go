@@ -27,7 +27,7 @@ func TestListingKeepsTheOldest(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	tracker := &Tracker{bucket: b, tracked: 4}
+	tracker := &Tracker{bucket: b, tracked: 4, history: history{restored: true}}
 	l, err := tracker.list(t.Context(), map[objectID]*Part{hash("test", "r", ""): {}}, age{1e9, hash("test", "t", "")})
 	var keys []string
 	for _, p := range l.fresh {

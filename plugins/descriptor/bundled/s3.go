@@ -39,6 +39,7 @@ func S3() descriptor.Descriptor {
 				{Name: "offset", Type: descriptor.ColumnI64},
 			},
 			Position: []string{"offset", "line"},
+			Sequence: "offset",
 			Modes:    []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential},
 			Finite:   true,
 		},
