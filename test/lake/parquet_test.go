@@ -165,6 +165,7 @@ s3().create_bucket(Bucket=%q)
 def put(key, body): s3().put_object(Bucket=%[1]q, Key=key, Body=body)
 with concurrent.futures.ThreadPoolExecutor(4) as pool: list(pool.map(lambda i: put(f"in/m{i}", b""), range(1001)))
 put("in/a b+c.parquet", encode(numbers(1, 300000), compression="none", use_dictionary=False, row_group_size=200000))
+put("in/_temporary/0/attempt_1/z.parquet", encode(numbers(300001, 300010)))
 put("in/z.parquet", encode(numbers(300001, 300010)))`, bucket)
 	statements := []string{
 		"CREATE INGESTOR reader FROM S3 s BUCKET '" + bucket + "' PREFIX 'in/' MODE ACK PARALLEL MAX 1000000 DECODE USING pq TO items",

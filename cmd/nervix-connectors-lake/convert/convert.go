@@ -42,6 +42,23 @@ func To(from arrow.DataType, to arrow.Field) Func {
 	}
 }
 
+// Borrow returns a view of a column that holds no reference to it, and is valid only as long as the
+// column is. Conversions never release their input, so they would keep its memory from being reused.
+func Borrow(column arrow.Array) arrow.Array { return array.MakeFromData(borrow(column.Data())) }
+
+func borrow(d arrow.ArrayData) arrow.ArrayData {
+	buffers, children := make([]*memory.Buffer, len(d.Buffers())), make([]arrow.ArrayData, len(d.Children()))
+	for i, b := range d.Buffers() {
+		if b != nil {
+			buffers[i] = memory.NewBufferBytes(b.Bytes())
+		}
+	}
+	for i, child := range d.Children() {
+		children[i] = borrow(child)
+	}
+	return array.NewData(d.DataType(), d.Len(), buffers, children, d.NullN(), d.Offset())
+}
+
 // Nulls returns a column of n nulls.
 func Nulls(t arrow.DataType, n int) arrow.Array {
 	b := array.NewBuilder(memory.DefaultAllocator, t)

@@ -65,7 +65,7 @@ func bind(t *table.Table, values []descriptor.Column, p sdk.Payloads) (*binding,
 func (b *binding) stage(p sdk.Payloads, a *sdk.Answers) (arrow.RecordBatch, error) {
 	faults, columns := map[int]string{}, make([]arrow.Array, len(b.converts))
 	for i, f := range b.converts {
-		columns[i] = f(p.Value(i), func(row int, reason string) {
+		columns[i] = f(convert.Borrow(p.Value(i)), func(row int, reason string) {
 			if faults[row] == "" {
 				faults[row] = fmt.Sprintf("the value of column %q %s", b.schema.Field(i).Name, reason)
 			}

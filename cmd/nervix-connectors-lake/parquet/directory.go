@@ -108,7 +108,7 @@ func (d *directory) matches() (files map[string]fs.FileInfo, unlisted []object) 
 		}
 		return entries
 	}, func(name string) bool {
-		if info, err := os.Stat(d.root.Path(name)); err == nil && info.Mode().IsRegular() && !isMarker(name) {
+		if info, err := os.Stat(d.root.Path(name)); err == nil && info.Mode().IsRegular() && !isAuxiliary(name, d.path) {
 			files[name] = info
 		}
 		return len(files) <= maxFiles
@@ -116,8 +116,20 @@ func (d *directory) matches() (files map[string]fs.FileInfo, unlisted []object) 
 	return files, unlisted
 }
 
-// isMarker reports whether a name is like those that Spark and Hadoop put beside data: _SUCCESS, .x.crc.
-func isMarker(name string) bool {
+// auxiliaryDirectories begin the names of directories whose Parquet files are uncommitted copies of
+// the data, or metadata.
+var auxiliaryDirectories = []string{"_temporary", "_delta_log", ".spark-staging", ".hive-staging"}
+
+// isAuxiliary reports whether a file is one that Spark and Hadoop put beside data: _SUCCESS, .x.crc, or
+// one in an auxiliary directory that the source's path or prefix does not name.
+func isAuxiliary(name, selection string) bool {
+	for directory := range strings.SplitSeq(path.Dir(name), "/") {
+		for _, auxiliary := range auxiliaryDirectories {
+			if strings.HasPrefix(directory, auxiliary) && !strings.Contains(selection, auxiliary) {
+				return true
+			}
+		}
+	}
 	base := path.Base(name)
 	return (base[0] == '_' || base[0] == '.') && !strings.HasSuffix(base, extension)
 }

@@ -47,7 +47,7 @@ func (s *objects) interval() time.Duration { return s.every }
 
 func (s *objects) list(ctx context.Context) (all []object, err error) {
 	err = s.bucket.List(ctx, s.prefix, 0, func(o bucket.Object) bool {
-		if o.Size > 0 && !strings.HasSuffix(o.Key, "/") && !isMarker(o.Key) {
+		if o.Size > 0 && !strings.HasSuffix(o.Key, "/") && !isAuxiliary(o.Key, s.prefix) {
 			all = append(all, object{name: o.Key, version: o.ETag, size: o.Size})
 		}
 		return len(all) <= maxFiles

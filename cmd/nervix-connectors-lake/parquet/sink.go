@@ -59,7 +59,8 @@ func (s *sink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) (err e
 	for i := range columns {
 		if columns[i] = p.Value(i); arrow.IsListLike(columns[i].DataType().ID()) {
 			from := columns[i].DataType()
-			columns[i] = convert.To(from, arrow.Field{Type: variable(from), Nullable: true})(columns[i], func(int, string) {})
+			toLists := convert.To(from, arrow.Field{Type: variable(from), Nullable: true})
+			columns[i] = toLists(convert.Borrow(columns[i]), func(int, string) {})
 		}
 	}
 	if s.schema == nil {
