@@ -193,7 +193,7 @@ func (s *source) sendStatus(ctx context.Context, in *stream, lease *sdk.Lease) e
 		if err := lease.Check(); err != nil {
 			return err
 		}
-		if _, err := s.conn.Write(statusUpdate(s.confirmed.Load(), ticked)); err != nil {
+		if _, err := s.conn.Write(in.status(s.confirmed.Load(), ticked)); err != nil {
 			<-ctx.Done() // the reader fails too, and may have the server's reason
 			return nil
 		}

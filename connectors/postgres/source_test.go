@@ -86,6 +86,23 @@ func TestStreamPositions(t *testing.T) {
 	}
 }
 
+// The reply that lets a server shut down must not advance the slot past unacknowledged changes.
+func TestRequestedReplyHasNoFlushPosition(t *testing.T) {
+	s := &stream{in: bufio.NewReader(bytes.NewReader(slices.Concat(copyData("k", uint64(50), uint64(0), "\x01"), keepalive(60))))}
+	for _, want := range []string{"10/10 50/0 ", "10/10 "} {
+		if _, err := s.receive(); err != nil {
+			t.Fatal(err)
+		}
+		var got string
+		for m := range slices.Chunk(s.status(10, false), 39) {
+			got += fmt.Sprintf("%d/%d ", binary.BigEndian.Uint64(m[6:]), binary.BigEndian.Uint64(m[14:]))
+		}
+		if got != want {
+			t.Errorf("received/flushed: got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestResume(t *testing.T) {
 	s, fresh := slot{history: "h ", confirmed: 10, end: 50}, position{lsn: 10}
 	for _, c := range []struct {

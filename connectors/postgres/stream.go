@@ -64,6 +64,8 @@ type stream struct {
 	progressDue atomic.Bool
 	// silence is 0 unless a read is waiting, and then 1 more than the ticks that it has waited.
 	silence atomic.Int32
+	// requested is the LSN of a keepalive that asks for a reply, or 0 once it has one.
+	requested atomic.Uint64
 
 	decoder     pgoutput.Decoder
 	chunk       chunk
@@ -193,7 +195,11 @@ func (s *stream) receive() (kind byte, err error) {
 		err = s.decoder.Decode(body[walHeader:], s)
 	case len(body) > 8 && body[0] == 'k':
 		// A keepalive has the LSN up to which the server has sent everything, unless it interrupts a transaction.
-		if lsn := binary.BigEndian.Uint64(body[1:]); !s.open {
+		lsn := binary.BigEndian.Uint64(body[1:])
+		if body[len(body)-1] == 1 {
+			s.requested.Store(lsn)
+		}
+		if !s.open {
 			s.progress(lsn)
 			s.chunk.caughtUp = lsn >= s.openedAt
 		}
@@ -255,10 +261,23 @@ func (s *stream) progress(lsn uint64) {
 	}
 }
 
-// statusUpdate returns the message that confirms an LSN as written, flushed and applied.
-func statusUpdate(lsn uint64, requestReply bool) []byte {
+// status returns the messages that confirm an LSN.
+//
+// A server that shuts down asks for replies until the client has flushed all that was sent or, if it
+// reports no flush position, has received it. The reply therefore has none. That leaves the slot where it
+// is, and the shutdown does not wait for a sink, which may be writing to the same server.
+func (s *stream) status(confirmed uint64, requestReply bool) []byte {
+	m := statusUpdate(confirmed, confirmed, requestReply)
+	if received := s.requested.Swap(0); received != 0 {
+		m = append(m, statusUpdate(received, 0, false)...)
+	}
+	return m
+}
+
+// statusUpdate returns the message that reports one LSN as received, and another as flushed and applied.
+func statusUpdate(received, flushed uint64, requestReply bool) []byte {
 	m := []byte{'d', 0, 0, 0, 38, 'r'}
-	for _, field := range [...]uint64{lsn, lsn, lsn, uint64(osclock.UTC().NS()/1000 - pgoutput.Epoch)} {
+	for _, field := range [...]uint64{received, flushed, flushed, uint64(osclock.UTC().NS()/1000 - pgoutput.Epoch)} {
 		m = binary.BigEndian.AppendUint64(m, field)
 	}
 	if requestReply {

@@ -238,7 +238,7 @@ CREATE EMITTER save FROM items TO POSTGRES db INSERT TO TABLE 'copied';
 CREATE WINDOW PROCESSOR total FROM items WIDTH %d MESSAGES STEP %[4]d MESSAGES TO totals SET n = SUM(input.n);
 CREATE EMITTER report FROM totals TO POSTGRES db INSERT TO TABLE 'sums';
 START;`, addr(c.url), c.schema, window, rows))
-	c.await(c.sessions("wait_event = 'relation'"), "1")
+	c.await("SELECT count(*) FROM pg_locks WHERE relation = 'sums'::regclass AND mode = 'AccessExclusiveLock'", "1")
 	c.want(c.slot("confirmed_flush_lsn < '"+commit+"'"), "t")
 	c.node.Kill()
 	release()
@@ -287,6 +287,30 @@ func TestCaptureKills(t *testing.T) {
 	if events := c.awaitRows(rows); events > rows+kills*window {
 		t.Errorf("%d events for %d rows after %d kills", events, rows, kills)
 	}
+}
+
+// A fast shutdown must not wait for a change that cannot be acknowledged, and must not lose it.
+func TestCaptureAllowsServerShutdown(t *testing.T) {
+	c := newCapture(t, plainTable, "t")
+	c.define(c.definition(addr(c.url), "") + `CREATE EMITTER copy FROM events TO POSTGRES db INSERT TO TABLE 'later';
+START;`)
+	c.insert(1, 1)
+	c.awaitRows(1)
+	lockFile := filepath.Join(c.query("SHOW data_directory"), "postmaster.pid")
+	var pid int
+	if _, err := fmt.Sscan(string(nodes.ReadFile(t, lockFile)), &pid); err != nil || syscall.Kill(pid, syscall.SIGINT) != nil {
+		t.Fatal("cannot signal the server: ", pid, err)
+	}
+	func() {
+		defer c.Start(t)
+		defer c.Kill(t)
+		nodes.Eventually(t, "the server has shut down", func() bool {
+			_, err := os.Stat(lockFile)
+			return err != nil
+		})
+	}()
+	c.query("CREATE TABLE later (text text)")
+	c.await("SELECT count(DISTINCT text) FROM later", "1")
 }
 
 // The owner freezes, and its connector has to release the slot when the lease ends.
