@@ -140,7 +140,22 @@ func (l *link) dial() (net.Conn, error) {
 		conn.Close()
 		return nil, err
 	}
-	return secure, nil
+	return secureConn{secure, l}, nil
+}
+
+// secureConn aborts its link when the server rejects the client's certificate. Under TLS 1.3 that shows
+// only in the first read, whose error a library may replace.
+type secureConn struct {
+	net.Conn
+	link *link
+}
+
+func (c secureConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if err != nil && tlsMisconfigured(err) {
+		c.link.abort(err)
+	}
+	return n, err
 }
 
 // within runs f, and aborts the link if f fails, ctx ends or the timeout passes. It returns the error
@@ -153,11 +168,23 @@ func (l *link) within(ctx context.Context, timeout time.Duration, f func() error
 		return nil
 	}
 	l.abort(err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	if _, plaintext := errors.AsType[tls.RecordHeaderError](err); untrusted || plaintext || sdk.IsDefinitive(err) {
+	if cause := context.Cause(l.life); tlsMisconfigured(cause) {
+		err = cause
+	}
+	if tlsMisconfigured(err) || sdk.IsDefinitive(err) {
 		return sdk.Definitive(fmt.Errorf("%s: %w", l.name, err))
 	}
 	return l.failure()
+}
+
+// tlsMisconfigured reports whether either side has rejected the other's certificate, or the server does
+// not speak TLS.
+func tlsMisconfigured(err error) bool {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, plaintext := errors.AsType[tls.RecordHeaderError](err)
+	// crypto/tls does not export the type of the peer's alerts.
+	alert, _ := errors.AsType[*net.OpError](err)
+	return untrusted || plaintext || alert != nil && alert.Op == "remote error" && strings.Contains(alert.Error(), "certificate")
 }
 
 // failure returns why the link has ended, or nil. The error is never definitive.
