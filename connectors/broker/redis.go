@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
 
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -28,7 +30,7 @@ const (
 	// when it opens, so the name need not identify it, and no names pile up in the group.
 	redisConsumerName = "nervix"
 	// redisBlock is how long one XREADGROUP waits for entries.
-	redisBlock = 5 * time.Second
+	redisBlock = time.Second
 )
 
 var redisProtocol = protocol{name: "Redis", plain: "redis", secure: "rediss", plainPort: "6379", securePort: "6379"}
@@ -128,7 +130,7 @@ func (c *redisSubscriber) acknowledge([]message) error { return nil }
 // waiting pings the server, whose replies show the reader that an idle connection is alive.
 func (c *redisSubscriber) waiting() (int64, error) { return -1, c.subscription.Ping(c.link.life) }
 
-// redisStreamConsumer reads a stream in a consumer group. A message's label is its entry id.
+// redisStreamConsumer reads a stream in a consumer group. A message's label and ref are its entry id.
 type redisStreamConsumer struct {
 	redisClient
 	source     *source
@@ -154,49 +156,79 @@ func (c *redisStreamConsumer) open(s *source) error {
 }
 
 // read delivers the group's pending entries, and then new ones.
+//
+// A predecessor whose connection is half open may still be blocked in XREADGROUP. The entries that the
+// server gives to it stay pending, so they are claimed once more after that command must have ended.
 func (c *redisStreamConsumer) read() error {
-	l := c.link
-	for cursor, pending := "0-0", true; ; {
-		room := int64(c.source.awaitRoom())
-		if room == 0 {
+	err := c.claimPending()
+	for again := osclock.After(2 * redisBlock); err == nil && again.Left() > 0; {
+		err = c.readNew()
+	}
+	if err == nil {
+		err = c.claimPending()
+	}
+	for err == nil {
+		err = c.readNew()
+	}
+	return err
+}
+
+// request waits for room in the window, and then calls f with the number of entries that fit.
+func (c *redisStreamConsumer) request(f func(room int64) error) error {
+	room := c.source.awaitRoom()
+	if room == 0 {
+		return errClosed
+	}
+	return c.link.within(context.Background(), responseTimeout, func() error { return f(int64(room)) })
+}
+
+func (c *redisStreamConsumer) readNew() error {
+	return c.request(func(room int64) error {
+		streams, err := c.client.XReadGroup(c.link.life, &redis.XReadGroupArgs{
+			Streams: []string{c.key, ">"}, Group: c.group, Consumer: redisConsumerName, Count: room, Block: redisBlock,
+		}).Result()
+		if len(streams) > 0 {
+			c.push(streams[0].Messages)
+		} else if errors.Is(err, redis.Nil) {
 			return nil
 		}
-		var entries []redis.XMessage
-		var deleted []string
-		err := l.within(context.Background(), responseTimeout, func() (err error) {
-			if pending {
-				entries, cursor, deleted, err = c.client.XAutoClaimWithDeleted(l.life, &redis.XAutoClaimArgs{
-					Stream: c.key, Group: c.group, Consumer: redisConsumerName, Start: cursor, Count: room,
-				}).Result()
-				pending = cursor != "0-0"
-				return err
-			}
-			streams, err := c.client.XReadGroup(l.life, &redis.XReadGroupArgs{
-				Streams: []string{c.key, ">"}, Group: c.group, Consumer: redisConsumerName, Count: room, Block: redisBlock,
+		return err
+	})
+}
+
+// claimPending delivers the group's pending entries, except those that the source already holds.
+func (c *redisStreamConsumer) claimPending() (err error) {
+	// The held ids are listed first: an entry may be claimed and then acknowledged before the reply is read.
+	held := map[string]bool{}
+	for _, id := range c.source.refs(math.MaxUint64) {
+		held[id] = true
+	}
+	for cursor, more := "0-0", true; more && err == nil; more = cursor != "0-0" {
+		err = c.request(func(room int64) error {
+			entries, next, deleted, err := c.client.XAutoClaimWithDeleted(c.link.life, &redis.XAutoClaimArgs{
+				Stream: c.key, Group: c.group, Consumer: redisConsumerName, Start: cursor, Count: room,
 			}).Result()
-			if len(streams) > 0 {
-				entries = streams[0].Messages
-			} else if errors.Is(err, redis.Nil) {
-				return nil
+			if deleted = slices.DeleteFunc(deleted, func(id string) bool { return held[id] }); len(deleted) > 0 {
+				c.source.skip(len(deleted))
+				c.source.log.Warn("pending entries were deleted or trimmed before they were acknowledged",
+					"key", c.key, "entries", len(deleted), "first", deleted[0])
 			}
+			c.push(slices.DeleteFunc(entries, func(e redis.XMessage) bool { return held[e.ID] }))
+			cursor = next
 			return err
 		})
-		if err != nil {
-			return err
+	}
+	return err
+}
+
+func (c *redisStreamConsumer) push(entries []redis.XMessage) {
+	for _, e := range entries {
+		payload, ok := e.Values[redisField].(string)
+		m := message{payload: []byte(payload), label: e.ID, ref: e.ID, tag: 1}
+		if !ok {
+			m.problem = fmt.Sprintf("entry %s has no field named %s", e.ID, redisField)
 		}
-		if len(deleted) > 0 {
-			c.source.skip(len(deleted))
-			c.source.log.Warn("pending entries were deleted or trimmed before they were acknowledged",
-				"key", c.key, "entries", len(deleted), "first", deleted[0])
-		}
-		for _, e := range entries {
-			payload, ok := e.Values[redisField].(string)
-			m := message{payload: []byte(payload), label: e.ID, tag: 1}
-			if !ok {
-				m.problem = fmt.Sprintf("entry %s has no field named %s", e.ID, redisField)
-			}
-			c.source.push(m)
-		}
+		c.source.push(m)
 	}
 }
 

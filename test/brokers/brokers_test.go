@@ -237,6 +237,26 @@ START;`)
 	w.eventually("no entry is pending", func() bool { return strings.HasPrefix(w.shell(w.in, "$REDIS XPENDING $Q g", ""), "0\n") })
 }
 
+// The blocked read of a predecessor takes an entry after the ingestor has opened. The window is full
+// meanwhile, because the sink's key has the wrong type.
+func TestRedisEntryTakenByPredecessor(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, redisKind)
+	w.shell(w.out, "$REDIS SET $Q text", "")
+	w.produce(rows(1, 1))
+	w.domain("d", "$CONFIG")
+	w.copyRows("MODE ACK SEQUENTIAL", "")
+	w.do("START")
+	w.awaitDescribed("EMITTER drain", "WRONGTYPE")
+	w.shell(w.in, "$REDIS", w.expand(`MULTI
+XADD $IN * payload '{"n":2}'
+XREADGROUP GROUP g nervix STREAMS $IN >
+EXEC
+`))
+	w.shell(w.out, "$REDIS DEL $Q && "+w.create, "")
+	w.expect(rows(1, 2))
+}
+
 // A session with a fixed client id keeps the subscription of an earlier topic.
 func TestMQTTSessions(t *testing.T) {
 	t.Parallel()
