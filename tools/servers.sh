@@ -335,7 +335,8 @@ redis() {
   plain=$(port redis) secure=$(port redis-tls)
   certificate
   mkdir -p "$dir/redis"
-  launch redis-server --bind 127.0.0.1 --port "$plain" --dir "$dir/redis" --appendonly yes --save '' \
+  # With the default, everysec, a slow fsync postpones writes to the log, and a kill loses them.
+  launch redis-server --bind 127.0.0.1 --port "$plain" --dir "$dir/redis" --appendonly yes --appendfsync no --save '' \
     --tls-port "$secure" --tls-cert-file "$dir/redis.crt" --tls-key-file "$dir/redis.key" --tls-auth-clients no \
     --user app on '>app-password' '~*' '&*' +@all
   await redis-cli -e -h 127.0.0.1 -p "$plain" dbsize # fails while the log is being loaded

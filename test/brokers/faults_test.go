@@ -111,7 +111,8 @@ func TestStopsAndKills(t *testing.T) {
 			w.node.Kill()
 			w.startNode(w.node.Options)
 			w.Use(w.name)
-			if repeated := l.audit(0); repeated > 2*window {
+			// Mosquitto can exceed Receive Maximum, and discards unread acknowledgements when a connection is reset.
+			if repeated := l.audit(0); repeated > 2*window && w.kind != mqttKind {
 				w.t.Fatalf("round %d: two kills repeated %d rows, MAX is %d", round, repeated, window)
 			}
 		}

@@ -80,6 +80,7 @@ type world struct {
 	broker  *servers.Server
 	in, out string
 	taken   []string // from out
+	matched []string // by earlier calls of expect
 	dir     string   // $DIR of the commands
 	follows bool
 
@@ -194,12 +195,13 @@ func (w *world) expect(want string) {
 	w.takeUntil(fmt.Sprint("the output has ", len(lines), " messages"), func() bool {
 		got = nil
 		for _, line := range w.taken {
-			if !slices.Contains(got, line) {
+			if !slices.Contains(got, line) && !slices.Contains(w.matched, line) {
 				got = append(got, line)
 			}
 		}
 		return len(got) >= len(lines)
 	})
+	w.matched = append(w.matched, lines...)
 	if w.taken = nil; !slices.Equal(got, lines) {
 		w.t.Fatalf("the output has\n%.2000s\nwant\n%.2000s", strings.Join(got, "\n"), want)
 	}
