@@ -24,10 +24,10 @@ const (
 	maxHeldBytes = 256 << 20
 	// maxPull bounds the messages of one request.
 	maxPull = 2048
-	// A Read that finds fewer than lingerRows waits once for linger, since libraries hand over messages
-	// one by one and the cost of a batch hardly depends on its size.
-	lingerRows = 512
-	linger     = time.Millisecond
+	// A Read that finds fewer than lingerRows waits for more, since libraries hand over messages one by
+	// one and the cost of a batch hardly depends on its size. The wait doubles from minLinger to maxLinger.
+	lingerRows           = 1024
+	minLinger, maxLinger = time.Millisecond, 8 * time.Millisecond
 	// lagInterval separates the calls of consumer.waiting.
 	lagInterval = time.Second
 )
@@ -243,11 +243,7 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 		}
 		s.mu.Lock()
 	}
-	if n := len(s.incoming); n > 0 && n < lingerRows && s.heldLocked() < s.window {
-		s.mu.Unlock()
-		_ = osclock.Wait(ctx, linger)
-		s.mu.Lock()
-	}
+	s.lingerLocked()
 	if err := s.link.failure(); err != nil {
 		return err
 	}
@@ -263,6 +259,21 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 	}
 	s.reportLocked(b)
 	return nil
+}
+
+// lingerLocked waits for a larger batch as long as messages keep arriving, and releases mu meanwhile. It
+// ignores the context of Read, which every acknowledgement ends.
+func (s *source) lingerLocked() {
+	for wait, before := minLinger, 0; wait <= maxLinger; wait *= 2 {
+		n := len(s.incoming)
+		if n <= before || n >= lingerRows || s.heldLocked() >= s.window {
+			return
+		}
+		before = n
+		s.mu.Unlock()
+		_ = osclock.Wait(s.link.life, wait)
+		s.mu.Lock()
+	}
 }
 
 func (s *source) appendRow(b *sdk.Batch, m *message, position []byte) {
