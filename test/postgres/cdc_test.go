@@ -291,6 +291,9 @@ func TestCaptureKills(t *testing.T) {
 
 // A fast shutdown must not wait for a change that cannot be acknowledged, and must not lose it.
 func TestCaptureAllowsServerShutdown(t *testing.T) {
+	if os.Getenv("NERVIX_SOAK") == "" {
+		t.Skip("waits for a checkpoint and a restart; set NERVIX_SOAK=1")
+	}
 	c := newCapture(t, plainTable, "t")
 	c.define(c.definition(addr(c.url), "") + `CREATE EMITTER copy FROM events TO POSTGRES db INSERT TO TABLE 'later';
 START;`)
