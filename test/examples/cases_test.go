@@ -166,6 +166,6 @@ func TestMalformedCases(t *testing.T) {
 	wantOutput(t, nodes.Run(t, dir, "test", "bad.nspl", "good.case"), 2, "line 3")
 	nodes.WriteFile(t, dir+"/open.nspl", []byte("CREATE DOMAIN d; USE d; BEGIN; CREATE SCHEMA s (n I64);"))
 	wantOutput(t, nodes.Run(t, dir, "test", "open.nspl", "good.case"), 2, "never committed")
-	wantOutput(t, nodes.Run(t, dir, "run", "open.nspl"), 1, "never committed")
+	wantOutput(t, nodes.Run(t, dir, "run", "open.nspl"), 2, "never committed")
 	wantOutput(t, withConnectors(t, dir, "good.case", "--junit", "./good.case"), 2, "would overwrite")
 }
