@@ -349,12 +349,14 @@ func (r *fileRun) watch(ctx context.Context, o runOptions) error {
 	var moved engine.Progress
 	movedAt, blockedSince, pausedAt := osclock.Mono(), osclock.Mono(), osclock.Mono()
 	starvedSince := movedAt
+	failed := false // a sink has failed since the last movement
 	for {
 		emitted := !o.final || r.node.Engine().Finish() // before Progress, which then covers the last results
 		p := r.node.Engine().Progress()
 		now := osclock.Mono()
-		if p.Moved != moved.Moved {
-			movedAt = now
+		// Waiting for a commit is no stall, so the first failure after it restarts the wait.
+		if p.Moved != moved.Moved || p.Failing != "" && !failed {
+			movedAt, failed = now, p.Failing != ""
 		}
 		if p.Blocked == 0 || p.Read != moved.Read {
 			blockedSince = now // retries of the blocked line may emit its good rows again, and do not prolong the wait
