@@ -51,18 +51,14 @@ func (n *node) warnOfSlowCommits() {
 	}
 }
 
-// statelessNeighbors returns the objects that rows reach through relays and attached junctions. It
-// searches only the nearest, so that checking a long chain takes linear time.
+// statelessNeighbors returns the objects that rows reach through relays and attached stateless
+// processors. It searches only the nearest, so that checking a long chain takes linear time.
 func (n *node) statelessNeighbors(next func(ident.Ref) iter.Seq[ident.Ref]) []ident.Ref {
 	const nearest = 32
 	found := []ident.Ref{n.e.ref}
 	for i := 0; i < len(found); i++ {
-		switch ref := found[i]; {
-		case i == 0, ref.Kind == ident.KindRelay:
-		case ref.Kind != ident.KindJunction:
-			continue
-		default:
-			if def := n.b.c.now.Find(ref); def == nil || ast.ProcessorOf(def).Attachment == ast.Detached {
+		if i > 0 && found[i].Kind != ident.KindRelay {
+			if def, ok := n.b.c.now.Find(found[i]).(*ast.CreateProcessor); !ok || ast.ProcessorOf(def).Attachment == ast.Detached {
 				continue
 			}
 		}
