@@ -69,8 +69,9 @@ test-race:
 test-sequential:
 	$(TEST) -tags invariants -timeout 30m $(SEQUENTIAL)
 	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./parquet
+# EXCEPT lists directories below test/ to leave out.
 test-programs:
-	$(TEST) -timeout 30m ./test/...
+	$(TEST) -timeout 30m $(filter-out $(EXCEPT:%=./%),$(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*_test.go)))))
 
 # Fails if a public Go package changed incompatibly since the last release.
 apidiff:

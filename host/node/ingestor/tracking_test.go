@@ -393,7 +393,10 @@ func TestBatchesOfABacklogShareAWrite(t *testing.T) {
 			b.take()
 			b.src.Add(slices.Repeat([]string{timed(0, 1)}, c.rows)...)
 			synctest.Wait()
-			if waits := d.pending == nil; waits != c.waits {
+			d.mu.Lock()
+			waits := d.pending == nil
+			d.mu.Unlock()
+			if waits != c.waits {
 				t.Errorf("%s: the write waits: %v, want %v", c.name, waits, c.waits)
 			}
 			b.pass(2 * time.Millisecond)
