@@ -3,7 +3,6 @@
 package guest
 
 import (
-	"slices"
 	"strconv"
 	"unsafe"
 )
@@ -154,7 +153,9 @@ func numbers[T any](args *Batch, i int) []T {
 
 // reserve returns room for the values of an empty column.
 func reserve[T any](g *Generated, rows int) []T {
-	g.values.B = slices.Grow(g.values.B, max(rows*int(unsafe.Sizeof(*new(T))), 16)) // from 16 bytes on, it is aligned
+	if size := max(rows*int(unsafe.Sizeof(*new(T))), 16); cap(g.values.B)-len(g.values.B) < size {
+		g.values.B = append(g.values.B, make([]byte, size)...)[:len(g.values.B)] // from 16 bytes on, it is aligned
+	}
 	return unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(g.values.B))), rows)
 }
 
