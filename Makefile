@@ -45,10 +45,12 @@ RAPID_SEED ?= 1
 # Many tests wait for processes and timers, so run more packages at once than there are cores.
 TEST_JOBS ?= $(shell expr $$(nproc) + 2)
 TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -vet=off -count=1 -p $(TEST_JOBS)
+# The packages below test/, without the directories that EXCEPT lists.
+PROGRAM_TESTS = $(filter-out $(EXCEPT:%=./%),$(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*_test.go)))))
 
 # The quick suite: every package, without the tests that skip under -short. It needs Go and gcc.
 test: build
-	$(TEST) -short -timeout 15m ./...
+	$(TEST) -short -timeout 15m $(if $(EXCEPT),$$($(GO) list ./... | grep -v /nervix/test/) $(PROGRAM_TESTS),./...)
 
 # Every test. Code that runs inside a test binary gets the race detector, and a tag that overwrites released
 # buffers to expose use after release. The tests below test/ drive separate programs, and mostly wait for them,
@@ -69,9 +71,8 @@ test-race:
 test-sequential:
 	$(TEST) -tags invariants -timeout 30m $(SEQUENTIAL)
 	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./parquet
-# EXCEPT lists directories below test/ to leave out.
 test-programs:
-	$(TEST) -timeout 30m $(filter-out $(EXCEPT:%=./%),$(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*_test.go)))))
+	$(TEST) -timeout 30m $(PROGRAM_TESTS)
 
 # Fails if a public Go package changed incompatibly since the last release.
 apidiff:
