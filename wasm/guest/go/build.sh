@@ -17,5 +17,7 @@ export GOFLAGS=-mod=mod GOWORK=off CGO_ENABLED=0
 go build -o "$work/stubwasi" ./cmd/stubwasi
 for name in "${names[@]}"; do
   GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared -trimpath -buildvcs=false -ldflags='-s -w' -o "$work/raw.wasm" "./$name"
-  "$work/stubwasi" -o "$dir/${name%"$(basename "$name")"}go_$(basename "$name").wasm" "$work/raw.wasm"
+  flags=()
+  [[ $name != functions/* ]] || flags=(-function)
+  "$work/stubwasi" "${flags[@]}" -o "$dir/${name%"$(basename "$name")"}go_$(basename "$name").wasm" "$work/raw.wasm"
 done

@@ -10,6 +10,9 @@
 // the monotonic clock counts its readings, and what waits for it waits no time;
 // random numbers are the same in every instance, so that equal calls cost equal fuel. Output is swallowed, but what was written to standard
 // error before the runtime gave up is the reason that the host shows.
+//
+// With -function the wall clock stays at zero. The garbage collector reads it, and a user function that
+// reads domain time fails unless it is VOLATILE.
 package main
 
 import (
@@ -27,24 +30,25 @@ const (
 func main() {
 	out := flag.String("o", "", "where the module goes")
 	gogc := flag.Int("gogc", defaultGOGC, "GOGC of the module")
-	flag.Usage = func() { fmt.Fprintln(os.Stderr, "usage: stubwasi [-gogc PERCENT] -o OUT.wasm IN.wasm") }
+	function := flag.Bool("function", false, "the module is a user function that is not VOLATILE")
+	flag.Usage = func() { fmt.Fprintln(os.Stderr, "usage: stubwasi [-gogc PERCENT] [-function] -o OUT.wasm IN.wasm") }
 	flag.Parse()
 	if flag.NArg() != 1 || *out == "" || *gogc < 1 || *gogc > maxGOGC {
 		flag.Usage()
 		os.Exit(2)
 	}
-	if err := run(flag.Arg(0), *out, *gogc); err != nil {
+	if err := run(flag.Arg(0), *out, *gogc, !*function); err != nil {
 		fmt.Fprintln(os.Stderr, "stubwasi:", err)
 		os.Exit(1)
 	}
 }
 
-func run(in, out string, gogc int) error {
+func run(in, out string, gogc int, wallClock bool) error {
 	wasm, err := os.ReadFile(in)
 	if err != nil {
 		return err
 	}
-	stubbed, err := stub(wasm, gogc)
+	stubbed, err := stub(wasm, gogc, wallClock)
 	if err != nil {
 		return fmt.Errorf("%s: %w", in, err)
 	}

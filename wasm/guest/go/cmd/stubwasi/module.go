@@ -168,12 +168,13 @@ func (m *module) typeIndex(params, results []byte) uint32 {
 }
 
 // stub gives the module with everything but the host's functions answered inside. gogc is what its collector works with.
-func stub(wasm []byte, gogc int) ([]byte, error) {
+// Without wallClock, the runtime's wall clock stays at zero.
+func stub(wasm []byte, gogc int, wallClock bool) ([]byte, error) {
 	m, err := parse(bytes.Clone(wasm))
 	if err != nil {
 		return nil, err
 	}
-	p, err := m.plan(gogc)
+	p, err := m.plan(gogc, wallClock)
 	if err != nil {
 		return nil, err
 	}

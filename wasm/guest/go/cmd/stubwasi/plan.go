@@ -29,7 +29,7 @@ type answer struct {
 // channelModule is where the guest kit imports the error channel from.
 const channelModule = "nervix_stubwasi"
 
-func (m *module) plan(gogc int) (*plan, error) {
+func (m *module) plan(gogc int, wallClock bool) (*plan, error) {
 	p := &plan{m: m, index: make([]uint32, len(m.imports)), guard: map[string]bool{}}
 	n := 0
 	for _, i := range m.imports {
@@ -44,7 +44,7 @@ func (m *module) plan(gogc int) (*plan, error) {
 			return nil, fmt.Errorf("%s.%s has a type that is not there", i.module, i.name)
 		}
 		if i.module == hostModule {
-			if i.name == domainTime {
+			if i.name == domainTime && wallClock {
 				w.now, w.hasNow = uint32(len(p.kept)), true
 			}
 			p.index[k] = uint32(len(p.kept))
