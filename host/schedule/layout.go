@@ -105,7 +105,7 @@ func (l *draft) rename(to map[int]int) {
 	}
 }
 
-// reuseEmptied gives a new shard the number of an origin that has lost all members. A shard that moves
+// reuseEmptied assigns a new shard the number of an origin that has lost all members. A shard that moves
 // whole thus keeps its number, and shard 0 is never left empty.
 func (l *draft) reuseEmptied() {
 	origins, renamed := l.origins(), map[int]int{}

@@ -28,7 +28,7 @@ import (
 
 var alloc = memory.DefaultAllocator
 
-// adapt gives every ingestor one source, and lets operators that exchange rows with applications or
+// adapt limits every ingestor to one source, and lets operators that exchange rows with applications or
 // columns with a connector use JSON payloads like the others.
 func adapt(g *model.Graph) {
 	for _, plan := range g.Ingestors {

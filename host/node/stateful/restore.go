@@ -116,7 +116,7 @@ func (o *Operator) unreadable(cause error) error {
 		"its stored state cannot be read; restore the data directory, or DROP the operator to discard the state", cause)
 }
 
-// mergeMeta gives every unit the union of all meta records, and reports whether any of them belongs to
+// mergeMeta sets the meta record of every unit to their union, and reports whether any of them belongs to
 // another definition of the state. A unit replaces the records in its groups with its own.
 //
 // Taking the greatest watermark is sound: it covers only acknowledged rows, which all units had stored.
