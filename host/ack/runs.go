@@ -24,6 +24,16 @@ func (w *Window) ArriveRun(tokens []uint64, values []byte, offsets []int32) (_ [
 	return tokens, 0
 }
 
+// Consecutive returns the number of leading tokens that have the same attempt and consecutive arrivals.
+func Consecutive(tokens []uint64) int {
+	for i := 1; i < len(tokens); i++ {
+		if tokens[i] != tokens[i-1]+1<<attemptBits {
+			return i
+		}
+	}
+	return len(tokens)
+}
+
 func evenly(offsets []int32, step int32) bool {
 	for i := 1; i < len(offsets); i++ {
 		if offsets[i]-offsets[i-1] != step {

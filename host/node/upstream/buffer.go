@@ -4,6 +4,7 @@ package upstream
 
 import (
 	"math"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/ack"
 	"github.com/nervix-go/nervix/host/origin"
@@ -13,11 +14,16 @@ import (
 // reorders them with its rows, and Flush turns them back.
 type Buffer struct {
 	reader  *Reader
-	tokens  []uint64
-	members []origin.Member
+	rows    []buffered       // by handle
 	writers []*origin.Writer // shared by the tables of one flush; the first is nil
 	flushed int
 	hold    hold
+}
+
+// buffered is half a cache line, because Flush reads rows in random order.
+type buffered struct {
+	token uint64
+	origin.Member
 }
 
 // hold has the least arrival number and the earliest domain time of some rows.
@@ -59,27 +65,31 @@ func (b *Buffer) Add(tokens []uint64, stamps []Stamp, rows []uint32, now int64) 
 	if b.writers == nil {
 		b.writers = make([]*origin.Writer, 1, 2)
 	}
-	r, first := b.reader, len(b.tokens)
-	b.tokens = append(b.tokens, tokens...)
-	last, least := uint32(len(b.writers)-1), tokens[0]
+	r, first := b.reader, len(b.rows)
+	b.rows = slices.Grow(b.rows, len(tokens))[:first+len(tokens)]
+	added, ring, least := b.rows[first:], r.ring, tokens[0]
+	var current *reading // its writer is the last of b.writers
 	for i, token := range tokens {
-		m := origin.Member{Earlier: origin.NoTime}
-		if e := r.ring.at(ack.Arrival(token)); e != nil && e.reading != nil && stamps != nil {
-			row := i
-			if rows != nil {
-				row = int(rows[i])
-			}
-			stamp := stamps[row]
-			m = origin.Member{Sequence: e.sequence, Earlier: stamp.earlier, Index: stamp.index}
-			if w := e.reading.writer; stamp.index != noIndex {
-				if w != b.writers[last] {
-					b.writers, last = append(b.writers, w), last+1
-				}
-				m.Writer = last
+		m := &added[i]
+		m.token, tokens[i], least = token, uint64(first+i), min(least, token)
+		e := ring.at(ack.Arrival(token))
+		if e == nil || e.reading == nil || stamps == nil {
+			m.Member = origin.Member{Earlier: origin.NoTime}
+			continue
+		}
+		row := i
+		if rows != nil {
+			row = int(rows[i])
+		}
+		if m.Sequence, m.Earlier, m.Index, m.Writer = e.sequence, stamps[row].earlier, stamps[row].index, 0; m.Index == noIndex {
+			continue
+		}
+		if e.reading != current {
+			if current = e.reading; current.writer != b.writers[len(b.writers)-1] {
+				b.writers = append(b.writers, current.writer)
 			}
 		}
-		b.members, least = append(b.members, m), min(least, token)
-		tokens[i] = uint64(first + i)
+		m.Writer = uint32(len(b.writers) - 1)
 	}
 	if r.config.NoAck || r.config.Clocked {
 		b.hold = b.hold.and(hold{ack.Arrival(least), now})
@@ -91,16 +101,17 @@ func (b *Buffer) Add(tokens []uint64, stamps []Stamp, rows []uint32, now int64) 
 // table must be passed to Reader.Settled when its block has settled.
 func (b *Buffer) Flush(handles []uint64) *origin.Table {
 	t := &origin.Table{Writers: b.writers, Members: make([]origin.Member, len(handles))}
+	members, rows := t.Members, b.rows
 	for i, handle := range handles {
-		t.Members[i], handles[i] = b.members[handle], b.tokens[handle]
+		members[i], handles[i] = rows[handle].Member, rows[handle].token
 	}
 	holds := b.reader.holds.rows
 	if b.hold != noHold {
 		holds[t] = b.hold
 	}
 	// An outlet flushes all its rows at once, in one batch for each partition of the keys.
-	if b.flushed += len(handles); b.flushed == len(b.tokens) {
-		b.tokens, b.members, b.writers, b.flushed, b.hold = b.tokens[:0], b.members[:0], nil, 0, noHold
+	if b.flushed += len(handles); b.flushed == len(b.rows) {
+		b.rows, b.writers, b.flushed, b.hold = b.rows[:0], nil, 0, noHold
 		delete(holds, b)
 	}
 	return t

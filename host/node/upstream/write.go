@@ -25,6 +25,7 @@ func (r *Reader) Advance(end uint64) {
 		if rd == nil {
 			continue
 		}
+		e = r.skipSuperseded(rd, min(end, q.end))
 		rd.done++
 		r.move(rd)
 		if rd.frozen = rd.frozen || e.withdrawn; rd.frozen {
@@ -43,6 +44,24 @@ func (r *Reader) Advance(end uint64) {
 			rd.floor++
 		}
 	}
+}
+
+// skipSuperseded settles the oldest entries as long as the next one before end has a later sequence of
+// the same reading, and returns the entry that is then the oldest. Only their times outlast that one.
+func (r *Reader) skipSuperseded(rd *reading, end uint64) *entry {
+	q := &r.ring
+	entries := q.entries[q.first&uint64(len(q.entries)-1):]
+	entries = entries[:min(uint64(len(entries)), end-q.first)]
+	time, n := rd.settled.Time, 0
+	for ; n+1 < len(entries) && !rd.frozen; n++ {
+		e, next := &entries[n], &entries[n+1]
+		if e.withdrawn || next.withdrawn || next.reading != rd || next.offset == noOffset || next.sequence <= e.sequence {
+			break
+		}
+		time = max(time, e.greatest)
+	}
+	rd.settled.Time, rd.done, q.first = time, rd.done+n, q.first+uint64(n)
+	return &entries[n]
 }
 
 func (r *Reader) move(rd *reading) {
