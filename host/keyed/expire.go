@@ -21,7 +21,8 @@ func (s *Tables) Expire(t Table, before int64, limit int) (more bool) {
 	if a := &s.arena; a.due < before {
 		due := int64(math.MaxInt64)
 		for n := 1; n < len(a.chunks); n++ {
-			if a.chunks[n].live > 0 && a.chunks[n].due < before {
+			// A chunk that only the current round has written would have to be read again after the commit.
+			if c := &a.chunks[n]; c.live > 0 && c.due < before && (c.sealed > 0 || c.open) {
 				if limit -= s.expireChunk(uint32(n), t, before, limit); limit <= 0 {
 					return true
 				}

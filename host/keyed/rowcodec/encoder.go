@@ -171,6 +171,8 @@ func (e *Encoder) AppendKey(dst []byte, row int) []byte {
 	for i := range e.columns {
 		if s := &e.columns[i]; s.null(row) {
 			dst = append(dst, 0)
+		} else if s.class == signed && s.width == 8 { // integers and times, the most frequent keys
+			dst = binary.BigEndian.AppendUint64(append(dst, 1), binary.LittleEndian.Uint64(s.values[8*(s.offset+row):])^1<<63)
 		} else {
 			dst = s.appendKey(append(dst, 1), row)
 		}

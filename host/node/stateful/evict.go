@@ -141,12 +141,17 @@ func (o *Operator) branchesLocked() (n int64) {
 // touchFilter spares a busy branch a lookup and a write for every bundle. Times of use are rounded up,
 // so that a TTL is never cut short, and a branch is touched only once for each rounded time.
 type touchFilter struct {
-	at     int64
-	recent map[keyed.Branch]struct{}
+	at int64
+	// recent is a direct-mapped cache. A branch that is missing from it is merely touched again.
+	recent *[1 << touchBits]touch
 }
 
-// maxRecentTouches bounds a touchFilter.
-const maxRecentTouches = 1 << 14
+const touchBits = 13
+
+type touch struct {
+	branch keyed.Branch
+	at     int64
+}
 
 // begin returns now, rounded up by at most a second and a thousandth of the TTL.
 func (f *touchFilter) begin(now, ttl int64) int64 {
@@ -157,19 +162,18 @@ func (f *touchFilter) begin(now, ttl int64) int64 {
 	if rest := (now%unit + unit) % unit; rest > 0 && now < never-unit {
 		now += unit - rest
 	}
-	if f.recent == nil || now != f.at {
-		f.at, f.recent = now, make(map[keyed.Branch]struct{}, min(len(f.recent), 1024))
+	if f.at = now; f.recent == nil {
+		f.recent = new([1 << touchBits]touch)
 	}
 	return now
 }
 
 // add reports whether b must be touched. A dropped branch returns with another handle.
 func (f *touchFilter) add(b keyed.Branch) bool {
-	if _, ok := f.recent[b]; ok {
+	slot := &f.recent[uint64(b)*0x9e3779b97f4a7c15>>(64-touchBits)]
+	if *slot == (touch{b, f.at}) {
 		return false
 	}
-	if len(f.recent) < maxRecentTouches {
-		f.recent[b] = struct{}{}
-	}
+	*slot = touch{b, f.at}
 	return true
 }
