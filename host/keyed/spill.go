@@ -168,10 +168,10 @@ func (s *Tables) limitMemory() {
 	sp.short = s.memory() > allowed && (sp.requested < sp.since || sp.unrequested > allowed/16)
 }
 
-// minGarbageBytes returns the least size of this lane's deltas that is worth an early merge. For all lanes
-// together it is about a quarter of what the store keeps in memory.
+// minGarbageBytes returns the least size of this lane's deltas that is worth an early merge. Each merge
+// writes the live entries again, so it is most of what the store keeps in memory for all lanes together.
 func (s *Tables) minGarbageBytes() int64 {
-	return min(max(s.allowance()/128, 2<<20), 4<<20) / int64(s.config.Lanes)
+	return min(max(s.allowance()/16, 2<<20), 32<<20/int64(s.config.Lanes))
 }
 
 // requestMerge asks the Log to merge if that would let enough be spilled, or if the deltas are mostly

@@ -167,9 +167,9 @@ func (d *keyedDB) trim(st *stream, sequence uint64) error {
 				size, entries, deletions = size+t.Size, entries+t.Properties.NumEntries, deletions+t.Properties.NumDeletions
 			}
 		}
-		if size >= minCompactBytes && 4*deletions > entries {
-			d.mu.Lock()
-			defer d.mu.Unlock()
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if 4*deletions > entries && (size >= busyCompactBytes || size >= minCompactBytes && st.unmerged == 0) {
 			d.mu.shrink[st.slot] = true
 			d.startLocked(&d.mu.compacting, d.runCompactions)
 		}
@@ -230,7 +230,8 @@ func (t *tableWriter) start() bool {
 		t.path = d.fs.PathJoin(d.dir, fmt.Sprintf("%s%d.dbtmp", ingestPrefix, d.lastFile.Add(1)))
 		var f vfs.File
 		if f, t.err = d.fs.Create(t.path, vfs.WriteCategoryUnspecified); t.err == nil {
-			t.w = sstable.NewWriter(newBufferedTable(f), d.settings.MakeWriterOptions(0, d.db.Load().TableFormat()))
+			// Tables with row blocks are cheaper to write than those with columnar ones.
+			t.w = sstable.NewWriter(newBufferedTable(f), d.settings.MakeWriterOptions(0, sstable.TableFormatPebblev4))
 		}
 	}
 	return t.err == nil

@@ -90,6 +90,9 @@ const (
 	keyedBlockCacheBytes = 16 << 20
 	// tableBufferBytes is the size of the writes to a table of merged entries.
 	tableBufferBytes = 256 << 10
+	// busyCompactBytes replaces minCompactBytes for an operator that is still writing, whose next merge
+	// would add more deletions.
+	busyCompactBytes = 16 << 20
 	// spaceCheckInterval is the time between checks of a disk that has plenty of space.
 	spaceCheckInterval = 100 * time.Millisecond
 	// keyedRewriteBytes is the largest compaction expected.
@@ -102,7 +105,7 @@ func (o Options) mergeBytes() int { return int(min(o.KeyedMemory/16+1, maxMergeB
 
 // keyedMemtableBytes returns the size to which the memtables of the keyed database grow. Deltas that are
 // merged and deleted before their memtable is full are never written to a table.
-func (o Options) keyedMemtableBytes() int64 { return min(max(o.KeyedMemory/32, 8<<20), 16<<20) }
+func (o Options) keyedMemtableBytes() int64 { return min(max(o.KeyedMemory/32, 8<<20), 32<<20) }
 
 // keyedOptions compacts late, because each merge adds a table that spans all keys of an operator.
 func (o Options) keyedOptions(hooks *hooks) *pebble.Options {
