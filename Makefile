@@ -66,10 +66,10 @@ SEQUENTIAL = ./host/aggregate/... ./host/codec/... ./host/keyed/... ./host/nspl/
 
 .PHONY: test-race test-programs test-sequential
 test-race:
-	$(TEST) -race -tags invariants -timeout 30m \
+	$(TEST) -race -tags poison -timeout 30m \
 	  $$($(GO) list ./... | grep -v /nervix/test/ | grep -vxF "$$($(GO) list $(SEQUENTIAL))")
 test-sequential:
-	$(TEST) -tags invariants -timeout 30m $(SEQUENTIAL)
+	$(TEST) -tags poison -timeout 30m $(SEQUENTIAL)
 	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./parquet
 test-programs:
 	$(TEST) -timeout 30m $(PROGRAM_TESTS)
@@ -120,10 +120,18 @@ manual: build
 	$(BIN)/nervix graph examples/weather/weather.nspl > docs/weather.svg
 	$(BIN)/nervix functions --markdown > docs/reference/functions.md
 
-# Long tests: 200 kills under load, 200 cluster faults, 100 kills during changes, longer fuzzing.
-soak: build lake capi
+# Long tests: 200 kills under load, 200 cluster faults, 100 kills during changes, longer fuzzing. The simulations
+# only compute, so they get the time in which the tests of programs wait.
+soak: build lake capi onnx onnx-models
 	tools/servers.sh install
-	NERVIX_SOAK=1 NERVIX_SERVERS=required NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -tags invariants -count=1 -timeout 240m ./...
+	NERVIX_SERVERS=required NERVIX_ONNX=required $(MAKE) -k -j2 soak-programs soak-libraries
+
+SOAK = NERVIX_SOAK=1 NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -vet=off -count=1 -timeout 240m
+.PHONY: soak-programs soak-libraries
+soak-programs:
+	$(SOAK) -p $(TEST_JOBS) $(PROGRAM_TESTS)
+soak-libraries:
+	nice env $(SOAK) -tags poison $$($(GO) list ./... | grep -v /nervix/test/)
 
 # The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos. The last ones need
 # CMake, npm and Chromium.

@@ -50,6 +50,7 @@ func TestMutantsDie(t *testing.T) {
 				judge = "../state"
 			}
 			test := exec.Command("go", "test", "-vet=off", "-failfast", "-overlay", overlay, "-run", "FiveCrashWindows|TestAFullDisk|OverPowerLoss", judge)
+			test.Env = append(os.Environ(), "NERVIX_SOAK=") // the long forms would time out before the one that fails
 			if out, _ := test.CombinedOutput(); !strings.Contains(string(out), "--- FAIL") {
 				t.Errorf("no test failed:\n%s", out)
 			}

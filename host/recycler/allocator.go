@@ -4,7 +4,7 @@
 // that a steady stream of batches allocates nothing: fresh memory has to be cleared, faulted in and scanned.
 //
 // Recycled blocks are not cleared, and memory that is read after its release holds something else by then. Builds with the tag
-// `invariants` spoil every released block, so that tests see such a read.
+// `poison` spoil every released block, so that tests see such a read.
 package recycler
 
 import (

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build !invariants
+//go:build !poison
 
 package engine
 
-// loans lends guest memory itself; the invariants build lends copies.
+// loans lends guest memory itself; a build with the poison tag lends copies.
 type loans struct{}
 
 func (loans) lend(data []byte) []byte { return data }

@@ -3,7 +3,7 @@
 package engine
 
 // View is a range of guest memory. It is valid until the next call into its instance, which may
-// move or overwrite it; later use panics. With the invariants tag, the bytes are a copy that is
+// move or overwrite it; later use panics. With the poison tag, the bytes are a copy that is
 // then poisoned, so that retained slices are detected too.
 type View struct {
 	inst *Instance
