@@ -152,7 +152,8 @@ bench: build bench-out/python/ready bench-lake bench-windows bench-nexmark
 	$(GO) test ./test/alter -run '^$$' -bench EntityPause -benchtime 300x
 	$(GO) test ./test/backups -run '^$$' -bench Pause -benchtime 7x
 	$(GO) test ./test/backups -run '^$$' -bench Gibibyte -benchtime 1x
-	$(GO) test ./test/api -run '^$$' -bench 'Suggest|Graph|Viewers'
+	$(GO) test ./test/api -run '^$$' -bench 'Suggest|Graph'
+	$(GO) test ./test/api -run '^$$' -bench Viewers -benchtime 30x
 	$(GO) test ./test/extensions -run '^$$' -bench Functions
 	$(GO) test ./host/link -run '^$$' -bench Bulk -count 5
 	$(GO) test ./bench/definitions -run '^$$' -bench . -benchtime 1x

@@ -5,6 +5,7 @@ package api
 import (
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -71,17 +72,20 @@ func cpuMillis(b *testing.B, n *nodes.Node) float64 {
 
 // BenchmarkViewers measures what ten open pages cost a graph of 203 nodes: their CPU time on the node while
 // it is idle, and the change of throughput while it runs at full speed. Each iteration has two seconds
-// with viewers and two without.
+// with viewers and two without. Throughput varies by several percent between those, so the change comes
+// with its standard error.
 func BenchmarkViewers(b *testing.B) {
 	n := start(b)
 	c := apitest.Admin(b, n)
 	define(b, n, c, "d", 100)
 	c.Run("d", "CREATE INGESTOR reader FROM CLIENT SCHEMA s TO r0; "+
 		"CREATE EMITTER writer FROM r100 WHERE input.n < 0 TO FILE 'none' ENCODE JSON; START")
-	// rates returns the growth of a counter per second, without and with viewers.
-	rates := func(b *testing.B, counter func() float64) (without, with float64) {
-		var growth, seconds [2]float64
+	// rates returns the growth of a counter per second, without and with viewers, and the standard error
+	// of their difference.
+	rates := func(b *testing.B, counter func() float64) (without, with, uncertainty float64) {
+		var squares float64
 		for i := 0; b.Loop(); i++ {
+			var rate [2]float64
 			for _, watched := range []int{i % 2, 1 - i%2} { // alternating the order cancels a drift
 				began, before := time.Now(), counter()
 				var viewers sync.WaitGroup
@@ -90,21 +94,24 @@ func BenchmarkViewers(b *testing.B) {
 				}
 				time.Sleep(2 * time.Second)
 				viewers.Wait()
-				growth[watched] += counter() - before
-				seconds[watched] += time.Since(began).Seconds()
+				rate[watched] = (counter() - before) / time.Since(began).Seconds()
 			}
+			without, with, squares = without+rate[0], with+rate[1], squares+math.Pow(rate[1]-rate[0], 2)
 		}
-		return growth[0] / seconds[0], growth[1] / seconds[1]
+		count := float64(b.N)
+		without, with = without/count, with/count
+		return without, with, math.Sqrt((squares/count - math.Pow(with-without, 2)) / max(count-1, 1))
 	}
 	b.Run("idle", func(b *testing.B) {
-		without, with := rates(b, func() float64 { return cpuMillis(b, n) })
+		without, with, _ := rates(b, func() float64 { return cpuMillis(b, n) })
 		b.ReportMetric((with-without)/10, "%core")
 	})
 	b.Run("busy", func(b *testing.B) {
 		rows := saturate(b, n)
-		without, with := rates(b, func() float64 { return float64(rows.Load()) })
+		without, with, uncertainty := rates(b, func() float64 { return float64(rows.Load()) })
 		b.ReportMetric(without, "rows/s")
 		b.ReportMetric(100*(1-with/without), "%lost")
+		b.ReportMetric(100*uncertainty/without, "%stderr")
 	})
 }
 

@@ -13,22 +13,27 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Sample is the JSON of DESCRIBE for one node, or the reason why there is none.
+// Sample is the JSON of DESCRIBE for one node, or the reason why there is none. JSON is
+// decoded once, and must not change after the first use.
 type Sample struct {
 	JSON        []byte
 	Unavailable string
+
+	decoded *described
 }
 
 // Saturated reports whether the sample shows a full relay, or a source at its limit of deliveries.
-func (s Sample) Saturated(n Node) bool {
+func (s *Sample) Saturated(n Node) bool {
 	t := newNodeTraffic(n, s.decode(), true)
 	return t.full() || t.unacknowledged > 0
 }
 
-func (s Sample) decode() *described {
-	var d described
-	_ = json.Unmarshal(s.JSON, &d) // a member of an unexpected type leaves the others intact
-	return &d
+func (s *Sample) decode() *described {
+	if s.decoded == nil {
+		s.decoded = new(described)
+		_ = json.Unmarshal(s.JSON, s.decoded) // a member of an unexpected type leaves the others intact
+	}
+	return s.decoded
 }
 
 // Traffic is the state of a graph at one moment. Its JSON is part of the HTTP API.
