@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -24,8 +25,6 @@ import (
 )
 
 const (
-	// deltaBytes is the size of the deltas in which keyed state is written.
-	deltaBytes = 1 << 20
 	// sectionsInFlight is the number of sections that are written while the next one arrives.
 	sectionsInFlight = 2
 	// replicaTimeout bounds the wait for the replicas of a new domain. A cluster that is short of
@@ -43,7 +42,7 @@ type importRequest struct {
 }
 
 func (s *Service) serveImport(ctx context.Context, _ peer.Caller, stream peer.Stream) {
-	im := &importer{Service: s}
+	im := &importer{Service: s, imported: map[keyed.ID]bool{}}
 	err := backupfmt.ReadFrame(stream, backupfmt.MaxRequestBytes, &im.request)
 	if err == nil {
 		err = im.run(ctx, stream)
@@ -59,9 +58,17 @@ type importer struct {
 	locations map[ident.Ref]operator.Location
 	warnings  []string
 
-	log     keyed.Log // of logID
-	logID   keyed.ID
-	pending []*writes // oldest first
+	entries  *entryImport // nil unless keyed sections await their commit
+	imported map[keyed.ID]bool
+	buffer   []byte    // for keyed sections
+	pending  []*writes // oldest first
+}
+
+// entryImport is the keyed state of one task, which may span many sections.
+type entryImport struct {
+	*state.KeyedImport
+	id      keyed.ID
+	primary *replica.Primary // nil on a node without peers
 }
 
 // writes tracks the writes of one section.
@@ -101,20 +108,29 @@ func (im *importer) run(ctx context.Context, from io.Reader) (err error) {
 	for _, l := range locations {
 		im.locations[l.Ref] = l
 	}
-	defer im.closeLog()
+	defer im.closeEntries()
 	for err == nil {
 		var f sectionFrame
 		if err = backupfmt.ReadFrame(from, backupfmt.MaxRequestBytes, &f); err != nil || f.Section == nil {
 			break
 		}
 		if err = im.await(sectionsInFlight - 1); err == nil {
-			err = im.importSection(ctx, f.Section, from)
+			err = im.importSection(f.Section, from)
 		}
+	}
+	if err == nil {
+		im.commitEntries(im.newWrites())
 	}
 	if err = cmp.Or(err, im.await(0)); err != nil {
 		return err
 	}
 	return im.awaitReplicas(ctx)
+}
+
+func (im *importer) newWrites() *writes {
+	w := new(writes)
+	im.pending = append(im.pending, w)
+	return w
 }
 
 // await waits until the writes of at most n sections are pending. Writes end with the ownership epoch
@@ -127,8 +143,15 @@ func (im *importer) await(n int) (err error) {
 	return err
 }
 
-func (im *importer) importSection(ctx context.Context, s *backupfmt.Section, from io.Reader) error {
-	content := make([]byte, min(s.Size, backupfmt.MaxSectionBytes)) // not reused: replication may keep parts of it
+func (im *importer) importSection(s *backupfmt.Section, from io.Reader) error {
+	size := int(min(s.Size, backupfmt.MaxSectionBytes))
+	var content []byte
+	if s.Kind == backupfmt.KeyedSection {
+		im.buffer = slices.Grow(im.buffer[:0], size)
+		content = im.buffer[:size]
+	} else {
+		content = make([]byte, size) // replication may keep parts of it
+	}
 	if _, err := io.ReadFull(from, content); err != nil {
 		return err
 	}
@@ -151,8 +174,7 @@ func (im *importer) importSection(ctx context.Context, s *backupfmt.Section, fro
 	if im.cfg.Copies != nil {
 		primary = im.cfg.Copies.Primary(im.domain, shardOf(im.domain, s.Task))
 	}
-	w := new(writes)
-	im.pending = append(im.pending, w)
+	w := im.newWrites()
 	switch l.Storage {
 	case operator.StoresPositions:
 		return im.readRecords(s, content, func(key, value []byte) error {
@@ -174,40 +196,17 @@ func (im *importer) importSection(ctx context.Context, s *backupfmt.Section, fro
 			return nil
 		})
 	}
-	if err := im.openLog(ctx, primary, keyed.ID{Ref: ref, Subtask: s.Task.Subtask, Generation: l.Generation}); err != nil {
-		return err
+	if id := (keyed.ID{Ref: ref, Subtask: s.Task.Subtask, Generation: l.Generation}); im.entries == nil || im.entries.id != id {
+		im.commitEntries(w)
+		if err := im.beginEntries(s, primary, id); err != nil {
+			return err
+		}
 	}
-	return im.putEntries(s, content, w)
-}
-
-// putEntries writes a section of keyed state to im.log.
-func (im *importer) putEntries(s *backupfmt.Section, content []byte, w *writes) error {
-	var delta []byte
-	flush := func() error {
-		if delta == nil {
-			return nil
-		}
-		// The store trusts its writers, and a malformed delta would keep the node from starting.
-		if keyed.ReadDelta(delta, nil) != nil {
-			return backupfmt.Damaged(s.Path, "an entry has a malformed key")
-		}
-		im.log.Append(delta, w.begin())
-		delta = nil
-		return nil
+	err := im.readRecords(s, content, im.entries.Add)
+	if errors.Is(err, state.ErrImportedKey) {
+		return backupfmt.Damaged(s.Path, err.Error())
 	}
-	err := im.readRecords(s, content, func(key, value []byte) error {
-		if delta == nil {
-			delta = slices.Grow(keyed.EmptyDelta(), min(len(content), deltaBytes+deltaBytes/8))
-		}
-		if delta = keyed.AppendEntry(delta, key, value); len(delta) < deltaBytes {
-			return nil
-		}
-		return flush()
-	})
-	if err != nil {
-		return err
-	}
-	return flush()
+	return err
 }
 
 func (im *importer) putPosition(primary *replica.Primary, p state.StoredPosition, done func(error)) {
@@ -219,30 +218,39 @@ func (im *importer) putPosition(primary *replica.Primary, p state.StoredPosition
 	primary.Save(state.Selection{Positions: []state.PositionKey{p.Key}}, write, done)
 }
 
-// openLog makes im.log that of id. Opening a log fences the earlier ones, so their writes must end first.
-func (im *importer) openLog(ctx context.Context, primary *replica.Primary, id keyed.ID) error {
-	if im.log != nil && im.logID == id {
-		return nil
+// beginEntries sets im.entries to a new import for the task of s.
+func (im *importer) beginEntries(s *backupfmt.Section, primary *replica.Primary, id keyed.ID) error {
+	if im.imported[id] { // a second import would replace the first
+		return backupfmt.Damaged(s.Path, "it does not follow the other sections of its operator")
 	}
-	if err := im.await(1); err != nil { // the newest has no writes yet
-		return err
-	}
-	im.closeLog()
-	open := im.cfg.Store.OpenKeyed
+	im.imported[id] = true
+	var epoch uint64
 	if primary != nil {
-		open = primary.OpenKeyed
+		epoch = primary.Epoch()
 	}
-	logs, err := open(ctx, id, 1)
+	entries, err := im.cfg.Store.ImportKeyed(id, epoch)
 	if err == nil {
-		im.log, im.logID = logs[0], id
+		im.entries = &entryImport{entries, id, primary}
 	}
 	return err
 }
 
-func (im *importer) closeLog() {
-	if im.log != nil {
-		im.log.Close()
-		im.log = nil
+// commitEntries commits im.entries, if there is one, as a write of w.
+func (im *importer) commitEntries(w *writes) {
+	switch e := im.entries; {
+	case e == nil:
+	case e.primary == nil:
+		w.begin()(e.Commit())
+	default:
+		e.primary.ImportKeyed(e.id, e.Commit, w.begin())
+	}
+	im.closeEntries()
+}
+
+func (im *importer) closeEntries() {
+	if im.entries != nil {
+		im.entries.Close()
+		im.entries = nil
 	}
 }
 

@@ -122,6 +122,30 @@ func TestFailedStepAndSkippedState(t *testing.T) {
 	}
 }
 
+// Either defect would otherwise lose entries, or fail the node's store.
+func TestKeyedEntriesOutOfOrder(t *testing.T) {
+	t.Parallel()
+	n := newWorkload(t).start()
+	for want, atEnd := range map[string]bool{"out of order": false, "does not follow": true} {
+		var first backupfmt.Section
+		var entries []byte
+		refused(t, n, words("restore domain weather --input", rewrite(t, func(w *backupfmt.Writer, s backupfmt.Section, content []byte) {
+			add(t, w, s, content)
+			if s.Kind != backupfmt.KeyedSection || s.Domain != "weather" {
+				return
+			}
+			if entries == nil {
+				first, entries = s, content
+			}
+			if atEnd == (s.Task != first.Task) {
+				add(t, w, first, entries)
+			}
+		})), "backup.damaged", want)
+		n.Dial().Do("DROP DOMAIN weather")
+	}
+	nervix(t, n, words("restore domain weather --input", released)...)
+}
+
 func TestStalledSinkAndRetriedRow(t *testing.T) {
 	t.Parallel()
 	// req: B-008
@@ -224,6 +248,32 @@ func TestTransfers(t *testing.T) {
 	}
 	refused(t, n, words("backup cluster --output", filepath.Join(dir, "absent", "b.tar")), "backup.file", "b.tar")
 	refused(t, n, words("--domain idle -c", "BEGIN; BACKUP CLUSTER TO '"+path+"'; COMMIT"), "transaction.content")
+}
+
+// An archive below backupfmt.SocketBytes travels over QUIC, as any does to a remote client. This one exceeds
+// the stream's flow-control window, so the node is killed before it has sent everything. A client that
+// writes to a stream cannot start again, and succeeds only by continuing at its offset.
+func TestDownloadOverQUICResumes(t *testing.T) {
+	slow(t)
+	// req: X-270
+	n := newWorkload(t).start()
+	nervix(t, n, words("restore domain weather --input", withBranches(t, 90, 40<<10))...)
+	n.Options.Flags = append(n.Options.Flags, "--session-listen", n.Session)
+	var got bytes.Buffer
+	restarted := false
+	report, err := n.Dial().Backup(t.Context(), client.BackupOptions{Output: &got, Progress: func(client.BackupProgress) {
+		if got.Len() > 0 && !restarted {
+			n.Kill()
+			n, restarted = nodes.Start(t, n.Options), true
+		}
+	}})
+	must(t, err)
+	if report.Bytes >= backupfmt.SocketBytes {
+		t.Fatalf("an archive of %d bytes does not use QUIC", report.Bytes)
+	}
+	if verified, err := client.VerifyBackup(&got); err != nil || verified.BLAKE3 != report.BLAKE3 {
+		t.Errorf("the download has the digest %s, want %s: %v", verified.BLAKE3, report.BLAKE3, err)
+	}
 }
 
 // A client that has sent every byte and then gives up reports that nothing was restored. That must be true

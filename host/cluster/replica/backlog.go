@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/keyed"
 	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -47,11 +48,12 @@ func (b *backlog) cut(end uint64) []*Write {
 	return taken
 }
 
-// Write is a checkpoint, a delta or a change of positions that is being replicated.
+// Write is a checkpoint, a delta, an import or a change of positions that is being replicated.
 type Write struct {
 	p           *Primary
 	record      state.Record
 	delta       state.Delta // stays in memory; its operator bounds the deltas in flight
+	imported    *keyed.ID   // the state that an import has replaced
 	changed     state.Selection
 	minReplicas int
 	done        func(error)

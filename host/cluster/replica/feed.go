@@ -97,6 +97,11 @@ func (f *feed) send(s *session, writes []*Write, theirs heads) (next uint64, _ e
 		next = w.number + 1
 		changed.All, changed.Traffic = changed.All || w.changed.All, changed.Traffic || w.changed.Traffic
 		changed.Positions = append(changed.Positions, w.changed.Positions...)
+		if w.imported != nil {
+			if err := f.sendImport(s, *w.imported, theirs); err != nil {
+				return 0, err
+			}
+		}
 		r, err := f.recordOf(w)
 		if err != nil {
 			return 0, err

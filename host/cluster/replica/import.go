@@ -3,6 +3,7 @@
 package replica
 
 import (
+	"github.com/nervix-go/nervix/host/keyed"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/state"
 )
@@ -12,5 +13,16 @@ import (
 func (p *Primary) Import(key operator.StateKey, c operator.Checkpoint, done func(error)) {
 	if w := (&Write{p: p, record: state.NewRecord(key, p.epoch, c), done: done}); p.admit(w) {
 		p.store.CopyRecord(w.record, w.stored)
+	}
+}
+
+// Epoch returns the ownership epoch, which a state.KeyedImport must be stamped with.
+func (p *Primary) Epoch() uint64 { return p.epoch }
+
+// ImportKeyed calls commit, which must replace the keyed state of id in the local store, and then sends
+// the replicas a snapshot of it. It blocks only in commit. Later writes of the shard wait for the snapshot.
+func (p *Primary) ImportKeyed(id keyed.ID, commit func() error, done func(error)) {
+	if w := (&Write{p: p, imported: &id, done: done}); p.admit(w) {
+		w.stored(commit())
 	}
 }

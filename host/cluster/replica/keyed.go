@@ -124,20 +124,8 @@ func (f *feed) syncKeyed(s *session) (heads, error) {
 				return err
 			}
 			readers = append(readers, r)
-			for {
-				records, err := nextRecords(r)
-				if err != nil {
-					return err
-				}
-				if len(records) == 0 {
-					break
-				}
-				if err := s.sendKeyed(records, ignoreReply); err != nil {
-					return err
-				}
-			}
-			if theirs[id] = r.Last(); r.Last().Revision == 0 {
-				delete(theirs, id)
+			if err := s.sendReader(id, r, theirs); err != nil {
+				return err
 			}
 		}
 		if len(readers) == 0 {
@@ -157,6 +145,36 @@ func (f *feed) syncKeyed(s *session) (heads, error) {
 		}
 	}
 	return theirs, pass()
+}
+
+// sendReader sends all records of a reader of id, and notes the replica's new stamp in theirs.
+func (s *session) sendReader(id keyed.ID, r *state.KeyedReader, theirs heads) error {
+	for {
+		records, err := nextRecords(r)
+		if err != nil {
+			return err
+		}
+		if len(records) == 0 {
+			break
+		}
+		if err := s.sendKeyed(records, ignoreReply); err != nil {
+			return err
+		}
+	}
+	if theirs[id] = r.Last(); r.Last().Revision == 0 {
+		delete(theirs, id)
+	}
+	return nil
+}
+
+// sendImport sends state that an import has replaced. It sends nothing if syncKeyed has done that already.
+func (f *feed) sendImport(s *session, id keyed.ID, theirs heads) error {
+	r, err := f.p.store.ReadKeyed(id, theirs[id])
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return s.sendReader(id, r, theirs)
 }
 
 // backlogContinues reports whether the backlog keeps, for this feed, the delta that follows a stamp. It

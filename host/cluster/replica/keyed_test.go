@@ -112,6 +112,48 @@ func TestAReplicaThatMissedOneDeltaGetsNoSnapshot(t *testing.T) {
 	}
 }
 
+func TestAnImportWaitsForItsReplicaAndSurvivesTheOwner(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		owner := c.own()
+		importEntries := func(entries string) chan error {
+			im, err := c.nodes[1].store.ImportKeyed(journalID, owner.Epoch())
+			c.must(err)
+			defer im.Close()
+			for i := range entries {
+				c.must(im.Add(append([]byte{0, 0, 0}, byte(i)), []byte(entries[i:i+1])))
+			}
+			done := make(chan error, 1)
+			owner.ImportKeyed(journalID, im.Commit, func(err error) { done <- err })
+			return done
+		}
+		check := func(done chan error) {
+			c.t.Helper()
+			if c.must(<-done); len(c.heads(1)) != 1 || !maps.Equal(c.heads(1), c.heads(2)) {
+				c.t.Fatalf("heads %v and %v", c.heads(1), c.heads(2))
+			}
+		}
+		c.must(<-put(owner, "a", 1, "one")) // the replica is connected
+		check(importEntries("abcd"))
+		c.cut(2)
+		pass(time.Millisecond)
+		done := importEntries("xyz")
+		c.waits(done)
+		c.heal(2)
+		check(done)
+		check(importEntries("ef"))
+
+		c.crash(1, 0)
+		c.assign(2, 3)
+		logs, err := c.own().OpenKeyed(context.Background(), journalID, 1)
+		c.must(err)
+		var got string
+		c.must(logs[0].Scan(nil, nil, false, func(_, value []byte) bool { got += string(value); return true }))
+		if got != "ef" {
+			c.t.Errorf("the replica has %q", got)
+		}
+	})
+}
+
 // ReadKeyed counts the readers that start with a snapshot.
 func (s slowStore) ReadKeyed(id keyed.ID, since state.Stamp) (*state.KeyedReader, error) {
 	if r, err := s.Store.ReadKeyed(id, since); err == nil {
