@@ -77,7 +77,7 @@ func (in *input) hasNUL(from, to int) bool {
 	return offsets[from] < offsets[to] && bytes.IndexByte(buffers[2].Bytes()[offsets[from]:offsets[to]], 0) >= 0
 }
 
-// appendTensor appends the tensor of some rows, which have one shape. Without BATCH there is one row.
+// appendTensor appends the tensor of ascending rows, which have one shape. Without BATCH there is one row.
 func (in *input) appendTensor(dst []byte, rows []int32) []byte {
 	var room [types.MaxDepth + 1]int
 	shape, _ := in.appendShape(room[:0], int(rows[0]))
@@ -96,6 +96,9 @@ func (in *input) appendTensor(dst []byte, rows []int32) []byte {
 	for piece := range outer {
 		for i := 0; i < len(rows); {
 			next := i + 1
+			if last := len(rows) - 1; outer == 1 && int(rows[last]-rows[i]) == last-i {
+				next = len(rows)
+			}
 			for outer == 1 && next < len(rows) && rows[next] == rows[next-1]+1 {
 				next++
 			}

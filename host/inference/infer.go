@@ -47,13 +47,7 @@ func (s *Session) Infer(columns []arrow.Array, alloc memory.Allocator) (Result, 
 	select {
 	case at := <-requests.free:
 		defer func() { requests.free <- at }()
-		slot := requests.memory[at : at+sharedSlotBytes : at+sharedSlotBytes]
-		t.room, t.exchange = slot, func(request, buf []byte) ([]byte, error) {
-			if &request[0] == &slot[0] { // it did not outgrow the slot
-				request = appendInt(appendInt(make([]byte, 16, 32), at+8), len(request)-8)
-			}
-			return s.exchange(request, buf)
-		}
+		t.room, t.offset = requests.memory[at:at+sharedSlotBytes:at+sharedSlotBytes], at
 	default:
 	}
 	result, err := infer(s.def, columns, alloc, t)
@@ -66,11 +60,30 @@ func (s *Session) Infer(columns []arrow.Array, alloc memory.Allocator) (Result, 
 // transport carries the requests of a job to the plugin.
 type transport struct {
 	exchange func(request, buf []byte) ([]byte, error)
-	// room, unless nil, is where requests are built.
-	room []byte
+	// room, unless nil, is where requests are built: the slot at offset in the shared memory.
+	room   []byte
+	offset int
 	// maxRows, unless zero, limits the rows of a request.
 	maxRows int
 }
+
+// roundTrip sends a request and returns its response, which is in *buf or in room.
+func (t *transport) roundTrip(request []byte, buf *[]byte) (_ []byte, err error) {
+	inRoom := t.room != nil && &request[0] == &t.room[0] // it did not outgrow the slot
+	if inRoom {
+		request = appendInt(appendInt(make([]byte, 16, 32), t.offset+8), len(t.room)-8)
+	}
+	if *buf, err = t.exchange(request, *buf); err != nil || !inRoom || len(*buf) != 8 {
+		return *buf, err
+	}
+	size := binary.LittleEndian.Uint64(*buf)
+	if size > uint64(len(t.room)-8) {
+		return nil, errMalformed()
+	}
+	return t.room[8 : 8+size], nil
+}
+
+func errMalformed() error { return failure(fault.ONNXProcess, "the plugin's response is malformed") }
 
 // job is one call of Infer.
 type job struct {
@@ -79,6 +92,7 @@ type job struct {
 	outputs []output
 	// order has the row of each value in outputs.
 	order    []int32
+	shuffled bool // order does not ascend
 	rejected []Rejection
 }
 
@@ -106,7 +120,7 @@ func infer(def *ast.CreateInferencer, columns []arrow.Array, alloc memory.Alloca
 	slices.SortFunc(j.rejected, func(a, b Rejection) int { return cmp.Compare(a.Row, b.Row) })
 	result := Result{Rejected: j.rejected}
 	var positions []int32
-	if !slices.IsSorted(j.order) {
+	if j.shuffled {
 		positions = ascending(len(j.order))
 		slices.SortFunc(positions, func(a, b int32) int { return cmp.Compare(j.order[a], j.order[b]) })
 	}
@@ -145,10 +159,18 @@ func ascending(n int) []int32 {
 	return rows
 }
 
+// firstRows spares usual batches a list of their rows. It must not be modified.
+var firstRows = sync.OnceValue(func() []int32 { return ascending(16 << 10) })
+
 // runs rejects the rows that are no tensors and divides the others into runs of the model: with BATCH one
-// for each shape, and otherwise one for each row.
+// for each shape, and otherwise one for each row. The rows of a run ascend, and must not be modified.
 func (j *job) runs() (runs [][]int32) {
-	rows := ascending(j.inputs[0].column.Len())
+	rows := firstRows()
+	if n := j.inputs[0].column.Len(); n <= len(rows) {
+		rows = rows[:n:n]
+	} else {
+		rows = ascending(n)
+	}
 	batched := slices.Contains(j.inputs[0].Dims, ast.DimBatch)
 	irregular := func(in input) bool {
 		return slices.Contains(in.Dims, ast.DimDynamic) || expr.HasNulls(in.column) || in.hasNUL(0, len(rows))
@@ -219,10 +241,10 @@ func (j *job) run(runs [][]int32) (again [][]int32, err error) {
 	if j.room == nil {
 		buf[0] = request
 	}
-	if buf[1], err = j.exchange(request, buf[1]); err != nil {
+	r := new(reader)
+	if r.rest, err = j.roundTrip(request, &buf[1]); err != nil {
 		return nil, err
 	}
-	r := &reader{rest: buf[1]}
 	for _, rows := range runs {
 		rejection := Rejection{Row: int(rows[0]), Input: -1}
 		if message := r.bytes(); len(message) > 0 {
@@ -233,7 +255,7 @@ func (j *job) run(runs [][]int32) (again [][]int32, err error) {
 		}
 		switch {
 		case r.malformed:
-			return nil, failure(fault.ONNXProcess, "the plugin's response is malformed")
+			return nil, errMalformed()
 		case rejection.Reason == "":
 			for i := range j.outputs {
 				j.outputs[i].add(len(rows))
@@ -241,6 +263,7 @@ func (j *job) run(runs [][]int32) (again [][]int32, err error) {
 			if j.order == nil {
 				j.order = slices.Clip(rows) // usually the only run
 			} else {
+				j.shuffled = j.shuffled || rows[0] < j.order[len(j.order)-1]
 				j.order = append(j.order, rows...)
 			}
 		case len(rows) > 1:

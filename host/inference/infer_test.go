@@ -76,6 +76,30 @@ func TestTensorsRoundTrip(t *testing.T) {
 	}
 }
 
+func TestResponseInSharedMemory(t *testing.T) {
+	def, column := identity(t, "<F32>[BATCH, DYNAMIC]", "[[1,2], [3], [4,5]]")
+	const offset = 64
+	shared := make([]byte, 1024)
+	for name, reply := range map[string]func(slot, response []byte) []byte{
+		"in the slot":   func(slot, response []byte) []byte { return appendInt(nil, copy(slot, response)) },
+		"in the socket": func(_, response []byte) []byte { return response },
+		"too long":      func(slot, _ []byte) []byte { return appendInt(nil, len(slot)+1) },
+	} {
+		exchange := func(request, _ []byte) ([]byte, error) {
+			r := &reader{rest: request[16:]}
+			at, size := r.int(), r.int()
+			response, err := echo(2)(shared[at-8:], nil)
+			return reply(shared[at:at+size], response), err
+		}
+		to := transport{exchange: exchange, room: shared[offset:], offset: offset}
+		result, err := infer(def, []arrow.Array{column}, memory.DefaultAllocator, to)
+		clear(shared) // the next request reuses the slot
+		if (err != nil) != (name == "too long") || err == nil && !array.Equal(result.Outputs[0], column) {
+			t.Errorf("%s: got %v, %v", name, result, err)
+		}
+	}
+}
+
 func TestOutputOfAnotherShapeIsRejected(t *testing.T) {
 	def, column := identity(t, "<F32>[BATCH, DYNAMIC]", "[[1,2], [3], null, [4,5]]")
 	def.TensorOutputs[0].Dims[1] = 2

@@ -9,15 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The size of the shared memory of a session. A request that finds no free slot, or does not fit in one,
+// The size of the shared memory of a session. A message that finds no free slot, or does not fit in one,
 // goes through the socket.
 const (
 	sharedSlots     = 4
 	sharedSlotBytes = 4 << 20
 )
 
-// shared is memory in which the node writes requests and the plugin reads them. For a fast model, copying
-// the inputs through the socket would cost more than the run.
+// shared is memory in which the node writes requests and the plugin its responses. For a fast model, copying
+// them through the socket would cost more than the run.
 type shared struct {
 	file   *os.File
 	memory []byte

@@ -71,7 +71,9 @@ func main() {
 	if err := os.Setenv("ORT_DISABLE_TELEMETRY", "1"); err != nil {
 		os.Exit(1)
 	}
-	runtime.GOMAXPROCS(1) // the runtime has its own threads
+	// One goroutine does all the work, mostly in C or in a blocking read. Without a second, idle processor,
+	// Go's scheduler would poll for such calls and wake another thread during each.
+	runtime.GOMAXPROCS(2)
 	go func() {
 		// The node never writes here. If it dies, the input ends, even during a long run.
 		_, _ = io.Copy(io.Discard, os.Stdin)

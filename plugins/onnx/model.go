@@ -32,9 +32,11 @@ type model struct {
 func (m *model) respond(request []byte) []byte {
 	m.rest, m.response = request, appendInt(m.response[:0], 0)
 	runs := m.int()
+	var slot []byte
 	if runs == 0 { // the request is in shared memory
 		at, size := m.int(), m.int()
-		m.rest = m.shared[at : at+size]
+		slot = m.shared[at : at+size]
+		m.rest = slot
 		runs = m.int()
 	}
 	for range runs {
@@ -42,6 +44,9 @@ func (m *model) respond(request []byte) []byte {
 		if err := m.run(); err != nil {
 			m.response = appendBytes(m.response[:start], []byte(innermost(err).Error()+" "))
 		}
+	}
+	if body := m.response[8:]; slot != nil && len(body) <= len(slot) {
+		return appendInt(m.response[:8], copy(slot, body))
 	}
 	return m.response
 }
