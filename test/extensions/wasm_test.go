@@ -125,7 +125,8 @@ func TestExamplesOfTheSDKs(t *testing.T) {
 			if got := evaluate(t, plan, 3, 1<<40+1, -12); fmt.Sprint(got) != "[9 7696581394439 24]" {
 				t.Errorf("got %q", got)
 			}
-			if got := evaluate(t, plan, 3, 10, 4); language == "go" && (got[0]+got[2] != "916" || !strings.Contains(got[1], "is zero")) {
+			rejects := language == "go" || language == "rust"
+			if got := evaluate(t, plan, 3, 10, 4); rejects && (got[0]+got[2] != "916" || !strings.Contains(got[1], "is zero")) {
 				t.Errorf("around a rejected row: %q", got)
 			}
 

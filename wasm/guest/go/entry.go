@@ -4,6 +4,7 @@ package guest
 
 import (
 	"strconv"
+	"unsafe"
 
 	"github.com/nervix-go/nervix/wasm/guest/go/internal/flat"
 )
@@ -124,28 +125,33 @@ func (b *Batch) readEntries(r *flat.Reader, sidecar *flat.Table) {
 	b.entries, b.rows, b.end = rows.At, int(rows.Count), r.End
 }
 
-// plainRows passes over rows that have the layout of the row before and one token each, and stops before the first other: hosts write nothing
-// else, and judging each table anew is half the cost of a batch.
+// plainRows validates up to n rows that have the layout of like and one token each, and returns their number.
+// at is the position of the first row's offset. Hosts write only such rows, and validating each table
+// separately would be half the cost of a batch.
 func plainRows(r *flat.Reader, at, n uint32, like *flat.Table, tokens uint32) uint32 {
-	b, end := r.B, r.End
-	inline := max(like.Size(), 12)
-	if inline > uint32(len(b)) {
+	size, vtable, length := like.Size(), like.VTable(), uint32(len(r.B))
+	inline := max(size, 12)
+	if inline > length || tokens > inline-4 || at > length || n > (length-at)/4 {
 		return 0
 	}
-	last := uint32(len(b)) - inline
-	passed := uint32(0)
+	// Bounds checks are slow in WebAssembly. The condition above covers the offsets, and any position up to
+	// last has room for a table or for a vector of one token.
+	base, last := unsafe.Pointer(unsafe.SliceData(r.B)), length-inline
+	var passed, lastRow, lastList uint32
 	for ; passed < n; passed, at = passed+1, at+4 {
-		row := at + flat.Get32(b[at:])
-		if row <= at || row > last || row%8 != 0 || row-flat.Get32(b[row:]) != like.VTable() {
+		row := at + *(*uint32)(unsafe.Add(base, at))
+		if row <= at || row > last || row%8 != 0 || row-*(*uint32)(unsafe.Add(base, row)) != vtable {
 			break
 		}
-		list := row + tokens + flat.Get32(b[row+tokens:])
-		if list <= row || list > last || list%8 != 4 || flat.Get32(b[list:]) != 1 {
+		list := row + tokens + *(*uint32)(unsafe.Add(base, row+tokens))
+		if list <= row || list > last || list%8 != 4 || *(*uint32)(unsafe.Add(base, list)) != 1 {
 			break
 		}
-		end = max(end, row+like.Size(), list+12)
+		lastRow, lastList = max(lastRow, row), max(lastList, list)
 	}
-	r.End = end
+	if passed > 0 {
+		r.End = max(r.End, lastRow+size, lastList+12)
+	}
 	return passed
 }
 

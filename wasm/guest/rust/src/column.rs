@@ -21,6 +21,7 @@ impl Number for f32 {}
 impl Number for f64 {}
 
 /// The numbers that lie in bytes, which begin at a multiple of their size and are little-endian, as this machine is.
+#[inline]
 pub(crate) fn numbers<T: Number>(b: &[u8]) -> &[T] {
     let size = core::mem::size_of::<T>();
     if b.len() < size {

@@ -141,32 +141,32 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// Passes over rows that have the layout of the row before and one token each, and stops before the first other: hosts write nothing else, and
-/// judging each table anew is half the cost of a batch.
+/// Validates up to `n` rows that have the layout of `like` and one token each, and returns their number. `at` is the position of the
+/// first row's offset. Hosts write only such rows, and validating each table separately would be half the cost of a batch.
 fn plain_rows(r: &mut Reader<'_>, mut at: usize, n: usize, like: &Table, tokens: usize) -> usize {
     let b = r.bytes;
     let inline = like.size.max(12);
-    if inline > b.len() {
+    if inline > b.len() || tokens > inline - 4 || at > b.len() || n > (b.len() - at) / 4 {
         return 0;
     }
-    let (last, mut end) = (b.len() - inline, r.end);
-    for passed in 0..n {
-        let row = at + get32(b, at) as usize;
-        if row <= at || row > last || row % 8 != 0 || row.wrapping_sub(get32(b, row) as usize) != like.vtable {
-            r.end = end;
-            return passed;
+    // SAFETY: the condition above covers the offsets, and any position up to `last` has room for a table or for a vector of one token.
+    let word = |at: usize| u32::from_le(unsafe { b.as_ptr().add(at).cast::<u32>().read_unaligned() }) as usize;
+    let (last, mut end, mut passed) = (b.len() - inline, r.end, 0);
+    while passed < n {
+        let row = at.wrapping_add(word(at));
+        if row <= at || row > last || row % 8 != 0 || row.wrapping_sub(word(row)) != like.vtable {
+            break;
         }
-        let list = row + tokens;
-        let list = list.wrapping_add(get32(b, list) as usize);
-        if list <= row || list > last || list % 8 != 4 || get32(b, list) != 1 {
-            r.end = end;
-            return passed;
+        let list = (row + tokens).wrapping_add(word(row + tokens));
+        if list <= row || list > last || list % 8 != 4 || word(list) != 1 {
+            break;
         }
         end = end.max(row + like.size).max(list + 12);
         at += 4;
+        passed += 1;
     }
     r.end = end;
-    n
+    passed
 }
 
 /// Judges the decisions of a sidecar, of which an input has none.

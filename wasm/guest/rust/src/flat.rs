@@ -9,11 +9,11 @@ pub(crate) fn get16(b: &[u8], at: usize) -> u16 {
 }
 
 pub(crate) fn get32(b: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes([b[at], b[at + 1], b[at + 2], b[at + 3]])
+    u32::from_le_bytes(b[at..][..4].try_into().unwrap())
 }
 
 pub(crate) fn get64(b: &[u8], at: usize) -> u64 {
-    u64::from(get32(b, at)) | u64::from(get32(b, at + 4)) << 32
+    u64::from_le_bytes(b[at..][..8].try_into().unwrap())
 }
 
 /// Takes one buffer apart. The first fault sets `bad`; from then on everything reads as absent, so that callers look at it once, at the end.

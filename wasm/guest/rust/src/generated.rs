@@ -100,6 +100,24 @@ impl GeneratedColumn {
         }
     }
 
+    /// Puts what `value` returns for each of `rows` rows, skipping `None`. The column must be empty and of type `T`.
+    #[inline]
+    pub(crate) fn fill<T: Number>(&mut self, rows: usize, mut value: impl FnMut(usize) -> Option<T>) {
+        let size = core::mem::size_of::<T>();
+        self.values.b.reserve(rows.checked_mul(size).expect("a column fits in memory"));
+        let (to, mut count) = (self.values.b.as_mut_ptr().cast::<T>(), 0);
+        for row in 0..rows {
+            if let Some(v) = value(row) {
+                // SAFETY: count is below rows, for which there is room.
+                unsafe { to.add(count).write_unaligned(v) };
+                count += 1;
+            }
+        }
+        // SAFETY: that many numbers were written, and numbers have no padding.
+        unsafe { self.values.b.set_len(count * size) };
+        self.rows = count;
+    }
+
     put!(u8, u8s, u8, U8);
     put!(i8, i8s, i8, I8);
     put!(u16, u16s, u16, U16);
