@@ -146,6 +146,20 @@ func TestExamplesOfTheSDKs(t *testing.T) {
 	}
 }
 
+// Go's garbage collector reads the wall clock, which a function that is not VOLATILE must not do.
+func TestGoFunctionSurvivesGarbageCollection(t *testing.T) {
+	t.Parallel()
+	option, _ := host(t, example(t, "go", "luhn"))
+	plan := compile(t, "CREATE RESOURCE r;"+wasmFunction("luhn", "(card STRING) RETURNS BOOL", ""), "BOOL",
+		"udf::luhn(repeat('x', 1024 + n))", option)
+	// The guest copies each argument, which adds up to twice its MAX MEMORY.
+	for call := range 128 {
+		if got := evaluate(t, plan, make([]int64, 256)...)[0]; !strings.Contains(got, "has only digits") {
+			t.Fatalf("call %d: %s", call, got)
+		}
+	}
+}
+
 func TestWASMFunctionsOnANode(t *testing.T) {
 	root := t.TempDir()
 	n, s := serve(t, filepath.Dir(compileC(t, "testdata/moody.c")), nodes.Options{Root: root})

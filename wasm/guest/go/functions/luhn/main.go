@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command luhn is udf::luhn(card STRING) -> BOOL, which reports whether a card number has a valid check digit.
+// Build it with stubwasi -function.
 package main
 
 import guest "github.com/nervix-go/nervix/wasm/guest/go"

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command scale is udf::scale(x I64, factor I32) -> I64, which multiplies its arguments.
+// Build it with stubwasi -function.
 package main
 
 import guest "github.com/nervix-go/nervix/wasm/guest/go"
