@@ -87,13 +87,13 @@ func (p passwords) PasswordHash(_ context.Context, user string) (string, bool, e
 
 // host is a node made of the real parts, with a data folder.
 type host struct {
-	t       *testing.T
-	dir     *datadir.Dir
-	plane   *plane
-	judge   *users.Judge
-	server  *transport.Server
-	address string
-	context client.Context
+	t        *testing.T
+	dir      *datadir.Dir
+	plane    *plane
+	verifier *users.Verifier
+	server   *transport.Server
+	address  string
+	context  client.Context
 }
 
 func newHost(t *testing.T) *host {
@@ -124,10 +124,10 @@ func (h *host) start() {
 	check(err)
 	phc, err := users.Hash(admin.Password)
 	check(err)
-	h.judge = users.NewJudge(passwords{admin.Username: phc})
+	h.verifier = users.NewVerifier(passwords{admin.Username: phc})
 	check(err)
 	h.server = transport.NewServer(transport.Config{Node: h.dir.Identity().Node.String(), Incarnation: uint64(h.dir.Incarnation()),
-		TLS: &tls.Config{Certificates: []tls.Certificate{certificates.Server}}, Authenticate: h.judge,
+		TLS: &tls.Config{Certificates: []tls.Certificate{certificates.Server}}, Authenticate: h.verifier,
 		Open: func(o transport.Opened) lanes.Handler {
 			return commands.New(h.plane, h.plane, o.User, ident.Domain(o.Domain))
 		}})
@@ -150,7 +150,7 @@ func (h *host) stop() {
 	if err := h.server.Wait(context.Background()); err != nil {
 		h.t.Error(err)
 	}
-	h.judge.Close()
+	h.verifier.Close()
 }
 
 func (h *host) config() client.Config {

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package users judges passwords. A password is stored as an argon2id hash in PHC form, made by the proposer of CREATE USER and ALTER
-// USER; nothing else of it is kept.
+// Package users hashes and verifies passwords. Only an argon2id hash in PHC form is stored. The
+// node that proposes CREATE USER or ALTER USER computes it.
 //
-// Password work runs on one worker, so that a storm of logins takes one core and 19 MiB, and data work never delays a login for long
-// . An attempt that gets no turn is "cannot be judged now", not a failure. An unknown user costs the work of a chosen
-// password. After a failed attempt the attempts of that user, and of nobody else, are paced to ten a second until one succeeds.
+// One worker verifies all passwords, so a flood of logins takes one core and 19 MiB, and rows never
+// delay a login for long. An attempt that times out in the queue is reported as unavailable, not as
+// a wrong password. An unknown user costs as much work as a known one. After a failed attempt, that
+// user is limited to ten attempts per second until one succeeds.
 //
-// Wrong passwords do not keep the right one out. queue decides whose turn it is, and lets those who failed last wait longest. Only the
-// password that the node generated, which nobody can guess, needs no turn (Judge.Expedite).
+// Wrong passwords must not lock out the right one, so the queue serves the callers that failed most
+// recently last. The password that the node generated cannot be guessed, and bypasses the queue
+// (Verifier.Expedite).
 package users

@@ -15,14 +15,14 @@ const generatedBytes = 18
 // Expedite lets the user whose stored hash is phc in without a turn, until that hash changes. It is for the one password that the
 // node generated, and does nothing for one that is wrong or has another form: a guesser learns from the missing answer that a guess was wrong,
 // so the pace does not protect such a password.
-func (j *Judge) Expedite(password, phc string) {
+func (v *Verifier) Expedite(password, phc string) {
 	if right, _ := Verify(phc, password); right && looksGenerated(password) {
-		j.expedited.Store(new(seal(password, phc)))
+		v.expedited.Store(new(seal(password, phc)))
 	}
 }
 
-func (j *Judge) isExpedited(password, phc string) bool {
-	known := j.expedited.Load()
+func (v *Verifier) isExpedited(password, phc string) bool {
+	known := v.expedited.Load()
 	return known != nil && subtle.ConstantTimeCompare(*known, seal(password, phc)) == 1
 }
 

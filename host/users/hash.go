@@ -129,7 +129,7 @@ func (s stored) verify(password string) bool {
 }
 
 // Verify says whether a password belongs to a stored hash. An error means that the hash is damaged. It takes tens of milliseconds of one
-// core; Judge runs it on its worker.
+// core; Verifier runs it on its worker.
 func Verify(phc, password string) (bool, error) {
 	s, err := parse(phc)
 	if err != nil {

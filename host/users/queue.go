@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// paceInterval is the distance between attempts of a user whose last judged attempt failed.
+	// paceInterval is the least time between the attempts of a user whose last attempt failed.
 	paceInterval = 100 * time.Millisecond
 	// maxWaiting bounds the attempts that wait. It lies above what the transport lets in, which knows better whom to turn away.
 	maxWaiting = 2048
@@ -98,8 +98,8 @@ func (q *queue) claim(c caller, now vtime.Mono) [4]time.Duration {
 	return claim
 }
 
-// judged takes note of the result of an attempt whose turn came at began.
-func (q *queue) judged(c caller, right bool, began vtime.Mono) {
+// record takes note of the result of an attempt whose turn came at began.
+func (q *queue) record(c caller, right bool, began vtime.Mono) {
 	if right {
 		delete(q.failing, c.account)
 		q.familiar.note(c, began)

@@ -79,7 +79,7 @@ func FuzzParse(f *testing.F) {
 
 func TestAnswers(t *testing.T) {
 	store := book{hashes: map[string]string{"admin": mustHash(t, "secret"), "broken": "nonsense"}}
-	j := NewJudge(store)
+	j := NewVerifier(store)
 	defer j.Close()
 	for _, c := range []struct {
 		user, password string

@@ -17,15 +17,15 @@ import (
 
 // access lets users in and follows their rights in the committed state.
 type access struct {
-	n     *Node
-	judge *users.Judge
+	n        *Node
+	verifier *users.Verifier
 }
 
 // Authenticate implements transport.Authenticator. It judges the stored form of a name, so that pacing counts all spellings together.
 func (a access) Authenticate(ctx context.Context, user, password string, from netip.Addr, keyed bool) error {
 	name := userName(user)
 	before := a.n.raft.State().Users[name].PHC
-	err := a.judge.Authenticate(ctx, string(name), password, from, keyed)
+	err := a.verifier.Authenticate(ctx, string(name), password, from, keyed)
 	if err == nil && a.n.raft.State().Users[name].PHC != before {
 		return fault.New(fault.SessionCredentialsUnavailable, "nervixd", ident.Ref{}, "the user was changed during login", nil)
 	}

@@ -44,7 +44,7 @@ func (n *Node) serveConsole(l *listeners) (features []string) {
 	if n.sockets.Console == nil {
 		return []string{wire.FeatureSuggest}
 	}
-	o, bound, logins := n.options, n.sockets.Console.Addr(), access{n, l.judge}
+	o, bound, logins := n.options, n.sockets.Console.Addr(), access{n, l.verifier}
 	c := api.Config{
 		Node: n.engine.NodeName(), Version: o.Version, Cluster: n.dir.Identity().Cluster.String(), Clustered: n.member != nil,
 		URL: o.Console.URL(bound, o.Reach), Pages: console.Handler(), Log: o.Log,

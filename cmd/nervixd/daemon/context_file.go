@@ -17,7 +17,7 @@ const sessionScheme = client.Scheme + "://"
 // contextFile keeps context.json true while the authority is renewed, the password is reset, and nodes come, move and go.
 type contextFile struct {
 	n         *Node
-	judge     *users.Judge
+	verifier  *users.Verifier
 	mu        sync.Mutex
 	authority []byte
 	seeds     []string
@@ -27,8 +27,8 @@ type contextFile struct {
 }
 
 // keepContext writes the file, and again whenever the seeds change, until close.
-func (n *Node) keepContext(authority []byte, judge *users.Judge) (*contextFile, error) {
-	f := &contextFile{n: n, judge: judge, authority: authority}
+func (n *Node) keepContext(authority []byte, verifier *users.Verifier) (*contextFile, error) {
+	f := &contextFile{n: n, verifier: verifier, authority: authority}
 	if err := f.write(); err != nil {
 		return nil, err
 	}

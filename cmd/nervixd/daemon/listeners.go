@@ -25,7 +25,7 @@ import (
 
 // listeners are the sockets of a node.
 type listeners struct {
-	judge    *users.Judge
+	verifier *users.Verifier
 	renewal  *reach.Renewal
 	draining atomic.Bool
 	sessions *transport.Server
@@ -87,10 +87,10 @@ func (n *Node) listen() (l *listeners, err error) {
 			l.close()
 		}
 	}()
-	l.judge = users.NewJudge(passwords{n.control})
+	l.verifier = users.NewVerifier(passwords{n.control})
 	n.followPassword()
 	if !n.admin.Chosen {
-		l.judge.Expedite(n.admin.Password, n.control.State().Users[userName(n.admin.Username)].PHC)
+		l.verifier.Expedite(n.admin.Password, n.control.State().Users[userName(n.admin.Username)].PHC)
 	}
 	if l.renewal, err = reach.NewRenewal(n.dir, o.Reach.Hosts, n.options.Log); err != nil {
 		return l, err
@@ -106,8 +106,8 @@ func (n *Node) listen() (l *listeners, err error) {
 		Node: n.engine.NodeName(), Incarnation: uint64(n.dir.Incarnation()),
 		TLS:          &tls.Config{GetCertificate: l.renewal.Certificate},
 		LoginKey:     n.admin.LoginKey,
-		Authenticate: access{n, l.judge},
-		Access:       access{n, l.judge},
+		Authenticate: access{n, l.verifier},
+		Access:       access{n, l.verifier},
 		Open: func(s transport.Opened) lanes.Handler {
 			return commands.New(executor{n}, queries{about{n, userName(s.User)}, l}, s.User, ident.Domain(s.Domain))
 		},
@@ -122,7 +122,7 @@ func (n *Node) listen() (l *listeners, err error) {
 	if err = l.sessions.ListenOn(n.sockets.Session, &certificates.ResetKey); err != nil {
 		return l, fmt.Errorf("--session-listen: %w", err)
 	}
-	if l.context, err = n.keepContext(certificates.CAPEM, l.judge); err != nil {
+	if l.context, err = n.keepContext(certificates.CAPEM, l.verifier); err != nil {
 		return l, err
 	}
 	l.renewal.Watch(certificates.CAPEM, l.context.renew)
@@ -179,7 +179,7 @@ func (l *listeners) close() {
 	if l.renewal != nil {
 		l.renewal.Stop()
 	}
-	if l.judge != nil {
-		l.judge.Close()
+	if l.verifier != nil {
+		l.verifier.Close()
 	}
 }

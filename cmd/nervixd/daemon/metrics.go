@@ -77,7 +77,7 @@ func (n *Node) dataReadings() []observe.Reading {
 	open, lost := n.listeners.rows.Subscriptions()
 	out := append(n.engine.DetailReadings(), reading(observe.Subscriptions, open, me),
 		reading(observe.SubscriptionLostTotal, lost, me))
-	out = append(out, n.listeners.judge.Load().Readings("login", "-", me)...)
+	out = append(out, n.listeners.verifier.Load().Readings("login", "-", me)...)
 	if n.copies != nil {
 		out = append(out, n.copies.Readings(me)...)
 	}

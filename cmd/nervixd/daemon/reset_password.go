@@ -60,7 +60,7 @@ func (f *contextFile) followReset() error {
 	defer f.mu.Unlock()
 	hash := f.n.raft.State().Users[datadir.AdminUser].PHC
 	if hash != f.hash && f.n.adoptReset(hash) {
-		f.judge.Expedite(f.n.admin.Password, hash)
+		f.verifier.Expedite(f.n.admin.Password, hash)
 		if err := f.write(); err != nil {
 			return err
 		}

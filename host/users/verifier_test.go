@@ -20,11 +20,11 @@ var here, there = netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0
 
 const long = "hV3-kQ9zXw_1LmT7cRb0YeNs" // as GeneratePassword makes them
 
-// court runs f in virtual time, where figures are exact, with hashes that cost nearly nothing.
-func court(t *testing.T, f func(t *testing.T, j *Judge)) {
+// withVerifier runs f in virtual time, where figures are exact, with hashes that cost nearly nothing.
+func withVerifier(t *testing.T, f func(t *testing.T, j *Verifier)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		j := NewJudge(book{hashes: map[string]string{"ann": hashWith("short", 8, 1), "bob": hashWith(long, 8, 1)}})
+		j := NewVerifier(book{hashes: map[string]string{"ann": hashWith("short", 8, 1), "bob": hashWith(long, 8, 1)}})
 		defer j.Close()
 		j.decoy.memory = 8
 		j.Expedite(long, j.store.(book).hashes["bob"])
@@ -33,7 +33,7 @@ func court(t *testing.T, f func(t *testing.T, j *Judge)) {
 }
 
 // login wants a code, and gives how long it took.
-func login(t *testing.T, j *Judge, c caller, password string, want fault.Code) time.Duration {
+func login(t *testing.T, j *Verifier, c caller, password string, want fault.Code) time.Duration {
 	t.Helper()
 	ctx, stop := osclock.WithTimeout(t.Context(), 2*time.Second)
 	defer stop()
@@ -47,7 +47,7 @@ func login(t *testing.T, j *Judge, c caller, password string, want fault.Code) t
 func at(user string, from netip.Addr) caller { return caller{account{user: user}, from} }
 
 // storm lets n wrong attempts wait until end is called.
-func storm(t *testing.T, j *Judge, user string, n int) (end func()) {
+func storm(t *testing.T, j *Verifier, user string, n int) (end func()) {
 	ctx, stop := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	for range n {
@@ -59,7 +59,7 @@ func storm(t *testing.T, j *Judge, user string, n int) (end func()) {
 
 func TestFailingUsersArePaced(t *testing.T) {
 	// req: X-017
-	court(t, func(t *testing.T, j *Judge) {
+	withVerifier(t, func(t *testing.T, j *Verifier) {
 		took, from := time.Duration(0), here
 		for range 18 {
 			from = from.Next() // more addresses give no more guesses
@@ -90,7 +90,7 @@ func TestTheRightPasswordPassesAStorm(t *testing.T) {
 		"the login key":          {"ann", caller{account{"ann", true}, here}, "short", 0},
 		"the generated password": {"bob", at("bob", here), long, 0},
 	} {
-		court(t, func(t *testing.T, j *Judge) {
+		withVerifier(t, func(t *testing.T, j *Verifier) {
 			defer storm(t, j, c.target, 800)()
 			if took := login(t, j, c.who, c.password, ""); took > c.within {
 				t.Errorf("%s: %v", name, took)
@@ -100,7 +100,7 @@ func TestTheRightPasswordPassesAStorm(t *testing.T) {
 }
 
 func TestNoShortCutForGuessesAndOldPasswords(t *testing.T) {
-	court(t, func(t *testing.T, j *Judge) {
+	withVerifier(t, func(t *testing.T, j *Verifier) {
 		login(t, j, at("ann", here), "short", "")
 		login(t, j, at("bob", here), long, "")
 		login(t, j, at("ann", here), long, fault.SessionUnauthenticated)
@@ -117,13 +117,13 @@ func TestNoShortCutForGuessesAndOldPasswords(t *testing.T) {
 // TestSaturationIsNoFailure: attempts that got no turn give back their place and leave no penalty.
 func TestSaturationIsNoFailure(t *testing.T) {
 	// req: X-016
-	court(t, func(t *testing.T, j *Judge) {
+	withVerifier(t, func(t *testing.T, j *Verifier) {
 		login(t, j, at("ann", here), "wrong", fault.SessionUnauthenticated)
 		end := storm(t, j, "ann", maxWaiting)
 		login(t, j, at("bob", here), "wrong", fault.SessionCredentialsUnavailable)
 		end()
 		if took := login(t, j, at("bob", here), "wrong", fault.SessionUnauthenticated); took != 0 {
-			t.Errorf("an attempt that was not judged is paced by %v", took)
+			t.Errorf("an attempt that was not verified is paced by %v", took)
 		}
 		if took := login(t, j, at("ann", here), "short", ""); took > paceInterval {
 			t.Errorf("after the storm its user waits %v", took)
@@ -133,9 +133,9 @@ func TestSaturationIsNoFailure(t *testing.T) {
 
 func TestOrderOfTurns(t *testing.T) {
 	q := newQueue()
-	q.judged(at("regular", here), true, vtime.MonoFromNS(1))
-	q.judged(at("failed", here), true, vtime.MonoFromNS(1)) // its failure ends what this earned
-	q.judged(at("failed", here), false, vtime.MonoFromNS(2))
+	q.record(at("regular", here), true, vtime.MonoFromNS(1))
+	q.record(at("failed", here), true, vtime.MonoFromNS(1)) // its failure ends what this earned
+	q.record(at("failed", here), false, vtime.MonoFromNS(2))
 	want := []caller{{account{"keyed", true}, here}, at("regular", here), at("failed", there), at("new", here), at("failed", here)}
 	for _, c := range slices.Backward(want) {
 		q.add(&attempt{caller: c})
@@ -161,7 +161,7 @@ func TestTheOldestAreForgottenAtTheBound(t *testing.T) {
 func TestAChosenPasswordIsPacedHoweverLong(t *testing.T) {
 	// req: X-017
 	for _, chosen := range []string{"Correct horse battery staple", "as-long-as-generated-one", long} {
-		court(t, func(t *testing.T, j *Judge) {
+		withVerifier(t, func(t *testing.T, j *Verifier) {
 			phc := hashWith(chosen, 8, 1)
 			j.store.(book).hashes["ann"] = phc
 			if chosen != long {
@@ -172,7 +172,7 @@ func TestAChosenPasswordIsPacedHoweverLong(t *testing.T) {
 			login(t, j, at("ann", here), chosen, "")
 			login(t, j, at("ann", here), "wrong", fault.SessionUnauthenticated)
 			if took := login(t, j, at("ann", here), chosen, ""); took != paceInterval {
-				t.Errorf("%q was judged after %v", chosen, took)
+				t.Errorf("%q was verified after %v", chosen, took)
 			}
 		})
 	}
@@ -180,7 +180,7 @@ func TestAChosenPasswordIsPacedHoweverLong(t *testing.T) {
 
 func TestLoad(t *testing.T) {
 	// req: M-012 half: the class login
-	court(t, func(t *testing.T, j *Judge) {
+	withVerifier(t, func(t *testing.T, j *Verifier) {
 		end := storm(t, j, "ann", 3) // the first is checked at once, and the others wait for their turns
 		if load := j.Load(); load.Admitted != 3 || load.Completed != 1 || load.Pending != 2 {
 			t.Errorf("during the storm: %+v", load)

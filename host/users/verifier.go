@@ -20,8 +20,8 @@ type Store interface {
 	PasswordHash(ctx context.Context, user string) (phc string, ok bool, err error)
 }
 
-// Judge authenticates users. It implements the Authenticator of host/session/transport. Close stops its worker and waits.
-type Judge struct {
+// Verifier authenticates users. It implements the Authenticator of host/session/transport. Close stops its worker and waits.
+type Verifier struct {
 	store Store
 	// decoy is the hash that unknown users are compared with.
 	decoy stored
@@ -38,58 +38,58 @@ type Judge struct {
 	work    sync.WaitGroup
 }
 
-// NewJudge starts the worker.
-func NewJudge(store Store) *Judge {
-	j := &Judge{store: store, arrived: make(chan struct{}, 1)}
-	j.decoy = stored{memory: memoryKiB, passes: passes, lanes: lanes, salt: make([]byte, saltBytes), key: make([]byte, keyBytes)}
-	j.mu.queue = newQueue()
-	j.life, j.stop = context.WithCancel(context.Background())
-	j.work.Go(j.worker)
-	return j
+// NewVerifier starts the worker.
+func NewVerifier(store Store) *Verifier {
+	v := &Verifier{store: store, arrived: make(chan struct{}, 1)}
+	v.decoy = stored{memory: memoryKiB, passes: passes, lanes: lanes, salt: make([]byte, saltBytes), key: make([]byte, keyBytes)}
+	v.mu.queue = newQueue()
+	v.life, v.stop = context.WithCancel(context.Background())
+	v.work.Go(v.worker)
+	return v
 }
 
 // Close stops the worker. Attempts that wait end as unavailable.
-func (j *Judge) Close() {
-	j.stop()
-	j.work.Wait()
+func (v *Verifier) Close() {
+	v.stop()
+	v.work.Wait()
 }
 
 // Load describes the password checks since the start.
-func (j *Judge) Load() observe.Pool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	load := j.mu.load
-	load.Workers, load.Pending = 1, len(j.mu.waiting)+load.Running
+func (v *Verifier) Load() observe.Pool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	load := v.mu.load
+	load.Workers, load.Pending = 1, len(v.mu.waiting)+load.Running
 	return load
 }
 
-func (j *Judge) worker() {
-	for j.life.Err() == nil {
+func (v *Verifier) worker() {
+	for v.life.Err() == nil {
 		now := osclock.Mono()
-		j.mu.Lock()
-		a, wait := j.mu.take(now)
+		v.mu.Lock()
+		a, wait := v.mu.take(now)
 		if a != nil {
-			j.mu.load.Running = 1
-			j.mu.load.Queued += max(now.Sub(a.arrived), 0)
+			v.mu.load.Running = 1
+			v.mu.load.Queued += max(now.Sub(a.arrived), 0)
 		}
-		j.mu.Unlock()
+		v.mu.Unlock()
 		if a == nil {
-			j.rest(wait)
+			v.rest(wait)
 			continue
 		}
 		right := a.compare()
-		j.mu.Lock()
-		j.mu.judged(a.caller, right, now) // also when the client has left meanwhile
-		j.mu.load.Running = 0
-		j.mu.load.Completed++
-		j.mu.load.Busy += osclock.Mono().Sub(now)
-		j.mu.Unlock()
+		v.mu.Lock()
+		v.mu.record(a.caller, right, now) // also when the client has left meanwhile
+		v.mu.load.Running = 0
+		v.mu.load.Completed++
+		v.mu.load.Busy += osclock.Mono().Sub(now)
+		v.mu.Unlock()
 		a.result <- right
 	}
 }
 
 // rest waits for another attempt, and at most for wait unless that is zero.
-func (j *Judge) rest(wait time.Duration) {
+func (v *Verifier) rest(wait time.Duration) {
 	var due <-chan time.Time
 	if wait > 0 {
 		alarm := osclock.NewAlarm(wait)
@@ -98,50 +98,51 @@ func (j *Judge) rest(wait time.Duration) {
 	}
 	select {
 	case <-due:
-	case <-j.arrived:
-	case <-j.life.Done():
+	case <-v.arrived:
+	case <-v.life.Done():
 	}
 }
 
-// Authenticate judges user and password: nil, session.unauthenticated, or session.credentials_unavailable when they cannot be judged
-// within ctx. A refusal does not tell an unknown user from a wrong password. from is the client's address, and keyed says that it showed
-// the node's login key; both decide only how soon it is judged.
-func (j *Judge) Authenticate(ctx context.Context, user, password string, from netip.Addr, keyed bool) error {
+// Authenticate verifies a password. It returns session.unauthenticated for a wrong password or an
+// unknown user alike, and session.credentials_unavailable if it cannot finish within ctx. from is
+// the client's address, and keyed is true if the client sent the node's login key. Both affect only
+// its priority in the queue.
+func (v *Verifier) Authenticate(ctx context.Context, user, password string, from netip.Addr, keyed bool) error {
 	if len(password) > MaxPasswordBytes {
 		return refused()
 	}
-	phc, known, err := j.store.PasswordHash(ctx, user)
+	phc, known, err := v.store.PasswordHash(ctx, user)
 	if err != nil {
 		return unavailable("users cannot be read", err)
 	}
-	if j.isExpedited(password, phc) && known {
+	if v.isExpedited(password, phc) && known {
 		return nil
 	}
-	against := j.decoy
+	against := v.decoy
 	if known {
 		if against, err = parse(phc); err != nil {
 			return unavailable("user "+user, err)
 		}
 	}
 	compare := func() bool { return against.verify(password) && known }
-	return j.await(ctx, &attempt{caller{account{user, keyed}, from}, compare, make(chan bool, 1), osclock.Mono()})
+	return v.await(ctx, &attempt{caller{account{user, keyed}, from}, compare, make(chan bool, 1), osclock.Mono()})
 }
 
-// await queues an attempt and gives its judgement.
-func (j *Judge) await(ctx context.Context, a *attempt) error {
-	j.mu.Lock()
-	room := j.mu.add(a)
+// await queues an attempt and returns its result.
+func (v *Verifier) await(ctx context.Context, a *attempt) error {
+	v.mu.Lock()
+	room := v.mu.add(a)
 	if room {
-		j.mu.load.Admitted++
+		v.mu.load.Admitted++
 	} else {
-		j.mu.load.Rejected++
+		v.mu.load.Rejected++
 	}
-	j.mu.Unlock()
+	v.mu.Unlock()
 	if !room {
 		return unavailable("too many logins at once", nil)
 	}
 	select {
-	case j.arrived <- struct{}{}:
+	case v.arrived <- struct{}{}:
 	default:
 	}
 	select {
@@ -151,14 +152,14 @@ func (j *Judge) await(ctx context.Context, a *attempt) error {
 		}
 		return nil
 	case <-ctx.Done():
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		if j.mu.remove(a) {
-			j.mu.load.Rejected++
-			j.mu.load.Queued += osclock.Mono().Sub(a.arrived)
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		if v.mu.remove(a) {
+			v.mu.load.Rejected++
+			v.mu.load.Queued += osclock.Mono().Sub(a.arrived)
 		}
 		return unavailable("the login attempt was rate-limited", context.Cause(ctx))
-	case <-j.life.Done():
+	case <-v.life.Done():
 		return unavailable("the node is shutting down", nil)
 	}
 }
