@@ -67,9 +67,10 @@ func runCommand() *cobra.Command {
 		Long: `Run a program until its sources reach the end of their input, then print a
 summary. The program must end with START.
 
-Without --data, every run reads its sources from the beginning, except that a
-Kafka consumer group keeps its offsets. With --data, a run applies any changes
-to the program and resumes where the previous run ended.
+Without --data, every run reads its sources from the beginning, except that
+Kafka consumer groups, message brokers and PostgreSQL slots keep their positions.
+With --data, a run applies any changes to the program and resumes where the
+previous run ended.
 
 At the end of the input, windows, reorderers and correlators emit what they
 hold. With --data they keep it for the next run, unless --final is given.

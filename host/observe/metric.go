@@ -184,7 +184,7 @@ var definitions = [metricCount]definition{
 	},
 	CheckpointFailuresTotal: {
 		"nervix_checkpoint_failures_total",
-		"Failed checkpoints, by stage (authority, snapshot, persistence).",
+		"Failed checkpoints, by stage (authority, snapshot, persistence, replication).",
 		true, append(objectLabels[:4:4], "stage"),
 	},
 	ClusterNodes: {

@@ -104,7 +104,7 @@ type Answer struct {
 	Alloc memory.Allocator
 	// Reset says that the guest asked for a new state lifetime during the operation and was told yes (W-162).
 	Reset bool
-	// ReadTime says that the guest read the domain time during the operation.
+	// ReadTime reports whether the guest read the domain time during the operation.
 	ReadTime bool
 	// Timeouts are those of the operation so far; lent until the next call.
 	Timeouts []Timeout

@@ -43,12 +43,12 @@ const (
 
 // mark persists which part of an endless source is being read before any of it has settled, because
 // the path may name another file by the next time it is looked up.
-func (i *instance) mark(anew bool) {
+func (i *instance) mark(force bool) {
 	if i.external {
 		i.save()
 		return
 	}
-	if i.commit.failed || !anew && bytes.Equal(i.identity, i.commit.stored) {
+	if i.commit.failed || !force && bytes.Equal(i.identity, i.commit.stored) {
 		return
 	}
 	if i.commit.begun == nil {

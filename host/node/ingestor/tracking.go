@@ -62,7 +62,7 @@ func TrackingConfig(p *model.Ingestor) upstream.Config {
 	}
 }
 
-// Track gives the ingestor's rows origins from now on, and publishes their event times to source. It
+// Track assigns origins to the ingestor's rows from now on, and publishes their event times to source. It
 // must be called once at most, before Start or while the lanes are stopped.
 func (in *Ingestor) Track(source *upstream.Source, records Records) error {
 	stored, err := records.LoadRecords()

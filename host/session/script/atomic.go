@@ -93,7 +93,7 @@ func (s *Script) operations(results []Result) (queued []int) {
 	return queued
 }
 
-// undo gives the other queued statements the disposition of cause.
+// undo sets the disposition of the other queued statements to that of cause.
 func (s *Script) undo(results []Result, cause Result, why fault.Diagnostics) {
 	for _, i := range s.operations(results) {
 		if i+1 != cause.Statement {
@@ -105,7 +105,7 @@ func (s *Script) undo(results []Result, cause Result, why fault.Diagnostics) {
 	}
 }
 
-// divide gives each queued statement its own outcome if COMMIT stopped at one of them. It returns false,
+// divide sets the outcome of each queued statement if COMMIT stopped at one of them. It returns false,
 // and changes nothing, unless the report of the COMMIT identifies that statement.
 func (s *Script) divide(results []Result, commit Result) bool {
 	queued, c := s.operations(results), commit.Commit

@@ -90,7 +90,7 @@ type Restore struct {
 	WithoutSourceOffsets bool         `json:"without_source_offsets,omitempty"`
 }
 
-// UserPolicy says what a restore does with an archived user whose name is taken.
+// UserPolicy selects what a restore does with an archived user whose name is taken.
 type UserPolicy string
 
 // The policies.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package guest is the kit for guests of a Nervix WASM processor that are written in Go. README.md shows a first guest; docs/internals/formats/guest.md of
-// the repository is the contract on the wire; wasm/guest/reference.md is a job that the guests of all languages do.
+// Package guest is the Go SDK for the modules (guests) of Nervix WASM processors. See README.md for an
+// example, and docs/internals/formats/guest.md and wasm/guest/reference.md in the repository for the ABI.
 //
 // A guest implements Processor and hands it to Register in an init function. The package owns everything the host calls or reads: the buffer,
 // the messages, the Arrow batches, the queue of emitted output, the error channel and the wrapping of saved state.
