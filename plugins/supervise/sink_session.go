@@ -219,7 +219,8 @@ func (s *sinkSession) open() (ended bool) {
 		s.retry()
 		s.tell(state, reply.GetRefusal().GetMessage())
 	default:
-		s.channel, s.delay, s.stages = channel, 0, reply.GetStages()
+		s.established(channel)
+		s.stages = reply.GetStages()
 		s.epoch++
 		m, err := arrowipc.SchemaMessage(s.body.schema)
 		if err == nil {
@@ -375,6 +376,8 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 	var failure error
 	if a.Failure != "" {
 		failure = &AttemptFailure{Err: fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, a.Failure, nil), Delay: a.RetryAfter, Definitive: a.Definitive}
+	} else if s.commit || !s.stages { // staging does not reach the destination
+		s.delay = 0
 	}
 	attempt := s.attempt
 	s.emit(func() { s.events.SinkAnswered(attempt, answers, failure) })

@@ -118,6 +118,7 @@ func (s *sourceSession) handle(n note) (ended bool) {
 		if n.epoch != s.epoch {
 			return false
 		}
+		s.delay = 0
 		s.committed = n.position // also while the epoch is lost: what became durable is not read again
 		if s.channel != 0 && !s.plan.Lease.Lapsed() {
 			s.written(s.link.conn.Write(wire.Header{Kind: wire.KindAck, Channel: s.channel}, n.position))
@@ -234,7 +235,8 @@ func (s *sourceSession) opened(channel uint32, reply *pluginv1.OpenSourceReply) 
 		return s.fail(err.Error())
 	}
 	s.columns.release()
-	s.columns, s.channel, s.delay, s.lost = columns, channel, 0, ""
+	s.columns, s.lost = columns, ""
+	s.established(channel)
 	s.epoch++
 	s.skipped = 0
 	s.identity = reply.GetIdentity()

@@ -62,7 +62,7 @@ func (e *Emitter) commitEnded(l *lanes.Lane, failure error) {
 		e.retry(l, failure)
 		return
 	}
-	e.commit.due, e.sink.failures = false, 0
+	e.commit.due, e.sink.failures, e.sink.reported = false, 0, ""
 	e.commit.forced = e.commit.forced && len(e.held.batches) > 0
 	e.stats.completed(e.commit.staged.end(nil))
 	if e.due {

@@ -250,7 +250,8 @@ func (e *Emitter) apply(l *lanes.Lane, a connector.SinkAnswer) {
 // complete ends a flush whose payloads are all answered.
 func (e *Emitter) complete(l *lanes.Lane) {
 	e.bundled, e.due, e.sink.slow = false, false, false
-	if !e.commit.due { // the backoff of a failing commit keeps growing
+	// Staging the rows of a failing commit again is no success, so the backoff keeps growing.
+	if c := &e.commit; !c.due && !(c.stages && c.forced) {
 		e.sink.failures, e.sink.reported = 0, ""
 	}
 	if e.commit.stages {
