@@ -19,6 +19,7 @@ type objects struct {
 	bucket *bucket.Bucket
 	prefix string
 	every  time.Duration
+	empty  bucket.EmptyPrefix // used only on the goroutine of the source
 }
 
 func openBucket(ctx context.Context, client, options map[string]string, env sdk.Environment, writer string) (store, error) {
@@ -33,13 +34,16 @@ func openBucket(ctx context.Context, client, options map[string]string, env sdk.
 		}
 	}
 	ms, _ := strconv.Atoi(client["list_interval_ms"]) // validated by the host
-	return &objects{b, options["prefix"], time.Duration(ms) * time.Millisecond}, nil
+	return &objects{bucket: b, prefix: options["prefix"], every: time.Duration(ms) * time.Millisecond}, nil
 }
 
 func (s *objects) close() error {
 	s.bucket.Close()
 	return nil
 }
+
+// listed reports a prefix that has no objects.
+func (s *objects) listed(b *sdk.Batch, count int) { s.empty.Report(b, s.bucket, s.prefix, count) }
 
 func (s *objects) locate(name string) string { return name }
 

@@ -109,6 +109,9 @@ func (s *scanner) scan(ctx context.Context) error {
 		return sdk.Definitive(fmt.Errorf("more than %d files match; choose a narrower path or prefix, "+
 			"or remove files that have been read", maxFiles))
 	}
+	if store, ok := s.store.(interface{ listed(*sdk.Batch, int) }); ok {
+		s.notify(ctx, func(b *sdk.Batch) { store.listed(b, len(objects)) })
+	}
 	listed := make(map[string]bool, len(objects))
 	for _, o := range objects {
 		listed[o.name] = true

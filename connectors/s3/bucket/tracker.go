@@ -89,6 +89,7 @@ type Tracker struct {
 	listed      bool // the last listing yielded all that was left
 	announced   bool // the host knows which of the restored objects are complete
 	listing     chan listing
+	empty       EmptyPrefix
 
 	trouble  atomic.Pointer[string]
 	troubled chan struct{}
@@ -297,6 +298,7 @@ func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age)
 // apply fills the queue from a listing, and retires the positions that are no longer needed.
 func (t *Tracker) apply(b *sdk.Batch, l listing) {
 	t.queue, t.listed = l.fresh, !l.more
+	t.empty.Report(b, t.bucket, t.prefix, len(l.fresh)+len(l.known)+len(l.older))
 	t.adoptHistory(b, l.older)
 	floor := t.floor
 	var done, retired []*Part
