@@ -116,7 +116,7 @@ func incomplete(r engine.Report) error {
 	for _, i := range r.Ingestors {
 		if i.Incomplete {
 			return fmt.Errorf(
-				"INGESTOR %s could not read all its input: fix what the summary lists as unread, or narrow the glob",
+				"INGESTOR %s could not read all its input: fix what the summary lists as unread, or narrow the glob or prefix",
 				i.Name)
 		}
 	}

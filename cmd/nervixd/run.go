@@ -35,7 +35,7 @@ import (
 // How `nervixd run` watches for its end.
 const (
 	watchEvery = 20 * time.Millisecond
-	// stuckAfter is how long nothing may move while a sink reports an error before the run gives up.
+	// stuckAfter is how long nothing may move while a sink or source reports an error before the run gives up.
 	stuckAfter = 15 * time.Second
 	// stuckDrain bounds the drain of a run that gave up.
 	stuckDrain = time.Second
@@ -76,7 +76,7 @@ At the end of the input, windows, reorderers and correlators emit what they
 hold. With --data they keep it for the next run, unless --final is given.
 
 Exit codes:
-  0  all input was processed
+  0  all input was processed, or a signal stopped the run and it drained
   1  a statement was rejected, a source is blocked or unreadable, a sink did not
      finish, or rows were skipped and none emitted (with --strict: any skipped)
   2  invalid command line, or the program starts no ingestor
@@ -166,14 +166,14 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 		BuiltIn: builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
 	})
 	if err != nil {
-		return err
+		return interrupted(ctx, err)
 	}
 	stopProfile, err := startProfile(o.cpuProfile)
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}
 	defer stopProfile()
-	r.node = n
+	r.node, r.signaled = n, ctx.Done()
 	r.printWarnings(statements)
 	began := osclock.Mono()
 	if err = r.apply(ctx, statements, again); err == nil {
@@ -186,7 +186,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 		if r.anyRunning() { // started before the rejected statement
 			n.Drain(o.drain)
 		}
-		return errors.Join(err, n.Close())
+		return errors.Join(interrupted(ctx, err), n.Close())
 	}
 	outcome := r.watch(ctx, o)
 	report := n.Engine().Report() // before the drain, which stops the sources
@@ -250,13 +250,20 @@ type fileRun struct {
 	node   *daemon.Node
 	source string
 	log    *slog.Logger
+	// signaled is closed by the first stop signal. It is nil until the node is open.
+	signaled <-chan struct{}
 	// domain and transaction are those of the next statement.
 	domain      ident.Domain
 	transaction ident.Reference
 }
 
-// refuse shows diagnostics with their source lines.
+// refuse shows diagnostics with their source lines, unless a signal has canceled the statement.
 func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
+	select {
+	case <-r.signaled:
+		return errInterrupted
+	default:
+	}
 	shown := report.NewSource(r.source)
 	for _, d := range diagnostics {
 		fmt.Fprint(stderr, shown.Render(d))
@@ -339,7 +346,7 @@ func (r *fileRun) checkRunning(path string) error {
 	case r.node.HasEndpoints(): // listen says how to stop
 	case r.node.Engine().Progress().Finite == 0:
 		fmt.Fprintf(stderr, "nervixd: no finite source runs after the last statement of %s; press Ctrl-C to stop\n"+
-			"  hint: Kafka, HTTP polling and FOLLOW wait for new data; without FOLLOW, a file is read to its end\n", path)
+			"  hint: brokers, polling, change capture and FOLLOW wait for new data; without FOLLOW, a file is read to its end\n", path)
 	}
 	return nil
 }
@@ -350,7 +357,7 @@ func (r *fileRun) watch(ctx context.Context, o runOptions) error {
 	var moved engine.Progress
 	movedAt, blockedSince, pausedAt := osclock.Mono(), osclock.Mono(), osclock.Mono()
 	starvedSince := movedAt
-	failed := false // a sink has failed since the last movement
+	failed := false // a sink or source has failed since the last movement
 	for {
 		emitted := !o.final || r.node.Engine().Finish() // before Progress, which then covers the last results
 		p := r.node.Engine().Progress()

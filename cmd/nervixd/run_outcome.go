@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,7 +18,16 @@ var (
 	errStalled      = errors.New("the pipeline has stalled")
 	errSinkTimeout  = errors.New("all input is read, but a sink has accepted no rows within --drain-timeout")
 	errOutputClosed = errors.New("standard output was closed before the end of the input")
+	errInterrupted  = errors.New("interrupted while the program was starting")
 )
+
+// interrupted returns errInterrupted in place of a startup error if a signal has canceled ctx.
+func interrupted(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return errInterrupted
+	}
+	return err
+}
 
 // checkSkipped fails a run that skipped rows and emitted none or, if strict, skipped any. Rows count
 // as skipped under WARN, and in operators for which drops is true. IGNORE and SEND TO handle a row

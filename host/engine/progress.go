@@ -21,8 +21,8 @@ type Progress struct {
 	Read, Moved uint64
 	// SinkWait is the longest time for which a sink has been keeping its emitter waiting.
 	SinkWait time.Duration
-	// Failing is the error of a failing sink, or describes a deadlock between a stateful operator and
-	// its sources. Otherwise it is empty.
+	// Failing is the error of a failing sink or finite S3 source, or describes a deadlock between a
+	// stateful operator and its sources. Otherwise it is empty.
 	Failing string
 	// RefusedFile is the error of a FILE sink that cannot use its output file. Unlike a server, that
 	// file will not recover by itself.
@@ -40,7 +40,8 @@ func (e *Engine) Progress() (p Progress) {
 func (p *Progress) add(t *topology) {
 	endless := false
 	for c, i := range t.ingestors {
-		if t.graph.Ingestor(c.ref.Name).Source.Endless {
+		source := &t.graph.Ingestor(c.ref.Name).Source
+		if source.Endless {
 			endless = true
 			continue
 		}
@@ -56,6 +57,11 @@ func (p *Progress) add(t *topology) {
 			}
 		case ingestor.Blocked:
 			p.Blocked++
+		case ingestor.Running:
+			// Other finite sources are local, or are connectors whose outages a run has always waited for.
+			if o.Transient != "" && o.Unresolved == 0 && bundled.ClientKind(source.Kind) == "s3" {
+				p.Failing = c.ref.String() + ": " + o.Transient
+			}
 		}
 	}
 	for c, e := range t.emitters {
