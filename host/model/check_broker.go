@@ -40,7 +40,7 @@ func checkBrokerConfig(t ast.ClientType, config settings) {
 			}
 		}
 	case !strings.HasPrefix(addr, secure) && !hasSecret(addr):
-		config.reject("addr", "'addr' is not the URL of "+withArticle(string(t))+" server",
+		config.reject("addr", "'addr' does not begin with "+plain+" or "+secure,
 			"write '"+plain+"user:password@host:port', or "+secure+" for TLS")
 	}
 }

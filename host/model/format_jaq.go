@@ -54,7 +54,7 @@ func jaqPlan(r *report, def *ast.Jaq, schema *types.Schema, schemaSpan fault.Spa
 		program, err := jaqcodec.Compile(clause, text.Value)
 		if err != nil {
 			r.at(fault.StageCheck, fault.ModelCodec, text.Span, "the program of "+clause+" is invalid: "+err.Error(),
-				"it is a jq program without modules, inputs or variables, for example '.items[] | {id, name: .title}'")
+				"it is a jq program without modules or inputs, for example '.items[] | {id, name: .title}'")
 		}
 		return program
 	}

@@ -20,7 +20,7 @@ import (
 const HeadBytes = 1 << 10
 
 // ErrUnsupported is wrapped by the error for a format that is recognized but cannot be read.
-var ErrUnsupported = errors.New("this format is not supported")
+var ErrUnsupported = errors.New("this format is not supported here")
 
 // Format is the outermost layer of a byte stream. Its value is the name used in messages.
 type Format string

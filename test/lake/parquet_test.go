@@ -88,11 +88,12 @@ for name, content in {"a": data, "cut": data[:-9], "text": b"{}\n{}\n", "lacks":
 
 func TestMisplacedParquetIsRejected(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := inputDir(t)
 	for statement, want := range map[string]string{
 		"CREATE INGESTOR r FROM STDIN DECODE USING pq TO items":                     "needs a FILE or S3",
 		"CREATE INGESTOR r FROM FILE 'x' WHOLE DECODE PARQUET TO items":             "has no key 'whole'",
 		"CREATE INGESTOR r FROM FILE 'x' DECODE PARQUET TO items":                   "no such file",
+		"CREATE INGESTOR r FROM FILE 'in' DECODE PARQUET TO items":                  "read its files with 'in/*.parquet'",
 		"CREATE EMITTER w FROM items TO FILE 'x' COMMIT EACH 1s ENCODE JSON":        "only if it writes PARQUET",
 		"CREATE EMITTER w FROM items TO FILE '../x' COMMIT EACH 1s ENCODE USING pq": "must not contain ..",
 	} {
@@ -172,6 +173,8 @@ put("in/z.parquet", encode(numbers(300001, 300010)))`, bucket)
 		"CREATE EMITTER writer FROM items TO S3 s BUCKET '" + bucket + "' PREFIX 'out/' COMMIT EACH 1h MAX SIZE 2MiB ENCODE USING pq",
 	}
 	contains(t, run(t, dir, program("n I64", s3Client(s, "wrong"), statements[0])).Stderr, "status 403")
+	misspelled := strings.Replace(statements[0], "in/", "im/", 1)
+	contains(t, mustRun(t, dir, program("n I64", s3Client(s, s.Password), misspelled)).Stdout, "no object has this prefix")
 	mustRun(t, dir, program("n I64", s3Client(s, s.Password), statements[0], statements[1]))
 	wantCensus(t, "objects('"+bucket+"', 'out/')", 300_010, 0)
 }

@@ -135,10 +135,14 @@ func isAuxiliary(name, selection string) bool {
 }
 
 func (d *directory) requireMatch() error {
-	if files, unlisted := d.matches(); len(files)+len(unlisted) == 0 {
-		return sdk.Definitive(fmt.Errorf("%s: no such file; create it, or add FOLLOW to wait for it", d.root.Path(d.path)))
+	if files, unlisted := d.matches(); len(files)+len(unlisted) > 0 {
+		return nil
 	}
-	return nil
+	full := d.root.Path(d.path)
+	if info, err := os.Stat(full); err == nil && info.IsDir() {
+		return sdk.Definitive(fmt.Errorf("%s is a directory; read its files with '%s/*%s'", full, d.path, extension))
+	}
+	return sdk.Definitive(fmt.Errorf("%s: no such file; check the path, or add FOLLOW to wait for it", full))
 }
 
 func (d *directory) list(ctx context.Context) ([]object, error) {

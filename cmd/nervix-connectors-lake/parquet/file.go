@@ -104,7 +104,7 @@ func bind(have []pqarrow.SchemaField, want arrow.Field) (column, error) {
 	}
 	c := column{field: &have[at], index: at, convert: convert.To(have[at].Field.Type, want)}
 	if c.convert == nil {
-		return c, fmt.Errorf("its column %q is %s, which cannot be read as %s; change the type of the field",
+		return c, fmt.Errorf("its column %q is %s, which cannot be read as %s; change the type of the field, or remove it",
 			want.Name, convert.Name(have[at].Field.Type), convert.Name(want.Type))
 	}
 	if id := c.field.Field.Type.ID(); id == arrow.STRING || id == arrow.BINARY {
