@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
@@ -41,6 +42,10 @@ type sinkChannel struct {
 	offers chan offer
 	failed error // of Close, read after done
 
+	// mu orders frame and discardOffers, so that no offer is queued after the last one was taken.
+	mu       sync.Mutex
+	refusing bool
+
 	latest offer // the last attempt; used by frame only
 	broken error // the error of Reopen, which fails all later attempts; used by run only
 }
@@ -71,7 +76,10 @@ func newSinkChannel(ctx context.Context, conn *wire.Conn, id uint32, sink Sink) 
 func (c *sinkChannel) frame(h wire.Header, body *memory.Buffer) {
 	o := offer{h: h, body: body}
 	o.ctx, o.cancel = context.WithCancel(c.ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	switch {
+	case c.refusing:
 	case h.Kind == wire.KindCancel && c.latest.cancel != nil && h.Arg == c.latest.h.Arg:
 		c.latest.cancel()
 	case h.Kind == wire.KindCommit, body != nil && (h.Kind == wire.KindBatch || h.Kind == wire.KindSchema):
@@ -121,8 +129,21 @@ func (c *sinkChannel) run() {
 		}
 		o.release()
 	}
+	c.discardOffers()
 	c.failed = errors.Join(drainSink(c.ctx, c.sink), c.sink.Close())
 	_ = c.conn.Write(wire.Header{Kind: wire.KindClosed, Channel: c.id})
+}
+
+// discardOffers releases the offers that run has not taken, and makes frame release later ones. A body
+// may occupy a slot of the shared memory, which the host cannot use again until it is released.
+func (c *sinkChannel) discardOffers() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.refusing = true; len(c.offers) > 0; {
+		if o := <-c.offers; o.cancel != nil {
+			o.release()
+		}
+	}
 }
 
 func sinkReader(message []byte) (*arrowipc.Reader, error) {
