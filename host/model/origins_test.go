@@ -60,6 +60,8 @@ func TestCodecThatReadsTheClockIsNotExact(t *testing.T) {
 	for program, volatile := range map[string]bool{
 		`.items[] | select(.n > now - 60)`:         true,
 		`def f: {n: "\(now + 1)"}; f`:              true,
+		`{n: (.n | localtime | mktime)}`:           true,
+		`{n: (.n | strflocaltime("%H"))}`:          true,
 		`{n: .now, now: "now"} | . as $now | $now`: false,
 	} {
 		g := nodetest.Graph(t, feedBase+`

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"reflect"
 	"regexp"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,7 +33,7 @@ type Program struct {
 	code *gojq.Code
 	// clause is ON INGESTION, ON EMITTING or ON EMITTING BATCH.
 	clause string
-	// volatile is set if the program calls now.
+	// volatile is set if the program calls one of volatileBuiltins.
 	volatile bool
 }
 
@@ -51,23 +52,26 @@ func Compile(clause, text string) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Program{code, clause, callsNow(reflect.ValueOf(query))}, nil
+	return &Program{code, clause, callsVolatile(reflect.ValueOf(query))}, nil
 }
 
-// callsNow reports whether the syntax tree below v calls now, the only builtin that reads the clock.
-func callsNow(v reflect.Value) (found bool) {
+// volatileBuiltins read the clock or the time zone, which can differ after a restart or failover.
+var volatileBuiltins = []string{"now", "localtime", "strflocaltime"}
+
+// callsVolatile reports whether the syntax tree below v calls one of volatileBuiltins.
+func callsVolatile(v reflect.Value) (found bool) {
 	switch v.Kind() {
 	case reflect.Slice:
 		for i := range v.Len() {
-			found = found || callsNow(v.Index(i))
+			found = found || callsVolatile(v.Index(i))
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			found = found || callsNow(v.Field(i))
+			found = found || callsVolatile(v.Field(i))
 		}
 	case reflect.Pointer:
 		f, _ := v.Interface().(*gojq.Func)
-		found = f != nil && f.Name == "now" || callsNow(v.Elem())
+		found = f != nil && slices.Contains(volatileBuiltins, f.Name) || callsVolatile(v.Elem())
 	}
 	return found
 }
