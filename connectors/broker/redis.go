@@ -136,6 +136,10 @@ type redisStreamConsumer struct {
 	source     *source
 	key, group string
 	ids        []string // scratch space of acknowledge
+
+	// Owned by the reader once it has started.
+	unchecked bool  // the server cannot or may not show whether entries were trimmed
+	trimmed   int64 // entries that were removed before they were read
 }
 
 func (c *redisStreamConsumer) open(s *source) error {
@@ -146,7 +150,9 @@ func (c *redisStreamConsumer) open(s *source) error {
 	// A user who only reads an existing group need not be allowed to create one.
 	err := c.client.XPending(s.link.life, c.key, c.group).Err()
 	if redis.HasErrorPrefix(err, "NOGROUP") {
-		err = c.client.XGroupCreateMkStream(s.link.life, c.key, c.group, "0").Err()
+		if err = c.client.XGroupCreateMkStream(s.link.life, c.key, c.group, "0").Err(); err == nil {
+			err = c.skipRemoved()
+		}
 	}
 	if err != nil && !redis.HasErrorPrefix(err, "BUSYGROUP") {
 		return redisError(fmt.Errorf("group %q of stream %q: %w", c.group, c.key, err))
@@ -182,17 +188,32 @@ func (c *redisStreamConsumer) request(f func(room int64) error) error {
 	return c.link.within(context.Background(), responseTimeout, func() error { return f(int64(room)) })
 }
 
+// readNew delivers new entries. Two queries around the read, in the same round trip, show whether it
+// has passed over trimmed ones.
 func (c *redisStreamConsumer) readNew() error {
 	return c.request(func(room int64) error {
-		streams, err := c.client.XReadGroup(c.link.life, &redis.XReadGroupArgs{
+		ctx, pipeline := c.link.life, c.client.Pipeline()
+		var groups, stream *redis.Cmd
+		if !c.unchecked {
+			groups = pipeline.Do(ctx, "xinfo", "groups", c.key)
+		}
+		read := pipeline.XReadGroup(ctx, &redis.XReadGroupArgs{
 			Streams: []string{c.key, ">"}, Group: c.group, Consumer: redisConsumerName, Count: room, Block: redisBlock,
-		}).Result()
-		if len(streams) > 0 {
-			c.push(streams[0].Messages)
-		} else if errors.Is(err, redis.Nil) {
+		})
+		if !c.unchecked {
+			stream = pipeline.Do(ctx, "xinfo", "stream", c.key)
+		}
+		_, _ = pipeline.Exec(ctx) // each command has its own error
+		var entries []redis.XMessage
+		if streams, err := read.Result(); len(streams) > 0 {
+			entries = streams[0].Messages
+		} else if !errors.Is(err, redis.Nil) {
+			return err
+		}
+		if c.push(entries); c.unchecked {
 			return nil
 		}
-		return err
+		return c.checkTrimmed(groups, stream, entries)
 	})
 }
 

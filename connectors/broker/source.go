@@ -19,11 +19,13 @@ import (
 const (
 	// maxWindow is the greatest prefetch count of AMQP and Receive Maximum of MQTT.
 	maxWindow = 65535
-	// maxHeldBytes bounds the messages in memory. Above it, consumers that pull stop, and messages that
+	// maxHeldBytes bounds the messages in memory. Above it, consumers stop receiving, and messages that
 	// the broker does not retain are dropped.
 	maxHeldBytes = 256 << 20
 	// maxPull bounds the messages of one request.
 	maxPull = 2048
+	// firstSizeGuess is the size that the first request assumes for each message.
+	firstSizeGuess = 4 << 20
 	// A Read that finds fewer than lingerRows waits for more, since libraries hand over messages one by
 	// one and the cost of a batch hardly depends on its size. The wait doubles from minLinger to maxLinger.
 	lingerRows           = 1024
@@ -81,14 +83,18 @@ type source struct {
 	incoming  []message
 	backlog   sdk.Backlog[message]
 	heldBytes int // of incoming and backlog
-	pause     pauseBuffer
-	status    status
+	// recentSize is about the size of the largest recent message. Requests count messages, not bytes.
+	recentSize int
+	pause      pauseBuffer
+	status     status
 }
 
 // status is what the source has yet to report to the host.
 type status struct {
 	buffered, dropped, skipped int
 	warned                     bool // of dropped messages
+	// unreadName and unreadReason describe lost input, unless they are empty.
+	unreadName, unreadReason string
 
 	// polled means that waiting is new. idle means that no message arrived between the last two polls.
 	polled, idle, arrived bool
@@ -106,7 +112,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	s.request, s.window = r, int(min(cmp.Or(r.Window, maxWindow), maxWindow))
 	s.log = cmp.Or(r.Environment.Log, slog.Default()).With("ingestor", r.Name)
 	s.readable, s.roomy = make(chan struct{}, 1), make(chan struct{}, 1)
-	s.backlog.Append = s.appendRow
+	s.backlog.Append, s.recentSize = s.appendRow, firstSizeGuess
 	metadata := s.kind.descriptor.Source.Metadata
 	s.headersColumn = slices.Index(metadata, descriptor.Headers)
 	s.labelColumn = slices.IndexFunc(metadata, func(c descriptor.Column) bool { return c != descriptor.Headers })
@@ -133,7 +139,7 @@ func signal(c chan struct{}) {
 func (s *source) push(m message) {
 	s.mu.Lock()
 	paused := s.pause.active
-	s.status.arrived = true
+	s.status.arrived, s.recentSize = true, max(m.size(), s.recentSize-s.recentSize/16)
 	switch {
 	case paused:
 		s.bufferLocked(m)
@@ -170,7 +176,21 @@ func (s *source) skip(n int) {
 	s.status.skipped += n
 }
 
+// unread reports input that is lost, for DESCRIBE and the log. It replaces a report that is not sent yet.
+func (s *source) unread(name, reason string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.unreadName, s.status.unreadReason = name, reason
+}
+
 func (s *source) heldLocked() int { return len(s.incoming) + s.backlog.Len() }
+
+// held returns the number of unacknowledged or unread messages, and their size.
+func (s *source) held() (messages, bytes int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.heldLocked(), s.heldBytes
+}
 
 // undelivered returns this instance's part of the broker's backlog, given the numbers of messages that
 // were never delivered and that are unacknowledged. The host adds the lags of all instances.
@@ -188,10 +208,10 @@ func (s *source) undelivered(fresh, unacknowledged int64) int64 {
 func (s *source) awaitRoom() int {
 	for s.link.life.Err() == nil {
 		s.mu.Lock()
-		room, bytes := s.window-s.heldLocked(), s.heldBytes
+		room, bytes, size := s.window-s.heldLocked(), s.heldBytes, s.recentSize
 		s.mu.Unlock()
 		if room > 0 && bytes < maxHeldBytes {
-			return min(room, maxPull)
+			return min(room, maxPull, (maxHeldBytes-bytes)/size+1)
 		}
 		select {
 		case <-s.roomy:
@@ -306,11 +326,15 @@ func (s *source) reportLocked(b *sdk.Batch) {
 	b.Buffered(t.buffered)
 	b.Dropped(t.dropped)
 	b.Skip(t.skipped)
+	if t.unreadReason != "" && t.polled { // the host logs each report, so send at most one per poll
+		b.Unread(t.unreadName, t.unreadReason)
+		t.unreadReason = ""
+	}
 	if t.polled && t.waiting >= 0 {
 		b.Lag(0, t.waiting+int64(s.heldLocked()))
 	}
 	// A broker that does not tell its backlog would have delivered it, unless the window is full.
-	drained := t.waiting == 0 || t.waiting < 0 && s.heldLocked() < s.window
+	drained := t.waiting == 0 || t.waiting < 0 && s.heldLocked() < s.window && s.heldBytes < maxHeldBytes
 	if t.polled && t.idle && !t.arrived && drained && len(s.incoming) == 0 && !s.pause.active {
 		b.CaughtUp(0)
 	}
@@ -348,6 +372,9 @@ func (s *source) Close() error {
 		failed := s.link.life.Err() != nil
 		if !s.link.close(s.consumer.close) {
 			s.log.Warn("the broker did not respond to the disconnect; acknowledged messages may be redelivered")
+		}
+		if t := &s.status; t.unreadReason != "" {
+			s.log.Warn("some input is not being read", "name", t.unreadName, "reason", t.unreadReason)
 		}
 		s.park(failed)
 	}

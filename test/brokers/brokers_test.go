@@ -237,6 +237,40 @@ START;`)
 	w.eventually("no entry is pending", func() bool { return strings.HasPrefix(w.shell(w.in, "$REDIS XPENDING $Q g", ""), "0\n") })
 }
 
+// Only entries that are trimmed before they are read are reported, and only once.
+func TestRedisTrimmedEntries(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, redisKind)
+	trim := func(keep int) { w.shell(w.in, fmt.Sprint("$REDIS XTRIM $Q MAXLEN ", keep), "") }
+	w.produce(rows(1, 3))
+	trim(1) // before the group exists
+	w.domain("d", "$CONFIG")
+	w.copyRows("", "")
+	w.do("START")
+	w.expect(rows(3, 3))
+	trim(0)
+	// Each step loses some entries, and then trims some that were read.
+	for _, step := range []struct{ first, lost, kept int }{{10, 5, 2}, {20, 3, 0}} {
+		w.do("STOP")
+		end := step.first + step.lost + step.kept
+		w.produce(rows(step.first, end-1))
+		trim(step.kept)
+		w.do("START")
+		reported := fmt.Sprintf(`"%d entries were trimmed or deleted before group g read them`, step.lost)
+		w.awaitDescribed("INGESTOR feed", reported)
+		w.produce(rows(end, end))
+		w.expect(rows(end-step.kept, end))
+		trim(0)
+		w.produce(rows(end+1, end+1))
+		w.expect(rows(end+1, end+1))
+		w.awaitDescribed("INGESTOR feed", fmt.Sprintf(`"skipped": ?%d\b`, step.lost))
+	}
+	w.do("STOP")
+	if log := w.node.Log(); strings.Count(log, "trimmed") != 2 {
+		t.Errorf("want two warnings:\n%s", log)
+	}
+}
+
 // The blocked read of a predecessor takes an entry after the ingestor has opened. The window is full
 // meanwhile, because the sink's key has the wrong type.
 func TestRedisEntryTakenByPredecessor(t *testing.T) {

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// XREADGROUP passes over trimmed entries without a sign, but since Redis 7 they can be counted. A stream
+// knows how many entries it has lost (entries-added minus length), and a group how many it has read
+// (entries-read). Trimming removes the oldest entries. So if the stream now begins after the group's last
+// entry, all that the group has read are gone, and any further removed entries were never delivered.
+
+// redisInfo is a reply of XINFO. The library's types cannot tell a counter that is unknown from 0.
+type redisInfo map[string]any
+
+func parseRedisInfo(reply any) redisInfo {
+	info := redisInfo{}
+	for list, _ := reply.([]any); len(list) >= 2; list = list[2:] {
+		name, _ := list[0].(string)
+		info[name] = list[1]
+	}
+	return info
+}
+
+func (i redisInfo) text(name string) string {
+	text, _ := i[name].(string)
+	return text
+}
+
+// removed returns how many entries have left a stream. ok is false before Redis 7.
+func (i redisInfo) removed() (n int64, ok bool) {
+	added, ok := i["entries-added"].(int64)
+	length, _ := i["length"].(int64)
+	return added - length, ok
+}
+
+// beginsAfter reports whether a stream has no entry up to an id.
+func (i redisInfo) beginsAfter(id string) bool {
+	return i["length"] == int64(0) || compareEntryIDs(i.text("recorded-first-entry-id"), id) > 0
+}
+
+func compareEntryIDs(a, b string) int {
+	parse := func(id string) (ms, sequence uint64) {
+		left, right, _ := strings.Cut(id, "-")
+		ms, _ = strconv.ParseUint(left, 10, 64)
+		sequence, _ = strconv.ParseUint(right, 10, 64)
+		return ms, sequence
+	}
+	aTime, aSequence := parse(a)
+	bTime, bSequence := parse(b)
+	return cmp.Or(cmp.Compare(aTime, bTime), cmp.Compare(aSequence, bSequence))
+}
+
+// skipRemoved starts the counter of a new group after the entries that were removed before it existed.
+func (c *redisStreamConsumer) skipRemoved() error {
+	reply, err := c.client.Do(c.link.life, "xinfo", "stream", c.key).Result()
+	if removed, ok := parseRedisInfo(reply).removed(); ok {
+		err = c.setEntriesRead("0", removed)
+	}
+	return c.unlessRefused(err)
+}
+
+func (c *redisStreamConsumer) setEntriesRead(lastID string, n int64) error {
+	return c.client.Do(c.link.life, "xgroup", "setid", c.key, c.group, lastID, "entriesread", n).Err()
+}
+
+// unlessRefused returns err, unless the user lacks a permission; that only ends the checks.
+func (c *redisStreamConsumer) unlessRefused(err error) error {
+	if !redis.IsPermissionError(err) {
+		return err
+	}
+	c.stopChecking("allow the user XINFO and XGROUP SETID")
+	return nil
+}
+
+func (c *redisStreamConsumer) stopChecking(remedy string) {
+	c.unchecked = true
+	c.source.log.Warn("entries that are trimmed before they are read will not be noticed; "+remedy, "key", c.key)
+}
+
+// checkTrimmed reports the entries that a read has passed over. groups is the reply to XINFO GROUPS before
+// the read, and streamReply that to XINFO STREAM after it.
+func (c *redisStreamConsumer) checkTrimmed(groups, streamReply *redis.Cmd, entries []redis.XMessage) error {
+	list, err := groups.Slice()
+	if err = cmp.Or(err, streamReply.Err()); err != nil {
+		return c.unlessRefused(err)
+	}
+	stream := parseRedisInfo(streamReply.Val())
+	removed, ok := stream.removed()
+	if !ok {
+		c.stopChecking("that needs Redis 7")
+		return nil
+	}
+	i := slices.IndexFunc(list, func(g any) bool { return parseRedisInfo(g).text("name") == c.group })
+	if i < 0 {
+		return nil
+	}
+	group := parseRedisInfo(list[i])
+	last := group.text("last-delivered-id")
+	// An XDEL in the middle of the stream would be mistaken for a trimmed entry.
+	if !stream.beginsAfter(last) || !stream.beginsAfter(stream.text("max-deleted-entry-id")) {
+		return nil
+	}
+	// Some of the entries just read may have been trimmed since.
+	kept := int64(len(entries))
+	if n := slices.IndexFunc(entries, func(e redis.XMessage) bool { return !stream.beginsAfter(e.ID) }); n >= 0 {
+		kept -= int64(n)
+	} else {
+		kept = 0
+	}
+	read, counted := group["entries-read"].(int64)
+	missed := removed - (int64(len(entries)) - kept) - read
+	switch name := "stream " + c.key; {
+	case missed <= 0:
+		return nil
+	case counted:
+		c.trimmed += missed
+		c.source.skip(int(missed))
+		c.source.unread(name, fmt.Sprintf("%d entries were trimmed or deleted before group %s read them, the latest "+
+			"after entry %s; let the stream keep more entries", c.trimmed, c.group, last))
+	case compareEntryIDs(stream.text("last-generated-id"), last) > 0:
+		c.source.unread(name, fmt.Sprintf("entries after %s may have been trimmed before group %s read them; "+
+			"the group has no entries-read counter to tell", last, c.group))
+	}
+	// Redis 7.0 never adds passed entries to the counter, so they would be reported again.
+	if len(entries) > 0 {
+		last = entries[len(entries)-1].ID
+	}
+	return c.unlessRefused(c.setEntriesRead(last, removed+kept))
+}
