@@ -20,6 +20,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/nervix-go/nervix/connectors/s3/bucket"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -116,22 +117,11 @@ func (d *directory) matches() (files map[string]fs.FileInfo, unlisted []object) 
 	return files, unlisted
 }
 
-// auxiliaryDirectories begin the names of directories whose Parquet files are uncommitted copies of
-// the data, or metadata.
-var auxiliaryDirectories = []string{"_temporary", "_delta_log", ".spark-staging", ".hive-staging"}
-
-// isAuxiliary reports whether a file is one that Spark and Hadoop put beside data: _SUCCESS, .x.crc, or
-// one in an auxiliary directory that the source's path or prefix does not name.
+// isAuxiliary is bucket.IsAuxiliary, and also true for any other name that begins with _ or a dot and
+// does not end in .parquet.
 func isAuxiliary(name, selection string) bool {
-	for directory := range strings.SplitSeq(path.Dir(name), "/") {
-		for _, auxiliary := range auxiliaryDirectories {
-			if strings.HasPrefix(directory, auxiliary) && !strings.Contains(selection, auxiliary) {
-				return true
-			}
-		}
-	}
 	base := path.Base(name)
-	return (base[0] == '_' || base[0] == '.') && !strings.HasSuffix(base, extension)
+	return bucket.IsAuxiliary(name, selection) || (base[0] == '_' || base[0] == '.') && !strings.HasSuffix(base, extension)
 }
 
 func (d *directory) requireMatch() error {

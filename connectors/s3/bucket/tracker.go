@@ -278,7 +278,7 @@ func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age)
 	}
 	err := t.bucket.List(ctx, t.prefix, 0, func(o Object) bool {
 		switch id := hash(t.bucket.name, o.Key, o.ETag); {
-		case o.Size == 0: // a directory marker, _SUCCESS or the like
+		case o.Size == 0, IsAuxiliary(o.Key, t.prefix):
 		case known[id] != nil:
 			l.known[id] = o
 		case floor.compare(age{o.Modified, id}) >= 0 && t.history.has(id):
