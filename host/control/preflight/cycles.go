@@ -88,6 +88,7 @@ func newFlowGraph(domains []catalog.Catalog, budget int, feeds func([]Source, []
 	var ingestors, emitters []ident.Ref
 	var sources []Source
 	var sinks []string
+	var prefixes objectPrefixes
 	for _, c := range domains {
 		f.domains[c.Domain] = c
 		for _, kind := range []ident.Kind{ident.KindIngestor, ident.KindEmitter} {
@@ -95,8 +96,12 @@ func newFlowGraph(domains []catalog.Catalog, budget int, feeds func([]Source, []
 				if budget -= fileCost; budget < 0 {
 					return f
 				}
+				prefixes.add(c, def)
 				root, file := c.File(def)
 				if _, sink := ast.ConnectionOf(def); file != "" && sink {
+					if c.UsesParquet(def) {
+						file = parquetFile(file)
+					}
 					for _, s := range ident.Subtasks(ast.ParallelismOf(def).Count()) {
 						emitters, sinks = append(emitters, c.Ref(def)),
 							append(sinks, path.Join(root, model.ExpandSubtask(file, s)))
@@ -107,6 +112,7 @@ func newFlowGraph(domains []catalog.Catalog, budget int, feeds func([]Source, []
 			}
 		}
 	}
+	prefixes.connect(f.readers)
 	if len(sources) == 0 || len(sinks) == 0 {
 		return f
 	}
@@ -116,6 +122,15 @@ func newFlowGraph(domains []catalog.Catalog, budget int, feeds func([]Source, []
 		}
 	}
 	return f
+}
+
+// parquetFile returns a name like those of the files that a Parquet sink writes for a path.
+func parquetFile(name string) string {
+	const suffix = "20260101T000000.000000Z-abcdefghijkl.parquet"
+	if stem, ok := strings.CutSuffix(path.Clean(name), ".parquet"); ok {
+		return stem + "-" + suffix
+	}
+	return path.Join(name, suffix)
 }
 
 // firstOnCycle returns the index of the first node that lies on a cycle, or -1, and a diagnostic
@@ -195,10 +210,19 @@ func (f *flowGraph) describeCycle(node ident.Ref, before map[ident.Ref]ident.Ref
 	cycle = append(cycle, node)
 	slices.Reverse(cycle)
 	var words []string
+	problem := "a file is read and written in a cycle, and would grow until the disk is full: "
+	hint := "write to a file that no upstream source reads by name, by glob or through a link"
 	for i, ref := range cycle {
 		if i > 0 && ref.Kind == ident.KindIngestor {
 			c := f.domains[cycle[i-1].Domain]
-			words = append(words, "file "+strconv.Quote(path.Join(c.File(c.Find(cycle[i-1])))))
+			emitter := c.Find(cycle[i-1])
+			place := "file " + strconv.Quote(path.Join(c.File(emitter)))
+			if p, ok := prefixOf(c, emitter); ok {
+				place = strconv.Quote("s3://" + p.bucket + "/" + p.prefix)
+				problem = "objects are read and written in a cycle, and would multiply without end: "
+				hint = "write under a prefix that does not begin with the prefix of an upstream source"
+			}
+			words = append(words, place)
 		}
 		word := ref.Kind.String() + " " + string(ref.Name)
 		if ref.Domain != node.Domain {
@@ -206,9 +230,7 @@ func (f *flowGraph) describeCycle(node ident.Ref, before map[ident.Ref]ident.Ref
 		}
 		words = append(words, word)
 	}
-	d := fault.At(fault.StagePlan, fault.ModelCycle, fault.Span{},
-		"a file is read and written in a cycle, and would grow until the disk is full: "+strings.Join(words, " -> "),
-		"write to a file that no upstream source reads by name, by glob or through a link")
+	d := fault.At(fault.StagePlan, fault.ModelCycle, fault.Span{}, problem+strings.Join(words, " -> "), hint)
 	d.Related = cycle[:len(cycle)-1]
 	return d
 }

@@ -82,3 +82,35 @@ func TestCycles(t *testing.T) {
 		})
 	}
 }
+
+// Parquet and S3 sinks write new files below their path or prefix.
+func TestCyclesThroughGeneratedNames(t *testing.T) {
+	for _, c := range []struct{ from, to, want string }{
+		{"FILE 'out/*.parquet'", "FILE 'out'", `file "out"`},
+		{"FILE '**/*.parquet'", "FILE 'a/b'", `file "a/b"`},
+		{"FILE 'out/a-*'", "FILE 'out/a.parquet'", `file "out/a.parquet"`},
+		{"FILE 'out/a.parquet'", "FILE 'out/a.parquet'", ""},
+		{"FILE '*.parquet'", "FILE 'out'", ""},
+		{"FILE 'out/*.csv'", "FILE 'out'", ""},
+		{"S3 s BUCKET 'shop' PREFIX 'in'", "S3 same BUCKET 'shop' PREFIX 'in/done/'", `"s3://shop/in/done/"`},
+		{"S3 s BUCKET 'shop'", "S3 s BUCKET 'shop' PREFIX 'out/'", `"s3://shop/out/"`},
+		{"S3 s BUCKET 'shop' PREFIX 'in/'", "S3 s BUCKET 'shop'", ""},
+		{"S3 s BUCKET 'shop'", "S3 s BUCKET 'archive'", ""},
+		{"S3 s BUCKET 'shop'", "S3 other BUCKET 'shop'", ""},
+	} {
+		statements, bad := parse.Text(fmt.Sprintf(`CREATE CLIENT s TYPE S3; CREATE CLIENT same TYPE S3;
+CREATE CLIENT other TYPE S3 CONFIG {'endpoint' = 'http://localhost:9000'};
+CREATE INGESTOR i FROM %s DECODE PARQUET TO a; CREATE EMITTER e FROM a TO %s ENCODE PARQUET;`, c.from, c.to))
+		if len(bad) > 0 {
+			t.Fatal(bad)
+		}
+		var definitions []ast.Definition
+		for _, s := range statements {
+			definitions = append(definitions, s.Stmt.(ast.Definition))
+		}
+		found := CheckOffline([]catalog.Catalog{catalog.New("d", definitions)})
+		if (len(found) > 0) != (c.want != "") || len(found) > 0 && !strings.Contains(found[0].Message, c.want) {
+			t.Errorf("from %s to %s: got %v, want %q", c.from, c.to, found, c.want)
+		}
+	}
+}

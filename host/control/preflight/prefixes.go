@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package preflight
+
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// objectPrefix is what an S3 source reads or an S3 sink writes. Endpoints are compared as text.
+type objectPrefix struct {
+	endpoint, bucket, prefix string
+	of                       ident.Ref
+}
+
+// prefixOf returns the prefix of an ingestor or emitter, and reports whether it has the S3 connector.
+func prefixOf(c catalog.Catalog, def ast.Definition) (objectPrefix, bool) {
+	connection, _ := ast.ConnectionOf(def)
+	client := c.Client(def)
+	if connection == nil || client == nil || client.Plugin || client.Type.Kind() != "s3" {
+		return objectPrefix{}, false
+	}
+	options := connection.Options.Texts()
+	endpoint := strings.TrimSuffix(client.Config.Texts()["endpoint"], "/")
+	return objectPrefix{endpoint, options["bucket"], options["prefix"], c.Ref(def)}, options["bucket"] != ""
+}
+
+// objectPrefixes collects the S3 sources and sinks of some domains.
+type objectPrefixes struct{ sources, sinks []objectPrefix }
+
+func (o *objectPrefixes) add(c catalog.Catalog, def ast.Definition) {
+	if p, ok := prefixOf(c, def); ok && p.of.Kind == ident.KindEmitter {
+		o.sinks = append(o.sinks, p)
+	} else if ok {
+		o.sources = append(o.sources, p)
+	}
+}
+
+// connect adds to readers, for each emitter, the ingestors that list its objects.
+func (o *objectPrefixes) connect(readers map[ident.Ref][]ident.Ref) {
+	for _, to := range o.sinks {
+		for _, from := range o.sources {
+			if from.endpoint == to.endpoint && from.bucket == to.bucket && strings.HasPrefix(to.prefix, from.prefix) {
+				readers[to.of] = append(readers[to.of], from.of)
+			}
+		}
+	}
+}
