@@ -41,13 +41,15 @@ const (
 	silentTicks = 60
 	// releaseTime is how long Open waits for the previous session to release the slot.
 	releaseTime = 2 * time.Second
+	// probeInterval separates the logins that detect a shutdown of the server under backpressure.
+	probeInterval = 5 * time.Second
 	// maxRetained bounds the bytes of unacknowledged changes. Reading pauses beyond it.
 	maxRetained = 256 << 20
 )
 
 // source reads the changes of a logical replication slot. The host stores its position, and the slot is
 // advanced to that position once it is durable. Beside the host's calls, one goroutine reads the
-// connection and another writes to it.
+// connection, one writes to it, and one watches for a shutdown of the server.
 type source struct {
 	config *pgconn.Config
 	slot   slot
@@ -93,7 +95,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	return opened, nil
 }
 
-const objectInUse = "55006"
+const objectInUse, cannotConnectNow = "55006", "57P03"
 
 // refusals are the SQLSTATEs, beside failed logins, that only an administrator can fix: a missing
 // database, privilege or slot, and a server or slot that cannot decode.
@@ -166,7 +168,36 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 		stop(s.sendStatus(life, in, r.Environment.Lease))
 		_ = conn.Close()
 	})
+	s.workers.Go(func() { stop(s.awaitShutdown(life, in, r.Environment.Lease)) })
 	return opened, nil
+}
+
+// awaitShutdown returns an error once the server is shutting down while the stream is blocked, and nil
+// when ctx ends.
+//
+// Such a server waits until it has sent its whole log, and the only sign on the replication connection
+// comes after that. It refuses new logins at once, however. Disconnecting then lets it finish, and leaves
+// the unconfirmed changes in the slot.
+func (s *source) awaitShutdown(ctx context.Context, in *stream, lease *sdk.Lease) error {
+	config, server := s.config.Copy(), in.conn.RemoteAddr()
+	delete(config.RuntimeParams, "replication") // so that it takes none of max_wal_senders
+	config.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return s.config.DialFunc(ctx, server.Network(), server.String()) // the address may name several servers
+	}
+	for osclock.Wait(ctx, probeInterval) == nil {
+		if !in.blocked.Load() || lease.Check() != nil {
+			continue
+		}
+		attempt, cancel := osclock.WithTimeout(ctx, probeInterval)
+		session, err := pgconn.ConnectConfig(attempt, config)
+		if err == nil {
+			_ = session.Close(attempt)
+		}
+		if cancel(); sqlState(err) == cannotConnectNow {
+			return errors.New("the server is shutting down")
+		}
+	}
+	return nil
 }
 
 // sendStatus confirms the acknowledged LSN whenever it changes, at each tick, and when ctx ends. A tick

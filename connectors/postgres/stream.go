@@ -64,6 +64,8 @@ type stream struct {
 	progressDue atomic.Bool
 	// silence is 0 unless a read is waiting, and then 1 more than the ticks that it has waited.
 	silence atomic.Int32
+	// blocked means that the reader is handing over a chunk, which takes long only under backpressure.
+	blocked atomic.Bool
 	// requested is the LSN of a keepalive that asks for a reply, or 0 once it has one.
 	requested atomic.Uint64
 
@@ -120,6 +122,8 @@ func (s *stream) flush() error {
 		e := &c.entries[0]
 		e.start, e.split, e.end = 0, e.split-end, e.end-end
 	}
+	s.blocked.Store(true)
+	defer s.blocked.Store(false)
 	select {
 	case s.out <- sent:
 		return nil

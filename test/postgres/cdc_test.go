@@ -289,15 +289,22 @@ func TestCaptureKills(t *testing.T) {
 	}
 }
 
-// A fast shutdown must not wait for a change that cannot be acknowledged, and must not lose it.
+// A fast shutdown must not wait for changes that cannot be acknowledged, and must not lose them. The
+// larger number of them fills the window and all buffers, so that the connector stops reading.
 func TestCaptureAllowsServerShutdown(t *testing.T) {
 	if os.Getenv("NERVIX_SOAK") == "" {
 		t.Skip("waits for a checkpoint and a restart; set NERVIX_SOAK=1")
 	}
+	for _, rows := range []int{1, 100_000} {
+		t.Run(fmt.Sprint("rows=", rows), func(t *testing.T) { captureDuringShutdown(t, rows) })
+	}
+}
+
+func captureDuringShutdown(t *testing.T, rows int) {
 	c := newCapture(t, plainTable, "t")
 	c.define(c.definition(addr(c.url), "") + `CREATE EMITTER copy FROM events TO POSTGRES db INSERT TO TABLE 'later';
 START;`)
-	c.insert(1, 1)
+	c.insert(1, rows)
 	c.awaitRows(1)
 	lockFile := filepath.Join(c.query("SHOW data_directory"), "postmaster.pid")
 	var pid int
@@ -313,7 +320,7 @@ START;`)
 		})
 	}()
 	c.query("CREATE TABLE later (text text)")
-	c.await("SELECT count(DISTINCT text) FROM later", "1")
+	c.await("SELECT count(DISTINCT text) FROM later", fmt.Sprint(rows))
 }
 
 // The owner freezes, and its connector has to release the slot when the lease ends.
