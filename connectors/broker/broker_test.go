@@ -12,7 +12,9 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
@@ -149,6 +151,45 @@ func TestMemoryLimitDropsOnlyMessagesWithoutRetention(t *testing.T) {
 	if s.status.dropped != 3 || s.incoming[len(s.incoming)-1].tag != 1 {
 		t.Fatalf("%d dropped, %d kept", s.status.dropped, len(s.incoming))
 	}
+}
+
+func TestRequestsFitIntoTheMemoryLimit(t *testing.T) {
+	s := openSource(t, recordingConnector(new(recorder)), sdk.Quiesce{})
+	s.push(message{payload: make([]byte, maxHeldBytes/10), tag: 1})
+	if room := s.awaitRoom(); room != 9 {
+		t.Errorf("room for %d large messages", room)
+	}
+	for range 200 {
+		s.push(message{tag: 1})
+	}
+	if room := s.awaitRoom(); room != maxPull {
+		t.Errorf("room for %d small messages", room)
+	}
+}
+
+func TestMQTTReaderWaitsAtTheMemoryLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openSource(t, recordingConnector(new(recorder)), sdk.Quiesce{})
+		c := &mqttConsumer{source: s, filter: "a"}
+		c.link = s.link
+		c.opened.Store(true)
+		var handled atomic.Int32
+		go func() {
+			for payload := make([]byte, maxHeldBytes/8); handled.Load() < 20; handled.Add(1) {
+				_ = c.handle(&packets.Publish{Topic: "a", QoS: 1, Payload: payload})
+			}
+		}()
+		if synctest.Wait(); handled.Load() != 7 {
+			t.Errorf("the reader has passed %d messages", handled.Load())
+		}
+		s.mu.Lock()
+		s.heldBytes -= maxHeldBytes / 4 // as Acknowledge does
+		s.mu.Unlock()
+		signal(s.roomy)
+		if synctest.Wait(); handled.Load() != 9 {
+			t.Errorf("after acknowledgements, the reader has passed %d messages", handled.Load())
+		}
+	})
 }
 
 func TestPubacksKeepTheOrderOfArrival(t *testing.T) {

@@ -287,12 +287,14 @@ func (c *mqttConsumer) finishOpen(result error) error {
 	return nil
 }
 
-// awaitWindow stops the reader while the broker has exceeded Receive Maximum, as some do with the backlog
-// of a resumed session. SUBACK comes after that backlog, so open cannot wait for it.
+// awaitWindow stops the reader while unacknowledged messages take too much memory, or while the broker has
+// exceeded Receive Maximum, as some do with the backlog of a resumed session. SUBACK comes after that
+// backlog, so open cannot wait for it.
 func (c *mqttConsumer) awaitWindow() {
 	for c.link.life.Err() == nil && !c.closing.Load() {
+		_, bytes := c.source.held()
 		c.mu.Lock()
-		exceeded := len(c.unacked) > c.source.window
+		exceeded := len(c.unacked) > c.source.window || len(c.unacked) > 0 && bytes >= maxHeldBytes
 		c.mu.Unlock()
 		if c.stalled.Store(exceeded); !exceeded {
 			return
@@ -300,6 +302,7 @@ func (c *mqttConsumer) awaitWindow() {
 		_ = c.finishOpen(nil)
 		select {
 		case <-c.progress:
+		case <-c.source.roomy:
 		case <-c.link.life.Done():
 		}
 	}

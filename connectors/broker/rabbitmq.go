@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -124,21 +125,43 @@ func (c *rabbitClient) close() {
 type rabbitConsumer struct {
 	rabbitClient
 	source *source
+	calls  sync.Mutex // the library confuses the replies to concurrent calls on one channel
 }
+
+const rabbitConsumerTag = "nervix"
 
 func (c *rabbitConsumer) open(s *source) error {
 	c.source = s
 	if err := c.connect(s.link, s.request.Options["queue"]); err != nil {
 		return err
 	}
-	if err := c.channel.Qos(s.window, 0, false); err != nil {
-		return err
+	deliveries, err := c.subscribe(s.window)
+	if err == nil {
+		s.link.run(func() error { return c.read(deliveries) })
 	}
-	deliveries, err := c.channel.Consume(c.queue, "", false, false, false, false, nil)
-	if err != nil {
-		return rabbitError(err)
+	return rabbitError(err)
+}
+
+func (c *rabbitConsumer) subscribe(prefetch int) (<-chan amqp.Delivery, error) {
+	c.calls.Lock()
+	defer c.calls.Unlock()
+	if err := c.channel.Qos(prefetch, 0, false); err != nil {
+		return nil, err
 	}
-	s.link.run(func() error {
+	return c.channel.Consume(c.queue, rabbitConsumerTag, false, false, false, false, nil)
+}
+
+func (c *rabbitConsumer) unsubscribe() error {
+	c.calls.Lock()
+	defer c.calls.Unlock()
+	return c.channel.Cancel(rabbitConsumerTag, false)
+}
+
+// read passes deliveries to the source, and unsubscribes while they take too much memory. That is the only
+// way to limit bytes: RabbitMQ does not implement a prefetch size, and disconnects a client that stops reading.
+func (c *rabbitConsumer) read(deliveries <-chan amqp.Delivery) (err error) {
+	for err == nil {
+		full := false
 		for d := range deliveries {
 			m := message{payload: d.Body, tag: d.DeliveryTag}
 			if len(d.Headers) > 0 {
@@ -146,14 +169,42 @@ func (c *rabbitConsumer) open(s *source) error {
 					m.headers = appendRabbitHeader(m.headers, name, d.Headers[name])
 				}
 			}
-			s.push(m)
+			c.source.push(m)
+			if _, bytes := c.source.held(); bytes >= maxHeldBytes && !full {
+				full, err = true, c.unsubscribe() // the messages that were sent before it still arrive
+			}
 		}
-		if c.channel.IsClosed() {
+		switch {
+		case c.channel.IsClosed():
 			return c.whyClosed(nil) // nil after close
+		case !full:
+			return fmt.Errorf("the subscription to queue %q was cancelled; the queue may have been deleted", c.queue)
+		case err == nil:
+			deliveries, err = c.resubscribe()
 		}
-		return fmt.Errorf("the subscription to queue %q was cancelled; the queue may have been deleted", c.queue)
-	})
-	return nil
+	}
+	return err
+}
+
+// resubscribe waits until half of the memory and of the window are free. The messages still held do not
+// count toward the prefetch of a new subscription, so that is reduced by their number.
+func (c *rabbitConsumer) resubscribe() (<-chan amqp.Delivery, error) {
+	for s := c.source; ; {
+		if messages, bytes := s.held(); bytes <= maxHeldBytes/2 && messages <= s.window/2 {
+			return c.subscribe(s.window - messages)
+		}
+		select {
+		case <-s.roomy:
+		case <-c.link.life.Done():
+			return nil, errClosed
+		}
+	}
+}
+
+func (c *rabbitConsumer) close() {
+	c.calls.Lock()
+	defer c.calls.Unlock()
+	c.rabbitClient.close()
 }
 
 // appendRabbitHeader packs a typed header as text. An array becomes a repeated header, and the fields of
@@ -188,6 +239,8 @@ func (c *rabbitConsumer) acknowledge(messages []message) error {
 }
 
 func (c *rabbitConsumer) waiting() (int64, error) {
+	c.calls.Lock()
+	defer c.calls.Unlock()
 	q, err := c.channel.QueueDeclarePassive(c.queue, false, false, false, false, nil)
 	return c.source.undelivered(int64(q.Messages), 0), err
 }

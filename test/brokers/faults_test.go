@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/nervix-go/nervix/test/nodes"
 )
@@ -192,5 +193,40 @@ CREATE EMITTER drain_$IN FROM r_$IN TO $SINK ENCODE JSON;`)
 	}
 	for _, l := range loads {
 		t.Log(l.name, "repeated", l.audit(0), "rows")
+	}
+}
+
+// A backlog of 1.2 GB fits into the window, but not into the connector's memory limit. The sink is missing
+// at first, so that nothing is acknowledged.
+func TestLargeMessagesInRabbitMQ(t *testing.T) {
+	if os.Getenv("NERVIX_SOAK") == "" {
+		t.Skip("moves 1.2 GB; set NERVIX_SOAK=1")
+	}
+	const count, size, limitMiB = 6000, 200_000, 900
+	w := newWorld(t, rabbitKind)
+	feeder := rabbitClient(w, w.out, w.in)
+	for n := 1; n <= count; n++ {
+		feeder.send([][]byte{fmt.Appendf(nil, `{"n":%d,"text":"%s"}`, n, strings.Repeat("x", size))})
+	}
+	feeder.close()
+	w.shell(w.out, "$CLIENT delete $Q", "")
+	w.domain("d", "$CONFIG")
+	w.copyRows("", "")
+	w.do("START")
+	last := 0.0
+	w.eventually("the connector's memory stops growing", func() bool {
+		time.Sleep(2 * time.Second)
+		before := last
+		last = peakMiB(w.connector())
+		return last > 256 && last < before+1
+	})
+	w.shell(w.out, w.create, "")
+	w.takeUntil("all rows arrive", func() bool { return len(w.taken) >= count })
+	if strings.Join(w.taken, "\n")+"\n" != rows(1, count) {
+		t.Error("rows were lost, repeated or reordered")
+	}
+	peak := peakMiB(w.connector())
+	if t.Logf("the connector took %.0f MiB", peak); peak > limitMiB {
+		t.Fail()
 	}
 }
