@@ -212,7 +212,7 @@ CREATE EMITTER drain FROM kept TO $SINK ENCODE JSON;`)
 // BenchmarkBrokerToBroker reads a backlog of JSON rows, keeps half, applies upper and writes them to the
 // same broker. It runs Nervix with its defaults, checks the output, and then runs a loop with the same
 // library and encoding/json. The broker's CPU time is not counted. The run with ten times the backlog
-// shows memory use, and has no baseline.
+// has no baseline. Its x-memory is the peak memory of node and connector relative to the first run.
 func BenchmarkBrokerToBroker(b *testing.B) {
 	for _, c := range []struct {
 		*kind
@@ -235,6 +235,7 @@ func BenchmarkBrokerToBroker(b *testing.B) {
 			}
 			return w
 		}
+		var firstPeak float64
 		for _, scale := range []int{1, 10} {
 			b.Run(fmt.Sprintf("%s/x%d", c.name, scale), func(b *testing.B) {
 				for count := c.rows * scale; b.Loop(); {
@@ -245,8 +246,10 @@ func BenchmarkBrokerToBroker(b *testing.B) {
 						"ns/op": 0, "rows/cpu-s": float64(count) / (cpu[0] + cpu[1]),
 						"node-cpu-s": cpu[0], "connector-cpu-s": cpu[1], "node-MiB": peak[0], "connector-MiB": peak[1],
 					}
-					if scale == 1 {
-						w = filled(b, count)
+					if scale > 1 && firstPeak > 0 {
+						results["x-memory"] = (peak[0] + peak[1]) / firstPeak
+					} else if scale == 1 {
+						firstPeak, w = peak[0]+peak[1], filled(b, count)
 						loop := copyWithLoop(c.connect(w, w.in, w.out), count)
 						results["loop-rows/cpu-s"], results["x-loop"] = float64(count)/loop, loop/(cpu[0]+cpu[1])
 					}
