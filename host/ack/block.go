@@ -69,6 +69,15 @@ func (b *Block) Origins() *origin.Table { return b.origins }
 // Origins implements origin.Carrier. A part numbers its members as its block does.
 func (p *Part) Origins() *origin.Table { return p.block.origins }
 
+// Stalled implements lineage.Staller. It asks the owner, if that is a Staller.
+func (b *Block) Stalled() bool {
+	s, ok := b.owner.(lineage.Staller)
+	return ok && s.Stalled()
+}
+
+// Stalled implements lineage.Staller.
+func (p *Part) Stalled() bool { return p.block.Stalled() }
+
 // Hold adds n holds.
 func (b *Block) Hold(n int) { b.whole.Hold(n) }
 

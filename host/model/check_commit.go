@@ -23,8 +23,8 @@ func commitCadence(known []descriptor.Option, options map[string]string) (c Comm
 }
 
 // warnOfSlowCommits warns if the ingestor or emitter being checked is one end of a path on which
-// COMMIT EACH throttles the source. Staged rows are not acknowledged, so a source sends at most MAX
-// rows per commit.
+// commits throttle the source. Staged rows are not acknowledged, so a source sends at most MAX rows per
+// commit, and a small MAX does not make the sink commit much earlier.
 func (n *node) warnOfSlowCommits() {
 	c := n.b.c
 	switch def := n.e.def.(type) {
@@ -73,19 +73,20 @@ func (n *node) statelessNeighbors(next func(ident.Ref) iter.Seq[ident.Ref]) []id
 	return found
 }
 
-// warnOfSlowCommit reports whether it warned. A MAX above the default is taken to be deliberate.
+// warnOfSlowCommit reports whether it warned.
 func (n *node) warnOfSlowCommit(source *ast.CreateIngestor, sink *ast.CreateEmitter) bool {
 	const enoughPerSecond, smallRowBytes = 10_000, 16
 	window := source.Source.MaxParallel.Value
 	if source.Source.Mode == descriptor.AckSequential {
 		window = 1
-	} else if source.Source.Mode != descriptor.AckParallel || window == 0 || window > defaultWindow.Value {
+	} else if source.Source.Mode != descriptor.AckParallel || window == 0 {
 		return false
 	}
 	if sink.Attachment == ast.Detached || sink.Sink.Options.Find(descriptor.CommitEach) == nil {
 		return false
 	}
 	cadence := commitCadence(nil, sink.Sink.Options.Texts())
+	cadence.Each = min(cadence.Each, StalledCommit(window))
 	if float64(window) >= enoughPerSecond*cadence.Each.Seconds() ||
 		cadence.MaxBytes > 0 && uint64(cadence.MaxBytes) <= window*smallRowBytes {
 		return false
@@ -94,7 +95,7 @@ func (n *node) warnOfSlowCommit(source *ast.CreateIngestor, sink *ast.CreateEmit
 	n.r.warn(fault.At(fault.StageCheck, fault.ModelRange, n.r.name(),
 		fmt.Sprintf("%s reads at most %s per %s, because %s acknowledges rows only when it commits",
 			object(now.Ref(source)), rowCount(window), cadence.Each, object(now.Ref(sink))),
-		"give the source MODE ACK PARALLEL MAX 1000000, or at least the rows of one interval, or shorten COMMIT EACH"))
+		"give the source MODE ACK PARALLEL MAX 10000 or more"))
 	return true
 }
 

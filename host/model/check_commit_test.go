@@ -18,16 +18,17 @@ func TestSlowCommitWarning(t *testing.T) {
 		return "CREATE EMITTER e FROM b TO S3 s BUCKET shop PREFIX 'out/' " + commit + " ENCODE JSON;"
 	}
 	const because = ", because EMITTER e acknowledges rows only when it commits"
-	const usual = "INGESTOR i reads at most 10000 rows per 10s" + because
+	const small, usual = "MODE ACK PARALLEL MAX 999", "INGESTOR i reads at most 999 rows per 1s" + because
 	for _, c := range []struct{ stored, changes, want string }{
-		{"", source("") + sink(""), usual},
-		{source(""), sink(""), usual},
-		{sink(""), source(""), usual},
-		{"", source("MODE ACK SEQUENTIAL") + sink("COMMIT EACH 1s"), "INGESTOR i reads at most 1 row per 1s" + because},
-		{"", source("MODE ACK PARALLEL MAX 10001") + sink("COMMIT EACH 1h"), ""},
-		{"", source("") + sink("COMMIT EACH 1s"), ""},
-		{"", source("") + sink("COMMIT EACH 1h MAX SIZE 1KiB"), ""},
-		{source("") + sink(""), "CREATE SCHEMA other (n I64);", ""},
+		{"", source("") + sink(""), ""},
+		{"", source(small) + sink(""), usual},
+		{source(small), sink(""), usual},
+		{sink(""), source(small), usual},
+		{"", source("MODE ACK SEQUENTIAL") + sink("COMMIT EACH 20ms"), "INGESTOR i reads at most 1 row per 20ms" + because},
+		{"", source("MODE ACK PARALLEL MAX 1000") + sink("COMMIT EACH 1h"), ""},
+		{"", source(small) + sink("COMMIT EACH 50ms"), ""},
+		{"", source(small) + sink("COMMIT EACH 1h MAX SIZE 1KiB"), ""},
+		{source(small) + sink(""), "CREATE SCHEMA other (n I64);", ""},
 	} {
 		got, faults := model.Check("farm", newDomain(t, base+c.stored).list(), statements(t, c.changes))
 		var messages string

@@ -77,6 +77,16 @@ type Commit struct {
 	MaxBytes int64
 }
 
+// StalledCommit returns how long a sink keeps a number of staged rows while their source is stalled, in
+// physical time. Waiting longer would add none of its rows to the commit. Few rows wait longer, which
+// bounds the rate of small files.
+func StalledCommit(rows uint64) time.Duration {
+	if rows < 1000 {
+		return time.Second
+	}
+	return 100 * time.Millisecond
+}
+
 // Batch is the BATCH clause, or zero. It bounds the containers into which payloads are packed, or
 // the attempts of a sink that takes no payload.
 type Batch struct {

@@ -208,3 +208,13 @@ func TestVerifyParquet(t *testing.T) {
 		}, 10)
 	})
 }
+
+// The source applies its default window to rows, and the sink would otherwise wait an hour for each window.
+func TestStalledParquetSourceCausesEarlyCommits(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	python(t, "pq.write_table(numbers(1, 35000), '%s/in')", dir)
+	mustRun(t, dir, program("n I64", "CREATE INGESTOR reader FROM FILE 'in' DECODE USING pq TO items",
+		"CREATE EMITTER writer FROM items TO FILE 'out' COMMIT EACH 1h ENCODE USING pq"))
+	wantCensus(t, "pq.read_table('"+dir+"/out')", 35_000, 0)
+}

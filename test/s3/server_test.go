@@ -37,6 +37,9 @@ put("in/d", gzip.compress(row(1014)), ContentEncoding="gzip")
 put("in/e", b'[{\n"n": 1015\n}, {"n": 1016}]')
 put("in/f/", b"")
 put("in/g/_SUCCESS", b"")
+put("in/h/_SUCCESS", row(0))
+put("in/h/.part-0.json.crc", row(0))
+put("in/h/_temporary/0/part-0.json", row(0))
 put("inside", row(0))
 `)
 	nodes.WriteFile(t, dir+"/secrets/key", []byte(s.Password+"\n"))
@@ -205,4 +208,18 @@ func TestHowToPrometheus(t *testing.T) {
 	t.Parallel()
 	s := servers.Prometheus(t)
 	howTo(t, "query-prometheus.md", strings.NewReplacer("localhost:9090", s.Addr, "EVERY 5s", "EVERY 100ms", "sleep 1", "sleep 0.1"))
+}
+
+// The source has its default window, and the sink would otherwise wait an hour for each 10,000 rows.
+func TestStalledSourceCausesEarlyCommits(t *testing.T) {
+	t.Parallel()
+	s, dir := newStore(t), t.TempDir()
+	s.create()
+	nodes.WriteFile(t, dir+"/in", []byte(rows(1, 35_000)))
+	done := run(t, dir, program(s.config(s.Password),
+		"CREATE INGESTOR reader FROM FILE 'in' DECODE JSON TO items", writer(s.bucket, "1h")))
+	if done.Code != 0 || strings.Contains(done.Stderr, "at most") {
+		t.Fatalf("%+v", done)
+	}
+	wantAll(t, s.python(printOut), 35_000, 0)
 }

@@ -115,6 +115,23 @@ func (l Lineage) Touch(monoNS int64) {
 	}
 }
 
+// Staller is implemented by blocks that know whether their source waits for acknowledgements.
+type Staller interface {
+	// Stalled reports whether the source cannot read on until earlier rows are acknowledged. It may be called
+	// from any lane, by a holder.
+	Stalled() bool
+}
+
+// Stalled reports whether a source of the rows is known to be stalled.
+func (l Lineage) Stalled() bool {
+	for i := range l.runs {
+		if s, ok := l.runs[i].Block.(Staller); ok && s.Stalled() {
+			return true
+		}
+	}
+	return false
+}
+
 // FailRows marks the given rows (ascending) as failed; the lineage stays live.
 func (l Lineage) FailRows(rows []uint32, reason error) {
 	l.eachSelected(rows, func(run Run, list []uint32) {

@@ -3,6 +3,9 @@
 package emitter
 
 import (
+	"math"
+	"time"
+
 	"github.com/nervix-go/nervix/host/lanes"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/node/runtime"
@@ -16,6 +19,8 @@ type commitState struct {
 	forced   bool // the held rows are committed as soon as they are staged
 	due      bool // implies that staged is not empty
 	under    bool // the last attempt was a commit
+
+	stallCheck lanes.Timer // armed while the staged rows wait for the deadline
 }
 
 // stage moves the answered rows to the staged ones and decides whether to commit. The cadence starts
@@ -32,6 +37,7 @@ func (e *Emitter) stage(l *lanes.Lane) {
 		snapshot, err := e.Clock.Snapshot()
 		if c.due = err != nil; !c.due {
 			c.deadline.Arm(l, model.Flush{Each: cadence.Each}, e.Clock, snapshot.Now)
+			e.watchForStall(l, 0)
 		}
 	}
 	if c.due {
@@ -41,11 +47,32 @@ func (e *Emitter) stage(l *lanes.Lane) {
 	}
 }
 
+// watchForStall commits early once a source of the staged rows waits for their acknowledgement. Otherwise
+// that source would read only PARALLEL MAX rows per COMMIT EACH. waited is the time since the first was staged.
+func (e *Emitter) watchForStall(l *lanes.Lane, waited time.Duration) {
+	rows, stalled := 0, false
+	for _, c := range e.commit.staged.batches {
+		rows, stalled = rows+c.rows, stalled || c.lineage.Stalled()
+	}
+	if stalled && waited >= model.StalledCommit(uint64(rows)) {
+		e.commitNow(l)
+		return
+	}
+	interval := model.StalledCommit(math.MaxUint64)
+	l.Arm(&e.commit.stallCheck, interval, lanes.Func(func(l *lanes.Lane) { e.watchForStall(l, waited+interval) }))
+}
+
+// stopTimers cancels the waits of the staged rows.
+func (c *commitState) stopTimers(l *lanes.Lane) {
+	c.deadline.Disarm(l)
+	l.Disarm(&c.stallCheck)
+}
+
 // commitNow makes the staged rows due.
 func (e *Emitter) commitNow(l *lanes.Lane) {
 	if len(e.commit.staged.batches) > 0 {
 		e.commit.due = true
-		e.commit.deadline.Disarm(l)
+		e.commit.stopTimers(l)
 		e.publish(l)
 	}
 }
@@ -79,7 +106,7 @@ func (e *Emitter) unstage(l *lanes.Lane) {
 	if !c.stages {
 		return
 	}
-	c.deadline.Disarm(l)
+	c.stopTimers(l)
 	c.forced = c.forced || len(c.staged.batches) > 0
 	c.staged.add(&e.held)
 	e.held, c.staged, c.due = c.staged, e.held, false

@@ -317,6 +317,25 @@ BATCH MAX MESSAGES 9 MAX SIZE 1KiB `+each), func(b *bench) {
 
 const toKafka = "readings TO KAFKA k TOPIC 't' ENCODE JSON"
 
+func TestStalledSourceCausesEarlyCommit(t *testing.T) {
+	f := &fake{cadence: model.Commit{Each: time.Minute}, commit: func(int) error { return nil }}
+	f.run(t, emit(toKafka), func(b *bench) {
+		many := b.put(slices.Repeat(rows("a"), 1000)...)
+		b.pass(10 * time.Second)
+		wantFate(b.T, many, false)
+		many.Stall()
+		b.pass(101 * time.Millisecond)
+		wantFate(b.T, many, true)
+
+		few := b.put(rows("b")...)
+		few.Stall()
+		b.pass(900 * time.Millisecond)
+		wantFate(b.T, few, false)
+		b.pass(200 * time.Millisecond)
+		wantFate(b.T, few, true)
+	})
+}
+
 // req: P-048, C-122
 func TestStagedRowsAreAcknowledgedByTheirCommit(t *testing.T) {
 	f := &fake{cadence: model.Commit{Each: time.Minute, MaxBytes: 1000}, commit: func(call int) error {

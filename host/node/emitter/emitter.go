@@ -205,7 +205,7 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		session, e.session = e.session, nil
 		e.deadline.Disarm(l)
 		l.Disarm(&e.sink.retry)
-		e.commit.deadline.Disarm(l)
+		e.commit.stopTimers(l)
 		unanswered, failure := e.held.unanswered(), cmp.Or(reason, errEnded)
 		staged := e.commit.staged.end(failure)
 		e.held.end(failure)

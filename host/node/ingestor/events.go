@@ -121,6 +121,7 @@ func (i *instance) forget() {
 
 // observe shows what the window says, and logs once that a delivery blocks the source.
 func (i *instance) observe() {
+	i.observeStall()
 	if i.stats.observe(i.window, len(i.queue) > 0, i.rowCredit()) {
 		oldest, _ := i.window.Oldest()
 		i.config.Log.Error("the source is blocked by its oldest delivery, which keeps failing and is being retried",

@@ -92,6 +92,7 @@ func (g *group) run(l *lanes.Lane, in *queued, from, to int) {
 		return
 	}
 	g.i.window.Seal(g.tokens...)
+	g.i.countSurplus(g)
 	g.i.stats.count(payloads+g.surplus, g.again, filtered, g.rejected)
 	clear(g.rejected)
 	g.batch = nil

@@ -47,6 +47,7 @@ type instance struct {
 
 	partitions partitions
 	notices    notices
+	stall      stall
 	verifier   atomic.Pointer[upstream.Reader] // tracking.Reader, for the session
 	warnings   *runtime.Warnings               // of the ingestor
 

@@ -205,9 +205,24 @@ type Fate struct {
 	block    *ack.Block
 	settled  bool
 	admitted bool
+	stalled  bool
 	reports  int
 	released []*ack.Part
 	window   *ack.Window // made by the first Unresolved
+}
+
+// Stall makes the batch's source appear to wait for acknowledgements.
+func (f *Fate) Stall() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.stalled = true
+}
+
+// Stalled implements lineage.Staller.
+func (f *Fate) Stalled() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.stalled
 }
 
 // BlockSettled implements ack.Owner.

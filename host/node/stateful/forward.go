@@ -39,6 +39,9 @@ type flight struct {
 // BlockFailed implements ack.Owner.
 func (f *flight) BlockFailed(*ack.Block) {}
 
+// Stalled implements lineage.Staller.
+func (f *flight) Stalled() bool { return f.lineage.Stalled() }
+
 // BlockSettled implements ack.Owner.
 func (f *flight) BlockSettled(b *ack.Block) { f.unit.post(func(*lanes.Lane) { f.block = b }) }
 
