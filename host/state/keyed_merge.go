@@ -230,8 +230,9 @@ func (t *tableWriter) start() bool {
 		t.path = d.fs.PathJoin(d.dir, fmt.Sprintf("%s%d.dbtmp", ingestPrefix, d.lastFile.Add(1)))
 		var f vfs.File
 		if f, t.err = d.fs.Create(t.path, vfs.WriteCategoryUnspecified); t.err == nil {
-			// Tables with row blocks are cheaper to write than those with columnar ones.
-			t.w = sstable.NewWriter(newBufferedTable(f), d.settings.MakeWriterOptions(0, sstable.TableFormatPebblev4))
+			// The older formats with row blocks are cheaper to write, but their writer keeps channels in a
+			// global pool. That is fatal for any test that merges inside a synctest bubble.
+			t.w = sstable.NewWriter(newBufferedTable(f), d.settings.MakeWriterOptions(0, d.db.Load().TableFormat()))
 		}
 	}
 	return t.err == nil
