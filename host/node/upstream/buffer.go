@@ -81,7 +81,8 @@ func (b *Buffer) Add(tokens []uint64, stamps []Stamp, rows []uint32, now int64) 
 		if rows != nil {
 			row = int(rows[i])
 		}
-		if m.Sequence, m.Earlier, m.Index, m.Writer = e.sequence, stamps[row].earlier, stamps[row].index, 0; m.Index == noIndex {
+		m.Sequence, m.Earlier, m.Index, m.Writer = e.sequence, stamps[row].earlier, stamps[row].index, 0
+		if m.Index == noIndex {
 			continue
 		}
 		if e.reading != current {

@@ -191,17 +191,6 @@ func (q *ring) at(arrival uint64) *entry {
 	return &q.entries[arrival&uint64(len(q.entries)-1)]
 }
 
-// span returns the entries of the leading tokens that are first attempts of consecutive deliveries. It
-// stops early where the ring wraps. Callers use it to treat such rows together.
-func (q *ring) span(tokens []uint64) []entry {
-	if len(tokens) == 0 || ack.Attempt(tokens[0]) > 0 || q.at(ack.Arrival(tokens[0])) == nil {
-		return nil
-	}
-	first := ack.Arrival(tokens[0])
-	entries := q.entries[first&uint64(len(q.entries)-1):]
-	return entries[:min(len(entries), int(q.end-first), ack.Consecutive(tokens))]
-}
-
 // reserve makes room for n more entries.
 func (q *ring) reserve(n int) {
 	if need := int(q.end-q.first) + n; need > len(q.entries) {
@@ -223,9 +212,14 @@ func (q *ring) clear() { q.entries, q.first = nil, q.end }
 func (r *Reader) Arrive(b *Batch, from int, tokens []uint64) {
 	r.ring.reserve(len(tokens))
 	r.stamps.entered = false
+	n := r.arrivePlain(b, from, tokens)
+	r.arriveEach(b, from+n, tokens[n:])
+}
+
+// arriveEach is the general path of Arrive. The ring must have room for the tokens.
+func (r *Reader) arriveEach(b *Batch, from int, tokens []uint64) {
 	mask := uint64(len(r.ring.entries) - 1)
-	for n := r.arrivePlain(b, from, tokens); n < len(tokens); n++ {
-		token := tokens[n]
+	for n, token := range tokens {
 		row, arrival := from+n, ack.Arrival(token)
 		if ack.Attempt(token) > 0 || arrival < r.ring.end {
 			continue
@@ -263,44 +257,6 @@ func (r *Reader) Arrive(b *Batch, from int, tokens []uint64) {
 	}
 }
 
-// arrivePlain is Arrive for the leading first deliveries of one reading that each have a sequence of
-// their own. It returns their number.
-func (r *Reader) arrivePlain(b *Batch, from int, tokens []uint64) int {
-	q := &r.ring
-	if len(tokens) == 0 || b.plain == nil || r.Untracked || ack.Attempt(tokens[0]) > 0 || ack.Arrival(tokens[0]) != q.end {
-		return 0
-	}
-	for b.runs[0].end <= from {
-		b.runs = b.runs[1:]
-	}
-	rd, offsets := b.runs[0].reading, b.plain[from:min(b.runs[0].end, from+ack.Consecutive(tokens))]
-	if rd == nil || rd.writer == nil {
-		return 0
-	}
-	numbers, shift, byLine := offsets, uint64(0), b.Lines != nil
-	if byLine {
-		numbers, shift = b.Lines.Values()[from:][:len(offsets)], rd.head.Shift
-	}
-	entries, mask, first, previous, n := q.entries, uint64(len(q.entries)-1), q.end, rd.arrived, 0
-	for ; n < len(offsets); n++ {
-		sequence := uint64(numbers[n]) + shift
-		if offsets[n] < 0 || sequence == previous {
-			break
-		}
-		e := &entries[(first+uint64(n))&mask]
-		if e.reading != rd {
-			e.reading = rd
-		}
-		e.offset, e.sequence, e.before, e.greatest = offsets[n], sequence, origin.NoTime, origin.NoTime
-		e.base, e.end, previous = 0, 0, sequence
-		e.stamped, e.shares, e.rejected, e.withdrawn, e.byLine = false, false, false, false, byLine
-	}
-	if q.end += uint64(n); byLine {
-		rd.arrived = previous
-	}
-	return n
-}
-
 // stampState is the position of Stamp within a payload, which may span several calls.
 type stampState struct {
 	token   uint64
@@ -318,13 +274,19 @@ type stampState struct {
 }
 
 // Stamp numbers decoded rows, which must come in order. Row i belongs to the delivery tokens[i]. The
-// earlier times of the result are unknown until Time is called. It is valid until the next call.
+// result is valid until the next call, and its earlier times are unknown until Time is called.
 func (r *Reader) Stamp(tokens []uint64) []Stamp {
 	s := &r.stamps
 	s.result = slices.Grow(s.result[:0], len(tokens))[:len(tokens)]
-	stamps, unnumbered := s.result, false
-	for i := r.stampPlain(tokens, stamps); i < len(tokens); i++ {
-		token := tokens[i]
+	n := r.stampPlain(tokens, s.result)
+	r.stampEach(tokens[n:], s.result[n:])
+	return s.result
+}
+
+// stampEach is the general path of Stamp.
+func (r *Reader) stampEach(tokens []uint64, stamps []Stamp) {
+	s, unnumbered := &r.stamps, false
+	for i, token := range tokens {
 		e := r.ring.at(ack.Arrival(token))
 		if e == nil || e.reading == nil {
 			stamps[i], unnumbered = Stamp{origin.NoTime, noIndex}, true
@@ -350,30 +312,6 @@ func (r *Reader) Stamp(tokens []uint64) []Stamp {
 	if unnumbered && r.sequenced {
 		r.note(Unnumbered)
 	}
-	return stamps
-}
-
-// stampPlain is Stamp for the leading rows that are each the first of a new sequence of one reading. It
-// returns their number.
-func (r *Reader) stampPlain(tokens []uint64, stamps []Stamp) int {
-	entries := r.ring.span(tokens)
-	if len(entries) == 0 || entries[0].reading == nil {
-		return 0
-	}
-	rd, n := entries[0].reading, 0
-	sequence := rd.head.Sequence
-	for ; n < len(entries); n++ {
-		e := &entries[n]
-		if e.reading != rd || e.stamped || e.shares || e.rejected || e.offset == noOffset || e.sequence == sequence {
-			break
-		}
-		e.stamped, e.end, sequence, stamps[n] = true, 1, e.sequence, Stamp{origin.NoTime, 0}
-	}
-	if s := &r.stamps; n > 0 {
-		rd.head.Sequence, rd.head.Index = sequence, 1
-		s.token, s.entered, s.leads, s.index = tokens[n-1], true, true, 1
-	}
-	return n
 }
 
 // Stamp is the part of a row's origin that its delivery does not determine.
@@ -408,9 +346,14 @@ func (r *Reader) Time(stamps []Stamp, tokens []uint64, times []int64, now int64)
 		return
 	}
 	limit := now + min(int64(MaxAhead), math.MaxInt64-max(now, 0))
+	n := r.timePlain(stamps, tokens, times, limit)
+	r.timeEach(stamps[n:], tokens[n:], times[n:], limit)
+}
+
+// timeEach is the general path of Time. It ignores times after limit.
+func (r *Reader) timeEach(stamps []Stamp, tokens []uint64, times []int64, limit int64) {
 	s := &r.stamps
-	for i := r.timePlain(stamps, tokens, times, limit); i < len(tokens); i++ {
-		token := tokens[i]
+	for i, token := range tokens {
 		e := r.ring.at(ack.Arrival(token))
 		if e == nil || e.reading == nil {
 			continue
@@ -428,25 +371,6 @@ func (r *Reader) Time(stamps []Stamp, tokens []uint64, times []int64, now int64)
 			*running, e.greatest = max(*running, times[i]), max(e.greatest, times[i])
 		}
 	}
-}
-
-// timePlain is Time for the leading rows that are each the first of a new delivery of one reading. It
-// returns their number.
-func (r *Reader) timePlain(stamps []Stamp, tokens []uint64, times []int64, limit int64) int {
-	s, entries := &r.stamps, r.ring.span(tokens)
-	if len(entries) == 0 || entries[0].reading == nil || s.timing && s.timed == tokens[0] {
-		return 0
-	}
-	rd, n := entries[0].reading, 0
-	running := rd.head.Time
-	for ; n < len(entries) && entries[n].reading == rd; n++ {
-		e := &entries[n]
-		if e.before, stamps[n].earlier = running, running; times[n] <= limit {
-			running, e.greatest = max(running, times[n]), max(e.greatest, times[n])
-		}
-	}
-	rd.head.Time, s.timed, s.timing = running, tokens[n-1], true
-	return n
 }
 
 // Rejected reports that a part of a delivery could not be decoded.

@@ -18,50 +18,38 @@ const (
 
 // Advance reports that the deliveries before an arrival number have succeeded.
 func (r *Reader) Advance(end uint64) {
-	q := &r.ring
-	for ; q.first < min(end, q.end); q.first++ {
-		e := &q.entries[q.first&uint64(len(q.entries)-1)]
-		rd := e.reading
-		if rd == nil {
-			continue
-		}
-		e = r.skipSuperseded(rd, min(end, q.end))
-		rd.done++
-		r.move(rd)
-		if rd.frozen = rd.frozen || e.withdrawn; rd.frozen {
-			continue
-		}
-		at := &rd.settled
-		if at.Time = max(at.Time, e.greatest); e.offset == noOffset {
-			continue
-		}
-		if at.Offset = e.offset; at.Sequence != e.sequence {
-			at.Sequence, at.Index = e.sequence, 0
-		}
-		at.Index, rd.floor = max(at.Index, e.end), e.sequence
-		// The next payload may continue a line.
-		if next := q.at(q.first + 1); !e.byLine || next != nil && next.reading == rd && next.sequence > e.sequence {
-			rd.floor++
-		}
+	for end = min(end, r.ring.end); r.ring.first < end; {
+		r.skipSuperseded(end)
+		r.settle()
 	}
 }
 
-// skipSuperseded settles the oldest entries as long as the next one before end has a later sequence of
-// the same reading, and returns the entry that is then the oldest. Only their times outlast that one.
-func (r *Reader) skipSuperseded(rd *reading, end uint64) *entry {
+// settle removes the oldest entry, and moves the settled cursor and the floor of its reading past it.
+func (r *Reader) settle() {
 	q := &r.ring
-	entries := q.entries[q.first&uint64(len(q.entries)-1):]
-	entries = entries[:min(uint64(len(entries)), end-q.first)]
-	time, n := rd.settled.Time, 0
-	for ; n+1 < len(entries) && !rd.frozen; n++ {
-		e, next := &entries[n], &entries[n+1]
-		if e.withdrawn || next.withdrawn || next.reading != rd || next.offset == noOffset || next.sequence <= e.sequence {
-			break
-		}
-		time = max(time, e.greatest)
+	e := q.at(q.first)
+	q.first++
+	rd := e.reading
+	if rd == nil {
+		return
 	}
-	rd.settled.Time, rd.done, q.first = time, rd.done+n, q.first+uint64(n)
-	return &entries[n]
+	rd.done++
+	r.move(rd)
+	if rd.frozen = rd.frozen || e.withdrawn; rd.frozen {
+		return
+	}
+	at := &rd.settled
+	if at.Time = max(at.Time, e.greatest); e.offset == noOffset {
+		return
+	}
+	if at.Offset = e.offset; at.Sequence != e.sequence {
+		at.Sequence, at.Index = e.sequence, 0
+	}
+	at.Index, rd.floor = max(at.Index, e.end), e.sequence
+	// The next payload may continue a line.
+	if next := q.at(q.first); !e.byLine || next != nil && next.reading == rd && next.sequence > e.sequence {
+		rd.floor++
+	}
 }
 
 func (r *Reader) move(rd *reading) {
