@@ -167,8 +167,12 @@ func (s *session) sendReader(id keyed.ID, r *state.KeyedReader, theirs heads) er
 	return nil
 }
 
-// sendImport sends state that an import has replaced. It sends nothing if syncKeyed has done that already.
+// sendImport sends state that an import has replaced. It sends nothing if syncKeyed has done that already,
+// or if the operator has left the shard since: the replica would reject its records on every attempt.
 func (f *feed) sendImport(s *session, id keyed.ID, theirs heads) error {
+	if !f.p.scope.Load().ContainsKeyed(id) {
+		return nil
+	}
 	r, err := f.p.store.ReadKeyed(id, theirs[id])
 	if err != nil {
 		return err

@@ -165,3 +165,23 @@ func TestStateFollowsItsOperatorBetweenShards(t *testing.T) {
 		}
 	})
 }
+
+// An import can still be in the backlog of a shard that its operator has left.
+func TestAnImportOfAnotherShardDoesNotBlockWrites(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		define := &registry.MutateModels{Domain: shop}
+		for _, k := range append(partKeys(0), partKeys(1)...) {
+			define.Puts = append(define.Puts, registry.Put{Key: k})
+		}
+		c.commit(define)
+		c.writePart(1, 20)
+		parent := c.primaryOf(0)
+		c.relocate(registry.Target{Shard: 1, Owner: 3, Replicas: []ident.Node{2}})
+		c.assignShard(0, 1, 2)
+		done := make(chan error, 1)
+		parent.ImportKeyed(keyedOf(1), func() error { return nil }, func(err error) { done <- err })
+		c.ends(done, "")
+		c.writePart(0, 11)
+		c.holdsParts(2, 11, 20)
+	})
+}
