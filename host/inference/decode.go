@@ -21,19 +21,23 @@ import (
 const maxElements = maxMessage / 4
 
 // reader reads a response. It yields zeros once the response has turned out to be malformed.
+//
+// The response may be in shared memory, which a faulty plugin can change at any time. Whatever is validated
+// must therefore be copied first.
 type reader struct {
 	rest      []byte
 	malformed bool
 }
 
 func (r *reader) int() int {
-	if len(r.rest) < 8 || binary.LittleEndian.Uint64(r.rest) > maxMessage {
-		r.rest, r.malformed = nil, true
-		return 0
+	if len(r.rest) >= 8 {
+		if n := binary.LittleEndian.Uint64(r.rest); n <= maxMessage {
+			r.rest = r.rest[8:]
+			return int(n)
+		}
 	}
-	n := binary.LittleEndian.Uint64(r.rest)
-	r.rest = r.rest[8:]
-	return int(n)
+	r.rest, r.malformed = nil, true
+	return 0
 }
 
 // bytes reads a size and that many bytes, which are padded to a multiple of 8.
@@ -101,7 +105,7 @@ func (o *output) read(r *reader, rows int) (problem string) {
 		r.malformed = len(o.data) != count*o.width()
 		return ""
 	}
-	o.starts = append(o.starts[:0], 0)
+	o.data, o.starts = slices.Clone(o.data), append(o.starts[:0], 0) // see reader
 	at := 0
 	for range count {
 		if len(o.data)-at < 4 || int(binary.LittleEndian.Uint32(o.data[at:])) > len(o.data)-at-4 {

@@ -100,6 +100,19 @@ func TestResponseInSharedMemory(t *testing.T) {
 	}
 }
 
+// The plugin can write to shared memory while the node decodes it.
+func TestValidatedTextCannotChange(t *testing.T) {
+	def, column := identity(t, "<STRING>[BATCH]", `["abcd"]`)
+	response := append(appendInt(appendInt(appendInt(nil, 1), 1), 8), "\x04\x00\x00\x00abcd"...)
+	o := newOutput(def.TensorOutputs[0], memory.DefaultAllocator)
+	problem := o.read(&reader{rest: response}, 1)
+	clear(response)
+	o.add(1)
+	if got := o.finish(); problem != "" || !array.Equal(got, column) {
+		t.Errorf("got %v, %q", got, problem)
+	}
+}
+
 func TestOutputOfAnotherShapeIsRejected(t *testing.T) {
 	def, column := identity(t, "<F32>[BATCH, DYNAMIC]", "[[1,2], [3], null, [4,5]]")
 	def.TensorOutputs[0].Dims[1] = 2
