@@ -13,7 +13,7 @@ func timeOf(value []byte) int64 { return int64(binary.LittleEndian.Uint64(value)
 
 // Expire implements State. Removal lags by at most about an eighth of the entries in memory and a
 // quarter of the spilled ones, which keeps the cost proportional to the entries removed. Once all
-// entries of the table have expired, all are removed.
+// entries of the table have expired and are committed, all are removed.
 func (s *Tables) Expire(t Table, before int64, limit int) (more bool) {
 	if s.traits[t].cutoff = before; !s.traits[t].expiring || s.counts[t] == 0 || s.err != nil {
 		return false
@@ -21,7 +21,7 @@ func (s *Tables) Expire(t Table, before int64, limit int) (more bool) {
 	if a := &s.arena; a.due < before {
 		due := int64(math.MaxInt64)
 		for n := 1; n < len(a.chunks); n++ {
-			// A chunk that only the current round has written would have to be read again after the commit.
+			// A full chunk without committed records waits for the commit, after which it is read in any case.
 			if c := &a.chunks[n]; c.live > 0 && c.due < before && (c.sealed > 0 || c.open) {
 				if limit -= s.expireChunk(uint32(n), t, before, limit); limit <= 0 {
 					return true

@@ -4,6 +4,7 @@ package stateful
 
 import (
 	"math"
+	"math/bits"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -142,11 +143,16 @@ func (o *Operator) branchesLocked() (n int64) {
 // so that a TTL is never cut short, and a branch is touched only once for each rounded time.
 type touchFilter struct {
 	at int64
-	// recent is a direct-mapped cache. A branch that is missing from it is merely touched again.
-	recent *[1 << touchBits]touch
+	// recent is a direct-mapped cache. A branch that is missing from it is merely touched again. It grows
+	// when two branches collide, because each lane of each operator has one.
+	recent []touch
 }
 
-const touchBits = 13
+// The sizes of touchFilter.recent, which are powers of two.
+const (
+	minTouches = 1 << 6
+	maxTouches = 1 << 13
+)
 
 type touch struct {
 	branch keyed.Branch
@@ -163,17 +169,22 @@ func (f *touchFilter) begin(now, ttl int64) int64 {
 		now += unit - rest
 	}
 	if f.at = now; f.recent == nil {
-		f.recent = new([1 << touchBits]touch)
+		f.recent = make([]touch, minTouches)
 	}
 	return now
 }
 
 // add reports whether b must be touched. A dropped branch returns with another handle.
 func (f *touchFilter) add(b keyed.Branch) bool {
-	slot := &f.recent[uint64(b)*0x9e3779b97f4a7c15>>(64-touchBits)]
-	if *slot == (touch{b, f.at}) {
+	index, _ := bits.Mul64(uint64(b)*0x9e3779b97f4a7c15, uint64(len(f.recent))) // Fibonacci hashing
+	slot := &f.recent[index]
+	switch {
+	case *slot == touch{b, f.at}:
 		return false
+	case slot.branch != 0 && slot.at == f.at && len(f.recent) < maxTouches:
+		f.recent = make([]touch, 2*len(f.recent))
+	default:
+		*slot = touch{b, f.at}
 	}
-	*slot = touch{b, f.at}
 	return true
 }
