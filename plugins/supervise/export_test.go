@@ -22,6 +22,12 @@ func EndlessStart(o Options) Options {
 	return o
 }
 
+// ShortStart makes a host give up on a handshake within moments.
+func ShortStart(o Options) Options {
+	o.startTimeout = 300 * time.Millisecond
+	return o
+}
+
 // PatientPings makes a host look after a connector often, without taking a slow one for hung.
 func PatientPings(o Options) Options {
 	o.pingEvery, o.pingTimeout = 50*time.Millisecond, time.Minute

@@ -261,6 +261,7 @@ func (p *process) perform(fx effect, o occurrence) {
 
 // launch runs on its own goroutine, bounded by startLimit, and reports.
 func (p *process) launch() {
+	deadline := osclock.After(p.startLimit)
 	ctx, cancel := osclock.WithTimeout(context.Background(), p.startLimit)
 	p.aborting = cancel
 	p.link = nil
@@ -268,6 +269,9 @@ func (p *process) launch() {
 		defer cancel()
 		r, err := p.launcher.Launch(ctx, p.kind)
 		if err != nil {
+			if deadline.Left() <= 0 && fault.CodeOf(err) == fault.PluginStart {
+				err = p.timeoutFault(saidBefore(err))
+			}
 			p.post(occurrence{e: evStartFailed, reason: err.Error(), err: err})
 			return
 		}
@@ -276,9 +280,14 @@ func (p *process) launch() {
 		l.control = secretControl{l.control, p.secrets}
 		p.workers.Go(l.read)
 		if err := p.configureLink(ctx, l); err != nil {
+			late := deadline.Left() <= 0 && fault.CodeOf(err) == ""
 			r.Kill()
 			p.bury(l)
-			err = p.configureFault(r, err)
+			if late {
+				err = p.timeoutFault(r.LastLines())
+			} else {
+				err = p.configureFault(r, err)
+			}
 			p.post(occurrence{e: evStartFailed, reason: err.Error(), err: err})
 			return
 		}
@@ -321,6 +330,14 @@ func (p *process) configureFault(r Running, err error) error {
 		err = withOutput(fmt.Errorf("it exited immediately after starting (%s)", r.Reason()), r.LastLines())
 	}
 	return fault.New(fault.PluginStart, "supervise.configure", ident.Ref{}, "connector "+p.kind.Descriptor.Kind+": "+p.kind.Path, err)
+}
+
+// timeoutFault returns the error for a process that was not ready within startLimit. lines is its last output.
+func (p *process) timeoutFault(lines []string) error {
+	err := fmt.Errorf("it was not ready within %s and was killed; try again if the machine is short of CPU, memory "+
+		"or disk bandwidth, and otherwise check that the program is a connector and does not block at startup", p.startLimit)
+	return fault.New(fault.PluginStart, "supervise.launch", ident.Ref{},
+		"connector "+p.kind.Descriptor.Kind+": "+p.kind.Path, withOutput(err, lines))
 }
 
 // ping notices a process that hangs, or that lives on without its data socket.

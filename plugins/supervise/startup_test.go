@@ -98,6 +98,11 @@ func TestConnectorThatCannotStartRefusesSources(t *testing.T) {
 	}
 }
 
+func TestStartTimeoutIsExplained(t *testing.T) {
+	h, _ := hostWith(t, supervise.ShortStart)
+	refusedToStart(t, h, "silent", fault.PluginStart, filepath.Join(built, "silent"), "not ready within 300ms", "try again if")
+}
+
 // A binary that is gone or altered after the host had read its descriptor; once it is back the next source opens.
 func TestBinaryChangesUnderTheHost(t *testing.T) {
 	h, _, binary, install := ownBinary(t)
