@@ -489,3 +489,30 @@ func TestTeardownCancelsAWaitingSink(t *testing.T) {
 		t.Errorf("cancelled after %v", after)
 	}
 }
+
+// Opening and staging succeed each time, but neither shows that the destination works.
+func TestSinkThatFailsEachCommitBacksOff(t *testing.T) {
+	f := &fake{commit: func(call int) error {
+		if call == 8 {
+			return nil
+		}
+		return sdk.Reopen(errors.New("refused"))
+	}}
+	f.run(t, emit(toKafka), func(b *bench) {
+		wantLogged := func(want int) {
+			b.T.Helper()
+			if n := strings.Count(b.Logs.String(), "the sink is unavailable"); n != want {
+				b.T.Errorf("logged %d times, want %d\n%s", n, want, b.Logs)
+			}
+		}
+		first := b.put(rows("a")...)
+		b.pass(5 * time.Second)
+		wantFate(b.T, first, false)
+		b.pass(time.Minute)
+		wantFate(b.T, first, true)
+		wantLogged(1)
+		b.put(rows("b")...)
+		b.pass(time.Second)
+		wantLogged(2)
+	})
+}
