@@ -122,10 +122,16 @@ type Staller interface {
 	Stalled() bool
 }
 
+// IsStalled reports whether the source of a block is known to be stalled. b may be nil.
+func IsStalled(b Block) bool {
+	s, ok := b.(Staller)
+	return ok && s.Stalled()
+}
+
 // Stalled reports whether a source of the rows is known to be stalled.
 func (l Lineage) Stalled() bool {
 	for i := range l.runs {
-		if s, ok := l.runs[i].Block.(Staller); ok && s.Stalled() {
+		if IsStalled(l.runs[i].Block) {
 			return true
 		}
 	}

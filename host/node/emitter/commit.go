@@ -58,7 +58,8 @@ func (e *Emitter) watchForStall(l *lanes.Lane, waited time.Duration) {
 		e.commitNow(l)
 		return
 	}
-	interval := model.StalledCommit(math.MaxUint64)
+	// A check visits every staged batch, so very many of them are checked less often.
+	interval := max(model.StalledCommit(math.MaxUint64), time.Duration(len(e.commit.staged.batches))*10*time.Microsecond)
 	l.Arm(&e.commit.stallCheck, interval, lanes.Func(func(l *lanes.Lane) { e.watchForStall(l, waited+interval) }))
 }
 

@@ -42,3 +42,19 @@ func TestFullWindowOfFailedRowsIsTold(t *testing.T) {
 		}
 	})
 }
+
+func TestRowsReportThatTheWindowIsFull(t *testing.T) {
+	run(t, source("ACK PARALLEL MAX 3 ACK TIMEOUT 5s", toReadings+log+general), goods(5), func(b *bench) {
+		r := b.Reader("readings")
+		r.Keep()
+		b.start()
+		for _, want := range []bool{true, false} { // three rows are in flight, and then two
+			b.pass(100 * time.Millisecond)
+			kept := r.Kept()
+			if len(kept) == 0 || kept[0].Lineage.Stalled() != want {
+				b.T.Errorf("%d batches; want stalled = %v", len(kept), want)
+			}
+			settle(kept)
+		}
+	})
+}

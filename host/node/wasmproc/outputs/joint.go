@@ -3,6 +3,7 @@
 package outputs
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/kernel/lineage"
@@ -87,6 +88,9 @@ func (j *joint) Touch(monoNS int64) {
 		b.Touch(monoNS)
 	}
 }
+
+// Stalled implements lineage.Staller.
+func (j *joint) Stalled() bool { return slices.ContainsFunc(j.blocks, lineage.IsStalled) }
 
 // joiner builds a joint.
 type joiner struct {

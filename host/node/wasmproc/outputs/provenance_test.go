@@ -237,3 +237,17 @@ type state struct {
 	ledger *protocol.Ledger
 	now    vtime.Logical
 }
+
+type stalledBlock struct{ counted }
+
+func (*stalledBlock) Stalled() bool { return true }
+
+func TestJointIsStalledIfAnInputIs(t *testing.T) {
+	j := &joint{blocks: []lineage.Block{new(counted)}}
+	if lineage.Of(j, 1).Stalled() {
+		t.Error("stalled without a stalled input")
+	}
+	if j.blocks = append(j.blocks, new(stalledBlock)); !lineage.Of(j, 1).Stalled() {
+		t.Error("not stalled")
+	}
+}
