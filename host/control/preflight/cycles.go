@@ -124,9 +124,10 @@ func newFlowGraph(domains []catalog.Catalog, budget int, feeds func([]Source, []
 	return f
 }
 
-// parquetFile returns a name like those of the files that a Parquet sink writes for a path.
+// parquetFile returns a name like those of the files that a Parquet sink writes for a path. Its time
+// is in the future, so that a glob may select the files of a past month or year.
 func parquetFile(name string) string {
-	const suffix = "20260101T000000.000000Z-abcdefghijkl.parquet"
+	const suffix = "20991231T000000.000000Z-abcdefghijkl.parquet"
 	if stem, ok := strings.CutSuffix(path.Clean(name), ".parquet"); ok {
 		return stem + "-" + suffix
 	}

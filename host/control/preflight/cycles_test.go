@@ -91,6 +91,7 @@ func TestCyclesThroughGeneratedNames(t *testing.T) {
 		{"FILE 'out/a-*'", "FILE 'out/a.parquet'", `file "out/a.parquet"`},
 		{"FILE 'out/a.parquet'", "FILE 'out/a.parquet'", ""},
 		{"FILE '*.parquet'", "FILE 'out'", ""},
+		{"FILE 'out/202601*'", "FILE 'out'", ""},
 		{"FILE 'out/*.csv'", "FILE 'out'", ""},
 		{"S3 s BUCKET 'shop' PREFIX 'in'", "S3 same BUCKET 'shop' PREFIX 'in/done/'", `"s3://shop/in/done/"`},
 		{"S3 s BUCKET 'shop'", "S3 s BUCKET 'shop' PREFIX 'out/'", `"s3://shop/out/"`},
