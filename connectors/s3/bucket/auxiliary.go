@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// auxiliaryDirectories begin the names of directories that hold uncommitted copies of the data, or metadata.
-var auxiliaryDirectories = []string{"_temporary", "_delta_log", "_spark_metadata", ".spark-staging", ".hive-staging"}
+// auxiliaryDirectories hold uncommitted copies of the data, or metadata. A final * matches any suffix.
+var auxiliaryDirectories = []string{"_temporary", "_delta_log", "_spark_metadata", ".spark-staging*", ".hive-staging*"}
 
 // IsAuxiliary reports whether a file is one that Spark and Hadoop put beside data: a marker such as
 // _SUCCESS, a checksum such as .a.json.crc, or a file in an auxiliary directory. selection is the source's
@@ -16,7 +16,8 @@ var auxiliaryDirectories = []string{"_temporary", "_delta_log", "_spark_metadata
 func IsAuxiliary(name, selection string) bool {
 	for directory := range strings.SplitSeq(path.Dir(name), "/") {
 		for _, auxiliary := range auxiliaryDirectories {
-			if strings.HasPrefix(directory, auxiliary) && !strings.Contains(selection, auxiliary) {
+			stem, wildcard := strings.CutSuffix(auxiliary, "*")
+			if (directory == stem || wildcard && strings.HasPrefix(directory, stem)) && !strings.Contains(selection, stem) {
 				return true
 			}
 		}

@@ -16,6 +16,8 @@ func TestIsAuxiliary(t *testing.T) {
 		{"in/_temporary/0/a.json", "in/", true},
 		{"in/_temporary/0/a.json", "in/_temporary/", false},
 		{"in/_spark_metadata/0", "in/", true},
+		{"in/.spark-staging-7/a.json", "in/", true},
+		{"in/_temporary_staff/a.json", "in/", false},
 		{"in/_day=1/a", "in/", false},
 		{"in/_orders.json", "in/", false},
 	} {
