@@ -88,8 +88,7 @@ func (c *redisStreamConsumer) stopChecking(remedy string) {
 // checkTrimmed reports the entries that a read has passed over. groups is the reply to XINFO GROUPS before
 // the read, and streamReply that to XINFO STREAM after it.
 func (c *redisStreamConsumer) checkTrimmed(groups, streamReply *redis.Cmd, entries []redis.XMessage) error {
-	list, err := groups.Slice()
-	if err = cmp.Or(err, streamReply.Err()); err != nil {
+	if err := cmp.Or(groups.Err(), streamReply.Err()); err != nil {
 		return c.unlessRefused(err)
 	}
 	stream := parseRedisInfo(streamReply.Val())
@@ -98,11 +97,10 @@ func (c *redisStreamConsumer) checkTrimmed(groups, streamReply *redis.Cmd, entri
 		c.stopChecking("that needs Redis 7")
 		return nil
 	}
-	i := slices.IndexFunc(list, func(g any) bool { return parseRedisInfo(g).text("name") == c.group })
-	if i < 0 {
+	group := c.findGroup(groups)
+	if group == nil {
 		return nil
 	}
-	group := parseRedisInfo(list[i])
 	last := group.text("last-delivered-id")
 	// An XDEL in the middle of the stream would be mistaken for a trimmed entry.
 	if !stream.beginsAfter(last) || !stream.beginsAfter(stream.text("max-deleted-entry-id")) {
@@ -117,9 +115,13 @@ func (c *redisStreamConsumer) checkTrimmed(groups, streamReply *redis.Cmd, entri
 	}
 	read, counted := group["entries-read"].(int64)
 	missed := removed - (int64(len(entries)) - kept) - read
-	switch name := "stream " + c.key; {
-	case missed <= 0:
+	if missed <= 0 {
 		return nil
+	}
+	if alone, err := c.readAlone(group, entries); !alone {
+		return c.unlessRefused(err)
+	}
+	switch name := "stream " + c.key; {
 	case counted:
 		c.trimmed += missed
 		c.source.skip(int(missed))
@@ -134,4 +136,31 @@ func (c *redisStreamConsumer) checkTrimmed(groups, streamReply *redis.Cmd, entri
 		last = entries[len(entries)-1].ID
 	}
 	return c.unlessRefused(c.setEntriesRead(last, removed+kept))
+}
+
+// findGroup returns the consumer's group in a reply to XINFO GROUPS, or nil.
+func (c *redisStreamConsumer) findGroup(reply *redis.Cmd) redisInfo {
+	list, _ := reply.Slice()
+	for _, item := range list {
+		if group := parseRedisInfo(item); group.text("name") == c.group {
+			return group
+		}
+	}
+	return nil
+}
+
+// readAlone reports whether the group has moved only by the given entries since it was in the state before.
+// A read blocks, so other clients can move the group meanwhile. The entries that they took are not lost, and
+// XGROUP SETID would rewind the group and deliver them again.
+func (c *redisStreamConsumer) readAlone(before redisInfo, entries []redis.XMessage) (bool, error) {
+	reply := c.client.Do(c.link.life, "xinfo", "groups", c.key)
+	now, last := c.findGroup(reply), before.text("last-delivered-id")
+	if len(entries) > 0 {
+		last = entries[len(entries)-1].ID
+	}
+	// Redis may also correct the counter itself, so a jump proves nothing if the group has one consumer.
+	from, _ := before["entries-read"].(int64)
+	to, _ := now["entries-read"].(int64)
+	consumers, _ := now["consumers"].(int64)
+	return now.text("last-delivered-id") == last && (consumers <= 1 || to-from <= int64(len(entries))), reply.Err()
 }

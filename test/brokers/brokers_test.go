@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nervix-go/nervix/test/nodes"
 )
@@ -268,6 +269,30 @@ func TestRedisTrimmedEntries(t *testing.T) {
 	w.do("STOP")
 	if log := w.node.Log(); strings.Count(log, "trimmed") != 2 {
 		t.Errorf("want two warnings:\n%s", log)
+	}
+}
+
+// Entries that another consumer takes during the ingestor's blocked read are neither lost nor to be read again.
+func TestRedisEntriesOfAnotherConsumer(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, redisKind)
+	w.domain("d", "$CONFIG")
+	w.copyRows("", "")
+	w.do("START")
+	for n := 1; n <= 2; n++ {
+		w.produce(rows(n, n))
+		w.expect(rows(n, n))
+		w.shell(w.in, `printf '%s\n' MULTI "XADD $Q * payload a" "XADD $Q * payload b" `+
+			`"XREADGROUP GROUP g other NOACK STREAMS $Q >" "XTRIM $Q MAXLEN 1" EXEC | $REDIS`, "")
+		if n == 2 {
+			time.Sleep(1500 * time.Millisecond) // this read ends without an entry
+		}
+	}
+	w.produce(rows(3, 3))
+	w.expect(rows(3, 3))
+	w.do("STOP")
+	if log := w.node.Log(); strings.Contains(log, "trimmed") {
+		t.Errorf("a loss was reported:\n%s", log)
 	}
 }
 
