@@ -53,7 +53,8 @@ func TestFastPathsEqualGeneralPaths(t *testing.T) {
 	}
 }
 
-func (w *twins) rarely() bool { return w.IntN(w.rarity) == 0 }
+func (w *twins) rarely() bool     { return w.IntN(w.rarity) == 0 }
+func (w *twins) veryRarely() bool { return w.IntN(w.rarity*w.rarity) == 0 }
 
 func (w *twins) both(f func(*instance)) {
 	f(w.fast)
@@ -74,7 +75,7 @@ func (w *twins) batch() (b Batch, tokens []uint64) {
 			*line-- // the payload continues a line
 		case w.rarely():
 			*line = max(*line-3, 0)
-		case w.rarely() && w.rarely():
+		case w.veryRarely():
 			*offset /= 2 // starts a new reading
 		}
 		positions.Append(binary.LittleEndian.AppendUint32([]byte{0}, w.partition+1))
@@ -82,7 +83,7 @@ func (w *twins) batch() (b Batch, tokens []uint64) {
 		switch {
 		case w.rarely():
 			offsets.Append(-1 - w.Int64N(2))
-		case w.rarely() && w.rarely():
+		case w.veryRarely():
 			offsets.AppendNull()
 		default:
 			offsets.Append(*offset)
@@ -127,9 +128,9 @@ func (w *twins) deliver() {
 				count = w.IntN(4)
 			case w.rarely():
 				w.both(func(i *instance) { i.Rejected(token) })
-			case w.rarely() && w.rarely():
+			case w.veryRarely():
 				w.both(func(i *instance) { i.Undecoded(token) })
-			case w.rarely() && w.rarely():
+			case w.veryRarely():
 				w.both(func(i *instance) { i.Withdrawn(ack.Arrival(token)) })
 			}
 			rows = append(rows, slices.Repeat([]uint64{token}, count)...)
@@ -148,7 +149,7 @@ func (w *twins) number(tokens []uint64) {
 	}
 	limit, times := w.fast.now+int64(MaxAhead), make([]int64, len(tokens))
 	for i := range times {
-		if times[i] = int64(w.arrivals) + w.Int64N(100); w.rarely() && w.rarely() {
+		if times[i] = int64(w.arrivals) + w.Int64N(100); w.veryRarely() {
 			times[i] = limit + w.Int64N(2)
 		}
 	}
