@@ -15,10 +15,11 @@ import (
 )
 
 // twoNodeGraph reads on n1 and writes on n2. Its parameters are the definition of the client and the sink.
+// The relay has room for MAX batches, so that the source reaches MAX however small they are.
 const twoNodeGraph = `CREATE DOMAIN d;
 USE d;
 CREATE SCHEMA item (id I64);
-CREATE RELAY items SCHEMA item UNBRANCHED CAPACITY 2;
+CREATE RELAY items SCHEMA item UNBRANCHED CAPACITY 300;
 CREATE CLIENT sink %s;
 CREATE INGESTOR feed FROM FILE 'd.in' FOLLOW MODE ACK PARALLEL MAX 300 ACK TIMEOUT 30s DECODE JSON TO items;
 CREATE EMITTER out FROM items TO %s ENCODE JSON;
