@@ -164,7 +164,7 @@ func (c *redisStreamConsumer) open(s *source) error {
 // read delivers the group's pending entries, and then new ones.
 //
 // A predecessor whose connection is half open may still be blocked in XREADGROUP. The entries that the
-// server gives to it stay pending, so they are claimed once more after that command must have ended.
+// server delivers to it stay pending, so they are claimed once more after that command must have ended.
 func (c *redisStreamConsumer) read() error {
 	err := c.claimPending()
 	for again := osclock.After(2 * redisBlock); err == nil && again.Left() > 0; {

@@ -46,7 +46,7 @@ type FinishRestore struct {
 // or it has the same Serial and so comes from an earlier attempt.
 type RestoreUsers struct {
 	Users []User
-	// Replace gives existing users the archived password and privileges. They keep their other grants,
+	// Replace sets the archived password and privileges of existing users. They keep their other grants,
 	// and the user of the command stays an administrator.
 	Skip, Replace bool
 }

@@ -103,7 +103,7 @@ func (s *scan) depart(m *member) {
 		s.matched(m, s.matching.byInode[m.inode()])
 		return
 	}
-	s.judge(m)
+	s.checkComplete(m)
 }
 
 // compressed moves a member whose file was removed or left the directory to its compressed or
@@ -152,10 +152,10 @@ func (s *scan) holdsRest(m *member, one beside) bool {
 
 func (m *member) lost() bool { return m.file == nil && m.found.name == "" }
 
-// judge decides whether a departed member is complete: no process has it open for writing, or it
+// checkComplete decides whether a departed member is complete: no process has it open for writing, or it
 // has been idle for lateFor. Idleness counts only once the file is replaced or removed, because its
 // writer may not know of the rotation yet.
-func (s *scan) judge(m *member) {
+func (s *scan) checkComplete(m *member) {
 	d := m.departure
 	if !s.follow {
 		d.complete = true
@@ -220,7 +220,7 @@ func (s *scan) admitRotated(name, home string, one beside) bool {
 	s.call(m, name)
 	ok := s.admit(m, one)
 	if ok {
-		s.judge(m)
+		s.checkComplete(m)
 	}
 	return ok
 }
