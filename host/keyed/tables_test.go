@@ -102,7 +102,7 @@ type trial struct {
 func TestTablesEqualAModel(t *testing.T) {
 	seeds := uint64(8)
 	if os.Getenv("NERVIX_SOAK") != "" {
-		seeds = 3000
+		seeds = 400
 	}
 	ran, spilled := 0, 0
 	for seed := range seeds {

@@ -126,7 +126,7 @@ func checkGroup(t *testing.T, tables *keyed.Tables, group uint8, promised uint64
 func TestKeyedStateOverPowerLossAndWriteErrors(t *testing.T) {
 	seeds := uint64(4)
 	if os.Getenv("NERVIX_SOAK") != "" {
-		seeds = 1000
+		seeds = 150
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

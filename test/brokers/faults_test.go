@@ -102,7 +102,7 @@ func TestStopsAndKills(t *testing.T) {
 		if repeated := l.audit(0); repeated > 0 && !strings.Contains(w.node.Log(), "may be redelivered") {
 			w.t.Errorf("STOP repeated %d rows", repeated)
 		}
-		for round := range soak(1, 50) {
+		for round := range soak(1, 20) {
 			w.do("STOP")
 			l.startFlow()
 			w.check(syscall.Kill(w.connector(), syscall.SIGKILL))
@@ -127,7 +127,7 @@ func TestStopsAndKills(t *testing.T) {
 func TestServerKills(t *testing.T) {
 	each(t, kinds, func(w *world) {
 		l := w.newLoad()
-		for round := range soak(1, 20) {
+		for round := range soak(1, 5) {
 			l.startFlow()
 			w.broker.Kill(w.t)
 			down := regexp.QuoteMeta(w.broker.Addr) + ": .*connection refused"

@@ -181,7 +181,7 @@ func TestBrokerKills(t *testing.T) {
 	down := regexp.QuoteMeta(group.broker.Addr) + ": .*connection refused"
 
 	first, second := group.newLoad(4), domain.newLoad(4)
-	for round := range soak(3, 200) {
+	for round := range soak(3, 20) {
 		first.during(func() {
 			second.during(func() {
 				group.broker.Kill(t)

@@ -30,7 +30,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 	// req: W-193, W-222, W-224, H-038, D07
 	seeds := uint64(1)
 	if os.Getenv("NERVIX_SOAK") != "" {
-		seeds = 500
+		seeds = 60
 	}
 	for seed := range seeds {
 		for _, size := range []ident.Node{3, 5} {

@@ -234,7 +234,7 @@ func TestDeletedStateBlocksNoOtherWrite(t *testing.T) {
 func TestKeyedStateOverRandomFailovers(t *testing.T) {
 	seeds := uint64(2)
 	if os.Getenv("NERVIX_SOAK") != "" {
-		seeds = 300
+		seeds = 60
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

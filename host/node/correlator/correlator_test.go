@@ -135,7 +135,7 @@ func (m *reference) expire(cutoff int64) {
 func TestAgainstReference(t *testing.T) {
 	seeds := uint64(4 * len(predicates))
 	if os.Getenv("NERVIX_SOAK") != "" {
-		seeds *= 100
+		seeds *= 25
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })

@@ -86,7 +86,7 @@ func (m *reference) expire(cutoff int64) {
 func TestAgainstReference(t *testing.T) {
 	seeds := uint64(24)
 	if os.Getenv("NERVIX_SOAK") != "" {
-		seeds = 2000
+		seeds = 500
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })

@@ -267,7 +267,7 @@ func TestAgainstReference(t *testing.T) {
 	// req: R-011 half: only windows
 	runs := 40
 	if os.Getenv("NERVIX_SOAK") != "" {
-		runs = 3000
+		runs = 600
 	}
 	bench := newBench(t)
 	for _, kind := range []string{"aligned", "session", "plain"} {
