@@ -320,12 +320,13 @@ func (m *message) releaseMetadata() {
 	m.metadata = nil
 }
 
-// pickMetadata aligns the metadata columns with decoded rows.
+// pickMetadata aligns the metadata columns with decoded rows. It returns nil if nothing reads them, which
+// saves copying them here and after each filter.
 func (g *group) pickMetadata(rows []int32) []arrow.Array {
-	columns := g.metadata()
-	if columns == nil {
+	if !readsMetadata(g.i.plan) {
 		return nil
 	}
+	columns := g.metadata()
 	out := make([]arrow.Array, len(columns))
 	contiguous := len(rows) > 0
 	for n := 1; n < len(rows) && contiguous; n++ { // the ends do not tell: a payload may give no row, and the next one two

@@ -30,6 +30,12 @@ func metadataColumns(plan *model.Ingestor) []connector.MetadataColumn {
 	return columns
 }
 
+// readsMetadata reports whether an expression or the event time needs the metadata of decoded rows.
+// Error messages take a row's location from the source's batch.
+func readsMetadata(plan *model.Ingestor) bool {
+	return slices.Contains(plan.Source.MetadataRead, true) || eventTimeColumn(plan) >= 0
+}
+
 // eventTimeColumn returns the metadata column that holds the event time of rows, or -1.
 func eventTimeColumn(plan *model.Ingestor) int {
 	if s := plan.Source; !plan.Timestamp.Declared && s.Terms != nil && s.Metadata != nil {
