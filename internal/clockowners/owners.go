@@ -62,6 +62,7 @@ var owners = []Owner{
 	{"host/codec/jaqcodec", Physical, "time.Now time.Since", "the deadline of a jq program"},
 	{"host/control", Physical, "osclock.Every osclock.NewAlarm osclock.Wait osclock.WithTimeout", "housekeeping, installation backoff, settling of commands"},
 	{"host/control", UTC, "osclock.UTC", "the one sample of a START, execution references, expiry of transactions and outcomes"},
+	{"host/control/preflight", UTC, "osclock.UTC", "the date in the names of Parquet files"},
 	{"host/control/remote", Physical, "field:Timeout osclock.Mono osclock.Wait osclock.WithTimeout", "timeouts for leaders and owners"},
 	{"host/edge/admin", Physical, "field:ReadHeaderTimeout", "bound of an HTTP request"},
 	{"host/edge/api", Physical, "field:IdleTimeout field:ReadHeaderTimeout method:SetReadDeadline method:SetWriteDeadline osclock.After osclock.AfterFunc osclock.Every osclock.Mono osclock.Wait osclock.WaitUntil osclock.WithTimeout", "HTTP timeouts, expiry of tokens, age of traffic samples, pacing of rows"},

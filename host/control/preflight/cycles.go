@@ -8,12 +8,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/osclock"
 	"github.com/nervix-go/nervix/host/planner"
 )
 
@@ -99,12 +101,15 @@ func newFlowGraph(domains []catalog.Catalog, budget int, feeds func([]Source, []
 				prefixes.add(c, def)
 				root, file := c.File(def)
 				if _, sink := ast.ConnectionOf(def); file != "" && sink {
+					names := []string{file}
 					if c.UsesParquet(def) {
-						file = parquetFile(file)
+						names = parquetFiles(file)
 					}
-					for _, s := range ident.Subtasks(ast.ParallelismOf(def).Count()) {
-						emitters, sinks = append(emitters, c.Ref(def)),
-							append(sinks, path.Join(root, model.ExpandSubtask(file, s)))
+					for _, name := range names {
+						for _, s := range ident.Subtasks(ast.ParallelismOf(def).Count()) {
+							emitters, sinks = append(emitters, c.Ref(def)),
+								append(sinks, path.Join(root, model.ExpandSubtask(name, s)))
+						}
 					}
 				} else if file != "" {
 					ingestors, sources = append(ingestors, c.Ref(def)), append(sources, Source{root, file})
@@ -124,14 +129,16 @@ func newFlowGraph(domains []catalog.Catalog, budget int, feeds func([]Source, []
 	return f
 }
 
-// parquetFile returns a name like those of the files that a Parquet sink writes for a path. Its time
-// is in the future, so that a glob may select the files of a past month or year.
-func parquetFile(name string) string {
-	const suffix = "20991231T000000.000000Z-abcdefghijkl.parquet"
+// parquetFiles returns names like those that a Parquet sink writes for a path, today and in the far
+// future. A glob that selects only past dates matches neither.
+func parquetFiles(name string) []string {
+	const rest = "T000000.000000Z-abcdefghijkl.parquet"
+	prefix := path.Clean(name) + "/"
 	if stem, ok := strings.CutSuffix(path.Clean(name), ".parquet"); ok {
-		return stem + "-" + suffix
+		prefix = stem + "-"
 	}
-	return path.Join(name, suffix)
+	today := time.Unix(0, osclock.UTC().NS()).UTC().Format("20060102")
+	return []string{prefix + today + rest, prefix + "20991231" + rest}
 }
 
 // firstOnCycle returns the index of the first node that lies on a cycle, or -1, and a diagnostic

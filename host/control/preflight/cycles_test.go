@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
@@ -92,6 +93,8 @@ func TestCyclesThroughGeneratedNames(t *testing.T) {
 		{"FILE 'out/a.parquet'", "FILE 'out/a.parquet'", ""},
 		{"FILE '*.parquet'", "FILE 'out'", ""},
 		{"FILE 'out/202601*'", "FILE 'out'", ""},
+		{"FILE 'out/" + time.Now().UTC().Format("2006") + "*'", "FILE 'out'", `file "out"`},
+		{"FILE 'out/209*'", "FILE 'out'", `file "out"`},
 		{"FILE 'out/*.csv'", "FILE 'out'", ""},
 		{"S3 s BUCKET 'shop' PREFIX 'in'", "S3 same BUCKET 'shop' PREFIX 'in/done/'", `"s3://shop/in/done/"`},
 		{"S3 s BUCKET 'shop'", "S3 s BUCKET 'shop' PREFIX 'out/'", `"s3://shop/out/"`},
