@@ -129,7 +129,7 @@ func (d *directory) requireMatch() error {
 		return nil
 	}
 	full := d.root.Path(d.path)
-	if info, err := os.Stat(full); err == nil && info.IsDir() {
+	if _, err := d.root.Entries(d.path); err == nil {
 		return sdk.Definitive(fmt.Errorf("%s is a directory; read its files with '%s/*%s'", full, d.path, extension))
 	}
 	return sdk.Definitive(fmt.Errorf("%s: no such file; check the path, or add FOLLOW to wait for it", full))
