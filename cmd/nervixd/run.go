@@ -78,7 +78,8 @@ hold. With --data they keep it for the next run, unless --final is given.
 Exit codes:
   0  all input was processed, or a signal stopped the run and it drained
   1  a statement was rejected, a source is blocked or unreadable, a sink did not
-     finish, or rows were skipped and none emitted (with --strict: any skipped)
+     finish, a signal interrupted the start, or rows were skipped and none emitted
+     (with --strict: any skipped)
   2  invalid command line, or the program starts no ingestor
   3  the data directory is locked, corrupt, too new, or not a Nervix directory`,
 		Args: func(_ *cobra.Command, args []string) error {

@@ -158,7 +158,8 @@ func (c *redisStreamConsumer) readAlone(before redisInfo, entries []redis.XMessa
 	if len(entries) > 0 {
 		last = entries[len(entries)-1].ID
 	}
-	// Redis may also correct the counter itself, so a jump proves nothing if the group has one consumer.
+	// If the counter grew by more than these entries, another consumer may have read some. With only one
+	// consumer, Redis has corrected the counter instead.
 	from, _ := before["entries-read"].(int64)
 	to, _ := now["entries-read"].(int64)
 	consumers, _ := now["consumers"].(int64)

@@ -58,7 +58,7 @@ func (p *Progress) add(t *topology) {
 		case ingestor.Blocked:
 			p.Blocked++
 		case ingestor.Running:
-			// Other finite sources are local, or are connectors whose outages a run has always waited for.
+			// A run waits for other sources to recover.
 			if o.Transient != "" && o.Unresolved == 0 && bundled.ClientKind(source.Kind) == "s3" {
 				p.Failing = c.ref.String() + ": " + o.Transient
 			}

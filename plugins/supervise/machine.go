@@ -80,7 +80,7 @@ func (f effect) String() string { return effectNames[f] }
 const (
 	firstBackoff = 100 * time.Millisecond
 	lastBackoff  = 5 * time.Second
-	// stableAfter is how long a process has to run until its next failure is treated as the first.
+	// stableAfter is how long a process or channel has to work until its next failure counts as the first.
 	stableAfter = 2 * time.Second
 	// stopGrace and termGrace bound the polite part of a stop: together below the 5 s within which a connector has to be gone.
 	stopGrace = 2 * time.Second

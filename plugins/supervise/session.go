@@ -40,8 +40,8 @@ type session struct {
 	alarm   *osclock.Alarm
 	armed   bool
 	delay   time.Duration
-	// stable is when the last channel will have been open for stableAfter. retry clears it.
-	stable *osclock.Deadline
+	// stableAt is when the last channel will have been open for stableAfter. retry clears it.
+	stableAt *osclock.Deadline
 }
 
 // note is one message to a session. The mailbox is bounded by the source's credit, one attempt of a sink, and the calls of its user.
@@ -105,15 +105,15 @@ func (s *session) emit(call func()) {
 // established records an open channel. That does not reset the backoff, because many connectors open
 // without error and fail at their first request. Progress resets it, and so does staying open.
 func (s *session) established(channel uint32) {
-	s.channel, s.stable = channel, new(osclock.After(stableAfter))
+	s.channel, s.stableAt = channel, new(osclock.After(stableAfter))
 }
 
 // retry arms the next attempt to open.
 func (s *session) retry() {
-	if s.stable != nil && s.stable.Left() <= 0 {
+	if s.stableAt != nil && s.stableAt.Left() <= 0 {
 		s.delay = 0
 	}
-	s.stable = nil
+	s.stableAt = nil
 	s.delay = min(max(2*s.delay, firstBackoff), lastBackoff)
 	s.alarm.Reset(s.delay)
 	s.armed = true
