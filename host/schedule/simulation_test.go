@@ -237,10 +237,20 @@ func (s *sim) pass(d time.Duration) {
 				s.round(n)
 			}
 		}
+		if s.awaitsUnheardOwner() {
+			s.written = s.now
+		}
 		if !s.restless && !s.disagree && s.now-s.written > 9*time.Second && s.state.Domains["d"].Ownership.Waiting == "" {
 			s.violation = fmt.Sprintf("no writer: from %v to %v", s.written, s.now)
 		}
 	}
+}
+
+// awaitsUnheardOwner reports whether the leader has restarted since the owner last answered. It then gives
+// the owner time to start, which does not count as a pause of the failover.
+func (s *sim) awaitsUnheardOwner() bool {
+	owner, d, now := s.state.Domains["d"].Owner(), s.leader.detector, s.boot(s.leader)
+	return d.Status(owner, now) == schedule.Unknown && d.Age(owner, now) == 0
 }
 
 func (s *sim) harm(n *simNode) {
