@@ -128,10 +128,8 @@ soak: build lake capi onnx onnx-models
 
 SOAK = NERVIX_SOAK=1 NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -vet=off -count=1 -timeout 240m
 .PHONY: soak-programs soak-libraries
-# The longest packages start first, so that the run does not end with one of them alone.
-LONGEST = $(addprefix ./test/,kafka takeover endtoend stateful brokers postgres)
 soak-programs:
-	$(SOAK) -p $(TEST_JOBS) $(filter $(PROGRAM_TESTS),$(LONGEST)) $(filter-out $(LONGEST),$(PROGRAM_TESTS))
+	$(SOAK) -p $(TEST_JOBS) $(PROGRAM_TESTS)
 soak-libraries:
 	nice env $(SOAK) -tags poison $$($(GO) list ./... | grep -v /nervix/test/)
 
