@@ -134,7 +134,8 @@ type sweep struct {
 }
 
 func (s *Tables) startSweep() {
-	s.spill.sweep = &sweep{from: []byte{byte(s.config.Lane)}, filter: filter{first: int(s.spill.entries)}}
+	keys := min(int(s.spill.entries), s.spill.filter.added) // many entries may be of unfiltered tables
+	s.spill.sweep = &sweep{from: []byte{byte(s.config.Lane)}, filter: filter{first: keys}}
 	s.spill.times = timeSample{}
 }
 
@@ -186,14 +187,17 @@ func (s *Tables) continueSweep(limit int) {
 	}
 }
 
-// maintainFilter rebuilds the Bloom filter when most of its keys are no longer spilled. Each step reads
-// more than was spilled since the last, so the sweep ends.
+// maintainFilter rebuilds the Bloom filter when it keeps growing although most of its keys are no longer
+// spilled, or when it is far larger than the whole state needs. Each step reads more than was spilled
+// since the last, so the sweep ends.
 func (s *Tables) maintainFilter() {
 	sp := &s.spill
 	if sp.entries == 0 {
 		return
 	}
-	if sp.sweep == nil && len(sp.filter.stages) > 1 && int64(sp.filter.added) > 2*sp.entries {
+	stale := len(sp.filter.stages) > 1 && int64(sp.filter.added) > 2*sp.entries
+	oversized := int64(sp.filter.capacity) > 4*(sp.entries+int64(s.index.used)+minFilterKeys)
+	if sp.sweep == nil && (stale || oversized) {
 		s.startSweep()
 	}
 	if sp.sweep != nil {

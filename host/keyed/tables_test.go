@@ -471,6 +471,44 @@ func TestMemoryIsBoundedAndReturnsAfterExpiry(t *testing.T) {
 	}
 }
 
+// A sweep leaves a filter of one stage. It must shrink too, although a few entries stay spilled for good.
+func TestFilterShrinksAfterItsEntriesAreDeleted(t *testing.T) {
+	const total, kept = 100_000, 100
+	m := NewMemory()
+	m.Limit = 512 << 10
+	s := load(t, m.Open(1)[0])
+	b := s.Open(nil)
+	for i := range total {
+		if s.Put(b, hashed, []byte(strconv.Itoa(i)), nil); i%1000 == 0 {
+			commit(t, s)
+		}
+	}
+	for s.startSweep(); s.spill.sweep != nil; {
+		commit(t, s)
+	}
+	full := s.spill.filter.bytes
+	if len(s.spill.filter.stages) > 2 || full < total {
+		t.Fatalf("the filter has %d stages and %d bytes", len(s.spill.filter.stages), full)
+	}
+	for i := total - 1; i >= kept; i-- {
+		if s.Delete(b, hashed, []byte(strconv.Itoa(i))); i%1000 == 0 {
+			commit(t, s)
+		}
+	}
+	for range 2 * total / loadBatch {
+		m.Compact()
+		commit(t, s)
+	}
+	if s.Stats().Spilled == 0 || s.spill.filter.bytes > full/10 || s.spill.sweep != nil {
+		t.Errorf("%+v; the filter has %d of %d bytes; sweeping: %t", s.Stats(), s.spill.filter.bytes, full, s.spill.sweep != nil)
+	}
+	for i := range kept {
+		if _, ok := s.Get(b, hashed, []byte(strconv.Itoa(i))); !ok {
+			t.Fatalf("key %d is lost", i)
+		}
+	}
+}
+
 func TestADeduplicationKeyTakesAtMost64Bytes(t *testing.T) {
 	s := load(t, nil)
 	fill(t, s, 0, 100_000, func() {
