@@ -112,13 +112,19 @@ func TestStopsAndKills(t *testing.T) {
 			w.node.Kill()
 			w.startNode(w.node.Options)
 			w.Use(w.name)
-			// Mosquitto can exceed Receive Maximum, and discards unread acknowledgements when a connection is reset.
-			if repeated := l.audit(0); repeated > 2*window && w.kind != mqttKind {
+			if w.kind == mqttKind {
+				// Mosquitto can exceed Receive Maximum, and discards unread acknowledgements when a connection
+				// is reset. It reports no lag either.
+				l.audit(0)
+				continue
+			}
+			// JetStream redelivers only after its acknowledgement wait. By then the output may have every row
+			// already, and the repeats would count against the next round.
+			l.awaitLast()
+			w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
+			if repeated := l.audit(0); repeated > 2*window {
 				w.t.Fatalf("round %d: two kills repeated %d rows, MAX is %d", round, repeated, window)
 			}
-		}
-		if w.kind != mqttKind {
-			w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
 		}
 	})
 }
