@@ -3,8 +3,11 @@
 package postgres
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
+	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,10 +23,14 @@ type capture struct {
 	node    *nodes.Node
 	session *nodes.Session
 	root    string
+
+	// The first parsed bytes of the output have this number of events, and these values of the column n.
+	parsed, events int
+	seen           map[int]bool
 }
 
 func newCapture(t testing.TB, setup, tables string) *capture {
-	c := &capture{database: newDatabase(t, setup)}
+	c := &capture{database: newDatabase(t, setup), seen: map[int]bool{}}
 	c.query(fmt.Sprintf("CREATE PUBLICATION %s FOR TABLE %s;", c.schema, tables))
 	c.createSlot()
 	// The server has room for ten slots. This runs after the nodes have been killed.
@@ -89,18 +96,36 @@ func (c *capture) awaitLines(n int) (lines []string) {
 // awaitRows waits until the column n has had the values 1 to rows, and returns the number of events.
 func (c *capture) awaitRows(rows int) (events int) {
 	c.t.Helper()
+	next := 1
 	nodes.Eventually(c.t, fmt.Sprint("rows 1 to ", rows), func() bool {
-		seen, lines := map[int]bool{}, c.output()
-		for _, line := range lines {
-			var event struct{ Row struct{ N int } }
-			if json.Unmarshal([]byte(line), &event) == nil && 1 <= event.Row.N && event.Row.N <= rows {
-				seen[event.Row.N] = true
-			}
+		c.parseNewEvents()
+		for c.seen[next] {
+			next++
 		}
-		events = len(lines)
-		return len(seen) == rows
+		return next > rows
 	})
-	return events
+	return c.events
+}
+
+// parseNewEvents reads the complete lines that were added to the output since the last call.
+func (c *capture) parseNewEvents() {
+	f, err := os.Open(filepath.Join(c.root, "out"))
+	if err != nil {
+		return // nothing has been written yet
+	}
+	defer f.Close()
+	lines := bufio.NewReader(io.NewSectionReader(f, int64(c.parsed), math.MaxInt32))
+	for {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
+			return
+		}
+		c.parsed, c.events = c.parsed+len(line), c.events+1
+		var event struct{ Row struct{ N int } }
+		if json.Unmarshal(line, &event) == nil {
+			c.seen[event.Row.N] = true
+		}
+	}
 }
 
 func (c *capture) awaitDescription(parts ...string) {
