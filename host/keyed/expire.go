@@ -134,8 +134,9 @@ type sweep struct {
 }
 
 func (s *Tables) startSweep() {
-	keys := min(int(s.spill.entries), s.spill.filter.added) // many entries may be of unfiltered tables
-	s.spill.sweep = &sweep{from: []byte{byte(s.config.Lane)}, filter: filter{first: keys}}
+	// Many entries may be of unfiltered tables. The margin is for those that are spilled meanwhile.
+	keys := min(int(s.spill.entries), s.spill.filter.added)
+	s.spill.sweep = &sweep{from: []byte{byte(s.config.Lane)}, filter: filter{first: keys + keys/8}}
 	s.spill.times = timeSample{}
 }
 
@@ -188,8 +189,8 @@ func (s *Tables) continueSweep(limit int) {
 }
 
 // maintainFilter rebuilds the Bloom filter when it keeps growing although most of its keys are no longer
-// spilled, or when it is far larger than the whole state needs. Each step reads more than was spilled
-// since the last, so the sweep ends.
+// spilled, or when it is far larger than the whole state needs. Each step reads more entries than were
+// added to the filter since the last, so the sweep ends.
 func (s *Tables) maintainFilter() {
 	sp := &s.spill
 	if sp.entries == 0 {

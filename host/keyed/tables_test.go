@@ -471,23 +471,25 @@ func TestMemoryIsBoundedAndReturnsAfterExpiry(t *testing.T) {
 	}
 }
 
-// A sweep leaves a filter of one stage. It must shrink too, although a few entries stay spilled for good.
+// A filter that has stopped growing must shrink too, although a few entries stay spilled for good.
 func TestFilterShrinksAfterItsEntriesAreDeleted(t *testing.T) {
 	const total, kept = 100_000, 100
 	m := NewMemory()
 	m.Limit = 512 << 10
-	s := load(t, m.Open(1)[0])
+	log := &countingLog{Log: m.Open(1)[0]}
+	s := load(t, log)
 	b := s.Open(nil)
 	for i := range total {
 		if s.Put(b, hashed, []byte(strconv.Itoa(i)), nil); i%1000 == 0 {
 			commit(t, s)
 		}
 	}
-	for s.startSweep(); s.spill.sweep != nil; {
-		commit(t, s)
+	if log.reads > total/100 {
+		t.Errorf("%d reads while the state grew", log.reads)
 	}
+	rebuildFilter(t, s)
 	full := s.spill.filter.bytes
-	if len(s.spill.filter.stages) > 2 || full < total {
+	if len(s.spill.filter.stages) != 1 || full < total {
 		t.Fatalf("the filter has %d stages and %d bytes", len(s.spill.filter.stages), full)
 	}
 	for i := total - 1; i >= kept; i-- {
@@ -499,13 +501,49 @@ func TestFilterShrinksAfterItsEntriesAreDeleted(t *testing.T) {
 		m.Compact()
 		commit(t, s)
 	}
-	if s.Stats().Spilled == 0 || s.spill.filter.bytes > full/10 || s.spill.sweep != nil {
-		t.Errorf("%+v; the filter has %d of %d bytes; sweeping: %t", s.Stats(), s.spill.filter.bytes, full, s.spill.sweep != nil)
+	log.reads = 0
+	if commit(t, s); s.Stats().Spilled == 0 || s.spill.filter.bytes > full/4 || log.reads > 0 {
+		t.Errorf("%+v; the filter has %d of %d bytes; an idle commit made %d reads", s.Stats(), s.spill.filter.bytes, full, log.reads)
 	}
 	for i := range kept {
 		if _, ok := s.Get(b, hashed, []byte(strconv.Itoa(i))); !ok {
 			t.Fatalf("key %d is lost", i)
 		}
+	}
+}
+
+func rebuildFilter(t *testing.T, s *Tables) {
+	for s.startSweep(); s.spill.sweep != nil; {
+		s.continueSweep(loadBatch)
+	}
+	commit(t, s)
+}
+
+func TestSmallestFilterIsNotRebuilt(t *testing.T) {
+	m := NewMemory()
+	fill(t, load(t, m.Open(1)[0]), 0, 10, func() {})
+	m.Limit = 1
+	log := &countingLog{Log: m.Open(1)[0]}
+	s := load(t, log)
+	log.reads = 0
+	if commit(t, s); s.Stats().Spilled == 0 || log.reads > 0 {
+		t.Errorf("%+v; an idle commit made %d reads", s.Stats(), log.reads)
+	}
+}
+
+// Of the four entries of a touched branch, only its name is looked up through the filter.
+func TestFilterIsSizedForFilteredEntriesOnly(t *testing.T) {
+	const branches = 20_000
+	m := NewMemory()
+	s := load(t, m.Open(1)[0])
+	for i := range branches {
+		s.Touch(s.Open(keyOf(i)), 1)
+	}
+	commit(t, s)
+	m.Limit = 1
+	s = load(t, m.Open(1)[0])
+	if rebuildFilter(t, s); s.Stats().Spilled < 3*branches || s.spill.filter.capacity > 2*branches {
+		t.Errorf("%+v; the filter has room for %d keys", s.Stats(), s.spill.filter.capacity)
 	}
 }
 
