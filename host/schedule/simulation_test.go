@@ -57,6 +57,9 @@ type process struct {
 	opens, until vtime.Boot
 	released     ident.Revision
 	awake        bool
+	// heard has the nodes that have answered, and probing is the time since the first of them did.
+	heard   map[ident.Node]bool
+	probing time.Duration
 }
 
 type event struct {
@@ -76,7 +79,8 @@ type sim struct {
 	term      uint64
 	outside   []event
 	writer    ident.Revision // the epoch of the last write
-	written   time.Duration
+	written   time.Duration  // from when a pause of the writes is counted
+	landed    time.Duration  // the time of the last write
 	epochs    int
 	violation string
 }
@@ -98,7 +102,7 @@ func (s *sim) due(queue *[]event) {
 }
 
 func (s *sim) restart(n *simNode) {
-	n.inbox, n.process = nil, process{detector: schedule.NewFailureDetector(n.id), applied: n.applied}
+	n.inbox, n.process = nil, process{detector: schedule.NewFailureDetector(n.id), applied: n.applied, heard: map[ident.Node]bool{}}
 	n.timeout = schedule.TimeoutSync{Node: n.id, Incarnation: 1, Timeout: defaults.Timeout}
 	n.released = n.applied.Domains["d"].Ownership.Move
 	s.apply(n, n.applied)
@@ -164,6 +168,7 @@ func (s *sim) round(n *simNode) {
 		n.detector.Probed(other.id, now)
 		if !n.cut && other.reachable() && !other.mute && (s.rule == alwaysAnswers || other.detector.HasLease(s.boot(other))) {
 			n.detector.Heard(other.id, now)
+			n.heard[other.id] = true
 		}
 	}
 	if n.cut || !s.leader.reachable() {
@@ -216,7 +221,7 @@ func (s *sim) write(n *simNode) {
 		} else if o.OwnerEpoch > s.writer {
 			s.epochs++
 		}
-		s.writer, s.written = o.OwnerEpoch, s.now
+		s.writer, s.written, s.landed = o.OwnerEpoch, s.now, s.now
 	})
 }
 
@@ -236,21 +241,28 @@ func (s *sim) pass(d time.Duration) {
 			if (s.now+n.clock)%schedule.TimingOf(n.applied).ProbeInterval < tick {
 				s.round(n)
 			}
+			if len(n.heard) > 0 {
+				n.probing += tick
+			}
 		}
 		if s.awaitsUnheardOwner() {
 			s.written = s.now
 		}
-		if !s.restless && !s.disagree && s.now-s.written > 9*time.Second && s.state.Domains["d"].Ownership.Waiting == "" {
+		if s.expectsWriter() && s.now-s.written > 9*time.Second {
 			s.violation = fmt.Sprintf("no writer: from %v to %v", s.written, s.now)
 		}
 	}
 }
 
-// awaitsUnheardOwner reports whether the leader has restarted since the owner last answered. It then gives
-// the owner time to start, which does not count as a pause of the failover.
+// awaitsUnheardOwner reports whether the leader has restarted since the owner last answered, and is within
+// the time that it gives the owner to start. That time does not count as a pause of the failover.
 func (s *sim) awaitsUnheardOwner() bool {
-	owner, d, now := s.state.Domains["d"].Owner(), s.leader.detector, s.boot(s.leader)
-	return d.Status(owner, now) == schedule.Unknown && d.Age(owner, now) == 0
+	return !s.leader.heard[s.state.Domains["d"].Owner()] && s.leader.probing < 10*time.Second
+}
+
+// expectsWriter reports whether nothing excuses a domain from being written.
+func (s *sim) expectsWriter() bool {
+	return !s.restless && !s.disagree && s.state.Domains["d"].Ownership.Waiting == ""
 }
 
 func (s *sim) harm(n *simNode) {
@@ -296,6 +308,10 @@ func simulate(t *testing.T, seed uint64, rule rule, disagree bool) *sim {
 			s.harm(s.nodes[s.r.IntN(voters)])
 		}
 		s.pass(2*time.Second + s.upTo(10*time.Second))
+		// The fault lasts until the failover has completed or is overdue.
+		for s.violation == "" && s.expectsWriter() && s.now-s.landed > time.Second {
+			s.pass(time.Second)
+		}
 	}
 	return s
 }
