@@ -126,12 +126,15 @@ soak: build lake capi onnx onnx-models
 	tools/servers.sh install
 	NERVIX_SERVERS=required NERVIX_ONNX=required $(MAKE) -k -j2 soak-programs soak-libraries
 
+# The long forms keep whole clusters busy. With more packages than cores, nodes lose their leases and
+# tests time out.
+SOAK_JOBS ?= $(shell nproc)
 SOAK = NERVIX_SOAK=1 NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test -vet=off -count=1 -timeout 240m
 .PHONY: soak-programs soak-libraries
 soak-programs:
-	$(SOAK) -p $(TEST_JOBS) $(PROGRAM_TESTS)
+	$(SOAK) -p $(SOAK_JOBS) $(PROGRAM_TESTS)
 soak-libraries:
-	nice env $(SOAK) -tags poison $$($(GO) list ./... | grep -v /nervix/test/)
+	nice env $(SOAK) -p $$(( ($(SOAK_JOBS) + 1) / 2 )) -tags poison $$($(GO) list ./... | grep -v /nervix/test/)
 
 # The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos. The last ones need
 # CMake, npm and Chromium.
