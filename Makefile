@@ -124,6 +124,7 @@ manual: build
 # only compute, so they get the time in which the tests of programs wait.
 soak: build lake capi onnx onnx-models
 	tools/servers.sh install
+	NERVIX_SOAK=1 $(MAKE) capi-test CAPI_FLAGS='-test.run LongRestorations'
 	NERVIX_SERVERS=required NERVIX_ONNX=required $(MAKE) -k -j2 soak-programs soak-libraries
 
 # The long forms keep whole clusters busy. With more packages than cores, nodes lose their leases and
