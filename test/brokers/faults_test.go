@@ -102,8 +102,8 @@ func TestStopsAndKills(t *testing.T) {
 		if repeated := l.audit(0); repeated > 0 && !strings.Contains(w.node.Log(), "may be redelivered") {
 			w.t.Errorf("STOP repeated %d rows", repeated)
 		}
+		w.do("STOP")
 		for round := range soak(1, 20) {
-			w.do("STOP")
 			l.startFlow()
 			w.check(syscall.Kill(w.connector(), syscall.SIGKILL))
 			l.awaitLast()
@@ -112,17 +112,16 @@ func TestStopsAndKills(t *testing.T) {
 			w.node.Kill()
 			w.startNode(w.node.Options)
 			w.Use(w.name)
-			if w.kind == mqttKind {
-				// Mosquitto can exceed Receive Maximum, and discards unread acknowledgements when a connection
-				// is reset. It reports no lag either.
+			// JetStream redelivers only after its acknowledgement wait, when the output may have every row
+			// already. The repeats must not count against the next round, so wait for them and drain.
+			if l.awaitLast(); w.kind == mqttKind { // it reports no lag
 				l.audit(0)
-				continue
+			} else {
+				w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
 			}
-			// JetStream redelivers only after its acknowledgement wait. By then the output may have every row
-			// already, and the repeats would count against the next round.
-			l.awaitLast()
-			w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
-			if repeated := l.audit(0); repeated > 2*window {
+			w.do("STOP")
+			// Mosquitto can exceed Receive Maximum, and discards unread acknowledgements when a connection is reset.
+			if repeated := l.audit(0); repeated > 2*window && w.kind != mqttKind {
 				w.t.Fatalf("round %d: two kills repeated %d rows, MAX is %d", round, repeated, window)
 			}
 		}
