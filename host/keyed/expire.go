@@ -130,7 +130,7 @@ func (ts *timeSample) worthSweeping(t Table, before int64) bool {
 type sweep struct {
 	from   []byte // the next key, in a group of this lane
 	filter filter
-	behind int // entries spilled since the last step
+	behind int // keys added to the filter by spills since the last step
 }
 
 func (s *Tables) startSweep() {
@@ -189,8 +189,9 @@ func (s *Tables) continueSweep(limit int) {
 }
 
 // maintainFilter rebuilds the Bloom filter when it keeps growing although most of its keys are no longer
-// spilled, or when it is far larger than the whole state needs. Each step reads more entries than were
-// added to the filter since the last, so the sweep ends.
+// spilled, or when it is far larger than the whole state needs. Each step reads four entries for each
+// key that a spill has added since the last. A new branch stores one filtered entry and at most three
+// others, so the sweep advances faster than the state grows.
 func (s *Tables) maintainFilter() {
 	sp := &s.spill
 	if sp.entries == 0 {

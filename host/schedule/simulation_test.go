@@ -102,7 +102,8 @@ func (s *sim) due(queue *[]event) {
 }
 
 func (s *sim) restart(n *simNode) {
-	n.inbox, n.process = nil, process{detector: schedule.NewFailureDetector(n.id), applied: n.applied, heard: map[ident.Node]bool{}}
+	n.inbox, n.process = nil, process{detector: schedule.NewFailureDetector(n.id), applied: n.applied}
+	n.heard = map[ident.Node]bool{}
 	n.timeout = schedule.TimeoutSync{Node: n.id, Incarnation: 1, Timeout: defaults.Timeout}
 	n.released = n.applied.Domains["d"].Ownership.Move
 	s.apply(n, n.applied)
@@ -260,7 +261,7 @@ func (s *sim) awaitsUnheardOwner() bool {
 	return !s.leader.heard[s.state.Domains["d"].Owner()] && s.leader.probing < 10*time.Second
 }
 
-// expectsWriter reports whether nothing excuses a domain from being written.
+// expectsWriter reports whether the domain must have a writer.
 func (s *sim) expectsWriter() bool {
 	return !s.restless && !s.disagree && s.state.Domains["d"].Ownership.Waiting == ""
 }

@@ -24,7 +24,8 @@ type capture struct {
 	session *nodes.Session
 	root    string
 
-	// The first parsed bytes of the output have this number of events, and these values of the column n.
+	// parsed is the offset in the output that has been read. events counts the lines before it, and seen
+	// has their values of the column n.
 	parsed, events int
 	seen           map[int]bool
 }
