@@ -61,7 +61,12 @@ func BenchmarkParquet(b *testing.B) {
 					"FILTER WHERE input.quantity < 8 TO items INHERIT ALL EXCEPT customer SET customer = upper(input.customer)",
 				"CREATE EMITTER writer FROM items TO FILE 'out' COMMIT EACH 1s MAX SIZE 8MiB ENCODE USING pq "+
 					"FLUSH EACH 100ms MAX BATCH SIZE 1MiB")))
-			b.Run("nervix", func(b *testing.B) { measure(b, dir, rows, &firstPeak, nodes.Built().Daemon, "run", "p.nspl") })
+			b.Run("nervix", func(b *testing.B) {
+				if err := os.RemoveAll(dir + "/out"); err != nil { // -count repeats only this function
+					b.Fatal(err)
+				}
+				measure(b, dir, rows, &firstPeak, nodes.Built().Daemon, "run", "p.nspl")
+			})
 			b.Run("duckdb", func(b *testing.B) {
 				seconds, _ := strconv.ParseFloat(python(b, `import time
 db = duckdb.connect(config={"threads": 1})
