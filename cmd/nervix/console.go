@@ -33,7 +33,8 @@ func consoleCommand(t terminal, o *options) *cobra.Command {
 			login, err := c.ConsoleLogin(cmd.Context())
 			switch {
 			case errors.Is(err, client.ErrRejected):
-				return exit(exitFailed, "node %s has no console\n  hint: start it with --console-listen and a free address", c.Node())
+				return exit(exitFailed,
+					"node %s has no console\n  hint: start it with --console-listen and a free address", c.Node())
 			case err != nil:
 				return exit(exitConnect, "%v", err)
 			case o.format == formatJSONL:

@@ -174,7 +174,8 @@ func statements(ctx context.Context, t terminal, o options) error {
 	if o.atomic && o.domain == "" {
 		return usage("--atomic needs --domain, because a transaction belongs to one domain")
 	}
-	b := &batch{source: src, domain: strings.ToLower(o.domain), keepGoing: o.onError == "continue", print: p, reference: o.reference}
+	b := &batch{source: src, domain: strings.ToLower(o.domain), keepGoing: o.onError == "continue", print: p,
+		reference: o.reference}
 	if src.needsNode() {
 		c, err := connect(ctx, t, o)
 		if err != nil {

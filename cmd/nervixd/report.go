@@ -31,7 +31,8 @@ func writeReport(w io.Writer, format string, r engine.Report, took time.Duration
 		}
 	}
 	for _, p := range r.Processors {
-		fmt.Fprintf(w, "%s %s.%s: received=%d rejected=%d%s%s%s\n", strings.ToLower(p.Kind.String()), p.Domain, p.Name, p.Received,
+		fmt.Fprintf(w, "%s %s.%s: received=%d rejected=%d%s%s%s\n",
+			strings.ToLower(p.Kind.String()), p.Domain, p.Name, p.Received,
 			total(p.Rejected), reasons(p.Rejected), ifAny("filtered", p.Filtered), stateText(p.State))
 		writeRoutes(w, p.Routes)
 	}

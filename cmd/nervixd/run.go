@@ -162,7 +162,8 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	n, err := daemon.Open(ctx, daemon.Options{
 		Data: o.data, Temporary: temporary, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(),
 		StateMemory: int64(o.stateMemory),
-		Log:         o.nodeLog(r.log), LogFailed: logFailed, Outdated: func(d *registry.Domain) bool { return again.outdated(ctx, d) },
+		Log:         o.nodeLog(r.log), LogFailed: logFailed,
+		Outdated:     func(d *registry.Domain) bool { return again.outdated(ctx, d) },
 		DrainTimeout: o.drain, HTTP: o.http, HTTPS: o.https, Secrets: o.secrets,
 		BuiltIn: builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
 	})
@@ -347,7 +348,8 @@ func (r *fileRun) checkRunning(path string) error {
 	case r.node.HasEndpoints(): // listen says how to stop
 	case r.node.Engine().Progress().Finite == 0:
 		fmt.Fprintf(stderr, "nervixd: no finite source runs after the last statement of %s; press Ctrl-C to stop\n"+
-			"  hint: brokers, polling, change capture and FOLLOW wait for new data; without FOLLOW, a file is read to its end\n", path)
+			"  hint: brokers, polling, change capture and FOLLOW wait for new data; "+
+			"without FOLLOW, a file is read to its end\n", path)
 	}
 	return nil
 }

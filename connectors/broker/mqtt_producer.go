@@ -78,7 +78,8 @@ func (p *mqttProducer) send(f *flight) (err error) {
 		}
 		for ; next < f.len() && unconfirmed < quota; next++ {
 			if size := p.packetSize(f.payload(next)); size > limit {
-				f.reject(next, fmt.Sprintf("the message is too large: its packet has %d bytes, the broker's limit is %d", size, limit))
+				f.reject(next,
+					fmt.Sprintf("the message is too large: its packet has %d bytes, the broker's limit is %d", size, limit))
 				continue
 			}
 			out = append(out, &packets.Publish{Topic: p.topic, QoS: p.qos, PacketID: uint16(next + 1), Payload: f.payload(next)})

@@ -23,7 +23,8 @@ func describe() sdk.Connector {
 			},
 			Source: &descriptor.Source{
 				Options: append(path,
-					descriptor.Option{Name: "separator", Type: descriptor.TypeString, Help: "cell separator, one character (default: detected from the header)"},
+					descriptor.Option{Name: "separator", Type: descriptor.TypeString,
+						Help: "cell separator, one character (default: detected from the header)"},
 					descriptor.Option{Name: "null", Type: descriptor.TypeString, Help: "a cell with this text counts as empty"},
 				),
 				Metadata: []descriptor.Column{ // metadata.path, metadata.line and metadata.offset of an ingestor

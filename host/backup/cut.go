@@ -83,7 +83,8 @@ func (s *Service) cut(ctx context.Context, ld *control.Leader, q cutRequest) (ou
 		pins.Frozen = true
 		err = s.pinFrozen(ctx, ld, pins, min(cmp.Or(time.Duration(q.Options.TimeoutNS), defaultTimeout), maxTimeout), &out)
 	}
-	if now := s.state().Domains[d.Name]; now == nil || !now.OwnedAsAt(at.Revision) || now.Status != d.Status || now.Attempt != d.Attempt {
+	if now := s.state().Domains[d.Name]; now == nil || !now.OwnedAsAt(at.Revision) || now.Status != d.Status ||
+		now.Attempt != d.Attempt {
 		err = failed(fault.BackupInterrupted, "domain "+string(d.Name)+" moved, restarted or stopped during its backup")
 	}
 	return out, err
@@ -112,10 +113,13 @@ func errThawed(domain ident.Domain) error {
 }
 
 // pinFrozen pauses a running domain around pinAll, and records the pause in out.
-func (s *Service) pinFrozen(ctx context.Context, ld *control.Leader, q pinRequest, timeout time.Duration, out *cutResponse) error {
+func (s *Service) pinFrozen(
+	ctx context.Context, ld *control.Leader, q pinRequest, timeout time.Duration, out *cutResponse,
+) error {
 	began, deadline := osclock.Mono(), osclock.After(timeout)
 	timedOut := func(why string) error {
-		return failed(fault.BackupTimeout, "domain "+string(q.Domain)+" did not drain within "+timeout.String()+" and keeps running: "+why)
+		return failed(fault.BackupTimeout,
+			"domain "+string(q.Domain)+" did not drain within "+timeout.String()+" and keeps running: "+why)
 	}
 	resume, err := ld.Freeze(ctx, q.Domain, timeout)
 	if code := fault.CodeOf(err); code == fault.DomainBusy || code == fault.WasmPause {
@@ -191,7 +195,8 @@ func definitionsOf(d *registry.Domain) backupfmt.Definitions {
 			if v.State == registry.VersionCompleted {
 				r.Versions = append(r.Versions, backupfmt.Version{
 					Number: v.Number, BLAKE3: hex.EncodeToString(v.Digest[:]), ArchiveBytes: v.ArchiveBytes, Files: v.Files,
-					Bytes: v.Bytes, Upload: v.Upload.String(), Owner: v.Owner, AdmittedNS: v.Admitted.NS(), CompletedNS: v.Completed.NS(),
+					Bytes: v.Bytes, Upload: v.Upload.String(), Owner: v.Owner,
+					AdmittedNS: v.Admitted.NS(), CompletedNS: v.Completed.NS(),
 				})
 			}
 		}
@@ -199,7 +204,8 @@ func definitionsOf(d *registry.Domain) backupfmt.Definitions {
 	}
 	for _, name := range d.Renewed() {
 		l := d.Lifetimes(name)
-		g := backupfmt.Generations{Processor: name, Default: l.Default, Highest: l.Highest, Carried: l.Carried, Branches: map[string]uint64{}}
+		g := backupfmt.Generations{Processor: name, Default: l.Default, Highest: l.Highest, Carried: l.Carried,
+			Branches: map[string]uint64{}}
 		for _, b := range l.Branches() {
 			g.Branches[b.Branch] = b.Generation
 		}

@@ -179,7 +179,8 @@ func (s *Service) release(_ context.Context, id pinID) (nothing, error) {
 	}
 	s.mu.Unlock()
 	if release == nil || !release() {
-		return nothing{}, failed(fault.BackupInterrupted, "the owners did not all take their snapshots within "+holdTimeout.String())
+		return nothing{}, failed(fault.BackupInterrupted,
+			"the owners did not all take their snapshots within "+holdTimeout.String())
 	}
 	return nothing{}, nil
 }
@@ -344,7 +345,8 @@ func (x *exporter) add(l operator.Location, subtask uint8, key []byte, value ...
 		if err := x.flush(); err != nil {
 			return err
 		}
-		x.section = backupfmt.Section{Kind: sectionKinds[l.Storage], Domain: x.domain.Name, Task: task, Fingerprint: l.Fingerprint}
+		x.section = backupfmt.Section{Kind: sectionKinds[l.Storage], Domain: x.domain.Name, Task: task,
+			Fingerprint: l.Fingerprint}
 	}
 	if x.content = backupfmt.AppendRecord(x.content, key, value...); len(x.content) > backupfmt.MaxSectionBytes {
 		return fault.New(fault.StateUnreadable, "backup", l.Ref, "one entry of its state is too large for an archive", nil)

@@ -117,7 +117,8 @@ func (r *restorer) planDomain(ctx context.Context, d backupfmt.Domain) (*target,
 			return nil, fault.Diagnostics{{
 				Stage: fault.StagePlan, Code: fault.ResourceMissing,
 				Hint: "upload the same files to any resource first, or use a backup with resources",
-				Message: fmt.Sprintf("neither the archive nor this cluster has the files of version %d of RESOURCE %s in domain %s (blake3 %x)",
+				Message: fmt.Sprintf("neither the archive nor this cluster has the files of version %d "+
+					"of RESOURCE %s in domain %s (blake3 %x)",
 					v.Number, v.Resource, d.Name, v.Digest[:]),
 			}}
 		}

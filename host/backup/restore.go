@@ -302,7 +302,8 @@ func (r *restorer) spread(ctx context.Context, t *target, attempt ident.Revision
 		return err
 	}
 	for _, v := range versions {
-		if err := r.cfg.Mirror.Spread(mirror.Upload{Domain: t.Name, Resource: v.Resource, Version: v.Number, Digest: v.Digest}); err != nil {
+		upload := mirror.Upload{Domain: t.Name, Resource: v.Resource, Version: v.Number, Digest: v.Digest}
+		if err := r.cfg.Mirror.Spread(upload); err != nil {
 			return err
 		}
 	}
@@ -323,7 +324,8 @@ func (r *restorer) writeState(ctx context.Context, t *target, attempt ident.Revi
 	byOwner, total := map[ident.Node][]int{}, uint64(0)
 	for _, i := range r.sections[t.archived.Name] {
 		s := r.archive.Manifest.Sections[i]
-		if s.Kind.IsState() && !r.options.WithoutState && (s.Kind != backupfmt.PositionsSection || !r.options.WithoutSourceOffsets) {
+		if s.Kind.IsState() && !r.options.WithoutState &&
+			(s.Kind != backupfmt.PositionsSection || !r.options.WithoutSourceOffsets) {
 			owner := d.Shard(shardOf(d, s.Task)).Owner()
 			byOwner[owner], total = append(byOwner[owner], i), total+s.Size
 		}
@@ -345,7 +347,9 @@ func (r *restorer) writeState(ctx context.Context, t *target, attempt ident.Revi
 }
 
 // send has one owner import some sections.
-func (r *restorer) send(ctx context.Context, owner ident.Node, request importRequest, sections []int) (warnings []string, _ error) {
+func (r *restorer) send(
+	ctx context.Context, owner ident.Node, request importRequest, sections []int,
+) (warnings []string, _ error) {
 	stream, err := r.network.Open(ctx, owner, importOperation)
 	if err != nil {
 		return nil, err

@@ -56,7 +56,8 @@ func (r *Runtime) paths() (plugin, library string, err error) {
 		return "", "", err
 	}
 	if _, err := os.Stat(plugin); errors.Is(err, os.ErrNotExist) {
-		return "", "", failure(fault.ONNXRuntime, "the plugin %s is not installed; `make onnx` builds it and installs ONNX Runtime", plugin)
+		return "", "", failure(fault.ONNXRuntime,
+			"the plugin %s is not installed; `make onnx` builds it and installs ONNX Runtime", plugin)
 	}
 	if r.Library != "" {
 		library, err = filepath.Abs(r.Library)

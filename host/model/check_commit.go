@@ -58,7 +58,8 @@ func (n *node) statelessNeighbors(next func(ident.Ref) iter.Seq[ident.Ref]) []id
 	found := []ident.Ref{n.e.ref}
 	for i := 0; i < len(found); i++ {
 		if i > 0 && found[i].Kind != ident.KindRelay {
-			if def, ok := n.b.c.now.Find(found[i]).(*ast.CreateProcessor); !ok || ast.ProcessorOf(def).Attachment == ast.Detached {
+			def, ok := n.b.c.now.Find(found[i]).(*ast.CreateProcessor)
+			if !ok || ast.ProcessorOf(def).Attachment == ast.Detached {
 				continue
 			}
 		}

@@ -374,7 +374,10 @@ func (n *node) storedFunctions() (text string) {
 
 // callsGuests reports whether the operator reads relays and calls a WASM function, directly or not.
 func (n *node) callsGuests() bool {
-	return len(n.b.g.UDFs) > 0 && n.kind.Inputs != ast.NoRelays && slices.ContainsFunc(n.e.def.References(), func(ref ast.Reference) bool {
+	if len(n.b.g.UDFs) == 0 || n.kind.Inputs == ast.NoRelays {
+		return false
+	}
+	return slices.ContainsFunc(n.e.def.References(), func(ref ast.Reference) bool {
 		f := n.b.g.function(ref.Name)
 		return ref.Kind == ident.KindUDF && f != nil && f.Guests
 	})

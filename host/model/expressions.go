@@ -50,7 +50,9 @@ func (n *node) construct(c ast.Construct, output *types.Schema, span fault.Span)
 // constructSet compiles SET and WHERE of a route that has no input row to inherit from.
 func (n *node) constructSet(route ast.Route, rec construct.Records, output *types.Schema) *construct.Plan {
 	rec.Input = nil
-	plan, faults := construct.CheckSet(construct.Route{Construct: route.Construct, Records: rec, Output: output, Span: route.To.Span})
+	plan, faults := construct.CheckSet(construct.Route{
+		Construct: route.Construct, Records: rec, Output: output, Span: route.To.Span,
+	})
 	n.r.all(faults)
 	return plan
 }
@@ -59,7 +61,9 @@ func (n *node) constructSet(route ast.Route, rec construct.Records, output *type
 func (n *node) generated(route ast.Route, output *types.Schema) *construct.Plan {
 	rec := n.records()
 	rec.Input = nil
-	plan, faults := construct.CheckGenerated(construct.Route{Construct: route.Construct, Records: rec, Output: output, Span: route.To.Span})
+	plan, faults := construct.CheckGenerated(construct.Route{
+		Construct: route.Construct, Records: rec, Output: output, Span: route.To.Span,
+	})
 	n.r.all(faults)
 	return plan
 }

@@ -345,7 +345,8 @@ var definitions = [metricCount]definition{
 		false, []string{"domain", "kind", "name", "node", "direction", "state"},
 	},
 	RelayChannelUnacknowledged: {
-		"nervix_relay_channel_unacknowledged_batches", "Batches that have crossed a relay's channels and wait for acknowledgements.",
+		"nervix_relay_channel_unacknowledged_batches",
+		"Batches that have crossed a relay's channels and wait for acknowledgements.",
 		false, []string{"domain", "kind", "name", "node", "direction"},
 	},
 	ReplicationPending: {

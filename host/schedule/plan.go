@@ -196,7 +196,9 @@ func (p *Plan) ranked(keep func(ident.Node) bool, costs func(ident.Node) []int) 
 	for i, n := range list {
 		scores[i] = scored{n, costs(n)}
 	}
-	slices.SortFunc(scores, func(a, b scored) int { return cmp.Or(slices.Compare(a.costs, b.costs), cmp.Compare(a.node, b.node)) })
+	slices.SortFunc(scores, func(a, b scored) int {
+		return cmp.Or(slices.Compare(a.costs, b.costs), cmp.Compare(a.node, b.node))
+	})
 	for i, s := range scores {
 		list[i] = s.node
 	}

@@ -102,7 +102,8 @@ func (d *keyedDB) commit(round []*deltaRequest) {
 		b := db.NewBatchWithSize(bytes+64*(len(admitted)+1), pebble.WithMaxRetainedSizeBytes(2*keyedRoundBytes))
 		for _, r := range admitted {
 			if r.at.Revision == 1 {
-				if err := b.Set(slotKey(keyedCatalog, r.stream.slot), appendKeyedID([]byte{catalogVersion}, r.stream.id), nil); err != nil {
+				entry := appendKeyedID([]byte{catalogVersion}, r.stream.id)
+				if err := b.Set(slotKey(keyedCatalog, r.stream.slot), entry, nil); err != nil {
 					return err
 				}
 			}

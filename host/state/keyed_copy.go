@@ -376,10 +376,12 @@ func (w *KeyedWriter) keep(first, end int) (err error) {
 	if p == nil || p.st == nil || first == end {
 		return nil
 	}
-	return errors.Join(scanEntries(p.snapshot, groupBound(p.st.slot, first), groupBound(p.st.slot, end), false, func(key, value []byte) bool {
+	from, to := groupBound(p.st.slot, first), groupBound(p.st.slot, end)
+	scanErr := scanEntries(p.snapshot, from, to, false, func(key, value []byte) bool {
 		err = w.add(key, value)
 		return err == nil
-	}), err)
+	})
+	return errors.Join(scanErr, err)
 }
 
 func (w *KeyedWriter) add(key, value []byte) error {

@@ -98,7 +98,10 @@ func checkForeign(p Package, path string, report func(string, ...any)) {
 			report("imports %s; Arrow IPC is read and written at borders only, behind host/arrowipc", path)
 		}
 	case below(path, arrow):
-		if slices.ContainsFunc([]string{"host/kernel/ident", "host/kernel/vtime", "host/kernel/lineage", "host/kernel/fault", "host/nspl"}, func(m string) bool { return below(p.Path, m) }) {
+		withoutArrow := []string{
+			"host/kernel/ident", "host/kernel/vtime", "host/kernel/lineage", "host/kernel/fault", "host/nspl",
+		}
+		if slices.ContainsFunc(withoutArrow, func(m string) bool { return below(p.Path, m) }) {
 			report("imports %s; Arrow begins at batch and types", path)
 		}
 	}

@@ -183,7 +183,8 @@ func loadModel(h hello) (_ *model, signature answer, err error) {
 	err = errors.Join(
 		options.SetIntraOpNumThreads(h.Threads), options.SetInterOpNumThreads(1),
 		options.AddSessionConfigEntry("session.intra_op.allow_spinning", "0"), // the node needs the cores too
-		options.SetMemPattern(false),                                          // the runtime would keep a pattern for every size of batch
+		// The runtime would keep a pattern for every size of batch.
+		options.SetMemPattern(false),
 	)
 	if err != nil {
 		return nil, signature, err

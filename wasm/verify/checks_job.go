@@ -248,7 +248,8 @@ func jobFailures(k *kit) error {
 		return err
 	}
 	command := func(sensor string) error {
-		_, err := w.batch(jobBatch(jobOwn(), []jobInput{{sensor: "east"}, {sensor: "!other"}, {sensor: sensor}, {sensor: "!trap"}}))
+		_, err := w.batch(jobBatch(jobOwn(),
+			[]jobInput{{sensor: "east"}, {sensor: "!other"}, {sensor: sensor}, {sensor: "!trap"}}))
 		return err
 	}
 	if err := rejects(command("!fail"), protocol.StageBatch, "-6", "row 2 of the batch asks for a failure"); err != nil {

@@ -35,7 +35,8 @@ func start(nervixd string) (*node, error) {
 	}
 	data := filepath.Join(folder, "data")
 	n := &node{folder: folder, cmd: exec.Command(nervixd, "dev", "--data", data, "--file-root", folder,
-		"--session-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0", "--console-listen=off")}
+		"--session-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
+		"--console-listen=off")}
 	n.cmd.Stderr = &n.log
 	if err := n.ready(filepath.Join(data, "context.json")); err != nil {
 		n.stop()

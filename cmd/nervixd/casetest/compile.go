@@ -48,7 +48,8 @@ func (p *Program) Compile(c *casefile.Case, dir string) (*Case, error) {
 			if s.until < now && s.Duration > 0 {
 				err = casefile.Errorf(s.Line, "the clock cannot pass the year 2261")
 			} else if s.until < now {
-				err = casefile.Errorf(s.Line, "the clock is at %s and cannot go back; begin the case with `start TIME`", FormatTime(now))
+				err = casefile.Errorf(s.Line, "the clock is at %s and cannot go back; begin the case with `start TIME`",
+					FormatTime(now))
 			}
 			now = s.until
 		case casefile.Feed:
@@ -151,7 +152,8 @@ func (p *Program) compileExpect(s *step) (err error) {
 	}
 	for _, row := range s.Rows {
 		if key, found := casefile.DuplicateKey(row.Text); found && s.isJSON && !row.Raw {
-			return casefile.Errorf(row.Line, `the row has the key %.40q twice; remove one, or expect the exact bytes with raw "..."`, key)
+			return casefile.Errorf(row.Line,
+				`the row has the key %.40q twice; remove one, or expect the exact bytes with raw "..."`, key)
 		}
 	}
 	return nil

@@ -154,12 +154,13 @@ type logBuffer struct {
 }
 
 func (b *logBuffer) handler() slog.Handler {
-	return slog.NewTextHandler(b, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+	withoutTime := func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey { // it is not the simulated time
 			return slog.Attr{}
 		}
 		return a
-	}})
+	}
+	return slog.NewTextHandler(b, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: withoutTime})
 }
 
 // Write takes one record.

@@ -243,7 +243,8 @@ func (n *Node) observeResource(ctx context.Context, d *registry.Domain, stmt *as
 	}
 	uses := func(user ident.Ref, m model.Module) {
 		if m.Resource == name && wanted(m.Version) {
-			seen.Usages = append(seen.Usages, describe.ResourceUsage{Kind: user.Kind, Name: user.Name, Version: m.Version, File: m.File})
+			seen.Usages = append(seen.Usages,
+				describe.ResourceUsage{Kind: user.Kind, Name: user.Name, Version: m.Version, File: m.File})
 		}
 	}
 	for _, f := range graph.UDFs {

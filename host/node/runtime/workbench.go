@@ -55,7 +55,8 @@ func (b Benches) At(l *lanes.Lane) *Workbench { return b[l.Index()].active }
 // Begin sets up a unit of work over the columns of an input record; groups are the branches of its
 // rows, or nil.
 func (w *Workbench) Begin(input arrow.RecordBatch, groups []batch.Group, now vtime.Logical) {
-	w.Env = expr.Env{Rows: int(input.NumRows()), Now: now, Random: w.random, Alloc: w.alloc, Scratch: w.scratch, Section: w.section}
+	w.Env = expr.Env{Rows: int(input.NumRows()), Now: now, Random: w.random, Alloc: w.alloc, Scratch: w.scratch,
+		Section: w.section}
 	w.Env.Columns[expr.RecordInput], w.Env.Columns[expr.RecordState] = SplitState(input)
 	w.Env.Branch = w.branch.over(groups)
 }

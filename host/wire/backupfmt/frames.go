@@ -46,7 +46,8 @@ func (r Request) Invalid() string {
 		return "a request is either a backup or a restore"
 	case r.Socket != nil && !r.Socket.valid():
 		return "the name and the keys of a socket have 26 to 64 of the characters A-Z 2-7"
-	case b != nil && (b.TimeoutNS < 0 || b.WithoutState && b.WithoutPause || b.TimeoutNS > 0 && (b.WithoutState || b.WithoutPause)):
+	case b != nil && (b.TimeoutNS < 0 || b.WithoutState && b.WithoutPause ||
+		b.TimeoutNS > 0 && (b.WithoutState || b.WithoutPause)):
 		return "a backup takes only one of WITHOUT STATE, WITHOUT PAUSE and a positive TIMEOUT"
 	case b != nil:
 		names = append(names, b.Domain)

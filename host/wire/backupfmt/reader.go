@@ -65,7 +65,8 @@ func foreign(start []byte) string {
 		{"\x1f\x8b", "gzip"}, {"\x28\xb5\x2f\xfd", "zstd"}, {"\xfd7zXZ\x00", "xz"}, {"BZh", "bzip2"}, {"\x04\x22\x4d\x18", "lz4"},
 	} {
 		if bytes.HasPrefix(start, []byte(c.magic)) {
-			return "the file is compressed; unpack it with `" + c.program + " -dc FILE`, and pass - as the path to read from a pipe"
+			return "the file is compressed; unpack it with `" + c.program +
+				" -dc FILE`, and pass - as the path to read from a pipe"
 		}
 	}
 	switch {
