@@ -32,3 +32,6 @@ func splitObjects(buf []byte, out []Cursor, at, end, row int) int
 
 //go:noescape
 func prefixChecksums(sums []uint32, text []byte, ends []int32, crc uint32) int
+
+//go:noescape
+func readIntegers(buf []byte, cursors []Cursor, out []uint64) int

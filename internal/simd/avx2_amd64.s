@@ -424,3 +424,82 @@ lastBytes:
 checked:
 	MOVQ BX, ret+80(FP)
 	RET
+
+// From offset n, alignRight is the shuffle that moves the first n bytes of a vector to its end.
+DATA  alignRight<>+0(SB)/8, $0x8080808080808080
+DATA  alignRight<>+8(SB)/8, $0x8080808080808080
+DATA  alignRight<>+16(SB)/8, $0x0706050403020100
+DATA  alignRight<>+24(SB)/8, $0x0f0e0d0c0b0a0908
+GLOBL alignRight<>(SB), RODATA|NOPTR, $32
+
+// REPEAT fills a half vector with 32 bits.
+#define REPEAT(bits, x) MOVL bits, AX; VMOVD AX, x; VPBROADCASTD x, x
+
+// func readIntegers(buf []byte, cursors []Cursor, out []uint64) int
+TEXT ·readIntegers(SB), NOSPLIT, $0-80
+	MOVQ buf_base+0(FP), SI
+	MOVQ buf_len+8(FP), R8
+	MOVQ cursors_base+24(FP), DI
+	MOVQ cursors_len+32(FP), R12
+	MOVQ out_base+48(FP), R9
+	MOVQ out_len+56(FP), R13
+	LEAQ alignRight<>(SB), R10
+	REPEAT($0x30303030, X0)
+	REPEAT($0x09090909, X1)
+	REPEAT($0x010a010a, X5)    // 10 and 1
+	REPEAT($0x00010064, X6)    // 100 and 1
+	REPEAT($0x00012710, X7)    // 10,000 and 1
+	SUBQ $16, R8
+	XORL CX, CX
+
+cursor:
+	CMPQ      CX, R12
+	JGE       out
+	MOVL      (DI), BX          // At
+	MOVL      8(DI), R11        // Row
+	CMPQ      BX, R8
+	JGT       out
+	CMPQ      R11, R13
+	JGE       out
+	VMOVDQU   (SI)(BX*1), X3
+	VPSUBB    X0, X3, X3
+	VPMINUB   X1, X3, X4
+	VPCMPEQB  X3, X4, X4
+	VPMOVMSKB X4, AX
+	NOTL      AX
+	TZCNTL    AX, AX            // the number of digits
+	LEAL      -1(AX), DX
+	CMPL      DX, $15
+	JCC       out
+	CMPB      (SI)(BX*1), $0x30
+	JNE       follows
+	TESTL     DX, DX
+	JNZ       out
+
+follows:
+	ADDQ       AX, BX
+	MOVBLZX    (SI)(BX*1), DX
+	CMPL       DX, $0x2e
+	JEQ        out
+	ORL        $0x20, DX
+	CMPL       DX, $0x65
+	JEQ        out
+	VPSHUFB    (R10)(AX*1), X3, X3
+	VPMADDUBSW X5, X3, X3
+	VPMADDWD   X6, X3, X3
+	VPACKUSDW  X3, X3, X3
+	VPMADDWD   X7, X3, X3          // two numbers of eight digits
+	VMOVQ      X3, AX
+	MOVL       AX, DX
+	SHRQ       $32, AX
+	IMUL3Q     $100000000, DX, DX
+	ADDQ       DX, AX
+	MOVQ       AX, (R9)(R11*8)
+	MOVL       BX, (DI)
+	ADDQ       $12, DI
+	INCQ       CX
+	JMP        cursor
+
+out:
+	MOVQ CX, ret+72(FP)
+	RET

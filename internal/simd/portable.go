@@ -23,3 +23,5 @@ func prefetch([]byte) {}
 func splitObjects(_ []byte, _ []Cursor, _, _, _ int) int { return 0 }
 
 func prefixChecksums(sums []uint32, text []byte, ends []int32, crc uint32) int { return 0 }
+
+func readIntegers(buf []byte, cursors []Cursor, out []uint64) int { return 0 }

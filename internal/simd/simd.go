@@ -7,6 +7,8 @@
 // loop checks its own: no argument makes a function touch memory outside its slices.
 package simd
 
+import "unsafe"
+
 // Width is the bytes of one vector. Functions that read or write whole vectors stop this far before the end of a slice.
 const Width = 32
 
@@ -52,6 +54,16 @@ func ReadQuoted(buf []byte, cursors []Cursor, spans []Span) int {
 	return readQuoted(buf, cursors, spans)
 }
 
+// ReadIntegers moves leading cursors over the JSON integers that they stand at, stores those in out at
+// their rows, and returns their number. It stops at a sign, a leading zero, a fraction, an exponent or
+// more than 15 digits. It ignores Cursor.End.
+func ReadIntegers(buf []byte, cursors []Cursor, out []uint64) int {
+	if !Enabled {
+		return 0
+	}
+	return readIntegers(buf, cursors, out)
+}
+
 // CopySpans copies leading spans of src to dst[at:], one behind the other, and notes in offsets where each begins. It returns their number
 // and where they end; up to Width bytes behind that are overwritten. It stops at a span outside src.
 func CopySpans(dst, src []byte, spans []Span, offsets []int32, at int) (done, end int) {
@@ -85,6 +97,11 @@ func Prefetch(b []byte) {
 	if Enabled {
 		prefetch(b)
 	}
+}
+
+// PrefetchSlice is Prefetch for the elements of any slice.
+func PrefetchSlice[T any](s []T) {
+	Prefetch(unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(s))), len(s)*int(unsafe.Sizeof(*new(T)))))
 }
 
 // PrefixChecksums sets sums[i] to the CRC-32C that continues crc over text[:ends[i]], and returns how

@@ -7,6 +7,9 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"os"
+	"regexp"
+	"slices"
+	"strconv"
 	"syscall"
 	"testing"
 )
@@ -135,6 +138,29 @@ func TestPrefixChecksums(t *testing.T) {
 			if sum != crc32.Update(crc, table, text[:ends[i]]) {
 				t.Fatalf("wrong checksum of %d bytes", ends[i])
 			}
+		}
+	}
+}
+
+func TestReadIntegers(t *testing.T) {
+	page, r := fenced(t), rand.New(rand.NewPCG(1, 2))
+	usual := regexp.MustCompile(`^(0|[1-9][0-9]{0,14})[^0-9.eE]`)
+	for range 20_000 {
+		buf, digits := page[len(page)-r.IntN(40):], 1+r.IntN(30)
+		for i := range buf {
+			if buf[i] = byte('0' + r.IntN(10)); r.IntN(digits) == 0 {
+				buf[i] = ",}/:.eE- \xb0"[r.IntN(10)]
+			}
+		}
+		at, out := r.IntN(len(buf)+2), []uint64{7, 7}
+		c := []Cursor{{At: uint32(at), Row: r.Uint32N(3)}}
+		want, wantOut, wantAt := 0, []uint64{7, 7}, at
+		if m := usual.FindSubmatch(buf[min(at, len(buf)):]); m != nil && Enabled && at+16 <= len(buf) && c[0].Row < 2 {
+			wantOut[c[0].Row], _ = strconv.ParseUint(string(m[1]), 10, 64)
+			want, wantAt = 1, at+len(m[1])
+		}
+		if n := ReadIntegers(buf, c, out); n != want || !slices.Equal(out, wantOut) || int(c[0].At) != wantAt {
+			t.Fatalf("%q at %d: %d values %v, cursor %v", buf, at, n, out, c)
 		}
 	}
 }

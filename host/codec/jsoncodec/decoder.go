@@ -41,7 +41,8 @@ type decoder struct {
 	traced      []member // of the payload in work, while tracing
 	days        []day    // by field
 	block, live [blockRows]cursor
-	refused     []int // rows of rejected payloads
+	discarded   *discarded // nil until a sweep skips a member
+	refused     []int      // rows of rejected payloads
 
 	entered  []uint64 // by node of a tree: the attempt in which it was last met
 	repeated uint64   // the last attempt in which a node was met twice

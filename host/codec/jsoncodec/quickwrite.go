@@ -122,7 +122,11 @@ func putShort(b *room, at int, digits uint64) int {
 func putWhole(b *room, v uint64) int {
 	switch {
 	case v < 1e8:
-		return putShort(b, 0, spread(v))
+		// Finding the length without the digits lets the next value start before these are done.
+		n := bits.Len64(v|1) * 1233 >> 12 // 1233/4096 is about log10(2)
+		n += int((tens[n&15] - 1 - (v | 1)) >> 63)
+		put(b, 0, (spread(v)|zeros)>>((64-8*n)&63))
+		return n
 	case v < 1e16:
 		n := putShort(b, 0, spread(v/1e8))
 		put(b, n, spread(v%1e8)|zeros)

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"unsafe"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/internal/simd"
 )
 
@@ -128,6 +129,21 @@ func (d *decoder) nulls(index int, live []cursor) {
 	}
 }
 
+// discarded receives the values of members that no field reads.
+type discarded struct {
+	texts    [codec.GroupRows]span
+	integers [codec.GroupRows]uint64
+}
+
+// skipScalars moves the leading cursors over plain strings or integers, and returns their number.
+func (d *decoder) skipScalars(live []cursor) int {
+	if d.discarded == nil {
+		d.discarded = new(discarded)
+	}
+	n := simd.ReadQuoted(d.buf, live, d.discarded.texts[:])
+	return n + simd.ReadIntegers(d.buf, live[n:], d.discarded.integers[:])
+}
+
 // values reads one value at each cursor. One that is not usual goes to the function of the general way. If that refuses it, the cursor
 // lands at the end of its payload, where no gap fits.
 func (d *decoder) values(index, depth int, live []cursor) {
@@ -138,6 +154,7 @@ func (d *decoder) values(index, depth int, live []cursor) {
 	}
 	for k := 0; k < len(live); k++ {
 		if index == noField {
+			k += d.skipScalars(live[k:])
 			k += usualValues(uncheck(d.buf), live[k:], nil, depth)
 		} else {
 			k += d.usual(index, live[k:])

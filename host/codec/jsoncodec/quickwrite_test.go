@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package jsoncodec
+
+import (
+	"strconv"
+	"testing"
+)
+
+// The length of a number is estimated from its bits, so both kinds of power are boundaries.
+func TestPutWholeAroundPowers(t *testing.T) {
+	for _, base := range []uint64{2, 10} {
+		for power := uint64(1); power < 1e16; power *= base {
+			for v := power - 1; v <= power+1; v++ {
+				var b room
+				if got := string(b[:putWhole(&b, v)]); got != strconv.FormatUint(v, 10) {
+					t.Errorf("%d is written as %q", v, got)
+				}
+			}
+		}
+	}
+}
