@@ -2,6 +2,8 @@
 
 package ack
 
+import "github.com/nervix-go/nervix/internal/simd"
+
 // delivery is one source delivery of a window. It is eight bytes, because there may be a hundred thousand of them.
 type delivery struct {
 	pending int32
@@ -34,6 +36,14 @@ const firstItems = 256
 func (r *ring) holds(n uint64) bool { return n-r.base < uint64(r.len) } // below base it wraps
 
 func (r *ring) at(n uint64) *delivery { return &r.items[n&uint64(len(r.items)-1)] }
+
+// prefetch brings up to n of the oldest deliveries into the CPU cache.
+func (r *ring) prefetch(n int) {
+	n = min(n, r.len)
+	first := r.items[r.base&uint64(max(len(r.items)-1, 0)):]
+	simd.PrefetchSlice(first[:min(n, len(first))])
+	simd.PrefetchSlice(r.items[:max(n-len(first), 0)])
+}
 
 func (r *ring) position(n uint64) []byte {
 	at := int(n&uint64(len(r.items)-1)) * r.stride

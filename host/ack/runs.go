@@ -34,6 +34,9 @@ func Consecutive(tokens []uint64) int {
 	return len(tokens)
 }
 
+// Following returns the token of the same attempt at the delivery that arrived n places after that of token.
+func Following(token, n uint64) uint64 { return token + n<<attemptBits }
+
 func evenly(offsets []int32, step int32) bool {
 	for i := 1; i < len(offsets); i++ {
 		if offsets[i]-offsets[i-1] != step {
@@ -64,6 +67,9 @@ func (w *Window) Seal(tokens ...uint64) {
 
 // resolve undoes Expect: the rows have arrived.
 func (w *Window) resolve(tokens []uint64) {
+	// The rows of a bundle are sorted by key, so they visit the ring in random order. Most belong to the
+	// oldest deliveries.
+	w.ring.prefetch(2 * len(tokens))
 	for _, token := range tokens {
 		if d := w.find(token); d != nil {
 			d.pending--

@@ -6,13 +6,35 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // Table has the origins of the members of one acknowledgement block. It is immutable.
 type Table struct {
 	// Writers has a nil entry for rows without an origin.
 	Writers []*Writer
+	// Members is nil if Compact is set. At reads either.
 	Members []Member
+	Compact *Compact
+}
+
+// Compact describes members that are each the only row of a payload of one writer, which is usual for
+// files. It is cheaper than a Member each, because reordering the rows moves only their offsets.
+type Compact struct {
+	// Writer is an index into Table.Writers.
+	Writer uint32
+	// Member i has the sequence First+Offsets[i], and the earlier time Earlier[Offsets[i]].
+	First   uint64
+	Offsets []uint32
+	Earlier []int64
+}
+
+// At returns member i.
+func (t *Table) At(i uint32) Member {
+	if c := t.Compact; c != nil {
+		return Member{Sequence: c.First + uint64(c.Offsets[i]), Earlier: c.Earlier[c.Offsets[i]], Writer: c.Writer}
+	}
+	return t.Members[i]
 }
 
 // Member is the origin of one row. It has no pointers, so the garbage collector skips tables.
@@ -56,10 +78,13 @@ func (r *Rows) Read(l lineage.Lineage, n int, identify bool) {
 	r.settled = r.settled[:0]
 	row := 0
 	for _, run := range l.Runs() {
-		if c, ok := run.Block.(Carrier); ok && c.Origins() != nil {
-			r.gather(row, c.Origins(), run.Members, identify)
-		} else {
+		switch c, ok := run.Block.(Carrier); {
+		case !ok || c.Origins() == nil:
 			r.blank(row, row+run.Members.Len())
+		case c.Origins().Compact != nil:
+			r.gatherCompact(row, c.Origins(), run.Members, identify)
+		default:
+			r.gather(row, c.Origins(), run.Members, identify)
 		}
 		row += run.Members.Len()
 	}
@@ -91,6 +116,27 @@ func (r *Rows) gather(first int, t *Table, members lineage.Members, identify boo
 	}
 }
 
+func (r *Rows) gatherCompact(first int, t *Table, members lineage.Members, identify bool) {
+	origins, c := r.Origins[first:first+members.Len()], t.Compact
+	earlier, times, offsets := r.Earlier[first:][:len(origins)], c.Earlier, c.Offsets
+	stream, floor := Stream(0), uint64(0)
+	if w := t.Writers[c.Writer]; w != nil && identify {
+		stream, floor = w.Stream, w.Floor()
+	}
+	if len(times) <= 8*len(origins) { // nearly every cache line is read
+		simd.PrefetchSlice(times)
+	}
+	for i := range origins {
+		offset, o := offsets[members.At(i)], &origins[i]
+		o.Stream, o.Sequence, o.Index, earlier[i] = stream, c.First+uint64(offset), 0, times[offset]
+	}
+	for i := 0; c.First < floor && i < len(origins); i++ {
+		if origins[i].Sequence < floor {
+			r.settled = append(r.settled, uint32(first+i))
+		}
+	}
+}
+
 // Apply adds the origins of some rows (ascending; nil means all) to s. It returns those that were not
 // applied before, which include all rows without an origin, and the others. fresh is never nil. Both
 // slices are valid until the next call. s must not have been pruned since Read.
@@ -103,7 +149,13 @@ func (r *Rows) Apply(s *Set, rows []uint32) (fresh, known []uint32) {
 	}
 	fresh, known = slices.Grow(r.fresh[:0], n+1), r.known[:0]
 	settled := r.settled
-	for i := range n {
+	if rows == nil && len(settled) == 0 {
+		fresh = fresh[:s.addAbsent(r.Origins)]
+		for i := range fresh {
+			fresh[i] = uint32(i)
+		}
+	}
+	for i := len(fresh); i < n; i++ {
 		row := uint32(i)
 		if rows != nil {
 			row = rows[i]

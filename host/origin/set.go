@@ -101,6 +101,25 @@ func (s *Set) Add(o Origin) bool {
 	return true
 }
 
+// addAbsent adds the leading origins that are absent, and returns their number. It is Add with a shorter
+// path for the first row of a payload whose page has changed recently.
+func (s *Set) addAbsent(origins []Origin) int {
+	for i := range origins {
+		o := &origins[i]
+		first := Origin{Stream: o.Stream, Sequence: o.Sequence &^ (pageBits - 1)}
+		if p := *s.slot(first); o.Index == 0 && p != nil && p.first == first && p.dirty {
+			word, mask := &p.words[o.Sequence%pageBits/64], uint64(1)<<(o.Sequence%64)
+			if *word&mask != 0 {
+				return i
+			}
+			*word |= mask
+		} else if !s.Add(*o) {
+			return i
+		}
+	}
+	return len(origins)
+}
+
 // Has reports whether o is present.
 func (s *Set) Has(o Origin) bool {
 	first, bit := locate(o)

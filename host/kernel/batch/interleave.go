@@ -9,6 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // Pick names a row of the record of one of several pieces.
@@ -28,18 +30,41 @@ func Interleave(schema *arrow.Schema, pieces []Piece, picks []Pick, alloc memory
 	for _, c := range columns {
 		c.Release()
 	}
-	low = make([]int64, len(picks))
-	for i, p := range picks {
-		low[i] = pieces[p.Piece].Low[p.Row]
-	}
+	low = pickMarks(pieces, picks, func(p *Piece) []int64 { return p.Low })
 	if !slices.ContainsFunc(pieces, func(p Piece) bool { return !sameSlice(p.Low, p.High) }) {
 		return record, low, low
 	}
-	high = make([]int64, len(picks))
-	for i, p := range picks {
-		high[i] = pieces[p.Piece].High[p.Row]
+	return record, low, pickMarks(pieces, picks, func(p *Piece) []int64 { return p.High })
+}
+
+func pickMarks(pieces []Piece, picks []Pick, marks func(*Piece) []int64) []int64 {
+	src, dst := make([][]int64, len(pieces)), make([]int64, len(picks))
+	for i := range pieces {
+		src[i] = marks(&pieces[i])
 	}
-	return record, low, high
+	pickValues(dst, src, picks)
+	return dst
+}
+
+// maxPrefetchValues keeps the values that pickValues prefetches within the second-level cache.
+const maxPrefetchValues = 48 << 10
+
+// pickValues copies the picked values to dst. If it will read nearly every cache line of the sources, it
+// first prefetches them in order, which is much faster than missing each in random order.
+func pickValues[T any](dst []T, src [][]T, picks []Pick) {
+	total := 0
+	for _, values := range src {
+		total += len(values)
+	}
+	if total <= min(4*len(picks), maxPrefetchValues) {
+		for _, values := range src {
+			simd.PrefetchSlice(values)
+		}
+	}
+	dst = dst[:len(picks)]
+	for i, p := range picks {
+		dst[i] = src[p.Piece][p.Row]
+	}
 }
 
 func pickColumn(t arrow.DataType, from []arrow.Array, picks []Pick, alloc memory.Allocator) arrow.Array {
@@ -103,10 +128,7 @@ func pickFixed[T uint8 | uint16 | uint32 | uint64](from []arrow.Array, picks []P
 		src[i] = arrow.GetValues[T](a.Data(), 1)
 	}
 	b := newBuffer(len(picks)*width, alloc)
-	dst := arrow.GetData[T](b.Bytes())[:len(picks)]
-	for i, p := range picks {
-		dst[i] = src[p.Piece][p.Row]
-	}
+	pickValues(arrow.GetData[T](b.Bytes()), src, picks)
 	return b
 }
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // maxKeyBytes bounds what Keys remembers of branches that have no rows in the present round; keyOverhead is what a key costs beside its text
@@ -83,6 +85,10 @@ func (k *Keys) Number(dst []uint32, columns []arrow.Array, rows []uint32) []uint
 	}
 	for (len(k.known)+n)*2 > len(k.slots) {
 		k.grow()
+	}
+	if len(k.known) <= 2*n && len(k.slots) <= 8*n { // the rows will read most of the table, in random order
+		simd.PrefetchSlice(k.slots)
+		simd.PrefetchSlice(k.known)
 	}
 	k.fields = k.form.read(k.fields, columns)
 	k.digestAll(rows, n)

@@ -107,7 +107,7 @@ func originsOf(l lineage.Lineage, n int, assigned []Assigned) *origin.Table {
 			pad(row)
 			from := c.Origins()
 			for i := range run.Members.Len() {
-				m := from.Members[run.Members.At(i)]
+				m := from.At(run.Members.At(i))
 				m.Writer += uint32(len(t.Writers))
 				t.Members = append(t.Members, m)
 			}

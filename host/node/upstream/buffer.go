@@ -13,10 +13,12 @@ import (
 // Buffer has the origins of the rows in one outlet. The outlet is given handles in place of tokens. It
 // reorders them with its rows, and Flush turns them back.
 type Buffer struct {
-	reader  *Reader
-	rows    []buffered       // by handle
+	reader *Reader
+	// The rows are in compact as long as all fit it, and otherwise in rows, by handle.
+	compact compactRows
+	rows    []buffered
 	writers []*origin.Writer // shared by the tables of one flush; the first is nil
-	flushed int
+	waiting int              // rows that have not been flushed
 	hold    hold
 }
 
@@ -65,13 +67,31 @@ func (b *Buffer) Add(tokens []uint64, stamps []Stamp, rows []uint32, now int64) 
 	if b.writers == nil {
 		b.writers = make([]*origin.Writer, 1, 2)
 	}
-	r, first := b.reader, len(b.rows)
+	if r := b.reader; r.config.NoAck || r.config.Clocked {
+		b.hold = b.hold.and(hold{ack.Arrival(slices.Min(tokens)), now})
+		r.holds.rows[b] = b.hold
+	}
+	b.waiting += len(tokens)
+	if n := b.addCompact(tokens, stamps, rows); n < len(tokens) {
+		if rows != nil {
+			rows = rows[n:]
+		} else if stamps != nil {
+			stamps = stamps[n:]
+		}
+		b.expand()
+		b.addEach(tokens[n:], stamps, rows)
+	}
+}
+
+// addEach is the general path of Add.
+func (b *Buffer) addEach(tokens []uint64, stamps []Stamp, rows []uint32) {
+	first := len(b.rows)
 	b.rows = slices.Grow(b.rows, len(tokens))[:first+len(tokens)]
-	added, ring, least := b.rows[first:], r.ring, tokens[0]
+	added, ring := b.rows[first:], b.reader.ring
 	var current *reading // its writer is the last of b.writers
 	for i, token := range tokens {
 		m := &added[i]
-		m.token, tokens[i], least = token, uint64(first+i), min(least, token)
+		m.token, tokens[i] = token, uint64(first+i)
 		e := ring.at(ack.Arrival(token))
 		if e == nil || e.reading == nil || stamps == nil {
 			m.Member = origin.Member{Earlier: origin.NoTime}
@@ -92,27 +112,28 @@ func (b *Buffer) Add(tokens []uint64, stamps []Stamp, rows []uint32, now int64) 
 		}
 		m.Writer = uint32(len(b.writers) - 1)
 	}
-	if r.config.NoAck || r.config.Clocked {
-		b.hold = b.hold.and(hold{ack.Arrival(least), now})
-		r.holds.rows[b] = b.hold
-	}
 }
 
 // Flush replaces the handles of one flushed batch with tokens, and returns the origins of its rows. The
 // table must be passed to Reader.Settled when its block has settled.
 func (b *Buffer) Flush(handles []uint64) *origin.Table {
-	t := &origin.Table{Writers: b.writers, Members: make([]origin.Member, len(handles))}
-	members, rows := t.Members, b.rows
-	for i, handle := range handles {
-		members[i], handles[i] = rows[handle].Member, rows[handle].token
+	t := &origin.Table{Writers: b.writers}
+	if rows := b.rows; len(rows) == 0 {
+		t.Compact = b.compact.flush(handles)
+	} else {
+		t.Members = make([]origin.Member, len(handles))
+		for i, handle := range handles {
+			t.Members[i], handles[i] = rows[handle].Member, rows[handle].token
+		}
 	}
 	holds := b.reader.holds.rows
 	if b.hold != noHold {
 		holds[t] = b.hold
 	}
 	// An outlet flushes all its rows at once, in one batch for each partition of the keys.
-	if b.flushed += len(handles); b.flushed == len(b.rows) {
-		b.rows, b.writers, b.flushed, b.hold = b.rows[:0], nil, 0, noHold
+	if b.waiting -= len(handles); b.waiting == 0 {
+		b.rows, b.writers, b.hold = b.rows[:0], nil, noHold
+		b.compact = compactRows{lastSize: len(b.compact.earlier)}
 		delete(holds, b)
 	}
 	return t

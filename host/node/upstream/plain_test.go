@@ -24,6 +24,7 @@ type twins struct {
 	buffer        *Buffer // of fast
 	byLine        bool
 	rarity        int // of each irregularity
+	compact       int // counts rows that shared a compact table
 
 	arrivals       uint64
 	partition      uint32
@@ -49,6 +50,9 @@ func TestFastPathsEqualGeneralPaths(t *testing.T) {
 			if t.Failed() {
 				t.Fatalf("seed %d, step %d", seed, step)
 			}
+		}
+		if w.rarity == 128 && w.compact == 0 {
+			t.Errorf("seed %d: no table was compact", seed)
 		}
 	}
 }
@@ -159,20 +163,46 @@ func (w *twins) number(tokens []uint64) {
 		w.Errorf("stamps %v, want %v", got, want)
 	}
 
-	handles := slices.Clone(tokens)
-	w.pieces(handles, func(from int, part []uint64) { w.buffer.Add(part, got[from:], nil, w.fast.now) })
-	table := w.buffer.Flush(handles)
-	for i, m := range table.Members {
-		want, writer := origin.Member{Earlier: origin.NoTime, Writer: m.Writer}, (*origin.Writer)(nil)
-		if e := w.fast.ring.at(ack.Arrival(tokens[i])); e != nil && e.reading != nil {
-			if want.Sequence, want.Earlier, want.Index = e.sequence, got[i].earlier, got[i].index; want.Index != noIndex {
-				writer = e.reading.writer
+	w.flush(tokens, got)
+}
+
+// flush takes rows through the buffer as an outlet does. A filter may drop some, and the rest leave in
+// any order and in several batches.
+func (w *twins) flush(tokens []uint64, stamps []Stamp) {
+	var handles []uint64
+	var kept []int // the row of each handle
+	w.pieces(tokens, func(from int, part []uint64) {
+		var rows []uint32
+		filtered, first := w.IntN(3) == 0, len(handles)
+		for i, token := range part {
+			if filtered && w.IntN(3) == 0 {
+				continue
+			}
+			if handles, kept = append(handles, token), append(kept, from+i); filtered {
+				rows = append(rows, uint32(i))
 			}
 		}
-		if m != want || table.Writers[m.Writer] != writer || handles[i] != tokens[i] {
-			w.Errorf("row %d is %+v of %p, want %+v of %p", i, m, table.Writers[m.Writer], want, writer)
+		w.buffer.Add(handles[first:], stamps[from:], rows, w.fast.now)
+	})
+	w.Shuffle(len(kept), func(i, j int) { handles[i], handles[j], kept[i], kept[j] = handles[j], handles[i], kept[j], kept[i] })
+	w.pieces(handles, func(from int, part []uint64) {
+		table := w.buffer.Flush(part)
+		if table.Compact != nil {
+			w.compact += len(part) - 1
 		}
-	}
+		for i, row := range kept[from:][:len(part)] {
+			m := table.At(uint32(i))
+			want, writer := origin.Member{Earlier: origin.NoTime, Writer: m.Writer}, (*origin.Writer)(nil)
+			if e := w.fast.ring.at(ack.Arrival(tokens[row])); e != nil && e.reading != nil {
+				if want.Sequence, want.Earlier, want.Index = e.sequence, stamps[row].earlier, stamps[row].index; want.Index != noIndex {
+					writer = e.reading.writer
+				}
+			}
+			if m != want || table.Writers[m.Writer] != writer || part[i] != tokens[row] {
+				w.Errorf("row %d is %+v of %p, want %+v of %p", row, m, table.Writers[m.Writer], want, writer)
+			}
+		}
+	})
 }
 
 func (w *twins) acknowledge() {

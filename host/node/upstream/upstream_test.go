@@ -110,7 +110,7 @@ func (i *instance) acknowledge() {
 	i.save()
 }
 
-func writerOf(t *origin.Table) *origin.Writer { return t.Writers[t.Members[0].Writer] }
+func writerOf(t *origin.Table) *origin.Writer { return t.Writers[t.At(0).Writer] }
 
 // want compares the progress, written as seconds and holder.
 func (g *rig) want(text string) {
@@ -133,7 +133,8 @@ func TestSlowestPartitionHoldsTheTime(t *testing.T) {
 	g.want("unknown in")
 	i := g.open(0, nil, 1, 2)
 	table := i.deliver(1, 0, 30, 20, 40)
-	if e := table.Members; e[0].Earlier != origin.NoTime || e[1].Earlier != 30*second || e[2].Earlier != 30*second {
+	if e := []origin.Member{table.At(0), table.At(1), table.At(2)}; e[0].Earlier != origin.NoTime ||
+		e[1].Earlier != 30*second || e[2].Earlier != 30*second {
 		t.Errorf("members %+v", e)
 	}
 	i.acknowledge()
@@ -166,7 +167,7 @@ func TestSlowestPartitionHoldsTheTime(t *testing.T) {
 	g = newRig(t, Config{}, g.stored)
 	i = g.open(0, nil, 1, 2)
 	g.want("10 in p2")
-	if got := i.deliver(1, 3, 5); got.Members[0].Earlier != 40*second || writerOf(got).Stream != writerOf(table).Stream ||
+	if got := i.deliver(1, 3, 5); got.At(0).Earlier != 40*second || writerOf(got).Stream != writerOf(table).Stream ||
 		writerOf(got).Floor() != 3 {
 		t.Errorf("after a restart: %+v", got)
 	}
@@ -181,7 +182,7 @@ func TestFloorPassesTheLastLineOfAQuietFile(t *testing.T) {
 		t.Fatalf("floor %d", w.Floor())
 	}
 	for range 2 { // the second time after a crash
-		if m := i.deliver(1, 2, 3).Members[0]; m.Sequence != 2 || m.Index != 0 {
+		if m := i.deliver(1, 2, 3).At(0); m.Sequence != 2 || m.Index != 0 {
 			t.Errorf("the rest of the line is %+v", m)
 		}
 		g = newRig(t, Config{}, g.stored)

@@ -41,7 +41,7 @@ func appendOrigins(dst []byte, l lineage.Lineage) []byte {
 		for i := range run.Members.Len() {
 			m, w, known := origin.Member{Earlier: origin.NoTime}, (*origin.Writer)(nil), true
 			if table != nil {
-				m = table.Members[run.Members.At(i)]
+				m = table.At(run.Members.At(i))
 				w = table.Writers[m.Writer]
 			}
 			if w != current {
