@@ -59,7 +59,7 @@ func (x *index) set(i int, hash uint64, r ref) {
 	x.slots[i] = hash&^refMask | uint64(r)
 	if free {
 		if x.used++; x.used*5 > len(x.slots)*4 {
-			x.resize(len(x.slots) * 3 / 2)
+			x.resize(len(x.slots) * 7 / 4)
 		}
 	}
 }

@@ -5,12 +5,15 @@ package keyed
 import (
 	"bytes"
 	"slices"
+
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 const (
 	maxLeafKeys = 256
 	// leafOverhead is the memory of a leaf beside its arrays.
-	leafOverhead = 80
+	leafOverhead     = 80
+	maxPrefetchBytes = 2 << 10
 )
 
 // keySet is a sorted set of keys: a list of leaves, of which only a sole one may be empty. The zero
@@ -38,6 +41,14 @@ type cursor struct{ leaf, pos int }
 func (l *leaf) key(i int) []byte { return l.data[l.spans[i].from:l.spans[i].to] }
 
 func (l *leaf) memory() int64 { return int64(leafOverhead + cap(l.data) + 8*cap(l.spans)) }
+
+// prefetch asks for all keys of a small leaf, so that the cache misses of a binary search overlap.
+func (l *leaf) prefetch() {
+	if len(l.data) <= maxPrefetchBytes {
+		simd.PrefetchSlice(l.spans)
+		simd.Prefetch(l.data)
+	}
+}
 
 // slice returns a new leaf with the keys from one position up to another.
 func (l *leaf) slice(from, to int) *leaf {
@@ -101,6 +112,7 @@ func (s *keySet) search(key []byte) cursor {
 		}
 	}
 	c, l := cursor{leaf: lo - 1}, s.leaves[lo-1]
+	l.prefetch()
 	for hi = len(l.spans); c.pos < hi; {
 		if mid := (c.pos + hi) / 2; bytes.Compare(l.key(mid), key) < 0 {
 			c.pos = mid + 1

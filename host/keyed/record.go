@@ -52,6 +52,9 @@ func recordSize(key, value int) int {
 
 // appendHead appends a record up to its value.
 func appendHead(b []byte, flags byte, key []byte, valueLen int) []byte {
+	if len(key)|valueLen < 0x80 {
+		return append(append(b, flags, byte(len(key)), byte(valueLen)), key...)
+	}
 	b = binary.AppendUvarint(append(b, flags), uint64(len(key)))
 	return append(binary.AppendUvarint(b, uint64(valueLen)), key...)
 }

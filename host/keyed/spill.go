@@ -83,6 +83,13 @@ func (s *Tables) loadScanned(key, value []byte) {
 	}
 }
 
+// loadIfSpilled is loadEntry, unless the entry is known not to be in the Log.
+func (s *Tables) loadIfSpilled(p *place, b Branch, t Table) {
+	if (s.traits[t].unfiltered || s.spill.filter.has(p.hash)) && !s.spill.resident[b] {
+		s.loadEntry(p)
+	}
+}
+
 // loadEntry reads the entry at p from the Log, and updates p if there is one.
 func (s *Tables) loadEntry(p *place) {
 	value, ok, err := s.config.Log.Get(s.spill.value[:0], p.key)

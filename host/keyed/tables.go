@@ -149,8 +149,10 @@ type place struct {
 }
 
 // locate looks a key up in memory.
-func (s *Tables) locate(p *place, key []byte) {
-	p.key, p.hash, p.value, p.found = key, s.hash(key), nil, false
+func (s *Tables) locate(p *place, key []byte) { s.locateHashed(p, key, s.hash(key)) }
+
+func (s *Tables) locateHashed(p *place, key []byte, hash uint64) {
+	p.key, p.hash, p.value, p.found = key, hash, nil, false
 	if p.slot, p.ref = s.index.find(&s.arena, p.hash, key); p.ref != 0 {
 		if rec := s.arena.record(p.ref); rec[0]&flagDeleted == 0 {
 			_, p.value, _ = splitRecord(rec)
@@ -166,9 +168,8 @@ func (s *Tables) makeKey(b Branch, t Table, subkey []byte) []byte {
 
 // lookUp finds an entry, and loads it if it is spilled.
 func (s *Tables) lookUp(p *place, b Branch, t Table, subkey []byte) {
-	s.locate(p, s.makeKey(b, t, subkey))
-	if p.ref == 0 && s.maybeSpilled(b) && (s.traits[t].unfiltered || s.spill.filter.has(p.hash)) && !s.spill.resident[b] {
-		s.loadEntry(p)
+	if s.locate(p, s.makeKey(b, t, subkey)); p.ref == 0 && s.maybeSpilled(b) {
+		s.loadIfSpilled(p, b, t)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"math/bits"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -180,6 +181,29 @@ func (e *Encoder) AppendKey(dst []byte, row int) []byte {
 	return dst
 }
 
+// AppendShortKey is like AppendKey, but omits the leading bytes of 64-bit integers and times that only
+// repeat the sign. The byte before such a value is 0x80 plus its length, or for a negative one 0x7f
+// minus its length.
+func (e *Encoder) AppendShortKey(dst []byte, row int) []byte {
+	for i := range e.columns {
+		switch s := &e.columns[i]; {
+		case s.null(row):
+			dst = append(dst, 0)
+		case s.class <= signed && s.width == 8:
+			v, sign := binary.LittleEndian.Uint64(s.values[8*(s.offset+row):]), uint64(0)
+			if s.class == signed {
+				sign = uint64(int64(v) >> 63)
+			}
+			n := (bits.Len64(v^sign) + 7) / 8
+			dst = binary.BigEndian.AppendUint64(append(dst, byte(0x80+n)^byte(sign)), v<<((64-8*n)&63))
+			dst = dst[:len(dst)-8+n]
+		default:
+			dst = s.appendKey(append(dst, 1), row)
+		}
+	}
+	return dst
+}
+
 func (s *source) appendKey(dst []byte, row int) []byte {
 	i := s.offset + row
 	switch s.class {
@@ -203,28 +227,28 @@ func (s *source) appendKey(dst []byte, row int) []byte {
 }
 
 // ordered returns number i in the high bytes of an integer whose unsigned order is that of the values.
-func (s *source) ordered(i int) (bits uint64) {
+func (s *source) ordered(i int) (word uint64) {
 	const sign = 1 << 63
 	value := 1.0
 	switch v := s.values[i*s.width:]; s.width {
 	case 1:
-		bits = uint64(v[0]) << 56
+		word = uint64(v[0]) << 56
 	case 2:
-		bits = uint64(binary.LittleEndian.Uint16(v)) << 48
+		word = uint64(binary.LittleEndian.Uint16(v)) << 48
 	case 4:
-		bits = uint64(binary.LittleEndian.Uint32(v)) << 32
-		value = float64(math.Float32frombits(uint32(bits >> 32)))
+		word = uint64(binary.LittleEndian.Uint32(v)) << 32
+		value = float64(math.Float32frombits(uint32(word >> 32)))
 	default:
-		bits = binary.LittleEndian.Uint64(v)
-		value = math.Float64frombits(bits)
+		word = binary.LittleEndian.Uint64(v)
+		value = math.Float64frombits(word)
 	}
 	switch {
 	case s.class == unsigned:
-		return bits
+		return word
 	case s.class == signed || value > 0:
-		return bits ^ sign
+		return word ^ sign
 	case value < 0:
-		return ^bits
+		return ^word
 	case value == 0:
 		return sign
 	}

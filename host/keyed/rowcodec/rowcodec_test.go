@@ -29,7 +29,7 @@ var ascending = []struct {
 	{types.Of(types.U32), `0, 255, 256, 4294967295`},
 	{types.Of(types.I32), `-2147483648, -1, 0, 2147483647`},
 	{types.Of(types.U64), `0, 255, 256, "18446744073709551615"`},
-	{types.Of(types.I64), `"-9223372036854775808", -1, 0, "9223372036854775807"`},
+	{types.Of(types.I64), `"-9223372036854775808", -65537, -257, -256, -2, -1, 0, 1, 255, 256, "9223372036854775807"`},
 	{types.Of(types.F32), `"-Inf", -2, -1e-40, 0, 1e-40, 2, "+Inf", "NaN"`},
 	{types.Of(types.F64), `"-Inf", -2, -5e-324, 0, 5e-324, 2, "+Inf", "NaN"`},
 	{types.Of(types.Bool), `false, true`},
@@ -56,9 +56,10 @@ func TestKeysSortLikeValues(t *testing.T) {
 		var e Encoder
 		e.Reset([]arrow.Array{column})
 		for row := 1; row < column.Len(); row++ {
-			a, b := e.AppendKey(nil, row-1), e.AppendKey(nil, row)
-			if bytes.Compare(a, b) >= 0 || bytes.HasPrefix(b, a) {
-				t.Errorf("%s: key %x of row %d does not precede %x", c.typ, a, row-1, b)
+			for _, key := range []func([]byte, int) []byte{e.AppendKey, e.AppendShortKey} {
+				if a, b := key(nil, row-1), key(nil, row); bytes.Compare(a, b) >= 0 || bytes.HasPrefix(b, a) {
+					t.Errorf("%s: key %x of row %d does not precede %x", c.typ, a, row-1, b)
+				}
 			}
 		}
 	}
@@ -123,6 +124,13 @@ func TestStoredFormat(t *testing.T) {
 	}
 	if got := hex.EncodeToString(e.AppendKey(nil, 1)); got != "017ffe"+"00"+"016100ff0000"+"0101bf80000000" {
 		t.Errorf("key %s", got)
+	}
+	e.Reset([]arrow.Array{
+		parse(t, types.Of(types.I64), `0`), parse(t, types.Of(types.I64), `-258`), parse(t, types.Of(types.I64), `null`),
+		parse(t, types.Of(types.U64), `"18446744073709551615"`), parse(t, types.Of(types.I16), `-2`),
+	})
+	if got := hex.EncodeToString(e.AppendShortKey(nil, 1)); got != "80"+"7dfefe"+"00"+"88ffffffffffffffff"+"017ffe" {
+		t.Errorf("short key %s", got)
 	}
 }
 

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keyed
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestInsertAtKeepsTheFirstValue(t *testing.T) {
+	for _, limit := range []int64{0, 1} { // with the second, nearly everything is spilled
+		m, r := NewMemory(), rand.New(rand.NewPCG(1, 2))
+		m.Limit = limit
+		s, first := load(t, m.Open(1)[0]), map[string][]byte{}
+		var list KeyList
+		for range 50 {
+			list.Reset(expiring)
+			var names []string
+			for range r.IntN(200) {
+				b, subkey := s.Open(keyOf(r.IntN(3))), fmt.Append(nil, r.IntN(2000))
+				list.End(append(list.Begin(b), subkey...))
+				names = append(names, fmt.Sprint(b, subkey))
+			}
+			for i, name := range names {
+				value := binary.LittleEndian.AppendUint64(nil, r.Uint64())
+				if old, created := s.InsertAt(&list, i, value); created != (first[name] == nil) || !bytes.Equal(old, first[name]) {
+					t.Fatalf("limit %d: key %s has %x, want %x", limit, name, old, first[name])
+				} else if created {
+					first[name] = value
+				}
+				if b, subkey := list.At(i); fmt.Sprint(b, subkey) != name {
+					t.Fatalf("key %d is %v %v, want %s", i, b, subkey, name)
+				}
+			}
+			commit(t, s)
+		}
+		if s.Count(expiring) != int64(len(first)) || s.Stats().Spilled > 0 != (limit > 0) {
+			t.Errorf("limit %d: %d entries, want %d; %+v", limit, s.Count(expiring), len(first), s.Stats())
+		}
+	}
+}
