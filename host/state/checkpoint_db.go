@@ -75,12 +75,7 @@ func (s *Store) openCheckpoints(o Options) error {
 	d.mu.last = make(map[string]*request)
 	d.create = sync.OnceValue(s.createCheckpoints)
 	d.packs.used = make(map[uint64]*pack)
-	d.enablePacks = sync.OnceValue(func() error {
-		return s.accept(func(r *round) error {
-			s.raiseFormatLocked(r, formatPacks)
-			return nil
-		}).Wait(context.Background())
-	})
+	d.enablePacks = s.formatRaiser(formatPacks)
 	s.checkpoints = d
 	_, err := o.FS.Stat(d.dir)
 	switch {

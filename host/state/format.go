@@ -4,6 +4,7 @@ package state
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -22,7 +24,7 @@ import (
 
 // FormatVersion is the newest store format that this build reads. A store starts at format 1 and is
 // raised only by the first write that an older build would misread.
-const FormatVersion = 5
+const FormatVersion = 6
 
 // The format that each kind of data needs.
 const (
@@ -31,6 +33,7 @@ const (
 	formatShards      = 4 // marks and traffic of shards other than 0
 	formatPacks       = 4 // pack files
 	formatKeyed       = 5 // keyed state
+	formatDeltaFiles  = 6 // deltas of keyed state outside the database
 )
 
 var headerMagic = []byte("NVXSTATE")
@@ -56,6 +59,16 @@ func (s *Store) raiseFormatLocked(r *round, format uint32) {
 		binary.LittleEndian.PutUint32(version, format)
 		r.put(headerKey, slices.Clone(s.mu.header))
 	}
+}
+
+// formatRaiser returns a function that durably raises the header to at least format on its first call.
+func (s *Store) formatRaiser(format uint32) func() error {
+	return sync.OnceValue(func() error {
+		return s.accept(func(r *round) error {
+			s.raiseFormatLocked(r, format)
+			return nil
+		}).Wait(context.Background())
+	})
 }
 
 // checkHeader validates the store's version and owner. Later versions may extend the header, but
@@ -136,10 +149,15 @@ func restartCreation(dir string, filesystem vfs.FS, names, markers []string) err
 	return nil
 }
 
+// isIOError reports whether err is a failure of the file system, as opposed to missing or wrong content.
+func isIOError(err error) bool {
+	var errno syscall.Errno
+	return errors.As(err, &errno) && !errors.Is(err, fs.ErrNotExist)
+}
+
 // openError classifies an error from Pebble as an I/O error or as corruption.
 func openError(dir string, err error) error {
-	var errno syscall.Errno
-	if errors.As(err, &errno) && !errors.Is(err, fs.ErrNotExist) {
+	if isIOError(err) {
 		return unusable(dir, err)
 	}
 	return damaged(dir, "it cannot be opened", err)

@@ -28,6 +28,8 @@ type deltaRequest struct {
 	at   Stamp
 	done func(Stamp, error)
 	err  error
+	// pointer is set by the commit if it writes the delta to a file.
+	pointer deltaPointer
 }
 
 // submit queues a request, unless accept returns an error. accept runs under the lock.
@@ -47,7 +49,7 @@ func (d *keyedDB) submit(r *deltaRequest, accept func() error) {
 	}
 }
 
-// runCommits commits the queue in rounds, each with one fsync.
+// runCommits commits the queue in rounds, each with one or two fsyncs.
 func (d *keyedDB) runCommits() {
 	for {
 		round := d.takeRound()
@@ -98,32 +100,16 @@ func (d *keyedDB) commit(round []*deltaRequest) {
 	if len(admitted) == 0 {
 		return
 	}
-	err = d.write("commit", func(db *pebble.DB) error {
-		b := db.NewBatchWithSize(bytes+64*(len(admitted)+1), pebble.WithMaxRetainedSizeBytes(2*keyedRoundBytes))
-		for _, r := range admitted {
-			if r.at.Revision == 1 {
-				entry := appendKeyedID([]byte{catalogVersion}, r.stream.id)
-				if err := b.Set(slotKey(keyedCatalog, r.stream.slot), entry, nil); err != nil {
-					return err
-				}
-			}
-			key := deltaKey(r.stream.slot, r.at.Revision)
-			op := b.SetDeferred(len(key), 8+len(r.delta))
-			copy(op.Key, key)
-			binary.LittleEndian.PutUint64(op.Value, r.at.OwnerEpoch)
-			copy(op.Value[8:], r.delta)
-			if err := op.Finish(); err != nil {
-				return err
-			}
-		}
-		if err := b.Set(commitsKey(), encodeCommits(d.commits.Load()+1), nil); err != nil {
+	var file *deltaFile
+	err = d.write("commit", func(db *pebble.DB) (err error) {
+		if file, err = d.fileDeltas(admitted); err != nil {
 			return err
 		}
-		if err := b.Commit(pebble.Sync); err != nil || d.hooks.frozen() {
-			return err
-		}
-		return b.Close()
+		return d.commitBatch(db, admitted)
 	})
+	if file != nil {
+		defer d.releaseFiles(file)
+	}
 	if err == nil {
 		d.commits.Add(1)
 	}
@@ -134,15 +120,57 @@ func (d *keyedDB) commit(round []*deltaRequest) {
 			if r.stream.unmerged == 0 {
 				d.armLocked(r.stream)
 			}
-			r.stream.unmerged += len(r.delta)
+			if r.stream.unmerged += len(r.delta); r.pointer.file != 0 {
+				r.stream.useFileLocked(file, r.at.Revision)
+			}
 		}
 	}
 	for st, at := range last {
 		if err == nil {
 			st.durable = at
-			d.wantMergeLocked(st, st.unmerged >= d.options.mergeBytes())
+			d.wantMergeLocked(st, st.unmerged-st.merging >= d.options.mergeBytes())
 		}
 	}
+}
+
+// stored returns what the database holds for the delta, after its epoch.
+func (r *deltaRequest) stored() []byte {
+	if r.pointer.file != 0 {
+		return r.pointer.encode()
+	}
+	return r.delta
+}
+
+// commitBatch stores the admitted deltas of a round atomically and durably.
+func (d *keyedDB) commitBatch(db *pebble.DB, admitted []*deltaRequest) error {
+	size := 64
+	for _, r := range admitted {
+		size += 64 + len(r.stored())
+	}
+	b := db.NewBatchWithSize(size, pebble.WithMaxRetainedSizeBytes(2*keyedRoundBytes))
+	for _, r := range admitted {
+		if r.at.Revision == 1 {
+			entry := appendKeyedID([]byte{catalogVersion}, r.stream.id)
+			if err := b.Set(slotKey(keyedCatalog, r.stream.slot), entry, nil); err != nil {
+				return err
+			}
+		}
+		key, value := deltaKey(r.stream.slot, r.at.Revision), r.stored()
+		op := b.SetDeferred(len(key), 8+len(value))
+		copy(op.Key, key)
+		binary.LittleEndian.PutUint64(op.Value, r.at.OwnerEpoch)
+		copy(op.Value[8:], value)
+		if err := op.Finish(); err != nil {
+			return err
+		}
+	}
+	if err := b.Set(commitsKey(), encodeCommits(d.commits.Load()+1), nil); err != nil {
+		return err
+	}
+	if err := b.Commit(pebble.Sync); err != nil || d.hooks.frozen() {
+		return err
+	}
+	return b.Close()
 }
 
 // admit numbers the deltas of a round that can be written, and fails the others.
@@ -192,7 +220,7 @@ func (d *keyedDB) checkSpace(bytes int) error {
 	reserve := min(reserveBytes, usage.TotalBytes/reserveShare)
 	if db := d.db.Load(); db != nil {
 		m := db.Metrics()
-		reserve += min(m.Table.Local.LiveSize+m.WAL.Size, keyedRewriteBytes)
+		reserve += min(m.Table.Local.LiveSize+m.WAL.Size+d.unmergedBytes(), keyedRewriteBytes)
 	}
 	if usage.AvailBytes >= reserve+uint64(bytes) {
 		return nil
@@ -200,6 +228,16 @@ func (d *keyedDB) checkSpace(bytes int) error {
 	return fault.New(fault.StateDiskFull, "state", ident.Ref{}, fmt.Sprintf(
 		"the disk of %s has %d MiB free and keyed state must leave %d MiB; free space, or drop a stateful operator",
 		d.hooks.dir, usage.AvailBytes>>20, reserve>>20), nil)
+}
+
+// unmergedBytes returns the size of the deltas that wait for a merge.
+func (d *keyedDB) unmergedBytes() (n uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, st := range d.mu.streams {
+		n += uint64(st.unmerged)
+	}
+	return n
 }
 
 // barrier waits until the deltas that are queued for a stream have been committed or have failed.

@@ -5,7 +5,6 @@ package state
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -164,7 +163,11 @@ func (r *KeyedReader) delta(sequence uint64) (Delta, error) {
 		return Delta{}, r.d.unreadable(r.st, err)
 	}
 	defer closer.Close()
-	return Delta{r.st.id, Stamp{OwnerEpoch: binary.LittleEndian.Uint64(value), Revision: sequence}, bytes.Clone(value[8:])}, nil
+	epoch, delta, err := r.d.readDelta(value, nil)
+	if err != nil {
+		return Delta{}, r.d.unreadable(r.st, err)
+	}
+	return Delta{r.st.id, Stamp{OwnerEpoch: epoch, Revision: sequence}, delta}, nil
 }
 
 // fingerprint returns the schema fingerprint of the pinned state, or nil if it has none.

@@ -41,6 +41,8 @@ type keyedDB struct {
 	commits  atomic.Uint64                    // that are durable
 	spacious atomic.Pointer[osclock.Deadline] // until then the free space need not be checked
 
+	enableFiles func() error // raises the store format before the first file of deltas
+
 	memory atomic.Int64 // used by all open logs
 	logs   atomic.Int64
 
@@ -56,6 +58,8 @@ type keyedDB struct {
 		sync.Mutex
 		streams                         map[keyed.ID]*stream
 		lastSlot                        uint32
+		lastDeltaFile                   uint64
+		file                            *deltaFile // that deltas were last appended to
 		queue                           []*deltaRequest
 		shrink                          map[uint32]bool // slots whose space is to be reclaimed
 		committing, merging, compacting bool            // the worker is running
@@ -71,8 +75,10 @@ type stream struct {
 
 	// The deltas after kept are stored, those up to merged are merged, and durable is the last.
 	kept, merged, durable Stamp
-	unmerged              int // bytes
-	readers               int // while there are any, merged deltas are kept
+	unmerged              int       // bytes
+	merging               int       // bytes of unmerged that the running merge covers
+	readers               int       // while there are any, merged deltas are kept
+	files                 []fileUse // of the deltas after kept, oldest first
 	wanted                bool
 	timer                 osclock.Timer // sets wanted
 	gone                  bool
@@ -88,6 +94,7 @@ func (s *Store) openKeyed(o Options, complete bool) error {
 	d.closing, d.beginClosing = context.WithCancel(context.Background())
 	d.mu.streams, d.mu.shrink = make(map[keyed.ID]*stream), make(map[uint32]bool)
 	d.create = sync.OnceValue(d.createDatabase)
+	d.enableFiles = s.formatRaiser(formatDeltaFiles)
 	s.keyed = d
 	_, err := o.FS.Stat(d.dir)
 	switch {
@@ -153,21 +160,12 @@ func (d *keyedDB) open() error {
 // load reads the catalog, validates the sequence of each stream's deltas, and deletes what a crash has
 // left of unfinished merges and snapshots.
 func (d *keyedDB) load() error {
-	names, err := d.fs.List(d.dir)
-	if err != nil {
-		return unusable(d.dir, err)
-	}
-	for _, name := range names {
-		if strings.HasPrefix(name, ingestPrefix) {
-			_ = d.fs.Remove(d.fs.PathJoin(d.dir, name))
-		}
-	}
 	db := d.db.Load()
 	it, err := db.NewIter(nil)
 	if err != nil {
 		return openError(d.dir, err)
 	}
-	slots := make(map[uint32]*stream)
+	slots, files := make(map[uint32]*stream), make(map[string]*deltaFile)
 	for ok := it.First(); ok && err == nil; {
 		key := it.Key()
 		if len(key) < slotKeyBytes || key[0] < keyedCatalog || key[0] > keyedMerged {
@@ -182,7 +180,7 @@ func (d *keyedDB) load() error {
 		case bytes.Equal(key, commitsKey()) && len(it.Value()) == 8:
 			d.commits.Store(binary.LittleEndian.Uint64(it.Value()))
 		case key[0] == keyedDeltas:
-			err = d.loadDelta(st, key, it.Value())
+			err = d.loadDelta(st, key, it.Value(), files)
 		default:
 			if st == nil { // a snapshot that was not received completely
 				if err = db.DeleteRange(slotKey(keyedMerged, slot), slotKey(keyedMerged, slot+1), pebble.Sync); err != nil {
@@ -208,7 +206,24 @@ func (d *keyedDB) load() error {
 			err = cmp.Or(err, damaged(d.dir, "the state of "+st.id.Ref.String()+" is missing", nil))
 		}
 	}
+	if err == nil { // a damaged store keeps all its files
+		err = d.removeLeftovers(files)
+	}
 	return cmp.Or(err, d.hooks.latch.err())
+}
+
+// removeLeftovers removes unfinished tables, and the files of deltas that are not among the used ones.
+func (d *keyedDB) removeLeftovers(used map[string]*deltaFile) error {
+	names, err := d.fs.List(d.dir)
+	if err != nil {
+		return unusable(d.dir, err)
+	}
+	for _, name := range names {
+		if strings.HasPrefix(name, ingestPrefix) || strings.HasPrefix(name, deltaFilePrefix) && used[name] == nil {
+			_ = d.fs.Remove(d.fs.PathJoin(d.dir, name))
+		}
+	}
+	return nil
 }
 
 func (d *keyedDB) loadStream(slot uint32, value []byte) (*stream, error) {
@@ -238,7 +253,8 @@ func (d *keyedDB) loadStream(slot uint32, value []byte) (*stream, error) {
 	return st, nil
 }
 
-func (d *keyedDB) loadDelta(st *stream, key, value []byte) error {
+// loadDelta validates a stream's next delta. If that is in a file, it adds the file to files by name.
+func (d *keyedDB) loadDelta(st *stream, key, value []byte, files map[string]*deltaFile) error {
 	if st == nil || len(key) != slotKeyBytes+8 || len(value) < 8 {
 		return damaged(d.dir, "a delta is unreadable", nil)
 	}
@@ -249,10 +265,23 @@ func (d *keyedDB) loadDelta(st *stream, key, value []byte) error {
 	if at.Revision != st.durable.Revision+1 {
 		return damaged(d.dir, fmt.Sprintf("delta %d of %s is missing", st.durable.Revision+1, st.id.Ref), nil)
 	}
-	if err := keyed.ReadDelta(value[8:], nil); err != nil {
+	_, delta, err := d.readDelta(value, nil)
+	if err == nil {
+		err = keyed.ReadDelta(delta, nil)
+	}
+	if isIOError(err) {
+		return unusable(d.dir, err)
+	}
+	if err != nil {
 		return damaged(d.dir, fmt.Sprintf("delta %d of %s is unreadable", at.Revision, st.id.Ref), err)
 	}
-	st.durable, st.unmerged = at, st.unmerged+len(value)-8
+	if p, ok := parseDeltaPointer(value[8:]); ok {
+		name := deltaFileName(p.file)
+		files[name] = cmp.Or(files[name], &deltaFile{number: p.file})
+		st.useFileLocked(files[name], at.Revision)
+		d.mu.lastDeltaFile = max(d.mu.lastDeltaFile, p.file)
+	}
+	st.durable, st.unmerged = at, st.unmerged+len(delta)
 	return nil
 }
 

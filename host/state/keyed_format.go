@@ -21,7 +21,7 @@ var keyedKey = []byte{byte(spaceMeta), 'y'}
 // this node. That keeps keys short, and lets a snapshot be received beside the copy that it replaces.
 const (
 	keyedCatalog byte = 1 // slot -> version and ID
-	keyedDeltas  byte = 2 // slot, sequence -> epoch and delta
+	keyedDeltas  byte = 2 // slot, sequence -> epoch, and delta or deltaPointer
 	keyedMerged  byte = 3 // slot, 0 -> stamp of the last merged delta; slot, 1, key -> value
 )
 

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -67,6 +66,7 @@ func (d *keyedDB) runMerges() {
 func (d *keyedDB) merge(st *stream) error {
 	d.mu.Lock()
 	target := st.durable.Revision
+	st.merging, st.wanted = st.unmerged, false
 	d.mu.Unlock()
 	for {
 		if reached, err := d.mergeOnce(st, target); reached || err != nil {
@@ -92,25 +92,26 @@ func (d *keyedDB) mergeOnce(st *stream, target uint64) (reached bool, err error)
 	if at.Revision < target {
 		var m keyed.Merger
 		if at, size, err = d.readDeltas(st, at, target, &m); err == nil {
-			err = d.ingestMerged(st, at, &m)
+			err = d.ingestMerged(st, at, &m, size)
 		}
 	}
 	d.mu.Lock()
 	if st.err = err; err == nil {
-		st.merged, st.unmerged = at, st.unmerged-size
+		st.merged, st.unmerged, st.merging = at, st.unmerged-size, max(st.merging-size, 0)
 		if st.timer.Stop(); st.unmerged > 0 {
 			d.armLocked(st)
 		}
 	}
 	trim := err == nil && st.readers == 0 && st.kept != at
+	var files []*deltaFile
 	if trim {
-		st.kept = at
+		st.kept, files = at, st.takeFilesLocked(at.Revision)
 	}
 	if len(d.mu.queue) > 0 {
 		d.startLocked(&d.mu.committing, d.runCommits)
 	}
 	d.mu.Unlock()
-	if trim {
+	if d.releaseFiles(files...); trim {
 		err = d.trim(st, at.Revision)
 	}
 	return at.Revision >= target, err
@@ -125,15 +126,16 @@ func (d *keyedDB) readDeltas(st *stream, from Stamp, target uint64, m *keyed.Mer
 		return last, 0, d.unreadable(st, err)
 	}
 	last = from
+	var delta []byte
 	for ok := it.First(); err == nil && last.Revision < target && size < 2*d.options.mergeBytes(); ok = it.Next() {
-		if !ok || !bytes.Equal(it.Key(), deltaKey(st.slot, last.Revision+1)) || len(it.Value()) < 8 {
+		if !ok || !bytes.Equal(it.Key(), deltaKey(st.slot, last.Revision+1)) {
 			err = fmt.Errorf("delta %d is missing", last.Revision+1)
 			break
 		}
-		value := it.Value()
-		last = Stamp{OwnerEpoch: binary.LittleEndian.Uint64(value), Revision: last.Revision + 1}
-		size += len(value) - 8
-		err = m.Add(bytes.Clone(value[8:]))
+		last.Revision++
+		if last.OwnerEpoch, delta, err = d.readDelta(it.Value(), delta); err == nil {
+			size, err = size+len(delta), m.Add(delta)
+		}
 	}
 	if err = errors.Join(it.Close(), err); err != nil {
 		return last, 0, d.unreadable(st, err)
@@ -141,9 +143,9 @@ func (d *keyedDB) readDeltas(st *stream, from Stamp, target uint64, m *keyed.Mer
 	return last, size, nil
 }
 
-// ingestMerged stores the net effect of some deltas.
-func (d *keyedDB) ingestMerged(st *stream, at Stamp, m *keyed.Merger) error {
-	t := tableWriter{d: d, slot: st.slot}
+// ingestMerged stores the net effect of size bytes of deltas.
+func (d *keyedDB) ingestMerged(st *stream, at Stamp, m *keyed.Merger, size int) error {
+	t := tableWriter{d: d, slot: st.slot, rowBlocks: size >= minRowBlockBytes}
 	t.setStamp(at)
 	_ = m.Merge(func(key, value []byte, deleted bool) error {
 		t.add(key, value, deleted)
@@ -222,6 +224,8 @@ type tableWriter struct {
 	key   []byte
 	bytes int
 	err   error
+	// rowBlocks selects Pebble's older table format, which takes half the time to write.
+	rowBlocks bool
 }
 
 func (t *tableWriter) start() bool {
@@ -230,9 +234,11 @@ func (t *tableWriter) start() bool {
 		t.path = d.fs.PathJoin(d.dir, fmt.Sprintf("%s%d.dbtmp", ingestPrefix, d.lastFile.Add(1)))
 		var f vfs.File
 		if f, t.err = d.fs.Create(t.path, vfs.WriteCategoryUnspecified); t.err == nil {
-			// The older formats with row blocks are cheaper to write, but their writer keeps channels in a
-			// global pool. That is fatal for any test that merges inside a synctest bubble.
-			t.w = sstable.NewWriter(newBufferedTable(f), d.settings.MakeWriterOptions(0, d.db.Load().TableFormat()))
+			format := d.db.Load().TableFormat()
+			if t.rowBlocks {
+				format = sstable.TableFormatPebblev2
+			}
+			t.w = sstable.NewWriter(newBufferedTable(f), d.settings.MakeWriterOptions(0, format))
 		}
 	}
 	return t.err == nil
@@ -351,14 +357,16 @@ func (d *keyedDB) replace(id keyed.ID, next *stream) error {
 			return cmp.Or(err, b.Commit(pebble.Sync))
 		})
 	}
+	var files []*deltaFile
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	if delete(d.mu.streams, id); next != nil {
 		d.mu.streams[id] = next
 	}
 	if stored {
-		d.mu.shrink[old.slot] = true
+		files, d.mu.shrink[old.slot] = old.takeFilesLocked(old.durable.Revision), true
 		d.startLocked(&d.mu.compacting, d.runCompactions)
 	}
+	d.mu.Unlock()
+	d.releaseFiles(files...)
 	return err
 }

@@ -100,6 +100,9 @@ func groupStep(group uint8, step uint64, put func(key, value []byte), remove fun
 			put(key, fmt.Appendf(nil, "%0*d", r.IntN(400), step))
 		}
 	}
+	if r.IntN(4) == 0 { // the delta goes to a file
+		put([]byte("large"), fmt.Appendf(nil, "%0*d", minFiledRound, step))
+	}
 	put([]byte("step"), binary.LittleEndian.AppendUint64(nil, step))
 }
 
@@ -168,7 +171,7 @@ func keyedCrash(t *testing.T, r *rand.Rand, fs *vfs.MemFS, promised *[testGroups
 			losePower()
 		}
 		return failure
-	})), 256<<10)
+	})), []int64{256 << 10, 8 << 20}[r.IntN(2)])
 	lanes := 1 + r.IntN(3)
 	all, err := openTables(s, counter, lanes)
 	must(t, err)
@@ -537,7 +540,7 @@ func TestScanRangesEqualsScans(t *testing.T) {
 func keyedTableBytes(fs vfs.FS) (size int64) {
 	names, _ := fs.List("state/" + keyedDir)
 	for _, name := range names {
-		if info, err := fs.Stat("state/" + keyedDir + "/" + name); err == nil && strings.HasSuffix(name, ".sst") {
+		if info, err := fs.Stat("state/" + keyedDir + "/" + name); err == nil && !strings.HasSuffix(name, ".log") {
 			size += info.Size()
 		}
 	}

@@ -90,6 +90,9 @@ const (
 	keyedBlockCacheBytes = 16 << 20
 	// tableBufferBytes is the size of the writes to a table of merged entries.
 	tableBufferBytes = 256 << 10
+	// Merges of at least minRowBlockBytes write row blocks. Smaller ones would gain little, and the writer
+	// of row blocks keeps channels in a global pool, which is fatal for a test inside a synctest bubble.
+	minRowBlockBytes = 16 << 20
 	// busyCompactBytes replaces minCompactBytes for an operator that is still writing, whose next merge
 	// would add more deletions.
 	busyCompactBytes = 16 << 20
@@ -100,7 +103,7 @@ const (
 )
 
 // mergeBytes returns the size of an operator's deltas at which they are merged. A merge holds them in
-// memory, with an index of about the same size.
+// memory, at worst with an index of about the same size.
 func (o Options) mergeBytes() int { return int(min(o.KeyedMemory/16+1, maxMergeBytes)) }
 
 // keyedMemtableBytes returns the size to which the memtables of the keyed database grow. Deltas that are

@@ -26,6 +26,7 @@ type Snapshot struct {
 	keyed       *pebble.Snapshot // nil if there is no database
 	streams     map[keyed.ID]pinnedStream
 	checkpoints *pebble.Snapshot // likewise
+	files       []*deltaFile     // references to the files of the streams' deltas
 	closed      bool
 }
 
@@ -50,6 +51,10 @@ func (s *Store) Snapshot(domain ident.Domain) (*Snapshot, error) {
 	for id, st := range d.mu.streams {
 		if id.Ref.Domain == domain && st.durable.Revision > 0 && !st.gone {
 			v.streams[id] = pinnedStream{st, st.durable.Revision}
+			for _, use := range st.files {
+				use.file.refs++
+				v.files = append(v.files, use.file)
+			}
 		}
 	}
 	if len(v.streams) > 0 {
@@ -72,6 +77,7 @@ func (v *Snapshot) Close() {
 	if v.checkpoints != nil {
 		v.store.checkpoints.unpin(v.checkpoints)
 	}
+	v.store.keyed.releaseFiles(v.files...)
 	v.store.keyed.users.Done()
 }
 
@@ -253,7 +259,10 @@ func (v *Snapshot) readUnmerged(st pinnedStream, m *keyed.Merger) error {
 	for sequence := merged + 1; sequence <= st.last; sequence++ {
 		delta, err := get(deltaKey(st.slot, sequence))
 		if err == nil {
-			err = m.Add(delta[min(8, len(delta)):])
+			_, delta, err = v.store.keyed.readDelta(delta, nil)
+		}
+		if err == nil {
+			err = m.Add(delta)
 		}
 		if err != nil {
 			return fmt.Errorf("delta %d: %w", sequence, err)

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/keyed"
+)
+
+// large returns a value whose delta is written to a file. wantGroups shows ten of its bytes.
+func large(s string) string { return strings.Repeat(s, minFiledRound) }
+
+func deltaFiles(fs vfs.FS) (paths []string) {
+	names, _ := fs.List("state/" + keyedDir)
+	for _, name := range names {
+		if strings.HasPrefix(name, deltaFilePrefix) {
+			paths = append(paths, "state/"+keyedDir+"/"+name)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+func wantDeltaFiles(t *testing.T, fs vfs.FS, n int) {
+	t.Helper()
+	if paths := deltaFiles(fs); len(paths) != n {
+		t.Fatalf("the files of deltas are %q, want %d", paths, n)
+	}
+}
+
+func overwrite(t *testing.T, fs vfs.FS, path string, data []byte) {
+	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+	must(t, err)
+	_, err = f.Write(slices.Clone(data))
+	must(t, err)
+	must(t, f.Close())
+}
+
+func TestLargeDeltasSurvivePowerLoss(t *testing.T) {
+	fs, other := vfs.NewCrashableMem(), keyed.ID{Ref: counter.Ref, Generation: "2"}
+	s := openKeyedStore(t, fs, 0)
+	defer mustClose(t, s)
+	tables := mustTables(t, s, counter)
+	putGroups(t, tables, large("a"), 0)
+	putGroups(t, tables, "b", 1)
+	putGroups(t, tables, large("c"), 2)
+	if wantDeltaFiles(t, fs, 1); s.Format() != formatDeltaFiles {
+		t.Errorf("format %d", s.Format())
+	}
+
+	// The next run must neither overwrite the file that it has found nor keep one that nothing points to.
+	left := fs.CrashClone(vfs.CrashCloneCfg{})
+	overwrite(t, left, "state/"+keyedDir+"/"+deltaFileName(7), []byte("unreferenced"))
+	next := openKeyedStore(t, left, 0)
+	defer mustClose(t, next)
+	wantDeltaFiles(t, left, 1)
+	putGroups(t, mustTables(t, next, other), large("d"), 3)
+	wantDeltaFiles(t, left, 2)
+	wantGroups(t, next, counter, "0=aaaaaaaaaa 1=b 2=cccccccccc")
+	wantGroups(t, next, other, "3=dddddddddd")
+	wantDeltaFiles(t, left, 0)
+}
+
+func TestDamagedFileOfDeltasIsRefused(t *testing.T) {
+	for name, damage := range map[string]func(data []byte) []byte{
+		"missing":   nil,
+		"truncated": func(data []byte) []byte { return data[:len(data)-1] },
+		"flipped":   func(data []byte) []byte { data[len(data)/2] ^= 1; return data },
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := vfs.NewMem()
+			s := openKeyedStore(t, fs, 0)
+			putGroups(t, mustTables(t, s, counter), large("a"), 0)
+			mustClose(t, s)
+			path := deltaFiles(fs)[0]
+			intact, _ := fs.UnsafeGetFileDataBuffer(path)
+			if intact = slices.Clone(intact); damage == nil {
+				must(t, fs.Remove(path))
+			} else {
+				overwrite(t, fs, path, damage(slices.Clone(intact)))
+			}
+			_, err := Open("state", Options{FS: fs})
+			if wantCode(t, err, fault.DaemonDamaged); !strings.Contains(err.Error(), deltaFileName(1)) {
+				t.Errorf("the error does not name the file: %v", err)
+			}
+			if damage != nil {
+				wantDeltaFiles(t, fs, 1)
+			}
+			overwrite(t, fs, path, intact)
+			s = openKeyedStore(t, fs, 0)
+			defer mustClose(t, s)
+			wantGroups(t, s, counter, "0=aaaaaaaaaa")
+		})
+	}
+}
+
+func TestFileOfDeltasLastsAsLongAsItIsNeeded(t *testing.T) {
+	fs, other := vfs.NewMem(), keyed.ID{Ref: counter.Ref, Generation: "2"}
+	s := openKeyedStore(t, fs, 0)
+	defer mustClose(t, s)
+	putGroups(t, mustTables(t, s, counter), large("a"), 0)
+	putGroups(t, mustTables(t, s, other), large("b"), 0)
+	wantGroups(t, s, counter, "0=aaaaaaaaaa") // merges one of the two streams
+	wantDeltaFiles(t, fs, 1)
+
+	reader, err := s.ReadKeyed(other, Stamp{})
+	wantGroups(t, s, other, "0=bbbbbbbbbb")
+	if records := readAll(t, reader, err); len(records) != 1 || !strings.Contains(string(records[0].Value), large("b")) {
+		t.Errorf("a reader got %d records after the merge", len(records))
+	}
+	mustTables(t, s, other)
+	wantDeltaFiles(t, fs, 0)
+
+	putGroups(t, mustTables(t, s, other), large("c"), 0)
+	snapshot, err := s.Snapshot(counter.Ref.Domain)
+	must(t, err)
+	must(t, await(func(done func(error)) { s.SweepKeyed(func(keyed.ID) bool { return true }, done) }))
+	var values []string
+	must(t, snapshot.Entries(other, func(_, value []byte) error {
+		values = append(values, string(value))
+		return nil
+	}))
+	if snapshot.Close(); !slices.Equal(values, []string{large("c")}) {
+		t.Errorf("a snapshot has %.10q after the sweep", values)
+	}
+	wantDeltaFiles(t, fs, 0)
+}
+
+func TestSlowStreamDoesNotKeepOldFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		s := openKeyedStore(t, fs, 0)
+		defer mustClose(t, s)
+		putGroups(t, mustTables(t, s, counter), large("a"), 0)
+		oldest := deltaFiles(fs)[0]
+		for age := 1; age <= maxDeltaFileAge+1; age++ {
+			s.keyed.mu.Lock()
+			s.keyed.mu.file.size = deltaFileBytes
+			s.keyed.mu.Unlock()
+			putGroups(t, mustTables(t, s, keyed.ID{Ref: counter.Ref, Generation: fmt.Sprint("busy", age)}), large("b"), 0)
+			time.Sleep(time.Millisecond)
+			if kept := deltaFiles(fs)[0] == oldest; kept != (age <= maxDeltaFileAge) {
+				t.Fatalf("with %d newer files, the oldest is kept: %v", age, kept)
+			}
+		}
+		wantGroups(t, s, counter, "0=aaaaaaaaaa")
+	})
+}
+
+// Deltas that are committed during a merge must not count the merged ones toward the next.
+func TestOneMergeForEachFullSetOfDeltas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const full = 8 // deltas
+		s := openKeyedStore(t, vfs.NewMem(), 16*full*minFiledRound)
+		defer mustClose(t, s)
+		logs, err := s.OpenKeyed(t.Context(), counter, 1)
+		must(t, err)
+		unlock := s.keyed.lock()
+		for i := range byte(full + 2) {
+			delta := keyed.AppendEntry(nil, []byte{i, 0, 0}, []byte(large("a")))
+			must(t, await(func(done func(error)) { logs[0].Append(delta, done) }))
+			synctest.Wait()
+		}
+		unlock()
+		if synctest.Wait(); logs[0].Merged() != full {
+			t.Errorf("%d deltas are merged, want %d", logs[0].Merged(), full)
+		}
+	})
+}
+
+// A large merge writes its table in another format than the others.
+func TestLargeMergeIsReadBack(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openKeyedStore(t, fs, 0)
+	putGroups(t, mustTables(t, s, counter), "a", 0, 1, 2)
+	tables := mustTables(t, s, counter)
+	tables.Delete(keyed.Shared(1), 0, nil)
+	putGroups(t, tables, strings.Repeat("b", minRowBlockBytes/2), 2, 3)
+	wantGroups(t, s, counter, "0=a 2=bbbbbbbbbb 3=bbbbbbbbbb")
+	mustClose(t, s)
+	s = openKeyedStore(t, fs, 0)
+	defer mustClose(t, s)
+	wantGroups(t, s, counter, "0=a 2=bbbbbbbbbb 3=bbbbbbbbbb")
+}
