@@ -29,14 +29,15 @@ import (
 )
 
 const (
-	// seen maps a key to an entry.
-	seen keyed.Table = 0
+	// seen maps a key, as written by AppendShortKey, to an entry. seenLong has the entries that earlier
+	// builds stored under the result of AppendKey. Each moves to seen when its key occurs again.
+	seen, seenLong keyed.Table = 1, 0
 	// operation is error.operation of a key that cannot be evaluated.
 	operation = "deduplicate"
 	// expirePerStep bounds the keys that one step removes, in addition to twice the number of its rows.
 	expirePerStep = 1 << 15
-	// rowsPerLookup is how many keys are loaded into the CPU cache together.
-	rowsPerLookup = 64
+	// Keys are looked up together until they reach one of these sizes.
+	rowsPerLookup, bytesPerLookup = 512, 32 << 10
 	// maxSteps exceeds the number of steps between two restores. Step numbers start at random, so a
 	// provisional entry whose step is not among the last maxSteps was written before the last restore.
 	maxSteps = 1 << 40
@@ -66,7 +67,7 @@ type entry struct {
 	assigned origin.Origin
 }
 
-func (e entry) append(b []byte) []byte {
+func (e *entry) append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(e.at))
 	if e.winner == (origin.Origin{}) {
 		return b
@@ -100,15 +101,17 @@ func decode(s *stateful.Step, b []byte) (e entry) {
 	return e
 }
 
-func (e entry) provisional() bool { return e.winner.Stream == 0 && e.winner.Index != 0 }
+func (e *entry) provisional() bool { return e.winner.Stream == 0 && e.winner.Index != 0 }
 
 type machine struct {
 	plan *model.Deduplicator
 
-	keys  stateful.Keys
-	next  pending // the rows whose keys are looked up together
-	value []byte
-	rows  int // of the current step
+	keys stateful.Keys
+	// next has the keys that are looked up together, and nextRows their rows.
+	next     keyed.KeyList
+	nextRows []uint32
+	value    []byte
+	rows     int // of the current step
 	// sequence is that of the next assigned origin, or 0 before the first.
 	sequence uint64
 }
@@ -127,14 +130,18 @@ type pendingRow struct {
 	winner bool
 }
 
-func (m *machine) Layouts() []keyed.Layout { return []keyed.Layout{keyed.Expiring} }
+func (m *machine) Layouts() []keyed.Layout {
+	return []keyed.Layout{seen: keyed.Expiring, seenLong: keyed.Expiring}
+}
 
 func (m *machine) Timer(*stateful.Step, keyed.Timer) {}
 
 func (m *machine) Evict(*stateful.Step, keyed.Branch) {}
 
 func (m *machine) Finish(s *stateful.Step) {
-	s.Again = s.State.Expire(seen, m.horizon(s), expirePerStep+2*m.rows)
+	for _, table := range [...]keyed.Table{seen, seenLong} {
+		s.Again = s.State.Expire(table, m.horizon(s), expirePerStep+2*m.rows) || s.Again
+	}
 	m.rows = 0
 }
 
@@ -150,7 +157,8 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 	var failures []runtime.Failure
 	m.rows = in.Batch.Rows()
 	s.Forward = make([]uint32, 0, m.rows)
-	waiting, next := pending{step: s.Number}, &m.next
+	waiting, hasLongKeys := pending{step: s.Number}, s.State.(*keyed.Tables).Count(seenLong) > 0
+	m.next.Reset(seen)
 	for row, b := range in.All() {
 		if m.keys.Failed != nil {
 			if f, failed := m.keys.Failed[row]; failed {
@@ -158,10 +166,11 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 				continue
 			}
 		}
-		start := len(next.keys)
-		next.keys = m.keys.AppendKey(next.keys, row)
-		next.rows = append(next.rows, pendingRow{branch: b, row: uint32(row), keyEnd: len(next.keys)})
-		if s.State.Hint(b, seen, next.keys[start:]); len(next.rows) == rowsPerLookup {
+		if hasLongKeys {
+			m.shortenKey(s.State, b, row)
+		}
+		m.next.End(m.keys.AppendShortKey(m.next.Begin(b), row))
+		if m.nextRows = append(m.nextRows, uint32(row)); m.next.Len() == rowsPerLookup || m.next.Bytes() >= bytesPerLookup {
 			m.decide(s, in, &waiting)
 		}
 	}
@@ -174,14 +183,21 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 	}
 }
 
+// shortenKey moves the entry of a row's key from seenLong to seen, if there is one.
+func (m *machine) shortenKey(state keyed.State, b keyed.Branch, row int) {
+	m.value = m.keys.AppendKey(m.value[:0], row)
+	if stored, ok := state.Get(b, seenLong, m.value); ok {
+		stored = slices.Clone(stored)
+		state.Delete(b, seenLong, m.value)
+		state.Put(b, seen, m.keys.AppendShortKey(m.value[:0], row), stored)
+	}
+}
+
 // decide forwards or drops the rows in m.next, and adds those whose keys are provisional to waiting.
 func (m *machine) decide(s *stateful.Step, in *stateful.Input, waiting *pending) {
-	table, horizon, from := s.State.(*keyed.Tables), m.horizon(s), 0
-	table.Warm()
-	for _, r := range m.next.rows {
-		key := m.next.keys[from:r.keyEnd]
-		from = r.keyEnd
-		e := entry{at: s.Now.NS(), winner: in.Origins[r.row]}
+	table := s.State.(*keyed.Tables)
+	for i, row := range m.nextRows {
+		e := entry{at: s.Now.NS(), winner: in.Origins[row]}
 		// A row whose origin another deduplicator has assigned may never return with it: its source need
 		// not redeliver, and its key there may expire first.
 		if _, assigned := e.winner.Stream.End(); assigned || e.winner.Stream == 0 {
@@ -190,35 +206,45 @@ func (m *machine) decide(s *stateful.Step, in *stateful.Input, waiting *pending)
 			e.winner.Stream ^= in.Tags[in.Index]
 		}
 		m.value = e.append(m.value[:0])
-		stored, wins := table.Insert(r.branch, seen, key, len(m.value))
-		if wins {
-			copy(stored, m.value)
-		} else if old := decode(s, stored); old.at < horizon || m.lost(s, in, old) {
-			// The row takes over the assigned origin even if it has one of its own. Each replacement renews
-			// the key, so the key can outlast that stream, whose origins are no longer kept downstream.
-			if old.at >= horizon && old.assigned.Stream != 0 && !old.assigned.Stream.Expired(e.at) {
-				e.winner, e.assigned = origin.Origin{Sequence: s.Number, Index: 1}, old.assigned
-				m.value = e.append(m.value[:0])
-			}
-			table.Put(r.branch, seen, key, m.value)
-			wins = true
-		} else {
-			wins, e = !e.provisional() && old.winner == e.winner, old
+		stored, wins := table.InsertAt(&m.next, i, m.value)
+		if !wins {
+			wins = m.contest(s, in, i, &e, decode(s, stored))
 		}
 		if !wins {
 			s.Duplicates++
-		} else if s.Forward = append(s.Forward, r.row); e.assigned.Stream != 0 {
-			s.Assigned = append(s.Assigned, stateful.Assigned{Row: r.row, Origin: e.assigned})
+		} else if s.Forward = append(s.Forward, row); e.assigned.Stream != 0 {
+			s.Assigned = append(s.Assigned, stateful.Assigned{Row: row, Origin: e.assigned})
 			if e.assigned.Sequence == m.sequence {
 				m.sequence++
 			}
 		}
 		if e.provisional() {
+			b, key := m.next.At(i)
 			waiting.keys = append(waiting.keys, key...)
-			waiting.rows = append(waiting.rows, pendingRow{r.branch, r.row, len(waiting.keys), wins})
+			waiting.rows = append(waiting.rows, pendingRow{b, row, len(waiting.keys), wins})
 		}
 	}
-	m.next.rows, m.next.keys = m.next.rows[:0], m.next.keys[:0]
+	m.next.Reset(seen)
+	m.nextRows = m.nextRows[:0]
+}
+
+// contest reports whether the row of key i of m.next passes although the key has the entry old. e is the
+// entry that the row would store, and becomes the one that the key has afterwards.
+func (m *machine) contest(s *stateful.Step, in *stateful.Input, i int, e *entry, old entry) (wins bool) {
+	expired := old.at < m.horizon(s)
+	if !expired && !m.lost(s, in, old) {
+		wins, *e = !e.provisional() && old.winner == e.winner, old
+		return wins
+	}
+	// The row takes over the assigned origin even if it has one of its own. Each replacement renews the
+	// key, so the key can outlast that stream, whose origins are no longer kept downstream.
+	if !expired && old.assigned.Stream != 0 && !old.assigned.Stream.Expired(e.at) {
+		e.winner, e.assigned = origin.Origin{Sequence: s.Number, Index: 1}, old.assigned
+	}
+	b, key := m.next.At(i)
+	m.value = e.append(m.value[:0])
+	s.State.Put(b, seen, key, m.value)
+	return true
 }
 
 // nextOrigin returns the origin for the next new key without one. Its stream outlasts the key.
@@ -267,7 +293,8 @@ func (m *machine) Resolve(s *stateful.Step, provisional any, failed []uint32) (f
 			m.value = e.append(m.value[:0])
 			s.State.Put(r.branch, seen, key, m.value)
 		default:
-			m.value = entry{at: e.at}.append(m.value[:0])
+			e = entry{at: e.at}
+			m.value = e.append(m.value[:0])
 			s.State.Put(r.branch, seen, key, m.value)
 		}
 	}
