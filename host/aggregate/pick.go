@@ -47,6 +47,9 @@ func (pick) size() int { return picked + 1 }
 func (p pick) add(slot []byte, in *operands, rows []uint32) {
 	key, time, found := word(slot, 0), int64(word(slot, 1)), slot[picked] != 0
 	best := -1
+	if p.keyed && !in.b.kind.Float() && len(rows) > 1 {
+		rows = p.extremes(in.b, rows)
+	}
 	for _, row := range rows {
 		var k uint64
 		if p.keyed {
@@ -62,6 +65,27 @@ func (p pick) add(slot []byte, in *operands, rows []uint32) {
 		putWord(slot, 2, in.a.words[best])
 		slot[picked] = 1
 	}
+}
+
+// extremes returns the part of rows from the first to the last that has the winning key. The keys are
+// integers. Its loop does not branch on them, which would be mispredicted for every new extreme.
+func (p pick) extremes(keys *column, rows []uint32) []uint32 {
+	flip, words := rank(keys.kind, 0), keys.words
+	if !p.greatest {
+		flip = ^flip
+	}
+	top, first, last := uint64(0), 0, 0
+	for i, row := range rows {
+		k := words[row] ^ flip
+		if k > top {
+			first = i
+		}
+		if k >= top {
+			last = i
+		}
+		top = max(top, k)
+	}
+	return rows[first : last+1]
 }
 
 func (p pick) merge(slot, later []byte) {

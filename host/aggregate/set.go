@@ -196,18 +196,22 @@ func (s *Set) contents(state []byte, p *part) []byte {
 	return contents
 }
 
-// Merge appends to dst the state of the rows of earlier followed by those of later. dst must not
-// overlap them.
-func (s *Set) Merge(dst, earlier, later []byte) []byte {
-	at := len(dst)
-	dst = append(dst, earlier[:s.size]...)
-	state := dst[at:]
+// MergeInPlace adds the rows of later to a state of a Set that is Fixed.
+func (s *Set) MergeInPlace(state, later []byte) {
 	addWord(state, 0, word(later, 0))
 	for _, p := range s.parts {
 		if p.fixed != nil {
 			p.fixed.merge(p.slot(state), p.slot(later))
 		}
 	}
+}
+
+// Merge appends to dst the state of the rows of earlier followed by those of later. dst must not
+// overlap them.
+func (s *Set) Merge(dst, earlier, later []byte) []byte {
+	at := len(dst)
+	dst = append(dst, earlier[:s.size]...)
+	s.MergeInPlace(dst[at:], later)
 	tailA, tailB := earlier[s.size:], later[s.size:]
 	for _, p := range s.growing {
 		var a, b []byte

@@ -120,7 +120,9 @@ func (u *unit) fireTimers(l *lanes.Lane, now vtime.Logical) bool {
 		domain, hasDomain = u.nextTimer(keyed.DomainTime)
 	})
 	// The watermark is read once, because the step that follows must not see a later one.
-	u.watermark = u.op.watermark.Load()
+	if !u.delaysWatermark(l, now) {
+		u.watermark = u.op.watermark.Load()
+	}
 	eventDue := hasEvent && event <= u.watermark && u.watermark != origin.NoTime
 	clock, until, final := keyed.DomainTime, now.NS(), false
 	switch {
@@ -135,9 +137,10 @@ func (u *unit) fireTimers(l *lanes.Lane, now vtime.Logical) bool {
 	default:
 		until, final = never, true
 	}
+	fired := 0
 	u.run(l, now, func(s *Step) {
 		s.Final = final
-		for n := 0; n < timersPerStep && len(s.Results) < resultsPerStep; n++ {
+		for ; fired < timersPerStep && len(s.Results) < resultsPerStep; fired++ {
 			t, ok := s.State.PopTimer(clock, until)
 			if !ok {
 				break
@@ -145,6 +148,9 @@ func (u *unit) fireTimers(l *lanes.Lane, now vtime.Logical) bool {
 			u.machine.Timer(s, t)
 		}
 	})
+	if eventDue {
+		u.catchUp.observe(fired*len(u.op.units), u.watermark, now.NS(), l.Now())
+	}
 	return true
 }
 

@@ -54,6 +54,7 @@ type unit struct {
 
 	progress  origin.Progress
 	watermark int64 // of the current step
+	catchUp   catchUp
 	stepping  bool
 	housework bool // an empty step is due
 	broken    bool
@@ -259,6 +260,10 @@ func (u *unit) arm(l *lanes.Lane) {
 		if left, err := u.op.Clock.Until(vtime.LogicalFromNS(at)); err == nil {
 			wait = min(wait, max(left, minTimerWait))
 		}
+	}
+	if c := &u.catchUp; c.delayed {
+		wait = min(wait, max(c.until.Sub(l.Now()), minTimerWait))
+		c.delayed = l.Now().Before(c.until) // a unit that cannot work must not poll
 	}
 	if wait >= 2*housekeepingInterval || u.stopped() {
 		l.Disarm(&u.timer)

@@ -33,11 +33,15 @@ type aligned struct {
 	m                 *machine
 	width, step, rest int64
 	queue             queue
-	// emitted holds the end of the last window that the loaded branch emitted, if it has a queue.
+	// short selects slideShort. A branch that an earlier build has given a queue keeps it until it is empty.
+	short bool
+	// emitted holds the end of the last window that the loaded branch emitted, if it has a head.
 	emitted [1]int64
+	// values and total are the working memory of slideShort.
+	values, total []byte
 	// recent caches the bounds of some panes, since rows that are out of order alternate between them.
 	recent [4]span
-	others []uint32
+	others [lookAhead]uint32
 	// deadlines caches the timers of recent branches, which saves a scan for each new pane.
 	deadlines [1 << deadlineBits]deadline
 
@@ -49,7 +53,7 @@ type aligned struct {
 	visit   func(subkey, pane []byte) bool
 }
 
-// deadline is the time of a branch's timer, if it has one. If the branch has a queue, at may be earlier
+// deadline is the time of a branch's timer, if it has one. If the branch has a head, at may be earlier
 // than that; no new pane moves such a timer.
 type deadline struct {
 	branch keyed.Branch
@@ -67,6 +71,7 @@ func (s span) has(t int64) bool { return uint64(t-s.start) < uint64(s.end-s.star
 
 func newAligned(m *machine, width, step int64) *aligned {
 	a := &aligned{m: m, width: width, step: step, rest: width % step}
+	a.short = (width-1)/step < maxShortSteps && m.set.Fixed() && m.set.Size() <= maxShortState
 	a.queue.init(&m.store, m.mergePanes)
 	a.visit = func(subkey, _ []byte) bool {
 		id := idOf(subkey)
@@ -156,19 +161,18 @@ func (a *aligned) rows(b keyed.Branch, rows []uint32) {
 // The rows of each pane keep their order.
 func (a *aligned) addRun(b keyed.Branch, rows []uint32) int {
 	m := a.m
-	pane, n, others := a.pane(m.times[rows[0]]), 1, a.others[:0]
-	for _, row := range rows[1:] {
-		if pane.has(m.times[row]) {
-			rows[n] = row
-			n++
-		} else if others = append(others, row); len(others) == lookAhead {
-			break
+	times := m.times
+	pane, n, skipped := a.pane(times[rows[0]]), 1, 0
+	// Each row is written to both lists, because a branch on its pane would often be mispredicted.
+	for i := 1; i < len(rows) && skipped < lookAhead; i++ {
+		row, inside := rows[i], 0
+		if pane.has(times[row]) {
+			inside = 1
 		}
+		rows[n], a.others[skipped] = row, row
+		n, skipped = n+inside, skipped+1-inside
 	}
-	if len(others) > 0 {
-		copy(rows[n:], others)
-		a.others = others
-	}
+	copy(rows[n:], a.others[:skipped])
 	value, created := m.add(b, pane.start, rows[:n])
 	if value == nil {
 		return 0
@@ -186,6 +190,14 @@ func (a *aligned) list(b keyed.Branch, from []byte, limit int, through int64) []
 	a.found, a.limit, a.through = a.found[:0], limit, through
 	a.m.state.ScanKeys(b, panes, from, a.visit)
 	return a.found
+}
+
+// warmPanes prepares the lookups of some panes of a branch, and of what was hinted before.
+func (a *aligned) warmPanes(b keyed.Branch, ids []int64) {
+	for _, id := range ids {
+		a.m.state.Hint(b, panes, a.m.key(id))
+	}
+	a.m.state.Warm()
 }
 
 // deadlineOf returns the slot of a branch in the cache, which may hold another branch.
@@ -255,7 +267,9 @@ func (a *aligned) emit(b keyed.Branch, end int64, evicted bool, state []byte) {
 // tumble is advance for windows that are one pane.
 func (a *aligned) tumble(b keyed.Branch, until int64, evicted bool) (end int64, more bool) {
 	m := a.m
-	for n, id := range a.list(b, nil, windowsPerTimer+1, until) {
+	ids := a.list(b, nil, windowsPerTimer+1, until)
+	a.warmPanes(b, ids)
+	for n, id := range ids {
 		if end = id + a.width; n == windowsPerTimer || end > until {
 			return end, true
 		}
@@ -265,57 +279,4 @@ func (a *aligned) tumble(b keyed.Branch, until int64, evicted bool) (end int64, 
 		m.delete(b, id)
 	}
 	return 0, false
-}
-
-// warmFront prepares the lookups of the panes that leave the loaded queue when the windows up to until
-// are emitted. Each pane names the next, so otherwise every lookup would wait for the one before.
-func (a *aligned) warmFront(until int64) {
-	m, q := a.m, &a.queue
-	if q.length <= windowsPerTimer { // a short queue was used recently
-		return
-	}
-	id := q.first
-	for range min(elapsed(a.emitted[0], until)/a.step+1, windowsPerTimer) {
-		m.state.Hint(q.branch, panes, m.key(id))
-		id += a.step
-	}
-	m.state.Warm()
-}
-
-// slide is advance for windows that overlap.
-func (a *aligned) slide(b keyed.Branch, until int64, evicted bool) (end int64, more bool) {
-	m, q := a.m, &a.queue
-	var from []byte
-	queued := q.load(b, a.emitted[:])
-	if queued {
-		from = m.key(q.last + 1)
-	}
-	// The list outlasts the loop unless it reaches the last pane of the branch.
-	perStep := 1 + int(min(a.rest, 1))
-	waiting := a.list(b, from, perStep*windowsPerTimer+1, until)
-	if queued {
-		a.warmFront(until)
-	}
-	for n := 0; q.length > 0 || len(waiting) > 0; n++ {
-		if end = a.emitted[0] + a.step; q.length == 0 {
-			end = a.firstEnd(waiting[0])
-		}
-		if more = n == windowsPerTimer || end > until; more {
-			break
-		}
-		for ; len(waiting) > 0 && waiting[0] < end; waiting = waiting[1:] {
-			q.push(waiting[0])
-		}
-		a.emit(b, end, evicted, q.total()[m.header:])
-		for q.length > 0 && q.first < end-a.width+a.step {
-			m.step.Held -= q.pop()
-		}
-		a.emitted[0] = end
-	}
-	if q.length > 0 {
-		q.save(a.emitted[:])
-	} else if queued {
-		m.state.Delete(b, heads, nil)
-	}
-	return end, more
 }

@@ -35,7 +35,7 @@ const (
 const (
 	// panes has, by the pane's ID, a header that depends on the shape and an aggregate state.
 	panes keyed.Table = iota
-	// heads has one entry per branch with a queue: the queue and the shape's own words.
+	// heads has at most one entry per branch: its queue, which may be empty, and the shape's own words.
 	heads
 	// removed has the panes that delayed histograms still count, by ID.
 	removed

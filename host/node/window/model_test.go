@@ -265,7 +265,7 @@ func randomShape(rng *rand.Rand, kind string) string {
 // and spilling are random, and the reference knows none of them.
 func TestAgainstReference(t *testing.T) {
 	// req: R-011 half: only windows
-	runs := 40
+	runs := 80
 	if os.Getenv("NERVIX_SOAK") != "" {
 		runs = 600
 	}
@@ -295,6 +295,9 @@ func compare(t *testing.T, bench *runtime.Workbench, kind string, seed uint64) {
 	}
 	if rng.IntN(4) == 0 {
 		r.store.Limit = 1
+	}
+	if m, ok := r.machine.(*machine); ok && kind == "aligned" && seed%3 == 0 {
+		m.shape.(*aligned).short = false // until a restart, as in the state of an earlier build
 	}
 	clock := []int64{-60, 0, math.MinInt64, math.MaxInt64 - 150}[rng.IntN(4)]
 	disorder, pace := []int64{1, 4, 12, 120}[rng.IntN(4)], []int64{2, 3, 9}[rng.IntN(3)]

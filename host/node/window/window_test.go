@@ -100,7 +100,9 @@ func TestLimitIgnoresLagOfWatermark(t *testing.T) {
 func TestWatermarkPassesManyWindows(t *testing.T) {
 	const rows = 10 * windowsPerTimer
 	bench := newBench(t)
-	for _, c := range []struct{ width, step, windows int }{{1, 1, rows}, {3, 1, rows + 2}, {3, 2, rows/2 + 1}} {
+	for _, c := range []struct{ width, step, windows int }{
+		{1, 1, rows}, {3, 1, rows + 2}, {3, 2, rows/2 + 1}, {8, 1, rows + 7}, {15, 2, rows/2 + 7}, {20, 1, rows + 19},
+	} {
 		shape := fmt.Sprintf("WIDTH %dns DURATION STEP %dns DURATION ALIGNED ALLOWED LATENESS 1s", c.width, c.step)
 		r := newRig(t, bench, planOf(t, shape, "n = COUNT(id)"))
 		for key := range 2 {
@@ -112,6 +114,9 @@ func TestWatermarkPassesManyWindows(t *testing.T) {
 		r.setWatermark(2 * rows)
 		if len(r.results[0]) != c.windows || len(r.results[1]) != c.windows || r.step.Held != 0 {
 			t.Errorf("%s: %d and %d windows, held %d", shape, len(r.results[0]), len(r.results[1]), r.step.Held)
+		}
+		if n := r.state.Count(panes) + r.state.Count(heads); n != 0 {
+			t.Errorf("%s: %d entries are left", shape, n)
 		}
 	}
 }
