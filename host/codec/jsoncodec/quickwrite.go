@@ -111,6 +111,21 @@ func spread(v uint64) uint64 {
 	return high | (v-10*high)<<8
 }
 
+// triples holds the three digits of each number below 1,000, in the order of spread.
+var triples = func() (t [1024]uint32) {
+	for i := range 1000 {
+		t[i] = uint32(spread(uint64(i)) >> 40)
+	}
+	return t
+}()
+
+// lookUpDigits is spread with a shorter chain of dependent multiplications.
+func lookUpDigits(v uint32) uint64 {
+	millions, thousands := v/1e6, v/1e3
+	return uint64(triples[millions%1024])>>8 | uint64(triples[(thousands-1e3*millions)%1024])<<16 |
+		uint64(triples[(v-1e3*thousands)%1024])<<40
+}
+
 // putShort writes spread digits without leading zeros.
 func putShort(b *room, at int, digits uint64) int {
 	skip := bits.TrailingZeros64(digits|1<<56) & 56
@@ -122,11 +137,7 @@ func putShort(b *room, at int, digits uint64) int {
 func putWhole(b *room, v uint64) int {
 	switch {
 	case v < 1e8:
-		// Finding the length without the digits lets the next value start before these are done.
-		n := bits.Len64(v|1) * 1233 >> 12 // 1233/4096 is about log10(2)
-		n += int((tens[n&15] - 1 - (v | 1)) >> 63)
-		put(b, 0, (spread(v)|zeros)>>((64-8*n)&63))
-		return n
+		return putShort(b, 0, lookUpDigits(uint32(v)))
 	case v < 1e16:
 		n := putShort(b, 0, spread(v/1e8))
 		put(b, n, spread(v%1e8)|zeros)
