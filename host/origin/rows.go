@@ -23,7 +23,8 @@ type Table struct {
 type Compact struct {
 	// Writer is an index into Table.Writers.
 	Writer uint32
-	// Member i has the sequence First+Offsets[i], and the earlier time Earlier[Offsets[i]].
+	// Member i has the sequence First+Offsets[i], and the earlier time Earlier[Offsets[i]]. Earlier is nil
+	// if all those times are NoTime.
 	First   uint64
 	Offsets []uint32
 	Earlier []int64
@@ -31,10 +32,15 @@ type Compact struct {
 
 // At returns member i.
 func (t *Table) At(i uint32) Member {
-	if c := t.Compact; c != nil {
-		return Member{Sequence: c.First + uint64(c.Offsets[i]), Earlier: c.Earlier[c.Offsets[i]], Writer: c.Writer}
+	c := t.Compact
+	if c == nil {
+		return t.Members[i]
 	}
-	return t.Members[i]
+	m := Member{Sequence: c.First + uint64(c.Offsets[i]), Earlier: NoTime, Writer: c.Writer}
+	if c.Earlier != nil {
+		m.Earlier = c.Earlier[c.Offsets[i]]
+	}
+	return m
 }
 
 // Member is the origin of one row. It has no pointers, so the garbage collector skips tables.
@@ -128,7 +134,9 @@ func (r *Rows) gatherCompact(first int, t *Table, members lineage.Members, ident
 	}
 	for i := range origins {
 		offset, o := offsets[members.At(i)], &origins[i]
-		o.Stream, o.Sequence, o.Index, earlier[i] = stream, c.First+uint64(offset), 0, times[offset]
+		if o.Stream, o.Sequence, o.Index, earlier[i] = stream, c.First+uint64(offset), 0, NoTime; times != nil {
+			earlier[i] = times[offset]
+		}
 	}
 	for i := 0; c.First < floor && i < len(origins); i++ {
 		if origins[i].Sequence < floor {

@@ -21,6 +21,9 @@ func TestCompactTablesAreAppliedOnce(t *testing.T) {
 		for i := range c.Earlier {
 			c.Earlier[i], c.Offsets = r.Int64(), append(c.Offsets, r.Uint32N(50))
 		}
+		if r.IntN(4) == 0 {
+			c.Earlier = nil
+		}
 		table, n := &Table{Writers: []*Writer{nil, w}, Compact: c}, 1+r.IntN(len(c.Offsets))
 		if r.IntN(4) == 0 {
 			w.Raise(c.First + r.Uint64N(10))

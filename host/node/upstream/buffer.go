@@ -133,7 +133,7 @@ func (b *Buffer) Flush(handles []uint64) *origin.Table {
 	// An outlet flushes all its rows at once, in one batch for each partition of the keys.
 	if b.waiting -= len(handles); b.waiting == 0 {
 		b.rows, b.writers, b.hold = b.rows[:0], nil, noHold
-		b.compact = compactRows{lastSize: len(b.compact.earlier)}
+		b.compact = compactRows{lastHandles: b.compact.handles}
 		delete(holds, b)
 	}
 	return t

@@ -13,9 +13,12 @@ import (
 // ascend in step with their arrival numbers. The handle of a row is the distance of both from those of the
 // first row, so only its earlier time needs to be stored.
 type compactRows struct {
-	token, sequence uint64  // of the first row
-	earlier         []int64 // by handle; a filter leaves gaps. The tables of a flush share it.
-	lastSize        int     // the length of earlier at the previous flush
+	token, sequence uint64 // of the first row
+	handles         uint64 // exceeds the handle of every row; a filter leaves gaps
+	// earlier is by handle, and shared by the tables of a flush. It is nil while all times are NoTime.
+	earlier []int64
+	// lastHandles is the number of handles at the previous flush, which predicts that of the next.
+	lastHandles uint64
 }
 
 // compactWriter is the index of the rows' writer in Buffer.writers.
@@ -30,67 +33,84 @@ func (b *Buffer) addCompact(tokens []uint64, stamps []Stamp, rows []uint32) int 
 	if len(b.rows) > 0 || stamps == nil {
 		return 0
 	}
-	if c.earlier == nil {
+	if c.handles == 0 {
 		e := ring.at(ack.Arrival(tokens[0]))
 		if e == nil || e.reading == nil {
 			return 0
 		}
-		c.token, c.sequence, c.earlier = tokens[0], e.sequence, make([]int64, 0, max(c.lastSize, len(tokens)))
-		b.writers = append(b.writers, e.reading.writer)
+		c.token, c.sequence, b.writers = tokens[0], e.sequence, append(b.writers, e.reading.writer)
 	}
 	n := 0
 	if rows == nil {
 		n = b.addConsecutive(tokens, stamps)
 	}
-	earlier, writer, limit := c.earlier, b.writers[compactWriter], maxHandles(b.waiting)
-	for ; n < len(tokens); n++ {
+	for writer, limit := b.writers[compactWriter], maxHandles(b.waiting); n < len(tokens); n++ {
 		row := n
 		if rows != nil {
 			row = int(rows[n])
 		}
 		e, handle := ring.at(ack.Arrival(tokens[n])), ack.Arrival(tokens[n])-ack.Arrival(c.token)
-		if handle < uint64(len(earlier)) || handle >= limit || tokens[n] != ack.Following(c.token, handle) || e == nil ||
+		if handle < c.handles || handle >= limit || tokens[n] != ack.Following(c.token, handle) || e == nil ||
 			e.reading == nil || e.reading.writer != writer || e.sequence != c.sequence+handle || stamps[row].index != 0 {
 			break
 		}
-		for uint64(len(earlier)) < handle {
-			earlier = append(earlier, origin.NoTime)
-		}
-		earlier, tokens[n] = append(earlier, stamps[row].earlier), handle
+		c.addTimes(handle, stamps[row:row+1])
+		tokens[n] = handle
 	}
-	c.earlier = earlier
 	return n
 }
 
 // addConsecutive is addCompact for the leading rows that leave no gap.
 func (b *Buffer) addConsecutive(tokens []uint64, stamps []Stamp) int {
 	c, entries := &b.compact, b.reader.ring.span(tokens)
-	first := uint64(len(c.earlier))
-	if len(entries) == 0 || tokens[0] != ack.Following(c.token, first) {
+	if len(entries) == 0 || tokens[0] != ack.Following(c.token, c.handles) {
 		return 0
 	}
-	rd, sequence, n := entries[0].reading, c.sequence+first, 0
+	rd, first, n := entries[0].reading, c.handles, 0
 	if rd == nil || rd.writer != b.writers[compactWriter] {
 		return 0
 	}
-	c.earlier = slices.Grow(c.earlier, len(entries))
-	earlier := c.earlier[first:][:len(entries)]
-	for ; n < len(entries) && entries[n].reading == rd && entries[n].sequence == sequence+uint64(n) && stamps[n].index == 0; n++ {
-		earlier[n], tokens[n] = stamps[n].earlier, first+uint64(n)
+	for ; n < len(entries); n++ {
+		handle := first + uint64(n)
+		if e := &entries[n]; e.reading != rd || e.sequence != c.sequence+handle || stamps[n].index != 0 {
+			break
+		}
+		tokens[n] = handle
 	}
-	c.earlier = c.earlier[:int(first)+n]
+	c.addTimes(first, stamps[:n])
 	return n
+}
+
+// addTimes stores the earlier times of rows whose handles count up from first.
+func (c *compactRows) addTimes(first uint64, stamps []Stamp) {
+	c.handles = first + uint64(len(stamps))
+	if c.earlier == nil {
+		if !slices.ContainsFunc(stamps, func(s Stamp) bool { return s.earlier != origin.NoTime }) {
+			return
+		}
+		c.earlier = make([]int64, 0, max(c.lastHandles, c.handles))
+	}
+	earlier := c.earlier
+	for uint64(len(earlier)) < first {
+		earlier = append(earlier, origin.NoTime)
+	}
+	for i := range stamps {
+		earlier = append(earlier, stamps[i].earlier)
+	}
+	c.earlier = earlier
 }
 
 // expand moves the compact rows to b.rows, where they keep their handles.
 func (b *Buffer) expand() {
 	c := &b.compact
-	b.rows = slices.Grow(b.rows, len(c.earlier))
-	for i, earlier := range c.earlier {
-		m := origin.Member{Sequence: c.sequence + uint64(i), Earlier: earlier, Writer: compactWriter}
-		b.rows = append(b.rows, buffered{ack.Following(c.token, uint64(i)), m})
+	for handle := range c.handles {
+		m := origin.Member{Sequence: c.sequence + handle, Earlier: origin.NoTime, Writer: compactWriter}
+		if c.earlier != nil {
+			m.Earlier = c.earlier[handle]
+		}
+		b.rows = append(b.rows, buffered{ack.Following(c.token, handle), m})
 	}
-	c.earlier = nil
+	*c = compactRows{}
 }
 
 // flush replaces handles with tokens, and returns the origins of their rows.

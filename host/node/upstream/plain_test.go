@@ -163,6 +163,12 @@ func (w *twins) number(tokens []uint64) {
 		w.Errorf("stamps %v, want %v", got, want)
 	}
 
+	if w.rarely() { // as from a source without event times
+		got = slices.Clone(got)
+		for i := range w.IntN(len(got) + 1) {
+			got[i].earlier = origin.NoTime
+		}
+	}
 	w.flush(tokens, got)
 }
 
