@@ -7,6 +7,8 @@ const (
 	tagBits  = 64 - refBits
 	refMask  = 1<<refBits - 1
 	minSlots = 64
+
+	slotsPerPage = 4096 / 8
 )
 
 // index is a hash table of records with linear probing. A slot holds the top bits of the key's hash
@@ -86,6 +88,11 @@ func (x *index) shrink() {
 func (x *index) resize(n int) {
 	old := x.slots
 	x.slots = make([]uint64, n)
+	// A fresh page that is read before it is written faults twice, and the second fault interrupts the
+	// other CPUs.
+	for i := 0; i < n; i += slotsPerPage {
+		x.slots[i] = 0
+	}
 	for _, slot := range old {
 		if slot == 0 {
 			continue

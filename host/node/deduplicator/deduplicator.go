@@ -68,16 +68,19 @@ type entry struct {
 }
 
 func (e *entry) append(b []byte) []byte {
-	b = binary.LittleEndian.AppendUint64(b, uint64(e.at))
 	if e.winner == (origin.Origin{}) {
-		return b
+		return binary.LittleEndian.AppendUint64(b, uint64(e.at))
 	}
-	b = binary.LittleEndian.AppendUint64(b, uint64(e.winner.Stream))
-	b = binary.AppendUvarint(binary.AppendUvarint(b, e.winner.Sequence), uint64(e.winner.Index))
-	if e.assigned.Stream == 0 {
+	if b = appendWinner(b, e.at, e.winner); e.assigned.Stream == 0 {
 		return b
 	}
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, uint64(e.assigned.Stream)), e.assigned.Sequence)
+}
+
+// appendWinner appends an entry up to its assigned origin.
+func appendWinner(b []byte, at int64, winner origin.Origin) []byte {
+	b = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, uint64(at)), uint64(winner.Stream))
+	return binary.AppendUvarint(binary.AppendUvarint(b, winner.Sequence), uint64(winner.Index))
 }
 
 func decode(s *stateful.Step, b []byte) (e entry) {
@@ -195,18 +198,24 @@ func (m *machine) shortenKey(state keyed.State, b keyed.Branch, row int) {
 
 // decide forwards or drops the rows in m.next, and adds those whose keys are provisional to waiting.
 func (m *machine) decide(s *stateful.Step, in *stateful.Input, waiting *pending) {
-	table := s.State.(*keyed.Tables)
+	table, now := s.State.(*keyed.Tables), s.Now.NS()
 	for i, row := range m.nextRows {
-		e := entry{at: s.Now.NS(), winner: in.Origins[row]}
+		winner, assigned := in.Origins[row], origin.Origin{}
 		// A row whose origin another deduplicator has assigned may never return with it: its source need
 		// not redeliver, and its key there may expire first.
-		if _, assigned := e.winner.Stream.End(); assigned || e.winner.Stream == 0 {
-			e.winner, e.assigned = origin.Origin{Sequence: s.Number, Index: 1}, m.nextOrigin(s)
+		if _, expiring := winner.Stream.End(); expiring || winner.Stream == 0 {
+			winner, assigned = origin.Origin{Sequence: s.Number, Index: 1}, m.nextOrigin(s)
+			m.value = (&entry{now, winner, assigned}).append(m.value[:0])
 		} else {
-			e.winner.Stream ^= in.Tags[in.Index]
+			winner.Stream ^= in.Tags[in.Index]
+			m.value = appendWinner(m.value[:0], now, winner)
 		}
-		m.value = e.append(m.value[:0])
 		stored, wins := table.InsertAt(&m.next, i, m.value)
+		if wins && assigned.Stream == 0 { // the usual case
+			s.Forward = append(s.Forward, row)
+			continue
+		}
+		e := entry{now, winner, assigned}
 		if !wins {
 			wins = m.contest(s, in, i, &e, decode(s, stored))
 		}
