@@ -53,7 +53,8 @@ func (l *KeyList) At(i int) (Branch, []byte) {
 func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created bool) {
 	if len(l.hashes) == 0 {
 		for n := range l.ends {
-			if l.hashes = append(l.hashes, s.hash(l.key(n))); n < slotDistance {
+			l.hashes = append(l.hashes, s.hash(l.key(n)))
+			if n < slotDistance {
 				s.index.prefetchSlots(l.hashes[n])
 			}
 		}

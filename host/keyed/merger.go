@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// A Merger is divided into mergePartitions once it has sampleBytes of records.
+	// A Merger is divided into mergePartitions once it has maxSampleBytes of records.
 	mergePartitions = 512
-	sampleBytes     = 1 << 20
+	maxSampleBytes  = 1 << 20
 	// The chunks of a partition double in size between these bounds.
 	minPartitionChunk, maxPartitionChunk = 2 << 10, 16 << 10
 )
@@ -39,14 +39,16 @@ type partition struct {
 }
 
 func (p *partition) add(record []byte) {
-	if len(record) > cap(p.open)-len(p.open) {
-		if len(p.open) > 0 {
-			p.full = append(p.full, p.open)
-		}
-		p.open = make([]byte, 0, max(len(record), minPartitionChunk, min(2*cap(p.open), maxPartitionChunk)))
-	}
-	p.open = append(p.open, record...)
 	p.records++
+	switch {
+	case len(record) <= cap(p.open)-len(p.open):
+		p.open = append(p.open, record...)
+	case len(record) > minPartitionChunk: // starting a chunk for it could waste half of the memory
+		p.full, p.open = append(p.full, p.open, slices.Clone(record)), p.open[len(p.open):]
+	default:
+		size := max(minPartitionChunk, min(2*cap(p.open), maxPartitionChunk))
+		p.full, p.open = append(p.full, p.open), append(make([]byte, 0, size), record...)
+	}
 }
 
 // keyPrefix is the first 16 bytes of a key, padded with zeros. A greater key never has a lesser prefix.
@@ -72,7 +74,8 @@ func (m *Merger) Add(delta []byte) error {
 	for m.partitions == nil && len(records) > 0 {
 		_, _, size := splitRecord(records)
 		m.sample.add(records[:size])
-		if records, m.sampleBytes = records[size:], m.sampleBytes+size; m.sampleBytes >= sampleBytes {
+		records, m.sampleBytes = records[size:], m.sampleBytes+size
+		if m.sampleBytes >= maxSampleBytes {
 			m.divide()
 		}
 	}
@@ -98,7 +101,7 @@ func (m *Merger) distribute(records []byte) {
 		for step, starts := uint64(mergePartitions/2), m.starts; step > 0; step /= 2 {
 			for i := range searches[:n] {
 				s := &searches[i]
-				start := &starts[(s.partition+step)%mergePartitions]
+				start := &starts[(s.partition+step)%mergePartitions] // the remainder only saves a bounds check
 				_, less := bits.Sub64(s.prefix.lo, start.lo, 0)
 				_, less = bits.Sub64(s.prefix.hi, start.hi, less)
 				s.partition += step & (less - 1)
@@ -120,9 +123,10 @@ func (m *Merger) divide() {
 	for _, data := range chunks {
 		for ; len(data) > 0; n++ {
 			prefix, size := prefixOf(data)
-			if data = data[size:]; n%every == 0 {
+			if n%every == 0 {
 				prefixes = append(prefixes, prefix)
 			}
+			data = data[size:]
 		}
 	}
 	slices.SortFunc(prefixes, func(a, b keyPrefix) int { return cmp.Or(cmp.Compare(a.hi, b.hi), cmp.Compare(a.lo, b.lo)) })

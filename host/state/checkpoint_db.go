@@ -75,7 +75,7 @@ func (s *Store) openCheckpoints(o Options) error {
 	d.mu.last = make(map[string]*request)
 	d.create = sync.OnceValue(s.createCheckpoints)
 	d.packs.used = make(map[uint64]*pack)
-	d.enablePacks = s.formatRaiser(formatPacks)
+	d.enablePacks = sync.OnceValue(func() error { return s.raiseFormat(formatPacks) })
 	s.checkpoints = d
 	_, err := o.FS.Stat(d.dir)
 	switch {

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -32,8 +31,7 @@ const (
 	formatCopies      = 3 // marks
 	formatShards      = 4 // marks and traffic of shards other than 0
 	formatPacks       = 4 // pack files
-	formatKeyed       = 5 // keyed state
-	formatDeltaFiles  = 6 // deltas of keyed state outside the database
+	formatKeyed       = 6 // keyed state; format 5 had it without files of deltas
 )
 
 var headerMagic = []byte("NVXSTATE")
@@ -61,14 +59,12 @@ func (s *Store) raiseFormatLocked(r *round, format uint32) {
 	}
 }
 
-// formatRaiser returns a function that durably raises the header to at least format on its first call.
-func (s *Store) formatRaiser(format uint32) func() error {
-	return sync.OnceValue(func() error {
-		return s.accept(func(r *round) error {
-			s.raiseFormatLocked(r, format)
-			return nil
-		}).Wait(context.Background())
-	})
+// raiseFormat durably raises the header to at least format.
+func (s *Store) raiseFormat(format uint32) error {
+	return s.accept(func(r *round) error {
+		s.raiseFormatLocked(r, format)
+		return nil
+	}).Wait(context.Background())
 }
 
 // checkHeader validates the store's version and owner. Later versions may extend the header, but

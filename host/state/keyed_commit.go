@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -102,7 +103,7 @@ func (d *keyedDB) commit(round []*deltaRequest) {
 	}
 	var file *deltaFile
 	err = d.write("commit", func(db *pebble.DB) (err error) {
-		if file, err = d.fileDeltas(admitted); err != nil {
+		if file, err = d.writeLargeDeltas(admitted); err != nil {
 			return err
 		}
 		return d.commitBatch(db, admitted)
@@ -120,7 +121,8 @@ func (d *keyedDB) commit(round []*deltaRequest) {
 			if r.stream.unmerged == 0 {
 				d.armLocked(r.stream)
 			}
-			if r.stream.unmerged += len(r.delta); r.pointer.file != 0 {
+			r.stream.unmerged += len(r.delta)
+			if r.pointer.file != 0 {
 				r.stream.useFileLocked(file, r.at.Revision)
 			}
 		}
@@ -128,7 +130,7 @@ func (d *keyedDB) commit(round []*deltaRequest) {
 	for st, at := range last {
 		if err == nil {
 			st.durable = at
-			d.wantMergeLocked(st, st.unmerged-st.merging >= d.options.mergeBytes())
+			d.wantMergeLocked(st, st.unmerged-st.mergingBytes >= d.options.mergeBytes())
 		}
 	}
 }
@@ -220,24 +222,17 @@ func (d *keyedDB) checkSpace(bytes int) error {
 	reserve := min(reserveBytes, usage.TotalBytes/reserveShare)
 	if db := d.db.Load(); db != nil {
 		m := db.Metrics()
-		reserve += min(m.Table.Local.LiveSize+m.WAL.Size+d.unmergedBytes(), keyedRewriteBytes)
+		reserve += min(m.Table.Local.LiveSize+m.WAL.Size+d.fileBytes(), keyedRewriteBytes)
 	}
 	if usage.AvailBytes >= reserve+uint64(bytes) {
 		return nil
 	}
+	d.mu.Lock()
+	d.mergeFilesLocked(math.MaxUint64) // most of their bytes may be garbage
+	d.mu.Unlock()
 	return fault.New(fault.StateDiskFull, "state", ident.Ref{}, fmt.Sprintf(
 		"the disk of %s has %d MiB free and keyed state must leave %d MiB; free space, or drop a stateful operator",
 		d.hooks.dir, usage.AvailBytes>>20, reserve>>20), nil)
-}
-
-// unmergedBytes returns the size of the deltas that wait for a merge.
-func (d *keyedDB) unmergedBytes() (n uint64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, st := range d.mu.streams {
-		n += uint64(st.unmerged)
-	}
-	return n
 }
 
 // barrier waits until the deltas that are queued for a stream have been committed or have failed.

@@ -41,7 +41,7 @@ type keyedDB struct {
 	commits  atomic.Uint64                    // that are durable
 	spacious atomic.Pointer[osclock.Deadline] // until then the free space need not be checked
 
-	enableFiles func() error // raises the store format before the first file of deltas
+	lastDeltaFile uint64 // after load, used by the commit worker only
 
 	memory atomic.Int64 // used by all open logs
 	logs   atomic.Int64
@@ -58,8 +58,8 @@ type keyedDB struct {
 		sync.Mutex
 		streams                         map[keyed.ID]*stream
 		lastSlot                        uint32
-		lastDeltaFile                   uint64
-		file                            *deltaFile // that deltas were last appended to
+		files                           map[uint64]*deltaFile // by number
+		currentFile                     *deltaFile            // receives the next large deltas
 		queue                           []*deltaRequest
 		shrink                          map[uint32]bool // slots whose space is to be reclaimed
 		committing, merging, compacting bool            // the worker is running
@@ -75,11 +75,11 @@ type stream struct {
 
 	// The deltas after kept are stored, those up to merged are merged, and durable is the last.
 	kept, merged, durable Stamp
-	unmerged              int       // bytes
-	merging               int       // bytes of unmerged that the running merge covers
-	readers               int       // while there are any, merged deltas are kept
-	files                 []fileUse // of the deltas after kept, oldest first
-	wanted                bool
+	unmerged              int           // bytes
+	mergingBytes          int           // the part of unmerged that the running merge covers
+	readers               int           // while there are any, merged deltas are kept
+	files                 []fileUse     // of the deltas after kept, oldest first
+	wanted                bool          // a merge has been requested since the last one began
 	timer                 osclock.Timer // sets wanted
 	gone                  bool
 	err                   error // a merge failed
@@ -93,8 +93,8 @@ func (s *Store) openKeyed(o Options, complete bool) error {
 	}
 	d.closing, d.beginClosing = context.WithCancel(context.Background())
 	d.mu.streams, d.mu.shrink = make(map[keyed.ID]*stream), make(map[uint32]bool)
+	d.mu.files = make(map[uint64]*deltaFile)
 	d.create = sync.OnceValue(d.createDatabase)
-	d.enableFiles = s.formatRaiser(formatDeltaFiles)
 	s.keyed = d
 	_, err := o.FS.Stat(d.dir)
 	switch {
@@ -113,10 +113,13 @@ func (s *Store) openKeyed(o Options, complete bool) error {
 }
 
 // createDatabase creates the database and then records that in the main one, so that a lost directory
-// is never mistaken for empty state.
+// is never mistaken for empty state. For one that exists, it only raises the store's format.
 func (d *keyedDB) createDatabase() error {
-	if d.complete {
+	switch {
+	case d.complete && d.store.Format() >= formatKeyed:
 		return nil
+	case d.complete:
+		return d.store.raiseFormat(formatKeyed)
 	}
 	if d.db.Load() == nil {
 		err := makeDir(d.dir, d.fs)
@@ -165,7 +168,7 @@ func (d *keyedDB) load() error {
 	if err != nil {
 		return openError(d.dir, err)
 	}
-	slots, files := make(map[uint32]*stream), make(map[string]*deltaFile)
+	slots := make(map[uint32]*stream)
 	for ok := it.First(); ok && err == nil; {
 		key := it.Key()
 		if len(key) < slotKeyBytes || key[0] < keyedCatalog || key[0] > keyedMerged {
@@ -180,7 +183,7 @@ func (d *keyedDB) load() error {
 		case bytes.Equal(key, commitsKey()) && len(it.Value()) == 8:
 			d.commits.Store(binary.LittleEndian.Uint64(it.Value()))
 		case key[0] == keyedDeltas:
-			err = d.loadDelta(st, key, it.Value(), files)
+			err = d.loadDelta(st, key, it.Value())
 		default:
 			if st == nil { // a snapshot that was not received completely
 				if err = db.DeleteRange(slotKey(keyedMerged, slot), slotKey(keyedMerged, slot+1), pebble.Sync); err != nil {
@@ -207,19 +210,23 @@ func (d *keyedDB) load() error {
 		}
 	}
 	if err == nil { // a damaged store keeps all its files
-		err = d.removeLeftovers(files)
+		err = d.removeLeftovers()
 	}
 	return cmp.Or(err, d.hooks.latch.err())
 }
 
-// removeLeftovers removes unfinished tables, and the files of deltas that are not among the used ones.
-func (d *keyedDB) removeLeftovers(used map[string]*deltaFile) error {
+// removeLeftovers removes unfinished tables, and the files of deltas that load has not opened.
+func (d *keyedDB) removeLeftovers() error {
+	used := make(map[string]bool)
+	for number := range d.mu.files {
+		used[deltaFileName(number)] = true
+	}
 	names, err := d.fs.List(d.dir)
 	if err != nil {
 		return unusable(d.dir, err)
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, ingestPrefix) || strings.HasPrefix(name, deltaFilePrefix) && used[name] == nil {
+		if strings.HasPrefix(name, ingestPrefix) || strings.HasPrefix(name, deltaFilePrefix) && !used[name] {
 			_ = d.fs.Remove(d.fs.PathJoin(d.dir, name))
 		}
 	}
@@ -253,8 +260,8 @@ func (d *keyedDB) loadStream(slot uint32, value []byte) (*stream, error) {
 	return st, nil
 }
 
-// loadDelta validates a stream's next delta. If that is in a file, it adds the file to files by name.
-func (d *keyedDB) loadDelta(st *stream, key, value []byte, files map[string]*deltaFile) error {
+// loadDelta validates a stream's next delta.
+func (d *keyedDB) loadDelta(st *stream, key, value []byte) error {
 	if st == nil || len(key) != slotKeyBytes+8 || len(value) < 8 {
 		return damaged(d.dir, "a delta is unreadable", nil)
 	}
@@ -265,24 +272,31 @@ func (d *keyedDB) loadDelta(st *stream, key, value []byte, files map[string]*del
 	if at.Revision != st.durable.Revision+1 {
 		return damaged(d.dir, fmt.Sprintf("delta %d of %s is missing", st.durable.Revision+1, st.id.Ref), nil)
 	}
-	_, delta, err := d.readDelta(value, nil)
-	if err == nil {
-		err = keyed.ReadDelta(delta, nil)
-	}
+	size, err := d.validateDelta(st, at.Revision, value)
 	if isIOError(err) {
 		return unusable(d.dir, err)
 	}
 	if err != nil {
 		return damaged(d.dir, fmt.Sprintf("delta %d of %s is unreadable", at.Revision, st.id.Ref), err)
 	}
-	if p, ok := parseDeltaPointer(value[8:]); ok {
-		name := deltaFileName(p.file)
-		files[name] = cmp.Or(files[name], &deltaFile{number: p.file})
-		st.useFileLocked(files[name], at.Revision)
-		d.mu.lastDeltaFile = max(d.mu.lastDeltaFile, p.file)
-	}
-	st.durable, st.unmerged = at, st.unmerged+len(delta)
+	st.durable, st.unmerged = at, st.unmerged+size
 	return nil
+}
+
+// validateDelta reads a delta and returns its size. If it is in a file, the stream takes a reference.
+func (d *keyedDB) validateDelta(st *stream, sequence uint64, value []byte) (size int, _ error) {
+	if p, ok := parseDeltaPointer(value[8:]); ok {
+		file, err := d.loadFile(p.file)
+		if err != nil {
+			return 0, err
+		}
+		st.useFileLocked(file, sequence)
+	}
+	_, delta, err := d.readDelta(value, nil)
+	if err != nil {
+		return 0, err
+	}
+	return len(delta), keyed.ReadDelta(delta, nil)
 }
 
 // resume starts the background work that load has found.

@@ -3,7 +3,6 @@
 package state
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -21,10 +20,10 @@ import (
 // again after a restart, and Open removes those that no unmerged delta points to.
 const (
 	deltaFilePrefix = "deltas-"
-	// A round uses the file, which costs a second fsync, if its deltas of at least minFiledDelta add up
-	// to minFiledRound.
-	minFiledDelta = 8 << 10
-	minFiledRound = 64 << 10
+	// A round uses the file, which costs a second fsync, if its deltas of at least largeDeltaBytes add up
+	// to largeRoundBytes.
+	largeDeltaBytes = 8 << 10
+	largeRoundBytes = 64 << 10
 	// deltaFileBytes is the size at which the next file is started.
 	deltaFileBytes = 16 << 20
 	// maxDeltaFileAge is the number of newer files after which the streams in a file are merged early.
@@ -38,11 +37,15 @@ func (d *keyedDB) deltaFilePath(number uint64) string {
 	return d.fs.PathJoin(d.dir, deltaFileName(number))
 }
 
-// deltaFile is a file of deltas. Its mutable fields are guarded by keyedDB.mu.
+// deltaFile is a file of deltas. It stays open until it is removed, so that commits and merges continue
+// when the process runs out of file descriptors.
 type deltaFile struct {
+	vfs.File
 	number uint64
-	size   uint64
-	refs   int // held by streams, snapshots and the commit in progress
+
+	// Guarded by keyedDB.mu.
+	size uint64
+	refs int // held by streams and snapshots, and during a read or a commit
 }
 
 // fileUse is a stream's reference to a file. last is the sequence of its newest delta there.
@@ -79,51 +82,91 @@ func parseDeltaPointer(b []byte) (p deltaPointer, ok bool) {
 	return deltaPointer{le.Uint64(b[1:]), le.Uint64(b[9:]), le.Uint64(b[17:]), le.Uint32(b[25:])}, true
 }
 
-// fileDeltas makes the large deltas of a round durable in a file, if that is worthwhile, and sets their
-// pointers. Unless the file is nil, the caller must release it, even after an error.
-func (d *keyedDB) fileDeltas(round []*deltaRequest) (*deltaFile, error) {
-	round = slices.DeleteFunc(slices.Clone(round), func(r *deltaRequest) bool { return len(r.delta) < minFiledDelta })
-	var size uint64
-	for _, r := range round {
-		size += uint64(len(r.delta))
-	}
-	if size < minFiledRound {
+// writeLargeDeltas makes the large deltas of a round durable in a file, if that is worthwhile, and sets
+// their pointers. Unless the file is nil, the caller must release it, even after an error.
+func (d *keyedDB) writeLargeDeltas(round []*deltaRequest) (*deltaFile, error) {
+	large, size := d.largeDeltas(round)
+	if size < largeRoundBytes {
 		return nil, nil
 	}
-	if err := d.enableFiles(); err != nil {
+	file, start, err := d.reserveFile(size)
+	if err != nil {
 		return nil, err
 	}
-	file, start := d.reserveFile(size)
-	f, err := d.fs.OpenReadWrite(d.deltaFilePath(file.number), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return file, err
-	}
 	offset := start
-	for _, r := range round {
+	for _, r := range large {
 		r.pointer = deltaPointer{file.number, offset, uint64(len(r.delta)), checksum(r.delta)}
-		_, failed := f.WriteAt(r.delta, int64(offset))
-		err, offset = cmp.Or(err, failed), offset+r.pointer.size
+		if _, err := file.WriteAt(r.delta, int64(offset)); err != nil {
+			return file, err
+		}
+		offset += r.pointer.size
 	}
-	if err = errors.Join(err, f.SyncData(), f.Close()); err == nil && start == 0 {
+	if err = file.SyncData(); err == nil && start == 0 {
 		err = syncDir(d.fs, d.dir)
 	}
 	return file, err
 }
 
-// reserveFile returns a reference to the file for the next size bytes, and their offset.
-func (d *keyedDB) reserveFile(size uint64) (file *deltaFile, offset uint64) {
+// largeDeltas returns the requests whose deltas may go to a file, and their bytes. A stream with readers
+// keeps its deltas for any length of time, so in shared files they would keep those of all others too.
+func (d *keyedDB) largeDeltas(round []*deltaRequest) (large []*deltaRequest, size uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if file = d.mu.file; file == nil || file.refs == 0 || file.size >= deltaFileBytes {
-		d.mu.lastDeltaFile++
-		file = &deltaFile{number: d.mu.lastDeltaFile}
-		d.mu.file = file
-		for _, st := range d.mu.streams {
-			d.wantMergeLocked(st, len(st.files) > 0 && st.readers == 0 && st.files[0].file.number+maxDeltaFileAge < file.number)
+	for _, r := range round {
+		if len(r.delta) >= largeDeltaBytes && r.stream.readers == 0 {
+			large, size = append(large, r), size+uint64(len(r.delta))
 		}
 	}
-	offset, file.size, file.refs = file.size, file.size+size, file.refs+1
-	return file, offset
+	return large, size
+}
+
+// reserveFile returns a reference to the file for the next size bytes, and their offset. Only the commit
+// worker calls it.
+func (d *keyedDB) reserveFile(size uint64) (_ *deltaFile, offset uint64, _ error) {
+	d.mu.Lock()
+	if file := d.mu.currentFile; file != nil && file.refs > 0 && file.size < deltaFileBytes {
+		defer d.mu.Unlock()
+		offset, file.size, file.refs = file.size, file.size+size, file.refs+1
+		return file, offset, nil
+	}
+	d.mu.Unlock()
+	d.lastDeltaFile++
+	f, err := d.fs.OpenReadWrite(d.deltaFilePath(d.lastDeltaFile), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, 0, err
+	}
+	file := &deltaFile{File: f, number: d.lastDeltaFile, size: size, refs: 1}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.currentFile, d.mu.files[file.number] = file, file
+	d.mergeFilesLocked(file.number - min(file.number, maxDeltaFileAge))
+	return file, 0, nil
+}
+
+// mergeFilesLocked requests merges of the streams that would release a file with a number below end.
+func (d *keyedDB) mergeFilesLocked(end uint64) {
+	for _, st := range d.mu.streams {
+		d.wantMergeLocked(st, st.readers == 0 && len(st.files) > 0 && st.files[0].file.number < end)
+	}
+}
+
+// loadFile returns a file that a stored delta points to, which it opens on the first call. It is used by
+// load only.
+func (d *keyedDB) loadFile(number uint64) (*deltaFile, error) {
+	if file := d.mu.files[number]; file != nil {
+		return file, nil
+	}
+	f, err := d.fs.Open(d.deltaFilePath(number))
+	if err != nil {
+		return nil, err
+	}
+	file := &deltaFile{File: f, number: number}
+	d.mu.files[number], d.lastDeltaFile = file, max(d.lastDeltaFile, number)
+	info, err := f.Stat()
+	if err == nil {
+		file.size = uint64(info.Size())
+	}
+	return file, err
 }
 
 // useFileLocked records that the stream's newest delta is in a file.
@@ -150,16 +193,36 @@ func (d *keyedDB) releaseFiles(files ...*deltaFile) {
 		d.mu.Lock()
 		file.refs--
 		unused := file.refs == 0
-		d.mu.Unlock()
 		if unused {
-			_ = d.fs.Remove(d.deltaFilePath(file.number)) // the freezer reports failures
+			delete(d.mu.files, file.number)
+		}
+		d.mu.Unlock()
+		if unused { // the freezer reports failures
+			_ = file.Close()
+			_ = d.fs.Remove(d.deltaFilePath(file.number))
 		}
 	}
 }
 
-// readDelta returns the ownership epoch and a copy of the delta that a value of the database stands for.
-// The copy overwrites buffer if it fits. A file that the value points to must be referenced, or else the
-// read may fail.
+// closeFiles closes the files that remain when the database has no more users.
+func (d *keyedDB) closeFiles() {
+	for _, file := range d.mu.files {
+		_ = file.Close() // what was written has been fsynced
+	}
+}
+
+// fileBytes returns the size of all files of deltas.
+func (d *keyedDB) fileBytes() (n uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, file := range d.mu.files {
+		n += file.size
+	}
+	return n
+}
+
+// readDelta decodes the stored value of a delta, and returns its ownership epoch and a copy of its bytes.
+// The copy overwrites buffer if it fits. It fails if the delta's file has been removed.
 func (d *keyedDB) readDelta(value, buffer []byte) (epoch uint64, delta []byte, err error) {
 	if len(value) < 8 {
 		return 0, nil, errors.New("its entry is truncated")
@@ -169,21 +232,20 @@ func (d *keyedDB) readDelta(value, buffer []byte) (epoch uint64, delta []byte, e
 	if !ok {
 		return epoch, append(buffer[:0], value[8:]...), nil
 	}
-	f, err := d.fs.Open(d.deltaFilePath(p.file))
-	if err != nil {
-		return 0, nil, err
+	d.mu.Lock()
+	file := d.mu.files[p.file]
+	complete := file != nil && p.offset <= file.size && p.size <= file.size-p.offset
+	if complete {
+		file.refs++ // its stream may be replaced meanwhile
 	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return 0, nil, err
+	d.mu.Unlock()
+	if !complete {
+		return 0, nil, fmt.Errorf("%s is truncated or has been removed", deltaFileName(p.file))
 	}
-	if size := uint64(info.Size()); p.offset > size || p.size > size-p.offset {
-		return 0, nil, fmt.Errorf("%s is truncated", deltaFileName(p.file))
-	}
+	defer d.releaseFiles(file)
 	delta = slices.Grow(buffer[:0], int(p.size))[:p.size]
-	if _, err := io.ReadFull(io.NewSectionReader(f, int64(p.offset), int64(p.size)), delta); err != nil {
-		return 0, nil, err
+	if _, err := io.ReadFull(io.NewSectionReader(file, int64(p.offset), int64(p.size)), delta); err != nil {
+		return 0, nil, fmt.Errorf("reading %s: %w", deltaFileName(p.file), err)
 	}
 	if checksum(delta) != p.checksum {
 		return 0, nil, fmt.Errorf("%s has a wrong checksum at offset %d", deltaFileName(p.file), p.offset)

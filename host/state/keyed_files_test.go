@@ -17,7 +17,7 @@ import (
 )
 
 // large returns a value whose delta is written to a file. wantGroups shows ten of its bytes.
-func large(s string) string { return strings.Repeat(s, minFiledRound) }
+func large(s string) string { return strings.Repeat(s, largeRoundBytes) }
 
 func deltaFiles(fs vfs.FS) (paths []string) {
 	names, _ := fs.List("state/" + keyedDir)
@@ -53,9 +53,7 @@ func TestLargeDeltasSurvivePowerLoss(t *testing.T) {
 	putGroups(t, tables, large("a"), 0)
 	putGroups(t, tables, "b", 1)
 	putGroups(t, tables, large("c"), 2)
-	if wantDeltaFiles(t, fs, 1); s.Format() != formatDeltaFiles {
-		t.Errorf("format %d", s.Format())
-	}
+	wantDeltaFiles(t, fs, 1)
 
 	// The next run must neither overwrite the file that it has found nor keep one that nothing points to.
 	left := fs.CrashClone(vfs.CrashCloneCfg{})
@@ -70,7 +68,7 @@ func TestLargeDeltasSurvivePowerLoss(t *testing.T) {
 	wantDeltaFiles(t, left, 0)
 }
 
-func TestDamagedFileOfDeltasIsRefused(t *testing.T) {
+func TestDamagedFileOfDeltasIsRejected(t *testing.T) {
 	for name, damage := range map[string]func(data []byte) []byte{
 		"missing":   nil,
 		"truncated": func(data []byte) []byte { return data[:len(data)-1] },
@@ -144,7 +142,7 @@ func TestSlowStreamDoesNotKeepOldFiles(t *testing.T) {
 		oldest := deltaFiles(fs)[0]
 		for age := 1; age <= maxDeltaFileAge+1; age++ {
 			s.keyed.mu.Lock()
-			s.keyed.mu.file.size = deltaFileBytes
+			s.keyed.mu.currentFile.size = deltaFileBytes
 			s.keyed.mu.Unlock()
 			putGroups(t, mustTables(t, s, keyed.ID{Ref: counter.Ref, Generation: fmt.Sprint("busy", age)}), large("b"), 0)
 			time.Sleep(time.Millisecond)
@@ -160,7 +158,7 @@ func TestSlowStreamDoesNotKeepOldFiles(t *testing.T) {
 func TestOneMergeForEachFullSetOfDeltas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const full = 8 // deltas
-		s := openKeyedStore(t, vfs.NewMem(), 16*full*minFiledRound)
+		s := openKeyedStore(t, vfs.NewMem(), 16*full*largeRoundBytes)
 		defer mustClose(t, s)
 		logs, err := s.OpenKeyed(t.Context(), counter, 1)
 		must(t, err)
@@ -177,17 +175,81 @@ func TestOneMergeForEachFullSetOfDeltas(t *testing.T) {
 	})
 }
 
-// A large merge writes its table in another format than the others.
-func TestLargeMergeIsReadBack(t *testing.T) {
+func TestFirstDeltaRaisesFormat5(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openKeyedStore(t, fs, 0)
+	putGroups(t, mustTables(t, s, counter), "a", 0)
+	header := slices.Clone(s.mu.header)
+	header[8] = 5
+	must(t, s.db.Set(headerKey, header, nil))
+	mustClose(t, s)
+	s = openKeyedStore(t, fs, 0)
+	defer mustClose(t, s)
+	tables, before := mustTables(t, s, counter), s.Format()
+	if putGroups(t, tables, "b", 1); before != 5 || s.Format() != formatKeyed {
+		t.Errorf("format %d, and %d after a delta", before, s.Format())
+	}
+	wantGroups(t, s, counter, "0=a 1=b")
+}
+
+func TestStreamWithAReaderAddsNothingToFiles(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openKeyedStore(t, fs, 0)
+	defer mustClose(t, s)
+	tables := mustTables(t, s, counter)
+	putGroups(t, tables, "a", 0)
+	reader, err := s.ReadKeyed(counter, Stamp{})
+	must(t, err)
+	putGroups(t, tables, large("b"), 1)
+	wantDeltaFiles(t, fs, 0)
+	reader.Close()
+	putGroups(t, tables, large("c"), 2)
+	wantDeltaFiles(t, fs, 1)
+	wantGroups(t, s, counter, "0=a 1=bbbbbbbbbb 2=cccccccccc")
+}
+
+func TestFullDiskReleasesFilesOfDeltas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := &nearlyFull{FS: vfs.NewMem()}
+		s := openKeyedStore(t, fs, 0)
+		defer mustClose(t, s)
+		tables := mustTables(t, s, counter)
+		putGroups(t, tables, large("a"), 0)
+		fs.full.Store(true)
+		tables.Put(keyed.Shared(1), 0, nil, nil)
+		wantCode(t, commitTables(tables), fault.StateDiskFull)
+		synctest.Wait()
+		wantDeltaFiles(t, fs, 0)
+	})
+}
+
+func TestDamageThatAMergeFindsFailsTheStore(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openKeyedStore(t, fs, 0)
+	defer s.Close()
+	putGroups(t, mustTables(t, s, counter), large("a"), 0)
+	data, _ := fs.UnsafeGetFileDataBuffer(deltaFiles(fs)[0])
+	data[len(data)/2] ^= 1
+	if _, err := openTables(s, counter, 1); err == nil || s.Err() == nil {
+		t.Errorf("opening the state: %v; the store: %v", err, s.Err())
+	}
+}
+
+// A large merge writes its table in another format than the others.
+func TestLargeMergeSurvivesPowerLossAndCompaction(t *testing.T) {
+	const want = "0=a 2=bbbbbbbbbb 3=bbbbbbbbbb"
+	fs := vfs.NewCrashableMem()
+	s := openKeyedStore(t, fs, 0)
+	defer mustClose(t, s)
 	putGroups(t, mustTables(t, s, counter), "a", 0, 1, 2)
 	tables := mustTables(t, s, counter)
 	tables.Delete(keyed.Shared(1), 0, nil)
 	putGroups(t, tables, strings.Repeat("b", minRowBlockBytes/2), 2, 3)
-	wantGroups(t, s, counter, "0=a 2=bbbbbbbbbb 3=bbbbbbbbbb")
-	mustClose(t, s)
-	s = openKeyedStore(t, fs, 0)
-	defer mustClose(t, s)
-	wantGroups(t, s, counter, "0=a 2=bbbbbbbbbb 3=bbbbbbbbbb")
+	wantGroups(t, s, counter, want)
+
+	next := openKeyedStore(t, fs.CrashClone(vfs.CrashCloneCfg{}), 0)
+	defer mustClose(t, next)
+	wantGroups(t, next, counter, want)
+	must(t, next.keyed.db.Load().Compact(t.Context(), slotKey(keyedMerged, 0), slotKey(keyedMerged, 9), false))
+	wantGroups(t, next, counter, want)
 }

@@ -49,7 +49,7 @@ func (d *keyedDB) runMerges() {
 		d.mu.Lock()
 		for _, st := range d.mu.streams {
 			if st.wanted && d.closing.Err() == nil {
-				next, st.wanted = st, false
+				next = st
 				break
 			}
 		}
@@ -66,7 +66,7 @@ func (d *keyedDB) runMerges() {
 func (d *keyedDB) merge(st *stream) error {
 	d.mu.Lock()
 	target := st.durable.Revision
-	st.merging, st.wanted = st.unmerged, false
+	st.mergingBytes, st.wanted = st.unmerged, false
 	d.mu.Unlock()
 	for {
 		if reached, err := d.mergeOnce(st, target); reached || err != nil {
@@ -97,7 +97,7 @@ func (d *keyedDB) mergeOnce(st *stream, target uint64) (reached bool, err error)
 	}
 	d.mu.Lock()
 	if st.err = err; err == nil {
-		st.merged, st.unmerged, st.merging = at, st.unmerged-size, max(st.merging-size, 0)
+		st.merged, st.unmerged, st.mergingBytes = at, st.unmerged-size, max(st.mergingBytes-size, 0)
 		if st.timer.Stop(); st.unmerged > 0 {
 			d.armLocked(st)
 		}
@@ -111,7 +111,8 @@ func (d *keyedDB) mergeOnce(st *stream, target uint64) (reached bool, err error)
 		d.startLocked(&d.mu.committing, d.runCommits)
 	}
 	d.mu.Unlock()
-	if d.releaseFiles(files...); trim {
+	d.releaseFiles(files...)
+	if trim {
 		err = d.trim(st, at.Revision)
 	}
 	return at.Revision >= target, err
@@ -133,9 +134,11 @@ func (d *keyedDB) readDeltas(st *stream, from Stamp, target uint64, m *keyed.Mer
 			break
 		}
 		last.Revision++
-		if last.OwnerEpoch, delta, err = d.readDelta(it.Value(), delta); err == nil {
-			size, err = size+len(delta), m.Add(delta)
+		if last.OwnerEpoch, delta, err = d.readDelta(it.Value(), delta); err != nil {
+			d.hooks.failure("merge", err) // as Pebble does for its own files, so that a replica takes over
+			break
 		}
+		size, err = size+len(delta), m.Add(delta)
 	}
 	if err = errors.Join(it.Close(), err); err != nil {
 		return last, 0, d.unreadable(st, err)

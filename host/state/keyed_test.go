@@ -101,7 +101,7 @@ func groupStep(group uint8, step uint64, put func(key, value []byte), remove fun
 		}
 	}
 	if r.IntN(4) == 0 { // the delta goes to a file
-		put([]byte("large"), fmt.Appendf(nil, "%0*d", minFiledRound, step))
+		put([]byte("large"), fmt.Appendf(nil, "%0*d", largeRoundBytes, step))
 	}
 	put([]byte("step"), binary.LittleEndian.AppendUint64(nil, step))
 }

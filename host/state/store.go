@@ -264,6 +264,9 @@ func (s *Store) release() (err error) {
 			err = fmt.Errorf("closing store %s: %v", s.dir, p)
 		}
 	}()
+	if s.keyed != nil {
+		s.keyed.closeFiles()
+	}
 	failed := s.latch.err() != nil
 	for _, db := range dbs {
 		if db == nil {

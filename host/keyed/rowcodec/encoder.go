@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package rowcodec converts rows of Arrow columns to bytes and back, for operators that store rows
-// or order them by key. It supports every NSPL type. Both encodings are part of the stored format.
+// or order them by key. It supports every NSPL type. All its encodings are part of the stored format.
 //
 // A row is a bitmap with one bit per column, set for null, followed by the values that are not null.
 // Numbers and times are little-endian, and a BOOL is one byte. A STRING or BYTES is its length as a
