@@ -134,7 +134,8 @@ func (r *Rows) gatherCompact(first int, t *Table, members lineage.Members, ident
 	}
 	for i := range origins {
 		offset, o := offsets[members.At(i)], &origins[i]
-		if o.Stream, o.Sequence, o.Index, earlier[i] = stream, c.First+uint64(offset), 0, NoTime; times != nil {
+		o.Stream, o.Sequence, o.Index, earlier[i] = stream, c.First+uint64(offset), 0, NoTime
+		if times != nil {
 			earlier[i] = times[offset]
 		}
 	}

@@ -119,7 +119,7 @@ var triples = func() (t [1024]uint32) {
 	return t
 }()
 
-// lookUpDigits is spread with a shorter chain of dependent multiplications.
+// lookUpDigits returns the same as spread, after a shorter chain of dependent multiplications.
 func lookUpDigits(v uint32) uint64 {
 	millions, thousands := v/1e6, v/1e3
 	return uint64(triples[millions%1024])>>8 | uint64(triples[(thousands-1e3*millions)%1024])<<16 |

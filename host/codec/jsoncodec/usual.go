@@ -21,10 +21,7 @@ func (d *decoder) usual(index int, live []cursor) int {
 	case opString:
 		return simd.ReadQuoted(d.buf, live, c.spans)
 	case opInt64:
-		n := 0
-		if f.maxPlus >= 1e15 {
-			n = simd.ReadIntegers(d.buf, live, c.u64)
-		}
+		n := simd.ReadIntegers(d.buf, live, c.u64)
 		return n + usualIntegers(u, live[n:], c.u64, f)
 	case opInt32:
 		return usualIntegers(u, live, c.u32, f)

@@ -29,15 +29,18 @@ import (
 )
 
 const (
-	// seen maps a key, as written by AppendShortKey, to an entry. seenLong has the entries that earlier
-	// builds stored under the result of AppendKey. Each moves to seen when its key occurs again.
-	seen, seenLong keyed.Table = 1, 0
+	// seen maps a key, as written by AppendShortKey, to an entry.
+	seen keyed.Table = 1
+	// seenLong has the entries of store format 5, whose keys were written by AppendKey. Each moves to seen
+	// when its key occurs again.
+	seenLong keyed.Table = 0
 	// operation is error.operation of a key that cannot be evaluated.
 	operation = "deduplicate"
 	// expirePerStep bounds the keys that one step removes, in addition to twice the number of its rows.
 	expirePerStep = 1 << 15
 	// Keys are looked up together until they reach one of these sizes.
-	rowsPerLookup, bytesPerLookup = 512, 32 << 10
+	rowsPerLookup  = 512
+	bytesPerLookup = 32 << 10
 	// maxSteps exceeds the number of steps between two restores. Step numbers start at random, so a
 	// provisional entry whose step is not among the last maxSteps was written before the last restore.
 	maxSteps = 1 << 40
@@ -173,7 +176,8 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 			m.shortenKey(s.State, b, row)
 		}
 		m.next.End(m.keys.AppendShortKey(m.next.Begin(b), row))
-		if m.nextRows = append(m.nextRows, uint32(row)); m.next.Len() == rowsPerLookup || m.next.Bytes() >= bytesPerLookup {
+		m.nextRows = append(m.nextRows, uint32(row))
+		if m.next.Len() == rowsPerLookup || m.next.Bytes() >= bytesPerLookup {
 			m.decide(s, in, &waiting)
 		}
 	}

@@ -3,7 +3,7 @@
 package stateful_test
 
 import (
-	"strings"
+	"context"
 	"testing"
 	"time"
 
@@ -22,31 +22,29 @@ func (m *manual) settleResults() (rows int) {
 }
 
 // Each key has five windows of 10 s. The watermark closes one after the other, and the third is examined.
-func TestWatermarkIsDelayedOnlyDuringABacklog(t *testing.T) {
+func TestTimersWaitOnlyDuringABacklog(t *testing.T) {
 	const many = 300
-	text := chainText("10s")
 	for name, c := range map[string]struct {
-		text     string
 		keys     int
 		pace     time.Duration // of the domain clock for each window
 		progress origin.Progress
 		delayed  bool
 	}{
-		"backlog":       {text: text, keys: many, pace: 900 * time.Millisecond, delayed: true},
-		"live stream":   {text: text, keys: many, pace: 1100 * time.Millisecond},
-		"few timers":    {text: text, keys: 10},
-		"idle sources":  {text: text, keys: many, progress: origin.Progress{Idle: true}},
-		"max instances": {text: strings.Replace(text, "TTL 1000d", "TTL 1000d MAX INSTANCES 1000 EVICT LRU", 1), keys: many},
+		"backlog":      {keys: many, pace: 900 * time.Millisecond, delayed: true},
+		"live stream":  {keys: many, pace: 1100 * time.Millisecond},
+		"few timers":   {keys: 10},
+		"idle sources": {keys: many, progress: origin.Progress{Idle: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withManual(t, c.text, func(m *manual) {
+			withManual(t, chainText("10s"), func(m *manual) {
 				m.closeTwoWindows(c.keys, c.pace)
 				c.progress.Time, c.progress.Known = 30*second+lateness, true
 				m.up.Set(c.progress)
 				m.wait(time.Millisecond)
 				early := m.settleResults()
-				if c.delayed && (early > 0 || !m.op.Busy() || m.up.Output().Progress(0, origin.Idleness{}).Time >= 30*second) {
-					t.Errorf("during the delay: %d results, %+v", early, m.up.Output().Progress(0, origin.Idleness{}))
+				p := m.up.Output().Progress(0, origin.Idleness{})
+				if c.delayed && (early > 0 || !m.op.Busy() || p.Time >= 30*second) {
+					t.Errorf("during the delay: %d results, %+v", early, p)
 				}
 				time.Sleep(101 * time.Millisecond) // nothing but its own timer wakes the operator
 				if late := m.settleResults(); early+late != c.keys || late > 0 != c.delayed {
@@ -74,16 +72,40 @@ func (m *manual) closeTwoWindows(keys int, pace time.Duration) {
 	}
 }
 
-func TestDelayedWatermarkMakesNoWindowPartial(t *testing.T) {
+// The watermark has passed the third of five windows, whose timers are waiting.
+func TestWaitingTimersChangeNoResult(t *testing.T) {
 	const keys = 300
-	withManual(t, chainText("10s"), func(m *manual) {
-		m.closeTwoWindows(keys, 0)
-		m.up.Set(origin.Progress{Time: 30*second + lateness, Known: true})
-		m.wait(time.Millisecond)
-		m.clock.Add(int64(2000 * 24 * time.Hour)) // beyond the TTL
-		m.wait(time.Millisecond)
-		if got, partial := m.settleResults(), m.op.Observe().Partial; got != 3*keys || partial != 2*keys {
-			t.Errorf("%d results, %d partial", got, partial)
-		}
-	})
+	for name, c := range map[string]struct {
+		act           func(*manual) error
+		results       int
+		partial, late uint64
+	}{
+		"TTL": {results: 3 * keys, partial: 2 * keys, act: func(m *manual) error {
+			m.clock.Add(int64(2000 * 24 * time.Hour))
+			return nil
+		}},
+		"change": {results: 3 * keys, partial: 2 * keys, act: func(m *manual) error {
+			return m.op.Retire(context.Background(), func() {})
+		}},
+		"late row": {results: keys + 1, late: 1, act: func(m *manual) error { // its error record is a result too
+			m.feed(item(keys, 1, 1, 25))
+			return nil
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withManual(t, chainText("10s"), func(m *manual) {
+				m.closeTwoWindows(keys, 0)
+				m.up.Set(origin.Progress{Time: 30*second + lateness, Known: true})
+				m.wait(time.Millisecond)
+				if err := c.act(m); err != nil {
+					t.Fatal(err)
+				}
+				m.wait(time.Millisecond)
+				time.Sleep(101 * time.Millisecond)
+				if got, o := m.settleResults(), m.op.Observe(); got != c.results || o.Partial != c.partial || o.Late != c.late {
+					t.Errorf("%d results; %+v", got, o)
+				}
+			})
+		})
+	}
 }

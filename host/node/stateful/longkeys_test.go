@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/origin"
 )
 
-// Earlier builds stored the keys of a deduplicator in table 0, with eight bytes for an integer.
+// Store format 5 has the keys of a deduplicator in table 0, with eight bytes for an integer.
 func TestDeduplicatorReadsAndExpiresLongKeys(t *testing.T) {
 	h, w := harness(t, chainText("dedup"), 1)
 	writer, key := &origin.Writer{Stream: 7}, w.Key("r0", "1")

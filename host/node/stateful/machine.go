@@ -37,6 +37,9 @@ type Spec struct {
 	EventTime bool
 	Lateness  time.Duration
 	Idle      origin.Idleness
+	// LazyTimers lets EventTime timers wait during a backlog. The machine then gets rows and evictions
+	// although the watermark has passed some of its timers.
+	LazyTimers bool
 	// TimerDelay postpones every DomainTime timer, so that a change of it applies to stored timers.
 	TimerDelay time.Duration
 	// Retain, if set, is how long a branch is kept after its last input. It replaces the TTL and the

@@ -172,16 +172,28 @@ func (o *Operator) Reconfigure(next *model.Node, spec Spec) {
 // are durable. The operator must get no input meanwhile. While an outbox is full, Retire keeps calling
 // flush, which should flush the operators downstream.
 func (o *Operator) Retire(ctx context.Context, flush func()) error {
+	// Windows that the watermark has passed must leave first, or they would be marked as partial.
+	watermark := o.watermark.Load()
+	if err := o.awaitFlushing(ctx, flush, func(s status) bool {
+		return watermark == origin.NoTime || s.nextEvent == never || s.nextEvent > watermark
+	}); err != nil {
+		return err
+	}
 	for _, u := range o.units { // should the change be rejected, the rest of each window is partial
 		u.lane.Call(func(*lanes.Lane) { o.resetAt.Store(max(o.resetAt.Load(), u.meta.latest)) })
 	}
 	o.retiring.Store(true)
 	defer o.retiring.Store(false)
+	return o.awaitFlushing(ctx, flush, func(s status) bool { return s.branches == 0 && !s.moving })
+}
+
+// awaitFlushing is await that also calls flush while a unit's outbox is full.
+func (o *Operator) awaitFlushing(ctx context.Context, flush func(), done func(status) bool) error {
 	return o.await(ctx, func(s status) bool {
 		if s.full {
 			flush()
 		}
-		return s.branches == 0 && !s.moving
+		return done(s)
 	})
 }
 

@@ -120,14 +120,13 @@ func (u *unit) fireTimers(l *lanes.Lane, now vtime.Logical) bool {
 		domain, hasDomain = u.nextTimer(keyed.DomainTime)
 	})
 	// The watermark is read once, because the step that follows must not see a later one.
-	if !u.delaysWatermark(l, now) {
-		u.watermark = u.op.watermark.Load()
-	}
-	eventDue := hasEvent && event <= u.watermark && u.watermark != origin.NoTime
+	u.watermark = u.op.watermark.Load()
+	eventLimit := u.catchUp.limit(u.watermark, u.progress.Final || u.progress.Idle, l.Now())
+	eventDue := hasEvent && event <= eventLimit && u.watermark != origin.NoTime
 	clock, until, final := keyed.DomainTime, now.NS(), false
 	switch {
 	case eventDue:
-		clock, until = keyed.EventTime, u.watermark
+		clock, until = keyed.EventTime, eventLimit
 	case hasDomain && domain <= until:
 		until = max(until, math.MinInt64+int64(u.spec.TimerDelay)) - int64(u.spec.TimerDelay)
 	case !u.progress.Final || u.input.In != nil || !hasEvent && !hasDomain:
@@ -148,8 +147,8 @@ func (u *unit) fireTimers(l *lanes.Lane, now vtime.Logical) bool {
 			u.machine.Timer(s, t)
 		}
 	})
-	if eventDue {
-		u.catchUp.observe(fired*len(u.op.units), u.watermark, now.NS(), l.Now())
+	if eventDue && u.spec.LazyTimers {
+		u.catchUp.observe(fired*len(u.op.units), eventLimit, now.NS(), l.Now())
 	}
 	return true
 }

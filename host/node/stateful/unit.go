@@ -212,7 +212,7 @@ func (u *unit) Run(l *lanes.Lane) {
 }
 
 // work runs the steps that are due and reports whether more are. Timers and evictions come first, so
-// that a row never meets state that should be gone.
+// that a row never meets state that should be gone; Spec.LazyTimers makes an exception.
 func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	u.resolveFlights(l, now)
 	if u.stopped() {
@@ -261,9 +261,8 @@ func (u *unit) arm(l *lanes.Lane) {
 			wait = min(wait, max(left, minTimerWait))
 		}
 	}
-	if c := &u.catchUp; c.delayed {
-		wait = min(wait, max(c.until.Sub(l.Now()), minTimerWait))
-		c.delayed = l.Now().Before(c.until) // a unit that cannot work must not poll
+	if left, ok := u.catchUp.wait(l.Now()); ok {
+		wait = min(wait, max(left, minTimerWait))
 	}
 	if wait >= 2*housekeepingInterval || u.stopped() {
 		l.Disarm(&u.timer)

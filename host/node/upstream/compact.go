@@ -27,7 +27,7 @@ const compactWriter = 1
 // maxHandles returns how many handles, including gaps, n compact rows may use.
 func maxHandles(n int) uint64 { return uint64(8*n + 64) }
 
-// addCompact is Add for the leading rows that fit b.compact. It returns their number.
+// addCompact buffers the leading rows that fit b.compact, as Add does, and returns their number.
 func (b *Buffer) addCompact(tokens []uint64, stamps []Stamp, rows []uint32) int {
 	c, ring := &b.compact, b.reader.ring
 	if len(b.rows) > 0 || stamps == nil {
@@ -60,7 +60,7 @@ func (b *Buffer) addCompact(tokens []uint64, stamps []Stamp, rows []uint32) int 
 	return n
 }
 
-// addConsecutive is addCompact for the leading rows that leave no gap.
+// addConsecutive buffers the leading rows that fit b.compact without a gap, and returns their number.
 func (b *Buffer) addConsecutive(tokens []uint64, stamps []Stamp) int {
 	c, entries := &b.compact, b.reader.ring.span(tokens)
 	if len(entries) == 0 || tokens[0] != ack.Following(c.token, c.handles) {

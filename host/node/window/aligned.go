@@ -24,7 +24,7 @@ const (
 // aligned implements the windows [k*step, k*step + width).
 //
 // Panes lie between consecutive window boundaries. If step does not divide width, each step therefore
-// has two panes, and the first is rest long. A pane's ID is its start. It joins the queue when its
+// has two panes, and the first is rest long. A pane's ID is its start. It is first read when its
 // earliest window closes. Later rows for it are late, so it is complete by then.
 //
 // A branch with panes has exactly one timer, at the end of its next window. A timer costs more than a
@@ -33,7 +33,7 @@ type aligned struct {
 	m                 *machine
 	width, step, rest int64
 	queue             queue
-	// short selects slideShort. A branch that an earlier build has given a queue keeps it until it is empty.
+	// short selects slideShort. A branch that has a queue from store format 5 keeps it until it is empty.
 	short bool
 	// emitted holds the end of the last window that the loaded branch emitted, if it has a head.
 	emitted [1]int64
@@ -71,7 +71,7 @@ func (s span) has(t int64) bool { return uint64(t-s.start) < uint64(s.end-s.star
 
 func newAligned(m *machine, width, step int64) *aligned {
 	a := &aligned{m: m, width: width, step: step, rest: width % step}
-	a.short = (width-1)/step < maxShortSteps && m.set.Fixed() && m.set.Size() <= maxShortState
+	a.short = isShort(width, step, m.set)
 	a.queue.init(&m.store, m.mergePanes)
 	a.visit = func(subkey, _ []byte) bool {
 		id := idOf(subkey)

@@ -50,10 +50,11 @@ const (
 // Spec returns the description of a window processor for the driver.
 func Spec(plan *model.Window) stateful.Spec {
 	return stateful.Spec{
-		New:       func() stateful.Machine { return newMachine(plan) },
-		EventTime: plan.EventTime(),
-		Lateness:  plan.Lateness,
-		Idle:      origin.Idleness{Timeout: plan.Idle, Written: plan.IdleWritten},
+		New:        func() stateful.Machine { return newMachine(plan) },
+		EventTime:  plan.EventTime(),
+		LazyTimers: plan.Aligned,
+		Lateness:   plan.Lateness,
+		Idle:       origin.Idleness{Timeout: plan.Idle, Written: plan.IdleWritten},
 	}
 }
 

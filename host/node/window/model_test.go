@@ -297,7 +297,7 @@ func compare(t *testing.T, bench *runtime.Workbench, kind string, seed uint64) {
 		r.store.Limit = 1
 	}
 	if m, ok := r.machine.(*machine); ok && kind == "aligned" && seed%3 == 0 {
-		m.shape.(*aligned).short = false // until a restart, as in the state of an earlier build
+		m.shape.(*aligned).short = false // until a restart, as in store format 5
 	}
 	clock := []int64{-60, 0, math.MinInt64, math.MaxInt64 - 150}[rng.IntN(4)]
 	disorder, pace := []int64{1, 4, 12, 120}[rng.IntN(4)], []int64{2, 3, 9}[rng.IntN(3)]
@@ -309,6 +309,10 @@ func compare(t *testing.T, bench *runtime.Workbench, kind string, seed uint64) {
 		case i == steps:
 			r.final()
 		case action < 6:
+			if kind == "aligned" && rng.IntN(3) == 0 { // the rows come before the timers
+				m.watermark = max(m.watermark, clamped(clock, -int64(r.plan.Lateness)-rng.Int64N(8)+3))
+				r.step.Watermark = m.watermark
+			}
 			rows := make([]row, 1+rng.IntN([]int{3, 12, 50}[rng.IntN(3)]))
 			for j := range rows {
 				id++

@@ -63,6 +63,7 @@ func (q *queue) load(b keyed.Branch, words []int64) bool {
 	q.branch, q.length, q.front, q.back, q.sum = b, 0, 0, q.back[:0], q.sum[:0]
 	head, ok := q.state.Get(b, heads, nil)
 	if !ok {
+		q.first, q.last = 0, 0
 		clear(words)
 		return false
 	}

@@ -11,6 +11,10 @@ import (
 // That is cheaper than rewriting the panes for a queue.
 const maxShortSteps, maxShortState = 8, 256
 
+func isShort(width, step int64, set *aggregate.Set) bool {
+	return (width-1)/step < maxShortSteps && set.Fixed() && set.Size() <= maxShortState
+}
+
 func (a *aligned) panesPerStep() int { return 1 + int(min(a.rest, 1)) }
 
 // warmSlide prepares the lookups of the panes that join and leave the loaded queue when the windows up to
@@ -70,7 +74,8 @@ func (a *aligned) slideShort(b keyed.Branch, until int64, evicted, resumed bool)
 	// The list outlasts the loop unless it reaches the last pane of the branch.
 	ids := a.list(b, nil, a.panesPerStep()*(windowsPerTimer+maxShortSteps)+1, until)
 	a.warmPanes(b, ids)
-	// The current window has the panes from ids[first] up to ids[next]. a.values has a copy of those so far.
+	// The current window has the panes from ids[first] up to ids[next]. a.values has copies of all
+	// panes before ids[next], because deleting one invalidates the values that the state has returned.
 	first, next, started := 0, 0, resumed
 	a.values = a.values[:0]
 	state := func(i int) []byte { return a.values[i*size+m.header : (i+1)*size] }
