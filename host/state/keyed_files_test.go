@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/keyed"
@@ -66,6 +70,104 @@ func TestLargeDeltasSurvivePowerLoss(t *testing.T) {
 	wantGroups(t, next, counter, "0=aaaaaaaaaa 1=b 2=cccccccccc")
 	wantGroups(t, next, other, "3=dddddddddd")
 	wantDeltaFiles(t, left, 0)
+}
+
+// The power is lost before each write of a commit that starts a file, and after the commit. The second
+// commit follows the removal of the first file.
+func TestPointerIsNeverDurableBeforeItsDelta(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	var recording atomic.Bool
+	var mu sync.Mutex
+	var crashes []*vfs.MemFS
+	s := openKeyedStore(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if recording.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			crashes = append(crashes, fs.CrashClone(vfs.CrashCloneCfg{}))
+		}
+		return nil
+	})), 0)
+	defer mustClose(t, s)
+	putGroups(t, mustTables(t, s, counter), "a", 0)
+	for _, value := range []string{large("b"), large("c")} {
+		tables := mustTables(t, s, counter)
+		wantDeltaFiles(t, fs, 0)
+		recording.Store(true)
+		putGroups(t, tables, value, 0)
+		recording.Store(false)
+		next := openKeyedStore(t, fs.CrashClone(vfs.CrashCloneCfg{}), 0)
+		wantGroups(t, next, counter, "0="+value[:10])
+		mustClose(t, next)
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	for _, left := range crashes {
+		mustClose(t, openKeyedStore(t, left, 0))
+	}
+}
+
+// The first stream points to the newest file, and shares the older one with the second stream.
+func TestRestartKeepsTheFilesOfAllStreams(t *testing.T) {
+	fs := vfs.NewMem()
+	id := func(generation string) keyed.ID { return keyed.ID{Ref: counter.Ref, Generation: generation} }
+	s := openKeyedStore(t, fs, 0)
+	first := mustTables(t, s, id("1"))
+	putGroups(t, first, large("a"), 0)
+	putGroups(t, mustTables(t, s, id("2")), large("b"), 0)
+	s.keyed.mu.Lock()
+	s.keyed.mu.currentFile.size = deltaFileBytes
+	s.keyed.mu.Unlock()
+	putGroups(t, first, large("c"), 1)
+	mustClose(t, s)
+
+	s = openKeyedStore(t, fs, 0)
+	defer mustClose(t, s)
+	putGroups(t, mustTables(t, s, id("3")), large("d"), 0)
+	wantDeltaFiles(t, fs, 3)
+	wantGroups(t, s, id("1"), "0=aaaaaaaaaa 1=cccccccccc")
+	wantDeltaFiles(t, fs, 2)
+	wantGroups(t, s, id("2"), "0=bbbbbbbbbb")
+}
+
+func TestLargeDeltasOfOneRoundAreReadBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		resume := make(chan struct{})
+		s := openKeyedStore(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if strings.Contains(op.Path, deltaFilePrefix) {
+				<-resume
+			}
+			return nil
+		})), 0)
+		defer mustClose(t, s)
+		logs, err := s.OpenKeyed(t.Context(), counter, 1)
+		must(t, err)
+		// The second and third deltas queue up while the first is written.
+		done := make(chan error, 3)
+		for group, value := range []string{"a", "b", "c"} {
+			delta := keyed.AppendEntry(nil, keyed.EntryKey(keyed.Shared(uint8(group)), 0, nil), []byte(large(value)))
+			logs[0].Append(delta, func(err error) { done <- err })
+			synctest.Wait()
+		}
+		close(resume)
+		for range cap(done) {
+			must(t, <-done)
+		}
+		wantGroups(t, s, counter, "0=aaaaaaaaaa 1=bbbbbbbbbb 2=cccccccccc")
+	})
+}
+
+func TestReadErrorInFileOfDeltasIsNotDamage(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openKeyedStore(t, fs, 0)
+	putGroups(t, mustTables(t, s, counter), large("a"), 0)
+	mustClose(t, s)
+	_, err := Open("state", Options{FS: errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if strings.Contains(op.Path, deltaFilePrefix) {
+			return syscall.EIO
+		}
+		return nil
+	}))})
+	wantCode(t, err, fault.StateFailed)
 }
 
 func TestDamagedFileOfDeltasIsRejected(t *testing.T) {
@@ -158,7 +260,8 @@ func TestSlowStreamDoesNotKeepOldFiles(t *testing.T) {
 func TestOneMergeForEachFullSetOfDeltas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const full = 8 // deltas
-		s := openKeyedStore(t, vfs.NewMem(), 16*full*largeRoundBytes)
+		fs := vfs.NewMem()
+		s := openKeyedStore(t, fs, 16*full*largeRoundBytes)
 		defer mustClose(t, s)
 		logs, err := s.OpenKeyed(t.Context(), counter, 1)
 		must(t, err)
@@ -172,6 +275,7 @@ func TestOneMergeForEachFullSetOfDeltas(t *testing.T) {
 		if synctest.Wait(); logs[0].Merged() != full {
 			t.Errorf("%d deltas are merged, want %d", logs[0].Merged(), full)
 		}
+		wantDeltaFiles(t, fs, 1) // it also has the two deltas that are not merged
 	})
 }
 
