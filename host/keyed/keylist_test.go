@@ -42,3 +42,20 @@ func TestInsertAtKeepsTheFirstValue(t *testing.T) {
 		}
 	}
 }
+
+func TestInsertAtCreatesAKeyThatWasDeleted(t *testing.T) {
+	m := NewMemory()
+	m.Limit = 1 // the entry is spilled, so its deletion leaves a tombstone
+	s := load(t, m.Open(1)[0])
+	b, subkey, value := s.Open(keyOf(0)), []byte("k"), []byte("new time")
+	s.Put(b, expiring, subkey, []byte("old time"))
+	commit(t, s)
+	s.Delete(b, expiring, subkey)
+	var list KeyList
+	list.Reset(expiring)
+	list.End(append(list.Begin(b), subkey...))
+	_, created := s.InsertAt(&list, 0, value)
+	if got, _ := s.Get(b, expiring, subkey); !created || !bytes.Equal(got, value) {
+		t.Errorf("created: %v, with the value %q", created, got)
+	}
+}

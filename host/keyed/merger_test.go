@@ -5,6 +5,7 @@ package keyed
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -65,6 +66,23 @@ func TestMergerEqualsAMap(t *testing.T) {
 				t.Fatalf("%d keys are missing: %v", len(want), err)
 			}
 		})
+	}
+}
+
+func TestMergeStopsAtTheFirstError(t *testing.T) {
+	for _, records := range []int{2, 2 * sampleBytes >> 10} { // without and with partitions
+		var delta []byte
+		for n := range records {
+			delta = AppendEntry(delta, EntryKey(Shared(0), 0, fmt.Append(nil, n)), make([]byte, 1<<10))
+		}
+		var m Merger
+		if err := m.Add(delta); err != nil {
+			t.Fatal(err)
+		}
+		calls, failure := 0, errors.New("injected")
+		if err := m.Merge(func(_, _ []byte, _ bool) error { calls++; return failure }); err != failure || calls != 1 {
+			t.Errorf("%d records: %v after %d calls", records, err, calls)
+		}
 	}
 }
 
