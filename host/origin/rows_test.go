@@ -57,3 +57,45 @@ func TestCompactTablesAreAppliedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestCompactRowsHaveNoStreamUnlessIdentified(t *testing.T) {
+	w := &Writer{Stream: 9}
+	w.Raise(100)
+	table := &Table{Writers: []*Writer{nil, w}, Compact: &Compact{Writer: 1, First: 5, Offsets: []uint32{0}, Earlier: []int64{7}}}
+	var rows Rows
+	rows.Read(lineage.Of(&block{table: table}, 1), 1, false)
+	if rows.Origins[0].Stream != 0 || rows.Settled(0) || rows.Earlier[0] != 7 {
+		t.Errorf("origin %v, settled: %v, earlier time %d", rows.Origins[0], rows.Settled(0), rows.Earlier[0])
+	}
+}
+
+// Each batch is applied after the changes of the one before have been stored.
+func TestApplyStoresEveryNewOrigin(t *testing.T) {
+	var set Set
+	sameSlot := Stream(9 + len(set.recent))
+	for name, batches := range map[string][][]Origin{
+		"page that was stored":     {{{9, 0, 0}}, {{9, 1, 0}}},
+		"second row of a payload":  {{{9, 0, 0}, {9, 1, 1}, {9, 0, 1}}},
+		"pages with the same slot": {{{9, 0, 0}, {sameSlot, 1, 0}, {9, 1, 0}}},
+	} {
+		set = Set{}
+		var loaded Set
+		entries := map[string][]byte{}
+		for _, origins := range batches {
+			if _, known := (&Rows{Origins: origins}).Apply(&set, nil); len(known) > 0 {
+				t.Errorf("%s: rows %v are known", name, known)
+			}
+			set.Changes(func(key, value []byte) { entries[string(key)] = slices.Clone(value) })
+		}
+		for key, value := range entries {
+			if err := loaded.Load([]byte(key), value); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, o := range slices.Concat(batches...) {
+			if !loaded.Has(o) {
+				t.Errorf("%s: %v was not stored", name, o)
+			}
+		}
+	}
+}
