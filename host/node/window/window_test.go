@@ -115,10 +115,31 @@ func TestWatermarkPassesManyWindows(t *testing.T) {
 		if len(r.results[0]) != c.windows || len(r.results[1]) != c.windows || r.step.Held != 0 {
 			t.Errorf("%s: %d and %d windows, held %d", shape, len(r.results[0]), len(r.results[1]), r.step.Held)
 		}
+		for _, text := range r.results[0] {
+			var start, end, count int
+			var partial bool
+			_, err := fmt.Sscan(strings.SplitN(text, " ", 3)[2], &start, &end, &partial, &count)
+			if want := min(end, rows) - max(start, 0); err != nil || count != want {
+				t.Fatalf("%s: window %q, want %d rows: %v", shape, text, want, err)
+			}
+		}
 		if n := r.state.Count(panes) + r.state.Count(heads); n != 0 {
 			t.Errorf("%s: %d entries are left", shape, n)
 		}
 	}
+}
+
+// Earlier builds used a queue for short windows too. Its panes include the rows of their neighbors.
+func TestShortWindowsKeepAStoredQueue(t *testing.T) {
+	shape := "WIDTH 3ns DURATION STEP 1ns DURATION ALIGNED ALLOWED LATENESS 1s"
+	r := newRig(t, newBench(t), planOf(t, shape, "n = COUNT(id)"))
+	r.machine.(*machine).shape.(*aligned).short = false
+	r.feed(at(0, 1, 2, 3)...)
+	r.setWatermark(3)
+	r.expect("-2 1 false 1", "-1 2 false 2", "0 3 false 3")
+	r.restart()
+	r.setWatermark(10)
+	r.expect("1 4 false 3", "2 5 false 2", "3 6 false 1")
 }
 
 func TestBranchHasOneTimer(t *testing.T) {
