@@ -85,6 +85,28 @@ func TestReplacedWinnerLeavesAStreamThatHasEnded(t *testing.T) {
 	})
 }
 
+// A row that finds an expired key is a new row, which must not be taken for a redelivery downstream.
+func TestExpiredKeyDoesNotPassOnItsAssignedOrigin(t *testing.T) {
+	withManual(t, strings.Replace(chainText("dedup"), "100d", "1m", 1), func(m *manual) {
+		m.up.Anonymous = true
+		m.clock.Store(second)
+		m.feed(item(1, 1, 10, 0))
+		first := m.take("1 1|10")
+		m.clock.Store(30 * second)
+		m.feed(item(1, 2, 20, 0)) // keeps the branch from being evicted with its keys
+		m.take("1 2|20").Settle()
+		m.wait(time.Millisecond)
+		m.clock.Store(62 * second)
+		m.feed(item(1, 1, 11, 0))
+		next := m.take("1 1|11")
+		if a, b := forwardedOrigins(first)[0], forwardedOrigins(next)[0]; a == b || a.Stream.Expired(62*second) {
+			t.Errorf("the origins are %v and %v, want two of streams that have not ended", a, b)
+		}
+		first.Settle()
+		next.Settle()
+	})
+}
+
 func TestExpiringOriginsOutlastTheirKeyAndThenLeaveTheStore(t *testing.T) {
 	for _, now := range []int64{math.MinInt64, -1, 59 * second, math.MaxInt64} {
 		for _, lifetime := range []time.Duration{0, 119 * time.Second, 24 * time.Hour, math.MaxInt64} {

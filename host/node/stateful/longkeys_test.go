@@ -29,3 +29,21 @@ func TestDeduplicatorReadsAndExpiresLongKeys(t *testing.T) {
 		t.Errorf("%d keys have not expired", h.Op.Observe().Keys)
 	}
 }
+
+// One step removes a limited number of keys, and must ask for the next if either table has more.
+func TestDeduplicatorExpiresMoreKeysThanOneStepRemoves(t *testing.T) {
+	for table := range keyed.Table(2) {
+		h, w := harness(t, chainText("dedup"), 1)
+		key := w.Key("r0", "1")
+		h.Op.View(h.Op.PartOf(key), func(s keyed.State) {
+			for id := range uint64(100_000) {
+				s.Put(s.Open(key), table, binary.BigEndian.AppendUint64(nil, id), make([]byte, 8))
+			}
+		})
+		h.Feed(0, item(1, 1, 10, 0))
+		wantRows(t, h.Take("r1"), "1 1|10")
+		if h.SetNow(1e8 * second); h.Op.Observe().Keys != 0 {
+			t.Errorf("table %d: %d keys have not expired", table, h.Op.Observe().Keys)
+		}
+	}
+}
