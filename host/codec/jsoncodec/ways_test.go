@@ -196,6 +196,20 @@ func TestAllWaysGiveTheSameBits(t *testing.T) {
 	}
 }
 
+// Several loops read one member in turn. None may read on from where another has finished a value.
+func TestTwoValuesForOneMemberAreRejected(t *testing.T) {
+	ways, valid := newWays(mustBind(t, Loose, "id INTEGER I64")), []byte(`{"id":1,"unknown":"x"}`)
+	for _, invalid := range []string{`{"id":1-2,"unknown":"x"}`, `{"id":1,"unknown":"x"2}`} {
+		for row := range 3 * fewestRows {
+			payloads := slices.Repeat([][]byte{valid}, 3*fewestRows)
+			payloads[row] = []byte(invalid)
+			if rejects := agree(t, ways, payloads).Rejects; len(rejects) != 1 {
+				t.Fatalf("%s in row %d: rejected %v", invalid, row, rejects)
+			}
+		}
+	}
+}
+
 const waysDocument = `{"id":-1,"device":"d","at":"1970-01-01T00:00:00Z","value":1.5,"ok":true,"u":123456789,"message":"m"}`
 
 func FuzzWays(f *testing.F) {
