@@ -70,7 +70,7 @@ func TestMergerEqualsAMap(t *testing.T) {
 }
 
 func TestMergeStopsAtTheFirstError(t *testing.T) {
-	for _, records := range []int{2, 2 * sampleBytes >> 10} { // without and with partitions
+	for _, records := range []int{2, 2 * maxSampleBytes >> 10} { // without and with partitions
 		var delta []byte
 		for n := range records {
 			delta = AppendEntry(delta, EntryKey(Shared(0), 0, fmt.Append(nil, n)), make([]byte, 1<<10))
