@@ -71,10 +71,10 @@ CREATE EMITTER writer FROM unique_bids TO FILE 'nervix.ndjson' ENCODE JSON;
 START;
 """
 
-# Larger batches have several rows per key, which share one update of the state.
-BATCHED = {
-    "mode": "MODE ACK PARALLEL MAX 100000 ACK TIMEOUT 30s RETRY POLICY BACKOFF 100ms MAX 5s",
-    "flush": "FLUSH EACH 50ms MAX BATCH SIZE 1MiB",
+# The clauses of the ingestor. Larger batches have several rows per key, which share one update of the state.
+INGESTORS = {
+    "default": {"mode": "", "flush": ""},
+    "batched": {"mode": "MODE ACK PARALLEL MAX 100000", "flush": "FLUSH EACH 50ms MAX BATCH SIZE 1MiB"},
 }
 
 # DuckDB aggregates each step first. Short windows repeat each pane; long ones use a window function.
@@ -167,9 +167,34 @@ def replication(case: Case, nervixd: Path, directory: Path, bids: str, rows: int
         closed = f"start + to_microseconds({case.width}) <= ({last}) - INTERVAL 4 SECONDS"
     expected, output, seconds = digest(case, directory / "duckdb.ndjson", closed), directory / "nervix.ndjson", []
     for nodes in (1, 3):
-        seconds.append(served.measure(nervixd, directory / "program.nspl", nodes, rows, output, expected[0]))
+        seconds.append(served.measure(nervixd, directory / "default.nspl", nodes, rows, output, expected[0]))
         verify(case, output, expected)
     return seconds
+
+
+def measure(case: Case, nervixd: Path, directory: Path, bids: str, rounds: int) -> dict[str, float]:
+    """Returns the median CPU-seconds of "duckdb" and of each of INGESTORS, which run in turn."""
+    python = [sys.executable, "-c", "import duckdb, sys; duckdb.execute('SET threads = 1'); duckdb.execute(sys.argv[1])"]
+    copy = f"COPY ({duckdb_query(case, bids)}) TO 'duckdb.ndjson' (FORMAT JSON)"
+    for name, clauses in INGESTORS.items():
+        program = (WINDOW if case.width else DEDUPLICATOR).format(bids=bids, width=case.width, step=case.step, **clauses)
+        (directory / f"{name}.nspl").write_text(program)
+    seconds: dict[str, list[float]] = {name: [] for name in ["duckdb", *INGESTORS]}
+    for _ in range(rounds):
+        (directory / "duckdb.ndjson").unlink(missing_ok=True)
+        seconds["duckdb"].append(cpu_seconds([*python, copy], directory) - cpu_seconds([*python, "SELECT 1"], directory))
+        expected = digest(case, directory / "duckdb.ndjson")
+        for name in INGESTORS:
+            shutil.rmtree(directory / "data", ignore_errors=True)
+            (directory / "nervix.ndjson").unlink(missing_ok=True)
+            seconds[name].append(cpu_seconds([str(nervixd), "run", f"{name}.nspl", "--data", "data", "--final"], directory))
+            verify(case, directory / "nervix.ndjson", expected)
+    return {name: statistics.median(runs) for name, runs in seconds.items()}
+
+
+def rates(peer: float, ours: list[float]) -> str:
+    """Returns two cells: the CPU-seconds of a peer, and the rate of each of ours relative to it."""
+    return f"{peer:.2f} | " + ", ".join(f"{peer / seconds:.2f}x" for seconds in ours)
 
 
 def main() -> None:
@@ -180,11 +205,9 @@ def main() -> None:
     parser.add_argument("--rows", type=int, default=3_000_000)
     parser.add_argument("--rounds", type=int, default=3, help="runs of Nervix and DuckDB; Flink and servers run once")
     parser.add_argument("--only", nargs="+", choices=names, default=names)
-    parser.add_argument("--batched", action="store_true", help="give the ingestor large batches instead of its defaults")
     parser.add_argument("--replica", action="store_true", help="also compare a single server with one that has a replica")
     flink.add_arguments(parser)
     args = parser.parse_args()
-    ingestor = BATCHED if args.batched else dict.fromkeys(BATCHED, "")
     directory, nervixd = args.dir.resolve(), args.nervixd.resolve()
     directory.mkdir(parents=True, exist_ok=True)
     inputs = {case: write_bids(directory, args.rows, case.spacing) for case in CASES if case.name in args.only}
@@ -195,33 +218,23 @@ def main() -> None:
         jobs = {case.name: flink_job(case, bids) for case, bids in compared.items()}
         flink_seconds = flink.measure(args.flink, directory, list(set(compared.values())), jobs, args.warm_up)
 
-    python = [sys.executable, "-c", "import duckdb, sys; duckdb.execute('SET threads = 1'); duckdb.execute(sys.argv[1])"]
-    startup = cpu_seconds([*python, "SELECT 1"], directory)
     print(f"CPU-seconds for {args.rows:,} bids; DuckDB's are without the start-up of Python.")
-    print("Each rate is that of Nervix relative to the column before it, or of the owner relative to one server.\n")
-    print("| Work | Results | Nervix | DuckDB | Rate | Flink | Rate | One server | Owner with a replica | Rate |")
-    print("| --- " * 10 + "|")
+    print("Rates are those of the default and the batched ingestor, or of the owner relative to one server.\n")
+    print("| Work | Results | Default | Batched | DuckDB | Rates | Flink | Rates | One server | Owner with a replica | Rate |")
+    print("| --- " * 11 + "|")
     for case, bids in inputs.items():
-        program = (WINDOW if case.width else DEDUPLICATOR).format(bids=bids, width=case.width, step=case.step, **ingestor)
-        (directory / "program.nspl").write_text(program)
-        copy = f"COPY ({duckdb_query(case, bids)}) TO 'duckdb.ndjson' (FORMAT JSON)"
-        ours, theirs = [], []
-        for _ in range(args.rounds):
-            shutil.rmtree(directory / "data", ignore_errors=True)
-            (directory / "nervix.ndjson").unlink(missing_ok=True)
-            ours.append(cpu_seconds([str(nervixd), "run", "program.nspl", "--data", "data", "--final"], directory))
-            theirs.append(cpu_seconds([*python, copy], directory) - startup)
+        seconds = measure(case, nervixd, directory, bids, args.rounds)
+        ours = [seconds[name] for name in INGESTORS]
         expected = digest(case, directory / "duckdb.ndjson")
-        verify(case, directory / "nervix.ndjson", expected)
-        a, b = statistics.median(ours), statistics.median(theirs)
         against_flink, replicated = "- | -", "- | - | -"
         if case.name in flink_seconds:
             verify(case, flink.output(directory, case.name), expected)
-            against_flink = f"{flink_seconds[case.name]:.2f} | {flink_seconds[case.name] / a:.1f}x"
+            against_flink = rates(flink_seconds[case.name], ours)
         if args.replica and case in compared:
             alone, owner = replication(case, nervixd, directory, bids, args.rows)
             replicated = f"{alone:.2f} | {owner:.2f} | {alone / owner:.2f}x"
-        print(f"| {case.name} | {expected[0]:,} | {a:.2f} | {b:.2f} | {b / a:.2f}x | {against_flink} | {replicated} |", flush=True)
+        cells = [case.name, f"{expected[0]:,}", *(f"{s:.2f}" for s in ours), rates(seconds["duckdb"], ours)]
+        print("|", " | ".join([*cells, against_flink, replicated]), "|", flush=True)
 
 
 if __name__ == "__main__":
