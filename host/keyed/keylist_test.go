@@ -26,9 +26,11 @@ func TestInsertAtKeepsTheFirstValue(t *testing.T) {
 			}
 			for i, name := range names {
 				value := binary.LittleEndian.AppendUint64(nil, r.Uint64())
-				if old, created := s.InsertAt(&list, i, value); created != (first[name] == nil) || !bytes.Equal(old, first[name]) {
+				old, created := s.InsertAt(&list, i, value)
+				if created != (first[name] == nil) || !bytes.Equal(old, first[name]) {
 					t.Fatalf("limit %d: key %s has %x, want %x", limit, name, old, first[name])
-				} else if created {
+				}
+				if created {
 					first[name] = value
 				}
 				if b, subkey := list.At(i); fmt.Sprint(b, subkey) != name {

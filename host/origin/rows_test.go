@@ -61,7 +61,8 @@ func TestCompactTablesAreAppliedOnce(t *testing.T) {
 func TestCompactRowsHaveNoStreamUnlessIdentified(t *testing.T) {
 	w := &Writer{Stream: 9}
 	w.Raise(100)
-	table := &Table{Writers: []*Writer{nil, w}, Compact: &Compact{Writer: 1, First: 5, Offsets: []uint32{0}, Earlier: []int64{7}}}
+	compact := &Compact{Writer: 1, First: 5, Offsets: []uint32{0}, Earlier: []int64{7}}
+	table := &Table{Writers: []*Writer{nil, w}, Compact: compact}
 	var rows Rows
 	rows.Read(lineage.Of(&block{table: table}, 1), 1, false)
 	if rows.Origins[0].Stream != 0 || rows.Settled(0) || rows.Earlier[0] != 7 {

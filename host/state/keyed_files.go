@@ -37,8 +37,8 @@ func (d *keyedDB) deltaFilePath(number uint64) string {
 	return d.fs.PathJoin(d.dir, deltaFileName(number))
 }
 
-// deltaFile is a file of deltas. It stays open until it is removed, so that commits and merges continue
-// when the process runs out of file descriptors.
+// deltaFile is a file of deltas. It stays open until it is removed, so that appending and reading need
+// no further file descriptor.
 type deltaFile struct {
 	vfs.File
 	number uint64

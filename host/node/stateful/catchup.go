@@ -46,7 +46,10 @@ func (c *catchUp) observe(timers int, bound, now int64, mono vtime.Mono) {
 // limit returns the latest deadline of a timer that may fire. idle reports that all sources are finished
 // or idle, which ends the wait.
 func (c *catchUp) limit(watermark int64, idle bool, mono vtime.Mono) int64 {
-	if c.postponed = c.postponed && !idle && mono.Before(c.until); c.postponed {
+	if idle || !mono.Before(c.until) {
+		c.postponed = false
+	}
+	if c.postponed {
 		return c.bound
 	}
 	return watermark
@@ -55,6 +58,9 @@ func (c *catchUp) limit(watermark int64, idle bool, mono vtime.Mono) int64 {
 // wait returns how long timers still wait. ok is false if they do not. Once the time is over it reports
 // that only once, so that a unit that cannot work does not poll.
 func (c *catchUp) wait(mono vtime.Mono) (left time.Duration, ok bool) {
-	ok, c.postponed = c.postponed, c.postponed && mono.Before(c.until)
+	ok = c.postponed
+	if !mono.Before(c.until) {
+		c.postponed = false
+	}
 	return c.until.Sub(mono), ok
 }

@@ -173,6 +173,9 @@ func (o *Operator) Reconfigure(next *model.Node, spec Spec) {
 // flush, which should flush the operators downstream.
 func (o *Operator) Retire(ctx context.Context, flush func()) error {
 	// Windows that the watermark has passed must leave first, or they would be marked as partial.
+	if snapshot, err := o.Clock.Snapshot(); err == nil && o.spec.Load().EventTime {
+		o.readProgress(snapshot.Now.NS(), origin.Idleness{}) // a unit with a full outbox has not read it
+	}
 	watermark := o.watermark.Load()
 	if err := o.awaitFlushing(ctx, flush, func(s status) bool {
 		return watermark == origin.NoTime || s.nextEvent == never || s.nextEvent > watermark

@@ -190,7 +190,10 @@ func (w *twins) flush(tokens []uint64, stamps []Stamp) {
 		}
 		w.buffer.Add(handles[first:], stamps[from:], rows, w.fast.now)
 	})
-	w.Shuffle(len(kept), func(i, j int) { handles[i], handles[j], kept[i], kept[j] = handles[j], handles[i], kept[j], kept[i] })
+	w.Shuffle(len(kept), func(i, j int) {
+		handles[i], handles[j] = handles[j], handles[i]
+		kept[i], kept[j] = kept[j], kept[i]
+	})
 	w.pieces(handles, func(from int, part []uint64) {
 		table := w.buffer.Flush(part)
 		if table.Compact != nil {
@@ -200,7 +203,8 @@ func (w *twins) flush(tokens []uint64, stamps []Stamp) {
 			m := table.At(uint32(i))
 			want, writer := origin.Member{Earlier: origin.NoTime, Writer: m.Writer}, (*origin.Writer)(nil)
 			if e := w.fast.ring.at(ack.Arrival(tokens[row])); e != nil && e.reading != nil {
-				if want.Sequence, want.Earlier, want.Index = e.sequence, stamps[row].earlier, stamps[row].index; want.Index != noIndex {
+				want.Sequence, want.Earlier, want.Index = e.sequence, stamps[row].earlier, stamps[row].index
+				if want.Index != noIndex {
 					writer = e.reading.writer
 				}
 			}
