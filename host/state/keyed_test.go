@@ -148,12 +148,28 @@ func TestKeyedStateOverPowerLossAndWriteErrors(t *testing.T) {
 	}
 }
 
+// lockedLinks lets a test keep Link and CrashClone apart. Pebble's MemFS.Link takes its read lock twice,
+// which deadlocks if CrashClone asks for the write lock in between.
+type lockedLinks struct {
+	vfs.FS
+	mu sync.Mutex
+}
+
+func (fs *lockedLinks) Link(from, to string) error {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.FS.Link(from, to)
+}
+
 func keyedCrash(t *testing.T, r *rand.Rand, fs *vfs.MemFS, promised *[testGroups]uint64) (left *vfs.MemFS) {
 	failure := []error{nil, nil, syscall.EIO, syscall.ENOSPC}[r.IntN(4)]
 	config := vfs.CrashCloneCfg{UnsyncedDataPercent: []int{0, 0, 50, 100}[r.IntN(4)], RNG: rand.New(rand.NewPCG(r.Uint64(), 0))}
 	var acknowledged [testGroups]atomic.Uint64
 	var fuse atomic.Int64
+	links := &lockedLinks{FS: fs}
 	losePower := sync.OnceFunc(func() {
+		links.mu.Lock()
+		defer links.mu.Unlock()
 		for g := range promised {
 			promised[g] = acknowledged[g].Load()
 		}
@@ -163,7 +179,7 @@ func keyedCrash(t *testing.T, r *rand.Rand, fs *vfs.MemFS, promised *[testGroups
 	for g := range before {
 		acknowledged[g].Store(before[g])
 	}
-	s := openKeyedStore(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	s := openKeyedStore(t, errorfs.Wrap(links, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind.ReadOrWrite() != errorfs.OpIsWrite || op.Kind == errorfs.OpFileClose || op.Kind == errorfs.OpFilePreallocate || fuse.Add(-1) != 0 {
 			return nil
 		}
