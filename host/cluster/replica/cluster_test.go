@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -253,7 +254,10 @@ func (n *node) disk() vfs.FS {
 		}
 		if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") {
 			n.syncs.Add(1)
-			time.Sleep(time.Duration(n.syncTime.Load()))
+			// Pebble holds a mutex while it rotates its log, and fake time stops while a goroutine waits for one.
+			if !strings.Contains(string(debug.Stack()), "rotateWAL") {
+				time.Sleep(time.Duration(n.syncTime.Load()))
+			}
 		}
 		return nil
 	}))
