@@ -160,10 +160,14 @@ func TestEveryKindOfMemberMovesWithItsState(t *testing.T) {
 			})
 		}
 		var moved struct{ Owner string }
-		var sorter struct{ State struct{ Rows int } }
-		s.Describe(member, &moved)
-		if text := s.Describe("REORDERER sorter", &sorter); sorter.State.Rows != k+1 || moved.Owner != to {
-			t.Fatalf("%s is on %s, want %s; the reorderer should hold %d rows: %s", member, moved.Owner, to, k+1, text)
+		if s.Describe(member, &moved); moved.Owner != to {
+			t.Fatalf("%s is on %s, want %s", member, moved.Owner, to)
 		}
+		// The lines above do not pass the reorderer, which may still be restoring its state.
+		nodes.Eventually(t, fmt.Sprintf("the reorderer holds %d rows after the move of %s", k+1, member), func() bool {
+			var sorter struct{ State struct{ Rows int } }
+			s.Describe("REORDERER sorter", &sorter)
+			return sorter.State.Rows == k+1
+		})
 	}
 }
