@@ -23,7 +23,7 @@ type network interface {
 	Block(from, to int, on bool)
 }
 
-// insideVariable marks the process that withNetwork starts.
+// insideVariable marks the process that runInNamespace starts.
 const insideVariable = "NERVIX_TEST_NAMESPACE"
 
 // withNetwork runs a test over namespaces where it may make them, else or with NERVIX_FORWARDERS=1 over forwarders. For namespaces the test
@@ -38,14 +38,19 @@ func withNetwork(t *testing.T, test func(network)) {
 		t.Log("partitions by UDP forwarders")
 		test(nodes.NewForwarders(t))
 	default:
-		inside := exec.Command("unshare", "--net", os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
-		if end, ok := t.Deadline(); ok {
-			inside.Args = append(inside.Args, "-test.timeout="+(time.Until(end)*9/10).String())
-		}
-		inside.Env = append(os.Environ(), insideVariable+"=1", "NERVIX_PROGRAMS="+filepath.Dir(nodes.Built().Daemon))
-		inside.Stdout, inside.Stderr = t.Output(), t.Output()
-		nodes.NoError(t, inside.Run())
+		runInNamespace(t, "--net")
 	}
+}
+
+// runInNamespace runs the test again in a new process, whose namespace a flag of unshare selects.
+func runInNamespace(t *testing.T, flag string) {
+	inside := exec.Command("unshare", flag, os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	if end, ok := t.Deadline(); ok {
+		inside.Args = append(inside.Args, "-test.timeout="+(time.Until(end)*9/10).String())
+	}
+	inside.Env = append(os.Environ(), insideVariable+"=1", "NERVIX_PROGRAMS="+filepath.Dir(nodes.Built().Daemon))
+	inside.Stdout, inside.Stderr = t.Output(), t.Output()
+	nodes.NoError(t, inside.Run())
 }
 
 // namespaces gives each node a network stack, joined by a bridge in that of the test.

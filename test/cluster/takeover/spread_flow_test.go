@@ -25,33 +25,35 @@ const (
 	windowLines = 96
 )
 
-// spreadGraph counts each line in a guest, as counting does, and sums the lines of each branch and window.
-// Its parameters are the domain and the parallelism. Without COLLECT, the guest would take one checkpoint for
-// each line, and fall behind on a busy machine.
-const spreadGraph = `CREATE SCHEMA item (id I64, at DATETIME);
+// windowGraph sums the lines of each branch and window. Its parameters are the domain and the parallelism.
+const windowGraph = `CREATE SCHEMA item (id I64, at DATETIME);
 CREATE SCHEMA reading (lane I64, location STRING, date DATETIME, temp_max F64);
-CREATE SCHEMA trend (location STRING, date DATETIME, temp_max F64, days I64, mean F64);
-CREATE SCHEMA tally (id I64, n I64);
 CREATE SCHEMA total (first I64, n I64, sum I64);
 CREATE SCHEMA lane_key (lane I64);
 CREATE BRANCH by_lane PARALLELISM %[2]d SCHEMA lane_key TTL 24h;
 CREATE RELAY readings SCHEMA reading BRANCHED BY by_lane CAPACITY 16;
-CREATE RELAY trends SCHEMA trend BRANCHED BY by_lane CAPACITY 16;
 CREATE RELAY totals SCHEMA total BRANCHED BY by_lane CAPACITY 16;
 CREATE INGESTOR feed PARALLELISM %[2]d FROM FILE '%[1]s.part-*' FOLLOW
   MODE ACK PARALLEL MAX 2000 RETRY POLICY BACKOFF 50ms MAX 1s DECODE JSON SCHEMA item TIMESTAMP AT at
   TO readings SET lane = input.id %% 24, location = input.id AS STRING, date = input.at, temp_max = 0.0
     FLUSH EACH 5ms MAX BATCH SIZE 64KiB ON MESSAGE ERROR LOG;
-CREATE WASM PROCESSOR counter FROM readings COLLECT FOR 100ms USING RESOURCE guests VERSION 1 FILE 'counter.wasm'
-  MAX FUEL 100000000 MAX MEMORY 16MiB TO trends ON MESSAGE ERROR LOG ON GLOBAL ERROR LOG;
-CREATE EMITTER out FROM trends TO FILE '%[1]s.out' RETRY POLICY BACKOFF 50ms MAX 1s ENCODE JSON SCHEMA tally
-  SET id = input.location AS I64, n = input.days FLUSH EACH 5ms MAX BATCH SIZE 256KiB ON MESSAGE ERROR LOG;
 CREATE WINDOW PROCESSOR sums FROM readings WIDTH 96s DURATION STEP 96s DURATION ALIGNED
   ALLOWED LATENESS 0s IDLE TIMEOUT 1h
   TO totals SET first = min(input.location AS I64), n = count(input.lane), sum = sum(input.location AS I64)
     ON MESSAGE ERROR LOG;
 CREATE EMITTER results PARALLELISM %[2]d FROM totals TO FILE '%[1]s.totals-{{subtask}}'
   RETRY POLICY BACKOFF 50ms MAX 1s ENCODE JSON ON MESSAGE ERROR LOG;
+`
+
+// spreadGraph also counts each line in a guest, as counting does. Without COLLECT, the guest would take one
+// checkpoint for each line, and fall behind on a busy machine.
+const spreadGraph = windowGraph + `CREATE SCHEMA trend (location STRING, date DATETIME, temp_max F64, days I64, mean F64);
+CREATE SCHEMA tally (id I64, n I64);
+CREATE RELAY trends SCHEMA trend BRANCHED BY by_lane CAPACITY 16;
+CREATE WASM PROCESSOR counter FROM readings COLLECT FOR 100ms USING RESOURCE guests VERSION 1 FILE 'counter.wasm'
+  MAX FUEL 100000000 MAX MEMORY 16MiB TO trends ON MESSAGE ERROR LOG ON GLOBAL ERROR LOG;
+CREATE EMITTER out FROM trends TO FILE '%[1]s.out' RETRY POLICY BACKOFF 50ms MAX 1s ENCODE JSON SCHEMA tally
+  SET id = input.location AS I64, n = input.days FLUSH EACH 5ms MAX BATCH SIZE 256KiB ON MESSAGE ERROR LOG;
 START;
 `
 
@@ -73,7 +75,8 @@ func withCores(number int, o *nodes.Options) {
 // withoutFailovers keeps a busy machine from causing failovers in a test that makes no faults.
 func withoutFailovers(_ int, o *nodes.Options) { o.Flags = append(o.Flags, "--failure-timeout=10s") }
 
-func (c *cluster) spreadFlow(name string, parallelism int) *spreadFlow {
+// spreadInput starts writing the input files of a domain that does not exist yet.
+func (c *cluster) spreadInput(name string) *spreadFlow {
 	var parts []*os.File
 	for i := range spreadFiles {
 		parts = append(parts, c.share(fmt.Sprintf("%s.part-%d", name, i)))
@@ -92,6 +95,11 @@ func (c *cluster) spreadFlow(name string, parallelism int) *spreadFlow {
 			}
 		}
 	})
+	return f
+}
+
+func (c *cluster) spreadFlow(name string, parallelism int) *spreadFlow {
+	f := c.spreadInput(name)
 	s, dir := c.dial(), c.t.TempDir()
 	defer s.Close()
 	s.Do("CREATE DOMAIN "+name+";", "USE "+name+";", "CREATE RESOURCE guests;")
@@ -159,12 +167,18 @@ func (f *spreadFlow) spreads() {
 	}
 }
 
-// settles waits until every line that is written now has passed the guest, and until every window that
-// is complete now has exactly the result that one node would compute. A result may be repeated.
+// settles waits until every line that is written now has passed the guest, and then calls closesWindows.
 func (f *spreadFlow) settles() {
 	f.c.t.Helper()
-	complete := f.written.Load() / windowLines * windowLines
 	f.goesOn()
+	f.closesWindows()
+}
+
+// closesWindows waits until every window that is complete now has exactly the result that one node would
+// compute. A result may be repeated.
+func (f *spreadFlow) closesWindows() {
+	f.c.t.Helper()
+	complete := f.written.Load() / windowLines * windowLines
 	nodes.Eventually(f.c.t, fmt.Sprintf("the windows up to line %d have closed", complete), func() bool {
 		closed := f.windows()
 		for ; f.windowsChecked < complete; f.windowsChecked++ {
