@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command checkpoints measures durable guest state: a processor beside the store alone, positions beside checkpoints, a guest without state,
-// idle branches, checkpoints to a replica, and a takeover. Run it from the root of the repository; it prints Markdown.
+// Command checkpoints measures durable guest state: the memory of idle branches, a processor against
+// the store alone, and checkpoints to a replica. Run it from the root of the repository. It prints Markdown.
 package main
 
 import (
@@ -37,8 +37,8 @@ func main() {
 	flag.StringVar(&b.dir, "dir", "bench-out", "folder on the disk to be measured")
 	flag.DurationVar(&b.span, "span", 600*time.Millisecond, "length of one measurement")
 	flag.IntVar(&b.rounds, "rounds", 3, "measurements of each figure")
-	flag.IntVar(&b.branches, "idle", 100_000, "number of idle branches, and of those taken over")
-	parts := flag.String("parts", "idle,rates,positions,stateless,replica,takeover", "what to measure; idle needs a fresh process, so it comes first")
+	flag.IntVar(&b.branches, "idle", 100_000, "number of idle branches")
+	parts := flag.String("parts", "idle,rates,replica", "what to measure; idle needs a fresh process, so it comes first")
 	profile := flag.String("cpu-profile", "", "write a CPU profile to this file")
 	flag.Parse()
 	if *profile != "" {
@@ -56,7 +56,7 @@ func main() {
 	module, err := b.modules.Acquire(context.Background(), protocol.Pin{Domain: "bench", Resource: "files", Version: 1, File: "c_passthrough.wasm"})
 	check(err)
 	for name := range strings.SplitSeq(*parts, ",") {
-		part := map[string]func(){"idle": b.idle, "rates": b.rates, "positions": b.positions, "stateless": b.stateless, "replica": b.replica, "takeover": b.takeover}[name]
+		part := map[string]func(){"idle": b.idle, "rates": b.rates, "replica": b.replica}[name]
 		if part == nil {
 			log.Fatalf("there is no part %q", name)
 		}

@@ -114,16 +114,6 @@ func (b *bench) rates() {
 	}
 }
 
-func (b *bench) stateless() {
-	const batches = 100_000
-	var memory, disk samples
-	for range b.rounds {
-		memory = append(memory, rows*b.rate(nil, 64, 0, batches))
-		b.inStore(func(s *state.Store, _ string) { disk = append(disk, rows*b.rate(s, 64, 0, batches)) })
-	}
-	fmt.Printf("A guest without state, rows/s in batches of %d: %v with checkpoints in memory, %v with the store.\n", rows, memory, disk)
-}
-
 // idle measures what branches with 1 KiB of state keep resident, the store included, and how long their store takes to come back.
 func (b *bench) idle() {
 	b.inStore(func(s *state.Store, dir string) {

@@ -59,23 +59,3 @@ func saveWhile(s *state.Store, branches, size int, during func()) (saved int, to
 }
 
 func pause(d time.Duration) { check(osclock.Wait(context.Background(), d)) }
-
-// positions times one source's positions while checkpoints are written as fast as they can be.
-func (b *bench) positions() {
-	fmt.Println("| a position is durable beside | median ms | p99 ms | longest ms | positions | checkpoints MB/s |\n| --- | --- | --- | --- | --- | --- |")
-	for _, c := range []struct {
-		name           string
-		branches, size int
-	}{{"nothing", 0, 0}, {"1,024 branches of 64 KiB", 1024, 64 << 10}, {"one branch of 64 MiB", 1, 64 << 20}} {
-		b.inStore(func(s *state.Store, _ string) {
-			var ms samples
-			saved, took := saveWhile(s, c.branches, c.size, func() {
-				for end := osclock.After(2 * time.Duration(b.rounds) * b.span); end.Left() > 0; pause(time.Millisecond) {
-					key, p := state.PositionKey{Domain: "bench", Ingestor: "in"}, state.Position{Sequence: uint64(len(ms) + 1), Bytes: noise(32)}
-					ms = append(ms, 1000*seconds(func() { check(s.PutPosition(key, p).Wait(context.Background())) }))
-				}
-			})
-			fmt.Printf("| %s | %.1f | %.1f | %.1f | %d | %.0f |\n", c.name, ms.quantile(0.5), ms.quantile(0.99), ms.quantile(1), len(ms), float64(saved*c.size)/took/1e6)
-		})
-	}
-}

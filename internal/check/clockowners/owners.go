@@ -5,8 +5,6 @@ package clockowners
 // owners is the list, sorted by path and class, one line for each: what a package may use, and why it is no domain time.
 var owners = []Owner{
 	{"bench/checkpoints", Physical, "osclock.After osclock.Mono osclock.Wait", "benchmark: measures elapsed time"},
-	{"bench/clock/ticks", Physical, "osclock.Mono osclock.Wait osclock.WithTimeout", "benchmark: measures elapsed time"},
-	{"bench/clock/ticks", UTC, "osclock.UTC", "benchmark: compares receipt of a tick with its authority's UTC"},
 	{"bench/httpingest", Physical, "time.Since", "benchmark: measures latency"},
 	{"bench/httpingest", UTC, "time.Now", "benchmark: measures latency"},
 	{"bench/ndjson", Physical, "osclock.Wait osclock.WithTimeout time.Now time.Since", "benchmark: measures elapsed time, waits for a node"},
