@@ -17,10 +17,21 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/session/clocks/clockstest"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func installed(generation ident.Generation) clock.Observed {
 	return observedOf(pacedClock(uint64(generation)))
+}
+
+// attached is virtual with a client that follows generation 1 of the clock of the domain "history".
+func attached(t *testing.T, f func(t *testing.T, n *realNode, c *Client)) {
+	virtual(t, nil, func(t *testing.T, n *realNode, c *Client) {
+		n.clocks.Publish("history", installed(1))
+		_, err := c.AttachDomainClock(t.Context(), "history")
+		require.NoError(t, err)
+		f(t, n, c)
+	})
 }
 
 // TestAClockIsFollowed: the reply's clock first, then what changes, then nothing after a detach.
@@ -166,11 +177,7 @@ func onlyHeldClocksAreInterrupted(t *testing.T, n *realNode, c *Client) {
 // TestSilenceIsNoticedWithoutARequest: packets vanish, the client has nothing to say, and it is back in less than 20 s after they flow again.
 func TestSilenceIsNoticedWithoutARequest(t *testing.T) {
 	// req: X-011
-	virtual(t, nil, func(t *testing.T, n *realNode, c *Client) {
-		n.clocks.Publish("history", installed(1))
-		if _, err := c.AttachDomainClock(t.Context(), "history"); err != nil {
-			t.Fatal(err)
-		}
+	attached(t, func(t *testing.T, n *realNode, c *Client) {
 		_ = osclock.Wait(t.Context(), time.Hour) // keepalives hold the session
 		if n.sessions() != 1 {
 			t.Fatalf("%d sessions after an idle hour", n.sessions())
@@ -197,11 +204,7 @@ func TestSilenceIsNoticedWithoutARequest(t *testing.T) {
 // TestARestartIsNoticedByTheNextKeepalive: a node that was killed says nothing, and its successor answers the next sign of life.
 func TestARestartIsNoticedByTheNextKeepalive(t *testing.T) {
 	// req: X-011
-	virtual(t, nil, func(t *testing.T, n *realNode, c *Client) {
-		n.clocks.Publish("history", installed(1))
-		if _, err := c.AttachDomainClock(t.Context(), "history"); err != nil {
-			t.Fatal(err)
-		}
+	attached(t, func(t *testing.T, n *realNode, c *Client) {
 		_ = osclock.Wait(t.Context(), time.Minute)
 		n.network.cut.Store(true)
 		n.stop()
@@ -221,11 +224,7 @@ func TestAReaderIsWokenAndReopens(t *testing.T) {
 	// req: X-108
 	// req: X-109
 	// req: C-107 half: the lost session; the unanswered restoration is TestAnUnansweredRestorationEndsItsSession
-	virtual(t, nil, func(t *testing.T, n *realNode, c *Client) {
-		n.clocks.Publish("history", installed(1))
-		if _, err := c.AttachDomainClock(t.Context(), "history"); err != nil {
-			t.Fatal(err)
-		}
+	attached(t, func(t *testing.T, n *realNode, c *Client) {
 		events := make(chan ClockEvent, 10)
 		go func() {
 			for got := 0; got < 2; {
@@ -271,11 +270,7 @@ func TestASlowReaderHoldsUpNothing(t *testing.T) {
 	// req: X-186
 	// req: C-111 half: the arithmetic is in clock_test.go
 	// req: X-052 half: clock frames
-	virtual(t, nil, func(t *testing.T, n *realNode, c *Client) {
-		n.clocks.Publish("history", installed(1))
-		if _, err := c.AttachDomainClock(t.Context(), "history"); err != nil {
-			t.Fatal(err)
-		}
+	attached(t, func(t *testing.T, n *realNode, c *Client) {
 		for g := ident.Generation(2); g < 12; g++ {
 			n.clocks.Publish("history", installed(g))
 			for id := uint64(1); id < 50; id++ {
@@ -299,11 +294,7 @@ func TestASlowReaderHoldsUpNothing(t *testing.T) {
 // TestACommandReopensAndTheClockIsBackFirst: a command on a new session finds the clock attached already, with no one reading events.
 func TestACommandReopensAndTheClockIsBackFirst(t *testing.T) {
 	// req: C-103 half: one node; the order of frames is TestRestorationComesFirst
-	virtual(t, nil, func(t *testing.T, n *realNode, c *Client) {
-		n.clocks.Publish("history", installed(1))
-		if _, err := c.AttachDomainClock(t.Context(), "history"); err != nil {
-			t.Fatal(err)
-		}
+	attached(t, func(t *testing.T, n *realNode, c *Client) {
 		n.stop()
 		n.start()
 		if _, err := c.Execute(t.Context(), Command{Text: "BEGIN"}); err != nil {
@@ -357,11 +348,7 @@ func TestSeedsAreTried(t *testing.T) {
 
 // TestLittlePatienceGetsASession: callers whose context ends before a connection is made leave it to be made.
 func TestLittlePatienceGetsASession(t *testing.T) {
-	virtual(t, nil, func(t *testing.T, n *realNode, c *Client) {
-		n.clocks.Publish("history", installed(1))
-		if _, err := c.AttachDomainClock(t.Context(), "history"); err != nil {
-			t.Fatal(err)
-		}
+	attached(t, func(t *testing.T, n *realNode, c *Client) {
 		n.stop()
 		event(t, c, ClockInterrupted)
 		begin, started := osclock.Mono(), false

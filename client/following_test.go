@@ -214,9 +214,7 @@ func crossings(t *testing.T, r *rand.Rand, rounds int) {
 	done := make(chan struct{})
 	var callers, others sync.WaitGroup
 	for _, domain := range []string{"a", "b"} {
-		callers.Add(1)
-		go func() {
-			defer callers.Done()
+		callers.Go(func() {
 			for range rounds {
 				pause()
 				if failed := attach(f, current(), domain); failed != nil {
@@ -231,11 +229,9 @@ func crossings(t *testing.T, r *rand.Rand, rounds int) {
 				pause()
 				nobodyHolds(domain)
 			}
-		}()
+		})
 	}
-	others.Add(1)
-	go func() { // sessions are lost, and replaced as Client.replace does
-		defer others.Done()
+	others.Go(func() { // sessions are lost, and replaced as Client.replace does
 		for !over(done) {
 			pause()
 			pause()
@@ -246,12 +242,10 @@ func crossings(t *testing.T, r *rand.Rand, rounds int) {
 				restoring = append(restoring, s)
 				mu.Unlock()
 				if delay() == 0 { // this one is lost while it restores
-					others.Add(1)
-					go func() {
-						defer others.Done()
+					others.Go(func() {
 						pause()
 						s.lose()
-					}()
+					})
 				}
 				if failed := f.restore(s); failed == nil {
 					publish(s)
@@ -259,7 +253,7 @@ func crossings(t *testing.T, r *rand.Rand, rounds int) {
 				}
 			}
 		}
-	}()
+	})
 	callers.Wait()
 	close(done)
 	others.Wait()

@@ -72,21 +72,17 @@ func fakeWith(t *testing.T, protocol uint32, script func(s *fakeSession)) *fakeN
 	}
 	n := &fakeNode{t: t, protocol: protocol, address: Scheme + "://" + listener.Addr().String(), ca: c.CAPEM}
 	var work sync.WaitGroup
-	work.Add(1)
-	go func() {
-		defer work.Done()
+	work.Go(func() {
 		for number := 1; ; number++ {
 			conn, err := listener.Accept(context.Background())
 			if err != nil {
 				return
 			}
-			work.Add(1)
-			go func() {
-				defer work.Done()
+			work.Go(func() {
 				n.session(conn, number, script)
-			}()
+			})
 		}
-	}()
+	})
 	n.stop = func() {
 		_ = listener.Close()
 		n.mu.Lock()
@@ -129,9 +125,7 @@ func (n *fakeNode) session(conn *quic.Conn, number int, script func(s *fakeSessi
 			}
 			s.send(orderedLane, wire.ServerFrame{Body: reply})
 		}
-		readers.Add(1)
-		go func() {
-			defer readers.Done()
+		readers.Go(func() {
 			for {
 				f, err := s.read(stream)
 				if err != nil {
@@ -141,7 +135,7 @@ func (n *fakeNode) session(conn *quic.Conn, number int, script func(s *fakeSessi
 					s.received <- f
 				}
 			}
-		}()
+		})
 	}
 	script(s)
 }

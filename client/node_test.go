@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // plane is a fake control plane. `hold` waits for release before admission, `admitted` after it; both end with their context.
@@ -98,12 +99,7 @@ type host struct {
 
 func newHost(t *testing.T) *host {
 	t.Helper()
-	dir, err := datadir.Open(t.TempDir(), osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := &host{t: t, dir: dir, plane: &plane{started: make(chan struct{}, 10), release: make(chan struct{}, 10)}, address: "127.0.0.1:0"}
-	t.Cleanup(func() { _ = dir.Close() })
+	h := &host{t: t, dir: dataDir(t), plane: &plane{started: make(chan struct{}, 10), release: make(chan struct{}, 10)}, address: "127.0.0.1:0"}
 	h.start()
 	t.Cleanup(func() { h.stop() })
 	return h
@@ -112,20 +108,13 @@ func newHost(t *testing.T) *host {
 // start listens on the address of the last start, with the certificate of the data folder, and writes and reads the context file.
 func (h *host) start() {
 	h.t.Helper()
-	check := func(err error) {
-		if err != nil {
-			h.t.Helper()
-			h.t.Fatal(err)
-		}
-	}
 	certificates, err := h.dir.Certificates(osclock.UTC())
-	check(err)
+	require.NoError(h.t, err)
 	admin, err := h.dir.Admin(users.GeneratePassword)
-	check(err)
+	require.NoError(h.t, err)
 	phc, err := users.Hash(admin.Password)
-	check(err)
+	require.NoError(h.t, err)
 	h.verifier = users.NewVerifier(passwords{admin.Username: phc})
-	check(err)
 	h.server = transport.NewServer(transport.Config{Node: h.dir.Identity().Node.String(), Incarnation: uint64(h.dir.Incarnation()),
 		TLS: &tls.Config{Certificates: []tls.Certificate{certificates.Server}}, Authenticate: h.verifier,
 		Open: func(o transport.Opened) lanes.Handler {
@@ -136,12 +125,12 @@ func (h *host) start() {
 		time.Sleep(20 * time.Millisecond)
 		bound, err = h.server.Listen(h.address, &certificates.ResetKey)
 	}
-	check(err)
+	require.NoError(h.t, err)
 	h.address = bound.String()
 	path, err := h.dir.WriteContext(client.Scheme+"://"+h.address, certificates.CAPEM, admin)
-	check(err)
+	require.NoError(h.t, err)
 	h.context, err = client.ReadContext(path)
-	check(err)
+	require.NoError(h.t, err)
 }
 
 func (h *host) stop() {
@@ -158,19 +147,9 @@ func (h *host) config() client.Config {
 		Domain: "weather"}
 }
 
-func (h *host) dial() *client.Client {
-	h.t.Helper()
-	c, err := client.Dial(h.t.Context(), h.config())
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	h.t.Cleanup(func() { _ = c.Close() })
-	return c
-}
-
 func TestCommandsAndInspections(t *testing.T) {
 	h := newHost(t)
-	c := h.dial()
+	c := dial(t, h.config())
 	if c.Node() != "n1" {
 		t.Errorf("node %s", c.Node())
 	}
@@ -257,7 +236,7 @@ func TestNameOfTheLoopbackIsServed(t *testing.T) {
 // TestANodeThatRestarts keeps authority and password, and the client finds it again without being told.
 func TestANodeThatRestarts(t *testing.T) {
 	h := newHost(t)
-	c := h.dial()
+	c := dial(t, h.config())
 	before := h.context
 	for range 3 {
 		if _, err := c.Execute(t.Context(), client.Command{Text: "SHOW"}); err != nil {
@@ -277,7 +256,7 @@ func TestANodeThatRestarts(t *testing.T) {
 func TestACommandThatIsGivenUp(t *testing.T) {
 	// req: X-061
 	h := newHost(t)
-	c := h.dial()
+	c := dial(t, h.config())
 	running := make(chan error, 1)
 	go func() {
 		_, err := c.Execute(t.Context(), client.Command{Text: "admitted"})

@@ -20,34 +20,22 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/archive"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func put(t *testing.T, dir, path, content string) {
 	t.Helper()
-	path = filepath.Join(dir, path)
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.WriteFile(t, filepath.Join(dir, path), content)
 }
 
 // packed opens a folder and gives its archive.
 func packed(t *testing.T, dir string) (*Folder, []byte) {
 	t.Helper()
 	f, err := OpenFolder(t.Context(), dir)
-	check(t, err)
+	require.NoError(t, err)
 	t.Cleanup(f.Close)
 	var b bytes.Buffer
-	check(t, f.Send(t.Context(), &b))
+	require.NoError(t, f.Send(t.Context(), &b))
 	if uint64(b.Len()) != f.space {
 		t.Fatalf("the archive has %d bytes, %d were announced", b.Len(), f.space)
 	}
@@ -61,19 +49,19 @@ func TestEqualFoldersAreEqualArchives(t *testing.T) {
 	for _, path := range files {
 		put(t, one, path, "content of "+path)
 	}
-	check(t, os.Mkdir(filepath.Join(one, "empty"), 0o755))
+	require.NoError(t, os.Mkdir(filepath.Join(one, "empty"), 0o755))
 	slices.Reverse(files)
-	check(t, os.Mkdir(filepath.Join(two, "empty"), 0o700))
+	require.NoError(t, os.Mkdir(filepath.Join(two, "empty"), 0o700))
 	for _, path := range files {
 		put(t, two, path, "content of "+path)
-		check(t, os.Chmod(filepath.Join(two, path), 0o600))
-		check(t, os.Chtimes(filepath.Join(two, path), time.Unix(1, 0), time.Unix(1, 0)))
+		require.NoError(t, os.Chmod(filepath.Join(two, path), 0o600))
+		require.NoError(t, os.Chtimes(filepath.Join(two, path), time.Unix(1, 0), time.Unix(1, 0)))
 	}
-	check(t, os.Symlink("/etc/passwd", filepath.Join(two, "a/link")))
-	check(t, os.Symlink("x", filepath.Join(two, "a/folder")))
-	check(t, syscall.Mkfifo(filepath.Join(two, "pipe"), 0o600))
+	require.NoError(t, os.Symlink("/etc/passwd", filepath.Join(two, "a/link")))
+	require.NoError(t, os.Symlink("x", filepath.Join(two, "a/folder")))
+	require.NoError(t, syscall.Mkfifo(filepath.Join(two, "pipe"), 0o600))
 	socket, err := net.Listen("unix", filepath.Join(two, "s"))
-	check(t, err)
+	require.NoError(t, err)
 	defer socket.Close()
 
 	first, a := packed(t, one)
@@ -94,7 +82,7 @@ func TestEqualFoldersAreEqualArchives(t *testing.T) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		check(t, err)
+		require.NoError(t, err)
 		names = append(names, h.Name)
 	}
 	if diff := cmp.Diff([]string{"a/", "a/b", "a/x/", "a/x/deep", "a-b", "empty/", "naïve", "z"}, names); diff != "" {
@@ -114,9 +102,9 @@ func TestFolderThatCannotBePacked(t *testing.T) {
 	put(t, dir, "control/a\nb", "")
 	put(t, dir, "latin/\xe9", "")
 	put(t, dir, "deep/"+strings.Repeat("d/", 64)+"f", "")
-	check(t, os.MkdirAll(filepath.Join(dir, "empty/empty"), 0o755))
-	check(t, os.Mkdir(filepath.Join(dir, "links"), 0o755))
-	check(t, os.Symlink("../file", filepath.Join(dir, "links/file")))
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "empty/empty"), 0o755))
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "links"), 0o755))
+	require.NoError(t, os.Symlink("../file", filepath.Join(dir, "links/file")))
 	for path, words := range map[string]string{
 		"":        "no directory was specified",
 		"nothing": "no such file or directory",
@@ -143,21 +131,23 @@ func TestFolderChangesWhileItIsSent(t *testing.T) {
 		change func(t *testing.T, path string)
 		words  string
 	}{
-		"longer":   {func(t *testing.T, path string) { put(t, filepath.Dir(path), "b", "more than before") }, "changed while it was uploaded"},
-		"shorter":  {func(t *testing.T, path string) { check(t, os.Truncate(path, 1)) }, "changed while it was uploaded"},
-		"gone":     {func(t *testing.T, path string) { check(t, os.Remove(path)) }, "no such file"},
-		"replaced": {func(t *testing.T, path string) { check(t, os.Rename(filepath.Join(filepath.Dir(path), "c"), path)) }, "changed while it was uploaded"},
+		"longer":  {func(t *testing.T, path string) { put(t, filepath.Dir(path), "b", "more than before") }, "changed while it was uploaded"},
+		"shorter": {func(t *testing.T, path string) { require.NoError(t, os.Truncate(path, 1)) }, "changed while it was uploaded"},
+		"gone":    {func(t *testing.T, path string) { require.NoError(t, os.Remove(path)) }, "no such file"},
+		"replaced": {func(t *testing.T, path string) {
+			require.NoError(t, os.Rename(filepath.Join(filepath.Dir(path), "c"), path))
+		}, "changed while it was uploaded"},
 		"a link": {func(t *testing.T, path string) {
-			check(t, os.Remove(path))
-			check(t, os.Symlink("c", path))
+			require.NoError(t, os.Remove(path))
+			require.NoError(t, os.Symlink("c", path))
 		}, "changed while it was uploaded"},
 		"a link outside": {func(t *testing.T, path string) {
-			check(t, os.Remove(path))
-			check(t, os.Symlink("/etc/passwd", path))
+			require.NoError(t, os.Remove(path))
+			require.NoError(t, os.Symlink("/etc/passwd", path))
 		}, "escapes"},
 		"a pipe": {func(t *testing.T, path string) {
-			check(t, os.Remove(path))
-			check(t, syscall.Mkfifo(path, 0o600))
+			require.NoError(t, os.Remove(path))
+			require.NoError(t, syscall.Mkfifo(path, 0o600))
 		}, "changed while it was uploaded"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -166,7 +156,7 @@ func TestFolderChangesWhileItIsSent(t *testing.T) {
 				put(t, dir, path, strings.Repeat(path, 3000))
 			}
 			f, err := OpenFolder(t.Context(), dir)
-			check(t, err)
+			require.NoError(t, err)
 			defer f.Close()
 			var b bytes.Buffer
 			err = f.Send(t.Context(), writerFunc(func(p []byte) (int, error) {

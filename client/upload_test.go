@@ -149,13 +149,8 @@ func models(t *testing.T, size int) string {
 	dir := t.TempDir()
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(b)
-	for path, content := range map[string][]byte{"big.bin": b, "x/small.txt": []byte("small")} {
-		path = filepath.Join(dir, path)
-		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, content, 0o644))
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	put(t, dir, "big.bin", string(b))
+	put(t, dir, "x/small.txt", "small")
 	if err := os.Symlink("big.bin", filepath.Join(dir, "link")); err != nil {
 		t.Fatal(err)
 	}

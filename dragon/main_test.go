@@ -3,11 +3,10 @@
 package dragon_test
 
 import (
-	"fmt"
 	"os"
 	"testing"
 
-	"go.uber.org/goleak"
+	"github.com/nervix-go/nervix/test/kit/leaks"
 )
 
 // children are the programs that tests run as separate processes of this binary, by the value of childVar.
@@ -20,17 +19,5 @@ func TestMain(m *testing.M) {
 		child()
 		return
 	}
-	code := m.Run()
-	err := goleak.Find()
-	for range 60 { // what a store or a log ends after its Close takes its time on a slow machine
-		if code != 0 || err == nil {
-			break
-		}
-		err = goleak.Find()
-	}
-	if code == 0 && err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
+	leaks.Exit(m.Run())
 }

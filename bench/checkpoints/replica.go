@@ -10,7 +10,6 @@ import (
 	"runtime/pprof"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/quic-go/quic-go"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/replica"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/storage/state"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 const (
@@ -31,16 +31,10 @@ type traffic struct{ rate, cpu samples }
 // measure runs move, which tells how many states it moved before a deadline.
 func (t *traffic) measure(b *bench, move func(osclock.Deadline) int64) {
 	var states int64
-	before := cpuSeconds()
+	before := usage.CPUTime().Seconds()
 	took := seconds(func() { states = move(osclock.After(2 * b.span)) })
 	bytes := float64(states * replicaStateBytes)
-	t.rate, t.cpu = append(t.rate, bytes/1e6/took), append(t.cpu, (cpuSeconds()-before)/bytes*1e9)
-}
-
-func cpuSeconds() float64 {
-	var u syscall.Rusage
-	check(syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
+	t.rate, t.cpu = append(t.rate, bytes/1e6/took), append(t.cpu, (usage.CPUTime().Seconds()-before)/bytes*1e9)
 }
 
 // forgetful takes every checkpoint as durable at once, which leaves checksums, frames, the link and the confirmations.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/avro"
-	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/recycler"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/internal/codectest"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 const (
@@ -132,7 +132,7 @@ func compare(b *testing.B, c *model.Codec, random func(*rand.Rand) ([]byte, erro
 	mem := new(recycler.Allocator) // as in a node
 	var ours, theirs time.Duration
 	for b.Loop() {
-		start := cpuTime()
+		start := usage.CPUTime()
 		for at := 0; at < len(rows); at += codec.GroupRows {
 			got, err := decoder.Decode(mem, column, rows[at:at+codec.GroupRows])
 			if err != nil || got.Len() != codec.GroupRows {
@@ -140,13 +140,13 @@ func compare(b *testing.B, c *model.Codec, random func(*rand.Rand) ([]byte, erro
 			}
 			got.Release()
 		}
-		middle := cpuTime()
+		middle := usage.CPUTime()
 		for i := range rows {
 			if err := library(column.Value(i)); err != nil {
 				b.Fatal(err)
 			}
 		}
-		ours, theirs = ours+middle-start, theirs+cpuTime()-middle
+		ours, theirs = ours+middle-start, theirs+usage.CPUTime()-middle
 	}
 	million := float64(b.N*len(rows)) / 1e6
 	b.ReportMetric(0, "ns/op")
@@ -154,10 +154,4 @@ func compare(b *testing.B, c *model.Codec, random func(*rand.Rand) ([]byte, erro
 	b.ReportMetric(million/ours.Seconds(), "Mrows/cpu-s")
 	b.ReportMetric(million/theirs.Seconds(), "library-Mrows/cpu-s")
 	b.ReportMetric(theirs.Seconds()/ours.Seconds(), "ratio")
-}
-
-func cpuTime() time.Duration {
-	var now unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &now) // the clock always exists
-	return time.Duration(now.Nano())
 }

@@ -6,10 +6,10 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/test/kit/usage"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 )
@@ -47,20 +47,11 @@ func BenchmarkProcessor(b *testing.B) {
 					p.Work(10)
 					b.ReportAllocs()
 					b.ResetTimer()
-					before := processorTime(b)
+					before := usage.CPUTime()
 					p.Work(b.N)
-					b.ReportMetric(float64(processorTime(b)-before)/float64(b.N), "cpu-ns/op")
+					b.ReportMetric(float64(usage.CPUTime()-before)/float64(b.N), "cpu-ns/op")
 				})
 			}
 		}
 	}
-}
-
-// processorTime of the process in nanoseconds: on a busy machine it says more than the time that passed.
-func processorTime(b *testing.B) int64 {
-	var r syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
-		b.Fatal(err)
-	}
-	return r.Utime.Nano() + r.Stime.Nano()
 }

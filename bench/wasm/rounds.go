@@ -4,23 +4,16 @@ package main
 
 import (
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 // contender is one way to do what is compared.
 type contender struct {
 	name string
 	work func(n int) // does it n times
-}
-
-// used is the processor time of this process so far, in nanoseconds: on a machine that others use too, the time that passes says little.
-func used() int64 {
-	var r syscall.Rusage
-	fail(syscall.Getrusage(syscall.RUSAGE_SELF, &r))
-	return r.Utime.Nano() + r.Stime.Nano()
 }
 
 // figure is what one contender needs for one piece of work; times are of processors.
@@ -43,9 +36,9 @@ func compare(rounds int, contenders []contender) []figure {
 	}
 	for range rounds {
 		for k, c := range contenders {
-			before := used()
+			before := usage.CPUTime()
 			c.work(counts[k])
-			out[k].all = append(out[k].all, float64(used()-before)/float64(counts[k]))
+			out[k].all = append(out[k].all, float64(usage.CPUTime()-before)/float64(counts[k]))
 		}
 	}
 	for k := range out {

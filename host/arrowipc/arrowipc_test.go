@@ -15,45 +15,25 @@ import (
 )
 
 // anyType draws a type that the package reads.
+var leafTypes = []arrow.DataType{
+	arrow.FixedWidthTypes.Boolean, arrow.PrimitiveTypes.Int8, arrow.PrimitiveTypes.Uint16, arrow.PrimitiveTypes.Int32,
+	arrow.PrimitiveTypes.Uint64, arrow.PrimitiveTypes.Float32, arrow.PrimitiveTypes.Float64,
+	&arrow.TimestampType{Unit: arrow.Nanosecond, TimeZone: "+00:00"},
+	arrow.FixedWidthTypes.Date32, arrow.FixedWidthTypes.Time64ns, &arrow.FixedSizeBinaryType{ByteWidth: 5},
+	arrow.BinaryTypes.LargeString, arrow.FixedWidthTypes.Duration_us, arrow.BinaryTypes.Binary, arrow.BinaryTypes.String,
+}
+
 func anyType(t *rapid.T, depth int) arrow.DataType {
-	top := 17
+	top := len(leafTypes) + 2
 	if depth >= 2 {
-		top = 14
+		top = len(leafTypes) - 1
 	}
-	switch rapid.IntRange(0, top).Draw(t, "type") {
-	case 0:
-		return arrow.FixedWidthTypes.Boolean
-	case 1:
-		return arrow.PrimitiveTypes.Int8
-	case 2:
-		return arrow.PrimitiveTypes.Uint16
-	case 3:
-		return arrow.PrimitiveTypes.Int32
-	case 4:
-		return arrow.PrimitiveTypes.Uint64
-	case 5:
-		return arrow.PrimitiveTypes.Float32
-	case 6:
-		return arrow.PrimitiveTypes.Float64
-	case 7:
-		return &arrow.TimestampType{Unit: arrow.Nanosecond, TimeZone: "+00:00"}
-	case 8:
-		return arrow.FixedWidthTypes.Date32
-	case 9:
-		return arrow.FixedWidthTypes.Time64ns
-	case 10:
-		return &arrow.FixedSizeBinaryType{ByteWidth: 5}
-	case 11:
-		return arrow.BinaryTypes.LargeString
-	case 12:
-		return arrow.FixedWidthTypes.Duration_us
-	case 13:
-		return arrow.BinaryTypes.Binary
-	case 14:
-		return arrow.BinaryTypes.String
-	case 15:
+	switch i := rapid.IntRange(0, top).Draw(t, "type"); {
+	case i < len(leafTypes):
+		return leafTypes[i]
+	case i == len(leafTypes):
 		return arrow.ListOf(anyType(t, depth+1))
-	case 16:
+	case i == len(leafTypes)+1:
 		return arrow.FixedSizeListOf(int32(rapid.IntRange(1, 3).Draw(t, "n")), anyType(t, depth+1))
 	default:
 		return arrow.StructOf(arrow.Field{Name: "a", Type: anyType(t, depth+1), Nullable: true}, arrow.Field{Name: "b", Type: anyType(t, depth+1), Nullable: true})

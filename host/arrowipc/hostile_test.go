@@ -4,7 +4,6 @@ package arrowipc
 
 import (
 	"encoding/binary"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 var hostileSchema = arrow.NewSchema([]arrow.Field{
@@ -153,10 +153,10 @@ func TestEveryByteChanged(t *testing.T) {
 			b[i] = v
 			var got arrow.RecordBatch
 			var err error
-			cost := allocated(func() { got, err = r.Decode(memory.NewBufferBytes(b)) })
+			cost := usage.Allocated(func() { got, err = r.Decode(memory.NewBufferBytes(b)) })
 			if err == nil {
 				touch(got)
-			} else if cost > 64<<10+16*uint64(len(b)) {
+			} else if cost > 64<<10+16*len(b) {
 				t.Errorf("byte %d set to %d: %d bytes cost %d", i, v, len(b), cost)
 			}
 		}
@@ -198,24 +198,16 @@ func TestSharedTablesCostLittle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if cost := allocated(func() { _, _ = ParseSchema(big) }); cost > 64<<10+16*uint64(len(big)) {
+	if cost := usage.Allocated(func() { _, _ = ParseSchema(big) }); cost > 64<<10+16*len(big) {
 		t.Errorf("an honest schema of %d bytes cost %d", len(big), cost)
 	}
 	shared := sharedSchema()
-	if cost := allocated(func() { _, err = ParseSchema(shared) }); cost > 64<<10+16*uint64(len(shared)) {
+	if cost := usage.Allocated(func() { _, err = ParseSchema(shared) }); cost > 64<<10+16*len(shared) {
 		t.Errorf("%d bytes cost %d", len(shared), cost)
 	}
 	if err == nil {
 		t.Error("the shared schema passed")
 	}
-}
-
-func allocated(f func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
 }
 
 // sharedSchema redirects every child of a chain of structs to the same table.

@@ -4,7 +4,6 @@ package control_test
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -13,16 +12,8 @@ import (
 
 	"github.com/nervix-go/nervix/bench/definitions"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
-
-// allocated stands for work where time cannot be asserted.
-func allocated(f func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
-}
 
 func TestWorkDoesNotGrowWithTheDomain(t *testing.T) {
 	if testing.Short() {
@@ -34,7 +25,7 @@ func TestWorkDoesNotGrowWithTheDomain(t *testing.T) {
 		req := in(definitions.Head + strings.Join(all[:n], ""))
 		req.Transaction = s.must(t, in("BEGIN")).Transaction
 		each := func(texts ...string) uint64 {
-			return allocated(func() {
+			return usage.Allocated(func() {
 				for _, req.Text = range texts {
 					req.Transaction = s.must(t, req).Transaction
 				}

@@ -11,6 +11,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
@@ -89,7 +91,7 @@ func TestAlterEqualsCreate(t *testing.T) {
 		t.Run(c.alter, func(t *testing.T) {
 			d := newDomain(t, alterBase)
 			before := d.texts()
-			change, bad := model.Check("farm", d.list(), statements(t, "ALTER "+c.alter))
+			change, bad := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](t, "ALTER "+c.alter))
 			if len(bad) > 0 {
 				t.Fatal(bad)
 			}
@@ -136,9 +138,9 @@ func TestAlterErrors(t *testing.T) {
 		{"EMITTER e SET TO STDOUT ENCODE JSON, SET CLIENT files", "SET CLIENT files", "takes no client"},
 	} {
 		text := "ALTER " + c.alter
-		_, whole := model.Check("farm", d.list(), statements(t, text), model.Paced(true))
+		_, whole := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](t, text), model.Paced(true))
 		// A server checks incrementally, and so has to find the dependents of each change.
-		_, incremental := model.CheckChanges(catalog.New("farm", d.list()), statements(t, text), model.Paced(true))
+		_, incremental := model.CheckChanges(catalog.New("farm", d.list()), nspltest.Parse[ast.Statement](t, text), model.Paced(true))
 		for check, bad := range map[string]fault.Diagnostics{"Check": whole, "CheckChanges": incremental} {
 			if !slices.ContainsFunc(bad, func(f fault.Diagnostic) bool {
 				return strings.Contains(f.Message, c.message) && text[f.Span.Offset:f.Span.End()] == c.at

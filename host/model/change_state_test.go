@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 func TestChangesNameTheKeyedStateThatTheyLose(t *testing.T) {
@@ -21,7 +24,7 @@ func TestChangesNameTheKeyedStateThatTheyLose(t *testing.T) {
 		"DROP JUNCTION j": nil,
 	} {
 		var got []string
-		for _, loss := range mustCheck(t, newDomain(t, statefulBase).list(), statements(t, change)).StateLosses() {
+		for _, loss := range mustCheck(t, newDomain(t, statefulBase).list(), nspltest.Parse[ast.Statement](t, change)).StateLosses() {
 			got = append(got, string(loss.Ref.Name)+": "+loss.Explain(true))
 			if warns := loss.Explain(false) != loss.Reason; warns != (loss.Ref.Name != "d" && loss.Ref.Name != "m") {
 				t.Errorf("%s in a stopped domain: %s", change, loss.Explain(false))
@@ -48,7 +51,7 @@ func TestReplacedSchemaContinuesItsFields(t *testing.T) {
 		{"a I64, x I32, c STRING OPTIONAL", "", "no value for the new field x"},
 		{"a I64, b I64, c STRING", "", "field c is no longer OPTIONAL"},
 	} {
-		change := mustCheck(t, newDomain(t, base).list(), statements(t, "DROP SCHEMA s; CREATE SCHEMA s ("+c.fields+")"))
+		change := mustCheck(t, newDomain(t, base).list(), nspltest.Parse[ast.Statement](t, "DROP SCHEMA s; CREATE SCHEMA s ("+c.fields+")"))
 		note, reset := change.Puts[0].Note, ""
 		for _, loss := range change.StateLosses() {
 			reset += loss.Reason
@@ -95,7 +98,7 @@ func TestFieldWithAnotherValueIsNotRenamed(t *testing.T) {
 			}
 		}
 		var reset []string
-		for _, loss := range mustCheck(t, newDomain(t, base).list(), statements(t, changes)).StateLosses() {
+		for _, loss := range mustCheck(t, newDomain(t, base).list(), nspltest.Parse[ast.Statement](t, changes)).StateLosses() {
 			reset = append(reset, string(loss.Ref.Name))
 		}
 		slices.Sort(reset)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 func TestSlowCommitWarning(t *testing.T) {
@@ -30,7 +32,7 @@ func TestSlowCommitWarning(t *testing.T) {
 		{"", source(small) + sink("COMMIT EACH 1h MAX SIZE 1KiB"), ""},
 		{source(small) + sink(""), "CREATE SCHEMA other (n I64);", ""},
 	} {
-		got, faults := model.Check("farm", newDomain(t, base+c.stored).list(), statements(t, c.changes))
+		got, faults := model.Check("farm", newDomain(t, base+c.stored).list(), nspltest.Parse[ast.Statement](t, c.changes))
 		var messages string
 		for _, w := range got.Warnings {
 			messages += w.Message

@@ -4,6 +4,7 @@ package model_test
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
@@ -27,11 +29,7 @@ type domain struct {
 }
 
 func (d *domain) list() []ast.Definition {
-	var list []ast.Definition
-	for _, def := range d.defs {
-		list = append(list, def)
-	}
-	return list // in the random order of a map, which must not matter
+	return slices.Collect(maps.Values(d.defs)) // in the random order of a map, which must not matter
 }
 
 // apply stores what a candidate changed, as canonical text that is read again, the way the control plane does.
@@ -57,23 +55,10 @@ func (d *domain) apply(c *model.Candidate) {
 	}
 }
 
-func statements(t *testing.T, text string) []ast.Statement {
-	t.Helper()
-	parsed, faults := parse.Text(text)
-	if len(faults) > 0 {
-		t.Fatalf("%s\n%s", text, faults.Error())
-	}
-	list := make([]ast.Statement, len(parsed))
-	for i, p := range parsed {
-		list[i] = p.Stmt
-	}
-	return list
-}
-
 func newDomain(t *testing.T, text string) *domain {
 	t.Helper()
 	d := &domain{t: t, defs: make(map[ident.Ref]ast.Definition)}
-	c, faults := model.Check("farm", nil, statements(t, text))
+	c, faults := model.Check("farm", nil, nspltest.Parse[ast.Statement](t, text))
 	if len(faults) > 0 {
 		t.Fatal(showFaults(text, c, faults))
 	}
@@ -109,7 +94,7 @@ func TestCheck(t *testing.T) {
 				d = newDomain(t, td.Input)
 				return fmt.Sprintf("%d definitions\n", len(d.defs))
 			case "check", "apply":
-				c, faults := model.Check("farm", d.list(), statements(t, td.Input), model.Paced(td.HasArg("paced")))
+				c, faults := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](t, td.Input), model.Paced(td.HasArg("paced")))
 				if len(faults) > 0 {
 					return showFaults(td.Input, c, faults)
 				}

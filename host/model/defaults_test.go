@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -18,7 +19,7 @@ func TestDefaultSourceModeFollowsTheConnector(t *testing.T) {
 		"MODE ACK SEQUENTIAL":         {descriptor.NoAckParallel, descriptor.AckSequential},
 		"has no MODE ACK":             {descriptor.NoAckParallel},
 	} {
-		changes := statements(t, `CREATE CLIENT c TYPE PLUGIN 'queue'; CREATE INGESTOR i FROM PLUGIN c DECODE JSON TO r;
+		changes := nspltest.Parse[ast.Statement](t, `CREATE CLIENT c TYPE PLUGIN 'queue'; CREATE INGESTOR i FROM PLUGIN c DECODE JSON TO r;
 			CREATE SCHEMA s (n I64); CREATE RELAY r SCHEMA s UNBRANCHED`)
 		changes[0].(*ast.CreateClient).Descriptor = &descriptor.Descriptor{Kind: "queue", Source: &descriptor.Source{Modes: modes}}
 		written := print.Statement(changes[1])

@@ -8,6 +8,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 const dependencyBase = `
@@ -54,7 +56,7 @@ func TestInvalidDependencies(t *testing.T) {
 		{generator + "m EACH 1s BRANCHED BY one TO o SET id = relay_state.n.id", fault.ExprScope, "generator has no"},
 		{"ALTER RELAY m DROP MATERIALIZED STATE", fault.ModelNotMaterialized, "GENERATOR ticks reads the state"},
 	} {
-		_, faults := model.Check("farm", d.list(), statements(t, c.text))
+		_, faults := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](t, c.text))
 		if len(faults) != 1 || faults[0].Code != c.code || !strings.Contains(faults[0].Message, c.message) {
 			t.Errorf("%s:\ngot %v, want %s with %q", c.text, faults, c.code, c.message)
 		}
@@ -71,7 +73,7 @@ func TestDeletedEntriesAreAnnounced(t *testing.T) {
 		"ALTER RELAY n SET CAPACITY 9":           "",
 	} {
 		got := ""
-		for _, loss := range mustCheck(t, d.list(), statements(t, text)).StateLosses() {
+		for _, loss := range mustCheck(t, d.list(), nspltest.Parse[ast.Statement](t, text)).StateLosses() {
 			got += string(loss.Ref.Name)
 		}
 		if got != want {

@@ -3,6 +3,7 @@
 package model_test
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
 
@@ -132,7 +134,7 @@ func TestFingerprintsTellWhatChanged(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			d := newDomain(t, baseText(t))
 			before := prints(build(t, d))
-			c, faults := model.Check("farm", d.list(), statements(t, test.change))
+			c, faults := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](t, test.change))
 			if len(faults) > 0 {
 				t.Fatal(showFaults(test.change, c, faults))
 			}
@@ -157,9 +159,9 @@ func TestFingerprintsTellWhatChanged(t *testing.T) {
 // TestOrderOfStatementsDoesNotMatter: any order of the statements of a run gives one candidate.
 func TestOrderOfStatementsDoesNotMatter(t *testing.T) {
 	text := baseText(t) + guestText
-	want := showCandidate(mustCheck(t, nil, statements(t, text)))
+	want := showCandidate(mustCheck(t, nil, nspltest.Parse[ast.Statement](t, text)))
 	rapid.Check(t, func(r *rapid.T) {
-		list := rapid.Permutation(statements(t, text)).Draw(r, "order")
+		list := rapid.Permutation(nspltest.Parse[ast.Statement](t, text)).Draw(r, "order")
 		c, faults := model.Check("farm", nil, list)
 		if len(faults) > 0 {
 			r.Fatal(faults)
@@ -182,18 +184,12 @@ func TestEveryDropIsWholeOrRefused(t *testing.T) {
 	}
 	rapid.Check(t, func(r *rapid.T) {
 		var changes []ast.Statement
-		left := make(map[ident.Ref]ast.Definition)
-		for ref, def := range d.defs {
-			left[ref] = def
-		}
+		left := maps.Clone(d.defs)
 		for _, ref := range rapid.SliceOfNDistinct(rapid.SampledFrom(refs), 1, 6, rapid.ID).Draw(r, "drops") {
 			changes = append(changes, &ast.Drop{Kind: ref.Kind, Name: ast.Ident{Name: ref.Name}})
 			delete(left, ref)
 		}
-		var rest []ast.Definition
-		for _, def := range left {
-			rest = append(rest, def)
-		}
+		rest := slices.Collect(maps.Values(left))
 		_, broken := model.Build("farm", rest)
 		c, faults := model.Check("farm", d.list(), changes)
 		if (len(broken) > 0) != (len(faults) > 0) {

@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 // changeAfter applies statements to a stopped domain that has been started a number of times.
 func (d *domain) changeAfter(starts uint64, text string) *model.Candidate {
 	d.t.Helper()
-	c, faults := model.Check("farm", d.list(), statements(d.t, text), model.Started(starts, false))
+	c, faults := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](d.t, text), model.Started(starts, false))
 	if len(faults) > 0 {
 		d.t.Fatalf("%s: %v", text, faults)
 	}

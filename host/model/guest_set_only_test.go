@@ -8,6 +8,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
 
@@ -25,7 +27,7 @@ func TestGuestRoutesAreSetOnly(t *testing.T) {
 		if len(faults) > 0 {
 			return nil, faults, text
 		}
-		list := statements(t, text)
+		list := nspltest.Parse[ast.Statement](t, text)
 		if len(list) != len(parsed) {
 			t.Fatal("two readings of one text")
 		}

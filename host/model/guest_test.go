@@ -14,6 +14,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 // guestText adds a WASM processor between alarms and leaks to the base.
@@ -110,7 +112,7 @@ func TestGuestFingerprintsAndLevels(t *testing.T) {
 			d := newDomain(t, baseText(t)+guestText)
 			before := prints(build(t, d))
 			text := "DROP WASM PROCESSOR leak_model;" + test.next
-			c, faults := model.Check("farm", d.list(), statements(t, text))
+			c, faults := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](t, text))
 			if len(faults) > 0 {
 				t.Fatal(showFaults(text, c, faults))
 			}
@@ -131,7 +133,7 @@ func TestGuestFingerprintsAndLevels(t *testing.T) {
 // TestLatestPasses: a check without a node knows no versions.
 func TestLatestPasses(t *testing.T) {
 	text := baseText(t) + strings.Replace(guestText, "VERSION 3", "VERSION LATEST", 1)
-	c, faults := model.Check("farm", nil, statements(t, text))
+	c, faults := model.Check("farm", nil, nspltest.Parse[ast.Statement](t, text))
 	if len(faults) > 0 {
 		t.Fatal(showFaults(text, c, faults))
 	}
@@ -143,7 +145,7 @@ func TestLatestPasses(t *testing.T) {
 func TestPacedIngestorsDeclareTheirTime(t *testing.T) {
 	// req: C-134 half: sources of clients are not part of the language yet
 	text := strings.Replace(baseText(t), " TIMESTAMP AT taken_at", "", 1)
-	stmts := statements(t, text)
+	stmts := nspltest.Parse[ast.Statement](t, text)
 	for _, options := range [][]model.Option{nil, {model.Paced(false)}} {
 		if _, faults := model.Check("farm", nil, stmts, options...); len(faults) > 0 {
 			t.Errorf("an unpaced domain refuses it: %v", faults)

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
@@ -40,16 +41,16 @@ func fill(r *rand.Rand, form string) string {
 
 func randomRun(t *testing.T, r *rand.Rand, base catalog.Catalog) (run []ast.Statement) {
 	for range 1 + r.IntN(3) {
-		def := statements(t, variant(r))[0].(ast.Definition)
+		def := nspltest.Parse[ast.Statement](t, variant(r))[0].(ast.Definition)
 		drop := &ast.Drop{Kind: def.DefKind(), Name: def.Head().Name}
 		switch n := r.IntN(14); {
 		case n == 0:
-			run = append(run, statements(t, fill(r, "ALTER RELAY r# SET CAPACITY 1@; REBIND RESOURCE m TO VERSION 1@"))...)
+			run = append(run, nspltest.Parse[ast.Statement](t, fill(r, "ALTER RELAY r# SET CAPACITY 1@; REBIND RESOURCE m TO VERSION 1@"))...)
 		case n == 1:
 			run = append(run, drop)
 		case n < 4:
 			other := strings.TrimRight(string(def.DefName()), "01234") + fill(r, "#")
-			run = append(run, statements(t, fmt.Sprintf("ALTER %s %s RENAME TO %s", def.DefKind(), def.DefName(), other))...)
+			run = append(run, nspltest.Parse[ast.Statement](t, fmt.Sprintf("ALTER %s %s RENAME TO %s", def.DefKind(), def.DefName(), other))...)
 		case base.Find(base.Ref(def)) != nil:
 			run = append(run, drop, def)
 		default:

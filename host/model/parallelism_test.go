@@ -12,6 +12,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 const parallelBase = `
@@ -94,8 +96,8 @@ func TestInvalidParallelismAndPlacement(t *testing.T) {
 		{"CREATE VHOST v 'h'; CREATE ENDPOINT h ON v PATH '/' TYPE HTTP; CREATE INGESTOR x FROM ENDPOINT h DECODE JSON TO one;" +
 			"CREATE PLACEMENT q FROM x TO one NEUTRAL", member, "listens on every node"},
 	} {
-		_, whole := model.Check("farm", d.list(), statements(t, c.text))
-		_, incremental := model.CheckChanges(catalog.New("farm", d.list()), statements(t, c.text))
+		_, whole := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](t, c.text))
+		_, incremental := model.CheckChanges(catalog.New("farm", d.list()), nspltest.Parse[ast.Statement](t, c.text))
 		for _, bad := range []fault.Diagnostics{whole, incremental} {
 			found := slices.ContainsFunc(bad, func(f fault.Diagnostic) bool {
 				return f.Code == c.code && f.Located && strings.Contains(f.Message+f.Hint, c.says)
@@ -118,7 +120,7 @@ func TestAlterOfParallelismAndPlacement(t *testing.T) {
 		{"PLACEMENT p SET FROM i TO j, all, RENAME TO q", "p FROM keyed, d, keyed TO e", "q FROM i TO j, all", model.LevelDynamic},
 	} {
 		d := newDomain(t, parallelBase)
-		change := mustCheck(t, d.list(), statements(t, "ALTER "+c.alter))
+		change := mustCheck(t, d.list(), nspltest.Parse[ast.Statement](t, "ALTER "+c.alter))
 		if change.Level(true) != c.level || len(change.StateLosses()) > 0 {
 			t.Errorf("%s needs %s and loses %v", c.alter, change.Level(true), change.StateLosses())
 		}

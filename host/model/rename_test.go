@@ -13,6 +13,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 // everyKind has each kind of definition and of reference. Only the names of objects start with "n_".
@@ -54,7 +56,7 @@ CREATE PLACEMENT n_rule FROM n_reader TO n_window, n_out PREFER COLOCATION;
 // change checks and stores a text.
 func (d *domain) change(text string) *model.Candidate {
 	d.t.Helper()
-	c := mustCheck(d.t, d.list(), statements(d.t, text))
+	c := mustCheck(d.t, d.list(), nspltest.Parse[ast.Statement](d.t, text))
 	d.apply(c)
 	return c
 }
@@ -176,7 +178,7 @@ func TestRejectedRenames(t *testing.T) {
 		"ALTER RELAY n_in RENAME TO n_window":                                fault.ModelMember,
 		"ALTER RELAY n_in RENAME TO x; CREATE JUNCTION j FROM n_in TO n_out": fault.ResolveUnknown,
 	} {
-		if _, faults := model.Check("farm", d.list(), statements(t, text)); len(faults) == 0 || faults[0].Code != want {
+		if _, faults := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](t, text)); len(faults) == 0 || faults[0].Code != want {
 			t.Errorf("%s: got %v, want %s", text, faults, want)
 		}
 	}

@@ -8,11 +8,12 @@ import (
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 func TestCommitCadenceComesFromTheOptions(t *testing.T) {
-	changes := statements(t, `CREATE CLIENT c TYPE PLUGIN 'lake' CONFIG {};
+	changes := nspltest.Parse[ast.Statement](t, `CREATE CLIENT c TYPE PLUGIN 'lake' CONFIG {};
 CREATE SCHEMA s (id I64);
 CREATE RELAY r SCHEMA s UNBRANCHED;
 CREATE EMITTER e FROM r TO PLUGIN c OPTIONS {'commit_each' = '90s'} VALUES {'id' = id};`)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
@@ -59,7 +61,7 @@ func TestAlterOfStatefulOperators(t *testing.T) {
 		t.Run(c.alter, func(t *testing.T) {
 			d := newDomain(t, statefulBase)
 			before := build(t, d)
-			change := mustCheck(t, d.list(), statements(t, "ALTER "+c.alter))
+			change := mustCheck(t, d.list(), nspltest.Parse[ast.Statement](t, "ALTER "+c.alter))
 			put := change.Puts[0]
 			var got string
 			if losses := change.StateLosses(); len(losses) > 0 && put.Ref.Kind != ident.KindRelay {

@@ -10,12 +10,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var rewriteFrames = flag.Bool("rewrite-frames", false, "write the corpus of frames anew; read the difference before it is committed")
@@ -108,18 +108,18 @@ func TestGoldenFrames(t *testing.T) {
 			path := filepath.Join("testdata", "frames", g.name+".txt")
 			if *rewriteFrames {
 				frame := encodeGolden(t, g)
-				write(t, path, render(t, frame))
+				require.WriteFile(t, path, render(t, frame))
 				fuzz := "FuzzDecodeServer"
 				if g.client.Body != nil {
 					fuzz = "FuzzDecodeClient"
 				}
-				write(t, filepath.Join("testdata", "fuzz", fuzz, g.name), fmt.Sprintf("go test fuzz v1\n[]byte(%q)\n", frame))
+				require.WriteFile(t, filepath.Join("testdata", "fuzz", fuzz, g.name), fmt.Sprintf("go test fuzz v1\n[]byte(%q)\n", frame))
 			}
 			stored, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			frame := unhex(t, string(stored))
+			frame := require.HexDump(t, string(stored))
 			if got := render(t, frame); got != string(stored) {
 				t.Errorf("the frame reads:\n%s\nstored:\n%s", got, stored)
 			}
@@ -127,16 +127,6 @@ func TestGoldenFrames(t *testing.T) {
 				t.Errorf("the encoder writes other bytes than the corpus holds")
 			}
 		})
-	}
-}
-
-func write(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -172,28 +162,4 @@ func render(t *testing.T, frame []byte) string {
 		t.Fatal(err)
 	}
 	return fmt.Sprintf("request %d\n%T %s\n----\n%s", id, body, reading, hex.Dump(frame))
-}
-
-// unhex reads the bytes back from the dump.
-func unhex(t *testing.T, text string) []byte {
-	t.Helper()
-	_, dump, found := strings.Cut(text, "\n----\n")
-	if !found {
-		t.Fatal("no dump in the corpus file")
-	}
-	var out []byte
-	for line := range strings.Lines(dump) {
-		line, _, _ = strings.Cut(line, "|")
-		for i, field := range strings.Fields(line) {
-			if i == 0 {
-				continue
-			}
-			b, err := hex.DecodeString(field)
-			if err != nil {
-				t.Fatal(err)
-			}
-			out = append(out, b...)
-		}
-	}
-	return out
 }

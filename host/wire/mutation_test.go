@@ -4,31 +4,23 @@ package wire_test
 
 import (
 	"math/rand/v2"
-	"runtime"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 // sampleFrames are encoded frames of both directions that use every table of the schema.
-func sampleFrames(t testing.TB) (client, server [][]byte) {
+func sampleFrames(t *testing.T) (client, server [][]byte) {
 	for _, g := range golden {
 		if g.client.Body != nil {
-			frame, err := wire.EncodeClient(g.client, wire.DefaultFrameLimit)
-			if err != nil {
-				t.Fatal(g.name, err)
-			}
-			client = append(client, frame)
-			continue
+			client = append(client, encodeGolden(t, g))
+		} else {
+			server = append(server, encodeGolden(t, g))
 		}
-		frame, err := wire.EncodeServer(g.server, wire.DefaultFrameLimit)
-		if err != nil {
-			t.Fatal(g.name, err)
-		}
-		server = append(server, frame)
 	}
 	return client, server
 }
@@ -97,30 +89,13 @@ func same(t *testing.T, a, b any, err, again error) {
 	}
 }
 
-// allocated measures what f allocates: the least of some runs, since whatever else the process does is counted too. A run within the bound is enough.
-func allocated(bound int, f func()) (least int) {
-	for n := range 5 {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		f()
-		runtime.ReadMemStats(&after)
-		if got := int(after.TotalAlloc - before.TotalAlloc); n == 0 || got < least {
-			least = got
-		}
-		if least <= bound {
-			break
-		}
-	}
-	return least
-}
-
 // TestForeignFramesAllocateInProportion holds decoding, refused or not, to 64 KiB + 16n.
 func TestForeignFramesAllocateInProportion(t *testing.T) {
 	// req: X-038 half: frames only, not yet Arrow streams
 	check := func(name string, frame []byte, decode func([]byte) error) {
 		t.Helper()
 		bound := 64<<10 + 16*len(frame)
-		if got := allocated(bound, func() { _ = decode(frame) }); got > bound {
+		if got := usage.LeastAllocated(bound, func() { _ = decode(frame) }); got > bound {
 			t.Errorf("%s: a frame of %d bytes allocated %d, the bound is %d", name, len(frame), got, bound)
 		}
 	}
@@ -155,21 +130,9 @@ func TestForeignFramesAllocateInProportion(t *testing.T) {
 }
 
 func FuzzDecodeClient(f *testing.F) {
-	f.Fuzz(func(t *testing.T, frame []byte) {
-		decoded, err := wire.DecodeClient(frame, 1<<20)
-		if err != nil {
-			return
-		}
-		// What is accepted can be said again in our words and means the same.
-		again, err := wire.EncodeClient(decoded, 1<<20)
-		if err != nil {
-			t.Fatalf("accepted but not encodable: %v", err)
-		}
-		second, err := wire.DecodeClient(again, 1<<20)
-		if err != nil || !cmp.Equal(decoded, second) {
-			t.Fatalf("read differently after encoding: %v\n%s", err, cmp.Diff(decoded, second))
-		}
-	})
+	fuzzRoundTrip(f,
+		func(frame []byte) (wire.ClientFrame, error) { return wire.DecodeClient(frame, 1<<20) },
+		func(decoded wire.ClientFrame) ([]byte, error) { return wire.EncodeClient(decoded, 1<<20) })
 }
 
 func FuzzDecodeServer(f *testing.F) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 func TestFramesOfAStream(t *testing.T) {
@@ -42,7 +43,7 @@ func TestAnnouncedLengthsAreNotBelieved(t *testing.T) {
 	} {
 		var err error
 		bound := 64<<10 + 16*len(c.input)
-		got := allocated(bound, func() { _, err = wire.ReadFrame(bytes.NewReader(c.input), wire.DefaultFrameLimit) })
+		got := usage.LeastAllocated(bound, func() { _, err = wire.ReadFrame(bytes.NewReader(c.input), wire.DefaultFrameLimit) })
 		if err == nil || fault.CodeOf(err) != c.code {
 			t.Errorf("%s: got %v, want %q", c.name, err, c.code)
 		}

@@ -14,6 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
+	"github.com/nervix-go/nervix/test/kit/usage"
 	"pgregory.net/rapid"
 )
 
@@ -72,18 +74,18 @@ func TestGoldenUploadFrames(t *testing.T) {
 			text := fmt.Sprintf("%+v\n----\n%s", got, hex.Dump(frame))
 			path := filepath.Join("testdata", "frames", u.name+".txt")
 			if *rewriteFrames {
-				write(t, path, text)
+				require.WriteFile(t, path, text)
 				fuzz := "FuzzDecodeUploadServer"
 				if u.client != nil {
 					fuzz = "FuzzDecodeUploadClient"
 				}
-				write(t, filepath.Join("testdata", "fuzz", fuzz, u.name), fmt.Sprintf("go test fuzz v1\n[]byte(%q)\n", frame))
+				require.WriteFile(t, filepath.Join("testdata", "fuzz", fuzz, u.name), fmt.Sprintf("go test fuzz v1\n[]byte(%q)\n", frame))
 			}
 			stored, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if text != string(stored) || !bytes.Equal(unhex(t, string(stored)), frame) {
+			if text != string(stored) || !bytes.Equal(require.HexDump(t, string(stored)), frame) {
 				t.Errorf("written now:\n%s\nstored:\n%s", text, stored)
 			}
 		})
@@ -174,43 +176,35 @@ func TestDamagedUploadFrames(t *testing.T) {
 		same(t, a, b, err, again)
 		if i%16 == 0 {
 			bound := 64<<10 + 16*len(frame)
-			if got := allocated(bound, func() { _, _ = u.decode(frame) }); got > bound {
+			if got := usage.LeastAllocated(bound, func() { _, _ = u.decode(frame) }); got > bound {
 				t.Fatalf("a frame of %d bytes allocated %d", len(frame), got)
 			}
 		}
 	}
 }
 
-func FuzzDecodeUploadClient(f *testing.F) {
+// fuzzRoundTrip checks that a frame that decodes can be encoded again, and then decodes to the same value.
+func fuzzRoundTrip[T any](f *testing.F, decode func([]byte) (T, error), encode func(T) ([]byte, error)) {
 	f.Fuzz(func(t *testing.T, frame []byte) {
-		decoded, err := wire.DecodeUploadClient(frame)
+		decoded, err := decode(frame)
 		if err != nil {
 			return
 		}
-		again, err := wire.EncodeUploadClient(decoded)
+		again, err := encode(decoded)
 		if err != nil {
 			t.Fatalf("accepted but not encodable: %v", err)
 		}
-		second, err := wire.DecodeUploadClient(again)
+		second, err := decode(again)
 		if err != nil || !cmp.Equal(decoded, second) {
-			t.Fatalf("read differently after encoding: %v", err)
+			t.Fatalf("read differently after encoding: %v\n%s", err, cmp.Diff(decoded, second))
 		}
 	})
 }
 
+func FuzzDecodeUploadClient(f *testing.F) {
+	fuzzRoundTrip(f, wire.DecodeUploadClient, wire.EncodeUploadClient)
+}
+
 func FuzzDecodeUploadServer(f *testing.F) {
-	f.Fuzz(func(t *testing.T, frame []byte) {
-		decoded, err := wire.DecodeUploadServer(frame)
-		if err != nil {
-			return
-		}
-		again, err := wire.EncodeUploadServer(decoded)
-		if err != nil {
-			t.Fatalf("accepted but not encodable: %v", err)
-		}
-		second, err := wire.DecodeUploadServer(again)
-		if err != nil || !cmp.Equal(decoded, second) {
-			t.Fatalf("read differently after encoding: %v", err)
-		}
-	})
+	fuzzRoundTrip(f, wire.DecodeUploadServer, wire.EncodeUploadServer)
 }

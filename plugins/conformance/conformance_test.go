@@ -10,12 +10,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn"
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/leaks"
 )
 
 // built holds bin/connectors/<kind> as the build makes it.
@@ -32,20 +32,7 @@ func TestMain(m *testing.M) {
 	}
 	code := m.Run()
 	_ = os.RemoveAll(dir)
-	if code == 0 {
-		err := goleak.Find()
-		for range 60 { // connections and processes take their time to end on a slow machine
-			if err == nil {
-				break
-			}
-			err = goleak.Find()
-		}
-		if err != nil {
-			println(err.Error())
-			code = 1
-		}
-	}
-	os.Exit(code)
+	leaks.Exit(code)
 }
 
 func buildConnector(dir, kind, source string) error {

@@ -14,25 +14,20 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
-)
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/nervix-go/nervix/test/kit/require"
+)
 
 // tree makes a file root with a data folder in it, and a file above it. Each file holds its name.
 func tree(t *testing.T) (top string, r *Root) {
 	top = t.TempDir()
 	for _, name := range []string{"above", "root/data/admin.json", "root/database/a", "root/pods/0.log"} {
-		must(t, os.MkdirAll(filepath.Dir(top+"/"+name), 0o755))
-		must(t, os.WriteFile(top+"/"+name, []byte(name), 0o600))
+		require.NoError(t, os.MkdirAll(filepath.Dir(top+"/"+name), 0o755))
+		require.NoError(t, os.WriteFile(top+"/"+name, []byte(name), 0o600))
 	}
 	r, err := Open(top+"/root", top+"/root", []string{top + "/root/data"})
-	must(t, err)
-	t.Cleanup(func() { must(t, r.Close()) })
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	return top, r
 }
 
@@ -42,10 +37,10 @@ func TestWhereNamesMayLead(t *testing.T) {
 		"absolute": top + "/root/pods/0.log", "folder": top + "/root/pods", "round": "../root/absolute", "up": "..", "out": top + "/above",
 		"secret": "data/admin.json", "state": top + "/root/data", "unmade": "data/unmade", "loop": "loop", "later": "made/later",
 	} {
-		must(t, os.Symlink(target, r.Path(link)))
+		require.NoError(t, os.Symlink(target, r.Path(link)))
 	}
-	must(t, os.Link(r.Path("data/admin.json"), r.Path("hard")))
-	must(t, os.Link(r.Path("database/a"), r.Path("twin")))
+	require.NoError(t, os.Link(r.Path("data/admin.json"), r.Path("hard")))
+	require.NoError(t, os.Link(r.Path("database/a"), r.Path("twin")))
 	for name, want := range map[string]error{
 		"absolute": nil, "folder/0.log": nil, "round": nil, "database/a": nil, "twin": nil, "later": nil,
 		"../above": ErrEscapes, "up/above": ErrEscapes, "out": ErrEscapes, "up/unmade": ErrEscapes, "loop": syscall.ELOOP,
@@ -76,7 +71,7 @@ func TestWhereNamesMayLead(t *testing.T) {
 		}
 	}
 	inner := r.Path("data/inner")
-	must(t, os.Mkdir(inner, 0o755))
+	require.NoError(t, os.Mkdir(inner, 0o755))
 	if _, err := Open(inner, inner, []string{r.Path("data")}); !errors.Is(err, ErrPrivate) {
 		t.Errorf("a file root inside the data folder: %v", err)
 	}
@@ -85,8 +80,8 @@ func TestWhereNamesMayLead(t *testing.T) {
 // A name that became a link after it was resolved is not followed.
 func TestLinkBetweenResolvingAndOpening(t *testing.T) {
 	top, r := tree(t)
-	must(t, os.Symlink(top, r.Path("folder")))
-	must(t, os.Symlink("data/admin.json", r.Path("file")))
+	require.NoError(t, os.Symlink(top, r.Path("folder")))
+	require.NoError(t, os.Symlink("data/admin.json", r.Path("file")))
 	for _, resolved := range []string{"folder/above", "file"} {
 		if f, err := r.descend(r.dir, resolved, os.O_RDONLY, 0); err == nil {
 			text, _ := io.ReadAll(f)

@@ -5,7 +5,6 @@ package supervise_test
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -15,9 +14,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
-
-	"go.uber.org/goleak"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -25,6 +21,8 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/conformance"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/leaks"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // built holds the faulty connector under each of its names.
@@ -68,20 +66,7 @@ func TestMain(m *testing.M) {
 	}
 	code := m.Run()
 	_ = os.RemoveAll(dir)
-	if code == 0 {
-		err := goleak.Find()
-		for range 60 { // connections and processes take their time to end on a slow machine
-			if err == nil {
-				break
-			}
-			err = goleak.Find()
-		}
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			code = 1
-		}
-	}
-	os.Exit(code)
+	leaks.Exit(code)
 }
 
 // logBook keeps the log of a host for tests that ask what it says.
@@ -106,28 +91,14 @@ func (l *logBook) String() string {
 
 func (l *logBook) await(t *testing.T, parts ...string) {
 	t.Helper()
-	for range 2400 { // a minute: machines that run tests are slow at times
-		ok := true
-		for _, p := range parts {
-			ok = ok && strings.Contains(l.String(), p)
-		}
-		if ok {
-			return
-		}
-		time.Sleep(25 * time.Millisecond)
+	for _, part := range parts {
+		require.Eventually(t, "the log says "+part, func() bool { return strings.Contains(l.String(), part) })
 	}
-	t.Fatalf("the log does not say %q", parts)
 }
 
 func (l *logBook) awaitMatch(t *testing.T, re *regexp.Regexp) {
 	t.Helper()
-	for range 600 {
-		if re.MatchString(l.String()) {
-			return
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	t.Fatalf("nothing in the log matches %s", re)
+	require.Eventually(t, "the log matches "+re.String(), func() bool { return re.MatchString(l.String()) })
 }
 
 func newHost(t *testing.T) (*supervise.Host, *logBook) {

@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/conformance"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // gone says whether a process has ended; a zombie that nobody reaps has.
@@ -55,28 +56,18 @@ func freezes(t *testing.T, pid int) bool {
 	if pid == 0 || unix.Kill(pid, unix.SIGSTOP) != nil {
 		return false
 	}
-	for range 6000 {
-		switch {
-		case processState(pid) == 'T':
-			return true
-		case gone(pid):
-			return false
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Fatal("it does not stop")
-	return false
+	var stopped bool
+	require.Eventually(t, "the process stops or ends", func() bool {
+		stopped = processState(pid) == 'T'
+		return stopped || gone(pid)
+	})
+	return stopped
 }
 
 func awaitGone(t *testing.T, what string, pid int) {
 	t.Helper()
-	for range 6000 { // a minute; the bound of P-008 is 5 s on an idle machine
-		if gone(pid) {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Errorf("%s %d is still there", what, pid)
+	// The promised bound is 5 s on an idle machine.
+	require.Eventually(t, fmt.Sprintf("%s %d is gone", what, pid), func() bool { return gone(pid) })
 }
 
 // beHost is a host that a test kills: it opens a source and prints its connector's process.

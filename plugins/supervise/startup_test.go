@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/conformance"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func awaitState(t *testing.T, h *supervise.Host, kind, state string) supervise.Status {
@@ -235,12 +236,7 @@ func TestCloseWhileASourceWaits(t *testing.T) {
 // closeWhileStarting closes a host once the process of the connector `silent` exists. Nothing but Close ends that process.
 func closeWhileStarting(t *testing.T, h *supervise.Host) {
 	t.Helper()
-	for tries := 0; len(processesOf("silent")) == 0; tries++ {
-		if tries == 2400 {
-			t.Fatal("the connector is not started")
-		}
-		time.Sleep(25 * time.Millisecond)
-	}
+	require.Eventually(t, "the connector is started", func() bool { return len(processesOf("silent")) > 0 })
 	closesWithout(t, h, func() {
 		for _, exe := range processesOf("silent") {
 			if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(exe))); err == nil {

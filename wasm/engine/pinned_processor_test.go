@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/wasmproc"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
 )
@@ -54,18 +56,8 @@ func start(t testing.TB) *bench {
 		"counter": counter, "loop": wat(t, watguest.With("nervix_process_batch", "(loop $l (br $l)) unreachable")),
 	}.read)
 	for _, plan := range model.Plans[model.WASM](b.Graph) {
-		p, err := wasmproc.New(wasmproc.Config{
-			Plan: plan, Targets: []wasmproc.Target{{Relay: b.Target(plan.Routes[0].Relay)}}, Modules: modules, Checkpoints: wasmproc.NewMemory(), Created: 1,
-			DomainType: "unpaced", Clock: b.Clock, Now: b.Clock.Now, Lanes: b.Exec, Benches: b.Benches, Alloc: b.Heap, Log: b.Log, Random: func(p []byte) { clear(p) },
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		input := p.Node().Input(0)
-		input.Connect(b.Relays[plan.Inputs[0].Relay.Ref.Name].Attach(input, plan.Attached))
-		if err := p.Start(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		config := wasmproc.Config{Plan: plan, Modules: modules, Created: 1, DomainType: "unpaced"}
+		p := b.run(config, plan.Inputs[0].Relay.Ref.Name, plan.Attached)
 		if plan.Ref.Name == "counts" {
 			b.counts = p
 		} else {
@@ -73,6 +65,19 @@ func start(t testing.TB) *bench {
 		}
 	}
 	return b
+}
+
+// run completes a configuration, and starts its processor as a reader of the given relay.
+func (b *bench) run(c wasmproc.Config, relay ident.Name, attached bool) *wasmproc.Processor {
+	c.Targets, c.Checkpoints = b.Targets(&c.Plan.Node), wasmproc.NewMemory()
+	c.Clock, c.Now, c.Random = b.Clock, b.Clock.Now, func(p []byte) { clear(p) }
+	c.Lanes, c.Benches, c.Alloc, c.Log = b.Exec, b.Benches, b.Heap, b.Log
+	p, err := wasmproc.New(c)
+	require.NoError(b.T, err)
+	input := p.Node().Input(0)
+	input.Connect(b.Relays[relay].Attach(input, attached))
+	require.NoError(b.T, p.Start(context.Background()))
+	return p
 }
 
 // end ends what runs: first politely and for no time at all, then the engine stops the guests that
@@ -180,18 +185,7 @@ func TestTrapAndRecreate(t *testing.T) {
 	defer b.end()
 	modules := engine.NewModules(b.e, files{"counter": wat(t, trap)}.read)
 	plan := model.Plans[model.WASM](b.Graph)[0]
-	p, err := wasmproc.New(wasmproc.Config{
-		Plan: plan, Targets: []wasmproc.Target{{Relay: b.Target(plan.Routes[0].Relay)}}, Modules: modules, Checkpoints: wasmproc.NewMemory(), Created: 2,
-		Clock: b.Clock, Now: b.Clock.Now, Lanes: b.Exec, Benches: b.Benches, Alloc: b.Heap, Log: b.Log, Random: func(p []byte) { clear(p) },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	input := p.Node().Input(0)
-	input.Connect(b.Relays["third"].Attach(input, false))
-	if err := p.Start(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	p := b.run(wasmproc.Config{Plan: plan, Modules: modules, Created: 2}, "third", false)
 	for i := range 300 {
 		b.Publish("third", []string{"x"}, nil, day("x", 1, 1))
 		b.wait("a trap", func() bool { return p.Observe().ErrorsTotal == uint64(i+1) })

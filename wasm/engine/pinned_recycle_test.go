@@ -19,19 +19,8 @@ import (
 func (b *bench) third(module []byte, r wasmproc.Recycling, use func(p *wasmproc.Processor, say func(rows ...string) *nodetest.Fate)) {
 	b.T.Helper()
 	plan := model.Plans[model.WASM](b.Graph)[0]
-	p, err := wasmproc.New(wasmproc.Config{
-		Plan: plan, Targets: []wasmproc.Target{{Relay: b.Target(plan.Routes[0].Relay)}}, Modules: engine.NewModules(b.e, files{"counter": module}.read),
-		Checkpoints: wasmproc.NewMemory(), Created: 2, DomainType: "unpaced", Clock: b.Clock, Now: b.Clock.Now, Lanes: b.Exec, Benches: b.Benches, Alloc: b.Heap,
-		Log: b.Log, Random: func(p []byte) { clear(p) }, Recycling: r,
-	})
-	if err != nil {
-		b.T.Fatal(err)
-	}
-	input := p.Node().Input(0)
-	input.Connect(b.Relays["third"].Attach(input, true))
-	if err := p.Start(context.Background()); err != nil {
-		b.T.Fatal(err)
-	}
+	modules := engine.NewModules(b.e, files{"counter": module}.read)
+	p := b.run(wasmproc.Config{Plan: plan, Modules: modules, Created: 2, DomainType: "unpaced", Recycling: r}, "third", true)
 	use(p, func(rows ...string) *nodetest.Fate {
 		b.T.Helper()
 		f := b.Publish("third", []string{"oslo"}, nil, rows...)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/usage"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
@@ -206,7 +207,7 @@ func TestBindRules(t *testing.T) {
 		contract := contract()
 		cost := 0
 		for range 5 { // whatever else the process does is counted too
-			if cost = allocated(func() { g, err = bind(contract, message) }); cost <= 64<<10+16*len(message) {
+			if cost = usage.Allocated(func() { g, err = bind(contract, message) }); cost <= 64<<10+16*len(message) {
 				break
 			}
 		}

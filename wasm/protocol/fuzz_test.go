@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/test/kit/require"
+	"github.com/nervix-go/nervix/test/kit/usage"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -18,7 +20,7 @@ func TestWriteCorpora(t *testing.T) {
 		return
 	}
 	seed := func(target, name string, b []byte) {
-		write(t, filepath.Join("testdata", "fuzz", target, strings.ReplaceAll(name, " ", "_")), fmt.Sprintf("go test fuzz v1\n[]byte(%q)\n", b))
+		require.WriteFile(t, filepath.Join("testdata", "fuzz", target, strings.ReplaceAll(name, " ", "_")), fmt.Sprintf("go test fuzz v1\n[]byte(%q)\n", b))
 	}
 	targets := map[string]string{"output": "FuzzOutput", "input": "FuzzInput", "init": "FuzzInit", "snapshot": "FuzzSnapshot"}
 	for name, message := range samples(t) {
@@ -46,7 +48,7 @@ func within(t *testing.T, n int, f func()) {
 	t.Helper()
 	got := 0
 	for range 3 {
-		if got = allocated(f); got <= 64<<10+16*n {
+		if got = usage.Allocated(f); got <= 64<<10+16*n {
 			return
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -31,13 +32,13 @@ func TestGoldenMessages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join("testdata", "messages", name+".txt")
 			if *rewriteGolden {
-				write(t, path, render(t, all[name]))
+				require.WriteFile(t, path, render(t, all[name]))
 			}
 			stored, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			message := unhex(t, string(stored))
+			message := require.HexDump(t, string(stored))
 			if got := render(t, message); got != string(stored) {
 				t.Errorf("the message reads:\n%s\nstored:\n%s", got, stored)
 			}
@@ -49,16 +50,6 @@ func TestGoldenMessages(t *testing.T) {
 				t.Error("the encoder writes other bytes than the golden file holds")
 			}
 		})
-	}
-}
-
-func write(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -129,28 +120,4 @@ func arrowText(t *testing.T, stream []byte) any {
 		columns = append(columns, fmt.Sprintf("%q %v nullable=%v %v", f.Name, f.Type, f.Nullable, c))
 	}
 	return columns
-}
-
-// unhex reads the bytes back from the dump.
-func unhex(t *testing.T, text string) []byte {
-	t.Helper()
-	_, dump, found := strings.Cut(text, "\n----\n")
-	if !found {
-		t.Fatal("no dump in the golden file")
-	}
-	var out []byte
-	for line := range strings.Lines(dump) {
-		line, _, _ = strings.Cut(line, "|")
-		for i, field := range strings.Fields(line) {
-			if i == 0 {
-				continue
-			}
-			b, err := hex.DecodeString(field)
-			if err != nil {
-				t.Fatal(err)
-			}
-			out = append(out, b...)
-		}
-	}
-	return out
 }

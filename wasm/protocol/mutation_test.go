@@ -17,6 +17,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/wire/verify"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/usage"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
@@ -256,7 +257,7 @@ func TestForeignMessagesAllocateInProportion(t *testing.T) {
 		got := 0
 		for range 3 {
 			c := contract() // its cache is part of the cost
-			if got = allocated(func() { judgeOnce(c, message) }); got <= bound {
+			if got = usage.Allocated(func() { judgeOnce(c, message) }); got <= bound {
 				break
 			}
 		}

@@ -4,7 +4,6 @@ package protocol_test
 
 import (
 	"bytes"
-	"runtime"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -196,13 +195,4 @@ func generatedOnly(t testing.TB) *nervix_wasm.OutputEnvelopeT {
 	acks := sidecar([]*nervix_wasm.OutputRowT{{Tokens: []uint64{101, 102}}, {Tokens: []uint64{}}})
 	return &nervix_wasm.OutputEnvelopeT{GeneratedArrowIpcBatch: stream(t, []arrow.Field{scoreField}, 2), Outputs: []*nervix_wasm.RoutedOutputT{
 		{OutputRelay: "totals", Columns: []*nervix_wasm.OutputColumnRefT{column(protocol.Generated, 0), column(protocol.Uninitialized, 0)}, Acks: acks}}}
-}
-
-// allocated measures what f allocates.
-func allocated(f func()) int {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return int(after.TotalAlloc - before.TotalAlloc)
 }

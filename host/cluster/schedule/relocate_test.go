@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
@@ -34,18 +34,6 @@ var (
 	ingestorKey = registry.Key{Kind: ident.KindIngestor, Name: "i"}
 	emitterKey  = registry.Key{Kind: ident.KindEmitter, Name: "e"}
 )
-
-func statements(t testing.TB, text string) (list []ast.Statement) {
-	t.Helper()
-	parsed, bad := parse.Text(text)
-	if len(bad) > 0 {
-		t.Fatal(bad)
-	}
-	for _, p := range parsed {
-		list = append(list, p.Stmt)
-	}
-	return list
-}
 
 // spreadWorld has the stopped domain d on n1, with the given definitions.
 func spreadWorld(t *testing.T, voters int, policy registry.Placement, text string) *world {
@@ -79,7 +67,7 @@ func (w *world) rules() *placement.Rules {
 func (w *world) change(text string) {
 	w.t.Helper()
 	at, _ := planner.Read(w.domain(), planner.Domain{})
-	steps, bad := at.Batch(statements(w.t, text))
+	steps, bad := at.Batch(nspltest.Parse[ast.Statement](w.t, text))
 	if len(bad) > 0 {
 		w.t.Fatal(bad)
 	}
@@ -177,7 +165,7 @@ func (w *world) carryOut(b *registry.BeginRelocation, err error) {
 
 func (w *world) planRelocation(text string, needs schedule.Needs) (*registry.BeginRelocation, error) {
 	w.t.Helper()
-	stmt := statements(w.t, "RELOCATE "+text)[0].(*ast.Relocate)
+	stmt := nspltest.Parse[ast.Statement](w.t, "RELOCATE "+text)[0].(*ast.Relocate)
 	selection, bad := w.rules().Select(stmt)
 	if len(bad) > 0 {
 		w.t.Fatal(bad)
@@ -292,7 +280,7 @@ func TestSubtasksAreSpreadAndRescaled(t *testing.T) {
 	w.change("DROP RELAY c")
 
 	at, _ := planner.Read(w.domain(), planner.Domain{})
-	step, _ := at.Change(statements(t, "ALTER BRANCH keys SET PARALLELISM 5")[0])
+	step, _ := at.Change(nspltest.Parse[ast.Statement](t, "ALTER BRANCH keys SET PARALLELISM 5")[0])
 	if v := w.do(step.Mutation(w.domain(), 1)); v != registry.Stale {
 		t.Fatalf("a change of parallelism is %v although the state is on several nodes", v)
 	}
@@ -312,7 +300,7 @@ func TestSubtasksAreSpreadAndRescaled(t *testing.T) {
 func TestASubtaskAvoidsNodesThatCannotRunIt(t *testing.T) {
 	w := spreadWorld(t, 3, registry.PlacementNeutral, parallelChain)
 	at, _ := planner.Read(w.domain(), planner.Domain{})
-	steps, bad := at.Batch(statements(t, "DROP EMITTER e; CREATE EMITTER e PARALLELISM 3 FROM b TO FILE 'out-{{subtask}}' ENCODE JSON"))
+	steps, bad := at.Batch(nspltest.Parse[ast.Statement](t, "DROP EMITTER e; CREATE EMITTER e PARALLELISM 3 FROM b TO FILE 'out-{{subtask}}' ENCODE JSON"))
 	if len(bad) > 0 {
 		t.Fatal(bad)
 	}

@@ -4,13 +4,13 @@ package schedule_test
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/cluster/schedule"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 // largeCluster returns running domains of ten shards each, with all replicas complete. Every node is a
@@ -122,14 +122,9 @@ func BenchmarkScale(b *testing.B) {
 
 // measure is b.Run with the CPU time of the process as another metric.
 func measure(b *testing.B, name string, f func(*testing.B)) {
-	cpu := func() int64 {
-		var usage syscall.Rusage
-		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
-		return usage.Utime.Nano() + usage.Stime.Nano()
-	}
 	b.Run(name, func(b *testing.B) {
-		before := cpu()
+		before := usage.CPUTime()
 		f(b)
-		b.ReportMetric(float64(cpu()-before)/1e6/float64(b.N), "cpu-ms/op")
+		b.ReportMetric(float64(usage.CPUTime()-before)/1e6/float64(b.N), "cpu-ms/op")
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"runtime"
-	"syscall"
 	"testing"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/internal/codectest"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 type order struct {
@@ -26,12 +26,6 @@ type order struct {
 	Quantity int32     `json:"quantity"`
 	Amount   float64   `json:"amount"`
 	At       time.Time `json:"at"`
-}
-
-func cpu() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // BenchmarkFormats converts CBOR to JSON, JSON to CBOR, and JSON to JSON through a jq program. Each is
@@ -83,12 +77,12 @@ func BenchmarkFormats(b *testing.B) {
 		measure := func(name string, group func()) {
 			b.Run(c.name+"/"+name, func(b *testing.B) {
 				runtime.GC()
-				before := cpu()
+				before := usage.CPUTime()
 				for b.Loop() {
 					group()
 				}
 				b.ReportMetric(0, "ns/op")
-				b.ReportMetric(float64(b.N*len(c.payloads))/(cpu()-before).Seconds(), "rows/cpu-s")
+				b.ReportMetric(float64(b.N*len(c.payloads))/(usage.CPUTime()-before).Seconds(), "rows/cpu-s")
 			})
 		}
 		from, to := codectest.New(b, c.from, ""), codectest.New(b, c.to, "")

@@ -3,12 +3,12 @@
 package jsoncodec
 
 import (
-	"syscall"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/flow/recycler"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 // BenchmarkWays has the general way as its baseline.
@@ -38,17 +38,12 @@ func BenchmarkWays(b *testing.B) {
 }
 
 func (w way) measure(b *testing.B, name string, column *array.Binary, work func()) {
-	spent := func() float64 {
-		var u syscall.Rusage
-		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-		return float64(u.Utime.Nano() + u.Stime.Nano())
-	}
 	b.Run(name+"/"+w.name, func(b *testing.B) {
 		defer w.enter()()
-		before := spent()
+		before := usage.CPUTime()
 		for b.Loop() {
 			work()
 		}
-		b.ReportMetric(float64(len(column.ValueBytes())*b.N)*1e3/(spent()-before), "MB/cpu-s")
+		b.ReportMetric(float64(len(column.ValueBytes())*b.N)*1e3/float64(usage.CPUTime()-before), "MB/cpu-s")
 	})
 }

@@ -15,25 +15,18 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 // copier is a domain that copies one file to another; only its error records take that way, over a junction.
-func copier(t *testing.T, root, from, to string) (definitions []ast.Definition) {
+func copier(t *testing.T, root, from, to string) []ast.Definition {
 	t.Helper()
-	statements, bad := parse.Text(fmt.Sprintf(`CREATE CLIENT f TYPE FILE CONFIG { 'root' = '%s' };
+	return nspltest.Parse[ast.Definition](t, fmt.Sprintf(`CREATE CLIENT f TYPE FILE CONFIG { 'root' = '%s' };
 CREATE INGESTOR i FROM FILE f PATH '%s' MODE ACK PARALLEL MAX 1 ACK TIMEOUT 1s RETRY POLICY BACKOFF 1s MAX 1s ON QUIESCE SUSPEND DECODE USING c
   TO good INHERIT ALL UNBRANCHED FLUSH IMMEDIATE ON MESSAGE ERROR SEND TO a SET n = 1 ON GENERAL ERROR LOG;
 CREATE JUNCTION j FROM a UNBRANCHED TO b INHERIT ALL FLUSH IMMEDIATE ON MESSAGE ERROR LOG;
 CREATE EMITTER e FROM b TO FILE f PATH '%s' MODE ACK RETRY POLICY BACKOFF 1s MAX 1s ENCODE USING c
   INHERIT ALL FLUSH IMMEDIATE ON MESSAGE ERROR LOG ON GENERAL ERROR LOG;`, root, from, to))
-	if len(bad) > 0 {
-		t.Fatal(bad)
-	}
-	for _, s := range statements {
-		definitions = append(definitions, s.Stmt.(ast.Definition))
-	}
-	return definitions
 }
 
 func TestCycles(t *testing.T) {
@@ -113,16 +106,9 @@ func TestCyclesThroughGeneratedNames(t *testing.T) {
 		{"S3 s BUCKET 'shop'", "S3 s BUCKET 'archive'", ""},
 		{"S3 s BUCKET 'shop'", "S3 other BUCKET 'shop'", ""},
 	} {
-		statements, bad := parse.Text(fmt.Sprintf(`CREATE CLIENT s TYPE S3; CREATE CLIENT same TYPE S3;
+		definitions := nspltest.Parse[ast.Definition](t, fmt.Sprintf(`CREATE CLIENT s TYPE S3; CREATE CLIENT same TYPE S3;
 CREATE CLIENT other TYPE S3 CONFIG {'endpoint' = 'http://localhost:9000'};
 CREATE INGESTOR i FROM %s DECODE PARQUET TO a; CREATE EMITTER e FROM a TO %s ENCODE PARQUET;`, c.from, c.to))
-		if len(bad) > 0 {
-			t.Fatal(bad)
-		}
-		var definitions []ast.Definition
-		for _, s := range statements {
-			definitions = append(definitions, s.Stmt.(ast.Definition))
-		}
 		found := CheckOffline([]catalog.Catalog{catalog.New("d", definitions)})
 		if (len(found) > 0) != (c.want != "") || len(found) > 0 && !strings.Contains(found[0].Message, c.want) {
 			t.Errorf("from %s to %s: got %v, want %q", c.from, c.to, found, c.want)

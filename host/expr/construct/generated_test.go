@@ -3,6 +3,7 @@
 package construct_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -101,10 +102,7 @@ func TestGeneratedBoundary(t *testing.T) {
 	b := newBench(t, "x I64", "a I64, o I64 OPTIONAL, r STRING")
 	data := table{"a": {int64(1), int64(2)}, "o": {int64(3), nil}, "r": {"x", "y"}}
 	without := func(names ...string) table {
-		out := table{}
-		for name, column := range data {
-			out[name] = column
-		}
+		out := maps.Clone(data)
 		for _, name := range names {
 			delete(out, name)
 		}

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -204,10 +205,7 @@ func TestAnyTreeTravels(t *testing.T) {
 			}
 		}
 		items["z-last"] = file("z-last", "1")
-		var sorted []item
-		for _, i := range items {
-			sorted = append(sorted, i)
-		}
+		sorted := slices.Collect(maps.Values(items))
 		slices.SortFunc(sorted, func(a, b item) int { return archive.Compare(a.Path, b.Path) })
 		var packed bytes.Buffer
 		w := archive.NewWriter(&packed)

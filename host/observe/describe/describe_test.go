@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/observe/describe"
 )
 
@@ -26,15 +26,7 @@ func graph(t *testing.T) *model.Graph {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parsed, faults := parse.Text(string(text))
-	if len(faults) > 0 {
-		t.Fatal(faults)
-	}
-	var defs []ast.Definition
-	for _, p := range parsed {
-		defs = append(defs, p.Stmt.(ast.Definition))
-	}
-	g, faults := model.Build("garden", defs)
+	g, faults := model.Build("garden", nspltest.Parse[ast.Definition](t, string(text)))
 	if len(faults) > 0 {
 		t.Fatal(faults)
 	}

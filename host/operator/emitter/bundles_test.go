@@ -44,7 +44,7 @@ func TestABundleTakesSeveralAttemptsAndItsErrorsKeepTheirBranch(t *testing.T) {
 			}
 		}
 		for _, f := range fates {
-			wantFate(b.T, f, true)
+			f.Want(b.T, true)
 		}
 	})
 }

@@ -81,6 +81,6 @@ func TestOnlyTheReceiverAcknowledges(t *testing.T) {
 		b.inFlightAfter(time.Second, 1)
 		receiver.Answer(b.T.Context(), ack)
 		b.inFlightAfter(time.Second, 0)
-		wantFate(b.T, fate, true)
+		fate.Want(b.T, true)
 	})
 }

@@ -194,8 +194,8 @@ INVOKE write_header('h', 'x'), write_header('h', (6 / coalesce(input.n, 1)) AS S
 		b.pass(time.Millisecond)
 		f.want(b, line("A")+"|Aa|h=x|h=3 "+line("D")+"|Dd|h=x|h=2")
 		wantRecords(b, whys, `c|evaluation|invoke|1|["input.n"]`)
-		wantFate(b.T, first, true)
-		wantFate(b.T, second, true)
+		first.Want(b.T, true)
+		second.Want(b.T, true)
 	})
 }
 
@@ -243,7 +243,7 @@ func TestRetriesRepeatThePreparedRequest(t *testing.T) {
 		}
 		b.pass(time.Second)
 		f.want(b, first, first, "open", first)
-		wantFate(b.T, fate, true)
+		fate.Want(b.T, true)
 		b.put(rows("b")...)
 		b.pass(time.Millisecond)
 		if !strings.Contains(f.calls[0], "|PUT|") {
@@ -262,7 +262,7 @@ func TestBatchBoundsTheAttemptsOfAValueSink(t *testing.T) {
 		b.pass(time.Millisecond)
 		f.want(b, "|a|6 |b|3 |c|2", "|d|1", "|"+fits+"|6", "|e|6")
 		wantRecords(b, whys, `zero|evaluation|values|1|["input.n","postgres.q"]`, fits+"y|validation|encode|(null)|[]")
-		wantFate(b.T, fate, true)
+		fate.Want(b.T, true)
 	})
 }
 
@@ -292,7 +292,7 @@ func TestBatchPacksContainers(t *testing.T) {
 				b.T.Errorf("references %q", refs)
 			}
 			for _, fate := range fates {
-				wantFate(b.T, fate, true)
+				fate.Want(b.T, true)
 			}
 			if o := b.e.Observe(); o.Emitted != 7 {
 				b.T.Errorf("%d rows emitted", o.Emitted)
@@ -322,17 +322,17 @@ func TestStalledSourceCausesEarlyCommit(t *testing.T) {
 	f.run(t, emit(toKafka), func(b *bench) {
 		many := b.put(slices.Repeat(rows("a"), 1000)...)
 		b.pass(10 * time.Second)
-		wantFate(b.T, many, false)
+		many.Want(b.T, false)
 		many.Stall()
 		b.pass(101 * time.Millisecond)
-		wantFate(b.T, many, true)
+		many.Want(b.T, true)
 
 		few := b.put(rows("b")...)
 		few.Stall()
 		b.pass(900 * time.Millisecond)
-		wantFate(b.T, few, false)
+		few.Want(b.T, false)
 		b.pass(200 * time.Millisecond)
-		wantFate(b.T, few, true)
+		few.Want(b.T, true)
 	})
 }
 
@@ -352,29 +352,29 @@ func TestStagedRowsAreAcknowledgedByTheirCommit(t *testing.T) {
 		f.want(b, line("a"), line("b"))
 		b.pass(time.Millisecond)
 		f.want(b, "commit")
-		wantFate(b.T, first, false)
+		first.Want(b.T, false)
 		if o := b.e.Observe(); o.Status != "ERROR" || o.Emitted != 0 || !b.e.Busy() {
 			b.T.Fatalf("%+v", o)
 		}
 		third := b.put(rows("c")...) // waits for the commit
 		b.pass(time.Second)
 		f.want(b, "commit", line("c"))
-		wantFate(b.T, first, true)
-		wantFate(b.T, second, true)
-		wantFate(b.T, third, false)
+		first.Want(b.T, true)
+		second.Want(b.T, true)
+		third.Want(b.T, false)
 
 		big := strings.Repeat("x", 1000)
 		b.put(rows(big)...)
 		b.pass(time.Millisecond)
 		f.want(b, line(big), "commit")
-		wantFate(b.T, third, true)
+		third.Want(b.T, true)
 
 		drained := b.put(rows("d")...)
 		b.pass(time.Millisecond)
 		b.e.Flush()
 		b.pass(0)
 		f.want(b, line("d"), "commit")
-		wantFate(b.T, drained, true)
+		drained.Want(b.T, true)
 		b.pass(2 * time.Minute)
 		f.want(b)
 		if b.e.Busy() {
@@ -410,12 +410,12 @@ func TestStagedRowsOutliveTheirSink(t *testing.T) {
 		f.launcher.Crash("kafka")
 		b.pass(10 * time.Second)
 		f.want(b, lines("a", "bad"), line("c"), "open", lines("a", "c"), "commit", "open", lines("a", "c"), "commit")
-		wantFate(b.T, first, true, 1)
-		wantFate(b.T, second, true)
+		first.Want(b.T, true, 1)
+		second.Want(b.T, true)
 		last = b.put(rows("d")...)
 		b.pass(time.Millisecond)
 	})
-	wantFate(t, last, true, 0) // torn down without a commit
+	last.Want(t, true, 0) // torn down without a commit
 }
 
 func TestSlowAttemptIsCancelledBeforeItsProcessIsKilled(t *testing.T) {
@@ -455,7 +455,7 @@ func TestSlowAttemptIsCancelledBeforeItsProcessIsKilled(t *testing.T) {
 				b.T.Fatalf("after the timeout: %+v, %d restarts", o, restarts())
 			}
 			b.pass(2 * c.timeout)
-			wantFate(b.T, fate, true)
+			fate.Want(b.T, true)
 			if restarts() != 1 {
 				b.T.Errorf("%d restarts after an attempt that ignored its cancellation", restarts())
 			}
@@ -507,9 +507,9 @@ func TestSinkThatFailsEachCommitBacksOff(t *testing.T) {
 		}
 		first := b.put(rows("a")...)
 		b.pass(5 * time.Second)
-		wantFate(b.T, first, false)
+		first.Want(b.T, false)
 		b.pass(time.Minute)
-		wantFate(b.T, first, true)
+		first.Want(b.T, true)
 		wantLogged(1)
 		b.put(rows("b")...)
 		b.pass(time.Second)

@@ -31,14 +31,14 @@ func TestOnePublishAFlush(t *testing.T) {
 		if !slices.IsSorted(a.IDs) || len(slices.Compact(slices.Clone(a.IDs))) != 4 {
 			b.T.Fatalf("identities %v", a.IDs)
 		}
-		wantFate(b.T, none, true)
-		wantFate(b.T, first, false)
+		none.Want(b.T, true)
+		first.Want(b.T, false)
 		b.pass(time.Minute)
-		wantFate(b.T, first, false)
+		first.Want(b.T, false)
 		b.sink.Answer(a.Number, nodetest.All(a))
 		b.pass(0)
-		wantFate(b.T, first, true)
-		wantFate(b.T, second, true)
+		first.Want(b.T, true)
+		second.Want(b.T, true)
 		o := b.e.Observe()
 		if o.Status != "OK" || o.Emitted != 4 || o.Flushes != 1 || o.Attempts != 1 || o.Held != 0 || o.Inputs[0].Rows != 4 || o.Inputs[1].Rows != 3 || o.Filtered != 3 {
 			b.T.Fatalf("%+v", o)
@@ -91,7 +91,7 @@ func TestFlushBySizeAndAtOnce(t *testing.T) {
 		b.attempts()
 		b.pass(time.Microsecond)
 		b.attempts(lines("a", "b"))
-		wantFate(b.T, f, true)
+		f.Want(b.T, true)
 	})
 }
 
@@ -113,8 +113,8 @@ func TestUnansweredPayloadsAreOfferedAgain(t *testing.T) {
 		b.pass(time.Millisecond)
 		later := b.put(rows("f")...)
 		b.pass(time.Millisecond)
-		wantFate(b.T, first, false)
-		wantFate(b.T, second, false)
+		first.Want(b.T, false)
+		second.Want(b.T, false)
 		if o := b.e.Observe(); o.Status != "ERROR" || o.Backoff != 100*time.Millisecond || o.Detail == "" || !b.e.Busy() {
 			b.T.Fatalf("%+v", o)
 		}
@@ -130,7 +130,7 @@ func TestUnansweredPayloadsAreOfferedAgain(t *testing.T) {
 			b.T.Fatalf("identities %+v", got)
 		}
 		for _, f := range []*nodetest.Fate{first, second, later} {
-			wantFate(b.T, f, true)
+			f.Want(b.T, true)
 		}
 		if o := b.e.Observe(); o.Status != "OK" || o.Emitted != 6 || o.Attempts != 4 || o.Flushes != 2 {
 			b.T.Fatalf("%+v", o)
@@ -168,7 +168,7 @@ func TestBackoffDoublesAndIsResetByACompletedFlush(t *testing.T) {
 			}
 			sink.Do(func() { down = false })
 			b.pass(300 * time.Millisecond)
-			wantFate(b.T, f, true)
+			f.Want(b.T, true)
 			if o := b.e.Observe(); o.Status != "OK" || o.Backoff != 0 || o.Transient != "" || o.Detail != "" {
 				b.T.Fatalf("%+v", o)
 			}
@@ -210,11 +210,11 @@ func TestTwoAnswersForOnePayload(t *testing.T) {
 		id := b.sink.Attempts()[0].IDs[0]
 		b.sink.Answer(1, nodetest.Answer{Answers: []connector.SinkAnswer{{FirstID: id, LastID: id + 1}, {FirstID: id, LastID: id + 1, Rejected: "no"}}})
 		b.pass(0)
-		wantFate(b.T, f, false)
+		f.Want(b.T, false)
 		sink.Do(func() { sink.Respond = nil })
 		b.pass(time.Second)
 		b.attempts(lines("a", "b", "c"), line("c"))
-		wantFate(b.T, f, true)
+		f.Want(b.T, true)
 	})
 }
 
@@ -273,7 +273,7 @@ func TestNothingIsTakenWhileAnAttemptIsUnderWay(t *testing.T) {
 		b.sink.Answer(1, nodetest.All(b.sink.Attempts()[0]))
 		b.pass(time.Millisecond)
 		for _, f := range waiting {
-			wantFate(b.T, f, true)
+			f.Want(b.T, true)
 		}
 	})
 }
@@ -305,7 +305,7 @@ func TestPayloadsSurviveLostEpochs(t *testing.T) {
 			b.sink.Lose("signal: killed")
 			newer := b.put(rows("z")...)
 			b.pass(time.Minute)
-			wantFate(b.T, newer, false)
+			newer.Want(b.T, false)
 			b.sink.Open()
 			b.pass(time.Millisecond)
 		}
@@ -320,11 +320,11 @@ func TestPayloadsSurviveLostEpochs(t *testing.T) {
 		}
 		b.sink.Answer(got[2].Number, nodetest.All(got[2])) // of an epoch that is over
 		b.pass(0)
-		wantFate(b.T, f, false)
+		f.Want(b.T, false)
 		sink.Do(func() { sink.Respond = nil })
 		b.sink.Answer(got[3].Number, nodetest.Answer{Answers: []connector.SinkAnswer{{FirstID: first.IDs[0], LastID: first.IDs[2]}}})
 		b.pass(time.Millisecond)
-		wantFate(b.T, f, true)
+		f.Want(b.T, true)
 		if a := b.sink.Attempts(); !slices.Equal(a[len(a)-1].Payloads, []string{line("z"), line("z")}) || b.e.Observe().Emitted != 5 {
 			b.T.Fatalf("newer rows come last: %+v", a[len(a)-1])
 		}
@@ -356,7 +356,7 @@ func TestDetachedEmitter(t *testing.T) {
 	sink := &nodetest.Sink{Respond: func(nodetest.Attempt) nodetest.Answer { return nodetest.Answer{None: true} }}
 	run(t, strings.Replace(text("readings", all, immediate, "LOG"), "CREATE EMITTER", "CREATE DETACHED EMITTER", 1), sink, func(b *bench) {
 		f := b.put(rows("a")...)
-		wantFate(b.T, f, true) // at fan-out
+		f.Want(b.T, true) // at fan-out
 		b.pass(time.Millisecond)
 		for range 5 {
 			b.put(rows("b")...)
@@ -378,8 +378,8 @@ func TestCloseFailsWhatIsHeld(t *testing.T) {
 			b.pass(time.Millisecond)
 			b.close()
 			b.pass(0)
-			wantFate(b.T, held, true, 0, 1)
-			wantFate(b.T, waiting, true, 0)
+			held.Want(b.T, true, 0, 1)
+			waiting.Want(b.T, true, 0)
 			if b.sink.Opened() != 0 || b.e.Observe().Held != 0 {
 				b.T.Fatalf("%d sessions open, %d held", b.sink.Opened(), b.e.Observe().Held)
 			}
@@ -400,7 +400,7 @@ func TestMissingClockFailsTheBatch(t *testing.T) {
 		b.Clock.End()
 		f := b.put(rows("a")...)
 		b.pass(time.Millisecond)
-		wantFate(b.T, f, true, 0)
+		f.Want(b.T, true, 0)
 		b.attempts()
 	})
 }

@@ -81,10 +81,7 @@ func runWith(t *testing.T, text string, open func(b *bench) connector.Sinks, use
 			Plan: plan, Error: w.Target(plan.Policy.Relay), Sinks: sinks, Lease: b.lease, ID: "c/d/sink",
 			Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
 		})
-		for i, in := range plan.Inputs {
-			input := b.e.Node().Input(i)
-			input.Connect(w.Relays[in.Relay.Ref.Name].Attach(input, plan.Attached))
-		}
+		w.Connect(&plan.Node, b.e.Node())
 		stop := w.Upkeep(b.e.Touch)
 		defer func() {
 			b.close()
@@ -150,19 +147,6 @@ func rows(beds ...string) []string {
 		out = append(out, bed+"|1|"+nodetest.Null)
 	}
 	return out
-}
-
-// wantFate compares what became of a batch: whether it settled, and which rows failed.
-func wantFate(t testing.TB, f *nodetest.Fate, settled bool, failed ...int) {
-	t.Helper()
-	got := []int{}
-	for row := range f.Failed() {
-		got = append(got, row)
-	}
-	slices.Sort(got)
-	if f.Settled() != settled || !slices.Equal(got, append([]int{}, failed...)) {
-		t.Fatalf("settled %v, failed %v (%v); want %v, %v", f.Settled(), got, f.Failed(), settled, failed)
-	}
 }
 
 // judging answers single payloads: “ confirms, a reason rejects, and `?` says nothing.

@@ -24,7 +24,7 @@ func TestRejectedPayloads(t *testing.T) {
 		run(t, text("readings", all, immediate, policy), &nodetest.Sink{Respond: refuse}, func(b *bench) {
 			f := b.put(rows("a", "bad secret", "c", "bad d")...)
 			b.pass(time.Millisecond)
-			wantFate(b.T, f, true, failed...)
+			f.Want(b.T, true, failed...)
 			o := b.e.Observe()
 			if len(o.Rejected) != 1 || o.Rejected["rejected by the sink"] != 2 || o.Status != "OK" || o.Attempts != 1 {
 				b.T.Fatalf("%+v", o)
@@ -42,8 +42,8 @@ func TestRejectedPayloads(t *testing.T) {
 			x := b.putBed("x", []int64{10, 20, 30}, "a|-1|1", "bad b|1|1", "c|1|1")
 			y := b.putBed("x", []int64{40, 50}, rows("d", "bad e")...)
 			b.pass(time.Millisecond)
-			wantFate(b.T, x, false)
-			wantFate(b.T, y, false)
+			x.Want(b.T, false)
+			y.Want(b.T, false)
 			seen := flaws.Seen()
 			if len(seen) != 1 || len(seen[0].Rows) != 2 || seen[0].Key != `{"bed":"x"}` || !slices.Equal(seen[0].Low, []int64{20, 50}) {
 				b.T.Fatalf("%+v", seen)
@@ -57,11 +57,11 @@ func TestRejectedPayloads(t *testing.T) {
 			flaws.Let(lost)
 			b.pass(0)
 			if lost == nil {
-				wantFate(b.T, x, true)
-				wantFate(b.T, y, true)
+				x.Want(b.T, true)
+				y.Want(b.T, true)
 			} else {
-				wantFate(b.T, x, true, 1)
-				wantFate(b.T, y, true, 1)
+				x.Want(b.T, true, 1)
+				y.Want(b.T, true, 1)
 			}
 		})
 	}
@@ -76,11 +76,11 @@ func TestPayloadsThatCannotBeEncoded(t *testing.T) {
 			only := b.put("e|NaN|1")
 			b.pass(time.Millisecond)
 			b.attempts(lines("a", "d"))
-			wantFate(b.T, f, true, failed...)
+			f.Want(b.T, true, failed...)
 			if policy == "LOG" {
-				wantFate(b.T, only, true, 0)
+				only.Want(b.T, true, 0)
 			} else {
-				wantFate(b.T, only, true)
+				only.Want(b.T, true)
 			}
 			if policy != sendFlaws {
 				return
@@ -112,7 +112,7 @@ func TestErrorRecordsOfSeveralBranches(t *testing.T) {
 			if len(flaws.Seen()) != 0 || !b.e.Busy() || b.e.Observe().Held != 0 {
 				b.T.Fatalf("%d batches of error records before the flush, busy %v", len(flaws.Seen()), b.e.Busy())
 			}
-			wantFate(b.T, fates[0], false)
+			fates[0].Want(b.T, false)
 			if force {
 				b.e.Flush()
 				b.pass(0)
@@ -135,7 +135,7 @@ func TestErrorRecordsOfSeveralBranches(t *testing.T) {
 				b.T.Fatalf("%v", byKey)
 			}
 			for _, f := range fates {
-				wantFate(b.T, f, true)
+				f.Want(b.T, true)
 			}
 			if b.e.Busy() {
 				b.T.Fatal("busy with nothing")
@@ -152,7 +152,7 @@ func TestFailuresBeforeEncoding(t *testing.T) {
 			f := b.put("a|1|5", "b|1|0", "c|1|0", "d|1|100")
 			b.pass(time.Millisecond)
 			b.attempts(`{"bed":"a","wet":1,"n":2}`)
-			wantFate(b.T, f, true, failed...)
+			f.Want(b.T, true, failed...)
 			if policy == sendFlaws {
 				got := flaws.Rows()
 				if len(got) != 2 || !strings.HasSuffix(got[0], "|b|"+nodetest.Null) || strings.Split(got[1], "|")[2] != "source_where" {
@@ -165,7 +165,7 @@ func TestFailuresBeforeEncoding(t *testing.T) {
 			f := b.put("a|1|5", "b|1|0", "c|1|0", "d|1|10")
 			b.pass(time.Millisecond)
 			b.attempts(`{"bed":"a","wet":1,"n":2} {"bed":"d","wet":1,"n":1}`)
-			wantFate(b.T, f, true, failed...)
+			f.Want(b.T, true, failed...)
 			if policy == sendFlaws {
 				if got := flaws.Rows(); len(got) != 2 || strings.Split(got[1], "|")[2] != "set" || strings.Split(got[1], "|")[4] != "c" {
 					b.T.Fatalf("%q", got)

@@ -41,11 +41,11 @@ func TestLongFlushIsOfferedInPortions(t *testing.T) {
 		}
 		b.pass(1050 * time.Millisecond)
 		for _, f := range fates {
-			wantFate(b.T, f, false) // an attempt that leaves something out waits for its retry, as does all behind it
+			f.Want(b.T, false) // an attempt that leaves something out waits for its retry, as does all behind it
 		}
 		b.pass(time.Second)
 		for _, f := range fates {
-			wantFate(b.T, f, true)
+			f.Want(b.T, true)
 		}
 		next := uint64(0)
 		for _, a := range b.sink.Attempts() {
@@ -67,7 +67,7 @@ func TestPayloadLongerThanAPortionGoesAlone(t *testing.T) {
 	run(t, text("readings", all, immediate, "LOG"), sink, func(b *bench) {
 		f := b.put(rows("a", strings.Repeat("b", 17<<20), "c", "d")...)
 		b.pass(time.Millisecond)
-		wantFate(b.T, f, true)
+		f.Want(b.T, true)
 		var sizes []int
 		for _, a := range b.sink.Attempts() {
 			sizes = append(sizes, len(a.IDs))

@@ -13,24 +13,20 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/operator/hashmap"
 	"github.com/nervix-go/nervix/test/kit/columns"
 )
 
 func plan(t *testing.T, format, mode string) *model.HashMap {
 	t.Helper()
-	parsed, bad := parse.Text(fmt.Sprintf(`CREATE RESOURCE r; CREATE SCHEMA s (k I64, v STRING OPTIONAL);
+	definitions := nspltest.Parse[ast.Definition](t, fmt.Sprintf(`CREATE RESOURCE r; CREATE SCHEMA s (k I64, v STRING OPTIONAL);
 CREATE WIRE %[1]s SCHEMA w MODE %[2]s (k INTEGER, v STRING OPTIONAL);
 CREATE CODEC c FROM WIRE %[1]s SCHEMA w TO SCHEMA s;
 CREATE HASH MAP m KEY k FROM RESOURCE r VERSION 1 PATH 'f' DECODE USING c;`, format, mode))
-	var definitions []ast.Definition
-	for _, p := range parsed {
-		definitions = append(definitions, p.Stmt.(ast.Definition))
-	}
 	graph, invalid := model.Build("d", definitions)
-	if len(bad)+len(invalid) > 0 {
-		t.Fatal(bad, invalid)
+	if len(invalid) > 0 {
+		t.Fatal(invalid)
 	}
 	return graph.HashMap("m")
 }

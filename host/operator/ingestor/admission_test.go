@@ -112,7 +112,7 @@ func TestPacedAdmission(t *testing.T) {
 		if want := []int64{at - 1e8, at + 101e8, at + 49e8, at + 5e9}; !slices.Equal(seen[0].Low, want) || !slices.Equal(seen[0].High, want) {
 			b.T.Fatalf("event times %v, want %v", seen[0].Low, want)
 		}
-		wantRows(b.T, "the second route", copies.Rows(), r.Rows()...)
+		nodetest.WantRows(b.T, "the second route", copies.Rows(), r.Rows()...)
 		words := map[string]string{
 			"1": "lies before 2019-12-31T23:59:59.9Z, the earliest instant admitted", "3": "lies between two ticks", "4": "is null", "6": "lies after 2020-01-01T00:00:10.1Z, the latest instant admitted",
 			"8": "lies before", "9": "lies after", "11": "multiplied by 1,000 it",

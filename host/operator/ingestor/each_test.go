@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/operator/ingestor"
+	"github.com/nervix-go/nervix/host/operator/nodetest"
 )
 
 func unfolding(routes string) string {
@@ -24,7 +25,7 @@ func TestRowsOfOnePayloadSettleTogether(t *testing.T) {
 		b.src.Size, b.src.End, b.src.Faulty = 6, true, map[int]string{4: "too long"}
 		b.start()
 		b.pass(time.Second)
-		wantRows(b.T, "rows", rows.Rows(), goodRows(2502)...)
+		nodetest.WantRows(b.T, "rows", rows.Rows(), goodRows(2502)...)
 		if got := flaws.Rows(); len(got) != 3 || !strings.Contains(got[1], "element [2501]") || b.at.Line() != 2 {
 			b.T.Errorf("durable line %d while these are held: %q", b.at.Line(), got)
 		}
@@ -50,7 +51,7 @@ func TestRetriesOfABadElementDoNotRepeatTheGoodOnes(t *testing.T) {
 		r := b.Reader("readings")
 		b.start()
 		b.pass(3 * time.Second)
-		wantRows(b.T, "rows", r.Rows(), goodRows(3)...)
+		nodetest.WantRows(b.T, "rows", r.Rows(), goodRows(3)...)
 		b.want(1, 1, ingestor.Blocked)
 	})
 }
@@ -63,7 +64,7 @@ func TestConcatenatedValuesAreDecodedSeparately(t *testing.T) {
 		b.src.Size, b.src.End = 3, true
 		b.start()
 		b.pass(time.Second)
-		wantRows(b.T, "rows", rows.Rows(), goodRows(2501)...)
+		nodetest.WantRows(b.T, "rows", rows.Rows(), goodRows(2501)...)
 		if got := flaws.Rows(); len(got) != 2 || !strings.Contains(got[1], "line 6, column 3") {
 			b.T.Errorf("errors: %q", got)
 		}

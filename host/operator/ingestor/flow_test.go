@@ -117,7 +117,7 @@ func TestResumesAfterTheStoredPosition(t *testing.T) {
 		if p := b.src.Plans[0]; nodetest.LineAt(p.Position) != 4 || string(p.Identity) != "file-1" || p.Kind != "file" || p.Options["path"] != "in.ndjson" || p.Client["root"] != "/data" {
 			b.T.Fatalf("%+v", p)
 		}
-		wantRows(b.T, "rows", r.Rows(), row(5), row(6))
+		nodetest.WantRows(b.T, "rows", r.Rows(), row(5), row(6))
 		b.want(6, 0, ingestor.Running)
 	})
 }
@@ -235,7 +235,7 @@ func TestLostEpochJudgesNothing(t *testing.T) {
 			b.T.Fatalf("%+v", o)
 		}
 		rows := r.Rows()
-		wantRows(b.T, "the new epoch", rows[len(rows)-6:], row(3), row(4), row(5), row(6), row(7), row(8))
+		nodetest.WantRows(b.T, "the new epoch", rows[len(rows)-6:], row(3), row(4), row(5), row(6), row(7), row(8))
 	})
 }
 
@@ -290,7 +290,7 @@ func TestWriteOfALostEpoch(t *testing.T) {
 		if b.src.Most() > 4 {
 			b.T.Fatalf("%d lines beyond the durable position", b.src.Most())
 		}
-		wantRows(b.T, "rows", r.Rows(), goodRows(20)...) // nothing twice: the next epoch began after what had become durable
+		nodetest.WantRows(b.T, "rows", r.Rows(), goodRows(20)...) // nothing twice: the next epoch began after what had become durable
 	})
 }
 
@@ -337,7 +337,7 @@ func TestFullRelayParksTheIngestor(t *testing.T) {
 		}
 		r.Go()
 		b.pass(time.Second)
-		wantRows(b.T, "rows", r.Rows(), goodRows(400)...)
+		nodetest.WantRows(b.T, "rows", r.Rows(), goodRows(400)...)
 		b.want(400, 0, ingestor.Running)
 	})
 }
@@ -442,7 +442,7 @@ func TestStopIntakeLetsAdmittedRowsFinish(t *testing.T) {
 		}
 		r.Go()
 		b.pass(0)
-		wantRows(b.T, "rows", r.Rows(), row(1), row(2), row(3), row(4), row(5), row(6))
+		nodetest.WantRows(b.T, "rows", r.Rows(), row(1), row(2), row(3), row(4), row(5), row(6))
 		b.want(6, 0, ingestor.Stopped)
 		if b.in.Busy() {
 			b.T.Fatal("busy after everything settled")

@@ -5,7 +5,6 @@ package ingestor_test
 import (
 	"context"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,12 +77,8 @@ func runBy(t *testing.T, clock func(*nodetest.World) ingestor.Clock, text string
 		w := nodetest.New(t, text, 2)
 		b := &bench{World: w, src: nodetest.NewSource(w.Heap, lines...), at: &nodetest.Positions{}}
 		plan := model.Plans[model.Ingestor](w.Graph)[0]
-		targets := make([]ingestor.Target, len(plan.Routes))
-		for i, r := range plan.Routes {
-			targets[i] = ingestor.Target{Relay: w.Target(r.Relay), Error: w.Target(r.Policy.Relay)}
-		}
 		b.in = ingestor.New(ingestor.Config{
-			Plan: plan, Targets: targets, Sources: b.src, Positions: b.at, Clock: clock(w), Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
+			Plan: plan, Targets: w.Targets(&plan.Node), Sources: b.src, Positions: b.at, Clock: clock(w), Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
 		})
 		stop := w.Upkeep()
 		defer b.end(stop)
@@ -135,12 +130,5 @@ func (b *bench) want(line, unresolved int, status ingestor.Status) {
 	}
 	if line > 0 && !slices.Equal(o.Position, nodetest.Position(line)) {
 		b.T.Fatalf("DESCRIBE shows position %v", o.Position)
-	}
-}
-
-func wantRows(t testing.TB, what string, got []string, want ...string) {
-	t.Helper()
-	if !slices.Equal(got, want) {
-		t.Fatalf("%s: got\n  %s\nwant\n  %s", what, strings.Join(got, "\n  "), strings.Join(want, "\n  "))
 	}
 }

@@ -191,12 +191,8 @@ func overSessions(t *testing.T, text string, lines []string, use func(k *kit)) {
 		w := nodetest.New(t, text, 2)
 		k := &kit{World: w, b: b, at: &counted{}}
 		plan := model.Plans[model.Ingestor](w.Graph)[0]
-		targets := make([]ingestor.Target, len(plan.Routes))
-		for i, r := range plan.Routes {
-			targets[i] = ingestor.Target{Relay: w.Target(r.Relay), Error: w.Target(r.Policy.Relay)}
-		}
 		k.in = ingestor.New(ingestor.Config{
-			Plan: plan, Targets: targets, Sources: host, Positions: k.at, Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
+			Plan: plan, Targets: w.Targets(&plan.Node), Sources: host, Positions: k.at, Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
 		})
 		stop := w.Upkeep()
 		defer func() {

@@ -62,7 +62,7 @@ func TestBadPayloadDropsItsOwnRow(t *testing.T) {
 		r := b.Reader("readings")
 		b.src.Size, b.src.End, b.src.Faulty = 6, true, map[int]string{5: "the line is longer than the limit"}
 		b.start()
-		wantRows(b.T, "rows", r.Rows(), row(1), row(3), row(6))
+		nodetest.WantRows(b.T, "rows", r.Rows(), row(1), row(3), row(6))
 		b.want(6, 0, ingestor.Finished)
 		o := b.in.Observe()
 		total := uint64(0)
@@ -80,7 +80,7 @@ func TestLineTheSourceCannotRead(t *testing.T) {
 		r := b.Reader("readings")
 		b.src.Faulty = map[int]string{2: "the line is longer than the limit"}
 		b.start()
-		wantRows(b.T, "rows", r.Rows(), row(1), row(3))
+		nodetest.WantRows(b.T, "rows", r.Rows(), row(1), row(3))
 		b.want(1, 1, ingestor.Running)
 		if b.Logs.Count("longer than the limit", "line 2, offset 20") != 1 {
 			b.T.Fatal(b.Logs)
@@ -107,7 +107,7 @@ func TestFailureBelongsToItsRouteAndDelivery(t *testing.T) {
 		if o := b.in.Observe(); o.Filtered != 1 || len(copies.Rows()) != 4 || b.Logs.Count("not acknowledged", "operation=set") != 1 { // the attempt after it is not told again
 			b.T.Fatalf("%+v, copies %q\n%s", o, copies.Rows(), b.Logs)
 		}
-		wantRows(b.T, "rows", r.Rows(), secret+"|"+nodetest.Null+"|4|10", "b|"+nodetest.Null+"|5|2")
+		nodetest.WantRows(b.T, "rows", r.Rows(), secret+"|"+nodetest.Null+"|4|10", "b|"+nodetest.Null+"|5|2")
 		set, decode := 0, 0
 		for _, row := range flaws.Rows() {
 			switch f := strings.Split(row, "|"); {
@@ -234,7 +234,7 @@ func TestErrorRecordCarriesTheAcknowledgement(t *testing.T) {
 		b.src.Size, b.src.End, b.src.Faulty = 4, true, map[int]string{4: "the line is longer than the limit"}
 		b.start()
 		b.pass(time.Second)
-		wantRows(b.T, "rows", r.Rows(), row(1), row(3))
+		nodetest.WantRows(b.T, "rows", r.Rows(), row(1), row(3))
 		b.want(1, 2, ingestor.Finished)
 		seen := flaws.Rows()
 		if len(seen) != 2 {
@@ -339,7 +339,7 @@ func TestLoggedLineBlocksTheSource(t *testing.T) {
 		if o := b.in.Observe(); o.BlockedWhy != "" || o.BlockedAt != nil {
 			b.T.Fatalf("%+v", o)
 		}
-		wantRows(b.T, "rows", r.Rows(), row(1), row(3), row(2))
+		nodetest.WantRows(b.T, "rows", r.Rows(), row(1), row(3), row(2))
 	})
 }
 
@@ -354,7 +354,7 @@ func TestNullTimestampIsAFailedAdmission(t *testing.T) {
 		if seen := r.Seen(); len(seen) != 1 || !slices.Equal(seen[0].Low, []int64{1577934245e9, 915148800e9 + 1}) || !slices.Equal(seen[0].Low, seen[0].High) {
 			b.T.Fatalf("%+v", seen)
 		}
-		wantRows(b.T, "second route", copies.Rows(), r.Rows()...)
+		nodetest.WantRows(b.T, "second route", copies.Rows(), r.Rows()...)
 		snapshot, _ := b.Clock.Snapshot()
 		seen := flaws.Seen()
 		if len(seen) != 1 || len(seen[0].Rows) != 2 {
@@ -398,7 +398,7 @@ func TestFilterAndItsFailures(t *testing.T) {
 		b.Reader("copies")
 		b.src.Size = 5
 		b.start()
-		wantRows(b.T, "rows", r.Rows(), "a|"+nodetest.Null+"|1|5")
+		nodetest.WantRows(b.T, "rows", r.Rows(), "a|"+nodetest.Null+"|1|5")
 		f := strings.Split(strings.Join(flaws.Rows(), ""), "|")
 		if len(flaws.Rows()) != 1 || f[1] != "evaluation" || f[2] != "filter_where" || f[4] != "2" || f[5] != "b" {
 			b.T.Fatalf("%q", flaws.Rows())
@@ -441,8 +441,8 @@ func TestBranchKeysByRow(t *testing.T) {
 			b.T.Fatalf("branches %v", got)
 		}
 		n := nodetest.Null
-		wantRows(b.T, "b", got[`{"bed":"b"}`], "b|"+n+"|1|1", "b|"+n+"|3|"+n, "b|"+n+"|4|1")
-		wantRows(b.T, "a", got[`{"bed":"a"}`], "a|"+n+"|2|"+n, "a|"+n+"|5|"+n)
+		nodetest.WantRows(b.T, "b", got[`{"bed":"b"}`], "b|"+n+"|1|1", "b|"+n+"|3|"+n, "b|"+n+"|4|1")
+		nodetest.WantRows(b.T, "a", got[`{"bed":"a"}`], "a|"+n+"|2|"+n, "a|"+n+"|5|"+n)
 		odd := map[string]int{}
 		for _, s := range numbers.Seen() {
 			odd[s.Key] += len(s.Rows)

@@ -59,7 +59,7 @@ func TestNextPartWaitsForTheDurablePosition(t *testing.T) {
 		b.pass(time.Millisecond)
 		b.wantPlan(2, "file-1", 8)
 		b.want(3, 0, ingestor.Running)
-		wantRows(b.T, "rows", r.Rows()[8:], row(11), row(12), row(13))
+		nodetest.WantRows(b.T, "rows", r.Rows()[8:], row(11), row(12), row(13))
 		// Everything is durable, so Finish reopens the source at once: prepare the next part first.
 		b.nextPart("file-2", "it was cut", good(21))
 		b.src.Finish(5)

@@ -27,15 +27,15 @@ func TestCollectReleasesEachInputAfterItsDuration(t *testing.T) {
 		b.Publish("more", bedA, nil, "x|1|3")
 		b.Publish("readings", bedA, nil, "x|1|4")
 		b.pass(399 * time.Millisecond)
-		wantRows(b.T, "early", copies.Rows())
-		if wantFate(b.T, first, false); first.Alive() < osclock.Mono().NS()-int64(200*time.Millisecond) || !b.j.Node().Busy() {
+		nodetest.WantRows(b.T, "early", copies.Rows())
+		if first.Want(b.T, false); first.Alive() < osclock.Mono().NS()-int64(200*time.Millisecond) || !b.j.Node().Busy() {
 			b.T.Fatal("collected rows are not kept alive")
 		}
 		b.pass(2 * time.Millisecond)
-		wantRows(b.T, "first input", copies.Rows(), "x|1|2", "x|1|4")
-		wantFate(b.T, first, true)
+		nodetest.WantRows(b.T, "first input", copies.Rows(), "x|1|2", "x|1|4")
+		first.Want(b.T, true)
 		b.pass(600 * time.Millisecond)
-		wantRows(b.T, "both inputs", copies.Rows(), "x|1|2", "x|1|4", "x|1|3")
+		nodetest.WantRows(b.T, "both inputs", copies.Rows(), "x|1|2", "x|1|4", "x|1|3")
 		if received := b.j.Observe().Received[0]; received.Batches != 1 || b.j.Node().Busy() {
 			b.T.Fatalf("%+v, busy %t", received, b.j.Node().Busy())
 		}
@@ -50,10 +50,10 @@ func TestCollectReleasesBySizeAndOnFlush(t *testing.T) {
 		b.Publish("readings", bedA, nil, large)
 		b.Publish("readings", bedA, nil, small)
 		b.pass(time.Millisecond)
-		wantRows(b.T, "by size", copies.Rows(), small, large)
+		nodetest.WantRows(b.T, "by size", copies.Rows(), small, large)
 		b.j.Flush()
 		b.pass(time.Millisecond)
-		wantRows(b.T, "flushed", copies.Rows(), small, large, small)
+		nodetest.WantRows(b.T, "flushed", copies.Rows(), small, large, small)
 	})
 }
 
@@ -76,9 +76,9 @@ func TestCollectKeepsOrderUnderBackpressureAndChange(t *testing.T) {
 		publish(3)
 		copies.Go()
 		b.pass(time.Millisecond)
-		wantRows(b.T, "copies", copies.Rows(), want...)
+		nodetest.WantRows(b.T, "copies", copies.Rows(), want...)
 		for _, f := range fates {
-			wantFate(b.T, f, true)
+			f.Want(b.T, true)
 		}
 	})
 }
@@ -102,7 +102,7 @@ func TestAbandonFailsCollectedRows(t *testing.T) {
 		b.j.Node().Close(errEnd)
 		b.j.Node().Abandon(errEnd)
 		b.pass(time.Millisecond)
-		wantFate(b.T, released, true, 0)
+		released.Want(b.T, true, 0)
 	})
 }
 
@@ -117,12 +117,12 @@ func TestCollectedBatchIsProcessedInPortions(t *testing.T) {
 			fates = append(fates, b.Publish("readings", bedA, nil, strings.Repeat("y", 40+i)+"|1|1"))
 		}
 		b.pass(2 * time.Second)
-		wantRows(b.T, "alarms", alarms.Rows(), want...)
+		nodetest.WantRows(b.T, "alarms", alarms.Rows(), want...)
 		if portions := b.j.Observe().Received[0].Batches; portions < 2 || portions >= 12 {
 			b.T.Fatalf("%d portions", portions)
 		}
 		for _, f := range fates {
-			wantFate(b.T, f, true)
+			f.Want(b.T, true)
 		}
 	})
 }

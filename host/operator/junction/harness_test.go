@@ -4,8 +4,6 @@ package junction_test
 
 import (
 	"errors"
-	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,17 +47,10 @@ func run(t *testing.T, lanes int, text string, use func(b *bench)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := nodetest.New(t, base+text, lanes)
 		plan := w.Graph.OfKind(ident.KindJunction)[0]
-		targets := make([]junction.Target, len(plan.Routes))
-		for i, r := range plan.Routes {
-			targets[i] = junction.Target{Relay: w.Target(r.Relay), Error: w.Target(r.Policy.Relay)}
-		}
 		j := junction.New(junction.Config{
-			Plan: plan, Targets: targets, Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
+			Plan: plan, Targets: w.Targets(plan), Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
 		})
-		for i, in := range plan.Inputs {
-			input := j.Node().Input(i)
-			input.Connect(w.Relays[in.Relay.Ref.Name].Attach(input, plan.Attached))
-		}
+		w.Connect(plan, j.Node())
 		stop := w.Upkeep(j.Node().Touch, func(int64) { j.Node().Scan() })
 		defer func() {
 			j.Node().Close(errEnd)
@@ -76,24 +67,4 @@ var errEnd = errors.New("the test is over")
 func (b *bench) pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
-}
-
-func wantRows(t testing.TB, what string, got []string, want ...string) {
-	t.Helper()
-	if !slices.Equal(got, want) {
-		t.Fatalf("%s: got\n  %s\nwant\n  %s", what, strings.Join(got, "\n  "), strings.Join(want, "\n  "))
-	}
-}
-
-// wantFate compares what became of a batch: whether it settled, and which rows failed.
-func wantFate(t testing.TB, f *nodetest.Fate, settled bool, failed ...int) {
-	t.Helper()
-	got := []int{}
-	for row := range f.Failed() {
-		got = append(got, row)
-	}
-	slices.Sort(got)
-	if f.Settled() != settled || !slices.Equal(got, append([]int{}, failed...)) {
-		t.Fatalf("settled %v, failed %v (%v); want %v, %v", f.Settled(), got, f.Failed(), settled, failed)
-	}
 }

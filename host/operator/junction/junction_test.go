@@ -30,18 +30,18 @@ func TestEveryRowIsOfferedToEveryRoute(t *testing.T) {
 		copies.Keep()
 		f := b.Publish("readings", bedA, nil, "x|0.5|1", "y|1.5|2", "z|2.5|3")
 		b.pass(time.Millisecond)
-		wantRows(b.T, "copies", copies.Rows(), "x|0.5|1", "y|1.5|2", "z|2.5|3")
+		nodetest.WantRows(b.T, "copies", copies.Rows(), "x|0.5|1", "y|1.5|2", "z|2.5|3")
 		got := alarms.Rows()
 		slices.Sort(got)
-		wantRows(b.T, "alarms", got, "a|1", "a|1", "a|2")
+		nodetest.WantRows(b.T, "alarms", got, "a|1", "a|1", "a|2")
 		for _, s := range append(alarms.Seen(), copies.Seen()...) {
 			if s.Key != `{"bed":"a"}` || !s.Tracked {
 				b.T.Fatalf("%+v", s)
 			}
 		}
-		wantFate(b.T, f, false)
+		f.Want(b.T, false)
 		copies.Let(nil)
-		wantFate(b.T, f, true)
+		f.Want(b.T, true)
 		o := b.j.Observe()
 		if o.Received[0].Rows != 3 || o.Sent[0].Rows != 2 || o.Sent[1].Rows != 3 || o.Sent[2].Rows != 1 || len(o.Rejected) != 0 {
 			b.T.Fatalf("%+v", o)
@@ -57,9 +57,9 @@ func TestRowsNobodyKeepsSucceed(t *testing.T) {
 		all := b.Publish("readings", bedA, nil, "x|0.5|3", "x|9|3")
 		some := b.Publish("readings", bedB, nil, "x|0.5|3", "x|2|3", "x|3|4", "x|9|3", "x|2|"+null)
 		b.pass(time.Millisecond)
-		wantRows(b.T, "copies", copies.Rows(), "x|2|3")
-		wantFate(b.T, all, true)
-		wantFate(b.T, some, true)
+		nodetest.WantRows(b.T, "copies", copies.Rows(), "x|2|3")
+		all.Want(b.T, true)
+		some.Want(b.T, true)
 		if marks := copies.Seen()[0].Low; !slices.Equal(marks, []int64{1}) {
 			b.T.Fatalf("watermark %v is not that of the row", marks)
 		}
@@ -75,8 +75,8 @@ func TestFailedPredicatesAreLoggedAndNotAcknowledged(t *testing.T) {
 		b.Reader("more")
 		f := b.Publish("readings", bedA, nil, "secret|1|1", "secret|1|0", "secret|1|2", "secret|1|100", "secret|1|3")
 		b.pass(time.Millisecond)
-		wantRows(b.T, "copies", copies.Rows(), "secret|1|1", "secret|1|3")
-		wantFate(b.T, f, true, 1, 2)
+		nodetest.WantRows(b.T, "copies", copies.Rows(), "secret|1|1", "secret|1|3")
+		f.Want(b.T, true, 1, 2)
 		if b.Logs.Count("not acknowledged", "operation=source_where", "name=watch", "rows=1") != 1 || b.Logs.Count("operation=filter_where") != 1 ||
 			strings.Contains(b.Logs.String(), "secret") {
 			b.T.Fatal(b.Logs)
@@ -101,11 +101,11 @@ func TestPoliciesOfRoutes(t *testing.T) {
 			alarms, copies := b.Reader("alarms"), b.Reader("copies")
 			f := b.Publish("readings", bedA, nil, "x|1|0", "y|1|5", "z|1|0")
 			b.pass(time.Millisecond)
-			wantRows(b.T, "alarms", alarms.Rows(), "y|2")
+			nodetest.WantRows(b.T, "alarms", alarms.Rows(), "y|2")
 			if len(copies.Rows()) != 3 {
 				b.T.Fatal("a row that failed in one route goes the other ways all the same")
 			}
-			wantFate(b.T, f, true, want...)
+			f.Want(b.T, true, want...)
 			if n := b.Logs.Count("operation=set", "rows=2"); (n == 1) != (policy == "LOG") {
 				b.T.Fatal(b.Logs)
 			}
@@ -125,7 +125,7 @@ func TestErrorRecordsStayInTheBranch(t *testing.T) {
 			flaws.Keep()
 			f := b.Publish("readings", bedA, []int64{70, 80, 90}, "secret|1|0", "y|1|5", "z|1|0")
 			b.pass(time.Millisecond)
-			wantFate(b.T, f, false)
+			f.Want(b.T, false)
 			seen := flaws.Seen()
 			if len(seen) != 1 || seen[0].Key != `{"bed":"a"}` || !slices.Equal(seen[0].Low, []int64{70, 90}) || !slices.Equal(seen[0].High, []int64{70, 90}) {
 				b.T.Fatalf("%+v", seen)
@@ -139,9 +139,9 @@ func TestErrorRecordsStayInTheBranch(t *testing.T) {
 			flaws.Let(fail)
 			b.pass(0)
 			if fail == nil {
-				wantFate(b.T, f, true)
+				f.Want(b.T, true)
 			} else {
-				wantFate(b.T, f, true, 0, 2)
+				f.Want(b.T, true, 0, 2)
 			}
 		})
 	}
@@ -151,7 +151,7 @@ func TestErrorRecordsStayInTheBranch(t *testing.T) {
 		b.Reader("copies")
 		f := b.Publish("readings", bedA, nil, "x|1|0", "y|1|5", "z|1|0")
 		b.pass(time.Millisecond)
-		wantFate(b.T, f, true, 0, 2)
+		f.Want(b.T, true, 0, 2)
 	})
 }
 
@@ -164,7 +164,7 @@ func TestErrorRecordThatFails(t *testing.T) {
 		flaws := b.Reader("flaws")
 		f := b.Publish("readings", bedA, nil, "x|0|0", "y|1|5", "z|3|0")
 		b.pass(time.Millisecond)
-		wantFate(b.T, f, true, 0)
+		f.Want(b.T, true, 0)
 		if rows := flaws.Rows(); len(rows) != 1 || !strings.HasSuffix(rows[0], "|z|"+null+"|2|"+null+"|"+null) {
 			b.T.Fatalf("%q", rows)
 		}
@@ -174,7 +174,7 @@ func TestErrorRecordThatFails(t *testing.T) {
 		flaws.Do(func() { flaws.Judge = func(nodetest.Seen) error { return errors.New("lost") } })
 		f = b.Publish("readings", bedA, nil, "x|0|0", "y|1|5", "z|3|0") // the record that was built carries its own row
 		b.pass(time.Millisecond)
-		wantFate(b.T, f, true, 0, 2)
+		f.Want(b.T, true, 0, 2)
 	})
 }
 
@@ -199,16 +199,16 @@ func TestBatchesOfABranchMerge(t *testing.T) {
 		if len(got) != 2 || got[0].Key != `{"bed":"a"}` || got[1].Key != `{"bed":"b"}` {
 			b.T.Fatalf("%+v", got)
 		}
-		wantRows(b.T, "a", got[0].Rows, "x|1|1", "x|2|4", "x|3|6")
-		wantRows(b.T, "b", got[1].Rows, "y|1|2")
+		nodetest.WantRows(b.T, "a", got[0].Rows, "x|1|1", "x|2|4", "x|3|6")
+		nodetest.WantRows(b.T, "b", got[1].Rows, "y|1|2")
 		if !slices.Equal(got[0].Low, []int64{5, 4, 9}) || !slices.Equal(got[1].High, []int64{6}) {
 			b.T.Fatalf("watermarks %+v", got)
 		}
 		copies.Let(errors.New("lost"))
 		b.pass(0)
-		wantFate(b.T, first, true, 0)
-		wantFate(b.T, second, true, 0, 2)
-		wantFate(b.T, other, true, 0)
+		first.Want(b.T, true, 0)
+		second.Want(b.T, true, 0, 2)
+		other.Want(b.T, true, 0)
 	})
 }
 
@@ -248,7 +248,7 @@ func TestRowsInAJunctionsBufferAreAlive(t *testing.T) {
 			b.T.Fatal("rows in a route are work")
 		}
 		b.pass(time.Second)
-		wantFate(b.T, f, true)
+		f.Want(b.T, true)
 	})
 }
 
@@ -295,14 +295,14 @@ func TestDetachedJunction(t *testing.T) {
 		alarms.Keep()
 		copies.Judge = func(nodetest.Seen) error { return errors.New("lost") }
 		f := b.Publish("readings", bedA, nil, "x|1|0", "y|1|5")
-		wantFate(b.T, f, true) // answered at fan-out
+		f.Want(b.T, true) // answered at fan-out
 		b.pass(time.Millisecond)
-		wantRows(b.T, "alarms", alarms.Rows(), "y|2")
+		nodetest.WantRows(b.T, "alarms", alarms.Rows(), "y|2")
 		if alarms.Seen()[0].Tracked || b.Logs.Count("operation=set") != 1 {
 			b.T.Fatal("a detached junction works and reports all the same")
 		}
 		alarms.Let(nil)
-		wantFate(b.T, f, true)
+		f.Want(b.T, true)
 	})
 }
 
@@ -330,9 +330,9 @@ func TestFullRelayHoldsTheJunctionBack(t *testing.T) {
 		}
 		copies.Go()
 		b.pass(time.Second)
-		wantRows(b.T, "order", copies.Rows(), want...)
+		nodetest.WantRows(b.T, "order", copies.Rows(), want...)
 		for _, f := range fates {
-			wantFate(b.T, f, true)
+			f.Want(b.T, true)
 		}
 		if b.j.Node().Busy() {
 			b.T.Fatal("busy with nothing")
@@ -360,7 +360,7 @@ func TestAbandonFailsWhatIsHeld(t *testing.T) {
 		alarms.Go()
 		b.pass(3 * time.Hour)
 		for i, f := range fates {
-			wantFate(b.T, f, true, 0)
+			f.Want(b.T, true, 0)
 			if why := f.Failed()[0]; i < 4 && !strings.Contains(why, errEnd.Error()) {
 				b.T.Fatalf("batch %d: %s", i, why)
 			}
@@ -374,7 +374,7 @@ func TestMissingClockFailsTheBatch(t *testing.T) {
 		b.Clock.End()
 		f := b.Publish("readings", bedA, nil, "x|1|1")
 		b.pass(time.Millisecond)
-		wantFate(b.T, f, true, 0)
+		f.Want(b.T, true, 0)
 		if len(copies.Rows()) != 0 {
 			b.T.Fatal("worked without a clock")
 		}

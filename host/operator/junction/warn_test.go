@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/nervix-go/nervix/host/operator/nodetest"
 )
 
 func TestFailingFilterFollowsRoutePolicies(t *testing.T) {
@@ -31,8 +33,8 @@ func TestFailingFilterFollowsRoutePolicies(t *testing.T) {
 				b.Reader("more")
 				f := b.Publish("readings", bedA, nil, "x|1|1", "bad|1|0", "z|1|100")
 				b.pass(time.Millisecond)
-				wantRows(b.T, text, copies.Rows(), "x|1|1")
-				wantFate(b.T, f, true, c.failed...)
+				nodetest.WantRows(b.T, text, copies.Rows(), "x|1|1")
+				f.Want(b.T, true, c.failed...)
 				counts, records := b.j.Counts(), flaws.Rows()
 				got := []int{int(counts.Warned), b.Logs.Count("row skipped", operation), b.Logs.Count("not acknowledged"), len(records)}
 				if want := []int{c.warned, c.warned, c.logged, c.records}; !slices.Equal(got, want) {
@@ -55,7 +57,7 @@ func TestWarningsAreLimitedPerRouteAndMinute(t *testing.T) {
 		skip := func(rows int) {
 			f := b.Publish("readings", bedA, nil, slices.Repeat([]string{"secret|1|0"}, rows)...)
 			b.pass(time.Millisecond)
-			wantFate(b.T, f, true)
+			f.Want(b.T, true)
 		}
 		wantLines := func(want int, words ...string) {
 			if got := b.Logs.Count(words...); got != want {

@@ -3,8 +3,11 @@
 package nodetest
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"sync"
+	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -373,4 +376,21 @@ func (w *World) Record(schema *arrow.Schema, rows []string) arrow.RecordBatch {
 		}
 	}
 	return b.NewRecordBatch()
+}
+
+// WantRows ends the test unless got equals want. what names the rows in the message.
+func WantRows(t testing.TB, what string, got []string, want ...string) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Fatalf("%s: got\n  %s\nwant\n  %s", what, strings.Join(got, "\n  "), strings.Join(want, "\n  "))
+	}
+}
+
+// Want ends the test unless the batch is settled as given, and exactly the given rows have failed.
+func (f *Fate) Want(t testing.TB, settled bool, failed ...int) {
+	t.Helper()
+	got := slices.Sorted(maps.Keys(f.Failed()))
+	if f.Settled() != settled || !slices.Equal(got, failed) {
+		t.Fatalf("settled %v, failed %v (%v); want %v, %v", f.Settled(), got, f.Failed(), settled, failed)
+	}
 }

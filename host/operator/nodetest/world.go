@@ -25,7 +25,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
@@ -45,14 +45,7 @@ func Graph(t testing.TB, text string) *model.Graph {
 // Definitions parses NSPL definitions and fills in their defaults.
 func Definitions(t testing.TB, text string) []ast.Definition {
 	t.Helper()
-	parsed, faults := parse.Text(text)
-	if len(faults) > 0 {
-		t.Fatalf("the text of the test: %v", faults)
-	}
-	out := make([]ast.Definition, len(parsed))
-	for i, p := range parsed {
-		out[i] = p.Stmt.(ast.Definition)
-	}
+	out := nspltest.Parse[ast.Definition](t, text)
 	all := catalog.New(Domain, out)
 	for i, def := range out {
 		out[i] = model.Expand(all, def)
@@ -126,6 +119,23 @@ func (w *World) Target(plan *model.Relay) runtime.Target {
 		return nil
 	}
 	return w.Relays[plan.Ref.Name]
+}
+
+// Targets returns the relays that the routes of an operator publish to.
+func (w *World) Targets(plan *model.Node) []runtime.Targets {
+	targets := make([]runtime.Targets, len(plan.Routes))
+	for i, r := range plan.Routes {
+		targets[i] = runtime.Targets{Relay: w.Target(r.Relay), Error: w.Target(r.Policy.Relay)}
+	}
+	return targets
+}
+
+// Connect attaches the inputs of an operator to their relays.
+func (w *World) Connect(plan *model.Node, node *runtime.Node) {
+	for i, in := range plan.Inputs {
+		input := node.Input(i)
+		input.Connect(w.Relays[in.Relay.Ref.Name].Attach(input, plan.Attached))
+	}
 }
 
 // Close ends relays and lanes, and fails the test if column memory is left.

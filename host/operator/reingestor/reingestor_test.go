@@ -41,12 +41,9 @@ func run(t *testing.T, text string, use func(*testing.T, *nodetest.World, *Reing
 		w := nodetest.New(t, graph+text, 4)
 		defer w.Close()
 		s := runtime.Setup{Plan: w.Graph.Nodes[0], Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log}
-		for _, route := range s.Plan.Routes {
-			s.Targets = append(s.Targets, runtime.Targets{Relay: w.Target(route.Relay), Error: w.Target(route.Policy.Relay)})
-		}
+		s.Targets = w.Targets(s.Plan)
 		r := New(s)
-		input := r.Node().Input(0)
-		input.Connect(w.Relays[s.Plan.Inputs[0].Relay.Ref.Name].Attach(input, true))
+		w.Connect(s.Plan, r.Node())
 		use(t, w, r)
 	})
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // packedSize makes three states enough for a pack.
@@ -65,10 +66,10 @@ func TestPacksAreReusedAndFreed(t *testing.T) {
 			t.Fatalf("%d bytes in packs in format %d, want %d in %d", got, s.Format(), states*packedSize, format)
 		}
 	}
-	must(t, putTogether(s, 1, 0, 1))
+	require.NoError(t, putTogether(s, 1, 0, 1))
 	wantPacked(0, formatCheckpoints)
 	for revision := range uint64(8) {
-		must(t, putTogether(s, revision+2, 0, 1, 2, 3))
+		require.NoError(t, putTogether(s, revision+2, 0, 1, 2, 3))
 	}
 	wantCode(t, putTogether(s, 9, 0, 1, 2, 3), fault.StateStale)
 	wantPacked(8, formatPacks)
@@ -78,14 +79,14 @@ func TestPacksAreReusedAndFreed(t *testing.T) {
 	wantPacked(4, formatPacks)
 
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: reserveBytes / 2})
-	must(t, sweepBranches(s, 0, 1, 3))
+	require.NoError(t, sweepBranches(s, 0, 1, 3))
 	wantPacked(1, formatPacks)
 	wantStored(t, s, branchKey(2), versionOf(2, 9))
 	// A stamp that changed with the storage would look like a conflict between replicas.
 	if page, err := s.ListRecords(whole("shop"), nil); len(page) != 1 || page[0].Stamp != (Stamp{Revision: 9}) {
 		t.Errorf("listed %v, %v", page, err)
 	}
-	must(t, sweepBranches(s, 2))
+	require.NoError(t, sweepBranches(s, 2))
 	wantPacked(0, formatPacks)
 }
 
@@ -95,9 +96,9 @@ func TestIdleStatesDoNotPinPacks(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
 	for i := range rounds {
-		must(t, putTogether(s, uint64(i+1), 0, 1, 2, 3, 4, 100+i, 5, 6, 7, 8, 9))
+		require.NoError(t, putTogether(s, uint64(i+1), 0, 1, 2, 3, 4, 100+i, 5, 6, 7, 8, 9))
 		// Wait for a reclaim that the round may have queued.
-		must(t, await(func(done func(error)) {
+		require.NoError(t, await(func(done func(error)) {
 			s.checkpoints.enter(&request{queue: &s.checkpoints.sweeps, run: func([]byte) error { return nil }, done: done})
 		}))
 	}
@@ -115,20 +116,20 @@ func TestIdleStatesDoNotPinPacks(t *testing.T) {
 func TestCorruptPacks(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
-	must(t, putTogether(s, 1, 0, 1, 2))
-	must(t, putTogether(s, 1, 3, 4, 5))
+	require.NoError(t, putTogether(s, 1, 0, 1, 2))
+	require.NoError(t, putTogether(s, 1, 3, 4, 5))
 	mustClose(t, s)
 	write(t, fs, checkpointDir+"/"+packName(1), string(versionOf(0, 1).State)+strings.Repeat("x", packedSize+9))
-	must(t, fs.Remove(checkpointsPath+"/"+packName(2)))
+	require.NoError(t, fs.Remove(checkpointsPath+"/"+packName(2)))
 	s = mustOpen(t, fs)
 	defer mustClose(t, s)
 	wantStored(t, s, branchKey(0), versionOf(0, 1))
-	must(t, sweepBranches(s, 0))
+	require.NoError(t, sweepBranches(s, 0))
 	for b := 1; b <= 5; b++ {
 		_, err := get(s, branchKey(b))
 		wantCode(t, err, fault.StateUnreadable)
 	}
-	must(t, putTogether(s, 2, 1, 2, 3, 4, 5))
+	require.NoError(t, putTogether(s, 2, 1, 2, 3, 4, 5))
 	wantStored(t, s, branchKey(4), versionOf(4, 2))
 }
 
@@ -144,7 +145,7 @@ func TestOnlyDamageIsCorruption(t *testing.T) {
 			}
 			return nil
 		})))
-		must(t, putTogether(s, 1, 0, 1, 2))
+		require.NoError(t, putTogether(s, 1, 0, 1, 2))
 		failing.Store(true)
 		_, err := get(s, branchKey(0))
 		wantCode(t, err, fault.StateUnreadable)

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const checkpointsPath = storeDir + "/" + checkpointDir
@@ -44,13 +45,6 @@ func get(s *Store, p operator.StateKey) (c operator.Checkpoint, err error) {
 		s.GetCheckpoint(p, func(got operator.Checkpoint, err error) { c = got; done(err) })
 	})
 	return c, err
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func wantCode(t *testing.T, err error, code fault.Code) {
@@ -85,13 +79,13 @@ func TestCheckpointsOfEverySize(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
 	wantStored(t, s, branchKey(0), operator.Checkpoint{})
-	must(t, await(func(done func(error)) { s.DeleteCheckpoint(branchKey(0), done) }))
+	require.NoError(t, await(func(done func(error)) { s.DeleteCheckpoint(branchKey(0), done) }))
 	if s.Format() != 1 || onDisk(fs, "") != 0 {
 		t.Fatal("the store changed before its first checkpoint")
 	}
 	for i, size := range []int{8, 0, inlineBytes, inlineBytes + 1, roundBytes + 9, 1, inlineBytes + 1, 0} {
 		c, inFiles := saved(uint64(i+1), size), 0
-		must(t, put(s, branchKey(0), c))
+		require.NoError(t, put(s, branchKey(0), c))
 		wantCode(t, put(s, branchKey(0), c), fault.StateStale)
 		if size > inlineBytes {
 			inFiles = size
@@ -116,7 +110,7 @@ func TestEveryFieldOfAStateKeyCounts(t *testing.T) {
 	// req: W-131 half: persisted and restored; there are no replicas
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
-	must(t, put(s, branchKey(0), saved(1<<40, 8)))
+	require.NoError(t, put(s, branchKey(0), saved(1<<40, 8)))
 	var p operator.StateKey
 	for _, change := range []func(){
 		func() { p.Domain, p.Processor = "sho", "pp" }, func() { p.Processor = "q" }, func() { p.DomainCreated++ }, func() { p.Created++ },
@@ -144,7 +138,7 @@ func TestRoundsOfCheckpoints(t *testing.T) {
 			return nil
 		})))
 		s.checkpoints.rounds.work = func(round []*request) error { commits.Add(1); return s.checkpoints.commit(round) }
-		must(t, put(s, branchKey(0), saved(1, 1)))
+		require.NoError(t, put(s, branchKey(0), saved(1, 1)))
 		stall.Store(true)
 		for i := range 101 {
 			s.PutCheckpoint(branchKey(i), saved(2, size), func(err error) {
@@ -182,7 +176,7 @@ func TestRequestsForOneKeyKeepTheirOrder(t *testing.T) {
 	s.DeleteCheckpoint(branchKey(0), done)
 	wantStored(t, s, branchKey(0), operator.Checkpoint{})
 	s.PutCheckpoint(branchKey(1), saved(1, 2*inlineBytes), done)
-	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(operator.StateKey) bool { return true }, done) }))
+	require.NoError(t, await(func(done func(error)) { s.SweepCheckpoints(func(operator.StateKey) bool { return true }, done) }))
 	wantStored(t, s, branchKey(1), operator.Checkpoint{})
 }
 
@@ -195,7 +189,7 @@ func TestTheReserveOfTheDisk(t *testing.T) {
 		for _, size := range []int{8, inlineBytes + 1} {
 			n++
 			fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: total, AvailBytes: reserve + 1<<20})
-			must(t, put(s, branchKey(n), saved(1, size)))
+			require.NoError(t, put(s, branchKey(n), saved(1, size)))
 			fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: total, AvailBytes: reserve - 1})
 			wantCode(t, put(s, branchKey(n), saved(2, size)), fault.StateDiskFull)
 			wantStored(t, s, branchKey(n), saved(1, size))
@@ -209,23 +203,23 @@ func TestTheReserveHasRoomForACompaction(t *testing.T) {
 	s := mustOpen(t, fs)
 	defer mustClose(t, s)
 	for i := range 8 {
-		must(t, put(s, branchKey(i), saved(1, 512<<10)))
+		require.NoError(t, put(s, branchKey(i), saved(1, 512<<10)))
 	}
-	must(t, s.checkpoints.db.Load().Flush())
+	require.NoError(t, s.checkpoints.db.Load().Flush())
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: (256 + 3) << 20})
 	wantCode(t, put(s, branchKey(0), saved(2, 8)), fault.StateDiskFull)
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: (256 + 5) << 20})
-	must(t, put(s, branchKey(0), saved(2, 8)))
+	require.NoError(t, put(s, branchKey(0), saved(2, 8)))
 }
 
 // An open iterator keeps replaced tables on the disk.
 func TestASweepHoldsNoTables(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
-	must(t, put(s, branchKey(0), saved(1, 8)))
+	require.NoError(t, put(s, branchKey(0), saved(1, 8)))
 	db := s.checkpoints.db.Load()
-	must(t, db.Flush())
-	must(t, await(func(done func(error)) {
+	require.NoError(t, db.Flush())
+	require.NoError(t, await(func(done func(error)) {
 		s.SweepCheckpoints(func(operator.StateKey) bool {
 			if n := db.Metrics().TableIters; n > 0 {
 				t.Errorf("%d tables are held", n)
@@ -246,13 +240,13 @@ func TestASweepFreesAFullDisk(t *testing.T) {
 	written.Wait()
 	kept := branchKey(0)
 	kept.Generation++
-	must(t, put(s, kept, saved(1, 9)))
-	must(t, put(s, branchKey(7), saved(2, inlineBytes+1)))
+	require.NoError(t, put(s, kept, saved(1, 9)))
+	require.NoError(t, put(s, branchKey(7), saved(2, inlineBytes+1)))
 	mustClose(t, s)
 	before := onDisk(fs, ".sst")
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 1 << 20})
 	s = mustOpen(t, fs)
-	must(t, await(func(done func(error)) { s.SweepCheckpoints(func(p operator.StateKey) bool { return p != kept }, done) }))
+	require.NoError(t, await(func(done func(error)) { s.SweepCheckpoints(func(p operator.StateKey) bool { return p != kept }, done) }))
 	wantStored(t, s, kept, saved(1, 9))
 	wantStored(t, s, branchKey(1499), operator.Checkpoint{})
 	mustClose(t, s)
@@ -266,23 +260,23 @@ func TestDamagedCheckpoints(t *testing.T) {
 	fs := vfs.NewMem()
 	s := mustOpen(t, fs)
 	for i := range 4 {
-		must(t, put(s, branchKey(i), saved(1, inlineBytes+1)))
+		require.NoError(t, put(s, branchKey(i), saved(1, inlineBytes+1)))
 	}
 	write(t, fs, checkpointDir+"/"+fileName(1), strings.Repeat("x", inlineBytes+1))
 	write(t, fs, checkpointDir+"/"+fileName(2), "short")
-	must(t, fs.Remove(checkpointsPath+"/"+fileName(3)))
+	require.NoError(t, fs.Remove(checkpointsPath+"/"+fileName(3)))
 	for i := range 3 {
 		_, err := get(s, branchKey(i))
 		wantCode(t, err, fault.StateUnreadable)
-		must(t, await(func(done func(error)) { s.DeleteCheckpoint(branchKey(i), done) }))
+		require.NoError(t, await(func(done func(error)) { s.DeleteCheckpoint(branchKey(i), done) }))
 	}
 	wantStored(t, s, branchKey(3), saved(1, inlineBytes+1))
 	mustClose(t, s)
-	must(t, fs.RemoveAll(checkpointsPath))
+	require.NoError(t, fs.RemoveAll(checkpointsPath))
 	for range 2 { // missing, then empty
 		_, err := Open(storeDir, options(fs))
 		wantCode(t, err, fault.DaemonDamaged)
-		must(t, fs.MkdirAll(checkpointsPath, 0o700))
+		require.NoError(t, fs.MkdirAll(checkpointsPath, 0o700))
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // tableHookFS calls a function, once it is set, before each sstable is created.
@@ -31,7 +33,7 @@ func (fs *tableHookFS) Create(name string, category vfs.DiskWriteCategory) (vfs.
 func TestClosingDoesNotCancelCompaction(t *testing.T) {
 	requireFinishes := func(t *testing.T, db *pebble.DB, key []byte, compact func()) {
 		t.Helper()
-		must(t, db.Set(key, nil, pebble.NoSync))
+		require.NoError(t, db.Set(key, nil, pebble.NoSync))
 		before := db.Metrics().Compact.Count
 		compact()
 		if db.Metrics().Compact.Count == before {
@@ -43,7 +45,7 @@ func TestClosingDoesNotCancelCompaction(t *testing.T) {
 		fs := &tableHookFS{FS: vfs.NewMem()}
 		s := mustOpen(t, fs)
 		defer mustClose(t, s)
-		must(t, put(s, branchKey(1), saved(1, 10)))
+		require.NoError(t, put(s, branchKey(1), saved(1, 10)))
 		d, key := s.checkpoints, append(partPrefix(partEntry), "key"...)
 		fs.hook.Store(&d.beginClosing)
 		requireFinishes(t, d.db.Load(), valueKey(key), func() {

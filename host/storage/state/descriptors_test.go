@@ -12,6 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestStoreWaitsForFileDescriptors(t *testing.T) {
@@ -30,7 +32,7 @@ func TestStoreWaitsForFileDescriptors(t *testing.T) {
 		return nil
 	})))
 	defer s.Close()
-	must(t, put(s, branchKey(0), saved(1, 2*inlineBytes)))
+	require.NoError(t, put(s, branchKey(0), saved(1, 2*inlineBytes)))
 	wait(t, s.PutPosition(key(0, 1, 0), position(1)))
 }
 
@@ -47,14 +49,14 @@ func (r renameOnlyFS) ReuseForWrite(from, to string, _ vfs.DiskWriteCategory) (v
 func TestRecycledLogIsOpenedAgain(t *testing.T) {
 	files := retryingFS{renameOnlyFS{vfs.NewMem()}, slog.New(slog.DiscardHandler)}
 	f, err := files.Create("1.log", vfs.WriteCategoryUnspecified)
-	must(t, err)
-	must(t, f.Close())
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
 
 	f, err = files.ReuseForWrite("1.log", "2.log", vfs.WriteCategoryUnspecified)
-	must(t, err)
-	must(t, f.Close())
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
 	names, err := files.List("")
-	must(t, err)
+	require.NoError(t, err)
 	if !slices.Equal(names, []string{"2.log"}) {
 		t.Errorf("the files are %q", names)
 	}

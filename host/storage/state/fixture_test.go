@@ -6,29 +6,16 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"os"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"go.uber.org/goleak"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/leaks"
 )
 
 func TestMain(m *testing.M) {
-	code := m.Run()
-	err := goleak.Find()
-	for range 60 { // what a store or a log ends after its Close takes its time on a slow machine
-		if code != 0 || err == nil {
-			break
-		}
-		err = goleak.Find()
-	}
-	if code == 0 && err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
+	leaks.Exit(m.Run())
 }
 
 const storeDir = "data/state"

@@ -9,20 +9,15 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
-
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
 
 // dedupLoad adds keys as a deduplicator does, with one commit in flight.
 type dedupLoad struct {
@@ -89,13 +84,13 @@ func BenchmarkKeyedInsert(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer s.Close()
-	l, began := newDedupLoad(b, s, false), cpuTime()
+	l, began := newDedupLoad(b, s, false), usage.CPUTime()
 	for i := range b.N {
 		l.insert(i)
 	}
 	l.commit()
 	l.commit()
-	b.ReportMetric(float64(cpuTime()-began)/float64(b.N), "cpu-ns/key")
+	b.ReportMetric(float64(usage.CPUTime()-began)/float64(b.N), "cpu-ns/key")
 }
 
 // BenchmarkKeyedTimers holds each row behind two timers in one of 1,000 branches, as a reorderer does.
@@ -107,7 +102,7 @@ func BenchmarkKeyedTimers(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer s.Close()
-	l, began := newDedupLoad(b, s, true), cpuTime()
+	l, began := newDedupLoad(b, s, true), usage.CPUTime()
 	var branches [round]keyed.Branch
 	for i := range branches {
 		branches[i] = l.tables.Open(numberedKey(i))
@@ -139,7 +134,7 @@ func BenchmarkKeyedTimers(b *testing.B) {
 			l.commit()
 		}
 	}
-	b.ReportMetric(float64(cpuTime()-began)/float64(b.N), "cpu-ns/row")
+	b.ReportMetric(float64(usage.CPUTime()-began)/float64(b.N), "cpu-ns/row")
 }
 
 func numberedKey(i int) *batch.Key {
@@ -162,9 +157,9 @@ func TestManyKeysUnderAMemoryLimit(t *testing.T) {
 		t.Run(shape, func(t *testing.T) {
 			dir := t.TempDir()
 			s, err := Open(dir, Options{KeyedMemory: limit})
-			must(t, err)
+			require.NoError(t, err)
 			defer mustClose(t, s)
-			l, began := newDedupLoad(t, s, shape == "branches"), cpuTime()
+			l, began := newDedupLoad(t, s, shape == "branches"), usage.CPUTime()
 			report := func(phase string) (disk int64) {
 				l.commit()
 				l.commit()
@@ -173,8 +168,8 @@ func TestManyKeysUnderAMemoryLimit(t *testing.T) {
 				runtime.ReadMemStats(&m)
 				disk = tableBytesIn(dir)
 				t.Logf("%s: %v CPU, heap %d MiB, peak of tables %d MiB, disk %d MiB, %+v",
-					phase, cpuTime()-began, m.HeapAlloc>>20, l.peak>>20, disk>>20, l.tables.Stats())
-				began = cpuTime()
+					phase, usage.CPUTime()-began, m.HeapAlloc>>20, l.peak>>20, disk>>20, l.tables.Stats())
+				began = usage.CPUTime()
 				return disk
 			}
 			for i := range keys {

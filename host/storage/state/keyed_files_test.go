@@ -18,6 +18,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // large returns a value whose delta is written to a file. wantGroups shows ten of its bytes.
@@ -43,10 +44,10 @@ func wantDeltaFiles(t *testing.T, fs vfs.FS, n int) {
 
 func overwrite(t *testing.T, fs vfs.FS, path string, data []byte) {
 	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = f.Write(slices.Clone(data))
-	must(t, err)
-	must(t, f.Close())
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
 }
 
 func TestLargeDeltasSurvivePowerLoss(t *testing.T) {
@@ -140,7 +141,7 @@ func TestLargeDeltasOfOneRoundAreReadBack(t *testing.T) {
 		})), 0)
 		defer mustClose(t, s)
 		logs, err := s.OpenKeyed(t.Context(), counter, 1)
-		must(t, err)
+		require.NoError(t, err)
 		// The second and third deltas queue up while the first is written.
 		done := make(chan error, 3)
 		for group, value := range []string{"a", "b", "c"} {
@@ -150,7 +151,7 @@ func TestLargeDeltasOfOneRoundAreReadBack(t *testing.T) {
 		}
 		close(resume)
 		for range cap(done) {
-			must(t, <-done)
+			require.NoError(t, <-done)
 		}
 		wantGroups(t, s, counter, "0=aaaaaaaaaa 1=bbbbbbbbbb 2=cccccccccc")
 	})
@@ -185,7 +186,7 @@ func TestDamagedFileOfDeltasIsRejected(t *testing.T) {
 			intact, _ := fs.UnsafeGetFileDataBuffer(path)
 			intact = slices.Clone(intact)
 			if damage == nil {
-				must(t, fs.Remove(path))
+				require.NoError(t, fs.Remove(path))
 			} else {
 				overwrite(t, fs, path, damage(slices.Clone(intact)))
 			}
@@ -224,10 +225,10 @@ func TestFileOfDeltasLastsAsLongAsItIsNeeded(t *testing.T) {
 
 	putGroups(t, mustTables(t, s, other), large("c"), 0)
 	snapshot, err := s.Snapshot(counter.Ref.Domain)
-	must(t, err)
-	must(t, await(func(done func(error)) { s.SweepKeyed(func(keyed.ID) bool { return true }, done) }))
+	require.NoError(t, err)
+	require.NoError(t, await(func(done func(error)) { s.SweepKeyed(func(keyed.ID) bool { return true }, done) }))
 	var values []string
-	must(t, snapshot.Entries(other, func(_, value []byte) error {
+	require.NoError(t, snapshot.Entries(other, func(_, value []byte) error {
 		values = append(values, string(value))
 		return nil
 	}))
@@ -267,11 +268,11 @@ func TestOneMergeForEachFullSetOfDeltas(t *testing.T) {
 		s := openKeyedStore(t, fs, 16*full*largeRoundBytes)
 		defer mustClose(t, s)
 		logs, err := s.OpenKeyed(t.Context(), counter, 1)
-		must(t, err)
+		require.NoError(t, err)
 		unlock := s.keyed.lock()
 		for i := range byte(full + 2) {
 			delta := keyed.AppendEntry(nil, []byte{i, 0, 0}, []byte(large("a")))
-			must(t, await(func(done func(error)) { logs[0].Append(delta, done) }))
+			require.NoError(t, await(func(done func(error)) { logs[0].Append(delta, done) }))
 			synctest.Wait()
 		}
 		unlock()
@@ -289,7 +290,7 @@ func TestFirstDeltaRaisesFormat5(t *testing.T) {
 	putGroups(t, mustTables(t, s, counter), "a", 0)
 	header := slices.Clone(s.mu.header)
 	header[8] = 5
-	must(t, s.db.Set(headerKey, header, nil))
+	require.NoError(t, s.db.Set(headerKey, header, nil))
 	mustClose(t, s)
 	s = openKeyedStore(t, fs, 0)
 	defer mustClose(t, s)
@@ -308,7 +309,7 @@ func TestStreamWithAReaderAddsNothingToFiles(t *testing.T) {
 	tables := mustTables(t, s, counter)
 	putGroups(t, tables, "a", 0)
 	reader, err := s.ReadKeyed(counter, Stamp{})
-	must(t, err)
+	require.NoError(t, err)
 	putGroups(t, tables, large("b"), 1)
 	wantDeltaFiles(t, fs, 0)
 	reader.Close()
@@ -359,6 +360,6 @@ func TestLargeMergeSurvivesPowerLossAndCompaction(t *testing.T) {
 	next := openKeyedStore(t, fs.CrashClone(vfs.CrashCloneCfg{}), 0)
 	defer mustClose(t, next)
 	wantGroups(t, next, counter, want)
-	must(t, next.keyed.db.Load().Compact(t.Context(), slotKey(keyedMerged, 0), slotKey(keyedMerged, 9), false))
+	require.NoError(t, next.keyed.db.Load().Compact(t.Context(), slotKey(keyedMerged, 0), slotKey(keyedMerged, 9), false))
 	wantGroups(t, next, counter, want)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // groupKey is the key of the entry that putGroups sets.
@@ -26,14 +27,14 @@ func TestImportTakesEffectAtItsCommit(t *testing.T) {
 			putGroups(t, mustTables(t, s, counter), "old", 0, 3)
 			before := s.KeyedHeads(shopScope)[counter]
 			im, err := s.ImportKeyed(counter, 7)
-			must(t, err)
-			must(t, im.Add(groupKey(1), []byte(strings.Repeat("a", 2<<20))))
-			must(t, im.w.table.ingest()) // as after maxMergeBytes
-			must(t, im.Add(groupKey(2), []byte("b")))
+			require.NoError(t, err)
+			require.NoError(t, im.Add(groupKey(1), []byte(strings.Repeat("a", 2<<20))))
+			require.NoError(t, im.w.table.ingest()) // as after maxMergeBytes
+			require.NoError(t, im.Add(groupKey(2), []byte("b")))
 
 			want, stamp := "0=old 3=old", before
 			if end == "commit" {
-				must(t, im.Commit())
+				require.NoError(t, im.Commit())
 				want, stamp = "1=aaaaaaaaaa 2=b", Stamp{OwnerEpoch: 7, Revision: before.Revision + 1}
 			}
 			left := fs.CrashClone(vfs.CrashCloneCfg{})
@@ -51,7 +52,7 @@ func TestImportTakesEffectAtItsCommit(t *testing.T) {
 
 			synctest.Wait()
 			names, err := left.List(s.keyed.dir)
-			must(t, err)
+			require.NoError(t, err)
 			unfinished := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, ingestPrefix) })
 			if size := keyedTableBytes(left); unfinished || end != "commit" && size > 1<<20 {
 				t.Errorf("%s: the tables have %d bytes, and the files are %v", end, size, names)
@@ -66,9 +67,9 @@ func TestImportRejectsBadKeysAndAFullDisk(t *testing.T) {
 	defer mustClose(t, s)
 	addSecond := func(key, value []byte, full bool) error {
 		im, err := s.ImportKeyed(counter, 0)
-		must(t, err)
+		require.NoError(t, err)
 		defer im.Close()
-		must(t, im.Add(groupKey(1), nil))
+		require.NoError(t, im.Add(groupKey(1), nil))
 		fs.full.Store(full)
 		return im.Add(key, value)
 	}

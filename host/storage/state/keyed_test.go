@@ -26,6 +26,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var (
@@ -56,7 +57,7 @@ func openTables(s *Store, id keyed.ID, lanes int) (all []*keyed.Tables, _ error)
 func mustTables(t *testing.T, s *Store, id keyed.ID) *keyed.Tables {
 	t.Helper()
 	all, err := openTables(s, id, 1)
-	must(t, err)
+	require.NoError(t, err)
 	return all[0]
 }
 
@@ -74,7 +75,7 @@ func putGroups(t *testing.T, tables *keyed.Tables, value string, groups ...uint8
 	for _, g := range groups {
 		tables.Put(keyed.Shared(g), 0, nil, []byte(value))
 	}
-	must(t, commitTables(tables))
+	require.NoError(t, commitTables(tables))
 }
 
 func wantGroups(t *testing.T, s *Store, id keyed.ID, want string) {
@@ -187,7 +188,7 @@ func keyedCrash(t *testing.T, r *rand.Rand, fs *vfs.MemFS, promised *[testGroups
 	})), []int64{256 << 10, 8 << 20}[r.IntN(2)])
 	lanes := 1 + r.IntN(3)
 	all, err := openTables(s, counter, lanes)
-	must(t, err)
+	require.NoError(t, err)
 	fuse.Store(1 + r.Int64N(400))
 	var work sync.WaitGroup
 	for lane, tables := range all {
@@ -227,7 +228,7 @@ func TestOnlyKeyedStateRaisesTheFormat(t *testing.T) {
 	s := openKeyedStore(t, fs, 0)
 	defer mustClose(t, s)
 	tables := mustTables(t, s, counter)
-	must(t, commitTables(tables))
+	require.NoError(t, commitTables(tables))
 	if _, err := fs.Stat("state/" + keyedDir); err == nil || s.Format() != 1 || len(s.KeyedIDs()) != 0 {
 		t.Fatalf("without a delta: format %d, directory error %v", s.Format(), err)
 	}
@@ -270,11 +271,11 @@ func TestDamagedOrNewerKeyedStateIsRefused(t *testing.T) {
 			putGroups(t, tables, "a", 0)
 			putGroups(t, tables, "b", 1)
 			if c.before != nil {
-				must(t, c.before(s))
+				require.NoError(t, c.before(s))
 			}
 			mustClose(t, s)
 			if c.after != nil {
-				must(t, c.after(fs))
+				require.NoError(t, c.after(fs))
 			}
 			_, err := Open("state", Options{FS: fs})
 			wantCode(t, err, c.code)
@@ -289,13 +290,13 @@ func TestKeyedStateThatIsBehindThePositionsIsRefused(t *testing.T) {
 	s := openKeyedStore(t, fs, 0)
 	defer mustClose(t, s)
 	putGroups(t, mustTables(t, s, counter), "a", 0)
-	must(t, s.PutMark(shopScope.ShardID, Mark{Seen: 1}).Wait(t.Context()))
+	require.NoError(t, s.PutMark(shopScope.ShardID, Mark{Seen: 1}).Wait(t.Context()))
 	for name, damage := range map[string]func(fs vfs.FS, log string) error{
 		"intact":  nil,
 		"removed": vfs.FS.Remove,
 		"empty": func(fs vfs.FS, log string) error {
 			f, err := fs.Create(log, vfs.WriteCategoryUnspecified)
-			must(t, err)
+			require.NoError(t, err)
 			return f.Close()
 		},
 	} {
@@ -310,7 +311,7 @@ func TestKeyedStateThatIsBehindThePositionsIsRefused(t *testing.T) {
 			names, _ := left.List(dir)
 			for _, name := range names {
 				if strings.HasSuffix(name, ".log") {
-					must(t, damage(left, dir+"/"+name))
+					require.NoError(t, damage(left, dir+"/"+name))
 				}
 			}
 			for range 2 { // the first attempt must not hide the loss
@@ -395,16 +396,16 @@ func TestKeyedSpaceReturns(t *testing.T) {
 			for i := range 4000 {
 				tables.Update(keyed.Shared(0), 1, fmt.Append(nil, i), 600)
 			}
-			must(t, commitTables(tables))
+			require.NoError(t, commitTables(tables))
 			time.Sleep(2 * mergeInterval)
 			if size := keyedTableBytes(fs); size < 2<<20 {
 				t.Fatalf("the tables have %d bytes", size)
 			}
 			if how == "sweep" {
-				must(t, await(func(done func(error)) { s.SweepKeyed(func(id keyed.ID) bool { return id == counter }, done) }))
+				require.NoError(t, await(func(done func(error)) { s.SweepKeyed(func(id keyed.ID) bool { return id == counter }, done) }))
 			} else {
 				tables.Expire(1, 1, 1e6)
-				must(t, commitTables(tables))
+				require.NoError(t, commitTables(tables))
 			}
 			time.Sleep(2 * mergeInterval)
 			if size := keyedTableBytes(fs); size > 100<<10 {
@@ -417,11 +418,11 @@ func TestKeyedSpaceReturns(t *testing.T) {
 
 func readAll(t *testing.T, r *KeyedReader, err error) (records []Record) {
 	t.Helper()
-	must(t, err)
+	require.NoError(t, err)
 	defer r.Close()
 	for {
 		next, ok, err := r.Next()
-		must(t, err)
+		require.NoError(t, err)
 		if !ok {
 			return records
 		}
@@ -454,7 +455,7 @@ func TestKeyedCopies(t *testing.T) {
 		if kind, _, _, _ := records[0].Keyed(); kind != first {
 			t.Fatalf("the copy starts with kind %d, want %d", kind, first)
 		}
-		must(t, writeAll(replica, records))
+		require.NoError(t, writeAll(replica, records))
 		if !maps.Equal(owner.KeyedHeads(shopScope), replica.KeyedHeads(shopScope)) {
 			t.Fatalf("heads %v and %v", owner.KeyedHeads(shopScope), replica.KeyedHeads(shopScope))
 		}
@@ -478,26 +479,26 @@ func TestKeyedCopies(t *testing.T) {
 	for _, bad := range [][]Record{flipped, newer, mixed, snapshot[1:], slices.Delete(slices.Clone(snapshot), len(snapshot)-2, len(snapshot)-1)} {
 		wantCode(t, writeAll(replica, bad), fault.StateUnreadable)
 	}
-	must(t, writeAll(replica, snapshot[:len(snapshot)-1]))
+	require.NoError(t, writeAll(replica, snapshot[:len(snapshot)-1]))
 	wantGroups(t, replica, counter, "0=a 7=bbbbbbbbbb 255=a")
 	copyAll(KeyedBegin, "7=bbbbbbbbbb 9=c 255=a")
 
 	// A delta of the same number from another epoch is a different delta.
 	at := replica.KeyedHeads(shopScope)[counter]
 	diverged := Delta{counter, Stamp{OwnerEpoch: 3, Revision: at.Revision + 1}, keyed.AppendEntry(nil, []byte{1, 0, 0}, []byte("x"))}
-	must(t, writeAll(replica, diverged.Records()))
+	require.NoError(t, writeAll(replica, diverged.Records()))
 	wantCode(t, writeAll(replica, diverged.Records()), fault.StateStale)
 	putGroups(t, tables, "d", 7)
 	copyAll(KeyedBegin, "7=d 9=c 255=a")
 
 	putGroups(t, tables, "e", 7, 8, 10, 255)
 	r, err := owner.SnapshotKeyed(counter, KeyGroups{8, 10})
-	must(t, writeAll(replica, readAll(t, r, err)))
+	require.NoError(t, writeAll(replica, readAll(t, r, err)))
 	wantGroups(t, replica, counter, "7=d 8=e 9=c 10=e 255=a")
-	must(t, writeAll(replica, EmptySnapshot(counter, KeyGroups{9, 254})))
+	require.NoError(t, writeAll(replica, EmptySnapshot(counter, KeyGroups{9, 254})))
 	wantGroups(t, replica, counter, "7=d 8=e 255=a")
 
-	must(t, await(func(done func(error)) { owner.SweepKeyed(func(keyed.ID) bool { return true }, done) }))
+	require.NoError(t, await(func(done func(error)) { owner.SweepKeyed(func(keyed.ID) bool { return true }, done) }))
 	copyAll(KeyedDrop, "")
 }
 
@@ -513,9 +514,9 @@ func TestKeyGroupsOfAnotherSchemaAreRefused(t *testing.T) {
 	}
 	s := openKeyedStore(t, vfs.NewMem(), 0)
 	defer mustClose(t, s)
-	must(t, writeAll(s, snapshot("a", 1)))
+	require.NoError(t, writeAll(s, snapshot("a", 1)))
 	wantCode(t, writeAll(s, snapshot("b", 2)), fault.StateUnreadable)
-	must(t, writeAll(s, snapshot("a", 3)))
+	require.NoError(t, writeAll(s, snapshot("a", 3)))
 	wantGroups(t, s, counter, "1=a 3=a")
 }
 
@@ -530,10 +531,10 @@ func TestScanRangesEqualsScans(t *testing.T) {
 			tables.Put(keyed.Shared(0), 0, key(r.IntN(200))[3:], fmt.Append(nil, r.Int()))
 			tables.Delete(keyed.Shared(0), 0, key(r.IntN(200))[3:])
 		}
-		must(t, commitTables(tables))
+		require.NoError(t, commitTables(tables))
 	}
 	logs, err := s.OpenKeyed(t.Context(), counter, 1)
-	must(t, err)
+	require.NoError(t, err)
 	for range 20 {
 		var ranges []keyed.Range
 		for from := r.IntN(3); from < 240; from += r.IntN(3) {
@@ -546,9 +547,9 @@ func TestScanRangesEqualsScans(t *testing.T) {
 			return len(into[i]) <= i%4
 		}
 		for i, each := range ranges {
-			must(t, logs[0].Scan(each.From, each.To, false, func(k, v []byte) bool { return collect(want, i, k, v) }))
+			require.NoError(t, logs[0].Scan(each.From, each.To, false, func(k, v []byte) bool { return collect(want, i, k, v) }))
 		}
-		must(t, logs[0].(keyed.RangeScanner).ScanRanges(ranges, func(i int, k, v []byte) bool { return collect(got, i, k, v) }))
+		require.NoError(t, logs[0].(keyed.RangeScanner).ScanRanges(ranges, func(i int, k, v []byte) bool { return collect(got, i, k, v) }))
 		if !slices.EqualFunc(got, want, slices.Equal) || len(slices.Concat(want...)) == 0 {
 			t.Fatalf("got %q, want %q", got, want)
 		}

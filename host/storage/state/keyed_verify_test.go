@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestVerifyKeyedFindsADamagedDelta(t *testing.T) {
@@ -20,14 +21,14 @@ func TestVerifyKeyedFindsADamagedDelta(t *testing.T) {
 		defer s.Close()
 		tables := mustTables(t, s, counter)
 		putGroups(t, tables, large("a"), 0)
-		must(t, s.VerifyKeyed(t.Context(), scope))
+		require.NoError(t, s.VerifyKeyed(t.Context(), scope))
 
 		putGroups(t, tables, large("b"), 1)
 		paths := deltaFiles(fs)
 		data, err := fs.UnsafeGetFileDataBuffer(paths[len(paths)-1])
-		must(t, err)
+		require.NoError(t, err)
 		data[len(data)-100] ^= 1
-		must(t, s.VerifyKeyed(t.Context(), Scope{ShardID: ident.ShardID{Domain: "other"}}))
+		require.NoError(t, s.VerifyKeyed(t.Context(), Scope{ShardID: ident.ShardID{Domain: "other"}}))
 		if s.VerifyKeyed(t.Context(), scope) == nil {
 			t.Error("the damaged state passed")
 		}

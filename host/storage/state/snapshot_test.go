@@ -14,6 +14,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestSnapshotKeepsReplacedCheckpoints(t *testing.T) {
@@ -26,18 +27,18 @@ func TestSnapshotKeepsReplacedCheckpoints(t *testing.T) {
 	}
 	want := map[operator.StateKey]operator.Checkpoint{}
 	write := func(revision uint64) {
-		must(t, putTogether(s, revision, packed...))
+		require.NoError(t, putTogether(s, revision, packed...))
 		for _, b := range packed {
 			want[branchKey(b)] = versionOf(b, revision)
 		}
 		for i, size := range []int{0, 100, inlineBytes + 1} {
 			want[branchKey(1000+i)] = saved(revision, size)
-			must(t, put(s, branchKey(1000+i), want[branchKey(1000+i)]))
+			require.NoError(t, put(s, branchKey(1000+i), want[branchKey(1000+i)]))
 		}
 	}
 	write(1)
 	snapshot, err := s.Snapshot("shop")
-	must(t, err)
+	require.NoError(t, err)
 	defer snapshot.Close()
 	pinned, one := maps.Clone(want), onDisk(fs, filePrefix)
 	for revision := range uint64(4) { // these would remove the file and overwrite the pack
@@ -47,7 +48,7 @@ func TestSnapshotKeepsReplacedCheckpoints(t *testing.T) {
 		t.Errorf("the files have %d bytes, want the pinned and the newest version of %d", size, one)
 	}
 	all := func(operator.StateKey) bool { return true }
-	must(t, snapshot.Checkpoints("p", all, func(key operator.StateKey, c operator.Checkpoint) error {
+	require.NoError(t, snapshot.Checkpoints("p", all, func(key operator.StateKey, c operator.Checkpoint) error {
 		if c.Revision != 1 || !bytes.Equal(c.State, pinned[key].State) {
 			t.Errorf("branch %s has revision %d with %d bytes", key.Branch, c.Revision, len(c.State))
 		}
@@ -64,7 +65,7 @@ func TestSnapshotOfKeyedState(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
 	logs, err := s.OpenKeyed(t.Context(), counter, 1)
-	must(t, err)
+	require.NoError(t, err)
 	defer logs[0].Close()
 	random, entries := rand.New(rand.NewPCG(1, 2)), map[string]string{}
 	var snapshots []*Snapshot
@@ -81,20 +82,20 @@ func TestSnapshotOfKeyedState(t *testing.T) {
 				delta = keyed.AppendEntry(delta, key, []byte(entries[string(key)]))
 			}
 		}
-		must(t, await(func(done func(error)) { logs[0].Append(delta, done) }))
+		require.NoError(t, await(func(done func(error)) { logs[0].Append(delta, done) }))
 		if step%4 == 2 { // so that snapshots have only deltas, only merged entries, and both
 			_, err := s.GetKeyed(counter, keyed.FingerprintKey())
-			must(t, err)
+			require.NoError(t, err)
 		}
 		snapshot, err := s.Snapshot("shop")
-		must(t, err)
+		require.NoError(t, err)
 		defer snapshot.Close()
 		snapshots, want = append(snapshots, snapshot), append(want, maps.Clone(entries))
 	}
-	must(t, await(func(done func(error)) { s.SweepKeyed(func(keyed.ID) bool { return true }, done) }))
+	require.NoError(t, await(func(done func(error)) { s.SweepKeyed(func(keyed.ID) bool { return true }, done) }))
 	for i, snapshot := range snapshots {
 		got, last := map[string]string{}, ""
-		must(t, snapshot.Entries(snapshot.KeyedIDs()[0], func(key, value []byte) error {
+		require.NoError(t, snapshot.Entries(snapshot.KeyedIDs()[0], func(key, value []byte) error {
 			if string(key) <= last {
 				t.Errorf("key %x follows %x", key, last)
 			}
@@ -111,7 +112,7 @@ func TestHoldDelaysCompletions(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
 	logs, err := s.OpenKeyed(t.Context(), counter, 1)
-	must(t, err)
+	require.NoError(t, err)
 	defer logs[0].Close()
 	write := func(revision uint64) (done chan error) {
 		done = make(chan error, 3)
@@ -123,7 +124,7 @@ func TestHoldDelaysCompletions(t *testing.T) {
 	}
 	done := write(1) // creates the databases
 	for range 3 {
-		must(t, <-done)
+		require.NoError(t, <-done)
 	}
 
 	first, second := s.Hold(), s.Hold()
@@ -140,6 +141,6 @@ func TestHoldDelaysCompletions(t *testing.T) {
 	}
 	second()
 	for range 3 {
-		must(t, <-done)
+		require.NoError(t, <-done)
 	}
 }

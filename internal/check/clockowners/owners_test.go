@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestEveryClockHasAnOwner(t *testing.T) {
@@ -153,7 +155,7 @@ func TestWhatCountsAsTest(t *testing.T) {
 		"p/a.go": body, "p/a_test.go": body, "p/testdata/src/a.go": body, ".hidden/a.go": body, "p/after.go": strings.ReplaceAll(body, "var T", "\n\nvar T"), "p/readme.md": "time.Now()",
 		"deep/internal/test/a.go": body, "p/x.mjs": "Date.now()\n",
 	} {
-		write(t, filepath.Join(root, file), text)
+		require.WriteFile(t, filepath.Join(root, file), text)
 	}
 	uses, err := Scan(root)
 	if err != nil {

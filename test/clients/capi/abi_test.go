@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 var record = flag.String("record", "", "write the description of the ABI to this `file`, for a release")
@@ -48,7 +50,7 @@ func TestABI(t *testing.T) {
 			t.Errorf("symbols.txt: %v\nlibrary: %v\nheader: %v", listed, exported, inHeader)
 		}
 		for _, mark := range []string{"soname: [libnervix.so.1]", "NODELETE", "NOW"} {
-			wantIn(t, tool(t, "readelf", "-d", library), mark)
+			nodes.Contains(t, tool(t, "readelf", "-d", library), mark)
 		}
 	})
 	check(t, "abidiff and the prefix of CMake", func(t *testing.T) {

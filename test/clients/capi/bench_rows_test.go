@@ -14,7 +14,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -25,6 +24,7 @@ import (
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 // These match bench/capi/rows.c. rowBytes is the size of a row in Arrow form.
@@ -34,12 +34,6 @@ const batchRows, inFlight, keyCount, rowBytes = 10_000, 8, 100_000, 44
 type moved struct {
 	rows         int64
 	elapsed, cpu time.Duration
-}
-
-func ownCPU() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // BenchmarkRows prints the rates of producers, subscriptions and consumers beside their baselines.
@@ -158,7 +152,7 @@ func goRows(b *testing.B, config client.Config, mode, domain string) moved {
 		}
 	}
 	var sent, done, received int64
-	began, cpu := time.Now(), ownCPU()
+	began, cpu := time.Now(), usage.CPUTime()
 	for {
 		for ; sent-done < inFlight && time.Since(began) < time.Second; sent++ {
 			if mode == "json" {
@@ -168,7 +162,7 @@ func goRows(b *testing.B, config client.Config, mode, domain string) moved {
 			}
 		}
 		if done == sent {
-			return moved{sent * batchRows, time.Since(began), ownCPU() - cpu}
+			return moved{sent * batchRows, time.Since(began), usage.CPUTime() - cpu}
 		}
 		for done++; received < done*batchRows; {
 			received += receive()
@@ -191,13 +185,13 @@ func bareStream(b *testing.B) moved {
 	conn := nodes.Must(quic.DialAddr(ctx, listener.Addr().String(), &tls.Config{RootCAs: roots, NextProtos: protocols}, nil))
 	defer conn.CloseWithError(0, "")
 	stream, batch := nodes.Must(conn.OpenStream()), make([]byte, batchRows*rowBytes)
-	began, cpu := time.Now(), ownCPU()
+	began, cpu := time.Now(), usage.CPUTime()
 	for time.Since(began) < time.Second {
 		nodes.Must(stream.Write(batch))
 	}
 	nodes.Must(0, stream.Close())
 	rows := <-read / rowBytes
-	return moved{rows, time.Since(began), ownCPU() - cpu}
+	return moved{rows, time.Since(began), usage.CPUTime() - cpu}
 }
 
 // commandsBesideFullSubscriptions times commands on a session whose 32 subscriptions are never read.

@@ -31,25 +31,25 @@ func TestConsumers(t *testing.T) {
 	// works runs the C and the C++ example of a folder, which have to load the library from below another.
 	works := func(s *stage, folder, from string) {
 		for _, name := range []string{"/clock", "/clock_cpp"} {
-			wantIn(s.t, s.run("ldd", folder+name), "libnervix.so.1 => "+from)
+			nodes.Contains(s.t, s.run("ldd", folder+name), "libnervix.so.1 => "+from)
 			if got := s.run(folder+name, "plant", "3"); strings.Count(got, "tick ") != 3 {
 				s.t.Errorf("%s: %s", name, got)
 			}
-			wantIn(s.t, s.try(folder+name, "nowhere").Stderr, "there is no domain nowhere")
+			nodes.Contains(s.t, s.try(folder+name, "nowhere").Stderr, "there is no domain nowhere")
 		}
 	}
 	check(t, "built examples", func(t *testing.T) {
 		s := newStage(t).withPlant("20ms")
 		works(s, moved+"/examples", moved)
 		got := s.try(moved+"/examples/execute", "CREATE PACED DOMAIN b WITH PERIOD 20ms SKEW 1ms", "USE b", "START", "LIST DOMAINS", "LIST DOMANS")
-		wantIn(t, got.Stdout, "plant")
-		wantIn(t, got.Stderr, "LIST DOMANS\n  |      ^^^^^^")
+		nodes.Contains(t, got.Stdout, "plant")
+		nodes.Contains(t, got.Stderr, "LIST DOMANS\n  |      ^^^^^^")
 		s.run("sh", "-c", `"$0" plant b >ticks & until grep -qs 'b: tick' ticks && grep -q 'plant: tick' ticks; do sleep 0.05; done; kill $!; wait $!`, moved+"/examples/loop")
 	})
 	check(t, "pkg-config", func(t *testing.T) {
 		s := newStage(t).withPlant("20ms")
 		s.env = append(s.env, "PKG_CONFIG_PATH="+moved+"/lib/pkgconfig", "LD_LIBRARY_PATH="+moved+"/lib")
-		wantIn(t, s.run("pkg-config", "--cflags", "nervix"), moved)
+		nodes.Contains(t, s.run("pkg-config", "--cflags", "nervix"), moved)
 		s.run("sh", "-ec", `flags=$(pkg-config --cflags --libs 'nervix >= 1'); clang -std=c99 -o clock "$0.c" $flags; clang++ -std=c++17 -o clock_cpp "$0.cpp" $flags`,
 			root+"/examples/capi/clock")
 		works(s, s.folder, moved)
@@ -88,7 +88,7 @@ func TestPages(t *testing.T) {
 				s := newStage(t).withPlant("100ms")
 				path := s.folder + "/shown." + block[1]
 				nodes.WriteFile(t, path, []byte(block[2]))
-				wantIn(t, s.run(compile(t, s.folder, path, linking(prefix)...)), "plant")
+				nodes.Contains(t, s.run(compile(t, s.folder, path, linking(prefix)...)), "plant")
 			})
 		}
 	}

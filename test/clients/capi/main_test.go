@@ -96,10 +96,3 @@ func otherLibrary(t testing.TB) string {
 func source(t testing.TB, path string) string {
 	return string(nodes.ReadFile(t, filepath.Join(root, path)))
 }
-
-func wantIn(t testing.TB, text, part string) {
-	t.Helper()
-	if !strings.Contains(text, part) {
-		t.Errorf("want %q in:\n%s", part, text)
-	}
-}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 var (
@@ -103,7 +104,7 @@ func TestValgrind(t *testing.T) {
 	check(t, "a leak of the host still shows", func(t *testing.T) {
 		s := &stage{t: t, folder: t.TempDir()}
 		got := s.try(append(slices.Clone(valgrind), compile(t, s.folder, "capi/ctest/leak.c", linking(prefix)...))...)
-		wantIn(t, got.Stderr, "definitely lost")
+		nodes.Contains(t, got.Stderr, "definitely lost")
 		if strings.Contains(got.Stderr, "pthread_create") {
 			t.Errorf("a running thread is reported:\n%s", got.Stderr)
 		}

@@ -31,7 +31,7 @@ func TestRows(t *testing.T) {
 		s := newStage(t)
 		cli := nodes.Must(nodes.CLI())
 		s.run(cli, "-f", root+"/examples/capi/shop.nspl")
-		wantIn(t, s.run(prefix+"/examples/epoll"), "sent 100, seen 100, consumed 100, done 100")
+		nodes.Contains(t, s.run(prefix+"/examples/epoll"), "sent 100, seen 100, consumed 100, done 100")
 		const rows = `{"id":1,"item":"tea"}` + "\n" + `{"id":2,"item":"jam"}` + "\n"
 		nodes.WriteFile(t, s.folder+"/rows", []byte(rows))
 		got := s.run("sh", "-ec", `"$0/print" shop orders 2 >printed 2>log & printer=$!

@@ -5,7 +5,6 @@ package cli
 import (
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
-	kit "github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // pipeline draws one form of the way from in.ndjson to the file of that number.
@@ -71,20 +70,10 @@ func definitionsOf(t *testing.T, text string) (found []string) {
 	return found
 }
 
-// fresh starts a node that ends with the test.
-func fresh(t *testing.T) *daemon {
-	d, err := start(filepath.Join(t.TempDir(), "data"), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(d.kill)
-	return d
-}
-
 // do runs nervix with an input and wants exit 0.
-func (d *daemon) do(t *testing.T, input string, arguments ...string) string {
+func do(t *testing.T, n *nodes.Node, input string, arguments ...string) string {
 	t.Helper()
-	c := exec.Command(filepath.Join(programs, "nervix"), append([]string{"--context", d.context()}, arguments...)...)
+	c := nodes.NervixCommand(t, nil, append([]string{"--context", contextOf(n)}, arguments...)...)
 	c.Stdin = strings.NewReader(input)
 	out, err := c.CombinedOutput()
 	if err != nil {
@@ -99,32 +88,32 @@ func TestApplyRandomPairs(t *testing.T) {
 		t.Skip("runs many commands")
 	}
 	t.Parallel()
-	d, r := fresh(t), rand.New(rand.NewPCG(12, 2))
-	kit.WriteFile(t, filepath.Join(d.root, "in.ndjson"), []byte(`{"n":1}`+"\n"))
+	d, r := nodes.Start(t, nodes.Options{}), rand.New(rand.NewPCG(12, 2))
+	nodes.WriteFile(t, filepath.Join(d.Root, "in.ndjson"), []byte(`{"n":1}`+"\n"))
 	var before []int
 	var lines [3]int
 	for round := range 51 {
-		text, pipelines := program(r, d.root)
+		text, pipelines := program(r, d.Root)
 		lifecycle := []string{"START;", "START AT NOW;", "", "STOP;"}[r.IntN(min(round+1, 4))]
-		d.do(t, text+lifecycle, "apply", "--prune", "-")
-		exported := d.do(t, "", "export")
+		do(t, d, text+lifecycle, "apply", "--prune", "-")
+		exported := do(t, d, "", "export")
 		if diff := cmp.Diff(definitionsOf(t, text), definitionsOf(t, exported)); diff != "" || strings.HasSuffix(exported, "STOP;\n") != (lifecycle == "STOP;") {
 			t.Fatalf("round %d, %q: the node differs: %s\n%s", round, lifecycle, diff, exported)
 		}
-		if out := d.do(t, text+lifecycle, "apply", "--prune", "-"); out != "nothing to do\n" {
+		if out := do(t, d, text+lifecycle, "apply", "--prune", "-"); out != "nothing to do\n" {
 			t.Fatalf("round %d, the second time:\n%s", round, out)
 		}
 		if lifecycle == "STOP;" {
-			d.do(t, text+"START;", "apply", "-")
+			do(t, d, text+"START;", "apply", "-")
 		}
-		kit.Eventually(t, "the sources finish", func() bool {
-			return strings.Count(d.do(t, "", "graph", "--format", "dot"), "finished") == len(pipelines)
+		nodes.Eventually(t, "the sources finish", func() bool {
+			return strings.Count(do(t, d, "", "graph", "--format", "dot"), "finished") == len(pipelines)
 		})
 		for _, n := range pipelines {
 			if !slices.Contains(before, n) {
 				lines[n]++
 			}
-			if got := strings.Count(string(kit.ReadFile(t, filepath.Join(d.root, fmt.Sprint(n, ".ndjson")))), "\n"); got != lines[n] {
+			if got := strings.Count(string(nodes.ReadFile(t, filepath.Join(d.Root, fmt.Sprint(n, ".ndjson")))), "\n"); got != lines[n] {
 				t.Fatalf("round %d: file %d has %d lines, want %d", round, n, got, lines[n])
 			}
 		}
@@ -135,12 +124,12 @@ func TestApplyRandomPairs(t *testing.T) {
 // So many definitions take several requests to send and several pages to read.
 func TestApplyManyDefinitions(t *testing.T) {
 	t.Parallel()
-	d, text := fresh(t), []byte("CREATE DOMAIN d; USE d;")
+	d, text := nodes.Start(t, nodes.Options{}), []byte("CREATE DOMAIN d; USE d;")
 	for i := range 9000 {
 		text = fmt.Appendf(text, "CREATE SCHEMA s%d (a%0100d I64);", i, i)
 	}
 	for _, want := range []string{"\n9001 changes applied\n", "nothing to do\n"} {
-		if out := d.do(t, string(text), "apply", "-"); !strings.HasSuffix(out, want) {
+		if out := do(t, d, string(text), "apply", "-"); !strings.HasSuffix(out, want) {
 			t.Fatalf("want %q at the end of %.200s", want, out)
 		}
 	}

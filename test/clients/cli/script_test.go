@@ -20,16 +20,14 @@ import (
 	"github.com/nervix-go/nervix/client"
 )
 
+func TestMain(m *testing.M) { nodes.Main(m) }
+
+func contextOf(n *nodes.Node) string { return filepath.Join(n.Data, "context.json") }
+
 func TestScripts(t *testing.T) {
-	shared, err := start(filepath.Join(t.TempDir(), "data"), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := shared.stop(); err != nil {
-			t.Error(err)
-		}
-	})
+	shared := nodes.Start(t, nodes.Options{})
+	t.Cleanup(shared.Stop)
+	programs := filepath.Dir(nodes.Built().Daemon) + string(os.PathListSeparator) + filepath.Dir(nodes.Must(nodes.CLI()))
 	guests, err := filepath.Abs("../../../wasm/guest/testdata")
 	if err != nil {
 		t.Fatal(err)
@@ -39,12 +37,12 @@ func TestScripts(t *testing.T) {
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("PATH", programs+string(os.PathListSeparator)+e.Getenv("PATH"))
 			e.Setenv("HOME", filepath.Join(e.WorkDir, "home"))
-			e.Setenv("NERVIX_CONTEXT", shared.context())
-			e.Setenv("SHARED", shared.context())
+			e.Setenv("NERVIX_CONTEXT", contextOf(shared))
+			e.Setenv("SHARED", contextOf(shared))
 			e.Setenv("REFERENCE", client.NewReference())
-			e.Setenv("ROOT", shared.root)
+			e.Setenv("ROOT", shared.Root)
 			e.Setenv("GUESTS", guests)
-			e.Values[nodes{}] = map[string]*daemon{}
+			e.Values[scriptKey{}] = script{e.T().(testing.TB), map[string]*nodes.Node{}}
 			return nil
 		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
@@ -55,10 +53,15 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// nodes is the key of the nodes of a script.
-type nodes struct{}
+// script is the state of one script, stored under scriptKey.
+type script struct {
+	t     testing.TB
+	nodes map[string]*nodes.Node
+}
 
-func own(ts *testscript.TestScript) map[string]*daemon { return ts.Value(nodes{}).(map[string]*daemon) }
+type scriptKey struct{}
+
+func own(ts *testscript.TestScript) script { return ts.Value(scriptKey{}).(script) }
 
 func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
@@ -201,18 +204,18 @@ func node(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 1 {
 		ts.Fatalf("usage: node NAME [FLAGS...]")
 	}
-	d, err := start(ts.MkAbs(args[0]), ts.MkAbs("."), args[1:]...)
+	d, err := nodes.TryStart(own(ts).t, nodes.Options{Data: ts.MkAbs(args[0]), Root: ts.MkAbs("."), Flags: args[1:]})
 	ts.Check(err)
-	ts.Defer(d.kill)
-	own(ts)[args[0]] = d
-	ts.Setenv("NERVIX_CONTEXT", d.context())
+	ts.Defer(d.Kill)
+	own(ts).nodes[args[0]] = d
+	ts.Setenv("NERVIX_CONTEXT", contextOf(d))
 }
 
 func stopNode(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 1 || own(ts)[args[0]] == nil {
+	if neg || len(args) != 1 || own(ts).nodes[args[0]] == nil {
 		ts.Fatalf("usage: stopnode NAME")
 	}
-	ts.Check(own(ts)[args[0]].stop())
+	own(ts).nodes[args[0]].Stop()
 }
 
 func password(ts *testscript.TestScript, neg bool, args []string) {

@@ -8,22 +8,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // TestUncertain: a node that stops answering in the middle leaves a statement of which nobody knows. It is exit 3, with its reference.
 func TestUncertain(t *testing.T) {
 	// req: half: on one node nothing redirects
-	d, err := start(filepath.Join(t.TempDir(), "data"), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(d.kill)
+	d := nodes.Start(t, nodes.Options{})
 	// The interruption may come between two statements. Then nothing is in doubt, and it has to be tried again.
 	for try := range 20 {
 		code, last, errors := interrupted(t, d, try)
@@ -49,14 +44,13 @@ func TestUncertain(t *testing.T) {
 }
 
 // interrupted runs many statements, freezes the node when the first three are done, and interrupts the client.
-func interrupted(t *testing.T, d *daemon, try int) (code int, last, errors string) {
+func interrupted(t *testing.T, d *nodes.Node, try int) (code int, last, errors string) {
 	var text strings.Builder
 	fmt.Fprintf(&text, "CREATE DOMAIN doubt%d; USE doubt%d;", try, try)
 	for i := range 2000 {
 		fmt.Fprintf(&text, "CREATE SCHEMA s%d (a I64);", i)
 	}
-	c := exec.Command(filepath.Join(programs, "nervix"), "--format", "jsonl", "-f", "-")
-	c.Env = append(os.Environ(), "NERVIX_CONTEXT="+d.context())
+	c := nodes.NervixCommand(t, d, "--format", "jsonl", "-f", "-")
 	var stderr bytes.Buffer
 	c.Stdin, c.Stderr = strings.NewReader(text.String()), &stderr
 	out, err := c.StdoutPipe()
@@ -66,19 +60,14 @@ func interrupted(t *testing.T, d *daemon, try int) (code int, last, errors strin
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	signal := func(p *os.Process, s syscall.Signal) {
-		if err := p.Signal(s); err != nil {
-			t.Error(err)
-		}
-	}
 	reader := bufio.NewReader(out)
 	for range 3 { // the domain and its USE are done: what is under way has an effect
 		if last, err = reader.ReadString('\n'); err != nil {
 			t.Fatal(err, stderr.String())
 		}
 	}
-	signal(d.cmd.Process, syscall.SIGSTOP)
-	signal(c.Process, syscall.SIGINT)
+	d.Signal(syscall.SIGSTOP)
+	nodes.NoError(t, c.Process.Signal(syscall.SIGINT))
 	for err == nil {
 		var next string
 		if next, err = reader.ReadString('\n'); next != "" {
@@ -89,6 +78,6 @@ func interrupted(t *testing.T, d *daemon, try int) (code int, last, errors strin
 		t.Error(err)
 	}
 	_ = c.Wait()
-	signal(d.cmd.Process, syscall.SIGCONT)
+	d.Signal(syscall.SIGCONT)
 	return c.ProcessState.ExitCode(), last, stderr.String()
 }

@@ -18,15 +18,6 @@ func graphOf(root, path string) string {
 
 func item(id int) string { return fmt.Sprintf(`{"id":%d,"text":"line of file 0"}`, id) }
 
-func grow(t *testing.T, path, text string) {
-	t.Helper()
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	nodes.NoError(t, err)
-	defer f.Close()
-	_, err = f.WriteString(text)
-	nodes.NoError(t, err)
-}
-
 // described is what DESCRIBE INGESTOR says of files.
 type described struct {
 	Skipped int
@@ -55,7 +46,7 @@ func TestContainerLogs(t *testing.T) {
 	nodes.NoError(t, os.Mkdir(o.Root+"/pods", 0o700))
 	target := func(i int) string { return fmt.Sprintf("%s/pods/%04d.log", o.Root, i) }
 	for i := range files {
-		grow(t, target(i), item(i+1)+"\n")
+		nodes.AppendFile(t, target(i), item(i+1)+"\n")
 		nodes.NoError(t, os.Symlink(target(i), fmt.Sprintf("%s/containers/%04d.log", o.Root, i)))
 	}
 	n := nodes.Start(t, o)
@@ -74,7 +65,7 @@ func TestContainerLogs(t *testing.T) {
 	standing(files, files)
 	n.Kill()
 	for i := range files / 2 {
-		grow(t, target(i), item(files+i+1)+"\n")
+		nodes.AppendFile(t, target(i), item(files+i+1)+"\n")
 		nodes.NoError(t, os.Remove(target(files/2+i)))
 	}
 	n = nodes.Start(t, o)
@@ -84,7 +75,7 @@ func TestContainerLogs(t *testing.T) {
 	if repeated := all(t, o.Root, s, files+files/2); repeated != 0 {
 		t.Errorf("%d lines came again", repeated)
 	}
-	grow(t, target(7), " \nno JSON\n")
+	nodes.AppendFile(t, target(7), " \nno JSON\n")
 	await(t, s, "a blank line is counted, and a bad one is told with its file", func(d described) bool {
 		return d.Skipped == 1 && d.Blocked.Path == "containers/0007.log" && strings.Contains(d.Blocked.Reason, "containers/0007.log, line 4")
 	})
@@ -97,7 +88,7 @@ func TestHalfALine(t *testing.T) {
 		root := t.TempDir()
 		// One place in the window: a half line that kept it would stop the files behind.
 		text := strings.NewReplacer("MAX 300", "MAX 1", "MESSAGE ERROR LOG", "MESSAGE ERROR IGNORE").Replace(graphOf(root, path))
-		grow(t, root+"/0.log", "{")
+		nodes.AppendFile(t, root+"/0.log", "{")
 		for _, step := range []struct {
 			more, summary string
 			half          bool
@@ -108,7 +99,7 @@ func TestHalfALine(t *testing.T) {
 			{`{"id":"wrong","te`, "read=0 rejected=0\n", false},
 			{`xt":"but whole"}`, "read=1 rejected=1", false},
 		} {
-			grow(t, root+"/a.log", step.more)
+			nodes.AppendFile(t, root+"/a.log", step.more)
 			nodes.WriteFile(t, root+"/graph.nspl", []byte(text))
 			f := nodes.Run(t, root, "run", "graph.nspl", "--data", "data")
 			if f.Code != 0 || !strings.Contains(f.Stdout, step.summary) || strings.Contains(f.Stdout, `unread "a.log": line 3`) != step.half {
@@ -137,7 +128,7 @@ func TestRunThatLeavesOutAFile(t *testing.T) {
 // Changing the path of a running ingestor keeps positions and reports a missing file.
 func TestFollowedPathIsEdited(t *testing.T) {
 	o := nodes.Options{Data: t.TempDir() + "/data", Root: t.TempDir()}
-	grow(t, o.Root+"/a.log", item(1)+"\n")
+	nodes.AppendFile(t, o.Root+"/a.log", item(1)+"\n")
 	n := nodes.Start(t, o)
 	s := n.Dial()
 	s.Do(graphOf(o.Root, "'a.log' FOLLOW"))
@@ -146,8 +137,8 @@ func TestFollowedPathIsEdited(t *testing.T) {
 	await(t, s, "the missing path is reported", func(d described) bool {
 		return len(d.Unread) == 1 && d.Unread[0].Path == "typo.log" && len(d.Files) == 0 && strings.Contains(n.Log(), "typo.log")
 	})
-	grow(t, o.Root+"/a.log", item(2)+"\n")
-	grow(t, o.Root+"/b.log", item(3)+"\n")
+	nodes.AppendFile(t, o.Root+"/a.log", item(2)+"\n")
+	nodes.AppendFile(t, o.Root+"/b.log", item(3)+"\n")
 	for _, create := range nodes.Statements(graphOf(o.Root, "'*.log' FOLLOW")) {
 		if strings.Contains(create, "CREATE INGESTOR") {
 			s.Do("BEGIN;", "DROP INGESTOR feed;", create+";", "COMMIT;")

@@ -20,7 +20,7 @@ func TestDataFolderBelowTheFileRoot(t *testing.T) {
 	s := n.Dial()
 	s.Do(strings.TrimSuffix(graphOf(root, "'*/admin.json' FOLLOW"), "START;\n"))
 	secret := nodes.ReadFile(t, root+"/data/admin.json")
-	grow(t, above+"/admin.json", item(2)+"\n")
+	nodes.AppendFile(t, above+"/admin.json", item(2)+"\n")
 	nodes.NoError(t, os.Symlink(above, root+"/up"))
 	source := func(path string) string {
 		return strings.NewReplacer("feed", "other", "logs/app.log", path).Replace(feed)
@@ -46,12 +46,12 @@ func TestDataFolderBelowTheFileRoot(t *testing.T) {
 	s.Do("DROP INGESTOR other;", "START;")
 
 	nodes.NoError(t, os.Mkdir(root+"/good", 0o700))
-	grow(t, root+"/good/admin.json", item(1)+"\n")
+	nodes.AppendFile(t, root+"/good/admin.json", item(1)+"\n")
 	await(t, s, "the pattern leaves both out", func(d described) bool {
 		return len(d.Files) == 1 && d.Files[0].Line == 1 && len(d.Unread) == 2 && strings.Contains(d.Unread[0].Reason, "data directory")
 	})
 	nodes.NoError(t, os.Rename(root+"/later", root+"/out.ndjson"))
-	grow(t, root+"/good/admin.json", item(3)+"\n")
+	nodes.AppendFile(t, root+"/good/admin.json", item(3)+"\n")
 	nodes.Eventually(t, "the sink refuses its new target", func() bool { return strings.Contains(s.Describe("EMITTER out", &struct{}{}), "data directory") })
 	if !bytes.Equal(nodes.ReadFile(t, root+"/data/admin.json"), secret) {
 		t.Error("the sink wrote into the data folder")

@@ -19,9 +19,7 @@ func TestMain(m *testing.M) { nodes.Main(m) }
 
 func command(t testing.TB, dir, name string, arguments ...string) {
 	t.Helper()
-	if done := nodes.RunCommand(t, dir, exec.Command(name, arguments...)); done.Code != 0 {
-		t.Fatalf("%s: exit %d\n%s", name, done.Code, done.Stderr)
-	}
+	nodes.RunCommand(t, dir, exec.Command(name, arguments...)).Must(t)
 }
 
 // cli runs nervix and returns all that it printed.

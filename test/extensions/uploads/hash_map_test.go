@@ -56,10 +56,7 @@ func (e *enricher) nervix(n *nodes.Node, code int, want string, arguments ...str
 func (e *enricher) expect(city string) {
 	e.t.Helper()
 	e.rows++
-	in, err := os.OpenFile(e.root+"/in", os.O_APPEND|os.O_WRONLY, 0)
-	nodes.NoError(e.t, err)
-	defer in.Close()
-	fmt.Fprintf(in, `{"n":%d}`+"\n", e.rows)
+	nodes.AppendFile(e.t, e.root+"/in", fmt.Sprintf(`{"n":%d}`+"\n", e.rows))
 	want := fmt.Sprintf(`{"n":%d,"city":%q}`, e.rows, city)
 	nodes.Eventually(e.t, want, func() bool { return strings.Contains(string(nodes.ReadFile(e.t, e.root+"/out")), want) })
 }

@@ -28,7 +28,7 @@ with gzip.open("in.cbor.gz", "wb") as f:
     for i in range(2000):
         f.write(cbor2.dumps(row(i), canonical=i % 2 == 0, indefinite_containers=i % 4 == 1, datetime_as_timestamp=True))
 `)
-	if done := nodes.RunProgram(t, dir, `CREATE DOMAIN d; USE d;
+	nodes.RunProgram(t, dir, `CREATE DOMAIN d; USE d;
 		CREATE SCHEMA s (id I64, at DATETIME, raw BYTES, name STRING, points VEC<F64>);
 		CREATE WIRE CBOR SCHEMA w MODE STRICT (id INTEGER, at INTEGER, raw BYTES, name STRING, points ARRAY);
 		CREATE CODEC c FROM WIRE CBOR SCHEMA w TO SCHEMA s ENCODE at AS EPOCH SECONDS;
@@ -38,9 +38,7 @@ with gzip.open("in.cbor.gz", "wb") as f:
 		CREATE EMITTER a FROM r TO FILE 'rows' ENCODE USING c;
 		CREATE EMITTER b FROM r TO FILE 'batches' ENCODE USING c BATCH MAX MESSAGES 30 MAX SIZE 4KiB;
 		CREATE EMITTER e FROM r TO FILE 'ids' ENCODE USING j BATCH MAX MESSAGES 30 MAX SIZE 100B;
-		START;`); done.Code != 0 {
-		t.Fatal(done.Stderr)
-	}
+		START;`).Must(t)
 	python(t, dir, common+`
 want = [dict(row(i), at=i, raw=base64.b64encode(row(i)["raw"]).decode()) for i in range(2000)]
 rows, batches, ids = list(items("rows")), list(items("batches")), list(items("ids"))

@@ -16,9 +16,7 @@ func TestMain(m *testing.M) { nodes.Main(m) }
 
 func python(t *testing.T, dir, script string) {
 	t.Helper()
-	if done := nodes.RunCommand(t, dir, exec.Command(servers.Python(t), "-c", script)); done.Code != 0 {
-		t.Fatalf("python: %s", done.Stderr)
-	}
+	nodes.RunCommand(t, dir, exec.Command(servers.Python(t), "-c", script)).Must(t)
 }
 
 // Files of three schema versions and compressions become one file, which fastavro reads.
@@ -45,7 +43,7 @@ for n, (codec, version) in enumerate(versions):
     with open(f"in/{n}.avro", "wb") as f:
         fastavro.writer(f, dict(type="record", name="r", fields=version), map(row, range(n * 1000, n * 1000 + 1000)), codec, sync_interval=2000)
 `)
-	if done := nodes.RunProgram(t, dir, `CREATE DOMAIN d; USE d;
+	nodes.RunProgram(t, dir, `CREATE DOMAIN d; USE d;
 		CREATE SCHEMA s (id I64, price STRING, key STRING, kind STRING, at DATETIME, name STRING OPTIONAL, raw BYTES OPTIONAL,
 			points VEC<ARRAY<F64, 2>>, added BOOL OPTIONAL);
 		CREATE WIRE AVRO SCHEMA w MODE LOOSE (id LONG, price STRING, key STRING, kind STRING, at LONG,
@@ -54,9 +52,7 @@ for n, (codec, version) in enumerate(versions):
 		CREATE RELAY r SCHEMA s UNBRANCHED;
 		CREATE INGESTOR i FROM FILE 'in/*.avro' DECODE USING c TO r;
 		CREATE EMITTER e FROM r TO FILE 'out.avro' ENCODE USING c;
-		START;`); done.Code != 0 {
-		t.Fatal(done.Stderr)
-	}
+		START;`).Must(t)
 	python(t, dir, common+`
 got = sorted(fastavro.reader(open("out.avro", "rb")), key=lambda r: r["id"])
 assert len(got) == 3000, len(got)
@@ -105,7 +101,7 @@ def write(f, extra):
 with open("in.pb", "wb") as f: write(f, {"k": 1})
 with open("want.pb", "wb") as f: write(f, {})
 `)
-	if done := nodes.RunProgram(t, dir, `CREATE DOMAIN d; USE d; CREATE RESOURCE p; UPLOAD RESOURCE p VERSION 'protos';
+	nodes.RunProgram(t, dir, `CREATE DOMAIN d; USE d; CREATE RESOURCE p; UPLOAD RESOURCE p VERSION 'protos';
 		CREATE SCHEMA s (id I64, name STRING OPTIONAL, raw BYTES OPTIONAL, kind STRING, at DATETIME OPTIONAL, points VEC<F64>,
 			card STRING OPTIONAL, account U64 OPTIONAL, gift BOOL OPTIONAL, rank I32 OPTIONAL);
 		CREATE CODEC c FROM PROTOBUF USING RESOURCE p VERSION 1 CONFIG {} MESSAGE 'shop.Order' TO SCHEMA s
@@ -113,9 +109,7 @@ with open("want.pb", "wb") as f: write(f, {})
 		CREATE RELAY r SCHEMA s UNBRANCHED;
 		CREATE INGESTOR i FROM FILE 'in.pb' DECODE USING c TO r;
 		CREATE EMITTER e FROM r TO FILE 'out.pb' ENCODE USING c;
-		START;`); done.Code != 0 {
-		t.Fatal(done.Stderr)
-	}
+		START;`).Must(t)
 	if got, want := nodes.ReadFile(t, dir+"/out.pb"), nodes.ReadFile(t, dir+"/want.pb"); string(got) != string(want) {
 		t.Errorf("the output has %d bytes and differs from Python's %d", len(got), len(want))
 	}

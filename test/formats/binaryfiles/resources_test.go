@@ -3,7 +3,6 @@
 package binaryfiles
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -37,12 +36,7 @@ func define(t *testing.T, root, field string) {
 // waits for want in the output.
 func expectField(t *testing.T, root, want string) {
 	t.Helper()
-	in, err := os.OpenFile(root+"/in", os.O_APPEND|os.O_WRONLY, 0)
-	if err == nil {
-		defer in.Close()
-		_, err = in.Write([]byte{8, 1<<3 | 2, 2, '1', want[1], 2<<3 | 2, 2, '2', want[1]})
-	}
-	nodes.NoError(t, err)
+	nodes.AppendFile(t, root+"/in", string([]byte{8, 1<<3 | 2, 2, '1', want[1], 2<<3 | 2, 2, '2', want[1]}))
 	nodes.Eventually(t, "the row "+want, func() bool { return strings.Contains(string(nodes.ReadFile(t, root+"/out")), `"`+want+`"`) })
 }
 

@@ -48,11 +48,6 @@ var boundaries = []struct {
 
 var alloc = memory.DefaultAllocator
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	nodes.NoError(t, err)
-}
-
 // declare returns the text of a field in a schema or wire schema.
 func declare(f types.Field, typ string) string {
 	if f.Optional {
@@ -131,15 +126,15 @@ func protobuf(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow.A
 // sessionRows sends the fields in the frame that opens a row stream, and the rows as Arrow IPC.
 func sessionRows(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow.Array {
 	frame, err := wire.EncodeRowsServer(wire.RowsOpened{Fields: s.Fields()})
-	check(t, err)
+	nodes.NoError(t, err)
 	opened, err := wire.DecodeRowsServer(frame)
-	check(t, err)
+	nodes.NoError(t, err)
 	reader, err := arrowipc.NewReader(wire.RowsSchema(wire.RowsConsumer, opened.(wire.RowsOpened).Fields), arrowipc.Limits{})
-	check(t, err)
+	nodes.NoError(t, err)
 	parts, _, err := new(arrowipc.Encoder).Encode(record)
-	check(t, err)
+	nodes.NoError(t, err)
 	received, err := reader.Decode(memory.NewBufferBytes(bytes.Join(parts, nil)))
-	check(t, err)
+	nodes.NoError(t, err)
 	return received.Columns()
 }
 
@@ -164,7 +159,7 @@ func keyedState(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow
 	decoder := rowcodec.NewSchemaDecoder(s.Arrow())
 	for row := range rows {
 		_, err := decoder.Append(encoder.AppendRow(nil, row))
-		check(t, err)
+		nodes.NoError(t, err)
 	}
 	return decoder.Finish(alloc)
 }
@@ -174,23 +169,23 @@ func keyedState(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow
 func guestInput(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow.Array {
 	shape := protocol.ShapeOf("in", s)
 	message, err := protocol.EncodeInit(&protocol.Init{DomainName: "d", Input: shape, Outputs: []protocol.Shape{shape}})
-	check(t, err)
+	nodes.NoError(t, err)
 	announced, err := protocol.DecodeInit(message)
-	check(t, err)
+	nodes.NoError(t, err)
 	if !reflect.DeepEqual(announced.Input, shape) {
 		t.Errorf("the guest is told of %v, want %v", announced.Input, shape)
 	}
 	encoder, err := protocol.NewInputEncoder(s)
-	check(t, err)
-	check(t, encoder.Prepare(record, 1))
+	nodes.NoError(t, err)
+	nodes.NoError(t, encoder.Prepare(record, 1))
 	message = make([]byte, encoder.Size())
-	check(t, encoder.WriteTo(message))
+	nodes.NoError(t, encoder.WriteTo(message))
 	input, err := protocol.DecodeInput(message)
-	check(t, err)
+	nodes.NoError(t, err)
 	reader, err := arrowipc.NewReader(s.Arrow(), arrowipc.Limits{})
-	check(t, err)
+	nodes.NoError(t, err)
 	received, err := reader.DecodeStream(memory.NewBufferBytes(input.Arrow))
-	check(t, err)
+	nodes.NoError(t, err)
 	return received[0].Columns()
 }
 
@@ -199,7 +194,7 @@ func guestInput(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow
 func parquet(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow.Array {
 	nodes.Lake(t)
 	w := nodes.NewWorkspace(t)
-	check(t, os.Mkdir(w.Path("lake"), 0o755))
+	nodes.NoError(t, os.Mkdir(w.Path("lake"), 0o755))
 	definitions := createCodec("JSON", s)
 	c := codectest.New(t, definitions, "")
 	payloads := encode(t, c, record)

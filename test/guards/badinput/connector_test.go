@@ -42,7 +42,7 @@ func TestConnectorThatCannotStart(t *testing.T) {
 
 			d.damage(t, binary)
 			for range 2 {
-				expect(t, s.Refused("START"), append(d.says, binary, "INGESTOR feed")...)
+				nodes.Contains(t, s.Refused("START"), append(d.says, binary, "INGESTOR feed")...)
 				if text := s.Do("LIST DOMAINS").Text; !strings.Contains(text, "STOPPED") {
 					t.Fatalf("after a refused START: %s", text)
 				}

@@ -20,9 +20,9 @@ func TestCycleOverFiles(t *testing.T) {
 	b := newBench(t, goods(1, 3))
 	refused := func(text string, words ...string) {
 		t.Helper()
-		expect(t, b.s.Refused(text), words...)
+		nodes.Contains(t, b.s.Refused(text), words...)
 		b.s.Do("BEGIN")
-		expect(t, b.s.Refused(text), words...)
+		nodes.Contains(t, b.s.Refused(text), words...)
 		b.s.Do("REVERT")
 	}
 	refused(emitterTo("in.ndjson"), "model.cycle", `EMITTER back -> file "`+b.p.root+`/in.ndjson" -> INGESTOR feed -> RELAY items -> EMITTER back`)

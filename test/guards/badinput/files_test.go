@@ -22,14 +22,14 @@ func TestMissingFile(t *testing.T) {
 		if done.Code != 1 {
 			t.Errorf("exit %d, want 1", done.Code)
 		}
-		expect(t, done.Stderr, p.root+"/data/absent.ndjson", "no such file", "feed")
+		nodes.Contains(t, done.Stderr, p.root+"/data/absent.ndjson", "no such file", "feed")
 	})
 	t.Run("start", func(t *testing.T) {
 		n := nodes.Start(t, nodes.Options{Root: p.root})
 		s := n.Dial()
 		p.stopped = true
 		s.Do(p.text())
-		expect(t, s.Refused("START"), p.root+"/data/absent.ndjson", "no such file", "feed")
+		nodes.Contains(t, s.Refused("START"), p.root+"/data/absent.ndjson", "no such file", "feed")
 		nodes.WriteFile(t, p.root+"/data/absent.ndjson", []byte(goods(1, 10)))
 		if text := s.Do("LIST DOMAINS").Text; !strings.Contains(text, "STOPPED") {
 			s.Do("STOP") // the refused start left the domain running
@@ -57,7 +57,7 @@ func TestOutputIsAFolder(t *testing.T) {
 		if done.Code != 1 {
 			t.Errorf("exit %d, want 1", done.Code)
 		}
-		expect(t, done.Stderr, "EMITTER out", p.root+"/out.ndjson", "director")
+		nodes.Contains(t, done.Stderr, "EMITTER out", p.root+"/out.ndjson", "director")
 	})
 	t.Run("dev", func(t *testing.T) {
 		t.Parallel()
@@ -72,7 +72,7 @@ func TestOutputIsAFolder(t *testing.T) {
 			s.Describe("EMITTER out", &seen)
 			return seen.Status == "ERROR"
 		})
-		expect(t, seen.Detail, p.root+"/out.ndjson", "director")
+		nodes.Contains(t, seen.Detail, p.root+"/out.ndjson", "director")
 		nodes.Eventually(t, "all lines wait", func() bool {
 			i := s.Ingestor("feed")
 			if i.Position.Line != 0 {
@@ -86,7 +86,7 @@ func TestOutputIsAFolder(t *testing.T) {
 		if took := time.Since(began); took < 300*time.Millisecond {
 			t.Errorf("the drain waited for %s only", took)
 		}
-		expect(t, n.Log(), "the drain ran out of time")
+		nodes.Contains(t, n.Log(), "the drain ran out of time")
 	})
 }
 
@@ -118,7 +118,7 @@ func TestFullDisk(t *testing.T) {
 		s.Describe("EMITTER out", &seen)
 		return seen.Status == "ERROR"
 	})
-	expect(t, seen.Detail, p.root+"/out.ndjson", "too large")
+	nodes.Contains(t, seen.Detail, p.root+"/out.ndjson", "too large")
 	acknowledged := s.Ingestor("feed").Position.Line
 	written := string(nodes.ReadFile(t, p.root+"/out.ndjson"))
 	for _, line := range lines(written[:strings.LastIndexByte(written, '\n')+1]) {
@@ -158,7 +158,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	if code := n.Exit(); code != 1 {
 		t.Errorf("exit %d after a second signal, want 1", code)
 	}
-	expect(t, n.Log(), "second signal")
+	nodes.Contains(t, n.Log(), "second signal")
 	nodes.Within(t, time.Minute, "the connectors are gone", func() bool {
 		for _, live := range nodes.Connectors() {
 			for _, pid := range connectors {

@@ -66,7 +66,7 @@ func TestFoldersThatCannotBeUsed(t *testing.T) {
 			if done.Stdout != "" {
 				t.Errorf("standard output holds %q", done.Stdout)
 			}
-			expect(t, done.Stderr, append(c.names, data)...)
+			nodes.Contains(t, done.Stderr, append(c.names, data)...)
 			if strings.Contains(done.Stderr, "goroutine ") {
 				t.Errorf("the program fell over:\n%s", done.Stderr)
 			}
@@ -105,7 +105,7 @@ func TestLockedFolder(t *testing.T) {
 	if done.Code != 3 {
 		t.Errorf("exit %d, want 3", done.Code)
 	}
-	expect(t, done.Stderr, o.Data, "process "+strconv.Itoa(n.PID()))
+	nodes.Contains(t, done.Stderr, o.Data, "process "+strconv.Itoa(n.PID()))
 	n.Dial().Do("LIST DOMAINS")
 	n.Stop()
 }
@@ -134,7 +134,7 @@ func TestPortInUse(t *testing.T) {
 			if done.Code != 1 {
 				t.Errorf("exit %d, want 1", done.Code)
 			}
-			expect(t, done.Stderr, flag, address, "in use")
+			nodes.Contains(t, done.Stderr, flag, address, "in use")
 			if done.Stdout != "" {
 				t.Errorf("standard output holds %q", done.Stdout)
 			}

@@ -23,7 +23,7 @@ func TestRunOfNothing(t *testing.T) {
 			if done.Code != 2 {
 				t.Errorf("exit %d, want 2", done.Code)
 			}
-			expect(t, done.Stderr, "nothing runs", "START;")
+			nodes.Contains(t, done.Stderr, "nothing runs", "START;")
 		})
 	}
 }

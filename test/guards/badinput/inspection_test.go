@@ -25,7 +25,7 @@ func TestBranchesComeAndGo(t *testing.T) {
 	s := n.Dial()
 	text := strings.Replace(program{root: root, stopped: true}.text(), "TTL 1h", "TTL 8s", 1) // long enough to be seen on a slow machine
 	s.Do(text)
-	expect(t, s.Do("SHOW CLUSTER STATUS").Text, "kind=relay name=items owner=n1", "kind=relay name=damaged owner=n1")
+	nodes.Contains(t, s.Do("SHOW CLUSTER STATUS").Text, "kind=relay name=items owner=n1", "kind=relay name=damaged owner=n1")
 	exists := func(key string) bool {
 		var seen struct{ Exists *bool }
 		document := s.Describe("RELAY items WHERE (bed = '"+key+"')", &seen)
@@ -49,7 +49,7 @@ func TestBranchesComeAndGo(t *testing.T) {
 			t.Errorf("a label of the metrics is the branch key %s", key)
 		}
 	}
-	expect(t, metrics, `nervix_branch_instances{`, `nervix_relay_buffer_len{`, `nervix_messages_total{`)
+	nodes.Contains(t, metrics, `nervix_branch_instances{`, `nervix_relay_buffer_len{`, `nervix_messages_total{`)
 	nodes.Eventually(t, "the branch has expired", func() bool { return !exists("b1") })
 	nodes.Eventually(t, "three branches have expired", func() bool {
 		told := 0

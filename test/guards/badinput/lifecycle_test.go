@@ -78,7 +78,7 @@ func TestPositions(t *testing.T) {
 	nodes.NoError(t, os.Rename(b.p.root+"/next", b.p.root+"/in.ndjson"))
 	b.cycle("START")
 	b.holds(goods(1, 30), goods(1, 30), goods(51, 95))
-	expect(t, b.n.Log(), "read from its beginning", b.p.root+"/in.ndjson", "another file")
+	nodes.Contains(t, b.n.Log(), "read from its beginning", b.p.root+"/in.ndjson", "another file")
 
 	// A file that shrank is read from its start too.
 	nodes.NoError(t, os.Truncate(b.p.root+"/in.ndjson", int64(len(goods(51, 80)))))
@@ -101,19 +101,19 @@ func TestChangesOfARunningDomain(t *testing.T) {
 	for _, text := range []string{
 		"DROP RELAY items", "ALTER EMITTER out DROP FROM items", "ALTER INGESTOR feed DROP ROUTE TO items",
 	} {
-		expect(t, b.s.Refused(text), "items")
+		nodes.Contains(t, b.s.Refused(text), "items")
 	}
 	b.s.Do("CREATE SCHEMA live (a I64);", "CREATE RELAY further SCHEMA item UNBRANCHED")
-	expect(t, b.s.Refused("START"), "running")
+	nodes.Contains(t, b.s.Refused("START"), "running")
 	out := b.s.Do("ALTER RELAY items SET CAPACITY 8, SET CAPACITY 3")
 	if !strings.Contains(out.Text+out.Data, "DYNAMIC") {
 		t.Errorf("ALTER RELAY SET CAPACITY says %q %q, not DYNAMIC", out.Text, out.Data)
 	}
-	expect(t, b.s.Do("SHOW CREATE RELAY items").Text, "CAPACITY 3")
+	nodes.Contains(t, b.s.Do("SHOW CREATE RELAY items").Text, "CAPACITY 3")
 	b.s.Finish("feed")
 	b.holds(goods(1, 20))
 	b.s.Do("STOP")
-	expect(t, b.s.Refused("STOP"), "stopped")
+	nodes.Contains(t, b.s.Refused("STOP"), "stopped")
 	b.s.Do("CREATE SCHEMA more (a I64)")
 	b.n.Stop()
 }
@@ -122,8 +122,8 @@ func TestChangesOfARunningDomain(t *testing.T) {
 func TestTwoWritersOfOnePath(t *testing.T) {
 	b := newBench(t, goods(1, 5))
 	second := strings.Replace(emitter(b.p.text()), "EMITTER out", "EMITTER again", 1)
-	expect(t, b.s.Refused(second), "model.writer", "EMITTER out", "path")
-	expect(t, b.s.Refused(strings.Replace(second, "'out.ndjson'", "'./out.ndjson'", 1)), "model.writer", "EMITTER out")
+	nodes.Contains(t, b.s.Refused(second), "model.writer", "EMITTER out", "path")
+	nodes.Contains(t, b.s.Refused(strings.Replace(second, "'out.ndjson'", "'./out.ndjson'", 1)), "model.writer", "EMITTER out")
 
 	other := strings.NewReplacer("DOMAIN d", "DOMAIN e", "USE d", "USE e").Replace(b.p.text())
 	var refused string
@@ -138,7 +138,7 @@ func TestTwoWritersOfOnePath(t *testing.T) {
 			continue
 		}
 	}
-	expect(t, refused, "EMITTER out of domain d")
+	nodes.Contains(t, refused, "EMITTER out of domain d")
 	b.n.Stop()
 }
 

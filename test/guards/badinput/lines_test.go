@@ -61,7 +61,7 @@ func TestBadLinesAmongGoodOnes(t *testing.T) {
 	done := apply(t, p)
 	done.Must(t)
 	sameLines(t, p.root+"/out.ndjson", want...)
-	expect(t, done.Stdout, fmt.Sprintf("ingestor d.feed: status=finished read=%d rejected=%d (", len(want)+len(badLines), len(badLines)),
+	nodes.Contains(t, done.Stdout, fmt.Sprintf("ingestor d.feed: status=finished read=%d rejected=%d (", len(want)+len(badLines), len(badLines)),
 		fmt.Sprintf("emitter d.out: emitted=%d rejected=0", len(want)), fmt.Sprintf("emitter d.faults: emitted=%d rejected=0", len(badLines)))
 	for _, line := range lines(string(nodes.ReadFile(t, p.root+"/damaged.ndjson"))) {
 		var f struct {
@@ -83,7 +83,7 @@ func TestBadLinesAmongGoodOnes(t *testing.T) {
 		if strings.Contains(f.Why, "sekret") {
 			t.Errorf("%s: the reason holds a part of the line: %s", name, f.Why)
 		}
-		expect(t, f.Why, "feed", fmt.Sprintf("line %d", f.Line), badLines[(f.Line-2)/2].reason)
+		nodes.Contains(t, f.Why, "feed", fmt.Sprintf("line %d", f.Line), badLines[(f.Line-2)/2].reason)
 		t.Logf("%s: %s", name, f.Why)
 	}
 	for line, name := range at {
@@ -105,8 +105,8 @@ func TestPoisonLineBlocksUnderLog(t *testing.T) {
 		t.Errorf("exit %d, want 1", done.Code)
 	}
 	sameLines(t, p.root+"/out.ndjson", lines(goods(1, 200))...)
-	expect(t, done.Stderr, "INGESTOR feed is blocked", "line=41", "id")
-	expect(t, done.Stdout, "ingestor d.feed: status=blocked read=201", "emitter d.out: emitted=200")
+	nodes.Contains(t, done.Stderr, "INGESTOR feed is blocked", "line=41", "id")
+	nodes.Contains(t, done.Stdout, "ingestor d.feed: status=blocked read=201", "emitter d.out: emitted=200")
 	if strings.Contains(done.Stderr, "sekret") {
 		t.Errorf("the log holds a part of a line:\n%s", done.Stderr)
 	}
@@ -140,8 +140,8 @@ func TestPoisonLineInDescribe(t *testing.T) {
 	if seen.Position.Line != 40 {
 		t.Errorf("the position is line %d, want 40: the line before the blocked one", seen.Position.Line)
 	}
-	expect(t, s.Do("DESCRIBE INGESTOR feed").Text, "status: blocked", "line=41", "attempt=")
-	expect(t, s.Do("SHOW INGESTORS").Text, "feed", "blocked")
+	nodes.Contains(t, s.Do("DESCRIBE INGESTOR feed").Text, "status: blocked", "line=41", "attempt=")
+	nodes.Contains(t, s.Do("SHOW INGESTORS").Text, "feed", "blocked")
 	// The mended file is another one: it is read from its start, and the place where it was stuck is behind it.
 	sameLines(t, p.root+"/out.ndjson", lines(goods(1, 50))...)
 	n.Stop()

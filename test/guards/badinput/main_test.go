@@ -87,16 +87,6 @@ func goods(first, last int) string {
 	return b.String()
 }
 
-// expect checks that a text names everything it must.
-func expect(t *testing.T, text string, names ...string) {
-	t.Helper()
-	for _, name := range names {
-		if !strings.Contains(text, name) {
-			t.Errorf("the text does not name %q:\n%s", name, text)
-		}
-	}
-}
-
 // sameLines checks that a file holds exactly the wanted lines, in any order across branches.
 func sameLines(t *testing.T, path string, want ...string) {
 	t.Helper()

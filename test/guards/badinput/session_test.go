@@ -83,9 +83,9 @@ func TestBadSessions(t *testing.T) {
 	}
 	t.Run("unknown statement", func(t *testing.T) {
 		text := s.Refused("CREATE ELEPHANT e")
-		expect(t, text, "ELEPHANT", "RELAY", "INGESTOR")
-		expect(t, s.Refused("FROBNICATE"), "FROBNICATE", "CREATE")
-		expect(t, s.Refused("CREATE RELAY r SCHEMA nowhere UNBRANCHED"), "nowhere")
+		nodes.Contains(t, text, "ELEPHANT", "RELAY", "INGESTOR")
+		nodes.Contains(t, s.Refused("FROBNICATE"), "FROBNICATE", "CREATE")
+		nodes.Contains(t, s.Refused("CREATE RELAY r SCHEMA nowhere UNBRANCHED"), "nowhere")
 	})
 	s.Do("CREATE SCHEMA still_here (a I64)")
 	n.Stop()
@@ -136,12 +136,12 @@ func TestBadPrograms(t *testing.T) {
 			if done.Code != 1 && done.Code != 2 || c.code != 0 && done.Code != c.code {
 				t.Errorf("exit %d, want %d", done.Code, c.code)
 			}
-			expect(t, done.Stderr, c.names...)
+			nodes.Contains(t, done.Stderr, c.names...)
 		})
 	}
 	missing := nodes.Run(t, t.TempDir(), "run", "/absent/p.nspl")
 	if missing.Code != 1 {
 		t.Errorf("exit %d for a missing file", missing.Code)
 	}
-	expect(t, missing.Stderr, "/absent/p.nspl", "no such file")
+	nodes.Contains(t, missing.Stderr, "/absent/p.nspl", "no such file")
 }

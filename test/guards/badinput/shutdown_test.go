@@ -47,7 +47,7 @@ func TestPhasesOfAStop(t *testing.T) {
 			if exit != c.exit || strings.Join(phases, " ") != c.phases {
 				t.Errorf("exit %d after %v", exit, phases)
 			}
-			expect(t, n.Log(), c.tells)
+			nodes.Contains(t, n.Log(), c.tells)
 		})
 	}
 }
@@ -59,5 +59,5 @@ func TestSignalDuringTheStartIsHeld(t *testing.T) {
 	n := nodes.Launch(t, o)
 	nodes.Eventually(t, "the data folder is made", func() bool { _, err := os.Stat(o.Data); return err == nil })
 	n.Stop()
-	expect(t, n.Log(), "phase=teardown outcome=completed")
+	nodes.Contains(t, n.Log(), "phase=teardown outcome=completed")
 }

@@ -28,13 +28,13 @@ func TestAStoppingNodeLivesAndIsNotReady(t *testing.T) {
 	nodes.Eventually(t, "/readyz fails", func() bool {
 		return strings.Contains(n.Get("/readyz"), "[-] sessions accepted: the node is shutting down")
 	})
-	expect(t, n.Get("/livez"), "ok")
-	expect(t, n.Get("/metrics"), "nervix_row_memory_bytes")
+	nodes.Contains(t, n.Get("/livez"), "ok")
+	nodes.Contains(t, n.Get("/metrics"), "nervix_row_memory_bytes")
 	err := knock(t.Context(), n.Config())
 	if !errors.Is(err, client.ErrConnect) {
 		t.Errorf("a login during the stop: %v", err)
 	}
-	expect(t, fmt.Sprint(err), "the node is shutting down")
+	nodes.Contains(t, fmt.Sprint(err), "the node is shutting down")
 
 	nodes.NoError(t, os.Remove(p.root+"/out.ndjson"))
 	if code := n.Exit(); code != 0 {

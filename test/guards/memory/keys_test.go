@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // TestLongKeysAndRows has an expression make a key or a stored row of 330 KB from each short row. The keys
@@ -71,7 +73,7 @@ func TestLongKeysAndRows(t *testing.T) {
 			if got := strings.Count(results(), "\n"); got != c.rows {
 				t.Errorf("%d results, want %d", got, c.rows)
 			}
-			requireText(t, results(), c.want)
+			nodes.Contains(t, results(), c.want)
 			s.requireHealthy(t)
 			session.Do("STOP")
 		})

@@ -98,10 +98,3 @@ func numbered(n int, pattern, separator string) string {
 	}
 	return strings.Join(parts, separator)
 }
-
-func requireText(t *testing.T, got, want string) {
-	t.Helper()
-	if !strings.Contains(got, want) {
-		t.Errorf("want %q in:\n%.2000s", want, got)
-	}
-}

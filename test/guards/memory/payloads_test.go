@@ -76,9 +76,9 @@ func TestPayloads(t *testing.T) {
 			session.Script(fmt.Sprintf(endpoint, name, decode))
 			response := s.post(t, name, c.body)
 			if c.want == "" {
-				requireText(t, s.Read(name+".out"), `{"id":2}`)
+				nodes.Contains(t, s.Read(name+".out"), `{"id":2}`)
 			} else {
-				requireText(t, response+s.Read(name+".errors"), c.want)
+				nodes.Contains(t, response+s.Read(name+".errors"), c.want)
 			}
 			s.requireHealthy(t)
 		})

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // TestLargePanesSpill has one batch create 800 MB of panes, and kills the node in the middle of it.
@@ -31,7 +33,7 @@ func TestLargePanesSpill(t *testing.T) {
 	session = s.Node.Dial()
 	session.Use("d")
 	s.await(t, "all rows are applied", func() bool { return session.Ingestor("i").Position.Line == keys })
-	requireText(t, describe(), fmt.Sprintf(" rows=%d ", keys))
+	nodes.Contains(t, describe(), fmt.Sprintf(" rows=%d ", keys))
 	s.requireHealthy(t)
 }
 
@@ -78,7 +80,7 @@ func TestWindowThatCannotFitStopsItsDomain(t *testing.T) {
 	session := s.domain(t, "histograms")
 	session.Script(relays, "CREATE WINDOW PROCESSOR w FROM r WIDTH 1 MESSAGES STEP 1 MESSAGES TO o SET v = "+
 		numbered(100, "PERCENTILE_LINEAR_HISTOGRAM(length(input.t), 50, 65536, 0, 1#, '0s')", " + "))
-	requireText(t, session.Refused("START"), "fewer or smaller histograms")
+	nodes.Contains(t, session.Refused("START"), "fewer or smaller histograms")
 
 	s.domain(t, "sliding").Script(relays, `CREATE WINDOW PROCESSOR w FROM r WIDTH 3000s DURATION STEP 1s DURATION
 		ALIGNED ALLOWED LATENESS 1s TO o SET t = MAX(input.t); START`)

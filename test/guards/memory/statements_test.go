@@ -84,7 +84,7 @@ func TestStatements(t *testing.T) {
 			} else if out, err := session.Try(c.statement); err != nil {
 				t.Fatal(err)
 			} else {
-				requireText(t, fmt.Sprint(out.Diagnostics), c.want)
+				nodes.Contains(t, fmt.Sprint(out.Diagnostics), c.want)
 			}
 			s.requireHealthy(t)
 		})

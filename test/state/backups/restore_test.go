@@ -251,9 +251,7 @@ func TestHowTo(t *testing.T) {
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		cli, script := command(t, from), exec.Command("sh", "-ec", block[1])
 		script.Env = append(cli.Env, "PATH="+filepath.Dir(cli.Path)+":"+os.Getenv("PATH"))
-		if out := nodes.RunCommand(t, dir, script); out.Code != 0 {
-			t.Fatalf("%s: %+v", block[1], out)
-		}
+		nodes.RunCommand(t, dir, script).Must(t)
 	}
 	next.check(releasedDays)
 }

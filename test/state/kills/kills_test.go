@@ -4,7 +4,6 @@ package kills
 
 import (
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -124,17 +123,12 @@ func (r *rampage) await(advance int) {
 func (r *rampage) grow() {
 	r.t.Helper()
 	r.session.Do("STOP")
-	f, err := os.OpenFile(r.options.Root+"/in.ndjson", os.O_APPEND|os.O_WRONLY, 0)
-	nodes.NoError(r.t, err)
-	defer f.Close()
 	var b []byte
 	for range 5 * batch {
 		r.lines++
 		b = inputLine(b, r.lines)
 	}
-	if _, err := f.Write(b); err != nil {
-		r.t.Fatal(err)
-	}
+	nodes.AppendFile(r.t, r.options.Root+"/in.ndjson", string(b))
 	r.session.Do("START")
 }
 

@@ -52,14 +52,9 @@ func (w world) expect(file, want string) {
 	}
 }
 
-func (w world) contains(text, want string) {
-	w.t.Helper()
-	nodes.Contains(w.t, text, want)
-}
-
 func (w world) expectCounting(want string) {
 	w.t.Helper()
-	w.contains(w.do("DESCRIBE WINDOW PROCESSOR pairs"), want)
+	nodes.Contains(w.t, w.do("DESCRIBE WINDOW PROCESSOR pairs"), want)
 }
 
 // restore replaces the domain with a backup of it, and returns the report.
@@ -84,7 +79,7 @@ func TestResetReadsFilesAgain(t *testing.T) {
 			if c.stopped {
 				w.do("STOP")
 			}
-			w.contains(w.do("RESET INGESTOR feed"), "pairs may count rows again")
+			nodes.Contains(t, w.do("RESET INGESTOR feed"), "pairs may count rows again")
 			if c.stopped {
 				w.do("START")
 			}
@@ -113,7 +108,7 @@ func TestResetIsRejectedForASourceWithoutALog(t *testing.T) {
 	s.Script(`CREATE SCHEMA numbered (n I64); CREATE RELAY numbers SCHEMA numbered UNBRANCHED;
 CREATE CLIENT db TYPE POSTGRES CONFIG {'addr' = 'postgres://app@localhost/shop?sslmode=disable'};
 CREATE INGESTOR feed FROM POSTGRES db SLOT 's' PUBLICATION 'p' DECODE JSON TO numbers`)
-	world{w, t}.contains(s.Refused("RESET INGESTOR feed"), "does not keep the records")
+	nodes.Contains(t, s.Refused("RESET INGESTOR feed"), "does not keep the records")
 }
 
 func TestRestoreReportsMissingPositions(t *testing.T) {
@@ -124,7 +119,7 @@ func TestRestoreReportsMissingPositions(t *testing.T) {
 	}
 	w.expectCounting("counting: exact")
 
-	w.contains(w.restore("--without-source-offsets"), "warning: ingestor feed in domain d is restored without")
+	nodes.Contains(t, w.restore("--without-source-offsets"), "warning: ingestor feed in domain d is restored without")
 	w.expect("sums.ndjson", "3 4 5")
 	w.expectCounting("ingestor feed was restored without its positions")
 

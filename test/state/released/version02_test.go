@@ -3,7 +3,6 @@
 package released
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -78,18 +77,6 @@ type trend struct {
 	Temp     struct{ Max, Mean float64 }
 }
 
-func readTrends(t *testing.T, dir string) (rows []trend) {
-	t.Helper()
-	for line := range bytes.Lines(nodes.ReadFile(t, filepath.Join(dir, "out.ndjson"))) {
-		if bytes.HasSuffix(line, []byte("\n")) {
-			var row trend
-			nodes.NoError(t, json.Unmarshal(line, &row))
-			rows = append(rows, row)
-		}
-	}
-	return rows
-}
-
 // checkResumes appends a line to the followed file, to a file of the glob and to a new file of each
 // domain. Only those rows may be emitted, and the guest must continue from its stored state. It
 // leaves the domains stopped and updates the expected counts.
@@ -109,10 +96,10 @@ func (in installation) checkResumes(t *testing.T, n *nodes.Node, newFile string)
 			nodes.NoError(t, f.Close())
 		}
 		total := want.Rows + len(files)
-		nodes.Eventually(t, name+" emits the new rows", func() bool { return len(readTrends(t, dir)) >= total })
+		nodes.Eventually(t, name+" emits the new rows", func() bool { return len(nodes.ReadRows[trend](t, filepath.Join(dir, "out.ndjson"))) >= total })
 		s.Use(name)
 		s.Do("STOP")
-		rows := readTrends(t, dir)
+		rows := nodes.ReadRows[trend](t, filepath.Join(dir, "out.ndjson"))
 		if len(rows) != total {
 			t.Fatalf("%s emitted %d rows, want %d", name, len(rows), total)
 		}

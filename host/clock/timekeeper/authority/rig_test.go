@@ -4,6 +4,7 @@ package authority
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -86,11 +87,7 @@ func (r *rig) end(to ident.Node, answered bool) {
 }
 
 func (r *rig) numbers() []Attempt {
-	var all []Attempt
-	for n := range r.under {
-		all = append(all, n)
-	}
-	slices.Sort(all)
+	all := slices.Sorted(maps.Keys(r.under))
 	return all
 }
 

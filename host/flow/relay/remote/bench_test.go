@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/cluster/link"
@@ -19,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 // rowBytes is the size of a row of formats in Arrow.
@@ -47,15 +47,10 @@ func loopback(b *testing.B) (near, far *link.Endpoint) {
 
 // measure reports the CPU time of both ends for each row.
 func measure(b *testing.B, rows int, run func()) {
-	used := func() int64 {
-		var usage syscall.Rusage
-		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-		return usage.Utime.Nano() + usage.Stime.Nano()
-	}
 	b.ResetTimer()
-	before := used()
+	before := usage.CPUTime()
 	run()
-	b.ReportMetric(float64(used()-before)/float64(b.N*rows), "cpu-ns/row")
+	b.ReportMetric(float64(usage.CPUTime()-before)/float64(b.N*rows), "cpu-ns/row")
 }
 
 // BenchmarkHop sends acknowledged batches over loopback, beside the same bytes on a plain stream.

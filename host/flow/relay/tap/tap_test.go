@@ -17,15 +17,12 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 func graphOf(t *testing.T, fields string) *model.Graph {
-	statements, bad := parse.Text("CREATE SCHEMA s (" + fields + "); CREATE RELAY r SCHEMA s UNBRANCHED CAPACITY 1;")
-	if len(bad) > 0 {
-		t.Fatal(bad)
-	}
-	g, bad := model.Build("d", []ast.Definition{statements[0].Stmt.(ast.Definition), statements[1].Stmt.(ast.Definition)})
+	definitions := nspltest.Parse[ast.Definition](t, "CREATE SCHEMA s ("+fields+"); CREATE RELAY r SCHEMA s UNBRANCHED CAPACITY 1;")
+	g, bad := model.Build("d", definitions)
 	if len(bad) > 0 {
 		t.Fatal(bad)
 	}

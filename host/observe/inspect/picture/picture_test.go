@@ -14,7 +14,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 // tree has n junctions, each with a relay behind it; all send their errors to one relay, and the first its rows too.
@@ -27,16 +27,8 @@ func tree(t rapid.TB, n int) *Picture {
 		}
 		text += ";"
 	}
-	statements, defects := parse.Text(text)
-	if len(defects) > 0 {
-		t.Fatal(defects)
-	}
-	var definitions []ast.Definition
-	for _, s := range statements {
-		definitions = append(definitions, s.Stmt.(ast.Definition))
-	}
 	var p Picture
-	p.Add("d", definitions)
+	p.Add("d", nspltest.Parse[ast.Definition](t, text))
 	return &p
 }
 

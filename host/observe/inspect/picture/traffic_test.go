@@ -8,18 +8,11 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
 )
 
 func graphOf(t *testing.T, text string) Graph {
-	list, bad := parse.Text(text)
-	if len(bad) > 0 {
-		t.Fatal(bad)
-	}
-	var all []ast.Definition
-	for _, p := range list {
-		all = append(all, p.Stmt.(ast.Definition))
-	}
+	all := nspltest.Parse[ast.Definition](t, text)
 	return NewGraph("d", all, all)
 }
 
