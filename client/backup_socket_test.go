@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/wire/backupfmt"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // Any local process can connect to the socket, but only the one with the node's key gets the archive.
@@ -23,9 +24,7 @@ func TestArchiveSocketNeedsTheKey(t *testing.T) {
 			t.Cleanup(func() { _ = conn.Close() })
 			_, err = io.WriteString(conn, text)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return conn
 	}
 	connect("") // stays silent

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"pgregory.net/rapid"
 )
 
@@ -39,9 +40,7 @@ type vector struct {
 func (v vector) clock(t *testing.T) DomainClock {
 	t.Helper()
 	bits, err := strconv.ParseUint(v.RateBits, 16, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c := DomainClock{Domain: "d", Observed: clock.Observed{Generation: 1, State: clock.Paced, Pace: clock.Pace{Period: unsigned(t, v.Period), Skew: unsigned(t, v.Skew)},
 		Mapping: clock.Mapping{WallStartedAt: vtime.UTCFromNS(signed(t, v.Wall)), LogicalStart: vtime.LogicalFromNS(signed(t, v.Logical)),
 			Rate: math.Float64frombits(bits)}}}
@@ -54,9 +53,7 @@ func signed(t *testing.T, text string) int64 {
 		return 0
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return n
 }
 
@@ -66,9 +63,7 @@ func unsigned(t *testing.T, text string) uint64 {
 		return 0
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return n
 }
 
@@ -78,17 +73,13 @@ func TestSharedVectors(t *testing.T) {
 	// req: C-111
 	// req: X-191 half: server and Go; test/clients/capi has C
 	file, err := os.Open("../host/clock/testdata/vectors.jsonl")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = file.Close() }()
 	asked := map[string]int{}
 	lines := bufio.NewScanner(file)
 	for lines.Scan() {
 		var v vector
-		if err := json.Unmarshal(lines.Bytes(), &v); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal(lines.Bytes(), &v))
 		c := v.clock(t)
 		switch v.Op {
 		case "at":
@@ -195,9 +186,7 @@ func TestAShiftedHostIsOffByItsOffset(t *testing.T) {
 	m := clock.Mapping{WallStartedAt: true0, LogicalStart: vtime.LogicalFromNS(0), Rate: rate}
 	at := func(since time.Duration) vtime.UTC { return vtime.UTCFromNS(true0.NS() + int64(since)) }
 	node, err := m.At(at(10 * time.Second))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c := DomainClock{Domain: "d", Observed: clock.Observed{Generation: 1, State: clock.Paced, Pace: clock.Pace{Period: 1}, Mapping: m},
 		Tick: &ClockTick{NodeLogical: node}}
 	good, err1 := c.At(at(12 * time.Second))

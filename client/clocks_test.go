@@ -314,9 +314,7 @@ func TestSeedsAreTried(t *testing.T) {
 	dead := []string{Scheme + "://10.0.0.7:1", Scheme + "://10.0.0.8:1", Scheme + "://10.0.0.9:1"}
 	virtual(t, nil, func(t *testing.T, n *realNode, _ *Client) {
 		c, err := Dial(t.Context(), n.config(func(c *Config) { c.Seeds = append([]string{c.Server}, dead...) }))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		n.clocks.Publish("history", installed(1))
 		if _, err := c.AttachDomainClock(t.Context(), "history"); err != nil {
 			t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/session/clocks/clockstest"
 	"github.com/nervix-go/nervix/host/session/commands"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // inTransaction runs f with a client that follows a clock and has begun a transaction at the first of two nodes. The second joined after the
@@ -32,9 +33,7 @@ func inTransaction(t *testing.T, f func(t *testing.T, first, second *realNode, c
 			defer nodes[i].stop()
 		}
 		c, err := Dial(t.Context(), nodes[0].config(nil))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer c.Close()
 		_, _ = c.AttachDomainClock(t.Context(), "history")
 		begun, _ := c.Execute(t.Context(), Command{Text: "BEGIN"})

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // inSources finds a pattern in the files of the package, without its tests.
@@ -18,9 +19,7 @@ func inSources(t *testing.T, pattern string) (found []string) {
 	files, _ := filepath.Glob("*.go")
 	for _, file := range files {
 		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !strings.HasSuffix(file, "_test.go") {
 			found = append(found, regexp.MustCompile(pattern).FindAllString(string(text), -1)...)
 		}

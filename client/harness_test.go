@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/quic-go/quic-go"
 	"go.uber.org/goleak"
 )
@@ -45,14 +46,10 @@ type fakeSession struct {
 func certificates(t *testing.T) datadir.Certificates {
 	t.Helper()
 	dir, err := datadir.Open(t.TempDir(), osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = dir.Close() }()
 	c, err := dir.Certificates(osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return c
 }
 
@@ -67,9 +64,7 @@ func fakeWith(t *testing.T, protocol uint32, script func(s *fakeSession)) *fakeN
 	t.Helper()
 	c := certificates(t)
 	listener, err := quic.ListenAddr("127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{c.Server}, NextProtos: []string{alpn}}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n := &fakeNode{t: t, protocol: protocol, address: Scheme + "://" + listener.Addr().String(), ca: c.CAPEM}
 	var work sync.WaitGroup
 	work.Go(func() {
@@ -183,9 +178,7 @@ func (n *fakeNode) dial(t *testing.T, change func(*Config)) *Client {
 		change(&config)
 	}
 	c, err := Dial(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }

@@ -188,9 +188,7 @@ func TestRefusalsAreToldApart(t *testing.T) {
 	h := newHost(t)
 	other := newHost(t)
 	free, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	dead := client.Scheme + "://" + free.LocalAddr().String()
 	_ = free.Close()
 	for _, c := range []struct {
@@ -227,9 +225,7 @@ func TestNameOfTheLoopbackIsServed(t *testing.T) {
 	config := h.config()
 	config.Server = strings.Replace(config.Server, "127.0.0.1", "localhost", 1)
 	c, err := client.Dial(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_ = c.Close()
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // TestRepliesAreRoutedByIdentity answers in reverse, with replies to abandoned and never used identities in between.
@@ -110,9 +111,7 @@ func TestABadFrameEndsTheSession(t *testing.T) {
 func clientFrame(t *testing.T) []byte {
 	t.Helper()
 	frame, err := wire.EncodeClient(wire.ClientFrame{Body: wire.Keepalive{}}, wire.DefaultFrameLimit)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return wire.AppendFrame(nil, frame)
 }
 

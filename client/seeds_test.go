@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // answering is a node that fails every command with the code, or completes it when there is none.
@@ -51,9 +52,7 @@ func TestANodeWithoutALeaderSettlesNoDoubt(t *testing.T) {
 
 func TestASilentServerHoldsNobodyUp(t *testing.T) {
 	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer silent.Close()
 	answering(t, "").dial(t, func(c *Config) {
 		c.Server, c.Seeds, c.ServerFirst = Scheme+"://"+silent.LocalAddr().String(), []string{c.Server}, true
@@ -67,9 +66,7 @@ func TestASilentServerHoldsNobodyUp(t *testing.T) {
 func TestSeedsOfAContext(t *testing.T) {
 	const text = `{"version":1,"server":"nervix://a:1","ca_pem":"","username":"u","password":"p","seeds":["nervix://b:1","nervix://a:1"]}`
 	var c Context
-	if err := json.Unmarshal([]byte(text), &c); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(text), &c))
 	if config := c.Config(); !config.ServerFirst || !slices.Equal(config.servers(), []string{"nervix://a:1", "nervix://b:1"}) {
 		t.Error(config.servers())
 	}

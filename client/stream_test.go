@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/rowjson"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var idField = []types.Field{{Name: "id", Type: types.Of(types.I64)}}
@@ -77,9 +78,7 @@ func opening[T any](n *rowsNode, open func(context.Context, string, string) (T, 
 	accepted := make(chan nodeStream)
 	go func() { accepted <- n.accept(reply) }()
 	opened, err := open(n.t.Context(), "", "x")
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	return opened, <-accepted
 }
 

@@ -28,6 +28,7 @@ import (
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/host/storage/resource"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // receiver serves upload streams by a script; streams count from 1.
@@ -88,9 +89,7 @@ func (anybody) Authenticate(context.Context, string, string, netip.Addr, bool) e
 func listen(t *testing.T, dir *datadir.Dir, address string, up transport.Uploads) (*transport.Server, client.Config) {
 	t.Helper()
 	certificates, err := dir.Certificates(osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &plane{}
 	s := transport.NewServer(transport.Config{Node: "n1", Incarnation: 1, TLS: &tls.Config{Certificates: []tls.Certificate{certificates.Server}},
 		Authenticate: anybody{}, Uploads: up, Open: func(o transport.Opened) lanes.Handler { return commands.New(p, p, o.User, ident.Domain(o.Domain)) }})
@@ -100,9 +99,7 @@ func listen(t *testing.T, dir *datadir.Dir, address string, up transport.Uploads
 			break
 		}
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		s.Abort()
 		if err := s.Wait(context.Background()); err != nil {
@@ -115,9 +112,7 @@ func listen(t *testing.T, dir *datadir.Dir, address string, up transport.Uploads
 func dataDir(t *testing.T) *datadir.Dir {
 	t.Helper()
 	dir, err := datadir.Open(t.TempDir(), osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = dir.Close() })
 	return dir
 }
@@ -136,9 +131,7 @@ func scripted(t *testing.T, change func(*client.Config), script func(n int, ctx 
 func dial(t *testing.T, config client.Config) *client.Client {
 	t.Helper()
 	c, err := client.Dial(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -149,20 +142,16 @@ func models(t *testing.T, size int) string {
 	dir := t.TempDir()
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(b)
-	put(t, dir, "big.bin", string(b))
-	put(t, dir, "x/small.txt", "small")
-	if err := os.Symlink("big.bin", filepath.Join(dir, "link")); err != nil {
-		t.Fatal(err)
-	}
+	require.WriteFile(t, filepath.Join(dir, "big.bin"), b)
+	require.WriteFile(t, filepath.Join(dir, "x/small.txt"), "small")
+	require.NoError(t, os.Symlink("big.bin", filepath.Join(dir, "link")))
 	return dir
 }
 
 func TestUpload(t *testing.T) {
 	// req: X-261 half: progress of nodes is not there; that memory stays flat is shown in package uploads
 	store, err := resource.Open(t.TempDir(), resource.Options{Reserve: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ledger := &ledger{}
 	handler := uploads.New(uploads.Config{Control: ledger, Store: kept{store}})
 	t.Cleanup(func() { _ = handler.Wait(context.Background()) })
@@ -179,9 +168,7 @@ func TestUpload(t *testing.T) {
 		calls++
 	}
 	out, err := c.Upload(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if out.Version != 1 || out.Files != 2 || out.Bytes != size+5 || out.Reference == "" || sent != total || uint64(total) != out.ArchiveBytes || calls < 4 {
 		t.Fatalf("%+v after %d of %d in %d", out, sent, total, calls)
 	}
@@ -303,9 +290,7 @@ func TestUploadOutlivesTheNode(t *testing.T) {
 		done <- err
 	}()
 	<-reached
-	if err := first.Wait(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, first.Wait(t.Context()))
 	listen(t, dir, config.Server[len(client.Scheme+"://"):], &receiver{script: func(_ int, _ context.Context, _ transport.Opened, stream io.ReadWriter) {
 		accept(stream, 2)
 		drain(stream)

@@ -25,6 +25,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // network is a network in memory, in virtual time; it can be cut.
@@ -114,9 +115,7 @@ func (n *realNode) start() {
 			n.mu.Unlock()
 			return commands.New(n, n, o.User, ident.Domain(o.Domain))
 		}})
-	if err := n.server.ListenOn(simnet.NewBlockingSimConn(n.address, n.network), &[32]byte{1}); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, n.server.ListenOn(simnet.NewBlockingSimConn(n.address, n.network), &[32]byte{1}))
 }
 
 func (n *realNode) stop() {
@@ -140,9 +139,7 @@ func virtual(t *testing.T, change func(*Config), f func(t *testing.T, n *realNod
 			address: &net.UDPAddr{IP: net.IP{10, 0, 0, 1}, Port: 1}}
 		n.start()
 		c, err := Dial(t.Context(), n.config(change))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		f(t, n, c)
 		_ = c.Close()
 		n.network.cut.Store(false)

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // life is one start of a node over the real log.
@@ -30,9 +31,7 @@ func begin(t *testing.T, dir string, incarnation ident.Incarnation) life {
 		Node:   registry.Node{ID: 1, Incarnation: incarnation, Logical: "n1.node"},
 		Logger: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return life{t, l, c}
 }

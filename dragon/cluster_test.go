@@ -25,6 +25,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // cluster is logs with their controllers, on a network in memory.
@@ -70,9 +71,7 @@ func newCluster(t testing.TB, size int) *cluster {
 
 func (c *cluster) check(err error) {
 	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 }
 
 func (c *cluster) await(what string, ok func() bool) {

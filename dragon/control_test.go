@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var _ control.Log = (*dragon.Log)(nil)
@@ -50,9 +51,7 @@ func TestControlOverTheLog(t *testing.T) {
 			Node:   registry.Node{ID: 1, Incarnation: incarnation, Logical: "n1.node"},
 			Logger: slog.New(slog.DiscardHandler),
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		run(func(text string) control.Outcome {
 			out := c.Execute(t.Context(), control.Request{User: "ann", Domain: "d", Text: text})
 			if out.Disposition != control.Completed {

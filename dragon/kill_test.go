@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const base = int64(1_700_000_000_000)
@@ -148,12 +149,8 @@ func (h *history) live(t *testing.T, dir string, rng *rand.Rand) {
 	cmd.Env = append(os.Environ(), childVar+"=define", "NERVIX_TEST_DIR="+dir, fmt.Sprint("NERVIX_TEST_NEXT=", h.next()))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
 	h.read(t, bufio.NewScanner(out), lines, func() {
 		_ = osclock.Wait(context.Background(), delay)
 		_ = cmd.Process.Kill()

@@ -20,18 +20,15 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func open(t *testing.T, dir, cluster string) *dragon.Log {
 	t.Helper()
 	l, err := dragon.Open(config(dir, cluster))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
-	if err := l.WaitLeader(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.WaitLeader(t.Context()))
 	return l
 }
 
@@ -57,9 +54,7 @@ func TestStateSurvivesSnapshotsAndRestarts(t *testing.T) {
 	setUp(t.Context(), l)
 	define(t, l, 0, 180)
 	want := stored.EncodeSnapshot(l.State())
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.Close())
 	if l.Leader() {
 		t.Error("a closed log knows a leader")
 	}
@@ -78,29 +73,17 @@ func setHostName(t *testing.T, dir, name string) {
 	t.Helper()
 	path := filepath.Join(dir, "dragonboat.ds")
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var status raftpb.RaftDataStatus
-	if err := status.Unmarshal(b[8:]); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, status.Unmarshal(b[8:]))
 	status.Hostname = name
 	body, err := status.Marshal()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	sum := md5.Sum(body)
-	if err := os.WriteFile(path, append(sum[8:], body...), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, append(sum[8:], body...), 0o600))
 	host, err := os.Hostname()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(filepath.Join(dir, host), filepath.Join(dir, name)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, os.Rename(filepath.Join(dir, host), filepath.Join(dir, name)))
 }
 
 func TestHostNameMayChange(t *testing.T) {
@@ -108,9 +91,7 @@ func TestHostNameMayChange(t *testing.T) {
 	l := open(t, dir, "c")
 	setUp(t.Context(), l)
 	define(t, l, 0, 120)
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.Close())
 	setHostName(t, dir, "another-container")
 	l = open(t, dir, "c")
 	if got := l.State().Domains["d"].Definitions.Len(); got != 120 {
@@ -124,21 +105,15 @@ func TestHostNameMayChange(t *testing.T) {
 func TestForeignAndDamagedFolders(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, "c")
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.Close())
 	if _, err := dragon.Open(config(dir, "another")); !fault.Has(err, fault.DaemonDamaged) {
 		t.Errorf("a folder of another cluster: %v", err)
 	}
 	flag := filepath.Join(dir, "dragonboat.ds")
 	b, err := os.ReadFile(flag)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	b[len(b)-1] ^= 1
-	if err := os.WriteFile(flag, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(flag, b, 0o600))
 	if _, err := dragon.Open(config(dir, "c")); !fault.Has(err, fault.DaemonDamaged) {
 		t.Errorf("a damaged flag file: %v", err)
 	}
@@ -146,9 +121,7 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 
 func TestSettingsFilesAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("dragonboat-hard-settings.json", []byte("{}"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile("dragonboat-hard-settings.json", []byte("{}"), 0o600))
 	if _, err := dragon.Open(config(t.TempDir(), "c")); !fault.Has(err, fault.ControlStorage) {
 		t.Fatalf("got %v", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // req: G-027 half: the wait ends with the caller's context; 30 s are not tried
@@ -39,9 +40,7 @@ func TestCommandsWaitWhileTooMuchLogIsRetained(t *testing.T) {
 	}
 
 	l, err := Open(Config{Dir: t.TempDir(), Cluster: "c", Node: 1, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer l.Close()
 	ctx, cancel := osclock.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

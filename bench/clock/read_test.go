@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/timekeeper"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // paced is a keeper with one running paced domain.
@@ -33,9 +34,7 @@ func pacedBy(b *testing.B, utc func() vtime.UTC, rate float64) (*timekeeper.Keep
 	k := timekeeper.New(timekeeper.Config{UTC: utc})
 	k.Install([]clock.Lifecycle{l}, 1)
 	h, err := k.Bind("farm", 1)
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	return k, l, h
 }
 
@@ -75,9 +74,7 @@ func read(b *testing.B, h *timekeeper.Handle) {
 	var n int64
 	for b.Loop() {
 		s, err := h.Snapshot()
-		if err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, err)
 		n += s.Now.NS()
 	}
 	sink.Store(n)

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/recycler"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/internal/codectest"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
@@ -142,9 +143,7 @@ func compare(b *testing.B, c *model.Codec, random func(*rand.Rand) ([]byte, erro
 		}
 		middle := usage.CPUTime()
 		for i := range rows {
-			if err := library(column.Value(i)); err != nil {
-				b.Fatal(err)
-			}
+			require.NoError(b, library(column.Value(i)))
 		}
 		ours, theirs = ours+middle-start, theirs+usage.CPUTime()-middle
 	}

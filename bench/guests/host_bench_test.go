@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/test/kit/usage"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
@@ -17,14 +18,10 @@ import (
 // BenchmarkProcessor measures the whole processor over a real guest, beside a junction that does the same job.
 func BenchmarkProcessor(b *testing.B) {
 	e, err := engine.New(engine.Config{Profile: engine.ProfileGuard}, shim.Open)
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	defer func() { _ = e.Close(context.Background()) }()
 	w, err := NewWorld()
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	defer func() { _ = w.Close() }()
 	for _, plan := range []string{"copying", "numbering"} {
 		for _, n := range []int{1, 64, 1024, 8192} {
@@ -37,9 +34,7 @@ func BenchmarkProcessor(b *testing.B) {
 						p = j.Feed
 					} else {
 						g, err := w.NewProcessor(plan, Modules(e, dir))
-						if err != nil {
-							b.Fatal(err)
-						}
+						require.NoError(b, err)
 						defer func() { _ = g.Close() }()
 						p = g.Feed
 					}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -23,13 +24,9 @@ const dir = "../../wasm/guest/testdata"
 func world(t *testing.T) (*World, protocol.Modules) {
 	t.Helper()
 	e, err := engine.New(engine.Config{Profile: engine.ProfileDense}, shim.Open)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w, err := NewWorld()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		if err := w.Close(); err != nil {
 			t.Error(err)
@@ -48,9 +45,7 @@ func TestFormsDoTheSameJob(t *testing.T) {
 	forms := map[string]func() (*Feed, func() error){
 		"guest": func() (*Feed, func() error) {
 			p, err := w.NewProcessor("numbering", modules)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			return p.Feed, p.Close
 		},
 		"junction": func() (*Feed, func() error) {
@@ -107,9 +102,7 @@ func TestGuestMemoryGrowsWithBatchSizeOnly(t *testing.T) {
 	} {
 		counted := &Counted{Modules: modules}
 		p, err := w.NewProcessor(c.name, counted)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		p.Prepare([]*batch.Key{w.Key(0)}, c.sizes...)
 		warm := 4 * len(c.sizes)
 		p.Work(warm)

@@ -6,23 +6,19 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestJudgeNoticesWrongOutput(t *testing.T) {
 	b := bench{dir: t.TempDir()}
 	j := judge{want: generate(b.input(), 200).repeat(b.input(), 2).kept}
 	for _, run := range []func(input, output string) error{loop, kernels} {
-		if err := run(b.input(), b.output()); err != nil {
-			t.Fatal(err)
-		}
-		if err := j.verify(b.output(), false); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, run(b.input(), b.output()))
+		require.NoError(t, j.verify(b.output(), false))
 	}
 	right, err := os.ReadFile(b.output())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	lines := strings.SplitAfterN(string(right), "\n", 3)
 	for says, text := range map[string]string{
 		"rows, want":    lines[1] + lines[2],

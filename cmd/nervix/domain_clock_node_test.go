@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // clockNode is a real session server with clocks the test publishes, and a context file for it.
@@ -38,9 +39,7 @@ type clockNode struct {
 func newClockNode(t *testing.T) *clockNode {
 	t.Helper()
 	dir, err := datadir.Open(filepath.Join(t.TempDir(), "data"), osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n := &clockNode{t: t, dir: dir, clocks: clockstest.Ready(), address: "127.0.0.1:0"}
 	t.Cleanup(func() { _ = dir.Close() })
 	n.start()
@@ -51,9 +50,7 @@ func newClockNode(t *testing.T) *clockNode {
 func (n *clockNode) start() {
 	n.t.Helper()
 	certificates, err := n.dir.Certificates(osclock.UTC())
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	n.server = transport.NewServer(transport.Config{Node: "n1", Incarnation: 1, Clocks: n.clocks, Authenticate: n,
 		TLS:  &tls.Config{Certificates: []tls.Certificate{certificates.Server}},
 		Open: func(o transport.Opened) lanes.Handler { return commands.New(n, n, o.User, ident.Domain(o.Domain)) }})
@@ -62,9 +59,7 @@ func (n *clockNode) start() {
 		time.Sleep(20 * time.Millisecond)
 		bound, err = n.server.Listen(n.address, &certificates.ResetKey)
 	}
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	n.address = bound.String()
 	if n.context, err = n.dir.WriteContext(client.Scheme+"://"+n.address, certificates.CAPEM, datadir.Credentials{Username: "admin", Password: "secret"}); err != nil {
 		n.t.Fatal(err)

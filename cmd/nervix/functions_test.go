@@ -6,13 +6,13 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestFunctionsCommand(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/functions.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for line, want := range map[string]string{
 		"functions --markdown":           string(page), // stale without `make generate`
 		"functions POWER":                "pow(x NUMBER, y NUMBER) F64\n",

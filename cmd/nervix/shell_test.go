@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/nspl/complete"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestInputEnds(t *testing.T) {
@@ -41,9 +42,7 @@ func TestHistory(t *testing.T) {
 		t.Errorf("saved %q of %d", got, h.Len())
 	}
 
-	if err := os.WriteFile(path, []byte("old\n"+strings.Repeat("a\x1b\n", maxHistory)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte("old\n"+strings.Repeat("a\x1b\n", maxHistory)), 0o600))
 	h = openHistory(path, t.Errorf)
 	if text, _ := os.ReadFile(path); h.Len() != maxHistory || strings.Contains(h.entries[0], "\x1b") || text[0] != 'a' {
 		t.Errorf("%d entries, the first %q", h.Len(), h.entries[0])
@@ -111,9 +110,7 @@ func TestTopologyEvents(t *testing.T) {
 				"topology shard 1 of domain d has moved to n3; topology node n2 has left the cluster"},
 	} {
 		var status clusterStatus
-		if err := json.Unmarshal([]byte(step.status), &status); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(step.status), &status))
 		next := status.facts()
 		if got := strings.Join(last.diff(next), "; "); i > 0 && got != step.want || len(next.diff(next)) > 0 {
 			t.Errorf("step %d: %s", i, got)

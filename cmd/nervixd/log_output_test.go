@@ -8,15 +8,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestALogThatIsNotReadHoldsNobodyUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		log, err := nodeLogger(w, "text")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		begin := time.Now()
 		for i := range 10 {
 			log.Info("unread", "n", i)

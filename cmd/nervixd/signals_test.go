@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestASecondSignalEndsANodeWhoseLogIsNotRead(t *testing.T) {
@@ -23,9 +24,7 @@ func TestASecondSignalEndsANodeWhoseLogIsNotRead(t *testing.T) {
 		return
 	}
 	reader, writer, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = reader.Close() }()
 	stderr = writer
 	go func() { _, _ = writer.Write(make([]byte, 4<<20)) }()

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // TestMain confines every request to loopback, also one that the library sends with its default client.
@@ -50,9 +51,7 @@ func newTokenService(t *testing.T, lifetime time.Duration, env ...string) *token
 	s.Server = httptest.NewServer(s)
 	t.Cleanup(s.Close)
 	token := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(token, []byte("hunter2"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(token, []byte("hunter2"), 0o600))
 	for _, name := range bundled.AWSEnvironment() {
 		t.Setenv(name, "")
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestInvalidConfigIsDefinitiveAndNotQuoted(t *testing.T) {
@@ -33,9 +34,7 @@ func TestMalformedResponseIsNotQuoted(t *testing.T) {
 			_ = conn.Close()
 		}))
 		var c client
-		if err := c.open(map[string]string{"endpoint": server.URL, "timeout_ms": "300000"}, nil); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.open(map[string]string{"endpoint": server.URL, "timeout_ms": "300000"}, nil))
 		_, err := c.send(&http.Request{URL: c.endpoint, Header: c.header()})
 		if err == nil || !strings.Contains(err.Error(), "not valid HTTP") || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%q: %v", response, err)

@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // fixture is a Set over the optional columns a and b, with one batch loaded.
@@ -124,9 +125,7 @@ func (f *fixture) tree(rng *rand.Rand, rows []uint32, pane int) []byte {
 // results returns the column of each call, and whether an aggregate overflowed.
 func (f *fixture) results(state []byte) (columns []arrow.Array, overflow bool) {
 	out := f.set.NewOutput()
-	if err := out.Append(0, 0, false, state); err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, out.Append(0, 0, false, state))
 	all, overflows := out.Finish(memory.DefaultAllocator)
 	for _, ref := range f.refs {
 		columns = append(columns, all[ref.Column])
@@ -160,9 +159,7 @@ func matches(got arrow.Array, want *string) bool {
 
 func TestAgainstDuckDB(t *testing.T) {
 	data, err := os.ReadFile("testdata/cases.ndjson")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	rng, seen := rand.New(rand.NewPCG(1, 2)), map[string]bool{}
 	for line := range bytes.Lines(data) {
 		var c struct {
@@ -171,9 +168,7 @@ func TestAgainstDuckDB(t *testing.T) {
 			T     []int64
 			Want  map[string]*string
 		}
-		if err := json.Unmarshal(line, &c); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal(line, &c))
 		kindA, _ := types.ParseScalar(c.Types[0])
 		kindB, _ := types.ParseScalar(c.Types[1])
 		a, b, texts := types.Of(kindA), types.Of(kindB), slices.Sorted(maps.Keys(c.Want))
@@ -361,9 +356,7 @@ func TestOverflowSaysWhatToDo(t *testing.T) {
 	for text, advised := range map[string]bool{"SUM(100 AS I8)": true, "SUM(a)": false} {
 		f := floats(t, []float64{math.MaxFloat64, math.MaxFloat64}, text)
 		out := f.set.NewOutput()
-		if err := out.Append(0, 0, false, f.add(sequence(2), 2)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, out.Append(0, 0, false, f.add(sequence(2), 2)))
 		if _, all := out.Finish(memory.DefaultAllocator); strings.Contains(all[0][0].Text, "64-bit") != advised {
 			t.Errorf("%s: %s", text, all[0][0].Text)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
@@ -93,9 +94,7 @@ func TestRefusals(t *testing.T) {
 	// req: F06
 	text := arrow.NewSchema([]arrow.Field{{Name: "t", Type: arrow.BinaryTypes.String, Nullable: true}}, nil)
 	r, err := NewReader(text, Limits{MaxRows: 1000})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, c := range []struct {
 		name string
 		b    []byte
@@ -133,9 +132,7 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	nulls, err := NewReader(arrow.NewSchema([]arrow.Field{{Name: "t", Type: arrow.BinaryTypes.String}}, nil), Limits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := nulls.Decode(memory.NewBufferBytes(rawText(2, 1, []byte{1}, []int32{0, 2, 3}, "abc"))); err == nil {
 		t.Error("a null in a column that is not nullable passed")
 	}
@@ -170,9 +167,7 @@ func TestUnalignedBodyIsCopied(t *testing.T) {
 	good := hostileMessage()
 	moved := append(make([]byte, 1, len(good)+1), good...)[1:]
 	got, err := hostileReader().Decode(memory.NewBufferBytes(moved))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if want := hostileBatch(); !array.RecordEqual(got, want) {
 		t.Fatal("another batch")
 	}
@@ -195,9 +190,7 @@ func TestSharedTablesCostLittle(t *testing.T) {
 		nested = arrow.StructOf(arrow.Field{Name: "a", Type: nested}, arrow.Field{Name: "b", Type: nested})
 	}
 	big, err := SchemaMessage(arrow.NewSchema([]arrow.Field{{Name: "r", Type: nested}}, nil))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if cost := usage.Allocated(func() { _, _ = ParseSchema(big) }); cost > 64<<10+16*len(big) {
 		t.Errorf("an honest schema of %d bytes cost %d", len(big), cost)
 	}

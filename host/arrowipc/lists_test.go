@@ -9,14 +9,14 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func decodeColumn(t *testing.T, typ arrow.DataType, limits Limits, nodes []Node, buffers ...[]byte) (arrow.RecordBatch, error) {
 	t.Helper()
 	reader, err := NewReader(arrow.NewSchema([]arrow.Field{{Name: "v", Type: typ, Nullable: true}}, nil), limits)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	parts, _, _ := new(Encoder).EncodeRaw(nodes[0].Rows, nodes, buffers)
 	return reader.Decode(memory.NewBufferBytes(joined(parts)))
 }

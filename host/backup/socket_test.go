@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/wire/backupfmt"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestAnnounce(t *testing.T) {
@@ -30,9 +31,7 @@ func TestAnnounce(t *testing.T) {
 	}
 
 	listener, err := net.Listen("unix", offer.Address())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer listener.Close()
 	go func() {
 		if conn, err := listener.Accept(); err == nil {

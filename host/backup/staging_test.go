@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestStagingLeavesTheReserve(t *testing.T) {
@@ -16,9 +17,7 @@ func TestStagingLeavesTheReserve(t *testing.T) {
 	stage := func(number byte) (*job, *spool) {
 		j := &job{Service: s, reference: ident.NewReference(1, [10]byte{9: number})}
 		f, err := j.newSpool()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { _ = f.file.Close() })
 		return j, f
 	}
@@ -27,9 +26,7 @@ func TestStagingLeavesTheReserve(t *testing.T) {
 		return err == nil
 	}
 	finished, _ := stage(1)
-	if err := finished.retain(&retained{}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, finished.retain(&retained{}))
 	abandoned, _ := stage(2)
 	running, f := stage(3)
 	unlock, _ := s.jobs.tryLock(running.reference)

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var self = Authority{2, 3}
@@ -97,9 +98,7 @@ func TestProducerAndSteppedUTC(t *testing.T) {
 	step := func(u, m int64) Emission {
 		t.Helper()
 		e, err := p.Step(utc(u), mono(m))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return e
 	}
 	if e := step(1510, 0); e.Report.Tick.ID != 6 {

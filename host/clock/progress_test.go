@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func report(l Lifecycle, id uint64, utc int64) Progress {
@@ -22,9 +23,7 @@ func TestAcceptanceNeedsEveryFact(t *testing.T) {
 	// req: C-009, C-065 half: the judgement alone
 	l := paced(4, Fence{7, Authority{2, 3}})
 	good := report(l, 5, 100)
-	if err := Accepts(l, 2, good); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, Accepts(l, 2, good))
 	change := func(f func(*Progress)) Progress { p := good; f(&p); return p }
 	unpaced, unassigned := l, l
 	unpaced.Paced = false

@@ -17,6 +17,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var rewrite = flag.Bool("rewrite", false, "make testdata/vectors.jsonl again, from rationals, not from the code under test")
@@ -66,9 +67,7 @@ func number[T int64 | uint64](t *testing.T, s string) T {
 
 func (v vector) mapping(t *testing.T) Mapping {
 	bits, err := strconv.ParseUint(v.RateBits, 16, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return Mapping{vtime.UTCFromNS(number[int64](t, v.Anchor)), vtime.LogicalFromNS(number[int64](t, v.Origin)), math.Float64frombits(bits)}
 }
 
@@ -132,9 +131,7 @@ func TestConformanceVectors(t *testing.T) {
 		writeVectors(t)
 	}
 	text, err := os.ReadFile(vectorFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	lines, ops := 0, map[string]int{}
 	for s := bufio.NewScanner(bytes.NewReader(text)); s.Scan(); lines++ {
 		var v vector
@@ -143,9 +140,7 @@ func TestConformanceVectors(t *testing.T) {
 		}
 		ops[v.Op]++
 		got, err := json.Marshal(v.question().answer(t))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !bytes.Equal(got, s.Bytes()) {
 			t.Errorf("line %d\ngot  %s\nwant %s", lines+1, got, s.Bytes())
 		}
@@ -208,14 +203,10 @@ func writeVectors(t *testing.T) {
 		v := vector{Op: []string{"at", "wait", "boundary", "latest_due", "admits"}[i%5], RateBits: fmt.Sprintf("%016x", math.Float64bits(m.Rate)), Rate: strconv.FormatFloat(m.Rate, 'g', -1, 64)}
 		v.Anchor, v.Origin = fmt.Sprint(m.WallStartedAt.NS()), fmt.Sprint(m.LogicalStart.NS())
 		line, err := json.Marshal(p.oracle(v, m))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		out.Write(append(line, '\n'))
 	}
-	if err := os.WriteFile(vectorFile, out.Bytes(), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(vectorFile, out.Bytes(), 0o644))
 }
 
 // oracle draws the rest of a question and answers it in rationals.

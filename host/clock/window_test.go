@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // window is a drawn window with what it was made from.
@@ -194,9 +195,7 @@ func TestSelectOfEveryEdge(t *testing.T) {
 					}
 					m := Mapping{LogicalStart: vtime.LogicalFromNS(origin), Rate: 1}
 					w, err := WindowAt(m, Pace{period, skew}, vtime.LogicalFromNS(origin+int64(period*reached)))
-					if err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, err)
 					ts = ts[:0]
 					for at := w.first - int64(period); ; at += int64(period) {
 						for _, edge := range []int64{at - int64(skew), at, at + int64(skew)} {
@@ -245,9 +244,7 @@ func TestSelectAtTheEndsOfTheRange(t *testing.T) {
 	}{{0, 1, math.MaxUint64}, {0, 1 << 63, 1 << 62}, {0, math.MaxUint64, 1}, {1, math.MaxUint64 - 2, 1}, {1 << 30, math.MaxUint64 - 1<<31, 1 << 30}} {
 		p := Pace{c.period, c.skew}
 		w, err := WindowAt(Mapping{LogicalStart: vtime.LogicalFromNS(math.MinInt64 + c.after), Rate: 1}, p, vtime.LogicalFromNS(math.MaxInt64))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		o := window{w, math.MinInt64 + c.after, math.MaxInt64, p}
 		for _, ns := range []int64{math.MinInt64, math.MinInt64 + 1, math.MinInt64 + 2, -1 << 62, -1<<62 + 1, -1, 0, 1, 1 << 62, 1<<62 + 1, math.MaxInt64 - 2, math.MaxInt64 - 1, math.MaxInt64} {
 			if got, want := w.Admits(ns), o.oracle(ns); got != want {
@@ -263,9 +260,7 @@ func TestLongColumnsAreReadInPages(t *testing.T) {
 	m := Mapping{LogicalStart: vtime.LogicalFromNS(0), Rate: 1}
 	for _, p := range []Pace{{Period: 1000, Skew: 100}, {Period: 1000, Skew: 500}} {
 		w, err := WindowAt(m, p, vtime.LogicalFromNS(4_000_000))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		ts := make([]int64, 9001)
 		for i := range ts {
 			ts[i] = int64(i) * 447
@@ -305,9 +300,7 @@ func TestOldestCentre(t *testing.T) {
 		{at(4), 60, at(4), true},
 	} {
 		w, err := WindowAt(m, Pace{100, uint64(c.skew)}, vtime.LogicalFromNS(c.now))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if got := w.Admits(c.event); got != c.want {
 			t.Errorf("now %d skew %d event %d: %v", c.now, c.skew, c.event, got)
 		}
@@ -344,9 +337,7 @@ func TestWindowsWithoutOne(t *testing.T) {
 func TestSelectAllocatesNothing(t *testing.T) {
 	m := Mapping{LogicalStart: vtime.LogicalFromNS(0), Rate: 1}
 	w, err := WindowAt(m, Pace{Period: 1000, Skew: 100}, vtime.LogicalFromNS(4_000_000))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ts, dst, valid := make([]int64, 1000), make([]byte, 125), make([]byte, 126)
 	if n := testing.AllocsPerRun(10, func() { w.Select(dst, ts, valid, 1) }); n != 0 {
 		t.Errorf("%v allocations", n)

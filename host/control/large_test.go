@@ -19,21 +19,21 @@ func TestWorkDoesNotGrowWithTheDomain(t *testing.T) {
 	if testing.Short() {
 		t.Skip("uses a large input")
 	}
-	costs := func(n int) map[string]uint64 {
-		s, all, cost := world(t), definitions.Stages(n+40), map[string]uint64{}
+	costs := func(n int) map[string]int {
+		s, all, cost := world(t), definitions.Stages(n+40), map[string]int{}
 		slices.Reverse(all[n/2 : n]) // these name what is still to come
 		req := in(definitions.Head + strings.Join(all[:n], ""))
 		req.Transaction = s.must(t, in("BEGIN")).Transaction
-		each := func(texts ...string) uint64 {
+		each := func(texts ...string) int {
 			return usage.Allocated(func() {
 				for _, req.Text = range texts {
 					req.Transaction = s.must(t, req).Transaction
 				}
 			})
 		}
-		cost["a statement of a request"] = each(req.Text) / uint64(n)
+		cost["a statement of a request"] = each(req.Text) / n
 		cost["a further queued statement"] = each(all[n : n+20]...)
-		cost["a statement of a COMMIT"] = each("COMMIT") / uint64(n)
+		cost["a statement of a COMMIT"] = each("COMMIT") / n
 		cost["a further CREATE"] = each(all[n+20:]...)
 		replace := "BEGIN;"
 		for i, text := range definitions.Stages(n) {
@@ -41,7 +41,7 @@ func TestWorkDoesNotGrowWithTheDomain(t *testing.T) {
 				replace += fmt.Sprintf("DROP JUNCTION j%d; %s", i/5+1, strings.Replace(text, "1.5", "2.5", 1))
 			}
 		}
-		cost["a replacement along the chain"] = each(replace+"COMMIT") / uint64(n)
+		cost["a replacement along the chain"] = each(replace+"COMMIT") / n
 		return cost
 	}
 	small, large := costs(300), costs(2400)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // TestDatetimeExpectedValues compares with the results of testdata/datetime_cases.py.
@@ -27,9 +28,7 @@ func TestDatetimeExpectedValues(t *testing.T) {
 			Expr string
 			Rows [][4]any
 		}
-		if err := json.Unmarshal(line, &c); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal(line, &c))
 		cols := []col{{name: "a", kind: types.Datetime}, {name: "b", kind: types.Datetime}, {name: "s", kind: types.String}}
 		c.Rows = append(c.Rows, [4]any{}) // null in, null out
 		for i := range cols {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // expectation is a line of testdata/expected.ndjson, which expected.py made. A case is the arguments and then the result.
@@ -52,9 +53,7 @@ func TestExpectedValues(t *testing.T) {
 	}
 	for line := range bytes.Lines(text) {
 		var e expectation
-		if err := json.Unmarshal(line, &e); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal(line, &e))
 		cols, names := make([]col, len(e.Types)), make([]string, len(e.Types))
 		for i, word := range e.Types {
 			kind, _ := types.ParseScalar(word)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var vecOfText = types.Type{Scalar: types.Vec, Elem: &types.Type{Scalar: types.String}}
@@ -54,9 +55,7 @@ func TestGather(t *testing.T) {
 	for kind, values := range edges {
 		a, b := build(kind, values, 3), build(kind, append([]any{nil}, values...), 0)
 		got, err := expr.Gather(nil, types.Of(kind), []expr.Pick{{Array: b, Row: 2}, {}, {Array: a, Row: 0}, {Array: b, Row: 0}, {Array: a, Row: 1}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		want := []any{values[1], nil, values[0], nil, values[1]}
 		for i, v := range valuesOf(got) {
 			if !same(v, want[i]) {

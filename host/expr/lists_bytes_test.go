@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/test/kit/columns"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func parseType(t *testing.T, text string) types.Type {
@@ -104,9 +105,7 @@ func checkExpectedValues(t *testing.T, path string) {
 			Types []string
 			Rows  [][]any
 		}
-		if err := in.Decode(&e); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, in.Decode(&e))
 		w := newWorld()
 		for i, word := range e.Types {
 			typ, values := parseType(t, word), []any{}

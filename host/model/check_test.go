@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // domain is a test domain: the definitions that were applied so far.
@@ -69,9 +70,7 @@ func newDomain(t *testing.T, text string) *domain {
 func baseText(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", "base.nspl"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(text)
 }
 

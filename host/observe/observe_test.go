@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func at(d time.Duration) vtime.Mono { return vtime.MonoFromNS(int64(d)) }
@@ -183,9 +184,7 @@ func TestMetricsAreDeclared(t *testing.T) {
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(NewCollector(func() []Reading { return readings }))
 	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, f := range families {
 		var names []string
 		for _, l := range f.GetMetric()[0].GetLabel() {
@@ -212,9 +211,7 @@ func TestLoggers(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
 		b.Reset()
 		log, err := NewLogger(&b, format)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		log.Debug("hidden")
 		log.Info("shown", "domain", "farm")
 		if format == "json" {

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry/stored"
 	"github.com/nervix-go/nervix/host/wire"
 	"github.com/nervix-go/nervix/host/wire/gen/controlfb"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // history is a log of generated commands, with the results and the last snapshot that a released version made of it.
@@ -29,9 +30,7 @@ type history struct {
 func format2(t *testing.T) (all []history) {
 	t.Helper()
 	packed, err := os.ReadFile("testdata/format2.gob.gz")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	z, err := gzip.NewReader(bytes.NewReader(packed))
 	if err == nil {
 		err = gob.NewDecoder(z).Decode(&all)
@@ -45,9 +44,7 @@ func format2(t *testing.T) (all []history) {
 func restore(t *testing.T, snapshot []byte) *registry.State {
 	t.Helper()
 	s, err := stored.DecodeSnapshot(snapshot)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 

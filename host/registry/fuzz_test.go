@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // sample builds a state and the entries that led to it.
@@ -60,13 +61,9 @@ func FuzzCommand(f *testing.F) {
 			t.Fatalf("what was read cannot be written and read: %v", err)
 		}
 		one, _, err := registry.Apply(state, 1000, c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		two, _, err := registry.Apply(state, 1000, again)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !bytes.Equal(stored.EncodeSnapshot(one), stored.EncodeSnapshot(two)) {
 			t.Fatal("one entry, two effects")
 		}

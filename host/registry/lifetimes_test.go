@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var watchKey = registry.Key{Kind: ident.KindWASM, Name: "watch"}
@@ -105,9 +106,7 @@ func TestSnapshotKeepsDescriptorsAndFailedStarts(t *testing.T) {
 	w.want(&registry.Stop{Domain: "d", Generation: 1, Unready: true}, "")
 	w.want(&registry.MutateModels{Domain: "d", Base: w.state.Domains["d"].Model, Puts: []registry.Put{{Key: client, Text: "C", Descriptor: "{}", Grammar: 1}}}, "")
 	back, err := stored.DecodeSnapshot(stored.EncodeSnapshot(w.state))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if d := back.Domains["d"]; d.FailedStarts != 1 || d.Definitions.At(client).Descriptor != "{}" {
 		t.Errorf("%d failed starts, %+v", d.FailedStarts, d.Definitions.At(client))
 	}

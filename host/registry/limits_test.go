@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // world applies commands one after another at a settable time.
@@ -37,9 +38,7 @@ func (w *world) do(b registry.Body) (registry.Result, ident.Reference) {
 	ref := ident.NewReference(w.milli, [10]byte{7: byte(index >> 16), 8: byte(index >> 8), 9: byte(index)})
 	c := &registry.Command{UTC: vtime.UTCFromNS(w.milli * 1e6), Reference: ref, User: "ann", Domain: "d", Body: b, OlderFormat: w.format}
 	next, res, err := stored.Apply(w.state, index, stored.EncodeCommand(c))
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	w.state = next
 	return res, ref
 }

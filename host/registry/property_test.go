@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var times = cmpopts.EquateComparable(vtime.UTC{}, vtime.Logical{})
@@ -150,9 +151,7 @@ func later(t *testing.T, s *registry.State, by time.Duration, c registry.Command
 	t.Helper()
 	c.UTC, c.User = vtime.UTCFromNS(s.Now.NS()+int64(by)), "a"
 	next, _, err := registry.Apply(s, s.Revision+1, &c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return next
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func (w *world) pass(d time.Duration) { w.milli += d.Milliseconds() }
@@ -118,9 +119,7 @@ func TestCommandsInALogOfFormat2DoNotRunAgain(t *testing.T) {
 		var ran []ident.Reference
 		for i, entry := range h.Entries {
 			c, err := stored.DecodeCommand(entry)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			w.state, _, _ = registry.Apply(w.state, ident.Revision(i+1), c)
 			if _, kept := w.state.Execution(c.Reference); kept {
 				ran = append(ran, c.Reference)

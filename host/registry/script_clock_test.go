@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // authorityOf reads `node/incarnation`; zero when the argument is missing.
@@ -34,9 +35,7 @@ func opening(t *testing.T, d *datadriven.TestData) registry.Opening {
 	o := registry.Opening{RestartPositions: d.HasArg("at-now"), Authority: authorityOf(t, d, "authority")}
 	if text := arg(d, "rate", ""); text != "" {
 		rate, err := strconv.ParseFloat(text, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		origin, _ := strconv.ParseInt(arg(d, "origin", "0"), 10, 64)
 		wall, _ := strconv.ParseInt(arg(d, "wall", "0"), 10, 64)
 		o.Mapping = clock.Mapping{WallStartedAt: vtime.UTCFromNS(wall), LogicalStart: vtime.LogicalFromNS(origin), Rate: rate}

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // epoch is the time at which scripts begin.
@@ -49,16 +50,12 @@ func (s *script) run(d *datadriven.TestData) string {
 		return s.show()
 	case "pass":
 		step, err := time.ParseDuration(d.CmdArgs[0].Key)
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		require.NoError(s.t, err)
 		s.milli += step.Milliseconds()
 		return "ok"
 	case "cycle":
 		loaded, err := stored.DecodeSnapshot(stored.EncodeSnapshot(s.state))
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		require.NoError(s.t, err)
 		s.state = loaded
 		return "ok"
 	}
@@ -75,9 +72,7 @@ func (s *script) apply(c *registry.Command) string {
 		return err.Error()
 	}
 	replica, again, err := stored.Apply(s.replica, s.index, entry)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	if string(stored.EncodeResult(res)) != string(stored.EncodeResult(again)) {
 		s.t.Fatalf("replicas answer differently:\n%+v\n%+v", res, again)
 	}
@@ -102,15 +97,11 @@ func (s *script) apply(c *registry.Command) string {
 func (s *script) ref(text string) ident.Reference {
 	name, offset, given := strings.Cut(text, "@")
 	n, err := strconv.Atoi(name)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	milli := epoch
 	if given {
 		d, err := time.ParseDuration(offset)
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		require.NoError(s.t, err)
 		milli += d.Milliseconds()
 	}
 	return ident.NewReference(milli, [10]byte{9: byte(n)})

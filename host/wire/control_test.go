@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/wire"
 	"github.com/nervix-go/nervix/host/wire/gen/controlfb"
 	"github.com/nervix-go/nervix/host/wire/verify"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // TestControlTablesBeginAlike checks the rule at the head of control.fbs.
@@ -52,9 +53,7 @@ func TestControlResultsShareNoLayoutWrongly(t *testing.T) {
 func declarations(t *testing.T, path string) map[string][]string {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	bare := regexp.MustCompile(`//.*`).ReplaceAllString(string(text), "")
 	found := map[string][]string{}
 	for _, m := range regexp.MustCompile(`(?m)^((table|enum|union) [^{]*) \{([^}]*)\}`).FindAllStringSubmatch(bare, -1) {

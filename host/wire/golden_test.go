@@ -116,9 +116,7 @@ func TestGoldenFrames(t *testing.T) {
 				require.WriteFile(t, filepath.Join("testdata", "fuzz", fuzz, g.name), fmt.Sprintf("go test fuzz v1\n[]byte(%q)\n", frame))
 			}
 			stored, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			frame := require.HexDump(t, string(stored))
 			if got := render(t, frame); got != string(stored) {
 				t.Errorf("the frame reads:\n%s\nstored:\n%s", got, stored)
@@ -139,9 +137,7 @@ func encodeGolden(t *testing.T, g goldenFrame) []byte {
 	} else {
 		frame, err = wire.EncodeServer(g.server, wire.DefaultFrameLimit)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return frame
 }
 
@@ -158,8 +154,6 @@ func render(t *testing.T, frame []byte) string {
 		t.Fatal(err)
 	}
 	reading, err := json.MarshalIndent(body, "", "  ")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return fmt.Sprintf("request %d\n%T %s\n----\n%s", id, body, reading, hex.Dump(frame))
 }

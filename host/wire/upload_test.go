@@ -82,9 +82,7 @@ func TestGoldenUploadFrames(t *testing.T) {
 				require.WriteFile(t, filepath.Join("testdata", "fuzz", fuzz, u.name), fmt.Sprintf("go test fuzz v1\n[]byte(%q)\n", frame))
 			}
 			stored, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if text != string(stored) || !bytes.Equal(require.HexDump(t, string(stored)), frame) {
 				t.Errorf("written now:\n%s\nstored:\n%s", text, stored)
 			}

@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/storage/resource/protosource"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // Try returns the codec c of statements that are separated by semicolons. Every resource holds one
@@ -59,9 +60,7 @@ func TryEach(proto string, statements ...string) (*model.Codec, error) {
 func New(t testing.TB, statements, proto string) *model.Codec {
 	t.Helper()
 	c, err := Try(statements, proto)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return c
 }
 
@@ -79,9 +78,7 @@ func Decode(t testing.TB, d codec.Decoder, payloads ...[]byte) []string {
 	mem := memory.NewCheckedAllocator(memory.DefaultAllocator)
 	defer mem.AssertSize(t, 0)
 	got, err := d.Decode(mem, Payloads(payloads...), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer got.Release()
 	if got.Len()+len(got.Rejects) != len(payloads) {
 		t.Fatalf("%d rows and %d rejects from %d payloads", got.Len(), len(got.Rejects), len(payloads))
@@ -108,9 +105,7 @@ func Decode(t testing.TB, d codec.Decoder, payloads ...[]byte) []string {
 func Encode(t testing.TB, c *model.Codec, rows string) (payloads [][]byte, rejects []string) {
 	t.Helper()
 	record, _, err := array.RecordFromJSON(memory.DefaultAllocator, c.Schema.Arrow(), strings.NewReader(rows))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return encode(t, c, record)
 }
 
@@ -135,9 +130,7 @@ func encode(t testing.TB, c *model.Codec, record arrow.RecordBatch) (payloads []
 	mem := memory.NewCheckedAllocator(memory.DefaultAllocator)
 	defer mem.AssertSize(t, 0)
 	got, err := c.NewEncoder().Encode(mem, record, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer got.Release()
 	payloads, rejects = make([][]byte, record.NumRows()), make([]string, record.NumRows())
 	for i, row := range got.Rows {

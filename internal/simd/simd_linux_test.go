@@ -12,19 +12,17 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // fenced gives a page behind which every access ends the process.
 func fenced(t *testing.T) []byte {
 	page := os.Getpagesize()
 	b, err := syscall.Mmap(-1, 0, 2*page, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = syscall.Munmap(b) })
-	if err := syscall.Mprotect(b[page:], syscall.PROT_NONE); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, syscall.Mprotect(b[page:], syscall.PROT_NONE))
 	return b[:page]
 }
 

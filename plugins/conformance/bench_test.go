@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // drain takes batches and gives their credit back, as an ingestor does that has nothing to do.
@@ -38,13 +39,9 @@ func (d *drain) SourceState(s connector.SourceStatus) {
 // BenchmarkFileSource reads a file of 256 MiB in lines of 100 bytes from the page cache, through a connector process, into checked batches.
 func BenchmarkFileSource(b *testing.B) {
 	dir, err := filepath.EvalSymlinks(b.TempDir())
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	text := strings.Repeat(strings.Repeat("x", 99)+"\n", 256<<20/100)
-	if err := os.WriteFile(filepath.Join(dir, "a"), []byte(text), 0o600); err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, os.WriteFile(filepath.Join(dir, "a"), []byte(text), 0o600))
 	installed, _ := supervise.Discover(built)
 	h := supervise.New(supervise.Options{Connectors: installed, FileRoot: dir})
 	defer h.Close(b.Context())
@@ -55,15 +52,11 @@ func BenchmarkFileSource(b *testing.B) {
 		plan.CreditBatches, plan.CreditBytes = 8, 4<<20
 		d := &drain{session: make(chan connector.SourceSession, 1), done: make(chan connector.State, 4)}
 		session, err := h.OpenSource(b.Context(), plan, d)
-		if err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, err)
 		d.session <- session
 		if st := <-d.done; st != connector.Finished {
 			b.Fatal(st)
 		}
-		if err := session.Close(b.Context()); err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, session.Close(b.Context()))
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/supervise"
 	"github.com/nervix-go/nervix/test/kit/leaks"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // built holds bin/connectors/<kind> as the build makes it.
@@ -64,9 +65,7 @@ func testLog(t *testing.T) *slog.Logger {
 // root gives a directory whose name is real, as error texts show it.
 func root(t *testing.T) string {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return dir
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func (s Subject) leasedSink(t *testing.T, path string, d time.Duration) (*Sink, *connector.Lease) {
@@ -27,9 +28,7 @@ func (s Subject) leasedSink(t *testing.T, path string, d time.Duration) (*Sink, 
 func (s Subject) locked(t *testing.T, path string) bool {
 	t.Helper()
 	f, err := os.OpenFile(filepath.Join(s.Root, path), os.O_CREATE, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.Close()
 	return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil
 }
@@ -81,9 +80,7 @@ func secondWriter(t *testing.T, s Subject) {
 		t.Fatalf("%+v", a)
 	}
 	sink.Write("next")
-	if err := os.Rename(filepath.Join(s.Root, "out"), filepath.Join(s.Root, "out.1")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Rename(filepath.Join(s.Root, "out"), filepath.Join(s.Root, "out.1")))
 	sink.Write("fresh")
 	if old, now := s.read(t, "out.1"), s.read(t, "out"); old != "ours\ntheirs\nnext\n" || now != "fresh\n" {
 		t.Fatalf("%q, %q", old, now)

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // Subject is one way to run the FILE connector below a file root. Crash kills its process or what stands for it.
@@ -63,26 +64,20 @@ func (s Subject) SinkPlan(path string) connector.SinkPlan {
 
 func (s Subject) write(t *testing.T, path, text string) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(s.Root, path), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(s.Root, path), []byte(text), 0o600))
 }
 
 func (s Subject) read(t *testing.T, path string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(s.Root, path))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(b)
 }
 
 func (s Subject) open(t *testing.T, plan connector.SourcePlan) *Source {
 	t.Helper()
 	src, err := OpenSource(t, s.Host, plan)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return src
 }
 

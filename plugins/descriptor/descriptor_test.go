@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func good() Descriptor {
@@ -19,9 +21,7 @@ func good() Descriptor {
 
 func TestRoundTrip(t *testing.T) {
 	b, err := good().Marshal()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	got, err := Parse(b)
 	if err != nil || cmp.Diff(good(), got) != "" {
 		t.Fatalf("%v %s", err, cmp.Diff(good(), got))
@@ -44,9 +44,7 @@ func TestParseRefuses(t *testing.T) {
 		d := good()
 		spoil(&d)
 		b, err := d.Marshal()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if _, err := Parse(b); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}

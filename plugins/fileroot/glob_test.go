@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestGlobWalkAgreesWithMatch(t *testing.T) {
@@ -16,13 +18,9 @@ func TestGlobWalkAgreesWithMatch(t *testing.T) {
 	files := strings.Fields("a.log l/.git/h.log l/b.log l/e/c.json l/e/w/d.log {1}/f {x,y}/g")
 	for _, name := range files {
 		_ = os.MkdirAll(filepath.Join(root, filepath.Dir(name)), 0o700)
-		if err := os.WriteFile(filepath.Join(root, name), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(root, name), nil, 0o600))
 	}
-	if err := os.Symlink("../..", filepath.Join(root, "l/e/up")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Symlink("../..", filepath.Join(root, "l/e/up")))
 	list := func(dir string, _ Glob) []fs.DirEntry {
 		entries, _ := os.ReadDir(filepath.Join(root, dir))
 		return entries

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/conformance"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // A position of an earlier epoch can name an unprocessed row of the current one, which a source that
@@ -23,9 +24,7 @@ func TestLateAcknowledgementDoesNotReachTheNextEpoch(t *testing.T) {
 		}}, false)
 		defer h.Close(t.Context())
 		s, err := conformance.OpenSource(t, h, connector.SourcePlan{Kind: "k"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer s.Close()
 		position := []byte(s.Take(1)[0].Position)
 		s.Session.Reject(1, position) // the source cannot redeliver, which ends the epoch

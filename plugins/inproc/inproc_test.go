@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // hooks hears of each call of a source of one row and of a sink that takes everything.
@@ -102,9 +103,7 @@ func survivingSink(t *testing.T, h *supervise.Host, at string) *conformance.Sink
 
 func survivingSource(t *testing.T, h *supervise.Host, at string) *conformance.Source {
 	s, err := conformance.OpenSource(t, h, connector.SourcePlan{Kind: "k"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	switch at {
 	case "reject":
 		s.Session.Reject(1, []byte(s.Take(1)[0].Position))

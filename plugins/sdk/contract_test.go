@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // What belongs to the host has no name on the connector's side.
@@ -19,17 +21,13 @@ var hostOnly = regexp.MustCompile(`(?i)relay|branch|schedule|domain|route|ingest
 func TestContractNamesNothingOfTheHost(t *testing.T) {
 	// req: P-001, P-002
 	files, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		f, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, i := range f.Imports {
 			path := strings.Trim(i.Path.Value, `"`)
 			if strings.Contains(path, "nervix-go/nervix/host/") && !strings.HasSuffix(path, "host/arrowipc") {
@@ -44,9 +42,7 @@ func TestContractNamesNothingOfTheHost(t *testing.T) {
 		})
 	}
 	proto, err := os.ReadFile("../proto/v1/connector.proto")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, line := range strings.Split(string(proto), "\n") {
 		code, _, _ := strings.Cut(line, "//")
 		if hostOnly.MatchString(code) && !strings.Contains(code, "go_package") {

@@ -9,6 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestTakeCopiesEveryType(t *testing.T) {
@@ -24,9 +26,7 @@ func TestTakeCopiesEveryType(t *testing.T) {
 		`[[1, 2], [3, 4], null, [5.5, 1e-9]]`: arrow.FixedSizeListOf(2, types.Float64),
 	} {
 		all, _, err := array.FromJSON(memory.DefaultAllocator, kind, strings.NewReader(values))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		want := array.NewSlice(all, 1, 4)
 		if got := take(want, []int{0, 1, 2}); !array.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", kind, got, want)

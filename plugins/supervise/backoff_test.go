@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // unreadable is a source that opens, and then fails its first read.
@@ -57,9 +58,7 @@ func TestBackoffGrowsUntilASourceStaysOpen(t *testing.T) {
 		delays := make(backoffs, 100)
 		plan := connector.SourcePlan{Kind: d.Kind, CreditBatches: 1, CreditBytes: 1 << 20, CreditRows: 1}
 		session, err := host.OpenSource(t.Context(), plan, delays)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer session.Close(context.Background())
 		for i, want := range []time.Duration{100, 200, 400, 100, 200} {
 			if got := <-delays; got != want*time.Millisecond {

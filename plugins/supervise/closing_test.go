@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/conformance"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestSinkWhoseProcessDiesWhileItClosesIsClosed(t *testing.T) {
@@ -26,9 +27,7 @@ func TestSinkWhoseProcessDiesWhileItClosesIsClosed(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	go func() { closed <- sink.Session.Close(ctx) }()
-	if err := unix.Kill(statusOf(h, "faulty").PID, unix.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Kill(statusOf(h, "faulty").PID, unix.SIGKILL))
 	if err := <-closed; err != nil {
 		t.Errorf("waited for a dead process: %v", err)
 	}
@@ -48,9 +47,7 @@ func TestSinkThatAnswersAfterCloseGaveUpIsLetGo(t *testing.T) {
 	if err := sink.Session.Close(ctx); err == nil {
 		t.Fatal("the publish call has not ended")
 	}
-	if err := os.WriteFile(mark+goOn, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(mark+goOn, nil, 0o600))
 	for range 2400 {
 		if _, err := os.Stat(mark); err == nil {
 			return

@@ -155,9 +155,7 @@ func sinkPlan(mode, once string) connector.SinkPlan {
 func open(t *testing.T, h *supervise.Host, p connector.SourcePlan) *conformance.Source {
 	t.Helper()
 	s, err := conformance.OpenSource(t, h, p)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
@@ -286,9 +284,7 @@ func TestOutputCannotHarm(t *testing.T) {
 	// The bucket holds 400 lines, each noise is two: a logged number of four digits says that lines were dropped before it.
 	book.awaitMatch(t, regexp.MustCompile(`line="noise \d{4,}"`))
 	src.Close()
-	if err := h.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, h.Close(t.Context()))
 	book.await(t, "starting up", "lines were dropped")
 	// 400 lines and 100 a second are let through, each cut to 4 KiB; the host itself says little.
 	lines := 500 + 100*int(osclock.Mono().Sub(began).Seconds()+1)

@@ -89,16 +89,10 @@ func TestHostKilled(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "SUPERVISE_TEST_HOST="+built)
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	logs, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
 	child := 0
 	for in := bufio.NewScanner(logs); child == 0 && in.Scan(); {
 		if i := strings.Index(in.Text(), "child "); i >= 0 {
@@ -112,9 +106,7 @@ func TestHostKilled(t *testing.T) {
 	if gone(pid) || gone(child) {
 		t.Fatal("the connector does not run")
 	}
-	if err := cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmd.Process.Kill())
 	_ = cmd.Wait()
 	awaitGone(t, "connector", pid)
 	awaitGone(t, "its child", child)
@@ -173,9 +165,7 @@ func TestOrderlyStopTakesChildrenAlong(t *testing.T) {
 		t.Fatal(err)
 	}
 	src.Close()
-	if err := h.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, h.Close(t.Context()))
 	awaitGone(t, "child", child)
 	book.await(t, "exit status 0")
 }
@@ -207,9 +197,7 @@ func TestNoSecretsInArgumentsOrEnvironment(t *testing.T) {
 func TestLongTemporaryDirectory(t *testing.T) {
 	// req: B06, B08
 	long := filepath.Join(t.TempDir(), strings.Repeat("d", 150))
-	if err := os.Mkdir(long, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(long, 0o700))
 	t.Setenv("TMPDIR", long)
 	h, _ := newHost(t)
 	src := open(t, h, plan("faulty", "", ""))
@@ -261,9 +249,7 @@ func TestHelperThatKeepsDescriptorsHoldsNobodyUp(t *testing.T) {
 			defer endHelpers() // one that writes ends with its pipe
 			src := open(t, h, plan("faulty", mode, ""))
 			src.State(connector.Open)
-			if err := unix.Kill(statusOf(h, "faulty").PID, unix.SIGKILL); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, unix.Kill(statusOf(h, "faulty").PID, unix.SIGKILL))
 			src.State(connector.Lost)
 			until(src, 2, "1000")
 			src.Close()
@@ -286,9 +272,7 @@ func TestConnectorWithoutItsDataSocketIsReplaced(t *testing.T) {
 
 func TestDescriptorThatIsNoFileIsPassedOver(t *testing.T) {
 	dir := t.TempDir()
-	if err := unix.Mkfifo(filepath.Join(dir, "file.json"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Mkfifo(filepath.Join(dir, "file.json"), 0o600))
 	if found, problems := supervise.Discover(dir); len(found) != 0 || !strings.Contains(fmt.Sprint(problems), "file.json is not a regular file") {
 		t.Errorf("%v, %v", found, problems)
 	}

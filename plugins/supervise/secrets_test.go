@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // quotingSink accepts one address, and quotes its address in every error.
@@ -134,9 +135,7 @@ func (s loginSink) Open(_ context.Context, r sdk.SinkRequest) error { return s.l
 func TestSecretRotationAndCrash(t *testing.T) {
 	dir := t.TempDir()
 	write := func(value string) {
-		if err := os.WriteFile(filepath.Join(dir, "pw"), []byte(value), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "pw"), []byte(value), 0o600))
 	}
 	d := descriptor.Descriptor{
 		Kind: "login", Protocol: descriptor.Range{Min: 1, Max: 1}, Source: &descriptor.Source{}, Sink: &descriptor.Sink{},
@@ -158,9 +157,7 @@ func TestSecretRotationAndCrash(t *testing.T) {
 	}
 	write("hunter2")
 	source, err := conformance.OpenSource(t, host, plan)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer source.Close()
 	sink := conformance.OpenSink(t, host, connector.SinkPlan{Kind: d.Kind, Client: client})
 	defer sink.Close()
@@ -187,9 +184,7 @@ func TestRedactKnowsTheSpellingsOfASecret(t *testing.T) {
 		"db://app:in%2Furl@host":                {"in/url"},
 		"secret":                                {"secret", "<secret>"},
 	} {
-		if err := os.WriteFile(filepath.Join(dir, "s"), []byte(value), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "s"), []byte(value), 0o600))
 		secrets := supervise.NewSecrets(dir)
 		if _, err := secrets.Expand("{{ secret.s }}"); err != nil {
 			t.Fatal(err)

@@ -108,9 +108,7 @@ func TestStartTimeoutIsExplained(t *testing.T) {
 func TestBinaryChangesUnderTheHost(t *testing.T) {
 	h, _, binary, install := ownBinary(t)
 	// A sink is no reason to fail: it says Lost and goes on trying (nspl 18.2).
-	if err := os.Remove(binary); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(binary))
 	sink := conformance.OpenSink(t, h, sinkPlan("", ""))
 	defer sink.Close()
 	if st := sink.State(connector.Lost); !strings.Contains(st.Detail, "no such file") {
@@ -168,20 +166,14 @@ func ownBinary(t *testing.T) (h *supervise.Host, book *logBook, binary string, i
 func copyFile(t *testing.T, from, to string, further []byte) {
 	t.Helper()
 	in, err := os.Open(from)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer in.Close()
 	out, err := os.OpenFile(to+".new", os.O_CREATE|os.O_WRONLY, 0o700)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := io.Copy(out, io.MultiReader(in, bytes.NewReader(further))); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(out.Close(), os.Rename(to+".new", to)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(out.Close(), os.Rename(to+".new", to)))
 }
 
 // A connector that dies of the first attempt gets another; one that dies of each refuses the source.
@@ -207,9 +199,7 @@ func TestFailedRestartIsALoss(t *testing.T) {
 	src := open(t, h, plan("faulty", "exit_read", filepath.Join(t.TempDir(), "once")))
 	defer src.Close()
 	src.State(connector.Open)
-	if err := os.Remove(binary); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(binary))
 	src.Take(400) // their credit lets it read on, and die
 	book.await(t, "could not be started", "no such file")
 	install()

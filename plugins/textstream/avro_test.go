@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
 	"github.com/ulikunitz/xz"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // avroRecords returns the records that a reader yields before it ends, with nil for io.EOF.
@@ -46,9 +48,7 @@ func avroFile(t testing.TB, options ...ocf.WriterOpt) (file []byte, records []st
 
 func avroCodecs(t testing.TB) map[string][]ocf.WriterOpt {
 	zstandard, err := ocf.ZstdCodec(nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return map[string][]ocf.WriterOpt{
 		"null": nil, "deflate": {ocf.WithCodec(ocf.DeflateCodec(5))}, "snappy": {ocf.WithCodec(ocf.SnappyCodec())},
 		"zstandard": {ocf.WithCodec(zstandard)},
@@ -87,9 +87,7 @@ func TestAvroOutputIsReadByAnotherLibrary(t *testing.T) {
 func TestAvroXZ(t *testing.T) {
 	var block bytes.Buffer
 	w, err := xz.NewWriter(&block)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, _ = w.Write([]byte{2, 4})
 	_ = w.Close()
 	header := bytes.Replace(AvroHeader([]byte(`"long"`)), []byte("\x08null"), []byte("\x04xz"), 1)

@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/plugins/supervise"
 	"github.com/nervix-go/nervix/plugins/verify"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // The test binary is also a connector that reads and writes lines, with one defect at a time.
@@ -136,13 +137,9 @@ func (s *lineSink) Close() error { return s.file.Close() }
 
 func TestEachDefectFailsItsCheck(t *testing.T) {
 	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	installed, err := verify.Load(t.Context(), self, "lines")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, c := range []struct {
 		defect, want string
 		timesOut     bool

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // sharedPair returns both ends of a socket and the memory file, which the connector maps if join is set.
@@ -22,9 +24,7 @@ func sharedPair(t *testing.T, join bool) (host, connector *Conn, file *os.File) 
 	if err == nil && join {
 		b, err = JoinShared(b, file)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	host, connector = New(a, DefaultMaxBody), New(b, DefaultMaxBody)
 	t.Cleanup(func() { _, _, _ = host.Close(), connector.Close(), file.Close() })
 	return host, connector, file

@@ -13,19 +13,17 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // pairs gives all kinds of connection: sockets, net.Pipe and Pipe.
 func pairs(t *testing.T) map[string][2]net.Conn {
 	t.Helper()
 	host, child, err := Pair()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	other, err := FromFile(child)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	a, b := net.Pipe()
 	c, d := Pipe()
 	return map[string][2]net.Conn{"socket": {host, other}, "pipe": {a, b}, "in process": {c, d}}
@@ -48,9 +46,7 @@ func TestFrames(t *testing.T) {
 			}()
 			for i, n := range sizes {
 				h, body, err := to.Read(open)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				if want := (Header{Length: uint32(n), Kind: KindBatch, Channel: uint32(i), Count: 7, Arg: 1 << 40}); h != want {
 					t.Fatalf("%+v, want %+v", h, want)
 				}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -71,9 +72,7 @@ func (s *fakeStore) Run(q *Request, r *Result) {
 func start(t *testing.T, f *fake, c Config) *Engine {
 	t.Helper()
 	e, err := New(c, func(BackendOptions) (Backend, error) { return f, nil })
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return e
 }
 
@@ -182,13 +181,9 @@ func TestCloseOrder(t *testing.T) {
 	}}
 	e := start(t, f, Config{})
 	m, err := e.Acquire(context.Background(), guestModule())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	i, err := m.Instantiate(spec, vtime.LogicalFromNS(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	i.Begin(protocol.OpFlush, vtime.LogicalFromNS(2))
 	var failure *protocol.Failure
 	if _, err = i.Flush(); !errors.As(err, &failure) || !failure.Gone || failure.Stage != protocol.StageFlush {
@@ -222,14 +217,10 @@ func TestRequests(t *testing.T) {
 	e := start(t, f, Config{Limits: Limits{MaxBuffer: 1000, OperationTime: time.Second}})
 	defer stop(t, e)
 	m, err := e.Acquire(context.Background(), guestModule())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer m.Release()
 	i, err := m.Instantiate(protocol.Limits{Fuel: 100, Memory: 1 << 20, FirstHandle: 9}, vtime.LogicalFromNS(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	i.Begin(protocol.OpBatch, vtime.LogicalFromNS(5))
 	if _, err := i.Deliver(ProcessBatch, []byte("abc")); err != nil {
 		t.Fatal(err)
@@ -270,9 +261,7 @@ func TestCacheFolder(t *testing.T) {
 	b := &cache{dir: dir, maxBytes: 1 << 20, suffix: "guard-2"}
 	id := Identity{1}
 	for _, c := range []*cache{a, b} {
-		if err := c.write(id, []byte(c.suffix)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.write(id, []byte(c.suffix)))
 	}
 	for _, c := range []*cache{a, b} {
 		if got, err := c.read(id); err != nil || string(got) != c.suffix {
@@ -282,27 +271,19 @@ func TestCacheFolder(t *testing.T) {
 	a.maxBytes = 2 * (cacheHead + 1000)
 	old := time.Unix(1000, 0)
 	for k := range byte(4) {
-		if err := a.write(Identity{k}, make([]byte, 1000)); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Chtimes(a.path(Identity{k}), old, old.Add(time.Duration(k)*time.Second)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, a.write(Identity{k}, make([]byte, 1000)))
+		require.NoError(t, os.Chtimes(a.path(Identity{k}), old, old.Add(time.Duration(k)*time.Second)))
 	}
 	names, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil || len(names) != 2 {
 		t.Errorf("left %v, %v", names, err)
 	}
 	blocked := filepath.Join(dir, "file")
-	if err := os.WriteFile(blocked, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(blocked, nil, 0o600))
 	e := start(t, &fake{}, Config{CacheDir: filepath.Join(blocked, "cache")})
 	defer stop(t, e)
 	m, err := e.Acquire(context.Background(), guestModule())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	m.Release()
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
@@ -21,9 +22,7 @@ func limits() *Limits {
 
 func TestInspect(t *testing.T) {
 	ins, err := Inspect(guestModule(), limits())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if ins.MemoryBytes != 2<<16 || ins.HasErrors || ins.HasStart || ins.Functions != 13 {
 		t.Errorf("%+v", ins)
 	}

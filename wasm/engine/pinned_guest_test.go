@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -122,9 +123,7 @@ func TestModules(t *testing.T) {
 	if err := m.Prepare(ctx, protocol.Pin{File: "text"}, 1<<20); !fault.Has(err, fault.WasmModule) {
 		t.Fatal(err)
 	}
-	if err := m.Prepare(ctx, protocol.Pin{File: "plain"}, 1<<20); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.Prepare(ctx, protocol.Pin{File: "plain"}, 1<<20))
 	if err := m.Prepare(ctx, protocol.Pin{File: "big"}, 4<<20); !fault.Has(err, fault.WasmMemory) {
 		t.Fatal(err)
 	}
@@ -140,9 +139,7 @@ func TestModules(t *testing.T) {
 	}
 	released()
 	one, err := m.Acquire(ctx, protocol.Pin{File: "big"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, err = one.Instantiate(limits, now)
 	wantFailure(t, err, protocol.Failure{Stage: protocol.StageInstantiation, Gone: true}, "wasm guest exceeded MAX MEMORY 4194304: its memories start with 80 pages of 64 KiB")
 	one.Release()

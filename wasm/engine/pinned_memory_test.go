@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/reference"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -174,23 +175,15 @@ func counterParts(t *testing.T) (init []byte, batch func(first uint64, rows ...s
 		DomainName: "farm", DomainType: "unpaced", BranchKey: []byte(`{"location":"oslo"}`), Input: protocol.ShapeOf("day", plan.InputSchema),
 		Outputs: []protocol.Shape{protocol.ShapeOf("trends", plan.Routes[0].Relay.Schema)},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	encoder, err := protocol.NewInputEncoder(plan.InputSchema)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return init, func(first uint64, rows ...string) []byte {
 		record := w.Record(plan.InputSchema.Arrow(), rows)
 		defer record.Release()
-		if err := encoder.Prepare(record, first); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, encoder.Prepare(record, first))
 		out := make([]byte, encoder.Size())
-		if err := encoder.WriteTo(out); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, encoder.WriteTo(out))
 		return out
 	}
 }
@@ -200,14 +193,10 @@ func watched(t *testing.T, module []byte) (*watch, protocol.Module) {
 	t.Helper()
 	w := &watch{t: t}
 	e, err := engine.New(engine.Config{}, w.open)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { shut(t, e) })
 	m, err := engine.NewModules(e, files{"g": module}.read).Acquire(context.Background(), protocol.Pin{File: "g"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(m.Release)
 	return w, m
 }
@@ -218,18 +207,14 @@ func watched(t *testing.T, module []byte) (*watch, protocol.Module) {
 func TestHostStaysInTheBuffer(t *testing.T) {
 	// req: W-002, W-043
 	counter, err := os.ReadFile("../guest/testdata/c_counter.wasm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	init, batch := counterParts(t)
 	w, m := watched(t, counter)
 	roomy := protocol.Limits{Fuel: 1_000_000_000, Memory: 16 << 20, FirstHandle: 1}
 	made := func() protocol.Guest {
 		t.Helper()
 		g, err := m.Instantiate(roomy, now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		g.Begin(protocol.OpInit, now)
 		if _, err := g.Send(protocol.Bytes(init)); err != nil {
 			t.Fatal(err)
@@ -312,9 +297,7 @@ func TestAllocFindsNoViewInUse(t *testing.T) {
 	}}
 	w, m := watched(t, wat(t, mover))
 	g, err := m.Instantiate(limits, now)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	type kept struct{ was, is []byte }
 	var outputs []kept
 	for k := range 30 {

@@ -48,9 +48,7 @@ type bench struct {
 
 func start(t testing.TB) *bench {
 	counter, err := os.ReadFile("../guest/testdata/c_counter.wasm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	b := &bench{World: nodetest.New(t, graph, 1), e: open(t, engine.Limits{OperationTime: 10 * time.Minute})}
 	modules := engine.NewModules(b.e, files{
 		"counter": counter, "loop": wat(t, watguest.With("nervix_process_batch", "(loop $l (br $l)) unreachable")),
@@ -196,7 +194,5 @@ func TestTrapAndRecreate(t *testing.T) {
 	})
 	p.Node().Close(errEnd)
 	p.Node().Abandon(errEnd)
-	if err := p.End(context.Background(), errEnd); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, p.End(context.Background(), errEnd))
 }

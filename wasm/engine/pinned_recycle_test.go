@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/wasmproc"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 )
 
@@ -29,9 +30,7 @@ func (b *bench) third(module []byte, r wasmproc.Recycling, use func(p *wasmproc.
 	})
 	p.Node().Close(errEnd)
 	p.Node().Abandon(errEnd)
-	if err := p.End(context.Background(), errEnd); err != nil {
-		b.T.Fatal(err)
-	}
+	require.NoError(b.T, p.End(context.Background(), errEnd))
 	if left := b.e.Usage().Stores; left != 0 {
 		b.T.Errorf("%d instances are left", left)
 	}
@@ -42,9 +41,7 @@ func (b *bench) third(module []byte, r wasmproc.Recycling, use func(p *wasmproc.
 func TestLargeGuestIsReplaced(t *testing.T) {
 	// req: A07, W-116, W-117
 	counter, err := os.ReadFile("../guest/testdata/c_counter.wasm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	b := start(t)
 	defer b.end()
 	trends := b.Reader("trends")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -33,9 +34,7 @@ func (f files) read(_ context.Context, pin protocol.Pin) ([]byte, error) {
 func open(t testing.TB, lim engine.Limits) *engine.Engine {
 	t.Helper()
 	e, err := engine.New(engine.Config{Limits: lim}, shim.Open)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return e
 }
 
@@ -63,14 +62,10 @@ func guestOf(t testing.TB, w watguest.Guest, limits protocol.Limits) protocol.Gu
 	e := open(t, engine.Limits{})
 	t.Cleanup(func() { shut(t, e) })
 	m, err := engine.NewModules(e, files{"g": wat(t, w)}.read).Acquire(context.Background(), protocol.Pin{File: "g"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	g, err := m.Instantiate(limits, now)
 	m.Release() // the instance keeps the code
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = g.Close() })
 	return g
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
@@ -46,9 +47,7 @@ func BenchmarkOutput(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				g, err := bind(c, message)
-				if err != nil {
-					b.Fatal(err)
-				}
+				require.NoError(b, err)
 				s, err := l.Check([]*protocol.Group{g})
 				if err != nil || s[0][0].Class != protocol.SelectAll {
 					b.Fatal(err)
@@ -66,9 +65,7 @@ func BenchmarkOutputByTable(b *testing.B) {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			message := passThrough(b, n, 1)
 			for b.Loop() {
-				if err := oracle(message); err != nil {
-					b.Fatal(err)
-				}
+				require.NoError(b, oracle(message))
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/row")
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
@@ -25,9 +26,7 @@ func rawStream(t *testing.T, rows int, nodes []arrowipc.Node, buffers [][]byte) 
 	}, nil)))
 	var e arrowipc.Encoder
 	parts, _, err := e.EncodeRaw(rows, nodes, buffers)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return bytes.Join(append([][]byte{schema}, parts...), nil)
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/test/kit/usage"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
@@ -36,9 +37,7 @@ func TestBindTakesAGoodOutput(t *testing.T) {
 	c := contract()
 	message := packAligned(sample(t))
 	g, err := bind(c, message)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !g.UsesInput || len(g.Outputs) != 2 || g.Outputs[0].Route != 0 || g.Outputs[1].Route != 1 {
 		t.Fatalf("%+v", g)
 	}

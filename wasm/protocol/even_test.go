@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
@@ -157,9 +158,7 @@ func TestDecodeReusesGroups(t *testing.T) {
 	l.Issue(50)
 	if n := testing.AllocsPerRun(100, func() {
 		g, err := c.Decode(message)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if _, err := l.Check([]*protocol.Group{g}); err != nil {
 			t.Fatal(err)
 		}

@@ -35,9 +35,7 @@ func TestGoldenMessages(t *testing.T) {
 				require.WriteFile(t, path, render(t, all[name]))
 			}
 			stored, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			message := require.HexDump(t, string(stored))
 			if got := render(t, message); got != string(stored) {
 				t.Errorf("the message reads:\n%s\nstored:\n%s", got, stored)
@@ -68,9 +66,7 @@ func render(t *testing.T, message []byte) string {
 		kind, reading = "BranchInit", initText(i)
 	} else if s, err := protocol.DecodeSnapshot(message); err == nil {
 		i, err := protocol.DecodeInit(s.Init)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		kind, reading = "GuestSnapshot", map[string]any{"state": string(s.State), "init": initText(i)}
 	} else {
 		t.Fatal(err)
@@ -79,9 +75,7 @@ func render(t *testing.T, message []byte) string {
 	e := json.NewEncoder(&text)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
-	if err := e.Encode(reading); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, e.Encode(reading))
 	return fmt.Sprintf("%s %s----\n%s", kind, text.String(), hex.Dump(message))
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
@@ -24,9 +25,7 @@ func TestOutputReadsAsWritten(t *testing.T) {
 	// req: W-062, W-085
 	want := sample(t)
 	got, err := protocol.DecodeOutput(packOutput(want))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if d := cmp.Diff(want, objectOf(got)); d != "" {
 		t.Fatal(d)
 	}
@@ -160,9 +159,7 @@ func TestInitReadsAsWritten(t *testing.T) {
 	want := sampleInit()
 	message := must[[]byte](t)(protocol.EncodeInit(want))
 	got, err := protocol.DecodeInit(message)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if d := cmp.Diff(want, got); d != "" {
 		t.Fatal(d)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
 )
@@ -72,12 +73,8 @@ func stream(t testing.TB, fields []arrow.Field, rows int, options ...ipc.Option)
 	defer batch.Release()
 	var out bytes.Buffer
 	w := ipc.NewWriter(&out, append(options, ipc.WithSchema(schema))...)
-	if err := w.Write(batch); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.Write(batch))
+	require.NoError(t, w.Close())
 	return out.Bytes()
 }
 
@@ -139,16 +136,10 @@ func packOutput(o *nervix_wasm.OutputEnvelopeT) []byte {
 func sampleInput(t testing.TB, rows int) []byte {
 	t.Helper()
 	e, err := protocol.NewInputEncoder(inputSchema)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := e.Prepare(inputBatch(rows), 101); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, e.Prepare(inputBatch(rows), 101))
 	message := make([]byte, e.Size())
-	if err := e.WriteTo(message); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, e.WriteTo(message))
 	return message
 }
 
@@ -168,9 +159,7 @@ func sampleInit() *protocol.Init {
 func must[T any](t testing.TB) func(T, error) T {
 	return func(v T, err error) T {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return v
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -32,9 +33,7 @@ func BenchmarkGuest(b *testing.B) {
 		{"reference", "c_reference", jobOwn()},
 	} {
 		wasm, err := os.ReadFile("../guest/testdata/" + guest.file + ".wasm")
-		if err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, err)
 		for _, rows := range []int{1, 64, 1024, 8192} {
 			b.Run(guest.name+"/"+strconv.Itoa(rows), func(b *testing.B) { benchmark(b, wasm, guest.schemas, rows) })
 		}
@@ -44,21 +43,15 @@ func BenchmarkGuest(b *testing.B) {
 func benchmark(b *testing.B, wasm []byte, s *Schemas, rows int) {
 	k := &kit{ctx: context.Background(), tap: &tap{}, spec: protocol.Limits{Fuel: 1e10, Memory: 1 << 30}}
 	e, err := engine.New(engine.Config{Profile: engine.ProfileGuard}, k.tap.open(shim.Open))
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	k.engine = e
 	if k.module, err = e.Acquire(k.ctx, wasm); err != nil {
 		b.Fatal(err)
 	}
 	g, err := k.started(scenario{schemas: s, domain: testDomain, kind: testKind, key: testKey})
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	message, err := g.encoded(made(s.Input, rows, 1, false), firstToken)
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	var fuel uint64
 	b.ResetTimer()
 	for range b.N {
@@ -67,9 +60,7 @@ func benchmark(b *testing.B, wasm []byte, s *Schemas, rows int) {
 		for err == nil && len(a.Output) > 0 {
 			a, err = g.ReadEmit()
 		}
-		if err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, err)
 		fuel += a.FuelUsed
 	}
 	b.StopTimer()
@@ -77,7 +68,5 @@ func benchmark(b *testing.B, wasm []byte, s *Schemas, rows int) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(rows), "ns/row")
 	_ = g.Close()
 	k.module.Release()
-	if err := e.Close(k.ctx); err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, e.Close(k.ctx))
 }

@@ -11,15 +11,14 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // page is a page of docs, and its blocks of a language.
 func page(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(text)
 }
 
@@ -34,9 +33,7 @@ func blocks(text, language string) (all []string) {
 func code(t *testing.T, name, comment string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(guests, "c", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	rest := string(text)
 	for strings.HasPrefix(rest, comment) {
 		_, rest, _ = strings.Cut(rest, "\n")
@@ -74,9 +71,7 @@ func TestGuestsPage(t *testing.T) {
 	dir := t.TempDir()
 	for i, block := range c {
 		file := filepath.Join(dir, fmt.Sprintf("%d.c", i))
-		if err := os.WriteFile(file, []byte(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, []byte(block), 0o600))
 		command(t, "clang", "--target=wasm32", "-std=c11", "-ffreestanding", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-I", filepath.Join(guests, "c"), file)
 	}
 }

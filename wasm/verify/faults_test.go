@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -78,9 +79,7 @@ func faulty(t testing.TB, fault int) []byte {
 func compiledOnce(t testing.TB) engine.Compiler {
 	t.Helper()
 	b, err := shim.Open(engine.BackendOptions{StackBytes: Limits().StackBytes})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(b.Close)
 	mark := []byte("nervix-fault:")
 	have := map[string][]byte{}
@@ -148,9 +147,7 @@ func TestEachFaultIsFound(t *testing.T) {
 func some(t testing.TB, wasm []byte, o Options, names []string) (all []Finding) {
 	t.Helper()
 	k, err := newKit(context.Background(), wasm, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, c := range checks() {
 		if slices.Contains(names, c.name) {
 			all = append(all, k.one(c))
@@ -165,9 +162,7 @@ func some(t testing.TB, wasm []byte, o Options, names []string) (all []Finding) 
 func wat(t testing.TB, g watguest.Guest) []byte {
 	t.Helper()
 	b, err := shim.ModuleText(g.Text())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return b
 }
 

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/reference"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
@@ -44,9 +45,7 @@ var notForTheKit = map[string]bool{"tests/c_probe.wasm": true}
 func module(t testing.TB, name string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(guests, "testdata", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return b
 }
 
@@ -56,14 +55,10 @@ func modules(t testing.TB) []string {
 	var names []string
 	for _, pattern := range []string{"*.wasm", "tests/*.wasm"} {
 		found, err := filepath.Glob(filepath.Join(guests, "testdata", pattern))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, f := range found {
 			name, err := filepath.Rel(filepath.Join(guests, "testdata"), f)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			names = append(names, filepath.ToSlash(name))
 		}
 	}
@@ -82,13 +77,9 @@ func schemasOf(t testing.TB, name string) *Schemas {
 	if os.IsNotExist(err) {
 		return nil
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s, err := ParseSchemas(string(text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
@@ -97,9 +88,7 @@ func options() Options { return Options{Open: shim.Open, Profile: engine.Profile
 func run(t testing.TB, wasm []byte, o Options) *Report {
 	t.Helper()
 	r, err := Run(context.Background(), wasm, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return r
 }
 
@@ -150,18 +139,14 @@ func TestReferenceGuestOnAllBackends(t *testing.T) {
 // The list of hashes names every committed module and no other, and the C sources they were built from.
 func TestSumsOfCommittedGuests(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(guests, "testdata", "SHA256SUMS"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	want := map[string]bool{}
 	for _, name := range modules(t) {
 		want[name] = true
 	}
 	for _, pattern := range []string{"c/*.[ch]", "c/tests/*.c"} {
 		sources, err := filepath.Glob(filepath.Join(guests, pattern))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, s := range sources {
 			want["../"+strings.TrimPrefix(filepath.ToSlash(s), guests+"/")] = true
 		}
@@ -258,9 +243,7 @@ func told(t testing.TB, wasm []byte, o Options) (said string, state []byte) {
 func probing(t testing.TB, wasm []byte, o Options, f func(*kit)) {
 	t.Helper()
 	k, err := newKit(context.Background(), wasm, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() {
 		if err := k.close(); err != nil {
 			t.Error(err)

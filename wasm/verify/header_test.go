@@ -8,15 +8,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // publicHeader is the part of the C header that authors see.
 func publicHeader(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(guests, "c", "nervix_guest.h"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	public, _, ok := strings.Cut(string(text), "#if defined(NERVIX_GUEST_IMPLEMENTATION)")
 	if !ok {
 		t.Fatal("the header has no implementation")
@@ -62,9 +62,7 @@ func TestHeaderCompiles(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		return path
 	}
 	c := filepath.Join(guests, "c")
@@ -80,9 +78,7 @@ func TestHeaderCompiles(t *testing.T) {
 	link := func(objects ...string) []byte {
 		command(t, "wasm-ld", append([]string{"--no-entry", "--stack-first", "-z", "stack-size=32768", "-o", built}, objects...)...)
 		wasm, err := os.ReadFile(built)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return wasm
 	}
 	conforms(t, "the reference guest in C++", link(object), options())

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"testing"
 
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
@@ -17,9 +18,7 @@ func (k *kit) gives(t *testing.T, c scenario, entry engine.Export, message []byt
 	if err == nil && entry != engine.Init {
 		err = g.init()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	op := map[engine.Export]protocol.Op{engine.Init: protocol.OpInit, engine.ProcessBatch: protocol.OpBatch, engine.LoadState: protocol.OpRestore}[entry]
 	g.begin(op)
 	a, err := g.Deliver(entry, message)
@@ -38,21 +37,13 @@ var messageExports = []engine.Export{engine.Init, engine.ProcessBatch, engine.Lo
 func (k *kit) hostileMessages(t testing.TB, c scenario) map[engine.Export][]byte {
 	t.Helper()
 	init, err := c.message()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	g, err := k.started(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	batch, err := g.encoded(made(c.schemas.Input, 9, 3, true), firstToken)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	state, err := g.dump()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return map[engine.Export][]byte{engine.Init: init, engine.ProcessBatch: batch, engine.LoadState: state}
 }
 
@@ -109,9 +100,7 @@ func FuzzGuestMessages(f *testing.F) {
 	o := options()
 	o.Fuel = 50_000_000
 	k, err := newKit(f.Context(), module(f, "tests/c_mirror.wasm"), o)
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Cleanup(func() {
 		if err := k.close(); err != nil {
 			f.Error(err)

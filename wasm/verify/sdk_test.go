@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/protocol"
 	"github.com/nervix-go/nervix/wasm/protocol/gen/nervix_wasm"
@@ -38,9 +39,7 @@ func probe(t *testing.T, f func(*kit)) {
 func (k *kit) must(t *testing.T, c scenario) *guest {
 	t.Helper()
 	g, err := k.started(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return g
 }
 
@@ -271,13 +270,9 @@ func TestStateAndTimeOfTheHeader(t *testing.T) {
 			t.Error(err)
 		}
 		saved, err := g.dump()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s, err := protocol.DecodeSnapshot(saved)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for name, c := range map[string]struct {
 			state  []byte
 			reason string
@@ -289,9 +284,7 @@ func TestStateAndTimeOfTheHeader(t *testing.T) {
 			"empty":     {nil, "the state ends early, after 0 bytes"},
 		} {
 			wrapped, err := protocol.EncodeSnapshot(protocol.Snapshot{Init: s.Init, State: c.state})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			g := k.must(t, probeScenario)
 			f, ok := refused(g.load(wrapped))
 			if !ok || f.Stage != protocol.StageStateRestoration || !strings.HasPrefix(f.Reason, c.reason) {
@@ -332,9 +325,7 @@ func TestReasonsLatch(t *testing.T) {
 				t.Fatal(err)
 			}
 			before, err := g.dump()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if said, err := batch(command); said != "" || (err == nil) != (command == "!report") {
 				t.Errorf("%s: %q, %v", command, said, err)
 			}
@@ -361,9 +352,7 @@ func TestGuestsWithoutState(t *testing.T) {
 		c := k.main()
 		g := k.must(t, c)
 		saved, err := g.dump()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s, err := protocol.DecodeSnapshot(saved)
 		if err != nil || len(s.State) != 0 {
 			t.Fatalf("%d bytes of state, %v", len(s.State), err)
@@ -372,9 +361,7 @@ func TestGuestsWithoutState(t *testing.T) {
 			t.Error(err)
 		}
 		some, err := protocol.EncodeSnapshot(protocol.Snapshot{Init: s.Init, State: []byte{7}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		f, ok := refused(k.must(t, c).load(some))
 		if !ok || f.Stage != protocol.StageStateRestoration || f.Reason != "this guest saves no state and cannot take 1 bytes of it" {
 			t.Errorf("%v", f)
@@ -389,14 +376,10 @@ func TestUnchangedColumnsAreNotSerialized(t *testing.T) {
 		g := k.must(t, k.main())
 		long := lengthened(made(g.scenario.schemas.Input, 4, 1, false), strings.Repeat("x", 100_000))
 		message, err := g.encoded(long, g.ledger.Issue(4))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		g.begin(protocol.OpBatch)
 		a, err := g.Deliver(engine.ProcessBatch, message)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		out, err := protocol.DecodeOutput(a.Output)
 		if err != nil || len(out.Generated) != 0 || len(a.Output) > 1000 {
 			t.Errorf("%d bytes, %v", len(a.Output), err)
@@ -414,9 +397,7 @@ func TestEveryTypeSurvives(t *testing.T) {
 		for seed := range uint64(16) {
 			batch := made(c.schemas.Input, int(seed*7%40), seed, seed%2 == 0)
 			said, err := g.batch(batch)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			var want strings.Builder
 			want.WriteString("envelope\n")
 			for i, column := range batch.Columns() {

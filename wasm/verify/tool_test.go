@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 )
@@ -50,9 +51,7 @@ func TestToolFormats(t *testing.T) {
 	var names []string
 	for line := range strings.Lines(out) {
 		var f Finding
-		if err := json.Unmarshal([]byte(line), &f); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(line), &f))
 		names = append(names, f.Check)
 		if f.Check == "init.accepted" && (f.Outcome != Fails || !strings.Contains(f.Detail, "--schemas") || !strings.Contains(f.Detail, "has no field location")) {
 			t.Errorf("%+v", f)
@@ -70,9 +69,7 @@ func TestToolRefusals(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		return path
 	}
 	right := data("c_reference.wasm")

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/supervise"
 	"github.com/nervix-go/nervix/plugins/textstream"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func host(t *testing.T, streams Streams) (*supervise.Host, string) {
@@ -31,9 +32,7 @@ func host(t *testing.T, streams Streams) (*supervise.Host, string) {
 
 func open(t *testing.T, h *supervise.Host, plan connector.SourcePlan) *conformance.Source {
 	src, err := conformance.OpenSource(t, h, plan)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return src
 }
 
@@ -61,17 +60,13 @@ func TestUnsettledLinesComeAgain(t *testing.T) {
 // The command holds a named pipe open, whose end tells that all of it is gone.
 func TestCommandEndsWithTheLease(t *testing.T) {
 	h, root := host(t, Streams{})
-	if err := syscall.Mkfifo(root+"/out", 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, syscall.Mkfifo(root+"/out", 0o600))
 	lease := connector.NewLease(osclock.Boot().Add(time.Hour))
 	sink := conformance.OpenSink(t, h, connector.SinkPlan{Kind: "pipe", Client: map[string]string{"command": "(cat; echo late) >out"}, Lease: lease})
 	defer sink.Close()
 	sink.State(connector.Open)
 	out, err := os.Open(root + "/out")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer out.Close()
 	sink.Write("a")
 	if _, err := io.ReadFull(out, make([]byte, 2)); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/conformance"
 	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func wantFile(t *testing.T, path, want string) {
@@ -72,9 +73,7 @@ func TestGracePeriodCoversTheProcessGroup(t *testing.T) {
 	root := t.TempDir()
 	const child = `sh -c 'trap "sleep 0.2; echo done >out; exit" TERM; echo; while :; do sleep 0.01; done' 2>&-`
 	p, err := start(child+"; true", sdk.Environment{FileRoot: root}, false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer p.pipe.Close()
 	_, _ = p.pipe.Read(make([]byte, 1))
 	p.signal(syscall.SIGTERM)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var only = flag.Int64("seed", -1, "run this seed alone, with a line for every event")
@@ -34,9 +35,7 @@ func configOf(seed uint64) Config {
 // committed are the seeds that once failed, and some that cover much; they run first.
 func committed(t *testing.T) []uint64 {
 	text, err := os.ReadFile("testdata/seeds.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var seeds []uint64
 	for s := bufio.NewScanner(bytes.NewReader(text)); s.Scan(); {
 		line, _, _ := strings.Cut(s.Text(), "#")
@@ -44,9 +43,7 @@ func committed(t *testing.T) []uint64 {
 			continue
 		}
 		n, err := strconv.ParseUint(line, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		seeds = append(seeds, n)
 	}
 	return seeds
@@ -64,9 +61,7 @@ func TestChaoticClusters(t *testing.T) {
 		s := New(c)
 		err := s.Chaos(chaos)
 		t.Logf("%+v", s.Judged())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return
 	}
 	seeds := slices.AppendSeq(committed(t), soak.Seeds(200, 20_000))
@@ -120,9 +115,7 @@ func TestASeedIsARun(t *testing.T) {
 		c := configOf(seed)
 		c.Trace = func(line string) { lines = append(lines, line) }
 		s := New(c)
-		if err := s.Chaos(4 * time.Second); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Chaos(4*time.Second))
 		return lines, s.Judged()
 	}
 	for _, seed := range []uint64{1, 2, 3} {

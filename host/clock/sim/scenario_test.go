@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const domain = ident.Domain("farm")
@@ -36,16 +37,12 @@ func newScene(t *testing.T, nodes, late int) scene {
 
 func (s scene) pass(d time.Duration) {
 	s.t.Helper()
-	if err := s.Advance(d); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, s.Advance(d))
 }
 
 func (s scene) does(what string, f func()) {
 	s.t.Helper()
-	if err := s.Do(what, f); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, s.Do(what, f))
 }
 
 func (s scene) committed() clock.Lifecycle { return s.plane.committed()[domain] }

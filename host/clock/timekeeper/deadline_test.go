@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // waiting is a keeper whose UTC is the bubble's clock and an offset that the test steps.
@@ -195,9 +196,7 @@ func TestWaitsEndWithTheirClock(t *testing.T) {
 
 // stopAfterATick stops the domain and checks that nothing is left of its mapping, authority and progress.
 func (w *waiting) stopAfterATick() {
-	if err := w.k.Receive(self.Node, report(w.l, 1)); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, w.k.Receive(self.Node, report(w.l, 1)))
 	l := stopped(w.l)
 	w.k.Install(all(l), 2)
 	if kept := w.h.cell.mu.kept; kept != (clock.Progress{}) || !l.Mapping.IsZero() || l.Fence != (clock.Fence{Revision: w.l.Fence.Revision + 1}) {

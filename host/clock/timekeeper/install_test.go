@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // diary is an observer that writes down what it is told.
@@ -121,9 +122,7 @@ func TestWhoIsWoken(t *testing.T) {
 	l := paced("farm", 1, 1, self)
 	k.Install(all(l), 1)
 	w, err := k.Watch("farm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer w.Close()
 	calls := 0
 	stop := k.Retain("farm", 1).Notify(func() { calls++ })
@@ -195,16 +194,12 @@ func TestInstalledOnce(t *testing.T) {
 	}
 	go func() { ended <- k.Installed(context.Background()) }()
 	k.Install(all(unpaced("plain", 1)), 1)
-	if err := <-ended; err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, <-ended)
 	if _, err := k.Watch("plain"); err != nil {
 		t.Fatal(err)
 	}
 	k.Install(nil, 2)
-	if err := k.Installed(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, k.Installed(context.Background()))
 	if _, err := k.Watch("plain"); !fault.Has(err, fault.SessionDomainUnknown) {
 		t.Fatal(err)
 	}

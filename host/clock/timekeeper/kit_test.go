@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -71,9 +72,7 @@ func report(l clock.Lifecycle, id uint64) clock.Progress {
 func reading(t testing.TB, h *Handle) int64 {
 	t.Helper()
 	s, err := h.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	now, ok := h.Now()
 	if !ok || now.Before(s.Now) {
 		t.Fatalf("Now %v (%v) after a snapshot of %v", now, ok, s.Now)

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // Every fact of a report has to match, and the name counts that the connection proved.
@@ -49,9 +50,7 @@ func TestReportsOfOthersAreRefused(t *testing.T) {
 	if k.cell("none") != nil || len(k.mu.cells) != 3 {
 		t.Fatal("a report created a domain")
 	}
-	if err := k.Receive(2, report(l, 7)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, k.Receive(2, report(l, 7)))
 }
 
 // In whatever order reports come, and from however many connections at once, what is kept only grows; and time stands where the mapping puts it.
@@ -63,9 +62,7 @@ func TestKeptProgressOnlyGrows(t *testing.T) {
 	k.Install(all(l), 1)
 	h := k.Retain("farm", 1)
 	w, err := k.Watch("farm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer w.Close()
 	const ticks = 400
 	var senders, reader sync.WaitGroup
@@ -110,9 +107,7 @@ func TestKeptProgressOnlyGrows(t *testing.T) {
 	far := report(l, ticks+1)
 	far.Tick.Boundary, far.Period = vtime.LogicalFromNS(1<<62), 1 // a forged boundary establishes nothing
 	for _, p := range []clock.Progress{early, far} {
-		if err := k.Receive(2, p); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, k.Receive(2, p))
 		utc.step(time.Nanosecond)
 	}
 	if p, _ := w.Tick(); p != far || reading(t, h) != origin+2 {
@@ -127,18 +122,14 @@ func TestWhatClearsProgress(t *testing.T) {
 	l := paced("farm", 1, 1, self)
 	k.Install(all(l), 1)
 	w, err := k.Watch("farm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tick := func(want uint64) {
 		t.Helper()
 		if p, ok := w.Tick(); p.Tick.ID != want || ok != (want != 0) {
 			t.Fatalf("tick %d (%v), want %d", p.Tick.ID, ok, want)
 		}
 	}
-	if err := k.Receive(1, report(l, 3)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, k.Receive(1, report(l, 3)))
 	tick(3)
 	moved := paced("farm", 1, 2, other)
 	k.InstallFences(all(moved), 2)
@@ -146,9 +137,7 @@ func TestWhatClearsProgress(t *testing.T) {
 	if err := k.Receive(1, report(l, 4)); !fault.Has(err, fault.ClockProgress) { // the old authority
 		t.Fatal(err)
 	}
-	if err := k.Receive(2, report(moved, 4)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, k.Receive(2, report(moved, 4)))
 	tick(4)
 	k.InstallFences(all(paced("farm", 1, 3, clock.Authority{})), 3)
 	tick(0) // nothing is shown while the clock is uninstalled
@@ -157,9 +146,7 @@ func TestWhatClearsProgress(t *testing.T) {
 	next := paced("farm", 2, 5, self)
 	k.Install(all(next), 5)
 	tick(0)
-	if err := k.Receive(1, report(next, 1)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, k.Receive(1, report(next, 1)))
 	tick(1)
 	k.Install(all(stopped(next)), 6)
 	tick(0)

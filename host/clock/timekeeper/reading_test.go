@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestReadingIsTheProjection(t *testing.T) {
@@ -24,13 +25,9 @@ func TestReadingIsTheProjection(t *testing.T) {
 		l.Mapping.Rate = rate
 		k.Install(all(l, unpaced("plain", 2)), 1)
 		h, err := k.Bind("farm", 1)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		plain, err := k.Bind("plain", 2)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for range 5 {
 			utc.step(1234567891)
 			want, _ := l.Mapping.At(utc.utc())

@@ -9,14 +9,13 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func watch(t *testing.T, k *Keeper, d ident.Domain) *Watch {
 	t.Helper()
 	w, err := k.Watch(d)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return w
 }
 

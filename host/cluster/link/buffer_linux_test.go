@@ -7,13 +7,13 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestASmallBufferIsToldWithItsSysctl(t *testing.T) {
 	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer socket.Close()
 	socket.SetReadBuffer(64 << 10)
 	var log strings.Builder

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/link"
 	"github.com/nervix-go/nervix/host/cluster/link/linktest"
 	"github.com/nervix-go/nervix/host/cluster/peer"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // req: M-010 half: the outcomes of streams
@@ -27,9 +28,7 @@ func TestStreamsAreCountedByOutcome(t *testing.T) {
 		for _, outcome := range []string{"ok", "reset", "unsupported", "deadline", "canceled", "lost"} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			s, err := a.Open(ctx, 2, operation(outcome))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			kind := link.ExchangeKind{Class: peer.Bulk, Operation: outcome, Outcome: link.OutcomeOpen}
 			during := a.Exchanges()[kind].Count
 			switch outcome {

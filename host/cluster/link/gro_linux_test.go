@@ -10,13 +10,13 @@ import (
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestCoalescedPacketsAreSplit(t *testing.T) {
 	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer socket.Close()
 	c, ok := withGRO(socket).(*groConn)
 	if !ok {
@@ -39,9 +39,7 @@ func TestCoalescedPacketsAreSplit(t *testing.T) {
 	var got []string
 	for !slices.Contains(got, ".") {
 		n, err := c.ReadBatch(packets, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, p := range packets[:n] {
 			if got = append(got, string(p.Buffers[0][:p.N])); p.Addr.String() != c.LocalAddr().String() {
 				t.Errorf("a packet came from %s", p.Addr)

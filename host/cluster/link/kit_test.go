@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -81,9 +82,7 @@ func open(t testing.TB, e *link.Endpoint, to ident.Node, op peer.Operation) peer
 	ctx, cancel := context.WithCancel(t.Context())
 	defer time.AfterFunc(time.Minute, cancel).Stop() // keep-alives would let virtual time run for ever
 	s, err := e.Open(ctx, to, op)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // req: N-021
@@ -97,9 +98,7 @@ func TestUnreadStreamsTakeOneWindowAndHoldUpNobody(t *testing.T) {
 		defer cancel()
 		for range 8 {
 			s, err := a.Open(ctx, 2, waiting)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			go func() {
 				if n, err := s.Write(make([]byte, 1<<20)); n>>10 < 255 || n>>10 > 256 || !errors.Is(err, context.Canceled) {
 					t.Errorf("wrote %d bytes: %v", n, err)

@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/resource"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // rig is a cluster of three voters, none started, in which one version is being uploaded.
@@ -57,9 +58,7 @@ func (r *rig) commit(state registry.VersionState) {
 // start runs a node whose store wants that many bytes of the disk to stay free.
 func (r *rig) start(node ident.Node, reserve uint64) *Mirror {
 	store, err := resource.Open(r.t.TempDir(), resource.Options{Reserve: reserve})
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	m := New(Config{Self: node, Network: r.Start(node), Store: store, State: r.state.Load, Abandoned: func() { r.abandoned.Add(1) }, Log: slog.New(slog.DiscardHandler)})
 	m.Start()
 	r.t.Cleanup(m.Close)
@@ -106,9 +105,7 @@ func TestAMajoritySufficesAndTheRestCatchesUp(t *testing.T) {
 			t.Errorf("alone: %v", err)
 		}
 		second := r.start(2, 1)
-		if err := first.Spread(r.upload); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, first.Spread(r.upload))
 		r.commit(registry.VersionCompleted)
 		r.Kill(1)
 		r.start(3, 1)

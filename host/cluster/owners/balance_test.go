@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/owners"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // outage takes a node's lease away for long enough to fail its shards over.
@@ -34,9 +35,7 @@ func (c *cluster) after(delay time.Duration, want ...int) {
 
 func (c *cluster) rebalance() owners.Report {
 	outcomes, err := c.controllers[3].Rebalance(c.t.Context())
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	return owners.RebalanceReport(outcomes)
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // cluster is three controllers with their leases on one log in memory. Replicas fill and owners
@@ -222,9 +223,7 @@ func (c *cluster) want(name ident.Domain, want string) {
 
 func (c *cluster) drain(n ident.Node) owners.Report {
 	outcomes, err := c.controllers[3].Drain(c.t.Context(), n)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	return owners.DrainReport(n, outcomes)
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/state"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const shop ident.Domain = "shop"
@@ -90,9 +91,7 @@ func pass(d time.Duration) {
 
 func (c *cluster) must(err error) {
 	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 }
 
 func (c *cluster) history() []*registry.State {

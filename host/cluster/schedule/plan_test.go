@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // world is a state that takes commands in their stored form, with the conditions of its nodes.
@@ -36,9 +37,7 @@ func newWorld(t *testing.T, voters int) *world {
 
 func (w *world) do(b registry.Body) registry.Verdict {
 	next, res, err := stored.Apply(w.state, w.state.Revision+1, stored.EncodeCommand(&registry.Command{Body: b}))
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	w.state = next
 	return res.Verdict
 }

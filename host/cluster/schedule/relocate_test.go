@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const (
@@ -130,9 +131,7 @@ func (w *world) tasks() (all []ident.Task) {
 // had its state before, and exactly the subtasks that Moves reports change shard or epoch.
 func (w *world) carryOut(b *registry.BeginRelocation, err error) {
 	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	if b == nil {
 		return
 	}

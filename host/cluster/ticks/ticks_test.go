@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 type node struct {
@@ -87,9 +88,7 @@ func TestTicksFollowTheFenceThroughAPartition(t *testing.T) {
 		c.ShapeAround(linktest.Address(1), linktest.Path{Hold: true})
 		borrowed := nodes[2].tick()
 		borrowed.Tick.ID++
-		if err := nodes[1].Deliver(t.Context(), 3, borrowed); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, nodes[1].Deliver(t.Context(), 3, borrowed))
 		after(5*time.Second, nodes[2], 3, 1)
 
 		moved := []clock.Lifecycle{clocks[0]}

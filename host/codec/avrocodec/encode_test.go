@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/nervix-go/nervix/internal/codectest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // Registries and files store this text, so it must stay the same.
@@ -115,9 +116,7 @@ func randomPayloads(t testing.TB, n int) (payloads [][]byte) {
 	writer, r := avro.MustParse(everyWriter), rand.New(rand.NewPCG(1, 2))
 	for range n {
 		payload, err := writer.Encode(randomDatum(r))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		payloads = append(payloads, payload)
 	}
 	return payloads

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/cborcodec"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/internal/codectest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func unhex(text string) []byte {
@@ -106,9 +107,7 @@ CREATE CODEC c FROM WIRE CBOR SCHEMA w TO SCHEMA s EACH '$'`, "").NewDecoder()
 	payloads, counts := codectest.Payloads(list, nil, list, nil, list, list), [6]int{}
 	for rows := []int32{0, 1, 2, 3, 4, 5}; len(rows) > 0; {
 		got, err := d.Decode(memory.DefaultAllocator, payloads, rows)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, row := range got.Rows {
 			counts[row]++
 		}

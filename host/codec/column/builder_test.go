@@ -15,6 +15,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestAppendPaddedCopiesExactlyTheValue(t *testing.T) {
@@ -84,9 +85,7 @@ func TestTruncateDropsAnUnfinishedList(t *testing.T) {
 	b.EndList()
 	b.AppendNull()
 	got, err := b.Finish(mem)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer got.Release()
 	if want := `[["a"] ["b"] (null)]`; got.String() != want || array.ValidateFull(got) != nil || b.Len() != 0 {
 		t.Errorf("got %s, want %s", got, want)

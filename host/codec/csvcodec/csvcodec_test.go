@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // bind takes fields such as "id I64, name STRING?"; the question mark means OPTIONAL.
@@ -94,9 +95,7 @@ func show(d codec.Decoded) string {
 func encode(t testing.TB, p *Plan, columns []arrow.Array) (text string, rejects []codec.Reject) {
 	record := array.NewRecordBatch(p.schema.Arrow(), columns, int64(columns[0].Len()))
 	out, err := p.NewEncoder().Encode(memory.DefaultAllocator, record, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if p.Header {
 		text = string(p.header) + "\n"
 	}
@@ -272,9 +271,7 @@ func FuzzValues(f *testing.F) {
 			t.Fatalf("%q is read as %q, want %q", text, got, want)
 		}
 		rows, err := csv.NewReader(strings.NewReader(text)).ReadAll()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		lf := strings.NewReplacer("\r\n", "\n") // encoding/csv does this inside quotes
 		y, _ := strconv.ParseFloat(rows[1][3], 64)
 		if !slices.Equal(rows[1][:3], []string{lf.Replace(a), lf.Replace(b), fmt.Sprint(n)}) || y != x {

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/internal/codectest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const orders = `syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/wrappers.proto";
@@ -36,9 +37,7 @@ func define(from, fields, programs string) (*model.Codec, error) {
 func must(t testing.TB, from, fields, programs string) *model.Codec {
 	t.Helper()
 	c, err := define(from, fields, programs)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/itchyny/gojq"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestComplexity(t *testing.T) {
@@ -34,9 +35,7 @@ func TestComplexity(t *testing.T) {
 func runOnNull(t *testing.T, text string) (all []any, failure *codec.Reject) {
 	t.Helper()
 	p, err := Compile("ON INGESTION", text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var m meter
 	m.reset(decodeSteps, 1<<20)
 	failure = p.run(&m, nil, func(v any) *codec.Reject {

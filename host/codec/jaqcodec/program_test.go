@@ -11,14 +11,13 @@ import (
 	"github.com/itchyny/gojq"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // The deadline ends a program that is still below its step limit.
 func TestDeadline(t *testing.T) {
 	p, err := Compile("ON INGESTION", "def f: f; try f catch {}")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var m meter
 	m.reset(10*clockSteps, 0)
 	m.started = time.Now().Add(-deadline - time.Second)
@@ -50,9 +49,7 @@ func TestGuardsKeepResults(t *testing.T) {
 		`first(range(1; infinite))`, `[limit(3; range(0; -1e9; -1))]`, `100000000000000000000 * 3`,
 	} {
 		query, err := gojq.Parse(text)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		plain, err := gojq.Compile(query)
 		guarded, failure := Compile("ON INGESTION", text)
 		if err != nil || failure != nil {
@@ -70,9 +67,7 @@ func TestRangeLimit(t *testing.T) {
 		t.Skip("runs a program to its limit")
 	}
 	p, err := Compile("ON INGESTION", "range(.)")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var m meter
 	m.reset(decodeSteps, 1<<20)
 	m.started = time.Now().Add(time.Hour) // a slow machine must not reach the deadline

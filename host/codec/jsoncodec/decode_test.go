@@ -12,6 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // The scripts hold the corner cases of Q52 and of pains N02, N05, N07, N08. A `quoted` payload is a Go string, so that any byte can be
@@ -112,9 +114,7 @@ func TestDecodeSelection(t *testing.T) {
 	column := b.NewBinaryArray()
 	sliced := array.NewSlice(column, 2, 11).(*array.Binary)
 	out, err := plan.NewDecoder().Decode(memory.DefaultAllocator, sliced, []int32{5, 0, 8, 3})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if got := fmt.Sprint(out.Rows, out.Columns, out.Rejects); got != `[5 0 3] [[7 2 5] ["v7" "v2" "v5"]] [{8 0 empty the payload is empty, at byte 0 }]` {
 		t.Fatal(got)
 	}

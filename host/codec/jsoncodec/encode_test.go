@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // record builds a record of a plan's schema from values by row; nil is null.
@@ -240,9 +241,7 @@ func TestEncodeAllocations(t *testing.T) {
 		r, e := record(t, p, rows...), p.NewEncoder()
 		run := func() {
 			out, err := e.Encode(memory.DefaultAllocator, r, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			out.Release()
 		}
 		run()

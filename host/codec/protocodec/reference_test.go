@@ -18,6 +18,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/internal/codectest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const everyBody = `
@@ -48,13 +49,9 @@ func everyCodec(t testing.TB) (*model.Codec, protoreflect.MessageDescriptor) {
 	}
 	c := codectest.New(t, statements(strings.Join(fields, ", "), "PATHS "+strings.Join(paths, ", ")), source(everyBody))
 	var set descriptorpb.FileDescriptorSet
-	if err := proto.Unmarshal(c.Payloads.Layout, &set); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, proto.Unmarshal(c.Payloads.Layout, &set))
 	files, err := protodesc.NewFiles(&set)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	d, _ := files.FindDescriptorByName(protoreflect.FullName(c.Payloads.Message))
 	return c, d.(protoreflect.MessageDescriptor)
 }

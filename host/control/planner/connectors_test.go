@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const connectorBase = `CREATE DOMAIN d; USE d; CREATE SCHEMA s (n I64); CREATE WIRE JSON SCHEMA w MODE STRICT (n INTEGER);
@@ -58,9 +59,7 @@ func TestDescriptorsJudge(t *testing.T) {
 
 func TestReleasedClientsKeepTheirFile(t *testing.T) {
 	def, err := planner.Parse("CREATE CLIENT f TYPE FILE CONFIG {'root' = '/'}", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	source, _ := def.(*ast.CreateClient).Terms().Side(false)
 	if !source.File || descriptor.Find(source.Options, "follow") == nil || descriptor.Find(source.Options, "whole") != nil {
 		t.Errorf("%+v", source)

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // copier is a domain that copies one file to another; only its error records take that way, over a junction.
@@ -56,9 +57,7 @@ func TestCycles(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			root := filepath.Join(t.TempDir(), "[root]")
-			if err := os.Mkdir(root, 0o700); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.Mkdir(root, 0o700))
 			setup := exec.Command("sh", "-ec", c.setup)
 			setup.Dir = root
 			if out, err := setup.CombinedOutput(); err != nil {

@@ -27,6 +27,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/stored"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // The parts at the beginning of each test.
@@ -111,9 +112,7 @@ func drain(_ context.Context, r control.NodeRequest) (control.NodeChange, error)
 
 func (w *world) check(err error) {
 	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 }
 
 func (w *world) send(r control.Request) control.Outcome {

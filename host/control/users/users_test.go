@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -29,9 +30,7 @@ func (b book) PasswordHash(_ context.Context, user string) (string, bool, error)
 func mustHash(t *testing.T, password string) string {
 	t.Helper()
 	phc, err := Hash(password)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return phc
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/session/commands"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var ann = registry.User{Name: "ann", PHC: "hash", Serial: 1}
@@ -116,9 +117,7 @@ func TestStatuses(t *testing.T) {
 			continue
 		}
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s := Serve(listener, Config{
 			URL: &url.URL{}, Pages: http.NotFoundHandler(), Authenticator: &c.node, States: &c.node, Log: slog.New(slog.DiscardHandler),
 			Commands: func(user ident.Name) *commands.Handler { return commands.New(&c.node, nil, string(user), "") },
@@ -128,9 +127,7 @@ func TestStatuses(t *testing.T) {
 		}
 		response, err := http.Post("http://ann:p@"+listener.Addr().String()+"/api/v1/statements", "application/json",
 			strings.NewReader(`{"domain":"d","text":`+c.body+"}"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		text, _ := io.ReadAll(response.Body)
 		_ = response.Body.Close()
 		s.Close(t.Context())
@@ -155,9 +152,7 @@ func TestStatuses(t *testing.T) {
 // A client that writes its whole request before it reads, as Python's does, must get the error.
 func TestRejectedLargeBody(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := Serve(listener, Config{
 		URL: &url.URL{}, Pages: http.NotFoundHandler(), Authenticator: new(node), States: new(node), Log: slog.New(slog.DiscardHandler),
 	})
@@ -175,9 +170,7 @@ func TestRejectedLargeBody(t *testing.T) {
 			request.SetBasicAuth("ann", "p")
 		}
 		conn, err := net.Dial("tcp", listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer conn.Close()
 		if err := request.Write(conn); err != nil {
 			t.Fatalf("%+v: %v", c, err)

@@ -7,13 +7,13 @@ import (
 	"net"
 	"net/http"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestIdleConnectionsGiveWayAndRequestsDoNot(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	entered, release := make(chan struct{}), make(chan struct{})
 	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/slow" {
@@ -36,13 +36,9 @@ func TestIdleConnectionsGiveWayAndRequestsDoNot(t *testing.T) {
 	go func() { slow <- get("/slow") }()
 	<-entered
 	idle, err := net.Dial("tcp", inner.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer idle.Close()
-	if err := get("/"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, get("/"))
 	if _, err := idle.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("the idle connection: %v", err)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/peer/peertest"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // stateWithOwner returns a state whose running domain has an acknowledged endpoint at h/in.
@@ -98,9 +99,7 @@ func (n *testNode) post(t *testing.T, length int, body string) net.Conn {
 func wantResponse(t *testing.T, conn net.Conn, status int, text string) {
 	t.Helper()
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if body, _ := io.ReadAll(response.Body); response.StatusCode != status || !strings.Contains(string(body), text) {
 		t.Errorf("the response is %s %q, want %d with %q", response.Status, body, status, text)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // TestWalkThrough is the table of nspl 9.2.
@@ -192,9 +193,7 @@ func TestPartialOutput(t *testing.T) {
 	plan.Run(&env, &out)
 	defer out.Release()
 	partial, err := plan.Partial(&env, &out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer release(partial)
 	want := "q=10 r=(null) s=7 z=(null)\n" + // r failed: neither it nor what follows is set
 		"q=10 r=0 s=x z=(null)\n" + // the second q failed: the first is still there

@@ -13,13 +13,12 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func closed(t *testing.T, e *Executor) {
 	t.Helper()
-	if err := e.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, e.Close(context.Background()))
 }
 
 // Many goroutines post to all lanes. Each poster's tasks must run in order, all of them, and never two at a time in a lane.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // Batches of compact tables overlap each other and the floor, as redeliveries do.
@@ -47,9 +48,7 @@ func TestCompactTablesAreAppliedOnce(t *testing.T) {
 	}
 	var loaded Set
 	for key, value := range entries {
-		if err := loaded.Load([]byte(key), value); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, loaded.Load([]byte(key), value))
 	}
 	for sequence := range applied {
 		if !loaded.Has(Origin{Stream: 9, Sequence: sequence}) {
@@ -89,9 +88,7 @@ func TestApplyStoresEveryNewOrigin(t *testing.T) {
 			set.Changes(func(key, value []byte) { entries[string(key)] = slices.Clone(value) })
 		}
 		for key, value := range entries {
-			if err := loaded.Load([]byte(key), value); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, loaded.Load([]byte(key), value))
 		}
 		for _, o := range slices.Concat(batches...) {
 			if !loaded.Has(o) {

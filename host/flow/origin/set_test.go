@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 type stored map[string][]byte
@@ -23,9 +24,7 @@ func (m stored) put(key, value []byte) {
 
 func (m stored) load(t *testing.T, s *Set) {
 	for key, value := range m {
-		if err := s.Load([]byte(key), value); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Load([]byte(key), value))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/nervix-go/nervix/host/kernel/archive"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // item is an entry with its content.
@@ -35,16 +36,12 @@ func pack(t testing.TB, items ...item) []byte {
 	var b bytes.Buffer
 	w := archive.NewWriter(&b)
 	for _, i := range items {
-		if err := w.Begin(i.Entry); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.Begin(i.Entry))
 		if _, err := io.WriteString(w, i.content); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.Close())
 	return b.Bytes()
 }
 
@@ -75,9 +72,7 @@ var garden = []item{
 func TestWhatWasWrittenIsRead(t *testing.T) {
 	packed := pack(t, garden...)
 	got, err := unpack(bytes.NewReader(packed), archive.DefaultLimits)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if diff := cmp.Diff(garden, got, cmp.AllowUnexported(item{})); diff != "" {
 		t.Fatal(diff)
 	}
@@ -98,13 +93,9 @@ func TestOtherToolsReadIt(t *testing.T) {
 	r := tar.NewReader(bytes.NewReader(pack(t, garden...)))
 	for _, want := range garden {
 		h, err := r.Next()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		content, err := io.ReadAll(r)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		name, mode := want.Path, int64(0o644)
 		if want.Dir {
 			name, mode = want.Path+"/", 0o755

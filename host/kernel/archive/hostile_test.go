@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/archive"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // foreign packs headers with the standard library, as an attacker would.
@@ -23,16 +24,12 @@ func foreign(t testing.TB, headers ...tar.Header) []byte {
 		if h.Mode == 0 && h.Typeflag != tar.TypeXGlobalHeader {
 			h.Mode = 0o644
 		}
-		if err := w.WriteHeader(&h); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.WriteHeader(&h))
 		if _, err := w.Write(make([]byte, h.Size)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.Close())
 	return b.Bytes()
 }
 
@@ -190,9 +187,7 @@ func deep(t testing.TB) []byte {
 	var b bytes.Buffer
 	w := archive.NewWriter(&b)
 	for _, i := range items[:3] {
-		if err := w.Begin(i.Entry); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.Begin(i.Entry))
 	}
 	return append(b.Bytes(), extendedPath(t, path+"f")...)
 }

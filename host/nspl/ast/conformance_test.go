@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var (
@@ -35,9 +36,7 @@ func TestSecretNeverPrints(t *testing.T) {
 		fmt.Fprintf(&out, verb+" ", user)
 	}
 	encoded, err := json.Marshal(user)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out.Write(encoded)
 	for _, leak := range []string{"hunter2", "68756e74657232", "68756E74657232"} {
 		if strings.Contains(out.String(), leak) {

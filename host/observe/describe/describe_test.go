@@ -18,14 +18,13 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func graph(t *testing.T) *model.Graph {
 	t.Helper()
 	text, err := os.ReadFile("testdata/garden.nspl")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	g, faults := model.Build("garden", nspltest.Parse[ast.Definition](t, string(text)))
 	if len(faults) > 0 {
 		t.Fatal(faults)
@@ -138,9 +137,7 @@ func TestInspections(t *testing.T) {
 			return one.Text()
 		}
 		var indented bytes.Buffer
-		if err := json.Indent(&indented, one.JSON(), "", "  "); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Indent(&indented, one.JSON(), "", "  "))
 		return indented.String() + "\n"
 	})
 	for name := range all {

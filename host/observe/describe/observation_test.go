@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestObservationsOfTwoNodesMerge(t *testing.T) {
@@ -29,9 +30,7 @@ func TestObservationsOfTwoNodesMerge(t *testing.T) {
 			"WASM":{"Restarts":3,"Omitted":2,"Rejected":{},"Branches":[{"Fingerprint":"e"},{"Fingerprint":"f"}]}}`
 	)
 	decode := func(text string) (o describe.Observation) {
-		if err := json.Unmarshal([]byte(text), &o); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(text), &o))
 		return o
 	}
 	for _, order := range [][]string{{healthy, failing, "{}"}, {"{}", failing, healthy}} {

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // TestResource compares with testdata/resource.txt.
@@ -42,9 +43,7 @@ func TestResource(t *testing.T) {
 			return one.Text()
 		}
 		var indented bytes.Buffer
-		if err := json.Indent(&indented, one.JSON(), "", "  "); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Indent(&indented, one.JSON(), "", "  "))
 		return indented.String() + "\n"
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -88,9 +89,7 @@ func runWith(t *testing.T, text string, open func(b *bench) connector.Sinks, use
 			stop()
 			w.Close()
 		}()
-		if err := b.e.Start(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, b.e.Start(context.Background()))
 		use(b)
 	})
 }

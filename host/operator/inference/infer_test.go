@@ -17,6 +17,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // identity returns an inferencer whose one input and one output are the same tensor, and a column for it.
@@ -28,9 +29,7 @@ func identity(t testing.TB, tensor, rows string) (*ast.CreateInferencer, arrow.A
 	}
 	def := stmt.(*ast.CreateInferencer)
 	column, _, err := array.FromJSON(memory.DefaultAllocator, def.TensorOutputs[0].RowType().Arrow(), strings.NewReader(rows))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return def, column
 }
 

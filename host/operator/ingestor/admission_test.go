@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // origin is the domain time at which every paced domain of these tests starts.
@@ -28,9 +29,7 @@ func paced(rate float64, skew time.Duration) func(*nodetest.World) ingestor.Cloc
 		k := timekeeper.New(timekeeper.Config{})
 		k.Install([]clock.Lifecycle{generation(rate, skew)}, 1)
 		h, err := k.Bind(nodetest.Domain, 3)
-		if err != nil {
-			w.T.Fatal(err)
-		}
+		require.NoError(w.T, err)
 		return h
 	}
 }
@@ -339,9 +338,7 @@ func TestAdmissionKeepsRowsTogether(t *testing.T) {
 		b.in.Flush()
 		b.pass(time.Second)
 		w, err := clock.WindowAt(clock.Mapping{LogicalStart: vtime.LogicalFromNS(origin.UnixNano()), Rate: 1}, clock.Pace{Period: 1e9, Skew: 3e8}, vtime.LogicalFromNS(origin.UnixNano()))
-		if err != nil {
-			b.T.Fatal(err)
-		}
+		require.NoError(b.T, err)
 		got := map[int]int64{}
 		for _, s := range r.Seen() {
 			for i, n := range wets(s.Rows) {

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // timedSource delivers two rows around a malformed one, with Kafka's metadata.
@@ -65,9 +66,7 @@ func TestEventTimeOfTheSource(t *testing.T) {
 			if clause != "" {
 				want = slices.Repeat([]int64{time.Now().UnixNano()}, 2)
 			}
-			if err := in.Start(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, in.Start(t.Context()))
 			time.Sleep(time.Second)
 			if seen := r.Seen(); len(seen) != 1 || !slices.Equal(seen[0].Low, want) {
 				t.Errorf("%q: got %+v, want times %v", clause, seen, want)

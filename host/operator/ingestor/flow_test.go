@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestParallelBoundsWhatIsBeyondTheDurablePosition(t *testing.T) {
@@ -428,9 +429,7 @@ func TestStopIntakeLetsAdmittedRowsFinish(t *testing.T) {
 		r.Stall()
 		b.start()
 		b.src.Do(func() { b.src.Closing = func() { b.src.Add("late") } }) // a connector may send until it is closed
-		if err := b.in.StopIntake(context.Background()); err != nil {
-			b.T.Fatal(err)
-		}
+		require.NoError(b.T, b.in.StopIntake(context.Background()))
 		b.src.Do(func() { b.src.Closing = nil })
 		if o := b.in.Observe(); o.Status != ingestor.Stopped || o.Read != 6 || !b.in.Busy() {
 			b.T.Fatalf("%+v", o)
@@ -456,9 +455,7 @@ func TestCloseLeavesRowsUnacknowledged(t *testing.T) {
 		readings, beds := b.Reader("readings"), b.Reader("beds")
 		beds.Keep()
 		b.start()
-		if err := b.in.StopIntake(context.Background()); err != nil {
-			b.T.Fatal(err)
-		}
+		require.NoError(b.T, b.in.StopIntake(context.Background()))
 		b.in.Close()
 		beds.Let(nil)
 		b.pass(time.Hour * 2) // no timer of the ended ingestor does anything

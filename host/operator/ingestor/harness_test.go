@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -105,9 +106,7 @@ func (b *bench) end(stop func()) {
 
 func (b *bench) start() {
 	b.T.Helper()
-	if err := b.in.Start(context.Background()); err != nil {
-		b.T.Fatal(err)
-	}
+	require.NoError(b.T, b.in.Start(context.Background()))
 	b.began = time.Now()
 	b.when(time.Millisecond)
 }

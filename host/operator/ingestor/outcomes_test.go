@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/producers"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestProducerBatchWaitsForNoTimer(t *testing.T) {
@@ -36,13 +37,9 @@ func TestProducerBatchWaitsForNoTimer(t *testing.T) {
 		})
 		defer in.Close()
 		defer func() { _ = in.StopIntake(context.Background()) }()
-		if err := in.Start(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, in.Start(t.Context()))
 		parts, _, err := new(arrowipc.Encoder).EncodeRaw(1, []arrowipc.Node{{Rows: 1}}, [][]byte{nil, make([]byte, 8)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		source.Submit(memory.NewBufferBytes(bytes.Join(parts, nil)), func(error) {})
 		synctest.Wait()
 		if now, later := w.Relays["now"].Observe().Rows, w.Relays["later"].Observe().Rows; now != 1 || later != 0 {

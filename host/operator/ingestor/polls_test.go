@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // emptyPoller sends the scheduled instant of each poll to a channel.
@@ -48,9 +49,7 @@ func TestPollsFollowDomainTime(t *testing.T) {
 		})
 		defer in.Close()
 		start, _ := clock.Snapshot()
-		if err := in.Start(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, in.Start(t.Context()))
 		time.Sleep(1050 * time.Millisecond) // ten and a half minutes of domain time
 		if len(source.polls) != 11 {
 			t.Fatalf("%d polls", len(source.polls))

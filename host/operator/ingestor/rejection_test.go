@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/plugins/supervise"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // broker is a connector with numbered lines, over real sessions. It writes down, in order, what it is asked to do.
@@ -212,9 +213,7 @@ func overSessions(t *testing.T, text string, lines []string, use func(k *kit)) {
 
 func (k *kit) start() {
 	k.T.Helper()
-	if err := k.in.Start(context.Background()); err != nil {
-		k.T.Fatal(err)
-	}
+	require.NoError(k.T, k.in.Start(context.Background()))
 	k.pass(time.Millisecond)
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/upstream"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // disk stores one position with its record. A write becomes durable when the test calls sync.
@@ -153,9 +154,7 @@ func (b *tracked) track() {
 			b.T.Error(err)
 		}
 	})
-	if err != nil {
-		b.T.Fatal(err)
-	}
+	require.NoError(b.T, err)
 }
 
 func (b *tracked) progress() origins.Progress {
@@ -206,9 +205,7 @@ type counter struct {
 func (c *counter) restore() {
 	c.set = new(origins.Set)
 	for key, value := range c.applied {
-		if err := c.set.Load([]byte(key), value); err != nil {
-			c.t.Fatal(err)
-		}
+		require.NoError(c.t, c.set.Load([]byte(key), value))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // followed is source with FOLLOW.
@@ -215,9 +216,7 @@ func TestStopBetweenParts(t *testing.T) {
 				between(b)
 				b.src.Finish(0)
 				b.pass(time.Second)
-				if err := b.in.StopIntake(b.T.Context()); err != nil {
-					b.T.Fatal(err)
-				}
+				require.NoError(b.T, b.in.StopIntake(b.T.Context()))
 				b.pass(time.Minute)
 				b.want(4, 0, ingestor.Stopped)
 				if b.src.Opened() != 0 {
@@ -243,9 +242,7 @@ func TestStartIsDurable(t *testing.T) {
 		default:
 		}
 		b.at.Release()
-		if err := <-started; err != nil {
-			b.T.Fatal(err)
-		}
+		require.NoError(b.T, <-started)
 		if identity, position, _ := b.at.Load(); string(identity) != "file-1" || len(position) != 0 {
 			b.T.Fatalf("%q %v", identity, position)
 		}
@@ -274,9 +271,7 @@ func TestStartEndsWithoutItsStore(t *testing.T) {
 		b.at.Hold()
 		ctx, cancel := context.WithCancel(context.Background())
 		defer time.AfterFunc(time.Second, cancel).Stop()
-		if err := b.in.Start(ctx); err != nil {
-			b.T.Fatal(err)
-		}
+		require.NoError(b.T, b.in.Start(ctx))
 		b.at.Release()
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/generator"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const report = `CREATE GENERATOR g USING MATERIALIZED STATE prices EACH 10s BRANCHED BY by_item
@@ -36,9 +37,7 @@ func (b *bench) generator() (g *generator.Generator, up *statefultest.Upstream) 
 		ticker.Wait()
 		b.stop(g.Node())
 	})
-	if err := g.Start(ctx); err != nil {
-		b.T.Fatal(err)
-	}
+	require.NoError(b.T, g.Start(ctx))
 	return g, up
 }
 

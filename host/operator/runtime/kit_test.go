@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -196,9 +197,7 @@ func on(l *lanes.Lane, f func(l *lanes.Lane)) {
 
 func end(t *testing.T, e *lanes.Executor) {
 	t.Helper()
-	if err := e.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, e.Close(context.Background()))
 }
 
 // tally is a block that counts.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func forwardedOrigins(b *batch.Batch) []origin.Origin {
@@ -36,9 +37,7 @@ func TestReplacedWinnerKeepsItsAssignedOrigin(t *testing.T) {
 		if got := forwardedOrigins(b); got[0] != first[1] || got[1] == first[0] || got[1] == first[1] {
 			t.Errorf("after a failure: %v, and before: %v", got, first)
 		}
-		if err := m.restart(m.world.Graph); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.restart(m.world.Graph))
 		b.Fail(errInjected)
 
 		m.up.Anonymous = false // the same key from a source with origins

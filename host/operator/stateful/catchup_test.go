@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // settleResults acknowledges what the operator has sent, and returns the number of rows.
@@ -98,9 +99,7 @@ func TestWaitingTimersChangeNoResult(t *testing.T) {
 				m.closeTwoWindows(keys, 0)
 				m.up.Set(origin.Progress{Time: 30*second + lateness, Known: true})
 				m.wait(time.Millisecond)
-				if err := c.act(m); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, c.act(m))
 				m.wait(time.Millisecond)
 				time.Sleep(101 * time.Millisecond)
 				if got, o := m.settleResults(), m.op.Observe(); got != c.results || o.Partial != c.partial || o.Late != c.late {

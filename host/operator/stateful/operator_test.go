@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
 	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func harness(t *testing.T, text string, laneCount int) (*statefultest.Harness, *nodetest.World) {
@@ -252,9 +253,7 @@ func withManual(t *testing.T, text string, use func(*manual)) {
 		}
 		defer m.world.Close()
 		defer m.kill()
-		if err := m.restart(m.world.Graph); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.restart(m.world.Graph))
 		use(m)
 	})
 }
@@ -401,23 +400,17 @@ func TestOutboxOutlastsChanges(t *testing.T) {
 		m.up.Set(origin.Progress{Time: 200 * second, Known: true})
 		m.wait(time.Millisecond)
 		other := strings.Replace(chainText("30s"), "SUM(input.n)", "SUM(input.n) + 1", 1)
-		if err := m.restart(nodetest.Graph(t, other)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.restart(nodetest.Graph(t, other)))
 		m.take("1 100|5").Fail(errInjected)
 
-		if err := m.restart(nodetest.Graph(t, strings.ReplaceAll(other, "r1", "elsewhere"))); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.restart(nodetest.Graph(t, strings.ReplaceAll(other, "r1", "elsewhere"))))
 		if m.op.Counts().Rejected["undeliverable"] != 1 || m.world.Logs.Count("cannot be sent", "relay=r1", "rows=1") != 1 || m.op.Busy() {
 			t.Errorf("a result without a route: %v\n%s", m.op.Counts().Rejected, m.world.Logs)
 		}
 
 		// The route returns. The floor has passed the result's number, so it needs a new one.
 		for range 2 {
-			if err := m.restart(nodetest.Graph(t, other)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, m.restart(nodetest.Graph(t, other)))
 			var rows origin.Rows
 			b := m.take("1 100|5")
 			rows.Read(b.Lineage, 1, true)
@@ -470,9 +463,7 @@ func TestDamagedOrNewerStateRefusesToStart(t *testing.T) {
 			layouts := make([]keyed.Layout, 35)
 			layouts[33], layouts[34] = keyed.Ordered, keyed.Ordered
 			state, err := keyed.Load(keyed.Config{Layouts: layouts, Log: logs[0]})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			state.Put(keyed.Shared(0), table, nil, value)
 			state.Commit(func(error) {})
 			if err := m.restart(m.world.Graph); !fault.Has(err, fault.StateUnreadable) {

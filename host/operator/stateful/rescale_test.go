@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
 	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // crashingLog fails every delta after a number of them, shared by all logs.
@@ -70,9 +71,7 @@ func TestRescaleKeepsEveryRowOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := rescale(n, 1000); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, rescale(n, 1000))
 		for k := range keys {
 			rows = append(rows, statefultest.Row{
 				Key: []string{fmt.Sprint(k)}, Values: "0|1", Time: second, Writer: source, Sequence: uint64(len(rows)),
@@ -131,9 +130,7 @@ func sendResults(
 		defer mu.Unlock()
 		held, sent = append(held, b), sent+b.Rows()
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	await := func(done func() bool) {
 		for rounds := 0; !done(); rounds++ {
 			if rounds > 1e6 {
@@ -180,9 +177,7 @@ func TestUnacknowledgedResultsKeepTheirOriginsInARescale(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := rescale(n, 1000); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, rescale(n, 1000))
 		for i, h := range subtasks[:n] {
 			var own []statefultest.Row
 			for k := range keys {
@@ -218,9 +213,7 @@ func TestResultsAfterARescaleFollowInNewStreams(t *testing.T) {
 	defer w.Close()
 	subtasks, rescale := newSubtasks(t, w)
 	const keys = 10
-	if err := rescale(1, 1000); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, rescale(1, 1000))
 	first := subtasks[0]
 	first.Restart(1)
 	for k := range keys {
@@ -229,9 +222,7 @@ func TestResultsAfterARescaleFollowInNewStreams(t *testing.T) {
 	first.Close()
 	var old origin.Stream
 	sendResults(t, w, first, keys, false, func(_ string, o origin.Origin, _ origin.Output) { old = o.Stream })
-	if err := rescale(2, 1000); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, rescale(2, 1000))
 	for i, h := range subtasks[:2] {
 		h.Restart(1) // sends the inherited results, which the harness acknowledges
 		h.Take("r1")

@@ -31,6 +31,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/window"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // The simulation runs chains of real operators on real lanes. It stands in for everything around them:
@@ -211,9 +212,7 @@ func (s *simulation) start() {
 				st.queue = append(st.queue, b)
 			}
 		})
-		if err != nil {
-			s.world.T.Fatal(err)
-		}
+		require.NoError(s.world.T, err)
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const declarations = `
@@ -89,9 +90,7 @@ func newRig(t testing.TB, bench *runtime.Workbench, plan *model.Window) *rig {
 func (r *rig) restart() {
 	r.machine = Spec(r.plan).New()
 	state, err := keyed.Load(keyed.Config{Layouts: r.machine.Layouts(), Form: r.form, Log: r.store.Open(1)[0]})
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	r.state, r.step.State = state, state
 }
 
@@ -201,9 +200,7 @@ func (r *rig) finish() {
 	}
 	r.step.Results = nil
 	r.state.Commit(func(err error) {
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		require.NoError(r.t, err)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	fb "github.com/nervix-go/nervix/host/wire/gen/controlfb"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // search returns the first group of each match in the files that glob names, except for tests.
@@ -21,9 +22,7 @@ func search(t *testing.T, glob, pattern string) (found []string) {
 			continue
 		}
 		source, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(source, -1) {
 			found = append(found, string(match[1]))
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"go.uber.org/goleak"
 )
 
@@ -132,9 +133,7 @@ func load(t *testing.T, seed uint64) {
 		<-s.Idle()
 		s.End()
 	}
-	if err := s.Wait(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Wait(t.Context()))
 	for id := uint64(1); id <= requests; id++ {
 		got := w.replies[id]
 		if len(got) > 1 || (len(got) == 0 && !cut) {
@@ -162,7 +161,5 @@ func TestASecondHelloIsAViolation(t *testing.T) {
 		t.Error("accepted")
 	}
 	s.Abort()
-	if err := s.Wait(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Wait(t.Context()))
 }

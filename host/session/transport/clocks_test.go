@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/quic-go/quic-go"
 )
 
@@ -68,9 +69,7 @@ func TestAClockIsFollowedOverTheWire(t *testing.T) {
 	var seen order.Checker
 	see := func(body wire.ServerBody) {
 		t.Helper()
-		if err := seen.See(body); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, seen.See(body))
 	}
 	see(p.request(wire.AttachDomainClockRequest{Domain: string(long)}))
 	see(p.read(lanes.Ordered).Body)

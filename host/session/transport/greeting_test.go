@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestWrongPasswordEndsBeforeAnythingIsRead(t *testing.T) {
@@ -111,9 +112,7 @@ func TestNumberOfSessionsIsBounded(t *testing.T) {
 	n := serve(t, func(c *transport.Config) { c.MaxSessions = 1 })
 	first := n.login(t)
 	second, err := quic.DialAddr(t.Context(), n.address.String(), n.clientTLS(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = second.CloseWithError(0, "") }()
 	if _, err := second.AcceptStream(t.Context()); err == nil || !strings.Contains(err.Error(), "session limit") {
 		t.Fatalf("got %v", err)

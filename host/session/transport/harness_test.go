@@ -26,6 +26,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -160,14 +161,10 @@ type node struct {
 func prepare(t *testing.T, change func(*transport.Config)) *node {
 	t.Helper()
 	dir, err := datadir.Open(t.TempDir(), osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = dir.Close() }()
 	certificates, err := dir.Certificates(osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n := &node{executor: newExecutor(), doorman: &doorman{}, roots: x509.NewCertPool()}
 	n.roots.AppendCertsFromPEM(certificates.CAPEM)
 	config := transport.Config{Node: "n1", Incarnation: 1, TLS: &tls.Config{Certificates: []tls.Certificate{certificates.Server}},
@@ -220,9 +217,7 @@ type peer struct {
 func (n *node) connect(t *testing.T) *peer {
 	t.Helper()
 	conn, err := quic.DialAddr(t.Context(), n.address.String(), n.clientTLS(), &quic.Config{MaxIdleTimeout: 30 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	// A reply that never comes fails the test instead of hanging it.
 	guard := osclock.AfterFunc(time.Minute, func() { _ = conn.CloseWithError(0, "") })
 	t.Cleanup(func() { guard.Stop() })
@@ -237,9 +232,7 @@ func newPeer(t *testing.T, conn *quic.Conn) *peer {
 	t.Helper()
 	t.Cleanup(func() { _ = conn.CloseWithError(0, "") })
 	stream, err := conn.OpenStream()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &peer{t: t, conn: conn, lanes: [2]*quic.Stream{stream, nil}}
 }
 
@@ -266,9 +259,7 @@ func (p *peer) greet(password string) {
 func encode(t *testing.T, f wire.ClientFrame) []byte {
 	t.Helper()
 	frame, err := wire.EncodeClient(f, wire.DefaultFrameLimit)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return wire.AppendFrame(nil, frame)
 }
 
@@ -276,9 +267,7 @@ func (p *peer) lane(lane lanes.Lane) *quic.Stream {
 	p.t.Helper()
 	if p.lanes[lane] == nil {
 		stream, err := p.conn.OpenStream()
-		if err != nil {
-			p.t.Fatal(err)
-		}
+		require.NoError(p.t, err)
 		p.lanes[lane] = stream
 	}
 	return p.lanes[lane]
@@ -317,9 +306,7 @@ func (p *peer) read(lane lanes.Lane) wire.ServerFrame {
 		p.t.Fatalf("%v: %v", lane, err)
 	}
 	f, err := wire.DecodeServer(frame, wire.DefaultFrameLimit)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	return f
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestCommandsRunInWrittenOrder(t *testing.T) {
@@ -263,9 +264,7 @@ func TestSessionEndRevertsItsTransaction(t *testing.T) {
 	_ = p.conn.CloseWithError(0, "")
 	n.executor.release <- ""
 	n.server.Drain()
-	if err := n.server.Wait(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.server.Wait(t.Context()))
 	if n.executor.reverted() != 1 || !slices.Contains(n.executor.ran(), "admitted") {
 		t.Fatalf("reverted %d, ran %v", n.executor.reverted(), n.executor.ran())
 	}
@@ -299,9 +298,7 @@ func TestDrainFinishesWhatIsAdmitted(t *testing.T) {
 	if e := p.ending(); e.Reason != wire.EndingShuttingDown {
 		t.Fatalf("got %+v", e)
 	}
-	if err := n.server.Wait(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.server.Wait(t.Context()))
 	if diff := cmp.Diff([]string{"admitted"}, n.executor.ran()); diff != "" {
 		t.Fatal(diff)
 	}
@@ -317,7 +314,5 @@ func TestAbortEndsAdmittedWork(t *testing.T) {
 	if e := p.ending(); e.Reason != wire.EndingShuttingDown {
 		t.Fatalf("got %+v", e)
 	}
-	if err := n.server.Wait(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.server.Wait(t.Context()))
 }

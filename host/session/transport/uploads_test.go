@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/quic-go/quic-go"
 )
 
@@ -89,9 +90,7 @@ func (n *node) loginWith(t *testing.T, protocol uint32) (*peer, wire.HelloReply)
 func (p *peer) upload(resource string) *quic.Stream {
 	p.t.Helper()
 	stream, err := p.conn.OpenStreamSync(p.t.Context())
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	p.say(stream, wire.UploadOpen{Reference: "r", Domain: "d", Resource: resource})
 	return stream
 }
@@ -99,9 +98,7 @@ func (p *peer) upload(resource string) *quic.Stream {
 func (p *peer) say(stream *quic.Stream, body wire.UploadClientBody) {
 	p.t.Helper()
 	frame, err := wire.EncodeUploadClient(body)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	if _, err := stream.Write(wire.AppendFrame(nil, frame)); err != nil {
 		p.t.Fatal(err)
 	}
@@ -110,13 +107,9 @@ func (p *peer) say(stream *quic.Stream, body wire.UploadClientBody) {
 func (p *peer) heard(stream *quic.Stream) wire.UploadServerBody {
 	p.t.Helper()
 	frame, err := wire.ReadFrame(stream, wire.UploadFrameLimit)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	body, err := wire.DecodeUploadServer(frame)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	return body
 }
 
@@ -208,9 +201,7 @@ func TestProtocolOneIsServed(t *testing.T) {
 		t.Error(diff)
 	}
 	s, err := p.conn.OpenStreamSync(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, _ = s.Write([]byte{1})
 	var reset *quic.StreamError
 	if _, err := s.Read(make([]byte, 1)); !errors.As(err, &reset) {

@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/testutils/simnet"
 )
@@ -44,9 +45,7 @@ func virtually(t *testing.T, change func(*transport.Config), f func(t *testing.T
 		n := prepare(t, change)
 		wires := &cable{}
 		n.address = serverAddress
-		if err := n.server.ListenOn(simnet.NewBlockingSimConn(serverAddress, wires), nil); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.server.ListenOn(simnet.NewBlockingSimConn(serverAddress, wires), nil))
 		f(t, n, wires)
 		wires.cut.Store(false)
 		n.stop(t)
@@ -59,9 +58,7 @@ func (n *node) virtualPeer(t *testing.T, wires *cable, port int, config *quic.Co
 	socket := simnet.NewBlockingSimConn(&net.UDPAddr{IP: net.IPv4(10, 0, 0, 2), Port: port}, wires)
 	tr := &quic.Transport{Conn: socket}
 	conn, err := tr.Dial(t.Context(), serverAddress, n.clientTLS(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return newPeer(t, conn), func() {
 		_ = conn.CloseWithError(0, "")
 		_ = tr.Close()

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/storage/resource"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -34,9 +35,7 @@ func pack(t testing.TB, content string) []byte {
 	if err == nil {
 		_, err = io.WriteString(w, content)
 	}
-	if err := errors.Join(err, w.Close()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(err, w.Close()))
 	return b.Bytes()
 }
 
@@ -142,9 +141,7 @@ type node struct {
 func newNode(t *testing.T, change func(*Config)) *node {
 	t.Helper()
 	store, err := resource.Open(t.TempDir(), resource.Options{Reserve: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n := &node{t: t, ledger: newLedger(), store: store}
 	c := Config{Control: n.ledger, Store: kept{store}}
 	if change != nil {
@@ -244,13 +241,9 @@ func (c *connection) send(f wire.UploadClientBody) bool {
 func (c *connection) reply() wire.UploadServerBody {
 	c.t.Helper()
 	frame, err := wire.ReadFrame(c.from, wire.UploadFrameLimit)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	f, err := wire.DecodeUploadServer(frame)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	return f
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // mutants break the order save, sync, release. Files are below host.
@@ -44,9 +45,7 @@ func TestMutantsDie(t *testing.T) {
 			mutant, overlay := t.TempDir()+"/mutant.go", t.TempDir()+"/overlay.json"
 			mapping, err := json.Marshal(map[string]any{"Replace": map[string]string{path: mutant}})
 			source = []byte(strings.Replace(string(source), m.right, m.wrong, 1))
-			if err := errors.Join(err, os.WriteFile(mutant, source, 0o600), os.WriteFile(overlay, mapping, 0o600)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, errors.Join(err, os.WriteFile(mutant, source, 0o600), os.WriteFile(overlay, mapping, 0o600)))
 			judge := "../../operator/wasmproc"
 			if strings.HasPrefix(m.file, "storage/state/") {
 				judge = "../state"

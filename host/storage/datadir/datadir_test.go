@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/storage/datadir"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const day = int64(24 * 3600 * 1e9)
@@ -31,9 +32,7 @@ func after(days int64) vtime.UTC { return vtime.UTCFromNS(start.NS() + days*day)
 func open(t *testing.T, path string) *datadir.Dir {
 	t.Helper()
 	d, err := datadir.Open(path, start)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = d.Close() })
 	return d
 }
@@ -46,9 +45,7 @@ func TestIdentityStaysAndStartsAreCounted(t *testing.T) {
 		t.Fatalf("first start: %v, incarnation %d", first, d.Incarnation())
 	}
 	for want := 2; want < 5; want++ {
-		if err := d.Close(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, d.Close())
 		d = open(t, path)
 		if d.Created() || d.Identity() != first || int(d.Incarnation()) != want {
 			t.Fatalf("start %d: %v, incarnation %d", want, d.Identity(), d.Incarnation())
@@ -73,9 +70,7 @@ func TestLockNamesItsHolder(t *testing.T) {
 	holder.Env = append(os.Environ(), "DATADIR_HOLD="+path)
 	input, _ := holder.StdinPipe()
 	output, _ := holder.StdoutPipe()
-	if err := holder.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, holder.Start())
 	line := make([]byte, 64)
 	n, err := output.Read(line)
 	if err != nil || !strings.HasPrefix(string(line[:n]), "held <nil>") {
@@ -96,9 +91,7 @@ func TestLockNamesItsHolder(t *testing.T) {
 func TestFoldersThatAreNotOurs(t *testing.T) {
 	write := func(name, text string) func(string) {
 		return func(path string) {
-			if err := os.WriteFile(filepath.Join(path, name), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(filepath.Join(path, name), []byte(text), 0o600))
 		}
 	}
 	started := func(path string) {
@@ -116,9 +109,7 @@ func TestFoldersThatAreNotOurs(t *testing.T) {
 		return func(path string) {
 			file := filepath.Join(path, name)
 			content, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			content[len(content)/2] ^= 1
 			write(name, string(content))(path)
 		}
@@ -179,9 +170,7 @@ func leafOf(t *testing.T, c datadir.Certificates) *x509.Certificate {
 func TestCertificatesStayAndAreRenewed(t *testing.T) {
 	d := open(t, t.TempDir())
 	first, err := d.Certificates(start, "10.1.2.3", "node-a")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(first.CAPEM) {
 		t.Fatal("no authority")
@@ -222,9 +211,7 @@ func TestCertificatesStayAndAreRenewed(t *testing.T) {
 func TestDamagedAndHalfWrittenCertificates(t *testing.T) {
 	d := open(t, t.TempDir())
 	first, err := d.Certificates(start)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tlsFolder := filepath.Join(d.Path(), "tls")
 	// A key without certificate is what a crash leaves; it is made again.
 	_ = os.Remove(filepath.Join(tlsFolder, "server.pem"))
@@ -268,9 +255,7 @@ func TestContextFile(t *testing.T) {
 			t.Fatalf("got %s", text)
 		}
 	}
-	if err := d.SetAdminPassword("other"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, d.SetAdminPassword("other"))
 	if admin, err := d.Admin(generate); err != nil || admin.Password != "other" || !admin.Chosen {
 		t.Fatal(admin, err)
 	}
@@ -284,9 +269,7 @@ func TestContextFile(t *testing.T) {
 func TestRealClock(t *testing.T) {
 	d := open(t, t.TempDir())
 	c, err := d.Certificates(osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(c.CAPEM)
 	if _, err := leafOf(t, c).Verify(x509.VerifyOptions{DNSName: "localhost", Roots: pool}); err != nil {
@@ -300,9 +283,7 @@ func TestAWrongClockSpoilsNoContext(t *testing.T) {
 	var given []datadir.Certificates
 	for _, now := range []vtime.UTC{after(2), after(20 * 365), start} {
 		c, err := d.Certificates(now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		given = append(given, c)
 	}
 	for i, c := range given {

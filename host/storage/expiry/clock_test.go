@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const (
@@ -37,9 +38,7 @@ type event struct {
 func restarted(t *testing.T, c *Clock) *Clock {
 	t.Helper()
 	decoded, err := Decode(c.Append(nil))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &decoded
 }
 

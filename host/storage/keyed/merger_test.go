@@ -11,6 +11,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // The deltas are several times as large as the sample, whose keys may not resemble the later ones.
@@ -47,9 +49,7 @@ func TestMergerEqualsAMap(t *testing.T) {
 					delta = append(delta, deltaVersion)
 				}
 				if delta = append(appendHead(delta, flags, key, len(value)), value...); r.IntN(100) == 0 || n == 59_999 {
-					if err := m.Add(delta); err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, m.Add(delta))
 					delta = delta[:0] // the next one overwrites it
 				}
 			}
@@ -76,9 +76,7 @@ func TestMergeStopsAtTheFirstError(t *testing.T) {
 			delta = AppendEntry(delta, EntryKey(Shared(0), 0, fmt.Append(nil, n)), make([]byte, 1<<10))
 		}
 		var m Merger
-		if err := m.Add(delta); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.Add(delta))
 		calls, failure := 0, errors.New("injected")
 		if err := m.Merge(func(_, _ []byte, _ bool) error { calls++; return failure }); err != failure || calls != 1 {
 			t.Errorf("%d records: %v after %d calls", records, err, calls)
@@ -102,9 +100,7 @@ func BenchmarkMerge(b *testing.B) {
 	for b.Loop() {
 		var m Merger
 		for _, delta := range deltas {
-			if err := m.Add(delta); err != nil {
-				b.Fatal(err)
-			}
+			require.NoError(b, m.Add(delta))
 		}
 		previous = nil
 		if err := m.Merge(func(key, _ []byte, _ bool) error {

@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const (
@@ -41,18 +42,14 @@ func keyOf(n int) *batch.Key {
 func load(t testing.TB, log Log) *Tables {
 	t.Helper()
 	s, err := Load(Config{Layouts: layouts, Form: form, Log: log})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
 func commit(t testing.TB, s *Tables) {
 	t.Helper()
 	s.Commit(func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	})
 }
 
@@ -168,9 +165,7 @@ func (x *trial) round() {
 		}
 		committed := x.current[lane].clone()
 		s.Commit(func(err error) {
-			if err != nil {
-				x.t.Fatal(err)
-			}
+			require.NoError(x.t, err)
 			x.durable[lane] = committed
 		})
 		x.spilled = x.spilled || s.Stats().Spilled > 0

@@ -17,6 +17,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/archive"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // pack makes the archive of files by path, with the directories they need.
@@ -32,16 +33,12 @@ func pack(t testing.TB, files map[string]string) []byte {
 	var b bytes.Buffer
 	w := archive.NewWriter(&b)
 	for _, path := range slices.SortedFunc(maps.Keys(entries), archive.Compare) {
-		if err := w.Begin(entries[path]); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.Begin(entries[path]))
 		if _, err := io.WriteString(w, files[path]); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.Close())
 	return b.Bytes()
 }
 
@@ -59,9 +56,7 @@ func fresh(t testing.TB, o Options) *Store {
 func reopened(t testing.TB, dir string, o Options) *Store {
 	t.Helper()
 	s, err := Open(dir, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
@@ -78,9 +73,7 @@ func upload(s *Store, from io.Reader) (Digest, error) {
 func mustUpload(t testing.TB, s *Store, b []byte) Digest {
 	t.Helper()
 	d, err := upload(s, bytes.NewReader(b))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return d
 }
 
@@ -94,9 +87,7 @@ func names(t testing.TB, dir string) []string {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return list
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/archive"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var garden = map[string]string{
@@ -115,9 +116,7 @@ func claims(t *testing.T) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := archive.NewWriter(&b)
-	if err := w.Begin(archive.Entry{Path: "a", Size: archive.MaxFile}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.Begin(archive.Entry{Path: "a", Size: archive.MaxFile}))
 	return b.Bytes()
 }
 
@@ -141,14 +140,10 @@ func (f readFunc) Read(p []byte) (int, error) { return f(p) }
 func TestReleaseWithoutPublish(t *testing.T) {
 	s := fresh(t, Options{})
 	r, err := s.Receive(context.Background(), bytes.NewReader(pack(t, garden)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r.Release()
 	r.Release()
-	if err := r.Publish(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.Publish())
 	onlyVersions(t, s.dir)
 }
 
@@ -159,9 +154,7 @@ func TestStartRemovesLeftovers(t *testing.T) {
 	if _, err := s.Receive(context.Background(), bytes.NewReader(pack(t, map[string]string{"other": "x"}))); err != nil {
 		t.Fatal(err) // neither published nor released: the process ended
 	}
-	if err := os.WriteFile(filepath.Join(s.dir, incomingName, "99"), []byte("half"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, incomingName, "99"), []byte("half"), 0o600))
 	s = reopened(t, s.dir, Options{})
 	onlyVersions(t, s.dir, d)
 	mustUpload(t, s, pack(t, map[string]string{"other": "x"})) // the names of incoming folders are free again
@@ -173,16 +166,10 @@ func TestKeep(t *testing.T) {
 	kept := mustUpload(t, s, pack(t, map[string]string{"a": "kept"}))
 	dropped := mustUpload(t, s, pack(t, map[string]string{"a": "dropped"}))
 	held, err := s.Receive(context.Background(), bytes.NewReader(pack(t, map[string]string{"a": "held"})))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := held.Publish(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, held.Publish())
 	open, _, err := s.Open(dropped, "a")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	referenced := func() map[Digest]bool { return map[Digest]bool{kept: true, {7}: true} }
 	if n, err := s.Keep(referenced); n != 1 || err != nil {
 		t.Fatal(n, err)
@@ -191,9 +178,7 @@ func TestKeep(t *testing.T) {
 	if b, err := io.ReadAll(open); string(b) != "dropped" || err != nil {
 		t.Fatal(string(b), err)
 	}
-	if err := open.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, open.Close())
 	held.Release()
 	if n, err := s.Keep(referenced); n != 1 || err != nil {
 		t.Fatal(n, err)
@@ -276,9 +261,7 @@ func TestDamage(t *testing.T) {
 	change := func(name string, offset int64, b byte) func(t *testing.T, dir string) {
 		return func(t *testing.T, dir string) {
 			f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			defer f.Close()
 			if _, err := f.WriteAt([]byte{b}, offset); err != nil {
 				t.Fatal(err)
@@ -287,9 +270,7 @@ func TestDamage(t *testing.T) {
 	}
 	truncate := func(name string, size int64) func(t *testing.T, dir string) {
 		return func(t *testing.T, dir string) {
-			if err := os.Truncate(filepath.Join(dir, name), size); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.Truncate(filepath.Join(dir, name), size))
 		}
 	}
 	for name, one := range map[string]struct {
@@ -317,17 +298,13 @@ func TestDamage(t *testing.T) {
 			if err == nil {
 				err = os.WriteFile(filepath.Join(dir, manifestName), content, 0o600)
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 		}, fault.ResourceDamaged, "it belongs to another version", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fresh(t, Options{})
 			mustUpload(t, s, packed)
-			if err := s.Check(d); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.Check(d))
 			one.damage(t, s.folder(d))
 			if err := s.Check(d); one.shows != fault.Has(err, one.code) || err != nil && !one.shows {
 				t.Fatal(err)
@@ -350,9 +327,7 @@ func TestDamage(t *testing.T) {
 
 func remove(t *testing.T, dir, name string) {
 	t.Helper()
-	if err := os.Remove(filepath.Join(dir, name)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(filepath.Join(dir, name)))
 }
 
 // TestEveryStepOfTheDiskFails: whichever operation fails, and with whatever, an upload is published or refused with a typed reason, what is
@@ -403,9 +378,7 @@ func TestUploadsLeaveSpace(t *testing.T) {
 	// req: D01 half: the refusal; the metric beforehand is missing
 	free := uint64(100 << 20)
 	s, err := open(t.TempDir(), Options{Reserve: 64 << 20}, &faulty{space: func() uint64 { free -= 10 << 20; return free }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	big := io.LimitReader(zeros{}, 200<<20)
 	head := claims(t)
 	_, err = upload(s, io.MultiReader(bytes.NewReader(head), big))
@@ -422,9 +395,7 @@ func FuzzManifest(f *testing.F) {
 	s := fresh(f, Options{})
 	for _, files := range []map[string]string{{"a": "x"}, garden} {
 		b, err := os.ReadFile(filepath.Join(s.folder(mustUpload(f, s, pack(f, files))), manifestName))
-		if err != nil {
-			f.Fatal(err)
-		}
+		require.NoError(f, err)
 		f.Add(b)
 		f.Add(b[:len(b)/2])
 	}
@@ -439,9 +410,7 @@ func FuzzManifest(f *testing.F) {
 func TestRoom(t *testing.T) {
 	free := uint64(256 << 20)
 	s, err := open(t.TempDir(), Options{}, &faulty{space: func() uint64 { return free }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if err := s.Room(); err != nil {
 		t.Error(err)
 	}

@@ -2,14 +2,16 @@
 
 package state
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
+)
 
 // BenchmarkPut accepts positions and waits for one ticket in a hundred, on the real file system.
 func BenchmarkPut(b *testing.B) {
 	s, err := Open(b.TempDir()+"/state", options(nil))
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	b.ReportAllocs()
 	for n := uint64(1); b.Loop(); n++ {
 		k := s.PutPosition(key(0, 1, 0), position(n))

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 const writers = 4
@@ -250,9 +251,7 @@ func TestFailedSyncLatches(t *testing.T) {
 	o := options(errorfs.Wrap(fs, &on))
 	o.Logger = textLogger(&log)
 	s, err := Open(storeDir, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	wait(t, s.PutPosition(key(1, 1, 0), position(1)))
 	on.On()
 	rejected := make(chan error, 1)

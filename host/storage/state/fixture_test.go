@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/test/kit/leaks"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMain(m *testing.M) {
@@ -27,17 +28,13 @@ func options(fs vfs.FS) Options {
 func mustOpen(t testing.TB, fs vfs.FS) *Store {
 	t.Helper()
 	s, err := Open(storeDir, options(fs))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
 func mustClose(t testing.TB, s *Store) {
 	t.Helper()
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Close())
 }
 
 func key(ingestor int, epoch Epoch, instance Instance) PositionKey {
@@ -52,7 +49,5 @@ func position(sequence uint64) Position {
 
 func wait(t testing.TB, k Ticket) {
 	t.Helper()
-	if err := k.Wait(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, k.Wait(context.Background()))
 }

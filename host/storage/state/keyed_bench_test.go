@@ -53,9 +53,7 @@ func (l *dedupLoad) insert(i int) bool {
 
 func (l *dedupLoad) commit() {
 	if l.inFlight != nil {
-		if err := <-l.inFlight; err != nil {
-			l.t.Fatal(err)
-		}
+		require.NoError(l.t, <-l.inFlight)
 	}
 	done := make(chan error, 1)
 	l.inFlight = done
@@ -67,22 +65,16 @@ func (l *dedupLoad) commit() {
 
 func newDedupLoad(t testing.TB, s *Store, branched bool) *dedupLoad {
 	logs, err := s.OpenKeyed(t.Context(), counter, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tables, err := keyed.Load(keyed.Config{Layouts: keyedLayouts, Log: logs[0]})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &dedupLoad{t: t, log: logs[0], tables: tables, branched: branched}
 }
 
 // BenchmarkKeyedInsert reports the CPU time of the whole process per new durable key.
 func BenchmarkKeyedInsert(b *testing.B) {
 	s, err := Open(b.TempDir(), Options{})
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	defer s.Close()
 	l, began := newDedupLoad(b, s, false), usage.CPUTime()
 	for i := range b.N {
@@ -98,9 +90,7 @@ func BenchmarkKeyedInsert(b *testing.B) {
 func BenchmarkKeyedTimers(b *testing.B) {
 	const round, heldRounds = 1000, 100
 	s, err := Open(b.TempDir(), Options{})
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	defer s.Close()
 	l, began := newDedupLoad(b, s, true), usage.CPUTime()
 	var branches [round]keyed.Branch

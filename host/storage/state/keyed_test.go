@@ -38,9 +38,7 @@ var (
 func openKeyedStore(t testing.TB, fs vfs.FS, memory int64) *Store {
 	t.Helper()
 	s, err := Open("state", Options{FS: fs, KeyedMemory: memory})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 

@@ -11,6 +11,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func textLogger(w io.Writer) *slog.Logger {
@@ -32,12 +34,8 @@ func TestKill(t *testing.T) {
 		child := exec.Command(os.Args[0], "-test.run=^TestKill$")
 		child.Env = append(os.Environ(), childFolder+"="+dir)
 		out, err := child.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := child.Start(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, child.Start())
 		lines := bufio.NewScanner(out)
 		printed := uint64(0)
 		for n := 0; lines.Scan(); n++ {
@@ -45,16 +43,12 @@ func TestKill(t *testing.T) {
 				t.Fatal(lines.Text())
 			}
 			if n == 20+7*round {
-				if err := child.Process.Kill(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, child.Process.Kill())
 			}
 		}
 		_ = child.Wait() // killed
 		s, err := Open(dir, options(nil))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		p, _, err := s.GetPosition(key(0, 1, 0))
 		if err != nil || p.Sequence < printed || printed <= stored {
 			t.Fatalf("round %d: stored %d, printed %d, before %d, %v", round, p.Sequence, printed, stored, err)

@@ -8,24 +8,20 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // rewriteHeader changes the header behind the store's back; a nil result deletes it.
 func rewriteHeader(t *testing.T, fs vfs.FS, change func([]byte) []byte) {
 	t.Helper()
 	db, err := pebble.Open(storeDir, &pebble.Options{FS: fs, FormatMajorVersion: formatMajor, Logger: &hooks{log: slog.New(slog.DiscardHandler), latch: newLatch()}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if b := change(encodeHeader(options(fs))); b != nil {
 		err = db.Set(headerKey, b, pebble.Sync)
 	} else {
 		err = db.Delete(headerKey, pebble.Sync)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := db.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, db.Close())
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // Positions advance, epochs void older ones, deletions delete, and reopening or losing power
@@ -161,9 +162,7 @@ func TestOpenRefusals(t *testing.T) {
 	}
 	overwrite := func(fs vfs.FS, match string, text string) {
 		names, err := fs.List(storeDir)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, n := range names {
 			if strings.Contains(n, match) {
 				write(t, fs, n, text)
@@ -175,9 +174,7 @@ func TestOpenRefusals(t *testing.T) {
 			names, _ := fs.List(storeDir)
 			for _, n := range names {
 				if strings.Contains(n, match) {
-					if err := fs.Remove(fs.PathJoin(storeDir, n)); err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, fs.Remove(fs.PathJoin(storeDir, n)))
 				}
 			}
 		}
@@ -223,23 +220,17 @@ func TestOpenRefusals(t *testing.T) {
 
 func write(t *testing.T, fs vfs.FS, name, text string) {
 	f, err := fs.Create(fs.PathJoin(storeDir, name), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := f.Write([]byte(text)); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.Close())
 }
 
 func TestLockedAndUnusable(t *testing.T) {
 	dir := t.TempDir() + "/state"
 	s, err := Open(dir, options(nil))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer mustClose(t, s)
 	if _, err := Open(dir, options(nil)); !fault.Has(err, fault.DaemonLocked) || !strings.Contains(err.Error(), dir) {
 		t.Error(err)
@@ -248,9 +239,7 @@ func TestLockedAndUnusable(t *testing.T) {
 		t.Errorf("mode %o", mode)
 	}
 	file := t.TempDir() + "/file"
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	if _, err := Open(file, options(nil)); !fault.Has(err, fault.StateFailed) {
 		t.Error(err)
 	}
@@ -258,8 +247,6 @@ func TestLockedAndUnusable(t *testing.T) {
 
 func statMode(t *testing.T, path string) os.FileMode {
 	i, err := os.Stat(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return i.Mode().Perm()
 }

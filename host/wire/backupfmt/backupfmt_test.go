@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // sample returns a small archive after change has seen its manifest.
@@ -19,9 +20,7 @@ func sample(t testing.TB, change func(*Manifest)) []byte {
 	w := NewWriter(&body)
 	add := func(s Section, content []byte) {
 		s.Size = uint64(len(content))
-		if err := w.Add(s, bytes.NewReader(content)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.Add(s, bytes.NewReader(content)))
 	}
 	for _, name := range []ident.Domain{"..", "shop"} {
 		w.Manifest.Domains = append(w.Manifest.Domains, Domain{Summary: Summary{Name: name, Cut: Exact}})
@@ -29,9 +28,7 @@ func sample(t testing.TB, change func(*Manifest)) []byte {
 	}
 	add(Section{Kind: KeyedSection, Domain: "shop", Task: Task{Key: Key{Name: "w"}}}, AppendRecord(nil, []byte("key"), []byte("value")))
 	add(Section{Kind: UsersSection}, []byte("[]"))
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.Close())
 	w.Manifest.Cluster = true
 	change(&w.Manifest)
 	return append(w.Manifest.Head(), body.Bytes()...)
@@ -57,9 +54,7 @@ func TestStandardTarReadsIt(t *testing.T) {
 		if err == io.EOF {
 			break
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		names = append(names, h.Name)
 	}
 	if len(names) != 8 || names[0] != "MANIFEST" || !slices.Contains(names, "domains/000002-shop/0000002-keyed") {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var (
@@ -45,9 +47,7 @@ func TestTree(t *testing.T) {
 	}
 	for _, name := range sources {
 		text, err := fs.ReadFile(tree, name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for i, line := range strings.Split(string(text), "\n") {
 			if found := citation(line, documents); found != "" {
 				t.Errorf("%s:%d: %q cites a document that is not in the repository; state the fact instead",

@@ -15,13 +15,9 @@ func TestEveryClockHasAnOwner(t *testing.T) {
 	// req: C-144, C-002, C-207
 	// req: C-137 half: that the two kinds of deadline do not mix is shown by the compiler, below
 	root, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	uses, err := Scan(root)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if len(uses) < 50 {
 		t.Fatalf("only %d uses found", len(uses))
 	}
@@ -158,9 +154,7 @@ func TestWhatCountsAsTest(t *testing.T) {
 		require.WriteFile(t, filepath.Join(root, file), text)
 	}
 	uses, err := Scan(root)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var got []string
 	for _, u := range uses {
 		got = append(got, u.At())

@@ -13,6 +13,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // exports are the compiled packages that snippets import.
@@ -64,9 +66,7 @@ func TestDeadlinesDoNotMix(t *testing.T) {
 			"func f(ctx context.Context, h *timekeeper.Handle, at vtime.Logical, mono vtime.Mono) {\n\t" + c.body + "\n}\n"
 		set := token.NewFileSet()
 		tree, err := parser.ParseFile(set, "p.go", text, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		_, err = (&types.Config{Importer: from}).Check("p", set, []*ast.File{tree}, nil)
 		switch {
 		case c.fits && err != nil:

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // exploring are the packages all of whose tests explore schedules; elsewhere such tests stand in files of the names in explorers.
@@ -55,9 +57,7 @@ func TestChecksOfSchedulesDoNotSleep(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if seen < 20 {
 		t.Errorf("only %d files explore schedules", seen)
 	}

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestTree(t *testing.T) {
@@ -69,9 +71,7 @@ func TestHiddenActions(t *testing.T) {
 
 func readOlder(t *testing.T) map[string]int {
 	text, err := os.ReadFile("testdata/older.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	counts := map[string]int{}
 	for line := range strings.Lines(string(text)) {
 		name, count, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -84,9 +84,7 @@ func readOlder(t *testing.T) map[string]int {
 func hiddenActions(t *testing.T, name string, source []byte) (lines []int) {
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, name, source, parser.SkipObjectResolution)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for node := range ast.Preorder(file) {
 		action, conditions := header(node)
 		if action != nil && !tests(conditions, action) {

@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // mention is a backquoted package path with a function, method or type: `host/flow/ack.NewBlock`, `host/flow/ack.(*Block).Release`.
@@ -19,9 +21,7 @@ var mention = regexp.MustCompile("`((?:host|plugins|connectors|client|dragon)/[a
 
 func TestEveryFunctionNamedExists(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "internals", "record-path.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	found := mention.FindAllStringSubmatch(string(text), -1)
 	if len(found) < 25 {
 		t.Fatalf("only %d functions are named; the page or its pattern is broken", len(found))
@@ -59,9 +59,7 @@ func declarations(t *testing.T, folder string) map[string]bool {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, decl := range file.Decls {
 			switch d := decl.(type) {
 			case *ast.FuncDecl:

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestSizes(t *testing.T) {
 	r, err := Check("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if r.Files < 100 {
 		t.Fatalf("only %d files found", r.Files)
 	}
@@ -32,12 +32,8 @@ func TestPlantedFindings(t *testing.T) {
 	write := func(name, text string) {
 		t.Helper()
 		path := filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 	}
 	body := func(n int) string { return "func f() {\n" + strings.Repeat("\t_ = 0\n", n-2) + "}\n" }
 	head := licence + "\n\n"
@@ -61,9 +57,7 @@ func TestPlantedFindings(t *testing.T) {
 		write("wide/"+string(rune('a'+i))+".go", head+"// Package wide is.\npackage wide\n"+strings.Repeat("\n", maxFileLines-10))
 	}
 	r, err := Check(root)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var got []string
 	for _, f := range r.Hard {
 		got = append(got, f.Path+" "+f.Rule)

@@ -17,15 +17,14 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var tree = os.DirFS("../../..")
 
 func read(t *testing.T, name string) string {
 	text, err := fs.ReadFile(tree, name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(text)
 }
 
@@ -71,9 +70,7 @@ func TestTree(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 func TestOmissions(t *testing.T) {
@@ -101,9 +98,7 @@ func omissions(t *testing.T, source string, families [][]string) (found []string
 	}
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, "", source, parser.SkipObjectResolution)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for node := range ast.Preorder(file) {
 		s, ok := node.(*ast.SwitchStmt)
 		if !ok {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestMissingProgramNamesTheInstallCommand(t *testing.T) {
@@ -25,9 +26,7 @@ func TestMissingProgramNamesTheInstallCommand(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", kind, err, want)
 		}
 	}
-	if err := os.WriteFile(path, nil, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, nil, 0o700))
 	if err := admit(nil); err != nil {
 		t.Errorf("after the installation: %v", err)
 	}

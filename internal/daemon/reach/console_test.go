@@ -13,13 +13,13 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestConsoleAddress(t *testing.T) {
 	session, err := Parse("192.0.2.1:1", []string{"node.example"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, c := range []struct {
 		Console
 		bound, want string
@@ -46,9 +46,7 @@ func TestConsoleCertificateIsReloaded(t *testing.T) {
 		certificate, _ := x509.CreateCertificate(nil, template, template, public, private)
 		key, _ := x509.MarshalPKCS8PrivateKey(private)
 		replace := func(path, kind string, der []byte, want int64) {
-			if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
 			_ = os.Chtimes(path, time.Time{}, time.Unix(serial, 0))
 			if got, err := get(nil); (err != nil) != (want == 0) || err == nil && got.Leaf.SerialNumber.Int64() != want {
 				t.Fatalf("after the %s of pair %d: want pair %d, got %v", kind, serial, want, err)

@@ -17,20 +17,17 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/storage/datadir"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // dated is a renewal whose authority and certificate were made at another time.
 func dated(t *testing.T, ago time.Duration) *Renewal {
 	t.Helper()
 	dir, err := datadir.Open(t.TempDir(), osclock.UTC())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = dir.Close() })
 	c, err := dir.Certificates(vtime.UTCFromNS(osclock.UTC().NS() - int64(ago)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r := &Renewal{dir: dir, hosts: Names{listen: "node-a"}.Hosts, log: slog.New(slog.DiscardHandler)}
 	r.shown.Store(&c)
 	return r
@@ -73,9 +70,7 @@ func TestCertificatesAreRenewedWhileTheNodeRuns(t *testing.T) {
 		}
 		wantTrusted(t, &r.shown.Load().Server, former)
 		time.Sleep(100 * day)
-		if err := os.RemoveAll(filepath.Join(r.dir.Path(), "tls")); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.RemoveAll(filepath.Join(r.dir.Path(), "tls")))
 		r.renew() // fails, and keeps what it has
 		wantTrusted(t, &r.shown.Load().Server, published[1])
 	})

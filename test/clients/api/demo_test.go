@@ -28,9 +28,7 @@ func TestLiveDemo(t *testing.T) {
 		err, os.CopyFS(root+"/examples/live", os.DirFS("../../../examples/live")), os.Mkdir(root+"/bin", 0o755),
 		os.Symlink(cli, root+"/bin/nervix"), os.Symlink(nodes.Built().Daemon, root+"/bin/nervixd"),
 	} {
-		if step != nil {
-			t.Fatal(step)
-		}
+		nodes.NoError(t, step)
 	}
 	var out nodes.Output
 	demo := exec.Command("sh", filepath.Join(root, "examples/live/run.sh"))

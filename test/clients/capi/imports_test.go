@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // TestTheLibraryStandsOnTheClientAlone keeps the node, its stores and its engines out of the processes of users.
@@ -14,9 +16,7 @@ func TestTheLibraryStandsOnTheClientAlone(t *testing.T) {
 	const module = "github.com/nervix-go/nervix/"
 	below := func(pattern string) []string {
 		list, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", pattern).Output()
-		if err != nil {
-			t.Fatal(err)
-		}
+		nodes.NoError(t, err)
 		return strings.Fields(string(list))
 	}
 	allowed, used := below("../../../client/..."), below("../../../capi")

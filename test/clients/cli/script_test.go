@@ -18,6 +18,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 func TestMain(m *testing.M) { nodes.Main(m) }
@@ -29,9 +30,7 @@ func TestScripts(t *testing.T) {
 	t.Cleanup(shared.Stop)
 	programs := filepath.Dir(nodes.Built().Daemon) + string(os.PathListSeparator) + filepath.Dir(nodes.Must(nodes.CLI()))
 	guests, err := filepath.Abs("../../../wasm/guest/testdata")
-	if err != nil {
-		t.Fatal(err)
-	}
+	nodes.NoError(t, err)
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
 		Setup: func(e *testscript.Env) error {

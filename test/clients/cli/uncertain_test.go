@@ -54,12 +54,8 @@ func interrupted(t *testing.T, d *nodes.Node, try int) (code int, last, errors s
 	var stderr bytes.Buffer
 	c.Stdin, c.Stderr = strings.NewReader(text.String()), &stderr
 	out, err := c.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
+	nodes.NoError(t, err)
+	nodes.NoError(t, c.Start())
 	reader := bufio.NewReader(out)
 	for range 3 { // the domain and its USE are done: what is under way has an effect
 		if last, err = reader.ReadString('\n'); err != nil {

@@ -17,6 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 const (
@@ -84,9 +86,7 @@ func newInput(t testing.TB, broker, producer string) *input {
 		t.Cleanup(kafka.Close)
 		_, err = kadm.NewClient(kafka).CreateTopic(t.Context(), partitions, 1, nil, topic)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	nodes.NoError(t, err)
 	return &input{t: t, kafka: kafka, producer: producer}
 }
 

@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
-// NoError ends the test if err is not nil.
-func NoError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+// NoError is require.NoError.
+var NoError = require.NoError
 
 // Must returns value, or panics if err is not nil.
 func Must[T any](value T, err error) T {

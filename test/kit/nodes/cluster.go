@@ -134,9 +134,7 @@ func (c *Cluster) Restart(ended ...*Node) *Node {
 		c.Nodes[c.index(n.Name)] = Launch(c.t, n.Options)
 	}
 	for _, n := range ended {
-		if err := c.Node(n.Name).AwaitReady(); err != nil {
-			c.t.Fatal(err)
-		}
+		NoError(c.t, c.Node(n.Name).AwaitReady())
 	}
 	return c.Node(ended[0].Name)
 }

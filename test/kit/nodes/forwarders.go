@@ -61,9 +61,7 @@ func (f *Forwarders) Attach(number int, o *Options) {
 
 func (f *Forwarders) listen() *net.UDPConn {
 	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 254)})
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	NoError(f.t, err)
 	return socket
 }
 

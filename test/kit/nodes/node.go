@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // waitLimit is how long a test waits for something that must happen, even on a loaded machine.
@@ -74,9 +76,7 @@ type Options struct {
 func Start(t testing.TB, o Options) *Node {
 	t.Helper()
 	n, err := TryStart(t, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	NoError(t, err)
 	return n
 }
 
@@ -117,12 +117,8 @@ func Launch(t testing.TB, o Options) *Node {
 	n.cmd.Stderr = n.log
 	n.cmd.Dir = o.Root
 	out, err := n.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	NoError(t, err)
+	NoError(t, n.cmd.Start())
 	t.Cleanup(func() {
 		n.Kill()
 		text := n.Log()
@@ -261,16 +257,8 @@ func RunCommand(t testing.TB, folder string, c *exec.Cmd) Finished {
 	return Finished{Code: c.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
-// WriteFile writes a file below a folder, making folders.
-func WriteFile(t testing.TB, path string, content []byte) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, content, 0o644); err != nil {
-		t.Fatal(err)
-	}
-}
+// WriteFile creates or replaces a file, and creates its missing directories.
+var WriteFile = require.WriteFile[[]byte]
 
 // ReadFile reads a file; one that is missing is empty.
 func ReadFile(t testing.TB, path string) []byte {
@@ -305,9 +293,7 @@ func StartAndKill(t testing.TB, o Options, after time.Duration) {
 		"--session-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
 		"--console-listen", "off")
 	c.Dir = o.Root
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
+	NoError(t, c.Start())
 	time.Sleep(after)
 	_ = c.Process.Kill()
 	_ = c.Wait()

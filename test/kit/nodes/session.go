@@ -33,9 +33,7 @@ func (n *Node) Credentials() Credentials {
 	if err == nil {
 		err = json.Unmarshal(content, &c)
 	}
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	NoError(n.t, err)
 	return c
 }
 
@@ -198,9 +196,7 @@ func (s *Session) Revision() uint64 {
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
 	status, err := s.Status(ctx)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	NoError(s.t, err)
 	return uint64(status.Revision)
 }
 
@@ -223,13 +219,9 @@ func (s *Session) Finish(name string) Ingestor {
 func (n *Node) Get(path string) string {
 	n.t.Helper()
 	r, err := http.Get("http://" + n.Admin + path)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	NoError(n.t, err)
 	defer r.Body.Close()
 	text, err := io.ReadAll(r.Body)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	NoError(n.t, err)
 	return string(text)
 }

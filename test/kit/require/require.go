@@ -39,14 +39,6 @@ func WriteFile[T string | []byte](t testing.TB, path string, content T) {
 	NoError(t, os.WriteFile(path, []byte(content), 0o644))
 }
 
-// ReadFile returns the content of a file, which must exist.
-func ReadFile(t testing.TB, path string) []byte {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	NoError(t, err)
-	return content
-}
-
 // HexDump returns the bytes of a golden file that has a hex.Dump after a line of four dashes.
 func HexDump(t testing.TB, text string) (content []byte) {
 	t.Helper()

@@ -171,9 +171,7 @@ func aClientComputes(t *testing.T, w *world) {
 	s.Do("CREATE PACED DOMAIN paces WITH PERIOD 10s SKEW 0s;\nSTART AT '1960-01-01T00:00:00Z' TIME RATE 1000.0;\n")
 	ctx := t.Context()
 	followed, err := s.AttachDomainClock(ctx, "paces")
-	if err != nil {
-		t.Fatal(err)
-	}
+	nodes.NoError(t, err)
 	m := event{period: followed.Pace.Period, logicalStart: followed.Mapping.LogicalStart.NS(), startedAt: followed.Mapping.WallStartedAt.NS(), rate: followed.Mapping.Rate}
 	target := followed.Mapping.LogicalStart
 	for range 20 {
@@ -181,16 +179,12 @@ func aClientComputes(t *testing.T, w *world) {
 		if target, err = target.Add(50 * time.Second); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.WaitForDomainTime(ctx, "paces", followed.Generation, target, osclock.UTC); err != nil {
-			t.Fatal(err)
-		}
+		nodes.NoError(t, s.WaitForDomainTime(ctx, "paces", followed.Generation, target, osclock.UTC))
 		e, err := s.NextClockEvent(ctx)
 		for err == nil && (e.Kind != client.ClockTicked || e.Tick.Boundary.NS() < target.NS()) {
 			e, err = s.NextClockEvent(ctx)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		nodes.NoError(t, err)
 		if want := m.due(e.Tick.AuthorityUTC.NS()); e.Tick.ID != want {
 			t.Errorf("tick %d, due %d", e.Tick.ID, want)
 		}

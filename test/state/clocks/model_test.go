@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/big"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // project is domain time at an observation of UTC, in whole nanoseconds, by the formula of the chapter over rational numbers.
@@ -115,9 +117,7 @@ func TestTheModelIsStrict(t *testing.T) {
 	ended := event{kind: "ended", reason: "domain removed"}
 	interrupted := event{kind: "interrupted"}
 	good := []event{paced, tick(1, 1, 100, 1000, 100), tick(1, 3, 120, 1014, 125), interrupted, again, tick(1, 3, 120, 1014, 120), state(1, "stopped"), state(2, "uninstalled"), ended}
-	if err := judge(good); err != nil {
-		t.Fatal(err)
-	}
+	nodes.NoError(t, judge(good))
 	for name, events := range map[string][]event{
 		"state first":          {state(1, "stopped")},
 		"attached twice":       {paced, paced},

@@ -67,8 +67,6 @@ func TestTransactionThatWouldLoseRowsWithItsRepairIsRejected(t *testing.T) {
 
 // replaceWithFile puts a file in the place of a directory, which breaks the sinks below it.
 func (d *driver) replaceWithFile(dir string) {
-	if err := os.RemoveAll(d.Path(dir)); err != nil {
-		d.t.Fatal(err)
-	}
+	nodes.NoError(d.t, os.RemoveAll(d.Path(dir)))
 	d.Write(dir, "")
 }

@@ -105,17 +105,13 @@ func (w *week) toggleOffsets() {
 // repairSink points an emitter at an address that refuses its rows, and then corrects it.
 func (w *week) repairSink() {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	nodes.NoError(w.t, err)
 	defer l.Close()
 	w.program.BrokenSink = l.Addr().String()
 	w.apply()
 	_ = l.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
 	conn, err := l.Accept()
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	nodes.NoError(w.t, err)
 	conn.Close()
 	l.Close()
 	w.program.BrokenSink = ""

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // keys are the branch keys. The price of a key is its index plus two.
@@ -55,9 +57,7 @@ type input struct {
 
 func fileInput(t *testing.T, path string) *input {
 	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	nodes.NoError(t, err)
 	t.Cleanup(func() { f.Close() })
 	return &input{t: t, write: func(_ int32, line []byte) error {
 		_, err := f.Write(append(line, '\n'))
@@ -69,9 +69,7 @@ func fileInput(t *testing.T, path string) *input {
 func kafkaInput(t *testing.T, broker, topic string) *input {
 	c, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(50*time.Millisecond), kgo.ProducerLinger(0))
-	if err != nil {
-		t.Fatal(err)
-	}
+	nodes.NoError(t, err)
 	t.Cleanup(c.Close)
 	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), partitions, 1, nil, topic); err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -78,9 +79,7 @@ func TestEndlessRecursionTraps(t *testing.T) {
 // stack than a guest may use.
 func TestSmallThreadStacks(t *testing.T) {
 	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out, err := exec.Command("sh", "-c", `ulimit -s 512 && exec "$0" -test.v -test.run='^Test(EndlessRecursionTraps|TrapsAcrossThreads)$'`, self).CombinedOutput()
 	if err != nil || strings.Count(string(out), "\n--- PASS") != 2 {
 		t.Fatalf("%v\n%s", err, out)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -36,9 +37,7 @@ func TestHostLeavesTheRestOfMemoryAlone(t *testing.T) {
 			w.Helper()
 			i.Begin(protocol.OpSave, now)
 			a, err := i.Dump()
-			if err != nil {
-				w.Fatal(err)
-			}
+			require.NoError(w, err)
 			got := a.Output
 			for k := range got {
 				if got[k] != want[k] {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -38,9 +39,7 @@ func TestBranchesShareTheCode(t *testing.T) {
 						t.Fatal("one file has two copies of its code")
 					}
 					i, err := same.Instantiate(plain, now)
-					if err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, err)
 					live = append(live, i)
 				}
 				u := w.Usage()
@@ -56,9 +55,7 @@ func TestBranchesShareTheCode(t *testing.T) {
 				c.grown = w.Usage().LinearBytes - u.LinearBytes
 				costs = append(costs, c)
 				for k, i := range live {
-					if err := i.Close(); err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, i.Close())
 					left := uint64(branches - k - 1)
 					if got := w.Usage().LinearBytes; got != left*c.linear {
 						t.Fatalf("%d branches are left with %d bytes", left, got)
@@ -78,13 +75,9 @@ func TestUntouchedPagesCostNothing(t *testing.T) {
 	// req: W-008 half: see TestBranchesShareTheCode
 	resident := func() int64 {
 		text, err := os.ReadFile("/proc/self/statm")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		pages, err := strconv.ParseInt(strings.Fields(string(text))[1], 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return pages * int64(os.Getpagesize())
 	}
 	const branches, declared = 64, 16 << 20
@@ -95,9 +88,7 @@ func TestUntouchedPagesCostNothing(t *testing.T) {
 			before := resident()
 			for range branches {
 				i, err := m.Instantiate(protocol.Limits{Fuel: 1e6, Memory: declared}, now)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				if _, err := w.batch(i, "x"); err != nil {
 					t.Fatal(err)
 				}

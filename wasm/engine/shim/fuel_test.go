@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -41,9 +42,7 @@ func TestFuelIsTheLibrarysAndTheSameEverywhere(t *testing.T) {
 				try := func(budget uint64) (uint64, error) {
 					w.Helper()
 					i, err := m.Instantiate(protocol.Limits{Fuel: budget, Memory: 1 << 20}, now)
-					if err != nil {
-						w.Fatal(err)
-					}
+					require.NoError(w, err)
 					defer func() {
 						if err := i.Close(); err != nil {
 							w.Error(err)

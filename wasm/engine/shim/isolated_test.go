@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -57,18 +58,14 @@ func TestCompileBomb(t *testing.T) {
 		t.Error(err)
 	}
 	e, err := engine.New(engine.Config{Compiler: shim.Options{}.Isolated(engine.ProfileGuard, engine.Limits{}, "/proc/self/exe", compileArgument)}, shim.Open)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ended := make(chan error)
 	go func() {
 		_, err := e.Acquire(context.Background(), b)
 		ended <- err
 	}()
 	for e.Modules() == 0 {
-		if err := osclock.Wait(context.Background(), time.Millisecond); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, osclock.Wait(context.Background(), time.Millisecond))
 	}
 	if err := e.Close(context.Background()); err != nil {
 		t.Error(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -34,13 +35,9 @@ func measure(t testing.TB) footprint {
 	runtime.GC()
 	debug.FreeOSMemory()
 	statm, err := os.ReadFile("/proc/self/statm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	pages, err := strconv.ParseInt(string(bytes.Fields(statm)[1]), 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return footprint{int64(shim.HeapBytes()), pages * int64(os.Getpagesize()), engine.MapCount(), runtime.NumGoroutine()}
 }
 
@@ -106,9 +103,7 @@ func TestTrapAndRecreateIsFlat(t *testing.T) {
 			i, err := kind.m.Instantiate(spec, now)
 			if err == nil {
 				_, err = w.batch(i, "payload")
-				if err := i.Close(); err != nil {
-					w.Fatal(err)
-				}
+				require.NoError(w, i.Close())
 			}
 			if fault.CodeOf(err) != kind.code {
 				w.Fatalf("cycle %d: %v", k, err)
@@ -138,9 +133,7 @@ func TestCreateAndEvictIsFlat(t *testing.T) {
 		var live []*engine.Instance
 		cycle := func() {
 			i, err := m.Instantiate(plain, now)
-			if err != nil {
-				w.Fatal(err)
-			}
+			require.NoError(w, err)
 			if out, err := w.batch(i, "x"); err != nil || out != "x" {
 				w.Fatal(out, err)
 			}
@@ -149,9 +142,7 @@ func TestCreateAndEvictIsFlat(t *testing.T) {
 				return
 			}
 			k := random.IntN(window)
-			if err := live[k].Close(); err != nil {
-				w.Fatal(err)
-			}
+			require.NoError(w, live[k].Close())
 			live[k] = i
 		}
 		for range 2 * window {
@@ -176,20 +167,14 @@ func TestReplacedModulesAreFlat(t *testing.T) {
 		cycle := func(k int) {
 			g := watguest.Guest{Extra: fmt.Sprintf(`(func (result i32) (i32.const %d))`, k)}
 			m, err := w.Acquire(context.Background(), wasm(w, g))
-			if err != nil {
-				w.Fatal(err)
-			}
+			require.NoError(w, err)
 			i, err := m.Instantiate(plain, now)
-			if err != nil {
-				w.Fatal(err)
-			}
+			require.NoError(w, err)
 			if _, err := w.batch(i, "x"); err != nil {
 				w.Fatal(err)
 			}
 			m.Release()
-			if err := i.Close(); err != nil {
-				w.Fatal(err)
-			}
+			require.NoError(w, i.Close())
 		}
 		for k := range 50 {
 			cycle(k)
@@ -213,23 +198,17 @@ func TestDenseMapsStayFlat(t *testing.T) {
 	var live []*engine.Instance
 	for range 3000 {
 		i, err := m.Instantiate(plain, now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		live = append(live, i)
 	}
 	for k := 0; k < len(live); k += 2 {
-		if err := live[k].Close(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, live[k].Close())
 	}
 	if u, grown := w.Usage(), engine.MapCount()-before; u.Maps != 3 || grown > 60 {
 		t.Errorf("1,500 of 3,000 stores hold %d maps; the process has %d more", u.Maps, grown)
 	}
 	for _, i := range live {
-		if err := i.Close(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, i.Close())
 	}
 	if u := w.Usage(); u.Maps != 1 || u.LinearBytes != 0 {
 		t.Errorf("left: %+v", u) // one empty slab is kept
@@ -248,16 +227,12 @@ func TestMemoryIsZeroed(t *testing.T) {
 		for range 50 {
 			for _, m := range []*engine.Module{d, c} {
 				i, err := m.Instantiate(protocol.Limits{Fuel: 1e7, Memory: 1 << 20}, now)
-				if err != nil {
-					w.Fatal(err)
-				}
+				require.NoError(w, err)
 				i.Begin(protocol.OpBatch, now)
 				if _, err := i.Deliver(engine.ProcessBatch, nil); err != nil {
 					w.Fatal(err)
 				}
-				if err := i.Close(); err != nil {
-					w.Fatal(err)
-				}
+				require.NoError(w, i.Close())
 			}
 		}
 	})

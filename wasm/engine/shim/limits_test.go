@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -168,13 +169,9 @@ func TestMemoryCeiling(t *testing.T) {
 			for _, memory := range []string{"$m", "$second"} {
 				m := w.module(grow(memory, 3))
 				i, err := m.Instantiate(ceiling, now)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				beside, err := m.Instantiate(ceiling, now)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				if _, err := w.batch(i, "x"); err != nil || i.MemoryBytes() != 8<<16 {
 					t.Fatalf("growth to 8 of 10 pages: %v, %d bytes", err, i.MemoryBytes())
 				}
@@ -288,17 +285,11 @@ func TestShutdownStopsSpinningGuests(t *testing.T) {
 	for _, v := range variants {
 		t.Run(v.name, func(t *testing.T) {
 			e, err := engine.New(engine.Config{Profile: v.profile, Limits: engine.Limits{OperationTime: 10 * time.Minute}}, v.open)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			m, err := e.Acquire(context.Background(), wasm(t, watguest.With("nervix_process_batch", forever)))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			starter, err := e.Acquire(context.Background(), wasm(t, watguest.Guest{Extra: "(func $f (loop $l (br $l))) (start $f)"}))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			var running, done sync.WaitGroup
 			spec := protocol.Limits{Fuel: 1 << 62, Memory: 1 << 20}
 			run := func(f func() error) {
@@ -315,9 +306,7 @@ func TestShutdownStopsSpinningGuests(t *testing.T) {
 			}
 			for range 20 {
 				i, err := m.Instantiate(spec, now)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				run(func() error {
 					i.Begin(protocol.OpBatch, now)
 					_, err := i.Deliver(engine.ProcessBatch, nil)
@@ -337,9 +326,7 @@ func TestShutdownStopsSpinningGuests(t *testing.T) {
 				t.Fatal(err)
 			}
 			done.Wait()
-			if err := e.Close(ctx); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, e.Close(ctx))
 			_, err = e.Acquire(context.Background(), wasm(t, watguest.Guest{}))
 			want(t, err, fault.WasmStopped)
 		})
@@ -362,8 +349,6 @@ func TestTwoCallers(t *testing.T) {
 	if len(ended) > 0 {
 		t.Errorf("the first call ended too: %v", <-ended)
 	}
-	if err := w.Stop(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.Stop(context.Background()))
 	want(t, <-ended, fault.WasmStopped)
 }

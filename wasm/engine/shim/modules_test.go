@@ -18,6 +18,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -45,9 +46,7 @@ func TestRefusedFiles(t *testing.T) {
 	w := open(t, engine.Config{Limits: engine.Limits{ModuleBytes: 100_000, FunctionBytes: 20_000}}, shim.Open)
 	good := wasm(t, watguest.Guest{})
 	elf, err := os.ReadFile("/proc/self/exe")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w.refused("empty", nil, fault.WasmModule, "empty")
 	w.refused("text", []byte("(module)"), fault.WasmModule, "does not begin like a WebAssembly module")
 	w.refused("ELF", elf[:4096], fault.WasmModule, "ELF")
@@ -274,9 +273,7 @@ func TestCompiledOnce(t *testing.T) {
 	all.Wait()
 	for range 100 {
 		i, err := modules[0].Instantiate(plain, now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer func() { _ = i.Close() }()
 	}
 	if w.Modules() != 1 {
@@ -305,24 +302,16 @@ func TestCache(t *testing.T) {
 		t.Helper()
 		var got engine.Event
 		e, err := engine.New(engine.Config{Profile: profile, CacheDir: dir, Observe: func(x engine.Event) { got = x }}, backend)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		m, err := e.Acquire(context.Background(), b)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		i, err := m.Instantiate(plain, now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		i.Begin(protocol.OpBatch, now)
 		if a, err := i.Deliver(engine.ProcessBatch, []byte("ping")); err != nil || string(a.Output) != "ping" {
 			t.Fatal(err)
 		}
-		if err := e.Close(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, e.Close(context.Background()))
 		return got
 	}
 	if e := get(engine.ProfileGuard, shim.Open); e.FromCache {
@@ -343,9 +332,7 @@ func TestCache(t *testing.T) {
 		t.Fatalf("files %v", files)
 	}
 	whole, err := os.ReadFile(files[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, at := range []int{0, 7, 8, 20, 47, 48, len(whole) / 2, len(whole) - 1} {
 		bad := slices.Clone(whole)
 		bad[at] ^= 4
@@ -366,9 +353,7 @@ func TestCache(t *testing.T) {
 	// Code of another profile under this one's name: the checksum covers the name.
 	dense, _ := filepath.Glob(filepath.Join(dir, "*dense*.code"))
 	other, err := os.ReadFile(dense[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	write(t, files[0], other)
 	if e := get(engine.ProfileGuard, shim.Open); e.FromCache {
 		t.Error("code of another profile was believed")
@@ -377,26 +362,20 @@ func TestCache(t *testing.T) {
 
 func write(t *testing.T, path string, b []byte) {
 	t.Helper()
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, b, 0o600))
 }
 
 // The declarations of wasmtime_abi.h are those of the library that is linked.
 func TestDeclarations(t *testing.T) {
 	out, err := exec.Command("go", "list", "-m", "-f", "{{.Version}} {{.Dir}}", "github.com/bytecodealliance/wasmtime-go/v44").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	version, dir, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
 	if version != "v"+shim.LibraryVersion {
 		t.Fatalf("wasmtime_abi.h declares %s, linked is %s", shim.LibraryVersion, version)
 	}
 	var _ = wasmtime.NewConfig
 	own, err := os.ReadFile("wasmtime_abi.h")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	cc := os.Getenv("CC")
 	if cc == "" {
 		cc = "cc"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -44,9 +45,7 @@ func TestBufferThatMoves(t *testing.T) {
 			in := fmt.Sprint("message ", k)
 			i.Begin(protocol.OpBatch, now)
 			v, err := i.Alloc(64)
-			if err != nil {
-				w.Fatal(err)
-			}
+			require.NoError(w, err)
 			copy(v.Bytes()[10:], in)
 			a, err := i.SendGranted(engine.ProcessBatch, v.At()+10, uint32(len(in)))
 			if err != nil || string(a.Output) != in {
@@ -96,9 +95,7 @@ func TestViewsAndGrants(t *testing.T) {
 		i := w.instance(watguest.Guest{}, plain)
 		i.Begin(protocol.OpBatch, now)
 		v, err := i.Alloc(100)
-		if err != nil {
-			w.Fatal(err)
-		}
+		require.NoError(w, err)
 		_, err = i.SendGranted(engine.ProcessBatch, v.At()+1, 100)
 		want(w, err, fault.WasmMisuse)
 		_, err = i.SendGranted(engine.ProcessBatch, v.At()-1, 10)
@@ -157,9 +154,7 @@ func TestDomainTime(t *testing.T) {
 		for _, at := range []int64{5, -7, 1 << 62} {
 			i.Begin(protocol.OpBatch, vtime.LogicalFromNS(at))
 			a, err := i.Deliver(engine.ProcessBatch, nil)
-			if err != nil {
-				w.Fatal(err)
-			}
+			require.NoError(w, err)
 			out := a.Output
 			for k := 0; k < len(out); k += 8 {
 				if got := int64(binary.LittleEndian.Uint64(out[k:])); got != at {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
@@ -28,9 +29,7 @@ import (
 // own signals.
 func TestTrapsAcrossThreads(t *testing.T) {
 	// req: A14
-	if err := pprof.StartCPUProfile(io.Discard); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, pprof.StartCPUProfile(io.Discard))
 	defer pprof.StopCPUProfile()
 	leakVariants(t, func(w world) {
 		bodies := []string{"unreachable", "(drop (i32.load (i32.const 131073))) i32.const 0", "(drop (i32.div_u (i32.const 1) (i32.const 0))) i32.const 0"}

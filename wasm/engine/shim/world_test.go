@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/engine/reference"
 	"github.com/nervix-go/nervix/wasm/engine/shim"
@@ -47,9 +48,7 @@ type opener func(engine.BackendOptions) (engine.Backend, error)
 func open(t *testing.T, c engine.Config, backend opener) world {
 	t.Helper()
 	e, err := engine.New(c, backend)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		ctx, cancel := osclock.WithTimeout(context.Background(), 2*time.Minute)
 		defer cancel()
@@ -91,9 +90,7 @@ func wasm(t testing.TB, g watguest.Guest) []byte {
 func (w world) module(g watguest.Guest) *engine.Module {
 	w.Helper()
 	m, err := w.Acquire(context.Background(), wasm(w.T, g))
-	if err != nil {
-		w.Fatal(err)
-	}
+	require.NoError(w, err)
 	w.Cleanup(m.Release) // before the engine closes
 	return m
 }
@@ -101,9 +98,7 @@ func (w world) module(g watguest.Guest) *engine.Module {
 func (w world) instance(g watguest.Guest, spec protocol.Limits) *engine.Instance {
 	w.Helper()
 	i, err := w.module(g).Instantiate(spec, now)
-	if err != nil {
-		w.Fatal(err)
-	}
+	require.NoError(w, err)
 	return i
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/link"
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // Address is where a Cluster has a node.
@@ -23,13 +24,9 @@ func NewAuthority(t testing.TB) tls.Certificate {
 	public, key, _ := ed25519.GenerateKey(nil)
 	template := &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
 }
 
@@ -66,9 +63,7 @@ func (c *Cluster) Start(node ident.Node, adjust ...func(*link.Config)) *link.End
 	}
 	cfg.Socket = c.Listen(cfg.Advertise)
 	e, err := link.Start(cfg)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	c.t.Cleanup(e.Close)
 	e.SetPeers(c.book)
 	c.running[node] = e

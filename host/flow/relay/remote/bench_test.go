@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/test/kit/require"
 	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
@@ -36,9 +37,7 @@ func loopback(b *testing.B) (near, far *link.Endpoint) {
 				Socket: socket, Cluster: ident.NewReference(1, [10]byte{}), Self: peer.Caller{Node: ident.Node(i + 1)}, Authority: authority,
 			})
 		}
-		if err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, err)
 		b.Cleanup(ends[i].Close)
 	}
 	ends[0].SetPeers(book)
@@ -65,9 +64,7 @@ func BenchmarkHop(b *testing.B) {
 			}
 		})
 		s, err := near.Open(b.Context(), 2, testOperation)
-		if err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, err)
 		block := make([]byte, 2048*rowBytes)
 		measure(b, 2048, func() {
 			for range b.N {

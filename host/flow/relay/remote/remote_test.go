@@ -30,6 +30,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/upstream"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var testOperation = peer.Operation{Name: "test", Class: peer.Relay}
@@ -207,9 +208,7 @@ func TestBatchWithTooManyRowsIsNotSent(t *testing.T) {
 		_, err := new(bodyEncoder).append(nil, Format{}, &batch.Batch{Record: record})
 		return err
 	}
-	if err := encode(maxRows); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, encode(maxRows))
 	if err := encode(maxRows + 1); err == nil || !strings.Contains(err.Error(), "MAX BATCH SIZE") {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // tree has n junctions, each with a relay behind it; all send their errors to one relay, and the first its rows too.
@@ -51,9 +52,7 @@ func TestArrowsFollowTheRows(t *testing.T) {
 
 func TestFiftyNodesDoNotOverlap(t *testing.T) {
 	l, err := tree(t, 50).layOut("d", "LR")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for i, a := range l.places {
 		for _, b := range l.places[:i] {
 			near := func(axis, side string) bool {

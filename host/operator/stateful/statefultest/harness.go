@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 var errStopped = errors.New("the test has stopped the operator")
@@ -225,9 +226,7 @@ func (h *Harness) Restart(laneCount int) {
 		h.mu.Unlock()
 		b.Settle()
 	})
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
 	h.Settle()
 }
 
@@ -332,9 +331,7 @@ func (h *Harness) Final() {
 // EvictAll evicts every branch.
 func (h *Harness) EvictAll() {
 	h.t.Helper()
-	if err := h.Op.Retire(context.Background(), func() {}); err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, h.Op.Retire(context.Background(), func() {}))
 	h.Settle()
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func TestCompile(t *testing.T) {
@@ -49,9 +51,7 @@ func TestCompile(t *testing.T) {
 		tree, _ := Directory(root)
 		data, err := Compile(t.Context(), tree, strings.Fields(c.files), strings.Fields(c.include), c.message)
 		var set descriptorpb.FileDescriptorSet
-		if bad := proto.Unmarshal(data, &set); bad != nil {
-			t.Fatal(bad)
-		}
+		require.NoError(t, proto.Unmarshal(data, &set))
 		var names []string
 		for _, f := range set.File {
 			names = append(names, f.GetName())

@@ -145,22 +145,16 @@ func (c Client) Do(method, path, body string, header ...string) Response {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*waitLimit)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, c.URL+path, strings.NewReader(body))
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	nodes.NoError(c.T, err)
 	request.Header = c.header(append([]string{"Content-Type", "application/json"}, header...))
 	if host := request.Header.Get("Host"); host != "" {
 		request.Host = host
 	}
 	response, err := c.HTTP.Do(request)
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	nodes.NoError(c.T, err)
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	nodes.NoError(c.T, err)
 	r := Response{Status: response.StatusCode, Header: response.Header, t: c.T}
 	if len(text) > 0 {
 		r.Value = Parse(c.T, text)
@@ -222,9 +216,7 @@ func (c Client) Dial(header ...string) *Socket {
 	c.T.Helper()
 	conn, _, err := websocket.Dial(c.T.Context(), c.URL+"/session",
 		&websocket.DialOptions{HTTPClient: c.HTTP, HTTPHeader: c.header(header)})
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	nodes.NoError(c.T, err)
 	conn.SetReadLimit(-1)
 	s := &Socket{Conn: conn, t: c.T, kept: map[string][]Value{}, messages: make(chan []byte, 8)}
 	go func() { // reading also answers the node's pings
@@ -247,9 +239,7 @@ func (c Client) Dial(header ...string) *Socket {
 // Write sends a text as it is.
 func (s *Socket) Write(text string) {
 	s.t.Helper()
-	if err := s.Conn.Write(s.t.Context(), websocket.MessageText, []byte(text)); err != nil {
-		s.t.Fatal(err)
-	}
+	nodes.NoError(s.t, s.Conn.Write(s.t.Context(), websocket.MessageText, []byte(text)))
 }
 
 // Send sends a valid request and returns its ID.

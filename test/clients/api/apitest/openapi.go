@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 var document struct {
@@ -25,9 +27,7 @@ var document struct {
 func Document(t testing.TB) Value {
 	document.once.Do(func() {
 		text, err := os.ReadFile("../../../host/edge/api/openapi.json")
-		if err != nil {
-			t.Fatal(err)
-		}
+		nodes.NoError(t, err)
 		document.Value = Parse(t, text)
 	})
 	return document.Value

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // row is what a simulation knows about one source row.
@@ -191,9 +192,7 @@ func (s *simulation) hear() {
 func (s *simulation) tick() {
 	s.now = s.now.Add(ProgressInterval)
 	s.receiver.Tick()
-	if err := s.sender.Tick(s.now); err != nil {
-		s.Fatal(err)
-	}
+	require.NoError(s, s.sender.Tick(s.now))
 }
 
 func (s *simulation) check() {
@@ -265,9 +264,7 @@ func TestSimulation(t *testing.T) {
 func pass(t *testing.T, s *Sender, r *Receiver) (*row, *Delivery) {
 	rows, l := newRows(1)
 	d, err := r.Receive(s.Send(l, 1, false, vtime.Mono{}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r.Admit()
 	exchange(t, s, r, vtime.Mono{})
 	return rows[0], d
@@ -275,9 +272,7 @@ func pass(t *testing.T, s *Sender, r *Receiver) (*row, *Delivery) {
 
 func exchange(t *testing.T, s *Sender, r *Receiver, now vtime.Mono) {
 	for _, report := range r.Take(nil) {
-		if err := s.Handle(report, now); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Handle(report, now))
 	}
 }
 
