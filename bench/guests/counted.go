@@ -13,16 +13,12 @@ import (
 type Counted struct {
 	protocol.Modules
 	Counts
-	// Last is the newest output.
-	Last []byte
 }
 
 // Counts are what passed.
 type Counts struct {
-	// Operations are logical operations, Messages what went in, of In bytes: each asked the guest for a buffer and was written into it. Emits and Dumps are
-	// the further calls, Outputs what came out, of Out bytes; Saved are the bytes of states.
-	Operations, Messages, Emits, Dumps, Outputs int
-	In, Out, Saved                              int64
+	// Messages is the number of messages sent to guests. Each asked the guest for a buffer.
+	Messages int
 	// Largest is the size of the largest message; Grew counts the growths of linear memory, of which SizeGrew could be foreseen: the message was the largest
 	// so far.
 	Largest, Grew, SizeGrew int
@@ -66,24 +62,12 @@ func (g *countedGuest) note(a protocol.Answer) {
 		g.c.Grew++
 	}
 	g.memory = a.Memory
-	if len(a.Output) > 0 {
-		g.c.Outputs++
-		g.c.Last = a.Output
-		g.c.Out += int64(len(a.Output))
-	}
-}
-
-// Begin implements protocol.Guest.
-func (g *countedGuest) Begin(op protocol.Op, now vtime.Logical) {
-	g.c.Operations++
-	g.Guest.Begin(op, now)
 }
 
 // Send implements protocol.Guest.
 func (g *countedGuest) Send(m protocol.Message) (protocol.Answer, error) {
 	size := m.Size()
 	g.c.Messages++
-	g.c.In += int64(size)
 	g.c.Largest = max(g.c.Largest, size)
 	if size > g.largest {
 		g.largest = size
@@ -96,7 +80,6 @@ func (g *countedGuest) Send(m protocol.Message) (protocol.Answer, error) {
 
 // ReadEmit implements protocol.Guest.
 func (g *countedGuest) ReadEmit() (protocol.Answer, error) {
-	g.c.Emits++
 	a, err := g.Guest.ReadEmit()
 	g.note(a)
 	return a, err
@@ -104,12 +87,7 @@ func (g *countedGuest) ReadEmit() (protocol.Answer, error) {
 
 // Dump implements protocol.Guest.
 func (g *countedGuest) Dump() (protocol.Answer, error) {
-	g.c.Dumps++
 	a, err := g.Guest.Dump()
-	g.c.Saved += int64(len(a.Output))
-	state := a.Output
-	a.Output = nil
 	g.note(a)
-	a.Output = state
 	return a, err
 }

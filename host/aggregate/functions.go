@@ -100,15 +100,6 @@ var functions = []function{
 	{"APPROX_TOP_K", "value, k, capacity", []class{ordered}, (*binding).topK},
 }
 
-// Signatures lists the aggregate functions with their parameters.
-func Signatures() []string {
-	all := make([]string, len(functions))
-	for i := range functions {
-		all[i] = functions[i].signature()
-	}
-	return all
-}
-
 func lookUp(name string) *function {
 	for i := range functions {
 		if strings.EqualFold(functions[i].name, name) {

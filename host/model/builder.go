@@ -26,7 +26,7 @@ type builder struct {
 func build(c *candidate, objects []ident.Ref) *Graph {
 	c.focus(objects)
 	b := &builder{
-		c: c, g: &Graph{Domain: c.domain, catalog: c.now, readers: make(map[ident.Name][]Reader)},
+		c: c, g: &Graph{Domain: c.domain, catalog: c.now},
 		prints: fingerprints{c: c, made: make(map[*entry]Fingerprint)}, broken: make(map[ident.Ref]bool),
 	}
 	b.resolve()

@@ -118,11 +118,6 @@ func (n *node) add(whole wholePlan) bool {
 	}
 
 	// The builder checks kinds by number and operators by name, so appending keeps Nodes sorted.
-	g := n.b.g
-	g.Nodes = append(g.Nodes, plan)
-	for _, in := range plan.Inputs {
-		name := in.Relay.Ref.Name
-		g.readers[name] = append(g.readers[name], Reader{Ref: plan.Ref, Attached: plan.Attached})
-	}
+	n.b.g.Nodes = append(n.b.g.Nodes, plan)
 	return true
 }

@@ -179,23 +179,13 @@ func outline(t *testing.T, defs []ast.Definition) string {
 	}
 	var b strings.Builder
 	for _, r := range g.Relays {
-		fmt.Fprintln(&b, r.Ref, r.Fingerprint, g.Readers(r.Ref.Name))
-	}
-	for _, i := range model.Plans[model.Ingestor](g) {
-		fmt.Fprintln(&b, i.Ref, i.Fingerprint)
-	}
-	for _, j := range g.OfKind(ident.KindJunction) {
-		fmt.Fprintln(&b, j.Ref, j.Fingerprint)
-	}
-	for _, w := range model.Plans[model.WASM](g) {
-		fmt.Fprintln(&b, w.Ref, w.Fingerprint)
+		fmt.Fprintln(&b, r.Ref, r.Fingerprint)
 	}
 	for _, r := range g.Resources {
 		fmt.Fprintln(&b, r.Ref, r.Fingerprint)
 	}
-	for _, e := range model.Plans[model.Emitter](g) {
-		fmt.Fprintln(&b, e.Ref, e.Fingerprint)
+	for _, n := range g.Nodes {
+		fmt.Fprintln(&b, n.Ref, n.Fingerprint, n.Attached)
 	}
-	fmt.Fprintln(&b, g.Runtime())
 	return b.String()
 }

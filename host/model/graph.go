@@ -9,7 +9,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/catalog"
-	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // Graph is the checked graph of one domain. The slices are sorted by name; neither they nor what they point to may be changed.
@@ -30,13 +29,6 @@ type Graph struct {
 	Placements []*Placement
 
 	catalog catalog.Catalog
-	readers map[ident.Name][]Reader
-}
-
-// Reader is a node that consumes a relay.
-type Reader struct {
-	Ref      ident.Ref
-	Attached bool
 }
 
 // Schema finds a schema by name; nil if there is none. The same holds for the other finders.
@@ -137,58 +129,6 @@ func (g *Graph) Resource(name ident.Name) *Resource {
 // HashMap finds a hash map.
 func (g *Graph) HashMap(name ident.Name) *HashMap {
 	return find(g.HashMaps, name, func(p *HashMap) ident.Name { return p.Ref.Name })
-}
-
-// Readers lists the nodes that consume a relay, sorted by kind and name. A relay without attached readers fails the acknowledgements of
-// what is routed to it.
-func (g *Graph) Readers(relay ident.Name) []Reader { return g.readers[relay] }
-
-// Runtime lists every runtime node in the order in which it can be started: a node stands before everything that writes to a relay it
-// reads, and a relay before its readers and writers. Stopping goes the other way.
-func (g *Graph) Runtime() []ident.Ref {
-	var refs []ident.Ref
-	for _, r := range g.Relays {
-		refs = append(refs, r.Ref)
-	}
-	for _, e := range g.OfKind(ident.KindEmitter) {
-		refs = append(refs, e.Ref)
-	}
-	refs = append(refs, g.downstreamFirst()...)
-	for _, i := range g.OfKind(ident.KindIngestor) {
-		refs = append(refs, i.Ref)
-	}
-	return refs
-}
-
-// downstreamFirst orders the nodes between relays so that one stands before the nodes that feed it. The graph has no cycle.
-func (g *Graph) downstreamFirst() []ident.Ref {
-	outputs := make(map[ident.Ref][]ident.Name, len(g.Nodes))
-	var all, order []ident.Ref
-	for _, n := range g.Nodes {
-		if ast.ProcessorOf(n.Definition) != nil {
-			_, outputs[n.Ref] = catalog.RelaysOf(n.Definition)
-			all = append(all, n.Ref)
-		}
-	}
-	done := make(map[ident.Ref]bool, len(all))
-	var visit func(ref ident.Ref)
-	visit = func(ref ident.Ref) {
-		out, between := outputs[ref]
-		if done[ref] || !between {
-			return
-		}
-		done[ref] = true
-		for _, relay := range out {
-			for _, reader := range g.readers[relay] {
-				visit(reader.Ref)
-			}
-		}
-		order = append(order, ref)
-	}
-	for _, ref := range all {
-		visit(ref)
-	}
-	return order
 }
 
 func find[T any](sorted []*T, name ident.Name, nameOf func(*T) ident.Name) *T {

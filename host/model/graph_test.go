@@ -70,28 +70,25 @@ func TestPlansHoldWhatWasDeclared(t *testing.T) {
 	}
 }
 
-func TestReadersAndOrder(t *testing.T) {
+func TestAttachment(t *testing.T) {
 	d := newDomain(t, baseText(t)+`
 		CREATE RELAY last SCHEMA alarm BRANCHED BY by_bed;
 		CREATE DETACHED JUNCTION after FROM alarms BRANCHED BY by_bed TO last INHERIT ALL FLUSH IMMEDIATE ON MESSAGE ERROR LOG;`)
 	g := build(t, d)
-	ref := func(kind ident.Kind, name ident.Name) ident.Ref {
-		return ident.Ref{Domain: "farm", Kind: kind, Name: name}
+	if g.Node(ident.KindJunction, "after").Attached || !g.Emitter("alarms_out").Attached {
+		t.Error("only the junction must be detached")
 	}
-	want := []model.Reader{{Ref: ref(ident.KindJunction, "after")}, {Ref: ref(ident.KindEmitter, "alarms_out"), Attached: true}}
-	if diff := cmp.Diff(want, g.Readers("alarms")); diff != "" {
-		t.Error(diff)
+}
+
+// runtimeRefs returns the relays and the operators of a graph.
+func runtimeRefs(g *model.Graph) (refs []ident.Ref) {
+	for _, r := range g.Relays {
+		refs = append(refs, r.Ref)
 	}
-	if len(g.Readers("last")) != 0 {
-		t.Error("last has no reader")
+	for _, n := range g.Nodes {
+		refs = append(refs, n.Ref)
 	}
-	var order []string
-	for _, r := range g.Runtime() {
-		order = append(order, string(r.Name))
-	}
-	if got := strings.Join(order, " "); got != "alarms bed_flaws flaws last readings alarms_out flaws_out after watch probes" {
-		t.Errorf("order %s", got)
-	}
+	return refs
 }
 
 // prints gives the fingerprint of every plan.
@@ -141,7 +138,7 @@ func TestFingerprintsTellWhatChanged(t *testing.T) {
 			d.apply(c)
 			after := prints(build(t, d))
 			var changed []string
-			for _, r := range c.Graph.Runtime() {
+			for _, r := range runtimeRefs(c.Graph) {
 				if before[r.Name] != after[r.Name] {
 					changed = append(changed, string(r.Name))
 				}

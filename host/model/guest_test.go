@@ -3,11 +3,11 @@
 package model_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
@@ -68,16 +68,10 @@ func TestGuestPlan(t *testing.T) {
 
 func TestGuestInTheGraph(t *testing.T) {
 	g := build(t, newDomain(t, baseText(t)+guestText))
-	want := []model.Reader{{Ref: ident.Ref{Domain: "farm", Kind: ident.KindWASM, Name: "leak_model"}}, {Ref: ident.Ref{Domain: "farm", Kind: ident.KindEmitter, Name: "alarms_out"}, Attached: true}}
-	if diff := cmp.Diff(want, g.Readers("alarms")); diff != "" {
-		t.Error(diff)
-	}
-	var order []string
-	for _, r := range g.Runtime() {
-		order = append(order, string(r.Name))
-	}
-	if got := strings.Join(order, " "); got != "alarms bed_flaws echoes flaws last leaks readings alarms_out flaws_out after leak_model watch probes" {
-		t.Errorf("order %s", got)
+	n := g.Node(ident.KindWASM, "leak_model")
+	readsAlarms := slices.ContainsFunc(n.Inputs, func(in model.Input) bool { return in.Relay == g.Relay("alarms") })
+	if n.Attached || !readsAlarms {
+		t.Errorf("the processor must be a detached reader of alarms: %+v", n)
 	}
 }
 

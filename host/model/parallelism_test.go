@@ -34,7 +34,7 @@ CREATE PLACEMENT p FROM keyed, d, keyed TO e PREFER COLOCATION RANK 2;
 func TestOperatorsTakeTheParallelismOfTheirInputs(t *testing.T) {
 	g := build(t, newDomain(t, parallelBase))
 	got := map[ident.Name]int{}
-	for _, ref := range g.Runtime() {
+	for _, ref := range runtimeRefs(g) {
 		got[ref.Name] = len(g.Tasks(ref))
 	}
 	if want := "map[all:1 d:3 e:3 i:2 j:2 keyed:3 latest:3 one:1 two:2]"; fmt.Sprint(got) != want {

@@ -155,9 +155,6 @@ func (s *Source) keep(r received) {
 	}
 }
 
-// Waiting is how many batches arrived and were not taken.
-func (s *Source) Waiting() int { return len(s.batches) }
-
 // Close closes within the suite's patience.
 func (s *Source) Close() {
 	s.t.Helper()

@@ -8,10 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -154,11 +155,7 @@ func (c Installed) verify() error {
 
 // kindsOf lists kinds in order, for messages.
 func kindsOf(m map[string]Installed) string {
-	kinds := make([]string, 0, len(m))
-	for k := range m {
-		kinds = append(kinds, k)
-	}
-	sort.Strings(kinds)
+	kinds := slices.Sorted(maps.Keys(m))
 	if len(kinds) == 0 {
 		return "none"
 	}

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -139,10 +141,7 @@ func (h *Host) Status() []Status {
 func (h *Host) Close(ctx context.Context) error {
 	h.mu.Lock()
 	h.mu.closed = true
-	all := make([]*process, 0, len(h.mu.processes))
-	for _, p := range h.mu.processes {
-		all = append(all, p)
-	}
+	all := slices.Collect(maps.Values(h.mu.processes))
 	h.mu.Unlock()
 	for _, p := range all {
 		p.post(occurrence{e: evStop})

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -425,9 +426,5 @@ func (p *process) announceEnd() {
 }
 
 func (p *process) listLocked() []attached {
-	list := make([]attached, 0, len(p.mu.sessions))
-	for s := range p.mu.sessions {
-		list = append(list, s)
-	}
-	return list
+	return slices.Collect(maps.Keys(p.mu.sessions))
 }

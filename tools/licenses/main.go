@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -69,10 +70,7 @@ func linked(patterns []string) ([]module, error) {
 	if err := cmd.Wait(); err != nil {
 		return nil, err
 	}
-	modules := make([]module, 0, len(seen))
-	for _, m := range seen {
-		modules = append(modules, m)
-	}
+	modules := slices.Collect(maps.Values(seen))
 	slices.SortFunc(modules, func(a, b module) int { return strings.Compare(a.Path, b.Path) })
 	return modules, nil
 }

@@ -6,8 +6,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -195,12 +195,7 @@ func damage(message []byte) map[string][]byte {
 }
 
 func sorted(m map[string][]byte) []string {
-	var names []string
-	for name := range m {
-		names = append(names, name)
-	}
-	slices.SortFunc(names, strings.Compare)
-	return names
+	return slices.Sorted(maps.Keys(m))
 }
 
 func initDamaged(k *kit) error {

@@ -3,6 +3,7 @@
 package placement
 
 import (
+	"maps"
 	"math/bits"
 	"slices"
 
@@ -98,12 +99,7 @@ func (g *graph) between(from, to int) []int {
 	if _, connected := downstream[to]; !connected {
 		return nil
 	}
-	var members []int
-	for m := range reach(g.previous, to, downstream) {
-		members = append(members, m)
-	}
-	slices.Sort(members)
-	return members
+	return slices.Sorted(maps.Keys(reach(g.previous, to, downstream)))
 }
 
 // witness returns a shortest path between two connected members, with both ends.

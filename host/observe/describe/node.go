@@ -3,6 +3,7 @@
 package describe
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,11 +92,7 @@ func expression(x ast.Expr) any {
 
 // options lists connector options by name.
 func options(o map[string]string) record {
-	names := make([]string, 0, len(o))
-	for name := range o {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(o))
 	var made record
 	for _, name := range names {
 		made = append(made, pair{name, o[name]})

@@ -3,6 +3,7 @@
 package authority
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -194,11 +195,7 @@ func (m *Machine) find(node ident.Node) (int, bool) {
 
 // seats are the domains in the order of their names, so that the same events give the same effects.
 func (m *Machine) seats() []*seat {
-	names := make([]ident.Domain, 0, len(m.domains))
-	for d := range m.domains {
-		names = append(names, d)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(m.domains))
 	out := make([]*seat, len(names))
 	for i, d := range names {
 		out[i] = m.domains[d]
