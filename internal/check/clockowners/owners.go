@@ -176,6 +176,7 @@ var owners = []Owner{
 		"timeouts of browser tests; measures elapsed time"},
 	{"test/kit/nodes", Physical, "context.WithTimeout field:Timeout time.After time.AfterFunc time.Now time.Sleep",
 		"test kit: timeouts for processes of a test"},
+	{"test/kit/require", Physical, "time.Sleep", "test kit: polls for a condition"},
 	{"test/state/stateful", Physical, "context.WithTimeout", "timeouts of tests"},
 	{"wasm/engine", Physical, "osclock.Every osclock.Mono osclock.Wait osclock.WithTimeout", "epochs, interruption and compile bounds of guests"},
 	{"wasm/engine", UTC, "osclock.UTC", "age of files in the module cache"},
