@@ -3,6 +3,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"net"
@@ -114,22 +115,16 @@ func (c Config) withDefaults() Config {
 		}
 	}
 	c.KeepAlive = max(0, c.KeepAlive)
-	if c.FrameLimit == 0 {
-		c.FrameLimit = wire.DefaultFrameLimit
-	}
+	c.FrameLimit = cmp.Or(c.FrameLimit, wire.DefaultFrameLimit)
 	if c.Credit <= 0 {
 		c.Credit = 8 << 20
 	}
 	c.Credit = min(c.Credit, 1<<30)
-	if c.flushWait == 0 {
-		c.flushWait = 2 * time.Second
-	}
+	c.flushWait = cmp.Or(c.flushWait, 2*time.Second)
 	if c.Allocator == nil {
 		c.Allocator = memory.NewGoAllocator()
 	}
-	if c.Program == "" {
-		c.Program = "client"
-	}
+	c.Program = cmp.Or(c.Program, "client")
 	return c
 }
 
@@ -147,9 +142,7 @@ func (c Config) tls(host string) (*tls.Config, error) {
 	}
 	t.MinVersion = tls.VersionTLS13
 	t.NextProtos = []string{alpn}
-	if t.ServerName == "" {
-		t.ServerName = host
-	}
+	t.ServerName = cmp.Or(t.ServerName, host)
 	return t, nil
 }
 

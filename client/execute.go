@@ -3,6 +3,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -34,9 +35,7 @@ func (c *Client) Execute(ctx context.Context, command Command) (Outcome, error) 
 		x.reference = NewReference()
 	}
 	x.body = wire.CommandRequest{Reference: x.reference, Domain: command.Domain, Text: command.Text, Format: wire.FormatText}
-	if x.body.Domain == "" {
-		x.body.Domain = c.config.Domain
-	}
+	x.body.Domain = cmp.Or(x.body.Domain, c.config.Domain)
 	if command.JSON {
 		x.body.Format = wire.FormatJSON
 	}

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -74,9 +75,7 @@ func (c *Client) Upload(ctx context.Context, o UploadOptions) (UploadOutcome, er
 	if o.Reference == "" {
 		o.Reference = NewReference()
 	}
-	if o.Domain == "" {
-		o.Domain = c.config.Domain
-	}
+	o.Domain = cmp.Or(o.Domain, c.config.Domain)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(c.life, stop)()

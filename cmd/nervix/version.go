@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -27,10 +28,7 @@ type versionReport struct {
 
 // line is what `nervix version` and `nervix --version` print.
 func (r versionReport) line() string {
-	known := r.Commit
-	if known == "" {
-		known = "unknown"
-	}
+	known := cmp.Or(r.Commit, "unknown")
 	return fmt.Sprintf("nervix %s commit %s %s %s/%s grammar %d\n", r.Version, known, r.Go, runtime.GOOS, runtime.GOARCH, r.Grammar)
 }
 

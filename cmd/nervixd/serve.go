@@ -185,9 +185,7 @@ func prepare(o *serveOptions) (*slog.Logger, error) {
 
 // fileRoot makes the directory absolute; it must exist.
 func fileRoot(path string) (string, error) {
-	if path == "" {
-		path = "."
-	}
+	path = cmp.Or(path, ".")
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "", err

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/flow/recycler"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -35,34 +36,8 @@ func benchWorld() *world {
 		col{name: "f", kind: types.F64, values: f}, col{name: "o", kind: types.I64, optional: true, values: o},
 	)
 	w.env.Scratch = expr.NewScratch()
-	w.env.Alloc = &recycler{free: map[int][][]byte{}}
+	w.env.Alloc = &recycler.Allocator{}
 	return w
-}
-
-// recycler keeps freed memory by size, as a lane's allocator may: the figures are then those of the programs and not of the collector.
-type recycler struct{ free map[int][][]byte }
-
-func (r *recycler) Allocate(size int) []byte {
-	if list := r.free[size]; len(list) > 0 {
-		r.free[size] = list[:len(list)-1]
-		return list[len(list)-1]
-	}
-	return make([]byte, size)
-}
-
-func (r *recycler) Reallocate(size int, b []byte) []byte {
-	if size <= cap(b) {
-		return b[:size]
-	}
-	out := r.Allocate(size)
-	copy(out, b)
-	r.Free(b)
-	return out
-}
-
-func (r *recycler) Free(b []byte) {
-	b = b[:cap(b)]
-	r.free[len(b)] = append(r.free[len(b)], b)
 }
 
 func perRow(b *testing.B) {

@@ -3,6 +3,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,12 +103,8 @@ func (o *Options) limits() *engine.Limits {
 
 // newKit opens an engine and compiles the module.
 func newKit(ctx context.Context, wasm []byte, o Options) (*kit, error) {
-	if o.Fuel == 0 {
-		o.Fuel = 20_000_000_000
-	}
-	if o.Memory == 0 {
-		o.Memory = 1 << 30
-	}
+	o.Fuel = cmp.Or(o.Fuel, 20_000_000_000)
+	o.Memory = cmp.Or(o.Memory, 1<<30)
 	k := &kit{ctx: ctx, wasm: wasm, tap: &tap{}, spec: protocol.Limits{Fuel: o.Fuel, Memory: o.Memory}, offered: scenarios(o.Schemas)}
 	var err error
 	k.engine, err = engine.New(engine.Config{Profile: o.Profile, Limits: *o.limits(), Compiler: o.Compiler}, k.tap.open(o.Open))

@@ -3,11 +3,9 @@
 package link_test
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
@@ -103,21 +102,6 @@ func lasts(t *testing.T, least, most time.Duration, f func()) {
 	}
 }
 
-type journal struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (j *journal) Write(p []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.Write(p)
-}
-
-func (j *journal) String() string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.String()
-}
+type journal struct{ nodetest.Logs }
 
 func (j *journal) attach(cfg *link.Config) { cfg.Log = slog.New(slog.NewTextHandler(j, nil)) }

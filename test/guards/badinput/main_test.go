@@ -3,6 +3,7 @@
 package badinput
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -30,12 +31,6 @@ type program struct {
 const sendDamaged = `SEND TO damaged SET ref = error.reference, code = error.code, operation = error.operation, why = error.message, line = metadata.line`
 
 func (p program) text() string {
-	or := func(text, otherwise string) string {
-		if text == "" {
-			return otherwise
-		}
-		return text
-	}
 	if p.max == 0 {
 		p.max = 1000
 	}
@@ -70,7 +65,7 @@ CREATE EMITTER faults FROM damaged
   TO FILE files PATH 'damaged.ndjson' MODE ACK RETRY POLICY BACKOFF 50ms MAX 200ms ENCODE USING fault_codec
   INHERIT ALL FLUSH EACH 5ms MAX BATCH SIZE 64KiB
   ON MESSAGE ERROR LOG ON GENERAL ERROR LOG;
-%s`, p.root, p.client, or(p.in, "in.ndjson"), p.max, or(p.policy, sendDamaged), or(p.out, "out.ndjson"), start)
+%s`, p.root, p.client, cmp.Or(p.in, "in.ndjson"), p.max, cmp.Or(p.policy, sendDamaged), cmp.Or(p.out, "out.ndjson"), start)
 }
 
 // good is the line of a number, as it comes and as it leaves.

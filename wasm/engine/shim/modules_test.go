@@ -3,6 +3,7 @@
 package shim_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -376,10 +377,7 @@ func TestDeclarations(t *testing.T) {
 	var _ = wasmtime.NewConfig
 	own, err := os.ReadFile("wasmtime_abi.h")
 	require.NoError(t, err)
-	cc := os.Getenv("CC")
-	if cc == "" {
-		cc = "cc"
-	}
+	cc := cmp.Or(os.Getenv("CC"), "cc")
 	c := filepath.Join(t.TempDir(), "layout.c")
 	write(t, c, []byte(layoutProgram(string(own))))
 	if text, err := exec.Command(cc, "-std=c11", "-Wall", "-Werror", "-fsyntax-only", "-I"+filepath.Join(dir, "build", "include"), c).CombinedOutput(); err != nil {

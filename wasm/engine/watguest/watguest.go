@@ -5,7 +5,10 @@
 // removed or mistyped to get a hostile one.
 package watguest
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // Guest describes a module. The zero value is the plain guest.
 type Guest struct {
@@ -67,14 +70,8 @@ func Exports() []string {
 // Text is the module.
 func (g Guest) Text() string {
 	var b strings.Builder
-	imports := g.Imports
-	if imports == "" {
-		imports = HostImports
-	}
-	memory := g.Memory
-	if memory == "" {
-		memory = "2"
-	}
+	imports := cmp.Or(g.Imports, HostImports)
+	memory := cmp.Or(g.Memory, "2")
 	omitted := map[string]bool{}
 	for _, name := range g.Omit {
 		omitted[name] = true
