@@ -13,15 +13,11 @@ type gap struct {
 	records int64 // 0 if unknown
 }
 
-// identify names the object in which the broker keeps the progress, such as a session or a consumer
-// group. The host stores that identity, so the result tells whether the object has existed before.
+// identify names the object in which the broker keeps the progress, such as a consumer group. The host
+// stores that identity, so the result tells whether the object has existed before.
 func (s *source) identify(object string, names ...string) (existed bool) {
-	s.opened.Identity = s.identityOf(object, names...)
+	s.opened.Identity = []byte(object + " " + shortHash(append([]string{s.link.name}, names...)...))
 	return bytes.Equal(s.request.Identity, s.opened.Identity)
-}
-
-func (s *source) identityOf(object string, names ...string) []byte {
-	return []byte(object + " " + shortHash(append([]string{s.link.name}, names...)...))
 }
 
 // gap reports lost input with the next poll. Until then, reports with the same reason are added up, so

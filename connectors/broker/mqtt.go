@@ -235,31 +235,8 @@ func (c *mqttConsumer) open(s *source) error {
 	if err := c.connect(s.link, request, c.handle); err != nil {
 		return err
 	}
-	if !request.CleanStart {
-		c.checkSession(id)
-	}
+	c.checkSession(id, !request.CleanStart)
 	return c.subscribe(topic, group)
-}
-
-// checkSession reports a persistent session that the broker has lost, or will let expire.
-func (c *mqttConsumer) checkSession(id string) {
-	s := c.source
-	if expiry := c.server.SessionExpiryInterval; expiry != nil && *expiry != math.MaxUint32 {
-		s.log.Warn("the broker has shortened the expiry of the session; a longer outage loses messages",
-			"client_id", id, "expiry", time.Duration(*expiry)*time.Second)
-	}
-	r := s.request
-	names := cmp.Or(r.Client["client_id"], shortHash(r.ID, r.Options["topic"]))
-	existed := s.identify("session", names, strconv.Itoa(r.Instances))
-	c.reportAbandonedSessions(names)
-	s.expectBacklog(c.resumed)
-	switch {
-	case c.resumed:
-	case existed:
-		s.gap(fmt.Sprintf("the broker has lost the session %q, and with it the messages since the last connection", id), 0)
-	default:
-		s.log.Info("starting a new session", "client_id", id)
-	}
 }
 
 // subscribe subscribes to the topic, in a shared subscription if there are several instances. Its name

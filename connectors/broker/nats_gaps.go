@@ -48,6 +48,10 @@ func (c *jetStreamConsumer) watchLosses(consumer *jetstream.ConsumerInfo) error 
 		stream.Config.Mirror == nil && len(stream.Config.Sources) == 0 {
 		filtered = false
 	}
+	// A mirror keeps the sequences of its origin, so its own filter passes over some too.
+	if mirror := stream.Config.Mirror; mirror != nil && (mirror.FilterSubject != "" || len(mirror.SubjectTransforms) > 0) {
+		filtered = true
+	}
 
 	// The consumer's state is older than the stream's, but only other instances can have moved it.
 	sample := newNATSSample(stream, consumer)

@@ -80,8 +80,9 @@ func (s *source) bufferLocked(m message) {
 // parkTimeout is how long the messages of a closed source wait for a successor.
 const parkTimeout = 5 * time.Minute
 
-// parking carries unread messages that the broker will not redeliver from one source to the next. ALTER
-// closes a paused source and opens another, and so does the host after a failure.
+// parking carries from one source to the next what the broker will not tell again: unread messages that
+// it does not retain, and unreported gaps. ALTER closes a paused source and opens another, and so does
+// the host after a failure.
 type parking struct{ bySource sync.Map }
 
 type parkedMessages struct {
@@ -105,11 +106,14 @@ func (s *source) park(failed bool) {
 			log.Warn("dropped unread messages that the broker will not redeliver", "messages", len(unread))
 		}
 	}
-	if !failed && !s.pause.active || len(unread) == 0 && s.status.dropped == 0 {
+	if !failed && !s.pause.active || len(unread) == 0 && s.status.dropped == 0 && len(s.status.gaps) == 0 {
 		lose()
 		return
 	}
-	p := &parkedMessages{messages: unread, status: status{buffered: s.status.buffered, dropped: s.status.dropped}}
+	p := &parkedMessages{
+		messages: unread,
+		status:   status{buffered: s.status.buffered, dropped: s.status.dropped, gaps: s.status.gaps},
+	}
 	p.expiry = osclock.AfterFunc(parkTimeout, func() {
 		if all.CompareAndDelete(key, p) {
 			lose()

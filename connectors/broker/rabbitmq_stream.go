@@ -106,10 +106,22 @@ func (c *rabbitConsumer) openStream() (<-chan amqp.Delivery, error) {
 			return nil, err
 		}
 		partition.Identity = streamIdentity(c.queue, started, recent.offset)
+		c.reportAbandonedStream()
 	}
 	s.opened = sdk.SourceOpened{Partitioned: true, Partitions: []sdk.Partition{partition}}
 	s.expectBacklog(stored >= 0)
 	return deliveries, nil
+}
+
+// reportAbandonedStream reports a gap if the stored position is in another stream. The new position
+// replaces it, so a return to that stream would skip to its end.
+func (c *rabbitConsumer) reportAbandonedStream() {
+	for _, p := range c.source.request.Partitions {
+		if p.Number == streamPartition && bytes.HasPrefix(p.Identity, []byte(shortHash(p.Name))) {
+			c.source.gap(fmt.Sprintf("the ingestor no longer reads stream %q and has dropped its offset; any later "+
+				"messages are not read, even after a return to that stream", p.Name), 0)
+		}
+	}
 }
 
 // seekStream chooses where to resume. If the stream was created again, it reports that and resets p.

@@ -129,6 +129,23 @@ func TestNATSFilteredConsumerFallsBehind(t *testing.T) {
 	w.awaitDescribed("INGESTOR feed", "removed messages")
 }
 
+func TestNATSFilteredMirrorHasNoGaps(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, natsKind)
+	js := w.jetStream()
+	must(js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: w.in, Subjects: []string{w.in, w.in + ".other"}}))
+	mirror := &jetstream.StreamSource{Name: w.in, FilterSubject: w.in}
+	must(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: w.in + "-mirror", Mirror: mirror}))
+	w.domain("d", "$CONFIG")
+	w.do(strings.Replace(copyToFile, "$SOURCE", "NATS b STREAM '$IN-mirror' CONSUMER 'g'", 1))
+	w.produce(rows(1, 1))
+	w.awaitFile(rows(1, 1))
+	must(js.Publish(t.Context(), w.in+".other", nil))
+	w.produce(rows(2, 2))
+	w.awaitFile(rows(1, 2))
+	w.expectNoGap()
+}
+
 func TestNATSDeliveryLimit(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, natsKind)
@@ -188,4 +205,24 @@ func TestProgressDeleted(t *testing.T) {
 		})
 		w.awaitDescribed("INGESTOR feed", "was deleted")
 	})
+}
+
+func TestRabbitMQStreamLeftBehind(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, rabbitKind)
+	stream := amqp.Table{"x-queue-type": "stream"}
+	must(w.redeclare(stream).QueueDeclare(w.in+"-next", true, false, false, false, stream))
+	w.domain("d", "$CONFIG")
+	w.do(copyToFile)
+	w.awaitReady()
+	w.do("STOP")
+	w.do("ALTER INGESTOR feed SET FROM RABBITMQ b QUEUE '$IN-next'")
+	w.do("START")
+	w.awaitDescribed("INGESTOR feed", "no longer reads stream")
+
+	w.restartNode(func() {})
+	w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
+	if text := w.Do("DESCRIBE INGESTOR feed").Text; strings.Contains(text, "no longer reads") {
+		t.Errorf("the gap is reported again:\n%s", text)
+	}
 }

@@ -30,6 +30,15 @@ func TestMQTTSessionsLeftBehind(t *testing.T) {
 	}
 	change("TOPIC '$IN/#'")
 	w.awaitDescribed("INGESTOR feed", "this is a new session")
+	change("TOPIC '$IN'")
+	w.awaitDescribed("INGESTOR feed", "this is an older session")
+	change("TOPIC '$IN' MODE NO_ACK SEQUENTIAL ON QUIESCE DROP")
+	w.awaitDescribed("INGESTOR feed", "discarded the persistent session")
+	change("TOPIC '$IN'")
+	w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
+	if log := w.node.Log(); strings.Contains(log, "lost the session") {
+		t.Errorf("the discarded session is reported twice:\n%s", log)
+	}
 
 	path := filepath.Join(t.TempDir(), "backup.tar")
 	_, err := w.Backup(t.Context(), nervix.BackupOptions{Domain: "d", Path: path})
