@@ -106,11 +106,12 @@ func (i *instance) reachedEnd(partitions []uint32, now vtime.Mono) {
 // estimateLag publishes the lag of the source.
 func (i *instance) estimateLag(now vtime.Mono) {
 	e := &i.lag
-	if i.parked == 0 && !i.Stalled() {
+	if i.parked == 0 && !i.stall.stalled.Load() {
 		e.unblockedAt = now
 	} else {
 		e.rowsAt = now
 	}
+	i.observeThrottle(now)
 	if e.hasLog || !i.hasLongQueue() {
 		e.shortQueueAt = now
 	}
@@ -171,11 +172,20 @@ func (i *instance) hasBacklog(now vtime.Mono) bool {
 // hasLongQueue reports whether the source has more unacknowledged records than may be in flight. That is how
 // a message broker shows a backlog: it reports its end only when idle, and fetches no more than it has credit
 // for, so it meets no backpressure.
-func (i *instance) hasLongQueue() bool {
+func (i *instance) hasLongQueue() bool { return i.lagExceeds(max(int64(i.plan.Mode.Max), 1)) }
+
+// lagExceeds reports whether some partition has a backlog of unknown size, or more than the given number
+// of unacknowledged records.
+func (i *instance) lagExceeds(records int64) bool {
 	shown := &i.partitions.shown
 	shown.Lock()
 	defer shown.Unlock()
-	return shown.lag[0] < 0 || shown.lag[0] > max(int64(i.plan.Mode.Max), 1)
+	for _, lag := range shown.lag {
+		if lag < 0 || lag > records {
+			return true
+		}
+	}
+	return false
 }
 
 // health returns the status, and whether the source is closed or recovering from a failure.

@@ -88,3 +88,39 @@ func TestLagOfMessageBroker(t *testing.T) {
 		}
 	})
 }
+
+// A broker may deliver fewer unacknowledged messages than MAX allows. Sinks must then commit early too.
+func TestBrokerLimitStallsTheSource(t *testing.T) {
+	const line = `{"bed":"a","wet":1}`
+	text := source("ACK PARALLEL MAX 10 ACK TIMEOUT 1h", toBeds+log+general)
+	runTracked(t, text, []string{line, line}, &disk{}, func(b *tracked) {
+		b.src.End, b.source.queue = false, true
+		b.start()
+		inFlight := b.take()
+		for _, step := range []struct {
+			name    string
+			newRows []string
+			records int64
+			after   time.Duration
+			want    bool
+		}{
+			{"nothing waits", nil, 2, 2 * time.Second, false},
+			{"a message waits", nil, 3, 200 * time.Millisecond, true},
+			{"messages are arriving", []string{line}, 5, 500 * time.Millisecond, false},
+			{"arrivals have stopped", nil, 5, time.Second, true},
+		} {
+			b.src.Add(step.newRows...)
+			notice := connector.Notice{Lag: map[uint32]int64{0: step.records}}
+			b.source.SourceEvents.(connector.NoticeEvents).SourceNotice(1, notice)
+			for range step.after / (100 * time.Millisecond) {
+				b.in.Touch(osclock.Mono().NS())
+				b.pass(100 * time.Millisecond)
+			}
+			if got := inFlight[0].Lineage.Stalled(); got != step.want {
+				t.Errorf("%s: stalled is %v", step.name, got)
+			}
+		}
+		settle(inFlight)
+		settle(b.take())
+	})
+}

@@ -6,11 +6,14 @@ import (
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/flow/ack"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// stall tracks whether PARALLEL MAX keeps an instance from reading. Emitters that stage rows then commit early.
+// stall tracks whether unacknowledged rows keep an instance from reading. Emitters that stage rows then
+// commit early.
 type stall struct {
-	stalled atomic.Bool
+	stalled   atomic.Bool // at PARALLEL MAX
+	throttled atomic.Bool // at a limit of the broker or the connector
 
 	// The window counts payloads, but a source of columnar payloads applies MAX to their rows. groups lists
 	// the rows in flight beyond one for each payload, oldest first, and surplus is their sum. Lane only.
@@ -24,7 +27,14 @@ type groupSurplus struct {
 }
 
 // Stalled implements lineage.Staller.
-func (i *instance) Stalled() bool { return i.stall.stalled.Load() }
+func (i *instance) Stalled() bool { return i.stall.stalled.Load() || i.stall.throttled.Load() }
+
+// observeThrottle infers a limit below PARALLEL MAX, which a broker does not announce: rows are in
+// flight, more are waiting, and none has arrived for lagTolerance.
+func (i *instance) observeThrottle(now vtime.Mono) {
+	quiet := !i.lag.hasLog && i.window.Unresolved() > 0 && now.Sub(i.lag.rowsAt) > lagTolerance
+	i.stall.throttled.Store(quiet && i.lagExceeds(int64(i.window.Volatile())))
+}
 
 // countSurplus records the rows of a group that has been decoded.
 func (i *instance) countSurplus(g *group) {
