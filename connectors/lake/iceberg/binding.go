@@ -52,9 +52,6 @@ func bind(t *table.Table, values []descriptor.Column, p sdk.Payloads) (*binding,
 			return nil, fmt.Errorf("its column %q is %s and cannot take a value of type %s; convert the value in VALUES",
 				c.Name, c.Type, base)
 		}
-		if partitionsByText(t.Spec(), t.Schema(), c.ID) {
-			f = rejectEmpty(f)
-		}
 		written[at], fields, b.converts = true, append(fields, field), append(b.converts, f)
 	}
 	for i, c := range columns {
@@ -67,46 +64,6 @@ func bind(t *table.Table, values []descriptor.Column, p sdk.Payloads) (*binding,
 	}
 	b.schema = arrow.NewSchema(fields, nil)
 	return b, nil
-}
-
-// partitionsByText reports whether spec has a text or binary partition value that comes from a column.
-func partitionsByText(spec iceberg.PartitionSpec, schema *iceberg.Schema, column int) bool {
-	source, _ := schema.FindTypeByID(column)
-	if source != iceberg.PrimitiveTypes.String && source != iceberg.PrimitiveTypes.Binary {
-		return false
-	}
-	return slices.ContainsFunc(spec.FieldsBySourceID(column), func(f iceberg.PartitionField) bool {
-		_, dropped := f.Transform.(iceberg.VoidTransform)
-		return !dropped && f.Transform.ResultType(source) == source
-	})
-}
-
-// hasTextPartitions reports whether any partitioning of t, past or present, has text values.
-func hasTextPartitions(t *table.Table) bool {
-	for _, spec := range t.Metadata().PartitionSpecs() {
-		for _, f := range spec.Fields() {
-			if partitionsByText(spec, t.Schema(), f.SourceID()) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// rejectEmpty fails the rows whose partition value would be empty. The library writes that bound of a
-// manifest as null, and queries that filter on the column then skip all files of the manifest.
-func rejectEmpty(f convert.Func) convert.Func {
-	return func(column arrow.Array, fail convert.Fail) arrow.Array {
-		converted := f(column, fail)
-		if texts, ok := converted.(array.BinaryLike); ok {
-			for row := range texts.Len() {
-				if texts.IsValid(row) && texts.ValueLen(row) == 0 {
-					fail(row, "is empty, which cannot be written as a partition value; use null or another text")
-				}
-			}
-		}
-		return converted
-	}
 }
 
 // stage returns a copy of the valid rows of p, or nil if there are none, and answers all rows.

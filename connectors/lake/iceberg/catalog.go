@@ -70,6 +70,10 @@ func openCatalog(ctx context.Context, config map[string]string, lease *sdk.Lease
 		// the environment and the instance metadata service for credentials.
 		rest.WithAwsConfig(aws.Config{Region: s.config["region"], Credentials: keys}),
 	}
+	if !c.vended {
+		// The library asks for credentials by default, and a catalog that has none may refuse the request.
+		options = append(options, rest.WithHeaders(map[string]string{"X-Iceberg-Access-Delegation": ""}))
+	}
 	if config["oauth_client_id"] != "" {
 		options = append(options, rest.WithAuthManager(newOAuthLogin(config, uri, leased{c.transport, lease})))
 	}
@@ -122,11 +126,17 @@ func (c *restCatalog) LoadTable(ctx context.Context, name table.Identifier) (*ta
 			return nil, err
 		}
 	}
-	return c.table(name, t.Metadata(), t.MetadataLocation()), nil
+	metadata, err := withAvroPartitionNames(t.Metadata())
+	if err != nil {
+		return nil, fmt.Errorf("the partitioning of table %s: %w", strings.Join(name, "."), err)
+	}
+	return c.table(name, metadata, t.MetadataLocation()), nil
 }
 
 func (c *restCatalog) table(name table.Identifier, m table.Metadata, location string) *table.Table {
-	return table.New(name, m, location, func(ctx context.Context) (iceio.IO, error) { return files{ctx, c.storage}, nil }, c)
+	return table.New(name, m, location, func(ctx context.Context) (iceio.IO, error) {
+		return metadataFiles{files{ctx, c.storage}, m}, nil
+	}, c)
 }
 
 // errConflict hides a conflict from the library. Its own retry would not notice that the commit which

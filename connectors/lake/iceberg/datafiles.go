@@ -113,7 +113,7 @@ func (f dataFiles) Create(name string) (iceio.FileWriter, error) {
 func storableName(name, dataDirectory string) string {
 	const maxKey, maxDirectory = 1024, 255
 	unusable := func(directory string) bool {
-		return len(directory) > maxDirectory || strings.Contains(directory, "..")
+		return len(directory) > maxDirectory || strings.Contains(directory, "..") || strings.HasSuffix(directory, "=")
 	}
 	if len(name) > maxKey || slices.ContainsFunc(strings.Split(strings.TrimPrefix(name, dataDirectory), "/"), unusable) {
 		return dataDirectory + path.Base(name)

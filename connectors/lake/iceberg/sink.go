@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -37,6 +38,8 @@ const (
 	recordRows = 4096
 	// conflictRetries is how often Commit retries by itself before it leaves that to the node's backoff.
 	conflictRetries = 8
+	// mergeRetryCommits is the number of commits after which a failed merge of manifests is tried again.
+	mergeRetryCommits = 100
 	// commitProperty, in the summary of a snapshot, identifies the commit that made it.
 	commitProperty = "nervix.commit-id"
 )
@@ -50,6 +53,7 @@ type sink struct {
 	values   []descriptor.Column
 	location string
 	timeout  time.Duration
+	log      *slog.Logger
 	storage  *storage
 	catalog  *restCatalog
 	table    *table.Table // staged rows and files have its schema and partitioning
@@ -59,6 +63,8 @@ type sink struct {
 	bytes   int64
 	files   []iceberg.DataFile // written, and not part of a commit yet
 	pending *commit            // has been attempted, and may have succeeded
+
+	unmergedCommits int // left until manifests are merged again
 }
 
 type commit struct {
@@ -69,6 +75,7 @@ type commit struct {
 // Open implements sdk.Sink.
 func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	s.values, s.location = r.Values, strings.TrimRight(r.Options["location"], "/")
+	s.log = cmp.Or(r.Environment.Log, slog.Default())
 	s.storage = newStorage(r.Client, r.Environment.Lease)
 	ms, _ := strconv.ParseInt(s.storage.config[descriptor.TimeoutMS], 10, 64) // validated, and has a default
 	s.timeout = time.Duration(ms) * time.Millisecond
@@ -225,21 +232,42 @@ func (s *sink) tryCommit(ctx context.Context) error {
 	}
 	ctx, cancel := osclock.WithTimeout(ctx, s.timeout)
 	defer cancel()
+	tx, err := s.addPending(ctx, t)
+	if err == nil {
+		_, err = tx.Commit(ctx)
+	}
+	return cmp.Or(s.storage.takeFailure(), err)
+}
+
+// addPending returns a transaction that adds the pending files to t. Merging manifests is optional, and
+// must not block a commit: the library cannot read those of some other writers.
+func (s *sink) addPending(ctx context.Context, t *table.Table) (*table.Transaction, error) {
 	// Iceberg merges manifests unless the table says otherwise, but the library's default is not to.
-	// It would lose the bounds of another writer's empty partition value; see rejectEmpty.
-	if _, set := t.Properties()[table.ManifestMergeEnabledKey]; !set && !hasTextPartitions(t) {
-		if t, err = s.withProperty(t, table.ManifestMergeEnabledKey, "true"); err != nil {
-			return err
-		}
+	merge := s.unmergedCommits == 0 && t.Properties().GetBool(table.ManifestMergeEnabledKey, true)
+	s.unmergedCommits = max(s.unmergedCommits-1, 0)
+	tx, mergeErr := s.addFiles(ctx, t, merge)
+	if mergeErr == nil || !merge {
+		return tx, mergeErr
+	}
+	tx, err := s.addFiles(ctx, t, false)
+	if err == nil {
+		s.unmergedCommits = mergeRetryCommits
+		s.log.Warn("cannot merge the manifests; appending without that, so compact them in the table's maintenance",
+			"table", strings.Join(t.Identifier(), "."), "error", mergeErr)
+	}
+	return tx, err
+}
+
+func (s *sink) addFiles(ctx context.Context, t *table.Table, merge bool) (*table.Transaction, error) {
+	t, err := s.withProperty(t, table.ManifestMergeEnabledKey, strconv.FormatBool(merge))
+	if err != nil {
+		return nil, err
 	}
 	tx := t.NewTransaction()
 	// The files have field ids and new names, and the check for duplicates would read all manifests.
 	err = tx.AddDataFiles(ctx, s.pending.files, iceberg.Properties{commitProperty: s.pending.id},
 		table.WithoutAutoNameMapping(), table.WithoutDuplicateCheck())
-	if err == nil {
-		_, err = tx.Commit(ctx)
-	}
-	return cmp.Or(s.storage.takeFailure(), err)
+	return tx, err
 }
 
 // Close implements sdk.Sink.

@@ -69,6 +69,16 @@ func (s *storage) resolve(location string) (b *bucket.Bucket, key string, err er
 	return b, key, nil
 }
 
+// recordFailure keeps the result of an upload for takeFailure, and returns it.
+func (s *storage) recordFailure(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.failure == nil {
+		s.failure = err
+	}
+	return err
+}
+
 // takeFailure returns and forgets a failed upload. Uploads happen when the library closes a file. A
 // snapshot must not refer to a missing one, even if the library has dropped the error.
 func (s *storage) takeFailure() (err error) {
@@ -111,12 +121,7 @@ func (files) Remove(string) error { return nil }
 
 // Create implements iceio.WriteFileIO.
 func (f files) Create(name string) (iceio.FileWriter, error) {
-	u := &upload{}
-	u.finish = sync.OnceValue(func() error {
-		defer func() { u.Buffer = bytes.Buffer{} }()
-		return f.WriteFile(name, u.Bytes())
-	})
-	return u, nil
+	return newUpload(func(data []byte) error { return f.WriteFile(name, data) }), nil
 }
 
 // WriteFile implements iceio.WriteFileIO.
@@ -125,12 +130,7 @@ func (f files) WriteFile(name string, data []byte) error {
 	if err == nil {
 		err = b.Put(f.ctx, key, "", data)
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.failure == nil {
-		f.failure = err
-	}
-	return err
+	return f.recordFailure(err)
 }
 
 type download struct{ *bytes.Reader }
@@ -144,6 +144,16 @@ func (download) Close() error { return nil }
 type upload struct {
 	bytes.Buffer
 	finish func() error
+}
+
+// newUpload returns a file that passes its content to store when it is first closed.
+func newUpload(store func([]byte) error) *upload {
+	u := &upload{}
+	u.finish = sync.OnceValue(func() error {
+		defer func() { u.Buffer = bytes.Buffer{} }()
+		return store(u.Bytes())
+	})
+	return u
 }
 
 // Close stores the file.

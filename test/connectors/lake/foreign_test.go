@@ -97,16 +97,44 @@ with t.update_spec() as spec: spec.add_identity("tag").add_identity("omitted")`,
 		`{"n":6,"tag":"` + strings.Repeat("\u0436", 200) + `"}`,
 	} {
 		nodes.WriteFile(t, dir+"/in", []byte(strings.ReplaceAll(input, " ", "\n")+"\n"))
-		done := mustRun(t, dir, program("n I64, tag STRING OPTIONAL", s3Client(s, s.Password), catalogClient(s.Catalog),
+		mustRun(t, dir, program("n I64, tag STRING OPTIONAL", s3Client(s, s.Password), catalogClient(s.Catalog),
 			fromJSON, toTable(name, "1h")))
-		if strings.Contains(input, `""`) {
-			contains(t, done.Stderr, "is empty")
-		}
 	}
 	equal(t, python(t, `t = catalog().load_table("ns.%s")
-for f in ["tag IS NULL", "tag = 'null'", "tag = '..'", "omitted IS NULL"]:
+for f in ["tag IS NULL", "tag = 'null'", "tag = ''", "tag = '..'", "omitted IS NULL"]:
     print(sorted(t.scan(row_filter=f).to_arrow()["n"].to_pylist()))
-print(len(t.current_snapshot().manifests(t.io)))`, name), "[1, 5]\n[2]\n[4]\n[1, 2, 4, 5, 6]\n2")
+print(len(t.current_snapshot().manifests(t.io)))`, name), "[1, 5]\n[2]\n[3]\n[4]\n[1, 2, 3, 4, 5, 6]\n1")
+}
+
+// Other writers leave letters outside ASCII in the schema of a manifest, which the library cannot read.
+func TestIcebergCommitsIfAMergeFails(t *testing.T) {
+	t.Parallel()
+	s, name, dir := server(t), unique(), t.TempDir()
+	python(t, `
+t = catalog().create_table("ns.%s", pa.schema([("n", pa.int64())]), properties={
+    "commit.manifest.min-count-to-merge": "2",
+    "write.object-storage.enabled": "true", "write.object-storage.partitioned-paths": "false"})
+with t.update_spec() as spec: spec.add_field("n", "identity", "\u0446")
+t.append(numbers(1, 1))`, name)
+	nodes.WriteFile(t, dir+"/in", []byte(lines(2, 2)))
+	done := mustRun(t, dir, program("n I64", s3Client(s, s.Password), catalogClient(s.Catalog), fromJSON, toTable(name, "1h")))
+	contains(t, done.Stderr, "cannot merge the manifests")
+	wantCensus(t, "scan('ns."+name+"')", 2, 0)
+}
+
+// Polaris without STS refuses a request for vended credentials.
+func TestIcebergAsksForCredentialsOnlyIfConfigured(t *testing.T) {
+	t.Parallel()
+	s, dir := server(t), t.TempDir()
+	name := createTable(t, unique())
+	catalog := proxy(t, s, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if delegation := r.Header.Get("X-Iceberg-Access-Delegation"); delegation != "" {
+			t.Errorf("%s asks for %s", r.URL.Path, delegation)
+		}
+		next.ServeHTTP(w, r)
+	})
+	nodes.WriteFile(t, dir+"/in", []byte(lines(1, 1)))
+	mustRun(t, dir, program("n I64", s3Client(s, s.Password), catalogClient(catalog), fromJSON, toTable(name, "1h")))
 }
 
 func TestIcebergMergesManifests(t *testing.T) {
@@ -116,7 +144,7 @@ func TestIcebergMergesManifests(t *testing.T) {
 t = catalog().create_table("ns.%s", pa.schema([("n", pa.int64()), ("at", pa.timestamp("us", "UTC"))]),
     properties={"commit.manifest.min-count-to-merge": "2"})
 from pyiceberg.transforms import DayTransform
-with t.update_spec() as spec: spec.add_identity("n").add_field("at", DayTransform(), "day")`, name)
+with t.update_spec() as spec: spec.add_identity("n").add_field("at", DayTransform(), "event-day")`, name)
 	for n := 1; n <= 2; n++ {
 		nodes.WriteFile(t, dir+"/in", fmt.Appendf(nil, `{"n":%d,"at":"2030-01-0%[1]dT09:00:00Z"}`+"\n", n))
 		mustRun(t, dir, program("n I64, at DATETIME", s3Client(s, s.Password), catalogClient(s.Catalog), fromJSON,
@@ -157,6 +185,9 @@ func TestIcebergLogsInAndUsesVendedKeys(t *testing.T) {
 		default:
 			if r.Method == http.MethodPost {
 				commits.Add(1)
+			}
+			if r.Header.Get("X-Iceberg-Access-Delegation") != "vended-credentials" {
+				t.Error("the sink does not ask for credentials")
 			}
 			key := s.Password
 			if loads.Add(1) == 1 {
