@@ -48,6 +48,8 @@ type Config struct {
 	Protobuf planner.ProtobufCompiler
 	// HashMaps validates the files of hash maps. It may be nil.
 	HashMaps planner.HashMapValidator
+	// ModuleChecksum identifies the bytes of WASM modules. It may be nil.
+	ModuleChecksum planner.ModuleChecksum
 	// Functions runs WASM functions, to validate and test them. It may be nil.
 	Functions model.FunctionHosts
 	// Modules validates uploaded code before it is bound. Nil skips the validation.

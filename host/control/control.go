@@ -150,7 +150,7 @@ type core struct {
 func newCore(ctx context.Context, cfg Config) *core {
 	c := &core{cfg: cfg, states: newSignal(registry.NewState()), preflight: preflight.Validator{
 		Checker: cfg.Checker, Connectors: cfg.Connectors, Feeds: cfg.Feeds, FileRoot: cfg.FileRoot, State: cfg.Log.State,
-		Protobuf: cfg.Protobuf, HashMaps: cfg.HashMaps, Functions: cfg.Functions,
+		Protobuf: cfg.Protobuf, HashMaps: cfg.HashMaps, Functions: cfg.Functions, ModuleChecksum: cfg.ModuleChecksum,
 	}}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	c.unwatch = cfg.Log.Watch(c.states.set)

@@ -73,6 +73,8 @@ type candidate struct {
 	compileProtobuf func(*ast.ProtobufCodec) ([]byte, error)
 	// validateHashMap is set by ValidateHashMaps.
 	validateHashMap func(*HashMap) error
+	// compareModules is set by CompareModules.
+	compareModules func(a, b Module) bool
 	// functionHosts is set by HostFunctions.
 	functionHosts FunctionHosts
 }

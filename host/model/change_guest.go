@@ -4,6 +4,7 @@ package model
 
 import (
 	"crypto/sha256"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -95,6 +96,16 @@ type Renewal struct {
 	Rebound   bool
 }
 
+// CompareModules sets the function that reports whether two different bindings have the same bytes.
+// Without this option they never do.
+func CompareModules(same func(a, b Module) bool) Option {
+	return func(c *candidate) { c.compareModules = same }
+}
+
+func (c *candidate) sameModule(a, b Module) bool {
+	return a == b || c.compareModules != nil && c.compareModules(a, b)
+}
+
 // compareGuests decides what the changes do to the state of WASM processors. A processor need not be
 // changed itself: its schema may be. It completes a result whose Puts are known.
 func (c *candidate) compareGuests(graph *Graph, result *Candidate) {
@@ -113,15 +124,21 @@ func (c *candidate) compareGuests(graph *Graph, result *Candidate) {
 		}
 		rebound := old.Module != next.Module
 		next.fields = guestFields{}
-		if !rebound && c.starts > 0 { // otherwise there is no state to keep
-			next.fields = followGuestFields(old, next)
+		// Until the domain has run, nothing shows that the module was built for the old fields.
+		if c.starts > 0 || len(old.fields.Input) > 0 {
+			fields := followGuestFields(old, next)
+			if len(fields.Input) > 0 && c.sameModule(old.Module, next.Module) {
+				next.fields = fields
+			}
 		}
-		if rebound || old.Schemas() != next.Schemas() {
+		// A guest also rejects state that was saved under other names of its input or outputs.
+		sameNames := old.InputName() == next.InputName() && slices.Equal(old.OutputNames(), next.OutputNames())
+		if rebound || !sameNames || old.Schemas() != next.Schemas() {
 			result.Renewals = append(result.Renewals, Renewal{next.Ref.Name, rebound})
 		}
 		note := ""
 		if differences := next.GuestDifferences(); differences != "" && differences != old.GuestDifferences() {
-			note = "its state is kept, so its guest sees the previous fields until it gets another module: " + differences
+			note = "its guest sees the previous fields until it gets another module: " + differences
 		}
 		c.putStorageInfo(next.Ref, storageInfo{Guest: next.fields}, note, result)
 	}

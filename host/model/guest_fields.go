@@ -12,10 +12,10 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// Guest state is opaque, and the guest ABI tells a guest to reject state that was saved under other schemas.
-// So state survives a change only if the guest is initialized exactly as before. After fields are renamed,
-// reordered or added as OPTIONAL, a processor keeps showing its guest the previous fields, and translates
-// the rows. That lasts until a change of its definitions resets the state.
+// A module is built for certain fields, and the guest ABI tells a guest to reject state that was saved
+// under other schemas. So after fields are renamed, reordered or added as OPTIONAL, a processor keeps
+// showing its guest the previous fields, and translates the rows. That lasts as long as the module's
+// bytes do, even if its state is reset.
 
 // guestFields lists the fields that a guest knows, in its order. Its JSON form is part of the stored format.
 type guestFields struct {
@@ -29,7 +29,18 @@ type guestField struct {
 	Name ident.Name `json:"name"`
 	// KnownAs is the name that the guest knows. It is empty if it equals Name.
 	KnownAs ident.Name `json:"known_as,omitempty"`
+	// Dropped is set if the schema no longer has the field. The guest sees it again if it returns.
+	Dropped bool `json:"dropped,omitempty"`
 }
+
+func newGuestField(name, knownAs ident.Name) guestField {
+	if name == knownAs {
+		return guestField{Name: name}
+	}
+	return guestField{Name: name, KnownAs: knownAs}
+}
+
+func (f guestField) knownName() ident.Name { return cmp.Or(f.KnownAs, f.Name) }
 
 // GuestSchema is a schema as a guest knows it.
 type GuestSchema struct {
@@ -38,29 +49,44 @@ type GuestSchema struct {
 	Actual *types.Schema
 	// Columns has the index in Actual of each field of Schema. It is nil if the two are the same.
 	Columns []int
+
+	recorded []guestField // empty if the guest has only known the actual fields
 }
 
 // guestSchema returns the given fields of actual under the names that the guest knows. It returns all of
 // actual if fields is empty or was recorded for another schema.
 func guestSchema(actual *types.Schema, fields []guestField) GuestSchema {
-	unchanged := GuestSchema{Schema: actual, Actual: actual}
+	s := GuestSchema{Schema: actual, Actual: actual}
 	var known []types.Field
 	var columns []int
-	differs := len(fields) > 0 && len(fields) != actual.Len()
-	for i, f := range fields {
+	differs := false
+	for _, f := range fields {
+		if f.Dropped {
+			continue
+		}
 		column, ok := actual.Index(f.Name)
 		if !ok {
-			return unchanged
+			return s
 		}
+		differs = differs || column != len(columns) || f.KnownAs != ""
 		field := actual.Field(column)
-		field.Name, field.StorageName = cmp.Or(f.KnownAs, f.Name), ""
+		field.Name, field.StorageName = f.knownName(), ""
 		known, columns = append(known, field), append(columns, column)
-		differs = differs || column != i || f.KnownAs != ""
 	}
-	if !differs {
-		return unchanged
+	s.recorded = fields
+	if differs || len(known) > 0 && len(known) < actual.Len() {
+		s.Schema, s.Columns = types.NewSchema(actual.Name(), known), columns
 	}
-	return GuestSchema{types.NewSchema(actual.Name(), known), actual, columns}
+	return s
+}
+
+// actualFields lists the fields of a schema for a guest that knows them as they are.
+func actualFields(s *types.Schema) []guestField {
+	fields := make([]guestField, s.Len())
+	for i, f := range s.Fields() {
+		fields[i].Name = f.Name
+	}
+	return fields
 }
 
 // Column returns the index in Actual of field i.
@@ -76,33 +102,80 @@ func (s GuestSchema) Hides(column int) bool {
 	return s.Columns != nil && !slices.Contains(s.Columns, column)
 }
 
-// follow finds the guest's fields in a changed schema. ok is false if one is gone or has another type, or
-// if a field that the guest does not know is required.
-func (s GuestSchema) follow(next *types.Schema) (fields []guestField, ok bool) {
+// match returns the guest's fields under their names in a changed schema, and the fields of that schema
+// that the guest does not know.
+func (s GuestSchema) match(next *types.Schema) (fields []guestField, unknown []types.Field) {
+	fields = slices.Clone(s.recorded)
+	if len(fields) == 0 {
+		fields = actualFields(s.Actual)
+	}
 	identity := fieldIdentity(s.Actual, next)
-	unknown := make(map[ident.Name]types.Field, next.Len())
+	names := make(map[ident.Name]ident.Name, next.Len()) // by identity
 	for _, f := range next.Fields() {
-		unknown[identity(f)] = f
+		names[identity(f)] = f.Name
 	}
-	for i, known := range s.Fields() {
-		id := identity(s.Actual.Field(s.Column(i)))
-		f, found := unknown[id]
-		if !found || !f.SameShape(known) {
-			return nil, false
+	matched := make(map[ident.Name]bool, next.Len())
+	for i, f := range fields {
+		if f.Dropped {
+			continue
 		}
-		delete(unknown, id)
-		field := guestField{Name: f.Name}
-		if f.Name != known.Name {
-			field.KnownAs = known.Name
+		column, _ := s.Actual.Index(f.Name)
+		name, found := names[identity(s.Actual.Field(column))]
+		if found {
+			fields[i], matched[name] = newGuestField(name, f.knownName()), true
 		}
-		fields = append(fields, field)
+		fields[i].Dropped = !found
 	}
-	for _, f := range unknown {
-		if !f.Optional {
-			return nil, false
+
+	// Only the remaining fields can take the place of a dropped one, under either of its names.
+	for i, f := range fields {
+		for _, name := range []ident.Name{f.knownName(), f.Name} {
+			if _, exists := next.Index(name); exists && fields[i].Dropped && !matched[name] {
+				fields[i], matched[name] = newGuestField(name, f.knownName()), true
+			}
 		}
 	}
-	return fields, true
+	unknown = slices.DeleteFunc(slices.Clone(next.Fields()), func(f types.Field) bool { return matched[f.Name] })
+	return fields, unknown
+}
+
+// follow returns what the guest sees of a changed schema: the fields that it knows, in its order, and
+// then the other required ones.
+func (s GuestSchema) follow(next *types.Schema) []guestField {
+	fields, unknown := s.match(next)
+	dropsAny := slices.ContainsFunc(fields, func(f guestField) bool { return f.Dropped })
+	unrelated := len(unknown) == next.Len() || dropsAny && s.Actual.Name() != next.Name()
+	if unrelated {
+		return s.followNames(next)
+	}
+	return appendFields(fields, slices.DeleteFunc(unknown, func(f types.Field) bool { return f.Optional }))
+}
+
+// followNames returns all fields of a changed schema in their actual order, under the names that the
+// guest knows.
+func (s GuestSchema) followNames(next *types.Schema) []guestField {
+	fields, unknown := s.match(next)
+	fields = slices.DeleteFunc(fields, func(f guestField) bool { return f.Dropped })
+	ordered := make([]guestField, next.Len())
+	for _, f := range appendFields(fields, unknown) {
+		column, _ := next.Index(f.Name)
+		ordered[column] = f
+	}
+	return ordered
+}
+
+// appendFields shows a guest further fields. One whose name the guest uses for another field gets a suffix.
+func appendFields(fields []guestField, added []types.Field) []guestField {
+	taken := make(map[ident.Name]bool, len(fields))
+	for _, f := range fields {
+		taken[f.knownName()] = true
+	}
+	for _, f := range added {
+		knownAs := freeName(f.Name, func(name ident.Name) bool { return taken[name] })
+		taken[knownAs] = true
+		fields = append(fields, newGuestField(f.Name, knownAs))
+	}
+	return fields
 }
 
 // GuestInput returns the input schema that the guest knows.
@@ -161,28 +234,51 @@ func (p *WASM) GuestDifferences() string {
 	return strings.Join(list, ", ")
 }
 
-// followGuestFields returns the fields with which next initializes its guest exactly as old does. The
-// result is zero if there are none, or if they are the actual fields.
+// followGuestFields returns the fields that the module of old sees in next. The result is zero if it
+// knows exactly the actual ones.
 func followGuestFields(old, next *WASM) guestFields {
-	if old.InputName() != next.InputName() || !slices.Equal(old.OutputNames(), next.OutputNames()) ||
-		storedBranch(old.Branch) != storedBranch(next.Branch) {
-		return guestFields{}
-	}
-	found, differs := true, false
-	follow := func(known GuestSchema, actual *types.Schema) []guestField {
-		fields, ok := known.follow(actual)
-		found, differs = found && ok, differs || guestSchema(actual, fields).Columns != nil
+	differs := false
+	record := func(fields []guestField, actual *types.Schema) []guestField {
+		differs = differs || !slices.Equal(fields, actualFields(actual))
 		return fields
 	}
-	all := guestFields{Input: follow(old.GuestInput(), next.InputSchema)}
+	all := guestFields{Input: record(old.GuestInput().follow(next.InputSchema), next.InputSchema)}
 	for i, r := range next.Routes {
-		all.Outputs = append(all.Outputs, follow(old.GuestOutput(i), r.Relay.Schema))
+		known := old.formerOutput(next, i)
+		all.Outputs = append(all.Outputs, record(known.follow(r.Relay.Schema), r.Relay.Schema))
 	}
-	if next.Branch != nil {
-		all.Key = follow(old.GuestKey(), next.Branch.Schema)
+	if next.Branch != nil && old.Branch != nil { // a guest sees every field of its key
+		all.Key = record(old.GuestKey().followNames(next.Branch.Schema), next.Branch.Schema)
 	}
-	if !found || !differs {
+	if !differs {
 		return guestFields{}
 	}
 	return all
+}
+
+// formerOutput returns the schema that the guest of p knows for a route of next. That is the first of: the
+// output to the same relay, an output or the input with the same schema, and the output that the route
+// replaces. Otherwise it is the route's actual schema.
+func (p *WASM) formerOutput(next *WASM, route int) GuestSchema {
+	relay := next.Routes[route].Relay
+	if i := p.routeTo(relay); i >= 0 {
+		return p.GuestOutput(i)
+	}
+	for i, r := range p.Routes {
+		if r.Relay.Schema.Name() == relay.Schema.Name() {
+			return p.GuestOutput(i)
+		}
+	}
+	switch {
+	case p.InputSchema.Name() == relay.Schema.Name():
+		return p.GuestInput()
+	case route < len(p.Routes) && next.routeTo(p.Routes[route].Relay) < 0:
+		return p.GuestOutput(route)
+	}
+	return guestSchema(relay.Schema, nil)
+}
+
+// routeTo returns the index of the route to a relay, or -1.
+func (p *WASM) routeTo(relay *Relay) int {
+	return slices.IndexFunc(p.Routes, func(r Route) bool { return r.Relay.StorageName() == relay.StorageName() })
 }

@@ -15,7 +15,8 @@ import (
 // changeAfter applies statements to a stopped domain that has been started a number of times.
 func (d *domain) changeAfter(starts uint64, text string) *model.Candidate {
 	d.t.Helper()
-	c, faults := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](d.t, text), model.Started(starts, false))
+	copies := model.CompareModules(func(_, next model.Module) bool { return next.File == "copy" })
+	c, faults := model.Check("farm", d.list(), nspltest.Parse[ast.Statement](d.t, text), model.Started(starts, false), copies)
 	if len(faults) > 0 {
 		d.t.Fatalf("%s: %v", text, faults)
 	}
@@ -29,6 +30,13 @@ func TestGuestKeepsItsFields(t *testing.T) {
 		CREATE WASM PROCESSOR p FROM i USING RESOURCE m VERSION 1 FILE 'f' MAX FUEL 1 MAX MEMORY 1MiB
 		  TO o ON GLOBAL ERROR LOG;`
 	const add = "ALTER SCHEMA s ADD FIELD x I64 OPTIONAL"
+	const rename, required = "ALTER SCHEMA s RENAME FIELD a TO c", "ALTER SCHEMA s ADD FIELD r I64"
+	const renameOutput = "ALTER SCHEMA t RENAME FIELD n TO k"
+	rewire := func(from, to string) string {
+		return `CREATE RELAY i2 SCHEMA s UNBRANCHED; CREATE RELAY o2 SCHEMA t UNBRANCHED; DROP WASM PROCESSOR p;
+			CREATE WASM PROCESSOR p FROM ` + from + ` USING RESOURCE m VERSION 1 FILE 'f' MAX FUEL 1 MAX MEMORY 1MiB
+			` + to + ` ON GLOBAL ERROR LOG`
+	}
 	for _, c := range []struct {
 		starts  uint64
 		changes []string
@@ -38,7 +46,20 @@ func TestGuestKeepsItsFields(t *testing.T) {
 		{1, []string{add}, false, "without input.x"},
 		{0, []string{add}, true, ""},
 		{1, []string{add, "ALTER SCHEMA s DROP FIELD x"}, false, ""},
-		{1, []string{add, "ALTER SCHEMA s DROP FIELD a"}, true, ""},
+		{1, []string{add, "ALTER SCHEMA s DROP FIELD a"}, true, "without input.x"},
+		{1, []string{rename, required}, true, "input.c as a"},
+		{1, []string{rename + ";" + required}, true, "input.c as a"},
+		{1, []string{rename, "ALTER SCHEMA s DROP FIELD b"}, true, "input.c as a"},
+		{1, []string{rename, "DROP SCHEMA s; CREATE SCHEMA s (c STRING, b I64)"}, true, "input.c as a"},
+		{1, []string{rename, "ALTER SCHEMA s ADD FIELD a I64"}, true, "input.c as a, input.a as a~2"},
+		{1, []string{rename, "ALTER SCHEMA s DROP FIELD c", "ALTER SCHEMA s ADD FIELD c I64 OPTIONAL"}, true,
+			"input.c as a, input in its previous order"},
+		{1, []string{rename, "ALTER WASM PROCESSOR p SET RESOURCE m VERSION 1 FILE 'copy'"}, true, "input.c as a"},
+		{1, []string{rename, rewire("i2", "TO o")}, false, "input.c as a"},
+		{1, []string{renameOutput, rewire("i", "TO o2")}, true, "o2.k as n"},
+		{1, []string{renameOutput, rewire("i", "TO o2 TO o")}, true, "o2.k as n, o.k as n"},
+		{1, []string{rewire("i", "TO o2")}, true, ""},
+		{1, []string{"DROP SCHEMA s; CREATE SCHEMA s (y STRING OPTIONAL)"}, true, ""},
 		{1, []string{add, "ALTER WASM PROCESSOR p SET MAX FUEL 2"}, false, "without input.x"},
 		{1, []string{add, "ALTER WASM PROCESSOR p SET RESOURCE m VERSION 2 FILE 'f'"}, true, ""},
 		{1, []string{"ALTER SCHEMA s ADD FIELD x I64"}, true, ""},

@@ -35,7 +35,7 @@ func (c *candidate) withGuestNames(def ast.Definition) ast.Definition {
 	}
 	w := *def.(*ast.CreateWASM)
 	w.GuestNames = nil
-	if w.Resource.Name == old.Resource.Name && w.Version.Number == old.Version.Number && w.File.Value == old.File.Value {
+	if c.sameModule(ModuleOf(old), ModuleOf(&w)) {
 		w.GuestNames = old.GuestNames
 	}
 	return &w

@@ -39,3 +39,16 @@ type Module struct {
 	// File is the path inside the version, with slashes.
 	File string
 }
+
+// ModuleOf returns the module that a WASM processor or function binds, and zero for other definitions.
+func ModuleOf(def ast.Definition) Module {
+	switch def := def.(type) {
+	case *ast.CreateWASM:
+		return Module{def.Resource.Name, def.Version.Number, def.File.Value}
+	case *ast.CreateUDF:
+		if m := def.Module; m != nil {
+			return Module{m.Resource.Name, m.Version.Number, m.File.Value}
+		}
+	}
+	return Module{}
+}

@@ -239,7 +239,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		Log: n.raft, Checker: machine, Connectors: machine.Connectors, Installer: n.engine, Halts: n.engine.Halts(),
 		StopError: stopError(n.engine), Activated: n.engine.Activated,
 		Inspector: n.newInspector(), Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
-		Protobuf: n.compileProtobuf, HashMaps: n.hashMaps.Validate, Functions: udf.Hosts(n.modules),
+		Protobuf: n.compileProtobuf, HashMaps: n.hashMaps.Validate, Functions: udf.Hosts(n.modules), ModuleChecksum: n.ModuleChecksum,
 		Modules: uploadChecker{n}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: inspect.ListDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,
 		Node:   n.announced(),

@@ -20,12 +20,7 @@ func (n *Node) compileProtobuf(d *registry.Domain, c *ast.ProtobufCodec) ([]byte
 	ctx, cancel := context.WithTimeout(context.Background(), protobufTimeout)
 	defer cancel()
 	digest := d.Resources[c.Resource.Name].Version(c.Version.Number).Digest
-	list, err := n.resources.Files(digest)
-	if err != nil && n.mirror != nil {
-		if err = n.mirror.Fetch(ctx, digest); err == nil {
-			list, err = n.resources.Files(digest)
-		}
-	}
+	list, err := n.listResourceFiles(ctx, digest)
 	if err != nil {
 		return nil, err
 	}

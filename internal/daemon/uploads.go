@@ -5,6 +5,7 @@ package daemon
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/host/cluster/mirror"
@@ -264,4 +265,36 @@ func versionOf(v *registry.Version) describe.ResourceVersion {
 		Number: v.Number, State: v.State.String(), Owner: v.Owner, Admitted: v.Admitted, Completed: v.Completed, Digest: v.Digest,
 		ArchiveBytes: v.ArchiveBytes, Bytes: v.Bytes, Files: v.Files,
 	}
+}
+
+// listResourceFiles lists the files of a version, which it first fetches from a peer if this node lacks it.
+func (n *Node) listResourceFiles(ctx context.Context, digest resource.Digest) ([]resource.FileInfo, error) {
+	list, err := n.resources.Files(digest)
+	if err == nil || n.mirror == nil {
+		return list, err
+	}
+	if err := n.mirror.Fetch(ctx, digest); err != nil {
+		return nil, err
+	}
+	return n.resources.Files(digest)
+}
+
+// checksumTimeout bounds the wait for a version that ModuleChecksum has to fetch.
+const checksumTimeout = time.Minute
+
+// ModuleChecksum is a planner.ModuleChecksum.
+func (n *Node) ModuleChecksum(d *registry.Domain, m model.Module) string {
+	r := d.Resources[m.Resource]
+	if r == nil || r.Version(m.Version) == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), checksumTimeout)
+	defer cancel()
+	files, _ := n.listResourceFiles(ctx, r.Version(m.Version).Digest)
+	for _, f := range files {
+		if f.Path == m.File {
+			return "blake3:" + f.Digest.String()
+		}
+	}
+	return ""
 }

@@ -34,6 +34,8 @@ type Domain struct {
 	Protobuf ProtobufCompiler
 	// HashMaps is nil if the files of hash maps cannot be read.
 	HashMaps HashMapValidator
+	// ModuleChecksum is nil if the files of resources cannot be read.
+	ModuleChecksum ModuleChecksum
 	// Functions is nil if WASM functions cannot run.
 	Functions model.FunctionHosts
 	// StoredBytes is the estimated memory of the definitions of Stored.
@@ -131,7 +133,7 @@ func (d Domain) memoryRoom() model.Option {
 func (d Domain) check(stmts []ast.Statement) (*model.Candidate, fault.Diagnostics) {
 	return model.CheckChanges(d.Catalog, stmts, d.pace(), d.memoryRoom(), model.CompileProtobuf(d.compileProtobuf),
 		model.ValidateHashMaps(d.validateHashMap), model.HostFunctions(d.Functions), model.StoreSpelling(!d.Running),
-		model.Started(d.Stored.Starts(), d.Running))
+		model.Started(d.Stored.Starts(), d.Running), model.CompareModules(d.sameModule))
 }
 
 // expand returns a copy of stmts in which the definitions have their defaults.

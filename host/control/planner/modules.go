@@ -93,12 +93,22 @@ func (s Step) Modules() map[ident.Name]model.Module {
 	modules := map[ident.Name]model.Module{}
 	for _, p := range s.Change.Puts {
 		if w, ok := p.Definition.(*ast.CreateWASM); ok && s.Former(p.Ref) != nil {
-			modules[s.Former(p.Ref).DefName()] = model.Module{
-				Resource: w.Resource.Name, Version: w.Version.Number, File: w.File.Value,
-			}
+			modules[s.Former(p.Ref).DefName()] = model.ModuleOf(w)
 		}
 	}
 	return modules
+}
+
+// ModuleChecksum returns the checksum of the bytes of a module in d, or "" if it cannot be read.
+type ModuleChecksum func(d *registry.Domain, m model.Module) string
+
+// sameModule reports whether two modules are known to have the same bytes.
+func (d Domain) sameModule(a, b model.Module) bool {
+	if d.ModuleChecksum == nil {
+		return false
+	}
+	checksum := d.ModuleChecksum(d.Stored, a)
+	return checksum != "" && checksum == d.ModuleChecksum(d.Stored, b)
 }
 
 // Usage is an operator that a REBIND selects, with its old and new version.

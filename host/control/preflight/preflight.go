@@ -50,6 +50,8 @@ type Validator struct {
 	Protobuf planner.ProtobufCompiler
 	// HashMaps validates the files of hash maps.
 	HashMaps planner.HashMapValidator
+	// ModuleChecksum identifies the bytes of WASM modules.
+	ModuleChecksum planner.ModuleChecksum
 	// Functions runs WASM functions.
 	Functions model.FunctionHosts
 	// Feeds is nil to use the local file system.
@@ -77,6 +79,7 @@ func (v *Validator) Read(d *registry.Domain) (planner.Domain, fault.Diagnostics)
 		v.domains.Store(d.Name, now)
 	}
 	now.Protobuf, now.HashMaps, now.Functions = v.Protobuf, v.HashMaps, v.Functions
+	now.ModuleChecksum = v.ModuleChecksum
 	if v.Connectors != nil {
 		now.Connectors = sync.OnceValue(func() planner.Connectors { return v.Connectors(d.Name) })
 	}

@@ -32,6 +32,9 @@ func reading(members string, temperature int) string {
 	return fmt.Sprintf(`{%s,"date":"2020-01-01T00:00:00Z","temp_max":%d}`, members, temperature)
 }
 
+// customSection changes the bytes of a module, but not what it does.
+const customSection = "\x00\x02\x01x"
+
 func (d *driver) addGuest(name, from string) {
 	d.Write("files/"+name, string(nodes.ReadFile(d.t, "../../../wasm/guest/testdata/"+from)))
 }
@@ -60,14 +63,42 @@ func TestGuestStateSurvivesSchemaChanges(t *testing.T) {
 		d.awaitDescribed("WASM PROCESSOR counter", "branch.city as location")
 		d.want("out.ndjson", "1,2,<nil>,<nil>,<nil> 2,3,n,<nil>,<nil> 3,4,<nil>,x,<nil>", "days", "mean", "note", "city", "extra")
 
-		// A required field resets the state, and the guest then sees the actual fields.
-		program = strings.Replace(counting, "reading (", "reading (id I64, ", 1)
-		plan = d.deploy(strings.ReplaceAll(program, "out.ndjson", "reset.ndjson"), "in.ndjson", reading(`"id":1,"location":"x"`, 8))
+		// A required field resets the state. The module still knows only the old names and outputs.
+		program = strings.NewReplacer("reading (", "reading (id I64, ", "out.ndjson", "reset.ndjson").Replace(program)
+		plan = d.deploy(program, "in.ndjson", reading(`"id":1,"city":"x"`, 8))
 		if d.session != nil {
 			nodes.Contains(t, plan, "reset WASM PROCESSOR counter")
 		}
-		d.want("reset.ndjson", "1,8", "days", "mean")
+		d.want("reset.ndjson", "1,8,x", "days", "mean", "city")
 	})
+}
+
+func TestUnchangedModuleKeepsItsNamesAfterResets(t *testing.T) {
+	t.Parallel()
+	d := newDriver(t, "apply")
+	d.addGuest("counter.wasm", "c_counter.wasm")
+	d.addGuest("copy.wasm", "c_counter.wasm")
+	d.Write("in.ndjson", "")
+	d.deploy(counting, "")
+	program := strings.NewReplacer("location", "city", "trends", "results").Replace(counting)
+	d.deploy(program, "in.ndjson", reading(`"city":"x"`, 2))
+	want := "1,x"
+	d.want("out.ndjson", want, "days", "city")
+
+	for _, reset := range []string{
+		"RESET WASM PROCESSOR counter STATE IN DOMAIN d FOR ALL BRANCHES",
+		"ALTER WASM PROCESSOR counter SET RESOURCE files VERSION 1 FILE 'copy.wasm'",
+		"ALTER SCHEMA reading ADD FIELD id I64",
+	} {
+		d.Nervix("--domain", "d", "-c", reset).Must(t)
+		row := reading(`"city":"x"`, 2)
+		if strings.Contains(reset, "FIELD id") {
+			row = reading(`"city":"x","id":1`, 2)
+		}
+		d.Append("in.ndjson", row)
+		want += " 1,x"
+		d.want("out.ndjson", want, "days", "city")
+	}
 }
 
 // The previous fields are part of a backup, and end with the module.
@@ -75,7 +106,7 @@ func TestGuestSeesActualFieldsWithAnotherModule(t *testing.T) {
 	t.Parallel()
 	d := newDriver(t, "apply")
 	d.addGuest("counter.wasm", "c_counter.wasm")
-	d.addGuest("copy.wasm", "c_counter.wasm")
+	d.Write("files/other.wasm", d.Read("files/counter.wasm")+customSection)
 	d.Write("in.ndjson", "")
 	d.deploy(counting, "in.ndjson", reading(`"location":"x"`, 2))
 	d.AwaitRows("out.ndjson", 1)
@@ -88,7 +119,10 @@ func TestGuestSeesActualFieldsWithAnotherModule(t *testing.T) {
 	d.Append("in.ndjson", reading(`"location":"x"`, 4))
 	d.want("out.ndjson", "1,2 2,3", "days", "mean")
 
-	d.Nervix("--domain", "d", "-c", "ALTER WASM PROCESSOR counter SET RESOURCE files VERSION 1 FILE 'copy.wasm'").Must(t)
+	d.Nervix("--domain", "d", "-c", "ALTER WASM PROCESSOR counter SET RESOURCE files VERSION 1 FILE 'other.wasm'").Must(t)
+	if described := d.Nervix("--domain", "d", "-c", "DESCRIBE WASM PROCESSOR counter").Stdout; strings.Contains(described, "guest fields") {
+		t.Errorf("the new module sees the previous fields:\n%s", described)
+	}
 	d.Append("in.ndjson", reading(`"location":"x"`, 6))
 	d.want("out.ndjson", "1,2 2,3 1,6", "days", "mean")
 
