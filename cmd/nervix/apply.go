@@ -262,7 +262,7 @@ type stepReport struct {
 func (a *application) report(steps ...desired.Step) error {
 	out := &bytes.Buffer{}
 	for _, s := range steps {
-		if s.Action != desired.Keep && s.Action != desired.Pause && s.Action != desired.Recount {
+		if s.Action.Changes() {
 			a.changes++
 		}
 		if a.print.format == formatJSONL {

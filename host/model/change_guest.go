@@ -4,6 +4,7 @@ package model
 
 import (
 	"crypto/sha256"
+	"iter"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -136,12 +137,88 @@ func (c *candidate) compareGuests(graph *Graph, result *Candidate) {
 		if rebound || !sameNames || old.Schemas() != next.Schemas() {
 			result.Renewals = append(result.Renewals, Renewal{next.Ref.Name, rebound})
 		}
-		note := ""
-		if differences := next.GuestDifferences(); differences != "" && differences != old.GuestDifferences() {
-			note = "its guest sees the previous fields until it gets another module: " + differences
+		c.putStorageInfo(next.Ref, storageInfo{Guest: next.fields}, "", result)
+		if note := c.guestNote(old, next); note != "" {
+			result.GuestNotes = append(result.GuestNotes, GuestNote{next.Ref, note})
 		}
-		c.putStorageInfo(next.Ref, storageInfo{Guest: next.fields}, note, result)
 	}
+}
+
+// GuestNote describes the names and fields that the guest of a WASM processor sees after a change.
+type GuestNote struct {
+	Ref  ident.Ref
+	Text string
+}
+
+// guestNote returns the text of a GuestNote, or "" if the change does not concern what the guest sees.
+func (c *candidate) guestNote(old, next *WASM) string {
+	before, after := old.GuestDifferences(), next.GuestDifferences()
+	// The base has the new names of objects already, so the two texts do not show those renames.
+	isRenamed := func(ref ident.Ref) bool { return c.committedRef(ref) != ref }
+	renames := isRenamed(c.ref(ident.KindSchema, next.InputSchema.Name())) ||
+		slices.ContainsFunc(next.Routes, func(r Route) bool { return isRenamed(r.Relay.Ref) })
+	switch {
+	case after != "" && (after != before || renames):
+		return "its guest keeps the names and fields that it knows: " + after
+	case after == "" && before != "" && old.Module != next.Module:
+		return "the new module sees the actual names and fields, and no longer these: " + before
+	}
+	return ""
+}
+
+// FlushedGuests lists the WASM processors that stay and whose guests a running domain flushes for the
+// change, or for a STOP before it if stops is set. It follows the scope of the engine's pause.
+func (c *Candidate) FlushedGuests(stops bool) (list []ident.Ref) {
+	flushed := map[ident.Ref]bool{}
+	var stoppedSources []ident.Ref
+	var inputs InputChanges
+	compare := func(ref ident.Ref, restarts bool) {
+		old, next := c.base.Find(ref), c.Catalog.Find(ref)
+		before, _ := catalog.RelaysOf(old)
+		after, _ := catalog.RelaysOf(next)
+		inputs.Add(before, after)
+		if old, ok := old.(*ast.CreateIngestor); ok && (restarts || reopensSource(old, next.(*ast.CreateIngestor))) {
+			stoppedSources = append(stoppedSources, ref)
+		}
+	}
+	for _, ref := range c.baseDrops {
+		compare(ref, true)
+	}
+	for _, p := range c.Puts {
+		flushed[p.Ref] = p.Level > LevelDynamic
+		compare(p.Ref, p.Reset || slices.ContainsFunc(c.Renames, func(r Rename) bool { return r.To == p.Ref }))
+	}
+	var switched []ident.Ref
+	for _, name := range inputs.Switched() {
+		switched = append(switched, ident.Ref{Domain: c.base.Domain, Kind: ident.KindRelay, Name: name})
+	}
+	reach := func(from []ident.Ref, neighbors func(ident.Ref) iter.Seq[ident.Ref]) {
+		closure(from, func(ref ident.Ref, add func(ident.Ref)) {
+			if c.base.Find(ref) == nil {
+				return
+			}
+			flushed[ref] = true
+			for next := range neighbors(ref) {
+				add(next)
+			}
+		})
+	}
+	reach(stoppedSources, c.base.Downstream)
+	reach(switched, c.base.Upstream)
+
+	for def := range c.base.OfKind(ident.KindWASM) {
+		ref := c.base.Ref(def)
+		if c.Catalog.Find(ref) != nil && (stops || c.level == LevelDomainPause || flushed[ref]) {
+			list = append(list, ref)
+		}
+	}
+	return list
+}
+
+// reopensSource reports whether an edit of an ingestor concerns more than what it does with decoded rows.
+func reopensSource(old, next *ast.CreateIngestor) bool {
+	return shape(old.Source) != shape(next.Source) || shape(old.Decode) != shape(next.Decode) ||
+		old.Parallelism.Count() != next.Parallelism.Count()
 }
 
 // CheckReset validates a RESET against the definitions of its domain. The key is that of BRANCH

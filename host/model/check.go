@@ -48,6 +48,9 @@ type Candidate struct {
 	Renames []Rename
 	// Renewals are the WASM processors that stay and lose their saved state.
 	Renewals []Renewal
+	// GuestNotes has an entry for each WASM processor whose guest sees other names or fields than a user
+	// would expect from the changes.
+	GuestNotes []GuestNote
 	// StoragePuts has the definitions, not in Puts, of which only ast.Create.StorageInfo changes.
 	StoragePuts []Put
 	// Rerouted lists the operators that could not send the results in their outbox after the change,

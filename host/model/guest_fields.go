@@ -199,8 +199,8 @@ func (p *WASM) SameGuestView(o *WASM) bool {
 	return reflect.DeepEqual(p.fields, o.fields) && slices.Equal(p.OutputNames(), o.OutputNames())
 }
 
-// GuestDifferences describes where the fields that the guest knows differ from the actual ones, or
-// returns "".
+// GuestDifferences describes where the fields and names that the guest knows differ from the actual
+// ones, or returns "".
 func (p *WASM) GuestDifferences() string {
 	var list []string
 	add := func(where string, s GuestSchema) {
@@ -214,22 +214,27 @@ func (p *WASM) GuestDifferences() string {
 		}
 		for column, f := range s.Actual.Fields() {
 			if s.Hides(column) {
-				list = append(list, "without "+where+"."+string(f.Name))
+				list = append(list, where+"."+string(f.Name)+" is hidden")
 			}
 		}
 		if !slices.IsSorted(s.Columns) {
 			list = append(list, where+" in its previous order")
 		}
 	}
+	addName := func(kind string, name, known ident.Name) {
+		if name != known {
+			list = append(list, kind+" "+string(name)+" as "+string(known))
+		}
+	}
+	addName("schema", p.InputSchema.Name(), p.InputName())
 	add("input", p.GuestInput())
+	outputNames := p.OutputNames()
 	for i, r := range p.Routes {
+		addName("relay", r.Relay.Ref.Name, outputNames[i])
 		add(string(r.Relay.Ref.Name), p.GuestOutput(i))
 	}
 	if p.Branch != nil {
 		add("branch", p.GuestKey())
-	}
-	if len(list) > maxNamed {
-		list = append(list[:maxNamed], "and more")
 	}
 	return strings.Join(list, ", ")
 }

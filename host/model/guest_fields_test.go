@@ -43,10 +43,10 @@ func TestGuestKeepsItsFields(t *testing.T) {
 		reset   bool // by the last change
 		sees    string
 	}{
-		{1, []string{add}, false, "without input.x"},
+		{1, []string{add}, false, "input.x is hidden"},
 		{0, []string{add}, true, ""},
 		{1, []string{add, "ALTER SCHEMA s DROP FIELD x"}, false, ""},
-		{1, []string{add, "ALTER SCHEMA s DROP FIELD a"}, true, "without input.x"},
+		{1, []string{add, "ALTER SCHEMA s DROP FIELD a"}, true, "input.x is hidden"},
 		{1, []string{rename, required}, true, "input.c as a"},
 		{1, []string{rename + ";" + required}, true, "input.c as a"},
 		{1, []string{rename, "ALTER SCHEMA s DROP FIELD b"}, true, "input.c as a"},
@@ -60,7 +60,7 @@ func TestGuestKeepsItsFields(t *testing.T) {
 		{1, []string{renameOutput, rewire("i", "TO o2 TO o")}, true, "o2.k as n, o.k as n"},
 		{1, []string{rewire("i", "TO o2")}, true, ""},
 		{1, []string{"DROP SCHEMA s; CREATE SCHEMA s (y STRING OPTIONAL)"}, true, ""},
-		{1, []string{add, "ALTER WASM PROCESSOR p SET MAX FUEL 2"}, false, "without input.x"},
+		{1, []string{add, "ALTER WASM PROCESSOR p SET MAX FUEL 2"}, false, "input.x is hidden"},
 		{1, []string{add, "ALTER WASM PROCESSOR p SET RESOURCE m VERSION 2 FILE 'f'"}, true, ""},
 		{1, []string{"ALTER SCHEMA s ADD FIELD x I64"}, true, ""},
 		{1, []string{"ALTER SCHEMA t RENAME FIELD n TO k", "ALTER SCHEMA t RENAME FIELD k TO l"}, false, "o.l as n"},

@@ -29,12 +29,19 @@ const (
 	Start   Action = "start"
 	Stop    Action = "stop"
 	Pause   Action = "pause"
+	Flush   Action = "flush"
+	Note    Action = "note"
 	Keep    Action = "keep"
 	Reset   Action = "reset"
 	Recount Action = "recount"
 	Grant   Action = "grant"
 	Revoke  Action = "revoke"
 )
+
+// Changes reports whether the action changes an object. The others describe the effects of changes.
+func (a Action) Changes() bool {
+	return !slices.Contains([]Action{Pause, Flush, Note, Keep, Recount}, a)
+}
 
 // Step is one line of a plan.
 type Step struct {
@@ -305,6 +312,12 @@ func (p *planning) transaction(c *model.Candidate) {
 	} else if p.have.Running {
 		p.pauses(c)
 	}
+	if p.have.Running && !p.have.Halted {
+		for _, ref := range c.FlushedGuests(stops) {
+			const note = "its guests are asked to emit the rows that they hold"
+			p.Changes = append(p.Changes, Step{Action: Flush, Kind: ref.Kind, Name: ref.Name, Note: note})
+		}
+	}
 	losses, live := map[ident.Ref]string{}, p.have.Running && !stops
 	for _, loss := range c.StateLosses() {
 		losses[loss.Ref] = loss.Explain(live || p.flushes())
@@ -335,6 +348,9 @@ func (p *planning) transaction(c *model.Candidate) {
 			note := p.resetNote(loss, live)
 			p.Changes = append(p.Changes, Step{Action: Reset, Kind: loss.Ref.Kind, Name: loss.Ref.Name, Note: note})
 		}
+	}
+	for _, n := range c.GuestNotes {
+		p.Changes = append(p.Changes, Step{Action: Note, Kind: n.Ref.Kind, Name: n.Ref.Name, Note: n.Text})
 	}
 	p.recounts(c)
 	if runs && !live {

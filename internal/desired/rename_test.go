@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -39,13 +40,21 @@ func planFor(t *testing.T, stored []ast.Definition, program string, prune bool) 
 	}
 	have := desired.Actual{Create: statements[0].Stmt.(*ast.CreateDomain), Running: true, Started: true, Definitions: stored}
 	have.Starts, have.CanFlush = 1, true
+	have.Versions = map[ident.Name][]desired.Version{"files": {{Number: 1, Checksum: "first"}}}
 	plan, defects := read.Domains[0].Plan(have, prune)
 	if len(defects) > 0 {
 		t.Fatal(defects)
 	}
 	var changes []ast.Statement
+	for _, s := range plan.Before {
+		if s.Action == desired.Create {
+			changes = append(changes, s.Origin)
+		}
+	}
 	for _, o := range plan.Transaction {
-		changes = append(changes, o.Statement)
+		if _, stops := o.Statement.(*ast.Stop); !stops {
+			changes = append(changes, o.Statement)
+		}
 	}
 	after, defects := model.Check("d", stored, changes)
 	if len(defects) > 0 {

@@ -226,6 +226,9 @@ func (b *builder) definitions() {
 			b.add(Changed, p.Ref, p.Note)
 		}
 	}
+	for _, n := range b.Change.GuestNotes {
+		b.add(Changed, n.Ref, n.Text)
+	}
 	for _, ref := range b.Change.Drops {
 		b.add(Dropped, ref, "")
 		b.addIfRunning(Deactivations, ref)

@@ -53,9 +53,7 @@ func TestGuestStateSurvivesSchemaChanges(t *testing.T) {
 			"trend (", "trend (extra I64 OPTIONAL, note STRING OPTIONAL, ",
 		).Replace(counting)
 		plan := d.deploy(program, "in.ndjson", reading(`"location":"x","note":"n"`, 4))
-		if d.session != nil {
-			nodes.Contains(t, plan, "WASM PROCESSOR counter (its state is kept", "without input.note")
-		}
+		nodes.Contains(t, plan, "note WASM PROCESSOR counter", "input.note is hidden")
 		d.AwaitRows("out.ndjson", 2)
 
 		program = strings.NewReplacer("location", "city", "by_place", "by_city").Replace(program)
@@ -66,9 +64,7 @@ func TestGuestStateSurvivesSchemaChanges(t *testing.T) {
 		// A required field resets the state. The module still knows only the old names and outputs.
 		program = strings.NewReplacer("reading (", "reading (id I64, ", "out.ndjson", "reset.ndjson").Replace(program)
 		plan = d.deploy(program, "in.ndjson", reading(`"id":1,"city":"x"`, 8))
-		if d.session != nil {
-			nodes.Contains(t, plan, "reset WASM PROCESSOR counter")
-		}
+		nodes.Contains(t, plan, "reset WASM PROCESSOR counter")
 		d.want("reset.ndjson", "1,8,x", "days", "mean", "city")
 	})
 }

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package desired_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+const withGuest = `CREATE DOMAIN d; USE d;
+CREATE RESOURCE files;
+CREATE SCHEMA event (city STRING);
+CREATE RELAY before SCHEMA event UNBRANCHED;
+CREATE RELAY after SCHEMA event UNBRANCHED;
+CREATE INGESTOR reader FROM FILE 'a.in' DECODE JSON TO before;
+CREATE WASM PROCESSOR guest FROM before USING RESOURCE files VERSION 1 FILE 'a.wasm' MAX FUEL 7 MAX MEMORY 1MiB
+  TO after ON GLOBAL ERROR LOG;
+CREATE EMITTER writer FROM after TO FILE 'a.out' ENCODE JSON;
+START;`
+
+func TestPlanDescribesWhatGuestsSee(t *testing.T) {
+	for _, test := range []struct {
+		edits         []string // pairs of old and new text
+		actions, says string   // of the steps for the guest
+	}{
+		{[]string{"city", "town"}, "flush note", "input.town as city, after.town as city"},
+		{[]string{"after", "results"}, "flush note", "relay results as after"},
+		{[]string{"event", "reading"}, "flush note", "schema reading as event"},
+		{[]string{"guest", "counter"}, "pause flush rename", "emit the rows that they hold"},
+		{[]string{"reader", "source"}, "flush", ""},
+		{[]string{"a.in", "b.in"}, "flush", ""},
+		{[]string{"STRING", "STRING, n I64 OPTIONAL"}, "flush note", "input.n is hidden, after.n is hidden"},
+		{[]string{"STRING", "STRING, n I64 OPTIONAL", "before", "input_rows"}, "flush note", "input.n is hidden"},
+		{[]string{"city STRING", "town STRING, n I64"}, "flush reset note", "input.town as city"},
+		{[]string{"FUEL 7", "FUEL 8"}, "pause flush alter", ""},
+		{[]string{"START", "STOP"}, "flush", ""},
+		{[]string{"a.out", "b.out"}, "", ""},
+		{nil, "", ""},
+	} {
+		_, stored := planFor(t, nil, withGuest, false)
+		plan, _ := planFor(t, stored, strings.NewReplacer(test.edits...).Replace(withGuest), true)
+		var actions, notes []string
+		for _, s := range plan.Changes {
+			if s.Kind == ident.KindWASM {
+				actions, notes = append(actions, string(s.Action)), append(notes, s.Note)
+			}
+		}
+		if strings.Join(actions, " ") != test.actions || !strings.Contains(strings.Join(notes, "\n"), test.says) {
+			t.Errorf("%q: the plan is %v; want %q with %q", test.edits, plan.Changes, test.actions, test.says)
+		}
+	}
+}
