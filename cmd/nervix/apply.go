@@ -4,9 +4,11 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/internal/desired"
@@ -133,6 +136,9 @@ func checksumUploads(ctx context.Context, uploads []*desired.Upload) {
 		if u.Found, err = client.FolderChecksum(ctx, u.Directory.Value, want); err != nil {
 			u.Unusable = reasonOf(err)
 		}
+		if path, err := client.ExpandHome(u.Directory.Value); err == nil {
+			u.Files = os.DirFS(path)
+		}
 	}
 }
 
@@ -153,7 +159,16 @@ func (a *application) plan(ctx context.Context, d *desired.Domain) (desired.Plan
 	have.Restart = a.restart
 	have.NoKeepState = existing != "" && !a.supportsKeepState(ctx, d.Name)
 	have.SinkFails = func(emitter ident.Name) bool { return catalog{a.node}.sinkFails(ctx, d.Name, emitter) }
+	var checksumErr error
+	have.ModuleChecksum = func(m model.Module) string {
+		checksum, err := catalog{a.node}.moduleChecksum(ctx, d.Name, m)
+		checksumErr = cmp.Or(checksumErr, err)
+		return checksum
+	}
 	plan, errs := d.Plan(have, a.prune)
+	if checksumErr != nil { // the plan may reset state needlessly
+		return plan, checksumErr
+	}
 	if len(errs) > 0 {
 		a.print.defects(a.source, a.source.numbered(errs))
 		return plan, a.abort(exitFailed)

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -118,6 +119,23 @@ func (c catalog) versions(ctx context.Context, domain ident.Domain, resource ast
 	_, err := c.ask(ctx, domain, &ast.Describe{Kind: ident.KindResource, Name: resource, Format: ast.FormatJSON}, &seen)
 	slices.SortFunc(seen.Versions, func(a, b desired.Version) int { return cmp.Compare(a.Number, b.Number) })
 	return slices.DeleteFunc(seen.Versions, func(v desired.Version) bool { return v.Checksum == "" }), err
+}
+
+// moduleChecksum returns the checksum of a module in a completed version, or "" if the node does not list it.
+func (c catalog) moduleChecksum(ctx context.Context, domain ident.Domain, m model.Module) (string, error) {
+	var seen struct {
+		Modules []struct{ File, Checksum string }
+	}
+	s := &ast.Describe{
+		Kind: ident.KindResource, Name: ast.Ident{Name: m.Resource}, Version: &ast.Uint{Value: m.Version}, Format: ast.FormatJSON,
+	}
+	_, err := c.ask(ctx, domain, s, &seen)
+	for _, one := range seen.Modules {
+		if one.File == m.File {
+			return one.Checksum, nil
+		}
+	}
+	return "", err
 }
 
 // storedAs parses the text that a node has stored for an object.

@@ -166,7 +166,9 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 		Data: o.data, Temporary: temporary, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(),
 		StateMemory: int64(o.stateMemory),
 		Log:         o.nodeLog(r.log), LogFailed: logFailed,
-		Outdated:     func(d *registry.Domain) bool { return again.outdated(ctx, d) },
+		Outdated: func(d *registry.Domain, checksum planner.ModuleChecksum) bool {
+			return again.outdated(ctx, d, checksum)
+		},
 		DrainTimeout: o.drain, HTTP: o.http, HTTPS: o.https, Secrets: o.secrets,
 		BuiltIn: builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
 	})

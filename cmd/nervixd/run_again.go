@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 
 	"github.com/nervix-go/nervix/client"
@@ -16,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -29,6 +31,8 @@ type rerun struct {
 	prune   bool
 	// connectors are nil while the node opens; whether a file has changed does not depend on them.
 	connectors planner.Connectors
+	// moduleChecksum reads the resources of the node.
+	moduleChecksum planner.ModuleChecksum
 	// halted are the domains that did not resume, so that no row passes definitions which the file has changed.
 	halted map[ident.Domain]bool
 	// failing has the sinks that the previous run could not write to.
@@ -54,7 +58,8 @@ func (a *rerun) due(s *registry.State) bool {
 }
 
 // outdated says, while the node opens, whether the file wants a running domain otherwise.
-func (a *rerun) outdated(ctx context.Context, stored *registry.Domain) bool {
+func (a *rerun) outdated(ctx context.Context, stored *registry.Domain, checksum planner.ModuleChecksum) bool {
+	a.moduleChecksum = checksum
 	for _, d := range a.program.Domains {
 		if d.Name == stored.Name && d.Creates() {
 			plan, defects := a.plan(ctx, d, stored)
@@ -77,6 +82,9 @@ func (a *rerun) plan(ctx context.Context, d *desired.Domain, stored *registry.Do
 		if u.Found, err = client.FolderChecksum(ctx, u.Directory.Value, want); err != nil {
 			u.Unusable = err.Error()
 		}
+		if path, err := client.ExpandHome(u.Directory.Value); err == nil {
+			u.Files = os.DirFS(path)
+		}
 	}
 	have, defects := actual(stored)
 	if len(defects) > 0 {
@@ -84,6 +92,7 @@ func (a *rerun) plan(ctx context.Context, d *desired.Domain, stored *registry.Do
 	}
 	have.Halted, have.Connectors = a.halted[d.Name], a.connectors
 	have.SinkFails = func(emitter ident.Name) bool { return a.failing.has(d.Name, emitter) }
+	have.ModuleChecksum = func(m model.Module) string { return a.moduleChecksum(stored, m) }
 	return d.Plan(have, a.prune)
 }
 
@@ -124,7 +133,7 @@ func (r *fileRun) awaitRecovery(ctx context.Context) error {
 // apply plans all domains before it changes one.
 func (a *rerun) apply(ctx context.Context, r *fileRun) error {
 	state := r.node.Control().State
-	a.connectors = r.node.Connectors()
+	a.connectors, a.moduleChecksum = r.node.Connectors(), r.node.ModuleChecksum
 	ofUsers, defects := a.program.PlanUsers(usersOf(state()))
 	if len(defects) > 0 {
 		return r.refuse(defects)

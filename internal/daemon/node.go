@@ -75,7 +75,8 @@ type Options struct {
 	Secrets    string   // the directory of secrets; empty for Data/secrets
 	Guests     GuestOptions
 	Log        *slog.Logger
-	Outdated   func(*registry.Domain) bool // see engine.Config
+	// Outdated is as in engine.Config. It is called during Open, so it gets access to the modules.
+	Outdated func(*registry.Domain, planner.ModuleChecksum) bool
 
 	// Simulation, if set, replaces the clock, the connectors and the disk. It requires Temporary.
 	Simulation *Simulation
@@ -221,7 +222,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 			WASM: wasmop.Config{Modules: n.modules, Interrupt: n.guests.Stop}, Functions: udf.Hosts(n.modules), Models: n.models,
 		},
 		PositionFields: n.positionFields, Transient: o.Temporary, Leased: n.network != nil, RowBudget: rowBudget,
-		Outdated: o.Outdated, DrainTimeout: o.DrainTimeout, Sequenced: n.sequenced, LoadHashMaps: n.hashMaps.LoadAll,
+		Outdated: n.outdated, DrainTimeout: o.DrainTimeout, Sequenced: n.sequenced, LoadHashMaps: n.hashMaps.LoadAll,
 	})))
 	n.engine.Budget().LimitKeys(budget.KeyLimit(), o.Log)
 

@@ -5,6 +5,7 @@ package daemon
 import (
 	"context"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/client"
@@ -257,7 +258,32 @@ func (n *Node) observeResource(ctx context.Context, d *registry.Domain, stmt *as
 	for _, w := range model.Plans[model.WASM](graph) {
 		uses(w.Ref, w.Module)
 	}
+	if stmt.Version != nil && len(stored) == 1 {
+		seen.Modules = n.listModules(stored[0], graph)
+	}
 	return seen, nil
+}
+
+// maxListedModules bounds the unused modules that DESCRIBE RESOURCE lists.
+const maxListedModules = 1000
+
+// listModules returns the files of a version that end in .wasm or have the path of a module in graph. It
+// returns none if this node lacks the version.
+func (n *Node) listModules(v *registry.Version, graph *model.Graph) (list []describe.ResourceModule) {
+	used := map[string]bool{}
+	for _, f := range graph.UDFs {
+		used[f.Module.File] = true
+	}
+	for _, w := range model.Plans[model.WASM](graph) {
+		used[w.Module.File] = true
+	}
+	files, _ := n.resources.Files(v.Digest)
+	for _, f := range files {
+		if used[f.Path] || strings.HasSuffix(f.Path, ".wasm") && len(list) < maxListedModules {
+			list = append(list, describe.ResourceModule{File: f.Path, Digest: f.Digest})
+		}
+	}
+	return list
 }
 
 func versionOf(v *registry.Version) describe.ResourceVersion {
@@ -297,4 +323,9 @@ func (n *Node) ModuleChecksum(d *registry.Domain, m model.Module) string {
 		}
 	}
 	return ""
+}
+
+// outdated calls Options.Outdated, if it is set.
+func (n *Node) outdated(d *registry.Domain) bool {
+	return n.options.Outdated != nil && n.options.Outdated(d, n.ModuleChecksum)
 }

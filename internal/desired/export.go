@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -37,6 +38,8 @@ type Actual struct {
 	Definitions []ast.Definition
 	// Versions are the completed ones of each resource, ascending.
 	Versions map[ident.Name][]Version
+	// ModuleChecksum returns the checksum of a module's bytes, or "" if it is unknown. It may be nil.
+	ModuleChecksum func(model.Module) string
 	// Connectors are what the node has installed; nil if that is unknown.
 	Connectors planner.Connectors
 }

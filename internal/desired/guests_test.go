@@ -52,3 +52,15 @@ func TestPlanDescribesWhatGuestsSee(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanKeepsAFunctionWhoseModuleHasTheSameBytes(t *testing.T) {
+	const program = withGuest + `CREATE UDF f WITH WASM_1 ARGS (x I64) RETURNS I64
+		USING RESOURCE files VERSION 1 FILE 'f.wasm' MAX FUEL 1 MAX MEMORY 1MiB;`
+	_, stored := planFor(t, nil, program, false)
+	for file, wantKept := range map[string]bool{"copy/f.wasm": true, "other.wasm": false} {
+		plan, _ := planFor(t, stored, strings.Replace(program, "f.wasm", file, 1), false)
+		if kept := len(plan.Transaction) == 0; kept != wantKept {
+			t.Errorf("with %s the plan is %v", file, plan.Changes)
+		}
+	}
+}

@@ -100,6 +100,8 @@ type planning struct {
 	outdated []ast.Statement
 	// renames are those that the plan makes, and offered those that it would make with prune.
 	renames, offered renames
+	// moduleChecksums caches the results of moduleChecksum.
+	moduleChecksums map[model.Module]string
 	// wasRunning is have.Running before Plan.Repair.
 	wasRunning bool
 }
@@ -109,6 +111,7 @@ type planning struct {
 func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 	p := planning{want: d, have: have, stored: byKey(have.Definitions), written: byKey(d.definitions)}
 	p.wasRunning = have.Running
+	p.moduleChecksums = map[model.Module]string{}
 	p.have.Versions = map[ident.Name][]Version{}
 	maps.Copy(p.have.Versions, have.Versions)
 	p.containers()
@@ -237,7 +240,7 @@ func (p *planning) surplus(prune bool) (drops []ast.Statement) {
 func (p *planning) differing() (changes []ast.Statement) {
 	for _, def := range p.want.definitions {
 		if pin, ok := ast.PinOf(def); ok {
-			def = p.bind(def, pin)
+			def = p.keepModule(p.bind(def, pin))
 		}
 		if client, ok := def.(*ast.CreateClient); ok && p.equalButHidden(client) {
 			p.Kept = append(p.Kept, Step{Action: Keep, Kind: ident.KindClient, Name: def.DefName(),

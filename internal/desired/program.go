@@ -5,6 +5,8 @@
 package desired
 
 import (
+	"io/fs"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -42,6 +44,8 @@ type Upload struct {
 	*ast.Upload
 	// Found is the checksum of the folder, Unusable why it has none. The caller sets one of them before Domain.Plan.
 	Found, Unusable string
+	// Files is the folder. It may be nil.
+	Files fs.FS
 
 	version uint64 // of these files on the node; a guess while it lacks them
 }

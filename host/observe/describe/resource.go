@@ -45,6 +45,12 @@ type ResourceUsage struct {
 	File    string
 }
 
+// ResourceModule is a WASM module in a version.
+type ResourceModule struct {
+	File   string
+	Digest [32]byte
+}
+
 // ResourceObservation is what is known of a resource: from the committed state, from the definitions
 // of its domain, and from the node that answers. Latest is 0 when no version is completed.
 type ResourceObservation struct {
@@ -52,6 +58,8 @@ type ResourceObservation struct {
 	Versions []ResourceVersion
 	Replicas []ResourceReplica
 	Usages   []ResourceUsage
+	// Modules is set only in the answer to VERSION n.
+	Modules []ResourceModule
 }
 
 // Resource renders DESCRIBE RESOURCE. The lists are in the order in which they are shown; of the
@@ -76,14 +84,22 @@ func Resource(name ident.Name, seen ResourceObservation) Inspection {
 		one := subject(ident.Ref{Kind: u.Kind, Name: u.Name})[1:] // the domain is that of the resource
 		usages = append(usages, append(one, pair{"version", u.Version}, pair{"file", u.File}))
 	}
-	return Inspection{section{
+	lines := section{
 		{"resource", string(name)},
 		{"kind", ident.KindResource.String()},
 		{"latest", latest},
 		{"versions", versions},
 		{"replicas", replicas},
 		{"usages", usages},
-	}}
+	}
+	var modules rows
+	for _, m := range seen.Modules {
+		modules = append(modules, record{{"file", m.File}, {"checksum", "blake3:" + hex.EncodeToString(m.Digest[:])}})
+	}
+	if len(modules) > 0 {
+		lines = append(lines, pair{"modules", modules})
+	}
+	return Inspection{lines}
 }
 
 // record has the same members for every version; those that are not known are not available.

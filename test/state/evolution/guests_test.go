@@ -97,6 +97,46 @@ func TestUnchangedModuleKeepsItsNamesAfterResets(t *testing.T) {
 	}
 }
 
+func TestApplyKeepsStateIfTheModuleHasTheSameBytes(t *testing.T) {
+	t.Parallel()
+	eachDriver(t, func(t *testing.T, d *driver) {
+		d.addGuest("counter.wasm", "c_counter.wasm")
+		d.Write("in.ndjson", "")
+		program, want := counting, ""
+		deploy := func(days int, edits ...string) string {
+			t.Helper()
+			program = strings.NewReplacer(edits...).Replace(program)
+			if d.session != nil {
+				d.Write("next.nspl", program)
+				plan := d.Nervix("apply", "--plan", "--prune", "next.nspl").Stdout
+				if days > 1 && strings.Contains(plan, "reset") {
+					t.Errorf("after %q the plan is:\n%s", edits, plan)
+				}
+			}
+			plan := d.deploy(program, "in.ndjson", reading(`"location":"x"`, 2))
+			want += fmt.Sprint(" ", days)
+			d.want("out.ndjson", want, "days")
+			return plan
+		}
+		deploy(1)
+
+		d.Write("files/README", "a new version with the same module")
+		nodes.Contains(t, deploy(2), "keep WASM PROCESSOR counter", "RESOURCE files VERSION 1")
+		d.addGuest("moved", "c_counter.wasm")
+		edits := []string{"RESOURCE files", "RESOURCE guests", "counter.wasm", "moved"}
+		if d.session != nil { // a rename needs --prune
+			edits = append(edits, "PROCESSOR counter", "PROCESSOR days")
+		}
+		deploy(3, edits...)
+		if plan := deploy(4); !d.stopped && strings.Contains(plan, "start DOMAIN") {
+			t.Errorf("an unchanged program restarts the domain:\n%s", plan)
+		}
+
+		d.Write("files/moved", d.Read("files/moved")+customSection)
+		nodes.Contains(t, deploy(1), "reset WASM PROCESSOR", "its module changes")
+	})
+}
+
 // The previous fields are part of a backup, and end with the module.
 func TestGuestSeesActualFieldsWithAnotherModule(t *testing.T) {
 	t.Parallel()
