@@ -33,6 +33,8 @@ type RestoredSources struct {
 type resumption struct {
 	// handover is set if its source must take over the restored positions.
 	handover bool
+	// formerGroups are the consumer groups whose current offsets stand in for missing positions.
+	formerGroups []string
 	// inexact is the reason why operators downstream may count rows twice or miss some, or empty.
 	inexact string
 	warning string
@@ -52,9 +54,11 @@ func (r Restored) histories(step planner.Step) (list []registry.History, warning
 			continue
 		}
 		rewound := archived[p.Ref].Rewound && r.Sources.WithPositions
-		at := r.resumption(ingestor, step.Change.Catalog.Client(ingestor), rewound)
+		at := r.resumption(ingestor, step.Change.Catalog.Client(ingestor), rewound, archived[p.Ref].FormerSources)
 		if at.handover {
-			list = append(list, registry.History{Key: registry.Key{Kind: p.Ref.Kind, Name: p.Ref.Name}, Rewound: rewound})
+			list = append(list, registry.History{
+				Key: registry.Key{Kind: p.Ref.Kind, Name: p.Ref.Name}, Rewound: rewound, FormerSources: at.formerGroups,
+			})
 		}
 		if at.warning != "" {
 			warnings = append(warnings, fmt.Sprintf("ingestor %s in domain %s %s", p.Ref.Name, r.Name, at.warning))
@@ -93,8 +97,11 @@ func (r Restored) definitionsByRef() map[ident.Ref]backupfmt.Definition {
 	return all
 }
 
-// resumption decides where an ingestor continues. rewound reports that it was reset before the backup.
-func (r Restored) resumption(def *ast.CreateIngestor, client *ast.CreateClient, rewound bool) resumption {
+// resumption decides where an ingestor continues. rewound reports that it was reset before the backup,
+// and formerGroups names the consumer groups that it had left by then.
+func (r Restored) resumption(
+	def *ast.CreateIngestor, client *ast.CreateClient, rewound bool, formerGroups []string,
+) resumption {
 	terms := client.Terms()
 	if terms == nil { // rows are pushed to it
 		return resumption{}
@@ -108,8 +115,10 @@ func (r Restored) resumption(def *ast.CreateIngestor, client *ast.CreateClient, 
 	case !r.Sources.WithPositions:
 		return resumption{inexact: missing, warning: "is restored without its positions, so rows may count twice or be missed"}
 	case traits.Handover && group != "" && (!r.Sources.GroupOffsets || !positioned && !rewound):
-		return resumption{inexact: missing, warning: fmt.Sprintf("continues at the current offsets of consumer group '%s', "+
-			"because the backup has none; rows that the group has read since the backup are skipped", group)}
+		return resumption{inexact: missing, warning: currentOffsetsWarning(group)}
+	case traits.Handover && len(formerGroups) > 0 && !positioned && !rewound: // it had yet to take over their offsets
+		warning := currentOffsetsWarning(formerGroups[len(formerGroups)-1])
+		return resumption{handover: true, formerGroups: formerGroups, inexact: missing, warning: warning}
 	case traits.Handover && group != "" && r.Sources.Renamed:
 		return resumption{handover: true, warning: fmt.Sprintf("will join consumer group '%s' and move it to the offsets "+
 			"of the backup; if the original domain still runs, give the copy another group before it starts", group)}
@@ -122,6 +131,11 @@ func (r Restored) resumption(def *ast.CreateIngestor, client *ast.CreateClient, 
 	}
 	return resumption{inexact: missing, warning: "has no position in the backup, because its source keeps its own; " +
 		"rows that were acknowledged after the backup are not delivered again"}
+}
+
+func currentOffsetsWarning(group string) string {
+	return fmt.Sprintf("continues at the current offsets of consumer group '%s', because the backup has none; "+
+		"rows that the group has read since the backup are skipped", group)
 }
 
 // groupMembership identifies the partitions that the members of a consumer group divide among themselves.

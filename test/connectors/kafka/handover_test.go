@@ -178,6 +178,77 @@ func TestChangingTheOffsetModeWithoutCopies(t *testing.T) {
 	w.expect(rows(3, 4))
 }
 
+func TestRestoreBetweenChangesOfTheOffsetMode(t *testing.T) {
+	t.Parallel()
+	for _, modes := range [][2]string{{"DOMAIN", "$GROUP"}, {"$GROUP", "DOMAIN"}} {
+		for _, backup := range []string{"stopped", "idle", "reading"} {
+			t.Run(modes[1]+" "+backup, func(t *testing.T) {
+				t.Parallel()
+				w := start(t, 2)
+				w.define(pipeline{offsets: modes[0], noStart: true})
+				w.Script(counter, "START")
+				w.send(1, 2, 2)
+				w.expect(rows(1, 2))
+				if backup == "stopped" {
+					w.do("STOP")
+				}
+				w.setOffsets(modes[1])
+				saved := 2
+				if backup == "reading" {
+					saved = 3
+					w.send(3, 3, 2)
+					w.expect(rows(1, 3))
+				}
+				path := w.backUp()
+				if backup == "stopped" {
+					w.do("START")
+				}
+				w.send(saved+1, 5, 2)
+				w.expect(rows(1, 5))
+				w.setOffsets(modes[0])
+				w.send(6, 7, 2)
+				w.expect(rows(1, 7))
+
+				if warnings := w.restore(path); warnings != "" {
+					t.Error(warnings)
+				}
+				if backup == "stopped" {
+					w.do("START")
+				}
+				w.expect(rows(1, 7) + rows(saved+1, 7))
+				w.setOffsets(modes[0])
+				w.send(8, 9, 2)
+				w.expect(rows(1, 9) + rows(saved+1, 7))
+				w.awaitDescribed("WINDOW PROCESSOR total", `"rows":9,.*"counting":"exact"`)
+			})
+		}
+	}
+}
+
+// The ingestor has left a group of whose offsets it has no copy, and the backup is taken before it starts.
+func TestRestoreWithoutOffsetsOfAFormerGroupIsNotExact(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1)
+	w.define(pipeline{noStart: true})
+	w.Script(counter, "DROP INGESTOR feed; START; STOP")
+	w.do("CREATE INGESTOR feed FROM KAFKA k TOPIC $IN OFFSET BY $GROUP DECODE JSON TO numbers")
+	w.send(1, 4, 1)
+	var read kadm.Offsets
+	read.AddOffset(w.in, 0, 2, -1)
+	w.eventually("the group has offsets", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, read) == nil })
+	w.setOffsets("DOMAIN")
+
+	path := w.backUp()
+	w.do("START")
+	w.expect(rows(3, 4))
+	if warnings := w.restore(path); !strings.Contains(warnings, "current offsets of consumer group '"+w.group) {
+		t.Errorf("warnings: %q", warnings)
+	}
+	w.do("START")
+	w.expect(rows(3, 4) + rows(3, 4))
+	w.awaitDescribed("WINDOW PROCESSOR total", "ingestor feed was restored without its positions")
+}
+
 func TestNewGroupOfAStatelessPipelineReadsAgain(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
