@@ -137,7 +137,8 @@ type transaction struct {
 	// rejected holds reasons by payload. They count only after the commit, because a conflict may be
 	// with a row of this transaction.
 	rejected map[int]string
-	// diagnosed holds the errors for which the table has been found not to be at fault.
+	// diagnosed holds the errors for which the table has been found not to be at fault. The value
+	// is true if their rows are skipped rather than rejected.
 	diagnosed map[errorKind]bool
 }
 

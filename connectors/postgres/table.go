@@ -22,7 +22,7 @@ type target struct {
 	table  string // quoted
 	values []descriptor.Column
 	into   string // the table and its column list
-	// conflict is the ON CONFLICT clause, or "".
+	// conflict is the emitter's ON CONFLICT clause, or "". See conflictClause for the one that is sent.
 	conflict string
 	// keys, under DO UPDATE, are the indexes of the values that are conflict columns.
 	keys []int
@@ -226,6 +226,9 @@ type plan struct {
 	single bool
 	// defers postpones deferrable constraints to the end of each row's statement. It implies single.
 	defers bool
+	// skipsConflicts means that sql covers fewer keys than the emitter's DO NOTHING. A row that fails on
+	// one of the others is skipped, unless that key is generated.
+	skipsConflicts bool
 }
 
 func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
@@ -241,8 +244,14 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 		return nil, fmt.Errorf("the table %s does not exist", t.table)
 	}
 	holds := func(i int) bool { return string(result.Rows[0][i]) == "t" }
+	conflict, skipsConflicts, err := t.conflictClause(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
 	p := &plan{columns: columns, single: holds(0) || holds(2), defers: holds(2), binary: true}
-	if p.copies = t.conflict == "" && !p.single && !holds(1); p.copies {
+	p.skipsConflicts = skipsConflicts
+	p.copies = conflict == "" && !p.single && !holds(1)
+	if p.copies {
 		p.sql = "COPY " + t.into + " FROM STDIN"
 		if p.binary = !slices.ContainsFunc(columns, column.parsedInCopy); p.binary {
 			p.sql += " (FORMAT binary)"
@@ -259,6 +268,6 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 		arrays = append(arrays, "pg_catalog.unnest($"+n+"::"+element+"[])")
 	}
 	p.sql = t.insert("SELECT "+strings.Join(casts, ", ")+" FROM ROWS FROM ("+strings.Join(arrays, ", ")+
-		") AS v ("+strings.Join(aliases, ", ")+")") + t.conflict
+		") AS v ("+strings.Join(aliases, ", ")+")") + conflict
 	return p, nil
 }

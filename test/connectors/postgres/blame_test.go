@@ -48,6 +48,49 @@ INSERT INTO t (id) SELECT generate_series(1, 1000);`)
 	db.await("SELECT count(n) FROM t", "1")
 }
 
+func TestConflictClauseDoesNotHideALaggingSequence(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ columns, clause string }{
+		{"id serial PRIMARY KEY", "DO NOTHING"},
+		{"id int GENERATED ALWAYS AS IDENTITY UNIQUE, UNIQUE (n)", "DO NOTHING"},
+		{"id serial, shard int DEFAULT 0, PRIMARY KEY (shard, id)", "DO NOTHING"},
+		{"id serial PRIMARY KEY", "('id') DO NOTHING"},
+		{"id serial PRIMARY KEY", "('id') DO UPDATE"},
+	} {
+		t.Run(test.columns+" "+test.clause, func(t *testing.T) {
+			t.Parallel()
+			db := newDatabase(t, "CREATE TABLE t (n int, k int, "+test.columns+");"+
+				"INSERT INTO t (id) OVERRIDING SYSTEM VALUE SELECT generate_series(1, 1000);")
+			p := start(t, addr(db.url), "", "'t' ON CONFLICT "+test.clause)
+			p.feed(3)
+			p.await("ERROR", "setval")
+			db.query("SELECT setval('t_id_seq', 2000)")
+			db.await("SELECT count(n), count(*) FROM t", "3|1003")
+		})
+	}
+}
+
+func TestDoNothingSkipsConflictsOnAllKeysButGeneratedOnes(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, `CREATE TABLE t (id serial PRIMARY KEY, n int UNIQUE, k int, j int, EXCLUDE (j WITH =));
+CREATE UNIQUE INDEX ON t (abs(k));`)
+	insertOnly := db.as(rolePassword)
+	db.query("GRANT INSERT ON t TO " + db.schema + "; GRANT USAGE ON t_id_seq TO " + db.schema)
+	const input = `{"n":1,"k":1,"j":1}
+{"n":1,"k":2,"j":2}
+{"n":3,"k":-1,"j":3}
+{"n":4,"k":4,"j":1}
+{"n":5,"k":5,"j":5}
+`
+	for _, url := range []string{db.url, insertOnly} {
+		db.query("TRUNCATE t")
+		if failures := run(t, url, "n I64, k I64, j I64", "'t' ON CONFLICT DO NOTHING", input); failures != "" {
+			t.Error(failures)
+		}
+		db.want("SELECT n FROM t ORDER BY id", "1\n5")
+	}
+}
+
 // Each trigger fails for row 2 alone, in a way that looks like a fault of the table.
 func TestFailuresInTriggersRejectOneRow(t *testing.T) {
 	t.Parallel()
