@@ -102,7 +102,7 @@ func unknownPaths(ctx context.Context, conn *pgconn.PgConn, publication string, 
 		return reasons, nil
 	}
 	results, err := conn.Exec(ctx, fmt.Sprintf(publishedQuery, literal(publication))).ReadAll()
-	if err != nil || len(results) != 1 || len(results[0].Rows) == 0 {
+	if err != nil || len(results) != 1 {
 		return reasons, err
 	}
 	inOld := map[string]bool{}
@@ -123,15 +123,17 @@ func explainPath(pointer string, inOld map[string]bool) (path, reason string) {
 	steps := strings.Split(pointer, "/")[1:]
 	if len(steps) > 0 && !slices.Contains(eventMembers, steps[0]) {
 		return pointerUnescaper.Replace(steps[0]), "an event has only the members " + strings.Join(eventMembers, ", ") +
-			", so a field that reads it is null; read a column with PATH 'row.NAME'"
+			", so a field that reads it is null; read a column with PATH 'row.NAME' in a wire schema"
 	}
-	if len(steps) < 2 {
+	if len(steps) < 2 || len(inOld) == 0 { // a publication without tables may get any columns
 		return "", ""
 	}
 	column := pointerUnescaper.Replace(steps[1])
 	path = steps[0] + "." + column
 	old, exists := inOld[column]
 	switch {
+	case steps[0] != "row" && steps[0] != "old":
+		return path, "the member " + steps[0] + " of an event is a string, so a field that reads below it is null"
 	case exists && steps[0] == "old" && !old:
 		return path, "an old row has only the key, so a field that reads it is null; set REPLICA IDENTITY FULL on the table"
 	case exists:

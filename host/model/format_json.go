@@ -17,7 +17,15 @@ var jsonFormat = format{
 	wire: func(r *report, w *Wire) { w.pathConflicts(r, jsoncodec.CheckPaths(jsonFields(w))) },
 	bind: bindJSON,
 	inline: func(schema *types.Schema) (*Codec, []binding.Mismatch) {
-		return jsonCodec(jsoncodec.BindSchema(schema))
+		made, mismatches := jsonCodec(jsoncodec.BindSchema(schema))
+		if made == nil {
+			return nil, mismatches
+		}
+		for _, f := range schema.Fields() {
+			made.Paths = append(made.Paths, "/"+pointerEscaper.Replace(string(f.Name)))
+		}
+		slices.Sort(made.Paths)
+		return made, nil
 	},
 }
 

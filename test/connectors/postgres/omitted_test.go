@@ -170,6 +170,22 @@ func TestPathsThatNoEventHasAreNamed(t *testing.T) {
 	}
 }
 
+func TestFieldsOfInlineJSONThatNoEventHasAreNamedOnce(t *testing.T) {
+	t.Parallel()
+	c := newCapture(t, plainTable, "t")
+	c.define(strings.NewReplacer(
+		"(text STRING)", "(op STRING, n I64 OPTIONAL)", "CREATE CODEC raw FROM TEXT TO SCHEMA event;", "", "USING raw", "JSON",
+		" SET text = concat(input.text, coalesce(metadata.unchanged, ''))", "",
+	).Replace(c.definition(addr(c.url), "")) + "START;")
+	c.awaitDescription("path n", "PATH 'row.NAME'")
+	c.query(c.slot("pg_terminate_backend(active_pid, 60000)"))
+	c.insert(1, 1)
+	c.awaitLines(1)
+	if log := c.node.Log(); strings.Count(log, "path n") != 1 || strings.Contains(log, "path op") {
+		t.Error(log)
+	}
+}
+
 func TestTextWithoutUnicodeEquivalentFailsOneChange(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ encoding, good, bad, want string }{
