@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -51,20 +52,25 @@ func (n *node) warnOfSlowCommits() {
 	}
 }
 
-// statelessNeighbors returns the objects that rows reach through relays and attached stateless
-// processors. It searches only the nearest, so that checking a long chain takes linear time.
+// statelessNeighbors returns the nearest objects that rows reach from the one being checked. The limit
+// lets the check of a long chain take linear time.
 func (n *node) statelessNeighbors(next func(ident.Ref) iter.Seq[ident.Ref]) []ident.Ref {
-	const nearest = 32
-	found := []ident.Ref{n.e.ref}
+	return statelessReach(n.b.c.now, n.e.ref, next, 32)
+}
+
+// statelessReach returns from and the objects that rows reach from it through relays and attached
+// stateless processors, nearest first and at most limit in all.
+func statelessReach(c catalog.Catalog, from ident.Ref, next func(ident.Ref) iter.Seq[ident.Ref], limit int) []ident.Ref {
+	found := []ident.Ref{from}
 	for i := 0; i < len(found); i++ {
 		if i > 0 && found[i].Kind != ident.KindRelay {
-			def, ok := n.b.c.now.Find(found[i]).(*ast.CreateProcessor)
-			if !ok || ast.ProcessorOf(def).Attachment == ast.Detached {
+			def, ok := c.Find(found[i]).(*ast.CreateProcessor)
+			if !ok || def.Attachment == ast.Detached {
 				continue
 			}
 		}
 		for ref := range next(found[i]) {
-			if len(found) == nearest {
+			if len(found) == limit {
 				return found
 			} else if !slices.Contains(found, ref) {
 				found = append(found, ref)

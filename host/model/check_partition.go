@@ -76,6 +76,10 @@ func (n *node) sinkPartitioning(def *ast.CreateEmitter, plan *Emitter) {
 		}
 		n.omitPartitionFields(def, plan, partitioning.Columns)
 	}
+	if plan.Codec.Columnar && def.Sink.Options.Find(descriptor.CommitEach) == nil {
+		plan.Sink.Commit.Each = partitionedCommit
+	}
+	n.warnOfStoredWindow(def)
 	plan.Partitioning = partitioning
 	plan.Sink.Options[descriptor.Subtask] = ast.SubtaskMark
 	plan.Sink.Values = append(plan.Sink.Values, types.Field{Name: descriptor.PartitionColumn, Type: types.Of(types.String)})

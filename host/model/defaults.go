@@ -26,7 +26,8 @@ var Defaults = []Default{
 	defaultOf("`CONFIG`, `OPTIONS`", "`{}`", func(_ *expansion, m *ast.Map) bool {
 		return fill(m, m.Omitted, ast.Map{})
 	}),
-	defaultOf("`MODE` of a source", "`ACK PARALLEL MAX 10000` if the connector supports it, else `ACK SEQUENTIAL`",
+	defaultOf("`MODE` of a source", "`ACK PARALLEL MAX 10000` if the connector supports it, else `ACK SEQUENTIAL`; "+
+		"`MAX 1000000` for [partitioned output](partitioned-output.md#many-partitions)",
 		(*expansion).sourceMode),
 	defaultOf("`MODE` of a sink", "`ACK` if the connector supports it, else as for a source", (*expansion).sinkMode),
 	{"`ACK TIMEOUT`", "`30s`", func(_ *expansion, part any) bool {
@@ -45,9 +46,7 @@ var Defaults = []Default{
 	defaultOf("`ON QUIESCE`", "`SUSPEND`; for an endpoint, `REJECT RETRY AFTER 1s`", (*expansion).quiesce),
 	{"`INSTANCES`, `METHOD`, `PATH` of an HTTP sink", "`1`, `'POST'`, `'/'`", (*expansion).phraseDefaults},
 	defaultOf("`VALUES` of a table", "`'f' = input.f` for each input field that is not `SENSITIVE`", (*expansion).columnValues),
-	defaultOf("`FLUSH`", "`IMMEDIATE`", func(_ *expansion, f *ast.Flush) bool {
-		return fill(f, f.Omitted, ast.Flush{Immediate: true})
-	}),
+	defaultOf("`FLUSH`", "`IMMEDIATE`; with `PARTITION BY`, `EACH 100ms MAX BATCH SIZE 16MiB`", (*expansion).flush),
 	defaultOf("`ON MESSAGE ERROR`", "`WARN`", func(_ *expansion, p *ast.MessagePolicy) bool {
 		return fill(p, p.Omitted, ast.MessagePolicy{Policy: ast.PolicyWarn})
 	}),

@@ -5,6 +5,7 @@ package model_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -30,5 +31,42 @@ func TestDefaultSourceModeFollowsTheConnector(t *testing.T) {
 		if after := print.Statement(changes[1]); after != written {
 			t.Errorf("the submitted statement was modified:\n%s", after)
 		}
+	}
+}
+
+func TestDefaultsOfPartitionedOutput(t *testing.T) {
+	const (
+		head = `CREATE SCHEMA s (day I64, n I64); CREATE RELAY a SCHEMA s UNBRANCHED; CREATE RELAY b SCHEMA s UNBRANCHED;
+			CREATE JUNCTION j FROM a TO b;`
+		partitioned = "EMITTER e FROM b TO FILE 'out' PARTITION BY (day) ENCODE PARQUET"
+		batched     = "FLUSH EACH 100ms MAX BATCH SIZE 16MiB"
+	)
+	for _, c := range []struct {
+		source, emitter string
+		window          uint64
+		batched         bool
+		commit          time.Duration
+	}{
+		{"FILE 'in'", partitioned, 1_000_000, true, 10 * time.Second},
+		{"FILE 'in' MODE ACK PARALLEL MAX 10000", partitioned + " FLUSH IMMEDIATE", 10_000, false, 10 * time.Second},
+		{"FILE 'in'", strings.Replace(partitioned, "ENCODE", "COMMIT EACH 1s ENCODE", 1), 1_000_000, true, time.Second},
+		{"FILE 'in'", "DETACHED " + partitioned, 10_000, true, 10 * time.Second},
+		{"FILE 'in'", "EMITTER e FROM b TO FILE 'out' ENCODE PARQUET", 10_000, false, 0},
+		{"STDIN", partitioned, 10_000, true, 10 * time.Second},
+	} {
+		text := head + "CREATE INGESTOR i FROM " + c.source + " DECODE JSON TO a; CREATE " + c.emitter
+		got, faults := model.Check("farm", nil, statements(t, text))
+		if len(faults) > 0 || len(got.Warnings) > 0 {
+			t.Fatal(text, faults, got.Warnings)
+		}
+		window, emitter := model.Plans[model.Ingestor](got.Graph)[0].Mode.Max, model.Plans[model.Emitter](got.Graph)[0]
+		stored := print.Statement(emitter.Definition)
+		if window != c.window || strings.Contains(stored, batched) != c.batched || emitter.Sink.Commit.Each != c.commit {
+			t.Errorf("%+v: MAX %d, COMMIT EACH %v, %s", c, window, emitter.Sink.Commit.Each, stored)
+		}
+	}
+	later := newDomain(t, head+"CREATE INGESTOR i FROM FILE 'in' DECODE JSON TO a").change("CREATE " + partitioned)
+	if len(later.Puts) != 1 || !strings.Contains(later.Warnings.Error(), "INGESTOR i has at most 10000 rows in flight") {
+		t.Errorf("an emitter for a stored ingestor changes %d objects and warns: %v", len(later.Puts), later.Warnings)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -146,9 +147,7 @@ func (s *sink) writeBlock(text []byte, offset int64) (end int64, err error) {
 
 // writeEach frames the payloads and leaves out those that would become several records.
 func (s *sink) writeEach(p sdk.Payloads) (end int64, err error) {
-	if s.buf == nil {
-		s.buf = make([]byte, 0, writeBuffer)
-	}
+	s.buf = slices.Grow(s.buf, min(p.Bytes()+p.Len(), writeBuffer))
 	end = s.size
 	avro, count := s.framer.Kind == framing.Avro, 0
 	flush := func() error {

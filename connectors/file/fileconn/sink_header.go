@@ -38,6 +38,9 @@ func (s *sink) checkHeader(size int64) (empty bool, err error) {
 		}
 		return layout == nil, err
 	}
+	if s.format == nil && size >= int64(len(s.framer.Header)) && startsLike(s.file, s.framer.Header) {
+		return false, nil // the usual case needs no scanner, which matters with many partitions
+	}
 	dialect := s.framer.Kind.CSV()
 	dialect.SkipRows = 0 // output has no title rows
 	layout, err := s.readLayout(dialect.Kind(), size)

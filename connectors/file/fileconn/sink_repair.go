@@ -90,9 +90,10 @@ func (s *sink) tornFrom(size int64) int64 {
 
 // lastLineEnd is the offset behind the last line end before end, 0 if there is none.
 func (s *sink) lastLineEnd(end int64) (int64, error) {
-	for b := make([]byte, 64<<10); end > 0; {
-		from := max(0, end-int64(len(b)))
-		part := b[:end-from]
+	// The first read is short, because the last byte is nearly always a newline.
+	for size := int64(sector); end > 0; size = 64 << 10 {
+		from := max(0, end-size)
+		part := make([]byte, end-from)
 		if _, err := s.file.ReadAt(part, from); err != nil {
 			return 0, err
 		}

@@ -62,11 +62,20 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 }
 
 // Publish implements sdk.Sink.
-func (s *sink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) (err error) {
+func (s *sink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) error {
 	columns := make([]arrow.Array, len(s.values))
 	for i := range columns {
 		columns[i] = s.stored(i, p.Value(i))
 	}
+	if err := s.write(columns); err != nil {
+		return err
+	}
+	a.AllDelivered(p)
+	return nil
+}
+
+// write appends rows to the file that is being encoded. The columns have their stored types.
+func (s *sink) write(columns []arrow.Array) (err error) {
 	if s.schema == nil {
 		fields := make([]arrow.Field, len(columns))
 		for i, v := range s.values {
@@ -81,15 +90,19 @@ func (s *sink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) (err e
 		s.writer, err = pqarrow.NewFileWriter(s.schema, s.buffer, writerProperties(), pqarrow.DefaultWriterProps())
 	}
 	if err == nil {
-		record := array.NewRecordBatch(s.schema, columns, int64(p.Len()))
+		record := array.NewRecordBatch(s.schema, columns, int64(columns[0].Len()))
 		defer record.Release()
 		err = s.writer.WriteBuffered(record)
 	}
 	if err != nil {
-		return sdk.Reopen(fmt.Errorf("cannot encode Parquet: %w", err))
+		return encodingFailure(err)
 	}
-	a.AllDelivered(p)
 	return nil
+}
+
+// encodingFailure has the host open a new sink, since the staged rows of this one are incomplete.
+func encodingFailure(err error) error {
+	return sdk.Reopen(fmt.Errorf("cannot encode Parquet: %w", err))
 }
 
 // stored converts the values of the i-th field to the type of their column, which cannot fail.
@@ -149,7 +162,7 @@ func (s *sink) seal(prefix string) error {
 		return nil
 	}
 	if err := s.writer.Close(); err != nil {
-		return sdk.Reopen(fmt.Errorf("cannot encode Parquet: %w", err))
+		return encodingFailure(err)
 	}
 	s.sealed = append(s.sealed, sealed{prefix + s.nextName(), s.buffer})
 	s.writer, s.buffer = nil, new(bytes.Buffer)

@@ -22,6 +22,7 @@ type Catalog struct {
 	renamed     sorted.Map[key, ident.Name] // by storage name, for the definitions whose name differs from it
 	uses        sorted.Map[use, struct{}]
 	writers     sorted.Map[writer, struct{}]
+	partitioned sorted.Map[key, struct{}] // the emitters with PARTITION BY
 }
 
 type key struct {
@@ -156,6 +157,9 @@ func (c Catalog) With(def ast.Definition) Catalog {
 	for _, w := range c.writersThrough(def) {
 		c.writers = c.writers.With(w, struct{}{})
 	}
+	if IsPartitioned(def) {
+		c.partitioned = c.partitioned.With(keyOf(ref), struct{}{})
+	}
 	return c
 }
 
@@ -167,6 +171,9 @@ func (c Catalog) Without(ref ident.Ref) Catalog {
 	}
 	for _, w := range c.writersThrough(def) {
 		c.writers = c.writers.Without(w)
+	}
+	if IsPartitioned(def) {
+		c.partitioned = c.partitioned.Without(keyOf(ref))
 	}
 	for _, u := range usesBy(def) {
 		c.uses = c.uses.Without(u)

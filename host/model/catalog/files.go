@@ -65,6 +65,15 @@ func IsParquetCodec(def ast.Definition) (is bool) {
 	return is
 }
 
+// IsPartitioned reports whether def, which may be nil, is an emitter with PARTITION BY.
+func IsPartitioned(def ast.Definition) bool {
+	e, ok := def.(*ast.CreateEmitter)
+	return ok && e.Sink.Options.Find(descriptor.PartitionBy) != nil
+}
+
+// HasPartitioned reports whether any emitter has PARTITION BY.
+func (c Catalog) HasPartitioned() bool { return c.partitioned.Len() > 0 }
+
 // File returns the file that a definition reads or writes, and the root that it counts from; both are empty if there is none.
 func (c Catalog) File(def ast.Definition) (root, name string) {
 	client := c.Client(def)
