@@ -17,8 +17,8 @@ import (
 )
 
 // CheckOffline returns the first conflict between some domains: two endpoints with one address, two
-// emitters with one target, or an output that is read back as input. It compares paths as text and
-// does not touch the file system. The diagnostic is located in a definition.
+// emitters with one target, a nested output, or an output that is read back as input. It compares paths
+// as text and does not touch the file system. The diagnostic is located in a definition.
 func CheckOffline(domains []catalog.Catalog) fault.Diagnostics {
 	if bad := firstAddressConflict(domains); bad != nil {
 		return bad
@@ -26,6 +26,7 @@ func CheckOffline(domains []catalog.Catalog) fault.Diagnostics {
 	var emitters []ident.Ref
 	var names []fault.Span
 	writers := map[string]ident.Ref{}
+	nested := nestedOutputs(domains, "")
 	for _, c := range domains {
 		for def := range c.OfKind(ident.KindEmitter) {
 			target, name := c.Target(def), def.Head().Name.Span
@@ -33,6 +34,9 @@ func CheckOffline(domains []catalog.Catalog) fault.Diagnostics {
 				message := fmt.Sprintf("EMITTER %s of domain %s writes to the same target", other.Name, other.Domain)
 				return fault.Diagnostics{fault.At(fault.StagePlan, fault.ModelWriter, name, message,
 					"give each emitter its own path")}
+			}
+			if pair, found := nested[c.Ref(def)]; found {
+				return fault.Diagnostics{pair.diagnostic(c.Ref(def), name)}
 			}
 			writers[target], emitters, names = c.Ref(def), append(emitters, c.Ref(def)), append(names, name)
 		}

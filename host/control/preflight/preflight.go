@@ -288,14 +288,22 @@ func (v *Validator) others(s planner.Step) (list []catalog.Catalog) {
 	return list
 }
 
-// checkWriters rejects an emitter whose target another emitter already writes. Concurrent commands
-// in two domains may both pass; the file lock then blocks the second emitter, and its status says
-// so.
+// checkWriters rejects an emitter whose target another emitter already writes, or that is part of a
+// nested output. Concurrent commands in two domains may both pass; for one target, the file lock then
+// blocks the second emitter, and its status says so.
 func (v *Validator) checkWriters(s planner.Step) (bad planner.Findings) {
 	others := sync.OnceValue(func() []catalog.Catalog { return v.others(s) })
+	nested := sync.OnceValue(func() map[ident.Ref]nestedOutput {
+		return nestedOutputs(append([]catalog.Catalog{s.After.Catalog}, others()...), v.FileRoot)
+	})
 	for operation, def := range s.Definitions {
 		e, emits := def.(*ast.CreateEmitter)
 		if !emits {
+			continue
+		}
+		ref := s.After.Catalog.Ref(e)
+		if pair, found := nested()[ref]; found {
+			bad = append(bad, planner.Finding{Operation: operation, Diagnostic: pair.diagnostic(ref, e.Sink.Where())})
 			continue
 		}
 		file := s.After.Catalog.Target(e)
@@ -308,7 +316,7 @@ func (v *Validator) checkWriters(s planner.Step) (bad planner.Findings) {
 			writers = slices.AppendSeq(slices.AppendSeq(writers, other.Writers(file)), other.Writers(alias))
 		}
 		for _, writer := range writers {
-			if writer != s.After.Catalog.Ref(e) {
+			if writer != ref {
 				d := fault.At(fault.StagePlan, fault.ModelWriter, e.Sink.Where(),
 					"EMITTER "+string(writer.Name)+" of domain "+string(writer.Domain)+" writes "+what+" already",
 					"give each emitter its own path")

@@ -135,6 +135,8 @@ func TestPartitionMistakes(t *testing.T) {
 		"FROM secrets TO FILE 'out' PARTITION BY (x)":           "cannot name a directory",
 		"FROM visits TO FILE 'loop' PARTITION BY (day)":         "cycle",
 		"FROM visits TO FILE 'p.nspl' PARTITION BY (day)":       "not a directory, which PARTITION BY needs",
+
+		"FROM visits TO FILE 'o/x' ENCODE CSV; CREATE EMITTER tree FROM visits TO FILE 'o' PARTITION BY (day)": "writes inside",
 	} {
 		done := run(t, t.TempDir(), program(config("http://127.0.0.1:1"), strings.Replace(visits, "'in'", "'loop/day=3/*.ndjson' FOLLOW", 1),
 			"CREATE SCHEMA hidden (x F64, pin STRING SENSITIVE)", "CREATE RELAY secrets SCHEMA hidden UNBRANCHED",
