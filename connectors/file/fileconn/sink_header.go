@@ -19,22 +19,27 @@ import (
 // maxHeaderBytes bounds the search for the header of an existing file.
 const maxHeaderBytes = 16 << 20
 
-// checkHeader returns a definitive error unless the file starts with a header that describes this
-// sink's rows, or has no content yet.
+// headerMismatch is the error for a file whose header describes other rows than the sink's.
+type headerMismatch struct{ problem string }
+
+func (e headerMismatch) Error() string {
+	return e.problem + "; move the file away or write to another path"
+}
+
+// checkHeader returns a definitive headerMismatch unless the file starts with a header that describes
+// this sink's rows, or has no content yet.
 func (s *sink) checkHeader(size int64) (empty bool, err error) {
 	if len(s.framer.Header) == 0 || size == 0 || s.tornFrom(size) == 0 {
 		return size == 0, nil
 	}
-	const remedy = "; move the file away or write to another path"
 	if s.framer.Kind == framing.Avro {
 		// The bytes include the compression codec and the sync marker, which new blocks must share.
 		if s.format == nil && !startsLike(s.file, s.framer.Header) {
-			return false, sdk.Definitive(errors.New(
-				"the file was written with another Avro schema or by another program" + remedy))
+			return false, sdk.Definitive(headerMismatch{"the file was written with another Avro schema or by another program"})
 		}
 		layout, err := s.readLayout(framing.Avro, size)
 		if err == nil && layout != nil && !bytes.Equal(layout, s.request.Format.Layout) {
-			err = sdk.Definitive(errors.New("the file was written with another Avro schema" + remedy))
+			err = sdk.Definitive(headerMismatch{"the file was written with another Avro schema"})
 		}
 		return layout == nil, err
 	}
@@ -51,8 +56,9 @@ func (s *sink) checkHeader(size int64) (empty bool, err error) {
 	sameName := func(a, b string) bool { return framing.FoldName(a) == framing.FoldName(b) }
 	if found.Delimiter != want.Delimiter || found.Windows1252 != want.Windows1252 ||
 		!slices.EqualFunc(found.Names, want.Names, sameName) {
-		return false, sdk.Definitive(fmt.Errorf("the file does not start with this emitter's header, %.200q, "+
-			"so appended rows would be misread"+remedy, s.request.Format.Layout))
+		return false, sdk.Definitive(headerMismatch{fmt.Sprintf(
+			"the file does not start with this emitter's header, %.200q, so appended rows would be misread",
+			s.request.Format.Layout)})
 	}
 	return false, nil
 }

@@ -6,11 +6,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/codec/framing"
@@ -47,8 +50,22 @@ type partitionedSink struct {
 	request   sdk.SinkRequest
 	framer    textstream.Framer
 	directory string
-	base      string  // the name of the file in each partition
-	open      []*sink // the least recently used is first
+	// base is the name of the file in each partition. Where that file has another header, as after a
+	// change of the schema, the name is alternative, which has a hash of the header.
+	base, alternative string
+	open              []*partitionFile // the least recently used is first
+	warned            sync.Once        // of the first use of alternative
+}
+
+// partitionFile is the sink of one partition's file.
+type partitionFile struct {
+	sink
+	directory string // relative to the root
+}
+
+// setBase chooses the name that the sink opens in its next Publish. The file must be closed.
+func (f *partitionFile) setBase(base string) {
+	f.request.Options[descriptor.Path] = path.Join(f.directory, base)
 }
 
 // Open implements sdk.Sink. It creates nothing.
@@ -59,7 +76,9 @@ func (s *partitionedSink) Open(_ context.Context, r sdk.SinkRequest) (err error)
 	if err != nil {
 		return err
 	}
-	s.base = fileroot.PartitionFile(s.directory, r.Options[descriptor.Subtask], descriptor.Extension(r.Format.Name))
+	subtask, extension := r.Options[descriptor.Subtask], descriptor.Extension(r.Format.Name)
+	s.base = fileroot.PartitionFile(s.directory, subtask, extension)
+	s.alternative = fileroot.PartitionFile(s.directory, fmt.Sprintf("%s-%016x", subtask, xxh3.Hash(s.framer.Header)), extension)
 	root, err := openRoot(r.Client, r.Environment)
 	if err != nil {
 		return err
@@ -79,17 +98,17 @@ func (s *partitionedSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.An
 	deadline := osclock.After(attemptTime)
 	var writes []partitionWrite
 	for directory, part := range p.ByPartition() {
-		writes = append(writes, partitionWrite{file: s.file(path.Join(s.directory, directory, s.base)), part: part})
+		writes = append(writes, partitionWrite{file: s.file(path.Join(s.directory, directory)), part: part})
 		if len(writes) < concurrentWrites {
 			continue
 		}
-		err = writeAll(ctx, writes, written)
+		err = s.writeAll(ctx, writes, written)
 		writes = writes[:0]
 		if err != nil || deadline.Left() <= 0 {
 			break
 		}
 	}
-	err = cmp.Or(err, writeAll(ctx, writes, written))
+	err = cmp.Or(err, s.writeAll(ctx, writes, written))
 	first := 0
 	for i := 0; i <= p.Len(); i++ {
 		answered := i < p.Len() && written[p.ID(i)]
@@ -109,19 +128,19 @@ func (s *partitionedSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.An
 
 // partitionWrite is the work on one file within an attempt.
 type partitionWrite struct {
-	file *sink
+	file *partitionFile
 	part sdk.Payloads
 	err  error
 }
 
 // writeAll writes to different files at once, so that their fsyncs overlap. It adds the IDs of the
 // durable payloads to written, and returns the first error.
-func writeAll(ctx context.Context, writes []partitionWrite, written map[uint64]bool) (err error) {
+func (s *partitionedSink) writeAll(ctx context.Context, writes []partitionWrite, written map[uint64]bool) (err error) {
 	var group sync.WaitGroup
 	for i := range writes {
 		w := &writes[i]
 		group.Go(func() {
-			w.err = w.file.Publish(ctx, w.part, new(sdk.Answers))
+			w.err = s.write(ctx, w.file, w.part)
 			w.file.buf, w.file.block = nil, nil // so that idle files hold no memory
 		})
 	}
@@ -139,10 +158,25 @@ func writeAll(ctx context.Context, writes []partitionWrite, written map[uint64]b
 	return err
 }
 
-// file returns the sink of a file, and makes it the most recently used. A new one opens its file in
+// write appends the payloads of one partition. It may run concurrently for different files.
+func (s *partitionedSink) write(ctx context.Context, file *partitionFile, part sdk.Payloads) error {
+	err := file.Publish(ctx, part, new(sdk.Answers))
+	if _, mismatch := errors.AsType[headerMismatch](err); !mismatch {
+		return err
+	}
+	s.warned.Do(func() {
+		logOf(s.request.Environment).Warn("files of some partitions have another header; writing new files beside them",
+			"path", s.directory, "name", s.alternative)
+	})
+	_ = file.Close() // nothing was written
+	file.setBase(s.alternative)
+	return file.Publish(ctx, part, new(sdk.Answers))
+}
+
+// file returns the file of a partition, and makes it the most recently used. A new one is opened in
 // its first Publish.
-func (s *partitionedSink) file(name string) *sink {
-	if i := slices.IndexFunc(s.open, func(f *sink) bool { return f.name == name }); i >= 0 {
+func (s *partitionedSink) file(directory string) *partitionFile {
+	if i := slices.IndexFunc(s.open, func(f *partitionFile) bool { return f.directory == directory }); i >= 0 {
 		file := s.open[i]
 		s.open = append(slices.Delete(s.open, i, i+1), file)
 		return file
@@ -151,9 +185,9 @@ func (s *partitionedSink) file(name string) *sink {
 		_ = s.open[0].Close() // all that it confirmed is fsynced
 		s.open = slices.Delete(s.open, 0, 1)
 	}
-	file := &sink{request: s.request, name: name}
+	file := &partitionFile{sink: sink{request: s.request}, directory: directory}
 	file.request.Options = maps.Clone(s.request.Options)
-	file.request.Options[descriptor.Path] = name
+	file.setBase(s.base)
 	s.open = append(s.open, file)
 	return file
 }

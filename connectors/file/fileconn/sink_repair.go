@@ -4,6 +4,7 @@ package fileconn
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
 )
@@ -33,9 +34,10 @@ func (s *sink) repair() error {
 	if err != nil {
 		return s.wrap(err)
 	}
-	empty, err := s.checkHeader(info.Size())
-	if err != nil {
-		return s.wrap(err)
+	// A file with another header is left alone, unless a killed sink has left a partial record in it.
+	empty, headerErr := s.checkHeader(info.Size())
+	if headerErr != nil && s.tornFrom(info.Size()) >= info.Size() {
+		return s.wrap(headerErr)
 	}
 	repair := s.repairLines
 	if s.format != nil {
@@ -44,7 +46,7 @@ func (s *sink) repair() error {
 		repair = s.repairRecords
 	}
 	size, err := repair(info.Size())
-	if err != nil {
+	if err := cmp.Or(headerErr, err); err != nil {
 		return s.wrap(err)
 	}
 	s.size, s.unsynced, s.doubted = size, 0, false

@@ -125,6 +125,27 @@ func TestDirectoriesSupplyOnlyMissingValues(t *testing.T) {
 	contains(t, done.Stderr, "that of its directory is not an integer")
 }
 
+func TestNewFieldStartsNewCSVFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	nodes.WriteFile(t, dir+"/out/day=1/part-0.csv", []byte("n\n0\n"))
+	nodes.WriteFile(t, dir+"/in", []byte(`{"n":1,"city":"a","day":1}`+"\n"+`{"n":2,"city":"b","day":2}`+"\n"))
+	for range 2 {
+		done := run(t, dir, program(config("http://127.0.0.1:1"), visits,
+			"CREATE EMITTER writer FROM visits TO FILE 'out' PARTITION BY (day) ENCODE CSV"))
+		contains(t, done.Stderr, "writing new files beside them")
+	}
+	names, err := filepath.Glob(dir + "/out/*/*.csv")
+	must(t, err)
+	var got []string
+	for _, name := range names {
+		got = append(got, string(nodes.ReadFile(t, name)))
+	}
+	if want := []string{"n,city\n1,a\n1,a\n", "n\n0\n", "n,city\n2,b\n2,b\n"}; !slices.Equal(got, want) {
+		t.Errorf("the files %q have %q", names, got)
+	}
+}
+
 func TestPartitionMistakes(t *testing.T) {
 	t.Parallel()
 	for clause, want := range map[string]string{
