@@ -110,6 +110,9 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 			text = strings.TrimSuffix(text, "/")
 		}
 		if problem := relativePath(text, root); problem != "" && side.File && o.Name == descriptor.Path {
+			if !sink && problem == namesNoFile {
+				hint = "read the files of a directory with a glob, such as '" + path.Join(text, "**/*") + "'"
+			}
 			n.r.at(fault.StageCheck, fault.ModelPath, given.Value.Span, "the path of "+owner+" "+problem, hint)
 			return ""
 		}
@@ -266,6 +269,9 @@ func rootFolder(v *ast.Literal) string {
 	return pathProblem(v.Text)
 }
 
+// namesNoFile is the problem of a path that can only be a directory.
+const namesNoFile = "must name a file"
+
 // relativePath says what is wrong with the PATH of a file below a client's root; empty when it is good.
 func relativePath(text, root string) string {
 	switch {
@@ -274,7 +280,7 @@ func relativePath(text, root string) string {
 	case strings.HasPrefix(text, "/"):
 		return "must be relative to " + root
 	case strings.HasSuffix(text, "/") || path.Clean(text) == ".":
-		return "must name a file"
+		return namesNoFile
 	default:
 		return pathProblem(text)
 	}
