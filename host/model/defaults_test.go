@@ -55,7 +55,7 @@ func TestDefaultsOfPartitionedOutput(t *testing.T) {
 		{"STDIN", partitioned, 10_000, true, 10 * time.Second},
 	} {
 		text := head + "CREATE INGESTOR i FROM " + c.source + " DECODE JSON TO a; CREATE " + c.emitter
-		got, faults := model.Check("farm", nil, statements(t, text))
+		got, faults := model.Check("farm", nil, nspltest.Parse[ast.Statement](t, text))
 		if len(faults) > 0 || len(got.Warnings) > 0 {
 			t.Fatal(text, faults, got.Warnings)
 		}
