@@ -39,6 +39,14 @@ const (
 	KindNode         Kind = 29 // a cluster node, for SHOW and faults; not a definition
 	KindConnector    Kind = 30 // for LIST; not a definition
 	KindWireCSV      Kind = 31
+	KindTable        Kind = 32
+	KindView         Kind = 33
+	KindAggregator   Kind = 34
+	KindJoiner       Kind = 35
+	KindRanker       Kind = 36
+	KindExpander     Kind = 37
+	KindExpirer      Kind = 38
+	KindResultTable  Kind = 39
 )
 
 // role groups the kinds that code treats alike.
@@ -89,6 +97,14 @@ var kinds = [256]struct {
 	KindNode:         {"NODE", notDefined},
 	KindConnector:    {"CONNECTOR", notDefined},
 	KindWireCSV:      {"WIRE CSV SCHEMA", wireSchema},
+	KindTable:        {"TABLE", declaration},
+	KindView:         {"VIEW", declaration},
+	KindAggregator:   {"AGGREGATOR", operator},
+	KindJoiner:       {"JOINER", operator},
+	KindRanker:       {"RANKER", operator},
+	KindExpander:     {"EXPANDER", operator},
+	KindExpirer:      {"EXPIRER", operator},
+	KindResultTable:  {"RESULT TABLE", operator},
 }
 
 // String is the kind as NSPL writes it, for example `WIRE JSON SCHEMA`.

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fault
+
+// Codes of SQL tables, views and queries.
+const (
+	SQLUnsupported Code = "sql.unsupported"
+	SQLName        Code = "sql.name"
+	SQLType        Code = "sql.type"
+	SQLGrouping    Code = "sql.grouping"
+	SQLVolatile    Code = "sql.volatile"
+	SQLUpdating    Code = "sql.updating"
+	SQLLimit       Code = "sql.limit"
+	SQLOwned       Code = "sql.owned"
+	SQLUnbounded   Code = "sql.unbounded"
+	SQLHistory     Code = "sql.history"
+)
+
+func sqlCodes() []Entry {
+	return []Entry{
+		{SQLUnsupported, ClassUser, RetryNever, "A query uses a construct that is not supported.", ""},
+		{SQLName, ClassUser, RetryNever, "A name in a query is unknown, ambiguous or repeated.", ""},
+		{SQLType, ClassUser, RetryNever, "An operator or function does not accept these arguments.", ""},
+		{SQLGrouping, ClassUser, RetryNever, "A column is neither grouped nor aggregated.",
+			"add it to GROUP BY, or write GROUP BY ALL"},
+		{SQLVolatile, ClassUser, RetryNever, "A volatile expression is applied to rows that can be retracted.",
+			"compute it in a subquery, before grouping, ranking or joining"},
+		{SQLUpdating, ClassUser, RetryNever, "This reader cannot apply the changes of an updating view.", ""},
+		{SQLLimit, ClassUser, RetryNever, "A query exceeds a limit on its size.", ""},
+		{SQLOwned, ClassUser, RetryNever, "The object belongs to a table or view.", "change or drop the table or view"},
+		{SQLUnbounded, ClassUser, RetryNever, "A warning: the state of a view grows without bound.",
+			"group or join by a window, or keep recent rows with WHERE ts > now() - INTERVAL '1' DAY"},
+		{SQLHistory, ClassUser, RetryNever, "A warning: a view does not cover the earlier rows of a table.", ""},
+	}
+}

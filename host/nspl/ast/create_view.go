@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// The fields that SQL adds to rows.
+const (
+	// WeightField is the I64 number of copies that a row inserts. It is negative for a retraction.
+	WeightField ident.Name = "_weight"
+	// OpField is "insert", "update" or "delete" in the relay of an updating view.
+	OpField ident.Name = "_op"
+	// CopyField numbers the equal rows of an updating view without a key, from 1.
+	CopyField ident.Name = "_copy"
+	// ItemField is the element of the list that an expander unnests.
+	ItemField ident.Name = "_item"
+)
+
+// CreateTable is `CREATE TABLE name [PARALLELISM n] (columns [, watermark]) FROM source DECODE coding`.
+type CreateTable struct {
+	Create
+	Parallelism Parallelism
+	Columns     []TableColumn
+	// Watermark is nil if the table has no event time.
+	Watermark *Watermark
+	Source    Source
+	Decode    Coding
+}
+
+// TableColumn is `Name Type [NOT NULL] [SENSITIVE] [AS Computed]`. A computed column may omit its type.
+type TableColumn struct {
+	Node
+	Name SQLName
+	Type types.Type
+	// Date reports that the type was written as DATE, which is a DATETIME at midnight UTC.
+	Date      bool
+	NotNull   bool
+	Sensitive bool
+	Computed  *SQLExpr
+}
+
+// Watermark is `WATERMARK FOR Column AS Column [- Delay]`. Delay is nil if omitted.
+type Watermark struct {
+	Node
+	Column SQLName
+	Delay  *SQLExpr
+}
+
+// CreateView is `CREATE [MATERIALIZED] VIEW name [PARALLELISM n] [PRIMARY KEY (Key)] AS Query`.
+type CreateView struct {
+	Create
+	Materialized bool
+	Parallelism  Parallelism
+	Key          []SQLName
+	Query        *Query
+}
+
+// QueryStatement is a query that stands alone. A server answers it from the rows of a view.
+type QueryStatement struct {
+	Node
+	Query *Query
+}
+
+func (*QueryStatement) statement() {}
+
+// DefKind returns KindTable.
+func (*CreateTable) DefKind() ident.Kind { return ident.KindTable }
+
+// References returns nil. The generated definitions name what the table needs.
+func (*CreateTable) References() []Reference { return nil }
+
+// DefKind returns KindView.
+func (*CreateView) DefKind() ident.Kind { return ident.KindView }
+
+// References returns nil. The generated definitions name what the view needs.
+func (*CreateView) References() []Reference { return nil }

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sql
+
+import (
+	"iter"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Environment is what the compiler knows about the domain. Only Catalog is required.
+type Environment struct {
+	Catalog Catalog
+	// Generation is part of the names of private definitions, as the 1 in totals__1_3.
+	Generation int
+	// Replay reports whether the view needs its own ingestor for a table, because the table's ingestor has
+	// already read some rows.
+	Replay func(table ident.Name) bool
+	// Endless reports whether the sources of a relay may never finish.
+	Endless func(relay ident.Name) bool
+	// Sorted means that the caller sorts the final rows by Plan.Order, so that ORDER BY needs no LIMIT.
+	Sorted bool
+	// Extend adds the domain's user functions and hash maps to a scope.
+	Extend func(expr.Scope) expr.Scope
+}
+
+// Plan is a compiled view.
+type Plan struct {
+	// Definitions implement the view. Their defaults are not filled in. They include a relay with the
+	// view's name, and its schema.
+	Definitions []ast.Definition
+	// Columns are the selected columns, without _op and _copy.
+	Columns []Column
+	// Updating reports whether the view can retract rows. Key then lists the fields that identify a row.
+	Updating bool
+	Key      []ident.Name
+	// Order is the outermost ORDER BY, if Environment.Sorted is set.
+	Order []SortField
+	// Reads lists the tables, views and relays that the query depends on, also through other views.
+	Reads []ident.Ref
+	// Expressions has the SQL text of what the generated operators compute, by operator and output field.
+	// The empty field stands for the operator's condition.
+	Expressions map[ident.Name]map[ident.Name]string
+}
+
+// Column is a column of a view.
+type Column struct {
+	// Name is its spelling in SQL and in output, and Field its name in the relay.
+	Name  string
+	Field ident.Name
+	// Hidden marks a column that exists only for Plan.Order.
+	Hidden bool
+}
+
+// SortField is one key of ORDER BY.
+type SortField struct {
+	Field      ident.Name
+	Descending bool
+	NullsFirst bool
+}
+
+// Catalog holds the definitions of a domain.
+type Catalog interface {
+	// Find returns a definition, or nil.
+	Find(ident.Ref) ast.Definition
+	// OfKind yields the definitions of a kind.
+	OfKind(ident.Kind) iter.Seq[ast.Definition]
+}
