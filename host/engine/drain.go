@@ -206,7 +206,8 @@ func (x *execution) outstanding() string {
 		unsettled, moving[ident.KindIngestor], buffered, waiting)
 	for _, k := range ast.Kinds {
 		words := strings.Fields(k.Noun())
-		if k.Kind != ident.KindIngestor {
+		// The many kinds that SQL generates follow the emitter, and are listed only if they are busy.
+		if k.Kind != ident.KindIngestor && (k.Kind <= ident.KindEmitter || moving[k.Kind] > 0) {
 			text += fmt.Sprintf(" %ss_busy=%d", words[len(words)-1], moving[k.Kind])
 		}
 	}

@@ -103,6 +103,8 @@ func (x *expansion) firstInput() ast.Ident {
 	switch def := x.def.(type) {
 	case *ast.CreateCorrelator:
 		return def.Left.From[0].Relay
+	case *ast.CreateJoiner:
+		return def.Left.From[0].Relay
 	case *ast.CreateGenerator:
 		return def.Relay
 	}

@@ -124,6 +124,68 @@ var Kinds = indexed([]*Kind{
 			onGeneral,
 		},
 	},
+	{
+		Kind: ident.KindAggregator, Tree: &CreateAggregator{}, Inputs: OwnBranch, Routes: SetRoutes,
+		State: StoresRows,
+		Clauses: []Clause{
+			from,
+			{Words: "GROUP BY", Field: "GroupBy", Optional: true, Level: EntityPause, Resets: true},
+			{Words: "COMPUTE", Field: "Compute", Optional: true, Level: EntityPause, Resets: true},
+			closeAt, lateness, branch, routes,
+		},
+	},
+	{
+		Kind: ident.KindJoiner, Tree: &CreateJoiner{}, Inputs: OwnBranch, Routes: SetRoutes,
+		State: StoresRows,
+		Clauses: []Clause{
+			{Words: "LEFT", Field: "Left", Rewired: EntityPause, Verbs: []Verb{SetAttached, SetDetached}},
+			{Words: "RIGHT", Field: "Right", Rewired: EntityPause},
+			{Words: "TYPE", Field: "Type", Level: EntityPause, Resets: true},
+			{Words: "ON", Field: "On", Level: EntityPause, Resets: true},
+			{Words: "TIMES", Field: "Times", Optional: true, Level: EntityPause, Resets: true},
+			lateness, branch, routes,
+		},
+	},
+	{
+		Kind: ident.KindRanker, Tree: &CreateRanker{}, Inputs: OwnBranch, Routes: SetRoutes,
+		State: StoresRows,
+		Clauses: []Clause{
+			from,
+			{Words: "PARTITION BY", Field: "PartitionBy", Optional: true, Level: EntityPause, Resets: true},
+			{Words: "ORDER BY", Field: "OrderBy", Optional: true, Level: EntityPause, Resets: true},
+			{Words: "COMPUTE", Field: "Compute", Level: EntityPause, Resets: true},
+			{Words: "LIMIT", Field: "Limit", Optional: true, Level: EntityPause, Resets: true},
+			closeAt, lateness, branch, routes,
+		},
+	},
+	{
+		Kind: ident.KindExpander, Tree: &CreateExpander{}, Inputs: OwnBranch, Routes: SetRoutes,
+		State: StoresRows,
+		Clauses: []Clause{
+			from,
+			{Words: "UNNEST", Field: "Unnest", Optional: true, Level: EntityPause, Resets: true},
+			branch, routes,
+		},
+	},
+	{
+		Kind: ident.KindExpirer, Tree: &CreateExpirer{}, Inputs: OwnBranch, Routes: SetRoutes,
+		State: StoresRows,
+		Clauses: []Clause{
+			from,
+			{Words: "UNTIL", Field: "Until", Level: EntityPause, Resets: true},
+			branch, routes,
+		},
+	},
+	{
+		Kind: ident.KindResultTable, Tree: &CreateResultTable{}, Inputs: OwnBranch, Routes: SetRoutes,
+		State: StoresRows,
+		Clauses: []Clause{
+			from,
+			{Words: "KEY", Field: "Key", Optional: true, Level: EntityPause, Resets: true},
+			{Words: "NUMBER COPIES", Field: "NumberCopies", Optional: true, Level: EntityPause, Resets: true},
+			branch, routes,
+		},
+	},
 })
 
 // The clauses that several kinds have.
@@ -137,6 +199,9 @@ var (
 	maxTime   = Clause{Words: "MAX TIME", Field: "MaxTime", Verbs: []Verb{SetMaxTime}}
 	routes    = Clause{Field: "Routes", Rewired: EntityPause, Verbs: []Verb{AddRoute, DropRoute, ReplaceRoute}}
 	onGeneral = Clause{Field: "OnGeneral", Level: EntityPause, Verbs: []Verb{SetGeneralError}}
+
+	closeAt  = Clause{Words: "CLOSE AT", Field: "CloseAt", Optional: true, Level: EntityPause, Resets: true}
+	lateness = Clause{Words: "ALLOWED LATENESS", Field: "Lateness", Optional: true}
 
 	parallelism = Clause{Field: "Parallelism", Level: DomainPause, Verbs: []Verb{SetParallelism}}
 )

@@ -58,6 +58,16 @@ func WalkClause(value any, visit func(Expr) bool) {
 		Walk(*v, visit)
 	case *[]Expr:
 		walkAll(visit, *v...)
+	case *Calls:
+		walkAll(visit, *v...)
+	case *[]OrderKey:
+		for _, key := range *v {
+			Walk(key.Field, visit)
+		}
+	case **JoinTimes:
+		if *v != nil {
+			walkAll(visit, (*v).Left, (*v).Right)
+		}
 	case **Timestamp:
 		if *v != nil {
 			Walk((*v).Expr, visit)

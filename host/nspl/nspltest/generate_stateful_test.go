@@ -17,6 +17,28 @@ func statefulClause(t *rapid.T, value any) {
 		*v = duration(t)
 	case *[]ast.Expr:
 		*v = keys(t)
+	case **ast.Duration:
+		*v = new(duration(t))
+	case **ast.Uint:
+		*v = new(count(t))
+	case *bool:
+		*v = true
+	case *ast.Calls:
+		*v = append(keys(t), &ast.Call{Name: ast.Ident{Name: ast.DistinctFunction}, Args: keys(t)[:1]})
+	case *[]ast.OrderKey:
+		for _, x := range keys(t) {
+			*v = append(*v, ast.OrderKey{
+				Field: x, Descending: rapid.Bool().Draw(t, "descending"), NullsFirst: rapid.Bool().Draw(t, "nulls"),
+			})
+		}
+	case *ast.JoinType:
+		*v = ast.JoinType(rapid.IntRange(0, 3).Draw(t, "type"))
+	case **ast.JoinTimes:
+		forms := []ast.JoinTimes{{Low: -5, High: 7}, {AsOf: true}, {AsOf: true, Strict: true}}
+		times := rapid.SampledFrom(forms).Draw(t, "times")
+		times.Left = &ast.Path{Scope: ast.ScopeLeft, Field: name(t)}
+		times.Right = &ast.Path{Scope: ast.ScopeRight, Field: name(t)}
+		*v = &times
 	case *ast.Dependencies:
 		*v = rapid.SliceOfN(rapid.Custom(dependency), 0, 2).Draw(t, "dependencies")
 	case *ast.WindowShape:

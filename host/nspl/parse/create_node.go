@@ -76,6 +76,20 @@ func (p *parser) clause(k *ast.Kind, c ast.Clause, def ast.Definition) {
 		*v = p.duration(c.Words)
 	case *[]ast.Expr:
 		*v = p.exprs()
+	case **ast.Duration:
+		*v = new(p.durationOrZero())
+	case **ast.Uint:
+		*v = new(p.number())
+	case *bool:
+		*v = true
+	case *ast.Calls:
+		*v = p.computeCalls()
+	case *[]ast.OrderKey:
+		*v = p.rankerOrder()
+	case *ast.JoinType:
+		*v = choose(p, joinerTypes)
+	case **ast.JoinTimes:
+		*v = p.joinTimes()
 	case *ast.Dependencies:
 		*v = p.dependencies()
 	case *ast.WindowShape:

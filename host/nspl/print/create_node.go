@@ -3,6 +3,7 @@
 package print
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -60,7 +61,29 @@ func (p *printer) clause(k *ast.Kind, words string, value any) {
 	case *ast.Duration:
 		p.line(2, words+v.Text)
 	case *[]ast.Expr:
-		p.list(2, strings.TrimSpace(words), exprs(*v))
+		p.clauseList(words, exprs(*v))
+	case *ast.Calls:
+		p.clauseList(words, computeCalls(*v))
+	case *[]ast.OrderKey:
+		p.clauseList(words, rankerOrder(*v))
+	case **ast.Duration:
+		if *v != nil {
+			p.line(2, words+(*v).Text)
+		}
+	case **ast.Uint:
+		if *v != nil {
+			p.clause(k, words, *v)
+		}
+	case *bool:
+		if *v {
+			p.line(2, cmp.Or(strings.TrimSpace(words), "yes"))
+		}
+	case *ast.JoinType:
+		p.line(2, words+v.String())
+	case **ast.JoinTimes:
+		if *v != nil {
+			p.line(2, words+joinTimes(*v))
+		}
 	case *ast.Dependencies:
 		p.dependencies(*v)
 	case *ast.WindowShape:

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+// This file has the operators to which SQL compiles. Their operands are expressions, so that they are
+// walked and renamed like any other, but the model accepts only input fields. Omitted clauses are nil.
+
+// CreateAggregator is `CREATE AGGREGATOR name inputs [GROUP BY GroupBy] [COMPUTE Compute]
+// [CLOSE AT CloseAt ALLOWED LATENESS Lateness] branch routes`.
+type CreateAggregator struct {
+	CreateProcessor
+	GroupBy  []Expr
+	Compute  Calls
+	CloseAt  Expr
+	Lateness *Duration
+}
+
+// Calls is the list after COMPUTE.
+type Calls []Expr
+
+// DistinctFunction wraps an aggregate in Calls that sees each value once: `distinct(sum(f))`.
+const DistinctFunction = "distinct"
+
+// CreateRanker is `CREATE RANKER name inputs [PARTITION BY PartitionBy] [ORDER BY OrderBy] COMPUTE Compute
+// [LIMIT Limit] [CLOSE AT CloseAt ALLOWED LATENESS Lateness] branch routes`.
+type CreateRanker struct {
+	CreateProcessor
+	PartitionBy []Expr
+	OrderBy     []OrderKey
+	Compute     Calls
+	Limit       *Uint
+	CloseAt     Expr
+	Lateness    *Duration
+}
+
+// OrderKey is `Field [DESC] [NULLS FIRST]`.
+type OrderKey struct {
+	Field      Expr
+	Descending bool
+	NullsFirst bool
+}
+
+// CreateJoiner is `CREATE JOINER name LEFT inputs RIGHT inputs TYPE Type ON On [TIMES Times]
+// [ALLOWED LATENESS Lateness] branch routes`. The embedded Inputs are unused.
+type CreateJoiner struct {
+	CreateProcessor
+	Left, Right Inputs
+	Type        JoinType
+	On          Expr
+	Times       *JoinTimes
+	Lateness    *Duration
+}
+
+// JoinTimes is `Left, Right (FROM Low TO High | ASOF [STRICT])`.
+type JoinTimes struct {
+	Node
+	// Left and Right are a field of each side, with ScopeLeft and ScopeRight.
+	Left, Right *Path
+	// Low and High are the inclusive bounds of Right minus Left, in nanoseconds.
+	Low, High    int64
+	AsOf, Strict bool
+}
+
+// CreateExpander is `CREATE EXPANDER name inputs [UNNEST Unnest] branch routes`.
+type CreateExpander struct {
+	CreateProcessor
+	Unnest Expr
+}
+
+// CreateExpirer is `CREATE EXPIRER name inputs UNTIL Until branch routes`.
+type CreateExpirer struct {
+	CreateProcessor
+	Until Expr
+}
+
+// CreateResultTable is `CREATE RESULT TABLE name inputs [KEY Key] [NUMBER COPIES] branch routes`.
+type CreateResultTable struct {
+	CreateProcessor
+	Key          []Expr
+	NumberCopies bool
+}
+
+// References returns the objects that the definition names.
+func (c *CreateAggregator) References() []Reference { return nodeReferences(c) }
+
+// References returns the objects that the definition names.
+func (c *CreateRanker) References() []Reference { return nodeReferences(c) }
+
+// References returns the objects that the definition names.
+func (c *CreateJoiner) References() []Reference { return nodeReferences(c) }
+
+// References returns the objects that the definition names.
+func (c *CreateExpander) References() []Reference { return nodeReferences(c) }
+
+// References returns the objects that the definition names.
+func (c *CreateExpirer) References() []Reference { return nodeReferences(c) }
+
+// References returns the objects that the definition names.
+func (c *CreateResultTable) References() []Reference { return nodeReferences(c) }
