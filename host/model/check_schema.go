@@ -3,6 +3,7 @@
 package model
 
 import (
+	"cmp"
 	"math"
 	"strconv"
 
@@ -20,16 +21,20 @@ func (b *builder) schema(r *report, e *entry) {
 	}
 	fields := make([]types.Field, 0, len(def.Fields))
 	seen := make(map[ident.Name]bool, len(def.Fields))
+	external := make(map[string]bool, len(def.Fields))
 	storageNames := storageInfoOf(def).Fields
 	for _, f := range def.Fields {
+		name := cmp.Or(f.ExternalName, string(f.Name.Name))
 		if seen[f.Name.Name] {
 			r.check(fault.ModelDuplicate, f.Name.Span, "field "+string(f.Name.Name)+" is declared twice")
+		} else if external[name] {
+			r.check(fault.ModelDuplicate, f.Name.Span, "two fields are named "+strconv.Quote(name))
 		}
-		seen[f.Name.Name] = true
+		seen[f.Name.Name], external[name] = true, true
 		checkBounds(r, f.Type, f)
 		fields = append(fields, types.Field{
 			Name: f.Name.Name, Type: f.Type, Optional: f.Optional, Sensitive: f.Sensitive,
-			StorageName: storageNames[f.Name.Name],
+			StorageName: storageNames[f.Name.Name], ExternalName: f.ExternalName,
 		})
 	}
 	if !r.failed {

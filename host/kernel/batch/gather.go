@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/internal/simd"
 )
 
@@ -136,6 +137,11 @@ func gatherFixed(c int, pieces []Piece, rows, width int, alloc memory.Allocator)
 
 func copyFixed(dst, src []byte, rows []uint32, width int) int {
 	switch width {
+	case decimal.Size:
+		d, s := decimal.View(dst), decimal.View(src)
+		for i, r := range rows {
+			d[i] = s[r]
+		}
 	case 8:
 		d, s := arrow.Int64Traits.CastFromBytes(dst), arrow.Int64Traits.CastFromBytes(src)
 		for i, r := range rows {

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/internal/simd"
@@ -87,6 +88,8 @@ func pickColumn(t arrow.DataType, from []arrow.Array, picks []Pick, alloc memory
 		buffers[1] = pickFixed[uint16](from, picks, 2, alloc)
 	case 32:
 		buffers[1] = pickFixed[uint32](from, picks, 4, alloc)
+	case 128:
+		buffers[1] = pickFixed[decimal128.Num](from, picks, 16, alloc)
 	default:
 		buffers[1] = pickFixed[uint64](from, picks, 8, alloc)
 	}
@@ -95,7 +98,7 @@ func pickColumn(t arrow.DataType, from []arrow.Array, picks []Pick, alloc memory
 
 // bitWidth is the size of a value of a scalar type, 0 for text and bytes.
 func bitWidth(t arrow.DataType) int {
-	if w, ok := t.(arrow.FixedWidthDataType); ok && w.BitWidth() <= 64 {
+	if w, ok := t.(arrow.FixedWidthDataType); ok && w.BitWidth() <= 128 {
 		return w.BitWidth()
 	}
 	if t.ID() != arrow.STRING && t.ID() != arrow.BINARY {
@@ -122,7 +125,7 @@ func newBitmap(rows int, alloc memory.Allocator) *memory.Buffer {
 	return b
 }
 
-func pickFixed[T uint8 | uint16 | uint32 | uint64](from []arrow.Array, picks []Pick, width int, alloc memory.Allocator) *memory.Buffer {
+func pickFixed[T arrow.FixedWidthType](from []arrow.Array, picks []Pick, width int, alloc memory.Allocator) *memory.Buffer {
 	src := make([][]T, len(from))
 	for i, a := range from {
 		src[i] = arrow.GetValues[T](a.Data(), 1)

@@ -19,7 +19,8 @@ func AppendMaskedJSON(dst []byte, schema *types.Schema, columns []arrow.Array, r
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst = append(appendQuoted(dst, string(f.Name)), ':'); f.Sensitive {
+		dst = append(appendQuoted(dst, f.External()), ':')
+		if f.Sensitive {
 			dst = append(dst, `"<masked>"`...)
 		} else {
 			dst = appendAnyValue(dst, columns[i], row)

@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -130,6 +131,8 @@ func appendValue(dst []byte, column arrow.Array, row int) []byte {
 		return appendFloat(dst, c.Value(row), 64)
 	case *array.Float32:
 		return appendFloat(dst, float64(c.Value(row)), 32)
+	case *array.Decimal128:
+		return decimal.AppendRow(dst, c.Data(), row)
 	case *array.Timestamp:
 		return appendInstant(dst, int64(c.Value(row)))
 	default:

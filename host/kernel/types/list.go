@@ -35,11 +35,14 @@ func (t Type) Item() Type {
 }
 
 // Leaf returns the scalar type at the bottom of a list, or t's own if it is a scalar.
-func (t Type) Leaf() Scalar {
+func (t Type) Leaf() Scalar { return t.LeafType().Scalar }
+
+// LeafType is Leaf with the parameters of the type.
+func (t Type) LeafType() Type {
 	for t.Elem != nil {
 		t = *t.Elem
 	}
-	return t.Scalar
+	return t
 }
 
 // Depth returns the number of list levels, 0 for a scalar.

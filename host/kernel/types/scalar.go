@@ -31,6 +31,7 @@ const (
 	Datetime Scalar = 14
 	Array    Scalar = 15
 	Vec      Scalar = 16
+	Decimal  Scalar = 17
 )
 
 // traits is a set of properties of a type.
@@ -79,13 +80,14 @@ var properties = [256]struct {
 	Datetime: {"DATETIME", "", scalar | ordered, 8, TimestampNS},
 	Array:    {name: "ARRAY"},
 	Vec:      {name: "VEC", size: 4},
+	Decimal:  {name: "DECIMAL", traits: scalar | ordered, size: 16},
 }
 
-// All lists every type, and Scalars those without elements or members, in the order of their numbers.
-// Neither may be modified.
+// All lists every type, and Scalars those without parameters, elements or members, in the order of
+// their numbers. Neither may be modified.
 var (
 	All     = matching(func(s Scalar) bool { return properties[s].name != "" })
-	Scalars = matching(func(s Scalar) bool { return s.is(scalar) })
+	Scalars = matching(func(s Scalar) bool { return s.Arrow() != nil })
 )
 
 func matching(test func(Scalar) bool) (list []Scalar) {
@@ -103,7 +105,7 @@ func (s Scalar) is(t traits) bool { return properties[s].traits&t != 0 }
 // String is the short NSPL spelling.
 func (s Scalar) String() string { return cmp.Or(properties[s].name, "INVALID") }
 
-// ParseScalar reads an upper-case type word, long spellings included. ARRAY and VEC are not scalars.
+// ParseScalar reads an upper-case type word, long spellings included. It knows only Scalars.
 func ParseScalar(word string) (Scalar, bool) {
 	for _, s := range Scalars {
 		if p := &properties[s]; word == p.name || word == p.alias && word != "" {
@@ -122,7 +124,7 @@ func (s Scalar) Signed() bool { return s.is(signed) }
 // Float reports whether s is F32 or F64.
 func (s Scalar) Float() bool { return s.is(float) }
 
-// Numeric reports whether s is an integer or a float.
+// Numeric reports whether s is an integer or a float. A DECIMAL is neither.
 func (s Scalar) Numeric() bool { return s.is(integer | float) }
 
 // Ordered reports whether `<`, `<=`, `>` and `>=` are defined on s.
@@ -136,5 +138,5 @@ func (s Scalar) Bits() int {
 	return 8 * properties[s].size
 }
 
-// Arrow returns the Arrow type of a scalar column, and nil for ARRAY, VEC and Invalid.
+// Arrow returns the Arrow type of one of Scalars, and nil for other types; see Type.Arrow.
 func (s Scalar) Arrow() arrow.DataType { return properties[s].arrow }

@@ -21,7 +21,13 @@ type Field struct {
 	Sensitive bool
 	// StorageName stands for the field in stored state, and survives a rename. It is empty if it equals Name.
 	StorageName ident.Name
+	// ExternalName is the exact name of the field in payloads and tables, such as "Unit Price". It is empty
+	// if the field has no NAMED clause, and is no part of a fingerprint.
+	ExternalName string
 }
+
+// External returns ExternalName, or Name if there is none.
+func (f Field) External() string { return cmp.Or(f.ExternalName, string(f.Name)) }
 
 // StoredAs returns the storage name.
 func (f Field) StoredAs() ident.Name { return cmp.Or(f.StorageName, f.Name) }

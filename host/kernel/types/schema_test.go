@@ -21,6 +21,8 @@ func anyType(t *rapid.T, depth int) Type {
 	case Vec:
 		elem := anyType(t, depth-1)
 		return Type{Scalar: Vec, Elem: &elem}
+	case Decimal:
+		return DecimalOf(rapid.IntRange(2, 3).Draw(t, "precision"), rapid.IntRange(0, 2).Draw(t, "scale"))
 	default:
 		return Of(kind)
 	}
@@ -43,22 +45,21 @@ func TestTypeEqualityFollowsItsText(t *testing.T) {
 }
 
 func TestTypeParameters(t *testing.T) {
-	// No type has parameters yet, so existing scalars stand in for DECIMAL and a composite type.
-	fixed := func(precision, scale uint8) Type { return Type{Scalar: I64, Precision: precision, Scale: scale} }
+	// No type has members yet, so BYTES stands in for a composite type.
 	composite := func(fields ...Field) Type { return Type{Scalar: Bytes, Members: NewSchema("members", fields)} }
 	build := func() map[string]Type {
 		a, b := Field{Name: "a", Type: Of(I64)}, Field{Name: "b", Type: Of(I64)}
 		return map[string]Type{
-			"I64": Of(I64), "I64(9, 2)": fixed(9, 2), "I64(9, 0)": fixed(9, 0), "I64(10, 2)": fixed(10, 2),
-			"VEC<I64(9, 2)>": VecOf(fixed(9, 2)), "VEC<I64(9, 0)>": VecOf(fixed(9, 0)),
-			"BYTES":                 Of(Bytes),
-			"BYTES(a I64)":          composite(a),
-			"BYTES(b I64)":          composite(b),
-			"BYTES(a I64, b I64)":   composite(a, b),
-			"BYTES(b I64, a I64)":   composite(b, a),
-			"BYTES(a I64 OPTIONAL)": composite(Field{Name: "a", Type: Of(I64), Optional: true}),
-			"BYTES(a I64(9, 2))":    composite(Field{Name: "a", Type: fixed(9, 2)}),
-			"BYTES(a BYTES(b I64))": composite(Field{Name: "a", Type: composite(b)}),
+			"I64": Of(I64), "DECIMAL(9, 2)": DecimalOf(9, 2), "DECIMAL(9, 0)": DecimalOf(9, 0), "DECIMAL(10, 2)": DecimalOf(10, 2),
+			"VEC<DECIMAL(9, 2)>": VecOf(DecimalOf(9, 2)), "VEC<DECIMAL(9, 0)>": VecOf(DecimalOf(9, 0)),
+			"BYTES":                  Of(Bytes),
+			"BYTES(a I64)":           composite(a),
+			"BYTES(b I64)":           composite(b),
+			"BYTES(a I64, b I64)":    composite(a, b),
+			"BYTES(b I64, a I64)":    composite(b, a),
+			"BYTES(a I64 OPTIONAL)":  composite(Field{Name: "a", Type: Of(I64), Optional: true}),
+			"BYTES(a DECIMAL(9, 2))": composite(Field{Name: "a", Type: DecimalOf(9, 2)}),
+			"BYTES(a BYTES(b I64))":  composite(Field{Name: "a", Type: composite(b)}),
 		}
 	}
 	for text, typ := range build() {

@@ -13,7 +13,7 @@ import (
 // Type is a complete NSPL type. Compare types with Equal.
 type Type struct {
 	Scalar Scalar
-	// Precision and Scale are the parameters of a fixed-point number: its digits, and those of them that
+	// Precision and Scale are the parameters of a DECIMAL: its digits, and those of them that
 	// follow the point. They are zero for other types.
 	Precision, Scale uint8 `shape:"omitzero"`
 	// Elem is the element of an ARRAY or VEC.
@@ -26,6 +26,15 @@ type Type struct {
 
 // Of is the type of a scalar.
 func Of(s Scalar) Type { return Type{Scalar: s} }
+
+// DecimalOf returns DECIMAL(precision, scale). The precision must be from 1 to 38, and the scale from 0
+// to the precision.
+func DecimalOf(precision, scale int) Type {
+	return Type{Scalar: Decimal, Precision: uint8(precision), Scale: uint8(scale)}
+}
+
+// Digits returns Precision and Scale as ints.
+func (t Type) Digits() (precision, scale int) { return int(t.Precision), int(t.Scale) }
 
 // IsScalar reports whether t is a valid type without elements or members.
 func (t Type) IsScalar() bool { return t.Scalar.is(scalar) }
@@ -78,6 +87,8 @@ func (t Type) Arrow() arrow.DataType {
 		return inner
 	case Vec:
 		return arrow.ListOfField(arrow.Field{Name: "item", Type: t.Elem.Arrow()})
+	case Decimal:
+		return &arrow.Decimal128Type{Precision: int32(t.Precision), Scale: int32(t.Scale)}
 	default: // a scalar has its Arrow type in the table
 		return t.Scalar.Arrow()
 	}

@@ -22,6 +22,8 @@ type FieldDecl struct {
 	TypeSpan  fault.Span
 	Optional  bool
 	Sensitive bool
+	// ExternalName is the text after NAMED, or empty.
+	ExternalName string `shape:"omitzero"`
 }
 
 // DefKind is KindSchema.

@@ -159,6 +159,18 @@ type Cast struct {
 	X      Expr
 	To     types.Scalar
 	ToSpan fault.Span
+	// Precision and Scale are set if To is DECIMAL.
+	Precision, Scale uint8 `shape:"omitzero"`
+}
+
+// Type returns the complete target type.
+func (c *Cast) Type() types.Type {
+	return types.Type{Scalar: c.To, Precision: c.Precision, Scale: c.Scale}
+}
+
+// NewCast returns `x AS to` for a scalar type, without spans.
+func NewCast(x Expr, to types.Type) *Cast {
+	return &Cast{X: x, To: to.Scalar, Precision: to.Precision, Scale: to.Scale}
 }
 
 // TryCast is `TRY_CAST(X AS To)`.
@@ -167,7 +179,12 @@ type TryCast struct {
 	X      Expr
 	To     types.Scalar
 	ToSpan fault.Span
+	// Precision and Scale are set if To is DECIMAL.
+	Precision, Scale uint8 `shape:"omitzero"`
 }
+
+// Type returns the complete target type.
+func (c *TryCast) Type() types.Type { return (*Cast)(c).Type() }
 
 // If is `IF Cond THEN Then ELSE Else END`.
 type If struct {

@@ -245,7 +245,7 @@ func (s *scope) candidates(text string, start, cursor int) []Candidate {
 			}
 		case w.quoted:
 		case 'A' <= e[0] && e[0] <= 'Z':
-			if _, scalar := types.ParseScalar(e); scalar || e == "VEC" || e == "ARRAY" {
+			if _, scalar := types.ParseScalar(e); scalar || e == "DECIMAL" || e == "VEC" || e == "ARRAY" {
 				add(&keywords, KindType, e, e)
 			} else {
 				add(&keywords, KindKeyword, e, e)

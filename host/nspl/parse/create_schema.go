@@ -28,6 +28,13 @@ func (p *parser) fieldDecl() ast.FieldDecl {
 	p.note("OPTIONAL", "the order is OPTIONAL SENSITIVE")
 	f.Optional = p.accept("OPTIONAL")
 	f.Sensitive = p.accept("SENSITIVE")
+	if p.accept("NAMED") {
+		name := p.text()
+		if name.Value == "" {
+			p.refuse(fault.SyntaxUnexpected, name.Span, "the name is empty", "write the name that the field has in payloads")
+		}
+		f.ExternalName = name.Value
+	}
 	f.Node = p.from(start)
 	return f
 }

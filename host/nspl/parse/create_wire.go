@@ -55,7 +55,8 @@ func (p *parser) noteWireTypes(kind ident.Kind) {
 		integer, float = "INT or LONG", "FLOAT or DOUBLE"
 		p.noteAll(notes{
 			"DATETIME TIMESTAMP DATE": "the wire type of an Avro timestamp is LONG, and that of a date is INT",
-			"ENUM UUID DECIMAL":       "Avro enums, UUIDs and decimals are read as STRING",
+			"ENUM UUID":               "Avro enums and UUIDs are read as STRING",
+			"DECIMAL":                 "the wire type of an Avro decimal is BYTES",
 			"RECORD":                  "read each field of a nested record with PATH: name STRING PATH 'buyer.name'",
 		})
 	}

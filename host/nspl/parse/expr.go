@@ -215,7 +215,9 @@ func (p *parser) casts(start int, x ast.Expr) ast.Expr {
 		}
 		p.advance()
 		to, span := p.castType()
-		x = &ast.Cast{Node: p.counted(start), X: x, To: to, ToSpan: span}
+		cast := ast.NewCast(x, to)
+		cast.Node, cast.ToSpan = p.counted(start), span
+		x = cast
 	}
 }
 

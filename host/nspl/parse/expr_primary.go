@@ -157,11 +157,13 @@ func (p *parser) caseExpr(start int) ast.Expr {
 
 // castArguments reads `(operand AS type)` after CAST or TRY_CAST.
 func (p *parser) castArguments(start int, operand func() ast.Expr) *ast.Cast {
-	x := &ast.Cast{}
+	var value ast.Expr
 	p.expectSign("(")
-	p.nested(true, func() { x.X = operand() })
+	p.nested(true, func() { value = operand() })
 	p.expect("AS")
-	x.To, x.ToSpan = p.castType()
+	to, span := p.castType()
+	x := ast.NewCast(value, to)
+	x.ToSpan = span
 	p.expectSign(")")
 	x.Node = p.counted(start)
 	return x

@@ -18,11 +18,11 @@ var sqlTypes = map[string]types.Scalar{
 }
 
 // castType reads the target type of a cast.
-func (p *parser) castType() (types.Scalar, fault.Span) {
+func (p *parser) castType() (types.Type, fault.Span) {
 	word, start := p.keyword(), p.tok.Span.Offset
 	scalar, ok := sqlTypes[word]
 	if !ok {
-		return p.scalar()
+		return p.scalarType(), p.spanFrom(start)
 	}
 	p.advance()
 	if word == "DOUBLE" && p.is("PRECISION") {
@@ -31,7 +31,7 @@ func (p *parser) castType() (types.Scalar, fault.Span) {
 	if p.tok.Kind == lex.Sign && p.tok.Text == "(" {
 		p.refuse(fault.SyntaxUnexpected, p.tok.Span, "a type has no length or precision", "write "+word+" alone")
 	}
-	return scalar, p.spanFrom(start)
+	return types.Of(scalar), p.spanFrom(start)
 }
 
 const (

@@ -45,13 +45,13 @@ var (
 			text    = "text is STRING"
 			integer = "integers are I8 to I64 and U8 to U64"
 			float   = "floats are F32 and F64"
-			exact   = "exact decimals are not supported in this version, and F64 can lose digits: use I64 for cents, or STRING"
+			exact   = "write DECIMAL(12, 2) for 12 digits, of which 2 follow the point"
 			nested  = "nested records are not supported in this version: flatten them, or keep JSON in a STRING for JSON_VALUE"
 			when    = "timestamps are DATETIME"
 		)
 		return map[string]string{
 			"VARCHAR": text, "TEXT": text, "CHAR": text, "STR": text, "INT": integer, "INTEGER": integer, "BIGINT": integer, "SMALLINT": integer, "LONG": integer,
-			"FLOAT": float, "DOUBLE": float, "DECIMAL": exact, "NUMERIC": exact, "MONEY": exact,
+			"FLOAT": float, "DOUBLE": float, "MONEY": exact,
 			"REAL": float, "NUMBER": "numbers are I8 to I64, U8 to U64, F32 and F64",
 			"TIMESTAMP": when, "DATE": when, "TIME": when,
 			"MAP": nested, "STRUCT": nested, "ROW": nested, "JSON": nested, "JSONB": nested,

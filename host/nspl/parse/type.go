@@ -6,8 +6,10 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
 
@@ -23,12 +25,12 @@ func (p *parser) typeBelow(depth int) types.Type {
 	p.expected.add("VEC", groupType)
 	vec := p.is("VEC")
 	if !vec && !p.is("ARRAY") {
-		scalar, _ := p.scalar()
+		scalar := p.scalarType()
 		if p.tok.Kind == lex.Sign && p.tok.Text == "[" {
 			p.refuse(fault.SyntaxUnexpected, p.tok.Span, "a list type is not written with brackets",
 				"write VEC<"+scalar.String()+">, or ARRAY<"+scalar.String()+", 3> for a fixed length")
 		}
-		return types.Of(scalar)
+		return scalar
 	}
 	p.checkTypeDepth(depth + 1)
 	p.advance()
@@ -49,6 +51,36 @@ func (p *parser) typeBelow(depth int) types.Type {
 	}
 	p.expectSign(">")
 	return types.ArrayOf(item, dims...)
+}
+
+// scalarType reads a scalar type with its parameters.
+func (p *parser) scalarType() types.Type {
+	p.expected.add("DECIMAL", groupType)
+	if p.is("DECIMAL") || p.is("NUMERIC") {
+		p.advance()
+		return p.decimalParameters()
+	}
+	scalar, _ := p.scalar()
+	return types.Of(scalar)
+}
+
+// decimalParameters reads `(precision [, scale])`.
+func (p *parser) decimalParameters() types.Type {
+	const hint = "DECIMAL(12, 2) has 12 digits, of which 2 follow the point"
+	p.advising(hint, func() { p.expectSign("(") })
+	precision := p.number()
+	if precision.Value == 0 || precision.Value > decimal.MaxPrecision {
+		p.refuse(fault.SyntaxNumber, precision.Span, "the precision of a DECIMAL must be from 1 to 38", hint)
+	}
+	var scale ast.Uint
+	if p.acceptSign(",") {
+		scale = p.number()
+	}
+	if scale.Value > precision.Value {
+		p.refuse(fault.SyntaxNumber, scale.Span, "the scale of a DECIMAL cannot exceed its precision", hint)
+	}
+	p.expectSign(")")
+	return types.DecimalOf(int(precision.Value), int(scale.Value))
 }
 
 // axis reads one length of an ARRAY.

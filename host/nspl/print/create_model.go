@@ -78,5 +78,8 @@ func fieldDecl(f ast.FieldDecl) string {
 	if f.Sensitive {
 		s += " SENSITIVE"
 	}
+	if f.ExternalName != "" {
+		s += " NAMED " + text(f.ExternalName)
+	}
 	return s
 }

@@ -100,11 +100,11 @@ func (w *exprWriter) bare(x ast.Expr) {
 		w.expr(e.Y, level+1)
 	case *ast.Cast:
 		w.expr(e.X, levelCast)
-		w.b.WriteString(" AS " + e.To.String())
+		w.b.WriteString(" AS " + e.Type().String())
 	case *ast.TryCast:
 		w.b.WriteString("TRY_CAST(")
 		w.expr(e.X, levelOr)
-		w.b.WriteString(" AS " + e.To.String() + ")")
+		w.b.WriteString(" AS " + e.Type().String() + ")")
 	case *ast.List:
 		w.list("[", e.Items, "]")
 	default:

@@ -50,6 +50,7 @@ var edges = []edge{
 	{"host/kernel/batch", "host/kernel/lineage", "a batch carries the lineage of its rows"},
 	{"host/kernel/batch", "host/kernel/ident", "a key names its branch declaration"},
 	{"host/kernel/batch", "host/kernel/types", "the canonical text of a key follows its schema"},
+	{"host/kernel/batch", "host/kernel/decimal", "a key may be a decimal"},
 	{"host/kernel/batch", "internal/simd", "texts are gathered by vectors, and columns are prefetched"},
 	{"host/arrowipc", "host/kernel", "refusals are faults"},
 	{"host/wire", "host/kernel", "frames carry references and faults"},
