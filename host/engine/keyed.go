@@ -79,7 +79,7 @@ func (x *execution) stateFailed(err error) {
 // retires reports whether a change discards state from which the operator can still emit results.
 func (d *diff) retires(c *component) bool {
 	o := c.keyed()
-	if o == nil || o.Forwards() || len(c.plan.Routes) == 0 || !d.actions[c.ref].stops() {
+	if o == nil || !model.EmitsOnReset(c.ref.Kind) || !d.actions[c.ref].stops() {
 		return false
 	}
 	next := d.successor(c.plan)

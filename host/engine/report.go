@@ -59,7 +59,7 @@ type ProcessorReport struct {
 
 // StateReport counts the work of an operator with keyed state.
 type StateReport struct {
-	// Late is nil unless the operator is a window, and Duplicates unless it drops duplicates.
+	// Late is nil unless the operator is a window or has a watermark, and Duplicates unless it drops duplicates.
 	Late, Duplicates *uint64
 	// Held is the number of rows that its state stands for.
 	Held uint64
@@ -74,7 +74,7 @@ func stateReport(c *component) *StateReport {
 	r := &StateReport{Held: uint64(max(live.Rows, 0))}
 	if o.Forwards() {
 		r.Duplicates = &live.Duplicates
-	} else if c.ref.Kind == ident.KindWindow {
+	} else if c.ref.Kind == ident.KindWindow || live.EventTime {
 		r.Late = &live.Late
 	}
 	return r

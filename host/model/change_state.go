@@ -137,7 +137,7 @@ func (c *Candidate) EmitsHeldRows() bool {
 
 // Emitted reports whether a running domain emits the rows in the state before it is lost. A stopped
 // domain cannot.
-func (l StateLoss) Emitted() bool { return storesRows(l.Ref.Kind) }
+func (l StateLoss) Emitted() bool { return EmitsOnReset(l.Ref.Kind) }
 
 // Explain returns the reason, with a warning if rows are lost only because the domain is stopped.
 // canEmit is true if the domain is running, or can be run to flush its state before the change.

@@ -32,9 +32,11 @@ func (b *builder) checkDetached() {
 		}
 		path = path[:len(path)-1]
 	}
-	for def := range b.c.now.OfKind(ident.KindWindow) {
-		if w, ok := def.(*ast.CreateWindow); ok && w.Shape.EventTime() {
-			visit(b.c.now.Ref(def))
+	for _, kind := range []ident.Kind{ident.KindWindow, ident.KindAggregator, ident.KindJoiner, ident.KindRanker} {
+		for def := range b.c.now.OfKind(kind) {
+			if usesWatermark(def) {
+				visit(b.c.now.Ref(def))
+			}
 		}
 	}
 }

@@ -7,9 +7,25 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// WindowedRelays returns the names of the relays whose rows can reach a window that the watermark closes.
+// usesWatermark reports whether a definition is of an operator that follows the watermark.
+func usesWatermark(def ast.Definition) bool {
+	switch def := def.(type) {
+	case *ast.CreateWindow:
+		return def.Shape.EventTime()
+	case *ast.CreateAggregator:
+		return def.Lateness != nil
+	case *ast.CreateJoiner:
+		return def.Lateness != nil
+	case *ast.CreateRanker:
+		return def.Lateness != nil
+	}
+	return false
+}
+
+// WindowedRelays returns the names of the relays whose rows can reach an operator with a watermark.
 func (g *Graph) WindowedRelays() map[ident.Name]bool {
 	relays := make(map[ident.Name]bool)
 	writers := newFlowAnalysis(g).writers
@@ -26,9 +42,9 @@ func (g *Graph) WindowedRelays() map[ident.Name]bool {
 			}
 		}
 	}
-	for _, w := range Plans[Window](g) {
-		if w.EventTime() {
-			addInputs(&w.Node)
+	for _, n := range g.Nodes {
+		if usesWatermark(n.Definition) {
+			addInputs(n)
 		}
 	}
 	return relays

@@ -164,6 +164,9 @@ func convertState(old, next *Node) (c StateConversion, resetReason string) {
 
 // resettingClause names the clause that stateLayout.meaning describes.
 func resettingClause(kind ident.Kind) string {
+	if storesRows(kind) && !EmitsOnReset(kind) {
+		return "its definition or the schema of its input"
+	}
 	for _, c := range ast.KindOf(kind).Clauses {
 		if c.Resets && c.Words != "" {
 			return c.Words

@@ -87,6 +87,9 @@ type Idleness struct {
 	Timeout time.Duration
 	// Written reports that the clause was given, so that time follows the clock while all is idle.
 	Written bool
+	// AwaitTimers means that an operator upstream is not idle while it has timers in event time. Otherwise
+	// other sources could move the watermark past its open windows, whose results would then be late.
+	AwaitTimers bool `json:",omitempty"`
 }
 
 // Upstream is an operator's view of the sources and stateful operators that feed it. It follows live

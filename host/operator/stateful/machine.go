@@ -49,6 +49,8 @@ type Spec struct {
 	// TimerDelay postpones every DomainTime timer, so that a change of it applies to stored timers. Like
 	// a TTL and Retain, it does not count the time of an outage.
 	TimerDelay time.Duration
+	// KeepsTimers means that the end of the input does not fire DomainTime timers early.
+	KeepsTimers bool
 	// Retain, if set, is how long a branch is kept after its last input. It replaces the TTL and the
 	// MAX INSTANCES of the branch declaration.
 	Retain time.Duration

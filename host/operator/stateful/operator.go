@@ -325,6 +325,7 @@ func (o *Operator) View(part int, f func(keyed.State)) (loaded bool) {
 func (o *Operator) readProgress(now int64, idle origin.Idleness) origin.Progress {
 	spec := o.spec.Load()
 	if !spec.EventTime {
+		idle.AwaitTimers = idle.AwaitTimers || spec.Idle.AwaitTimers
 		return o.config.Upstream.Progress(now, idle)
 	}
 	p := o.config.Upstream.Progress(now, spec.Idle)

@@ -93,7 +93,8 @@ func (u *unit) inspect(s *status) {
 		s.nextEvent, s.timed = at, true
 	}
 	if at, ok := u.nextTimer(keyed.DomainTime); ok {
-		s.nextDomain, s.timed = u.op.deadline(at, int64(u.spec.TimerDelay)), true
+		s.nextDomain = u.op.deadline(at, int64(u.spec.TimerDelay))
+		s.timed = s.timed || !u.spec.KeepsTimers
 	}
 	if ttl, _ := u.op.lifetime(); ttl > 0 {
 		if at, ok := u.state.NextIdle(); ok {
@@ -179,7 +180,7 @@ func (o output) Progress(now int64, idle origin.Idleness) origin.Progress {
 		return origin.Progress{HeldBy: o.name()}
 	}
 	p.Final = p.Final && s.done()
-	p.Idle = p.Idle && s.oldest == never
+	p.Idle = p.Idle && s.oldest == never && (!idle.AwaitTimers || s.nextEvent == never)
 	// The results of a timer lie just before its deadline.
 	if bound := min(s.oldest, max(s.nextEvent, math.MinInt64+1)-1); p.Known && bound < p.Time {
 		p.Time, p.Idle, p.HeldBy = bound, false, o.name()

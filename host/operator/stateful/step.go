@@ -138,7 +138,7 @@ func (u *unit) fireTimers(l *lanes.Lane, now vtime.Logical) bool {
 		if delay > 0 {
 			until = max(domain, u.op.cutoff(until, delay))
 		}
-	case !u.progress.Final || u.input.In != nil || !hasEvent && !hasDomain:
+	case !u.progress.Final || u.input.In != nil || !hasEvent && (!hasDomain || u.spec.KeepsTimers):
 		return false
 	case hasEvent:
 		clock, until, final = keyed.EventTime, never, true
@@ -179,7 +179,7 @@ func (u *unit) apply(l *lanes.Lane, now vtime.Logical) {
 		in.Earlier = u.origins.Earlier
 	}
 	if in.Rows != nil && len(in.Rows) == 0 {
-		u.input, u.step.Again = runtime.Passing{}, false
+		u.input = runtime.Passing{}
 		u.gathering.hold(p.In)
 		return
 	}

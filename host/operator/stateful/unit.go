@@ -100,6 +100,7 @@ func (u *unit) start(l *lanes.Lane, r *restored) {
 	u.tables, u.meta, u.applied = r.tables, r.meta, r.applied
 	u.step.Number, u.watermark = u.op.random(), r.meta.watermark
 	u.stored, u.gathering.changed = r.meta, true
+	_, u.step.Again = r.state.NextTimer(keyed.DomainTime) // the machine may have deferred work
 	for _, p := range r.parcels {
 		u.addParcel(p)
 	}

@@ -26,11 +26,8 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// The values of error.operation that window processors add.
-const (
-	OpLate      = "late"
-	OpAggregate = "aggregate"
-)
+// OpAggregate is error.operation for a failure of an aggregate.
+const OpAggregate = "aggregate"
 
 // The tables. Numbers in values are little-endian int64 words.
 const (
@@ -83,10 +80,9 @@ type machine struct {
 	store
 
 	// The fields below are valid during a call.
-	accepted     []uint32
-	horizon      int64 // Step.Horizon
-	origins      []origin.Origin
-	explanations []explanation
+	accepted []uint32
+	horizon  int64 // Step.Horizon
+	lateRows stateful.LateRows
 	// behind is set once a row that lies before its limit has been accepted.
 	behind bool
 	// progressed is set once Rows has added or refused a row.
@@ -134,7 +130,8 @@ func (m *machine) begin(s *stateful.Step) { m.step, m.state, m.horizon = s, s.St
 func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 	m.begin(s)
 	m.times, m.earlier, m.progressed = in.Batch.Low, in.Earlier, false
-	m.origins, m.explanations, m.behind = in.Origins, m.explanations[:0], false
+	m.behind = false
+	m.lateRows.Begin(s, in, time.Duration(m.lateness))
 	order := m.times
 	if p, ok := m.shape.(*plain); ok {
 		p.order = nil
@@ -207,12 +204,17 @@ func (m *machine) refuseTime(row uint32, t, limit int64) bool {
 		m.refuse(row, runtime.CodeValidation, runtime.OpAdmit, "a window of this event time would exceed the range of "+
 			"DATETIME, 1677 to 2262; check the unit and the value of the timestamp")
 	case m.shape.late(t, limit):
-		m.refuseLate(row, "the row arrived after its window had closed")
+		m.refuseLate(row, stateful.WindowClosed)
 	default:
 		m.behind = true
 		return false
 	}
 	return true
+}
+
+// refuseLate refuses a late row. what says why the row has no window.
+func (m *machine) refuseLate(row uint32, what string) {
+	m.refused = append(m.refused, m.lateRows.Failure(int(row), m.times[row], what))
 }
 
 func (m *machine) refuse(row uint32, code, operation, reason string) {

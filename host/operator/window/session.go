@@ -56,7 +56,7 @@ func (s *session) late(_, _ int64) bool { return false }
 // find. A session that ends at or before the row's limit counts as closed even if it has not been
 // emitted, so that the result does not depend on when timers fire.
 func (s *session) admits(row uint32) bool {
-	t, limit := s.m.times[row], s.m.limitOf(row)
+	t, limit := s.m.times[row], s.m.lateRows.Limit(int(row))
 	if t >= limit {
 		return true
 	}
@@ -96,7 +96,7 @@ func (s *session) addRun(b keyed.Branch, rows []uint32) int {
 	n, end := 1, max(own.end, t+s.gap)
 	for ; !moves && n < len(rows); n++ {
 		t := m.times[rows[n]]
-		if t < own.start || t >= end || t+s.gap > next || m.behind && end <= m.limitOf(rows[n]) {
+		if t < own.start || t >= end || t+s.gap > next || m.behind && end <= m.lateRows.Limit(int(rows[n])) {
 			break
 		}
 		end = max(end, t+s.gap)
