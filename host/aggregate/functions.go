@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -36,7 +37,7 @@ func (c class) has(t types.Type) bool {
 	case boolean:
 		return t.Scalar == types.Bool
 	case numeric:
-		return t.Scalar.Numeric()
+		return t.Scalar.Numeric() || t.Scalar == types.Decimal
 	case ordered:
 		return t.IsScalar()
 	}
@@ -124,22 +125,33 @@ func (c *binding) sum(mean bool) (*part, resultFunc) {
 	} = intSum{kind}
 	if kind.Float() {
 		s = floatSum{kind}
+	} else if kind == types.Decimal {
+		s = decimalSum{int(c.args[0].typ.Scale)}
 	}
 	p := &part{Structure: Structure{Kind: "sum"}, fixed: s, finite: true}
 	if mean {
 		c.ref.Type = types.Of(types.F64)
 		return p, s.mean
 	}
-	c.ref.Type = types.Of(kind)
+	c.ref.Type = c.args[0].typ
+	if kind == types.Decimal {
+		c.ref.Type.Precision = decimal.MaxPrecision
+	}
 	return p, s.sum
 }
 
 func (c *binding) pick(kind string, keyed, greatest bool) (*part, resultFunc) {
 	c.ref.Type = c.args[0].typ
 	p, o := &part{Structure: Structure{Kind: kind}, name: " " + c.f.name}, order{keyed, greatest}
+	self := keyed && c.args[0] == c.args[len(c.args)-1]
+	if self && c.ref.Type.Scalar == types.Decimal {
+		extreme := decimalExtreme{greatest}
+		p.fixed = extreme
+		return p, extreme.value
+	}
 	for _, a := range c.args {
-		if a.typ.Scalar == types.String || a.typ.IsList() {
-			wide := widePick{o, keyed && c.args[0] == c.args[len(c.args)-1]}
+		if a.typ.Scalar == types.String || a.typ.Scalar == types.Decimal || a.typ.IsList() {
+			wide := widePick{o, self}
 			p.grows = wide
 			return p, wide.value
 		}

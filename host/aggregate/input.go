@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -36,10 +37,12 @@ type column struct {
 	kind  types.Scalar
 	array arrow.Array
 	nulls bool
-	// words has the values of a type other than STRING or a list: integers and times extended to 64
+	// words has the values of a type other than STRING, DECIMAL or a list: integers and times extended to 64
 	// bits, floats as the bits of a float64, BOOL as 0 or 1. It is a view of array or of buffer.
 	words, buffer []uint64
 	text          *array.String
+	decimals      []decimal.Value
+	scale         int
 	encoder       rowcodec.Encoder
 }
 
@@ -105,7 +108,7 @@ func (in *Input) Release() {
 		c := &in.columns[i]
 		c.array.Release()
 		c.encoder.Reset(nil)
-		c.array, c.words, c.text = nil, nil, nil
+		c.array, c.words, c.text, c.decimals = nil, nil, nil, nil
 	}
 	for i := range in.operands {
 		in.operands[i].times = nil
@@ -195,6 +198,8 @@ func (c *column) load(kind types.Scalar, a arrow.Array) {
 		for i := range c.words {
 			c.words[i] = bit(a.Value(i))
 		}
+	case *array.Decimal128:
+		c.decimals, c.scale = decimal.Values(a.Data()), int(a.DataType().(*arrow.Decimal128Type).Scale)
 	case *array.String:
 		c.text = a
 	default:
@@ -223,6 +228,9 @@ func bit(b bool) uint64 {
 
 // number returns a numeric value as a float.
 func (c *column) number(row uint32) float64 {
+	if c.decimals != nil {
+		return c.decimals[row].Float64(c.scale)
+	}
 	w := c.words[row]
 	switch {
 	case c.kind == types.F64 || c.kind == types.F32:
@@ -267,6 +275,9 @@ func (c *column) appendKey(dst []byte, row uint32) []byte {
 	if c.text != nil {
 		return append(dst, c.text.Value(int(row))...)
 	}
+	if c.decimals != nil {
+		return c.decimals[row].AppendKey(dst)
+	}
 	return binary.BigEndian.AppendUint64(dst, rank(c.kind, c.words[row]))
 }
 
@@ -275,6 +286,8 @@ func (c *column) appendValue(dst []byte, row uint32) []byte {
 	switch {
 	case c.words != nil:
 		return appendScalar(dst, c.kind, c.words[row])
+	case c.decimals != nil:
+		return c.decimals[row].AppendLittleEndian(dst)
 	case c.text != nil:
 		v := c.text.Value(int(row))
 		return append(binary.AppendUvarint(dst, uint64(len(v))), v...)

@@ -84,7 +84,7 @@ func (o *Output) overflowed(c *call) {
 		o.overflows = make([][]Overflow, o.set.routes)
 	}
 	row, text := o.decoder.Len(), c.written+" does not fit "+c.ref.Type.String()
-	if kind := c.ref.Type.Scalar; kind.Bits() < 64 { // only sums have such a type
+	if kind := c.ref.Type.Scalar; kind.Numeric() && kind.Bits() < 64 { // only sums have such a type
 		text += "; convert the argument to a 64-bit type with AS"
 	}
 	for _, route := range c.routes {

@@ -105,8 +105,8 @@ func (p pick) value(dst, slot []byte) ([]byte, outcome) {
 	return appendScalar(dst, p.kind, word(slot, 2)), present
 }
 
-// widePick selects a row whose value or key is a STRING or a list. Its encoding is the event time, the
-// key with its length, and the value.
+// widePick selects a row whose value or key is a STRING, DECIMAL or list. Its encoding is the event
+// time, the key with its length, and the value.
 type widePick struct {
 	order
 	// self means that the value is the key and is not stored again.
@@ -144,6 +144,8 @@ func (p widePick) compare(key *column, a, b uint32) int {
 	switch {
 	case !p.keyed:
 		return 0
+	case key.decimals != nil:
+		return key.decimals[a].Cmp(key.decimals[b])
 	case key.text != nil:
 		return strings.Compare(key.text.Value(int(a)), key.text.Value(int(b)))
 	}

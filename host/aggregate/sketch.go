@@ -14,6 +14,7 @@ import (
 	"github.com/caio/go-tdigest/v5"
 	"github.com/zeebo/xxh3"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -237,6 +238,8 @@ func (frequent) appendItem(dst []byte, c *column, row uint32) []byte {
 	size := 8
 	if c.text != nil {
 		size = c.text.ValueLen(int(row))
+	} else if c.decimals != nil {
+		size = decimal.Size
 	}
 	return c.appendKey(binary.AppendUvarint(append(dst, 1), uint64(size)), row)
 }
@@ -296,6 +299,9 @@ func (f frequent) top(k int) resultFunc {
 		for _, item := range items {
 			if f.kind == types.String {
 				dst = appendSized(dst, item.key)
+			} else if f.kind == types.Decimal {
+				dst = appendWord(dst, binary.BigEndian.Uint64(item.key[8:]))
+				dst = appendWord(dst, binary.BigEndian.Uint64(item.key)^signBit)
 			} else {
 				dst = appendScalar(dst, f.kind, unrank(f.kind, binary.BigEndian.Uint64(item.key)))
 			}

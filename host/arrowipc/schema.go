@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 // Numbers of the Arrow format (Schema.fbs, union Type).
@@ -15,6 +17,7 @@ const (
 	typeBinary          = 4
 	typeUtf8            = 5
 	typeBool            = 6
+	typeDecimal         = 7
 	typeDate            = 8
 	typeTime            = 9
 	typeTimestamp       = 10
@@ -164,6 +167,11 @@ func (p *schemaParser) dtype(kind uint8, d table, children []arrow.Field) arrow.
 		return arrow.BinaryTypes.LargeString
 	case typeBool:
 		return arrow.FixedWidthTypes.Boolean
+	case typeDecimal:
+		precision, scale, width := p.flat.int32(d, 0, 0), p.flat.int32(d, 1, 0), p.flat.int32(d, 2, 128)
+		if width == 128 && 0 < precision && precision <= decimal.MaxPrecision && 0 <= scale && scale <= precision {
+			return &arrow.Decimal128Type{Precision: precision, Scale: scale}
+		}
 	case typeDate:
 		return dateType(p.flat.int16(d, 0, 1))
 	case typeTime:

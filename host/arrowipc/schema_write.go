@@ -112,6 +112,11 @@ func writeType(b *flatbuffers.Builder, t arrow.DataType) (byte, flatbuffers.UOff
 			b.PrependUOffsetTSlot(1, zone, 0)
 			b.PrependInt16Slot(0, int16(t.Unit), 0)
 		})
+	case *arrow.Decimal128Type:
+		return object(typeDecimal, 2, func() {
+			b.PrependInt32Slot(0, t.Precision, 0)
+			b.PrependInt32Slot(1, t.Scale, 0)
+		})
 	case *arrow.DurationType:
 		return unit(typeDuration, int16(t.Unit), 1)
 	case *arrow.Date32Type:

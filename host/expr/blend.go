@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -55,21 +56,23 @@ func (r *run) blend(kind types.Scalar, arms []arm, sel []byte, root bool) column
 func blendFixed(out *column, arms []arm) {
 	switch width(out.kind) {
 	case 1:
-		blendValues[uint8](out, arms)
+		blendValues(out, arms, loop.View[uint8])
 	case 2:
-		blendValues[uint16](out, arms)
+		blendValues(out, arms, loop.View[uint16])
+	case decimal.Size:
+		blendValues(out, arms, decimal.View)
 	case 4:
-		blendValues[uint32](out, arms)
+		blendValues(out, arms, loop.View[uint32])
 	default:
-		blendValues[uint64](out, arms)
+		blendValues(out, arms, loop.View[uint64])
 	}
 }
 
 // blendValues copies the first arm whole and puts the selected values of the others over it.
-func blendValues[T loop.Integer](out *column, arms []arm) {
-	dst := loop.View[T](out.fixed)
+func blendValues[T any](out *column, arms []arm, view func([]byte) []T) {
+	dst := view(out.fixed)
 	for i := range arms {
-		src := loop.View[T](arms[i].col.fixed)
+		src := view(arms[i].col.fixed)
 		switch {
 		case i == 0 && arms[i].col.konst:
 			loop.Repeat(out.fixed, arms[i].col.fixed)
@@ -81,7 +84,7 @@ func blendValues[T loop.Integer](out *column, arms []arm) {
 	}
 }
 
-func overlay[T loop.Integer](dst, src []T, sel []byte, konst bool) {
+func overlay[T any](dst, src []T, sel []byte, konst bool) {
 	for w := range words(len(dst)) {
 		m := word(sel, w) & tail(len(dst), w)
 		at := w * 64

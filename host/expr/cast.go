@@ -19,6 +19,10 @@ type cast struct {
 	// fill converts all values and says whether one of them may not convert; fine looks at one value. Both are unset where text is involved.
 	fill func(dst, src *column) bool
 	fine func(src *column, i int) bool
+	// put is set for a cast from STRING. write is set for one to STRING, and appends at most bound bytes.
+	put   putFunc
+	write writeFunc
+	bound int
 	place
 }
 
@@ -26,22 +30,30 @@ func newCast(a node, from, to types.Scalar, try, inList bool) node {
 	if from == to {
 		return a
 	}
-	x := &cast{a: a, from: from, to: to, try: try, inList: inList}
-	name := "conversion to " + to.String() + ": "
+	x := &cast{a: a, from: from, to: to, try: try, inList: inList, text: castFailure(from, types.Of(to))}
 	switch {
-	case from == types.String && to.Float():
-		x.text = name + "the string is not a finite number in the range of that type"
 	case from == types.String:
-		x.text = name + "the string is not a valid value of that type or is outside its range"
-	case from == types.Bool && to == types.Datetime, from == types.Datetime && to == types.Bool:
-		x.text = "conversion from " + from.String() + " to " + to.String() + ": no value converts"
+		x.put = parser(to)
+	case to == types.String:
+		x.bound, x.write = printer(from)
 	default:
-		x.text = name + "the value is outside the range of the type"
-	}
-	if from != types.String && to != types.String {
 		x.fill, x.fine = convert(from, to)
 	}
 	return x
+}
+
+// castFailure returns the message for a value that does not convert.
+func castFailure(from types.Scalar, to types.Type) string {
+	name := "conversion to " + to.String() + ": "
+	switch {
+	case from == types.String && to.Scalar.Float():
+		return name + "the string is not a finite number in the range of that type"
+	case from == types.String:
+		return name + "the string is not a valid value of that type or is outside its range"
+	case from == types.Bool && to.Scalar == types.Datetime, from == types.Datetime && to.Scalar == types.Bool:
+		return "conversion from " + from.String() + " to " + to.String() + ": no value converts"
+	}
+	return name + "the value is outside the range of the type"
 }
 
 func (x *cast) eval(r *run, sel []byte) column {
@@ -93,7 +105,7 @@ func (x *cast) refuse(r *run, sel []byte, out *column, i int) {
 // parse reads text.
 func (x *cast) parse(r *run, sel []byte, a *column) column {
 	out := x.room(r, a)
-	put := parser(x.to)
+	put := x.put
 	for i := range a.n {
 		if validAt(a.valid, i) && !put(&out, i, a.span(i)) {
 			x.refuse(r, sel, &out, i)
@@ -104,7 +116,7 @@ func (x *cast) parse(r *run, sel []byte, a *column) column {
 
 // print writes text. Rows that no longer fit the column fail, also under TRY_CAST: that is no defect of the value.
 func (x *cast) print(r *run, sel []byte, a *column) column {
-	bound, write := printer(x.from)
+	bound, write := x.bound, x.write
 	out := r.newText(types.String, a.n, a.n*min(bound, typicalText), a.konst, x.root)
 	out.valid = a.valid
 	at, limit := 0, r.textLimit()

@@ -47,11 +47,11 @@ type Checked struct {
 func (c *Checked) Reads() []Ref { return c.reads }
 
 // Check types an expression against a scope. It reports every defect it finds, each with its exact span; the *Checked is nil if there is
-// one. Only literals convert implicitly.
+// one. Only literals and decimals convert implicitly.
 func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) {
 	c := &checker{scope: scope, opts: opts, root: e}
 	v := c.expr(e)
-	c.promote(&v, opts.Want)
+	c.assign(&v, opts.Want)
 	if v.null {
 		c.report(v.span, fault.ExprNull, "NULL has no type here", "")
 	} else if v.emptyVec {
@@ -102,6 +102,8 @@ type operand struct {
 	// literal is set for a literal and for arithmetic on literals; see promote. An integer quotient
 	// such as 9 / 5 does not count, because it has already lost its fraction.
 	literal bool
+	// spelling is the text of a literal with a point, from which a decimal takes its exact value.
+	spelling string
 	// null is the literal NULL, which has no type. bad was reported already and silences what depends on it.
 	null, bad bool
 	// emptyVec is vec() without a type. items are the elements of a list constructor.
@@ -163,9 +165,9 @@ func (c *checker) expr(e ast.Expr) operand {
 	case *ast.Binary:
 		v = c.binary(e)
 	case *ast.Cast:
-		v = c.cast(e.X, e.To, e.ToSpan, false)
+		v = c.cast(e.X, e.Type(), e.ToSpan, false)
 	case *ast.TryCast:
-		v = c.cast(e.X, e.To, e.ToSpan, true)
+		v = c.cast(e.X, e.Type(), e.ToSpan, true)
 	case *ast.If:
 		v = c.choice(nil, []ast.When{{Match: e.Cond, Then: e.Then}}, e.Else, "IF", want)
 	case *ast.Case:
@@ -206,6 +208,7 @@ func (c *checker) literal(e *ast.Literal) operand {
 			return c.report(e.Where(), fault.ExprConstant, "the number is beyond the range of F64", "")
 		}
 		v.typ, v.node = types.Of(types.F64), &constant{fixedConstant(types.F64, e.Float)}
+		v.spelling = e.Text
 	default:
 		v.typ, v.node = types.Of(types.String), &constant{textConstant(e.Text)}
 	}

@@ -83,7 +83,13 @@ func (c *checker) call(e *ast.Call, want types.Type) operand {
 	default:
 		c.promoteItems(f, args)
 	}
-	if !c.all(args...) || !c.arguments(f, args) {
+	if !c.all(args...) {
+		return bad(e.Where())
+	}
+	if v, ok := c.decimalCall(f, args); ok {
+		return v
+	}
+	if !c.arguments(f, args) {
 		return bad(e.Where())
 	}
 	typ := resultOf(f, args)

@@ -85,6 +85,10 @@ func (c *checker) promoteItems(f *Function, args []operand) {
 	if !args[1].typ.IsScalar() {
 		return
 	}
+	if item := args[0].typ.Item(); item.Scalar == types.Decimal {
+		c.promoteForEquality(&args[1], item)
+		return
+	}
 	// The element converts like a list that contains it.
 	x := c.listOf(types.Vec, args[1].typ, args[1:2:2])
 	c.unify(&args[0], &x)

@@ -5,6 +5,7 @@ package expr
 import (
 	"cmp"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -23,11 +24,14 @@ func (c *checker) unary(e *ast.Unary) operand {
 		}
 		return c.derived(boolType, &not{a: x.node}, x)
 	}
+	if isDecimal(x) {
+		return c.decimalOperation("`-`", x.typ, mapDecimals(decimal.Value.Neg), x)
+	}
 	if !x.typ.Scalar.Signed() {
 		return c.report(x.span, fault.ExprType, "unary `-` needs a signed number, not "+x.typ.String(), "")
 	}
 	v := c.derived(x.typ, numbers[x.typ.Scalar].negate(x.typ.Scalar, x.node, false), x)
-	v.literal = x.literal
+	v.literal, v.spelling = x.literal, negatedSpelling(x.spelling)
 	return v
 }
 
@@ -40,7 +44,10 @@ func (c *checker) binary(e *ast.Binary) operand {
 	if !c.all(x, y) {
 		return bad(e.Where())
 	}
-	c.unify(&x, &y)
+	if _, ok := arithOps[e.Op]; ok && (isDecimal(x) || isDecimal(y)) {
+		return c.decimalArithmetic(e, x, y)
+	}
+	c.unifyCompared(&x, &y)
 	switch {
 	case e.Op == ast.OpAnd || e.Op == ast.OpOr:
 		return c.logic(e, x, y)
@@ -109,7 +116,7 @@ func (c *checker) arithmetic(e *ast.Binary, x, y operand) operand {
 	return v
 }
 
-func (c *checker) cast(e ast.Expr, to types.Scalar, toSpan fault.Span, try bool) operand {
+func (c *checker) cast(e ast.Expr, to types.Type, toSpan fault.Span, try bool) operand {
 	x := c.expr(e)
 	if !c.typed(x) {
 		return bad(e.Where())
@@ -118,13 +125,24 @@ func (c *checker) cast(e ast.Expr, to types.Scalar, toSpan fault.Span, try bool)
 	switch {
 	case !x.typ.IsScalar():
 		return c.report(toSpan, fault.ExprType, "lists cannot be converted: "+x.typ.String()+" to "+to.String(),
-			ConversionHint(x.typ, types.Of(to)))
-	case (from == types.Bytes) != (to == types.Bytes):
+			ConversionHint(x.typ, to))
+	case (from == types.Bytes) != (to.Scalar == types.Bytes):
 		return c.report(toSpan, fault.ExprType, from.String()+" does not convert to "+to.String(),
-			cmp.Or(ConversionHint(x.typ, types.Of(to)),
+			cmp.Or(ConversionHint(x.typ, to),
 				"only functions such as hex_encode and hex_decode convert BYTES"))
+	case from == types.Decimal && to.Scalar == types.Datetime, from == types.Datetime && to.Scalar == types.Decimal:
+		return c.report(toSpan, fault.ExprType, x.typ.String()+" does not convert to "+to.String(),
+			"use from_unix or to_unix, which take and give an I64")
 	}
-	v := c.derived(types.Of(to), newCast(x.node, from, to, try, c.inList), x)
+	if to.Scalar == types.Decimal && x.spelling != "" {
+		x.typ, x.node = stringType, &constant{textConstant(x.spelling)}
+	}
+	v := c.derived(to, nil, x)
+	if from == types.Decimal || to.Scalar == types.Decimal {
+		v.node = newDecimalCast(x.node, x.typ, to, try)
+	} else {
+		v.node = newCast(x.node, from, to.Scalar, try, c.inList)
+	}
 	v.optional = v.optional || try
 	return v
 }
@@ -137,7 +155,9 @@ func (c *checker) between(e *ast.Between) operand {
 	if !x.typ.IsScalar() || !x.typ.Scalar.Ordered() {
 		return c.report(x.span, fault.ExprType, "BETWEEN needs a number, STRING or DATETIME, not "+x.typ.String(), "")
 	}
-	c.unify(&x, &lo, &hi)
+	if !c.unifyDecimals(&x, &lo, &hi) {
+		c.unify(&x, &lo, &hi)
+	}
 	low := c.same("BETWEEN", lo.span, x, lo)
 	if !c.same("BETWEEN", hi.span, x, hi) || !low {
 		return bad(e.Where())
@@ -154,7 +174,7 @@ func (c *checker) distinct(e *ast.Distinct) operand {
 		return c.report(e.Where(), fault.ExprType, "IS DISTINCT FROM cannot compare "+x.typ.String()+" and "+
 			y.typ.String(), "lists cannot be compared")
 	}
-	c.unify(&x, &y)
+	c.unifyCompared(&x, &y)
 	if !c.same("IS DISTINCT FROM", e.Where(), x, y) {
 		return bad(e.Where())
 	}
@@ -208,7 +228,7 @@ func (c *checker) element(x operand, e ast.Expr, comparable bool) (column, bool)
 		c.report(v.span, fault.ExprConstant, "an element of IN must be a constant", "write x = a OR x = b")
 		return column{}, false
 	}
-	c.promote(&v, x.typ)
+	c.promoteForEquality(&v, x.typ)
 	if comparable && !c.same("IN", v.span, x, v) {
 		return column{}, false
 	}
@@ -242,7 +262,7 @@ func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr,
 	var results []operand
 	for _, w := range whens {
 		match, result := c.expr(w.Match), c.expr(w.Then)
-		c.promote(&match, value.typ)
+		c.promoteForEquality(&match, value.typ)
 		ok = c.match(operandExpr != nil, value, match, what) && ok
 		x.matches = append(x.matches, match.node)
 		parts = append(parts, match)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -52,6 +53,9 @@ func (c *column) at(i int) int {
 func width(k types.Scalar) int {
 	if k == types.Datetime {
 		return 8
+	}
+	if k == types.Decimal {
+		return decimal.Size
 	}
 	return k.Bits() / 8
 }
@@ -184,7 +188,7 @@ func (r *run) nulls(kind types.Scalar) column {
 		clear(b)
 		c.offs = loop.View[int32](b)
 	default:
-		c.fixed = r.mem.bytes(8)[:width(kind)]
+		c.fixed = r.mem.bytes(decimal.Size)[:width(kind)]
 		clear(c.fixed)
 	}
 	return c

@@ -142,7 +142,8 @@ func (c *checker) lookup(e *ast.Call) operand {
 			"HASH MAP "+string(names[0])+" has no field `"+string(names[1])+"`", FieldHint(names[1], m.Schema))
 	}
 	field, keyType := m.Schema.Field(index), m.Schema.Field(m.Key).Type
-	if c.promote(&key, keyType); !c.typed(key) {
+	c.promoteForEquality(&key, keyType)
+	if !c.typed(key) {
 		return bad(e.Where())
 	}
 	if !key.typ.Equal(keyType) {

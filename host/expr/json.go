@@ -10,9 +10,11 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
 	"github.com/nervix-go/nervix/host/expr/builtin"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -95,6 +97,8 @@ func (x *jsonValue) kernel(t types.Type) kernel {
 				x.fail(r, x.mismatch)
 			}
 		})
+	case t.Scalar == types.Decimal:
+		return strict(x.decimals)
 	case t.Scalar == types.Bool:
 		return jsonScalar(x, t.Scalar, jsonBool)
 	case t.Scalar.Float():
@@ -114,6 +118,31 @@ func jsonScalar[R outcome](x *jsonValue, kind types.Scalar, convert func([]byte,
 		}
 		return zero
 	})
+}
+
+func (x *jsonValue) decimals(f *frame) {
+	row, docs, out := f.row(), f.args[0].texts(), decimal.View(f.out.fixed)
+	clear(out)
+	for i := range out {
+		if !f.wanted(i) {
+			continue
+		}
+		if value := x.find(row, docs.At(i)); value != nil {
+			var ok bool
+			if out[i], ok = jsonDecimal(value, f.call.result); !ok {
+				x.fail(row, x.mismatch)
+			}
+		}
+		if row.Defect != nil {
+			f.failed(i, row)
+		}
+	}
+}
+
+// jsonDecimal reads a number, which may be in quotes.
+func jsonDecimal(value []byte, t types.Type) (decimal.Value, bool) {
+	v, err := decimal.Parse(bytes.Trim(value, `"`), int(t.Precision), int(t.Scale))
+	return v, err == nil
 }
 
 func jsonBool(value []byte, _ types.Scalar) (_, ok bool) {
@@ -198,6 +227,8 @@ func jsonFits(value []byte, t types.Type) (ok bool) {
 		return value[0] == '"'
 	case t.Scalar == types.Bool:
 		_, ok = jsonBool(value, t.Scalar)
+	case t.Scalar == types.Decimal:
+		_, ok = jsonDecimal(value, t)
 	case t.Scalar.Float():
 		_, ok = jsonFloat(value, t.Scalar)
 	default:
@@ -228,6 +259,9 @@ func appendJSON(b array.Builder, value []byte, t types.Type, row *builtin.Row) {
 		b.BinaryBuilder.Append(row.Text)
 	case *array.BooleanBuilder:
 		b.Append(value[0] == 't')
+	case *array.Decimal128Builder:
+		v, _ := jsonDecimal(value, t)
+		b.Append(decimal128.New(v.Hi, v.Lo))
 	case *array.Float64Builder:
 		b.Append(f)
 	case *array.Float32Builder:

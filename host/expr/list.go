@@ -116,6 +116,8 @@ func ConversionHint(from, to types.Type) string {
 		return "write bytes_to_utf8(...), hex_encode(...) or base64_encode(...)"
 	case from.Scalar == types.Bytes || to.Scalar == types.Bytes:
 		return ""
+	case from.Scalar == types.Decimal && to.Scalar == types.Decimal && from.Scale > to.Scale:
+		return "a decimal is not rounded implicitly: write `CAST(... AS " + to.String() + ")`"
 	case from.IsScalar() && to.IsScalar():
 		return "types are not converted implicitly: write `... AS " + to.String() + "`"
 	case from.Scalar == types.Array && to.Scalar == types.Vec:

@@ -64,6 +64,8 @@ func (c *column) data() arrow.ArrayData {
 	switch {
 	case c.src != nil:
 		return c.src.Data()
+	case c.kind == types.Decimal: // only the width of the type is used
+		return array.NewData(&arrow.Decimal128Type{}, c.n, buffers, nil, 0, 0)
 	case c.kind == types.Bool:
 		buffers[1] = memory.NewBufferBytes(c.bits)
 	case textual(c.kind):

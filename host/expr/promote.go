@@ -18,6 +18,10 @@ func (c *checker) promote(o *operand, to types.Type) {
 		c.promoteList(o, to.Item())
 		return
 	}
+	if to.Scalar == types.Decimal {
+		c.promoteToDecimal(o, to)
+		return
+	}
 	var col column
 	var fits bool
 	switch from := o.typ.Scalar; {
@@ -84,7 +88,9 @@ func (c *checker) unifyAll(operands []operand, want types.Type) {
 	for i := range operands {
 		pointers[i] = &operands[i]
 	}
-	c.unify(append(pointers, &operand{typ: want})...)
+	if !c.unifyDecimals(pointers...) {
+		c.unify(append(pointers, &operand{typ: want})...)
+	}
 }
 
 // mismatchHint explains how to give two operands the same type after unify could not.
@@ -98,6 +104,8 @@ func mismatchHint(a, b operand) string {
 		return ConversionHint(b.typ, a.typ)
 	case b.literal && x == types.Datetime && y == types.String:
 		return "write a time as '2026-03-01', '2026-03-01 09:00:00' or '2026-03-01T10:00:00+01:00'"
+	case x == types.Decimal && y.Float(), y == types.Decimal && x.Float():
+		return "a float is not exact: convert it with `x AS DECIMAL(p, s)`, or the decimal with `x AS F64`"
 	case b.literal && x.Integer() && y.Integer():
 		return "the literal is outside the range of " + x.String() + ": convert the other side with `x AS I64`"
 	case x.Numeric() && y.Numeric() && x.Float() != y.Float():
@@ -107,5 +115,5 @@ func mismatchHint(a, b operand) string {
 		return "convert the integer with `x AS " + x.String() + "`; only an integer literal that " +
 			x.String() + " holds exactly converts implicitly"
 	}
-	return "types are not converted implicitly: write `x AS " + x.String() + "`"
+	return "types are not converted implicitly: write `x AS " + a.typ.String() + "`"
 }

@@ -123,7 +123,8 @@ func (all UDFs) IsVolatile(call *ast.Call) bool {
 // body checks the body of f, which is c.root.
 func (c *checker) body(f *UDF) operand {
 	v := c.expr(f.Body)
-	if c.promote(&v, f.Result); !c.typed(v) {
+	c.assign(&v, f.Result)
+	if !c.typed(v) {
 		return bad(v.span)
 	}
 	return v
@@ -182,7 +183,8 @@ func (c *checker) udfArguments(f *UDF, e *ast.Call) (args []operand, sizes []flo
 	for i, x := range e.Args {
 		want, before := f.Args.Field(i), c.growth.Result
 		arg := c.expr(x)
-		switch c.promote(&arg, want.Type); {
+		c.assign(&arg, want.Type)
+		switch {
 		case arg.null && want.Type.IsScalar():
 			arg = operand{node: &nullOf{want.Type.Scalar}, typ: want.Type, optional: true}
 		case !c.typed(arg):

@@ -70,6 +70,9 @@ func (c *checker) warnOfQuotedField(e ast.Expr, v operand) {
 }
 
 func (c *checker) warnOfDivisor(divisor operand) {
+	if isDecimal(divisor) && divisor.constant {
+		divisor = c.convertDecimal(divisor, floatType)
+	}
 	if n, ok := constantNumber(divisor.node); ok && n == 0 {
 		c.warn(divisor.span, "division by zero", failsEveryRow)
 	}

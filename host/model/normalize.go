@@ -5,6 +5,7 @@ package model
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -21,7 +22,11 @@ func normalized(part any) any {
 		return ast.Size{Bytes: v.Bytes}
 	case ast.Literal:
 		if v.Kind == ast.LiteralFloat {
-			v.Text = ""
+			// The spelling matters only if it has digits that a DECIMAL keeps and an F64 does not.
+			v.Text = strings.Trim(v.Text, "0")
+			if len(v.Text) <= len(".")+15 {
+				v.Text = ""
+			}
 		}
 		return v
 	case ast.Map:

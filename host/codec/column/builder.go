@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -27,9 +28,9 @@ const maxScratch = 4 << 20
 
 // Builder builds one column. The caller must use the Append methods that suit its type.
 type Builder struct {
-	// words has one entry per value: its bits, or for text and lists the end of its content.
+	// words has one entry per value: its bits, or for text, decimals and lists the end of its content.
 	words []uint64
-	data  []byte // the content of STRING and BYTES
+	data  []byte // the content of STRING, BYTES and DECIMAL
 	// An integer v is in range if uint64(v-least) <= span.
 	least int64
 	span  uint64
@@ -40,6 +41,8 @@ type Builder struct {
 	arrow  arrow.DataType
 	elem   *Builder
 	size   int // the length of an ARRAY's outermost axis
+
+	precision, scale int // of a DECIMAL
 }
 
 // New returns an empty builder. An ARRAY with several axes is built as an array of arrays.
@@ -50,6 +53,8 @@ func New(t types.Type) *Builder {
 		var elem types.Type
 		elem, b.size = Element(t)
 		b.elem = New(elem)
+	case s == types.Decimal:
+		b.precision, b.scale = t.Digits()
 	case s.Integer() && s.Signed():
 		b.least, b.span = int64(-1)<<(s.Bits()-1), uint64(math.MaxUint64)>>(64-s.Bits())
 	case s.Integer():
@@ -103,6 +108,26 @@ func (b *Builder) AppendBytes(v []byte) {
 	b.words = append(b.words, uint64(len(b.data)))
 }
 
+// AppendDecimal appends a value of the given scale, rounded to that of the column. It reports whether
+// the value fits. If it does not, the caller must Truncate the row.
+func (b *Builder) AppendDecimal(v decimal.Value, scale int) bool {
+	v, ok := v.Rescale(scale, b.precision, b.scale)
+	b.appendUnscaled(v)
+	return ok
+}
+
+// ParseDecimal is AppendDecimal for text. It returns the errors of decimal.Parse.
+func (b *Builder) ParseDecimal(text []byte) error {
+	v, err := decimal.Parse(text, b.precision, b.scale)
+	b.appendUnscaled(v)
+	return err
+}
+
+func (b *Builder) appendUnscaled(v decimal.Value) {
+	b.data = v.AppendLittleEndian(b.data)
+	b.words = append(b.words, uint64(len(b.data)))
+}
+
 // Elem returns the builder for the elements of a list, or nil if the column holds no lists.
 func (b *Builder) Elem() *Builder { return b.elem }
 
@@ -121,6 +146,10 @@ func (b *Builder) AppendNull() {
 
 // AppendZero appends 0, FALSE, an empty string or VEC, or an ARRAY of zeros.
 func (b *Builder) AppendZero() {
+	if b.scalar == types.Decimal {
+		b.appendUnscaled(decimal.Value{})
+		return
+	}
 	if b.elem == nil {
 		b.words = append(b.words, uint64(len(b.data)))
 		return
@@ -248,6 +277,8 @@ func (b *Builder) values(mem memory.Allocator) *memory.Buffer {
 		for i, w := range b.words {
 			floats[i] = float32(math.Float64frombits(w))
 		}
+	case b.scalar == types.Decimal:
+		copy(out, b.data)
 	case width == 1:
 		narrow(out, b.words)
 	case width == 2:

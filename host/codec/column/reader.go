@@ -7,6 +7,8 @@ import (
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 // Reader reads the values of an Arrow column without copying it. It is valid as long as the column
@@ -84,6 +86,11 @@ func (r *Reader) Float(i int) float64 {
 		return float64(math.Float32frombits(binary.LittleEndian.Uint32(r.values[4*i:])))
 	}
 	return math.Float64frombits(binary.LittleEndian.Uint64(r.values[8*i:]))
+}
+
+// Decimal returns the unscaled value of a DECIMAL.
+func (r *Reader) Decimal(i int) decimal.Value {
+	return decimal.Load(r.values[decimal.Size*(r.offset+i):])
 }
 
 // Bytes returns a STRING or BYTES. The result aliases the column.

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -115,6 +116,9 @@ func (s Set) maxRows() int {
 
 // zeroSize returns the memory that AppendZero takes.
 func (b *Builder) zeroSize() int {
+	if b.scalar == types.Decimal {
+		return 8 + decimal.Size
+	}
 	if b.size == 0 {
 		return 8
 	}

@@ -51,6 +51,7 @@ const (
 	opString
 	opInteger
 	opFloat
+	opDecimal
 	opBool
 	opTime
 	opBytes
@@ -60,6 +61,7 @@ const (
 type field struct {
 	op       operation
 	scalar   types.Scalar
+	scale    int // of a DECIMAL
 	optional bool
 	column   int    // index in the schema
 	name     string // in the wire schema
@@ -125,13 +127,15 @@ func Bind(o Options, wire []binding.Field, schema *types.Schema, times []binding
 func BindSchema(schema *types.Schema) (*Plan, []binding.Mismatch) {
 	var wire []binding.Field
 	var times []binding.Time
+	var columns []string
 	for _, f := range schema.Fields() {
+		columns = append(columns, f.ExternalName)
 		wire = append(wire, binding.Field{Name: string(f.Name), Type: wireType(f.Type.Scalar), Optional: f.Optional})
 		if f.Type.Scalar == types.Datetime {
 			times = append(times, binding.Time{Field: f.Name})
 		}
 	}
-	p, bad := Bind(Options{Header: true}, wire, schema, times)
+	p, bad := Bind(Options{Header: true, Columns: columns}, wire, schema, times)
 	if p != nil {
 		p.inline = true
 	}
@@ -176,6 +180,8 @@ func newField(pair binding.Pair, columns []string) (f field, problem string) {
 		f.op = opBool
 	case f.scalar.Integer():
 		f.op = opInteger
+	case f.scalar == types.Decimal:
+		f.op, f.scale = opDecimal, int(pair.Field.Type.Scale)
 	case f.scalar.Float():
 		f.op = opFloat
 	default:
@@ -199,7 +205,7 @@ func wireType(s types.Scalar) string {
 	switch {
 	case s.Integer():
 		return "INTEGER"
-	case s.Float():
+	case s.Float(), s == types.Decimal:
 		return "NUMBER"
 	case s == types.Bool:
 		return "BOOLEAN"

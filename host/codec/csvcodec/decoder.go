@@ -211,6 +211,8 @@ func (d *decoder) value(f *field, text []byte, quoted bool) bool {
 		}
 	case opFloat:
 		return d.float(f, to, text)
+	case opDecimal:
+		return d.decimal(f, to, text)
 	case opBool:
 		v, ok := parseBool(text)
 		to.AppendBool(v)

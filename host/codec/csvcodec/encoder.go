@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/column"
 	"github.com/nervix-go/nervix/host/codec/framing"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -144,6 +145,9 @@ func (e *encoder) row(b []byte, r int) []byte {
 			if b = s.appendFloat(b, r, e.plan.point); b == nil {
 				return e.fail(s, "is NaN or infinite, which CSV cannot express")
 			}
+		case opDecimal:
+			b = decimal.View(s.data)[s.first+r].Append(b, s.scale)
+			usePoint(b[from:], e.plan.point)
 		case opBool:
 			if bitutil.BitIsSet(s.data, s.first+r) {
 				b = append(b, "true"...)

@@ -5,12 +5,14 @@ package csvcodec
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"math"
 	"math/bits"
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/column"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -100,7 +102,28 @@ func (d *decoder) integer(f *field, to *column.Builder, text []byte, outOfRange 
 }
 
 func (d *decoder) failRange(f *field) bool {
-	return d.fail(codec.Range, 0, "is a number outside the range of %s", types.Of(f.scalar))
+	return d.fail(codec.Range, 0, "is a number outside the range of %s", d.plan.schema.Field(f.column).Type)
+}
+
+func (d *decoder) decimal(f *field, to *column.Builder, text []byte) bool {
+	number := text
+	if d.plan.DecimalComma {
+		if bytes.IndexByte(text, '.') >= 0 {
+			return d.failNumber("NUMBER", text)
+		}
+		d.converted = append(d.converted[:0], text...)
+		number = d.converted
+		if i := bytes.IndexByte(number, ','); i >= 0 {
+			number[i] = '.'
+		}
+	}
+	switch err := to.ParseDecimal(number); {
+	case err == nil:
+		return true
+	case errors.Is(err, decimal.ErrRange):
+		return d.failRange(f)
+	}
+	return d.failNumber("NUMBER", text)
 }
 
 // powers are exact in a float64.

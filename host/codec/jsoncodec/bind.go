@@ -25,6 +25,7 @@ const (
 	opBool
 	opString
 	opDatetime
+	opDecimal
 	// Forms only: their columns are those of opString and opDatetime.
 	opJSON
 	opEpoch
@@ -52,7 +53,9 @@ type field struct {
 	unit     Unit               // of opEpoch
 	format   *timeformat.Format // of opTimeFormat
 	whole    bool               // INTEGER on the wire
-	quoted   bool               // an EPOCH that is a STRING on the wire
+	quoted   bool               // an EPOCH or DECIMAL that is a STRING on the wire
+	// precision and scale are those of a DECIMAL.
+	precision, scale int
 	// leaf describes the scalars of a BYTES or list field, and is nil for any other.
 	leaf *field
 	// lengths has the length of each level of a list, outermost first; 0 for a VEC.
@@ -134,6 +137,9 @@ func bindField(w WireField, s types.Field, time *binding.Time) (f field, text st
 	f = field{name: w.Name, want: w.Type.String(), optional: w.Optional, path: w.path(), whole: w.Type == Integer}
 	f.bindType(s.Type.Leaf())
 	switch f.form = f.op; {
+	case f.op == opDecimal:
+		f.precision, f.scale = s.Type.LeafType().Digits()
+		f.quoted = w.Type == String
 	case w.Type == JSON:
 		f.form = opJSON
 	case time != nil && time.Epoch != 0:
@@ -186,6 +192,8 @@ func typeMismatch(w WireType, s types.Field, time *binding.Time) string {
 		return "ENCODE AS RFC3339 needs an internal DATETIME, not " + s.Type.String()
 	case datetime && numeric:
 		return sides + ": write ENCODE " + string(s.Name) + " AS EPOCH SECONDS, or MILLISECONDS, MICROSECONDS, NANOSECONDS"
+	case w == String && s.Type.Scalar == types.Decimal:
+		return ""
 	case w == String && s.Type.Scalar.Numeric():
 		return sides + "; " + s.Type.String() + " needs " + want.String() +
 			" (for a number in quotes, decode a STRING and convert it with CAST in SET)"
@@ -202,7 +210,7 @@ func wireFor(s types.Scalar) WireType {
 	switch {
 	case s.Integer():
 		return Integer
-	case s.Float():
+	case s.Float(), s == types.Decimal:
 		return Number
 	case s == types.Bool:
 		return Boolean
@@ -221,6 +229,8 @@ func (f *field) bindType(s types.Scalar) {
 		f.op = opF32
 	case types.F64:
 		f.op = opF64
+	case types.Decimal:
+		f.op = opDecimal
 	case types.Bool:
 		f.op = opBool
 	case types.String, types.Bytes:

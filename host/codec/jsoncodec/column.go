@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/internal/simd"
 )
 
@@ -21,9 +22,10 @@ type column struct {
 	data     []byte // fixed, as bytes
 	valid    []byte // the bitmap of an optional column; nil for a required one
 	// Views of fixed by width.
-	u16 []uint16
-	u32 []uint32
-	u64 []uint64
+	u16      []uint16
+	u32      []uint32
+	u64      []uint64
+	decimals []decimal.Value
 	// spans are the texts of a string column within the payload values; kept for the next call.
 	spans []span
 }
@@ -66,6 +68,8 @@ func (c *column) open(mem memory.Allocator, op operation, optional bool, count i
 		c.u16 = arrow.Uint16Traits.CastFromBytes(c.data)
 	case opInt32, opF32:
 		c.u32 = arrow.Uint32Traits.CastFromBytes(c.data)
+	case opDecimal:
+		c.decimals = decimal.View(c.data)
 	case opInt64, opF64, opDatetime:
 		c.u64 = arrow.Uint64Traits.CastFromBytes(c.data)
 	}
@@ -81,6 +85,8 @@ func fixedBytes(op operation, count int) int {
 		return 2 * count
 	case opInt32, opF32:
 		return 4 * count
+	case opDecimal:
+		return decimal.Size * count
 	default:
 		return 8 * count
 	}
@@ -102,6 +108,8 @@ func (c *column) setNull(op operation, row int) {
 		c.u16[row] = 0
 	case opInt32, opF32:
 		c.u32[row] = 0
+	case opDecimal:
+		c.decimals[row] = decimal.Value{}
 	default:
 		c.u64[row] = 0
 	}
@@ -132,6 +140,8 @@ func (c *column) remove(op operation, rows []int, count int) {
 		without(c.u16, rows)
 	case opInt32, opF32:
 		without(c.u32, rows)
+	case opDecimal:
+		without(c.decimals, rows)
 	default:
 		without(c.u64, rows)
 	}
@@ -258,6 +268,8 @@ func (c *column) gather(mem memory.Allocator, f *field, from *column, rows []int
 		take(c.u16, from.u16, rows)
 	case opInt32, opF32:
 		take(c.u32, from.u32, rows)
+	case opDecimal:
+		take(c.decimals, from.decimals, rows)
 	default:
 		take(c.u64, from.u64, rows)
 	}

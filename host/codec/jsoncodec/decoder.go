@@ -343,6 +343,10 @@ func (d *decoder) value(f *field, c *column, index, i int) int {
 		v, j := d.datetime(f, index, i)
 		c.u64[d.row] = uint64(v)
 		return j
+	case opDecimal:
+		v, j := d.fixedPoint(f, index, i)
+		c.decimals[d.row] = v
+		return j
 	case opF32:
 		v, j := d.float32(index, i)
 		c.u32[d.row] = v

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -18,7 +19,7 @@ import (
 
 // maxScalar bounds what a number, boolean or time takes when written; slack lets words be stored whole.
 const (
-	maxScalar = 40
+	maxScalar = decimal.MaxText + len(`""`)
 	slack     = 64
 )
 
@@ -48,14 +49,15 @@ type encoder struct {
 
 // source is a column to be read, by the views its type has.
 type source struct {
-	array   arrow.Array
-	nulls   bool
-	u8      []uint8
-	u16     []uint16
-	u32     []uint32
-	u64     []uint64
-	offsets []int32
-	text    []byte
+	array    arrow.Array
+	nulls    bool
+	u8       []uint8
+	u16      []uint16
+	u32      []uint32
+	u64      []uint64
+	decimals []decimal.Value
+	offsets  []int32
+	text     []byte
 	// The bytes text[plainFrom:plainTo] are known to need no escape.
 	plainFrom, plainTo int
 	// u8 holds booleans from the bit firstBit on.
@@ -179,6 +181,8 @@ func (s *source) view(f *field, a arrow.Array) (texts int) {
 		return int(s.offsets[n] - s.offsets[0])
 	case opBool:
 		s.u8, s.firstBit = fixed, from
+	case opDecimal:
+		s.decimals = decimal.Values(a.Data())
 	case opInt8:
 		s.u8 = fixed[from : from+n]
 	case opInt16:
@@ -262,6 +266,8 @@ func (e *encoder) value(f *field, c *source, index, r int) bool {
 		return e.text(c.text, int(c.offsets[r]), int(c.offsets[r+1]), index)
 	case opF64:
 		return e.float64(math.Float64frombits(c.u64[r]), index)
+	case opDecimal:
+		e.fixedPoint(f, c.decimals[r])
 	case opF32:
 		return e.float32(math.Float32frombits(c.u32[r]), index)
 	case opBool:

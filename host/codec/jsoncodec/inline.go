@@ -4,17 +4,19 @@ package jsoncodec
 
 import (
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/codec/jsonpath"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // BindSchema returns the plan for a schema that has no wire schema, as in DECODE JSON. Each field
 // is a top-level key, matched ignoring ASCII case and written in lower case. Unknown keys are
-// ignored, and DATETIME is RFC 3339.
+// ignored, and DATETIME is RFC 3339. An external name is matched and written exactly.
 func BindSchema(schema *types.Schema) (*Plan, []Mismatch) {
 	var wire []WireField
 	var times []Encoding
 	for _, f := range schema.Fields() {
-		wire = append(wire, WireField{Name: string(f.Name), Type: wireFor(f.Type.Scalar), Optional: f.Optional})
+		key := &jsonpath.Path{Steps: []jsonpath.Step{{Key: f.External()}}}
+		wire = append(wire, WireField{Name: string(f.Name), Type: wireFor(f.Type.Scalar), Optional: f.Optional, Path: key})
 		if f.Type.Scalar == types.Datetime {
 			times = append(times, Encoding{Field: f.Name})
 		}
@@ -43,7 +45,7 @@ func (d *decoder) fieldIgnoringCase(key []byte) int {
 		return noField
 	}
 	f, known := d.plan.byName[string(d.lowered)]
-	if !known {
+	if !known || d.plan.schema.Field(d.plan.fields[f].column).ExternalName != "" {
 		return noField
 	}
 	if d.seen[f] == d.attempt {

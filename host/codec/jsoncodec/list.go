@@ -96,6 +96,10 @@ func (d *decoder) leafValue(f *field, b *builder.Builder, index, i int) (next in
 		narrow, next := d.float32(index, i)
 		b.AppendFloat(float64(math.Float32frombits(narrow)))
 		return next
+	case opDecimal:
+		v, next := d.fixedPoint(f, index, i)
+		b.AppendDecimal(v, f.scale)
+		return next
 	case opBool:
 		v, next := d.boolean(index, i)
 		b.AppendBool(v)

@@ -211,7 +211,7 @@ func (d *decoder) exact(n numeral) (v uint64, whole, fits bool) {
 
 func (d *decoder) failRange(at, index int) int {
 	return d.failNamed(codec.Range, at, index, "is a number outside the range of "+
-		d.plan.schema.Field(d.plan.fields[index].column).Type.Leaf().String())
+		d.plan.schema.Field(d.plan.fields[index].column).Type.LeafType().String())
 }
 
 // The powers of ten that are exact in a float64 and in a float32.

@@ -45,6 +45,8 @@ func (e *encoder) quickRow(r int) bool {
 			n = putWhole(b, c.u64[r])
 		case opF64:
 			n = putThousandths(b, math.Float64frombits(c.u64[r]))
+		case opDecimal:
+			n = putFixedPoint(b, f, c.decimals[r])
 		case opBool:
 			v := c.u8[(c.firstBit+r)>>3] >> ((c.firstBit + r) & 7) & 1
 			put(b, 0, boolWords[v])

@@ -31,6 +31,8 @@ func (d *decoder) usual(index int, live []cursor) int {
 		return usualIntegers(u, live, c.data, f)
 	case opF64:
 		return usualDecimals(u, live, c.u64)
+	case opDecimal:
+		return usualFixedPoints(u, live, c.decimals, f)
 	case opBool:
 		return usualBooleans(u, live, c.data)
 	case opDatetime:

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -27,7 +28,7 @@ type Writer struct {
 func NewWriter(fields []types.Field, withhold bool) *Writer {
 	w := &Writer{}
 	for _, f := range fields {
-		w.names = append(w.names, string(appendJSONString(nil, string(f.Name)))+":")
+		w.names = append(w.names, string(appendJSONString(nil, f.External()))+":")
 		w.withheld = append(w.withheld, withhold && f.Sensitive)
 	}
 	return w
@@ -75,6 +76,8 @@ func appendJSONValue(dst []byte, column arrow.Array, row int) []byte {
 		return appendJSONFloat(dst, float64(c.Value(row)), 32)
 	case *array.Float64:
 		return appendJSONFloat(dst, c.Value(row), 64)
+	case *array.Decimal128:
+		return decimal.AppendRow(dst, c.Data(), row)
 	case *array.Boolean:
 		return strconv.AppendBool(dst, c.Value(row))
 	case *array.String:

@@ -6,6 +6,7 @@
 // A row is a bitmap with one bit per column, set for null, followed by the values that are not null.
 // Numbers and times are little-endian, and a BOOL is one byte. A STRING or BYTES is its length as a
 // uvarint and its bytes. A VEC is its length as a uvarint and its elements; an ARRAY is its elements.
+// A DECIMAL is its unscaled value, as a 128-bit integer.
 //
 // A key compares with bytes.Compare as its values do, column by column. Null sorts first and NaN
 // last. Both zeros are equal, and so are all NaNs. No key is a prefix of another of the same types.
@@ -20,6 +21,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
+
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 // class groups the Arrow types that are encoded alike.
@@ -222,6 +225,9 @@ func (s *source) appendKey(dst []byte, row int) []byte {
 			dst = s.items.appendKey(append(dst, 1), item)
 		}
 		return append(dst, 0)
+	}
+	if s.width == decimal.Size {
+		return decimal.Load(s.values[i*decimal.Size:]).AppendKey(dst)
 	}
 	return binary.BigEndian.AppendUint64(slices.Grow(dst, 8), s.ordered(i))[:len(dst)+s.width]
 }
