@@ -8,6 +8,7 @@ package planner
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/cluster/placement"
@@ -101,6 +102,8 @@ func SetDescriptor(def ast.Definition, terms string) (err error) {
 		err = restoreProtobuf(c, terms)
 	} else if w, ok := def.(*ast.CreateWASM); ok {
 		err = restoreGuestNames(w, terms)
+	} else if strings.HasPrefix(terms, sqlPrefix) {
+		err = restoreSQL(def.Head(), terms)
 	} else {
 		def.Head().StorageInfo = terms
 	}

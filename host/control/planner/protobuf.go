@@ -32,6 +32,9 @@ type storedProtobuf struct {
 
 // storedDescriptor returns what is stored beside the text of a definition, as JSON, or "".
 func storedDescriptor(def ast.Definition) string {
+	if head := def.Head(); head.Generated != nil || head.Compiled != nil {
+		return sqlDescriptor(head)
+	}
 	if client, ok := def.(*ast.CreateClient); ok {
 		return client.Terms().Stored()
 	}

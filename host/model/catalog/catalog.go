@@ -46,6 +46,7 @@ const (
 	needs role = iota
 	reads
 	writes
+	belongs // to a table or view
 )
 
 type use struct {
@@ -188,6 +189,9 @@ func (c Catalog) Without(ref ident.Ref) Catalog {
 
 func usesBy(def ast.Definition) (list []use) {
 	by := key{def.DefKind(), def.DefName()}
+	if g := def.Head().Generated; g != nil {
+		list = append(list, use{key{g.Owner.Kind, g.Owner.Name}, belongs, by})
+	}
 	in, out := RelaysOf(def)
 	flows := make(map[key]bool)
 	for how, names := range [...][]ident.Name{reads: in, writes: out} {

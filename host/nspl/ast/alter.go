@@ -119,7 +119,7 @@ const (
 	SetResource      Verb = "SET RESOURCE"       // ModuleRef
 )
 
-// SetParallelism is an operation on branches, relays, ingestors and emitters.
+// SetParallelism is an operation on branches, relays, ingestors, emitters, tables and views.
 const SetParallelism Verb = "SET PARALLELISM" // Parallelism
 
 // The operations on placement rules.
@@ -189,7 +189,7 @@ func editingVerbs(kind ident.Kind) (verbs []Verb) {
 		return []Verb{SetWireMode, AddField, DropField, RenameField, SetType, SetOptional, DropOptional}
 	case kind == ident.KindRelay:
 		return []Verb{SetCapacity, SetSchema, SetBranched, SetUnbranched, SetMaterialized, DropMaterialized, SetParallelism}
-	case kind == ident.KindBranch:
+	case kind == ident.KindBranch, IsSQL(kind):
 		return []Verb{SetParallelism}
 	case kind == ident.KindPlacement:
 		return []Verb{SetPolicy, SetRank, DropRank, SetCorridor}

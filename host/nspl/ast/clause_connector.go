@@ -133,10 +133,12 @@ func (s Sink) references() []Reference {
 	return append(s.Connection.references(), s.Encode.references()...)
 }
 
-// ConnectionOf returns that of an ingestor or emitter, else nil, and says whether it is a sink's.
+// ConnectionOf returns that of an ingestor, table or emitter, else nil, and says whether it is a sink's.
 func ConnectionOf(s Statement) (c *Connection, sink bool) {
 	switch one := s.(type) {
 	case *CreateIngestor:
+		return &one.Source.Connection, false
+	case *CreateTable:
 		return &one.Source.Connection, false
 	case *CreateEmitter:
 		return &one.Sink.Connection, true

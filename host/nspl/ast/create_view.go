@@ -69,11 +69,21 @@ func (*QueryStatement) statement() {}
 // DefKind returns KindTable.
 func (*CreateTable) DefKind() ident.Kind { return ident.KindTable }
 
-// References returns nil. The generated definitions name what the table needs.
-func (*CreateTable) References() []Reference { return nil }
+// References names the client and the codec.
+func (c *CreateTable) References() []Reference {
+	return append(c.Source.references(), c.Decode.references()...)
+}
 
 // DefKind returns KindView.
 func (*CreateView) DefKind() ident.Kind { return ident.KindView }
 
-// References returns nil. The generated definitions name what the view needs.
-func (*CreateView) References() []Reference { return nil }
+// References returns Compiled.Uses, or nil if the view is not compiled.
+func (c *CreateView) References() (list []Reference) {
+	if c.Compiled == nil {
+		return nil
+	}
+	for _, used := range c.Compiled.Uses {
+		list = append(list, Reference{Kind: used.Kind, Name: used.Name})
+	}
+	return list
+}

@@ -69,6 +69,10 @@ type Create struct {
 	// StorageInfo is JSON in which package model records how the definition relates to stored state. It is
 	// usually empty, and is not part of the text.
 	StorageInfo string
+	// Generated is set in the definitions that a table or view owns, and Compiled in a stored table or
+	// view. They are not part of the text.
+	Generated *Generated
+	Compiled  *Compiled
 }
 
 // StoredAs returns the storage name.

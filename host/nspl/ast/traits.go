@@ -23,6 +23,7 @@ var Rows = []Row{
 	row[AlterDomain](ClassCluster, admin),
 	row[CreateClient](ClassModel, admin), // it opens files and commands
 	row(ClassModel, write, func(s *CreateIngestor, t *Traits) { s.Source.Connection.traits(t) }),
+	row(ClassModel, write, func(s *CreateTable, t *Traits) { s.Source.Connection.traits(t) }),
 	row(ClassModel, write, func(s *CreateEmitter, t *Traits) { s.Sink.Connection.traits(t) }),
 	row(ClassModel, write, (*CreateEndpoint).traits),
 	row[CreateResource](ClassResource, write),

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"iter"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Parts yields the definitions that a table or view owns, by kind and name.
+func (c Catalog) Parts(owner ident.Ref) iter.Seq[ident.Ref] {
+	return c.users(keyOf(owner), belongs, belongs)
+}
+
+// Declared returns the table or view that owns an object, or else the object itself.
+func (c Catalog) Declared(ref ident.Ref) ident.Ref {
+	if def := c.Find(ref); ast.IsGenerated(def) {
+		return ast.OwnerOf(def).In(ref.Domain)
+	}
+	return ref
+}
+
+// HasSQL reports whether there is any table or view.
+func (c Catalog) HasSQL() bool {
+	for first := range c.definitions.From(key{kind: ident.KindTable}) {
+		return ast.IsSQL(first.kind)
+	}
+	return false
+}
+
+// HasReader reports whether an operator reads a relay.
+func (c Catalog) HasReader(relay ident.Name) bool {
+	for range c.users(key{ident.KindRelay, relay}, reads, reads) {
+		return true
+	}
+	return false
+}
+
+// Idle reports whether def is the ingestor of a table without a reader. It does not run.
+func (c Catalog) Idle(def ast.Definition) bool {
+	owner := ast.OwnerOf(def)
+	return owner.Kind == ident.KindTable && def.DefKind() == ident.KindIngestor && !c.HasReader(owner.Name)
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// The types in this file are stored as JSON beside the text of a definition. They are immutable.
+
+// Object names a definition of the same domain.
+type Object struct {
+	Kind ident.Kind `json:"kind"`
+	Name ident.Name `json:"name"`
+}
+
+// In returns the reference to the object in a domain.
+func (o Object) In(domain ident.Domain) ident.Ref {
+	return ident.Ref{Domain: domain, Kind: o.Kind, Name: o.Name}
+}
+
+// String returns the kind and the name, as in "VIEW totals".
+func (o Object) String() string { return o.Kind.String() + " " + string(o.Name) }
+
+// Generated describes a definition that was compiled from a table or view.
+type Generated struct {
+	Owner Object `json:"owner"`
+	// Parallel reports that the definition has the PARALLELISM of its view.
+	Parallel bool `json:"parallel,omitempty"`
+	// Expressions has the SQL text of an operator's output fields. The empty name stands for its condition.
+	Expressions map[ident.Name]string `json:"expressions,omitempty"`
+}
+
+// Compiled records how a table or view was compiled.
+type Compiled struct {
+	// Generation starts at 1, and increases whenever the rows so far no longer count.
+	Generation int `json:"generation"`
+	// FirstRead is the start of the domain, counted from 1, in which a table first has a reader, or 0.
+	FirstRead uint64 `json:"first_read,omitempty"`
+
+	// Uses lists the tables, views, relays, hash maps and functions of a view, also through other views.
+	Uses []Object `json:"uses,omitempty"`
+	// Replayed lists the tables that a view reads with its own ingestors, and Missed the tables and
+	// relays whose earlier rows it lacks.
+	Replayed []Object `json:"replayed,omitempty"`
+	Missed   []Object `json:"missed,omitempty"`
+	// Updating reports whether a view can retract rows. Key then lists the fields that identify a row.
+	Updating bool         `json:"updating,omitempty"`
+	Key      []ident.Name `json:"key,omitempty"`
+}
+
+// IsSQL reports whether a kind is TABLE or VIEW.
+func IsSQL(kind ident.Kind) bool { return kind == ident.KindTable || kind == ident.KindView }
+
+// OwnerOf returns the table or view that def was compiled from, or the zero value. def may be nil.
+func OwnerOf(def Definition) Object {
+	if def == nil || def.Head().Generated == nil {
+		return Object{}
+	}
+	return def.Head().Generated.Owner
+}
+
+// IsGenerated reports whether def, which may be nil, belongs to a table or view.
+func IsGenerated(def Definition) bool { return OwnerOf(def) != Object{} }
+
+// IsPrivate reports whether def is generated and hidden from users. The relay, schema and ingestor that
+// have the name of their owner are not.
+func IsPrivate(def Definition) bool { return IsGenerated(def) && OwnerOf(def).Name != def.DefName() }
