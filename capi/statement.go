@@ -52,7 +52,7 @@ func (s *session) execute(ctx context.Context, command client.Command) (client.O
 // headOf gives the first tokens of a text: words in upper case, "?" for others. Semicolons count only where something follows them.
 func headOf(text string) (head [4]string) {
 	n, ended := 0, false
-	for t := lex.Next(text, 0); t.Kind != lex.EOF && n < len(head); t = lex.Next(text, t.Span.End()) {
+	for t := lex.First(text, 0); t.Kind != lex.EOF && n < len(head); t = lex.After(text, t) {
 		switch {
 		case isSemicolon(t):
 			ended = n > 0
@@ -69,9 +69,9 @@ func isSemicolon(t lex.Token) bool { return t.Kind == lex.Sign && t.Text == ";" 
 
 // spanOf is the statement without the comments and semicolons around it.
 func spanOf(text string) fault.Span {
-	t := lex.Next(text, 0)
+	t := lex.First(text, 0)
 	span := t.Span
-	for ; t.Kind != lex.EOF; t = lex.Next(text, t.Span.End()) {
+	for ; t.Kind != lex.EOF; t = lex.After(text, t) {
 		if !isSemicolon(t) {
 			span = span.Cover(t.Span)
 		}

@@ -20,13 +20,22 @@ func secretSpans(text string) []fault.Span {
 		return []fault.Span{{Length: len(text)}}
 	}
 	f := secretFinder{text: text, from: -1, key: -1}
-	for pos := 0; ; {
-		tok := lex.Next(text, pos)
-		if f.take(tok); tok.Kind == lex.EOF {
-			return f.found
-		}
-		pos = tok.Span.End()
+	hasSQL := false
+	tok := lex.First(text, 0)
+	for ; tok.Kind != lex.EOF; tok = lex.After(text, tok) {
+		f.take(tok)
+		hasSQL = hasSQL || tok.InSQL()
 	}
+	f.take(tok)
+	// A stray quote in SQL can swallow the keywords of later statements. In NSPL it ends with its line.
+	for pos := 0; hasSQL; pos = tok.Span.End() {
+		tok = lex.Next(text, pos)
+		f.take(tok)
+		if tok.Kind == lex.EOF {
+			break
+		}
+	}
+	return f.found
 }
 
 // secretFinder walks the tokens of the input.

@@ -53,15 +53,12 @@ func joinCommands(texts []string) string {
 
 // terminator is what ends the last statement of a text: a comment at its end would swallow a `;` on the same line.
 func terminator(text string) string {
-	pos := 0
-	for {
-		tok := lex.Next(text, pos)
-		if tok.Kind == lex.EOF {
-			if tok.InComment {
-				return "\n;\n"
-			}
-			return ";\n"
-		}
-		pos = tok.Span.End()
+	tok := lex.First(text, 0)
+	for tok.Kind != lex.EOF {
+		tok = lex.After(text, tok)
 	}
+	if tok.InComment {
+		return "\n;\n"
+	}
+	return ";\n"
 }

@@ -168,21 +168,24 @@ func (s *shell) prompt() string {
 // semicolon, or an empty line at its end.
 func inputEnds(text string) bool {
 	var last lex.Token
-	for t := lex.Next(text, 0); t.Kind != lex.EOF; t = lex.Next(text, t.Span.End()) {
+	for t := lex.First(text, 0); t.Kind != lex.EOF; t = lex.After(text, t) {
 		last = t
 	}
-	openString := last.Kind == lex.Invalid && last.Span.Length > 1 && text[last.Span.Offset] == '$'
 	switch {
-	case openString:
+	case last.Problem.Unclosed:
 		return false
 	case last.Span.Length == 0, last.Kind == lex.Sign && last.Text == ";", shellCommand(text) != "":
 		return true
 	case last.Kind == lex.Invalid && strings.HasSuffix(strings.TrimSpace(text), ";"): // inside an unclosed quote
 		return true
 	}
-	_, bad := parse.Text(text)
+	statements, bad := parse.Text(text)
 	if lineStart := strings.LastIndexByte(text, '\n') + 1; lineStart > 0 {
 		return len(bad) == 0 && strings.TrimSpace(text[lineStart:]) == ""
+	}
+	if last.InSQL() && len(bad) == 0 { // a view is never created from its first line alone
+		query, ok := statements[len(statements)-1].Stmt.(*ast.QueryStatement)
+		return ok && query.Query.Selects[0].From != nil
 	}
 	return len(bad) == 0 || bad[0].Span.Offset < last.Span.End() // more lines cannot fix such an error
 }

@@ -20,6 +20,7 @@ var (
 	nodeType   = reflect.TypeFor[ast.Node]()
 	termsType  = reflect.TypeFor[*descriptor.Descriptor]()
 	guestType  = reflect.TypeFor[ast.GuestNames]()
+	sqlType    = reflect.TypeFor[ast.SQLText]()
 	createType = reflect.TypeFor[ast.Create]()
 )
 
@@ -72,7 +73,7 @@ func writeStruct(b *strings.Builder, v reflect.Value) {
 	for i := range t.NumField() {
 		f := t.Field(i)
 		if f.Type == spanType || f.Type == nodeType || f.Type == termsType || f.Name == "Implied" ||
-			f.Type == guestType || t == createType && f.Name != "Name" {
+			f.Type == guestType || f.Type == sqlType || t == createType && f.Name != "Name" {
 			continue
 		}
 		// Ingestors store the fingerprints of their codecs, so a field that is added to a released

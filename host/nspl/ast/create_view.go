@@ -26,8 +26,10 @@ type CreateTable struct {
 	Columns     []TableColumn
 	// Watermark is nil if the table has no event time.
 	Watermark *Watermark
-	Source    Source
-	Decode    Coding
+	// Text is the list of columns with its parentheses.
+	Text   SQLText
+	Source Source
+	Decode Coding
 }
 
 // TableColumn is `Name Type [NOT NULL] [SENSITIVE] [AS Computed]`. A computed column may omit its type.
@@ -61,7 +63,8 @@ type CreateView struct {
 // QueryStatement is a query that stands alone. A server answers it from the rows of a view.
 type QueryStatement struct {
 	Node
-	Query *Query
+	Query  *Query
+	Format Format
 }
 
 func (*QueryStatement) statement() {}

@@ -23,6 +23,8 @@ type Query struct {
 	OrderBy []SortKey
 	// Limit is nil if omitted.
 	Limit *Uint
+	// Text is set for the outermost query only.
+	Text SQLText
 }
 
 // NamedQuery is `Name [(Columns)] AS (Query)` in a WITH clause.

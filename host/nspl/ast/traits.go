@@ -52,6 +52,7 @@ var Rows = []Row{
 	row(ClassRead, read, func(s *Describe, t *Traits) { t.Format = &s.Format }),
 	row(ClassRead, read, (*DescribeDomain).traits),
 	row(ClassRead, ident.RightRows, func(s *ShowMaterialized, t *Traits) { t.Format = &s.Format }),
+	row(ClassRead, ident.RightRows, func(s *QueryStatement, t *Traits) { t.Format, t.Unreleased = &s.Format, true }),
 	row(ClassRead, ident.RightRows, func(s *Lookup, t *Traits) { t.Format = &s.Format }),
 	row(ClassRead, read, func(s *ShowIngestors, t *Traits) { t.Format = &s.Format }).words("SHOW INGESTORS"),
 	row(ClassRead, read, func(s *ShowPlacements, t *Traits) { t.Format = &s.Format }).words("SHOW PLACEMENTS"),

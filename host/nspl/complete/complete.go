@@ -161,7 +161,7 @@ func page[T any](all []T, label func(T) string, state string, limit int, continu
 
 // statementStart returns the offset after the last semicolon that ends a statement.
 func statementStart(text string) (start int) {
-	for t := lex.Next(text, 0); t.Kind != lex.EOF; t = lex.Next(text, t.Span.End()) {
+	for t := lex.First(text, 0); t.Kind != lex.EOF; t = lex.After(text, t) {
 		if t.Kind == lex.Sign && t.Text == ";" {
 			start = t.Span.End()
 		}
@@ -274,7 +274,7 @@ func namesNewObject(before string) bool {
 func localPath(text string, start, cursor int) (Edit, bool) {
 	t := lex.Next(text, start)
 	first, previous := strings.ToUpper(t.Text), ""
-	for ; t.Kind != lex.EOF && t.Span.Offset < cursor; t = lex.Next(text, t.Span.End()) {
+	for ; t.Kind != lex.EOF && t.Span.Offset < cursor; t = lex.After(text, t) {
 		from, to := t.Span.Offset+1, t.Span.End()
 		if t.Kind == lex.String {
 			to--

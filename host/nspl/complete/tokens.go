@@ -22,8 +22,8 @@ type Token struct {
 // words count as keywords.
 func Tokens(text string, limit int) []Token {
 	names, list := parse.Names(text), []Token{}
-	for at := 0; len(list) < limit; {
-		t := lex.Next(text, at)
+	for t := lex.First(text, 0); len(list) < limit; t = lex.After(text, t) {
+		at := t.Trivia.Offset
 		for line := range strings.Lines(text[at:t.Span.Offset]) {
 			if comment := strings.TrimSpace(strings.TrimPrefix(line, "\uFEFF")); comment != "" && len(list) < limit {
 				list = append(list, Token{at + strings.Index(line, comment), len(comment), "comment"})
@@ -51,7 +51,7 @@ func Tokens(text string, limit int) []Token {
 		case t.Kind == lex.Invalid:
 			kind = "invalid"
 		}
-		list, at = append(list, Token{t.Span.Offset, t.Span.Length, kind}), t.Span.End()
+		list = append(list, Token{t.Span.Offset, t.Span.Length, kind})
 	}
 	return list
 }

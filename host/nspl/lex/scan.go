@@ -142,8 +142,7 @@ func (s *scanner) dollar() Token {
 	delimiter := s.src[s.start:s.pos]
 	end := strings.Index(s.src[s.pos:], delimiter)
 	if end < 0 {
-		s.pos = len(s.src)
-		return invalid("the string that begins with "+shorten(delimiter)+" is never closed", "close it with "+shorten(delimiter))
+		return s.unclosed("the string that begins with "+shorten(delimiter), shorten(delimiter))
 	}
 	content := s.src[s.pos : s.pos+end]
 	s.pos += end + len(delimiter)

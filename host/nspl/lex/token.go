@@ -39,12 +39,16 @@ type Token struct {
 	// InComment is true for an EOF that stands in a comment: the text ends before its line does.
 	InComment bool
 	Problem   Problem
+
+	after state
 }
 
 // Problem says what is wrong with an Invalid token and what to do. The texts quote no string content.
 type Problem struct {
 	Message string
 	Hint    string
+	// Unclosed means that a further line could complete the token.
+	Unclosed bool
 }
 
 // Next scans the token after offset, reading the longest `word` where a word stands.
@@ -71,9 +75,13 @@ func FirstInvalidByte(src string) int {
 func scan(src string, offset int, name bool) Token {
 	start, inComment := skipTrivia(src, offset)
 	s := scanner{src: src, start: start, pos: start}
-	tok := s.token(name)
-	tok.Span = fault.Span{Offset: start, Length: s.pos - start}
-	tok.Trivia = fault.Span{Offset: offset, Length: start - offset}
+	return s.located(s.token(name), offset, inComment)
+}
+
+// located adds the spans to the token that s has read. Its trivia begin at offset.
+func (s *scanner) located(tok Token, offset int, inComment bool) Token {
+	tok.Span = fault.Span{Offset: s.start, Length: s.pos - s.start}
+	tok.Trivia = fault.Span{Offset: offset, Length: s.start - offset}
 	tok.InComment = inComment && tok.Kind == EOF
 	return tok
 }

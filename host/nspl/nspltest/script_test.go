@@ -17,6 +17,7 @@ import (
 //
 //	parse     a text; answers the canonical text of every statement, then the diagnostics as a person sees them
 //	grouping  one expression a line; answers each with all its parentheses, or its diagnostics
+//	sql       one query a line; answers each with its tree, or its error
 //	expected  a text with a cursor `|`; answers what may stand there
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/script", func(t *testing.T, path string) {
@@ -26,6 +27,8 @@ func TestScripts(t *testing.T) {
 				return runParse(t, d.Input)
 			case "grouping":
 				return runGrouping(d.Input)
+			case "sql":
+				return runSQL(t, d.Input)
 			case "expected":
 				before, after, found := strings.Cut(d.Input, "|")
 				if !found {

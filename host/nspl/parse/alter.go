@@ -53,6 +53,8 @@ func (p *parser) alter(kind ident.Kind, start int) ast.Statement {
 		p.note("SET", "ALTER HASH MAP only renames; to load another version, use REBIND RESOURCE")
 	case ident.KindBranch:
 		p.noteAll(notes{"TTL MAX SCHEMA": "ALTER BRANCH sets only the name and the PARALLELISM; " + replaceHint})
+	case ident.KindTable, ident.KindView:
+		p.noteAll(notes{"AS ADD DROP ALTER COLUMN FROM": "ALTER sets only the name and the PARALLELISM; " + replaceHint})
 	case ident.KindWindow:
 		p.noteAll(notes{"WIDTH STEP SESSION GAP": "ALTER cannot change the shape of a window; " + replaceHint})
 	case ident.KindCorrelator:

@@ -26,7 +26,11 @@ func parseCreate(p *parser, start int) ast.Statement {
 	head := ast.Create{IfNotExists: p.accept("IF NOT EXISTS")}
 	p.note("OR", "there is no OR REPLACE: use ALTER or nervix apply, or DROP and CREATE in one transaction")
 	c := choose(p, creations)
-	head.Name = p.named(c.kind)
+	if p.inSQL {
+		p.sqlObjectName(c.kind, &head)
+	} else {
+		head.Name = p.named(c.kind)
+	}
 	stmt := c.body(p, head.Name)
 	head.Node = p.from(start)
 	*stmt.Head() = head

@@ -27,6 +27,7 @@ func parseDescribe(p *parser, start int) ast.Statement {
 	for word, hint := range notDescribed {
 		p.note(word, hint)
 	}
+	p.skipMaterialized()
 	s := &ast.Describe{Kind: choose(p, describable)}
 	s.Name = p.named(s.Kind)
 	if s.Kind == ident.KindRelay && p.accept("WHERE") {

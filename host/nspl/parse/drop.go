@@ -13,6 +13,7 @@ func parseDrop(p *parser, start int) ast.Statement {
 	if p.accept("NODE") {
 		return changeNode(ast.DropNode)(p, start)
 	}
+	p.skipMaterialized()
 	s := &ast.Drop{Kind: choose(p, droppable)}
 	s.Name = p.named(s.Kind)
 	s.Node = p.from(start)

@@ -46,8 +46,7 @@ func (p *parser) nothingYet() []string {
 func (p *parser) statementUpTo(at *expectedSet) {
 	p.begin()
 	defect := p.attempt(func() {
-		start := p.tok.Span.Offset
-		choose(p, statements).parse(p, start)
+		p.anyStatement()
 		if !p.atEnd() {
 			p.fail()
 		}

@@ -17,14 +17,11 @@ var planned = wordSet(`MOUNT RELOCATE SIGNALING`)
 // where a type is.
 var (
 	foreignStatements = map[string]string{
-		"SELECT":   "NSPL has no queries: filter and transform with CREATE JUNCTION; inspect with DESCRIBE and SHOW",
-		"INSERT":   "records enter through an ingestor: CREATE INGESTOR",
 		"PAUSE":    "use STOP and START KEEP STATE",
 		"RESUME":   "use STOP and START KEEP STATE",
 		"RESTART":  "use STOP and START KEEP STATE",
 		"RENAME":   "write ALTER kind name RENAME TO new",
 		"ROLLBACK": "use REVERT to roll back a transaction",
-		"TABLE":    "NSPL has no tables; rows flow through relays: CREATE RELAY",
 		"STREAM":   "streams are relays: CREATE RELAY",
 		"TOPIC":    "streams are relays: CREATE RELAY",
 		"DATABASE": "a pipeline is called a domain: CREATE DOMAIN",
@@ -71,6 +68,9 @@ func wordSet(words string) map[string]bool {
 
 // hint finds what to do about the current token, the most certain advice first.
 func (p *parser) hint() string {
+	if p.inSQL {
+		return p.sqlHint()
+	}
 	word := p.keyword()
 	if word == "" {
 		return p.hintForSign()
@@ -131,13 +131,13 @@ func (p *parser) hintForQuery(word string) string {
 	then := strings.ToUpper(next.Text)
 	switch {
 	case word == "JOIN" && next.Kind == lex.Word, then == "JOIN" && (word == "INNER" || word == "LEFT"):
-		return "there is no JOIN: pair two streams with a CORRELATOR, or look rows up with USING MATERIALIZED STATE"
+		return "JOIN belongs in CREATE VIEW; operators pair streams with a CORRELATOR, or USING MATERIALIZED STATE"
 	case word == "ORDER" && then == "BY":
-		return "there is no ORDER BY: a REORDERER sorts rows that arrive close together"
+		return "ORDER BY belongs in a query; a REORDERER sorts rows that arrive close together"
 	case word == "LIMIT" && next.Kind == lex.Int:
-		return "LIMIT and top-N queries are not supported in this version; a window has ARG_MAX and APPROX_TOP_K"
+		return "LIMIT belongs in CREATE VIEW; a window has ARG_MAX and APPROX_TOP_K"
 	case word == "OVER" && then == "(":
-		return "OVER is not supported in this version; aggregate rows with a WINDOW PROCESSOR"
+		return "OVER belongs in CREATE VIEW; operators aggregate rows with a WINDOW PROCESSOR"
 	}
 	return ""
 }

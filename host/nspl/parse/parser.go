@@ -37,6 +37,9 @@ type parser struct {
 	masked   bool              // a statement with a password was defective: what follows may be a part of it
 
 	tryCast bool // inside TRY_CAST( .. ): the AS before `)` is not ours
+
+	inSQL bool // the current token was scanned by the rules of SQL
+	sql   sqlState
 }
 
 // bailout carries the first error of a statement up to attempt.
@@ -44,7 +47,7 @@ type bailout struct{ defect fault.Diagnostic }
 
 func newParser(src string) *parser {
 	p := &parser{src: src, offered: map[string]bool{}}
-	p.tok = lex.Next(src, 0)
+	p.tok = lex.First(src, 0)
 	p.begin()
 	return p
 }
@@ -56,6 +59,7 @@ func (p *parser) begin() {
 	p.advice, p.listHint, p.name = "", "", ""
 	p.depth, p.nodes, p.altering = 0, 0, false
 	p.secret, p.tryCast = false, false
+	p.sql = sqlState{}
 }
 
 // attempt runs f and gives the error it failed with.
@@ -88,9 +92,8 @@ func (p *parser) statement() (ast.Statement, *fault.Diagnostic) {
 	var stmt ast.Statement
 	complete := false
 	defect := p.attempt(func() {
-		start := p.tok.Span.Offset
 		p.noteUnalterable()
-		stmt = choose(p, statements).parse(p, start)
+		stmt = p.anyStatement()
 		complete = true
 		if !p.atEnd() {
 			if p.beginsLine() && firstWords()[p.keyword()] {
@@ -104,6 +107,7 @@ func (p *parser) statement() (ast.Statement, *fault.Diagnostic) {
 	}
 	p.masked = p.masked || p.secret
 	if complete && p.beginsLine() && firstWords()[p.keyword()] {
+		p.tok = lex.First(p.src, p.tok.Span.Offset)
 		return stmt, defect
 	}
 	p.recover()
@@ -136,7 +140,9 @@ func (p *parser) advance() {
 		p.touched = slices.Clone(p.expected)
 	}
 	p.end = p.tok.Span.End()
-	p.tok = lex.Next(p.src, p.end)
+	p.inSQL = p.tok.InSQL()
+	p.tok = p.peek()
+	p.masked = p.masked || p.inSQL && p.atStrayQuote()
 	p.expected = p.expected[:0]
 }
 

@@ -9,7 +9,7 @@ var showable = kindTable(definedKinds...)
 // notShown are plurals that people ask SHOW for, with what there is instead.
 var notShown = map[string]string{
 	"DOMAINS": "domains are listed with LIST DOMAINS", "NODES": allNodes, "RELAYS": listed, "SCHEMAS": listed, "USERS": listed,
-	"CLIENTS": listed, "VHOSTS": listed, "ENDPOINTS": listed,
+	"CLIENTS": listed, "VHOSTS": listed, "ENDPOINTS": listed, "TABLES": listed, "VIEWS": listed,
 }
 
 const listed = "write LIST instead of SHOW"
@@ -26,6 +26,7 @@ const definitionOnly = "this kind of object has no runtime state; use SHOW CREAT
 
 func parseShowCreate(p *parser, start int) ast.Statement {
 	p.note("USER", "a user has no definition to show, because it holds a password")
+	p.skipMaterialized()
 	s := &ast.ShowCreate{Kind: choose(p, showable)}
 	s.Name = p.named(s.Kind)
 	s.Node = p.from(start)

@@ -38,6 +38,7 @@ var statements = withKeywordStatements(append(alterations(), []choice[statementF
 	{"RESET WASM PROCESSOR", statementForm{parseReset}},
 	{"RESTORE", statementForm{parseRestore}},
 	{"REVOKE", statementForm{grant("FROM")}},
+	{"SELECT", statementForm{parseQuery}},
 	{"SHOW CREATE", statementForm{parseShowCreate}},
 	{"SHOW RELAY", statementForm{parseShowMaterialized}},
 	{"SHOW UDFS", statementForm{parseShowUDFs}},
@@ -67,6 +68,9 @@ var creations = append([]choice[creation]{
 	{"ENDPOINT", creation{ident.KindEndpoint, parseCreateEndpoint}},
 	{"HASH MAP", creation{ident.KindHashMap, parseCreateHashMap}},
 	{"UDF", creation{ident.KindUDF, parseCreateUDF}},
+	{"TABLE", creation{ident.KindTable, parseCreateTable}},
+	{"VIEW", creation{ident.KindView, parseCreateView}},
+	{"MATERIALIZED VIEW", creation{ident.KindView, parseCreateMaterializedView}},
 	{"PLACEMENT", creation{ident.KindPlacement, parseCreatePlacement}},
 }, nodeCreations()...)
 
@@ -76,12 +80,13 @@ var definedKinds = append(withNodes(
 	ident.KindDomain, ident.KindResource, ident.KindSchema, ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro,
 	ident.KindWireCBOR,
 	ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindClient, ident.KindVhost, ident.KindEndpoint,
-	ident.KindHashMap, ident.KindUDF,
+	ident.KindHashMap, ident.KindUDF, ident.KindTable, ident.KindView,
 ), ident.KindPlacement)
 
 // describedKinds are the kinds that DESCRIBE knows.
 var describedKinds = withNodes(
 	ident.KindRelay, ident.KindResource, ident.KindEndpoint, ident.KindHashMap, ident.KindUDF, ident.KindPlacement,
+	ident.KindTable, ident.KindView,
 )
 
 func kindTable(kinds ...ident.Kind) []choice[ident.Kind] {

@@ -62,6 +62,7 @@ func Expr(src string) (ast.Expr, fault.Diagnostics) {
 		return nil, d
 	}
 	p := newParser(src)
+	p.tok = lex.Next(src, 0) // a parenthesis begins no query here
 	var x ast.Expr
 	defect := p.attempt(func() {
 		x = p.expr()

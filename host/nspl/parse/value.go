@@ -22,12 +22,11 @@ func (p *parser) ident(class string) ast.Ident {
 // spelling reads a name and keeps its case.
 func (p *parser) spelling(class string) (string, fault.Span) {
 	p.expected.add(class, groupClass)
-	tok := lex.Name(p.src, p.tok.Trivia.Offset)
+	tok := lex.AsName(p.src, p.tok)
 	if tok.Kind != lex.Word && tok.Kind != lex.Backquoted {
 		p.fail()
 	}
 	p.checkLength(tok)
-	tok.Trivia = p.tok.Trivia
 	p.tok = tok
 	p.recordName(class)
 	p.advance()

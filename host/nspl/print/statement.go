@@ -49,6 +49,12 @@ func write(stmt ast.Statement, p *printer) string {
 		p.createPlacement(s)
 	case *ast.CreateUDF:
 		p.createUDF(s)
+	case *ast.CreateTable:
+		p.createTable(s)
+	case *ast.CreateView:
+		p.createView(s)
+	case *ast.QueryStatement:
+		p.line(0, s.Query.Text.Value+format(s.Format))
 	case ast.Definition:
 		p.createNode(ast.KindOf(s.DefKind()), s)
 	default:

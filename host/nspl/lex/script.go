@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lex
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+)
+
+// region is a part of a script. It determines whether the rules of NSPL or of SQL apply.
+type region uint8
+
+const (
+	inNSPL region = iota
+	betweenStatements
+	afterSQL  // like betweenStatements, after a query or view
+	inCreate  // between CREATE and the kind of the object
+	inQuery   // up to the end of the statement
+	inColumns // up to the end of the column list of CREATE TABLE
+	inSource  // the rest of CREATE TABLE, which is NSPL with block comments
+)
+
+// state is what After needs to know about the tokens so far.
+type state struct {
+	region region
+	depth  int // of parentheses, in inColumns
+}
+
+// First scans the token after offset, where a statement may begin.
+func First(src string, offset int) Token { return state{region: betweenStatements}.scan(src, offset) }
+
+// After scans the token that follows t, by the rules of the statement that t belongs to.
+func After(src string, t Token) Token { return t.after.scan(src, t.Span.End()) }
+
+// AsName scans t again as Name would. A quoted token stays as it is.
+func AsName(src string, t Token) Token {
+	if t.Kind == EOF || t.Kind == String || !isWordByte(src[t.Span.Offset]) {
+		return t
+	}
+	name := Name(src, t.Span.Offset)
+	name.Trivia, name.after = t.Trivia, t.after
+	return name
+}
+
+// InSQL reports whether the text after t follows the rules of SQL.
+func (t Token) InSQL() bool { return t.after.inSQL() }
+
+// IsSign reports whether t is the given sign.
+func (t Token) IsSign(sign string) bool { return t.Kind == Sign && t.Text == sign }
+
+// IsWord reports whether t is one of the given words, in any case.
+func (t Token) IsWord(words ...string) bool {
+	return t.Kind == Word && slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, t.Text) })
+}
+
+func (s state) inSQL() bool { return s.region == inQuery || s.region == inColumns }
+
+func (s state) scan(src string, offset int) Token {
+	var t Token
+	if s.inSQL() {
+		t = scanSQL(src, offset)
+	} else {
+		t = Next(src, offset)
+	}
+	if t.Kind == Invalid && !s.inSQL() && s.region != inNSPL && strings.HasPrefix(src[t.Span.Offset:], "/*") {
+		t = s.afterBlockComment(src, t)
+	}
+	t.after = s.advance(t)
+	return t
+}
+
+// afterBlockComment returns the token after a block comment that is next to SQL. NSPL has no such
+// comments, so elsewhere it returns stray, extended over the comment.
+func (s state) afterBlockComment(src string, stray Token) Token {
+	t := stray
+	for strings.HasPrefix(src[t.Span.Offset:], "/*") {
+		end := blockCommentEnd(src, t.Span.Offset)
+		if end < 0 {
+			unclosed := scanSQL(src, t.Span.Offset)
+			stray.Span, stray.Problem = stray.Span.Cover(unclosed.Span), unclosed.Problem
+			return stray
+		}
+		stray.Span.Length = end - stray.Span.Offset
+		t = Next(src, end)
+	}
+	const longestHead = 7 // EXPLAIN CREATE IF NOT EXISTS MATERIALIZED VIEW
+	ahead := s
+	for i, word := 0, t; i < longestHead && !ahead.inSQL() && ahead.region != inNSPL; i++ {
+		ahead = ahead.advance(word)
+		word = Next(src, word.Span.End())
+	}
+	if !ahead.inSQL() && s.region != afterSQL && s.region != inSource {
+		return stray
+	}
+	t.Trivia = fault.Span{Offset: stray.Trivia.Offset, Length: t.Span.Offset - stray.Trivia.Offset}
+	return t
+}
+
+// advance returns the state after t.
+func (s state) advance(t Token) state {
+	between := s.region == betweenStatements || s.region == afterSQL
+	switch {
+	case t.IsSign(";") && (s.inSQL() || s.region == inSource):
+		return state{region: afterSQL}
+	case t.IsSign(";"):
+		return state{region: betweenStatements}
+	case between && t.IsWord("EXPLAIN"):
+	case between && t.IsWord("CREATE"):
+		s.region = inCreate
+	case between && (t.IsWord("SELECT", "WITH", "FROM", "INSERT") || t.IsSign("(")):
+		s.region = inQuery
+	case s.region == inCreate && t.IsWord("IF", "NOT", "EXISTS", "OR", "REPLACE", "TEMPORARY", "MATERIALIZED"):
+	case s.region == inCreate && t.IsWord("VIEW"):
+		s.region = inQuery
+	case s.region == inCreate && t.IsWord("TABLE"):
+		s.region = inColumns
+	case between, s.region == inCreate:
+		s.region = inNSPL
+	case s.region == inColumns && t.IsSign("("):
+		s.depth++
+	case s.region == inColumns && t.IsSign(")"):
+		s.depth--
+		if s.depth <= 0 {
+			s.region = inSource
+		}
+	}
+	return s
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parse
+
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
+)
+
+// sqlObjectName parses `[IF NOT EXISTS] name` after TABLE or VIEW, where SQL has that clause.
+func (p *parser) sqlObjectName(kind ident.Kind, head *ast.Create) {
+	if p.is("IF") && p.peek().IsWord("NOT") {
+		p.expect("IF NOT EXISTS")
+		head.IfNotExists = true
+	}
+	head.Name = p.named(kind)
+	quoted := "`" + string(head.Name.Name) + "`"
+	if t := lex.Next(quoted, 0); t.Kind != lex.Backquoted || t.Span.Length != len(quoted) {
+		p.refuse(fault.SyntaxName, head.Name.Span, "the "+nameClass(kind)+" contains an invalid character",
+			"names of tables and views are made of A-Z a-z 0-9 _ - ~ .")
+	}
+}
+
+func parseCreateView(p *parser, _ ast.Ident) created { return p.view(false) }
+
+func parseCreateMaterializedView(p *parser, _ ast.Ident) created { return p.view(true) }
+
+func (p *parser) view(materialized bool) *ast.CreateView {
+	s := &ast.CreateView{Materialized: materialized, Parallelism: p.parallelism()}
+	if p.tok.IsSign("(") {
+		p.unsupported("a list of columns after the name of a view", "name the columns in the query, with AS")
+	}
+	if p.accept("PRIMARY KEY") {
+		start := p.tok.Span.Offset
+		s.Key = p.sqlNames()
+		p.checkPrintable(start)
+		p.accept("NOT ENFORCED")
+	}
+	p.expect("AS")
+	s.Query = p.outermostQuery()
+	return s
+}
+
+func parseCreateTable(p *parser, _ ast.Ident) created {
+	s := &ast.CreateTable{Parallelism: p.parallelism()}
+	if p.is("AS") {
+		p.unsupported("CREATE TABLE AS", "write CREATE MATERIALIZED VIEW name AS query")
+	}
+	start := p.tok.Span.Offset
+	p.expectSign("(")
+	p.sqlList(func() { p.tableElement(s) })
+	p.expectSign(")")
+	s.Text = p.sqlText(start)
+
+	const example = "name the source and its format, as in FROM FILE 'orders.ndjson' DECODE JSON"
+	if p.is("WITH") {
+		p.unsupported("CREATE TABLE WITH options", example)
+	}
+	p.advising(example, func() { p.expect("FROM") })
+	s.Source = p.source()
+	if s.Source.Form != ast.ClientRows {
+		p.expect("DECODE")
+		s.Decode = p.coding()
+	}
+	return s
+}
+
+func (p *parser) tableElement(s *ast.CreateTable) {
+	p.rejectPrimaryKey()
+	p.expected.add("WATERMARK FOR", groupNone)
+	if !p.is("WATERMARK") || !p.peek().IsWord("FOR") {
+		s.Columns = append(s.Columns, p.tableColumn())
+		return
+	}
+	if s.Watermark != nil {
+		p.unsupported("a second WATERMARK", "a table has one event time; remove one of the clauses")
+	}
+	s.Watermark = p.watermark()
+}
+
+func (p *parser) rejectPrimaryKey() {
+	if p.is("PRIMARY") && p.peek().IsWord("KEY") {
+		p.unsupported("PRIMARY KEY on a table",
+			"keep the latest row of each key in a view: QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY ts DESC) = 1")
+	}
+}
+
+func (p *parser) tableColumn() ast.TableColumn {
+	start := p.tok.Span.Offset
+	c := ast.TableColumn{Name: p.anySQLName(classNewName)}
+	if !p.is("AS") {
+		c.Date = p.is("DATE")
+		c.Type = p.sqlType()
+		c.Date = c.Date && c.Type.IsScalar()
+	}
+	c.NotNull = p.accept("NOT NULL")
+	if !c.NotNull {
+		p.skipWord("NULL")
+	}
+	c.Sensitive = p.accept("SENSITIVE")
+	if p.accept("AS") {
+		c.Computed = p.sqlExpr()
+		p.resolveWindows()
+	}
+	p.rejectPrimaryKey()
+	if p.tok.IsWord("DEFAULT", "UNIQUE", "CHECK", "REFERENCES", "METADATA") {
+		p.unsupported(p.keyword()+" on a column", "remove it; a view can fill in values with COALESCE and test them with WHERE")
+	}
+	if p.skipWord("COMMENT") {
+		p.text()
+	}
+	c.Node = p.from(start)
+	return c
+}
+
+func (p *parser) watermark() *ast.Watermark {
+	start := p.tok.Span.Offset
+	p.expect("WATERMARK FOR")
+	w := &ast.Watermark{Column: p.anySQLName(ClassColumn)}
+	p.expect("AS")
+	if again := p.anySQLName(ClassColumn); !strings.EqualFold(again.Text, w.Column.Text) {
+		p.unsupportedAt(again.Span, "a WATERMARK that is not derived from its own column",
+			"write WATERMARK FOR ts AS ts - INTERVAL '5' SECOND; for processing time, declare the column as ts AS now()")
+	}
+	if p.acceptSign("-") {
+		w.Delay = p.sqlBinary(sqlLevelMul)
+	}
+	w.Node = p.from(start)
+	return w
+}
+
+// skipMaterialized lets other statements than CREATE write MATERIALIZED VIEW for VIEW.
+func (p *parser) skipMaterialized() {
+	if p.is("MATERIALIZED") && p.peek().IsWord("VIEW") {
+		p.advance()
+	}
+}

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parse
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
+)
+
+// Limits of one SQL statement, besides MaxNodes.
+const (
+	// MaxSQLNesting limits parentheses, calls and subqueries inside each other.
+	MaxSQLNesting = 100
+	// MaxSQLHeight limits the height of an expression, and so the length of a chain such as a + b + c.
+	MaxSQLHeight = 1000
+	// MaxSQLOperands limits the number of SELECTs and operands of FROM together.
+	MaxSQLOperands = 512
+)
+
+// The classes that Expected and Names report in SQL.
+const (
+	// ClassTable is a table, view, relay, hash map or named query.
+	ClassTable  = "table"
+	ClassColumn = "column"
+
+	classNewName = "name"
+)
+
+// sqlState is the part of the parser's state that belongs to one SQL statement.
+type sqlState struct {
+	operands int
+	heights  map[*ast.SQLExpr]int // absent for leaves
+	windows  windowScope
+}
+
+var sqlReserved = wordSet(ast.SQLReservedWords)
+
+// notAliases are not reserved, but are an alias only after AS.
+var notAliases = wordSet(`ANTI ASOF FULL LEFT MATCH_RECOGNIZE MINUS NATURAL OUTER PARTITION PIVOT POSITIONAL RIGHT SEMI
+	TABLESAMPLE UNPIVOT`)
+
+func (p *parser) peek() lex.Token { return lex.After(p.src, p.tok) }
+
+// skipWord consumes one of the words, which messages and completion do not mention.
+func (p *parser) skipWord(words ...string) bool {
+	found := p.tok.IsWord(words...)
+	if found {
+		p.advance()
+	}
+	return found
+}
+
+// skipSign is skipWord for a sign.
+func (p *parser) skipSign(sign string) bool {
+	found := p.tok.IsSign(sign)
+	if found {
+		p.advance()
+	}
+	return found
+}
+
+// skipCall consumes one of the words and the parenthesis after it, if both are there.
+func (p *parser) skipCall(words ...string) bool {
+	found := p.tok.IsWord(words...) && p.peek().IsSign("(")
+	if found {
+		p.advance()
+		p.advance()
+	}
+	return found
+}
+
+func (p *parser) unsupported(construct, remedy string) {
+	p.unsupportedAt(p.tok.Span, construct, remedy)
+}
+
+func (p *parser) unsupportedAt(span fault.Span, construct, remedy string) {
+	p.refuse(fault.SQLUnsupported, span, construct+" is not supported", remedy)
+}
+
+// checkSQLLimit fails if n exceeds limit. The message has a verb for the limit.
+func (p *parser) checkSQLLimit(n, limit int, message string) {
+	if n > limit {
+		p.refuse(fault.SQLLimit, p.tok.Span, fmt.Sprintf(message, limit), "simplify it, or move parts of it into other views")
+	}
+}
+
+// nest enters a level of nesting, which unnest leaves.
+func (p *parser) nest() {
+	p.depth++
+	p.checkSQLLimit(p.depth, MaxSQLNesting, "the query is nested more than %d levels deep")
+}
+
+func (p *parser) unnest() { p.depth-- }
+
+func (p *parser) countOperand() {
+	p.sql.operands++
+	p.checkSQLLimit(p.sql.operands, MaxSQLOperands, "the query has more than %d SELECTs and tables")
+}
+
+func (p *parser) countSQLNode() {
+	p.nodes++
+	p.checkSQLLimit(p.nodes, MaxNodes, "the statement has more than %d names, values and operators")
+}
+
+// sqlText returns the text from start to the last consumed token.
+func (p *parser) sqlText(start int) ast.SQLText {
+	p.checkPrintable(start)
+	return ast.SQLText{Value: p.src[start:p.end], Span: p.spanFrom(start)}
+}
+
+// checkPrintable rejects control characters since start, because SQL is shown to others as written.
+func (p *parser) checkPrintable(start int) {
+	for i, r := range p.src[start:p.end] {
+		if plain.Acts(r) && r != '\t' && r != '\n' && !strings.HasPrefix(p.src[start+i:], "\r\n") {
+			p.refuse(fault.LexInvalid, fault.Span{Offset: start + i, Length: utf8.RuneLen(r)},
+				fmt.Sprintf("the SQL text contains the control character U+%04X", r),
+				fmt.Sprintf(`remove it, or write the string as U&'\%04X'`, r))
+		}
+	}
+}
+
+func (p *parser) atSQLName() bool {
+	return p.tok.Kind == lex.Backquoted || p.tok.Kind == lex.Word && !sqlReserved[p.keyword()]
+}
+
+// sqlName parses a quoted name, or a word that is not reserved.
+func (p *parser) sqlName(class string) ast.SQLName {
+	if !p.atSQLName() {
+		p.expected.add(class, groupClass)
+		p.fail()
+	}
+	return p.anySQLName(class)
+}
+
+// anySQLName parses a name where no keyword can appear.
+func (p *parser) anySQLName(class string) ast.SQLName {
+	p.expected.add(class, groupClass)
+	name := ast.SQLName{Text: p.tok.Text, Span: p.tok.Span}
+	if p.tok.Kind == lex.Word {
+		name.Text = strings.ToLower(name.Text)
+	} else if p.tok.Kind != lex.Backquoted {
+		p.fail()
+	}
+	p.checkLength(lex.Token{Text: name.Text, Span: name.Span})
+	p.countSQLNode()
+	p.recordName(class)
+	p.advance()
+	return name
+}
+
+// sqlNames parses a list of columns in parentheses.
+func (p *parser) sqlNames() (names []ast.SQLName) {
+	p.expectSign("(")
+	p.sqlList(func() { names = append(names, p.anySQLName(ClassColumn)) })
+	p.expectSign(")")
+	return names
+}
+
+// alias parses `[[AS] name]`.
+func (p *parser) alias() ast.SQLName {
+	if p.accept("AS") {
+		if p.tok.Kind == lex.String && p.tok.Text != "" && plain.Line(p.tok.Text) == p.tok.Text {
+			p.tok.Kind = lex.Backquoted
+		}
+		return p.anySQLName(classNewName)
+	}
+	if !p.atSQLName() || notAliases[p.keyword()] || p.is("FORMAT") && p.peek().IsWord("JSON", "TEXT") {
+		return ast.SQLName{}
+	}
+	p.name = p.tok.Text
+	p.wordEnd = p.tok.Span.End()
+	return p.anySQLName(classNewName)
+}
+
+// sqlList parses items that are separated by commas. The last may be followed by a comma.
+func (p *parser) sqlList(item func()) {
+	item()
+	for p.acceptSign(",") && !p.tok.IsSign(")") && !p.tok.IsSign("]") {
+		item()
+	}
+}
+
+// clauseList is sqlList for a list that the next clause ends.
+func (p *parser) clauseList(item func()) {
+	item()
+	for p.acceptSign(",") {
+		p.offerSQLExpr()
+		ends := p.tok.Kind == lex.EOF || p.tok.IsSign(";") || p.tok.IsSign(")") ||
+			p.tok.IsWord("FROM", "WHERE", "HAVING", "QUALIFY", "LIMIT", "UNION") ||
+			p.tok.IsWord("GROUP", "ORDER") && p.peek().IsWord("BY")
+		if ends {
+			return
+		}
+		item()
+	}
+}
+
+// sqlHint is the hint for a syntax error in SQL.
+func (p *parser) sqlHint() string {
+	word := p.keyword()
+	wantsName := p.expected.hasClass(ClassTable) || p.expected.hasGroup(groupExpression)
+	if p.hides() {
+		return ""
+	}
+	if wantsName && sqlReserved[word] {
+		return word + ` is a keyword; as a name it needs quotes: "` + p.tok.Text + `"`
+	}
+	if p.end == p.wordEnd { // the last token was an alias without AS
+		if near := nearest(strings.ToUpper(p.name), p.expected.words()); near != "" {
+			return "`" + p.name + "` was read as an alias; did you mean `" + near + "`?"
+		}
+	}
+	if p.tok.IsWord("WHERE", "GROUP", "HAVING", "QUALIFY", "ORDER") && p.expected.hasClass(";") {
+		return "the order of clauses is FROM, WHERE, GROUP BY, HAVING, QUALIFY, ORDER BY, LIMIT"
+	}
+	if near := nearest(word, p.expected.words()); word != "" && near != "" && !sqlReserved[word] {
+		return "did you mean `" + near + "`?"
+	}
+	if p.end == p.wordEnd && p.advice == "" {
+		return "`" + p.name + "` was read as an alias; is a comma or an operator missing before it?"
+	}
+	return cmp.Or(p.notes[word], p.advice)
+}
+
+// atStrayQuote reports whether the current token seems to run from a stray quote to the opening quote of a
+// later statement. The next tokens are then the contents of a string, which may be a password.
+func (p *parser) atStrayQuote() bool {
+	if p.tok.Kind != lex.String && p.tok.Kind != lex.Backquoted {
+		return false
+	}
+	_, rest, _ := strings.Cut(p.tok.Text, ";")
+	return lex.Next(rest, 0).IsWord("CREATE", "ALTER") || strings.Contains(rest, "\n")
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parse
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// columnTypes are the names of types that SQL has besides those of casts in NSPL.
+var columnTypes = map[string]types.Scalar{
+	"BOOLEAN": types.Bool, "INT2": types.I16, "INT4": types.I64, "INT8": types.I64, "LONG": types.I64,
+	"UTINYINT": types.U8, "USMALLINT": types.U16, "UINTEGER": types.U32, "UBIGINT": types.U64,
+	"FLOAT4": types.F32, "FLOAT8": types.F64,
+	"CHAR": types.String, "CHARACTER": types.String, "UUID": types.String,
+	"BLOB": types.Bytes, "BYTEA": types.Bytes, "BINARY": types.Bytes, "VARBINARY": types.Bytes,
+	"DATE": types.Datetime, "TIMESTAMP_LTZ": types.Datetime, "TIMESTAMP_NS": types.Datetime,
+}
+
+// missingTypes has a remedy for each type of other systems that has no equivalent.
+var missingTypes = map[string]string{
+	"TIME":     "use TIMESTAMP or VARCHAR",
+	"INTERVAL": "keep a number, and write INTERVAL (n) SECOND where it is added to a time",
+	"HUGEINT":  "use BIGINT or DECIMAL(38,0)",
+	"JSON":     "use VARCHAR",
+	"JSONB":    "use VARCHAR",
+	"ENUM":     "use VARCHAR",
+	"STRUCT":   "declare the fields as separate columns",
+	"ROW":      "declare the fields as separate columns",
+	"MAP":      "declare the keys as separate columns",
+}
+
+var offeredTypes = strings.Fields("BIGINT BLOB BOOLEAN DATE DECIMAL DOUBLE INTEGER REAL SMALLINT TIMESTAMP VARCHAR")
+
+func sqlScalar(word string) (types.Scalar, bool) {
+	if scalar := cmp.Or(columnTypes[word], sqlTypes[word]); scalar != 0 {
+		return scalar, true
+	}
+	return types.ParseScalar(word)
+}
+
+func (p *parser) atTypeName() bool {
+	_, ok := sqlScalar(p.keyword())
+	return ok || p.tok.IsWord("DECIMAL", "NUMERIC", "TIME")
+}
+
+// sqlType parses the type of a column or the target of a cast.
+func (p *parser) sqlType() types.Type {
+	p.nest()
+	defer p.unnest()
+	for t := p.sqlElementType(); ; {
+		p.checkTypeDepth(t.Depth())
+		switch {
+		case p.skipWord("ARRAY"):
+			t = types.VecOf(t)
+		case !p.skipSign("["):
+			return t
+		case p.acceptSign("]"):
+			t = types.VecOf(t)
+		default:
+			t = types.ArrayOf(t, p.axis())
+			p.expectSign("]")
+		}
+	}
+}
+
+func (p *parser) sqlElementType() types.Type {
+	for _, name := range offeredTypes {
+		p.expected.add(name, groupType)
+	}
+	word := p.keyword()
+	switch {
+	case missingTypes[word] != "":
+		p.unsupported("the type "+word, missingTypes[word])
+	case p.skipWord("ARRAY", "VEC"):
+		p.expectSign("<")
+		item := p.sqlType()
+		p.expectSign(">")
+		return types.VecOf(item)
+	case p.skipWord("DECIMAL", "NUMERIC", "DEC"):
+		if !p.tok.IsSign("(") {
+			return types.DecimalOf(18, 3) // as in DuckDB
+		}
+		return p.decimalParameters()
+	}
+	scalar, ok := sqlScalar(word)
+	if !ok {
+		p.advising("the common types are "+strings.Join(offeredTypes, ", "), p.fail)
+	}
+	p.advance()
+	if scalar == types.F64 {
+		p.skipWord("PRECISION")
+	} else if scalar == types.String {
+		p.skipWord("VARYING")
+	}
+	if !scalar.Numeric() {
+		p.skipPrecision()
+	}
+	if word == "TIMESTAMP" && p.skipWord("WITH", "WITHOUT") {
+		p.skipWord("LOCAL")
+		p.expect("TIME ZONE")
+	}
+	return types.Of(scalar)
+}
+
+// skipPrecision skips the number in VARCHAR(20) or TIMESTAMP(3). Values are never truncated to it.
+func (p *parser) skipPrecision() {
+	if p.skipSign("(") {
+		p.number()
+		p.expectSign(")")
+	}
+}

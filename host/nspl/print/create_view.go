@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package print
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
+)
+
+var sqlReserved = strings.Fields(strings.ToLower(ast.SQLReservedWords))
+
+// SQLName returns the name of a column or table for use in a query, in quotes if it needs them.
+func SQLName(name string) string {
+	if lex.IsWord(name) && name == strings.ToLower(name) && !slices.Contains(sqlReserved, name) {
+		return name
+	}
+	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+}
+
+func (p *printer) createTable(s *ast.CreateTable) {
+	p.line(0, "CREATE TABLE "+name(s.Name)+parallelism(s.Parallelism)+" "+s.Text.Value)
+	p.source(s.Source)
+	if s.Decode != (ast.Coding{}) {
+		p.line(2, "DECODE "+coding(s.Decode))
+	}
+}
+
+func (p *printer) createView(s *ast.CreateView) {
+	head := "CREATE VIEW "
+	if s.Materialized {
+		head = "CREATE MATERIALIZED VIEW "
+	}
+	head += name(s.Name) + parallelism(s.Parallelism)
+	if len(s.Key) > 0 {
+		var key []string
+		for _, column := range s.Key {
+			key = append(key, SQLName(column.Text))
+		}
+		head += " PRIMARY KEY (" + strings.Join(key, ", ") + ")"
+	}
+	p.line(0, head+" AS")
+	p.line(2, s.Query.Text.Value)
+}
