@@ -25,6 +25,7 @@ var table = []struct {
 }{
 	{"Nulls and extrema", []row{
 		{"coalesce(a ANY, ...) LIKE a OPTIONAL IF ALL", newCoalesce, "the first argument that is not null", "coalesce(TRY_CAST('dry' AS I64), 7) = 7"},
+		{"not_null(x ANY) LIKE x REQUIRED", newNotNull, "x; `invalid_argument` if it is null", "not_null(nullif(1, 2)) = 1"},
 		{"is_null(x ANY) BOOL REQUIRED", newIsNull, "whether x is null", "is_null(TRY_CAST('dry' AS I64))"},
 		{
 			"nullif(a SCALAR, b LIKE a) LIKE a OPTIONAL", newNullif, "null if a = b, otherwise a (also if b is null)",
@@ -193,6 +194,16 @@ var table = []struct {
 			parseDatetime,
 			"s parsed as local time, with `earlier`, `later`, `compatible` or `reject` for a skipped or repeated time",
 			"parse_datetime('%F %R', '2026-10-25 02:30', 'Europe/Berlin', 'later') = '2026-10-25T01:30:00Z' AS DATETIME"},
+		{"to_datetime(s STRING) DATETIME", toDatetime(notATime),
+			"s parsed as a date with an optional time and offset, by default midnight UTC; otherwise `cast_failed`",
+			"to_datetime('2026-03-28 23:30') = '2026-03-28T23:30:00Z' AS DATETIME"},
+		{"try_to_datetime(s STRING) DATETIME OPTIONAL", toDatetime(builtin.Null),
+			"`to_datetime`, or null if that fails", "is_null(try_to_datetime('soon'))"},
+		{"to_local(t DATETIME, zone STRING LITERAL) DATETIME", toLocal, "the local time at t, as if it were in UTC",
+			"to_local(to_datetime('2026-07-01'), 'Europe/Berlin') = to_datetime('2026-07-01 02:00')"},
+		{"from_local(t DATETIME, zone STRING LITERAL) DATETIME", fromLocal,
+			"the inverse of `to_local`; the later instant for a skipped or repeated time",
+			"from_local(to_datetime('2026-07-01 02:00'), 'Europe/Berlin') = to_datetime('2026-07-01')"},
 		{"format_datetime(format STRING LITERAL, t DATETIME) STRING", formatDatetime,
 			"t in UTC, written with a strftime format",
 			"format_datetime('%b %-d, %Y', '2026-03-28T23:30:00Z' AS DATETIME) = 'Mar 28, 2026'"},
@@ -254,6 +265,8 @@ var table = []struct {
 			"the 32 bytes of the SHA-256 digest", "left(hex_encode(sha256(bytes_from_utf8('abc'))), 8) = 'ba7816bf'"},
 		{"xxh3_64(b BYTES) U64", map1(xxh3.Hash),
 			"the 64-bit XXH3 hash with seed 0; not cryptographic", "to_hex(xxh3_64(hex_decode(''))) = '2d06800538d394c2'"},
+		{"key_bucket(x SCALAR, seed I64) I64 REQUIRED", newKeyBucket,
+			"a hash of x from 0 to 1,023, by which SQL partitions its keys", "key_bucket(-0.0, 7) = key_bucket(0.0, 7)"},
 	}},
 	{"IP addresses", []row{
 		{"ip_from_string(s STRING) BYTES", write1(builtin.ParseAddress),
@@ -370,6 +383,7 @@ var table = []struct {
 		{"floor(x NUMBER) LIKE x", either(unchanged, floats(builtin.Floor)), "rounded down", "floor(-1.5) = -2.0"},
 		{"round(x NUMBER) LIKE x", either(unchanged, floats(math.Round)), "the nearest whole number, halves away from zero", "round(2.5) = 3.0"},
 		{"round(x NUMBER, places INTEGER) LIKE x", either(try2(builtin.RoundInteger), try2(builtin.RoundFloat)), "the stored binary value rounded to decimal places; -2 gives hundreds", "round(2.675, 2) = 2.67"},
+		{"round_even(x FLOAT) LIKE x", floats(math.RoundToEven), "the nearest whole number, halves to even", "round_even(2.5) = 2.0"},
 		{"is_nan(x FLOAT) BOOL", map1(math.IsNaN), "whether x is NaN, which only input can contain", "NOT is_nan(1.5)"},
 		{"is_finite(x FLOAT) BOOL", map1(func(x float64) bool { return math.Abs(x) <= math.MaxFloat64 }), "whether x is neither NaN nor infinite", "is_finite(1.5)"},
 		{

@@ -92,7 +92,7 @@ func (x *Index) slot(c *column, row int) *uint32 {
 func keyBytes(c *column, row int, buf *[8]byte) []byte {
 	var f float64
 	switch c.kind {
-	case types.String:
+	case types.String, types.Bytes:
 		return c.span(row)
 	case types.Bool:
 		buf[0] = byte(loop.Bit(bitAt(c.bits, row)))

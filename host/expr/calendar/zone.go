@@ -146,3 +146,15 @@ func (z Zone) resolve(wall time.Time, choice Disambiguation) (time.Time, error) 
 	}
 	return shift(wall, -offset), nil
 }
+
+// ToLocal returns the instant at which UTC shows what the zone's clock shows at t.
+func ToLocal(t int64, z Zone) (int64, error) { return instant(z.wall(t)) }
+
+// FromLocal is the inverse of ToLocal. It takes the later instant for a skipped or repeated time.
+func FromLocal(wall int64, z Zone) (int64, error) {
+	t, err := z.resolve(time.Unix(0, wall).UTC(), Later)
+	if err != nil {
+		return 0, err
+	}
+	return instant(t)
+}
