@@ -38,6 +38,9 @@ type Plan struct {
 	Key      []ident.Name
 	// Order is the outermost ORDER BY, if Environment.Sorted is set.
 	Order []SortField
+	// Limit is the outermost LIMIT if Environment.Sorted is set and there is no ORDER BY, and otherwise nil.
+	// The caller applies it, so that it can stop after the first rows.
+	Limit *ast.Uint
 	// Reads lists the tables, views and relays that the query depends on, also through other views.
 	Reads []ident.Ref
 	// Expressions has the SQL text of what the generated operators compute, by operator and output field.

@@ -9,6 +9,7 @@ func Catalogue() []Entry {
 		daemonCodes(),
 		languageCodes(),
 		modelCodes(),
+		sqlCodes(),
 		controlCodes(),
 		clusterCodes(),
 		linkCodes(),

@@ -8,7 +8,7 @@ var ring = map[string]int{
 	"host/kernel": 0, "host/wire": 0, "host/arrowipc": 0,
 	// Loops over bytes that know nothing of Nervix; the connector SDK uses them too.
 	"internal/simd": 0,
-	"host/nspl":     1, "host/expr": 1, "host/codec": 1, "host/model": 1,
+	"host/nspl":     1, "host/expr": 1, "host/codec": 1, "host/model": 1, "host/sql": 1,
 	"host/cluster/schedule": 2, "host/clock": 2, "host/flow/ack": 2, "host/flow/branch": 2,
 	"host/registry": 2, "host/control/planner": 2,
 	"host/aggregate": 1, "host/storage/keyed": 2, "host/flow/origin": 2, "host/cluster/placement": 2,
@@ -76,6 +76,9 @@ var edges = []edge{
 	{"host/model", "host/codec", "wire schemas are bound to formats"},
 	{"host/model", "host/model/catalog", "the indexes by which a change finds what it concerns"},
 	{"host/expr", "host/codec/jsonpath", "codecs and functions share one syntax for JSON paths"},
+	{"host/sql", "host/nspl", "queries are trees, and compile to definitions"},
+	{"host/sql", "host/expr", "it checks the expressions that it generates"},
+	{"host/sql", "host/aggregate", "the types of aggregates"},
 	{"host/aggregate", "host/expr", "the arguments of aggregates are expressions"},
 	{"host/aggregate", "host/nspl", "calls are checked from the tree, and equal arguments are found by their text"},
 	{"host/model", "host/aggregate", "the plan of a window has its aggregates"},

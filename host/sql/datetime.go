@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sql
+
+import (
+	"cmp"
+	"math"
+	"math/big"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// intervalUnit is what an interval counts. Intervals exist only inside expressions.
+type intervalUnit uint8
+
+const (
+	noUnit intervalUnit = iota
+	nanoseconds
+	months
+	// mixedUnits is the sum of the two intervals in value.args.
+	mixedUnits
+)
+
+const day = 24 * time.Hour
+
+// intervalUnits has the length of each unit of INTERVAL.
+var intervalUnits = map[string]struct {
+	unit  intervalUnit
+	count time.Duration
+}{
+	"nanosecond": {nanoseconds, 1}, "microsecond": {nanoseconds, time.Microsecond},
+	"millisecond": {nanoseconds, time.Millisecond}, "second": {nanoseconds, time.Second},
+	"minute": {nanoseconds, time.Minute}, "hour": {nanoseconds, time.Hour}, "day": {nanoseconds, day},
+	"week": {nanoseconds, 7 * day}, "month": {months, 1}, "quarter": {months, 3}, "year": {months, 12},
+}
+
+func (c *compiler) rejectInterval(v *value) {
+	if v.unit != noUnit {
+		c.failIn(v, fault.SQLUnsupported, "an INTERVAL can only be added to a time, or compared with one of its kind",
+			"for a number of seconds, write epoch(b - a) or date_diff('second', a, b)")
+	}
+}
+
+func asInterval(count *value, unit intervalUnit) *value {
+	return count.with(func(v *value) { v.unit = unit })
+}
+
+func (c *compiler) intervalCount(interval *value) *value {
+	if interval.unit == mixedUnits {
+		c.rejectInterval(interval)
+	}
+	return asInterval(interval, noUnit)
+}
+
+// interval returns count times a unit.
+func (c *compiler) interval(count *value, unit string) *value {
+	length, ok := intervalUnits[unit]
+	if !ok {
+		c.fail(fault.SQLType, "unknown unit of time", "use second, minute, hour, day, week, month, quarter or year")
+	}
+	if count.op == opString {
+		count = c.number(strings.TrimSpace(count.text))
+	}
+	return c.scaleInterval(asInterval(c.integer(int64(length.count)), length.unit), count)
+}
+
+func (c *compiler) scaleInterval(interval, factor *value) *value {
+	if interval.unit == mixedUnits {
+		return c.timeArithmetic("+", c.scaleInterval(interval.args[0], factor), c.scaleInterval(interval.args[1], factor))
+	}
+	count := c.intervalCount(interval)
+	if fraction, ok := new(big.Rat).SetString(factor.text); ok && count.op == opInteger && factor.is(types.Decimal) {
+		product := fraction.Mul(fraction, big.NewRat(count.integer, 1))
+		if product.IsInt() && product.Num().IsInt64() {
+			return asInterval(c.integer(product.Num().Int64()), interval.unit)
+		}
+	}
+	if interval.unit == months {
+		factor = c.coerce(factor, integerType)
+	}
+	return asInterval(c.cast(c.arithmetic("*", count, factor), integerType), interval.unit)
+}
+
+// duration returns the nanoseconds of a constant interval, which must be at least the given number.
+func (c *compiler) duration(interval *value, least int64) int64 {
+	switch {
+	case interval.unit == months || interval.unit == mixedUnits:
+		c.failIn(interval, fault.SQLUnsupported, "months and years have no fixed length",
+			"for totals per month, write GROUP BY date_trunc('month', ts)")
+	case interval.unit != nanoseconds || interval.op != opInteger || interval.integer < least:
+		c.failIn(interval, fault.SQLType, "expected a constant, positive interval", "write INTERVAL '10' SECOND, for example")
+	case interval.integer > int64(MaxDuration):
+		c.failIn(interval, fault.SQLLimit, "the interval exceeds 36,500 days", "use a shorter one")
+	}
+	return interval.integer
+}
+
+func (c *compiler) timeArithmetic(op string, x, y *value) *value {
+	additive := op == "+" || op == "-"
+	switch xInterval, yInterval := x.unit != noUnit, y.unit != noUnit; {
+	case op == "-" && yInterval:
+		return c.timeArithmetic("+", x, c.negate(y))
+	case op == "+" && xInterval && x.unit == y.unit && x.unit != mixedUnits:
+		return asInterval(c.arithmetic(op, c.intervalCount(x), c.intervalCount(y)), x.unit)
+	case op == "+" && xInterval && yInterval:
+		return &value{unit: mixedUnits, args: []*value{x, y}}
+	case op == "+" && yInterval:
+		return c.addInterval(x, y)
+	case op == "+" && xInterval:
+		return c.addInterval(y, x)
+	case op == "*" && xInterval:
+		return c.scaleInterval(x, y)
+	case op == "*" && yInterval:
+		return c.scaleInterval(y, x)
+	case additive && x.date && y.typ.Scalar.Integer():
+		return oneOf(c.timeArithmetic(op, x, c.interval(y, "day")), x)
+	case op == "-" && x.date && y.date:
+		return c.apply("date_diff('day', @2, @1)", x, y)
+	case op == "-" && !x.isNumber() && !y.isNumber():
+		return asInterval(c.apply("date_diff('nanosecond', @2, @1)", c.unify(x, y)...), nanoseconds)
+	}
+	c.fail(fault.SQLType, "`"+op+"` is not defined for these operands", "add or subtract an interval, as in ts + INTERVAL '1' HOUR")
+	return nil
+}
+
+func (c *compiler) addInterval(t, interval *value) *value {
+	t = c.coerce(t, datetimeType)
+	switch {
+	case interval.unit == mixedUnits:
+		return c.addInterval(c.addInterval(t, interval.args[0]), interval.args[1])
+	case interval.unit == months:
+		return c.apply("date_add('month', @2, @1)", t, c.intervalCount(interval))
+	case interval.op == opInteger:
+		return c.shift(t, interval.integer)
+	}
+	return c.apply("date_add('nanosecond', @2, @1)", t, c.intervalCount(interval))
+}
+
+// shift returns the time t plus ns nanoseconds.
+func (c *compiler) shift(t *value, ns int64) *value {
+	if ns == 0 {
+		return t
+	}
+	v := c.apply("date_add('nanosecond', @2, @1)", t, c.integer(ns))
+	v.op = opShift
+	v.integer = ns
+	return v
+}
+
+// unshift splits v into a time and the constant that is added to it, which is at most MaxDuration.
+func (v *value) unshift() (base *value, ns int64) {
+	for v.op == opShift && math.Abs(float64(ns)+float64(v.integer)) <= float64(MaxDuration) {
+		ns += v.integer
+		v = v.args[0]
+	}
+	return v, ns
+}
+
+// atTimeZone converts an instant to the wall-clock time of a zone, and such a time or a date back.
+func (c *compiler) atTimeZone(t, zone *value) *value {
+	t = c.coerce(t, datetimeType)
+	if t.local || t.date {
+		return c.call("from_local", t, zone).with(func(v *value) { v.local = false })
+	}
+	return c.call("to_local", t, zone).with(func(v *value) { v.local = true })
+}
+
+func (c *compiler) date(t *value) *value {
+	return c.apply("date_trunc('day', @1)", c.cast(t, datetimeType)).with(func(v *value) { v.date = true })
+}
+
+// partNames maps the names that SQL has for parts of a time to those of NSPL. Each is also a function.
+var partNames = map[string]string{
+	"year": "year", "quarter": "quarter", "month": "month", "day": "day", "hour": "hour", "minute": "minute",
+	"second": "second", "millisecond": "millisecond", "microsecond": "microsecond", "epoch": "epoch",
+	"dayofmonth": "day", "dow": "day_of_week", "dayofweek": "day_of_week", "weekday": "day_of_week",
+	"doy": "day_of_year", "dayofyear": "day_of_year", "week": "iso_week", "weekofyear": "iso_week",
+	"isodow": "iso_day_of_week", "isoyear": "iso_year",
+}
+
+// unitName returns a literal unit of time in the singular.
+func (c *compiler) unitName(v *value) string {
+	name := strings.ToLower(c.literalText(v))
+	short := map[string]string{"ms": "millisecond", "us": "microsecond", "s": "second", "min": "minute", "h": "hour"}
+	return cmp.Or(short[name], strings.TrimSuffix(name, "s"))
+}
+
+func (c *compiler) datePart(part string, t *value) *value {
+	if part == "epoch" && t.unit == nanoseconds {
+		return c.arithmetic("/", c.intervalCount(t), c.integer(1e9))
+	}
+	t = c.coerce(t, datetimeType)
+	switch part {
+	case "epoch":
+		return c.apply("(CAST(to_unix('microsecond', @1) AS F64) / 1000000.0)", t)
+	case "millisecond", "microsecond":
+		perSecond := c.integer(int64(time.Second / intervalUnits[part].count))
+		return c.apply("(date_part('second', @1) * @2 + date_part(@3, @1))", t, perSecond, c.string(part))
+	}
+	return c.call("date_part", c.string(cmp.Or(partNames[part], part)), t)
+}
+
+// dateDiff counts the boundaries of a unit between two times.
+func dateDiff(c *compiler, args []*value) *value {
+	boundary := args[0]
+	if boundary.text == "week" {
+		boundary = c.string("day")
+	}
+	return c.apply("date_diff(@1, date_trunc(@4, @2), date_trunc(@4, @3))", append(args, boundary)...)
+}
+
+// timeBucket counts its intervals from the first Monday, or the first month, of the year 2000.
+func timeBucket(c *compiler, args []*value) *value {
+	width, t := args[0], args[1]
+	if width.unit == months && width.op == opInteger && width.integer > 0 {
+		const month = "((date_part('year', @1) - 2000) * 12 + date_part('month', @1) - 1)"
+		return c.apply("date_add('month', -(("+month+" % @2 + @2) % @2), date_trunc('month', @1))", t, c.intervalCount(width))
+	}
+	return c.apply("date_bin('nanosecond', @2, @1, to_datetime('2000-01-03'))", t, c.integer(c.duration(width, 1)))
+}
+
+// strftimeDirectives converts the directives of DuckDB that NSPL spells differently.
+var strftimeDirectives = strings.NewReplacer("%%", "%%", "%f", "%6f", "%g", "%3f", "%n", "%9f", "%x", "%F", "%X", "%T")
+
+// javaDirectives maps the letters of a Java date pattern, which Flink uses, to directives.
+var javaDirectives = map[string]string{
+	"yyyy": "%Y", "MM": "%m", "M": "%-m", "MMM": "%b", "MMMM": "%B", "dd": "%d", "d": "%-d", "HH": "%H", "H": "%-H",
+	"hh": "%I", "mm": "%M", "ss": "%S", "SSS": "%3f", "SSSSSS": "%6f", "a": "%p", "EEE": "%a", "EEEE": "%A",
+	"Z": "%z", "XXX": "%:z",
+}
+
+// javaFormat converts a literal Java date pattern. One that has directives already is returned unchanged.
+func (c *compiler) javaFormat(pattern *value) *value {
+	rest := c.literalText(pattern)
+	if strings.Contains(rest, "%") {
+		return pattern
+	}
+	var format strings.Builder
+	for rest != "" {
+		part := rest[:1]
+		switch {
+		case part == "'":
+			part, rest, _ = strings.Cut(rest[1:], "'")
+		case rest[0] < utf8.RuneSelf && unicode.IsLetter(rune(rest[0])):
+			after := strings.TrimLeft(rest, part)
+			part = javaDirectives[rest[:len(rest)-len(after)]]
+			if part == "" {
+				c.failIn(pattern, fault.SQLType, "the pattern has an unsupported letter", "use yyyy, MM, dd, HH, mm, ss and SSS")
+			}
+			rest = after
+		default:
+			rest = rest[1:]
+		}
+		format.WriteString(part)
+	}
+	return c.string(format.String())
+}
