@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/operator/aggregator"
 	"github.com/nervix-go/nervix/host/operator/correlator"
 	"github.com/nervix-go/nervix/host/operator/deduplicator"
 	"github.com/nervix-go/nervix/host/operator/inference"
@@ -17,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/junction"
 	"github.com/nervix-go/nervix/host/operator/reingestor"
 	"github.com/nervix-go/nervix/host/operator/reorderer"
+	"github.com/nervix-go/nervix/host/operator/resulttable"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/window"
 )
@@ -55,6 +57,8 @@ func newKinds(c Config) map[ident.Kind]kind {
 		ident.KindRelay:      relayKind(c),
 		ident.KindGenerator:  generatorKind(),
 
+		ident.KindAggregator:   keyedKind(c, ident.KindAggregator, aggregator.Spec),
+		ident.KindResultTable:  keyedKind(c, ident.KindResultTable, resulttable.Spec),
 		ident.KindDeduplicator: keyedKind(c, ident.KindDeduplicator, deduplicator.Spec),
 		ident.KindReorderer:    keyedKind(c, ident.KindReorderer, reorderer.Spec),
 		ident.KindWindow:       keyedKind(c, ident.KindWindow, window.Spec),

@@ -11,6 +11,9 @@ import (
 
 // ownChecks are the kinds that have more to check than their row in ast.Kinds says.
 var ownChecks = map[ident.Kind]func(*node){
+	ident.KindAggregator:  (*node).aggregator,
+	ident.KindResultTable: (*node).resultTable,
+
 	ident.KindIngestor:   (*node).ingestor,
 	ident.KindReorderer:  (*node).reorderer,
 	ident.KindWindow:     (*node).window,

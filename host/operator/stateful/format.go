@@ -28,6 +28,8 @@ const (
 	tableOutbox
 	// tableConversion has a conversionMark in each group that a conversion has begun with, under the empty key.
 	tableConversion
+	// tableChanged has the keys that a Differ has marked, by domain time and step; see changeQueue.
+	tableChanged
 
 	tableCount
 )

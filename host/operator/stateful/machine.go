@@ -60,6 +60,12 @@ type Spec struct {
 	// table is not affected. Affected tables are Ordered, or have only the empty subkey. Convert may be
 	// nil if the operator's state is never converted.
 	Convert func(dst []byte, c *model.StateConversion, t keyed.Table, value []byte) ([]byte, error)
+	// OrderedChanges lets a Differ emit only while the outbox is empty. Each key then has at most one
+	// unacknowledged result, whose deletion is durable before the next is sent.
+	OrderedChanges bool
+	// UniqueKeys means that each entry of the first table should stand for one row. The other rows are
+	// Observation.Conflicts.
+	UniqueKeys bool
 	// Forwards is set if the machine is a Forwarder.
 	Forwards bool
 }
@@ -151,6 +157,7 @@ type Step struct {
 	Postponed []uint32
 
 	tables      *keyed.Tables // State, or nil in tests
+	changes     *changeQueue  // nil unless the machine is a Differ
 	outOfMemory bool
 	awaited     awaitedCause // kept from step to step
 	// routeGrowth is that of the Operator, and routedBytes what the routes make of the results that were cut.

@@ -23,6 +23,7 @@ type status struct {
 	ticking, spilled, full       bool
 	retrying                     bool // results have failed and wait for their backoff
 	flushed                      bool // set only by Operator.await
+	differing                    bool // a Differ has something to emit
 
 	// timed is set if there are timers. nextEvent and nextDomain are the earliest deadlines, or never.
 	timed                 bool
@@ -33,7 +34,7 @@ type status struct {
 	floor   uint64
 	blocked error
 
-	branches, keys, bytes, held int64
+	branches, keys, bytes, held, conflicts int64
 	counters
 }
 
@@ -89,6 +90,10 @@ func (u *unit) inspect(s *status) {
 	for t := range u.tables {
 		s.keys += u.state.Count(t)
 	}
+	s.differing = u.hasChanges()
+	if u.spec.UniqueKeys {
+		s.conflicts = s.held - u.state.Count(0)
+	}
 	if at, ok := u.nextTimer(keyed.EventTime); ok {
 		s.nextEvent, s.timed = at, true
 	}
@@ -109,7 +114,9 @@ func (u *unit) inspect(s *status) {
 }
 
 // done reports whether the unit produces nothing more unless it gets input.
-func (s status) done() bool { return s.started && !s.timed && !s.unsettled && !s.holding }
+func (s status) done() bool {
+	return s.started && !s.timed && !s.unsettled && !s.holding && !s.differing
+}
 
 // sum merges the status of all units.
 func (o *Operator) sum() status {
@@ -123,6 +130,8 @@ func (o *Operator) sum() status {
 		all.moving, all.unsettled = all.moving || s.moving, all.unsettled || s.unsettled
 		all.holding, all.applying = all.holding || s.holding, all.applying || s.applying
 		all.retrying = all.retrying || s.retrying
+		all.differing = all.differing || s.differing
+		all.conflicts += s.conflicts
 		all.committing = all.committing || s.committing
 		all.nextEvent, all.oldest = min(all.nextEvent, s.nextEvent), min(all.oldest, s.oldest)
 		all.branches, all.keys = all.branches+s.branches, all.keys+s.keys
@@ -155,6 +164,7 @@ func (o *Operator) Activity() runtime.Activity {
 	watermark := o.watermark.Load()
 	s := o.sum()
 	due := s.timed && (p.Final || s.nextEvent <= watermark && watermark != origin.NoTime) && o.paused.Load() == 0
+	due = due || s.differing && o.paused.Load() == 0
 
 	a |= runtime.Applying.If(s.applying)
 	// Input and timers may be waiting for room in the outbox, which only acknowledgements make.
@@ -207,6 +217,9 @@ type Observation struct {
 	Restored, EventTime bool
 	// Keys counts the entries of the machine's tables, and Rows the input rows that they stand for.
 	Branches, Keys, Rows, Bytes int64
+	// Conflicts counts the rows that share a key with a greater one. Only the sum over all subtasks is
+	// meaningful, and only while no rows are in flight.
+	Conflicts int64
 	// Late, Partial and Duplicates count from the start of the operator; see Step.
 	Late, Partial, Duplicates uint64
 	// Watermark is origin.NoTime if the operator has none yet. HeldBy names what holds it back.
@@ -229,6 +242,6 @@ func (o *Operator) Observe() Observation {
 		Restored: s.started, EventTime: o.spec.Load().EventTime,
 		Branches: s.branches, Keys: s.keys, Rows: s.held, Bytes: s.bytes, Late: s.late, Partial: s.partial,
 		Duplicates: s.duplicates, Watermark: o.watermark.Load(), HeldBy: p.HeldBy, Blocked: s.blocked,
-		ExpiryPaused: o.expiryPaused(),
+		ExpiryPaused: o.expiryPaused(), Conflicts: s.conflicts,
 	}
 }

@@ -35,6 +35,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		Number: s.Number + 1, Results: s.Results[:0], Rejections: s.Rejections[:0],
 		Upstream: u.op.config.Upstream, Latest: u.meta.latest, awaited: s.awaited,
 		Postponed: s.Postponed[:0], tables: u.state, routeGrowth: u.op.routeGrowth.Load(),
+		changes: u.changes,
 	}
 	if u.spec.Retain > 0 {
 		s.Expired = u.op.cutoff(now.NS(), int64(u.spec.Retain))
@@ -68,6 +69,9 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 func (u *unit) currentMachine() Machine {
 	if spec := u.op.spec.Load(); spec != u.spec {
 		u.spec, u.machine = spec, spec.New()
+		if _, ok := u.machine.(Differ); ok {
+			u.changes = new(changeQueue)
+		}
 	}
 	return u.machine
 }
@@ -92,6 +96,9 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	u.state.KeepLongKeys(u.op.config.Upgrading != nil && u.op.config.Upgrading())
 	f(&u.step)
 	u.machine.Finish(&u.step)
+	if u.changes != nil {
+		u.changes.store(&u.step)
+	}
 	if u.step.outOfMemory {
 		return u.op.stepTooLarge()
 	}
@@ -187,6 +194,7 @@ func (u *unit) apply(l *lanes.Lane, now vtime.Logical) {
 	in.Future = u.noteTimes(p.In.Low, now)
 	u.op.noteFirstRows(p.In.Low, u.meta.latest)
 	u.op.noteStamped(now.NS(), u.meta.latest)
+	hadChanges := u.hasChanges()
 	u.run(l, now, func(s *Step) {
 		if !u.op.Forwards() {
 			s.postponeLargeRows(&in)
@@ -195,6 +203,9 @@ func (u *unit) apply(l *lanes.Lane, now vtime.Logical) {
 		u.bench.Begin(p.In.Record, p.In.Groups, now)
 		u.machine.Rows(s, &in)
 	})
+	if u.changes != nil && !u.spec.OrderedChanges { // otherwise they merge while they wait for the outbox
+		u.changes.postpone(l.Now(), n-len(u.step.Postponed), len(u.op.units), !hadChanges)
+	}
 	p.Now = now
 	u.reject(l, &p, known)
 	if len(u.step.Postponed) > 0 {

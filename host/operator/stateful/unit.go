@@ -35,6 +35,7 @@ type unit struct {
 	spec    *Spec
 	machine Machine
 	step    Step
+	changes *changeQueue // nil unless the machine is a Differ
 	meta    meta
 	stored  meta         // as of the last commit
 	applied []origin.Set // one for each input
@@ -238,11 +239,14 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if !u.op.Forwards() {
 		u.progress = u.op.readProgress(now.NS(), origin.Idleness{})
 	}
-	if u.fireTimers(l, now) || u.evict(l, now) {
+	if u.fireTimers(l, now) || u.evict(l, now) || u.emitChanges(l, now) {
 		return true
 	}
 	if u.input.In != nil {
 		u.apply(l, now)
+		if !u.broken && u.emitChanges(l, now) { // they share the commit of their rows
+			return true
+		}
 		_, limit := u.op.lifetime()
 		return u.step.Again || u.input.In != nil || limit > 0 // an eviction may be unfinished
 	}
@@ -281,6 +285,9 @@ func (u *unit) arm(l *lanes.Lane) {
 		}
 	}
 	if left, ok := u.catchUp.wait(l.Now()); ok {
+		wait = min(wait, max(left, minTimerWait))
+	}
+	if left, ok := u.changeWait(l.Now()); ok && !u.full() {
 		wait = min(wait, max(left, minTimerWait))
 	}
 	if wait >= 2*housekeepingInterval || u.stopped() {

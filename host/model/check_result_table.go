@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// The fields that a result table adds to the rows of an updating view.
+const (
+	OpField   ident.Name = "_op"
+	CopyField ident.Name = "_copy"
+)
+
+// The values of OpField.
+const (
+	OpInsert = "insert"
+	OpUpdate = "update"
+	OpDelete = "delete"
+)
+
+// ResultTable is the plan of a RESULT TABLE.
+type ResultTable struct {
+	Relational
+	Rows RowSchema
+	// Key has indexes into Rows.Values. It lists all fields if Multiset is set.
+	Key []int
+	// Multiset means that equal rows are counted: under NUMBER COPIES, or if the input is append-only.
+	Multiset bool
+	// Backfills has, for each emitter of the view, the value of OpField with which it alone gets the rows
+	// that were sent before it existed.
+	Backfills []string
+}
+
+func (n *node) resultTable() {
+	def, plan := n.e.def.(*ast.CreateResultTable), new(ResultTable)
+	if !n.relationalInputs(&plan.Relational) {
+		return
+	}
+	plan.Rows = n.rowSchema(n.input)
+	values, updating := plan.Rows.Values, plan.Rows.Weighted()
+	plan.Multiset = def.NumberCopies || !updating
+	switch {
+	case def.NumberCopies && len(def.Key) > 0:
+		n.r.at(fault.StageCheck, fault.ModelRange, n.r.name(), "KEY and NUMBER COPIES exclude each other",
+			"with NUMBER COPIES, all fields form the key")
+	case !updating && (def.NumberCopies || len(def.Key) > 0):
+		n.r.at(fault.StageCheck, fault.ModelSchema, n.r.name(), "KEY and NUMBER COPIES need input with the field _weight",
+			"remove the clause to store append-only rows")
+	case plan.Multiset:
+		for i := range values.Len() {
+			plan.Key = append(plan.Key, i)
+		}
+	case len(def.Key) == 0:
+		n.requireUnbranched("KEY")
+	default:
+		plan.Key = n.operands(values, def.Key, "KEY")
+	}
+	var fields []types.Field
+	if updating {
+		fields = append(fields, types.Field{Name: OpField, Type: types.Of(types.String)})
+	}
+	fields = append(fields, values.Fields()...)
+	if def.NumberCopies {
+		fields = append(fields, types.Field{Name: CopyField, Type: types.Of(types.I64)})
+	}
+	if n.resultRoutes(&plan.Relational, fields) {
+		n.relationalState(&plan.Relational, "", n.input)
+		n.add(plan)
+	}
+}

@@ -1,0 +1,292 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package aggregator implements the AGGREGATOR, which computes GROUP BY and DISTINCT.
+//
+// The state of a group depends only on the summed weights of its rows, so retractions may arrive before
+// their insertions. A group exists while its weight is positive. It stores the result that it sent last, so
+// that a retraction always equals its insertion.
+package aggregator
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/expr/construct"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/runtime"
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+// The tables. Numbers in values are little-endian.
+const (
+	// groups has, by the key of each group:
+	//
+	//	flags:u8 weight:i64 slots keySize:uvarint key results
+	//
+	// Each accumulator has a slot of constant size. key and results are rows of rowcodec, and results is
+	// present only with flagSent.
+	groups keyed.Table = iota
+	// details has what does not fit in a slot, under the key of the group and a tag; see group.detail.
+	details
+)
+
+const (
+	flagMarked = 1 << iota
+	flagSent
+	// flagPlausible means that a row had an event time within stateful.Step.Horizon.
+	flagPlausible
+)
+
+const (
+	weightOffset = 1
+	slotsOffset  = weightOffset + 8
+)
+
+// warmRuns is how many groups are loaded into the CPU cache together.
+const warmRuns = 64
+
+// Spec returns the description of an aggregator for the driver.
+func Spec(plan *model.Aggregator) stateful.Spec {
+	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
+	for _, a := range plan.Accumulators {
+		if a.Set != nil {
+			spec.EntryBytes += int64(a.Set.Size())
+		}
+	}
+	return spec
+}
+
+type machine struct {
+	plan         *model.Aggregator
+	accumulators []accumulator
+	// offsets has the start of each slot, followed by slotsEnd.
+	offsets  []int
+	slotsEnd int
+	// sorts is set if a group is so costly to update that all its rows in a batch should form one run.
+	sorts bool
+	out   *stateful.ChangeOutput
+
+	// The fields below are working memory.
+	batch      operands
+	group      group
+	late       stateful.LateRows
+	keyColumns []arrow.Array
+	encoder    rowcodec.Encoder
+	keys       []byte
+	rows       []uint32
+	runs       []run
+
+	keyRow, entry, results []byte
+}
+
+// run is rows of one group: machine.rows[first:end], with the key machine.keys[keyFrom:keyTo].
+type run struct {
+	branch         keyed.Branch
+	keyFrom, keyTo int
+	first, end     int
+}
+
+func newMachine(plan *model.Aggregator) *machine {
+	m := &machine{plan: plan, slotsEnd: slotsOffset, offsets: []int{slotsOffset}}
+	for i, a := range plan.Accumulators {
+		made := newAccumulator(plan, i)
+		m.accumulators = append(m.accumulators, made)
+		m.slotsEnd += made.slotSize()
+		m.offsets = append(m.offsets, m.slotsEnd)
+		m.sorts = m.sorts || a.Set != nil && !a.Set.Fixed()
+	}
+	fields, keys := plan.Result.Fields(), len(plan.GroupBy)
+	m.out = stateful.NewChangeOutput(&plan.Node,
+		stateful.ChangePart{Record: expr.RecordInput, Fields: fields[:keys]},
+		stateful.ChangePart{Record: expr.RecordInput, Fields: fields[keys : keys+len(plan.Calls)]})
+	return m
+}
+
+// Layouts implements stateful.Machine.
+func (m *machine) Layouts() []keyed.Layout {
+	return []keyed.Layout{groups: keyed.Hashed, details: keyed.Ordered}
+}
+
+// Rows implements stateful.Machine.
+func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
+	m.load(s, in)
+	defer m.release()
+	m.findRuns(s, in)
+	if m.sorts {
+		m.mergeRuns()
+	}
+	for i, r := range m.runs {
+		if i > 0 && s.ShouldYield() {
+			s.Postponed = append(s.Postponed, m.rows[r.first:]...)
+			return
+		}
+		if i%warmRuns == 0 {
+			for _, next := range m.runs[i:min(i+warmRuns, len(m.runs))] {
+				s.State.Hint(next.branch, groups, m.keyOf(next))
+			}
+			s.State.Warm()
+		}
+		m.apply(s, r)
+	}
+}
+
+func (m *machine) load(s *stateful.Step, in *stateful.Input) {
+	columns := in.Batch.Record.Columns()
+	m.batch = operands{env: &s.Bench.Env, columns: columns, times: in.Batch.Low}
+	_, m.batch.weights = in.Split(m.plan.Rows)
+	if m.plan.EventTime {
+		m.batch.ends, m.batch.horizon = stateful.Times(columns[m.plan.CloseAt]), s.Horizon()
+		m.late.Begin(s, in, m.plan.Lateness)
+	}
+	m.keyColumns = pick(m.keyColumns[:0], columns, m.plan.GroupBy)
+	m.encoder.Reset(m.keyColumns)
+	for _, a := range m.accumulators {
+		a.load(&m.batch)
+	}
+}
+
+func (m *machine) release() {
+	for _, a := range m.accumulators {
+		a.release()
+	}
+	clear(m.keyColumns)
+	m.encoder.Reset(nil)
+	m.batch = operands{}
+}
+
+func pick(dst, columns []arrow.Array, fields []int) []arrow.Array {
+	for _, at := range fields {
+		dst = append(dst, columns[at])
+	}
+	return dst
+}
+
+func (m *machine) keyOf(r run) []byte { return m.keys[r.keyFrom:r.keyTo] }
+
+// findRuns rejects the rows that are late or invalid, and divides the others into runs.
+func (m *machine) findRuns(s *stateful.Step, in *stateful.Input) {
+	m.keys, m.rows, m.runs = m.keys[:0], m.rows[:0], m.runs[:0]
+	var refused []runtime.Failure
+	for row, b := range in.All() {
+		if m.batch.ends != nil && m.batch.ends[row] <= m.late.Limit(row) {
+			refused = append(refused, m.late.Failure(row, m.batch.times[row], stateful.WindowClosed))
+			continue
+		}
+		if m.batch.failed != nil {
+			if f, failed := m.batch.failed[row]; failed {
+				refused = append(refused, f)
+				continue
+			}
+		}
+		from := len(m.keys)
+		m.keys = stateful.ShortenKey(m.encoder.AppendShortKey(m.keys, row), from)
+		m.rows = append(m.rows, uint32(row))
+		m.addRun(run{branch: b, keyFrom: from, keyTo: len(m.keys), first: len(m.rows) - 1, end: len(m.rows)})
+	}
+	s.Refuse(refused)
+}
+
+// addRun appends a run whose rows follow those of the last one, or extends that if it has the same group.
+func (m *machine) addRun(r run) {
+	if n := len(m.runs) - 1; n >= 0 && m.runs[n].branch == r.branch && bytes.Equal(m.keyOf(m.runs[n]), m.keyOf(r)) {
+		m.runs[n].end = r.end
+	} else {
+		m.runs = append(m.runs, r)
+	}
+}
+
+// mergeRuns joins the runs of each group, keeping the order of its rows.
+func (m *machine) mergeRuns() {
+	runs, rows := m.runs, slices.Clone(m.rows)
+	slices.SortFunc(runs, func(a, b run) int {
+		if order := bytes.Compare(m.keyOf(a), m.keyOf(b)); order != 0 {
+			return order
+		}
+		return a.first - b.first
+	})
+	m.runs, m.rows = m.runs[:0], m.rows[:0]
+	for _, r := range runs {
+		first := len(m.rows)
+		m.rows = append(m.rows, rows[r.first:r.end]...)
+		r.first, r.end = first, len(m.rows)
+		m.addRun(r)
+	}
+}
+
+// apply adds a run to its group. The details come first, because adding an entry invalidates the group's.
+func (m *machine) apply(s *stateful.Step, r run) {
+	rows, weights := m.rows[r.first:r.end], m.batch.weights
+	g := m.selectGroup(s, r.branch, m.keyOf(r))
+	for _, a := range m.accumulators {
+		a.addDetails(g, rows, weights)
+	}
+	m.keyRow = m.encoder.AppendRow(m.keyRow[:0], int(rows[0]))
+	entry, created := m.open(g, m.keyRow)
+	if len(entry) <= m.slotsEnd {
+		s.Err = rowcodec.ErrMalformed
+		return
+	}
+	for i, a := range m.accumulators {
+		a.addSlot(m.slot(entry, i), rows, weights)
+	}
+	var total int64
+	for _, row := range rows {
+		total += weights.At(int(row))
+	}
+	addInt(entry[weightOffset:], total)
+	if !m.plan.EventTime {
+		mark(g, entry)
+		return
+	}
+	s.Held += total
+	if m.batch.times[rows[0]] <= m.batch.horizon {
+		entry[0] |= flagPlausible
+	}
+	if created {
+		s.State.SetTimer(keyed.Timer{Clock: keyed.EventTime, At: m.batch.ends[rows[0]], Branch: g.branch, Subkey: g.key})
+	}
+}
+
+func (m *machine) selectGroup(s *stateful.Step, b keyed.Branch, key []byte) *group {
+	m.group.step, m.group.branch, m.group.key = s, b, key
+	return &m.group
+}
+
+// open returns the entry of a group for modification, and creates it if necessary.
+func (m *machine) open(g *group, keyRow []byte) (entry []byte, created bool) {
+	var size [binary.MaxVarintLen64]byte
+	n := binary.PutUvarint(size[:], uint64(len(keyRow)))
+	entry, created = g.step.State.Update(g.branch, groups, g.key, m.slotsEnd+n+len(keyRow))
+	if created {
+		copy(entry[m.slotsEnd:], size[:n])
+		copy(entry[m.slotsEnd+n:], keyRow)
+	}
+	return entry, created
+}
+
+func (m *machine) slot(entry []byte, i int) []byte { return entry[m.offsets[i]:m.offsets[i+1]] }
+
+func mark(g *group, entry []byte) {
+	if entry[0]&flagMarked == 0 {
+		entry[0] |= flagMarked
+		g.step.MarkChanged(g.branch, g.key)
+	}
+}
+
+func failure(kind expr.Kind, text string, fields []string) runtime.Failure {
+	return runtime.Failure{
+		Code: runtime.CodeEvaluation, Operation: "aggregate", Index: construct.NoIndex, Fields: fields,
+		Reason: kind.String() + ": " + text, Class: kind.String(),
+	}
+}
+
+func getInt(b []byte) int64    { return int64(binary.LittleEndian.Uint64(b)) }
+func addInt(b []byte, n int64) { binary.LittleEndian.PutUint64(b, uint64(getInt(b)+n)) }
+
+func appendInt(dst []byte, n int64) []byte { return binary.LittleEndian.AppendUint64(dst, uint64(n)) }

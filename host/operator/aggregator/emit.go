@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package aggregator
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+// Start implements stateful.Differ. Without GROUP BY there is a row even without input.
+func (m *machine) Start(s *stateful.Step) (done bool) {
+	if len(m.plan.GroupBy) == 0 {
+		g := m.selectGroup(s, s.State.Open(nil), nil)
+		if entry, created := m.open(g, nil); created {
+			mark(g, entry)
+		}
+	}
+	return true
+}
+
+// read copies the entry of a group to m.entry, and returns its two rows.
+func (m *machine) read(g *group) (keyRow, sent []byte, ok bool) {
+	stored, ok := g.step.State.Get(g.branch, groups, g.key)
+	if !ok {
+		return nil, nil, false
+	}
+	m.entry = append(m.entry[:0], stored...)
+	tail := m.entry[min(m.slotsEnd, len(m.entry)):]
+	size, n := binary.Uvarint(tail)
+	if n <= 0 || size > uint64(len(tail)-n) {
+		g.step.Err = rowcodec.ErrMalformed
+		return nil, nil, false
+	}
+	return tail[n:][:size], tail[n:][size:], true
+}
+
+// compute sets m.results from m.entry. If a result does not fit its type, it reports that instead, and
+// the group has no row.
+func (m *machine) compute(g *group, keyRow []byte, eventTime int64) (fits bool) {
+	m.results = append(m.results[:0], make([]byte, (len(m.plan.Calls)+7)/8)...)
+	for i := range m.plan.Calls {
+		call, before := &m.plan.Calls[i], len(m.results)
+		if call.Accumulator == model.NoField {
+			m.results = appendInt(m.results, max(getInt(m.entry[weightOffset:]), 0))
+			continue
+		}
+		m.results, fits = m.accumulators[call.Accumulator].appendResult(m.results, g, m.slot(m.entry, call.Accumulator), call)
+		if !fits {
+			m.out.FailNext(failure(expr.Overflow, call.Function+" does not fit "+call.Type.String(), nil))
+			m.out.Add(g.step, g.branch, eventTime, 1, keyRow, nil)
+			return false
+		}
+		if len(m.results) == before {
+			m.results[i/8] |= 1 << (i % 8)
+		}
+	}
+	return true
+}
+
+// EmitChange implements stateful.Differ. The insertion precedes the retraction, so that the key does not
+// vanish downstream in between.
+func (m *machine) EmitChange(s *stateful.Step, b keyed.Branch, key []byte) {
+	g, now := m.selectGroup(s, b, key), s.Now.NS()
+	keyRow, sent, ok := m.read(g)
+	if !ok {
+		return
+	}
+	existed := m.entry[0]&flagSent != 0
+	exists := (getInt(m.entry[weightOffset:]) > 0 || len(m.plan.GroupBy) == 0) && m.compute(g, keyRow, now)
+	changed := exists != existed || !bytes.Equal(sent, m.results)
+	if changed && exists {
+		m.out.Add(s, b, now, 1, keyRow, m.results)
+	}
+	if changed && existed {
+		m.out.Add(s, b, now, -1, keyRow, sent)
+	}
+	m.entry = m.entry[:len(m.entry)-len(sent)]
+	m.entry[0] = 0
+	if exists {
+		m.entry[0] = flagSent
+		m.entry = append(m.entry, m.results...)
+	}
+	// Details delete themselves when their weights cancel, so only the slots must be empty.
+	if len(bytes.TrimLeft(m.entry[:m.slotsEnd], "\x00")) == 0 {
+		s.State.Delete(b, groups, key)
+	} else {
+		s.State.Put(b, groups, key, m.entry)
+	}
+}
+
+// Timer implements stateful.Machine. It emits and frees a group of CLOSE AT, and fires again if the group
+// has more details than one step should delete.
+func (m *machine) Timer(s *stateful.Step, t keyed.Timer) {
+	g := m.selectGroup(s, t.Branch, t.Subkey)
+	if keyRow, _, ok := m.read(g); ok {
+		if m.compute(g, keyRow, t.At-1) {
+			m.out.Add(s, t.Branch, t.At-1, 1, keyRow, m.results)
+		}
+		if m.entry[0]&flagPlausible != 0 {
+			s.CloseEarly(t.At, math.MinInt64)
+		}
+		s.Held -= getInt(m.entry[weightOffset:])
+		s.State.Delete(t.Branch, groups, g.key)
+	}
+	if !g.deleteDetails() {
+		s.State.SetTimer(t)
+	}
+}
+
+// Evict implements stateful.Machine. It emits nothing, because a result cannot be marked as partial.
+func (m *machine) Evict(*stateful.Step, keyed.Branch) {}
+
+// Finish implements stateful.Machine.
+func (m *machine) Finish(s *stateful.Step) { m.out.Flush(s) }

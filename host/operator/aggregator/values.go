@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package aggregator
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+// values keeps a detail for each value whose weight is not zero. A detail starts with that weight.
+type values struct {
+	fields  []int
+	tag     uint64
+	encoder rowcodec.Encoder
+}
+
+func (v *values) load(in *operands) { v.encoder.Reset(pick(nil, in.columns, v.fields)) }
+func (v *values) release()          { v.encoder.Reset(nil) }
+
+// addWeight changes the weight of the detail under g.subkey and returns the previous one. In a new
+// detail, payload follows the weight.
+func (g *group) addWeight(weight int64, payload []byte) (before int64) {
+	value, created := g.step.State.Update(g.branch, details, g.subkey, 8+len(payload))
+	if len(value) < 8 {
+		g.step.Err = rowcodec.ErrMalformed
+		return 0
+	}
+	if created {
+		copy(value[8:], payload)
+	}
+	before = getInt(value)
+	addInt(value, weight)
+	if before+weight == 0 {
+		g.step.State.Delete(g.branch, details, g.subkey)
+	}
+	return before
+}
+
+// extremes computes MIN and MAX of updating input. Its details are in the order of their values, and end
+// with the value.
+type extremes struct {
+	values
+	row []byte
+}
+
+func (e *extremes) slotSize() int                              { return 0 }
+func (e *extremes) addSlot([]byte, []uint32, stateful.Weights) {}
+
+func (e *extremes) addDetails(g *group, rows []uint32, weights stateful.Weights) {
+	for _, row := range rows {
+		if !e.encoder.HasNull(int(row)) {
+			g.subkey = e.encoder.AppendShortKey(g.detail(e.tag), int(row))
+			e.row = e.encoder.AppendRow(e.row[:0], int(row))
+			g.addWeight(weights.At(int(row)), e.row[1:]) // without the null bitmap
+		}
+	}
+}
+
+func (e *extremes) appendResult(dst []byte, g *group, _ []byte, call *model.AggregatorCall) ([]byte, bool) {
+	g.scan(g.detail(e.tag), call.Function == "MAX", func(_, value []byte) bool {
+		present := len(value) > 8 && getInt(value) > 0
+		if present {
+			dst = append(dst, value[8:]...)
+		}
+		return !present
+	})
+	return dst, true
+}
+
+// distinct passes a row to another accumulator when its value appears or disappears.
+type distinct struct {
+	accumulator
+	seen values
+	// rows are those that the last call of addDetails passed on. weights is indexed by row.
+	rows    []uint32
+	weights stateful.Weights
+}
+
+func (d *distinct) load(in *operands) {
+	d.accumulator.load(in)
+	d.seen.load(in)
+	d.weights = slices.Grow(d.weights[:0], len(in.times))[:len(in.times)]
+}
+
+func (d *distinct) release() {
+	d.accumulator.release()
+	d.seen.release()
+}
+
+func (d *distinct) addDetails(g *group, rows []uint32, weights stateful.Weights) {
+	d.rows = d.rows[:0]
+	for _, row := range rows {
+		if d.seen.encoder.HasNull(int(row)) {
+			continue
+		}
+		prefix := g.detail(d.seen.tag)
+		g.subkey = stateful.ShortenKey(d.seen.encoder.AppendShortKey(prefix, int(row)), len(prefix))
+		if weights == nil { // nothing is retracted, so a repeated value needs no write
+			if _, seen := g.step.State.Get(g.branch, details, g.subkey); seen {
+				continue
+			}
+		}
+		weight := weights.At(int(row))
+		before := g.addWeight(weight, nil)
+		if (before > 0) != (before+weight > 0) {
+			d.rows = append(d.rows, row)
+			d.weights[row] = max(-1, min(weight, 1))
+		}
+	}
+	if len(d.rows) > 0 {
+		d.accumulator.addDetails(g, d.rows, d.weights)
+	}
+}
+
+func (d *distinct) addSlot(slot []byte, _ []uint32, _ stateful.Weights) {
+	d.accumulator.addSlot(slot, d.rows, d.weights)
+}

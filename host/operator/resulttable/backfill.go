@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package resulttable
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// Start implements stateful.Differ. It sends each new emitter the rows that the other readers have. No
+// change is emitted meanwhile, so the changes that follow apply to exactly those rows.
+func (m *machine) Start(s *stateful.Step) (done bool) {
+	if m.unvisited == nil {
+		m.unvisited = slices.AppendSeq([]keyed.Branch{}, s.State.Branches)
+	}
+	for ; len(m.unvisited) > 0; m.unvisited = m.unvisited[1:] {
+		b := m.unvisited[0]
+		s.State.ScanKeys(b, backfills, nil, func(op, _ []byte) bool {
+			if !slices.Contains(m.plan.Backfills, string(op)) { // the emitter is gone, and misses changes from now on
+				s.State.Delete(b, backfills, op)
+			}
+			return true
+		})
+		for _, op := range m.plan.Backfills {
+			if !m.backfill(s, b, op) {
+				return false
+			}
+		}
+		m.backfilled[b] = true
+	}
+	return true
+}
+
+// backfill continues to send the rows of a branch with the given operation, and reports whether it has
+// finished. The progress is missing at first and empty at the end. In between it is the number of copies
+// of a key that have been sent, followed by that key.
+func (m *machine) backfill(s *stateful.Step, b keyed.Branch, op string) (done bool) {
+	e := &m.entry
+	from, begun := s.State.Get(b, backfills, []byte(op))
+	if begun && len(from) == 0 {
+		return true
+	}
+	var copies int64
+	if begun {
+		from = bytes.Clone(from)
+		copies = e.cutInt(&from)
+	}
+	var progress []byte
+	encodedOp := encodeOp(op)
+	s.State.Scan(b, entries, from, nil, false, func(key, value []byte) bool {
+		e.decode(s.State, b, key, value)
+		for c := e.lastSent(); c != nil && copies < c.sent; {
+			copies++
+			m.emit(s, encodedOp, c.row, copies)
+			if s.ShouldYield() || s.Err != nil {
+				progress = append(binary.AppendVarint(nil, copies), key...)
+				return false
+			}
+		}
+		copies = 0
+		return true
+	})
+	s.State.Put(b, backfills, []byte(op), progress)
+	return progress == nil
+}
+
+// skipBackfills records, before the first row of a new branch is sent, that the emitters miss none of it.
+func (m *machine) skipBackfills(s *stateful.Step, b keyed.Branch) {
+	if m.backfilled[b] {
+		return
+	}
+	m.backfilled[b] = true
+	for _, op := range m.plan.Backfills {
+		s.State.Put(b, backfills, []byte(op), nil)
+	}
+}
